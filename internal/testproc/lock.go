@@ -1,0 +1,66 @@
+package testproc
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+)
+
+// exclusive holds the name of the test in this process that has the lock of Exclusive.
+var exclusive struct {
+	sync.Mutex // protects holder
+	holder     string
+}
+
+// Exclusive waits until no other test that called it is running, in any package of this
+// checkout. It is for tests heavy enough to starve each other. The holder and its subtests
+// may call it again. Call it after t.Parallel and before anything that has a deadline.
+func Exclusive(t testing.TB) {
+	t.Helper()
+	exclusive.Lock()
+	held := strings.HasPrefix(t.Name()+"/", exclusive.holder+"/")
+	exclusive.Unlock()
+	if held {
+		return
+	}
+	unlock, err := lock("exclusive")
+	if err != nil {
+		t.Fatal(err)
+	}
+	setHolder(t.Name())
+	t.Cleanup(func() {
+		setHolder("")
+		unlock()
+	})
+}
+
+func setHolder(name string) {
+	exclusive.Lock()
+	defer exclusive.Unlock()
+	exclusive.holder = name
+}
+
+// lock takes a file lock, which the kernel releases if the process is killed.
+func lock(name string) (unlock func(), err error) {
+	root, err := repositoryRoot()
+	if err != nil {
+		return nil, err
+	}
+	path := filepath.Join(root, cacheDir, name+".lock")
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return nil, fmt.Errorf("lock %s: %w", name, err)
+	}
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o644)
+	if err != nil {
+		return nil, fmt.Errorf("lock %s: %w", name, err)
+	}
+	if err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX); err != nil {
+		return nil, errors.Join(fmt.Errorf("lock %s: %w", path, err), file.Close())
+	}
+	return func() { _ = file.Close() }, nil
+}

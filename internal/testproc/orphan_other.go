@@ -1,0 +1,8 @@
+//go:build !linux
+
+package testproc
+
+import "os/exec"
+
+// DieWithParent needs Linux. Elsewhere the children of a killed test must be ended by hand.
+func DieWithParent(*exec.Cmd) {}
