@@ -1,0 +1,108 @@
+package scheduler
+
+import (
+	"math/bits"
+	"time"
+)
+
+// Delays are classed by their three leading bits, four classes to a power of two. Those
+// below 2^16 ms (a minute) share the first class, those from 2^36 ms (two years) the last.
+const (
+	riskMinBits = 16
+	riskMaxBits = 36
+	riskClasses = 4*(riskMaxBits-riskMinBits) + 1
+	riskSlots   = 16
+)
+
+// retentionRisk counts the records of a partition that Kafka may delete before they are
+// due. It is a histogram by delay and due time, so it takes at most 52 KiB, needs no call
+// when a record completes, and can apply a new retention.ms without reading the log again.
+//
+// The count is never too low. It can be too high in two ways: a record is counted until
+// the last at-risk record of its slot is due, and a slot that straddles a new retention is
+// counted whole. The zero value is ready to use.
+type retentionRisk struct {
+	retention int64 // ms; 0: unlimited or unknown
+	// Each class is a ring of slots by due time. A slot spans an eighth of the class's
+	// delay, so it has expired before the ring wraps.
+	classes [riskClasses]*[riskSlots]riskSlot
+}
+
+// riskSlot summarizes records with similar delays and due times. Times are in ms.
+type riskSlot struct {
+	all, atRisk dueCount
+	longest     int64
+}
+
+// dueCount is a number of records and the latest of their due times.
+type dueCount struct{ n, last int64 }
+
+func (c *dueCount) add(due int64) { c.n, c.last = c.n+1, max(c.last, due) }
+
+// add counts a pending record. Overdue records are left to the retention margin.
+func (r *retentionRisk) add(timestamp, due, now int64) {
+	if due <= now || timestamp < 0 || due <= timestamp {
+		return
+	}
+	delay := due - timestamp
+	class, width := riskClass(delay)
+	if r.classes[class] == nil {
+		r.classes[class] = new([riskSlots]riskSlot)
+	}
+	s := &r.classes[class][due/width%riskSlots]
+	s.all.add(due)
+	s.longest = max(s.longest, delay)
+	if r.exceeded(delay) {
+		s.atRisk.add(due)
+	}
+}
+
+func (r *retentionRisk) exceeded(delay int64) bool { return r.retention > 0 && delay > r.retention }
+
+// riskClass returns the class of a delay and the width of that class's slots in ms.
+func riskClass(delay int64) (class int, width int64) {
+	if delay < 1<<riskMinBits {
+		return 0, 1 << riskMinBits / 8
+	}
+	delay = min(delay, 1<<riskMaxBits-1)
+	n := bits.Len64(uint64(delay))
+	leading := delay >> (n - 3) // 4 to 7
+	return 1 + 4*(n-1-riskMinBits) + int(leading-4), leading << (n - 3) / 8
+}
+
+// reset forgets all records, for a partition that is read again.
+func (r *retentionRisk) reset() { clear(r.classes[:]) }
+
+// count drops the records that are due by now. It returns how many others are at risk
+// under a retention, and their longest delay in ms.
+func (r *retentionRisk) count(retention time.Duration, now int64) (records, longest int64) {
+	changed := r.retention != retention.Milliseconds()
+	r.retention = retention.Milliseconds()
+	for class, ring := range &r.classes {
+		if ring == nil {
+			continue
+		}
+		used := false
+		for i := range ring {
+			s := &ring[i]
+			if s.all.last <= now {
+				*s = riskSlot{}
+				continue
+			}
+			used = true
+			switch {
+			case changed && r.exceeded(s.longest):
+				s.atRisk = s.all
+			case changed || s.atRisk.last <= now:
+				s.atRisk = dueCount{}
+			}
+			if s.atRisk.n > 0 {
+				records, longest = records+s.atRisk.n, max(longest, s.longest)
+			}
+		}
+		if !used {
+			r.classes[class] = nil
+		}
+	}
+	return records, longest
+}
