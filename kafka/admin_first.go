@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/IBM/sarama"
 
@@ -14,9 +15,9 @@ import (
 // a record.
 const firstTries = 8
 
-// fetchOnceWait is how many ms a broker may wait for something to read where there is
-// nothing; it also covers a read from a remote tier.
-const fetchOnceWait = 500
+// fetchOnceWait is how long a broker may wait for something to read where there is
+// nothing.
+const fetchOnceWait = 500 * time.Millisecond
 
 // FirstRecords reads, for each partition of a topic, the first record at or after an
 // offset. A partition that has none is left out. What can be read is given also if
@@ -70,20 +71,26 @@ func firstRecord(ctx context.Context, conn *connection, topic string, partition 
 	return delay.Record{}, false, nil
 }
 
-// fetchPart asks once for what a partition has at an offset.
+// fetchPart asks for what a partition has at an offset, and again with a longer wait if
+// the broker cancelled a read from tiered storage.
 func fetchPart(ctx context.Context, conn *connection, topic string, partition int32, from int64, isolation sarama.IsolationLevel) (*part, error) {
-	req := &sarama.FetchRequest{
-		Version: 11, SessionEpoch: -1, Isolation: isolation,
-		MinBytes: 1, MaxWaitTime: fetchOnceWait, MaxBytes: explainBytes,
+	for _, wait := range []time.Duration{fetchOnceWait, remoteWait} {
+		req := &sarama.FetchRequest{
+			Version: 11, SessionEpoch: -1, Isolation: isolation,
+			MinBytes: 1, MaxWaitTime: int32(wait / time.Millisecond), MaxBytes: explainBytes,
+		}
+		req.AddBlock(topic, partition, from, explainBytes, -1)
+		resp, err := conn.fetch(ctx, wait+requestTimeout, req)
+		if err != nil {
+			return nil, err
+		}
+		p := resp.part(topic, partition)
+		if p == nil {
+			return nil, sarama.ErrIncompleteResponse
+		}
+		if !withheld(p, from) {
+			return p, kafkaError(p.Err)
+		}
 	}
-	req.AddBlock(topic, partition, from, explainBytes, -1)
-	resp, err := conn.fetch(ctx, requestTimeout, req)
-	if err != nil {
-		return nil, err
-	}
-	p := resp.part(topic, partition)
-	if p == nil {
-		return nil, sarama.ErrIncompleteResponse
-	}
-	return p, kafkaError(p.Err)
+	return nil, errWithheld
 }
