@@ -20,7 +20,7 @@ var (
 	ErrVersion = errors.New("commit metadata of an unknown version")
 	// ErrDamaged: it is not as it was written.
 	ErrDamaged = errors.New("damaged commit metadata")
-	// ErrOtherTopic: the topic was deleted and made again since.
+	// ErrOtherTopic: it was copied from another cluster, or the topic was recreated since.
 	ErrOtherTopic = errors.New("commit metadata of another topic of the same name")
 	// ErrOtherOffset: the offset was moved, and the metadata was left.
 	ErrOtherOffset = errors.New("commit metadata of another offset")
@@ -39,13 +39,30 @@ func Decode(metadata string, id TopicID, committed int64) (*Set, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.TopicID != id {
+	if !s.TopicID.Matches(id) {
 		return nil, fmt.Errorf("%w: written for topic id %s, this one is %s", ErrOtherTopic, s.TopicID, id)
 	}
 	if s.Offset != committed {
 		return nil, fmt.Errorf("%w: written with offset %d, committed is %d", ErrOtherOffset, s.Offset, committed)
 	}
 	return s, nil
+}
+
+// Copied says whether a commit was written for another log, and where to read this one from;
+// -1 is its start. A mirror copies the metadata and translates the offset, so an offset that
+// differs from the metadata's is trusted. An equal one may instead be left from a deleted
+// topic of the same name, and a hold may cover offsets below it.
+func Copied(metadata string, id TopicID, committed int64) (from int64, copied bool) {
+	s, _, err := parse(metadata)
+	switch {
+	case err != nil, s.TopicID == id && id != TopicID{}:
+		return -1, false
+	case s.Offset == committed:
+		return -1, !s.TopicID.Matches(id)
+	case s.Hold != nil:
+		return -1, true
+	}
+	return committed, true
 }
 
 // parse reads metadata and how it was written.

@@ -12,6 +12,12 @@ type TopicID [16]byte
 // String is the form in which Kafka's own tools print the id.
 func (id TopicID) String() string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
+// Matches says whether two ids may be the same topic's. A broker without topic ids reports
+// the zero id, which matches any: the topic gets an id when the broker is upgraded.
+func (id TopicID) Matches(other TopicID) bool {
+	return id == other || id == TopicID{} || other == TopicID{}
+}
+
 // Refused is the due time to give for a record that is refused, whatever its timestamp.
 // Such a record leaves at once, so its key has to be before that of every record that
 // waits: a timestamp, which may lie in the future, would make all that is due before it

@@ -15,7 +15,7 @@ func (t *Tracker) Restore(primary *Set, also ...*Set) {
 		return
 	}
 	for _, s := range append([]*Set{primary}, also...) {
-		if s == nil || s.TopicID != t.id {
+		if s == nil || !s.TopicID.Matches(t.id) {
 			continue
 		}
 		for _, seg := range s.segments {

@@ -207,6 +207,9 @@ func (t *Tracker) Next() int64 { return t.next }
 // Pending counts the records read and not completed.
 func (t *Tracker) Pending() int { return t.pending.len() }
 
+// PendingFrom counts the pending records at or above an offset.
+func (t *Tracker) PendingFrom(offset int64) int64 { return t.pending.countFrom(max(offset, t.low)) }
+
 // Above counts what is done above the low watermark. Offsets that do not exist are
 // counted too: nobody knows them apart.
 func (t *Tracker) Above() int64 { return t.next - t.low - int64(t.pending.len()) }
