@@ -152,10 +152,10 @@ func sourceTopics(ctx context.Context, admin *kafka.Admin, c *config.Config, nam
 func decodeCommit(t kafka.TopicInfo, partition int32, b kafka.Bounds, commit kafka.Committed) PartitionOffsets {
 	p := PartitionOffsets{Topic: t.Name, Partition: partition, LogStart: b.Start, LogEnd: b.End, Lag: b.End - b.Start, stable: b.Stable}
 	if commit.Metadata == offset.Candidate {
-		if b.End > b.Start { // with no record there is nothing to wonder about
+		p.Known = max(b.Start, commit.Offset)
+		if p.Lag = max(0, b.End-p.Known); p.Lag > 0 { // with no record there is nothing to wonder about
 			p.Problem = "nothing of it is sent yet: no record carried our headers by the last commit, and only a pattern of sources matches the topic; name it there if it is ours"
 		}
-		p.Known = b.Start
 		return p
 	}
 	if commit.Offset < 0 {
@@ -166,6 +166,11 @@ func decodeCommit(t kafka.TopicInfo, partition int32, b kafka.Bounds, commit kaf
 	p.Committed, p.Known = &commit.Offset, commit.Offset
 	p.Lag = max(0, b.End-max(commit.Offset, b.Start))
 	p.MetadataCharacters = len(commit.Metadata)
+	if from, copied := offset.Copied(commit.Metadata, t.ID, commit.Offset); copied {
+		p.Known = max(from, b.Start)
+		p.Problem = fmt.Sprintf("the commit was copied by a mirror, or its topic was recreated: reading starts at offset %d, and overdue records will be held", p.Known)
+		return p
+	}
 	if info, err := offset.Inspect(commit.Metadata); err == nil {
 		p.describe(info)
 	}
@@ -182,8 +187,6 @@ func metadataProblem(err error) string {
 		return "the commit has no metadata: nothing is known to be done above the committed offset"
 	case errors.Is(err, offset.ErrForeign):
 		return "the metadata is another program's: the group is shared with one, or its offsets were set by hand"
-	case errors.Is(err, offset.ErrOtherTopic):
-		return "the commit is of a topic that was deleted and made again: it will be read from its start"
 	}
 	return err.Error() + ": nothing is known to be done above the committed offset"
 }

@@ -1,6 +1,12 @@
 package kafka
 
-import "github.com/IBM/sarama"
+import (
+	"slices"
+
+	"github.com/IBM/sarama"
+
+	"delay-scheduler/offset"
+)
 
 // commitSize is about what a commit takes in a request, and in the broker's log.
 func commitSize(p pendingCommit) int {
@@ -18,11 +24,56 @@ func (c *committer) request(s *session, batch []pendingCommit) *sarama.OffsetCom
 		GroupInstanceId:         c.instance,
 	}
 	for _, p := range batch {
-		// The library's default epoch is 0, which other clients of the group would take for
-		// a truncated log.
-		req.AddBlockWithLeaderEpoch(p.Topic, p.Partition, p.Offset, -1, 0, p.Metadata)
+		req.AddBlockWithLeaderEpoch(p.Topic, p.Partition, p.Offset, p.Epoch.Number(), 0, p.Metadata)
 	}
 	return req
+}
+
+// commitTo sends a batch to the coordinator. A commit names its topic only by name, so the
+// coordinator is first asked for the topic ids. Commits for a deleted or recreated topic are
+// not sent, and are answered as for an unknown topic.
+func (c *committer) commitTo(b *sarama.Broker, s *session, batch []pendingCommit) (*sarama.OffsetCommitResponse, error) {
+	current, stale, err := c.splitByTopicID(b, batch)
+	resp := &sarama.OffsetCommitResponse{}
+	if err == nil && len(current) > 0 {
+		resp, err = b.CommitOffset(c.request(s, current))
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range stale {
+		resp.AddError(p.Topic, p.Partition, sarama.ErrUnknownTopicOrPartition)
+	}
+	return resp, nil
+}
+
+func (c *committer) splitByTopicID(b *sarama.Broker, batch []pendingCommit) (current, stale []pendingCommit, err error) {
+	var names []string
+	for _, p := range batch {
+		if p.TopicID != (offset.TopicID{}) {
+			names = append(names, p.Topic)
+		}
+	}
+	if len(names) == 0 {
+		return batch, nil, nil
+	}
+	slices.Sort(names)
+	resp, err := b.GetMetadata(sarama.NewMetadataRequest(c.coordinator.config.Version, slices.Compact(names)))
+	if err != nil {
+		return nil, nil, err
+	}
+	topics := make(map[string]topicState, len(resp.Topics))
+	for _, t := range resp.Topics {
+		topics[t.Name] = topicState{ID: offset.TopicID(t.Uuid), Err: kafkaError(t.Err)}
+	}
+	for _, p := range batch {
+		if topics[p.Topic].deleted(p.TopicID) {
+			stale = append(stale, p)
+		} else {
+			current = append(current, p)
+		}
+	}
+	return current, stale, nil
 }
 
 // commitVerdict is what an answer means for one partition's commit.

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"hash/maphash"
 	"time"
@@ -10,6 +9,7 @@ import (
 	"github.com/IBM/sarama"
 	"go.uber.org/zap"
 
+	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
 
@@ -75,7 +75,7 @@ func (c *committer) send(t *commitAttempt, batch []pendingCommit) (*sarama.Offse
 	defer cancel()
 	var resp *sarama.OffsetCommitResponse
 	reached, err := c.coordinator.do(ctx, c.budget/2, func(b *sarama.Broker) (err error) {
-		resp, err = b.CommitOffset(c.request(t.session, batch))
+		resp, err = c.commitTo(b, t.session, batch)
 		return err
 	})
 	c.metrics.commitRequests.Inc()
@@ -137,7 +137,7 @@ func (c *committer) read(t *commitAttempt, batch []pendingCommit, resp *sarama.O
 func (c *committer) readUnknown(batch []pendingCommit) {
 	gone := newGone(c)
 	for _, p := range batch {
-		if gone.confirmed(p.Topic) {
+		if gone.confirmed(p.Topic, p.TopicID) {
 			p.Done(fmt.Errorf("%w: %w", scheduler.ErrGone, sarama.ErrUnknownTopicOrPartition))
 		} else {
 			c.putOff(p, sarama.ErrUnknownTopicOrPartition)
@@ -155,7 +155,7 @@ type goneCheck struct {
 
 func newGone(c *committer) *goneCheck { return &goneCheck{c: c, known: map[string]bool{}} }
 
-func (g *goneCheck) confirmed(topic string) bool {
+func (g *goneCheck) confirmed(topic string, id offset.TopicID) bool {
 	if gone, ok := g.known[topic]; ok {
 		return gone
 	}
@@ -164,7 +164,7 @@ func (g *goneCheck) confirmed(topic string) bool {
 	lookup := g.c.coordinator.lookup
 	isMissing := func() bool {
 		states, err := lookup.topics(ctx, topic)
-		return err == nil && errors.Is(states[topic].Err, sarama.ErrUnknownTopicOrPartition)
+		return err == nil && states[topic].deleted(id)
 	}
 	gone := isMissing()
 	if gone {

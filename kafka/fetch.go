@@ -90,6 +90,7 @@ type nodeUse struct {
 
 var (
 	_ scheduler.Log      = (*Fetcher)(nil)
+	_ scheduler.Resumer  = (*Fetcher)(nil)
 	_ scheduler.Recaller = (*Fetcher)(nil)
 )
 
@@ -123,9 +124,14 @@ func (f *Fetcher) Open(topic string, partition int32, from int64) scheduler.Stre
 // OpenLog is Open for a position that belongs to the topic with that id: of another one of
 // the same name nothing is read.
 func (f *Fetcher) OpenLog(topic string, partition int32, id offset.TopicID, from int64) scheduler.Stream {
+	return f.Resume(topic, partition, id, from, offset.Position{})
+}
+
+// Resume implements scheduler.Resumer.
+func (f *Fetcher) Resume(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position) scheduler.Stream {
 	ctx, cancel := f.scope()
 	s := newStream(f, topic, partition, from, cancel)
-	s.id = id
+	s.id, s.validation.reached = id, reached
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.closed {

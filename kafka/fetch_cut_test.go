@@ -8,6 +8,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
 
@@ -36,15 +37,53 @@ func TestLogThatWasCutAndHasGrownAgainIsReadFromWhereItWasCut(t *testing.T) {
 	require.Greater(t, elect(t, b, topic), before)
 	produceTo(t, b, numbered(topic, 0, 5, 5)...)
 
-	f := startFetcher(t, b)
-	ctx, cancel := f.scope()
-	s := newStream(f, topic, 0, 8, cancel)
-	s.epoch = before
-	f.work.Go(func() { s.run(ctx) })
+	s := startFetcher(t, b).Resume(topic, 0, offset.TopicID{}, 8, offset.Position{Next: 8, Epoch: offset.EpochOf(before)})
 	cut := batchUntil(t, s, nil, func(b scheduler.Batch) bool { return b.Truncated })
 	require.EqualValues(t, 5, cut.Next)
 	require.EqualValues(t, 10, cut.LogEnd)
 	require.Equal(t, []int64{5, 6, 7, 8, 9}, offsetsOf(readN(t, s, 5)))
+}
+
+// Epoch 0 wrote offsets 0 to 4 and epoch 1 wrote 5 to 9. Epoch 2 has written nothing.
+func TestResumeChecksTheLogAgainstWhatWasReached(t *testing.T) {
+	b := testkafka.Fake(t, kfake.NumBrokers(2))
+	topic := testkafka.UniqueName(t)
+	b.CreateTopic(topic, 1, nil)
+	epochs := map[int]offset.Epoch{0: offset.EpochOf(epochOf(t, b, topic))}
+	for i := range 2 {
+		produceTo(t, b, numbered(topic, 0, 5*i, 5)...)
+		epochs[i+1] = offset.EpochOf(elect(t, b, topic))
+	}
+	at := func(next int64, epoch int) offset.Position { return offset.Position{Next: next, Epoch: epochs[epoch]} }
+	for name, tt := range map[string]struct {
+		from          int64
+		reached, want offset.Position
+		truncated     bool
+	}{
+		"unchanged":                         {2, at(5, 0), at(10, 1), false},
+		"unchanged and read to the end":     {10, at(10, 1), at(10, 1), false},
+		"commit without an epoch":           {2, at(10, -1), at(10, 1), false},
+		"truncated above the watermark":     {2, at(8, 0), at(5, 0), true},
+		"regrown and still shorter":         {20, at(20, 0), at(5, 0), true},
+		"regrown and shorter by one":        {11, at(11, 0), at(5, 0), true},
+		"not regrown":                       {20, at(20, 1), at(10, 1), true},
+		"shorter without an election":       {20, at(20, 2), at(10, -1), true},
+		"shorter than a set without epochs": {2, at(20, -1), at(10, -1), true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var records []delay.Record
+			s := startFetcher(t, b).Resume(topic, 0, offset.TopicID{}, tt.from, tt.reached)
+			got := batchUntil(t, s, &records, func(b scheduler.Batch) bool { return b.Truncated || b.Err == nil && b.Next == 10 })
+			require.Equal(t, tt.truncated, got.Truncated)
+			require.Equal(t, tt.want, got.Reached)
+			require.Equal(t, tt.want.Next, got.Next)
+			if tt.truncated {
+				require.Empty(t, records)
+			} else {
+				require.Len(t, records, int(10-tt.from))
+			}
+		})
+	}
 }
 
 func TestAnElectionThatLosesNothingIsNoCut(t *testing.T) {

@@ -40,9 +40,10 @@ type topicAnswer struct {
 
 // leader is where a partition is read.
 type leader struct {
-	node int32
-	addr string
-	id   offset.TopicID // zero: the broker is too old to tell
+	node  int32
+	epoch int32
+	addr  string
+	id    offset.TopicID // zero: the broker is too old to tell
 }
 
 func newLeaders(l *lookup) *leaders {
@@ -141,7 +142,7 @@ func (a topicAnswer) leader(topic string, partition int32) (leader, error) {
 	if p.leader < 0 || !ok {
 		return leader{id: a.topic.id}, errLeaderless
 	}
-	return leader{node: p.leader, addr: addr, id: a.topic.id}, nil
+	return leader{node: p.leader, epoch: p.epoch, addr: addr, id: a.topic.id}, nil
 }
 
 // signal wakes a loop that waits on a channel of capacity 1.

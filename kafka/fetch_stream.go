@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -47,9 +48,9 @@ type stream struct {
 	live    time.Time // when a fetch was last answered
 	trouble trouble
 	hanging hanging
-	beyond  bool  // the last fetch was beyond the end of the log
-	epoch   int32 // of the leader that wrote what was read last; -1: not known
-	doubt   bool  // what was read last is asked for again, to see whether it is still there
+	beyond  bool // the last fetch was beyond the end of the log
+
+	validation validation
 
 	past *recall // what is read again; nil: the stream reads on and on
 }
@@ -57,7 +58,7 @@ type stream struct {
 func newStream(f *Fetcher, topic string, partition int32, from int64, cancel context.CancelFunc) *stream {
 	return &stream{
 		fetcher: f, topic: topic, partition: partition, cancel: cancel,
-		next: max(0, from), earliest: from < 0, epoch: -1,
+		next: max(0, from), earliest: from < 0,
 		out:   make(chan scheduler.Batch),
 		bytes: f.opts.PartitionBytes,
 	}
@@ -104,7 +105,7 @@ func (s *stream) run(ctx context.Context) {
 // locate finds the partition's broker.
 func (s *stream) locate(ctx context.Context) bool {
 	l, err := s.fetcher.leaders.find(ctx, s.topic, s.partition, s.found)
-	if unknown := (offset.TopicID{}); err == nil && l.id != s.id && l.id != unknown && s.id != unknown {
+	if err == nil && !l.id.Matches(s.id) {
 		err = errRecreated
 	}
 	if err != nil {
@@ -112,7 +113,7 @@ func (s *stream) locate(ctx context.Context) bool {
 		s.fail(ctx, err)
 		return false
 	}
-	s.id = l.id
+	s.id = cmp.Or(l.id, s.id)
 	s.enter(l)
 	return true
 }
@@ -122,7 +123,8 @@ func (s *stream) enter(l leader) {
 	s.node = s.fetcher.attach(l.addr)
 	s.wish = &wish{topic: s.topic, partition: s.partition, past: s.past != nil, reply: make(chan answer, 1)}
 	s.live = time.Now()
-	s.doubt = s.epoch >= 0
+	s.validation.leader = l.epoch
+	s.validation.request(s.next)
 	if s.poll == pollTail {
 		s.poll = pollQuick
 	}
@@ -145,8 +147,8 @@ func (s *stream) leave() {
 func (s *stream) fetch(ctx context.Context) (answer, bool) {
 	w := s.wish
 	w.poll, w.from, w.bytes = s.poll, s.next, s.bytes
-	if s.doubt {
-		w.from--
+	if s.validation.needed {
+		w.from = s.validation.reached.Next - 1
 	}
 	w.start, w.end, w.heard = s.start, s.end, s.heard
 	s.node.ask(w)
@@ -186,9 +188,8 @@ func (s *stream) moved(ctx context.Context) bool {
 // piece by piece: all partitions may have a response at the same time, and unpacked one
 // may be many times as large.
 func (s *stream) take(ctx context.Context, part *part) {
-	if s.regrown(part) {
+	if !s.validate(ctx, part) {
 		part.release()
-		s.readAgain(ctx)
 		return
 	}
 	s.start, s.end = part.LogStartOffset, stableEnd(part)
@@ -225,7 +226,9 @@ func (s *stream) piece(into *sheet, part *part) page {
 // pass moves the position and passes on what was before it.
 func (s *stream) pass(ctx context.Context, p page, b scheduler.Batch) {
 	progress := p.next > s.next
-	s.next, s.epoch = p.next, max(s.epoch, p.epoch)
+	if s.next = p.next; progress {
+		s.validation.advance(p.next, p.epoch)
+	}
 	s.bytes = s.fetcher.opts.PartitionBytes
 	s.poll = pollTail
 	if s.next < s.end {
@@ -259,7 +262,7 @@ func (s *stream) empty(ctx context.Context, part *part) {
 // deliver hands a batch over and waits until it is taken. The position and bounds are
 // filled in.
 func (s *stream) deliver(ctx context.Context, b scheduler.Batch) {
-	b.Next, b.LogStart, b.LogEnd = s.next, s.start, s.end
+	b.Next, b.LogStart, b.LogEnd, b.Reached = s.next, s.start, s.end, s.validation.reached
 	b.Hanging = s.hanging.transaction(s.fetcher.opts.HangingAfter, time.Now())
 	timer := time.NewTimer(settleTime)
 	defer timer.Stop()

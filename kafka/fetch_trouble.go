@@ -104,8 +104,8 @@ func (s *stream) noResponse(ctx context.Context, err error) {
 func (s *stream) refused(ctx context.Context, code sarama.KError) {
 	switch code {
 	case sarama.ErrOffsetOutOfRange:
-		if s.doubt {
-			s.doubt = false // The position itself may be in range.
+		if s.validation.needed {
+			s.findTruncation(ctx)
 			return
 		}
 		s.outOfRange(ctx)
@@ -122,8 +122,7 @@ func (s *stream) refused(ctx context.Context, code sarama.KError) {
 
 // outOfRange finds out on which side of the log the position is. Retention and
 // deletion of records move the start past it; a lost log, or one restored from an older
-// copy, ends before it. The latter is believed only when a second broker lookup gives
-// the same, as a leader that has just been elected may not know its end yet.
+// copy, ends before it.
 func (s *stream) outOfRange(ctx context.Context) {
 	bounds, err := s.bounds(ctx)
 	switch {
@@ -140,10 +139,9 @@ func (s *stream) outOfRange(ctx context.Context) {
 			lost = 0
 		}
 		s.move(ctx, bounds, bounds.Start, scheduler.Batch{Lost: lost})
-	case s.next > bounds.End && s.beyond:
-		s.move(ctx, bounds, bounds.Stable, scheduler.Batch{Truncated: true})
+	case s.next > bounds.End:
+		s.findTruncation(ctx)
 	default:
-		s.beyond = s.next > bounds.End
 		s.leave()
 		s.fail(ctx, fmt.Errorf("offset %d is out of range (log is %d to %d)", s.next, bounds.Start, bounds.End))
 	}

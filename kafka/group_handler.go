@@ -98,7 +98,7 @@ func (g *Group) claims(ctx context.Context, assigned map[string][]int32) ([]sche
 			continue
 		}
 		at := found[p]
-		c := scheduler.Claim{Topic: p.topic, Partition: p.partition, TopicID: state.ID, Committed: at.offset, Metadata: at.metadata}
+		c := scheduler.Claim{Topic: p.topic, Partition: p.partition, TopicID: state.ID, Committed: at.offset, Metadata: at.metadata, Epoch: at.epoch}
 		if at.offset < 0 {
 			c.KeptFor = kept
 		}

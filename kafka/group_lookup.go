@@ -251,6 +251,11 @@ type topicState struct {
 	Err        error   // why there are none
 }
 
+// deleted says that the topic with that id is gone, whether or not its name exists again.
+func (t topicState) deleted(id offset.TopicID) bool {
+	return errors.Is(t.Err, sarama.ErrUnknownTopicOrPartition) || !t.ID.Matches(id)
+}
+
 // topics describes topics by name; without names, all of them.
 func (l *lookup) topics(ctx context.Context, names ...string) (map[string]topicState, error) {
 	m, err := l.metadata(ctx, names...)

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/IBM/sarama"
+
+	"delay-scheduler/offset"
 )
 
 // offsetsTimeout bounds one look at the group's offsets.
@@ -16,6 +18,7 @@ const offsetsTimeout = 3 * time.Second
 type committedOffset struct {
 	offset   int64
 	metadata string
+	epoch    offset.Epoch
 }
 
 // offsets reads what the group has committed, once. Offsets that a transaction has
@@ -48,7 +51,7 @@ func (c *groupCoordinator) offsets(ctx context.Context, places []place) (map[pla
 		}
 		switch block.Err {
 		case sarama.ErrNoError:
-			found[p] = committedOffset{block.Offset, block.Metadata}
+			found[p] = committedOffset{block.Offset, block.Metadata, offset.EpochOf(block.LeaderEpoch)}
 		case sarama.ErrUnknownTopicOrPartition:
 			found[p] = committedOffset{offset: -1} // deleted since it was claimed
 		default:

@@ -130,7 +130,9 @@ func changed(base map[string]topicBase, now topicView) string {
 		switch {
 		case !ok:
 			return fmt.Sprintf("topic %s is new", name)
-		case b.id != state.ID:
+		case b.id == offset.TopicID{} && state.ID != b.id:
+			return fmt.Sprintf("topic %s has a topic id now", name)
+		case !b.id.Matches(state.ID):
 			return fmt.Sprintf("topic %s was deleted and made again", name)
 		case len(state.Partitions) > b.count:
 			return fmt.Sprintf("topic %s has more partitions", name)

@@ -32,6 +32,7 @@ type topicMetadata struct {
 type partitionMetadata struct {
 	err      error // nil or a sarama.KError
 	leader   int32 // -1: none
+	epoch    int32 // of the leader
 	replicas []int32
 	inSync   []int32
 }
@@ -113,7 +114,7 @@ func readTopic(t *sarama.TopicMetadata) topicMetadata {
 		partitions: make(map[int32]partitionMetadata, len(t.Partitions)),
 	}
 	for _, p := range t.Partitions {
-		tm.partitions[p.ID] = partitionMetadata{err: kafkaError(p.Err), leader: p.Leader, replicas: p.Replicas, inSync: p.Isr}
+		tm.partitions[p.ID] = partitionMetadata{err: kafkaError(p.Err), leader: p.Leader, epoch: p.LeaderEpoch, replicas: p.Replicas, inSync: p.Isr}
 	}
 	return tm
 }

@@ -6,7 +6,6 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
 )
 
 // adoptAfter is how many records that are not meant for us a partition may begin with
@@ -15,36 +14,20 @@ const adoptAfter = 1000
 
 // candidacy is the state of a partition of which it is not known yet whether it is ours:
 // only a pattern matches its topic, and nothing was committed for it. Another framework's
-// orders-retry would be emptied into a dead-letter topic (design.md section 4,
-// subscription). While it lasts, nothing is stored or sent, and what is committed says
+// orders-retry would be emptied into a dead-letter topic.
+// While it lasts, nothing is stored or sent, and what is committed says
 // no more than that the partition is ours to look at.
 type candidacy struct {
 	open bool  // undecided
-	from int64 // where the partition began when it was first read; -1: it was not
+	from int64 // offset of the first record, or the position while there is none; -1: nothing was read
 	seen int   // records that are not meant for us
 	over bool  // nothing more is read: another program's
 
 	rules *delay.Rules
 }
 
-func newCandidacy(c Claim, s Source) candidacy {
-	return candidacy{open: s.Candidate && c.Committed < 0, from: -1, rules: s.Rules}
-}
-
-// unmarked takes the commit of a candidate for what it is worth: none. So it does with that
-// of a topic which was deleted and made again: brokers drop those, but a loop of the old
-// topic may have committed once more, by name. It says nothing of the new log, and what that
-// has is new to the group, however old its timestamps are.
-func (c Claim) unmarked() Claim {
-	unknown := offset.TopicID{} // of a broker that is too old to tell
-	written, err := offset.Inspect(c.Metadata)
-	switch {
-	case c.Metadata == offset.Candidate:
-		c.Committed, c.Metadata = -1, ""
-	case err == nil && written.TopicID != c.TopicID && written.TopicID != unknown && c.TopicID != unknown:
-		c.Committed, c.Metadata, c.KeptFor = -1, "", 0
-	}
-	return c
+func newCandidacy(committed bool, s Source) candidacy {
+	return candidacy{open: s.Candidate && !committed, from: -1, rules: s.Rules}
 }
 
 // ours says whether a batch settles that the partition is ours.
@@ -54,7 +37,10 @@ func (c *candidacy) ours(b *Batch) bool {
 			return true
 		}
 	}
-	if c.from < 0 {
+	if b.Truncated && b.Next <= c.from {
+		c.seen = 0
+	}
+	if c.seen == 0 { // Aborted records and transaction markers are no lag.
 		c.from = b.Next
 		if len(b.Records) > 0 {
 			c.from = b.Records[0].Offset
@@ -90,7 +76,7 @@ func (p *partition) examine(b *Batch) bool {
 	// Those that were passed over are ours too, and malformed.
 	p.log.Info("a record came that is meant for us: the topic is ours", zap.Int("passed_over", c.seen))
 	p.stream.Close()
-	p.stream = p.s.parts.Log.Open(p.claim.Topic, p.claim.Partition, c.from)
+	p.stream = p.open(c.from)
 	c.seen = 0
 	return false
 }

@@ -110,6 +110,7 @@ func (p *partition) commit(boot time.Duration) {
 	sent, results := c.sent, c.results
 	p.session.Commit([]Commit{{
 		Topic: p.claim.Topic, Partition: p.claim.Partition, Offset: sent.offset, Metadata: sent.metadata,
+		Epoch: p.reached.Epoch, TopicID: p.claim.TopicID,
 		// One commit is in flight at a time and the channel holds one, so this never blocks.
 		Done: func(err error) { results <- commitResult{sent, err} },
 	}})
@@ -150,10 +151,7 @@ func (p *partition) committed(r commitResult) {
 		p.log.Info("the generation is over", zap.String("session", p.session.ID()))
 		p.stopSending(boot)
 	case errors.Is(r.err, ErrGone):
-		c.fenced = true
-		p.log.Warn("the topic was deleted: what was pending of it is given up", zap.Int("pending", p.tracker.Pending()))
-		p.port.Withdraw()
-		p.setPhase(gone, boot)
+		p.topicDeleted()
 	case errors.Is(r.err, ErrMetadataTooLarge):
 		c.limit = max(len(r.commit.metadata)/2, 64)
 		p.log.Warn("the broker takes less commit metadata", zap.Int("limit", c.limit))

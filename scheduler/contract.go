@@ -34,6 +34,9 @@ type Batch struct {
 	// Truncated says that the log was cut below the position, whether it has grown again
 	// since or not; reading goes on where it was cut.
 	Truncated bool
+	// Reached is the furthest position read, including the one that the stream resumed. In a
+	// Truncated batch a known epoch proves that the records below Next are unchanged.
+	Reached offset.Position
 	// Hanging is a transaction that has been open for too long; nil: none. LogEnd is
 	// where it begins, and nothing behind it can be read.
 	Hanging *Transaction
@@ -69,6 +72,14 @@ type Log interface {
 	Open(topic string, partition int32, from int64) Stream
 }
 
+// Resumer is a Log that also detects truncation that happened while no stream was open.
+type Resumer interface {
+	// Resume is Open for the topic with that id, of which an earlier reader reached a position.
+	// If the log was truncated below it, a Truncated batch comes before any record. Reading
+	// then continues at the truncation point, even if that is above from.
+	Resume(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position) Stream
+}
+
 // Range is a run of offsets: From up to and without Below.
 type Range struct {
 	From, Below int64
@@ -100,6 +111,10 @@ type Commit struct {
 	Offset    int64
 	Metadata  string
 	Done      func(error)
+	// Epoch is the latest leader epoch of all records that Offset and Metadata describe.
+	Epoch offset.Epoch
+	// TopicID, if set, makes the commit end with ErrGone if the topic was recreated.
+	TopicID offset.TopicID
 }
 
 // Session is one membership generation of the group.
@@ -120,6 +135,11 @@ type Claim struct {
 	// KeptFor is how long the brokers keep commits that nobody renews (their
 	// offsets.retention.minutes), where there is no commit.
 	KeptFor time.Duration
+	// Epoch is the leader epoch of the commit.
+	Epoch offset.Epoch
+	// OtherGroup names another scheduler group that has read the partition, where this one has
+	// no commit. Overdue records are then held.
+	OtherGroup string
 }
 
 // How a commit ends when it is not stored.

@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"delay-scheduler/offset"
 )
 
 // fakeClock is the bubble's clock with a step added to wall time, and time that
@@ -47,6 +49,8 @@ type fakeGroup struct {
 	generation int
 	offset     int64
 	metadata   string
+	epoch      offset.Epoch
+	topicID    offset.TopicID
 	count      int
 	fail       func(Commit) error
 	patience   time.Duration // after which a commit that fails does so
@@ -55,7 +59,7 @@ type fakeGroup struct {
 	stamped    time.Time // when the last commit was taken
 }
 
-func newFakeGroup() *fakeGroup { return &fakeGroup{offset: -1} }
+func newFakeGroup() *fakeGroup { return &fakeGroup{offset: -1, topicID: offset.TopicID{1}} }
 
 func (g *fakeGroup) next() *fakeSession {
 	g.mu.Lock()
@@ -71,8 +75,9 @@ func (g *fakeGroup) committed() (int64, string, int) {
 }
 
 func (g *fakeGroup) claim() Claim {
-	o, m, _ := g.committed()
-	return Claim{Topic: "a-delay", TopicID: [16]byte{1}, Committed: o, Metadata: m, KeptFor: g.keptFor}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return Claim{Topic: "a-delay", TopicID: g.topicID, Committed: g.offset, Metadata: g.metadata, Epoch: g.epoch, KeptFor: g.keptFor}
 }
 
 // refuse has every commit end with an error; nil: no more.
@@ -102,7 +107,7 @@ func (s *fakeSession) Commit(commits []Commit) {
 		case s.generation != s.g.generation:
 			err = ErrFenced
 		default:
-			s.g.offset, s.g.metadata = c.Offset, c.Metadata
+			s.g.offset, s.g.metadata, s.g.epoch = c.Offset, c.Metadata, c.Epoch
 			s.g.count++
 			s.g.stamped = time.Now()
 			s.g.log = append(s.g.log, c.Offset)

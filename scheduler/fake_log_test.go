@@ -22,6 +22,7 @@ type fakeTopic struct {
 	start   int64   // of the log
 	keys    int64   // how many there are; 0: one
 	recall  recallFaults
+	cuts    []int64 // where each leader epoch ended
 }
 
 func newFakeTopic() *fakeTopic { return &fakeTopic{changed: make(chan struct{})} }
@@ -31,7 +32,12 @@ type fakeLogs map[string]*fakeTopic
 
 // Open implements Log.
 func (f fakeLogs) Open(topic string, partition int32, from int64) Stream {
-	return f[topic].Open(topic, partition, from)
+	return f.Resume(topic, partition, offset.TopicID{}, from, offset.Position{})
+}
+
+// Resume implements Resumer.
+func (f fakeLogs) Resume(topic string, _ int32, _ offset.TopicID, from int64, reached offset.Position) Stream {
+	return f[topic].open(from, reached)
 }
 
 // Recall implements Recaller.
@@ -95,16 +101,16 @@ func (f *fakeTopic) truncate(end int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.records = slices.DeleteFunc(f.records, func(r delay.Record) bool { return r.Offset >= end })
-	f.end = end
+	f.end, f.cuts = end, append(f.cuts, end)
 	close(f.changed)
 	f.changed = make(chan struct{})
 }
 
-func (f *fakeTopic) from(o int64) (recs []delay.Record, end int64, changed chan struct{}) {
+func (f *fakeTopic) from(o int64) (recs []delay.Record, end int64, cuts []int64, changed chan struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	i, _ := slices.BinarySearchFunc(f.records, o, func(r delay.Record, o int64) int { return int(r.Offset - o) })
-	return slices.Clone(f.records[i:min(i+500, len(f.records))]), f.end, f.changed
+	return slices.Clone(f.records[i:min(i+500, len(f.records))]), f.end, f.cuts, f.changed
 }
 
 func header(k, v string) delay.Header { return delay.Header{Key: []byte(k), Value: []byte(v)} }
@@ -117,14 +123,13 @@ func (f *fakeTopic) tell(b Batch) {
 	f.last.batches <- b
 }
 
-// Open implements Log.
-func (f *fakeTopic) Open(_ string, _ int32, from int64) Stream {
+func (f *fakeTopic) open(from int64, reached offset.Position) Stream {
 	s := &fakeStream{batches: make(chan Batch, 1), quit: make(chan struct{})}
 	f.mu.Lock()
 	f.opened = append(f.opened, from)
 	f.last = s
 	f.mu.Unlock()
-	go s.feed(f, max(from, 0))
+	go s.feed(f, max(from, 0), reached)
 	return s
 }
 
@@ -134,23 +139,27 @@ type fakeStream struct {
 	once    sync.Once
 }
 
-func (s *fakeStream) feed(f *fakeTopic, next int64) {
+func (s *fakeStream) feed(f *fakeTopic, next int64, reached offset.Position) {
 	f.mu.Lock()
 	start, end := f.start, f.end
 	f.mu.Unlock()
 	if next < start { // Nothing can be read there, so the first news is where the log begins.
-		s.batches <- Batch{Next: start, LogStart: start, LogEnd: end}
+		s.batches <- Batch{Next: start, LogStart: start, LogEnd: end, Reached: reached}
 		next = start
 	}
-	if _, end, _ := f.from(next); next == end { // As a broker tells the bounds of the log.
-		s.batches <- Batch{Next: end, LogEnd: end}
+	if _, end, _, _ := f.from(next); next == end { // As a broker tells the bounds of the log.
+		s.batches <- Batch{Next: end, LogEnd: end, Reached: reached}
 	}
 	for {
-		recs, end, changed := f.from(next)
-		if next > end {
-			next = end
+		recs, end, cuts, changed := f.from(next)
+		cut := end
+		if reached.Epoch.Known() {
+			cut = slices.Min(append([]int64{end}, cuts[reached.Epoch.Number():]...))
+		}
+		if cut < reached.Next || next > end {
+			next, reached = cut, reached.Below(cut)
 			select {
-			case s.batches <- Batch{Next: end, LogEnd: end, Truncated: true}:
+			case s.batches <- Batch{Next: cut, LogEnd: end, Truncated: true, Reached: reached}:
 			case <-s.quit:
 				return
 			}
@@ -162,7 +171,10 @@ func (s *fakeStream) feed(f *fakeTopic, next int64) {
 			if len(recs) == 500 {
 				b.Next = recs[len(recs)-1].Offset + 1
 			}
-			next = b.Next
+			if next = b.Next; next > reached.Next {
+				reached = offset.Position{Next: next, Epoch: offset.EpochOf(int32(len(cuts)))}
+			}
+			b.Reached = reached
 			select {
 			case s.batches <- b:
 			case <-s.quit:

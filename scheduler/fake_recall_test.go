@@ -86,7 +86,7 @@ func (s *fakeRecall) unstuck(f *fakeTopic) bool {
 // recallBatch is one fetch within a range.
 func (f *fakeTopic) recallBatch(from int64, r Range) Batch {
 	below := r.Below
-	records, end, _ := f.from(from)
+	records, end, _, _ := f.from(from)
 	f.mu.Lock()
 	start := f.start
 	f.mu.Unlock()

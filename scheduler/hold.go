@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"fmt"
 	"time"
 
 	"go.uber.org/zap"
@@ -9,28 +10,53 @@ import (
 	"delay-scheduler/offset"
 )
 
-// holdStart holds what a group that has no commit finds overdue in a log older than
-// commits are kept: it may be a group that lost its commits, and then all of that was
-// sent long ago (design.md section 4, start positions).
+// holdStart holds the overdue records of a partition without a usable commit, if they may
+// have been delivered before.
 //
 // The first record decides, not the first batch: that has none where retention has moved
 // the log's start. What was written since the claim is new, whatever its timestamp.
 func (p *partition) holdStart(b *Batch, wall time.Time) {
-	if p.known || p.claim.Committed >= 0 || p.claim.KeptFor <= 0 || len(b.Records) == 0 || p.tracker.Hold() != nil {
+	if p.known || p.claim.Committed >= 0 || len(b.Records) == 0 || p.tracker.Hold() != nil {
 		return
 	}
 	first := &b.Records[0]
-	if first.Offset >= p.rebuild.target {
-		return
-	}
-	age := wall.Sub(time.UnixMilli(first.Timestamp))
-	if age <= p.claim.KeptFor {
+	cause := p.holdCause(wall.Sub(time.UnixMilli(first.Timestamp)))
+	if cause == "" || first.Offset >= p.rebuild.target {
 		return
 	}
 	p.tracker.SetHold(&offset.Hold{From: first.Offset, Below: b.LogEnd, Due: wall.UnixMilli()})
 	p.commits.dirty = true
-	p.log.Error("no commit, and records older than commits are kept: what is overdue is held until somebody decides (scheduler offsets accept)",
-		zap.Duration("oldest", age), zap.Duration("commits_kept_for", p.claim.KeptFor), zap.Int64("below", b.LogEnd))
+	p.log.Error("overdue records may have been delivered before: they are held until you run scheduler offsets accept",
+		zap.String("cause", cause), zap.Int64("from", first.Offset), zap.Int64("below", b.LogEnd))
+	if p.start.copied && first.AppendTime {
+		p.log.Warn("the topic uses LogAppendTime: delays of mirrored records count from the time of copying, " +
+			"so a record that was delivered may look pending and be sent again; use CreateTime on mirror topics")
+	}
+}
+
+// holdCause says why a log of that age may have been delivered before; empty: no reason.
+func (p *partition) holdCause(age time.Duration) string {
+	switch c := &p.claim; {
+	case p.start.copied:
+		return "the commit was written for another topic id: a mirror copied it, or the topic was recreated"
+	case c.OtherGroup != "":
+		return fmt.Sprintf("this group has no commit, and scheduler group %q has read the partition", c.OtherGroup)
+	case c.KeptFor > 0 && age > c.KeptFor:
+		return fmt.Sprintf("this group has no commit, the first record is %v old, and commits expire after %v", age.Round(time.Second), c.KeptFor)
+	}
+	return ""
+}
+
+// liftEmptyHold ends a hold whose range was read and had no overdue record: there is nothing
+// to decide.
+func (p *partition) liftEmptyHold() {
+	h := p.tracker.Hold()
+	if h == nil || h.Decided || h.Due == offset.Everything || p.kept > 0 || p.tracker.Next() < h.Below {
+		return
+	}
+	p.tracker.SetHold(nil)
+	p.commits.dirty = true
+	p.log.Info("no record was overdue: nothing is held")
 }
 
 // holdLog holds all that there is of a log that ends before the committed offset. It

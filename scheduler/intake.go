@@ -25,6 +25,9 @@ func (p *partition) accept(b Batch) {
 		p.renew(b.Next, func() { p.startOver(&b) })
 		return
 	}
+	if b.Err == nil {
+		p.reached = b.Reached
+	}
 	p.batch, p.at, p.have = b, 0, true
 }
 
@@ -46,7 +49,8 @@ func (p *partition) fetchState(b Batch) {
 	}
 	if b.Truncated {
 		p.metrics.truncated.Inc()
-		p.log.Error("the log was cut below the position: truncated or restored", zap.Int64("at", b.Next), zap.Int64("position", p.tracker.Next()))
+		p.log.Error("the source log was truncated: Kafka has lost the records from that offset on", zap.Int64("at", b.Next),
+			zap.Int64("position", max(p.tracker.Next(), p.reached.Next)))
 	}
 }
 
@@ -54,7 +58,9 @@ func (p *partition) fetchState(b Batch) {
 // the offsets below stays known; offsets from there on will be given to other records,
 // so nothing that is pending or in flight may be completed under its old offset.
 func (p *partition) startOver(b *Batch) {
-	unknown := !p.started
+	unknown := !p.started && b.Next < p.start.from && !b.Reached.Epoch.Known()
+	p.reached = b.Reached
+	p.reportLoss(p.tracker.PendingFrom(b.Next), "the source log was truncated")
 	p.retries.cut(b.Next)
 	p.again(p.tracker.Snapshot().Below(b.Next), min(p.tracker.Low(), b.Next))
 	if unknown {
@@ -68,6 +74,7 @@ func (p *partition) renew(cut int64, how func()) {
 	p.s.forgetFrom(place{p.claim.Topic, p.claim.Partition}, cut)
 	if p.renewal == nil {
 		p.renewal, p.cut, p.renewBy = how, cut, p.s.parts.Clock.Boot()+patience
+		p.reached = p.reached.Below(cut)
 		p.port.Withdraw()
 	}
 }
@@ -110,7 +117,7 @@ func (p *partition) again(known *offset.Set, from int64) {
 	if p.stopping {
 		return
 	}
-	p.stream = p.s.parts.Log.Open(p.claim.Topic, p.claim.Partition, from)
+	p.stream = p.open(from)
 	if p.phase == running || p.phase == lingering {
 		p.port.Resume()
 	}
@@ -157,6 +164,7 @@ func (p *partition) endBatch(boot time.Duration) {
 			p.s.parts.Clock.stamped(time.UnixMilli(b.Records[n-1].Timestamp), anyAge)
 		}
 	}
+	p.liftEmptyHold()
 	p.rebuilt(b, boot)
 	p.retries.tell(b.Records)
 	b.GiveBack()
@@ -183,7 +191,7 @@ func (p *partition) resumeReading() {
 		p.account.Release(room)
 	}
 	p.stalled, p.room.full = false, false
-	p.stream = p.s.parts.Log.Open(p.claim.Topic, p.claim.Partition, p.from())
+	p.stream = p.open(p.from())
 	p.log.Info("reading goes on", zap.Int64("next", p.from()))
 }
 

@@ -51,7 +51,7 @@ func (p *partition) begin() {
 	boot := p.s.parts.Clock.Boot()
 	p.commits.results = make(chan commitResult, 1)
 	p.rebuild = beginRebuild(boot)
-	p.stream = p.s.parts.Log.Open(p.claim.Topic, p.claim.Partition, p.from())
+	p.stream = p.open(p.from())
 	p.log.Info("partition claimed", zap.Int64("committed", p.claim.Committed), zap.Bool("completed_set", p.tracker.Restoring()))
 }
 

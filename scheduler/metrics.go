@@ -27,7 +27,7 @@ func newMetrics(s *Scheduler, reg prometheus.Registerer) *metrics {
 		inDoubt:         counter("in_doubt_records_total", "Sends that were unanswered when their partition was given up; they may be sent again."),
 		skipped:         counter("skipped_as_done_records_total", "Records found done when a partition was rebuilt."),
 		lost:            counter("lost_offsets_total", "Offsets deleted from a source before they were read."),
-		truncated:       counter("truncated_logs_total", "Positions found beyond the end of a log."),
+		truncated:       counter("truncated_logs_total", "Truncations of a source log below what was read of it."),
 		future:          counter("future_timestamp_records_total", "Records whose producer timestamp is ahead of our clock by more than clock.max_skew."),
 		stalls:          counter("budget_stalls_total", "How often a partition stopped reading because memory.budget was used up."),
 		dropped:         counter("completed_set_dropped_records_total", "Completions that did not fit into the commit metadata; they are sent again after a crash."),
@@ -36,7 +36,7 @@ func newMetrics(s *Scheduler, reg prometheus.Registerer) *metrics {
 		rebalances:      counter("rebalances_total", "Assignments received from the group."),
 		spilled:         counter("payloads_given_up_total", "Payloads of pending records given up for memory; they are read back before they are due."),
 		recalled:        counter("payloads_read_back_total", "Payloads read back from the source."),
-		gone:            counter("gone_records_total", "Pending records that the source did not hold any more when they were due."),
+		gone:            counter("gone_records_total", "Pending records lost to retention, log truncation or deletion of their source."),
 		passes:          counter("recall_passes_total", "Passes over a source to read payloads back."),
 		rebuild: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Namespace: namespace, Name: "rebuild_seconds", Help: "Time from a claim until its buckets were rebuilt.",

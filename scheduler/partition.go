@@ -27,7 +27,7 @@ const (
 	leaseShare   = 0.7                    // of the silence that the group allows; it is renewed after a third
 	leapGrace    = 2 * time.Second        // after a leap of the clock: a lease that is over is no trouble yet
 	commitRetry  = 500 * time.Millisecond // after a commit that the coordinator did not take
-	lingerAfter  = 700 * time.Millisecond // a re-forming group normally needs less (design.md section 4)
+	lingerAfter  = 700 * time.Millisecond // a re-forming group normally needs less
 	stuckAfter   = 10 * time.Second       // a loop that has not turned for this long is reported
 	overdueGrace = 1000                   // ms after which a due record that is not in flight is counted
 )
@@ -37,6 +37,7 @@ const (
 type partition struct {
 	s       *Scheduler
 	claim   Claim
+	start   start
 	source  Source
 	log     *zap.Logger
 	metrics *metrics
@@ -48,6 +49,8 @@ type partition struct {
 	lanes   *laneTable
 	port    Port
 
+	// reached covers every offset that the tracker knows of. Its epoch is committed.
+	reached offset.Position
 	stream  Stream
 	batch   Batch // what is being taken in
 	at      int   // position within batch.Records
@@ -135,9 +138,10 @@ func (p phase) String() string {
 type command func(p *partition)
 
 func newPartition(s *Scheduler, c Claim, src Source) *partition {
+	c, start := startOf(c)
 	log := s.log.With(zap.String("topic", c.Topic), zap.Int32("partition", c.Partition))
 	p := &partition{
-		s: s, claim: c, source: src, log: log, metrics: s.metrics,
+		s: s, claim: c, start: start, source: src, log: log, metrics: s.metrics,
 		account:  s.parts.Budget.Open(),
 		index:    bucket.New(),
 		parser:   delay.NewParser(c.Topic, src.Rules),
@@ -152,50 +156,14 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 	}
 	p.commits.limit = s.opts.MetadataLimit
 	_, _, p.leaps = s.parts.Clock.read()
-	p.candidate = newCandidacy(c, src)
+	p.candidate = newCandidacy(c.Committed >= 0 || start.copied, src)
 	p.retries, p.givenUp = newRetries(s.metrics, c.Topic, src), newGivenUp(s.metrics, c.Topic, src)
-	p.tracker = s.newTracker(c, src, max(c.Committed, 0))
+	p.tracker = s.newTracker(c, src, max(start.from, 0))
 	return p
 }
 
 func (s *Scheduler) newTracker(c Claim, src Source, start int64) *offset.Tracker {
 	return offset.New(offset.Options{TopicID: c.TopicID, Start: start, Nonce: s.nonce, Fingerprint: src.Fingerprint})
-}
-
-// restore tells the completed set what was done before. Metadata that cannot be
-// read is "nothing known": at least once allows it, and it is said.
-func (p *partition) restore(also []*offset.Set) {
-	set, err := offset.Decode(p.claim.Metadata, p.claim.TopicID, p.claim.Committed)
-	if err != nil && p.claim.Committed >= 0 && p.claim.Metadata != "" {
-		p.metrics.metadataRefused.Inc()
-		p.log.Warn("commit metadata is not used: records sent before may be sent again", zap.Error(err))
-	}
-	if err != nil && p.claim.Committed >= 0 {
-		// Somebody moved the offset by hand, or another program committed: what this
-		// process remembers of the partition would defeat that.
-		also = nil
-	}
-	if err != nil || faultForget {
-		set = nil
-	}
-	if set != nil {
-		p.tracker.SetHold(set.Hold)
-		p.retries.countFrom(set.Reached())
-	}
-	if set != nil || len(also) > 0 {
-		p.tracker.Restore(set, also...)
-	}
-}
-
-// from is where reading begins: the position reached, or the log's start.
-func (p *partition) from() int64 {
-	switch {
-	case p.started:
-		return p.tracker.Next()
-	case p.claim.Committed >= 0:
-		return p.claim.Committed
-	}
-	return -1
 }
 
 // do hands a command to the loop; it is false when the loop has ended.

@@ -102,6 +102,9 @@ func (p *partition) drain(o *order) {
 	if o.stop {
 		p.stopping = true
 		p.stopReading()
+	} else if !p.stopping && p.tracker.Pending() > 0 {
+		// A recreated topic causes a rebalance. The commit finds that out before the partition moves.
+		p.commits.dirty = true
 	}
 	if p.phase == running || p.phase == lingering || p.phase == held {
 		p.setPhase(draining, p.s.parts.Clock.Boot())
@@ -155,6 +158,9 @@ func (p *partition) quiesce() {
 func (p *partition) adopt(s Session, c Claim) bool {
 	mine := p.commits.accepted.is(c.Committed, c.Metadata) || p.commits.sent.is(c.Committed, c.Metadata)
 	never := p.commits.accepted.session == nil && c.Committed == p.claim.Committed && c.Metadata == p.claim.Metadata
+	if !c.TopicID.Matches(p.claim.TopicID) {
+		p.topicDeleted()
+	}
 	if p.phase == gone || c.TopicID != p.claim.TopicID || !(mine || never) {
 		return false
 	}

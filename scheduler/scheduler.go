@@ -69,9 +69,9 @@ type place struct {
 
 // remembered is what a lost partition had completed and could not commit.
 type remembered struct {
-	id    offset.TopicID
-	set   *offset.Set
-	turns int // assignments it has outlived
+	reached offset.Position
+	set     *offset.Set
+	turns   int // assignments it has outlived
 }
 
 // rememberFor is the number of assignments over which uncommitted completions are
@@ -268,7 +268,7 @@ func (s *Scheduler) ask(p *partition, q func(p *partition) bool) bool {
 }
 
 func (s *Scheduler) start(at place, session Session, c Claim) {
-	p := newPartition(s, c.unmarked(), s.opts.Source(c.Topic))
+	p := newPartition(s, c, s.opts.Source(c.Topic))
 	s.mu.Lock()
 	if s.stopping { // A stop that has begun since Assign looked would not wait for it.
 		s.mu.Unlock()
@@ -276,15 +276,10 @@ func (s *Scheduler) start(at place, session Session, c Claim) {
 		p.account.Close()
 		return
 	}
-	var also []*offset.Set
-	for _, r := range s.memory[at] {
-		if r.id == c.TopicID {
-			also = append(also, r.set)
-		}
-	}
+	memory := slices.Clone(s.memory[at])
 	s.loops[at] = p
 	s.mu.Unlock()
-	p.restore(also)
+	p.restore(memory)
 	p.begun(session)
 	p.turned.Store(int64(s.parts.Clock.Boot()))
 	s.wg.Go(p.run)
@@ -317,7 +312,7 @@ func (p *partition) remember() *remembered {
 	if p.renewal != nil {
 		set = set.Below(p.cut)
 	}
-	return &remembered{id: p.claim.TopicID, set: set}
+	return &remembered{reached: p.reached, set: set}
 }
 
 // forgetFrom forgets what is remembered of a partition from an offset on, where its log was
@@ -326,7 +321,7 @@ func (s *Scheduler) forgetFrom(at place, cut int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, r := range s.memory[at] {
-		s.memory[at][i].set = r.set.Below(cut)
+		s.memory[at][i].set, s.memory[at][i].reached = r.set.Below(cut), r.reached.Below(cut)
 	}
 }
 

@@ -285,7 +285,7 @@ func (st *PartitionStatus) troubles(subject string) []Trouble {
 		out = append(out, Trouble{TroubleHanging, subject, h.describe()})
 	}
 	if st.lostRecords {
-		out = append(out, Trouble{TroubleGoneRecords, subject, fmt.Sprintf("%d pending records are not in the log any more and cannot be sent: retention or deletion (the log starts at %d)", st.Gone, st.LogStart)})
+		out = append(out, Trouble{TroubleGoneRecords, subject, fmt.Sprintf("%d pending records are not in the log any more and cannot be sent: retention, truncation or deletion (the log starts at %d)", st.Gone, st.LogStart)})
 	}
 	if st.payloadLate {
 		why := cmp.Or(st.payloadErr, "the broker gives fewer than fall due, or memory.budget is too small for that many")
@@ -298,7 +298,7 @@ func (st *PartitionStatus) troubles(subject string) []Trouble {
 }
 
 func (h *Held) describe() string {
-	what := fmt.Sprintf("%d records that were overdue when a group without a commit found them", h.Records)
+	what := fmt.Sprintf("%d overdue records that may have been delivered before (expired commits, another group or a mirror failover)", h.Records)
 	if h.Due == offset.Everything {
 		what = fmt.Sprintf("offsets %d to %d of a log that ended before the committed offset", h.From, h.Below-1)
 	}

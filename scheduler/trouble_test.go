@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"delay-scheduler/offset"
 )
 
 func TestTargetInTroubleHoldsBackNobodyElse(t *testing.T) {
@@ -127,28 +125,6 @@ func TestTruncatedLogIsReadAgainAndItsNewRecordsAreNotTakenForOldOnes(t *testing
 		require.EqualValues(t, 90, o)
 		require.Zero(t, w.s.parts.Budget.Used())
 	})
-}
-
-// A loop of the old topic may commit once more after the new one was made: by name.
-func TestTopicThatWasMadeAgainIsReadFromItsStartWhateverItsPredecessorHadCommitted(t *testing.T) {
-	for name, records := range map[string]int{"shorter than the old one": 3, "longer already": 30} {
-		t.Run(name, func(t *testing.T) {
-			inBubble(t, func(t *testing.T, w *workbench) {
-				w.group.keptFor = week
-				old := offset.New(offset.Options{TopicID: offset.TopicID{9}, Start: 10}).Encode(4096)
-				w.group.offset, w.group.metadata = old.Offset, old.Metadata
-				for range records {
-					w.topic.addOld("a", 2*week, time.Second)
-				}
-				w.start()
-				w.after(2 * time.Second)
-				require.Len(t, w.out.all(), records)
-				require.Nil(t, w.held())
-				o, _, _ := w.group.committed()
-				require.EqualValues(t, records, o)
-			})
-		})
-	}
 }
 
 // What is in flight when a log is cut, or found to hold another record, is answered before

@@ -31,8 +31,10 @@ func newOffsetsAccept() *cobra.Command {
 		Long: `Says what becomes of records that the scheduler holds, because it cannot know whether they were
 sent before:
 
-  - no commit was found, and records older than the brokers keep commits: what was overdue then;
-  - the log ended before the committed offset (truncated, or restored from a copy): all it had.
+  - overdue records, if the group has no commit and the log is older than the brokers keep commits;
+  - overdue records, if the group has no commit and another scheduler group has read the partition;
+  - overdue records, if a mirror copied the commit from another cluster;
+  - the whole log, if it ends before the committed offset and leader epochs do not explain why.
 
 With --overdue send all of it is sent, with --overdue drop none of it, and with --since what is due
 from that time on. The decision is committed to the group <group.id>-accepted; the scheduler carries

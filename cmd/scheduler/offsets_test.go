@@ -51,7 +51,7 @@ func TestMetadataThatIsNotOursIsSaidPlainly(t *testing.T) {
 	r := requireOK(t, scheduler(t, "offsets", "show", "--brokers", brokers, "--group", "g"))
 
 	require.Contains(t, r.out, "orders-delay/0: the metadata is another program's")
-	require.Contains(t, r.out, "orders-delay/1: the commit is of a topic that was deleted and made again")
+	require.Contains(t, r.out, "orders-delay/1: the commit was copied by a mirror, or its topic was recreated")
 	require.Contains(t, r.out, "paid-delay/0: damaged commit metadata")
 	require.Contains(t, r.out, "paid-delay/1: no commit")
 	require.Equal(t, exitFailure, scheduler(t, "offsets", "show", "--brokers", brokers, "--topic", "nope").code)

@@ -16,7 +16,9 @@ func newRoot(stdin io.Reader, stdout, stderr io.Writer) *cobra.Command {
 		Short: "Delivers Kafka records later",
 		Long: `Delivers Kafka records later: a record written to a *-delay topic with the headers
 target-topic and delay-ms (or a failed one to a *-retry topic) reaches its target when
-it is due, to the millisecond, once, also after a restart.
+it is due, never early and at least once. A crash repeats what was sent since the last
+commit; every copy has the same delay-id header. Kafka is the only storage: a record that
+Kafka deletes or loses before it is due can be lost. scheduler check looks for such risks.
 
 Exit codes: 0 it worked, 1 it was tried and did not work, 2 flags, arguments or the
 configuration are wrong.`,
