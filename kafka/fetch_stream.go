@@ -3,6 +3,7 @@ package kafka
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -152,11 +153,15 @@ func (s *stream) fetch(ctx context.Context) (answer, bool) {
 	}
 	w.start, w.end, w.heard = s.start, s.end, s.heard
 	s.node.ask(w)
+	asked := time.Now()
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for {
 		select {
 		case a := <-w.reply:
+			if errors.Is(a.err, errWithheld) {
+				s.trouble.begin(asked) // The wait counts, or each tick would forgive the last failure.
+			}
 			return a, true
 		case <-ctx.Done():
 			return answer{}, false
