@@ -111,6 +111,7 @@ func (p *partition) again(known *offset.Set, from int64) {
 	p.tracker.Restore(known)
 	p.tracker.SetHold(known.Hold)
 	p.kept = 0
+	p.risk.reset()
 	p.endRebuild()
 	p.rebuild = beginRebuild(p.s.parts.Clock.Boot())
 	p.started, p.known, p.commits.dirty = true, true, true
@@ -223,6 +224,7 @@ func (p *partition) index1(rec *delay.Record, wall time.Time) {
 		return
 	}
 	p.checkTimestamp(rec, wall)
+	p.risk.add(rec.Timestamp, due, wall.UnixMilli())
 	if p.retries != nil && ref == nil {
 		p.retries.take(rec, &req, wall.UnixMilli())
 	}

@@ -108,6 +108,7 @@ type partition struct {
 	verdictBy time.Duration // boot time until which what is in flight is awaited for it
 
 	rebuild rebuild
+	risk    retentionRisk
 
 	commands chan command
 	quit     chan struct{} // closed when the loop has ended

@@ -27,6 +27,9 @@ type Options struct {
 	RebalanceTimeout time.Duration
 	// Source gives the rules of a topic. It is asked once a claim.
 	Source func(topic string) Source
+	// Retention returns a topic's retention.ms, or 0 if it is unlimited or unknown. Every loop
+	// calls it a few times a second, so it must not block. It may be nil.
+	Retention func(topic string) time.Duration
 }
 
 // silence is how long a member may be silent and surely is one still.

@@ -46,6 +46,10 @@ type PartitionStatus struct {
 	CommitAge       time.Duration `json:"commit_age_ns"`    // since the last one that was taken
 	CommitError     string        `json:"commit_error,omitempty"`
 	Held            *Held         `json:"held,omitempty"`
+	// AtRisk is an upper bound of the pending records that are due after retention.ms lets
+	// Kafka delete them. AtRiskDelay is the longest of their delays, in ms.
+	AtRisk      int64 `json:"at_risk"`
+	AtRiskDelay int64 `json:"at_risk_delay_ms,omitempty"`
 	// OldestRetry is when that of the pending records of a retry source first failed that has
 	// been failing for longest, in epoch ms; 0: there is none.
 	OldestRetry int64 `json:"oldest_retry_ms,omitempty"`
@@ -123,6 +127,12 @@ func (p *partition) publish(wall time.Time, boot time.Duration) {
 	p.tiers(st, now, boot)
 	p.backlog(st, now)
 	p.retries.show(st, now)
+	var retention time.Duration
+	if of := p.s.opts.Retention; of != nil {
+		retention = of(st.Topic)
+	}
+	st.AtRisk, st.AtRiskDelay = p.risk.count(retention, now)
+	st.AtRisk = min(st.AtRisk, int64(st.Pending))
 	p.snapshot.Store(st)
 }
 
