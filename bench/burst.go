@@ -121,7 +121,7 @@ func (b *bench) allPending(ctx context.Context, p *process, instant time.Time) e
 
 // fire waits until nothing is pending any more, and gives the CPU time that it took.
 func (b *bench) fire(ctx context.Context, p *process, name string) (time.Duration, error) {
-	before, err := usageOf(p.cmd.Process.Pid)
+	before, err := usageOf(p.child.Pid())
 	if err != nil {
 		return 0, err
 	}
@@ -134,7 +134,7 @@ func (b *bench) fire(ctx context.Context, p *process, name string) (time.Duratio
 	if err != nil {
 		return 0, err
 	}
-	after, err := usageOf(p.cmd.Process.Pid)
+	after, err := usageOf(p.child.Pid())
 	return after.cpu - before.cpu, errors.Join(err, profiled())
 }
 

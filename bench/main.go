@@ -24,6 +24,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"delay-scheduler/internal/testproc"
 )
 
 // measurements are all there are, in the order in which they are made.
@@ -130,8 +132,7 @@ func all(ctx context.Context, o options, stderr io.Writer) (r *report, err error
 	}
 	defer func() { err = errors.Join(err, b.clear(err != nil && ctx.Err() == nil)) }()
 	if o.bin == "" {
-		b.o.bin = b.built()
-		if err := build(ctx, b.o.bin); err != nil {
+		if b.o.bin, err = testproc.BuildScheduler(); err != nil {
 			return nil, err
 		}
 	}
@@ -163,9 +164,6 @@ func all(ctx context.Context, o options, stderr io.Writer) (r *report, err error
 	return b.report, errors.Join(append(errs, context.Cause(ctx))...)
 }
 
-// built is where the product goes that is built for this run.
-func (b *bench) built() string { return filepath.Join(b.dir, "scheduler") }
-
 // clear removes the run's files. The scheduler's logs are kept if there are any and
 // they are wanted.
 func (b *bench) clear(wanted bool) error {
@@ -174,9 +172,6 @@ func (b *bench) clear(wanted bool) error {
 		return errors.Join(err, os.RemoveAll(b.dir))
 	}
 	b.say("the scheduler's logs are in %s", b.dir)
-	if err := os.Remove(b.built()); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("remove the scheduler that was built: %w", err)
-	}
 	return nil
 }
 

@@ -74,11 +74,9 @@ func TestLogsAreKeptWhenTheyAreWantedAndThereAreAny(t *testing.T) {
 	b := &bench{dir: t.TempDir(), stderr: io.Discard}
 	log := filepath.Join(b.dir, "x.log")
 	require.NoError(t, os.WriteFile(log, nil, 0o600))
-	require.NoError(t, os.WriteFile(b.built(), nil, 0o600))
 
 	require.NoError(t, b.clear(true))
 	require.FileExists(t, log)
-	require.NoFileExists(t, b.built())
 
 	require.NoError(t, b.clear(false))
 	require.NoDirExists(t, b.dir)

@@ -23,7 +23,7 @@ func (b *bench) memory(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, p.stop()) }()
-	none, err := usageOf(p.cmd.Process.Pid)
+	none, err := usageOf(p.child.Pid())
 	if err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func (b *bench) memory(ctx context.Context) (err error) {
 	if err := pause(ctx, b.o.settle); err != nil {
 		return err
 	}
-	all, err := usageOf(p.cmd.Process.Pid)
+	all, err := usageOf(p.child.Pid())
 	if err != nil {
 		return err
 	}

@@ -73,7 +73,7 @@ func (b *bench) peakPending(ctx context.Context, p *process) (int64, error) {
 	if err := pause(ctx, b.o.settle); err != nil {
 		return 0, err
 	}
-	u, err := usageOf(p.cmd.Process.Pid)
+	u, err := usageOf(p.child.Pid())
 	b.say("  resident %d MiB at most", u.peak>>20)
 	return u.peak, err
 }

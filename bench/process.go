@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"delay-scheduler/internal/port"
+	"delay-scheduler/internal/testproc"
 )
 
 const (
@@ -30,15 +31,6 @@ const (
 	lookClosely = 10 * time.Millisecond
 )
 
-// build builds the product.
-func build(ctx context.Context, bin string) error {
-	out, err := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", bin, "delay-scheduler/cmd/scheduler").CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("build the scheduler: %w\n%s", err, out)
-	}
-	return nil
-}
-
 // process is the scheduler, run as anybody would run it. A killed one can be started
 // again; it has a static membership, so it need not wait for its own ghost.
 type process struct {
@@ -50,9 +42,7 @@ type process struct {
 	retry    string // the policy of a retry source, as YAML; "": none
 	budget   string // memory.budget
 	listen   string
-	cmd      *exec.Cmd
-	done     chan struct{} // closed when it has ended
-	err      error         // how; valid once done is closed
+	child    *testproc.Process
 }
 
 // start runs the product on a source topic and waits until it has all partitions.
@@ -95,22 +85,12 @@ func (p *process) start(ctx context.Context) error {
 	if err := writeConfig(p); err != nil {
 		return err
 	}
-	out, err := os.OpenFile(p.file("log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	// The deadline covers only the start; the caller ends the process.
+	child, err := testproc.Start(exec.CommandContext(context.WithoutCancel(ctx), p.bin, "run", "-c", p.file("yaml")), p.file("log"))
 	if err != nil {
-		return fmt.Errorf("open the scheduler's log: %w", err)
+		return err
 	}
-	defer func() { _ = out.Close() }() // The process has its own.
-	// A deadline is for getting it to run; who started it ends it.
-	cmd, done := exec.CommandContext(context.WithoutCancel(ctx), p.bin, "run", "-c", p.file("yaml")), make(chan struct{})
-	cmd.Stdout, cmd.Stderr = out, out
-	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("start the scheduler: %w", err)
-	}
-	p.cmd, p.done = cmd, done
-	go func() {
-		defer close(done)
-		p.err = cmd.Wait()
-	}()
+	p.child = child
 	return nil
 }
 
@@ -144,22 +124,12 @@ http:
 }
 
 // kill ends it as a crash does.
-func (p *process) kill() {
-	_ = p.cmd.Process.Kill() // It may be gone; then Wait has returned.
-	<-p.done
-}
+func (p *process) kill() { p.child.Kill() }
 
 // stop ends it in order.
 func (p *process) stop() error {
-	_ = p.cmd.Process.Signal(syscall.SIGTERM) // As above.
-	select {
-	case <-p.done:
-	case <-time.After(stopWait):
-		p.kill()
-		return fmt.Errorf("the scheduler did not end within %v of SIGTERM, see %s", stopWait, p.file("log"))
-	}
-	if p.err != nil {
-		return fmt.Errorf("the scheduler ended badly, see %s: %w", p.file("log"), p.err)
+	if err := p.child.Stop(syscall.SIGTERM, stopWait); err != nil {
+		return fmt.Errorf("stop the scheduler, see %s: %w", p.file("log"), err)
 	}
 	return nil
 }
@@ -227,8 +197,8 @@ func (p *process) awaitBy(ctx context.Context, every time.Duration, what string,
 			}
 		}
 		select {
-		case <-p.done:
-			return fmt.Errorf("wait for %s: the scheduler has ended (%w), see %s", what, p.err, p.file("log"))
+		case <-p.child.Done():
+			return fmt.Errorf("wait for %s: the scheduler has ended (%w), see %s", what, p.child.Wait(), p.file("log"))
 		default:
 		}
 		if err := pause(ctx, every); err != nil {

@@ -122,7 +122,7 @@ func (b *bench) holding(ctx context.Context, p *process, source string, from, be
 		return h, err
 	}
 	h.far, h.payload = int64(s.far()), s.payload()
-	h.usage, err = usageOf(p.cmd.Process.Pid)
+	h.usage, err = usageOf(p.child.Pid())
 	b.say("  %d pending, %d of them without payload, %d MiB of payload, resident %d MiB", below, h.far, h.payload>>20, h.resident>>20)
 	return h, err
 }
@@ -150,7 +150,7 @@ func (b *bench) reportFarMemory(before, after holding) {
 
 // idleCPU is what the process takes of a core while nothing happens.
 func (b *bench) idleCPU(ctx context.Context, p *process) error {
-	before, err := usageOf(p.cmd.Process.Pid)
+	before, err := usageOf(p.child.Pid())
 	if err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ func (b *bench) idleCPU(ctx context.Context, p *process) error {
 	if err := errors.Join(pause(ctx, b.o.idle), profiled()); err != nil {
 		return err
 	}
-	after, err := usageOf(p.cmd.Process.Pid)
+	after, err := usageOf(p.child.Pid())
 	if err != nil {
 		return err
 	}
@@ -191,7 +191,7 @@ func (b *bench) fallDue(ctx context.Context, p *process, from time.Time) (most i
 	gone, cancel := context.WithTimeout(ctx, patience(b.o.far))
 	defer cancel()
 	err = p.await(gone, "the records to be forwarded", func(s status) bool { return len(s.Partitions) == partitions && s.pending() == 0 })
-	u, uerr := usageOf(p.cmd.Process.Pid)
+	u, uerr := usageOf(p.child.Pid())
 	return u.peak, errors.Join(err, uerr)
 }
 

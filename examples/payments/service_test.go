@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"errors"
 	"flag"
 	"fmt"
@@ -21,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/internal/testproc"
 )
 
 // A longer run: go test -run Kills -timeout 30m . -payments.kills 100.
@@ -53,10 +53,8 @@ func newWorld(t *testing.T) *world {
 	broker := testkafka.Fake(t)
 	w := &world{
 		t: t, broker: broker, admin: testkafka.Admin(t, broker), database: filepath.Join(dir, "payments.db"),
-		scheduler: filepath.Join(dir, "scheduler"), service: filepath.Join(dir, "payments"),
+		scheduler: testproc.Scheduler(t), service: testproc.Program(t, "examples/payments"),
 	}
-	w.output(exec.Command("go", "build", "-C", "../..", "-o", w.scheduler, "./cmd/scheduler"))
-	w.output(exec.Command("go", "build", "-o", w.service, "."))
 	for _, topic := range []string{"payments", "payments-retry", "payments-billing-redelivery", "payments-dlq"} {
 		w.broker.CreateTopic(topic, 4, nil)
 	}
@@ -81,25 +79,10 @@ func (w *world) flags() []string {
 }
 
 // start runs a program until the test ends, or until it ends by itself.
-func (w *world) start(cmd *exec.Cmd, env ...string) (ended <-chan error) {
+func (w *world) start(cmd *exec.Cmd, env ...string) *testproc.Process {
 	w.t.Helper()
-	var said bytes.Buffer
-	cmd.Stdout, cmd.Stderr, cmd.Env = &said, &said, append(os.Environ(), env...)
-	require.NoError(w.t, cmd.Start())
-	done := make(chan error, 1)
-	gone := make(chan struct{})
-	go func() {
-		done <- cmd.Wait()
-		close(gone)
-	}()
-	w.t.Cleanup(func() {
-		_ = cmd.Process.Kill() // it may have ended
-		<-gone
-		if w.t.Failed() {
-			w.t.Logf("%s said:\n%s", filepath.Base(cmd.Path), &said)
-		}
-	})
-	return done
+	cmd.Env = append(os.Environ(), env...)
+	return testproc.Run(w.t, cmd)
 }
 
 // schedule runs a scheduler whose retries come soon and never end: this test is about
@@ -120,11 +103,11 @@ log: {format: console}
 // dies runs the service until it is killed at one of its first charges.
 func (w *world) dies(charge int) {
 	w.t.Helper()
-	ended := w.start(exec.Command(w.service, w.flags()...), "SIMULATE_TEMPORARY=0.5", fmt.Sprintf("SIMULATE_CRASH=%d", charge))
+	p := w.start(exec.Command(w.service, w.flags()...), "SIMULATE_TEMPORARY=0.5", fmt.Sprintf("SIMULATE_CRASH=%d", charge))
 	select {
-	case err := <-ended:
+	case <-p.Done():
 		var exit *exec.ExitError
-		require.ErrorAs(w.t, err, &exit)
+		require.ErrorAs(w.t, p.Wait(), &exit)
 		require.Equal(w.t, syscall.SIGKILL, exit.Sys().(syscall.WaitStatus).Signal(), "it ended by itself")
 	case <-time.After(patience):
 		require.Fail(w.t, "the service has not come to its charge", "%d", charge)

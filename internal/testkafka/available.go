@@ -1,6 +1,7 @@
 package testkafka
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,7 +11,7 @@ import (
 
 // Available says whether tests can have a real broker, and why not.
 func Available() (ok bool, why string) {
-	if os.Getenv(EnvBrokers) != "" {
+	if os.Getenv(EnvBrokers) != "" && !short() {
 		return true, ""
 	}
 	return startable(Version())
@@ -18,6 +19,9 @@ func Available() (ok bool, why string) {
 
 // startable says whether this machine can start that version.
 func startable(version string) (ok bool, why string) {
+	if short() {
+		return false, "-short uses no Apache Kafka: run make test-integration"
+	}
 	if _, err := exec.LookPath(javaPath()); err != nil {
 		return false, "there is no Java on this machine to run Apache Kafka on"
 	}
@@ -28,6 +32,12 @@ func startable(version string) (ok bool, why string) {
 		return false, fmt.Sprintf("there is no Maven on this machine to fetch Apache Kafka %s with", version)
 	}
 	return true, ""
+}
+
+// short is testing.Short, which panics in a program that is not a test.
+func short() bool {
+	f := flag.Lookup("test.short")
+	return f != nil && f.Value.String() == "true"
 }
 
 // Need is Shared where there is a real broker. Elsewhere the test is skipped, and counted

@@ -36,6 +36,9 @@ var schemas atomic.Int64
 // server the test is skipped, and counted as not proven.
 func Need(t testing.TB) string {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("needs PostgreSQL: run make test-integration")
+	}
 	base := os.Getenv(EnvURL)
 	if base == "" {
 		server, err := startShared()

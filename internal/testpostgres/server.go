@@ -9,12 +9,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"syscall"
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"delay-scheduler/internal/testproc"
 )
 
 // Password is that of the user postgres. It must never be in a message.
@@ -28,8 +29,7 @@ type Server struct {
 	lock     *os.File // says that the directory is in use, also after a crash that it is not
 	owner    *owner
 	port     int
-	process  *os.Process
-	exited   chan struct{} // closed when the process has ended and was waited for
+	process  *testproc.Process
 }
 
 // Launch starts a server from what is installed.
@@ -93,8 +93,8 @@ func (s *Server) data() string { return filepath.Join(s.dir, "data") }
 func (s *Server) command(name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(context.Background(), filepath.Join(s.programs, name), args...)
 	cmd.Dir = s.dir
-	cmd.SysProcAttr = dieWithParent()
-	cmd.SysProcAttr.Credential = s.owner.credential()
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: s.owner.credential()}
+	testproc.DieWithParent(cmd)
 	return cmd
 }
 
@@ -115,30 +115,11 @@ func (s *Server) Start() error {
 }
 
 func (s *Server) startAt(port int) error {
-	output, err := os.OpenFile(s.dir+"/output", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	process, err := testproc.Start(s.command("postgres", "-D", s.data(), "-h", "127.0.0.1", "-p", fmt.Sprint(port), "-k", ""), s.dir+"/output")
 	if err != nil {
-		return fmt.Errorf("open PostgreSQL's output: %w", err)
+		return err
 	}
-	cmd := s.command("postgres", "-D", s.data(), "-h", "127.0.0.1", "-p", fmt.Sprint(port), "-k", "")
-	cmd.Stdout, cmd.Stderr = output, output
-	s.exited = make(chan struct{})
-	started := make(chan error, 1)
-	go func() {
-		// To the kernel a child's parent is the thread that forked, see dieWithParent.
-		runtime.LockOSThread()
-		defer runtime.UnlockOSThread()
-		defer close(s.exited)
-		err := cmd.Start()
-		_ = output.Close() // The child has its own.
-		started <- err
-		if err == nil {
-			_ = cmd.Wait() // How it ended is in its output.
-		}
-	}()
-	if err := <-started; err != nil {
-		return fmt.Errorf("start PostgreSQL: %w", err)
-	}
-	s.process = cmd.Process
+	s.process = process
 	if err := s.ready(port); err != nil {
 		return errors.Join(err, s.Stop())
 	}
@@ -156,7 +137,7 @@ func (s *Server) ready(port int) error {
 			return conn.Close(ctx)
 		}
 		select {
-		case <-s.exited:
+		case <-s.process.Done():
 			output, _ := os.ReadFile(s.dir + "/output")
 			return fmt.Errorf("PostgreSQL has ended: %s", output)
 		case <-ctx.Done():
@@ -183,12 +164,12 @@ func (s *Server) Stop() error { return s.end(syscall.SIGINT) }
 func (s *Server) Crash() error { return s.end(syscall.SIGQUIT) }
 
 func (s *Server) end(signal syscall.Signal) error {
-	_ = s.process.Signal(signal) // The one possible error is that it has ended.
+	s.process.Signal(signal)
 	select {
-	case <-s.exited:
+	case <-s.process.Done():
 		return nil
 	case <-time.After(time.Minute):
-		_ = s.process.Kill()
+		s.process.Kill()
 		return errors.New("PostgreSQL does not stop")
 	}
 }

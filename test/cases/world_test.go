@@ -8,11 +8,9 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"path"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -22,14 +20,8 @@ import (
 
 	"delay-scheduler/internal/port"
 	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/internal/testproc"
 )
-
-// built are the programs that the cases run, each built once for all of them.
-var built struct {
-	sync.Mutex // protects paths, and makes one test build while the others wait
-	dir        string
-	paths      map[string]string
-}
 
 // atATime is how many cases run together. Most of a case is waiting for what is due, so
 // there may be more than processors.
@@ -37,39 +29,18 @@ const atATime = 4
 
 func TestMain(m *testing.M) {
 	testkafka.Together(atATime)
-	code := m.Run()
-	if built.dir != "" {
-		_ = os.RemoveAll(built.dir)
-	}
-	os.Exit(code)
+	os.Exit(testkafka.Main(m))
 }
 
 func binary(t *testing.T) string {
 	t.Helper()
-	if other := os.Getenv("TEST_SCHEDULER"); other != "" {
-		return other // a build of one's own, such as one of another commit
-	}
-	return program(t, "delay-scheduler/cmd/scheduler")
+	return testproc.Scheduler(t)
 }
 
 // program builds a command of this repository.
 func program(t *testing.T, command string) string {
 	t.Helper()
-	built.Lock()
-	defer built.Unlock()
-	if file := built.paths[command]; file != "" {
-		return file
-	}
-	if built.dir == "" {
-		dir, err := os.MkdirTemp("", "delay-scheduler-cases-") //nolint:usetesting // it serves all tests and is removed by TestMain
-		require.NoError(t, err)
-		built.dir, built.paths = dir, make(map[string]string)
-	}
-	file := filepath.Join(built.dir, path.Base(command))
-	out, err := exec.Command("go", "build", "-o", file, command).CombinedOutput()
-	require.NoError(t, err, string(out))
-	built.paths[command] = file
-	return file
+	return testproc.Program(t, strings.TrimPrefix(command, "delay-scheduler/"))
 }
 
 // world is a broker with topics of one test's own, and the processes that it runs.
@@ -139,6 +110,7 @@ func (w *world) exactly(suffix string, n int, within, quiet time.Duration) []*kg
 
 // process is one scheduler, or another program that is run beside it.
 type process struct {
+	*testproc.Process
 	w      *world
 	cmd    *exec.Cmd
 	done   chan error
@@ -168,20 +140,9 @@ func (w *world) startUnready(extra ...string) *process {
 // test fails.
 func (w *world) launch(cmd *exec.Cmd) *process {
 	w.t.Helper()
-	p := &process{w: w, cmd: cmd, log: filepath.Join(w.t.TempDir(), "log"), done: make(chan error, 1)}
-	out, err := os.Create(p.log)
-	require.NoError(w.t, err)
-	defer out.Close()
-	cmd.Stdout, cmd.Stderr = out, out
-	require.NoError(w.t, cmd.Start())
-	go func() { p.done <- cmd.Wait() }()
-	w.t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		if w.t.Failed() {
-			text, _ := os.ReadFile(p.log)
-			w.t.Logf("%s said:\n%s", filepath.Base(cmd.Path), bytes.TrimSpace(text))
-		}
-	})
+	child := testproc.Run(w.t, cmd)
+	p := &process{Process: child, w: w, cmd: cmd, log: child.Log(), done: make(chan error, 1)}
+	go func() { p.done <- child.Wait() }()
 	return p
 }
 
@@ -208,7 +169,7 @@ func freeAddress(t *testing.T) string {
 
 func (p *process) ready() {
 	p.w.t.Helper()
-	require.Eventually(p.w.t, func() bool { return p.get("/readyz", nil) == http.StatusOK }, patience, 20*time.Millisecond, "not ready")
+	require.NoError(p.w.t, p.AwaitReady(p.w.t.Context(), p.listen, patience))
 }
 
 // get asks the process; 0 when it does not answer.
@@ -313,20 +274,16 @@ func (p *process) metric(name string) float64 {
 // stop ends the process in order and says that it ended well.
 func (p *process) stop() {
 	p.w.t.Helper()
-	require.NoError(p.w.t, p.cmd.Process.Signal(syscall.SIGTERM))
-	select {
-	case err := <-p.done:
-		require.NoError(p.w.t, err)
-	case <-time.After(patience):
-		require.Fail(p.w.t, "the process does not end after SIGTERM")
-	}
+	require.True(p.w.t, p.Running(), "the process exited by itself")
+	require.NoError(p.w.t, p.Stop(syscall.SIGTERM, patience))
 }
 
 // kill is a crash.
 func (p *process) kill() {
 	p.w.t.Helper()
-	require.NoError(p.w.t, p.cmd.Process.Kill())
-	require.Error(p.w.t, <-p.done)
+	require.True(p.w.t, p.Running(), "the process exited by itself")
+	p.Kill()
+	require.Error(p.w.t, p.Wait())
 }
 
 // ms is a record's append time.

@@ -2,56 +2,24 @@ package main
 
 import (
 	"os"
-	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/internal/testproc"
 )
 
-// built are the builds of the product, by their tags, each made once.
-var built struct {
-	sync.Mutex // protects paths, and makes one test build while the others wait
-	dir        string
-	paths      map[string]string
-}
-
 func TestMain(m *testing.M) {
-	code := m.Run()
-	if built.dir != "" {
-		_ = os.RemoveAll(built.dir)
-	}
-	os.Exit(code)
+	testkafka.Together(3)
+	os.Exit(testkafka.Main(m))
 }
 
-// scheduler builds the product; tags choose a build with deliberate faults.
-func scheduler(t *testing.T, tags string) string {
+func checked(t *testing.T, b testkafka.Endpoint, bin string, args ...string) Verdict {
 	t.Helper()
-	built.Lock()
-	defer built.Unlock()
-	if path := built.paths[tags]; path != "" {
-		return path
-	}
-	if built.dir == "" {
-		dir, err := os.MkdirTemp("", "delay-scheduler-checker-") //nolint:usetesting // it serves all tests and is removed by TestMain
-		require.NoError(t, err)
-		built.dir, built.paths = dir, make(map[string]string)
-	}
-	path := filepath.Join(built.dir, "scheduler-"+tags)
-	out, err := exec.Command("go", "build", "-tags", tags, "-o", path, "delay-scheduler/cmd/scheduler").CombinedOutput()
-	require.NoError(t, err, string(out))
-	built.paths[tags] = path
-	return path
-}
-
-func onRealBroker(t *testing.T, tags string, args ...string) Verdict {
-	t.Helper()
-	o, err := parse(append([]string{"-bin", scheduler(t, tags), "-brokers", strings.Join(testkafka.Need(t).Addrs(), ",")}, args...))
+	o, err := parse(append([]string{"-bin", bin, "-brokers", strings.Join(b.Addrs(), ",")}, args...))
 	require.NoError(t, err)
 	v, err := check(t.Context(), o)
 	require.NoError(t, err)
@@ -59,14 +27,18 @@ func onRealBroker(t *testing.T, tags string, args ...string) Verdict {
 	return v
 }
 
-// The two large runs have the machine to themselves; the others run side by side, since
-// they mostly wait. What is late is not judged, but a machine that is much too busy hides
-// that something is early.
+// largeRun waits until no other large run and no Kafka cluster is using the machine.
+func largeRun(t *testing.T, args ...string) Verdict {
+	t.Helper()
+	b := testkafka.Need(t)
+	testproc.Exclusive(t)
+	return checked(t, b, testproc.Scheduler(t), args...)
+}
 
 // Two hundred thousand records, two processes, five crashes and five stops: nothing
 // lost, nothing early, and twice only what a crash allows.
 func TestNothingIsLostEarlyOrTwiceThroughKillsAndStops(t *testing.T) {
-	v := onRealBroker(t, "", "-n", "200000", "-delay", "24s", "-parts", "12", "-targets", "4", "-procs", "2", "-kill", "5", "-term", "5")
+	v := largeRun(t, "-n", "200000", "-delay", "24s", "-parts", "12", "-targets", "4", "-procs", "2", "-kill", "5", "-term", "5")
 	require.True(t, v.Kept(), v)
 	require.Equal(t, 200000, v.Delivered)
 }
@@ -75,7 +47,7 @@ func TestNothingIsLostEarlyOrTwiceThroughKillsAndStops(t *testing.T) {
 // records are given up and read again, in an order of due times that has nothing to do
 // with that of the log. No process may take more than docs/operations.md gives its container.
 func TestNothingIsLostEarlyOrTwiceWhereMemoryHoldsAFifthOfWhatIsPending(t *testing.T) {
-	v := onRealBroker(t, "", "-n", "150000", "-size", "1000", "-delay", "25s", "-parts", "12", "-targets", "4", "-procs", "2", "-kill", "4", "-term", "2",
+	v := largeRun(t, "-n", "150000", "-size", "1000", "-delay", "25s", "-parts", "12", "-targets", "4", "-procs", "2", "-kill", "4", "-term", "2",
 		"-config", `memory:\n  budget: 32MiB\n  max_in_flight: 8MiB`, "-rss", strconv.Itoa((32*6/5+8+80)*11/10), "-used", "delay_scheduler_payloads_read_back_total")
 	require.True(t, v.Kept(), v)
 	require.Equal(t, 150000, v.Delivered)
@@ -83,7 +55,7 @@ func TestNothingIsLostEarlyOrTwiceWhereMemoryHoldsAFifthOfWhatIsPending(t *testi
 
 func TestNothingIsTwiceAfterStops(t *testing.T) {
 	t.Parallel()
-	v := onRealBroker(t, "", "-n", "40000", "-delay", "12s", "-term", "4")
+	v := checked(t, testkafka.Need(t), testproc.Scheduler(t), "-n", "40000", "-delay", "12s", "-term", "4")
 	require.True(t, v.Kept(), v)
 	require.Zero(t, v.Allowed+v.Forbidden)
 }
@@ -93,29 +65,22 @@ func TestDeliberateFaultsAreCaught(t *testing.T) {
 	t.Parallel()
 	testkafka.Need(t)
 	faults := map[string]struct {
+		seed   string
 		args   []string
 		caught func(v Verdict) int
 	}{
-		// Few records and no waiting for company: what leaves a millisecond early has to arrive
-		// within that millisecond to be caught.
-		"early":                {[]string{"-n", "3000", "-config", `forward:\n  linger: 0s`}, func(v Verdict) int { return v.Early }},
-		"commit-before-ack":    {[]string{"-kill", "4", "-procs", "1", "-commit-interval", "100ms", "-config", `forward:\n  linger: 500ms`}, func(v Verdict) int { return v.Lost }},
-		"ignore-completed-set": {[]string{"-term", "2"}, func(v Verdict) int { return v.Forbidden }},
-		"drop-header":          {nil, func(v Verdict) int { return v.Changed }},
+		"early":                {"1", []string{"-n", "3000", "-config", `forward:\n  linger: 0s`}, func(v Verdict) int { return v.Early }},
+		"commit-before-ack":    {"2", []string{"-kill", "6", "-delay", "15s", "-n", "3000", "-procs", "1", "-commit-interval", "100ms", "-config", `forward:\n  linger: 1s`}, func(v Verdict) int { return v.Lost }},
+		"ignore-completed-set": {"3", []string{"-term", "2"}, func(v Verdict) int { return v.Forbidden }},
+		"drop-header":          {"4", nil, func(v Verdict) int { return v.Changed }},
 	}
 	for name, f := range faults {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			args := append([]string{"-fault", name, "-n", "20000", "-delay", "6s", "-procs", "2", "-grace", "8s"}, f.args...)
-			// On a busy machine it may be late by more than it is early, and a kill may come
-			// when nothing is under way.
-			seen := false
-			for range 3 {
-				if seen = f.caught(onRealBroker(t, "fault", args...)) > 0; seen {
-					break
-				}
-			}
-			require.True(t, seen, "the fault was not seen")
+			// The seed fixes the moments of the kills and stops.
+			args := append([]string{"-fault", name, "-seed", f.seed, "-n", "20000", "-delay", "6s", "-procs", "2", "-grace", "8s"}, f.args...)
+			v := checked(t, testkafka.Need(t), testproc.Program(t, "cmd/scheduler", "fault"), args...)
+			require.Positive(t, f.caught(v), "the fault was not seen")
 		})
 	}
 }

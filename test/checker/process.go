@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"delay-scheduler/internal/port"
+	"delay-scheduler/internal/testproc"
 )
 
 // stopWait is how long a process may take to end after SIGTERM.
@@ -23,8 +23,7 @@ type process struct {
 	run    string
 	index  int
 	listen string
-	cmd    *exec.Cmd
-	done   chan error
+	child  *testproc.Process
 	seen   sight // of all that ran in this place
 }
 
@@ -37,22 +36,15 @@ func (p *process) start() error {
 	if err := os.WriteFile(file, []byte(p.config()), 0o600); err != nil {
 		return err
 	}
-	out, err := os.OpenFile(filepath.Join(p.o.dir, fmt.Sprintf("scheduler-%d.log", p.index)), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	cmd := exec.Command(p.o.bin, "run", "-c", file)
+	if p.o.fault != "" {
+		cmd.Env = append(os.Environ(), "SCHEDULER_FAULT="+p.o.fault)
+	}
+	child, err := testproc.Start(cmd, filepath.Join(p.o.dir, fmt.Sprintf("scheduler-%d.log", p.index)))
 	if err != nil {
 		return err
 	}
-	defer func() { _ = out.Close() }() // the process has its own
-	p.cmd = exec.Command(p.o.bin, "run", "-c", file)
-	if p.o.fault != "" {
-		p.cmd.Env = append(os.Environ(), "SCHEDULER_FAULT="+p.o.fault)
-	}
-	p.cmd.Stdout, p.cmd.Stderr = out, out
-	if err := p.cmd.Start(); err != nil {
-		return fmt.Errorf("start %s: %w", p.o.bin, err)
-	}
-	cmd, done := p.cmd, make(chan error, 1)
-	p.done = done
-	go func() { done <- cmd.Wait() }()
+	p.child = child
 	return nil
 }
 
@@ -76,17 +68,8 @@ func (p *process) config() string {
 // after a SIGTERM.
 func (p *process) end(sig syscall.Signal) (ok bool) {
 	p.seen.look(p)
-	_ = p.cmd.Process.Signal(sig) // it may have ended already; then Wait says so
-	select {
-	case err := <-p.done:
-		return sig == syscall.SIGKILL || err == nil
-	case <-time.After(stopWait):
-		_ = p.cmd.Process.Kill()
-		if err := <-p.done; err == nil {
-			return true // it ended by itself just before
-		}
-		return false
-	}
+	err := p.child.Stop(sig, stopWait)
+	return sig == syscall.SIGKILL || err == nil
 }
 
 // readyWait is how long a process may take to join the group.
@@ -94,23 +77,5 @@ const readyWait = 2 * time.Minute
 
 // ready waits until the process says that it is a member of the group.
 func (p *process) ready(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, readyWait)
-	defer cancel()
-	for {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+p.listen+"/readyz", nil)
-		if err != nil {
-			return err
-		}
-		if resp, err := http.DefaultClient.Do(req); err == nil {
-			_ = resp.Body.Close()
-			if resp.StatusCode == http.StatusOK {
-				return nil
-			}
-		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
-			return fmt.Errorf("process %d is not ready after %v, see %s", p.index, readyWait, p.o.dir)
-		}
-	}
+	return p.child.AwaitReady(ctx, p.listen, readyWait)
 }

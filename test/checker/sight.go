@@ -21,7 +21,7 @@ type sight struct {
 // look adds what is seen of a process now. One that does not answer, because it has just
 // been started or has ended by itself, is left out.
 func (s *sight) look(p *process) {
-	if text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid)); err == nil {
+	if text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.child.Pid())); err == nil {
 		s.resident = max(s.resident, int64(figure(string(text), "VmHWM:"))<<10)
 	}
 	if p.o.used == "" {

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/internal/testproc"
 )
 
 // service is a program of docs/consumers.md: a consumer group of its own.
@@ -175,7 +176,7 @@ func printed(t *testing.T, language, with string) string {
 func shell(t *testing.T, dir, with string) (said string) {
 	t.Helper()
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "bin"), 0o755))
-	require.NoError(t, os.Symlink(product, filepath.Join(dir, "bin", "scheduler")))
+	require.NoError(t, os.Symlink(testproc.Scheduler(t), filepath.Join(dir, "bin", "scheduler")))
 	write(t, dir, "scheduler.yaml", smallestConfig(t))
 	done := make(chan outcome, 1)
 	launch(t, with, dir, runnable["sh"](t, dir, printed(t, "sh", with)), done)

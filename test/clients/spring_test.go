@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/internal/testproc"
 )
 
 // springConfig is that of docs/dialects.md, but for the address and shorter steps.
@@ -73,7 +74,7 @@ func startSpring(t *testing.T, address string) {
 	output, err := exec.Command("javac", "-cp", jars, "-d", dir, filepath.Join("testdata", "Payments.java")).CombinedOutput()
 	require.NoError(t, err, "%s", output)
 	cmd := exec.Command("java", "-Xmx256m", "-XX:+UseSerialGC", "-cp", jars+":"+dir, "Payments", address)
-	cmd.SysProcAttr = dieWithParent()
+	testproc.DieWithParent(cmd)
 	done := make(chan outcome, 1)
 	launch(t, "Payments.java", dir, cmd, done)
 	t.Cleanup(func() {

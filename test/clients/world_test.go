@@ -6,11 +6,8 @@ import (
 	"context"
 	"io"
 	"net"
-	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -20,28 +17,11 @@ import (
 
 	"delay-scheduler/internal/port"
 	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/internal/testproc"
 )
 
 // address is the broker of the examples.
 const address = "127.0.0.1:9092"
-
-// product is what go build made of this tree.
-var product string
-
-func TestMain(m *testing.M) { os.Exit(run(m)) }
-
-func run(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "delay-scheduler-clients-")
-	if err != nil {
-		panic(err)
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	product = filepath.Join(dir, "scheduler")
-	if out, err := exec.Command("go", "build", "-o", product, "delay-scheduler/cmd/scheduler").CombinedOutput(); err != nil {
-		panic(string(out))
-	}
-	return m.Run()
-}
 
 // world is a broker at the address of the examples, and the product that works on it.
 type world struct {
@@ -123,36 +103,14 @@ func start(t *testing.T, args ...string) {
 	t.Helper()
 	http, err := port.Free()
 	require.NoError(t, err)
-	cmd := exec.Command(product, args...)
+	cmd := exec.Command(testproc.Scheduler(t), args...)
 	if args[0] == "dev" {
 		cmd.Args = append(cmd.Args, "--http", http)
 	}
-	cmd.SysProcAttr = dieWithParent()
 	cmd.Env = append(os.Environ(), "SCHEDULER_HTTP_LISTEN="+http, "SCHEDULER_LOG_FORMAT=console")
-	var said strings.Builder
-	cmd.Stdout, cmd.Stderr = &said, &said
-	require.NoError(t, cmd.Start())
-	t.Cleanup(func() {
-		_ = cmd.Process.Signal(os.Interrupt) // it may have ended, and then Wait says how
-		require.NoError(t, cmd.Wait())
-		if t.Failed() {
-			t.Logf("the scheduler said:\n%s", said.String())
-		}
-	})
-	require.Eventually(t, func() bool { return answers(t, "http://"+http+"/readyz") }, patience, 50*time.Millisecond, "not ready")
-}
-
-func answers(t *testing.T, url string) bool {
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
-	if err != nil {
-		return false
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return false
-	}
-	resp.Body.Close()
-	return resp.StatusCode == http.StatusOK
+	p := testproc.Run(t, cmd)
+	t.Cleanup(func() { require.NoError(t, p.Stop(os.Interrupt, patience)) })
+	require.NoError(t, p.AwaitReady(t.Context(), http, patience))
 }
 
 // arrival is a record, and when a reader that was waiting for it got it.

@@ -1,11 +1,9 @@
 package deploy
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"os/exec"
@@ -13,7 +11,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -21,6 +18,8 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/internal/testproc"
 )
 
 // root is the repository's.
@@ -41,11 +40,8 @@ func run(m *testing.M) int {
 		return 1
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	program = filepath.Join(dir, "scheduler")
-	build := exec.Command("go", "build", "-o", program, "./cmd/scheduler")
-	build.Dir = root
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "build the scheduler: %v\n%s", err, out)
+	if program, err = testproc.BuildScheduler(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
 	if exposed, err = scrape(dir); err != nil {
@@ -61,7 +57,7 @@ func run(m *testing.M) int {
 func scrape(dir string) (families map[string]*dto.MetricFamily, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
-	broker, end, err := start(ctx, nil, `^ *broker +(\S+)`, "dev", "--data", filepath.Join(dir, "data"), "--topic", "orders-billing-redelivery", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0")
+	broker, end, err := start(ctx, dir, nil, `^ *broker +(\S+)`, "dev", "--data", filepath.Join(dir, "data"), "--topic", "orders-billing-redelivery", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +70,7 @@ func scrape(dir string) (families map[string]*dto.MetricFamily, err error) {
 		"SCHEDULER_KAFKA_BROKERS=" + broker, "SCHEDULER_GROUP_ID=scraped", "SCHEDULER_HTTP_LISTEN=127.0.0.1:0",
 		"SCHEDULER_DEAD_LETTERS_ENABLED=true", "SCHEDULER_DEAD_LETTERS_DATA_DIR=" + filepath.Join(dir, "incidents"),
 	}
-	address, stop, err := start(ctx, env, `"http":"([^"]+)"`, "run")
+	address, stop, err := start(ctx, dir, env, `"http":"([^"]+)"`, "run")
 	if err != nil {
 		return nil, err
 	}
@@ -83,35 +79,19 @@ func scrape(dir string) (families map[string]*dto.MetricFamily, err error) {
 }
 
 // start runs the program until it prints a line that matches, and gives the group of it.
-func start(ctx context.Context, env []string, line string, args ...string) (found string, stop func(), err error) {
-	cmd := exec.CommandContext(ctx, program, args...)
+func start(ctx context.Context, dir string, env []string, line string, args ...string) (found string, stop func(), err error) {
+	cmd := exec.Command(program, args...)
 	cmd.Env = append(os.Environ(), env...)
-	out, in := io.Pipe()
-	cmd.Stdout, cmd.Stderr = in, in
-	if err := cmd.Start(); err != nil {
+	p, err := testproc.Start(cmd, filepath.Join(dir, args[0]+".log"))
+	if err != nil {
 		return "", nil, err
 	}
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		_ = cmd.Wait() // The state says how it ended.
-		_ = in.CloseWithError(fmt.Errorf("it has ended: %v", cmd.ProcessState))
-	}()
-	stop = func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM)
-		<-ended
+	wanted := regexp.MustCompile("(?m)" + line + ".*\n")
+	if err := p.Await(ctx, line, func() bool { return wanted.MatchString(p.Output()) }); err != nil {
+		p.Kill()
+		return "", nil, fmt.Errorf("%w\n%s", err, p.Output())
 	}
-	wanted := regexp.MustCompile(line)
-	said := ""
-	lines := bufio.NewScanner(out)
-	for lines.Scan() {
-		said = lines.Text()
-		if m := wanted.FindStringSubmatch(lines.Text()); m != nil {
-			go func() { _, _ = io.Copy(io.Discard, out) }() // What it prints until its end has to go somewhere.
-			return m[1], stop, nil
-		}
-	}
-	return "", nil, fmt.Errorf("scheduler %s did not print %s, and %q at last: %w", strings.Join(args, " "), line, said, lines.Err())
+	return wanted.FindStringSubmatch(p.Output())[1], p.Kill, nil
 }
 
 // whole are the metrics that are there last.

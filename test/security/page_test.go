@@ -15,6 +15,7 @@ import (
 
 	"delay-scheduler/internal/port"
 	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/internal/testproc"
 )
 
 // page is what somebody follows who has a secured cluster and nothing else.
@@ -63,9 +64,8 @@ func newFollower(t *testing.T, b *testkafka.Cluster) *follower {
 	t.Helper()
 	f := &follower{t: t, dir: t.TempDir()}
 	bin := t.TempDir()
-	build := exec.CommandContext(t.Context(), "go", "build", "-o", filepath.Join(bin, "scheduler"), "delay-scheduler/cmd/scheduler")
-	out, err := build.CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	err := os.Symlink(testproc.Scheduler(t), filepath.Join(bin, "scheduler"))
+	require.NoError(t, err)
 	b.Tools(bin)
 	f.env = "PATH=" + bin + string(os.PathListSeparator) + os.Getenv("PATH")
 	f.write("ca.pem", string(b.Authority().PEM()))
@@ -104,11 +104,7 @@ func (f *follower) shell(ctx context.Context, commands string) *exec.Cmd {
 
 func (f *follower) start(command string) {
 	f.t.Helper()
-	cmd := f.shell(context.Background(), "exec "+command)
-	require.NoError(f.t, cmd.Start())
-	f.t.Cleanup(func() {
-		require.NoError(f.t, cmd.Process.Signal(os.Interrupt))
-		require.NoError(f.t, cmd.Wait())
-	})
+	p := testproc.Run(f.t, f.shell(context.Background(), "exec "+command))
+	f.t.Cleanup(func() { require.NoError(f.t, p.Stop(os.Interrupt, patience)) })
 	require.Eventually(f.t, func() bool { return f.shell(f.t.Context(), "scheduler health").Run() == nil }, patience, 200*time.Millisecond, "not ready")
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/internal/port"
+	"delay-scheduler/internal/testproc"
 )
 
 // What a process may have, in MiB. It is small, so that every tier is used.
@@ -47,11 +48,10 @@ type process struct {
 	dir     string
 	config  func(listen, instance string) string
 	listen  string
-	cmd     *exec.Cmd // nil: it is away
-	done    chan error
-	peak    int64   // bytes, the most of all that ran here
-	doubts  float64 // sends in doubt, of those that ended
-	last    float64 // of the one that runs, as last seen
+	child   *testproc.Process // nil: not running
+	peak    int64             // bytes, the most of all that ran here
+	doubts  float64           // sends in doubt, of those that ended
+	last    float64           // of the one that runs, as last seen
 	started int
 }
 
@@ -62,42 +62,30 @@ func (p *process) start() {
 	require.NoError(p.t, err)
 	file := filepath.Join(p.dir, p.name+".yaml")
 	require.NoError(p.t, os.WriteFile(file, []byte(p.config(p.listen, p.name)), 0o600))
-	out, err := os.OpenFile(filepath.Join(p.dir, p.name+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	p.child, err = testproc.Start(exec.Command(p.bin, "run", "-c", file), filepath.Join(p.dir, p.name+".log"))
 	require.NoError(p.t, err)
-	defer func() { _ = out.Close() }() // the process has its own
-	p.cmd = exec.Command(p.bin, "run", "-c", file)
-	p.cmd.Stdout, p.cmd.Stderr = out, out
-	require.NoError(p.t, p.cmd.Start())
-	cmd, done := p.cmd, make(chan error, 1)
-	p.done = done
 	p.started++
-	go func() { done <- cmd.Wait() }()
-	p.t.Cleanup(func() { _ = cmd.Process.Kill() }) // it has ended, if all went well
-	require.Eventually(p.t, func() bool { _, ok := p.get("/readyz"); return ok }, readyPatience, 50*time.Millisecond, "%s is not ready", p.name)
+	p.t.Cleanup(p.child.Kill)
+	require.NoError(p.t, p.child.AwaitReady(p.t.Context(), p.listen, readyPatience))
 }
 
 // end signals the process and waits for it, and gives how it ended.
 func (p *process) end(sig syscall.Signal) (exit error) {
 	p.t.Helper()
 	p.look()
-	require.NoError(p.t, p.cmd.Process.Signal(sig), "%s has ended by itself", p.name)
-	select {
-	case exit = <-p.done:
-	case <-time.After(stopPatience):
-		require.Fail(p.t, "it does not end", "%s after %v", p.name, sig)
-	}
+	p.runs()
+	exit = p.child.Stop(sig, stopPatience)
+	require.ErrorIs(p.t, exit, p.child.Wait(), "%s did not exit after %v", p.name, sig)
 	p.doubts += p.last
-	p.cmd, p.last = nil, 0
+	p.child, p.last = nil, 0
 	return exit
 }
 
 // runs says that the process has not ended by itself.
 func (p *process) runs() {
 	p.t.Helper()
-	select {
-	case err := <-p.done:
-		require.Fail(p.t, "it has ended by itself", "%s: %v", p.name, err)
-	default:
+	if !p.child.Running() {
+		require.Fail(p.t, "the process exited by itself", "%s: %v", p.name, p.child.Wait())
 	}
 }
 
@@ -109,7 +97,7 @@ type sight struct {
 // look judges the memory of a process that runs, and tells what else is seen.
 func (p *process) look() (s sight) {
 	p.t.Helper()
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.child.Pid()))
 	require.NoError(p.t, err)
 	p.peak = max(p.peak, int64(figure(string(text), "VmHWM:"))<<10)
 	require.LessOrEqual(p.t, p.peak>>20, int64(stated), "MiB that %s had resident", p.name)

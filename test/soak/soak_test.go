@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/internal/testproc"
 )
 
 // setting is a whole number from the environment.
@@ -133,13 +132,7 @@ func (s *soak) prepare() {
 		}
 		create(to, 3, node)
 	}
-	bin := filepath.Join(t.TempDir(), "scheduler")
-	if other := os.Getenv("TEST_SCHEDULER"); other != "" {
-		bin = other // a build of one's own, such as one of another commit
-	} else {
-		out, err := exec.CommandContext(t.Context(), "go", "build", "-o", bin, "delay-scheduler/cmd/scheduler").CombinedOutput()
-		require.NoError(t, err, string(out))
-	}
+	bin := testproc.Scheduler(t)
 	dir, err := os.MkdirTemp("", "soak-") // it is kept when the run fails
 	require.NoError(t, err)
 	t.Cleanup(func() {
@@ -214,7 +207,7 @@ func (s *soak) disturb() {
 	if s.away {
 		s.comeOrGo()
 	}
-	if s.visitor.cmd != nil {
+	if s.visitor.child != nil {
 		s.visit()
 	}
 }
@@ -260,7 +253,7 @@ func (s *soak) visit() {
 	defer func() {
 		s.reforms = append(s.reforms, span{from.UnixMilli(), time.Now().Add(sessionTimeout).UnixMilli()})
 	}()
-	if s.visitor.cmd == nil {
+	if s.visitor.child == nil {
 		s.visitor.start()
 		return
 	}
@@ -285,7 +278,7 @@ func (s *soak) kill() {
 // look judges the memory of all that run.
 func (s *soak) look() {
 	for _, p := range s.all {
-		if p.cmd == nil {
+		if p.child == nil {
 			continue
 		}
 		p.runs()
@@ -299,7 +292,7 @@ func (s *soak) look() {
 func (s *soak) say() {
 	var each []string
 	for _, p := range s.all {
-		if p.cmd != nil {
+		if p.child != nil {
 			seen := p.look()
 			each = append(each, fmt.Sprintf("%s %.0f MiB, %.0f pending, %.0f of them far", p.name, seen.resident/(1<<20), seen.pending, seen.far))
 		}
@@ -327,7 +320,7 @@ func (s *soak) finish() {
 // lookQuietly is look where nothing is to be added to what is seen of the steady process.
 func (s *soak) lookQuietly() {
 	for _, p := range s.all {
-		if p.cmd != nil {
+		if p.child != nil {
 			p.look()
 		}
 	}

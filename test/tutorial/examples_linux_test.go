@@ -15,6 +15,7 @@ import (
 
 	"delay-scheduler/internal/testkafka"
 	"delay-scheduler/internal/testpostgres"
+	"delay-scheduler/internal/testproc"
 )
 
 // TestEveryExampleOfDLQWorks gives what "scheduler dlq" and all commands below it have as
@@ -93,15 +94,10 @@ func (f *follower) examples(command string) (all []string) {
 func (f *follower) alike(t *testing.T) *follower {
 	t.Helper()
 	other := *f
-	other.t, other.dir, other.terminals = t, t.TempDir(), map[string]*terminal{}
+	other.t, other.dir, other.terminals = t, t.TempDir(), map[string]*testproc.Process{}
 	// Who replays with the group of another store is told that it knows nothing of what was sent.
 	other.env = append(slices.Clip(f.env), "SCHEDULER_GROUP_ID="+testkafka.UniqueName(t))
 	require.NoError(t, os.CopyFS(other.dir, os.DirFS(f.dir)))
-	t.Cleanup(func() {
-		for program := range other.terminals {
-			other.interrupt(program)
-		}
-	})
 	return &other
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"delay-scheduler/internal/port"
 	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/internal/testproc"
 )
 
 const (
@@ -87,24 +88,17 @@ type follower struct {
 	dir       string
 	path      string
 	env       []string
-	listen    string               // where a desk of its own serves HTTP
-	keyboard  *os.File             // who sits there; nil: nobody
-	terminals map[string]*terminal // what runs until it is stopped, by its program
-	replays   map[string]string    // ids as they are printed, and as they are here
-	fails     bool                 // the present command has to
-	hasty     bool                 // it is interrupted
-}
-
-// terminal is one that a program has for itself.
-type terminal struct {
-	cmd   *exec.Cmd
-	ended chan struct{}
-	err   error // how; valid once ended is closed
+	listen    string                       // where a desk of its own serves HTTP
+	keyboard  *os.File                     // who sits there; nil: nobody
+	terminals map[string]*testproc.Process // what runs until it is stopped, by its program
+	replays   map[string]string            // ids as they are printed, and as they are here
+	fails     bool                         // the present command has to
+	hasty     bool                         // it is interrupted
 }
 
 func newFollower(t *testing.T, b *testkafka.Cluster) *follower {
 	t.Helper()
-	f := &follower{t: t, broker: b, dir: t.TempDir(), terminals: map[string]*terminal{}, replays: map[string]string{}}
+	f := &follower{t: t, broker: b, dir: t.TempDir(), terminals: map[string]*testproc.Process{}, replays: map[string]string{}}
 	tools := t.TempDir()
 	b.Tools(tools)
 	var err error
@@ -112,11 +106,6 @@ func newFollower(t *testing.T, b *testkafka.Cluster) *follower {
 	require.NoError(t, err)
 	f.path = tools + string(os.PathListSeparator) + os.Getenv("PATH")
 	f.env = append(os.Environ(), "PATH="+f.path, "SCHEDULER_HTTP_LISTEN="+f.listen)
-	t.Cleanup(func() {
-		for program := range f.terminals {
-			f.interrupt(program)
-		}
-	})
 	return f
 }
 
@@ -248,23 +237,20 @@ func (f *follower) open(program, command string) {
 	require.NotContains(f.t, f.terminals, program, "it runs already")
 	cmd := exec.Command("bash", "-c", "exec env "+f.here(command))
 	cmd.Dir, cmd.Env = f.dir, f.env
-	cmd.Stdout, cmd.Stderr = f.t.Output(), f.t.Output()
-	require.NoError(f.t, cmd.Start(), command)
-	at := &terminal{cmd: cmd, ended: make(chan struct{})}
-	f.terminals[program] = at
-	go func() {
-		defer close(at.ended)
-		at.err = cmd.Wait()
-	}()
+	p := testproc.Run(f.t, cmd)
+	f.terminals[program] = p
+	f.t.Cleanup(func() {
+		if f.terminals[program] == p {
+			f.interrupt(program)
+		}
+	})
 }
 
 // dead are the programs that have ended by themselves.
 func (f *follower) dead() (programs []string) {
 	for program, at := range f.terminals {
-		select {
-		case <-at.ended:
+		if !at.Running() {
 			programs = append(programs, program)
-		default:
 		}
 	}
 	return programs
@@ -285,9 +271,7 @@ func (f *follower) interrupt(program string) {
 	f.t.Helper()
 	at := f.terminals[program]
 	delete(f.terminals, program)
-	_ = at.cmd.Process.Signal(os.Interrupt) // it may have ended, and err says how
-	<-at.ended
-	require.NoError(f.t, at.err, program)
+	require.NoError(f.t, at.Stop(os.Interrupt, patience), program)
 }
 
 // leftTopics are those that are still there when the page is done.
