@@ -153,8 +153,7 @@ func TestScanOfAClusterThatIsSilentEndsWithAnError(t *testing.T) {
 		return nil, nil, false
 	})
 	s := startScanner(t, fake, deadletter.ScanOptions{Topics: []string{"*-dlq"}, Patience: 2 * time.Second})
-	began := time.Now()
 	_, err := s.Count(t.Context(), deadletter.Filter{})
 	require.ErrorContains(t, err, "a-dlq/0")
-	require.Less(t, time.Since(began), 10*time.Second)
+	require.NotContains(t, err.Error(), "no answer in time", "the scan waited for the fetch to time out")
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -276,21 +277,22 @@ func TestAFingerprintTakesTimeInProportionToTheLength(t *testing.T) {
 		took := func(text string) time.Duration {
 			least := time.Hour
 			for range 3 {
-				began := time.Now()
+				began := processCPU(t)
 				deadletter.Fingerprint(text)
-				least = min(least, time.Since(began))
+				least = min(least, processCPU(t)-began)
 			}
 			return least
 		}
-		for tries := 1; ; tries++ { // What else this machine does costs time as well.
-			short, long := took(small[name]), took(large[name])
-			// 32 times the length: the square would be 1024 times the time.
-			if long < 200*max(short, 50*time.Microsecond) {
-				break
-			}
-			require.Less(t, tries, 10, "%q: %v and %v", name, short, long)
-		}
+		// 32 times the length: the square would be 1024 times the time.
+		require.Less(t, took(large[name]), 200*max(took(small[name]), 200*time.Microsecond), name)
 	}
+}
+
+// processCPU does not advance while other processes have the processor.
+func processCPU(t *testing.T) time.Duration {
+	var u syscall.Rusage
+	require.NoError(t, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 func BenchmarkFingerprint(b *testing.B) {

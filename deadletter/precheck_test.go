@@ -46,11 +46,13 @@ done`), time.Minute)
 }
 
 func TestPrecheckThatFailsStopsTheReplayAndSaysWhy(t *testing.T) {
+	// The subshell holds the pipes until the test is over, so a replay that waits for it hangs.
+	hang := `read -r a; (while [ -d "` + t.TempDir() + `" ]; do sleep 1; done); true`
 	for _, c := range []struct{ name, script, why string }{
 		{"dies", `read -r a; echo '{"ok":true}'; echo "no such schema" >&2; exit 3`, "the precheck has ended: exit status 3; it said: no such schema"},
 		{"talks nonsense", `while read -r line; do echo "fine"; done`, `the precheck says "fine": want {"ok":true}`},
 		{"says yes to nobody", `while read -r line; do echo '{}'; done`, `want {"ok":true}`},
-		{"hangs", `read -r a; sleep 60`, "the precheck does not answer"},
+		{"hangs", hang, "the precheck does not answer"},
 		{"is not there", `exec /nowhere/check`, "the precheck has ended: exit status 127"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -60,12 +62,10 @@ func TestPrecheckThatFailsStopsTheReplayAndSaysWhy(t *testing.T) {
 			if c.name == "hangs" {
 				patience = time.Second
 			}
-			began := time.Now()
 			a, err := prechecked(t, w, checker(t, c.script), patience)
 			require.ErrorContains(t, err, c.why)
 			require.Equal(t, ReplayStopped, a.State)
 			require.Equal(t, a.Selected, a.Sent+a.Left)
-			require.Less(t, time.Since(began), 50*time.Second, "it was waited for")
 			require.Len(t, w.brokers.arrived, int(a.Sent))
 		})
 	}

@@ -79,9 +79,8 @@ func TestAWriterThatIsClosedWaitsForNobody(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
 	require.ErrorIs(t, w.Write(ctx, delay.Outgoing{}), context.DeadlineExceeded, "there is no room")
-	began := time.Now()
-	w.Close()
-	w.Close()
-	require.Less(t, time.Since(began), 5*time.Second)
+	w.finish.Do(func() { go w.end(time.Hour) }) // Finish, with a timeout that cannot end the wait.
+	requireReturns(t, w.Close)
+	requireReturns(t, w.Close)
 	require.Error(t, w.Write(t.Context(), delay.Outgoing{}))
 }

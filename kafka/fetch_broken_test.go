@@ -165,12 +165,13 @@ func TestFetchLeavesASilentBroker(t *testing.T) {
 	require.NoError(t, fake.MoveTopicPartition("orders-delay", 0, 1))
 	// This client must not take long to find out that it had better ask another broker.
 	startWriter(t, endpoint{fake.Addrs()[1]}, kgo.DisableIdempotentWrite(), kgo.RequestTimeoutOverhead(time.Second)).
-		write(numbered("orders-delay", 0, 1, 1)...)
-	start := time.Now()
+		client.Produce(t.Context(), numbered("orders-delay", 0, 1, 1)[0], nil)
 	var got []delay.Record
-	batchUntil(t, s, &got, func(scheduler.Batch) bool { return len(got) > 0 })
+	batchUntil(t, s, &got, func(b scheduler.Batch) bool {
+		require.False(t, isTimeout(b.Err), "the stream waited for the request to time out: %v", b.Err)
+		return len(got) > 0
+	})
 	require.Equal(t, []int64{1}, offsetsOf(got))
-	require.Less(t, time.Since(start), requestTimeout, "it did not wait for the request to time out")
 }
 
 func TestFetchDoesNotReadARecreatedTopic(t *testing.T) {

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/IBM/sarama"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -16,10 +18,16 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// longWait is a long poll that takes longer than anything else on a busy machine.
-const longWait = requestTimeout
+func withLongWait(o *FetchOptions) { o.MaxWait = requestTimeout }
 
-func withLongWait(o *FetchOptions) { o.MaxWait = longWait }
+// startLongPolling starts a fetcher whose long polls outlast the test, so that waiting for
+// one is a failure. NewFetcher would refuse such a wait.
+func startLongPolling(t testing.TB, b testkafka.Endpoint, change ...func(*FetchOptions)) *Fetcher {
+	t.Helper()
+	f := startFetcher(t, b, change...)
+	f.opts.MaxWait, f.conf.Net.ReadTimeout = 3*patience, 4*patience
+	return f
+}
 
 // idle reads the first batch of partitions that have nothing, so that they are in the
 // long poll.
@@ -32,11 +40,11 @@ func idle(t testing.TB, streams ...scheduler.Stream) {
 	}
 }
 
-func TestFetchReadsWhatArrivesWithoutWaitingForIdlePartitions(t *testing.T) {
+func TestFetchReadsWhatArrivesBesideIdlePartitions(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)
 		b.CreateTopic(topic, 6, nil)
-		f := startFetcher(t, b, withLongWait)
+		f := startFetcher(t, b)
 		var streams []scheduler.Stream
 		for p := range int32(6) {
 			streams = append(streams, f.Open(topic, p, 0))
@@ -47,18 +55,49 @@ func TestFetchReadsWhatArrivesWithoutWaitingForIdlePartitions(t *testing.T) {
 		// A partition that is opened while the others are in a long poll joins the next one.
 		w.write(numbered(topic, 3, 0, 1)...)
 		readN(t, streams[3], 1)
-		const long = motionTime / 2
-		away := false // To the fetcher, we are a receiver that is busy elsewhere.
 		for i := 1; i <= 20; i++ {
-			start := time.Now()
 			w.write(numbered(topic, 3, i, 1)...)
-			away = away || time.Since(start) > long
 			require.Equal(t, []int64{int64(i)}, offsetsOf(readN(t, streams[3], 1)))
-			took := time.Since(start)
-			require.True(t, away || took < longWait/2, "record %d took %v: the partition waited for a long poll without it", i, took)
-			away = took > long
 		}
 	})
+}
+
+// A partition that was just answered must not miss a long poll of its idle neighbours.
+func TestLongPollStaysShortUntilAnAnsweredPartitionRejoins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := FetchOptions{MaxWait: time.Hour}
+		n := newNode(o, o.config("test"), "", newFetchMetrics(nil))
+		quiet := &wish{topic: "t", partition: 0, poll: pollTail}
+		busy := &wish{topic: "t", partition: 1, poll: pollTail, reply: make(chan answer, 1)}
+		n.tail.answer([]*wish{busy}, &fetched{FetchResponse: &sarama.FetchResponse{}}, nil, time.Now())
+
+		n.ask(quiet)
+		wishes, wait := n.tail.next(t.Context())
+		require.Equal(t, []*wish{quiet}, wishes)
+		require.Equal(t, shortWait, wait)
+
+		n.ask(quiet)
+		n.ask(busy)
+		wishes, wait = n.tail.next(t.Context())
+		require.Len(t, wishes, 2)
+		require.Equal(t, o.MaxWait, wait)
+	})
+}
+
+func TestFetchFromASilentBrokerBlocksNoOtherBroker(t *testing.T) {
+	fake := testkafka.Fake(t, kfake.NumBrokers(2))
+	fake.CreateTopicOn("orders-delay", [][]int32{{0}, {1}}, nil)
+	f, w := startLongPolling(t, fake), startWriter(t, fake)
+	idle(t, f.Open("orders-delay", 1, 0))
+	healthy := f.Open("orders-delay", 0, 0)
+	w.write(numbered("orders-delay", 0, 0, 1)...)
+	readN(t, healthy, 1)
+	fake.Freeze(1)
+	defer fake.Thaw(1)
+	for i := 1; i <= 3; i++ {
+		w.write(numbered("orders-delay", 0, i, 1)...)
+		require.Equal(t, []int64{int64(i)}, offsetsOf(readN(t, healthy, 1)))
+	}
 }
 
 func TestFetchReadsANewlyOpenedPartitionAtOnce(t *testing.T) {
@@ -66,12 +105,10 @@ func TestFetchReadsANewlyOpenedPartitionAtOnce(t *testing.T) {
 		topic := testkafka.UniqueName(t)
 		b.CreateTopic(topic, 3, nil)
 		produceTo(t, b, numbered(topic, 2, 0, 5)...)
-		f := startFetcher(t, b, withLongWait)
+		f := startLongPolling(t, b)
 		idle(t, f.Open(topic, 0, 0), f.Open(topic, 1, 0))
 
-		start := time.Now()
 		readN(t, f.Open(topic, 2, 0), 5)
-		require.Less(t, time.Since(start), longWait/2)
 	})
 }
 
@@ -84,12 +121,10 @@ func TestFetchCatchesUpBesideIdlePartitions(t *testing.T) {
 		for i := range batches {
 			w.write(numbered(topic, 2, i*each, each)...)
 		}
-		f := startFetcher(t, b, withLongWait, func(o *FetchOptions) { o.PartitionBytes = 100 })
+		f := startLongPolling(t, b, func(o *FetchOptions) { o.PartitionBytes = 100 })
 		idle(t, f.Open(topic, 0, 0), f.Open(topic, 1, 0))
 
-		start := time.Now()
 		readN(t, f.Open(topic, 2, 0), batches*each)
-		require.Less(t, time.Since(start), batches*longWait/10)
 	})
 }
 
@@ -241,7 +276,7 @@ func TestFetchSaysWhichBrokerRefuses(t *testing.T) {
 
 func TestFetchCloseDoesNotWaitForASilentBroker(t *testing.T) {
 	fake := testkafka.Fake(t, kfake.SeedTopics(3, "orders-delay"))
-	f := startFetcher(t, fake)
+	f := startLongPolling(t, fake)
 	var streams []scheduler.Stream
 	for p := range int32(3) {
 		streams = append(streams, f.Open("orders-delay", p, 0))
@@ -250,12 +285,12 @@ func TestFetchCloseDoesNotWaitForASilentBroker(t *testing.T) {
 	fake.Freeze(0)
 	defer fake.Thaw(0)
 
-	start := time.Now()
-	streams[0].Close()
-	streams[0].Close()
-	f.Close()
-	f.Close()
-	require.Less(t, time.Since(start), requestTimeout/2)
+	requireReturns(t, func() {
+		streams[0].Close()
+		streams[0].Close()
+		f.Close()
+		f.Close()
+	})
 	after := f.Open("orders-delay", 0, 0)
 	after.Close()
 	select {

@@ -67,6 +67,6 @@ func TestF05_AppendTimeIsTheBasisOnLogAppendTimeTopics(t *testing.T) {
 	for _, r := range got {
 		require.True(t, r.AppendTime)
 		require.Equal(t, got[0].Timestamp, r.Timestamp, "one batch, one time")
-		require.WithinDuration(t, now, time.UnixMilli(r.Timestamp), 10*time.Second)
+		require.WithinRange(t, time.UnixMilli(r.Timestamp), now.Truncate(time.Millisecond), time.Now())
 	}
 }

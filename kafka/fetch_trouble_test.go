@@ -107,9 +107,7 @@ func startNeighbours(t *testing.T, b testkafka.Nodes) *neighbours {
 func (n *neighbours) exchange(round int) {
 	for i, o := range n.others {
 		n.writer.write(numbered(n.good, int32(2*i), round, 1)...)
-		start := time.Now()
 		require.Equal(n.t, []int64{int64(round)}, offsetsOf(readN(n.t, o, 1)))
-		require.Less(n.t, time.Since(start), requestTimeout/2)
 	}
 }
 

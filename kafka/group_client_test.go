@@ -1,9 +1,12 @@
 package kafka
 
 import (
+	"context"
 	"math"
 	"net"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -109,39 +112,37 @@ func TestACoordinatorThatDiesSilentlyDoesNotHoldAJoinForTheWholeRebalanceTimeout
 
 func TestALookupIsNotHeldUpByBrokersThatSayNothing(t *testing.T) {
 	b := testkafka.Fake(t)
-	addrs := []string{silentAddr(t), silentAddr(t), "127.0.0.1:1"}
-	o := Options{Brokers: append(addrs, b.Addrs()...)}
+	healthy := b.Addrs()[0]
+	// The silent brokers never time out: they block until the healthy one has been dialled.
+	dialled, release := context.WithCancel(t.Context())
+	o := Options{Brokers: []string{"silent:1", "silent:2", "refusing:1", healthy}}
+	o.Dialer = dialHook(func(network, address string) (net.Conn, error) {
+		switch address {
+		case healthy:
+			release()
+			return net.Dial(network, address)
+		case "silent:1", "silent:2":
+			<-dialled.Done()
+		}
+		return nil, syscall.ECONNREFUSED
+	})
 	l := newLookup(o.config("test"), o.Brokers)
-	defer l.close()
-	began := time.Now()
-	addr, err := l.coordinator(t.Context(), sarama.CoordinatorGroup, "g")
+	t.Cleanup(l.close)
+	var addr string
+	var err error
+	requireReturns(t, func() { addr, err = l.coordinator(t.Context(), sarama.CoordinatorGroup, "g") })
 	require.NoError(t, err)
-	require.Equal(t, b.Addrs()[0], addr)
-	require.Less(t, time.Since(began), connectTimeout)
+	require.Equal(t, healthy, addr)
 }
 
 func TestALookupThatIsClosedEndsAtOnce(t *testing.T) {
-	o := Options{Brokers: []string{silentAddr(t)}}
-	l := newLookup(o.config("test"), o.Brokers)
-	ended := make(chan error)
-	go func() {
+	synctest.Test(t, func(t *testing.T) {
+		var l *lookup
+		o := Options{Brokers: []string{"silent:1"}, Dialer: silentPipe(func() { l.close() })}
+		l = newLookup(o.config("test"), o.Brokers)
+		began := time.Now()
 		_, err := l.coordinator(t.Context(), sarama.CoordinatorGroup, "g")
-		ended <- err
-	}()
-	l.close()
-	select {
-	case err := <-ended:
-		require.Error(t, err)
-	case <-time.After(connectTimeout / 2):
-		require.FailNow(t, "the question should end")
-	}
-}
-
-// silentAddr is where connections are taken and nothing is ever said.
-func silentAddr(t testing.TB) string {
-	t.Helper()
-	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, listener.Close()) })
-	return listener.Addr().String()
+		require.ErrorIs(t, err, context.Canceled)
+		require.Zero(t, time.Since(began))
+	})
 }

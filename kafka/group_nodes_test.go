@@ -73,6 +73,7 @@ func silentBroker(t *testing.T, b testkafka.Nodes) {
 	n := spread(b, topic)
 	o := groupOptions(b, topic, topic)
 	o.MetadataRefresh = 500 * time.Millisecond
+	o.SessionTimeout = longSession // A join that waits for a session to expire fails the test.
 	m := startMember(t, o)
 	m.awaitClaims(n)
 	silent := other(b, topic)
@@ -84,10 +85,8 @@ func silentBroker(t *testing.T, b testkafka.Nodes) {
 	// it is no longer counted.
 	require.Eventually(t, func() bool { return commitOne(t, s, topic, 0, 1, "") == nil }, patience, 50*time.Millisecond)
 
-	began := time.Now()
 	second := startMember(t, o)
 	awaitOwners(t, n, m, second)
-	require.Less(t, time.Since(began), o.SessionTimeout)
 	second.stop()
 	m.awaitClaims(n)
 }

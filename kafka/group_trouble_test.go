@@ -165,12 +165,10 @@ func TestStoppingWhileAJoinIsAwaitedIsQuickAndLeaves(t *testing.T) {
 		third := startMember(t, o)
 		require.Eventually(t, func() bool { return len(released) == held }, patience, 5*time.Millisecond)
 
-		began := time.Now()
-		third.stop()
+		requireReturns(t, third.stop) // The second is still blocked in its Release.
 		require.NoError(t, third.err)
-		first.stop()
+		requireReturns(t, first.stop)
 		require.NoError(t, first.err)
-		require.Less(t, time.Since(began), patience, "they have waited for the second")
 		require.Len(t, released, 2*held, "what was done meanwhile is committed again before it leaves")
 		for range 2 * held {
 			require.NoError(t, <-released)
@@ -204,24 +202,23 @@ func TestStoppingNeverWaitsForBrokersThatAreGone(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := testkafka.Fake(t)
-			m, _, _ := joinedMember(t, b, 2)
+			m, _, _ := joinedMember(t, b, 2, func(o *GroupOptions) {
+				o.SessionTimeout, o.RebalanceTimeout = longSession, longSession
+			})
 			tc(t, b, m)
-			began := time.Now()
-			m.stop()
+			requireReturns(t, m.stop)
 			require.NoError(t, m.err)
-			require.Less(t, time.Since(began), 3*time.Second)
 		})
 	}
 }
 
 func TestStoppingBeforeAnyBrokerWasReachedIsQuick(t *testing.T) {
 	o := groupOptions(endpoint{"127.0.0.1:1"}, "g", "t")
+	o.MetadataRefresh, o.SessionTimeout, o.RebalanceTimeout = longSession, longSession, longSession
 	m := startMember(t, o)
 	require.Eventually(t, func() bool { return m.group.Status().LastError != "" }, patience, 5*time.Millisecond)
-	began := time.Now()
-	m.stop()
+	requireReturns(t, m.stop)
 	require.NoError(t, m.err)
-	require.Less(t, time.Since(began), time.Second)
 }
 
 type endpoint []string
@@ -278,7 +275,7 @@ func TestACrashOfOneMemberLeavesTheOthersTheirGenerationWhileTheGroupWaits(t *te
 		survivor := startMember(t, o)
 		survivor.awaitClaims(4)
 		crashed := o
-		crashed.SessionTimeout = 12 * time.Second
+		crashed.ClientID, crashed.SessionTimeout = "crashed", 12*time.Second
 		network := &frozenDialer{}
 		crashed.Dialer = network
 		dead := startMember(t, crashed)
@@ -292,23 +289,24 @@ func TestACrashOfOneMemberLeavesTheOthersTheirGenerationWhileTheGroupWaits(t *te
 		t.Cleanup(network.thaw)
 
 		replacement := startMember(t, o)
-		var longest time.Duration
-		last, commits := time.Now(), 0
+		admin := testkafka.Admin(t, b)
+		commits := 0 // accepted while the survivor waits in its join
 		require.Eventually(t, func() bool {
-			err := commitOne(t, old, topic, mine.partition, int64(commits), "")
-			if err == nil {
-				commits++
-				longest = max(longest, time.Since(last))
-				last = time.Now()
-			} else {
+			joining := survivor.held() == nil
+			if err := commitOne(t, old, topic, mine.partition, int64(commits), ""); err != nil {
 				require.ErrorIs(t, err, scheduler.ErrFenced)
+				groups, err := admin.DescribeGroups(t.Context(), o.ID)
+				require.NoError(t, err)
+				for _, m := range groups[o.ID].Members {
+					require.NotContains(t, m.ClientID, crashed.ClientID, "fenced before the crashed member was removed")
+				}
+			} else if joining {
+				commits++
 			}
 			_, n := survivor.generation()
 			return n > assigns
 		}, patience, 20*time.Millisecond)
 		awaitOwners(t, 4, survivor, replacement)
-		longest = max(longest, time.Since(last))
-		require.Less(t, longest, crashed.SessionTimeout/2)
 		require.Greater(t, commits, 20, "the group should have waited for the dead one's session")
 	})
 }

@@ -1,12 +1,12 @@
 package kafka
 
 import (
-	"context"
 	"crypto/tls"
 	"net"
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -112,19 +112,14 @@ func TestTroubleWithCertificatesNamesTheKeyToLookAt(t *testing.T) {
 }
 
 func TestHandshakeIsInterruptedWithItsConnection(t *testing.T) {
-	silent := make(chan struct{})
-	addr := server(t, func(net.Conn) { <-silent })
-	defer close(silent)
-	config := Options{Brokers: []string{addr}, Security: NewSecurity(SecurityOptions{TLS: true}, zap.NewNop())}.config("test")
-	l := newLink(config, addr)
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-	defer cancel()
-	context.AfterFunc(ctx, l.wire.cut)
-
-	began := time.Now()
-	require.Error(t, l.open(time.Minute))
-
-	require.Less(t, time.Since(began), dialTimeout/2)
+	synctest.Test(t, func(t *testing.T) {
+		var l *link
+		o := Options{Dialer: silentPipe(func() { l.wire.cut() }), Security: NewSecurity(SecurityOptions{TLS: true}, zap.NewNop())}
+		l = newLink(o.config("test"), "silent:1")
+		began := time.Now()
+		require.Error(t, l.open(time.Minute))
+		require.Zero(t, time.Since(began))
+	})
 }
 
 func TestGoodbyeOverTLSIsNoticedBeforeARequest(t *testing.T) {

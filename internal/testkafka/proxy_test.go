@@ -9,6 +9,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -178,21 +179,27 @@ func TestRefusingProxyRefusesUntilResumeOnTheSamePort(t *testing.T) {
 func TestDelayMakesResponsesLateAndNotSlower(t *testing.T) {
 	e := startEcho(t)
 	p := NewProxy(t, e.addr)
+	p.Delay(time.Hour)
 	c := call(t, p.Addr())
-	const late = 2 * time.Second // Nothing else takes as long, on a busy machine either.
-	p.Delay(late)
-
-	sent := time.Now()
 	c.say("a")
-	<-e.got
-	require.Less(t, time.Since(sent), late, "the request is not delayed")
-	c.say("b")
-	<-e.got
-	secondSent := time.Now()
-	c.hear("a")
-	require.GreaterOrEqual(t, time.Since(sent), late)
-	c.hear("b")
-	require.Less(t, time.Since(secondSent), 2*late, "delays do not add up")
+	<-e.got // Requests are not delayed.
+	c.hearNothing()
+
+	synctest.Test(t, func(t *testing.T) {
+		client, peer := net.Pipe()
+		l := &link{proxy: p, client: client, ended: make(chan struct{})}
+		responses := make(chan piece, 2)
+		sent := time.Now()
+		l.queue(responses, []byte("a"))
+		l.queue(responses, []byte("b"))
+		close(responses)
+		go l.deliver(responses)
+		for range 2 {
+			_, err := peer.Read(make([]byte, 1))
+			require.NoError(t, err)
+			require.Equal(t, time.Hour, time.Since(sent), "delays do not add up")
+		}
+	})
 }
 
 func TestLostResponsesReachedTheTarget(t *testing.T) {

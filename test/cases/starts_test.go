@@ -190,18 +190,17 @@ func TestLeaveFreesThePartitionsOfAMemberThatIsGoneForGood(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testkafka.Need(t))
 	w.create("delay", "a", "dlq")
+	// The timeouts exceed patience, so waiting for one fails the test.
 	member := func(id string) string {
-		return "group:\n  id: " + w.name + "\n  session_timeout: 2m\n  rebalance_timeout: 2m\n  instance_id: " + id
+		return "group:\n  id: " + w.name + "\n  session_timeout: 10m\n  rebalance_timeout: 10m\n  instance_id: " + id
 	}
 	w.start(member("one")).kill()
-	began := time.Now()
 	second := w.startUnready(member("two"))
 	require.Eventually(t, func() bool { return second.get("/livez", nil) == 200 }, patience, 20*time.Millisecond)
 	require.Contains(t, w.cli("leave", "--instance-id", "one", "--yes"), "is removed")
 	second.ready()
 	w.produce(w.later("a", 0))
 	w.arrived("a", 1, patience)
-	require.Less(t, time.Since(began), 100*time.Second, "it waited for the session timeout")
 }
 
 func TestTopicOfAnotherFrameworkIsNotReadUnlessItIsNamed(t *testing.T) {

@@ -83,11 +83,9 @@ func TestComposeFileAsItIsDeliversARecord(t *testing.T) {
 		require.Fail(t, "the record did not arrive")
 	}
 
-	// It stops within its grace period, by itself.
+	// It stops within its grace period: Docker would kill it otherwise, with exit code 137.
 	id := strings.TrimSpace(c.must("ps", "-q", "scheduler"))
-	began := time.Now()
 	c.must("stop", "scheduler")
-	require.Less(t, time.Since(began), 35*time.Second)
 	code, err := exec.Command("docker", "inspect", "--format", "{{.State.ExitCode}}", id).Output()
 	require.NoError(t, err)
 	require.Equal(t, "0", strings.TrimSpace(string(code)))

@@ -3,6 +3,7 @@ module delay-scheduler/test/deploy
 go 1.26.0
 
 require (
+	delay-scheduler v0.0.0
 	github.com/prometheus/client_model v0.6.3
 	github.com/prometheus/common v0.72.0
 	github.com/prometheus/prometheus v0.311.0
@@ -14,7 +15,6 @@ require (
 )
 
 require (
-	delay-scheduler v0.0.0
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	github.com/dennwc/varint v1.0.0 // indirect
