@@ -21,7 +21,7 @@ RUN ?=
 # FLAGS are further flags of go test.
 FLAGS ?=
 # PARALLEL is how many packages are tested at one time.
-PARALLEL ?= 2
+PARALLEL ?= 3
 # BENCH are flags of the benchmark: make bench BENCH="-only steady"
 BENCH ?=
 # FUZZTIME is how long each fuzz target runs.
@@ -38,19 +38,29 @@ MODULES := test/deploy test/containers examples/payments
 # Tests that need no broker must not find a JVM by chance.
 NO_JVM := JAVA_HOME=/none
 
-TEST := -p $(PARALLEL) -run '$(RUN)' $(FLAGS)
+# Results are never cached: Go cannot see that a test depends on a binary or a broker.
+# Vet has its own target.
+TEST := -count=1 -vet=off -p $(PARALLEL) -run '$(RUN)' $(FLAGS)
+
+# Every build tag. A run with all of them and a run with none cover every file.
+TAGS := chaos,clients,compat,fault,long,soak
+
+# The packages that -short leaves something out of. The two slowest start first.
+SLOW = ./test/cases ./kafka $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}' ./... | while read -r dir; do \
+	if grep -qE 'testing\.Short|testkafka|testpostgres' "$$dir"/*_test.go; then $(GO) list "$$dir"; fi; done)
 
 .PHONY: help
 help: ## List the targets
-	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  %-15s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 	@echo
-	@echo "  KAFKA_VERSION=3.9.1 make test     on another version of Apache Kafka"
-	@echo "  make test PKG=./bucket RUN=F01    some packages, some tests"
-	@echo "  SOAK_MINUTES=1 make soak          a short one, for trying; SOAK_RATE, SOAK_SEED"
+	@echo "  KAFKA_VERSION=3.9.1 make test-integration    on another version of Apache Kafka"
+	@echo "  make test PKG=./bucket RUN=F01               some packages, some tests"
+	@echo "  SOAK_MINUTES=1 make soak                     a short one, for trying; SOAK_RATE, SOAK_SEED"
 
+# Without -trimpath, which would compile every dependency a second time beside the tests.
 .PHONY: build
 build: ## Build bin/scheduler
-	$(GO) build -trimpath -ldflags "-X main.version=$(VERSION)" -o $(BIN)/scheduler ./cmd/scheduler
+	$(GO) build -ldflags "-X main.version=$(VERSION)" -o $(BIN)/scheduler ./cmd/scheduler
 
 .PHONY: image
 image: ## Build the image IMAGE:VERSION (nothing is pulled)
@@ -68,22 +78,31 @@ demo-retry: build ## Show retries in 20 seconds: payments that fail, come back, 
 	@$(BIN)/scheduler demo retry
 
 .PHONY: test
-test: $(TOOLS)/broker ## Run all tests, on Apache Kafka where there are Java and Maven
-	test/failed.sh $(TOOLS)/broker -- $(GO) test -timeout 15m $(TEST) $(PKG)
+test: ## Run the quick tests, which need only Go
+	test/failed.sh $(GO) test -short -timeout 10m $(TEST) $(PKG)
+
+.PHONY: test-integration
+test-integration: $(TOOLS)/broker ## Run the slow tests and those on Apache Kafka and PostgreSQL (Java, Maven)
+	test/failed.sh $(TOOLS)/broker -- $(GO) test -timeout 20m $(TEST) $(if $(filter ./...,$(PKG)),$(SLOW),$(PKG))
 ifeq ($(PKG)$(RUN),./...)
 	$(MAKE) --no-print-directory test-deploy test-examples
 endif
 
+.PHONY: test-compat
+test-compat: $(TOOLS)/broker ## Check the API, the stored data and a mixed group against the last release
+	internal/testpostgres/install.sh
+	TEST_POSTGRES=required $(TOOLS)/broker -- $(GO) test -tags compat -count=1 -timeout 20m -run '$(RUN)' $(FLAGS) ./test/compat
+
 .PHONY: test-deploy
 test-deploy: ## Check Dockerfile, deploy/, alerts and dashboard against the program
-	cd test/deploy && $(GO) test -timeout 9m -run '$(RUN)' $(FLAGS) ./...
+	cd test/deploy && $(GO) test -timeout 9m $(TEST) ./...
 	test/deploy/promtool.sh
 
 # Its SQLite takes a minute to compile the first time. That is paid once: lint, build and
 # test share what is in Go's build cache, as long as all of them compile with the same flags.
 .PHONY: test-examples
-test-examples: ## Test examples/ as their users would build them (a part of make test)
-	cd examples/payments && $(GO) test -timeout 9m -run '$(RUN)' $(FLAGS) ./...
+test-examples: ## Test examples/ as their users would build them (a part of make test-integration)
+	cd examples/payments && $(GO) test -timeout 9m $(TEST) ./...
 
 .PHONY: test-containers
 test-containers: ## Run the image, a broker's image and compose.yaml in Docker (as root, on Debian)
@@ -98,7 +117,7 @@ test-cpu: ## Run the packages without a client on 1, 2 and 4 processors
 	$(NO_JVM) $(GO) test -cpu 1,2,4 -timeout 15m $(TEST) ./delay ./bucket ./offset ./retry ./scheduler ./forward
 
 .PHONY: test-security
-test-security: ## Run the product against a secured Apache Kafka (a part of make test)
+test-security: ## Run the product against a secured Apache Kafka (a part of make test-integration)
 	$(GO) test -count=1 -timeout 5m -run '$(RUN)' $(FLAGS) ./test/security
 
 .PHONY: test-clients
@@ -152,12 +171,20 @@ bench: ## Measure against must and aim on Apache Kafka, half an hour, write docs
 bench-micro: ## Run the benchmarks beside the code
 	$(NO_JVM) $(GO) test -run '^$$' -bench . -benchmem $(FLAGS) $(PKG)
 
+# .golangci.yml has the tags that add files; the second run is for those that replace files.
 .PHONY: lint
 lint: $(GOLANGCI) ## Check style and the import arrows, and that go.mod and formatting are in order
 	$(GOLANGCI) run --allow-parallel-runners ./...
+	$(GOLANGCI) run --allow-parallel-runners --build-tags $(TAGS) ./scheduler ./test/cases
 	@for module in $(MODULES); do (set -x; cd $$module && $(abspath $(GOLANGCI)) run --allow-parallel-runners ./... && $(GO) mod tidy -diff); done
 	$(GO) mod verify >/dev/null
 	$(GO) mod tidy -diff
+
+.PHONY: vet
+vet: ## Run go vet on every module, with and without the build tags
+	$(GO) vet ./...
+	$(GO) vet -tags $(TAGS) ./...
+	@for module in $(MODULES); do (set -x; $(GO) vet -C $$module ./...); done
 
 .PHONY: fmt
 fmt: $(GOLANGCI) ## Format all files
@@ -169,7 +196,7 @@ generate: ## Write the files that are made from others (docs/configuration.md)
 
 .PHONY: clean
 clean: ## Remove what was built
-	rm -rf $(BIN) $(TOOLS)/broker
+	rm -rf $(BIN) $(TOOLS)/broker .cache/test
 
 # The broker around a test run is built, not run by `go run`, so that signals reach it.
 .PHONY: $(TOOLS)/broker
