@@ -10,6 +10,7 @@ import (
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/measure"
 	"delay-scheduler/offset"
 )
 
@@ -46,7 +47,7 @@ func TestWhatAReplaySendsAndHowFarItIsAreThereTogether(t *testing.T) {
 
 		further := mark
 		further.Below++
-		large := string(make([]byte, 5000))
+		large := string(measure.Noise(nil, 1, 5000))
 		var refused *deadletter.RefusedError
 		err = first.Send(t.Context(), []delay.Outgoing{record(born, "x"), record(born, large), record(born, "y"), record(born, large)}, further)
 		require.ErrorAs(t, err, &refused)

@@ -5,16 +5,21 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap/zaptest"
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/deadletter/store"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/measure"
 	"delay-scheduler/offset"
 )
 
@@ -116,10 +121,7 @@ func TestRecordsThatTheTargetNeverTakesStayOpen(t *testing.T) {
 		b.CreateTopic(born, 1, map[string]string{"max.message.bytes": "2000"})
 		b.CreateTopic(born+"-dlq", 1, nil)
 		d, s := replayDesk(t, b)
-		large := make([]byte, 5000)
-		for i := range large {
-			large[i] = byte('a' + i*i%23)
-		}
+		large := measure.Noise(nil, 1, 5000)
 		letters(t, b, s, born+"-dlq", born, "1", string(large), "2", string(large), "3")
 		done, err := d.Replay(t.Context(), deadletter.Request{}, nil)
 		require.NoError(t, err)
@@ -169,5 +171,27 @@ func TestDeadLetterIsShownUntilItsTopicIsMadeAnew(t *testing.T) {
 		done, err := d.Replay(t.Context(), deadletter.Request{}, nil)
 		require.NoError(t, err)
 		require.EqualValues(t, 1, done.Skipped)
+	})
+}
+
+func TestReplayRetriesThrottlingAndCompressesOversizeRecords(t *testing.T) {
+	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
+		topic := testkafka.UniqueName(t)
+		b.CreateTopic(topic, 1, map[string]string{"max.message.bytes": "2000"})
+		b.CreateTopic(topic+"-dlq", 1, nil)
+		if fake, ok := b.(*testkafka.FakeCluster); ok {
+			fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: topic, Err: kerr.PolicyViolation, Count: 3})
+		}
+		d, s := replayDesk(t, b)
+		values := []string{"1", strings.Repeat("line ", 2000), "2"}
+		letters(t, b, s, topic+"-dlq", topic, values...)
+		done, err := d.Replay(t.Context(), deadletter.Request{}, nil)
+		require.NoError(t, err)
+		require.Equal(t, []int64{3, 0, 0}, []int64{done.Sent, done.Skipped, done.Left})
+		var got []string
+		for _, r := range committed(t, b, topic, 3) {
+			got = append(got, string(r.Value))
+		}
+		require.Equal(t, values, got)
 	})
 }

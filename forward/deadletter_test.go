@@ -175,7 +175,7 @@ func TestDeadLetterThatIsRefusedInEveryForm(t *testing.T) {
 		o.send("orders", entries(0, 5, 20)...)
 		pass(time.Minute)
 		require.Equal(t, 4, o.outcome(delay.DeadLettered))
-		require.Equal(t, []Trouble{{TroubleDeadLetterTopic, "a-dlq", "refuses records and the pointers to them: invalid record"}}, w.f.Degraded())
+		require.Equal(t, []Trouble{{TroubleDeadLetterTopic, "a-dlq", "rejects dead letters, which stay pending: invalid record"}}, w.f.Degraded())
 		require.Less(t, w.cluster.produced("a-dlq"), 20)
 		w.cluster.set("a-dlq", func(t *topic) { t.refuse = nil })
 		pass(11 * time.Second)
@@ -183,7 +183,8 @@ func TestDeadLetterThatIsRefusedInEveryForm(t *testing.T) {
 		log := w.cluster.log("a-dlq")
 		pass(20 * time.Second)
 		require.Empty(t, w.f.Degraded())
-		require.Contains(t, log[4].header("dlq-detail"), "the dead-letter topic answered: invalid record")
+		require.Len(t, log[4].Value, 20, "only a size error may drop the payload")
+		require.Empty(t, log[4].header("dlq-pointer"))
 	})
 }
 

@@ -94,7 +94,7 @@ func (f *Forwarder) Degraded() []Trouble {
 		case l.stuckAt != never && at-l.stuckAt < 2*f.opts.ProbeMax:
 			// Each is tried again every ProbeMax, so the trouble is over when this is old.
 			all = append(all, Trouble{TroubleDeadLetterTopic, l.name, fmt.Sprintf(
-				"refuses records and the pointers to them: %v", l.stuckErr.Err)})
+				"rejects dead letters, which stay pending: %v", l.stuckErr.Err)})
 		}
 	}
 	slices.SortFunc(all, func(a, b Trouble) int {

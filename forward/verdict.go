@@ -22,9 +22,9 @@ const (
 	condemned
 	// keep: its dead-letter topic did not take it; it waits there for the next try.
 	keep
-	// shrink: its dead-letter topic will never take it; a pointer to it goes instead.
+	// shrink: it is too large for its dead-letter topic; a pointer to it goes instead.
 	shrink
-	// keepLong: its dead-letter topic does not even take the pointer.
+	// keepLong: its dead-letter topic rejects it, or its pointer; it is retried slowly.
 	keepLong
 )
 
@@ -77,11 +77,11 @@ func forGood(c Class, s *sending) verdict {
 		return verdict{record: condemned, reason: delay.ReasonRecordTooLarge}
 	case s.refusal == nil:
 		return verdict{record: condemned, reason: delay.ReasonTargetRefused}
-	case !s.pointer:
+	case c == TooLarge && !s.pointer:
 		return verdict{record: shrink}
 	}
-	// A dead-letter topic that takes no small record either is misconfigured (compacted,
-	// or with a limit of a few bytes). Only a person can help; others may have keys.
+	// The dead-letter topic is misconfigured (compacted, validating, or with a tiny size
+	// limit). Only a size error may drop the payload, so the record waits for an operator.
 	return verdict{record: keepLong}
 }
 

@@ -56,7 +56,7 @@ func classify(err error) verdict {
 	case sarama.ErrMessageSizeTooLarge, sarama.ErrMessageSetSizeTooLarge:
 		// Larger than the topic or a segment takes. Checked before the append.
 		return verdict{fate: fateSplit, class: forward.TooLarge}
-	case sarama.ErrInvalidRecord, sarama.ErrInvalidTimestamp, sarama.ErrPolicyViolation:
+	case sarama.ErrInvalidRecord, sarama.ErrInvalidTimestamp:
 		// A compacted topic wants a key, a topic bounds timestamps: the record's fault.
 		// Checked before the append.
 		return verdict{fate: fateSplit, class: forward.Rejected}
@@ -118,6 +118,9 @@ func classifyRefusal(code sarama.KError) verdict {
 		return verdict{fate: fateResend, class: forward.Transient, stale: true}
 	case sarama.ErrNotEnoughReplicas:
 		// Refused before the append. (After it: NOT_ENOUGH_REPLICAS_AFTER_APPEND.)
+		return verdict{fate: fateResend, class: forward.Transient}
+	case sarama.ErrPolicyViolation:
+		// Azure Event Hubs throttles with this code, so it says nothing about the record.
 		return verdict{fate: fateResend, class: forward.Transient}
 	case sarama.ErrThrottlingQuotaExceeded, sarama.ErrOffsetsLoadInProgress,
 		sarama.ErrConsumerCoordinatorNotAvailable, sarama.ErrNotCoordinatorForConsumer,

@@ -37,7 +37,7 @@ func TestEveryErrorHasOneVerdict(t *testing.T) {
 		{sarama.ErrInvalidRecord, bad},
 		{fmt.Errorf("%w: no key", sarama.ErrInvalidRecord), bad},
 		{sarama.ErrInvalidTimestamp, bad},
-		{sarama.ErrPolicyViolation, bad},
+		{sarama.ErrPolicyViolation, busy},
 		{sarama.ErrInvalidMessage, verdict{fate: fateResend, class: forward.Rejected}},
 		{sarama.ErrOutOfOrderSequenceNumber, renumber},
 		{sarama.ErrUnknownProducerID, renumber},

@@ -72,6 +72,7 @@ func (l *produceLoop) judge(at *produceAttempt, err error, block *sarama.Produce
 		return
 	}
 	p := b.part
+	err = b.fallbackError(err)
 	v := classifyAnswer(err, block)
 	if v.fate == fateWritten {
 		b.place(block)
@@ -158,29 +159,35 @@ func (l *produceLoop) resend(p *producePartition, err error, v verdict, now time
 }
 
 // split divides the first of a window, which is refused for something in it, and sends the
-// parts. A record that stands alone ends here. The numbers go back first: a refusal on
-// these grounds comes before the append, and would have come to any earlier attempt as
-// well. So what follows is in no log either, and gets other numbers.
+// parts. A single record ends here, unless it is too large and a fallback codec is left.
+// The numbers go back first: a refusal on these grounds comes before the append, and would
+// have come to any earlier attempt as well. So what follows is in no log either, and gets
+// other numbers.
 func (l *produceLoop) split(p *producePartition, b *produceBatch, err *forward.Error, block *sarama.ProduceResponseBlock, now time.Time) {
 	l.unnumber(p)
 	p.take()
 	p.trouble = produceTrouble{}
 	l.metrics.splits.Inc()
-	if len(b.records) == 1 {
+	single, large := len(b.records) == 1, err.Class == forward.TooLarge
+	if single && (!large || b.fallback == len(fallbackCodecs)) {
 		l.settle(b, err, false)
 		l.pump(p, now)
 		return
 	}
-	if err.Class == forward.TooLarge {
+	if large && !single {
 		// The next batches for the topic need not learn it again.
 		p.topic.limit = max(min(p.topic.limit, b.bytes/2), leastLimit)
 	}
 	bad := badRecords(block, len(b.records))
 	var parts []*produceBatch
-	if len(bad) == 0 {
+	switch {
+	case single:
+		parts = append(parts, l.part(b, b.records, nil))
+		parts[0].fallback = b.fallback + 1
+	case large || len(bad) == 0:
 		half := len(b.records) / 2
 		parts = append(parts, l.part(b, b.records[:half], nil), l.part(b, b.records[half:], nil))
-	} else {
+	default:
 		parts = l.without(b, bad, err)
 	}
 	l.bytes -= b.bytes

@@ -165,8 +165,8 @@ func (l *produceLoop) encode(r *produceRequest, slab *recordSlab) *sarama.Produc
 	}
 	slab.grow(records, headers)
 	for i := range r.parts {
-		part := r.parts[i].batch.part
-		req.AddBatch(part.topic.name, part.index, slab.build(&r.parts[i], l.codec))
+		b := r.parts[i].batch
+		req.AddBatch(b.part.topic.name, b.part.index, b.applyFallback(slab.build(&r.parts[i], l.codec)))
 	}
 	return req
 }

@@ -46,6 +46,7 @@ func TestWhatPassesIsSentAgainUntilItIsWrittenOnce(t *testing.T) {
 		kerr.NotLeaderForPartition, kerr.LeaderNotAvailable, kerr.NotEnoughReplicas, kerr.KafkaStorageError,
 		kerr.RequestTimedOut, kerr.NotEnoughReplicasAfterAppend, kerr.UnknownServerError, kerr.CorruptMessage,
 		kerr.UnknownTopicOrPartition, kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID, kerr.InvalidProducerEpoch,
+		kerr.PolicyViolation,
 	} {
 		t.Run(fault.Message, func(t *testing.T) {
 			const n, keys = 2000, 20
@@ -202,7 +203,7 @@ func TestOneOversizeRecordFailsAlone(t *testing.T) {
 	for i := range n {
 		r := outgoing("limited", "k", i)
 		if i == large {
-			r.Value = make([]byte, 30_000)
+			r.Value = incompressible(30_000)
 		}
 		records = append(records, r)
 	}

@@ -117,6 +117,8 @@ type produceBatch struct {
 	floorMS int64     // wall clock when the latest record was produced
 	stampMS int64     // time of sending, the same for every attempt; see restamp
 	again   bool      // stampMS is the second one
+	// fallback selects a codec of fallbackCodecs, counted from 1; 0: the configured one.
+	fallback int
 
 	id        produceIdentity
 	seq       int32

@@ -200,7 +200,7 @@ func (p *partition) trouble(w *way, err error) {
 }
 
 // shrink goes on with less of a record that a topic will never take: a retry without the
-// text of the error, then a dead letter, then only where the record is.
+// text of the error, then a dead letter, then, after a size error only, a pointer.
 func (p *partition) shrink(w *way, x *parcel, err error) {
 	large := errors.Is(err, ErrTooLarge)
 	switch {
@@ -213,11 +213,11 @@ func (p *partition) shrink(w *way, x *parcel, err error) {
 		}
 		x.why.Message = fmt.Sprintf("%s does not take it (%v); it failed with: %s", w.topic, err, x.why.Message)
 		x.topic = p.route.dead
-	case x.form != pointer:
+	case large && x.form != pointer:
 		x.form = pointer
 	default:
-		// A dead-letter topic that takes not even that is misconfigured: compacted, or with
-		// a limit of a few bytes. Only a person can help.
+		// The dead-letter topic is misconfigured (compacted, validating, or with a tiny size
+		// limit). The record waits for an operator.
 		w.waiting = append(w.waiting, x)
 		p.trouble(w, err)
 		return

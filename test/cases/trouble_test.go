@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/measure"
 )
 
 // twoNodes is a cluster whose second node can be hurt without anything but the topics
@@ -254,7 +255,7 @@ func TestF39OversizeRecordsWithoutADeadLetterTopicTakeNobodysMemory(t *testing.T
 	p := w.start("memory:\n  budget: 8MiB\n  max_in_flight: 2MiB")
 	for range 60 {
 		r := w.later("small", 1000)
-		r.Value = make([]byte, 500_000)
+		r.Value = measure.Noise(nil, 1, 500_000)
 		w.produce(r)
 	}
 	p.awaitDegraded("dead_letter_topic", true)
