@@ -84,21 +84,20 @@ func (p *partition) rename(l *lane, e bucket.Entry, part delay.Part) bucket.Entr
 	return e
 }
 
-// setApart lets records, the last one first, wait for their partitions. What had come back
-// from the target goes first there as well.
+// setApart lets records, the last one first, wait for their partitions. Returned and refetched
+// records (back) may belong anywhere among those that wait there already.
 func (p *partition) setApart(away []bucket.Entry, back bool) {
 	returned := map[*lane][]bucket.Entry{}
 	for _, e := range slices.Backward(away) {
 		own := p.lanes.byID[e.Lane]
-		p.queue(own)
 		if back {
 			returned[own] = append(returned[own], e)
 		} else {
-			own.push(e)
+			p.enqueue(own, e)
 		}
 	}
 	for own, entries := range returned {
-		own.giveBack(entries)
+		p.insert(own, entries)
 	}
 }
 

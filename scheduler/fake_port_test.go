@@ -26,6 +26,8 @@ type fakeOut struct {
 	bounce map[string]int  // gives back that many records
 	silent bool            // never acknowledges
 	picky  map[string]bool // refuses every record for good
+	// ordered accepts nothing while returned records are not drained, like the real port.
+	ordered bool
 	// apart are the partitions in trouble of targets of which others are well.
 	apart map[string][]delay.Part
 	// arrive, if set, is told of all that leaves. It is called under the lock.
@@ -81,6 +83,8 @@ type fakePort struct {
 	ended  []result
 	lease  time.Duration
 	shut   bool // withdrawn
+
+	returning int // returned records that are not drained
 }
 
 type result struct {
@@ -137,6 +141,9 @@ func (p *fakePort) take(target string, entries []bucket.Entry, o delay.Outcome) 
 	case p.out.bounce[target] > 0:
 		p.out.bounce[target]--
 		outcome = delay.Returned
+		p.returning += len(entries)
+	case p.out.ordered && p.returning > 0:
+		return 0
 	case p.out.refuse[target]: // a picky one's dead letters
 		outcome = delay.Condemned
 	default:
@@ -186,6 +193,11 @@ func (p *fakePort) Drain(f func(bucket.Entry, delay.Outcome)) {
 	p.mu.Lock()
 	ended := p.ended
 	p.ended = nil
+	for _, r := range ended {
+		if r.o == delay.Returned {
+			p.returning--
+		}
+	}
 	p.mu.Unlock()
 	for _, r := range ended {
 		f(r.e, r.o)

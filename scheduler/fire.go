@@ -91,7 +91,7 @@ func (p *partition) enqueue(l *lane, e bucket.Entry) {
 	switch {
 	case len(e.Message) == 0:
 		p.bare(l, e)
-	case len(p.ties) > 0 && !l.shelved() && p.tied(e):
+	case len(p.ties) > 0 && !l.queuesBehind() && p.tied(e):
 	default:
 		l.push(e)
 		p.queue(l)
@@ -107,6 +107,10 @@ func (p *partition) queue(l *lane) {
 }
 
 func (p *partition) send(l *lane, now int64, boot time.Duration) {
+	if l.apart() && l.waiting() > 0 && p.awaitsReturned(l) {
+		l.refused(boot) // Its payloads may have to make room for those records.
+		return
+	}
 	most := chunk
 	if p.phase == lingering {
 		most = lingerChunk
@@ -116,6 +120,9 @@ func (p *partition) send(l *lane, now int64, boot time.Duration) {
 	for l.waiting() > 0 && l.inFlight < window {
 		batch := p.sortOut(l, l.next(min(most, window-l.inFlight)))
 		if len(batch) == 0 {
+			// Moving records on is progress. A lane that stayed marked as refused would
+			// refetch one probe a second and never offer it to the target.
+			l.welcome()
 			continue
 		}
 		if guarded {
@@ -162,6 +169,7 @@ func (p *partition) over(e bucket.Entry, o delay.Outcome) {
 			p.condemn(l, e)
 			return
 		}
+		l.noteReturned(e.Key())
 		p.returned = append(p.returned, e)
 		return
 	case delay.InDoubt:
@@ -184,7 +192,7 @@ func (p *partition) over(e bucket.Entry, o delay.Outcome) {
 	p.commits.dirty = true
 }
 
-// takeBack puts what came back in front of what waits.
+// takeBack returns what came back to its place in its lane.
 func (p *partition) takeBack() {
 	if len(p.returned) == 0 {
 		return
@@ -194,9 +202,7 @@ func (p *partition) takeBack() {
 		groups[e.Lane] = append(groups[e.Lane], e)
 	}
 	for id, entries := range groups {
-		l := p.lanes.byID[id]
-		l.giveBack(entries)
-		p.queue(l)
+		p.insert(p.lanes.byID[id], entries)
 	}
 	clear(p.returned)
 	p.returned = p.returned[:0]

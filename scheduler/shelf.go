@@ -2,7 +2,6 @@ package scheduler
 
 import (
 	"math"
-	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -20,61 +19,6 @@ const (
 	keptOfStuck = 256
 	keptShare   = 8
 )
-
-// shelf is the keys of records that wait for a target, in the order in which they are to
-// leave, and nothing else of them.
-type shelf struct {
-	parts []bucket.Queue
-	n     int
-}
-
-// Len counts them.
-func (s *shelf) Len() int { return s.n }
-
-// Bytes is what they take.
-func (s *shelf) Bytes() (n int64) {
-	for i := range s.parts {
-		n += s.parts[i].Bytes()
-	}
-	return n
-}
-
-// push adds one behind all others.
-func (s *shelf) push(k bucket.Key) {
-	if len(s.parts) == 0 {
-		s.parts = make([]bucket.Queue, 1)
-	}
-	s.parts[len(s.parts)-1].Push(k)
-	s.n++
-}
-
-// pushFront puts records before all others.
-func (s *shelf) pushFront(entries []bucket.Entry) {
-	parts := make([]bucket.Queue, 1, len(s.parts)+1)
-	for i := range entries {
-		parts[0].Push(entries[i].Key())
-	}
-	s.parts = append(parts, s.parts...)
-	s.n += len(entries)
-}
-
-// pop takes at most n from the front.
-func (s *shelf) pop(n int, dst []bucket.Key) []bucket.Key {
-	n = min(n, s.n)
-	s.n -= n
-	for n > 0 {
-		before := len(dst)
-		dst = s.parts[0].Pop(n, dst)
-		n -= len(dst) - before
-		if s.parts[0].Len() == 0 {
-			s.parts = s.parts[1:]
-		}
-	}
-	if s.n == 0 {
-		s.parts = nil
-	}
-	return dst
-}
 
 // shelve gives up the payloads of what waits for targets in trouble, until so many bytes
 // are free.
@@ -105,15 +49,8 @@ func (p *partition) shelveLane(l *lane) (freed int64) {
 	for _, entries := range [][]bucket.Entry{again, fresh, tied} {
 		for i := range entries {
 			freed += p.letDown(&entries[i])
+			l.shelf.push(entries[i].Key())
 		}
-	}
-	if len(tied) > 0 {
-		all := slices.Concat(again, fresh, tied)
-		slices.SortFunc(all, inOrder)
-		l.shelf.pushFront(all)
-	} else {
-		l.shelf.pushFront(fresh)
-		l.shelf.pushFront(again)
 	}
 	l.cut(len(again), len(fresh))
 	p.account.Release(freed)

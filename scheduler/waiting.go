@@ -43,6 +43,10 @@ type lane struct {
 	// trouble. They may be many, and as they fall due they must not take the places of others.
 	sparedBelow int64
 
+	// returnedUpTo is the greatest key that the target returned, if hasReturned. See awaitsReturned.
+	returnedUpTo bucket.Key
+	hasReturned  bool
+
 	gate gate // of a guarded source
 
 	stuckSince time.Duration // boot time from which the target has taken nothing; 0: it takes
@@ -92,8 +96,12 @@ func (l *lane) key(due int64) int64 {
 // falls due meanwhile waits behind it.
 func (l *lane) shelved() bool { return l.shelf.Len() > 0 || l.asked > 0 || len(l.back) > 0 }
 
+// queuesBehind reports whether a record that falls due now must join behind. That queue
+// outlasts the shelf until moveUp empties it.
+func (l *lane) queuesBehind() bool { return l.shelved() || len(l.behind) > 0 }
+
 func (l *lane) push(e bucket.Entry) {
-	if l.shelved() {
+	if l.queuesBehind() {
 		l.behind = append(l.behind, e)
 		return
 	}

@@ -1,0 +1,116 @@
+package scheduler
+
+import (
+	"cmp"
+	"slices"
+
+	"delay-scheduler/bucket"
+)
+
+// shelf holds the keys of a lane's due records whose payloads were evicted. It returns them
+// in (due, offset) order, whatever order they were added in.
+//
+// Keys are stored as delta-coded ascending runs. Usually there is one run; runs of similar
+// length are merged, which keeps their number logarithmic.
+type shelf struct {
+	runs   []*keyRun
+	n      int
+	popped bucket.Key // the key that pop returned last
+}
+
+// keyRun is an ascending sequence of keys.
+type keyRun struct {
+	first, last bucket.Key
+	rest        bucket.Queue // the keys after first
+	n           int
+}
+
+func (r *keyRun) push(k bucket.Key) {
+	if r.n == 0 {
+		r.first = k
+	} else {
+		r.rest.Push(k)
+	}
+	r.last = k
+	r.n++
+}
+
+func (r *keyRun) pop() bucket.Key {
+	k := r.first
+	if r.n--; r.n > 0 {
+		var next [1]bucket.Key
+		r.first = r.rest.Pop(1, next[:0])[0]
+	}
+	return k
+}
+
+// mergeRuns empties two runs into a new one.
+func mergeRuns(a, b *keyRun) *keyRun {
+	merged := new(keyRun)
+	for a.n+b.n > 0 {
+		if a.n == 0 || b.n > 0 && b.first.Less(a.first) {
+			a, b = b, a
+		}
+		merged.push(a.pop())
+	}
+	return merged
+}
+
+// Len counts the keys.
+func (s *shelf) Len() int { return s.n }
+
+// Bytes is the memory that the keys take.
+func (s *shelf) Bytes() (n int64) {
+	for _, r := range s.runs {
+		n += r.rest.Bytes()
+	}
+	return n
+}
+
+func (s *shelf) push(k bucket.Key) {
+	s.n++
+	for _, r := range s.runs {
+		if r.last.Less(k) {
+			r.push(k)
+			return
+		}
+	}
+	s.compact()
+	s.runs = append(s.runs, &keyRun{first: k, last: k, n: 1})
+}
+
+// compact merges runs that are within a factor of two in length.
+func (s *shelf) compact() {
+	slices.SortFunc(s.runs, func(a, b *keyRun) int { return cmp.Compare(b.n, a.n) })
+	for i := len(s.runs) - 1; i > 0; i-- {
+		if a, b := s.runs[i-1], s.runs[i]; a.n < 2*b.n {
+			s.runs = slices.Replace(s.runs, i-1, i+1, mergeRuns(a, b))
+		}
+	}
+}
+
+// least is the index of the run with the smallest key. The shelf must not be empty.
+func (s *shelf) least() (at int) {
+	for i, r := range s.runs {
+		if r.first.Less(s.runs[at].first) {
+			at = i
+		}
+	}
+	return at
+}
+
+// hasBefore reports whether the shelf holds a smaller key than k.
+func (s *shelf) hasBefore(k bucket.Key) bool { return s.n > 0 && s.runs[s.least()].first.Less(k) }
+
+// pop removes up to n of the smallest keys and appends them to dst.
+func (s *shelf) pop(n int, dst []bucket.Key) []bucket.Key {
+	for range min(n, s.n) {
+		at := s.least()
+		s.popped = s.runs[at].pop()
+		dst = append(dst, s.popped)
+		if s.n--; s.runs[at].n == 0 {
+			s.runs = slices.Delete(s.runs, at, at+1)
+		}
+	}
+	return dst
+}
