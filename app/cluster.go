@@ -12,6 +12,7 @@ func clusterOptions(c *config.Config) kafka.Options {
 	return kafka.Options{
 		Brokers: c.Kafka.Brokers, ClientID: c.Kafka.ClientID, Version: c.Kafka.Version,
 		MetadataRefresh: c.Kafka.MetadataRefresh, Security: clusterSecurity(c, zap.NewNop()),
+		MaxDecompressedBatch: int64(c.Kafka.MaxDecompressedBatch),
 	}
 }
 

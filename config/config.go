@@ -61,6 +61,13 @@ type Kafka struct {
 	// A find makes the group rejoin, at most once for each refresh.
 	// Default: 30s.
 	MetadataRefresh time.Duration `mapstructure:"metadata_refresh" range:"1s..1h"`
+	// MaxDecompressedBatch is the most that one compressed record batch may decompress to.
+	// Reading of a partition stops at a larger batch, and the process is degraded with the
+	// reason batch_too_large. Nothing is skipped: raise the limit and restart before the
+	// topic's retention deletes the batch. Each partition that reads such a batch can take
+	// twice its size in addition to memory.budget.
+	// Default: 256MiB.
+	MaxDecompressedBatch Bytes `mapstructure:"max_decompressed_batch" range:"1MiB..1TiB"`
 	// TLS encrypts the connections to brokers.
 	TLS KafkaTLS `mapstructure:"tls"`
 	// SASL is how the process logs in to brokers.

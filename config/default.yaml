@@ -20,6 +20,13 @@ kafka:
   # A find makes the group rejoin, at most once for each refresh.
   # Range: 1s to 1h.
   metadata_refresh: 30s
+  # max_decompressed_batch is the most that one compressed record batch may decompress to.
+  # Reading of a partition stops at a larger batch, and the process is degraded with the
+  # reason batch_too_large. Nothing is skipped: raise the limit and restart before the
+  # topic's retention deletes the batch. Each partition that reads such a batch can take
+  # twice its size in addition to memory.budget.
+  # Range: 1MiB to 1TiB.
+  max_decompressed_batch: 256MiB
   # tls encrypts the connections to brokers.
   tls:
     # enabled turns TLS on, version 1.2 at least.

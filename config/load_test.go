@@ -65,7 +65,7 @@ sources:
 
 func TestEveryKeyOfTheFileArrives(t *testing.T) {
 	c := load(t, `
-kafka: {brokers: [a:9092, b:9093], client_id: me, version: 3.7.2, metadata_refresh: 5s}
+kafka: {brokers: [a:9092, b:9093], client_id: me, version: 3.7.2, metadata_refresh: 5s, max_decompressed_batch: 1GiB}
 group: {id: g, instance_id: i-0, session_timeout: 45s, rebalance_timeout: 2m, rebalance_drain: 500ms}
 sources:
   - topics: [a-delay, "b*"]
@@ -86,7 +86,7 @@ http: {listen: ":9999", pprof: true}
 log: {level: debug, format: console}
 shutdown: {drain_timeout: 3s}
 `)
-	require.Equal(t, Kafka{Brokers: []string{"a:9092", "b:9093"}, ClientID: "me", Version: "3.7.2", MetadataRefresh: 5 * time.Second, SASL: SASL{Mechanism: "none"}}, c.Kafka)
+	require.Equal(t, Kafka{Brokers: []string{"a:9092", "b:9093"}, ClientID: "me", Version: "3.7.2", MetadataRefresh: 5 * time.Second, MaxDecompressedBatch: gib, SASL: SASL{Mechanism: "none"}}, c.Kafka)
 	require.Equal(t, Group{ID: "g", InstanceID: "i-0", SessionTimeout: 45 * time.Second, RebalanceTimeout: 2 * time.Minute, RebalanceDrain: 500 * time.Millisecond}, c.Group)
 	require.Equal(t, []Source{
 		{
@@ -127,7 +127,7 @@ func TestFlagWinsOverEnvironmentOverFileOverDefault(t *testing.T) {
 
 func TestEveryKeyOutsideListsCanBeSetByEnvironment(t *testing.T) {
 	for path, value := range map[string]string{
-		"kafka.brokers": "a:1, b:2,", "kafka.client_id": "x", "kafka.version": "4.0", "kafka.metadata_refresh": "9s",
+		"kafka.brokers": "a:1, b:2,", "kafka.client_id": "x", "kafka.version": "4.0", "kafka.metadata_refresh": "9s", "kafka.max_decompressed_batch": "1GiB",
 		"group.id": "x", "group.instance_id": "x", "group.session_timeout": "9s", "group.rebalance_timeout": "20s", "group.rebalance_drain": "1s",
 		"targets.allow": "a*,b", "targets.deny": "c", "targets.allow_sources": "true", "targets.max_hops": "2",
 		"memory.budget": "1GiB", "memory.max_in_flight": "1MiB",
@@ -153,7 +153,7 @@ func TestEveryKeyOutsideListsCanBeSetByEnvironment(t *testing.T) {
 			}
 		})
 	}
-	require.Len(t, settable(configType, ""), 59, "42 keys above, sources, 12 in the test of secured settings, and 4 in that of the desk's")
+	require.Len(t, settable(configType, ""), 60, "43 keys above, sources, 12 in the test of secured settings, and 4 in that of the desk's")
 }
 
 func TestASecretOfTheEnvironmentReplacesTheFilesOfTheConfiguration(t *testing.T) {

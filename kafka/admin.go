@@ -26,8 +26,9 @@ const (
 // Every request that is for a certain broker has a connection of its own, so its
 // methods may be called by several goroutines.
 type Admin struct {
-	conf   *sarama.Config
-	lookup *lookup
+	conf       *sarama.Config
+	lookup     *lookup
+	batchLimit int64 // Options.MaxDecompressedBatch
 }
 
 // NewAdmin connects to nothing yet.
@@ -36,7 +37,7 @@ func NewAdmin(o Options) (*Admin, error) {
 		return nil, err
 	}
 	conf := o.config("admin")
-	return &Admin{conf: conf, lookup: newLookup(conf, o.Brokers)}, nil
+	return &Admin{conf: conf, lookup: newLookup(conf, o.Brokers), batchLimit: o.MaxDecompressedBatch}, nil
 }
 
 // Close ends what is going on.
@@ -176,15 +177,15 @@ func (a *Admin) readRecord(ctx context.Context, topic string, partition int32, o
 	if b := bounds[partition]; offset < b.Start || offset >= b.Stable {
 		return delay.Record{}, fmt.Errorf("%w: the log has offsets %d to %d", ErrNoRecord, b.Start, b.Stable-1)
 	}
-	return fetchRecord(ctx, &conn, topic, partition, offset)
+	return a.fetchRecord(ctx, &conn, topic, partition, offset)
 }
 
-func fetchRecord(ctx context.Context, conn *connection, topic string, partition int32, offset int64) (delay.Record, error) {
+func (a *Admin) fetchRecord(ctx context.Context, conn *connection, topic string, partition int32, offset int64) (delay.Record, error) {
 	part, err := fetchPart(ctx, conn, topic, partition, offset, sarama.ReadCommitted)
 	if err != nil {
 		return delay.Record{}, err
 	}
-	page := decodePage(topic, partition, offset, part, nil, 0)
+	page := decodePage(topic, partition, offset, part.limited(a.batchLimit), nil, 1)
 	if len(page.records) > 0 && page.records[0].Offset == offset {
 		return copyRecords(page.records[:1])[0], nil
 	}

@@ -72,12 +72,12 @@ func nextBatch(raw []byte) (b *batch, rest []byte, err error) {
 
 func (b *batch) is(attribute uint16) bool { return b.attributes&attribute != 0 }
 
-// records are the batch's records in their written form, unpacked.
-func (b *batch) records() ([]byte, error) {
+// records are the batch's records in their written form, unpacked to at most limit bytes.
+func (b *batch) records(limit int64) ([]byte, error) {
 	if want, is := binary.BigEndian.Uint32(b.raw[checksumAt:]), crc32.Checksum(b.raw[coveredFrom:], castagnoli); want != is {
 		return nil, fmt.Errorf("%w: the batch at offset %d has checksum %08x and should have %08x", errUndecodable, b.first, is, want)
 	}
-	plain, err := decompress(int(b.attributes&codecMask), b.raw[batchHead:])
+	plain, err := decompress(int(b.attributes&codecMask), b.raw[batchHead:], limit)
 	if err != nil {
 		return nil, fmt.Errorf("%w: the batch at offset %d: %w", errUndecodable, b.first, err)
 	}
@@ -110,7 +110,7 @@ func (b *batch) nextRecord(in *cursor) (r rawRecord, ok bool) {
 
 // isAbort reads a control record's key: version, then type, where 0 is abort.
 func (b *batch) isAbort() (bool, error) {
-	plain, err := b.records()
+	plain, err := b.records(singlePass)
 	if err != nil || b.count == 0 {
 		return false, err
 	}

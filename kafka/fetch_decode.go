@@ -48,7 +48,7 @@ func decodeInto(s *sheet, topic string, partition int32, from int64, p *part, wa
 	slices.SortFunc(d.aborted, func(a, b *sarama.AbortedTransaction) int {
 		return cmp.Compare(a.FirstOffset, b.FirstOffset)
 	})
-	d.next = from
+	d.next, d.limit = from, cmp.Or(p.limit, DefaultMaxDecompressedBatch)
 	for _, set := range p.RecordsSet {
 		if set.MsgSet == nil {
 			break // It comes again, by itself.
@@ -75,7 +75,8 @@ type decoder struct {
 	from      int64
 	wanted    wants
 	headers   *headerSlab
-	unpacked  int // bytes
+	unpacked  int   // bytes
+	limit     int64 // bytes that one batch may unpack to
 
 	aborted  []*sarama.AbortedTransaction // not yet reached, by first offset
 	aborting map[int64]struct{}           // producers inside an aborted transaction
@@ -115,7 +116,7 @@ func (d *decoder) take(b *batch) error {
 	if d.wanted != nil && !d.wanted(max(b.first, d.from), b.last) {
 		return nil
 	}
-	plain, err := b.records()
+	plain, err := b.records(d.limit)
 	if err != nil {
 		return err
 	}

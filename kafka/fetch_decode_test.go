@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/scheduler"
 )
 
 // written is a batch of records as brokers keep it.
@@ -174,12 +175,21 @@ func TestDecodeTakesABatchWholeOrNotAtAll(t *testing.T) {
 }
 
 func TestDecodeUnpacksNoMoreThanTheLimit(t *testing.T) {
-	zeros := make([]byte, maxDecompressed+1)
+	plain := bytes.Repeat([]byte("0123456789"), singlePass/9)
 	for _, codec := range []int{codecGZIP, codecSnappy, codecLZ4, codecZSTD} {
-		_, err := decompress(codec, packed(codec, zeros))
-		require.ErrorIs(t, err, errTooLarge, "codec %d", codec)
+		for _, size := range []int64{1000, singlePass + 1000, 2000} {
+			in := packed(codec, plain[:size])
+			_, err := decompress(codec, in, size-1)
+			require.ErrorIs(t, err, scheduler.ErrBatchTooLarge, "codec %d", codec)
+			got, err := decompress(codec, in, size)
+			require.NoError(t, err, "codec %d", codec)
+			require.True(t, bytes.Equal(plain[:size], got), "codec %d", codec)
+			if size > singlePass {
+				require.Len(t, got, cap(got), "codec %d takes more memory than it needs", codec)
+			}
+		}
 	}
-	_, err := decompress(7, zeros[:1])
+	_, err := decompress(7, plain[:1], 1)
 	require.ErrorContains(t, err, "codec 7")
 }
 
@@ -190,19 +200,19 @@ func TestDecodeTakesForSnappyTheRoomThatIsNeeded(t *testing.T) {
 	}
 	blocks := xerial.Encode(nil, random)
 	for name, packed := range map[string][]byte{"one block": packed(codecSnappy, random), "blocks": blocks} {
-		plain, err := decompress(codecSnappy, packed)
+		plain, err := decompress(codecSnappy, packed, DefaultMaxDecompressedBatch)
 		require.NoError(t, err, name)
 		require.Equal(t, random, plain, name)
 		require.Equal(t, len(random), cap(plain), name)
 	}
-	empty, err := decompress(codecSnappy, xerial.Encode(nil, nil))
+	empty, err := decompress(codecSnappy, xerial.Encode(nil, nil), DefaultMaxDecompressedBatch)
 	require.NoError(t, err)
 	require.Empty(t, empty)
 	for _, cut := range []int{3, 8, 15, 18, len(blocks) - 1} {
-		_, err := decompress(codecSnappy, blocks[:cut])
+		_, err := decompress(codecSnappy, blocks[:cut], DefaultMaxDecompressedBatch)
 		require.Error(t, err, "cut after %d bytes", cut)
 	}
-	_, err = decompress(codecSnappy, binary.AppendUvarint(nil, maxDecompressed))
+	_, err = decompress(codecSnappy, binary.AppendUvarint(nil, DefaultMaxDecompressedBatch), DefaultMaxDecompressedBatch)
 	require.ErrorContains(t, err, "says that it unpacks to 268435456")
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"sync"
 
 	"github.com/klauspost/compress/gzip"
@@ -24,65 +25,103 @@ const (
 	codecZSTD
 )
 
-var (
-	errTooLarge = fmt.Errorf("it unpacks to more than %d bytes", maxDecompressed)
+// singlePass is how much is decompressed into a growing buffer. A larger batch is measured
+// first, so that it takes no more than its size, and a batch over the limit is never held.
+const singlePass = 12 << 20
 
+// zstdWindow is the largest window that zstd's standard levels use.
+const zstdWindow = 128 << 20
+
+var (
 	gzipReaders = sync.Pool{New: func() any { return new(gzip.Reader) }}
 	lz4Readers  = sync.Pool{New: func() any { return lz4.NewReader(nil) }}
 	// One for all: DecodeAll may be called by many at a time and starts no goroutines.
 	zstdDecoder = sync.OnceValues(func() (*zstd.Decoder, error) {
-		return zstd.NewReader(nil, zstd.WithDecoderMaxMemory(maxDecompressed), zstd.WithDecoderLowmem(true))
+		return zstd.NewReader(nil, zstd.WithDecoderMaxMemory(singlePass), zstd.WithDecoderLowmem(true))
 	})
 )
 
-// decompress unpacks what a codec has packed, at most maxDecompressed bytes. What is not
-// packed is given as it is.
-func decompress(codec int, packed []byte) ([]byte, error) {
+// decompress returns at most limit decompressed bytes. Uncompressed input is returned as it is.
+func decompress(codec int, packed []byte, limit int64) ([]byte, error) {
 	switch codec {
 	case codecNone:
 		return packed, nil
 	case codecGZIP:
 		r := gzipReaders.Get().(*gzip.Reader)
 		defer gzipReaders.Put(r)
-		if err := r.Reset(bytes.NewReader(packed)); err != nil {
-			return nil, fmt.Errorf("unpack gzip: %w", err)
-		}
-		return unpack("gzip", r)
+		return unpack("gzip", r, func() error { return r.Reset(bytes.NewReader(packed)) }, limit)
 	case codecSnappy:
-		return unpackSnappy(packed)
+		return unpackSnappy(packed, limit)
 	case codecLZ4:
 		r := lz4Readers.Get().(*lz4.Reader)
 		defer lz4Readers.Put(r)
-		r.Reset(bytes.NewReader(packed))
-		return unpack("lz4", r)
+		return unpack("lz4", r, func() error { r.Reset(bytes.NewReader(packed)); return nil }, limit)
 	case codecZSTD:
-		d, err := zstdDecoder()
-		if err != nil {
-			return nil, fmt.Errorf("set up zstd: %w", err)
-		}
-		plain, err := d.DecodeAll(packed, nil)
-		if errors.Is(err, zstd.ErrDecoderSizeExceeded) {
-			err = errTooLarge
-		}
-		if err != nil {
-			return nil, fmt.Errorf("unpack zstd: %w", err)
-		}
-		return plain, nil
+		return unpackZstd(packed, limit)
 	default:
 		return nil, fmt.Errorf("codec %d is not known", codec)
 	}
 }
 
-func unpack(codec string, r io.Reader) ([]byte, error) {
-	var plain bytes.Buffer
-	n, err := plain.ReadFrom(io.LimitReader(r, maxDecompressed+1))
-	if err == nil && n > maxDecompressed {
-		err = errTooLarge
-	}
+func unpackZstd(packed []byte, limit int64) ([]byte, error) {
+	shared, err := zstdDecoder()
 	if err != nil {
-		return nil, fmt.Errorf("unpack %s: %w", codec, err)
+		return nil, fmt.Errorf("set up zstd: %w", err)
 	}
-	return plain.Bytes(), nil
+	plain, err := shared.DecodeAll(packed, nil)
+	switch {
+	case err == nil && int64(len(plain)) <= limit:
+		return plain, nil
+	case err != nil && !zstdExceeded(err):
+		return nil, fmt.Errorf("unpack zstd: %w", err)
+	}
+	window := uint64(min(max(limit, zstdWindow), math.MaxUint32))
+	r, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
+		zstd.WithDecoderMaxWindow(window), zstd.WithDecoderMaxMemory(window))
+	if err != nil {
+		return nil, fmt.Errorf("set up zstd: %w", err)
+	}
+	defer r.Close()
+	plain, err = unpack("zstd", r, func() error { return r.Reset(bytes.NewReader(packed)) }, limit)
+	if zstdExceeded(err) {
+		err = fmt.Errorf("unpack zstd: %w", batchTooLarge(limit))
+	}
+	return plain, err
+}
+
+func zstdExceeded(err error) bool {
+	return errors.Is(err, zstd.ErrDecoderSizeExceeded) || errors.Is(err, zstd.ErrWindowSizeExceeded)
+}
+
+// unpack reads a decompressor to its end. rewind sets it to the start of its input.
+func unpack(codec string, r io.Reader, rewind func() error, limit int64) (plain []byte, err error) {
+	defer func() {
+		if err != nil {
+			plain, err = nil, fmt.Errorf("unpack %s: %w", codec, err)
+		}
+	}()
+	if err = rewind(); err != nil {
+		return nil, err
+	}
+	var head bytes.Buffer
+	most := min(singlePass, limit)
+	size, err := head.ReadFrom(io.LimitReader(r, most+1))
+	if err != nil || size <= most {
+		return head.Bytes(), err
+	}
+	rest, err := io.Copy(io.Discard, io.LimitReader(r, limit-size+1))
+	if err != nil {
+		return nil, err
+	}
+	if size += rest; size > limit {
+		return nil, batchTooLarge(limit)
+	}
+	if err = rewind(); err != nil {
+		return nil, err
+	}
+	plain = make([]byte, size)
+	_, err = io.ReadFull(r, plain)
+	return plain, err
 }
 
 // xerialMagic begins what is packed in blocks, as Java does it. A version of eight bytes
@@ -91,10 +130,10 @@ var xerialMagic = []byte("\x82SNAPPY\x00")
 
 // unpackSnappy takes exactly the room that is needed: a page of each partition is unpacked
 // at a time, so what one takes in vain is taken by all.
-func unpackSnappy(packed []byte) ([]byte, error) {
+func unpackSnappy(packed []byte, limit int64) ([]byte, error) {
 	size, err := snappySize(packed)
-	if err == nil && size > maxDecompressed {
-		err = errTooLarge
+	if err == nil && int64(size) > limit {
+		err = batchTooLarge(limit)
 	}
 	var plain []byte
 	if err == nil {

@@ -14,6 +14,8 @@ const (
 	leastShare = 4 << 10
 	// usualRecord is what a record is thought to take before any was seen.
 	usualRecord = 512
+	// refetchBytes is how much of one response is decompressed; the rest is fetched again.
+	refetchBytes = 32 << 20
 )
 
 // recall is what a stream reads again.
@@ -134,7 +136,7 @@ func (s *stream) seek() {
 // takePast passes on what a fetch gave of the ranges.
 func (s *stream) takePast(ctx context.Context, part *part) {
 	r := s.past
-	p := decodePage(s.topic, s.partition, s.next, part, r.wants(), 0)
+	p := decodePage(s.topic, s.partition, s.next, part.limited(s.fetcher.opts.MaxDecompressedBatch), r.wants(), refetchBytes)
 	s.start, s.end, s.beyond = part.LogStartOffset, stableEnd(part), false
 	// Of what a pass reads most is not wanted: what is wanted is copied out, and the rest
 	// does not become garbage many times as large as what is kept.

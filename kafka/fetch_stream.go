@@ -225,7 +225,7 @@ func (s *stream) take(ctx context.Context, part *part) {
 
 // piece decodes what follows the position.
 func (s *stream) piece(into *sheet, part *part) page {
-	return decodeInto(into, s.topic, s.partition, s.next, part, nil, enough(s.fetcher.opts.PartitionBytes))
+	return decodeInto(into, s.topic, s.partition, s.next, part.limited(s.fetcher.opts.MaxDecompressedBatch), nil, enough(s.fetcher.opts.PartitionBytes))
 }
 
 // pass moves the position and passes on what was before it.

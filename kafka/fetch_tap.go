@@ -209,6 +209,13 @@ type part struct {
 	*sarama.FetchResponseBlock
 	records []byte // as they came, in batches, the last of which may be cut off
 	kept    *kept
+	limit   int64 // Options.MaxDecompressedBatch
+}
+
+// limited sets the size to which one batch may decompress.
+func (p *part) limited(limit int64) *part {
+	p.limit = limit
+	return p
 }
 
 // release says that nobody uses the records any more, nor anything that aliases them.

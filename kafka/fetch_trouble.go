@@ -91,6 +91,10 @@ func (s *stream) fail(ctx context.Context, err error) {
 
 // noResponse deals with a request that failed as a whole.
 func (s *stream) noResponse(ctx context.Context, err error) {
+	if errors.Is(err, scheduler.ErrBatchTooLarge) {
+		s.oversize(ctx, err)
+		return
+	}
 	if errors.Is(err, errUndecodable) && s.poll != pollAlone {
 		// It may be another partition's fault.
 		s.poll = pollAlone

@@ -19,6 +19,10 @@ const DefaultClientID = "delay-scheduler"
 // DefaultMetadataRefresh is the refresh interval when none is given.
 const DefaultMetadataRefresh = 30 * time.Second
 
+// DefaultMaxDecompressedBatch is the decompression limit when none is given. Brokers limit only
+// the compressed size, and some codecs compress zeros ten thousand to one.
+const DefaultMaxDecompressedBatch = 256 << 20
+
 // defaultVersion is the protocol we speak when none is configured. Every request is
 // lowered to what the broker offers, so it also works with older brokers.
 var defaultVersion = sarama.V3_9_0_0
@@ -30,16 +34,12 @@ const (
 	// requestTimeout bounds a request that the broker is not allowed to delay. Roles
 	// whose requests may rightly take longer (joining a group) raise it.
 	requestTimeout = 10 * time.Second
-	// maxDecompressed is the most that one compressed batch may unpack to. Brokers take
-	// 1 MiB compressed by default, and some codecs pack zeros ten thousand to one, so
-	// without a limit one hostile batch would take all memory.
-	maxDecompressed = 256 << 20
 )
 
 func init() {
 	// The library has these in package variables only. They are set here, once, before
 	// any connection can exist.
-	sarama.MaxDecompressedBatchSize = maxDecompressed
+	sarama.MaxDecompressedBatchSize = DefaultMaxDecompressedBatch // only for formats before Kafka 0.11
 	sarama.Logger = log.New(&libraryLog, "", 0)
 }
 
@@ -79,6 +79,9 @@ type Options struct {
 	Dialer Dialer
 	// Security encrypts them and logs in. Nil: neither.
 	Security *Security
+	// MaxDecompressedBatch is the most bytes that one fetched batch may decompress to. Reading
+	// of a partition stops at a larger one. Zero: DefaultMaxDecompressedBatch.
+	MaxDecompressedBatch int64
 }
 
 // validate names everything that is wrong with the options.
@@ -94,6 +97,9 @@ func (o Options) validate() error {
 	}
 	if o.MetadataRefresh < 0 {
 		errs = append(errs, fmt.Errorf("metadata refresh %v is negative: check kafka.metadata_refresh", o.MetadataRefresh))
+	}
+	if o.MaxDecompressedBatch < 0 {
+		errs = append(errs, fmt.Errorf("decompression limit %d is negative: check kafka.max_decompressed_batch", o.MaxDecompressedBatch))
 	}
 	if _, err := o.version(); err != nil {
 		errs = append(errs, err)

@@ -63,7 +63,7 @@ type PartitionStatus struct {
 	lostRecords  bool
 	payloadLate  bool
 	payloadErr   string
-	fetchErr     bool
+	fetchErr     error
 	foreign      string
 	hanging      *Transaction
 	leaseOver    bool
@@ -100,7 +100,7 @@ func (p *partition) publish(wall time.Time, boot time.Duration) {
 		Rebuilding: !p.rebuild.over && !p.candidate.passed(), RebuildShare: p.rebuild.share(p.tracker.Next()), RebuildRecords: p.rebuild.records,
 		RebuildLeft: p.rebuild.left(p.tracker.Next(), boot), Committed: p.claim.Committed,
 		CommitBytes: len(p.commits.sent.metadata), CommitDropped: p.commits.dropped,
-		stalled: p.stalled, fetchErr: p.fetched.err != nil, commitErrors: p.commits.errors, gone: p.phase == gone,
+		stalled: p.stalled, fetchErr: p.fetched.err, commitErrors: p.commits.errors, gone: p.phase == gone,
 		leaseOver: boot >= max(p.lease, p.leaptAt+leapGrace) && p.phase == running,
 	}
 	if p.session != nil {
@@ -252,7 +252,7 @@ const (
 
 // TroubleReasons lists all reasons, so that a metric can show those that are absent.
 func TroubleReasons() []string {
-	return []string{TroubleBudget, TroubleFetch, TroubleCommit, TroubleLease, TroubleGone, TroubleStuck, TroubleJump, TroubleBehind, TroubleHeld, TroubleForeign, TroubleHanging, TroubleGoneRecords, TroublePayload}
+	return []string{TroubleBudget, TroubleFetch, TroubleCommit, TroubleLease, TroubleGone, TroubleStuck, TroubleJump, TroubleBehind, TroubleHeld, TroubleForeign, TroubleHanging, TroubleGoneRecords, TroublePayload, TroubleBatchTooLarge}
 }
 
 // Troubles lists what is wrong at the moment.
@@ -276,8 +276,8 @@ func (st *PartitionStatus) troubles(subject string) []Trouble {
 	if st.stalled {
 		out = append(out, Trouble{TroubleBudget, subject, fmt.Sprintf("memory.budget is used up: reading stands at offset %d of %d", st.Position, st.LogEnd)})
 	}
-	if st.fetchErr {
-		out = append(out, Trouble{TroubleFetch, subject, st.Fetch})
+	if st.fetchErr != nil {
+		out = append(out, Trouble{fetchReason(st.fetchErr), subject, st.Fetch})
 	}
 	if st.commitErrors >= commitTroubles {
 		out = append(out, Trouble{TroubleCommit, subject, st.CommitError})

@@ -1,0 +1,51 @@
+package cases
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"delay-scheduler/internal/testkafka"
+)
+
+func TestBatchOverTheDecompressionLimitWaitsUntilTheLimitIsRaised(t *testing.T) {
+	w := newWorld(t, testkafka.Need(t))
+	w.create("delay", "a", "dlq")
+	w.produce(w.later("a", 0))
+	const n = 300
+	value := make([]byte, 900_000) // 257 MiB in all
+	client := testkafka.Client(t, w.broker, kgo.ManualFlushing(), kgo.ProducerBatchCompression(kgo.ZstdCompression()),
+		kgo.ProducerBatchMaxBytes(300<<20), kgo.BrokerMaxWriteBytes(400<<20))
+	// The client must know the topic, or it may send the first records while it batches the others.
+	for _, values := range []int{1, n} {
+		written := kgo.AbortingFirstErrPromise(client)
+		for i := range values {
+			r := w.later("a", 0)
+			r.Key, r.Value = fmt.Append(nil, i), value
+			client.Produce(t.Context(), r, written.Promise())
+		}
+		require.NoError(t, client.Flush(t.Context()))
+		require.NoError(t, written.Err())
+	}
+	w.produce(w.later("a", 0))
+
+	p := w.start()
+	p.awaitDegraded("batch_too_large", true)
+	w.arrived("a", 2, patience)
+	p.stop()
+	w.holds("a", 2)
+
+	t.Setenv("SCHEDULER_KAFKA_MAX_DECOMPRESSED_BATCH", "300MiB")
+	p = w.start("forward:\n  compression: lz4")
+	ids := map[string]bool{}
+	for _, r := range w.arrived("a", n+3, patience) {
+		ids[header(r, "delay-id")] = true
+	}
+	require.Len(t, ids, n+3)
+	require.False(t, p.degraded("batch_too_large"))
+	p.stop()
+	w.holds("a", n+3)
+	w.holds("dlq", 0)
+}
