@@ -45,6 +45,9 @@ type RetryConsumerOptions struct {
 	// TransactionalID is for ExactlyOnce: an id of this process's own that stays the same
 	// when it starts again. Empty: made of the group and InstanceID, or of chance.
 	TransactionalID string
+	// HangingAfter is how long an open transaction may block a partition before Stalled
+	// reports it. Zero: DefaultHangingAfter.
+	HangingAfter time.Duration
 }
 
 func (o RetryConsumerOptions) group() GroupOptions {
@@ -98,7 +101,7 @@ func NewRetryConsumer(o RetryConsumerOptions, h retry.Handler, log *zap.Logger, 
 
 func (c *RetryConsumer) wire(h retry.Handler, log *zap.Logger, reg prometheus.Registerer) (err error) {
 	o := c.opts
-	fetcher, err := NewFetcher(FetchOptions{Options: o.Options}, log, nil)
+	fetcher, err := NewFetcher(FetchOptions{Options: o.Options, HangingAfter: o.HangingAfter}, log, nil)
 	if err != nil {
 		return err
 	}
@@ -190,3 +193,7 @@ func (c *RetryConsumer) Ready() error {
 // Missing lists the topics that are not there and that the consumer reads or writes. It
 // works without them: what would go there waits, and what would come from there cannot.
 func (c *RetryConsumer) Missing() []string { return c.topics.missing() }
+
+// Stalled lists the assigned partitions that cannot be read any further, for example behind a
+// hanging transaction. Ready ignores them, because the other partitions are still handled.
+func (c *RetryConsumer) Stalled() []retry.Stall { return c.engine.Stalled() }

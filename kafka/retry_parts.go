@@ -59,7 +59,7 @@ func (s *retryStream) run(ctx context.Context) {
 	for {
 		select {
 		case b := <-s.from.Batches():
-			out := retry.Batch{Records: copyRecords(b.Records), Next: b.Next, Lost: b.Lost, Truncated: b.Truncated, Err: b.Err}
+			out := retryBatch(&b)
 			b.GiveBack()
 			select {
 			case s.out <- out:
@@ -70,6 +70,18 @@ func (s *retryStream) run(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// retryBatch copies a batch out of its fetch response.
+func retryBatch(b *scheduler.Batch) retry.Batch {
+	out := retry.Batch{
+		Records: copyRecords(b.Records), Next: b.Next, Lost: b.Lost, Truncated: b.Truncated, Err: b.Err,
+		Hanging: (*retry.Transaction)(b.Hanging),
+	}
+	if errors.Is(b.Err, scheduler.ErrBatchTooLarge) {
+		out.Err = fmt.Errorf("%w: %w", retry.ErrBatchTooLarge, b.Err)
+	}
+	return out
 }
 
 // retryOutlet writes failed records.

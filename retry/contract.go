@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/offset"
@@ -24,7 +25,19 @@ type Batch struct {
 	// Err is why nothing can be read at the moment; nil again when it can. Reading goes on
 	// by itself.
 	Err error
+	// Hanging is a transaction that has been open for too long, or nil.
+	Hanging *Transaction
 }
+
+// Transaction is an open transaction. Records after its first offset cannot be read until it ends.
+type Transaction struct {
+	Offset     int64
+	ProducerID int64 // -1: unknown
+	Open       time.Duration
+}
+
+// ErrBatchTooLarge is wrapped by Batch.Err when a record batch exceeds the decompression limit.
+var ErrBatchTooLarge = errors.New("record batch too large")
 
 // Stream is one partition's reading: while nobody takes a batch, no more is fetched. Close
 // is idempotent and waits for nothing.

@@ -14,6 +14,7 @@ type metrics struct {
 	seconds  *prometheus.HistogramVec
 	waiting  *prometheus.GaugeVec
 	lost     *prometheus.CounterVec
+	stalled  *prometheus.GaugeVec
 }
 
 // partitionMetrics are those of the topic of a partition.
@@ -22,6 +23,7 @@ type partitionMetrics struct {
 	failures                    map[string]prometheus.Counter // by cause
 	seconds                     prometheus.Observer
 	waiting                     prometheus.Gauge
+	stalled                     map[string]prometheus.Gauge // by reason
 }
 
 func newMetrics(c *Consumer, reg prometheus.Registerer) (*metrics, error) {
@@ -45,6 +47,9 @@ func newMetrics(c *Consumer, reg prometheus.Registerer) (*metrics, error) {
 		lost: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: namespace, Name: "lost_offsets_total", Help: "Offsets deleted before they were read.",
 		}, []string{"topic"}),
+		stalled: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Namespace: namespace, Name: "stalled_partitions", Help: "Assigned partitions that cannot be read any further.",
+		}, []string{"topic", "reason"}),
 	}
 	if reg == nil {
 		return m, nil
@@ -54,7 +59,7 @@ func newMetrics(c *Consumer, reg prometheus.Registerer) (*metrics, error) {
 	}, func() float64 { return float64(c.abandoned.Load()) })
 	// A service may have consumers of several groups.
 	reg = prometheus.WrapRegistererWith(prometheus.Labels{"group": c.opts.Group}, reg)
-	for _, collector := range []prometheus.Collector{m.records, m.failures, m.seconds, m.waiting, m.lost, abandoned} {
+	for _, collector := range []prometheus.Collector{m.records, m.failures, m.seconds, m.waiting, m.lost, m.stalled, abandoned} {
 		if err := reg.Register(collector); err != nil {
 			return nil, fmt.Errorf("register the metrics of group %s: %w", c.opts.Group, err)
 		}
@@ -71,6 +76,10 @@ func (m *metrics) of(topic string) *partitionMetrics {
 		seconds:  m.seconds.WithLabelValues(topic),
 		waiting:  m.waiting.WithLabelValues(topic),
 		failures: map[string]prometheus.Counter{},
+		stalled:  map[string]prometheus.Gauge{},
+	}
+	for _, reason := range stallReasons {
+		p.stalled[reason] = m.stalled.WithLabelValues(topic, reason)
 	}
 	for _, cause := range causes {
 		p.failures[cause] = m.failures.WithLabelValues(topic, cause)

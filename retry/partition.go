@@ -62,7 +62,8 @@ type partition struct {
 	at      int   // position within batch.Records
 	have    bool  // batch is not used up
 	started bool  // a position is known
-	unread  bool  // it was said that the partition cannot be read
+
+	stall atomic.Pointer[Stall] // nil: none; Consumer.Stalled reads it too
 
 	progress progress
 	lines    lines
@@ -142,6 +143,7 @@ func (p *partition) run() {
 // close gives everything back. The workers are idle, or left behind.
 func (p *partition) close() {
 	p.stream.Close()
+	p.swapStall(nil)
 	p.lose(errRevoked)
 	p.errands.Wait()
 	p.box.close()
@@ -203,16 +205,9 @@ func (p *partition) wanted() <-chan Batch {
 
 // accept takes over a batch.
 func (p *partition) accept(b Batch) {
-	switch {
-	case b.Err != nil:
-		if !p.unread {
-			p.log.Warn("partition cannot be read", zap.Error(b.Err))
-		}
-		p.unread = true
+	p.noteStall(&b)
+	if b.Err != nil {
 		return
-	case p.unread:
-		p.unread = false
-		p.log.Info("partition can be read again")
 	}
 	if b.Truncated && p.started {
 		p.log.Error("the position is beyond the end of the log: truncated or restored", zap.Int64("end", b.Next), zap.Int64("position", p.progress.next))
