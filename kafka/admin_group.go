@@ -6,12 +6,16 @@ import (
 	"fmt"
 
 	"github.com/IBM/sarama"
+
+	"delay-scheduler/offset"
 )
 
 // Committed is what a group has stored for a partition.
 type Committed struct {
 	Offset   int64 // -1: nothing
 	Metadata string
+
+	epoch offset.Epoch // stored by transactions only
 }
 
 // Committed reads what a group has stored for all partitions of some topics. A group

@@ -21,11 +21,9 @@ type validation struct {
 	leader  int32           // the leader's current epoch, from metadata
 }
 
-// request asks for a check if there is anything to compare. Without an epoch, a position
-// ahead of next can still be compared with the log's end.
-func (v *validation) request(next int64) {
-	v.needed = v.reached.Next > 0 && (v.reached.Epoch.Known() || v.reached.Next > next)
-}
+// request asks for a check if anything was read. For a position without an epoch, the check
+// compares it with the log's end and learns the epoch.
+func (v *validation) request() { v.needed = v.reached.Next > 0 }
 
 // advance records that everything below next was read, the last of it in that epoch.
 func (v *validation) advance(next int64, epoch int32) {
@@ -61,7 +59,7 @@ func (s *stream) validate(ctx context.Context, p *part) bool {
 	v := &s.validation
 	if !v.needed {
 		if v.meetsNewEpoch(p.records) {
-			v.request(s.next)
+			v.request()
 			s.poll = pollQuick
 		}
 		return !v.needed

@@ -125,7 +125,7 @@ func (s *stream) enter(l leader) {
 	s.wish = &wish{topic: s.topic, partition: s.partition, past: s.past != nil, reply: make(chan answer, 1)}
 	s.live = time.Now()
 	s.validation.leader = l.epoch
-	s.validation.request(s.next)
+	s.validation.request()
 	if s.poll == pollTail {
 		s.poll = pollQuick
 	}

@@ -8,12 +8,14 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
+	"delay-scheduler/offset"
 	"delay-scheduler/retry"
 	"delay-scheduler/scheduler"
 )
 
 var (
 	_ retry.Log         = (*retryLog)(nil)
+	_ retry.Resumer     = (*retryLog)(nil)
 	_ retry.Outlet      = retryOutlet{}
 	_ retry.Session     = (*retrySession)(nil)
 	_ scheduler.Handler = retryHandler{}
@@ -28,8 +30,13 @@ type retryLog struct {
 
 // Open implements retry.Log.
 func (l *retryLog) Open(topic string, partition int32, from int64) retry.Stream {
+	return l.Resume(topic, partition, offset.TopicID{}, from, offset.Position{})
+}
+
+// Resume implements retry.Resumer.
+func (l *retryLog) Resume(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position) retry.Stream {
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &retryStream{from: l.fetcher.Open(topic, partition, from), out: make(chan retry.Batch), cancel: cancel}
+	s := &retryStream{from: l.fetcher.Resume(topic, partition, id, from, reached), out: make(chan retry.Batch), cancel: cancel}
 	l.wg.Go(func() { s.run(ctx) })
 	return s
 }
@@ -76,7 +83,7 @@ func (s *retryStream) run(ctx context.Context) {
 func retryBatch(b *scheduler.Batch) retry.Batch {
 	out := retry.Batch{
 		Records: copyRecords(b.Records), Next: b.Next, Lost: b.Lost, Truncated: b.Truncated, Err: b.Err,
-		Hanging: (*retry.Transaction)(b.Hanging),
+		Hanging: (*retry.Transaction)(b.Hanging), Reached: b.Reached,
 	}
 	if errors.Is(b.Err, scheduler.ErrBatchTooLarge) {
 		out.Err = fmt.Errorf("%w: %w", retry.ErrBatchTooLarge, b.Err)
@@ -131,7 +138,7 @@ func (s *retrySession) Commit(commits []retry.Commit) {
 	all := make([]scheduler.Commit, len(commits))
 	for i, c := range commits {
 		all[i] = scheduler.Commit{
-			Topic: c.Topic, Partition: c.Partition, Offset: c.Offset, Metadata: c.Metadata,
+			Topic: c.Topic, Partition: c.Partition, Offset: c.Offset, Metadata: c.Metadata, Epoch: c.Epoch,
 			Done: func(err error) { c.Done(commitRefusal(err)) },
 		}
 	}
@@ -165,7 +172,7 @@ func (h retryHandler) Release(ctx context.Context) { h.engine.Release(ctx) }
 func (h retryHandler) Assign(s scheduler.Session, claims []scheduler.Claim) {
 	ours := make([]retry.Claim, len(claims))
 	for i, c := range claims {
-		ours[i] = retry.Claim{Topic: c.Topic, Partition: c.Partition, TopicID: c.TopicID, Committed: c.Committed, Metadata: c.Metadata}
+		ours[i] = retry.Claim{Topic: c.Topic, Partition: c.Partition, TopicID: c.TopicID, Committed: c.Committed, Metadata: c.Metadata, Epoch: c.Epoch}
 	}
 	h.engine.Assign(&retrySession{s}, ours)
 }

@@ -36,7 +36,7 @@ func (t *retryTransactor) Transact(ctx context.Context, records []delay.Outgoing
 	of := s.(*retrySession).Session.(*session) // there are no others
 	err := t.transactor.Transact(ctx, records, GroupOffsets{
 		Group: t.group, Member: of.member, Instance: t.instance, Generation: of.generation,
-		Offsets: map[string]map[int32]Committed{c.Topic: {c.Partition: {Offset: c.Offset, Metadata: c.Metadata}}},
+		Offsets: map[string]map[int32]Committed{c.Topic: {c.Partition: {Offset: c.Offset, Metadata: c.Metadata, epoch: c.Epoch}}},
 	})
 	var blamed *RecordError
 	var refused *forward.Error

@@ -224,7 +224,7 @@ func (t *Transactor) storeSession(ctx context.Context, s transactSession, calls 
 		asked += len(c.offsets)
 		for _, o := range c.offsets {
 			req.Topics[o.topic] = append(req.Topics[o.topic], &sarama.PartitionOffsetMetadata{
-				Partition: o.partition, Offset: o.Offset, LeaderEpoch: -1, Metadata: &o.Metadata,
+				Partition: o.partition, Offset: o.Offset, LeaderEpoch: o.epoch.Number(), Metadata: &o.Metadata,
 			})
 		}
 	}

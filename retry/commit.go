@@ -85,7 +85,7 @@ func (p *partition) maybeCommit() (next time.Time) {
 	}
 	sent := p.prepare(nil)
 	p.session.Commit([]Commit{{
-		Topic: p.claim.Topic, Partition: p.claim.Partition, Offset: sent.offset, Metadata: sent.metadata,
+		Topic: p.claim.Topic, Partition: p.claim.Partition, Offset: sent.offset, Metadata: sent.metadata, Epoch: p.reached.Epoch,
 		Done: func(err error) { p.box.post(func() { p.committed(sent, err) }) },
 	}})
 	return time.Time{}

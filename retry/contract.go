@@ -19,9 +19,11 @@ type Batch struct {
 	Next int64
 	// Lost counts offsets skipped because the log starts later than was asked for.
 	Lost int64
-	// Truncated says that the position was beyond the end of the log; reading goes on at
-	// the end.
+	// Truncated says that the log was truncated at Next, below the position. It may have
+	// grown again since. Such a batch has no records.
 	Truncated bool
+	// Reached is the furthest position read, including the one that the stream resumed.
+	Reached offset.Position
 	// Err is why nothing can be read at the moment; nil again when it can. Reading goes on
 	// by itself.
 	Err error
@@ -58,6 +60,13 @@ type Log interface {
 	Open(topic string, partition int32, from int64) Stream
 }
 
+// Resumer is a Log that also detects truncation that happened while no stream was open.
+type Resumer interface {
+	// Resume is Open for the topic with that id, of which an earlier reader reached a position.
+	// If the log was truncated below it, a Truncated batch comes before any record.
+	Resume(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position) Stream
+}
+
 // Claim is a partition that the group gave us, with what the group knows of it.
 type Claim struct {
 	Topic     string
@@ -65,6 +74,7 @@ type Claim struct {
 	TopicID   offset.TopicID
 	Committed int64 // -1: no commit
 	Metadata  string
+	Epoch     offset.Epoch // the commit's leader epoch
 }
 
 // Commit is one partition's progress. Done is called once, from any goroutine, and must
@@ -75,6 +85,8 @@ type Commit struct {
 	Offset    int64
 	Metadata  string
 	Done      func(error)
+	// Epoch is the latest leader epoch of all records that Offset and Metadata describe.
+	Epoch offset.Epoch
 }
 
 // Session is one generation of the group. Commit never blocks; the commits of a session

@@ -9,17 +9,19 @@ import (
 // metrics are a consumer's. Labels are the group and the topics that it was told to read,
 // and words from this package, never anything that a producer chooses.
 type metrics struct {
-	records  *prometheus.CounterVec
-	failures *prometheus.CounterVec
-	seconds  *prometheus.HistogramVec
-	waiting  *prometheus.GaugeVec
-	lost     *prometheus.CounterVec
-	stalled  *prometheus.GaugeVec
+	records   *prometheus.CounterVec
+	failures  *prometheus.CounterVec
+	seconds   *prometheus.HistogramVec
+	waiting   *prometheus.GaugeVec
+	lost      *prometheus.CounterVec
+	stalled   *prometheus.GaugeVec
+	truncated *prometheus.CounterVec
 }
 
 // partitionMetrics are those of the topic of a partition.
 type partitionMetrics struct {
 	done, retried, buried, lost prometheus.Counter
+	truncated                   prometheus.Counter
 	failures                    map[string]prometheus.Counter // by cause
 	seconds                     prometheus.Observer
 	waiting                     prometheus.Gauge
@@ -47,6 +49,9 @@ func newMetrics(c *Consumer, reg prometheus.Registerer) (*metrics, error) {
 		lost: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: namespace, Name: "lost_offsets_total", Help: "Offsets deleted before they were read.",
 		}, []string{"topic"}),
+		truncated: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Namespace: namespace, Name: "truncated_logs_total", Help: "Times a log was found truncated below what had been read.",
+		}, []string{"topic"}),
 		stalled: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Namespace: namespace, Name: "stalled_partitions", Help: "Assigned partitions that cannot be read any further.",
 		}, []string{"topic", "reason"}),
@@ -59,7 +64,7 @@ func newMetrics(c *Consumer, reg prometheus.Registerer) (*metrics, error) {
 	}, func() float64 { return float64(c.abandoned.Load()) })
 	// A service may have consumers of several groups.
 	reg = prometheus.WrapRegistererWith(prometheus.Labels{"group": c.opts.Group}, reg)
-	for _, collector := range []prometheus.Collector{m.records, m.failures, m.seconds, m.waiting, m.lost, m.stalled, abandoned} {
+	for _, collector := range []prometheus.Collector{m.records, m.failures, m.seconds, m.waiting, m.lost, m.stalled, m.truncated, abandoned} {
 		if err := reg.Register(collector); err != nil {
 			return nil, fmt.Errorf("register the metrics of group %s: %w", c.opts.Group, err)
 		}
@@ -69,14 +74,15 @@ func newMetrics(c *Consumer, reg prometheus.Registerer) (*metrics, error) {
 
 func (m *metrics) of(topic string) *partitionMetrics {
 	p := &partitionMetrics{
-		done:     m.records.WithLabelValues(topic, "done"),
-		retried:  m.records.WithLabelValues(topic, "retry"),
-		buried:   m.records.WithLabelValues(topic, "dead_letter"),
-		lost:     m.lost.WithLabelValues(topic),
-		seconds:  m.seconds.WithLabelValues(topic),
-		waiting:  m.waiting.WithLabelValues(topic),
-		failures: map[string]prometheus.Counter{},
-		stalled:  map[string]prometheus.Gauge{},
+		done:      m.records.WithLabelValues(topic, "done"),
+		retried:   m.records.WithLabelValues(topic, "retry"),
+		buried:    m.records.WithLabelValues(topic, "dead_letter"),
+		lost:      m.lost.WithLabelValues(topic),
+		truncated: m.truncated.WithLabelValues(topic),
+		seconds:   m.seconds.WithLabelValues(topic),
+		waiting:   m.waiting.WithLabelValues(topic),
+		failures:  map[string]prometheus.Counter{},
+		stalled:   map[string]prometheus.Gauge{},
 	}
 	for _, reason := range stallReasons {
 		p.stalled[reason] = m.stalled.WithLabelValues(topic, reason)

@@ -65,6 +65,7 @@ type partition struct {
 
 	stall atomic.Pointer[Stall] // nil: none; Consumer.Stalled reads it too
 
+	reached  offset.Position // covers all that progress knows; its epoch is committed
 	progress progress
 	lines    lines
 	starved  bool // hidden, as of the last turn
@@ -89,13 +90,11 @@ type partition struct {
 }
 
 func newPartition(c *Consumer, claim Claim) *partition {
-	known, err := offset.Decode(claim.Metadata, claim.TopicID, claim.Committed)
-	if errors.Is(err, offset.ErrOtherTopic) {
-		claim.Committed = -1 // the topic was made again: it is another log
-	}
+	known, reached := restore(&claim)
 	log := c.log.With(zap.String("topic", claim.Topic), zap.Int32("partition", claim.Partition))
 	p := &partition{
 		c: c, claim: claim, route: c.routes[claim.Topic], log: log, metrics: c.metrics.of(claim.Topic),
+		reached:  reached,
 		box:      newMailbox(),
 		progress: newProgress(claim.TopicID, c.nonce, max(claim.Committed, 0), known),
 		lines:    newLines(c.opts.Workers == 1 && !c.opts.KeepOrder),
@@ -120,7 +119,7 @@ func (p *partition) run() {
 		}
 	}
 	p.log.Info("partition claimed", zap.Int64("committed", p.claim.Committed), zap.Bool("completed_set", p.progress.known != nil))
-	p.stream = p.c.parts.Log.Open(p.claim.Topic, p.claim.Partition, from)
+	p.stream = p.open(from)
 	timer := time.NewTimer(longestTimer)
 	defer timer.Stop()
 	for {
@@ -209,9 +208,7 @@ func (p *partition) accept(b Batch) {
 	if b.Err != nil {
 		return
 	}
-	if b.Truncated && p.started {
-		p.log.Error("the position is beyond the end of the log: truncated or restored", zap.Int64("end", b.Next), zap.Int64("position", p.progress.next))
-	}
+	p.notePosition(&b)
 	if b.Lost > 0 {
 		p.metrics.lost.Add(float64(b.Lost))
 		p.log.Error("records are gone before they were read: retention or deletion", zap.Int64("offsets", b.Lost))
@@ -253,12 +250,8 @@ func (p *partition) takeIn() {
 		return
 	}
 	if p.batch.Truncated {
-		if p.progress.first != nil {
-			// The log goes on with offsets that it has given before. First all that was read
-			// is to be done, so that nothing is completed under another record's.
-			return
-		}
-		p.progress = newProgress(p.claim.TopicID, p.c.nonce, p.batch.Next, nil)
+		p.truncate()
+		return
 	}
 	records := p.batch.Records[p.at:]
 	tasks := make([]task, min(p.room(), len(records)))

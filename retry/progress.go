@@ -86,6 +86,20 @@ func (g *progress) advance(next int64) {
 	}
 }
 
+// truncate forgets the offsets from end on. None of them may be pending.
+func (g *progress) truncate(end int64) {
+	g.next, g.done = min(g.next, end), min(g.done, end-1)
+	for t := g.last; t != nil && t.offset >= g.done; t = t.before {
+		if t.offset == g.done {
+			g.done--
+		}
+	}
+	if g.known != nil {
+		g.known = g.known.Below(end)
+		g.former = g.tracker(g.next)
+	}
+}
+
 // finish says that a record is done.
 func (g *progress) finish(t *task) {
 	if t.before == nil {

@@ -42,7 +42,7 @@ func (p *partition) transact() (next time.Time) {
 	}
 	p.collect()
 	sent := p.prepare(also)
-	commit := Commit{Topic: p.claim.Topic, Partition: p.claim.Partition, Offset: sent.offset, Metadata: sent.metadata}
+	commit := Commit{Topic: p.claim.Topic, Partition: p.claim.Partition, Offset: sent.offset, Metadata: sent.metadata, Epoch: p.reached.Epoch}
 	p.errands.Go(func() {
 		err := p.c.parts.Transactor.Transact(p.ours, records, sent.session, commit)
 		p.box.post(func() { p.transacted(loads, sent, err) })
