@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/IBM/sarama"
 
@@ -15,9 +14,9 @@ import (
 // a record.
 const firstTries = 8
 
-// fetchOnceWait is how long a broker may wait for something to read where there is
-// nothing.
-const fetchOnceWait = 500 * time.Millisecond
+// remoteTries is how often a single read from tiered storage may time out. The first one
+// also loads the segment's indexes.
+const remoteTries = 3
 
 // FirstRecords reads, for each partition of a topic, the first record at or after an
 // offset. A partition that has none is left out. What can be read is given also if
@@ -71,16 +70,12 @@ func firstRecord(ctx context.Context, conn *connection, topic string, partition 
 	return delay.Record{}, false, nil
 }
 
-// fetchPart asks for what a partition has at an offset, and again with a longer wait if
-// the broker cancelled a read from tiered storage.
+// fetchPart asks for what a partition has at an offset.
 func fetchPart(ctx context.Context, conn *connection, topic string, partition int32, from int64, isolation sarama.IsolationLevel) (*part, error) {
-	for _, wait := range []time.Duration{fetchOnceWait, remoteWait} {
-		req := &sarama.FetchRequest{
-			Version: 11, SessionEpoch: -1, Isolation: isolation,
-			MinBytes: 1, MaxWaitTime: int32(wait / time.Millisecond), MaxBytes: explainBytes,
-		}
+	for range remoteTries {
+		req := newFetchRequest(isolation, 0, explainBytes)
 		req.AddBlock(topic, partition, from, explainBytes, -1)
-		resp, err := conn.fetch(ctx, wait+requestTimeout, req)
+		resp, err := conn.fetch(ctx, requestTimeout, req)
 		if err != nil {
 			return nil, err
 		}

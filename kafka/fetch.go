@@ -58,9 +58,9 @@ func (o FetchOptions) validate() error {
 }
 
 // Fetcher reads partitions. Each has a goroutine that owns its position and its
-// troubles (stream); each broker has four that make the requests (node, poller); one
-// more asks who leads what (leaders). What is in memory at most: four responses for a
-// broker (fresh records, what lags, payloads read back, tiered storage), and for each partition one batch that its receiver has not taken yet.
+// troubles (stream); each broker has three that make the requests (node, poller); one
+// more asks who leads what (leaders). What is in memory at most: three responses for a
+// broker (fresh records, what lags, payloads read back), and for each partition one batch that its receiver has not taken yet.
 type Fetcher struct {
 	opts    FetchOptions
 	conf    *sarama.Config
@@ -160,9 +160,9 @@ func (f *Fetcher) attach(addr string) *node {
 		f.nodes[addr] = u
 		f.log.Debug("reading from a broker", zap.String("broker", addr))
 		// A stream attaches from its own goroutine, so Close is still waiting.
-		for _, p := range u.pollers() {
-			f.work.Go(func() { p.run(ctx) })
-		}
+		f.work.Go(func() { u.quick.run(ctx) })
+		f.work.Go(func() { u.tail.run(ctx) })
+		f.work.Go(func() { u.past.run(ctx) })
 	}
 	u.users++
 	return u.node

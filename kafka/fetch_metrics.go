@@ -18,7 +18,7 @@ func newFetchMetrics(reg prometheus.Registerer) *fetchMetrics {
 	m := &fetchMetrics{
 		requests: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "delay_scheduler_fetch_requests_total",
-			Help: "Fetch requests, by whether they wait for records to arrive (tail), read what is there (quick), payloads back (past), or from tiered storage (remote).",
+			Help: "Fetch requests, by whether they wait for records to arrive (tail), read what is there (quick), or payloads back (past).",
 		}, []string{"poll"}),
 		records: f.NewCounter(prometheus.CounterOpts{
 			Name: "delay_scheduler_fetch_records_total",
@@ -34,7 +34,7 @@ func newFetchMetrics(reg prometheus.Registerer) *fetchMetrics {
 		}, []string{"cause"}),
 	}
 	// From zero: of a series that begins with its first failure, a rate never sees it.
-	for _, poll := range []string{"tail", "quick", "past", "remote"} {
+	for _, poll := range []string{"tail", "quick", "past"} {
 		m.requests.WithLabelValues(poll)
 	}
 	for _, cause := range fetchCauses {

@@ -56,7 +56,6 @@ type wish struct {
 	heard      time.Time
 	reply      chan answer // capacity 1: answering never blocks
 	gone       bool        // guarded by the node's mu: nobody wants the answer
-	remote     int         // guarded by the node's mu: fetches left on the remote poller
 }
 
 // answer is what became of a wish.
@@ -65,19 +64,18 @@ type answer struct {
 	err  error // no usable response
 }
 
-// node reads from one broker, over up to four connections. One carries long polls, for all
+// node reads from one broker, over up to three connections. One carries long polls, for all
 // partitions that are at their end. The other never waits: it is for partitions that
 // lag, so that they do not wait for the idle ones, and what is big does not hold up
 // what is fresh. The third is opened for records whose payloads were given up, so that
-// neither of the others waits for those. The fourth is opened for reads from tiered storage.
+// neither of the others waits for those.
 type node struct {
-	addr   string
-	opts   FetchOptions
-	quick  *poller
-	tail   *poller
-	past   *poller
-	remote *poller
-	aside  chan connection // the one connection for questions, held by whoever asks
+	addr  string
+	opts  FetchOptions
+	quick *poller
+	tail  *poller
+	past  *poller
+	aside chan connection // the one connection for questions, held by whoever asks
 
 	mu     sync.Mutex          // guards what follows and the pollers' waiting and sent
 	motion map[*wish]time.Time // answered lately and not back in the long poll
@@ -89,18 +87,11 @@ func newNode(o FetchOptions, conf *sarama.Config, addr string, m *fetchMetrics) 
 	n.quick = newPoller(n, "quick", conf, m)
 	n.tail = newPoller(n, "tail", conf, m)
 	n.past = newPoller(n, "past", conf, m)
-	n.remote = newPoller(n, "remote", conf, m)
-	n.remote.maxWait = remoteWait
 	return n
 }
 
-func (n *node) pollers() []*poller { return []*poller{n.quick, n.tail, n.past, n.remote} }
-
-// pollerOf picks the connection for a wish. The caller holds mu.
 func (n *node) pollerOf(w *wish) *poller {
 	switch {
-	case w.remote > 0:
-		return n.remote
 	case w.past:
 		return n.past
 	case w.poll == pollTail:
@@ -111,11 +102,8 @@ func (n *node) pollerOf(w *wish) *poller {
 
 // ask queues a wish; its answer comes through its reply.
 func (n *node) ask(w *wish) {
-	n.mu.Lock()
-	if w.poll == pollTail || w.from >= w.end {
-		w.remote = 0 // With nothing to read, the broker would use up the whole wait.
-	}
 	p := n.pollerOf(w)
+	n.mu.Lock()
 	p.waiting = append(p.waiting, w)
 	switch p {
 	case n.tail:
@@ -133,7 +121,7 @@ func (n *node) forget(w *wish) {
 	defer n.mu.Unlock()
 	w.gone = true
 	delete(n.motion, w)
-	for _, p := range n.pollers() {
+	for _, p := range []*poller{n.quick, n.tail, n.past} {
 		p.waiting = slices.DeleteFunc(p.waiting, func(o *wish) bool { return o == w })
 	}
 }
@@ -268,7 +256,7 @@ func (p *poller) take() []*wish {
 	if p.tail {
 		room = math.MaxInt64
 	}
-	alone := p == p.node.remote || p.waiting[0].poll == pollAlone
+	alone := p.waiting[0].poll == pollAlone
 	var taken, left []*wish
 	for _, w := range p.waiting {
 		at := place{topic: w.topic, partition: w.partition}

@@ -18,10 +18,7 @@ var errUndecodable = errors.New("the response cannot be decoded")
 
 // fetch makes one request for all wishes.
 func (p *poller) fetch(ctx context.Context, wishes []*wish, wait time.Duration) (*fetched, error) {
-	req := &sarama.FetchRequest{
-		Version: 11, SessionEpoch: -1, Isolation: sarama.ReadCommitted,
-		MinBytes: 1, MaxWaitTime: int32(wait / time.Millisecond), MaxBytes: p.node.opts.MaxBytes >> p.shrink,
-	}
+	req := newFetchRequest(sarama.ReadCommitted, wait, p.node.opts.MaxBytes>>p.shrink)
 	for _, w := range wishes {
 		// Leader epoch unknown: a broker that is not the leader says so anyhow, and an
 		// epoch remembered across the deletion of a topic would be refused for ever.
@@ -63,6 +60,8 @@ func (p *poller) answer(wishes []*wish, resp *fetched, err error, now time.Time)
 			}
 			if a.part == nil {
 				a.err = sarama.ErrIncompleteResponse
+			} else if w.poll == pollAlone && withheld(a.part, w.from) {
+				a.err = errWithheld
 			}
 			if !w.past {
 				n.motion[w] = now

@@ -7,21 +7,29 @@ import (
 	"github.com/IBM/sarama"
 )
 
-// With tiered storage, Kafka 3.6 and 3.7 cancel a remote read when the fetch's wait ends
-// (KIP-1018), and serve one remote partition per request. Both look the same to a client:
-// no records and no error. A partition that gets this answer to a request of its own moves
-// to the node's remote poller, which asks for one partition at a time and lets the broker wait.
-const (
-	// remoteWait limits one remote read. The broker answers as soon as it has the records.
-	remoteWait = 10 * time.Second
-	// remoteFetches is how many fetches use the remote poller before one tests whether the
-	// partition has reached local segments. Each test may cost the broker a cancelled read.
-	remoteFetches = 16
-)
+// remoteWait limits a read from tiered storage. It is below requestTimeout.
+const remoteWait = 8 * time.Second
 
 var errWithheld = errors.New("the broker returned no records although the log has some; if the topic is tiered, check the remote storage and the broker's remote.fetch.max.wait.ms")
 
-// withheld reports an empty answer for an offset below the end of the log.
+// newFetchRequest makes a request that waits that long for new records.
+//
+// A wait of zero is sent as MinBytes 0, not as MaxWaitTime 0. Kafka 3.7 cancels a read from
+// tiered storage after MaxWaitTime (KIP-1018), and a cancelled read can leave the segment
+// unreadable on that broker, so even the first request must allow enough time.
+func newFetchRequest(isolation sarama.IsolationLevel, wait time.Duration, maxBytes int32) *sarama.FetchRequest {
+	minBytes := int32(1)
+	if wait == 0 {
+		minBytes, wait = 0, remoteWait
+	}
+	return &sarama.FetchRequest{
+		Version: 11, SessionEpoch: -1, Isolation: isolation,
+		MinBytes: minBytes, MaxWaitTime: int32(wait / time.Millisecond), MaxBytes: maxBytes,
+	}
+}
+
+// withheld reports an empty answer for an offset below the end of the log. If the request
+// named one partition only, a remote read has timed out.
 func withheld(p *part, from int64) bool {
-	return p != nil && errors.Is(p.Err, sarama.ErrNoError) && p.nothing() && from < stableEnd(p)
+	return errors.Is(p.Err, sarama.ErrNoError) && p.nothing() && from < stableEnd(p)
 }
