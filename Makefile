@@ -81,9 +81,11 @@ demo-retry: build ## Show retries in 20 seconds: payments that fail, come back, 
 test: ## Run the quick tests, which need only Go
 	test/failed.sh $(GO) test -short -timeout 10m $(TEST) $(PKG)
 
+# TestChaos* are left to make chaos, unless RUN names them.
 .PHONY: test-integration
 test-integration: $(TOOLS)/broker ## Run the slow tests and those on Apache Kafka and PostgreSQL (Java, Maven)
-	test/failed.sh $(TOOLS)/broker -- $(GO) test -timeout 20m $(TEST) $(if $(filter ./...,$(PKG)),$(SLOW),$(PKG))
+	test/failed.sh $(TOOLS)/broker -- $(GO) test -timeout 20m $(if $(RUN),,-skip ^TestChaos) $(TEST) \
+		$(if $(filter ./...,$(PKG)),$(SLOW),$(PKG))
 ifeq ($(PKG)$(RUN),./...)
 	$(MAKE) --no-print-directory test-deploy test-examples
 endif
@@ -149,7 +151,7 @@ test-long: $(TOOLS)/broker ## Run the cases unscaled as well (an hour)
 
 .PHONY: chaos
 chaos: build $(TOOLS)/broker ## Kill consumers and schedulers 30 times each on Apache Kafka, with failures and delays (4 minutes)
-	$(TOOLS)/broker -- $(GO) test -tags chaos -count=1 -v -timeout 30m -run Chaos $(FLAGS) ./test/cases
+	$(TOOLS)/broker -- $(GO) test -tags chaos -count=1 -v -timeout 30m -run ^TestChaos $(FLAGS) ./test/cases
 	$(TOOLS)/broker -- $(SHELL) -c '$(GO) run ./test/checker -bin $(BIN)/scheduler -brokers $$TEST_KAFKA_BROKERS -n 300000 -delay 90s -kill 30'
 
 .PHONY: soak

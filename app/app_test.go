@@ -186,6 +186,9 @@ func TestSecondSignalSkipsTheWaits(t *testing.T) {
 // says nothing. What is unanswered at the end is sent again after the next start, which
 // is no failure of the stop.
 func TestAStopWaitsOnceForWhatIsNotAnswered(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	b := testkafka.Fake(t)
 	for _, topic := range []string{"a-delay", "a", "a-dlq"} {
 		b.CreateTopic(topic, 1, nil)

@@ -142,6 +142,9 @@ func TestScanSinceATimeReadsNoMoreThanItMust(t *testing.T) {
 }
 
 func TestScanOfAClusterThatIsSilentEndsWithAnError(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	fake := testkafka.Fake(t)
 	fake.CreateTopic("a-dlq", 1, nil)
 	testkafka.ProduceTo(t, fake, ownLetter("a-dlq", 0, "x"))

@@ -272,6 +272,9 @@ func hostile(n int) map[string]string {
 }
 
 func TestAFingerprintTakesTimeInProportionToTheLength(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	small, large := hostile(50_000), hostile(1_600_000)
 	for name := range small {
 		took := func(text string) time.Duration {

@@ -333,6 +333,9 @@ func TestReaderStartStopStress(t *testing.T) {
 }
 
 func TestMillionDeadLettersOfFortyMessagesKeepMemoryFlat(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	const million = 1_000_000
 	m := newMorgue(t)
 	m.set("a-dlq", 1, 0, million)

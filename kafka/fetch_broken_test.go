@@ -152,6 +152,9 @@ func TestFetchFollowsTheLeader(t *testing.T) {
 // TestFetchLeavesASilentBroker moves the partition away from a broker that still takes
 // requests and never answers.
 func TestFetchLeavesASilentBroker(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	t.Parallel()
 	fake := testkafka.Fake(t, kfake.NumBrokers(3), kfake.SeedTopics(1, "orders-delay"))
 	require.NoError(t, fake.MoveTopicPartition("orders-delay", 0, 0))

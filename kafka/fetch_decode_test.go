@@ -175,6 +175,9 @@ func TestDecodeTakesABatchWholeOrNotAtAll(t *testing.T) {
 }
 
 func TestDecodeUnpacksNoMoreThanTheLimit(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	plain := bytes.Repeat([]byte("0123456789"), singlePass/9)
 	for _, codec := range []int{codecGZIP, codecSnappy, codecLZ4, codecZSTD} {
 		for _, size := range []int64{1000, singlePass + 1000, 2000} {

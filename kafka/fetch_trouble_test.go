@@ -15,6 +15,9 @@ import (
 // TestFetchTroubleOfOnePartitionHoldsUpNoOther lets a partition get into every kind of
 // trouble while others, on other brokers, are written to and read.
 func TestFetchTroubleOfOnePartitionHoldsUpNoOther(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		nodes := b.(testkafka.Nodes)

@@ -12,6 +12,9 @@ import (
 
 // One cluster of three brokers serves all that hurts a single one of them.
 func TestTroubleOfOneBrokerIsNotTheGroups(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		for _, tc := range []struct {

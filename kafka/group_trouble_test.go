@@ -267,6 +267,9 @@ func TestAFencedMemberJoinsAgain(t *testing.T) {
 }
 
 func TestACrashOfOneMemberLeavesTheOthersTheirGenerationWhileTheGroupWaits(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)

@@ -13,7 +13,7 @@ import (
 // atATime is how many of the tests run together that call t.Parallel. Those are the ones
 // that mostly wait: for a session to end, a broker to come back, a refresh. What works all
 // the time comes before them, alone.
-const atATime = 4
+const atATime = 8
 
 // TestMain fails the package when a test leaves a goroutine behind. The metrics
 // library of the client has one that nothing can stop. The same program is the process that

@@ -91,6 +91,9 @@ func settleRound(t *testing.T, p *Producer, acks *ackLog, topics []string, from,
 }
 
 func TestNothingIsLostDoubledOrReorderedUnderRandomFaults(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	t.Parallel()
 	seed := *randomSeed
 	if seed == 0 {

@@ -36,6 +36,9 @@ func ended(t *testing.T, b testkafka.Broker, topic string) int {
 }
 
 func TestProducerInTrouble(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		nodes := b.(proxied)
@@ -325,6 +328,9 @@ func tooFewReplicas(t *testing.T, b *testkafka.Cluster) {
 // Describe is allowed and Write is not: the metadata says so before the first record, and
 // the broker if the right is taken away later.
 func TestProducerMayNotWrite(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	b := testkafka.Start(t,
 		testkafka.WithProperty("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
 		testkafka.WithProperty("allow.everyone.if.no.acl.found", "true"))

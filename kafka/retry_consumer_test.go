@@ -216,6 +216,9 @@ func TestRetryConsumersComeAndGoAndHandleEverything(t *testing.T) {
 // A process that is cut off still has records. It may not begin another one when somebody
 // else may have them.
 func TestAProcessThatIsCutOffLeavesItsRecordsToItsSuccessor(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)

@@ -12,6 +12,9 @@ import (
 )
 
 func TestTheServicesOfTheDocumentationCompileAndAreShort(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	root, err := filepath.Abs("..")
 	require.NoError(t, err)
 	docs, err := filepath.Glob(filepath.Join(root, "docs", "consumers*.md"))

@@ -24,6 +24,7 @@ import (
 // TestMain fails the package when a test leaves a goroutine behind. The metrics library
 // of the client has one that nothing can stop.
 func TestMain(m *testing.M) {
+	testkafka.Together(4)
 	code := testkafka.Main(m)
 	if code == 0 {
 		if err := goleak.Find(goleak.IgnoreTopFunction("github.com/rcrowley/go-metrics.(*meterArbiter).tick")); err != nil {

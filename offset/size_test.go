@@ -77,8 +77,8 @@ func requireSameAfterRestart(t *testing.T, f *flow, e Encoded) {
 
 func skipRaced(t *testing.T) {
 	t.Helper()
-	if raced {
-		t.Skip("a large case, without goroutines")
+	if raced || testing.Short() {
+		t.Skip("slow, and without goroutines: run make test-integration")
 	}
 }
 

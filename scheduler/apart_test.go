@@ -70,6 +70,9 @@ func TestPartitionInTroubleHoldsUpNoneOfTheOthers(t *testing.T) {
 }
 
 func TestCrashWhileAPartitionIsInTroubleRepeatsNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	inBubble(t, func(t *testing.T, w *workbench) {
 		w.topic.keys = 1000
 		w.apart(noLeader)
@@ -125,6 +128,9 @@ func TestRecordThatComesBackGoesBeforeWhatWaitsForItsPartition(t *testing.T) {
 }
 
 func TestWhatWaitsForPartitionsInTroubleGivesUpItsPayloadsFirst(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	inBubble(t, func(t *testing.T, w *workbench) {
 		w.limit, w.topic.keys = 1<<20, 1000
 		var parts []delay.Part
@@ -154,6 +160,9 @@ func TestWhatWaitsForPartitionsInTroubleGivesUpItsPayloadsFirst(t *testing.T) {
 // Partitions come and go, the target gives records back, and there is no room for the
 // payloads of what waits.
 func TestOrderIsKeptWhilePartitionsComeAndGo(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inBubble(t, func(t *testing.T, w *workbench) {

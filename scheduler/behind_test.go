@@ -13,6 +13,9 @@ import (
 // one followed at once, so that there was never a window again: the rest stayed behind
 // for good, although there was room.
 func TestWhatHasFallenBehindCatchesUpByWindows(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	inBubble(t, func(t *testing.T, w *workbench) {
 		const n = 20_000
 		w.limit = 1 << 20
@@ -33,6 +36,9 @@ func TestWhatHasFallenBehindCatchesUpByWindows(t *testing.T) {
 // When that outgrew the metadata, the partition sent less and less at a time, and so fell
 // behind even more: of 20,000 records a second it came down to 40.
 func TestWhatHasFallenBehindDoesNotOutgrowTheCommit(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	inBubble(t, func(t *testing.T, w *workbench) {
 		const n = 300_000
 		w.limit = 22 << 20

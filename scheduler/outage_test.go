@@ -145,6 +145,9 @@ func (p *provider) evenly(since time.Time) {
 }
 
 func TestProviderThatIsDownForAnHourCostsNoPaymentAndGetsAStream(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	withProvider(t, func(t *testing.T, w *workbench, p *provider) {
 		p.guarded()
 		w.start()

@@ -26,6 +26,9 @@ func (w *workbench) outnumber(n, parked int, over time.Duration) {
 // Payloads that waited for targets in trouble left next to no room to read back those of
 // others, and those that were not read back took most of what there was.
 func TestPayloadsAreReadBackInTimeHoweverMuchWaitsForTargetsInTrouble(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	for _, parked := range []int{1, 20} {
 		t.Run(fmt.Sprint(parked), func(t *testing.T) {
 			inBubble(t, func(t *testing.T, w *workbench) {
@@ -53,6 +56,9 @@ func TestPayloadsAreReadBackInTimeHoweverMuchWaitsForTargetsInTrouble(t *testing
 // record without payload had to wait until the one before it was acknowledged, of the others as
 // well, and after the trouble.
 func TestWhatIsDueForTargetsInTroubleLeavesPayloadsSomeRoomHoweverMuchItIs(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	inBubble(t, func(t *testing.T, w *workbench) {
 		w.limit = small
 		w.outnumber(2000, 20, 20*time.Second)
@@ -75,6 +81,9 @@ func TestWhatIsDueForTargetsInTroubleLeavesPayloadsSomeRoomHoweverMuchItIs(t *te
 // What falls due while a shelf is being read back waits behind it. It took the room that it
 // takes to read back anything, and so waited for itself, and all others with it.
 func TestWhatWaitsBehindAShelfLeavesRoomToReadItBack(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	inBubble(t, func(t *testing.T, w *workbench) {
 		w.limit = small
 		w.out.refuse["parked"] = true
@@ -102,6 +111,9 @@ func TestWhatWaitsBehindAShelfLeavesRoomToReadItBack(t *testing.T) {
 // What is read back at one time is bounded, and the target that came first got all of it for as
 // long as it had something on its shelf.
 func TestTargetsThatAreWellAgainGetTheirPayloadsSideBySide(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	inBubble(t, func(t *testing.T, w *workbench) {
 		w.limit = 4 * small
 		w.outnumber(2000, 2, time.Second)
@@ -127,6 +139,9 @@ func TestTargetsThatAreWellAgainGetTheirPayloadsSideBySide(t *testing.T) {
 // all of that was late, as much as may be at one time, and until it was read back no record of
 // any other target left, whole or not.
 func TestWhatWasNotReadBackForATroubleHoldsBackNobodyAfterIt(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	for _, soon := range []int{6000, 9000, 12_000} {
 		t.Run(fmt.Sprint(soon), func(t *testing.T) {
 			inBubble(t, func(t *testing.T, w *workbench) {

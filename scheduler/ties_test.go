@@ -24,6 +24,9 @@ func (w *workbench) inTies() {
 }
 
 func TestRecordsDueTogetherKeepTheirOrderThroughTheTroubleOfTheirTarget(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	for seed := range uint64(30) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			inBubble(t, func(t *testing.T, w *workbench) {

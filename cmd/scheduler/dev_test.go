@@ -89,6 +89,9 @@ func TestARecordSentToDevArrivesAndIsShown(t *testing.T) {
 }
 
 func TestPendingRecordsAreSeenAndOutliveDev(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	t.Parallel()
 	data := t.TempDir()
 	first, brokers, _ := dev(t, data)

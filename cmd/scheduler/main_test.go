@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"delay-scheduler/devbroker"
+	"delay-scheduler/internal/testkafka"
 )
 
 // asScheduler in the environment makes this test binary the scheduler, so that a test
@@ -28,6 +29,7 @@ func TestMain(m *testing.M) {
 	if err := os.Setenv(asScheduler, "1"); err != nil {
 		panic(err)
 	}
+	testkafka.Together(4)
 	// The client library starts this one and has no way to stop it.
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/rcrowley/go-metrics.(*meterArbiter).tick"))
 }

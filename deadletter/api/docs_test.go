@@ -17,6 +17,9 @@ import (
 var example = regexp.MustCompile("(?ms)^```sh\n(.*?)^```\n(?:\n```json\n(.*?)^```\n)?")
 
 func TestExamplesOfTheDocumentWorkAsPrinted(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs curl: run make test-integration")
+	}
 	text, err := os.ReadFile("../../docs/dead-letters-api.md")
 	require.NoError(t, err)
 	examples := example.FindAllStringSubmatch(string(text), -1)

@@ -69,6 +69,9 @@ func requireTexts(t *testing.T, s *Store, incidents []deadletter.Incident) {
 }
 
 func TestTextsAreFoundWhereverTheyAre(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	each(t, func(t *testing.T, d site) {
 		seed := uint64(time.Now().UnixNano())
 		t.Logf("seed %d", seed)

@@ -159,6 +159,9 @@ func TestRateIsOfTheLastHour(t *testing.T) {
 }
 
 func TestKeysAreEstimated(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	each(t, func(t *testing.T, d site) {
 		s := d.open(t)
 		keys := func(from, to int64) int64 {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"delay-scheduler/internal/testproc"
 )
 
 // Cluster is a test's hold on a real Apache Kafka.
@@ -22,13 +24,17 @@ type Cluster struct {
 
 // Start starts a real Apache Kafka for this test alone, ready to use, and stops it with
 // the test; when the test failed, with what the nodes printed. Where there is no Java the
-// test is skipped, and counted as not proven.
+// test is skipped, and counted as not proven. Clusters of several nodes run one at a time;
+// see testproc.Exclusive.
 func Start(t testing.TB, opts ...Option) *Cluster {
 	t.Helper()
 	s, err := newSettings(opts)
 	require.NoError(t, err)
 	if ok, why := startable(s.version); !ok {
 		skip(t, why)
+	}
+	if s.brokers > 1 {
+		testproc.Exclusive(t)
 	}
 	server, err := Launch(opts...)
 	require.NoError(t, err)

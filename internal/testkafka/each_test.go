@@ -61,6 +61,9 @@ func TestRecordsComeBackByteForByte(t *testing.T) {
 }
 
 func TestReadAllReturnsWhatThereIsAtTheDeadline(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	Each(t, func(t *testing.T, b Broker) {
 		topic := UniqueName(t)
 		b.CreateTopic(topic, 1, nil)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"os"
 	"sync"
 	"testing"
 	"time"
@@ -37,6 +38,9 @@ type FakeCluster struct {
 // kfake.NumBrokers(3).
 func Fake(t testing.TB, opts ...kfake.Opt) *FakeCluster {
 	t.Helper()
+	if os.Getenv(EnvOnlyReal) != "" {
+		t.Skip(EnvOnlyReal + " is set")
+	}
 	fronts := &proxies{}
 	cluster, err := kfake.NewCluster(append([]kfake.Opt{
 		kfake.NumBrokers(1),

@@ -18,6 +18,8 @@ const (
 	EnvBrokers = "TEST_KAFKA_BROKERS"
 	// EnvBrokersVersion is the version of that broker.
 	EnvBrokersVersion = "TEST_KAFKA_VERSION"
+	// EnvOnlyReal, if set, skips tests on the embedded broker: they do not depend on EnvVersion.
+	EnvOnlyReal = "TEST_KAFKA_ONLY_REAL"
 	// EnvUnproven is a file that gets a line for each test that had no real broker.
 	EnvUnproven = "TEST_UNPROVEN"
 )

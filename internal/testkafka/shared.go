@@ -18,7 +18,7 @@ var shared struct {
 }
 
 // Shared is one node of a real Apache Kafka for all tests of this process, or for all of
-// `make test` when TEST_KAFKA_BROKERS names one. Tests do not disturb each other if each
+// the run when TEST_KAFKA_BROKERS names one. Tests do not disturb each other if each
 // uses UniqueName; none may stop or freeze it.
 func Shared(t testing.TB) *Cluster {
 	t.Helper()

@@ -20,6 +20,7 @@ var exclusive struct {
 // Exclusive waits until no other test that called it is running, in any package of this
 // checkout. It is for tests heavy enough to starve each other. The holder and its subtests
 // may call it again. Call it after t.Parallel and before anything that has a deadline.
+// The holder must not have parallel subtests: waiting tests could occupy every -parallel slot.
 func Exclusive(t testing.TB) {
 	t.Helper()
 	exclusive.Lock()
