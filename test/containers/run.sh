@@ -7,7 +7,7 @@
 #   KAFKA_IMAGE=apache/kafka:4.1.1   take that image instead of building one
 #   KAFKA_VERSION=3.9.1              the version of Kafka in the image that is built
 #
-# Arguments go to go test.
+# Arguments go to go test. --prepare only installs and builds the broker's image.
 set -euo pipefail
 cd "$(dirname "$0")"
 here=$PWD
@@ -114,6 +114,7 @@ engine
 # Its classic builder needs no plugin, which Debian's package does not have.
 export DOCKER_BUILDKIT=0
 kafka_image
+[ "${1:-}" != --prepare ] || exit 0
 say "our image"
 make -s -C "$root" image IMAGE=delay-scheduler-test/scheduler VERSION=test >"$work/image.log" 2>&1 ||
 	{ cat "$work/image.log" >&2; exit 1; }
