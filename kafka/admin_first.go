@@ -40,7 +40,7 @@ func (a *Admin) FirstRecords(ctx context.Context, topic string, from map[int32]i
 	for addr, partitions := range led {
 		conn := connection{config: a.conf, addr: addr}
 		for _, p := range partitions {
-			rec, some, ferr := firstRecord(ctx, &conn, topic, p, from[p])
+			rec, some, ferr := a.firstRecord(ctx, &conn, topic, p, from[p])
 			if ferr != nil {
 				err = cmp.Or(err, fmt.Errorf("read %s/%d at offset %d: %w", topic, p, from[p], forbidden(ferr)))
 			} else if some {
@@ -52,13 +52,13 @@ func (a *Admin) FirstRecords(ctx context.Context, topic string, from map[int32]i
 	return found, err
 }
 
-func firstRecord(ctx context.Context, conn *connection, topic string, partition int32, from int64) (delay.Record, bool, error) {
+func (a *Admin) firstRecord(ctx context.Context, conn *connection, topic string, partition int32, from int64) (delay.Record, bool, error) {
 	for range firstTries {
 		part, err := fetchPart(ctx, conn, topic, partition, from, sarama.ReadCommitted)
 		if err != nil {
 			return delay.Record{}, false, err
 		}
-		page := decodePage(topic, partition, from, part, nil, 1) // of the first batch that has any
+		page := decodePage(topic, partition, from, part.limited(a.batchLimit), nil, 1) // of the first batch that has any
 		if len(page.records) > 0 {
 			return copyRecords(page.records[:1])[0], true, nil
 		}

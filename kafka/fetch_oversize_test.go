@@ -32,6 +32,8 @@ func TestEveryReaderObeysTheDecompressionLimit(t *testing.T) {
 	admin, err := NewAdmin(o.Options)
 	require.NoError(t, err)
 	defer admin.Close()
+	_, err = admin.FirstRecords(t.Context(), topic, map[int32]int64{0: 1})
+	require.ErrorIs(t, err, scheduler.ErrBatchTooLarge)
 	_, err = admin.ReadRecord(t.Context(), topic, 0, 1)
 	require.ErrorIs(t, err, scheduler.ErrBatchTooLarge)
 
