@@ -23,8 +23,8 @@ const (
 // counted whole. The zero value is ready to use.
 type retentionRisk struct {
 	retention int64 // ms; 0: unlimited or unknown
-	// Each class is a ring of slots by due time. A slot spans an eighth of the class's
-	// delay, so it has expired before the ring wraps.
+	// Each class is a ring of slots by due time. A slot spans an eighth to a quarter of
+	// the class's delay, so it has expired before the ring wraps.
 	classes [riskClasses]*[riskSlots]riskSlot
 }
 
@@ -45,11 +45,11 @@ func (r *retentionRisk) add(timestamp, due, now int64) {
 		return
 	}
 	delay := due - timestamp
-	class, width := riskClass(delay)
+	class, shift := riskClass(delay)
 	if r.classes[class] == nil {
 		r.classes[class] = new([riskSlots]riskSlot)
 	}
-	s := &r.classes[class][due/width%riskSlots]
+	s := &r.classes[class][(due>>shift)%riskSlots]
 	s.all.add(due)
 	s.longest = max(s.longest, delay)
 	if r.exceeded(delay) {
@@ -59,15 +59,15 @@ func (r *retentionRisk) add(timestamp, due, now int64) {
 
 func (r *retentionRisk) exceeded(delay int64) bool { return r.retention > 0 && delay > r.retention }
 
-// riskClass returns the class of a delay and the width of that class's slots in ms.
-func riskClass(delay int64) (class int, width int64) {
+// riskClass returns the class of a delay and log2 of the width of its slots in ms.
+func riskClass(delay int64) (class, shift int) {
 	if delay < 1<<riskMinBits {
-		return 0, 1 << riskMinBits / 8
+		return 0, riskMinBits - 3
 	}
 	delay = min(delay, 1<<riskMaxBits-1)
 	n := bits.Len64(uint64(delay))
 	leading := delay >> (n - 3) // 4 to 7
-	return 1 + 4*(n-1-riskMinBits) + int(leading-4), leading << (n - 3) / 8
+	return 1 + 4*(n-1-riskMinBits) + int(leading-4), n - 3
 }
 
 // reset forgets all records, for a partition that is read again.
