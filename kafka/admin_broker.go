@@ -18,7 +18,7 @@ type RequestOffer struct {
 }
 
 // requestKinds are those that the service makes. What we need is of Kafka 2.8 or older:
-// topic ids (Metadata 10), stable offsets (OffsetFetch 7), static members (JoinGroup 5
+// leader epochs (Metadata 7), stable offsets (OffsetFetch 7), static members (JoinGroup 5
 // and the like), isolation levels. What we speak is what the library can encode.
 var requestKinds = []struct {
 	key         int16
@@ -28,7 +28,7 @@ var requestKinds = []struct {
 	{0, "Produce", 7, 10},
 	{1, "Fetch", 11, 12},
 	{2, "ListOffsets", 2, 6},
-	{3, "Metadata", 10, 11},
+	{3, "Metadata", 7, 11},
 	{8, "OffsetCommit", 7, 8},
 	{9, "OffsetFetch", 7, 8},
 	{10, "FindCoordinator", 2, 3},

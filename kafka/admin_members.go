@@ -20,7 +20,18 @@ type GroupState struct {
 }
 
 // GroupMember is one member of a group.
-type GroupMember struct{ ID, InstanceID, ClientID, Host string }
+type GroupMember struct {
+	ID, InstanceID, ClientID, Host string
+	// Subscription is nil if it is unknown. Brokers omit it during a rebalance.
+	Subscription *Subscription
+}
+
+// Subscription is what a member sent when it joined.
+type Subscription struct {
+	Topics []string
+	// Announced is its GroupOptions.Announce. It is nil for other programs and older versions.
+	Announced map[string]string
+}
 
 // DescribeGroup describes a group.
 func (a *Admin) DescribeGroup(ctx context.Context, group string) (GroupState, error) {
@@ -62,6 +73,9 @@ func describeGroup(ctx context.Context, c *groupCoordinator) (GroupState, error)
 		member := GroupMember{ID: m.MemberId, ClientID: m.ClientId, Host: m.ClientHost}
 		if m.GroupInstanceId != nil {
 			member.InstanceID = *m.GroupInstanceId
+		}
+		if meta, err := m.GetMemberMetadata(); err == nil && meta != nil {
+			member.Subscription = &Subscription{Topics: meta.Topics, Announced: parseAnnouncement(meta.UserData)}
 		}
 		state.Members = append(state.Members, member)
 	}

@@ -131,22 +131,33 @@ func (a *Admin) Groups(ctx context.Context) ([]string, error) {
 	}
 	found := map[string]bool{}
 	for _, addr := range m.brokers { // each knows those that it coordinates
-		var resp *sarama.ListGroupsResponse
-		err := a.at(ctx, addr, func(b *sarama.Broker) (err error) {
-			resp, err = b.ListGroups(&sarama.ListGroupsRequest{Version: 2})
-			return err
-		})
-		if err == nil {
-			err = forbidden(kafkaError(resp.Err))
-		}
+		conn := connection{config: a.conf, addr: addr}
+		groups, err := listGroups(ctx, &conn)
+		conn.close()
 		if err != nil {
-			return nil, fmt.Errorf("list the groups of broker %s: %w", addr, err)
+			return nil, err
 		}
-		for name := range resp.Groups {
+		for name := range groups {
 			found[name] = true
 		}
 	}
 	return slices.Sorted(maps.Keys(found)), nil
+}
+
+// listGroups returns the protocol type of each group that one broker coordinates.
+func listGroups(ctx context.Context, conn *connection) (map[string]string, error) {
+	var resp *sarama.ListGroupsResponse
+	err := conn.do(ctx, askTimeout, func(b *sarama.Broker) (err error) {
+		resp, err = b.ListGroups(&sarama.ListGroupsRequest{Version: 2})
+		return err
+	})
+	if err == nil {
+		err = forbidden(kafkaError(resp.Err))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list the groups of broker %s: %w", conn.addr, err)
+	}
+	return resp.Groups, nil
 }
 
 // Lag is how far a group is behind the end of a topic.

@@ -66,6 +66,7 @@ type Group struct {
 	hurry      *time.Timer // cuts the end of the last session short; nil: none
 	cause      error       // why the last session ended
 	began      time.Time
+	unshared   map[place]bool // uncommitted claims for which no other scheduler group was found
 }
 
 // NewGroup makes a membership that has no connection yet. Run does the rest, once.
@@ -75,11 +76,15 @@ func NewGroup(o GroupOptions, h scheduler.Handler, log *zap.Logger, reg promethe
 	}
 	g := &Group{opts: o, handler: h, log: log.Named("group").With(zap.String("group", o.ID)), metrics: newGroupMetrics(reg)}
 	g.status.session = o.SessionTimeout
+	announced, err := newAnnouncement(o.Announce)
+	if err != nil {
+		return nil, fmt.Errorf("configure group %s: %w", o.ID, err)
+	}
 	client, err := newGroupClient(o.Options, o.groupConfig(), o.ID, g.trouble, g.moved)
 	if err != nil {
 		return nil, fmt.Errorf("configure the group's client: %w", err)
 	}
-	g.client = client
+	g.client, client.strategy.announced = client, announced
 	g.status.heard = client.coordinator.heard
 	conf := o.config("commit")
 	g.committer = &committer{
@@ -223,6 +228,7 @@ func (g *Group) open() error {
 	if err != nil {
 		return fmt.Errorf("make the consumer group: %w", err)
 	}
+	g.client.strategy.assigned = nil // a new member has no previous assignment
 	g.group, g.errorsDone = group, make(chan struct{})
 	go func(done chan struct{}) {
 		defer close(done)

@@ -42,6 +42,7 @@ type groupClient struct {
 	config      *sarama.Config
 	lookup      *lookup
 	coordinator *groupCoordinator
+	strategy    *strategy
 	// tell is told what goes wrong with brokers, and nil when it is over.
 	tell func(error)
 	// moved is called as soon as it is known that the group has another generation.
@@ -57,9 +58,8 @@ type groupClient struct {
 // newGroupClient makes a client that has no connection yet.
 func newGroupClient(o Options, config *sarama.Config, group string, tell func(error), moved func()) (*groupClient, error) {
 	c := &groupClient{config: config, tell: tell, moved: moved, known: map[string]topicState{}}
-	config.Consumer.Group.Rebalance.GroupStrategies = []sarama.BalanceStrategy{
-		&strategy{BalanceStrategy: sarama.NewBalanceStrategySticky(), client: c},
-	}
+	c.strategy = &strategy{BalanceStrategy: sarama.NewBalanceStrategySticky(), client: c}
+	config.Consumer.Group.Rebalance.GroupStrategies = []sarama.BalanceStrategy{c.strategy}
 	var err error
 	if c.Client, err = sarama.NewClient(o.Brokers, config); err != nil {
 		return nil, err
@@ -285,7 +285,14 @@ func (c *groupClient) attend(ctx context.Context, waiting func() bool) {
 // strategy is the library's assignor, and tells the client how far a join has come.
 type strategy struct {
 	sarama.BalanceStrategy
-	client *groupClient
+	client    *groupClient
+	announced announcement
+	assigned  []byte // the assignor's user data from the last assignment
+}
+
+// SubscriptionUserData implements sarama.SubscriptionUserDataBalanceStrategy.
+func (s *strategy) SubscriptionUserData([]string) ([]byte, error) {
+	return s.announced.addTo(s.assigned), nil
 }
 
 // Plan is asked of the group's leader only. No other member has its part before the
@@ -297,7 +304,8 @@ func (s *strategy) Plan(members map[string]sarama.ConsumerGroupMemberMetadata, t
 }
 
 // OnAssignment is called when a join is over: from here on every answer is due at once.
-func (s *strategy) OnAssignment(*sarama.ConsumerGroupMemberAssignment, int32) {
+func (s *strategy) OnAssignment(a *sarama.ConsumerGroupMemberAssignment, _ int32) {
+	s.assigned = slices.Clone(a.UserData)
 	s.client.moved()
 	s.client.joined()
 }

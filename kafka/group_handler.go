@@ -104,6 +104,7 @@ func (g *Group) claims(ctx context.Context, assigned map[string][]int32) ([]sche
 		}
 		claims = append(claims, c)
 	}
+	g.markOtherGroups(ctx, claims)
 	return claims, nil
 }
 

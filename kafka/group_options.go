@@ -43,6 +43,11 @@ type GroupOptions struct {
 	// Match says of a topic whether it is a source. It must be false for dead-letter
 	// topics.
 	Match func(topic string) bool
+	// Announce is what this member tells its group when it joins. Admin.DescribeGroup
+	// returns it for every member.
+	Announce map[string]string
+	// FindOtherGroups sets Claim.OtherGroup for partitions without a commit.
+	FindOtherGroups bool
 }
 
 func (o GroupOptions) validateGroup() error {

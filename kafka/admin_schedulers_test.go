@@ -1,0 +1,110 @@
+package kafka
+
+import (
+	"strconv"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/offset"
+)
+
+func metadataWithFingerprint(fingerprint uint64) string {
+	return offset.New(offset.Options{Fingerprint: fingerprint}).Encode(4096).Metadata
+}
+
+// commitAs commits partition 0 of a topic for each group, with that group's metadata.
+func commitAs(t *testing.T, b testkafka.Broker, topic string, groups map[string]string) *Admin {
+	t.Helper()
+	admin, err := NewAdmin(Options{Brokers: b.Addrs()})
+	require.NoError(t, err)
+	t.Cleanup(admin.Close)
+	for group, metadata := range groups {
+		require.NoError(t, admin.Commit(t.Context(), group, map[string]map[int32]Committed{topic: {0: {Metadata: metadata}}}))
+	}
+	return admin
+}
+
+func TestOnlySchedulersCountAsSchedulerGroups(t *testing.T) {
+	test := func(t *testing.T, b testkafka.Broker) {
+		name := testkafka.UniqueName(t)
+		b.CreateTopic(name, 2, nil)
+		b.CreateTopic(name+"-other", 1, nil)
+		commitAs(t, b, name+"-other", map[string]string{name + "-elsewhere": metadataWithFingerprint(7)})
+		admin := commitAs(t, b, name, map[string]string{
+			name:                  metadataWithFingerprint(7),
+			name + "-scheduler":   metadataWithFingerprint(8),
+			name + "-candidate":   offset.Candidate,
+			name + "-go-consumer": metadataWithFingerprint(0),
+			name + "-accepted":    offset.Decision{Below: 1}.String(),
+			name + "-plain":       "",
+		})
+		for _, n := range []int32{2, maxNamedPartitions + 1} {
+			var partitions []int32
+			for p := range n {
+				partitions = append(partitions, p)
+			}
+			found, _, err := admin.SchedulerGroups(t.Context(), name, map[string][]int32{name: partitions})
+			require.NoError(t, err)
+			require.Equal(t, []SchedulerGroup{
+				{ID: name + "-candidate", Topics: map[string][]int32{name: nil}},
+				{ID: name + "-scheduler", Topics: map[string][]int32{name: {0}}},
+			}, found)
+		}
+	}
+	testkafka.Each(t, test)
+	t.Run("three brokers without batched OffsetFetch", func(t *testing.T) {
+		versions := kversion.Stable()
+		versions.SetMaxKeyVersion(int16(kmsg.OffsetFetch), 7)
+		test(t, testkafka.Fake(t, kfake.NumBrokers(3), kfake.MaxVersions(versions)))
+	})
+}
+
+func TestSearchForSchedulerGroupsBatchesItsRequests(t *testing.T) {
+	b := testkafka.Fake(t, kfake.SeedTopics(1, "a"))
+	groups := map[string]string{"last": metadataWithFingerprint(1)}
+	for i := range 149 {
+		groups[strconv.Itoa(i)] = ""
+	}
+	admin := commitAs(t, b, "a", groups)
+	var requests atomic.Int32
+	b.ControlKey(int16(kmsg.OffsetFetch), func(kmsg.Request) (kmsg.Response, error, bool) {
+		requests.Add(1)
+		return nil, nil, false
+	})
+	found, searched, err := admin.SchedulerGroups(t.Context(), "own", map[string][]int32{"a": {0}})
+	require.NoError(t, err)
+	require.Len(t, found, 1)
+	require.Equal(t, 150, searched)
+	require.EqualValues(t, 2, requests.Load())
+}
+
+func TestClaimNamesTheOtherGroupUnlessItHasItsOwnCommit(t *testing.T) {
+	b := testkafka.Fake(t, kfake.SeedTopics(2, "new", "candidate", "committed"))
+	ours := metadataWithFingerprint(1)
+	commitAs(t, b, "new", map[string]string{"first": ours})
+	commitAs(t, b, "candidate", map[string]string{"first": ours, "second": offset.Candidate})
+	commitAs(t, b, "committed", map[string]string{"first": ours, "second": ours})
+	b.ControlKey(int16(kmsg.ListGroups), func(req kmsg.Request) (kmsg.Response, error, bool) { // once
+		resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
+		resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code
+		return resp, nil, true
+	})
+	o := groupOptions(b, "second", "new", "candidate", "committed")
+	o.FindOtherGroups = true
+	m := startMember(t, o)
+	m.awaitClaims(6)
+	marked := map[place]string{}
+	for at, c := range m.held() {
+		if c.OtherGroup != "" {
+			marked[at] = c.OtherGroup
+		}
+	}
+	require.Equal(t, map[place]string{{"new", 0}: "first", {"candidate", 0}: "first"}, marked)
+}
