@@ -24,7 +24,7 @@ type AccessOptions struct {
 // Access gives the least rights that the service needs, and remarks on them. A cluster
 // is asked only where a pattern of the configuration cannot be said in an access list.
 func Access(ctx context.Context, c *config.Config, o AccessOptions) ([]preflight.AccessRule, []string, error) {
-	a := accessList{config: c, request: preflight.AccessRequest{Group: c.Group.ID, Decisions: DecisionGroup(c), Old: o.Old, Checks: o.Checks}}
+	a := accessList{config: c, request: preflight.AccessRequest{Group: c.Group.ID, Decisions: DecisionGroup(c), Old: o.Old, Checks: o.Checks, OtherGroups: o.Checks}}
 	if c.DeadLetters.Enabled {
 		a.request.Desk, a.request.Replays = deskGroup(c), replayGroup(c)
 	}

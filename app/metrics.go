@@ -40,7 +40,7 @@ func (g *healthGauges) Collect(ch chan<- prometheus.Metric) {
 	}
 	ch <- prometheus.MustNewConstMetric(g.ready, prometheus.GaugeValue, ready)
 	counts := map[string]float64{}
-	for _, reason := range slices.Concat(scheduler.TroubleReasons(), forward.TroubleReasons(), deadletter.TroubleReasons(), []string{troublePreflight, troubleRetention, troubleOutage}) {
+	for _, reason := range slices.Concat(scheduler.TroubleReasons(), forward.TroubleReasons(), deadletter.TroubleReasons(), []string{troublePreflight, troubleRetention, troubleRules, troubleOtherGroup, troubleOutage}) {
 		counts[reason] = 0
 	}
 	for _, t := range now.Degraded {

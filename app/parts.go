@@ -29,6 +29,7 @@ type parts struct {
 	witness   *kafka.Witness
 	scheduler *scheduler.Scheduler
 	group     *kafka.Group
+	retention *retentionCache
 	guards    []*retry.Guard // of the sources that have one
 	joined    atomic.Bool    // it was a member once
 }
@@ -42,7 +43,7 @@ func (o outlet) Open(topic string, partition int32, rules *delay.Rules) schedule
 
 // newParts makes and wires everything. None of it needs a broker to answer yet.
 func newParts(c *config.Config, log *zap.Logger, reg prometheus.Registerer) (p *parts, err error) {
-	p = &parts{budget: bucket.NewBudget(int64(c.Memory.Budget))}
+	p = &parts{budget: bucket.NewBudget(int64(c.Memory.Budget)), retention: newRetentionCache()}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, p.closing(log).run(context.Background(), log))
@@ -77,7 +78,7 @@ func newParts(c *config.Config, log *zap.Logger, reg prometheus.Registerer) (p *
 	p.scheduler, err = scheduler.New(scheduler.Options{
 		CommitInterval: c.Commit.Interval, MetadataLimit: c.Commit.MetadataLimit,
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout,
-		Source: rules.of,
+		Source: rules.of, Retention: p.retention.of,
 	}, scheduler.Parts{
 		Log: p.fetcher, Recaller: p.fetcher, Outlet: outlet{p.forwarder}, Budget: p.budget, Clock: clock, Witness: p.witness,
 	}, log, reg)
@@ -88,6 +89,7 @@ func newParts(c *config.Config, log *zap.Logger, reg prometheus.Registerer) (p *
 		Options: cluster, ID: c.Group.ID, InstanceID: c.Group.InstanceID,
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout,
 		RebalanceDrain: c.Group.RebalanceDrain, Match: rules.isSource,
+		Announce: announcement(c), FindOtherGroups: true,
 	}, p.scheduler, log, reg)
 	return p, err
 }

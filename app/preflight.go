@@ -16,17 +16,17 @@ import (
 // Check judges whether a configuration fits its cluster and this machine. What cannot be
 // read is a finding; the error is for what makes asking impossible.
 func Check(ctx context.Context, c *config.Config) ([]preflight.Finding, error) {
-	return check(ctx, c, false)
+	return (&gatherer{config: c, full: true}).check(ctx, false)
 }
 
-func check(ctx context.Context, c *config.Config, joined bool) ([]preflight.Finding, error) {
-	admin, err := kafka.NewAdmin(clusterOptions(c))
+func (g *gatherer) check(ctx context.Context, joined bool) ([]preflight.Finding, error) {
+	admin, err := kafka.NewAdmin(clusterOptions(g.config))
 	if err != nil {
 		return nil, err
 	}
 	defer admin.Close()
-	g := &gatherer{config: c, admin: admin}
-	g.facts.Settings = settingsOf(c)
+	g.admin = admin
+	g.facts.Settings = settingsOf(g.config)
 	g.facts.Settings.Joined = joined
 	g.facts.Machine = thisMachine()
 	if err := g.gather(ctx); err != nil {
@@ -35,7 +35,6 @@ func check(ctx context.Context, c *config.Config, joined bool) ([]preflight.Find
 		}
 		g.facts.Unreachable = err.Error()
 	}
-	g.facts.Now = time.Now()
 	return preflight.Judge(g.facts), nil
 }
 
@@ -43,6 +42,7 @@ func settingsOf(c *config.Config) preflight.Settings {
 	s := preflight.Settings{
 		ClientID: c.Kafka.ClientID, Group: c.Group.ID, InstanceID: c.Group.InstanceID, SessionTimeout: c.Group.SessionTimeout,
 		MaxSkew: c.Clock.MaxSkew, Budget: int64(c.Memory.Budget), MaxInFlight: int64(c.Memory.MaxInFlight), MemoryNeed: memoryNeed(c),
+		Rules: announcedRules(announcement(c)),
 	}
 	if len(c.Sources) == 0 {
 		s.Allow = c.Targets.Allow
@@ -69,7 +69,9 @@ type gatherer struct {
 	admin  *kafka.Admin
 	facts  preflight.Facts
 	states map[string]kafka.TopicState
-	seen   map[string]bool // the topics that there are, as far as we may see them
+	// full also scans the pending records and searches the other groups. A running process
+	// has its partition loops and groupWatch for that.
+	full bool
 }
 
 // brokerSettings are those of brokers that matter.
@@ -91,10 +93,22 @@ func (g *gatherer) gather(ctx context.Context) error {
 	g.facts.Cluster = rights(ops, err)
 	g.facts.Security = g.security()
 	g.patterns(topics)
-	if err := g.topics(ctx, topics); err != nil {
+	made, err := newSources(g.config)
+	if err != nil {
 		return err
 	}
-	g.group(ctx)
+	if err := g.topics(ctx, topics, made); err != nil {
+		return err
+	}
+	g.facts.Group = groupFacts(ctx, g.admin, g.config.Group.ID)
+	// Before the slow steps, which would make the newest record look older than it is.
+	g.facts.Now = time.Now()
+	if g.full {
+		g.otherGroups(ctx)
+		if err := g.scanPending(ctx, made); err != nil {
+			return err
+		}
+	}
 	return context.Cause(ctx)
 }
 
@@ -166,15 +180,14 @@ func (g *gatherer) patterns(topics []kafka.TopicInfo) {
 	}
 }
 
-func (g *gatherer) group(ctx context.Context) {
-	state, err := g.admin.DescribeGroup(ctx, g.config.Group.ID)
-	group := preflight.Group{Err: reason(err), State: state.State, Type: state.Type, Protocol: state.Protocol, Next: state.Next}
-	group.Forbidden = errors.Is(err, kafka.ErrForbidden)
-	group.Rights = rights(state.Operations, err)
-	for _, m := range state.Members {
-		group.Members = append(group.Members, preflight.Member{ClientID: m.ClientID, InstanceID: m.InstanceID, Host: m.Host})
+// searchContext bounds a step whose duration grows with the cluster or the backlog. The
+// step gets half of the remaining time, so a timeout leaves the other findings intact.
+func searchContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	limit := judgeWithin
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = time.Until(deadline) / 2
 	}
-	g.facts.Group = group
+	return context.WithTimeout(ctx, limit)
 }
 
 func rights(ops kafka.Operations, err error) preflight.Rights {

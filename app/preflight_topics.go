@@ -36,11 +36,7 @@ func patternFor(c *config.Config, topic string) (path string, ok bool) {
 
 // topics gathers what concerns single topics: sources, their dead-letter topics, and
 // the targets that are allowed by name.
-func (g *gatherer) topics(ctx context.Context, all []kafka.TopicInfo) error {
-	made, err := newSources(g.config)
-	if err != nil {
-		return err
-	}
+func (g *gatherer) topics(ctx context.Context, all []kafka.TopicInfo, made *sources) (err error) {
 	var sources, deadLetters []string
 	of := map[string][]string{}
 	for _, t := range all {
@@ -61,9 +57,9 @@ func (g *gatherer) topics(ctx context.Context, all []kafka.TopicInfo) error {
 	if g.states, err = g.admin.DescribeTopics(ctx, names...); err != nil {
 		return err
 	}
-	g.seen = map[string]bool{}
+	g.facts.Topics = map[string]bool{}
 	for _, t := range all {
-		g.seen[t.Name] = true
+		g.facts.Topics[t.Name] = true
 	}
 	settings, why := g.settings(ctx, names)
 	topic := func(name string) preflight.Topic { return topicOf(name, g.states[name], settings[name], why[name]) }
@@ -90,11 +86,16 @@ func (g *gatherer) namedTargets(sources []string) []string {
 	return names
 }
 
-// settings reads the settings of topics; why says of which they could not be read.
+// settings is topicSettings for those of the topics that could be described.
 func (g *gatherer) settings(ctx context.Context, names []string) (settings map[string]map[string]string, why map[string]string) {
+	return topicSettings(ctx, g.admin, slices.DeleteFunc(slices.Clone(names), func(name string) bool { return g.states[name].Err != nil }))
+}
+
+// topicSettings reads the settings of topics; why says of which they could not be read.
+func topicSettings(ctx context.Context, admin *kafka.Admin, names []string) (settings map[string]map[string]string, why map[string]string) {
 	settings, why = map[string]map[string]string{}, map[string]string{}
 	read := func(names ...string) error {
-		configs, err := g.admin.TopicConfigs(ctx, names...)
+		configs, err := admin.TopicConfigs(ctx, names...)
 		for name, values := range configs {
 			settings[name] = map[string]string{}
 			for key, v := range values {
@@ -103,11 +104,10 @@ func (g *gatherer) settings(ctx context.Context, names []string) (settings map[s
 		}
 		return err
 	}
-	there := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return g.states[name].Err != nil })
-	if len(there) == 0 || read(there...) == nil {
+	if len(names) == 0 || read(names...) == nil {
 		return settings, why
 	}
-	for _, name := range there { // one of them is not ours to see
+	for _, name := range names { // one of them is not ours to see
 		if err := read(name); err != nil {
 			why[name] = reason(err)
 		}
@@ -147,6 +147,7 @@ func (g *gatherer) source(ctx context.Context, t preflight.Topic, made *sources)
 			s.Path = fmt.Sprintf("sources[%d]", i)
 		}
 	}
+	s.NoID = t.Err == "" && !t.Missing && g.states[t.Name].ID == offset.TopicID{}
 	if t.Err != "" || slices.ContainsFunc(t.Partitions, func(p preflight.Partition) bool { return !p.Leader }) {
 		s.PendingErr = "it cannot be read"
 		return s
@@ -170,30 +171,42 @@ func (g *gatherer) progress(ctx context.Context, s *preflight.Source, made *sour
 	id := g.states[s.Name].ID
 	oldest, newest := map[int32]int64{}, map[int32]int64{}
 	for p, b := range bounds {
-		c := committed[s.Name][p]
-		if from := max(c.Offset, b.Start); from < b.Stable {
+		if from := max(inspectCommit(s, p, id, committed[s.Name][p]), b.Start); from < b.Stable {
 			oldest[p], newest[p] = from, b.Stable-1
-		}
-		if c.Offset < 0 || c.Metadata == offset.Candidate {
-			continue
-		}
-		if _, err := offset.Decode(c.Metadata, id, c.Offset); errors.Is(err, offset.ErrForeign) || errors.Is(err, offset.ErrNone) {
-			if s.Foreign == nil {
-				s.Foreign = map[int32]string{}
-			}
-			s.Foreign[p] = metadataProblem(err)
 		}
 	}
 	records, err := g.admin.FirstRecords(ctx, s.Name, oldest)
 	for _, p := range slices.Sorted(maps.Keys(records)) {
 		pending := pendingOf(records[p], made)
-		pending.Nowhere = pending.Target != "" && !g.seen[pending.Target]
+		pending.Nowhere = pending.Target != "" && !g.facts.Topics[pending.Target]
 		s.Pending = append(s.Pending, pending)
 	}
 	if err == nil && s.Configs["message.timestamp.type"] == "LogAppendTime" {
 		s.Newest = g.newest(ctx, s.Name, newest)
 	}
 	return err
+}
+
+// inspectCommit notes what is unusual about a partition's commit. It returns the offset
+// from which records may be pending, or -1 for the log start.
+func inspectCommit(s *preflight.Source, partition int32, id offset.TopicID, c kafka.Committed) int64 {
+	if c.Offset < 0 || c.Metadata == offset.Candidate {
+		return c.Offset
+	}
+	if from, copied := offset.Copied(c.Metadata, id, c.Offset); copied {
+		s.OtherTopic = append(s.OtherTopic, partition)
+		return from
+	}
+	switch info, err := offset.Inspect(c.Metadata); {
+	case errors.Is(err, offset.ErrForeign), errors.Is(err, offset.ErrNone):
+		if s.Foreign == nil {
+			s.Foreign = map[int32]string{}
+		}
+		s.Foreign[partition] = metadataProblem(err)
+	case err == nil && info.Hold != nil && !info.Hold.Decided:
+		s.Held = append(s.Held, partition)
+	}
+	return c.Offset
 }
 
 // pendingOf judges the oldest pending record as the service does.

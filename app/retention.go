@@ -27,11 +27,13 @@ const (
 	marginWithin = 20 * time.Second
 )
 
-// retentionWatch knows of each claimed partition how long Kafka keeps the oldest record
-// that is still pending.
+// retentionWatch reports the claimed partitions whose pending records Kafka may delete.
+// The loops count the records that are due too late. The watch reads the oldest pending
+// record, which may also be overdue or held.
 type retentionWatch struct {
 	config     *config.Config
 	partitions func() []scheduler.PartitionStatus
+	retention  func(topic string) time.Duration // 0: unlimited or unknown
 	log        *zap.Logger
 	every      time.Duration
 
@@ -47,14 +49,12 @@ type margined struct {
 
 // heldBack is the oldest pending record of a partition.
 type heldBack struct {
-	from      int64 // the offset from which it was looked for
-	record    preflight.Pending
-	retention time.Duration
-	limited   bool // by time
+	from   int64 // the offset from which it was looked for
+	record preflight.Pending
 }
 
-func newRetentionWatch(c *config.Config, partitions func() []scheduler.PartitionStatus, log *zap.Logger) *retentionWatch {
-	return &retentionWatch{config: c, partitions: partitions, log: log.Named("retention"), every: marginEvery}
+func newRetentionWatch(c *config.Config, partitions func() []scheduler.PartitionStatus, retention func(string) time.Duration, log *zap.Logger) *retentionWatch {
+	return &retentionWatch{config: c, partitions: partitions, retention: retention, log: log.Named("retention"), every: marginEvery}
 }
 
 func (w *retentionWatch) run(ctx context.Context) {
@@ -119,18 +119,6 @@ func (w *retentionWatch) lookAt(ctx context.Context, admin *kafka.Admin, made *s
 			next[margined{topic, p}] = heldBack{from: unread[p], record: pendingOf(rec, made)}
 		}
 	}
-	configs, cerr := admin.TopicConfigs(ctx, topic)
-	if cerr != nil {
-		return cerr
-	}
-	values := map[string]string{"retention.ms": configs[topic]["retention.ms"].Value}
-	kept, limited, ok := preflight.Retention(values)
-	for p := range from {
-		if h, there := next[margined{topic, p}]; there {
-			h.retention, h.limited = kept, limited && ok
-			next[margined{topic, p}] = h
-		}
-	}
 	return err
 }
 
@@ -141,26 +129,22 @@ func (w *retentionWatch) known(key margined) (heldBack, bool) {
 	return h, ok
 }
 
-// current are the partitions whose oldest record Kafka will delete one day.
-func (w *retentionWatch) current() map[margined]heldBack {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	out := map[margined]heldBack{}
-	for key, h := range w.oldest {
-		if h.limited {
-			out[key] = h
-		}
-	}
-	return out
-}
-
 // troubles are the partitions whose records may be deleted before they are sent.
 func (w *retentionWatch) troubles(now time.Time) (out []Trouble) {
-	for key, h := range w.current() {
-		if why := preflight.Endangered(h.record, h.retention, now); why != "" {
+	for _, st := range w.partitions() {
+		retention := w.retention(st.Topic)
+		if retention == 0 {
+			continue
+		}
+		var oldest *preflight.Pending
+		if h, ok := w.known(margined{st.Topic, st.Partition}); ok {
+			oldest = &h.record
+		}
+		risk := preflight.Risk{Records: st.AtRisk, DelayMillis: st.AtRiskDelay}
+		if why := risk.Describe(oldest, retention, now); why != "" {
 			out = append(out, Trouble{
-				Reason: troubleRetention, Subject: fmt.Sprintf("%s/%d", key.topic, key.partition),
-				Detail: why + ": raise retention.ms of the topic; a restart after that loses it",
+				Reason: troubleRetention, Subject: fmt.Sprintf("%s/%d", st.Topic, st.Partition),
+				Detail: why + ": raise retention.ms of the topic; a deleted record is lost at the next restart",
 			})
 		}
 	}
@@ -170,14 +154,25 @@ func (w *retentionWatch) troubles(now time.Time) (out []Trouble) {
 var marginDesc = prometheus.NewDesc("delay_scheduler_retention_margin_seconds",
 	"How long Kafka keeps the oldest pending record yet: its timestamp + retention.ms - now. Absent where nothing is pending or nothing is deleted.", []string{"topic", "partition"}, nil)
 
+var atRiskDesc = prometheus.NewDesc("delay_scheduler_retention_at_risk_records",
+	"Upper bound of the pending records that are due after retention.ms lets Kafka delete them.", []string{"topic", "partition"}, nil)
+
 // Describe implements prometheus.Collector.
-func (w *retentionWatch) Describe(ch chan<- *prometheus.Desc) { ch <- marginDesc }
+func (w *retentionWatch) Describe(ch chan<- *prometheus.Desc) {
+	ch <- marginDesc
+	ch <- atRiskDesc
+}
 
 // Collect implements prometheus.Collector.
 func (w *retentionWatch) Collect(ch chan<- prometheus.Metric) {
 	now := time.Now()
-	for key, h := range w.current() {
-		margin := preflight.Margin(h.record.Timestamp, h.retention, now)
-		ch <- prometheus.MustNewConstMetric(marginDesc, prometheus.GaugeValue, margin.Seconds(), key.topic, strconv.Itoa(int(key.partition)))
+	for _, st := range w.partitions() {
+		partition := strconv.Itoa(int(st.Partition))
+		ch <- prometheus.MustNewConstMetric(atRiskDesc, prometheus.GaugeValue, float64(st.AtRisk), st.Topic, partition)
+		h, ok := w.known(margined{st.Topic, st.Partition})
+		if retention := w.retention(st.Topic); ok && retention > 0 {
+			margin := preflight.Margin(h.record.Timestamp, retention, now)
+			ch <- prometheus.MustNewConstMetric(marginDesc, prometheus.GaugeValue, margin.Seconds(), st.Topic, partition)
+		}
 	}
 }

@@ -3,11 +3,13 @@ package app
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/kafka"
+	"delay-scheduler/preflight"
 )
 
 // SendOptions say what is written to a source, and whether to wait for it to come out.
@@ -20,6 +22,8 @@ type SendOptions struct {
 	Timeout time.Duration // after the last due time, until what is missing is given up
 	// Progress hears now and then how it stands. It must not block for long.
 	Progress func(SendProgress)
+	// Warn, if set, is called before the first write when the records may be lost.
+	Warn func(string)
 }
 
 // SendProgress is how it stands.
@@ -75,6 +79,8 @@ const (
 	sendKept = 1000
 	// sendTick is how often progress is told.
 	sendTick = 100 * time.Millisecond
+	// sendConfigTimeout bounds the lookup of the topic's retention.
+	sendConfigTimeout = 5 * time.Second
 )
 
 // Send writes records and, if asked to, waits for them at their target.
@@ -92,6 +98,7 @@ func Send(ctx context.Context, c *config.Config, o SendOptions) (SendResult, err
 		return SendResult{}, err
 	}
 	defer w.Close()
+	s.warnOfRetention(ctx, c)
 	if o.Wait {
 		// Before the first record is written: it may be due at once.
 		stop, err := s.watchOutlets(ctx, c)
@@ -165,6 +172,29 @@ func newSender(c *config.Config, o SendOptions) (*sender, error) {
 		}
 	}
 	return s, nil
+}
+
+// warnOfRetention warns if Kafka may delete the records before they are due. It is silent
+// if the retention cannot be read: a producer needs no DescribeConfigs.
+func (s *sender) warnOfRetention(ctx context.Context, c *config.Config) {
+	now := time.Now().UnixMilli()
+	e, err := s.explain.explain(s.record(0, -1, now))
+	if s.o.Warn == nil || err != nil || e.Due == nil {
+		return
+	}
+	admin, err := kafka.NewAdmin(clusterOptions(c))
+	if err != nil {
+		return
+	}
+	defer admin.Close()
+	ctx, cancel := context.WithTimeout(ctx, sendConfigTimeout)
+	defer cancel()
+	settings, _ := topicSettings(ctx, admin, []string{s.o.Topic})
+	kept, limited, _ := preflight.Retention(settings[s.o.Topic])
+	if wait := e.Due.Sub(instant(now)); limited && wait > kept {
+		s.o.Warn(fmt.Sprintf("the record is due in %s, but retention.ms of %s is %s: Kafka may delete it before delivery; raise retention.ms",
+			preflight.Long(wait), s.o.Topic, preflight.Long(kept)))
+	}
 }
 
 // record is what is written, as it will be read.

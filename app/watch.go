@@ -15,8 +15,10 @@ import (
 
 // Reasons for being degraded that are found by looking at the cluster from outside.
 const (
-	troublePreflight = "preflight"
-	troubleRetention = "retention"
+	troublePreflight  = "preflight"
+	troubleRetention  = "retention"
+	troubleRules      = "rules_mismatch"
+	troubleOtherGroup = "other_group"
 )
 
 // How often a running process looks, and for how long at most.
@@ -33,11 +35,12 @@ const (
 )
 
 // watches are what looks at the cluster beside the work: the preflight, the retention
-// margin, the stages of records, and what was decided about held ones. None of them is waited for by anything, and a look that hangs is cut off.
+// margin, the groups, the stages of records, and what was decided about held ones. None of them is waited for by anything, and a look that hangs is cut off.
 type watches struct {
 	preflight *preflightWatch
 	retention *retentionWatch
 	stages    *stageWatch
+	group     *groupWatch
 	run       []func(context.Context)
 }
 
@@ -48,14 +51,16 @@ func newWatches(a *App, p *parts) *watches {
 			joined:  func() bool { return p.group.Status().Joined },
 			rebuilt: func() bool { return rebuilt(p.group.Status().Claims, p.scheduler.Partitions()) },
 			check: func(ctx context.Context, joined bool) ([]preflight.Finding, error) {
-				return check(ctx, a.config, joined)
+				return (&gatherer{config: a.config}).check(ctx, joined)
 			},
 		},
-		retention: newRetentionWatch(a.config, p.scheduler.Partitions, a.log),
+		retention: newRetentionWatch(a.config, p.scheduler.Partitions, p.retention.of, a.log),
+		group:     newGroupWatch(a.config, p.scheduler.Partitions, a.log),
 		stages:    newStageWatch(a.config, p.scheduler.Partitions, a.log),
 	}
 	a.registry.MustRegister(w.preflight, w.retention, w.stages)
 	w.run = append(w.run, a.health.watch, w.retention.run, w.stages.run, func(ctx context.Context) { p.watchDecisions(ctx, a.config, a.log) })
+	w.run = append(w.run, w.group.run, func(ctx context.Context) { p.retention.run(ctx, a.config, w.retention.log) })
 	if !a.unjudged {
 		w.run = append(w.run, w.preflight.run)
 	}
@@ -76,7 +81,7 @@ func (w *watches) start(ctx context.Context) (wait func()) {
 }
 
 func (w *watches) troubles() []Trouble {
-	return append(w.preflight.troubles(), w.retention.troubles(time.Now())...)
+	return slices.Concat(w.preflight.troubles(), w.retention.troubles(time.Now()), w.group.troubles())
 }
 
 // preflightWatch judges the cluster after the start and now and then after it.
@@ -150,10 +155,10 @@ func (w *preflightWatch) current() []preflight.Finding {
 	return w.findings
 }
 
-// troubles are the failures, but for those that the retention margin shows by partition.
+// troubles are the failures, except those that retentionWatch and groupWatch report.
 func (w *preflightWatch) troubles() (out []Trouble) {
 	for _, f := range w.current() {
-		if f.Severity != preflight.Fail || f.ID == preflight.IDPending {
+		if f.Severity != preflight.Fail || f.ID == preflight.IDPending || f.ID == preflight.IDRules {
 			continue
 		}
 		detail := f.ID + ": " + f.Found

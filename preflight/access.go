@@ -9,6 +9,7 @@ import (
 const (
 	opRead            = "READ"
 	opWrite           = "WRITE"
+	opDescribe        = "DESCRIBE"
 	opDescribeConfigs = "DESCRIBE_CONFIGS"
 	opIdempotentWrite = "IDEMPOTENT_WRITE"
 )

@@ -24,6 +24,9 @@ type Facts struct {
 	Targets     []Topic // those that are allowed by name
 	Group       Group
 	Machine     Machine
+
+	Topics      map[string]bool // the names of all visible topics
+	OtherGroups *GroupSearch    // nil: there was no search
 }
 
 // Settings are what the configuration says.
@@ -39,6 +42,9 @@ type Settings struct {
 	MemoryNeed     int64    // what the process may take with these, bytes
 	// Joined says that this process is a member of the group itself.
 	Joined bool
+	// Rules are digests of the settings that members must agree on, by configuration key.
+	// Empty: members are not compared.
+	Rules map[string]string
 }
 
 // Rights are the operations that the cluster lets us do with something, by Kafka's
@@ -115,6 +121,22 @@ type Source struct {
 	Newest time.Time
 	// Foreign are the partitions whose commits are not ours, and why.
 	Foreign map[int32]string
+	// NoID says that the brokers report no topic id.
+	NoID bool
+	// OtherTopic are the partitions whose commits name another topic id.
+	OtherTopic []int32
+	// Held are the partitions whose commits have an undecided hold.
+	Held []int32
+	// Risks has an entry for each partition whose pending records were scanned.
+	Risks []Risk
+}
+
+// Risk counts the pending records of a partition that Kafka may delete before they are due.
+type Risk struct {
+	Partition   int32
+	Records     int64
+	DelayMillis int64  // the longest time from the timestamp of one to its due time
+	Err         string // why the count is incomplete
 }
 
 // Pending is the oldest record of a partition that is not done.
@@ -153,7 +175,33 @@ type Group struct {
 }
 
 // Member is one member of the group.
-type Member struct{ ClientID, InstanceID, Host string }
+type Member struct {
+	ClientID, InstanceID, Host string
+	ID                         string
+	Subscription               *Subscription // nil: unknown, as during a rebalance
+}
+
+// Subscription is what a member sent when it joined.
+type Subscription struct {
+	Topics []string
+	Rules  map[string]string // as Settings.Rules; empty: it announces none
+}
+
+// GroupSearch is the result of a search for other scheduler groups on the sources.
+type GroupSearch struct {
+	Found     []OtherGroup
+	Searched  int    // groups
+	Err       string // why the search is incomplete
+	Forbidden bool   // Err is a missing ACL
+}
+
+// OtherGroup is another scheduler group.
+type OtherGroup struct {
+	ID      string
+	Topics  []string // the sources that it has commits for
+	Reading []string // those of them that a member subscribes to
+	Err     string   // why its members are unknown
+}
 
 // Machine is where the judgement is made.
 type Machine struct {

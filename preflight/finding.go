@@ -53,6 +53,13 @@ const (
 	IDMembers          = "group_members"
 	IDInstance         = "group_instance"
 	IDCommits          = "group_commits"
+	IDRules            = "group_rules"
+	IDOldMembers       = "group_old_members"
+	IDOtherGroup       = "other_group"
+	IDCommitTopic      = "commit_topic_id"
+	IDHeld             = "held_records"
+	IDMirror           = "mirrored_topic"
+	IDTopicIDs         = "topic_ids"
 	IDMemory           = "memory"
 )
 

@@ -28,6 +28,7 @@ func (j *judge) group() {
 		j.add(IDGroup, Pass, name, fmt.Sprintf("state %s, %d members", g.State, len(g.Members)), "")
 	}
 	j.members()
+	j.memberRules()
 	j.instance()
 }
 

@@ -17,7 +17,9 @@ func Judge(f Facts) []Finding {
 	}
 	j.brokers()
 	j.versions()
+	j.topicIDs()
 	j.patterns()
+	j.mirrors()
 	for i := range j.Sources {
 		j.source(&j.Sources[i])
 	}
@@ -28,7 +30,9 @@ func Judge(f Facts) []Finding {
 	j.allowed()
 	j.clock()
 	j.group()
+	j.otherGroups()
 	j.commits()
+	j.startPositions()
 	j.memory()
 	return sorted(j.findings)
 }

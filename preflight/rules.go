@@ -55,6 +55,8 @@ type AccessRequest struct {
 	// Desk is the group that shares out dead letters to be read, and Replays the one that has
 	// how far replays are. Empty: nobody looks after dead letters.
 	Desk, Replays string
+	// OtherGroups adds the rights to list all groups and read their commits.
+	OtherGroups bool
 }
 
 // AccessRule is one right that has to be granted.
@@ -111,7 +113,14 @@ func Access(r AccessRequest) []AccessRule {
 			add(Resource{"group", r.Decisions, literal}, "Read", "offsets accept writes decisions about held records, and the service reads them")
 		}
 	}
-	return least(rules)
+	rules = least(rules)
+	if r.OtherGroups {
+		// Added after least, so that the other rules suffice for whoever declines these.
+		const why = "other scheduler groups on the same sources are detected"
+		add(Resource{"cluster", "kafka-cluster", literal}, "Describe", why)
+		add(Resource{"group", "*", literal}, "Describe", why)
+	}
+	return rules
 }
 
 // least leaves out what another rule grants already.

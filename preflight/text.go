@@ -2,6 +2,7 @@ package preflight
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -53,6 +54,15 @@ func some(names []string) string {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
 	}
 	return strings.Join(names, ", ")
+}
+
+// numbers lists a few partitions in ascending order.
+func numbers(partitions []int32) string {
+	var names []string
+	for _, p := range slices.Sorted(slices.Values(partitions)) {
+		names = append(names, strconv.Itoa(int(p)))
+	}
+	return some(names)
 }
 
 // Long writes a duration as findings do: in days, if it is that long.

@@ -3,6 +3,7 @@ package preflight
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -26,6 +27,9 @@ const deadLetterRoom = 64 << 10
 // tooClose is the retention margin under which records are in danger: time to see an
 // alert and raise retention.ms.
 const tooClose = time.Hour
+
+// century is the longest retention that counts as a limit.
+const century = 36500 * day
 
 // source judges a topic that is read.
 func (j *judge) source(s *Source) {
@@ -143,25 +147,63 @@ func (j *judge) tiering(s *Source) {
 
 // pending compares the retention with what waits now.
 func (j *judge) pending(s *Source) {
-	kept, limited, ok := retentionOf(s.Configs)
-	switch {
+	kept, limited, _ := retentionOf(s.Configs)
+	if limited && j.endangered(s, kept) {
+		return
+	}
+	switch unread := slices.IndexFunc(s.Risks, func(r Risk) bool { return r.Err != "" }); {
 	case s.PendingErr != "":
 		j.add(IDPending, Unknown, s.Name, "how old the oldest pending record is cannot be told: "+s.PendingErr, "")
-		return
-	case !ok || !limited:
-		return
-	}
-	least := kept
-	for _, p := range s.Pending {
-		if why := Endangered(p, kept, j.Now); why != "" {
-			j.add(IDPending, Fail, fmt.Sprintf("%s/%d", s.Name, p.Partition), why, alter(s.Name, keyRetention, millis(max(wantedRetention(s.MaxDelay), 2*kept)))+", at once")
-			return
+	case unread >= 0:
+		r := s.Risks[unread]
+		j.add(IDPending, Unknown, s.Name, fmt.Sprintf("not all pending records of partition %d were compared with %s: %s", r.Partition, keyRetention, r.Err),
+			"raise --timeout, or see at_risk in /v1/status of a running scheduler")
+	case limited && len(s.Pending) > 0:
+		least := kept
+		for _, p := range s.Pending {
+			least = min(least, Margin(p.Timestamp, kept, j.Now))
 		}
-		least = min(least, Margin(p.Timestamp, kept, j.Now))
-	}
-	if len(s.Pending) > 0 {
 		j.add(IDPending, Pass, s.Name, fmt.Sprintf("the oldest pending record is kept for another %s", long(least)), "")
 	}
+}
+
+// endangered fails each partition with records that Kafka may delete before they are sent,
+// and says whether there is one.
+func (j *judge) endangered(s *Source, kept time.Duration) (failed bool) {
+	risks, longest := map[int32]Risk{}, s.MaxDelay
+	for _, r := range s.Risks {
+		risks[r.Partition], longest = r, max(longest, r.delay())
+	}
+	for _, p := range s.Pending {
+		if why := risks[p.Partition].Describe(&p, kept, j.Now); why != "" {
+			j.add(IDPending, Fail, fmt.Sprintf("%s/%d", s.Name, p.Partition), why, alter(s.Name, keyRetention, millis(max(wantedRetention(longest), 2*kept)))+", at once")
+			failed = true
+		}
+	}
+	return failed
+}
+
+// Describe says why records of the partition may be deleted before they are sent, or
+// returns "" if none may. The oldest pending record is nil if it is unknown.
+func (r Risk) Describe(oldest *Pending, retention time.Duration, now time.Time) string {
+	var reasons []string
+	if r.Records > 0 {
+		count := fmt.Sprintf("%d pending records are", r.Records)
+		if r.Records == 1 {
+			count = "1 pending record is"
+		}
+		reasons = append(reasons, fmt.Sprintf("%s at risk of deletion before delivery: the longest delay is %s and %s is %s", count, long(r.delay()), keyRetention, long(retention)))
+	}
+	if oldest != nil {
+		if why := Endangered(*oldest, retention, now); why != "" {
+			reasons = append(reasons, why)
+		}
+	}
+	return strings.Join(reasons, "; ")
+}
+
+func (r Risk) delay() time.Duration {
+	return time.Duration(min(r.DelayMillis, century.Milliseconds())) * time.Millisecond
 }
 
 // Margin is how long Kafka keeps a record yet, at least; below zero it may go at any
@@ -195,7 +237,6 @@ func Retention(configs map[string]string) (kept time.Duration, limited, ok bool)
 }
 
 func retentionOf(configs map[string]string) (kept time.Duration, limited, ok bool) {
-	const century = 36500 * day
 	ms, err := strconv.ParseInt(configs[keyRetention], 10, 64)
 	if err != nil {
 		return 0, false, false

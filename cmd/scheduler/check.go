@@ -24,7 +24,9 @@ func newCheck() *cobra.Command {
 		Short: "Says whether the configuration fits the cluster, and what to do where it does not",
 		Long: `Says whether the configuration fits the cluster and this machine: brokers and what they offer,
 topics and their settings against what may be delayed and what is pending, dead-letter topics,
-permissions, the group, the clock, memory. Nothing is written or changed.
+permissions, the group and its members' rules, other scheduler groups, the clock, memory.
+Nothing is written or changed. Where retention.ms is below max_delay, all pending records are
+read, for up to half of --timeout.
 
 fail: it will not work, or records will be lost. warn: it works, and something will be regretted.
 unknown: it cannot be proven from here, and why. The service checks the same at every start.

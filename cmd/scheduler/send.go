@@ -220,6 +220,7 @@ func howToMake(c *cobra.Command, loaded *config.Config, topic string) string {
 func runSend(c *cobra.Command, loaded *config.Config, o app.SendOptions, output string) error {
 	forewarn(c.ErrOrStderr(), loaded, o)
 	p := newProgress(c.ErrOrStderr())
+	o.Warn = func(text string) { fmt.Fprintln(c.ErrOrStderr(), "warning:", text) }
 	o.Progress = func(at app.SendProgress) { showSend(p, at, o.Wait, time.Now()) }
 	ctx, _, release := signals(c.Context())
 	defer release()

@@ -143,6 +143,20 @@ func knowsAll(t *testing.T, b *testkafka.Cluster, l *least, c *config.Config) {
 			t.Cleanup(func() { b.Revoke(a) })
 		}
 	}
+	var commits kadm.Offsets
+	commits.Add(kadm.Offset{Topic: l.source(), LeaderEpoch: -1})
+	require.NoError(t, testkafka.Admin(t, b).CommitAllOffsets(t.Context(), l.name+"-hidden", commits))
+	for _, r := range rules {
+		if a := access(t, r); a.Operation == kadm.OpDescribe && (a.Cluster || a.Group == "*") {
+			findings, err := app.Check(t.Context(), c)
+			require.NoError(t, err)
+			require.True(t, slices.ContainsFunc(findings, func(f preflight.Finding) bool {
+				return f.ID == preflight.IDOtherGroup && f.Severity == preflight.Unknown
+			}), "without %s, other groups are unknown", a)
+			b.Grant(a)
+			defer b.Revoke(a)
+		}
+	}
 	l.round() // so that there is a fresh stamp of the broker's clock
 	findings, err := app.Check(t.Context(), c)
 	require.NoError(t, err)

@@ -1,0 +1,71 @@
+package app
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/preflight"
+)
+
+func TestLongDelayBehindAShortOneIsAtRisk(t *testing.T) {
+	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
+		topic := testkafka.UniqueName(t) + "-delay"
+		b.CreateTopic(topic, 1, map[string]string{"retention.ms": "86400000"})
+		c := settings(t, b.Addrs()...)
+		c.Sources = c.Sources[:1]
+		c.Sources[0].Topics = []string{topic}
+		send := func(ms string) (warning string) {
+			o := SendOptions{Topic: topic, Count: 1, Warn: func(text string) { warning = text }}
+			o.Record.Headers = []delay.Header{{Key: []byte("target-topic"), Value: []byte("a")}, {Key: []byte("delay-ms"), Value: []byte(ms)}}
+			_, err := Send(t.Context(), c, o)
+			require.NoError(t, err)
+			return warning
+		}
+		require.Empty(t, send("1800000"))
+		require.Equal(t, preflight.Pass, about(findingsOf(t, c), preflight.IDPending, topic).Severity)
+		require.Contains(t, send("259200000"), "due in 3d, but retention.ms of "+topic+" is 1d")
+		f := about(findingsOf(t, c), preflight.IDPending, topic+"/0")
+		require.Equal(t, preflight.Fail, f.Severity, "with no scheduler running")
+		require.Contains(t, f.Found, "1 pending record is at risk")
+
+		r := run(t, c)
+		require.Contains(t, r.awaitDegradedBy("retention"), "the longest delay is 3d and retention.ms is 1d")
+		send("172800000")
+		require.Eventually(t, func() bool { return r.Status().Partitions[0].AtRisk == 2 }, patience, 10*time.Millisecond)
+		require.Contains(t, metricsOf(t, r), `delay_scheduler_retention_at_risk_records{partition="0",topic="`+topic+`"} 2`)
+
+		require.NoError(t, alterTopic(t.Context(), c, topic, map[string]string{"retention.ms": "345600000"}))
+		r.awaitRecoveryFrom("retention")
+		require.Equal(t, preflight.Pass, about(findingsOf(t, c), preflight.IDPending, topic).Severity)
+		r.shutDown()
+	})
+}
+
+func TestScanThatIsCutShortIsUnknown(t *testing.T) {
+	b := testkafka.Fake(t)
+	b.CreateTopic("a-delay", 1, map[string]string{"retention.ms": "86400000"})
+	produceDelayed(t, b, "a-delay", "a", "1800000")
+	g := &gatherer{config: settings(t, b.Addrs()...)}
+	_, err := g.check(t.Context(), false)
+	require.NoError(t, err)
+	made, err := newSources(g.config)
+	require.NoError(t, err)
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	b.ControlKey(int16(kmsg.Fetch), func(kmsg.Request) (kmsg.Response, error, bool) {
+		b.KeepControl()
+		cancel()
+		return nil, nil, true
+	})
+	require.NoError(t, g.scanPending(ctx, made))
+	f := about(preflight.Judge(g.facts), preflight.IDPending, "a-delay")
+	require.Equal(t, preflight.Unknown, f.Severity)
+	require.Contains(t, f.Found, "timed out after 0 records")
+}

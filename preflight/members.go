@@ -1,0 +1,123 @@
+package preflight
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// JudgeGroups returns the findings of Judge about the members' rules and about other
+// scheduler groups. A running process refreshes them more often than the rest.
+func JudgeGroups(f Facts) []Finding {
+	j := &judge{Facts: f}
+	j.memberRules()
+	j.otherGroups()
+	return sorted(j.findings)
+}
+
+// memberRules compares the rules that the members announced.
+func (j *judge) memberRules() {
+	if len(j.Settings.Rules) == 0 {
+		return
+	}
+	group := j.Settings.Group
+	var announced []Member
+	var silent []string
+	for _, m := range j.Group.Members {
+		switch {
+		case m.Subscription == nil:
+			j.add(IDRules, Unknown, group, "the members' rules cannot be read in state "+j.Group.State, "check again when the group is stable")
+			return
+		case len(m.Subscription.Rules) == 0:
+			silent = append(silent, m.name())
+		default:
+			announced = append(announced, m)
+		}
+	}
+	if len(silent) > 0 {
+		slices.Sort(silent)
+		j.add(IDOldMembers, Unknown, group, "the rules of an older scheduler or another program cannot be compared: "+some(silent), "upgrade every member")
+	}
+	if len(announced) == 0 {
+		return
+	}
+	slices.SortFunc(announced, func(a, b Member) int { return strings.Compare(a.name(), b.name()) })
+	const fix = "give all members the same configuration, or give each service its own group.id and sources"
+	mismatch, topic := firstMismatch(announced)
+	switch local := differingRules(j.Settings.Rules, announced[0].Subscription.Rules); {
+	case topic != "":
+		j.add(IDRules, Fail, group, fmt.Sprintf("%s: whether and when a record of %s is delivered depends on which member owns its partition", mismatch, topic), fix)
+	case mismatch != "":
+		j.add(IDRules, Warn, group, mismatch+", but share no source at present", fix)
+	case len(local) > 0:
+		j.add(IDRules, Warn, group, "this configuration differs from the running members' in "+some(local), fix)
+	default:
+		j.add(IDRules, Pass, group, fmt.Sprintf("%d members have the rules of this configuration", len(announced)), "")
+	}
+}
+
+// firstMismatch describes two members with different rules. It prefers a pair that shares
+// a topic, and then returns that topic too.
+func firstMismatch(members []Member) (mismatch, topic string) {
+	for i, a := range members {
+		for _, b := range members[i+1:] {
+			keys := differingRules(a.Subscription.Rules, b.Subscription.Rules)
+			if len(keys) == 0 {
+				continue
+			}
+			mismatch = fmt.Sprintf("members %s and %s differ in %s", a.name(), b.name(), some(keys))
+			for _, topic := range a.Subscription.Topics {
+				if slices.Contains(b.Subscription.Topics, topic) {
+					return mismatch, topic
+				}
+			}
+		}
+	}
+	return mismatch, ""
+}
+
+// differingRules skips the keys that only one side has, so a later version can add some.
+func differingRules(a, b map[string]string) (keys []string) {
+	for key, digest := range a {
+		if other, ok := b[key]; ok && other != digest {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}
+
+func (m Member) name() string {
+	return fmt.Sprintf("%q at %s", cmp.Or(m.InstanceID, m.ID), m.Host)
+}
+
+// otherGroups reports the other scheduler groups on the sources.
+func (j *judge) otherGroups() {
+	search := j.OtherGroups
+	if search == nil {
+		return
+	}
+	for _, g := range search.Found {
+		switch {
+		case g.Err != "":
+			j.add(IDOtherGroup, Warn, g.ID, fmt.Sprintf("scheduler group %q has commits for %s, and whether it is running is unknown: %s", g.ID, some(g.Topics), g.Err), "make sure that it is stopped")
+		case len(g.Reading) > 0:
+			j.add(IDOtherGroup, Fail, g.ID, fmt.Sprintf("scheduler group %q also reads %s: with group %q, every record is delivered twice", g.ID, some(g.Reading), j.Settings.Group),
+				"stop one of the groups, or give them sources that do not overlap")
+		default:
+			j.add(IDOtherGroup, Warn, g.ID, fmt.Sprintf("scheduler group %q has commits for %s and is not reading: a new group holds the overdue records, and running both delivers records twice", g.ID, some(g.Topics)),
+				"set group.id to that group to continue its work, or delete it after this group has taken over")
+		}
+	}
+	const grant = "grant DESCRIBE on the cluster and on all groups (scheduler topics acls --checks)"
+	open := j.Security.Known && !j.Security.Secured
+	switch {
+	case search.Err != "":
+		j.add(IDOtherGroup, Unknown, "groups", "the search for other scheduler groups is incomplete: "+search.Err, "check again, and if access was denied, "+grant)
+	case !open && !j.Cluster.Has(opDescribe):
+		j.add(IDOtherGroup, Unknown, "groups", "another scheduler group may be hidden: brokers list only the groups that this principal may describe", grant)
+	case len(search.Found) == 0:
+		j.add(IDOtherGroup, Pass, "groups", "no other scheduler group has commits for the sources", "")
+	}
+}

@@ -1,0 +1,47 @@
+package preflight
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func member(id, topic string, rules map[string]string) Member {
+	return Member{ID: id, ClientID: "delay-scheduler-group", Host: "/host", Subscription: &Subscription{Topics: []string{topic}, Rules: rules}}
+}
+
+func TestMembersRulesAreCompared(t *testing.T) {
+	same, other := map[string]string{"targets.allow": "1"}, map[string]string{"targets.allow": "2"}
+	a := member("a", "x", same)
+	for name, c := range map[string]struct {
+		id       string
+		severity Severity
+		found    string
+		members  []Member
+	}{
+		"mismatch":               {IDRules, Fail, `"a" at /host and "c" at /host differ in targets.allow`, []Member{a, member("b", "y", other), member("c", "x", other)}},
+		"no shared source":       {IDRules, Warn, "share no source", []Member{a, member("b", "y", other)}},
+		"change not deployed":    {IDRules, Warn, "this configuration differs", []Member{member("b", "x", other)}},
+		"key of a later version": {IDRules, Pass, "2 members", []Member{a, member("b", "x", map[string]string{"targets.allow": "1", "new": "1"})}},
+		"older member":           {IDOldMembers, Unknown, `"b" at /host`, []Member{a, member("b", "x", nil)}},
+		"rebalance":              {IDRules, Unknown, "cannot be read", []Member{{ID: "a"}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := sound()
+			f.Settings.Rules, f.Group.Members = same, c.members
+			got := only(t, Judge(f), c.id, "g")
+			require.Equal(t, c.severity, got.Severity)
+			require.Contains(t, got.Found, c.found)
+		})
+	}
+}
+
+func TestSearchForOtherGroupsPassesOnlyIfItIsComplete(t *testing.T) {
+	f := sound()
+	f.OtherGroups, f.Security.Secured = &GroupSearch{}, true
+	require.Equal(t, Pass, only(t, Judge(f), IDOtherGroup, "groups").Severity)
+	f.OtherGroups.Err = "not authorized"
+	require.Equal(t, Unknown, only(t, Judge(f), IDOtherGroup, "groups").Severity)
+	f.OtherGroups.Err, f.Cluster.Operations = "", nil
+	require.Equal(t, Unknown, only(t, Judge(f), IDOtherGroup, "groups").Severity)
+}
