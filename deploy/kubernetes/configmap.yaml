@@ -1,4 +1,4 @@
-# The configuration, the same for the Deployment, the StatefulSet and the sidecar. What is
+# The configuration, the same for the Deployment and the StatefulSet. What is
 # not here has its default: `scheduler config default` prints all keys.
 apiVersion: v1
 kind: ConfigMap

@@ -1,7 +1,8 @@
 # The scheduler beside a service, as a native sidecar (Kubernetes 1.29 or later): an init
 # container with restartPolicy Always. It starts before the service and stops after it, so
 # what the service writes while it stops is still taken. All pods of the service share one
-# group; the members are dynamic, because the pods of a Deployment have new names each time.
+# group, which no other service may use. The members are dynamic, because the pods of a
+# Deployment have new names each time.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -77,4 +78,4 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: delay-scheduler
+            name: orders-delay-scheduler # sidecar-configmap.yaml

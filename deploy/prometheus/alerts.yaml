@@ -59,6 +59,23 @@ groups:
           description: A part is in trouble, everything else goes on. /readyz names the part.
           runbook_url: docs/operations.md#delayschedulerdegraded
 
+      - alert: DelaySchedulerRetentionRisk
+        expr: sum by (job, topic) (delay_scheduler_retention_at_risk_records) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Kafka may delete {{ $value | humanize }} pending records of {{ $labels.topic }} before they are due"
+          description: Their delay is longer than retention.ms of the topic. Raise it now.
+          runbook_url: docs/operations.md#delayschedulerretentionrisk
+
+      - alert: DelaySchedulerOtherGroup
+        expr: sum by (job) (delay_scheduler_degraded{reason="other_group"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Another scheduler group reads the same sources
+          description: Every record is delivered twice. /readyz names the other group.
+          runbook_url: docs/operations.md#delayschedulerothergroup
+
       - alert: DelaySchedulerOffsetsLost
         expr: >-
           sum by (job) (increase(delay_scheduler_lost_offsets_total[15m])) > 0

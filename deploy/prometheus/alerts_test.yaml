@@ -271,3 +271,37 @@ tests:
           - {labels: '{alertname="DelaySchedulerDeadLettersUnread", topic="orders-dlq"}', value: 1}
           - {labels: '{alertname="DelaySchedulerIncidentsLost"}', value: 1}
           - {labels: '{alertname="DelaySchedulerAlertsUndelivered", outcome="failed"}', value: 1}
+
+  - name: a record is due after its retention, until that is raised
+    interval: 1m
+    input_series:
+      - {series: 'delay_scheduler_retention_at_risk_records{job="ds",instance="a",topic="orders-delay",partition="0"}', values: '0x4 2x4 0x4'}
+    alert_rule_test:
+      - alertname: DelaySchedulerRetentionRisk
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ds, topic: orders-delay}
+            exp_annotations:
+              summary: Kafka may delete 2 pending records of orders-delay before they are due
+              description: Their delay is longer than retention.ms of the topic. Raise it now.
+              runbook_url: docs/operations.md#delayschedulerretentionrisk
+      - alertname: DelaySchedulerRetentionRisk
+        eval_time: 11m
+        exp_alerts: []
+
+  - name: a second scheduler group
+    interval: 1m
+    input_series:
+      - {series: 'delay_scheduler_degraded{job="ds",instance="a",reason="other_group"}', values: '0x4 1x9'}
+    alert_rule_test:
+      - alertname: DelaySchedulerOtherGroup
+        eval_time: 4m
+        exp_alerts: []
+      - alertname: DelaySchedulerOtherGroup
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ds}
+            exp_annotations:
+              summary: Another scheduler group reads the same sources
+              description: Every record is delivered twice. /readyz names the other group.
+              runbook_url: docs/operations.md#delayschedulerothergroup

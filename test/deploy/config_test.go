@@ -15,7 +15,12 @@ import (
 
 // effective is as much of a configuration as the manifests have to fit.
 type effective struct {
+	Sources []struct {
+		Topics []string
+		Retry  map[string]any
+	}
 	Group struct {
+		ID             string
 		InstanceID     string `json:"instance_id"`
 		SessionTimeout string `json:"session_timeout"`
 	}

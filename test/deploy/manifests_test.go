@@ -42,33 +42,35 @@ func decode[T any](t *testing.T, name, kind string) *T {
 
 // set is everything in the directory.
 type set struct {
-	config      *corev1.ConfigMap
-	deployment  *appsv1.Deployment
-	sidecar     *appsv1.Deployment
-	stateful    *appsv1.StatefulSet
-	service     *corev1.Service
-	budget      *policyv1.PodDisruptionBudget
-	network     *networkingv1.NetworkPolicy
-	autoscaling *autoscalingv2.HorizontalPodAutoscaler
-	desk        *appsv1.Deployment
-	deskSQLite  *appsv1.StatefulSet
-	replay      *batchv1.CronJob
+	config        *corev1.ConfigMap
+	sidecarConfig *corev1.ConfigMap
+	deployment    *appsv1.Deployment
+	sidecar       *appsv1.Deployment
+	stateful      *appsv1.StatefulSet
+	service       *corev1.Service
+	budget        *policyv1.PodDisruptionBudget
+	network       *networkingv1.NetworkPolicy
+	autoscaling   *autoscalingv2.HorizontalPodAutoscaler
+	desk          *appsv1.Deployment
+	deskSQLite    *appsv1.StatefulSet
+	replay        *batchv1.CronJob
 }
 
 func all(t *testing.T) set {
 	t.Helper()
 	return set{
-		config:      decode[corev1.ConfigMap](t, "configmap.yaml", "v1 ConfigMap"),
-		deployment:  decode[appsv1.Deployment](t, "deployment.yaml", "apps/v1 Deployment"),
-		sidecar:     decode[appsv1.Deployment](t, "sidecar.yaml", "apps/v1 Deployment"),
-		stateful:    decode[appsv1.StatefulSet](t, "statefulset.yaml", "apps/v1 StatefulSet"),
-		service:     decode[corev1.Service](t, "service.yaml", "v1 Service"),
-		budget:      decode[policyv1.PodDisruptionBudget](t, "poddisruptionbudget.yaml", "policy/v1 PodDisruptionBudget"),
-		network:     decode[networkingv1.NetworkPolicy](t, "networkpolicy.yaml", "networking.k8s.io/v1 NetworkPolicy"),
-		autoscaling: decode[autoscalingv2.HorizontalPodAutoscaler](t, "hpa.yaml", "autoscaling/v2 HorizontalPodAutoscaler"),
-		desk:        decode[appsv1.Deployment](t, "desk.yaml", "apps/v1 Deployment"),
-		deskSQLite:  decode[appsv1.StatefulSet](t, "desk-sqlite.yaml", "apps/v1 StatefulSet"),
-		replay:      decode[batchv1.CronJob](t, "replay.yaml", "batch/v1 CronJob"),
+		config:        decode[corev1.ConfigMap](t, "configmap.yaml", "v1 ConfigMap"),
+		sidecarConfig: decode[corev1.ConfigMap](t, "sidecar-configmap.yaml", "v1 ConfigMap"),
+		deployment:    decode[appsv1.Deployment](t, "deployment.yaml", "apps/v1 Deployment"),
+		sidecar:       decode[appsv1.Deployment](t, "sidecar.yaml", "apps/v1 Deployment"),
+		stateful:      decode[appsv1.StatefulSet](t, "statefulset.yaml", "apps/v1 StatefulSet"),
+		service:       decode[corev1.Service](t, "service.yaml", "v1 Service"),
+		budget:        decode[policyv1.PodDisruptionBudget](t, "poddisruptionbudget.yaml", "policy/v1 PodDisruptionBudget"),
+		network:       decode[networkingv1.NetworkPolicy](t, "networkpolicy.yaml", "networking.k8s.io/v1 NetworkPolicy"),
+		autoscaling:   decode[autoscalingv2.HorizontalPodAutoscaler](t, "hpa.yaml", "autoscaling/v2 HorizontalPodAutoscaler"),
+		desk:          decode[appsv1.Deployment](t, "desk.yaml", "apps/v1 Deployment"),
+		deskSQLite:    decode[appsv1.StatefulSet](t, "desk-sqlite.yaml", "apps/v1 StatefulSet"),
+		replay:        decode[batchv1.CronJob](t, "replay.yaml", "batch/v1 CronJob"),
 	}
 }
 
@@ -79,7 +81,7 @@ func TestEveryManifestIsDecodedStrictly(t *testing.T) {
 	known := map[string]bool{
 		"configmap.yaml": true, "deployment.yaml": true, "sidecar.yaml": true, "statefulset.yaml": true, "service.yaml": true,
 		"poddisruptionbudget.yaml": true, "networkpolicy.yaml": true, "hpa.yaml": true, "README.md": true,
-		"desk.yaml": true, "desk-sqlite.yaml": true, "replay.yaml": true,
+		"desk.yaml": true, "desk-sqlite.yaml": true, "replay.yaml": true, "sidecar-configmap.yaml": true,
 	}
 	for _, e := range entries {
 		require.True(t, known[e.Name()], "%s is not tested", e.Name())
@@ -127,8 +129,12 @@ func TestPodsFitTheConfiguration(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			pod := template.Spec
-			c, _ := schedulerOf(t, pod)
-			e := load(t, s.config.Data["scheduler.yaml"], environment(t, c))
+			c, sidecar := schedulerOf(t, pod)
+			config := s.config
+			if sidecar {
+				config = s.sidecarConfig
+			}
+			e := load(t, config.Data["scheduler.yaml"], environment(t, c))
 
 			require.NotNil(t, pod.TerminationGracePeriodSeconds)
 			require.Greater(t, time.Duration(*pod.TerminationGracePeriodSeconds)*time.Second, e.drain(t)+leaving)
@@ -137,11 +143,21 @@ func TestPodsFitTheConfiguration(t *testing.T) {
 			for _, v := range c.Env {
 				require.NotEqual(t, "GOMEMLIMIT", v.Name, "the process works it out of its configuration")
 			}
-			requireMounted(t, s.config, pod, c)
+			requireMounted(t, config, pod, c)
 			require.Len(t, c.Ports, 1)
 			require.Equal(t, e.port(t), c.Ports[0].ContainerPort)
 		})
 	}
+}
+
+func TestSidecarHasItsOwnGroupAndSources(t *testing.T) {
+	s := all(t)
+	shared, own := load(t, s.config.Data["scheduler.yaml"], nil), load(t, s.sidecarConfig.Data["scheduler.yaml"], nil)
+	require.NotEqual(t, shared.Group.ID, own.Group.ID)
+	require.Len(t, own.Sources, 2)
+	require.Equal(t, []string{s.sidecar.Name + "-delay"}, own.Sources[0].Topics)
+	require.Equal(t, []string{s.sidecar.Name + "-retry"}, own.Sources[1].Topics)
+	require.Equal(t, shared.Sources[1].Retry, own.Sources[1].Retry, "the default retry policy")
 }
 
 func requireMounted(t *testing.T, config *corev1.ConfigMap, pod corev1.PodSpec, c corev1.Container) {
@@ -213,9 +229,9 @@ func TestOnlyPodsThatKeepTheirNamesAreStaticMembers(t *testing.T) {
 	require.NoError(t, err)
 	require.Greater(t, timeout, time.Duration(*s.stateful.Spec.Template.Spec.TerminationGracePeriodSeconds)*time.Second, "it has to outlast a restart")
 	require.Equal(t, s.service.Name, s.stateful.Spec.ServiceName)
-	for _, d := range []*appsv1.Deployment{s.deployment, s.sidecar} {
+	for d, config := range map[*appsv1.Deployment]*corev1.ConfigMap{s.deployment: s.config, s.sidecar: s.sidecarConfig} {
 		c, _ := schedulerOf(t, d.Spec.Template.Spec)
-		require.Empty(t, load(t, s.config.Data["scheduler.yaml"], environment(t, c)).Group.InstanceID, d.Name)
+		require.Empty(t, load(t, config.Data["scheduler.yaml"], environment(t, c)).Group.InstanceID, d.Name)
 	}
 }
 

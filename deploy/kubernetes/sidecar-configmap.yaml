@@ -1,0 +1,29 @@
+# The configuration of one service's sidecar. Copy it for each service and replace "orders".
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: orders-delay-scheduler
+  labels:
+    app.kubernetes.io/name: orders
+data:
+  scheduler.yaml: |
+    kafka:
+      brokers: [kafka-bootstrap.kafka.svc:9092]
+    group:
+      # One group for each service: the members of a group must have the same rules.
+      id: orders-delay-scheduler
+    # Only this service's topics. The default, *-delay and *-retry, also matches those of other
+    # services, and a topic that two groups read is delivered twice.
+    sources:
+      - topics: [orders-delay]
+      - topics: [orders-retry]
+        retry: {}
+    targets:
+      allow: ["orders", "orders-*-redelivery"]
+    memory:
+      # The container's memory limit has to be above 1.2 x budget + max_in_flight + 80 MiB.
+      budget: 256MiB
+      max_in_flight: 32MiB
+    shutdown:
+      # terminationGracePeriodSeconds has to be above this and the 10 s for leaving the group.
+      drain_timeout: 20s
