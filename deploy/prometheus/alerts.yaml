@@ -42,7 +42,7 @@ groups:
           runbook_url: docs/operations.md#delayschedulerlate
 
       - alert: DelaySchedulerHeld
-        expr: sum by (job, instance, reason) (delay_scheduler_degraded{reason=~"producer|lease|stuck|topic_deleted|clock_jump|dead_letter_topic|held|hanging_transaction|retention"}) > 0
+        expr: sum by (job, instance, reason) (delay_scheduler_degraded{reason=~"producer|lease|stuck|topic_deleted|clock_jump|dead_letter_topic|held|hanging_transaction|batch_too_large|retention"}) > 0
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -51,7 +51,7 @@ groups:
           runbook_url: docs/operations.md#delayschedulerheld
 
       - alert: DelaySchedulerDegraded
-        expr: sum by (job, instance, reason) (delay_scheduler_degraded{reason!~"producer|lease|stuck|topic_deleted|clock_jump|dead_letter_topic|held|hanging_transaction|retention"}) > 0
+        expr: sum by (job, instance, reason) (delay_scheduler_degraded{reason!~"producer|lease|stuck|topic_deleted|clock_jump|dead_letter_topic|held|hanging_transaction|batch_too_large|retention"}) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
