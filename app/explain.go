@@ -75,6 +75,9 @@ func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
 	e := Explanation{Topic: rec.Topic, Source: nameSource(c, src), DeadLetter: rules.Rules.DeadLetter(rec.Topic)}
 	e.place(rec)
 	req, ref := rules.Judge(x.parser(rec.Topic, rules.Rules), rec)
+	if ref == nil && req.Conflict != nil {
+		ref, e.Due, e.DueMS = req.Conflict, new(instant(req.Due)), req.Due
+	}
 	if ref != nil {
 		e.Refused = &Refused{Reason: string(ref.Reason), Detail: ref.Detail}
 		return e, nil

@@ -28,10 +28,21 @@ func (m Message) DeadLetter(r *Rules, o Origin, topic string, ref Refusal, now i
 	var past history
 	for p.headers > 0 {
 		h := p.header()
-		t := past.add(&h)
-		if again := t != nil && t.dead && t.dialect == r.Dialect && t.dialect != NoDialect; !again && !isVerdict(h.Key) {
+		past.add(&h)
+		if !isVerdict(h.Key) {
 			headers = append(headers, h)
 		}
+	}
+	// Rewriting the origin headers would hide their conflict from a replay.
+	dialect, conflict := r.Dialect, past.conflict(o.Topic) != ""
+	if conflict {
+		dialect = NoDialect
+	}
+	if dialect != NoDialect {
+		headers = slices.DeleteFunc(headers, func(h Header) bool {
+			t := termNamed[string(h.Key)]
+			return t != nil && t.dead && t.dialect == dialect
+		})
 	}
 	past.forgetVerdict()
 	detail := oneLine(ref.Detail, maxDetail)
@@ -42,8 +53,10 @@ func (m Message) DeadLetter(r *Rules, o Origin, topic string, ref Refusal, now i
 	s := story{message: m, past: &past, written: make([]byte, 0, 64)}
 	s.compose(o, p.attempt, now)
 	s.explain(ref.Reason, detail)
-	headers = s.appendBirth(headers, o)
-	out.Headers = space.keep(s.appendTo(headers, terms[termsOfBirth:], r.Dialect))
+	if !conflict {
+		headers = s.appendBirth(headers, o)
+	}
+	out.Headers = space.keep(s.appendTo(headers, terms[termsOfBirth:], dialect))
 	return out
 }
 

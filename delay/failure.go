@@ -41,13 +41,18 @@ type Failure struct {
 func (f *Failure) Retry(rec *Record, topic string) Outgoing {
 	m := f.past(rec)
 	headers := m.appendTo(m.keep(rec.Headers, isRequest), f, rec)
+	return Outgoing{Topic: topic, Key: rec.Key, Value: rec.Value, Headers: m.appendRoute(headers, f, rec)}
+}
+
+// appendRoute adds the headers that bring a retry or a replay back to this consumer.
+func (m *past) appendRoute(headers []Header, f *Failure, rec *Record) []Header {
 	if !m.born {
 		headers = appendOrigin(headers, placeOf(rec))
 	}
 	if f.Topic != "" && m.bornIn(rec) != f.Topic {
 		headers = appendText(headers, HeaderTargetTopic, f.home())
 	}
-	return Outgoing{Topic: topic, Key: rec.Key, Value: rec.Value, Headers: headers}
+	return headers
 }
 
 // DeadLetter makes the record for a dead-letter topic.
@@ -55,10 +60,7 @@ func (f *Failure) DeadLetter(rec *Record, topic string, reason Reason) Outgoing 
 	m := f.past(rec)
 	headers := m.keep(rec.Headers, func(key []byte) bool { return isRequest(key) || isVerdict(key) })
 	headers = appendVerdict(m.appendTo(headers, f, rec), reason, f.detail(), f.At)
-	if !m.born {
-		headers = appendOrigin(headers, placeOf(rec))
-	}
-	return Outgoing{Topic: topic, Key: rec.Key, Value: rec.Value, Headers: headers}
+	return Outgoing{Topic: topic, Key: rec.Key, Value: rec.Value, Headers: m.appendRoute(headers, f, rec)}
 }
 
 // Pointer makes the small record for a dead-letter topic that does not take the dead

@@ -10,7 +10,8 @@ import (
 type history struct {
 	told [facts]telling
 	// foreign says that a dialect other than ours tells something.
-	foreign bool
+	foreign  bool
+	failedIn failedIn
 }
 
 // telling is a header that counts, with its value. Without a term nothing is told.
@@ -38,6 +39,9 @@ func (h *history) add(header *Header) *term {
 // take takes in what a header tells.
 func (h *history) take(t *term, value []byte) {
 	h.foreign = h.foreign || t.dialect != NoDialect && t.fact < lastRetry
+	if t.fact == bornTopic || t.fact == previousTopic {
+		h.failedIn.take(t, value)
+	}
 	now := &h.told[t.fact]
 	if now.term == nil || t.rank < now.term.rank || t == now.term && !t.first {
 		*now = telling{t, value}

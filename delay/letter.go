@@ -21,6 +21,7 @@ type Letter struct {
 	// redelivery topic, so it is none.
 	TargetGroup string
 	Born        Position // where the record was first written
+	Route       Route
 	Previous    Position // the hop before the dead-letter topic
 	Pointer     Position // the record that a pointer stands for (Message.Pointer)
 	// What a replay has set when the record had died before.
@@ -42,6 +43,13 @@ func ReadLetter(rec *Record) Letter {
 	return h.letter(rec)
 }
 
+// Dated reports whether a dead letter has a valid dlq-time.
+func Dated(rec *Record) bool {
+	var h history
+	h.take(termNamed[HeaderDLQTime], Find(rec.Headers, HeaderDLQTime))
+	return h.date(deathTime) != 0
+}
+
 // letter gives all that the headers of a record tell.
 func (h *history) letter(rec *Record) Letter {
 	l := Letter{
@@ -53,6 +61,7 @@ func (h *history) letter(rec *Record) Letter {
 		FirstFailure: h.date(firstFailure),
 		Attempts:     h.attempts(),
 		Born:         h.birthplace(),
+		Route:        h.route(rec),
 		Previous:     h.previous(),
 		Replays:      h.replays(),
 		ReplayedFrom: h.place(replayedFrom),

@@ -33,6 +33,9 @@ func Pack(rec *Record, req *Request, ref *Refusal) Message {
 	if req == nil {
 		req = &Request{}
 	}
+	if ref == nil {
+		ref = req.Conflict
+	}
 	var reason, detail string
 	var flags byte
 	if rec.Key != nil {

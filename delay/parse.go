@@ -85,6 +85,10 @@ type Request struct {
 	// FromRules says that due time or target came from the configuration, so that
 	// another configuration may give others.
 	FromRules bool
+	// Conflict, if set, dead-letters the record when it is due: its headers disagree about where
+	// it belongs. It is not refused at once, because commits identify a record by Due and Target,
+	// and versions that forward it must read them the same way.
+	Conflict *Refusal
 }
 
 // Parser reads the records of one partition. It is not for concurrent use.
@@ -140,6 +144,11 @@ func (p *Parser) Parse(rec *Record) (Request, *Refusal) {
 	}
 	if ref := p.readTarget(&f, &q); ref != nil {
 		return Request{}, ref
+	}
+	if f.target == nil {
+		if why := f.past.conflict(rec.Topic); why != "" {
+			q.Conflict = malformedHere(why + ": do not copy failure headers to other records, or set " + HeaderTargetTopic)
+		}
 	}
 	return q, nil
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 )
 
@@ -47,7 +48,12 @@ func (r Replay) Make(rec *Record) (Outgoing, error) {
 			headers = append(headers, header)
 		}
 	}
-	headers = h.appendBirthplace(headers)
+	if h.letterConflict(rec) == "" || r.Retry {
+		headers = h.appendBirthplace(headers)
+	} else {
+		// An inherited origin would misroute the next failure.
+		headers = slices.DeleteFunc(headers, func(h Header) bool { return termNamed[string(h.Key)] != nil })
+	}
 	b := make([]byte, 0, 64+len(r.From.Topic))
 	if r.Retry {
 		headers, b = appendNumber(headers, b, keyDelayMS, max(ceilMilliseconds(r.Delay), 0))

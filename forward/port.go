@@ -2,6 +2,7 @@ package forward
 
 import (
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -98,7 +99,7 @@ func (p *Port) Expect(target string) {
 
 // SendDeadLetters does the same with entries whose messages carry a refusal.
 func (p *Port) SendDeadLetters(entries []bucket.Entry) int {
-	return p.send(entries, func(f *Forwarder, sizes []int64, at time.Duration) reservation {
+	return p.sendAll(entries, func(f *Forwarder, sizes []int64, at time.Duration) reservation {
 		return f.reserveDead(p, sizes, at)
 	})
 }
@@ -106,7 +107,49 @@ func (p *Port) SendDeadLetters(entries []bucket.Entry) int {
 // reserver finds a lane and reserves room in it.
 type reserver func(f *Forwarder, sizes []int64, at time.Duration) reservation
 
+// send hands entries over for a target. Those that carry a refusal (delay.Request.Conflict) wait
+// for the dead-letter topic instead, without holding up the others.
 func (p *Port) send(entries []bucket.Entry, reserve reserver) int {
+	taken := 0
+	for taken < len(entries) {
+		part := entries[taken:min(taken+chunk, len(entries))]
+		refused := slices.IndexFunc(part, func(e bucket.Entry) bool { return e.Message.Refused() })
+		if refused >= 0 {
+			part = part[:refused]
+		}
+		n := p.sendAll(part, reserve)
+		if taken += n; n < len(part) {
+			break
+		}
+		if refused >= 0 {
+			if !p.divert(entries[taken]) {
+				break
+			}
+			taken++
+		}
+	}
+	return taken
+}
+
+// divert queues a refused entry for the dead-letter topic.
+func (p *Port) divert(e bucket.Entry) bool {
+	if !p.maySend(p.f.boot()) {
+		return false
+	}
+	records := []sending{{entry: e, port: p}}
+	p.link(records)
+	p.inFlight++
+	p.f.mu.Lock()
+	defer p.f.mu.Unlock()
+	p.f.keepDead(&records[0], e.Message.Refusal(), 0)
+	return true
+}
+
+func (p *Port) maySend(at time.Duration) bool {
+	return !p.closed && !p.withdrawn && p.leased(at) && !p.owesReturned()
+}
+
+func (p *Port) sendAll(entries []bucket.Entry, reserve reserver) int {
 	taken := 0
 	for taken < len(entries) {
 		part := entries[taken:min(taken+chunk, len(entries))]
@@ -121,7 +164,7 @@ func (p *Port) send(entries []bucket.Entry, reserve reserver) int {
 
 func (p *Port) sendChunk(entries []bucket.Entry, reserve reserver) int {
 	at := p.f.boot()
-	if p.closed || p.withdrawn || !p.leased(at) || p.owesReturned() {
+	if !p.maySend(at) {
 		return 0
 	}
 	p.sizes = p.sizes[:0]

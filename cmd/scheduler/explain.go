@@ -122,7 +122,11 @@ func printExplanation(w io.Writer, e app.Explanation, output string, now time.Ti
 	if e.Refused != nil {
 		row("refused", e.Refused.Reason)
 		row("because", e.Refused.Detail)
-		row("goes to", e.DeadLetter+" at once")
+		when := "once"
+		if e.Due != nil {
+			when = stamp(*e.Due)
+		}
+		row("goes to", e.DeadLetter+" at "+when)
 	} else {
 		row("due", fmt.Sprintf("%s, %s", stamp(*e.Due), relative(e.Due.Sub(now))))
 		row("base", fmt.Sprintf("%s, %s", stamp(*e.Base), e.BaseFrom))
