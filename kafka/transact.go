@@ -131,6 +131,7 @@ func newTransactor(o TransactorOptions, log *zap.Logger, reg prometheus.Register
 	if err != nil {
 		return nil, err
 	}
+	records.loop.placed = reportPositions
 	records.loop.transaction = newProduceTransaction(o.ID)
 	t := &Transactor{
 		opts: o, log: log, metrics: newTransactMetrics(reg), records: records,
@@ -148,7 +149,8 @@ func newTransactor(o TransactorOptions, log *zap.Logger, reg prometheus.Register
 // Transact writes records and stores offsets of a group in one transaction: all of it or
 // nothing. Nil: committed. Either may be missing; nothing at all is nothing to do. It may
 // be called from any number of goroutines. Nobody may change the bytes of the records
-// afterwards.
+// afterwards. A Tag that is a *delay.Position receives where its record was written, or the
+// zero value if the broker did not say; it is valid if the transaction is committed.
 //
 // Any error but ErrInDoubt says that nothing is written. It has a forward.Class, which says
 // whether it helps to try again: Transient; UnknownTopic and NotAuthorized, when somebody

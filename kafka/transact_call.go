@@ -175,6 +175,21 @@ func newDelivery(calls []*transactCall) *delivery {
 	return d
 }
 
+// reportPositions fills in the tags that ask where their records were written.
+func reportPositions(b *produceBatch) {
+	for i := range b.records {
+		r := b.records[i].Tag.(*deliveredRecord)
+		at, ok := r.call.records[r.index].Tag.(*delay.Position)
+		switch {
+		case !ok:
+		case b.offset < 0:
+			*at = delay.Position{}
+		default:
+			*at = delay.Position{Topic: b.records[i].Topic, Partition: b.part.index, Offset: b.offset + int64(i)}
+		}
+	}
+}
+
 // deliver is the sink of a transactor's producer.
 func deliver(acks []forward.Ack) {
 	for i := range acks {
