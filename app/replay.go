@@ -35,6 +35,7 @@ func replayCluster(c *config.Config, group string, log *zap.Logger) (deadletter.
 	return deadletter.Cluster{
 		Records: fetcher,
 		Topics:  replayTopics{admin},
+		Chart:   deadChart{admin},
 		Outlets: replayOutlets{
 			options: kafka.ProducerOptions{Options: cluster, Compression: c.Forward.Compression},
 			admin:   admin, name: replayGroup(c), group: group, log: log,

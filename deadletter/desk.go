@@ -89,17 +89,21 @@ type Plan struct {
 	// Problems would keep the replay from beginning: a target that is missing, or is a
 	// source or a dead-letter topic.
 	Problems []string `json:"problems,omitempty"`
+	// Warnings name records that would be skipped, or whose target is uncertain.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Bundle is a number of incidents that a replay treats alike.
 type Bundle struct {
-	Topic       string // their dead-letter topic
-	Class       string
-	Born        string // topic
-	TargetGroup string
-	State       State
-	Limited     bool // replayed as often as is allowed
-	Count       int64
+	Topic        string // their dead-letter topic
+	Class        string
+	Born         string // topic
+	TargetGroup  string
+	State        State
+	Limited      bool // replayed as often as is allowed
+	Count        int64
+	Route        delay.Route
+	RouteUnknown bool // stored by a version that did not record Route
 }
 
 // Bundler sums up what a request selects, whatever its state and replays.

@@ -56,6 +56,9 @@ func (d *desk) Plan(ctx context.Context, r Request) (Plan, error) {
 	if err != nil {
 		return Plan{}, fmt.Errorf("plan a replay: %w", err)
 	}
+	if err := d.checkTopics(ctx, &r.Filter, planOf(r, bundles).Total == 0); err != nil {
+		return Plan{}, err
+	}
 	return d.opts.plan(ctx, d.cluster.Topics, r, bundles)
 }
 

@@ -58,6 +58,9 @@ type Incident struct {
 	// last change or replay said of it.
 	Replay string `json:"replay,omitempty"`
 	Note   string `json:"note,omitempty"`
+	delay.Route
+	// Arrival is for Intake.Add; stores do not return it.
+	Arrival Arrival `json:"-"`
 }
 
 // MaxKey is how many bytes of a key are kept.
@@ -86,6 +89,7 @@ func incidentOf(log Log, rec *delay.Record, l delay.Letter) Incident {
 		Attempts:     l.Attempts,
 		TargetGroup:  l.TargetGroup,
 		Born:         l.Born,
+		Route:        l.Route,
 		Previous:     l.Previous,
 		FirstFailure: timeOf(l.FirstFailure),
 		Replays:      l.Replays,

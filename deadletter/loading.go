@@ -116,7 +116,8 @@ func (l *loading) pages(ctx context.Context, each func([]Item) error) error {
 func (l *loading) take(ctx context.Context, i Item, rec *delay.Record) error {
 	l.from = i.Position.Offset + 1
 	l.letter.Take(rec)
-	to, why := l.req.To.topicFor(l.letter.Home())
+	born, group := l.letter.Home()
+	to, why := l.req.To.destination(born, group, l.letter.Route())
 	if why != "" {
 		l.skip(i, why)
 		return nil

@@ -16,19 +16,25 @@ type noting struct {
 	wake  chan struct{} // capacity 1
 	ended chan struct{} // closed when nothing more comes
 
-	mu    sync.Mutex // guards what follows
-	below map[Log]int64
+	mu      sync.Mutex // guards what follows
+	unnoted map[Log]unnoted
+}
+
+// unnoted is what was sent from a partition and is not in the store yet.
+type unnoted struct {
+	below int64
+	runs  []Run
 }
 
 func newNoting(p *replaying) *noting {
-	return &noting{replaying: p, wake: make(chan struct{}, 1), ended: make(chan struct{}), below: map[Log]int64{}}
+	return &noting{replaying: p, wake: make(chan struct{}, 1), ended: make(chan struct{}), unnoted: map[Log]unnoted{}}
 }
 
 // sent says that all that was waiting below an offset is written.
-func (n *noting) sent(log Log, below int64) {
+func (n *noting) sent(log Log, below int64, runs []Run) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.below[log] = below
+	n.unnoted[log] = unnoted{below, append(n.unnoted[log].runs, runs...)}
 	select {
 	case n.wake <- struct{}{}:
 	default:
@@ -39,12 +45,21 @@ func (n *noting) sent(log Log, below int64) {
 func (n *noting) end() { close(n.ended) }
 
 // take gives what is to be noted.
-func (n *noting) take() map[Log]int64 {
+func (n *noting) take() map[Log]unnoted {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	below := maps.Clone(n.below)
-	clear(n.below)
-	return below
+	taken := maps.Clone(n.unnoted)
+	clear(n.unnoted)
+	return taken
+}
+
+func (n *noting) note(ctx context.Context, log Log, u unnoted) error {
+	if tracer, ok := n.roll.(Tracer); ok && len(u.runs) > 0 {
+		if err := tracer.Wrote(ctx, n.id, log, u.runs); err != nil {
+			return err
+		}
+	}
+	return n.roll.Sent(ctx, n.id, log, u.below)
 }
 
 // run notes until the end. That ctx ends does not keep it from noting what was sent before,
@@ -60,8 +75,8 @@ func (n *noting) run(ctx context.Context) error {
 			over = true
 		}
 		began := time.Now()
-		for log, offset := range n.take() {
-			err := n.patiently(ctx, func(ctx context.Context) error { return n.roll.Sent(ctx, n.id, log, offset) })
+		for log, u := range n.take() {
+			err := n.patiently(ctx, func(ctx context.Context) error { return n.note(ctx, log, u) })
 			if err != nil {
 				n.unsettled.Store(true)
 				return fmt.Errorf("note what was sent: %w", err)

@@ -38,6 +38,8 @@ type Cluster struct {
 	Records scheduler.Recaller
 	Outlets Outlets
 	Topics  Topics
+	// Chart lets a desk refuse misspelt and unread topics. Nil: they select nothing.
+	Chart Chart
 	// Close ends the connections. Nil: that is not the desk's business.
 	Close func()
 }
@@ -74,6 +76,7 @@ type Outlet interface {
 	Own(ctx context.Context) ([]Mark, error)
 	// Send writes records and how far their partition is done with them, all or nothing. Any
 	// error but those above may pass. Once ctx has ended it is given up, if it still can be.
+	// It may report where a record was written through a Tag that is a *delay.Position.
 	Send(ctx context.Context, records []delay.Outgoing, m Mark) error
 	Close(ctx context.Context) error
 }

@@ -21,6 +21,11 @@ type Places struct {
 // unknownTarget stands for the topics of those that do not say where they were born.
 const unknownTarget = "(none: they do not say where they were born)"
 
+// doubtfulTarget stands for the topics of those with a delay.Route.Doubt.
+const doubtfulTarget = "(none: their target is in doubt)"
+
+const maxWarnings = 20
+
 // plan says what a request would do.
 func (p Places) plan(ctx context.Context, topics Topics, r Request, bundles []Bundle) (Plan, error) {
 	made := planOf(r, bundles)
@@ -35,6 +40,7 @@ func (p Places) plan(ctx context.Context, topics Topics, r Request, bundles []Bu
 // planOf sums up what a request selects.
 func planOf(r Request, bundles []Bundle) Plan {
 	var p Plan
+	warnings := map[string]int64{}
 	topics, classes, targets := map[string]int64{}, map[string]int64{}, map[string]int64{}
 	for _, b := range bundles {
 		switch {
@@ -48,13 +54,22 @@ func planOf(r Request, bundles []Bundle) Plan {
 		p.Total += b.Count
 		topics[b.Topic] += b.Count
 		classes[b.Class] += b.Count
-		to, why := r.To.topicFor(b.Born, b.TargetGroup)
-		if why != "" {
+		to, why := r.To.destination(b.Born, b.TargetGroup, b.Route)
+		switch {
+		case why == whyUnborn:
 			to = unknownTarget
+		case why != "":
+			to = doubtfulTarget
+			warnings["will be skipped: "+why] += b.Count
+		case b.RouteUnknown && r.To.Topic == "":
+			warnings["stored by an earlier version: target-topic and conflicting headers are applied when sending, and not shown in this plan"] += b.Count
 		}
 		targets[to] += b.Count
 	}
 	p.Topics, p.Classes, p.Targets = talliesOf(topics), talliesOf(classes), talliesOf(targets)
+	for _, w := range talliesOf(warnings)[:min(len(warnings), maxWarnings)] {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("%d %s", w.Count, w.Name))
+	}
 	if r.Max > 0 {
 		p.Total = min(p.Total, r.Max)
 	}
@@ -75,7 +90,7 @@ func talliesOf(counts map[string]int64) []Tally {
 func (p Places) problems(ctx context.Context, topics Topics, r Request, plan Plan) ([]string, error) {
 	var problems, names []string
 	for _, t := range plan.Targets {
-		if t.Name == unknownTarget {
+		if t.Name == unknownTarget || t.Name == doubtfulTarget {
 			continue
 		}
 		if why := p.refuses(t.Name, r, plan); why != "" {

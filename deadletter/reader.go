@@ -27,7 +27,9 @@ type Logs interface {
 type ReaderOptions struct {
 	// Cluster gives the cluster's id, which nobody knows before a broker answers.
 	Cluster func(ctx context.Context) (string, error)
-	// Retention is how long after its death an incident is kept. 0: for good.
+	// History gives Page.History. Nil, or -1: the log end in the first fetch.
+	History func(ctx context.Context, log Log) (int64, error)
+	// Retention is how long after its arrival an incident is kept. 0: for good.
 	Retention time.Duration
 	// Memory is what incidents may take that are not written yet. 0: 16 MiB.
 	Memory int64
@@ -123,10 +125,11 @@ func (r *Reader) Assign(s scheduler.Session, claims []scheduler.Claim) {
 func (r *Reader) begin(c scheduler.Claim) *reading {
 	ctx, end := context.WithCancel(context.Background())
 	p := &reading{
-		r: r, claim: c, end: end, done: make(chan struct{}), told: c.Committed,
+		r: r, claim: c, end: end, done: make(chan struct{}),
 		log: r.log.With(zap.String("topic", c.Topic), zap.Int32("partition", c.Partition)),
 	}
 	p.stored.Store(-1)
+	p.told.Store(c.Committed)
 	go p.run(ctx)
 	return p
 }
@@ -139,7 +142,7 @@ func (r *Reader) abandon(claims []scheduler.Claim) {
 		now[c.Topic] = c.TopicID
 	}
 	for _, p := range r.readings {
-		if id, ok := now[p.claim.Topic]; ok && id != p.claim.TopicID {
+		if id, ok := now[p.claim.Topic]; ok && !id.Matches(p.claim.TopicID) {
 			p.lose("the topic was deleted and made anew before all was read")
 		}
 	}
@@ -219,12 +222,17 @@ func (r *Reader) commit() (answered <-chan struct{}) {
 	var open sync.WaitGroup
 	for _, p := range r.readings {
 		at := p.stored.Load()
-		if at < 0 || at == p.told || r.session == nil {
+		if at < 0 || at == p.told.Load() || r.session == nil {
 			continue
 		}
-		p.told = at
+		p.told.Store(at)
 		open.Add(1)
-		commits = append(commits, scheduler.Commit{Topic: p.claim.Topic, Partition: p.claim.Partition, Offset: at, Done: func(error) { open.Done() }})
+		commits = append(commits, scheduler.Commit{Topic: p.claim.Topic, Partition: p.claim.Partition, Offset: at, Done: func(err error) {
+			if err != nil {
+				p.told.Store(-1) // Try again, or the lag stays until the next dead letter.
+			}
+			open.Done()
+		}})
 	}
 	done := make(chan struct{})
 	if len(commits) == 0 {

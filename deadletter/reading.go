@@ -39,7 +39,7 @@ type reading struct {
 	// nil: nothing does.
 	trouble, refusal atomic.Pointer[string]
 
-	told int64 // what the group has; the mutex of the Reader guards it
+	told atomic.Int64 // what the group has
 }
 
 // stretch is what is read from a position that the store has given, until it refuses what
@@ -47,8 +47,13 @@ type reading struct {
 type stretch struct {
 	reading *reading
 	log     Log
+	history int64 // see Page.History; -1: not known yet
+	floor   arrivalFloor
 	refused atomic.Bool
-	end     context.CancelCauseFunc
+	// announced is set with the first page. That is written even if it is empty, so that the
+	// store learns the history and the topic id of an idle partition.
+	announced bool
+	end       context.CancelCauseFunc
 }
 
 // refuse ends it. Its pages are of no use any more.
@@ -72,7 +77,7 @@ func (p *reading) run(ctx context.Context) {
 			pause = retryPause
 		}
 		if errors.Is(err, ErrMoved) {
-			p.log.Info("somebody else has read on: asking for the position again")
+			p.log.Debug("somebody else has read on: asking for the position again")
 		}
 		if !rest(ctx, pause/2+rand.N(pause/2)) {
 			return
@@ -110,7 +115,13 @@ func (p *reading) read(ctx context.Context) error {
 	p.next.Store(at)
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	s := &stretch{reading: p, log: log, end: end}
+	s := &stretch{reading: p, log: log, end: end, history: -1}
+	if history := p.r.opts.History; history != nil {
+		if s.history, err = history(ctx, log); err != nil {
+			p.tell(err)
+			return err
+		}
+	}
 	stream := p.r.logs.OpenLog(log.Topic, log.Partition, log.TopicID, at)
 	defer stream.Close()
 	for {
@@ -135,21 +146,28 @@ func (p *reading) take(ctx context.Context, s *stretch, b *scheduler.Batch) erro
 	p.tell(nil)
 	p.stored.CompareAndSwap(-1, b.LogStart)
 	p.logEnd.Store(b.LogEnd)
+	if s.history < 0 {
+		s.history = b.LogEnd
+	}
+	now := time.Now()
+	s.floor.raise(b.Records, now)
 	from := p.next.Load()
 	lost := p.missing(b, from)
 	for records := b.Records; ; lost = 0 {
 		piece := records[:min(len(records), pieceSize)]
 		records = records[len(piece):]
-		page := Page{Log: s.log, From: from, Next: b.Next, Lost: lost}
+		page := Page{Log: s.log, From: from, Next: b.Next, Lost: lost, History: s.history}
 		if len(records) > 0 {
 			page.Next = piece[len(piece)-1].Offset + 1
 		}
-		if page.Next == page.From {
+		if page.Next == page.From && s.announced {
 			return nil // only news of the log
 		}
+		s.announced = true
 		page.Incidents = make([]Incident, len(piece))
 		for i := range piece {
 			page.Incidents[i] = NewIncident(s.log, &piece[i])
+			page.Incidents[i].Arrival = arrivalOf(&piece[i], page.Incidents[i].Died, now)
 			p.r.mask.Apply(&page.Incidents[i])
 		}
 		if err := p.r.tray.put(ctx, s, page); err != nil {

@@ -9,6 +9,7 @@ import (
 )
 
 // Target is where a replay sends to. Exactly one of them is set, or none: then a record
+// goes to its target-topic; without one, a record
 // that was meant for one consumer group goes to that group's redelivery topic, and any other
 // one to the topic where it was born.
 type Target struct {
@@ -74,6 +75,9 @@ type Replay struct {
 	Skipped   int64 `json:"skipped"`
 	Left      int64 `json:"left"`
 	DiedAgain int64 `json:"died_again"`
+	// DiedAgainUnknown makes DiedAgain a lower bound: dead letters have arrived that can be
+	// neither matched to this replay nor ruled out.
+	DiedAgainUnknown bool `json:"died_again_unknown,omitempty"`
 }
 
 // Item is an incident that a replay has taken.

@@ -8,6 +8,18 @@ import (
 
 const whyUnborn = "the dead letter does not say where it was born: name a topic to send it to"
 
+// destination is topicFor, unless the dead letter's route overrides or forbids that.
+func (t Target) destination(born, group string, route delay.Route) (topic, why string) {
+	byDefault := t == Target{}
+	switch {
+	case route.Doubt != "" && t.Topic == "" && (route.Target == "" || byDefault):
+		return "", route.Doubt + ": name the topic with --to TOPIC"
+	case route.Target != "" && byDefault:
+		return route.Target, ""
+	}
+	return t.topicFor(born, group)
+}
+
 // topicFor names the topic where a dead letter goes that was born in a topic and had failed
 // for a group, if it says so; or why there is none.
 func (t Target) topicFor(born, group string) (topic, why string) {

@@ -244,13 +244,15 @@ func (p *replaying) settle(ctx context.Context) error {
 }
 
 // log is where a mark was set; nil: not where anything is waiting.
-func (t *topicShares) log(m Mark) *Log {
+func (t *topicShares) log(m Mark) (found *Log) {
 	for i := range t.shares {
-		if log := &t.shares[i].Log; log.Partition == m.Partition && log.TopicID == m.TopicID {
-			return log
+		if log := &t.shares[i].Log; log.Partition == m.Partition && log.TopicID.Matches(m.TopicID) {
+			if found = log; log.TopicID == m.TopicID {
+				break
+			}
 		}
 	}
-	return nil
+	return found
 }
 
 // known refuses to go on where a replay was that the store knows nothing of.

@@ -76,9 +76,11 @@ func (r *scanRun) read(ctx context.Context, e Extent, show visitor) error {
 	tick := time.NewTicker(scanTick)
 	defer tick.Stop()
 	w := wait{patience: r.scanner.opts.Patience}
+	var floor arrivalFloor
 	for next := e.From; next < e.Below; {
 		select {
 		case b := <-stream.Batches():
+			floor.raise(b.Records, r.scanner.opts.Now())
 			err := r.take(&b, e.Below, show)
 			b.GiveBack()
 			if err == nil {

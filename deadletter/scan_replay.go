@@ -39,13 +39,16 @@ func (d *scanDesk) Plan(ctx context.Context, r Request) (Plan, error) {
 	err := d.Read(ctx, r.Filter, func(_ *delay.Record, i *Incident) error {
 		b := Bundle{
 			Topic: i.Position.Topic, Class: i.Class, Born: i.Born.Topic, TargetGroup: i.TargetGroup,
-			State: Open, Limited: i.Replays >= d.opts.Limit,
+			Route: i.Route, State: Open, Limited: i.Replays >= d.opts.Limit,
 		}
 		mu.Lock()
 		defer mu.Unlock()
 		counts[b]++
 		return nil
 	})
+	if err == nil {
+		err = d.checkPatterns(ctx, r.Filter.Topics)
+	}
 	if err != nil {
 		return Plan{}, err
 	}

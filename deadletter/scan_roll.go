@@ -77,8 +77,8 @@ func (s *scanRoll) forget(ctx context.Context, id string) error {
 			return fmt.Errorf("look how far %s was replayed: %w", log.Topic, err)
 		}
 		for _, m := range marks {
-			at := Log{Cluster: log.Cluster, TopicID: m.TopicID, Topic: log.Topic, Partition: m.Partition}
-			if m.Replay == id {
+			at := Log{Cluster: log.Cluster, TopicID: log.TopicID, Topic: log.Topic, Partition: m.Partition}
+			if m.Replay == id && m.TopicID.Matches(log.TopicID) {
 				s.shares[at] = slices.DeleteFunc(s.shares[at], func(i scanItem) bool { return i.offset < m.Below })
 			}
 		}

@@ -56,12 +56,17 @@ func (s *sending) pace(ctx context.Context, n int) error {
 func (s *sending) send(ctx context.Context, p *parcel) error {
 	began := time.Now()
 	for wait := 50 * time.Millisecond; len(p.records) > 0; {
+		var positions []delay.Position
+		if _, traces := s.roll.(Tracer); traces && !s.req.To.Retry { // No consumer sees positions in a retry topic.
+			positions = p.track()
+		}
+		at := s.opts.Now()
 		err := s.transact(ctx, p)
 		var refused *RefusedError
 		switch {
 		case err == nil:
 			s.count(len(p.records), 0)
-			s.notes.sent(p.log, p.below())
+			s.notes.sent(p.log, p.below(), p.runs(positions, at))
 			return nil
 		case errors.As(err, &refused):
 			if err := s.pass(ctx, p.log, p.refuse(refused)); err != nil {

@@ -36,6 +36,9 @@ type Page struct {
 	Incidents  []Incident
 	// Lost is how many offsets were deleted before they were read.
 	Lost int64
+	// History is where the partition ended when the reader started. A store keeps the first value
+	// it gets: records below it arrived at an unknown time before the store followed the partition.
+	History int64
 }
 
 // News is what pages did to a group.
@@ -54,7 +57,7 @@ type Intake interface {
 	// whose From is not the position that is stored gives ErrMoved. Incidents that are known
 	// are left as they are.
 	Add(ctx context.Context, pages []Page) ([]News, error)
-	// Expire deletes up to most incidents that died before a time and are not taken by a
+	// Expire deletes up to most incidents that arrived before a time and are not taken by a
 	// replay that runs, and groups that have none left, and says how many incidents.
 	Expire(ctx context.Context, before time.Time, most int) (int, error)
 }

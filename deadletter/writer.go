@@ -41,7 +41,7 @@ func (t *tray) put(ctx context.Context, s *stretch, p Page) error {
 	size := int64(incidentSize) // also of a page that only moves the position: see settle
 	for i := range p.Incidents {
 		in := &p.Incidents[i]
-		size += incidentSize + int64(len(in.Key)+len(in.Detail)+len(in.Class)+len(in.Message))
+		size += incidentSize + int64(len(in.Key)+len(in.Detail)+len(in.Class)+len(in.Message)+len(in.Target)+len(in.Doubt))
 	}
 	size = min(size, t.most)
 	if t.room.Acquire(ctx, size) != nil {

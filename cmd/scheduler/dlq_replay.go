@@ -43,8 +43,8 @@ also see what a crash has taken back.
 What would be sent is counted and shown, and asked about (--yes does not ask, --dry-run only shows it).
 
 Where to (--to):
-  without it        the consumers that miss it: a record that one consumer group failed at goes to
-                    that group's redelivery topic, any other one to the topic where it was born
+  without it        the consumers that miss it: the record's target-topic, else the redelivery topic of
+                    its target-group, else its original topic; skipped if its headers conflict
   original          the topic where it was born, for all of its consumer groups
   redelivery:GROUP  the redelivery topic of this consumer group; with --target-group its name is enough
   retry             the -retry topic of where it was born, after --delay
@@ -59,9 +59,10 @@ With --precheck only those records are sent that a command of yours lets pass, f
 schema has moved since. ` + deadletter.PrecheckHelp + `
 
 With --scan nobody knows what was replayed before: that each record is sent once is not promised, which
---again agrees to.
+--again agrees to. The replay limit then depends on the replay-count header alone.
 
-The exit code is 0 if all was sent, and 1 if something failed, was skipped, or is left.`,
+The exit code is 0 if all was sent, and 1 if something failed, was skipped, or is left. A misspelt
+or unread topic is a failure.`,
 		Example: `  scheduler dlq replay 3f2a91c0 -c scheduler.yaml --dry-run
   scheduler dlq replay payments-dlq/0/42 payments-dlq/0/43
   scheduler dlq replay --topic payments-dlq --class SocketTimeoutException --since 1h --rate 50 --note OPS-1204

@@ -32,6 +32,9 @@ func printReplayPlan(w io.Writer, p *deadletter.Plan, r *deadletter.Request) err
 		}
 	}
 	var remarks []string
+	for _, warning := range p.Warnings {
+		remarks = append(remarks, shown(warning)+".")
+	}
 	if r.Rate > 0 && p.Total > 0 {
 		remarks = append(remarks, fmt.Sprintf("At %s that takes %s.", rateText(r.Rate), round(time.Duration(float64(p.Total)/r.Rate*float64(time.Second)))))
 	}

@@ -58,14 +58,14 @@ are left, and have died again since. They are kept for good.`,
 func (d *deskFlags) listReplays() string { return d.call("replays") + " lists them" }
 
 var replayHead = []string{
-	"id", "state", "began", "ended", "by", "selection", "to", "selected", "sent", "skipped", "left", "died_again", "note", "why",
+	"id", "state", "began", "ended", "by", "selection", "to", "selected", "sent", "skipped", "left", "died_again", "note", "why", "died_again_unknown",
 }
 
 func replayCells(r *deadletter.Replay) []string {
 	n := func(i int64) string { return strconv.FormatInt(i, 10) }
 	return []string{
 		r.ID, string(r.State), timeCell(r.Began), timeCell(r.Ended), r.Request.By, described(&r.Request.Filter), targetText(r.Request.To),
-		n(r.Selected), n(r.Sent), n(r.Skipped), n(r.Left), n(r.DiedAgain), r.Request.Note, r.Why,
+		n(r.Selected), n(r.Sent), n(r.Skipped), n(r.Left), n(r.DiedAgain), r.Request.Note, r.Why, strconv.FormatBool(r.DiedAgainUnknown),
 	}
 }
 
@@ -74,7 +74,7 @@ func printReplays(w io.Writer, all []deadletter.Replay, now time.Time) error {
 	for i := range all {
 		r := &all[i]
 		n := func(i int64) string { return strconv.FormatInt(i, 10) }
-		rows = append(rows, []string{r.ID, ago(now.Sub(r.Began)), string(r.State), n(r.Sent), n(r.Skipped), n(r.Left), n(r.DiedAgain), r.Request.By})
+		rows = append(rows, []string{r.ID, ago(now.Sub(r.Began)), string(r.State), n(r.Sent), n(r.Skipped), n(r.Left), diedAgainText(r), r.Request.By})
 		remarks := []string{described(&r.Request.Filter) + ", to " + targetText(r.Request.To)}
 		if r.Request.Note != "" {
 			remarks = append(remarks, r.Request.Note)
@@ -85,6 +85,16 @@ func printReplays(w io.Writer, all []deadletter.Replay, now time.Time) error {
 		under = append(under, remarks)
 	}
 	return printRemarked(w, []string{"REPLAY", "BEGAN", "STATE", "SENT", "SKIPPED", "LEFT", "DIED AGAIN", "BY"}, rows, under)
+}
+
+func diedAgainText(r *deadletter.Replay) string {
+	switch {
+	case !r.DiedAgainUnknown:
+		return strconv.FormatInt(r.DiedAgain, 10)
+	case r.DiedAgain == 0:
+		return "cannot tell"
+	}
+	return fmt.Sprintf("at least %d", r.DiedAgain)
 }
 
 func targetText(t deadletter.Target) string {
@@ -136,6 +146,10 @@ many are quiet since. A consumer may need its time: look again when its retries 
 }
 
 func (d *deskFlags) printReplay(ctx context.Context, w io.Writer, desk deadletter.Desk, r *deadletter.Replay, now time.Time) error {
+	quiet := strconv.FormatInt(r.Sent-r.DiedAgain, 10)
+	if r.DiedAgainUnknown {
+		quiet = "cannot tell: later dead letters can be matched by neither replay headers nor position, so the replay limit misses them"
+	}
 	facts := [][2]string{
 		{"replay", r.ID},
 		{"state", string(r.State)},
@@ -150,8 +164,8 @@ func (d *deskFlags) printReplay(ctx context.Context, w io.Writer, desk deadlette
 		{"skipped", strconv.FormatInt(r.Skipped, 10)},
 		{"left", strconv.FormatInt(r.Left, 10)},
 		{"sent", strconv.FormatInt(r.Sent, 10)},
-		{"  died again", strconv.FormatInt(r.DiedAgain, 10)},
-		{"  still quiet", strconv.FormatInt(r.Sent-r.DiedAgain, 10)},
+		{"  died again", diedAgainText(r)},
+		{"  still quiet", quiet},
 	}
 	for _, f := range facts {
 		if f[1] != "" {

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"regexp"
 	"slices"
 	"strconv"
@@ -18,6 +19,7 @@ import (
 
 // selection are the flags and arguments that say which dead letters are meant.
 type selection struct {
+	stderr                                                                    func() io.Writer
 	flags                                                                     *pflag.FlagSet
 	topics, classes, reasons, groups, states                                  []string
 	since, until, targetGroup, key, text, payload, takenByReplay, diedAgainOf string
@@ -30,7 +32,7 @@ flag that is repeated one value is enough. Times are 1h or 7d (ago), 02:30, or R
 
 // add comes after the flags of the desk.
 func (s *selection) add(c *cobra.Command) {
-	s.flags = c.Flags()
+	s.flags, s.stderr = c.Flags(), c.ErrOrStderr
 	fs := c.Flags()
 	fs.StringArrayVar(&s.topics, "topic", nil, "dead-letter topic, or a pattern with * and ?; may be repeated")
 	fs.StringVar(&s.since, "since", "", "died since then: 1h, 7d, 02:30 or RFC 3339")
@@ -78,6 +80,9 @@ func (s *selection) filter(args []string, scan bool, now time.Time) (deadletter.
 	}
 	if f.Payload != "" && !scan {
 		return f, usageError{errors.New("--payload needs --scan: the store has no payloads")}
+	}
+	if scan && (s.since != "" || s.until != "") {
+		fmt.Fprintln(s.stderr(), "note: --scan cannot tell when a dead letter arrived if it has neither dlq-time nor LogAppendTime; it may be newer than its timestamp")
 	}
 	return f, nil
 }

@@ -149,6 +149,8 @@ func incidentFacts(i *deadletter.Incident, now time.Time) [][2]string {
 		{"original", i.Born.String()},
 		{"previous", i.Previous.String()},
 		{"for group", i.TargetGroup},
+		{"target", i.Target},
+		{"in doubt", i.Doubt},
 		{"replayed", replays},
 		{"replay", i.Replay},
 	}

@@ -305,7 +305,7 @@ components:
         position: {$ref: "#/components/schemas/Position"}
         group: {$ref: "#/components/schemas/GroupID"}
         state: {$ref: "#/components/schemas/State"}
-        died: {type: string, format: date-time}
+        died: {type: string, format: date-time, description: "Its dlq-time, or else when it arrived"}
         key: {type: string, format: byte, nullable: true, description: "In base64, cut to 256 bytes"}
         size: {type: integer, description: "Bytes of key, value and headers"}
         reason: {type: string}
@@ -314,6 +314,8 @@ components:
         message: {type: string}
         attempts: {type: integer, description: "That failed; -1: not told"}
         target_group: {type: string}
+        target_topic: {type: string, description: Where a replay sends it instead of the original topic}
+        target_doubt: {type: string, description: Why a replay skips it unless the request names a target}
         original: {$ref: "#/components/schemas/Place"}
         previous: {$ref: "#/components/schemas/Place"}
         first_failure: {type: string, format: date-time}
@@ -372,7 +374,7 @@ components:
         count: {type: integer, format: int64}
     Filter:
       type: object
-      description: "All that is there has to hold; of a list one is enough. {} means everything."
+      description: "All that is there has to hold; of a list one is enough. {} means everything. A plan, replay or change that names a misspelt or unread topic fails with 404."
       additionalProperties: false
       properties:
         topics: {type: array, items: {$ref: "#/components/schemas/Pattern"}}
@@ -417,7 +419,8 @@ components:
     Target:
       type: object
       description: >-
-        One of them, or none: then a record that was meant for one consumer group goes to that
+        One of them, or none: then a record goes to its target-topic. Without one,
+        a record that was meant for one consumer group goes to that
         group's redelivery topic, and any other one to the topic where it was born.
       additionalProperties: false
       properties:
@@ -452,6 +455,7 @@ components:
         limited: {type: integer, format: int64, description: "Replayed as often as is allowed: they need force"}
         taken: {type: integer, format: int64, description: "Dealt with: they need again"}
         problems: {type: array, items: {type: string}, description: What would keep the replay from beginning}
+        warnings: {type: array, items: {type: string}, description: "Records that would be skipped, or whose target is uncertain"}
     Steering:
       type: object
       additionalProperties: false
@@ -475,4 +479,5 @@ components:
         skipped: {type: integer, format: int64}
         left: {type: integer, format: int64}
         died_again: {type: integer, format: int64}
+        died_again_unknown: {type: boolean, description: "True if died_again is a lower bound: later dead letters can be neither matched nor ruled out"}
         error: {$ref: "#/components/schemas/Problem"}

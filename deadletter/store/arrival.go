@@ -21,7 +21,7 @@ type arrivals struct {
 }
 
 // way is how incidents came: from which topics, for which consumer group.
-type way struct{ born, previous, targetGroup string }
+type way struct{ born, previous, targetGroup, target, doubt string }
 
 // arrive finds or makes the group of each incident, and gives all of them.
 func arrive(ctx context.Context, t *txn, dead []*corpse) ([]*arrivals, error) {
@@ -88,9 +88,9 @@ func recogniseBranches(ctx context.Context, t *txn, groups []*arrivals) error {
 		byID[g.id] = g
 		list = append(list, g.id)
 	}
-	_, err := all(ctx, t, sqlf("select cause, id, born, previous, target_group from branch where cause in "+ids(list)), func(row *sql.Rows) (w way, err error) {
+	_, err := all(ctx, t, sqlf("select cause, id, born, previous, target_group, target, doubt from branch where target is not null and cause in "+ids(list)), func(row *sql.Rows) (w way, err error) {
 		var cause, id int64
-		if err := row.Scan(&cause, &id, &w.born, &w.previous, &w.targetGroup); err != nil {
+		if err := row.Scan(&cause, &id, &w.born, &w.previous, &w.targetGroup, &w.target, &w.doubt); err != nil {
 			return way{}, err
 		}
 		byID[cause].branches[w] = id
@@ -115,8 +115,8 @@ func (a *arrivals) branch(ctx context.Context, t *txn, w way) (int64, error) {
 		return id, nil
 	}
 	var id int64
-	err := one(ctx, t, sqlf("insert into branch (cause, born, previous, target_group) values (?, ?, ?, ?) returning id",
-		a.id, w.born, w.previous, w.targetGroup), &id)
+	err := one(ctx, t, sqlf("insert into branch (cause, born, previous, target_group, target, doubt) values (?, ?, ?, ?, ?, ?) returning id",
+		a.id, w.born, w.previous, w.targetGroup, w.target, w.doubt), &id)
 	a.branches[w] = id
 	return id, err
 }

@@ -98,10 +98,13 @@ func (s *Store) Silence(ctx context.Context, groups []deadletter.GroupID, until 
 // Expire implements deadletter.Intake.
 func (s *Store) Expire(ctx context.Context, before time.Time, most int) (n int, err error) {
 	err = s.write(ctx, "delete old incidents", func(t *txn) error {
-		old, err := all(ctx, t, sqlf("select died, log, off from incident i where died < ? and not exists"+
+		old, err := all(ctx, t, sqlf("select died, log, off from incident i where coalesce(arrived, died) < ? and not exists"+
 			" (select 1 from item t join replay r on r.id = t.replay where t.log = i.log and t.off = i.off and r.state = ?)"+
-			" order by died, log, off limit ?", bound(before, 0), string(deadletter.ReplayRunning), most), scanPlace)
+			" order by coalesce(arrived, died), log, off limit ?", bound(before, 0), string(deadletter.ReplayRunning), most), scanPlace)
 		if err != nil {
+			return err
+		}
+		if _, err := do(ctx, t, sqlf("delete from run where written < ?", bound(before, 0))); err != nil {
 			return err
 		}
 		n = len(old)

@@ -186,13 +186,13 @@ func (s *Store) Bundles(ctx context.Context, r deadletter.Request, limit int32) 
 		if err != nil {
 			return err
 		}
-		q := sqlf("select c.topic, c.class, b.born, b.target_group, n.state, n.limited, n.count from ("+
+		q := sqlf("select c.topic, c.class, b.born, b.target_group, coalesce(b.target, ''), b.doubt, b.target is null, n.state, n.limited, n.count from ("+
 			"select branch, state, case when replays >= ? then 1 else 0 end as limited, cast(sum(count) as bigint) as count from ", limit)
 		sc.counted(q)
 		q.add(" group by 1, 2, 3) n join branch b on b.id = n.branch join cause c on c.id = b.cause order by n.branch, n.state, n.limited")
 		bundles, err = all(ctx, t, q, func(row *sql.Rows) (b deadletter.Bundle, err error) {
 			var state, limited int
-			err = row.Scan(&b.Topic, &b.Class, &b.Born, &b.TargetGroup, &state, &limited, &b.Count)
+			err = row.Scan(&b.Topic, &b.Class, &b.Born, &b.TargetGroup, &b.Route.Target, &b.Route.Doubt, &b.RouteUnknown, &state, &limited, &b.Count)
 			b.State, b.Limited = states[state], limited != 0
 			return b, err
 		})

@@ -2,11 +2,13 @@ package store
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"slices"
 
 	"delay-scheduler/deadletter"
+	"delay-scheduler/offset"
 )
 
 // Next implements deadletter.Intake.
@@ -18,10 +20,23 @@ func (s *Store) Next(ctx context.Context, log deadletter.Log) (next int64, err e
 	return next, err
 }
 
+// ReadTopics implements deadletter.Catalog.
+func (s *Store) ReadTopics(ctx context.Context) (topics []string, err error) {
+	err = s.read(ctx, "list the topics that were read", func(t *txn) error {
+		topics, err = all(ctx, t, sqlf("select distinct topic from log"), func(row *sql.Rows) (topic string, err error) {
+			err = row.Scan(&topic)
+			return topic, err
+		})
+		return err
+	})
+	return topics, err
+}
+
 // position is where reading goes on; -1: it was never read, and then id may be 0.
 func position(ctx context.Context, t *txn, log deadletter.Log) (id, next int64, err error) {
-	err = one(ctx, t, sqlf("select id, next from log where cluster = ? and topic_id = ? and partition = ?",
-		log.Cluster, log.TopicID[:], log.Partition), &id, &next)
+	var none offset.TopicID // matches any id, as in TopicID.Matches
+	err = one(ctx, t, sqlf("select id, next from log where cluster = ? and topic = ? and partition = ? and (topic_id in (?, ?) or ?) order by topic_id = ? desc, id desc limit 1",
+		log.Cluster, clean(log.Topic), log.Partition, log.TopicID[:], none[:], log.TopicID == none, log.TopicID[:]), &id, &next)
 	if errors.Is(err, deadletter.ErrUnknown) {
 		return 0, -1, nil
 	}
@@ -55,6 +70,13 @@ type corpse struct {
 	again int64 // the replay that had sent it
 }
 
+// edit returns a copy of the incident to change: the caller may add its own again after a
+// rollback.
+func (d *corpse) edit() *deadletter.Incident {
+	d.Incident = new(*d.Incident)
+	return d.Incident
+}
+
 // turn moves the position over a page and gives the incidents that are not known.
 func turn(ctx context.Context, t *txn, p *deadletter.Page) ([]*corpse, error) {
 	id, next, err := position(ctx, t, p.Log)
@@ -64,11 +86,14 @@ func turn(ctx context.Context, t *txn, p *deadletter.Page) ([]*corpse, error) {
 	if next != p.From {
 		return nil, fmt.Errorf("partition %d of %s, from offset %d: %w", p.Log.Partition, p.Log.Topic, p.From, deadletter.ErrMoved)
 	}
+	history := p.History
 	if id == 0 {
-		err = one(ctx, t, sqlf("insert into log (cluster, topic_id, topic, partition, next, lost) values (?, ?, ?, ?, ?, ?) returning id",
-			clean(p.Log.Cluster), p.Log.TopicID[:], clean(p.Log.Topic), p.Log.Partition, p.Next, p.Lost), &id)
+		err = one(ctx, t, sqlf("insert into log (cluster, topic_id, topic, partition, next, lost, history) values (?, ?, ?, ?, ?, ?, ?) returning id",
+			clean(p.Log.Cluster), p.Log.TopicID[:], clean(p.Log.Topic), p.Log.Partition, p.Next, p.Lost, history), &id)
 	} else {
-		_, err = do(ctx, t, sqlf("update log set next = ?, lost = lost + ? where id = ?", p.Next, p.Lost, id))
+		err = one(ctx, t, sqlf("update log set next = ?, lost = lost + ?, history = coalesce(history, ?),"+
+			" topic_id = coalesce(nullif(topic_id, ?), ?) where id = ? returning history",
+			p.Next, p.Lost, history, new(offset.TopicID)[:], p.Log.TopicID[:], id), &history)
 	}
 	if err == nil && p.Next < p.From {
 		err = cut(ctx, t, id, p.Next)
@@ -76,11 +101,20 @@ func turn(ctx context.Context, t *txn, p *deadletter.Page) ([]*corpse, error) {
 	if err != nil || len(p.Incidents) == 0 {
 		return nil, err
 	}
-	return unknown(ctx, t, id, p.Incidents)
+	dead, err := unknown(ctx, t, id, p.Incidents)
+	for _, d := range dead {
+		if d.Arrival.Redate && d.Position.Offset >= history {
+			d.edit().Died = d.Arrival.At
+		}
+	}
+	return dead, err
 }
 
 // cut forgets what was at offsets that are not in the log any more.
 func cut(ctx context.Context, t *txn, log, from int64) error {
+	if _, err := do(ctx, t, sqlf("update log set history = ? where id = ? and history > ?", from, log, from)); err != nil {
+		return err
+	}
 	gone, err := all(ctx, t, sqlf("select off from incident where log = ? and off >= ?", log, from), number)
 	if err != nil {
 		return err
@@ -127,10 +161,16 @@ func bury(ctx context.Context, t *txn, dead []*corpse) ([]deadletter.News, error
 	if err := link(ctx, t, dead); err != nil {
 		return nil, err
 	}
+	if err := trace(ctx, t, dead); err != nil {
+		return nil, err
+	}
+	if err := noteUnlinked(ctx, t, dead); err != nil {
+		return nil, err
+	}
 	counts := make(ledger)
 	rows := make([][]any, len(dead))
 	for n, d := range dead {
-		branch, err := d.group.branch(ctx, t, way{clean(d.Born.Topic), clean(d.Previous.Topic), clean(d.TargetGroup)})
+		branch, err := d.group.branch(ctx, t, way{clean(d.Born.Topic), clean(d.Previous.Topic), clean(d.TargetGroup), clean(d.Target), clean(d.Doubt)})
 		if err != nil {
 			return nil, err
 		}

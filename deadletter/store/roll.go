@@ -23,15 +23,16 @@ type account struct {
 }
 
 const selectReplay = `select r.id, r.name, r.request, r.state, r.began, r.ended, r.alive, r.why, r.selected, r.sent, r.skipped,
-	r.died_again, (select cast(coalesce(sum(waiting), 0) as bigint) from share where replay = r.id) from replay r`
+	r.died_again, r.traced, r.unlinked, (select cast(coalesce(sum(waiting), 0) as bigint) from share where replay = r.id) from replay r`
 
 func scanReplay(row *sql.Rows) (a account, err error) {
 	var request []byte
-	var began, ended int64
-	err = row.Scan(&a.id, &a.ID, &request, &a.State, &began, &ended, &a.alive, &a.Why, &a.Selected, &a.Sent, &a.Skipped, &a.DiedAgain, &a.Left)
+	var began, ended, traced, unlinked int64
+	err = row.Scan(&a.id, &a.ID, &request, &a.State, &began, &ended, &a.alive, &a.Why, &a.Selected, &a.Sent, &a.Skipped, &a.DiedAgain, &traced, &unlinked, &a.Left)
 	if err != nil {
 		return account{}, err
 	}
+	a.DiedAgainUnknown = a.DiedAgain < a.Sent && (unlinked == withoutPosition || unlinked == withPosition && traced < a.Sent)
 	a.Began, a.Ended = moment(began), moment(ended)
 	if err := json.Unmarshal(request, &a.Request); err != nil {
 		return account{}, fmt.Errorf("read the request of replay %s: %w", a.ID, err)

@@ -67,6 +67,7 @@ var incidentColumns = []column{
 	{"replayed_from", texts},
 	{"replayed_at", numbers},
 	{"died_again", numbers},
+	{"arrived", numbers},
 }
 
 // keySlots is how many slots keys are spread over. An index on keys would have every insert
@@ -82,7 +83,10 @@ func cutKey(key []byte) []byte { return key[:min(len(key), deadletter.MaxKey)] }
 
 // incidentRow is an incident as it is written. The group's sample is not written again.
 func incidentRow(i *deadletter.Incident, log, branch int64, sample string, again int64) []any {
-	var slot, key, message, replay any
+	var slot, key, message, replay, arrived any
+	if !i.Arrival.At.IsZero() {
+		arrived = millis(i.Arrival.At)
+	}
 	if i.Key != nil {
 		kept := cutKey(i.Key)
 		slot, key = keySlot(kept), kept
@@ -98,7 +102,7 @@ func incidentRow(i *deadletter.Incident, log, branch int64, sample string, again
 		int64(i.Attempts), int64(i.Replays), int64(i.Size), slot, key,
 		message, clean(i.Detail), int64(i.Born.Partition), i.Born.Offset,
 		int64(i.Previous.Partition), i.Previous.Offset, millis(i.FirstFailure),
-		clean(i.ReplayedFrom.String()), millis(i.ReplayedAt), replay,
+		clean(i.ReplayedFrom.String()), millis(i.ReplayedAt), replay, arrived,
 	}
 }
 
@@ -107,7 +111,7 @@ func incidentRow(i *deadletter.Incident, log, branch int64, sample string, again
 const selectIncident = `select l.cluster, l.topic_id, l.topic, l.partition, i.off, c.code, i.state, i.died,
 	i.key, i.size, c.reason, i.detail, c.class, coalesce(i.message, c.sample), i.attempts, b.target_group,
 	b.born, i.born_partition, i.born_offset, b.previous, i.previous_partition, i.previous_offset,
-	i.first_failure, i.replays, i.replayed_from, i.replayed_at, i.note, i.log,
+	i.first_failure, i.replays, i.replayed_from, i.replayed_at, i.note, i.log, coalesce(b.target, ''), b.doubt,
 	coalesce((select r.name from item t join replay r on r.id = t.replay
 		where t.log = i.log and t.off = i.off order by t.replay desc limit 1), '')`
 
@@ -127,7 +131,7 @@ func scanIncident(row *sql.Rows) (f found, err error) {
 	err = row.Scan(&i.Cluster, &topicID, &i.Position.Topic, &i.Position.Partition, &i.Position.Offset, &i.Group, &state, &f.died,
 		&i.Key, &i.Size, &i.Reason, &i.Detail, &i.Class, &i.Message, &i.Attempts, &i.TargetGroup,
 		&i.Born.Topic, &i.Born.Partition, &i.Born.Offset, &i.Previous.Topic, &i.Previous.Partition, &i.Previous.Offset,
-		&firstFailure, &i.Replays, &from, &replayedAt, &i.Note, &f.log, &i.Replay)
+		&firstFailure, &i.Replays, &from, &replayedAt, &i.Note, &f.log, &i.Target, &i.Doubt, &i.Replay)
 	if err != nil {
 		return found{}, err
 	}

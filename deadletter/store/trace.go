@@ -1,0 +1,232 @@
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"database/sql"
+	"encoding/json"
+	"errors"
+	"slices"
+	"time"
+
+	"delay-scheduler/deadletter"
+	"delay-scheduler/delay"
+)
+
+// The values of replay.unlinked: which dead letters without a link to a replay have arrived
+// since it began.
+const (
+	// withPosition ones are not the replay's, provided that all its positions are recorded.
+	withPosition = 1
+	// withoutPosition ones may or may not be.
+	withoutPosition = 2
+)
+
+// traceSkew is how far the clock that dates an arrival may be behind that of a replay.
+const traceSkew = time.Minute
+
+var _ deadletter.Tracer = (*Store)(nil)
+
+// Wrote implements deadletter.Tracer.
+func (s *Store) Wrote(ctx context.Context, id string, log deadletter.Log, runs []deadletter.Run) error {
+	return s.write(ctx, "record where a replay wrote", func(t *txn) error {
+		p, err := partOfReplay(ctx, t, id, log)
+		if err != nil {
+			return err
+		}
+		var traced, unlinked int64
+		for _, r := range runs {
+			sources, err := json.Marshal(r.Sources)
+			if err != nil {
+				return err
+			}
+			n, err := do(ctx, t, sqlf("insert into run (topic, partition, first, replay, log, written, sources) values (?, ?, ?, ?, ?, ?, ?) on conflict do nothing",
+				r.First.Topic, r.First.Partition, r.First.Offset, p.replay, p.log, millis(r.At), string(sources)))
+			if err != nil {
+				return err
+			}
+			traced += n * int64(len(r.Sources))
+		}
+		err = one(ctx, t, sqlf("update replay set traced = traced + ? where id = ? returning unlinked", traced, p.replay), &unlinked)
+		if err != nil || unlinked == 0 || traced == 0 {
+			return err
+		}
+		return traceStored(ctx, t, log.Cluster, runs)
+	})
+}
+
+// traceStored links dead letters that were stored before their runs were.
+func traceStored(ctx context.Context, t *txn, cluster string, runs []deadletter.Run) error {
+	since, low, high := millis(runs[0].At), runs[0].First.Offset, int64(0)
+	for _, r := range runs {
+		since, low, high = min(since, millis(r.At)), min(low, r.First.Offset), max(high, r.First.Offset+int64(len(r.Sources)))
+	}
+	// Pages bound the memory.
+	const page = 5000
+	for at, log, off := since-traceSkew.Milliseconds(), int64(0), int64(0); ; {
+		dead, err := all(ctx, t, sqlf("select coalesce(i.arrived, i.died), i.log, i.off, i.key, (select born from branch where id = i.branch), i.born_partition, i.born_offset"+
+			" from incident i where coalesce(i.arrived, i.died) >= ? and (coalesce(i.arrived, i.died), i.log, i.off) > (?, ?, ?)"+
+			" and i.replayed_from = '' and i.born_offset >= ? and i.born_offset < ? and (select cluster from log where id = i.log) = ? order by 1, 2, 3 limit ?",
+			at, at, log, off, low, high, cluster, page), func(row *sql.Rows) (*corpse, error) {
+			i := &deadletter.Incident{Cluster: cluster}
+			err := row.Scan(&at, &log, &off, &i.Key, &i.Born.Topic, &i.Born.Partition, &i.Born.Offset)
+			i.Position.Offset = off
+			return &corpse{Incident: i, log: log}, err
+		})
+		if err == nil {
+			err = relink(ctx, t, dead)
+		}
+		if err != nil || len(dead) < page {
+			return err
+		}
+	}
+}
+
+// relink traces stored incidents, and updates those that match and their counts.
+func relink(ctx context.Context, t *txn, dead []*corpse) error {
+	if err := trace(ctx, t, dead); err != nil {
+		return err
+	}
+	counts := make(ledger)
+	for _, d := range dead {
+		if d.again == 0 {
+			continue
+		}
+		before, err := countAlike(ctx, t, func(q *query) { q.add("i.log = ? and i.off = ?", d.log, d.Position.Offset) })
+		if err != nil {
+			return err
+		}
+		for a := range before {
+			counts[a]--
+			d.Replays = max(d.Replays, int32(a.replays))
+			a.replays = int64(d.Replays)
+			counts[a]++
+		}
+		_, err = do(ctx, t, sqlf("update incident set replays = ?, replayed_from = ?, replayed_at = ?, died_again = ? where log = ? and off = ?",
+			d.Replays, d.ReplayedFrom.String(), millis(d.ReplayedAt), d.again, d.log, d.Position.Offset))
+		if err != nil {
+			return err
+		}
+	}
+	return counts.write(ctx, t)
+}
+
+// trace links dead letters without replay headers to the replay that wrote their original
+// position.
+func trace(ctx context.Context, t *txn, dead []*corpse) error {
+	byPartition := map[deadletter.Log][]*corpse{}
+	for _, d := range dead {
+		if d.ReplayedFrom.IsZero() && hasPosition(d.Incident) {
+			at := deadletter.Log{Cluster: d.Cluster, Topic: clean(d.Born.Topic), Partition: d.Born.Partition}
+			byPartition[at] = append(byPartition[at], d)
+		}
+	}
+	for at, some := range byPartition {
+		slices.SortFunc(some, func(a, b *corpse) int { return cmp.Compare(a.Born.Offset, b.Born.Offset) })
+		if err := tracePartition(ctx, t, at, some); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// storedRun is a row of run without its sources.
+type storedRun struct {
+	first, replay, log, written int64
+	from                        delay.Position // the dead-letter partition
+}
+
+// tracePartition takes dead letters in the order of their original offsets.
+func tracePartition(ctx context.Context, t *txn, at deadletter.Log, dead []*corpse) error {
+	runs, err := all(ctx, t, sqlf("select r.first, r.replay, r.log, r.written, l.topic, l.partition from run r join log l on l.id = r.log"+
+		" where r.topic = ? and r.partition = ? and r.first > ? and r.first <= ? and l.cluster = ? order by r.replay desc",
+		at.Topic, at.Partition, dead[0].Born.Offset-deadletter.MaxRun, dead[len(dead)-1].Born.Offset, at.Cluster),
+		func(row *sql.Rows) (r storedRun, err error) {
+			err = row.Scan(&r.first, &r.replay, &r.log, &r.written, &r.from.Topic, &r.from.Partition)
+			return r, err
+		})
+	if err != nil {
+		return err
+	}
+	for _, r := range runs {
+		n, _ := slices.BinarySearchFunc(dead, r.first, func(d *corpse, first int64) int { return cmp.Compare(d.Born.Offset, first) })
+		if dead[n].Born.Offset-r.first >= deadletter.MaxRun {
+			continue
+		}
+		var text []byte
+		var sources []int64
+		err := one(ctx, t, sqlf("select sources from run where topic = ? and partition = ? and first = ? and replay = ?", at.Topic, at.Partition, r.first, r.replay), &text)
+		if err == nil {
+			err = json.Unmarshal(text, &sources)
+		}
+		for ; err == nil && n < len(dead) && dead[n].Born.Offset-r.first < int64(len(sources)); n++ {
+			err = r.link(ctx, t, dead[n], sources[dead[n].Born.Offset-r.first])
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// link gives a dead letter what the replay's headers would have told.
+func (r *storedRun) link(ctx context.Context, t *txn, d *corpse, source int64) error {
+	if d.again != 0 || d.log == r.log && d.Position.Offset <= source {
+		return nil
+	}
+	s := sending{replay: r.replay, log: r.log, off: source}
+	var key []byte
+	var replays int32
+	err := one(ctx, t, sqlf("select i.key, i.replays, t.off < "+done+", t.again <> 0 from item t join incident i on i.log = t.log and i.off = t.off"+
+		" where t.replay = ? and t.log = ? and t.off = ?", s.replay, s.log, s.off), &key, &replays, &s.sent, &s.again)
+	switch {
+	case errors.Is(err, deadletter.ErrUnknown):
+		return nil // The first dead letter has expired.
+	case err != nil:
+		return err
+	case d.Key != nil && !bytes.Equal(cutKey(d.Key), key):
+		// Either the consumer changed the key or the topic was recreated.
+		_, err := do(ctx, t, sqlf("update replay set unlinked = ? where id = ?", withoutPosition, r.replay))
+		return err
+	}
+	i := d.edit()
+	i.Replays, i.ReplayedFrom, i.ReplayedAt = max(i.Replays, replays, replays+1), r.from, moment(r.written) // The count saturates.
+	i.ReplayedFrom.Offset, d.again = source, r.replay
+	return s.hasDied(ctx, t)
+}
+
+// hasPosition reports whether an incident says which record its consumer read. A position in a
+// retry topic is the scheduler's substitute for a missing one.
+func hasPosition(i *deadletter.Incident) bool {
+	born := i.Born.Topic
+	base := new(delay.Rules).Business(born)
+	return born != "" && i.Born.Offset >= 0 && (base == born || born[len(base):] == "-delay")
+}
+
+// noteUnlinked marks the replays that unlinked dead letters might come from.
+func noteUnlinked(ctx context.Context, t *txn, dead []*corpse) error {
+	levels := map[string]int{}
+	for _, d := range dead {
+		switch topic := d.Position.Topic; {
+		case !d.ReplayedFrom.IsZero() && d.ReplayedFrom.Offset >= 0:
+		case hasPosition(d.Incident):
+			levels[topic] = max(levels[topic], withPosition)
+		default:
+			levels[topic] = withoutPosition
+		}
+	}
+	for topic, level := range levels {
+		_, err := do(ctx, t, sqlf("update replay set unlinked = ? where unlinked < ? and exists"+
+			" (select 1 from share s join log l on l.id = s.log where s.replay = replay.id and l.topic = ?)", level, level, clean(topic)))
+		if err != nil {
+			return err
+		}
+	}
+	if len(levels) == 0 {
+		return nil
+	}
+	// A running replay may have runs to record yet, whichever topic its records fail into.
+	_, err := do(ctx, t, sqlf("update replay set unlinked = ? where unlinked = 0 and state = ?", withPosition, string(deadletter.ReplayRunning)))
+	return err
+}
