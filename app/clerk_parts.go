@@ -39,7 +39,7 @@ type deskParts struct {
 	fetcher  *kafka.Fetcher
 	alerter  *alert.Alerter
 	reader   *deadletter.Reader
-	group    *kafka.Group
+	group    *assigner
 	desk     deadletter.Desk // closes the store
 	api      *api.Server
 }
@@ -73,14 +73,19 @@ func newDeskParts(ctx context.Context, c *config.Config, g *guard, log *zap.Logg
 	if p.fetcher, err = kafka.NewFetcher(kafka.FetchOptions{Options: cluster, MaxBytes: deskResponse, PartitionBytes: deskPartition}, log, nil); err != nil {
 		return p, err
 	}
+	history := &deadLetterHistory{admin: p.admin, match: c.IsDeadLetter}
 	p.reader, err = deadletter.NewReader(deadletter.ReaderOptions{
 		Cluster: clusterID(p.admin), Retention: c.DeadLetters.Retention, Mask: c.DeadLetters.Mask,
-		Desk: p.store,
+		Desk: p.store, History: history.end,
 	}, p.fetcher, p.store, p.alerter.Notify, log, p.registry)
 	if err != nil {
 		return p, err
 	}
-	p.group, err = kafka.NewGroup(kafka.GroupOptions{
+	p.group = &assigner{config: c, admin: p.admin, reader: p.reader, store: p.store, history: history, log: log.Named("deadletter")}
+	if _, isFile, err := storeURL(c); isFile || err != nil {
+		return p, err
+	}
+	p.group.group, err = kafka.NewGroup(kafka.GroupOptions{
 		// A dynamic member: positions are in the store, so a rebalance costs nothing.
 		Options: cluster, ID: deskGroup(c),
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout,
@@ -120,9 +125,9 @@ func (p *deskParts) member() (bool, string) {
 	case st.Joined, st.Idle, st.LastError == "" && !st.Since.IsZero() && time.Since(st.Since) < rejoinGrace:
 		return true, ""
 	case st.LastError != "":
-		return false, "not a member of the group: " + st.LastError
+		return false, "no dead-letter partitions are assigned: " + st.LastError
 	}
-	return false, "joining the group"
+	return false, "waiting for the assignment of dead-letter partitions"
 }
 
 // clusterID asks for the cluster's id until it is known.

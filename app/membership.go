@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"go.uber.org/zap"
-
-	"delay-scheduler/kafka"
 )
 
 // leaveWithin bounds the wait for the membership to end after everything is
@@ -21,7 +19,7 @@ const hurriedLeave = 5 * time.Second
 // membership is our part in a group, with what it gives partitions to.
 type membership struct {
 	name  string // of the group
-	group *kafka.Group
+	group interface{ Run(context.Context) error }
 	// drain has everything finished and committed, until ctx ends. patience is how long that
 	// may take.
 	drain    func(ctx context.Context)

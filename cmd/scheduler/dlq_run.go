@@ -11,8 +11,8 @@ func newDLQRun() *cobra.Command {
 		Use:   "run",
 		Short: "Reads dead letters and serves the desk, without a scheduler",
 		Long: `Reads every dead-letter topic (dead_letters.topics), keeps what died in the incident store, alerts
-of new groups, and serves /v1/dead-letters, until SIGTERM or SIGINT. It has a consumer group of its
-own, <group.id>.dead-letters, over which any number of processes share the topics out.
+of new groups, and serves /v1/dead-letters, until SIGTERM or SIGINT. With SQLite each process reads
+all partitions. With PostgreSQL the processes divide them in the group <group.id>.dead-letters.
 
 "scheduler run" does the same beside its work with dead_letters.enabled. Once is enough. Beside a
 scheduler on the same machine it needs an HTTP address of its own.`,
