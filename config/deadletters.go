@@ -37,7 +37,7 @@ type DeadLetters struct {
 	// kilobyte.
 	// Default: data.
 	DataDir string `mapstructure:"data_dir"`
-	// Retention is how long an incident is kept after the record died. Less keeps the store
+	// Retention is how long an incident is kept after its record arrived. Less keeps the store
 	// small; it should not be below the retention of the dead-letter topics, whose records
 	// can be replayed only while there is an incident. The accounts of replays are kept.
 	// Default: 30d.

@@ -314,7 +314,7 @@ dead_letters:
   # disk of this machine: locks do not hold on a network's. An incident takes half a
   # kilobyte.
   data_dir: data
-  # retention is how long an incident is kept after the record died. Less keeps the store
+  # retention is how long an incident is kept after its record arrived. Less keeps the store
   # small; it should not be below the retention of the dead-letter topics, whose records
   # can be replayed only while there is an incident. The accounts of replays are kept.
   # Range: 1m to 36500d.
