@@ -1,0 +1,41 @@
+//go:build compat
+
+package compat
+
+import (
+	"testing"
+	"time"
+)
+
+type endpoint string
+
+func (e endpoint) Addrs() []string { return []string{string(e)} }
+
+func TestDevDirectoryIsReadWhole(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]func(*server){"stopped": (*server).stop, "killed": (*server).Kill} {
+		t.Run(name, func(t *testing.T) {
+			data, broker, addr := t.TempDir(), freeAddr(t), freeAddr(t)
+			args := []string{"dev", "--data", data, "--listen", broker, "--http", addr}
+			d := &deployment{t: t, broker: endpoint(broker), name: "orders"}
+			commit := func(v version) []string {
+				return contents("", decode[any](t, v.run(t, "offsets", "show", "--brokers", broker, "--topic", "orders-delay", "-o", "json")))
+			}
+
+			s := serve(t, release, addr, args...)
+			d.produce(d.delayed(0, "pending", time.Hour), d.record("-delay", 0, "malformed", "target-topic", d.name, "delay-ms", "soon"))
+			want := d.wave("before", 1)
+			await(t, "the commit", "", func() string {
+				return missing([]string{"[0].counted.pending = 1", "[0].counted.done = 101"}, commit(release))
+			})
+			end(s)
+
+			s = serve(t, current, addr, args...)
+			d.requireDelivered(d.name, append(want, d.wave("after", 1)...))
+			d.requireDelivered("orders-dlq", []string{"malformed"})
+			await(t, "pending records", 1, s.pending)
+			s.requireMetadataAccepted()
+			s.stop()
+		})
+	}
+}

@@ -1,0 +1,228 @@
+//go:build compat
+
+package compat
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"delay-scheduler/internal/port"
+	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/internal/testproc"
+)
+
+const (
+	timeout = 2 * time.Minute // spent only on failure
+	token   = "token-of-the-compatibility-tests"
+)
+
+// run returns the output of a scheduler command that must succeed.
+func (v version) run(t *testing.T, args ...string) string {
+	t.Helper()
+	out, err := output("", v.binary, args...)
+	require.NoError(t, err)
+	return out
+}
+
+func (v version) file(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(v.dir, path))
+	require.NoError(t, err)
+	return string(text)
+}
+
+// deployment is a configuration and its topics, for either version to run on.
+type deployment struct {
+	t      *testing.T
+	broker testkafka.Endpoint
+	name   string // of the group and the target topic; other topics add a suffix
+	config string // path
+}
+
+// deploy creates topics on the shared broker. The YAML in deadLetters continues that section.
+func deploy(t *testing.T, partitions int, deadLetters string) *deployment {
+	t.Helper()
+	broker := testkafka.Need(t)
+	d := &deployment{t: t, broker: broker, name: testkafka.UniqueName(t), config: filepath.Join(t.TempDir(), "scheduler.yaml")}
+	broker.CreateTopic(d.name, 1, nil)
+	broker.CreateTopic(d.name+"-retry", 1, nil)
+	for _, suffix := range []string{"-delay", "-dlq"} {
+		broker.CreateTopic(d.name+suffix, partitions, map[string]string{"retention.ms": "31536000000"})
+	}
+	require.NoError(t, os.WriteFile(d.config, fmt.Appendf(nil, `
+kafka: {brokers: [%[1]s], metadata_refresh: 1s}
+group: {id: %[2]s}
+sources:
+  - {topics: [%[2]s-delay]}
+  - {topics: [%[2]s-retry], retry: {}}
+http: {token: %[3]s, pprof: true}
+dead_letters:
+  topics: [%[2]s-dlq]
+  data_dir: %[4]s
+  %[5]s
+`, strings.Join(broker.Addrs(), ", "), d.name, token, t.TempDir(), deadLetters), 0o600))
+	return d
+}
+
+func (d *deployment) cli(v version, args ...string) string {
+	d.t.Helper()
+	return v.run(d.t, append(args, "-c", d.config)...)
+}
+
+// record has the headers given as pairs of name and value.
+func (d *deployment) record(suffix string, partition int, value string, headers ...string) *kgo.Record {
+	r := &kgo.Record{Topic: d.name + suffix, Partition: int32(partition), Key: []byte(value), Value: []byte(value)}
+	for i := 0; i < len(headers); i += 2 {
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: headers[i], Value: []byte(headers[i+1])})
+	}
+	return r
+}
+
+func (d *deployment) delayed(partition int, value string, delay time.Duration) *kgo.Record {
+	return d.record("-delay", partition, value, "target-topic", d.name, "delay-ms", strconv.FormatInt(delay.Milliseconds(), 10))
+}
+
+// wave produces 100 records that complete out of offset order, and returns their values.
+// They are due after everything delivered before, so a repeat would arrive ahead of them.
+func (d *deployment) wave(name string, partitions int) []string {
+	d.t.Helper()
+	var records []*kgo.Record
+	for i := range 100 {
+		records = append(records, d.delayed(i%partitions, fmt.Sprint(name, "-", i), time.Duration(i*37%300)*time.Millisecond))
+	}
+	return d.produce(records...)
+}
+
+func (d *deployment) produce(records ...*kgo.Record) []string {
+	d.t.Helper()
+	return values(testkafka.ProduceTo(d.t, d.broker, records...))
+}
+
+// requireDelivered waits until a topic has each value once and nothing else.
+func (d *deployment) requireDelivered(topic string, want []string) {
+	d.t.Helper()
+	got := testkafka.ReadOn(d.t, d.broker, topic, len(want), timeout, 300*time.Millisecond, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	require.ElementsMatch(d.t, want, values(got))
+}
+
+func values(records []*kgo.Record) (all []string) {
+	for _, r := range records {
+		all = append(all, string(r.Value))
+	}
+	return all
+}
+
+// server is a running scheduler.
+type server struct {
+	*testproc.Process
+	t    *testing.T
+	addr string
+}
+
+func (d *deployment) start(v version, command ...string) *server {
+	d.t.Helper()
+	addr := freeAddr(d.t)
+	return serve(d.t, v, addr, append(command, "-c", d.config, "--set", "http.listen="+addr)...)
+}
+
+func serve(t *testing.T, v version, addr string, args ...string) *server {
+	t.Helper()
+	s := &server{Process: testproc.Run(t, exec.Command(v.binary, args...)), t: t, addr: addr}
+	require.NoError(t, s.AwaitReady(t.Context(), addr, timeout))
+	return s
+}
+
+func (s *server) stop() {
+	s.t.Helper()
+	require.NoError(s.t, s.Stop(syscall.SIGTERM, timeout))
+}
+
+func (s *server) request(method, path, body string) (status int, answer string) {
+	s.t.Helper()
+	req, err := http.NewRequestWithContext(s.t.Context(), method, "http://"+s.addr+path, strings.NewReader(body))
+	require.NoError(s.t, err)
+	req.Header.Set("Authorization", "Bearer "+token)
+	req.Header.Set("Content-Type", "application/json")
+	resp, err := http.DefaultClient.Do(req)
+	require.NoError(s.t, err)
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	require.NoError(s.t, err)
+	return resp.StatusCode, string(text)
+}
+
+func (s *server) get(path string) string {
+	s.t.Helper()
+	status, answer := s.request(http.MethodGet, path, "")
+	require.Equal(s.t, http.StatusOK, status, "GET %s: %s", path, answer)
+	return answer
+}
+
+type status struct {
+	Health     struct{ Degraded []struct{ Reason string } }
+	Partitions []struct{ Pending int }
+}
+
+func (s *server) status() status { return decode[status](s.t, s.get("/v1/status")) }
+
+func (s *server) degraded() (reasons []string) {
+	for _, d := range s.status().Health.Degraded {
+		reasons = append(reasons, d.Reason)
+	}
+	return reasons
+}
+
+func (s *server) pending() (n int) {
+	for _, p := range s.status().Partitions {
+		n += p.Pending
+	}
+	return n
+}
+
+func (s *server) awaitIncidents(n int) {
+	s.t.Helper()
+	await(s.t, "dead letters in the store", n, func() int {
+		_, answer := s.request(http.MethodGet, api+"/count", "") // An error until the store is open.
+		return decode[struct{ Count int }](s.t, answer).Count
+	})
+}
+
+// await polls on the test's goroutine, so get may fail the test.
+func await[T comparable](t *testing.T, what string, want T, get func() T) {
+	t.Helper()
+	deadline, pause := time.After(timeout), 50*time.Millisecond
+	for got := get(); got != want; got = get() {
+		select {
+		case <-time.After(pause):
+			pause = min(2*pause, time.Second)
+		case <-deadline:
+			require.Equal(t, want, got, what)
+		}
+	}
+}
+
+func decode[T any](t *testing.T, text string) (v T) {
+	t.Helper()
+	require.NoError(t, json.Unmarshal([]byte(text), &v), text)
+	return v
+}
+
+func freeAddr(t *testing.T) string {
+	t.Helper()
+	addr, err := port.Free()
+	require.NoError(t, err)
+	return addr
+}

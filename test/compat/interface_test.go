@@ -1,0 +1,119 @@
+//go:build compat
+
+package compat
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
+
+	"delay-scheduler/internal/testkafka"
+)
+
+const apidiffVersion = "v0.0.0-20261211212107-2c960c75c82f"
+
+// The tests that compile are not parallel: they would starve the brokers' clients.
+
+func TestGoAPIHasNoIncompatibleChange(t *testing.T) {
+	apidiff := filepath.Join(cacheDir, "apidiff-"+apidiffVersion, "apidiff")
+	if _, err := os.Stat(apidiff); err != nil {
+		install := exec.Command("go", "install", "golang.org/x/exp/cmd/apidiff@"+apidiffVersion)
+		install.Env = append(os.Environ(), "GOBIN="+filepath.Dir(apidiff), "GOFLAGS=")
+		out, err := install.CombinedOutput()
+		require.NoError(t, err, "install apidiff (it needs the network once): %s", out)
+	}
+	export := func(v version) string {
+		file := filepath.Join(t.TempDir(), "api")
+		_, err := output(v.dir, apidiff, "-m", "-w", file, "delay-scheduler")
+		require.NoError(t, err)
+		return file
+	}
+	report, err := output("", apidiff, "-m", "-incompatible", export(release), export(current))
+	require.NoError(t, err)
+	require.Empty(t, report) // apidiff exits with 0 whatever it finds.
+}
+
+func TestGoConsumerKeepsItsMetrics(t *testing.T) {
+	program, err := filepath.Abs("testdata/consumer_metrics.go")
+	require.NoError(t, err)
+	broker := testkafka.Fake(t)
+	metrics := func(v version) []string {
+		out, err := output(v.dir, "go", "run", program, broker.Addrs()[0])
+		require.NoError(t, err)
+		require.Contains(t, out, "retry_consumer_records_total")
+		return strings.Split(regexp.MustCompile(`help: ".*?", `).ReplaceAllString(out, ""), "\n")
+	}
+	requireKept(t, metrics(release), metrics(current))
+}
+
+var (
+	commandList = regexp.MustCompile(`(?m)^[A-Z].*:\n((?:  [a-z-]+ +[A-Z].*\n)+)`)
+	flagLine    = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+(?: \w+)?)  `)
+)
+
+// flags lists a command, its flags with type and shorthand, and the same of its subcommands.
+func flags(t *testing.T, v version, command ...string) []string {
+	_, usage, found := strings.Cut(v.run(t, slices.Concat(command, []string{"--help"})...), "\nUsage:\n")
+	require.True(t, found, "no usage in the help of %v", command)
+	name := strings.Join(command, " ")
+	facts := []string{name}
+	for _, m := range flagLine.FindAllStringSubmatch(usage, -1) {
+		facts = append(facts, name+" "+m[2])
+		if m[1] != "" {
+			facts = append(facts, name+" "+m[1]+" "+m[2])
+		}
+	}
+	for _, m := range commandList.FindAllStringSubmatch(usage, -1) {
+		for line := range strings.Lines(m[1]) {
+			facts = append(facts, flags(t, v, slices.Concat(command, strings.Fields(line)[:1])...)...)
+		}
+	}
+	return facts
+}
+
+func TestEveryCommandAndFlagExists(t *testing.T) {
+	t.Parallel()
+	was := flags(t, release)
+	require.Subset(t, was, []string{"run -c --config string", "dlq replay --dry-run", "dlq replays show --server string", "version"}, "the help was not parsed")
+	requireKept(t, was, flags(t, current))
+}
+
+func TestEveryConfigurationKeyIsAccepted(t *testing.T) {
+	t.Parallel()
+	defaults := release.run(t, "config", "default")
+	keys := fields("", decodeYAML(t, defaults))
+	requireKept(t, submatches(`(?m)^### (\S+)$`, release.file(t, "docs/configuration.md"), "."), keys)
+
+	file := filepath.Join(t.TempDir(), "scheduler.yaml")
+	require.NoError(t, os.WriteFile(file, []byte(defaults), 0o600))
+	effective := func(v version) []string {
+		v.run(t, "config", "validate", "-c", file)
+		return contents("", decodeYAML(t, v.run(t, "config", "show", "-c", file)))
+	}
+	requireKept(t, effective(release), effective(current))
+
+	// The config package tests that this page matches the code.
+	variables := func(v version) []string { return submatches(`(SCHEDULER_\w+)`, v.file(t, "docs/configuration.md"), "") }
+	requireKept(t, variables(release), variables(current))
+}
+
+// submatches returns the first group of every match, after a prefix.
+func submatches(pattern, text, prefix string) (all []string) {
+	for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
+		all = append(all, prefix+m[1])
+	}
+	return all
+}
+
+func decodeYAML(t *testing.T, text string) (doc map[string]any) {
+	t.Helper()
+	require.NoError(t, yaml.Unmarshal([]byte(text), &doc))
+	return doc
+}
