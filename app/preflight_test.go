@@ -343,7 +343,7 @@ func TestRetentionMarginIsShownAndDegrades(t *testing.T) {
 				detail = d.Detail
 			}
 		}
-		return detail != ""
+		return strings.Contains(detail, "oldest pending record") // the at-risk count comes first
 	}, patience, 20*time.Millisecond)
 	require.Contains(t, detail, "is due at")
 	require.Contains(t, detail, "retention.ms is 2h")

@@ -58,6 +58,7 @@ func TestF29RetentionBelowTheDelayIsReportedAtTheStartAndWhileTheRecordIsPending
 	p.stop()
 	p = w.start()
 	require.Eventually(t, func() bool { return p.degraded("retention") }, 90*time.Second, 100*time.Millisecond, "nobody says that the record will be deleted")
+	require.Eventually(t, func() bool { return p.margin() > 0 }, 90*time.Second, 100*time.Millisecond, "no retention margin")
 	require.InDelta(t, 7200, p.margin(), 120)
 	require.Equal(t, "fail", w.check()["retention_pending"])
 
