@@ -25,7 +25,7 @@ const addonPOM = `<project xmlns="http://maven.apache.org/POM/4.0.0">
 // into the cache once; without Java or Maven the test is skipped.
 func addon(t testing.TB, name, version, dependencies string, mavenArgs ...string) string {
 	t.Helper()
-	if ok, why := startable(version); !ok {
+	if ok, why := startable(Version()); !ok {
 		skip(t, why)
 	}
 	root, err := cacheDir()

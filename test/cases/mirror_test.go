@@ -1,0 +1,109 @@
+package cases
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/internal/testproc"
+	"delay-scheduler/preflight"
+)
+
+// The steps are those of docs/failover.md.
+func TestMirrorMakerFailoverResendsNothingUnasked(t *testing.T) {
+	t.Parallel()
+	a := newWorld(t, testkafka.Need(t))
+	testproc.Exclusive(t)
+	b := newWorld(t, testkafka.Start(t))
+	b.name = a.name
+	a.create("delay", "a", "dlq", "restamped")
+	b.create("a", "dlq", "restamped")
+	source := a.topic("delay")
+	payments := func(name string, n int, delay time.Duration) (records []*kgo.Record) {
+		for i := range n {
+			r := a.later("a", delay.Milliseconds())
+			r.Value = fmt.Append(nil, name, i)
+			records = append(records, r)
+		}
+		return records
+	}
+	values := func(records []*kgo.Record) (all []string) {
+		for _, r := range records {
+			all = append(all, string(r.Value))
+		}
+		return all
+	}
+
+	// A delivers 500 records, 300 of them above one that stays pending. The first 50 are
+	// deleted, so the clusters' offsets differ.
+	a.produce(slices.Concat(payments("below", 200, 0), payments("pending", 1, time.Hour), payments("above", 300, 0))...)
+	a.produce(a.record("restamped", ""))
+	p := a.start()
+	a.arrived("a", 500, patience)
+	p.stop()
+	var deleted kadm.Offsets
+	deleted.AddOffset(source, 0, 50, -1)
+	result, err := testkafka.Admin(t, a.broker).DeleteRecords(t.Context(), deleted)
+	require.NoError(t, err)
+	require.NoError(t, result.Error())
+
+	stopMirror := testkafka.Mirror(t, a.broker, b.broker, "topics="+source+","+a.topic("restamped"), "groups="+a.name,
+		"replication.policy.class=org.apache.kafka.connect.mirror.IdentityReplicationPolicy",
+		"A.consumer.isolation.level=read_committed")
+	admin := testkafka.Admin(t, b.broker)
+	require.Eventually(t, func() bool {
+		offsets, _ := admin.FetchOffsets(t.Context(), b.name)
+		_, synced := offsets.Lookup(source, 0)
+		return synced
+	}, 2*patience, 200*time.Millisecond, "MirrorMaker does not sync the group")
+	require.Equal(t, a.committed().Metadata, b.committed().Metadata, "the metadata is copied unchanged")
+	require.LessOrEqual(t, b.committed().At, a.committed().At-50, "the offset is translated")
+	t.Logf("offset %d on A is %d on B", a.committed().At, b.committed().At)
+
+	// No scheduler on A sees these.
+	outage := time.Now()
+	unsent := a.produce(slices.Concat(payments("missed", 5, 0), payments("future", 5, 8*time.Second))...)
+	originals, mirrored := a.arrived("delay", 461, patience), b.arrived("delay", 461, patience)
+	for i, r := range mirrored {
+		require.Equal(t, ms(originals[i]), ms(r), "a topic that MirrorMaker creates keeps timestamps, and so due times")
+	}
+	require.Greater(t, ms(b.arrived("restamped", 1, patience)[0]), ms(a.arrived("restamped", 1, patience)[0]), "LogAppendTime on B does not")
+	stopMirror()
+
+	require.Equal(t, "fail", b.check()[preflight.IDCommitTopic])
+
+	// A record that is due now follows whatever would be resent.
+	p = b.start()
+	p.awaitHeld()
+	fresh := b.produce(payments("fresh", 1, 0)...)
+	var shown []struct {
+		Held *struct {
+			DueBy time.Time `json:"due_by"`
+		}
+	}
+	require.Eventually(t, func() bool {
+		out, err := b.scheduler("offsets", "show", "--topic", source, "-o", "json").Output()
+		return err == nil && json.Unmarshal(out, &shown) == nil && shown[0].Held != nil
+	}, patience, 200*time.Millisecond, "the hold is not committed")
+	require.WithinRange(t, shown[0].Held.DueBy, outage, time.Now())
+	// On a slow machine a future record may have become overdue before the start.
+	future := slices.DeleteFunc(mirrored[456:], func(r *kgo.Record) bool { return ms(r)+8000 <= shown[0].Held.DueBy.UnixMilli() })
+	t.Logf("%d records were still in the future", len(future))
+	require.ElementsMatch(t, values(slices.Concat(fresh, future)), values(b.exactly("a", 1+len(future), patience, time.Second)))
+
+	p.stop()
+	p = b.start()
+	p.awaitHeld()
+	b.cli("offsets", "accept", "--yes", "--since", strconv.FormatInt(outage.UnixMilli(), 10))
+	p.awaitDegraded("held", false)
+	p.awaitPending(1, patience)
+	require.ElementsMatch(t, values(slices.Concat(fresh, unsent)), values(b.exactly("a", 11, patience, time.Second)))
+}
