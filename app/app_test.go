@@ -194,7 +194,7 @@ func TestAStopWaitsOnceForWhatIsNotAnswered(t *testing.T) {
 		b.CreateTopic(topic, 1, nil)
 	}
 	c := settings(t, b.Addrs()...)
-	c.Shutdown.DrainTimeout = 6 * time.Second
+	c.Shutdown.DrainTimeout = 12 * time.Second // A second wait is far more than a busy machine adds.
 	core, logs := observer.New(zap.WarnLevel)
 	r := runWith(t, c, zap.New(core))
 	r.awaitReady()

@@ -35,6 +35,9 @@ func TestSizeClassesAreThoseOfTheRunningGo(t *testing.T) {
 // Whatever the due times, the records of an index never take more than they are
 // charged, not counting their share of the completed set, which is kept elsewhere.
 func TestRecordsNeverTakeMoreThanTheirCost(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	r := rand.New(rand.NewPCG(1, 2))
 	cases := map[string]func(i int64) int64{
 		"one instant":               func(int64) int64 { return t0 },

@@ -183,6 +183,9 @@ func TestClearForgetsEverything(t *testing.T) {
 // A burst must not be paid for until the process ends, nor a record that has left
 // until its second has.
 func TestMemoryGoesAsRecordsLeave(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	const n = 200_000
 	for _, spread := range []int64{1, 1000, 1000 * n} {
 		before := heapBytes()

@@ -70,6 +70,9 @@ func TestASecondThatIsBeingDrainedIsNeverSpilled(t *testing.T) {
 // A burst gives up about what is needed, from its end, and no pass over all of it is made
 // for each of many small needs.
 func TestABurstIsSpilledInPieces(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	t.Parallel()
 	const n = 100_000
 	for _, spread := range []int64{1, 1000} {

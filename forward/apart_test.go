@@ -105,6 +105,9 @@ func TestPartitionsToldApartAreBounded(t *testing.T) {
 }
 
 func TestOrderIsKeptWhilePartitionsComeAndGo(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

@@ -34,6 +34,9 @@ func writeAll(t *testing.T, w *Writer, records []delay.Outgoing) map[any]Written
 }
 
 func TestAWriterTellsWhereEachRecordIs(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		const n = 3000
 		began := time.Now().UnixMilli() - n

@@ -40,6 +40,9 @@ const callerRecords = 1 << 20
 // Callers hand over their records one after the other, each to two topics and with its
 // offset, and again what comes back, while the cluster is hurt.
 func TestTransactionsAreWholeUnderRandomFaults(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	t.Parallel()
 	seed := *randomSeed
 	if seed == 0 {

@@ -21,6 +21,9 @@ func TestStructuresHaveTheSizesThatAreCounted(t *testing.T) {
 
 // What a tracker says that it takes is what it takes, within a quarter.
 func TestBytesFollowWhatATrackerTakes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	const n = 2_000_000
 	cases := []struct {
 		name string

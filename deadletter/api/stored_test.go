@@ -90,6 +90,9 @@ func (calm) Close(context.Context) error                                   { ret
 var random = regexp.MustCompile(`20260308-1200-[a-z0-9]{5}`)
 
 func TestTheDeskOfProductionIsTheSameOverHTTP(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	for name, ask := range behaviours {
 		if name == "a record gone" {
 			continue // it has none

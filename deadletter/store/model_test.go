@@ -150,6 +150,9 @@ func randomFilter(r *rand.Rand, replays int) deadletter.Filter {
 }
 
 func TestStoreDoesWhatTheModelDoes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	each(t, func(t *testing.T, d site) {
 		seed := uint64(time.Now().UnixNano())
 		t.Logf("seed %d", seed)

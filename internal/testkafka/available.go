@@ -19,11 +19,11 @@ func Available() (ok bool, why string) {
 
 // startable says whether this machine can start that version.
 func startable(version string) (ok bool, why string) {
-	if short() {
-		return false, "-short uses no Apache Kafka: run make test-integration"
-	}
 	if _, err := exec.LookPath(javaPath()); err != nil {
 		return false, "there is no Java on this machine to run Apache Kafka on"
+	}
+	if short() {
+		return false, "-short uses no Apache Kafka: run make test-integration"
 	}
 	if cached(version) {
 		return true, ""

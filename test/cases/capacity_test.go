@@ -129,8 +129,8 @@ func TestBudgetTooSmallToWorkIsRefusedWithTheLeastThatWouldDo(t *testing.T) {
 	tiny := "memory:\n  budget: 1MiB\n  max_in_flight: 256KiB"
 	p := w.startUnready(tiny)
 	select {
-	case err := <-p.done:
-		require.Error(t, err, "the exit code")
+	case <-p.Done():
+		require.Error(t, p.Wait(), "the exit code")
 	case <-time.After(patience):
 		require.Fail(t, "it runs", "with %s", tiny)
 	}

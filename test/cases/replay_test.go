@@ -33,8 +33,8 @@ func TestChaosKilledReplaysNeitherRepeatNorSkip(t *testing.T) {
 		select {
 		case <-time.After(time.Duration(rand.IntN(1000)) * time.Millisecond):
 			p.kill()
-		case err := <-p.done:
-			require.NoError(t, err)
+		case <-p.Done():
+			require.NoError(t, p.Wait())
 		}
 		d.silence()
 	}
@@ -63,7 +63,7 @@ func TestTwoOperatorsDoNotSendTheSameDeadLetters(t *testing.T) {
 	out, err := d.command("replay", d.topic("pay-dlq"), "--yes", "--again").CombinedOutput()
 	require.Error(t, err)
 	require.Contains(t, string(out), deadletter.ErrRunning.Error())
-	require.NoError(t, <-first.done)
+	require.NoError(t, first.Wait())
 	d.requireOnce("pay", 2000)
 }
 

@@ -113,7 +113,6 @@ type process struct {
 	*testproc.Process
 	w      *world
 	cmd    *exec.Cmd
-	done   chan error
 	listen string
 	log    string
 }
@@ -141,9 +140,7 @@ func (w *world) startUnready(extra ...string) *process {
 func (w *world) launch(cmd *exec.Cmd) *process {
 	w.t.Helper()
 	child := testproc.Run(w.t, cmd)
-	p := &process{Process: child, w: w, cmd: cmd, log: child.Log(), done: make(chan error, 1)}
-	go func() { p.done <- child.Wait() }()
-	return p
+	return &process{Process: child, w: w, cmd: cmd, log: child.Log()}
 }
 
 // config has the sections that every case needs; extra sections are appended, so they
