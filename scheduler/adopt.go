@@ -22,6 +22,7 @@ type candidacy struct {
 	from int64 // offset of the first record, or the position while there is none; -1: nothing was read
 	seen int   // records that are not meant for us
 	over bool  // nothing more is read: another program's
+	done bool  // all that the log held at the claim was examined, or enough of it
 
 	rules *delay.Rules
 }
@@ -52,12 +53,13 @@ func (c *candidacy) ours(b *Batch) bool {
 
 // passed says that the partition was looked at and has nothing of ours so far: nothing of
 // it is pending, and it may stay so for good.
-func (c *candidacy) passed() bool { return c.open && c.from >= 0 }
+func (c *candidacy) passed() bool { return c.open && c.done }
 
 // examine looks at a batch of a candidate and says whether it may be taken in.
 func (p *partition) examine(b *Batch) bool {
 	c := &p.candidate
 	if !c.ours(b) {
+		c.done = c.done || c.seen >= adoptAfter || b.Next >= min(p.rebuild.target, b.LogEnd)
 		if c.seen >= adoptAfter && !c.over {
 			c.over = true
 			p.stream.Close()

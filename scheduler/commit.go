@@ -91,7 +91,7 @@ func (p *partition) mayCommit() bool {
 // nothing from the start, so that is decided first (holdStart).
 func (p *partition) worthTelling() bool {
 	read := p.started && (p.known || p.tracker.Next() >= p.rebuild.target)
-	return read || p.claim.Committed >= 0 || p.candidate.open && p.candidate.from >= 0
+	return read || p.claim.Committed >= 0 || p.candidate.passed()
 }
 
 func (p *partition) commit(boot time.Duration) {

@@ -195,3 +195,22 @@ func TestCandidateCommitsPastAbortedTransactions(t *testing.T) {
 		require.Equal(t, offset.Candidate, metadata)
 	})
 }
+
+// A candidate's commit tells the next owner that the group has not lost its commits.
+func TestCrashWhileAnOldLogIsAdoptedStillHoldsIt(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *workbench) {
+		w.candidate = true
+		w.oldLog()
+		w.topic.cut(1) // The first batch then has no record.
+		w.after(time.Minute)
+		w.start()
+		w.crash()
+		if committed, _, _ := w.group.committed(); committed >= 0 {
+			w.group.keptFor = 0
+		}
+		w.start()
+		w.after(time.Second)
+		require.Empty(t, w.offsets())
+		require.NotNil(t, w.held())
+	})
+}
