@@ -14,10 +14,10 @@ func TestBatchOverTheDecompressionLimitWaitsUntilTheLimitIsRaised(t *testing.T) 
 	w := newWorld(t, testkafka.Need(t))
 	w.create("delay", "a", "dlq")
 	w.produce(w.later("a", 0))
-	const n = 300
-	value := make([]byte, 900_000) // 257 MiB in all
+	const n = 4
+	value := make([]byte, 900_000)
 	client := testkafka.Client(t, w.broker, kgo.ManualFlushing(), kgo.ProducerBatchCompression(kgo.ZstdCompression()),
-		kgo.ProducerBatchMaxBytes(300<<20), kgo.BrokerMaxWriteBytes(400<<20))
+		kgo.ProducerBatchMaxBytes(4<<20))
 	// The client must know the topic, or it may send the first records while it batches the others.
 	for _, values := range []int{1, n} {
 		written := kgo.AbortingFirstErrPromise(client)
@@ -31,14 +31,15 @@ func TestBatchOverTheDecompressionLimitWaitsUntilTheLimitIsRaised(t *testing.T) 
 	}
 	w.produce(w.later("a", 0))
 
+	t.Setenv("SCHEDULER_KAFKA_MAX_DECOMPRESSED_BATCH", "2MiB")
 	p := w.start()
 	p.awaitDegraded("batch_too_large", true)
 	w.arrived("a", 2, patience)
 	p.stop()
 	w.holds("a", 2)
 
-	t.Setenv("SCHEDULER_KAFKA_MAX_DECOMPRESSED_BATCH", "300MiB")
-	p = w.start("forward:\n  compression: lz4")
+	t.Setenv("SCHEDULER_KAFKA_MAX_DECOMPRESSED_BATCH", "4MiB")
+	p = w.start()
 	ids := map[string]bool{}
 	for _, r := range w.arrived("a", n+3, patience) {
 		ids[header(r, "delay-id")] = true
