@@ -70,8 +70,14 @@ func TestMirrorMakerFailoverResendsNothingUnasked(t *testing.T) {
 
 	// No scheduler on A sees these.
 	outage := time.Now()
+	txn := testkafka.Client(t, a.broker, kgo.TransactionalID(a.name))
+	require.NoError(t, txn.BeginTransaction())
+	require.NoError(t, txn.ProduceSync(t.Context(), payments("aborted", 1, 0)...).FirstErr())
+	require.NoError(t, txn.EndTransaction(t.Context(), kgo.TryAbort))
 	unsent := a.produce(slices.Concat(payments("missed", 5, 0), payments("future", 5, 8*time.Second))...)
-	originals, mirrored := a.arrived("delay", 461, patience), b.arrived("delay", 461, patience)
+	originals := testkafka.ReadAll(t, a.broker, source, 461, patience, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	mirrored := b.arrived("delay", 461, patience)
+	require.Equal(t, values(originals), values(mirrored))
 	for i, r := range mirrored {
 		require.Equal(t, ms(originals[i]), ms(r), "a topic that MirrorMaker creates keeps timestamps, and so due times")
 	}
