@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
 
@@ -104,15 +105,15 @@ func (p *reading) read(ctx context.Context) error {
 		return err
 	}
 	log := Log{Cluster: cluster, TopicID: p.claim.TopicID, Topic: p.claim.Topic, Partition: p.claim.Partition}
-	at, err := p.r.in.Next(ctx, log)
+	at, err := p.position(ctx, log)
 	if note(&p.r.asking, err) != nil {
 		if !away(err) { // else the Reader says so, once for all partitions
 			p.tell(fmt.Errorf("ask the incident store where to read on: %w", err))
 		}
 		return err
 	}
-	p.stored.Store(at)
-	p.next.Store(at)
+	p.stored.Store(at.Next)
+	p.next.Store(at.Next)
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	s := &stretch{reading: p, log: log, end: end, history: -1}
@@ -122,7 +123,7 @@ func (p *reading) read(ctx context.Context) error {
 			return err
 		}
 	}
-	stream := p.r.logs.OpenLog(log.Topic, log.Partition, log.TopicID, at)
+	stream := p.open(log, at)
 	defer stream.Close()
 	for {
 		select {
@@ -134,6 +135,21 @@ func (p *reading) read(ctx context.Context) error {
 			return context.Cause(ctx)
 		}
 	}
+}
+
+func (p *reading) position(ctx context.Context, log Log) (offset.Position, error) {
+	if in, ok := p.r.in.(EpochIntake); ok {
+		return in.Reached(ctx, log)
+	}
+	next, err := p.r.in.Next(ctx, log)
+	return offset.Position{Next: next}, err
+}
+
+func (p *reading) open(log Log, at offset.Position) scheduler.Stream {
+	if logs, ok := p.r.logs.(scheduler.Resumer); ok && at.Next > 0 {
+		return logs.Resume(log.Topic, log.Partition, log.TopicID, at.Next, at)
+	}
+	return p.r.logs.OpenLog(log.Topic, log.Partition, log.TopicID, at.Next)
 }
 
 // take makes incidents of a batch and puts them on the tray, piece by piece.
@@ -156,7 +172,7 @@ func (p *reading) take(ctx context.Context, s *stretch, b *scheduler.Batch) erro
 	for records := b.Records; ; lost = 0 {
 		piece := records[:min(len(records), pieceSize)]
 		records = records[len(piece):]
-		page := Page{Log: s.log, From: from, Next: b.Next, Lost: lost, History: s.history}
+		page := Page{Log: s.log, From: from, Next: b.Next, Lost: lost, History: s.history, Epoch: b.Reached.Epoch}
 		if len(records) > 0 {
 			page.Next = piece[len(piece)-1].Offset + 1
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/offset"
 )
 
 // How a store refuses.
@@ -39,6 +40,8 @@ type Page struct {
 	// History is where the partition ended when the reader started. A store keeps the first value
 	// it gets: records below it arrived at an unknown time before the store followed the partition.
 	History int64
+	// Epoch is the leader epoch at Next, as in offset.Position.
+	Epoch offset.Epoch
 }
 
 // News is what pages did to a group.
@@ -60,6 +63,13 @@ type Intake interface {
 	// Expire deletes up to most incidents that arrived before a time and are not taken by a
 	// replay that runs, and groups that have none left, and says how many incidents.
 	Expire(ctx context.Context, before time.Time, most int) (int, error)
+}
+
+// EpochIntake is an Intake that keeps Page.Epoch, so that a reader detects a truncation that
+// happened while it was stopped.
+type EpochIntake interface {
+	// Reached is Next with its leader epoch.
+	Reached(ctx context.Context, log Log) (offset.Position, error)
 }
 
 // Order is how a listing is paged: newest first, those after a cursor.

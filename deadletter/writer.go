@@ -70,7 +70,7 @@ func (t *tray) add(next *sheet) {
 			break
 		}
 		s.page.Incidents = append(s.page.Incidents, next.page.Incidents...)
-		s.page.Next = next.page.Next
+		s.page.Next, s.page.Epoch = next.page.Next, next.page.Epoch
 		s.page.Lost += next.page.Lost
 		s.room += next.room
 		return

@@ -20,6 +20,20 @@ func (s *Store) Next(ctx context.Context, log deadletter.Log) (next int64, err e
 	return next, err
 }
 
+// Reached implements deadletter.EpochIntake.
+func (s *Store) Reached(ctx context.Context, log deadletter.Log) (at offset.Position, err error) {
+	err = s.read(ctx, "look up how far a partition was read", func(t *txn) error {
+		id, next, err := position(ctx, t, log)
+		epoch := int32(-1)
+		if err == nil && id != 0 {
+			err = one(ctx, t, sqlf("select case when epoch_at = next then epoch else -1 end from log where id = ?", id), &epoch)
+		}
+		at = offset.Position{Next: next, Epoch: offset.EpochOf(epoch)}
+		return err
+	})
+	return at, err
+}
+
 // ReadTopics implements deadletter.Catalog.
 func (s *Store) ReadTopics(ctx context.Context) (topics []string, err error) {
 	err = s.read(ctx, "list the topics that were read", func(t *txn) error {
@@ -88,12 +102,12 @@ func turn(ctx context.Context, t *txn, p *deadletter.Page) ([]*corpse, error) {
 	}
 	history := p.History
 	if id == 0 {
-		err = one(ctx, t, sqlf("insert into log (cluster, topic_id, topic, partition, next, lost, history) values (?, ?, ?, ?, ?, ?, ?) returning id",
-			clean(p.Log.Cluster), p.Log.TopicID[:], clean(p.Log.Topic), p.Log.Partition, p.Next, p.Lost, history), &id)
+		err = one(ctx, t, sqlf("insert into log (cluster, topic_id, topic, partition, next, lost, history, epoch, epoch_at) values (?, ?, ?, ?, ?, ?, ?, ?, ?) returning id",
+			clean(p.Log.Cluster), p.Log.TopicID[:], clean(p.Log.Topic), p.Log.Partition, p.Next, p.Lost, history, p.Epoch.Number(), p.Next), &id)
 	} else {
-		err = one(ctx, t, sqlf("update log set next = ?, lost = lost + ?, history = coalesce(history, ?),"+
+		err = one(ctx, t, sqlf("update log set next = ?, lost = lost + ?, history = coalesce(history, ?), epoch = ?, epoch_at = ?,"+
 			" topic_id = coalesce(nullif(topic_id, ?), ?) where id = ? returning history",
-			p.Next, p.Lost, history, new(offset.TopicID)[:], p.Log.TopicID[:], id), &history)
+			p.Next, p.Lost, history, p.Epoch.Number(), p.Next, new(offset.TopicID)[:], p.Log.TopicID[:], id), &history)
 	}
 	if err == nil && p.Next < p.From {
 		err = cut(ctx, t, id, p.Next)

@@ -9,10 +9,12 @@ import (
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
+	"delay-scheduler/offset"
 )
 
 const downToSchema2 = `drop table run; drop index incident_arrived; alter table incident drop column arrived;
 	alter table log drop column history; alter table branch drop column target; alter table branch drop column doubt;
+	alter table log drop column epoch; alter table log drop column epoch_at;
 	alter table replay drop column traced; alter table replay drop column unlinked; delete from version where version_id = 3`
 
 func TestSchema2IsMigratedWhole(t *testing.T) {
@@ -45,6 +47,25 @@ func TestSchema2IsMigratedWhole(t *testing.T) {
 		purged, err := s.Expire(ctx, start.Add(time.Hour), 10)
 		require.NoError(t, err)
 		require.Equal(t, 6, purged)
+	})
+}
+
+func TestEpochIsVoidOnceAnOlderVersionMovesThePosition(t *testing.T) {
+	each(t, func(t *testing.T, d site) {
+		s, log := d.open(t), logOf("a-dlq", 0)
+		reached := func() offset.Position {
+			at, err := s.Reached(t.Context(), log)
+			require.NoError(t, err)
+			return at
+		}
+		for _, at := range []offset.Position{{Next: 5, Epoch: offset.EpochOf(0)}, {Next: 9, Epoch: offset.EpochOf(2)}} {
+			_, err := s.Add(t.Context(), []deadletter.Page{{Log: log, From: reached().Next, Next: at.Next, Epoch: at.Epoch}})
+			require.NoError(t, err)
+			require.Equal(t, at, reached())
+		}
+		_, err := s.db.ExecContext(t.Context(), "update log set next = 20")
+		require.NoError(t, err)
+		require.Equal(t, offset.Position{Next: 20}, reached())
 	})
 }
 

@@ -9,6 +9,10 @@ create index incident_arrived on incident ((coalesce(arrived, died)));
 -- Offsets below this were in the partition before the store followed it; null: not known yet.
 alter table log add column history bigint;
 
+-- The leader epoch at offset epoch_at. It is void once version 2 has moved next without it.
+alter table log add column epoch integer not null default -1;
+alter table log add column epoch_at bigint not null default -1;
+
 -- See delay.Route. A null target was stored by version 2, which did not record it.
 alter table branch add column target text;
 alter table branch add column doubt text not null default '';
