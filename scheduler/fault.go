@@ -15,6 +15,6 @@ var (
 
 func init() {
 	if os.Getenv("SCHEDULER_FAULT") == "early" {
-		faultEarly = 3000 // more than a busy machine adds, so that the checker always sees it
+		faultEarly = 600_000 // more than a busy machine adds, so that the checker always sees it
 	}
 }

@@ -69,16 +69,16 @@ func TestDeliberateFaultsAreCaught(t *testing.T) {
 		args   []string
 		caught func(v Verdict) int
 	}{
-		"early":                {"1", []string{"-n", "3000", "-config", `forward:\n  linger: 0s`}, func(v Verdict) int { return v.Early }},
-		"commit-before-ack":    {"2", []string{"-kill", "6", "-delay", "15s", "-n", "3000", "-procs", "1", "-commit-interval", "100ms", "-config", `forward:\n  linger: 1s`}, func(v Verdict) int { return v.Lost }},
-		"ignore-completed-set": {"3", []string{"-term", "2"}, func(v Verdict) int { return v.Forbidden }},
+		"early":                {"1", []string{"-delay", "5m"}, func(v Verdict) int { return v.Early }},
+		"commit-before-ack":    {"2", []string{"-kill", "6", "-delay", "15s", "-grace", "8s", "-commit-interval", "100ms", "-config", `forward:\n  linger: 1s`}, func(v Verdict) int { return v.Lost }},
+		"ignore-completed-set": {"3", []string{"-term", "2", "-pin"}, func(v Verdict) int { return v.Forbidden }},
 		"drop-header":          {"4", nil, func(v Verdict) int { return v.Changed }},
 	}
 	for name, f := range faults {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			// The seed fixes the moments of the kills and stops.
-			args := append([]string{"-fault", name, "-seed", f.seed, "-n", "20000", "-delay", "6s", "-procs", "2", "-grace", "8s"}, f.args...)
+			args := append([]string{"-fault", name, "-seed", f.seed, "-n", "3000", "-delay", "6s", "-procs", "1", "-parts", "1", "-targets", "1"}, f.args...)
 			v := checked(t, testkafka.Need(t), testproc.Program(t, "cmd/scheduler", "fault"), args...)
 			require.Positive(t, f.caught(v), "the fault was not seen")
 		})

@@ -34,6 +34,7 @@ type options struct {
 	fault                 string // for a build with deliberate faults
 	resident              int    // MiB that a process may have; 0: not judged
 	used                  string // a counter that has to have counted
+	pin                   bool
 }
 
 func parse(args []string) (options, error) {
@@ -56,6 +57,7 @@ func parse(args []string) (options, error) {
 	f.DurationVar(&o.sessionTimeout, "session-timeout", 10*time.Second, "group.session_timeout of the scheduler")
 	f.DurationVar(&o.pause, "pause", 0, "how long a stopped process stays away")
 	f.StringVar(&o.extra, "config", "", "YAML appended to the configuration")
+	f.BoolVar(&o.pin, "pin", false, "first write a record that stays pending, so that one partition depends on its completed set")
 	f.BoolVar(&o.static, "static", true, "give each process a group.instance_id")
 	f.StringVar(&o.fault, "fault", "", "SCHEDULER_FAULT of a scheduler built with -tags fault")
 	f.IntVar(&o.resident, "rss", 0, "MiB that a process may have resident, 0: as many as it likes (Linux)")

@@ -110,8 +110,15 @@ func (r *run) weigh(v *Verdict) {
 func (r *run) carryOut(ctx context.Context) (Verdict, error) {
 	produced := make(chan error, 1)
 	go func() { produced <- r.produce(ctx) }()
+	r.awaitDelivery(ctx)
 	if err := r.disturb(ctx); err != nil {
 		return Verdict{}, err
+	}
+	// The last process to restart must get its chance to repeat records.
+	for _, p := range r.procs {
+		if err := p.ready(ctx); err != nil {
+			return Verdict{}, err
+		}
 	}
 	if err := <-produced; err != nil {
 		return Verdict{}, fmt.Errorf("produce: %w", err)
@@ -146,6 +153,14 @@ func (r *run) createTopics(ctx context.Context) error {
 // produce writes the records. What is expected of them is read back from the topic,
 // so nothing is kept here.
 func (r *run) produce(ctx context.Context) error {
+	if r.o.pin {
+		pin := &kgo.Record{Topic: r.source(), Headers: []kgo.RecordHeader{
+			{Key: "target-topic", Value: []byte(r.target(0))}, {Key: "delay-ms", Value: []byte("86400000")},
+		}}
+		if err := r.client.ProduceSync(ctx, pin).FirstErr(); err != nil {
+			return err
+		}
+	}
 	rnd := rand.New(rand.NewPCG(r.o.seed, 2))
 	began := time.Now()
 	var wg sync.WaitGroup
@@ -191,6 +206,16 @@ func (r *run) record(rnd *rand.Rand, n int) *kgo.Record {
 		rec.Key = []byte{}
 	}
 	return rec
+}
+
+// awaitDelivery waits for the first record on a target. On a slow broker every kill might
+// otherwise come before anything was sent.
+func (r *run) awaitDelivery(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, r.o.delay+r.o.grace)
+	defer cancel()
+	seen := false
+	// If none arrives, the verdict counts them as lost.
+	_ = r.consume(ctx, r.targets(), func(*kgo.Record) { seen = true }, func() bool { return seen })
 }
 
 // disturb kills and stops processes at random moments and starts them again.
@@ -270,7 +295,7 @@ func (r *run) readTargets(ctx context.Context, want map[int]asked) (map[int][]ar
 			got[n] = append(got[n], arrived{rec.Topic, rec.Partition, rec.Offset, rec.Timestamp.UnixMilli(), rec})
 		}
 	}, func() bool {
-		return len(got) == len(want) && time.Since(quiet) > 4*time.Second && time.Now().UnixMilli() > last+2000
+		return len(got) == len(want) && time.Since(quiet) > 4*time.Second
 	})
 	if err != nil && !errors.Is(err, context.DeadlineExceeded) {
 		return nil, fmt.Errorf("read the targets: %w", err)
