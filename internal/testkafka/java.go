@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"delay-scheduler/internal/testproc"
 )
 
 // javaPath is the JVM that brokers run on.
@@ -114,7 +116,7 @@ func (d *distribution) archiveClasses() error {
 			"-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dlog4j2.configurationFile=" + loggingFile,
 		}
 		var err error
-		n.process, err = startProcess(d.command(flags, "kafka.Kafka", n.propertiesFile()), n.outputFile())
+		n.process, err = testproc.Start(d.command(flags, "kafka.Kafka", n.propertiesFile()), n.outputFile())
 		return err
 	})
 	if err != nil {

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/internal/testproc"
 )
 
 // mirrorVersion is independent of the brokers' version: MirrorMaker is a client.
@@ -57,7 +59,7 @@ func Mirror(t testing.TB, a, b Endpoint, properties ...string) (stop func()) {
 	cmd.Dir = dir
 	n := &node{dir: dir}
 	var err error
-	n.process, err = startProcess(cmd, n.outputFile())
+	n.process, err = testproc.Start(cmd, n.outputFile())
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		n.kill()

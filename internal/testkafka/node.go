@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"delay-scheduler/internal/port"
+	"delay-scheduler/internal/testproc"
 )
 
 // node is one broker of a Server: its addresses and data, and the JVM that serves them,
@@ -21,8 +22,8 @@ type node struct {
 	client, internal, controller string            // host:port
 	others                       map[string]string // host:port of further listeners of clients, by name
 	dir                          string
-	proxy                        *Proxy   // nil without WithProxy
-	process                      *process // nil before the first start
+	proxy                        *Proxy            // nil without WithProxy
+	process                      *testproc.Process // nil before the first start
 	frozen                       atomic.Bool
 }
 
@@ -96,28 +97,28 @@ func (n *node) properties(s settings, secrets *secrets, all []*node) (string, er
 
 func (n *node) start(d *distribution, s settings) error {
 	var err error
-	n.process, err = startProcess(d.java(s, "kafka.Kafka", n.propertiesFile()), n.outputFile())
+	n.process, err = testproc.Start(d.java(s, "kafka.Kafka", n.propertiesFile()), n.outputFile())
 	return err
 }
 
-func (n *node) running() bool { return n.process != nil && n.process.running() }
+func (n *node) running() bool { return n.process != nil && n.process.Running() }
 
 // alive says whether the node can answer.
 func (n *node) alive() bool { return n.running() && !n.frozen.Load() }
 
 func (n *node) freeze() {
 	n.frozen.Store(true)
-	n.process.signal(syscall.SIGSTOP)
+	n.process.Signal(syscall.SIGSTOP)
 }
 
 func (n *node) thaw() {
-	n.process.signal(syscall.SIGCONT)
+	n.process.Signal(syscall.SIGCONT)
 	n.frozen.Store(false)
 }
 
 func (n *node) kill() {
 	if n.process != nil {
-		n.process.kill()
+		n.process.Kill()
 	}
 	n.frozen.Store(false)
 }
@@ -130,9 +131,9 @@ func (n *node) terminate(patience time.Duration) error {
 	if !n.running() {
 		return nil
 	}
-	n.process.signal(syscall.SIGTERM)
+	n.process.Signal(syscall.SIGTERM)
 	select {
-	case <-n.process.exited:
+	case <-n.process.Done():
 		return nil
 	case <-time.After(patience):
 		n.kill()

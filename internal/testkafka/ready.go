@@ -42,7 +42,7 @@ func (s *Server) nodeReady(ctx context.Context, n *node) error {
 			return nil
 		}
 		select {
-		case <-n.process.exited:
+		case <-n.process.Done():
 			return errors.New("it has ended")
 		case <-ctx.Done():
 			return fmt.Errorf("not ready after %v: %w", startPatience, err)
