@@ -95,7 +95,7 @@ func (j *judge) timestamp(s *Source) {
 		j.add(IDTimestamp, Pass, s.Name, "delays count from the broker's clock", "")
 		return
 	}
-	j.add(IDTimestamp, Warn, s.Name, fmt.Sprintf("%s is %s: delays count from each producer's clock", keyTimestamp, orUnset(s.Configs[keyTimestamp])), alter(s.Name, keyTimestamp, "LogAppendTime"))
+	j.add(IDTimestamp, Warn, s.Name, fmt.Sprintf("%s is %s: delays count from each producer's clock (keep it while a mirror writes to the topic)", keyTimestamp, orUnset(s.Configs[keyTimestamp])), alter(s.Name, keyTimestamp, "LogAppendTime"))
 }
 
 func (j *judge) cleanup(t *Topic) {
