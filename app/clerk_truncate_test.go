@@ -29,9 +29,7 @@ func TestDeadLettersOfALogTruncatedWhileStoppedAreRead(t *testing.T) {
 	r.stop()
 	require.NoError(t, r.ended())
 
-	b.Kill(0)
-	b.TruncateLog(0, "a-dlq", 0, 50)
-	b.Restart(0)
+	b.TruncateLogs(map[string]int64{"a-dlq": 50})
 	write("new", 80)
 	r = runDesk(t, c)
 	r.awaitDead(130)

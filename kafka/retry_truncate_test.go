@@ -68,11 +68,11 @@ func TestRetryConsumerHandlesNewRecordsOfATruncatedLog(t *testing.T) {
 		}
 	}
 	dialer.off.Store(true)
-	cluster.Kill(0)
+	ends := map[string]int64{}
 	for _, c := range cases {
-		cluster.TruncateLog(0, c.o.Topics[0], 0, 50)
+		ends[c.o.Topics[0]] = 50
 	}
-	cluster.Restart(0)
+	cluster.TruncateLogs(ends)
 	for _, c := range cases {
 		testkafka.Produce(t, cluster, values(c.o.Topics[0], 100, 100+c.fresh)...)
 	}

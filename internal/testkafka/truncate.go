@@ -1,22 +1,58 @@
 package testkafka
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TruncateLog removes a partition's records from an offset on, as a power failure may. The
-// node must have been killed, and a batch of the first segment must begin at that offset.
-func (c *Cluster) TruncateLog(node int32, topic string, partition int32, end int64) {
+// TruncateLogs restarts a single-node cluster with partition 0 of each topic truncated at an
+// offset, and under a new leader epoch, as after an unclean election. A batch of the first
+// segment must begin at each offset.
+func (c *Cluster) TruncateLogs(ends map[string]int64) {
+	c.t.Helper()
+	topics := slices.Collect(maps.Keys(ends))
+	before := c.leaderEpoch(topics[0])
+	c.Kill(0)
+	for topic, end := range ends {
+		c.truncateLog(topic, end)
+	}
+	c.Restart(0)
+	if c.leaderEpoch(topics[0]) == before {
+		// On Kafka 3.9 a node that is its own controller keeps its epoch through a crash.
+		c.t.Logf("the leader epoch is still %d: forcing an election", before)
+		c.Terminate(0)
+		c.Restart(0)
+	}
+	require.Greater(c.t, c.leaderEpoch(topics[0]), before)
+}
+
+// leaderEpoch waits until partition 0 has a leader and returns its epoch.
+func (c *Cluster) leaderEpoch(topic string) int32 {
+	c.t.Helper()
+	var epoch int32
+	c.ask(func(ctx context.Context, a *admin) error {
+		return a.await(ctx, topic, func(seen kmsg.MetadataResponseTopic) bool {
+			return slices.ContainsFunc(seen.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
+				epoch = p.LeaderEpoch
+				return p.Partition == 0 && p.Leader >= 0
+			})
+		})
+	})
+	return epoch
+}
+
+func (c *Cluster) truncateLog(topic string, end int64) {
 	c.t.Helper()
 	const header = 8 + 4 // base offset and length
-	n := c.node(node)
-	require.False(c.t, n.running(), "kill node %d first", node)
-	file := filepath.Join(n.dataDir(), fmt.Sprintf("%s-%d", topic, partition), "00000000000000000000.log")
+	file := filepath.Join(c.node(0).dataDir(), topic+"-0", "00000000000000000000.log")
 	log, err := os.ReadFile(file)
 	require.NoError(c.t, err)
 	for at := 0; at+header <= len(log); at += header + int(binary.BigEndian.Uint32(log[at+8:])) {
@@ -25,5 +61,5 @@ func (c *Cluster) TruncateLog(node int32, topic string, partition int32, end int
 			return
 		}
 	}
-	require.FailNow(c.t, fmt.Sprintf("no batch of %s/%d begins at offset %d", topic, partition, end))
+	require.FailNow(c.t, fmt.Sprintf("no batch of %s/0 begins at offset %d", topic, end))
 }

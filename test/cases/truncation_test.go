@@ -80,11 +80,11 @@ func TestNewRecordsOfATruncatedLogAreDelivered(t *testing.T) {
 			c.p.stop()
 		}
 	}
-	cluster.Kill(0)
+	ends := map[string]int64{}
 	for _, c := range cases {
-		cluster.TruncateLog(0, c.w.topic("delay"), 0, int64(c.pending+c.done))
+		ends[c.w.topic("delay")] = int64(c.pending + c.done)
 	}
-	cluster.Restart(0)
+	cluster.TruncateLogs(ends)
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
