@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -296,8 +297,11 @@ func (f *replayFlags) watched(ctx, hurry context.Context, stderr io.Writer,
 	bar := newReplayBar(stderr)
 	seen := make(chan deadletter.Replay, 1)
 	ended := make(chan end, 1)
+	var last atomic.Pointer[deadletter.Replay] // seen may still be unread when the replay ends
+	last.Store(&deadletter.Replay{})
 	go func() {
 		r, err := begin(ctx, func(r deadletter.Replay) {
+			last.Store(&r)
 			select {
 			case seen <- r:
 			default: // what comes next says more
@@ -305,20 +309,19 @@ func (f *replayFlags) watched(ctx, hurry context.Context, stderr io.Writer,
 		})
 		ended <- end{r, err}
 	}()
-	var last deadletter.Replay
 	for {
 		select {
-		case last = <-seen:
-			bar.show(last, time.Now())
+		case r := <-seen:
+			bar.show(r, time.Now())
 		case e := <-ended:
 			bar.clear()
 			if e.replay.ID == "" {
-				e.replay = last
+				e.replay = *last.Load()
 			}
 			return e.replay, e.err
 		case <-hurry.Done():
 			bar.clear()
-			return last, errors.New("stopped at once")
+			return *last.Load(), errors.New("stopped at once")
 		}
 	}
 }
