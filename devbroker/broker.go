@@ -21,6 +21,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap"
+
+	"delay-scheduler/internal/fakecluster"
 )
 
 // Notice is what has to be said wherever people meet the embedded broker.
@@ -67,13 +69,12 @@ type Options struct {
 
 // Broker is a running broker.
 type Broker struct {
-	cluster    *kfake.Cluster
+	cluster    *fakecluster.Cluster
 	addr       string
 	partitions int
 	lock       *dirLock // nil in memory
 	log        *zap.Logger
 
-	closing   chan struct{} // ends the topic creations that run inside a metadata request
 	closeOnce sync.Once
 }
 
@@ -89,14 +90,13 @@ func Start(o Options) (*Broker, error) {
 		addr:       listener.Addr().String(),
 		partitions: o.Partitions,
 		log:        o.Log.Named("devbroker"),
-		closing:    make(chan struct{}),
 	}
 	if o.DataDir != "" {
 		if b.lock, err = openDataDir(o.DataDir); err != nil {
 			return nil, errors.Join(err, listener.Close())
 		}
 	}
-	b.cluster, err = kfake.NewCluster(b.settings(o, listener)...)
+	b.cluster, err = fakecluster.New(b.settings(o, listener)...)
 	if err != nil {
 		err = fmt.Errorf("start the embedded broker%s: %w", in(o.DataDir), err)
 		return nil, errors.Join(err, ignoreClosed(listener.Close()), b.lock.release())
@@ -148,7 +148,6 @@ func (b *Broker) Addr() string { return b.addr }
 func (b *Broker) Close() error {
 	var err error
 	b.closeOnce.Do(func() {
-		close(b.closing)
 		b.cluster.Close()
 		err = b.lock.release()
 	})

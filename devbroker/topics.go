@@ -105,7 +105,7 @@ func (b *Broker) untilClose() (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(context.Background(), createTimeout)
 	go func() {
 		select {
-		case <-b.closing:
+		case <-b.cluster.Closing():
 			cancel()
 		case <-ctx.Done():
 		}

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -139,15 +140,16 @@ func TestRemoteReadsThatTimeOutAreReportedAndRetried(t *testing.T) {
 	}
 	t.Parallel()
 	recovered := make(chan struct{})
-	fake := fakeTiered(t, func(fake *testkafka.FakeCluster, _ time.Duration) (ok bool) {
+	fake := fakeTiered(t, func(fake *testkafka.FakeCluster, _ time.Duration) bool {
+		var ok atomic.Bool
 		fake.SleepControl(func() {
 			select {
 			case <-recovered:
-				ok = true
+				ok.Store(true)
 			case <-time.After(quietTime + quietTime/10): // the broker's own limit, remote.fetch.max.wait.ms
 			}
 		})
-		return ok
+		return ok.Load()
 	})
 	s := startFetcher(t, fake).Open(tieredTopic, 0, 0)
 	failed := batchUntil(t, s, nil, func(b scheduler.Batch) bool { return b.Err != nil })

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"delay-scheduler/internal/fakecluster"
 	"delay-scheduler/internal/port"
 )
 
@@ -27,7 +28,7 @@ const fakeSessionTimeout = 100 * time.Millisecond
 // It does not enforce the size of commit metadata, does not stamp records with its own
 // time (LogAppendTime), and does not replicate.
 type FakeCluster struct {
-	*kfake.Cluster
+	*fakecluster.Cluster
 	t       testing.TB
 	adm     *admin
 	proxies *proxies
@@ -42,7 +43,7 @@ func Fake(t testing.TB, opts ...kfake.Opt) *FakeCluster {
 		t.Skip(EnvOnlyReal + " is set")
 	}
 	fronts := &proxies{}
-	cluster, err := kfake.NewCluster(append([]kfake.Opt{
+	cluster, err := fakecluster.New(append([]kfake.Opt{
 		kfake.NumBrokers(1),
 		kfake.GroupMinSessionTimeout(fakeSessionTimeout),
 		kfake.ListenFn(fronts.listen),

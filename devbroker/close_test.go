@@ -1,0 +1,36 @@
+package devbroker
+
+import (
+	"net"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/goleak"
+)
+
+func TestCloseDuringTopicCreationLeavesNoGoroutine(t *testing.T) {
+	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
+	b, err := Start(Options{AutoCreateAlways: true})
+	require.NoError(t, err)
+	creating := make(chan struct{}, 1)
+	// Never answered, so each metadata request still waits at Close.
+	b.cluster.ControlKey(int16(kmsg.CreateTopics), func(kmsg.Request) (kmsg.Response, error, bool) {
+		b.cluster.KeepControl()
+		select {
+		case creating <- struct{}{}:
+		default:
+		}
+		return nil, nil, true
+	})
+	for _, topic := range []string{"a", "b", "c"} {
+		conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", b.Addr())
+		require.NoError(t, err)
+		req := &kmsg.MetadataRequest{Version: 1, Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
+		_, err = conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 0))
+		require.NoError(t, err)
+		<-creating
+		require.NoError(t, conn.Close())
+	}
+	require.NoError(t, b.Close())
+}
