@@ -12,18 +12,17 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"go.uber.org/goleak"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/port"
 	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/internal/testleak"
 )
 
 func TestMain(m *testing.M) {
-	// The client library starts this one and has no way to stop it.
-	goleak.VerifyTestMain(testkafka.Suite(m), goleak.IgnoreAnyFunction("github.com/rcrowley/go-metrics.(*meterArbiter).tick"))
+	testleak.Main(testkafka.Suite(m))
 }
 
 // patience is how long tests wait for what must happen. It is spent only on failure.

@@ -9,10 +9,11 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
+
+	"delay-scheduler/internal/testleak"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { testleak.Main(m) }
 
 func TestFlagsHaveTheDefaultsOfASeriousRun(t *testing.T) {
 	t.Setenv("TEST_KAFKA_BROKERS", "")

@@ -6,11 +6,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"go.uber.org/goleak"
+
+	"delay-scheduler/internal/testleak"
 )
 
 func TestCloseDuringTopicCreationLeavesNoGoroutine(t *testing.T) {
-	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
+	testleak.Check(t)
 	b, err := Start(Options{AutoCreateAlways: true})
 	require.NoError(t, err)
 	creating := make(chan struct{}, 1)

@@ -5,9 +5,8 @@ import (
 	"os"
 	"testing"
 
-	"go.uber.org/goleak"
-
 	"delay-scheduler/devbroker"
+	"delay-scheduler/internal/testleak"
 )
 
 // childDir makes this test binary a process that runs a broker on that directory until
@@ -19,7 +18,7 @@ func TestMain(m *testing.M) {
 		runChild(dir)
 		return
 	}
-	goleak.VerifyTestMain(m)
+	testleak.Main(m)
 }
 
 func runChild(dir string) {

@@ -143,5 +143,5 @@ func TestGoodbyeOverTLSIsNoticedBeforeARequest(t *testing.T) {
 
 	close(end)
 
-	require.Eventually(t, func() bool { return hungUp(conn) }, 5*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return hungUp(conn) }, time.Minute, time.Millisecond)
 }

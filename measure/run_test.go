@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,26 +12,17 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/internal/testleak"
 	"delay-scheduler/kafka"
 )
 
-// TestMain fails the package when a test leaves a goroutine behind. The metrics library
-// of the client has one that nothing can stop.
 func TestMain(m *testing.M) {
 	testkafka.Together(4)
-	code := testkafka.Main(m)
-	if code == 0 {
-		if err := goleak.Find(goleak.IgnoreTopFunction("github.com/rcrowley/go-metrics.(*meterArbiter).tick")); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			code = 1
-		}
-	}
-	os.Exit(code)
+	testleak.Main(testkafka.Suite(m))
 }
 
 // toy is the least scheduler there is, with faults on request.

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
 
 	"delay-scheduler/devbroker"
 	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/internal/testleak"
 )
 
 // asScheduler in the environment makes this test binary the scheduler, so that a test
@@ -30,8 +30,7 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	testkafka.Together(4)
-	// The client library starts this one and has no way to stop it.
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/rcrowley/go-metrics.(*meterArbiter).tick"))
+	testleak.Main(m)
 }
 
 // atMost is how long anything may take on a busy machine.

@@ -6,11 +6,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"go.uber.org/goleak"
+
+	"delay-scheduler/internal/testleak"
 )
 
 func TestFakeStoppedWithSleepingRequestsLeavesNoGoroutine(t *testing.T) {
-	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
+	testleak.Check(t)
 	release := make(chan struct{})
 	defer close(release)
 	t.Run("broker", func(t *testing.T) {

@@ -3,7 +3,7 @@ package testkafka
 import (
 	"testing"
 
-	"go.uber.org/goleak"
+	"delay-scheduler/internal/testleak"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(Suite(m)) }
+func TestMain(m *testing.M) { testleak.Main(Suite(m)) }

@@ -65,9 +65,9 @@ func stopShared() error {
 // Without it the broker is killed with the process, and its data stay until the next run.
 func Main(m *testing.M) int { return Suite(m).Run() }
 
-// Suite is Main for goleak, which runs the tests itself:
+// Suite is Main for testleak, which runs the tests itself:
 //
-//	func TestMain(m *testing.M) { goleak.VerifyTestMain(testkafka.Suite(m)) }
+//	func TestMain(m *testing.M) { testleak.Main(testkafka.Suite(m)) }
 func Suite(m *testing.M) interface{ Run() int } { return suite{m} }
 
 // Together lets so many tests run at a time that call t.Parallel, unless -parallel says

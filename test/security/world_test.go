@@ -16,18 +16,17 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"go.uber.org/goleak"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
 	"delay-scheduler/app"
 	"delay-scheduler/config"
 	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/internal/testleak"
 )
 
 func TestMain(m *testing.M) {
-	// The client library starts this one and has no way to stop it.
-	goleak.VerifyTestMain(testkafka.Suite(m), goleak.IgnoreAnyFunction("github.com/rcrowley/go-metrics.(*meterArbiter).tick"))
+	testleak.Main(testkafka.Suite(m))
 }
 
 // patience is for what takes a moment on an idle machine, and is spent only on failure.
