@@ -18,7 +18,7 @@ type Trouble struct {
 }
 
 // Health is the answer of /readyz and /v1/status. The process is ready unless it as
-// a whole cannot work (design.md section 4, Health); what concerns a part is degraded.
+// a whole cannot work; what concerns a part is degraded.
 type Health struct {
 	Ready         bool      `json:"ready"`
 	Why           string    `json:"why,omitempty"`            // it is not ready

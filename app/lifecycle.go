@@ -16,8 +16,8 @@ type step struct {
 	stop func(ctx context.Context) error
 }
 
-// steps run in the order in which they were added. (Not the reverse of the start:
-// design.md's stop order serves the HTTP last so that a drain can be watched.)
+// steps run in the order in which they were added, not in reverse start order:
+// the HTTP server stops last so that a drain can be watched.
 type steps []step
 
 func (s steps) run(ctx context.Context, log *zap.Logger) error {

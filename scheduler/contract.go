@@ -194,7 +194,7 @@ type Outlet interface {
 	Open(topic string, partition int32, rules *delay.Rules) Port
 }
 
-// Policy says when a failed record is tried again (protocol.md section 4).
+// Policy says when a failed record is tried again.
 // A non-empty refusal says why it is not.
 type Policy interface {
 	Next(attempt int32, identity uint64, base, firstFailure int64) (interval time.Duration, refusal string)

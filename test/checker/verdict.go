@@ -187,7 +187,7 @@ func differs(w asked, c arrived) string {
 	return ""
 }
 
-// expected are the headers of protocol.md section 3.
+// expected are the headers that a forwarded record must have.
 func expected(w asked) []kgo.RecordHeader {
 	var out []kgo.RecordHeader
 	for _, h := range w.record.Headers {
