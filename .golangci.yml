@@ -63,6 +63,7 @@ linters:
             - $gostd
             - go.uber.org/zap
             - github.com/prometheus/client_golang
+            - delay-scheduler/internal/wait$
             - delay-scheduler/delay$
             - delay-scheduler/offset$
         core:
@@ -77,6 +78,7 @@ linters:
             - $gostd
             - go.uber.org/zap
             - github.com/prometheus/client_golang
+            - delay-scheduler/internal/wait$
             - delay-scheduler/delay$
             - delay-scheduler/bucket$
             - delay-scheduler/offset$
@@ -90,6 +92,7 @@ linters:
             - go.uber.org/zap
             - github.com/prometheus/client_golang
             - golang.org/x/sync
+            - delay-scheduler/internal/wait$
             - delay-scheduler/delay$
             - delay-scheduler/offset$
             - delay-scheduler/forward$
@@ -121,6 +124,7 @@ linters:
             - go.uber.org/zap
             - github.com/prometheus/client_golang
             - golang.org/x/sync
+            - delay-scheduler/internal/wait$
             - delay-scheduler/delay$
             - delay-scheduler/offset$
             - delay-scheduler/deadletter$
@@ -133,6 +137,7 @@ linters:
             - $gostd
             - go.uber.org/zap
             - golang.org/x/sync
+            - delay-scheduler/internal/wait$
             - delay-scheduler/delay$
             - delay-scheduler/forward$
             - delay-scheduler/kafka$
