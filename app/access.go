@@ -66,7 +66,7 @@ func (a *accessList) named(name string, o AccessOptions) error {
 	sources := slices.Concat([]string{r.Delay, r.Retry}, r.Ladder)
 	for _, n := range append([]string{name}, sources...) {
 		if !delay.ValidTopic(n) {
-			return fmt.Errorf("%w: %q is no name of a topic", ErrTopics, n)
+			return fmt.Errorf("%w: %q is not a valid topic name", ErrTopics, n)
 		}
 	}
 	for _, back := range r.Redelivery {
@@ -92,7 +92,7 @@ func (a *accessList) source(name string) {
 func (a *accessList) target(pattern string) {
 	res, ok := preflight.TopicResource(pattern)
 	if !ok {
-		a.notes = append(a.notes, fmt.Sprintf("targets.allow has %s, for which there is no access list: grant Write on the topics that it matches, one by one", pattern))
+		a.notes = append(a.notes, fmt.Sprintf("targets.allow has %s, which no ACL can express: grant Write on the topics that it matches, one by one", pattern))
 		return
 	}
 	if res.Name == "*" {
@@ -148,7 +148,7 @@ func (a *accessList) present(ctx context.Context, paths []string) error {
 	defer admin.Close()
 	topics, err := admin.Topics(ctx)
 	if err != nil {
-		return fmt.Errorf("find the topics of %s, which no access list can say (or name topics with --topic): %w", strings.Join(paths, ", "), err)
+		return fmt.Errorf("find the topics of %s, which no ACL can express (or name topics with --topic): %w", strings.Join(paths, ", "), err)
 	}
 	for _, t := range topics {
 		path, ok := patternFor(a.config, t.Name)
@@ -156,6 +156,6 @@ func (a *accessList) present(ctx context.Context, paths []string) error {
 			a.source(t.Name)
 		}
 	}
-	a.notes = append(a.notes, fmt.Sprintf("access lists know prefixes only, so %s stands for the topics that there are: run this again for new ones", strings.Join(paths, ", ")))
+	a.notes = append(a.notes, fmt.Sprintf("ACLs support only prefixes, so %s was expanded to the existing topics: run this again for new ones", strings.Join(paths, ", ")))
 	return nil
 }

@@ -59,7 +59,7 @@ func (k *clerk) runBeside(ctx, hurry context.Context) {
 	for ctx.Err() == nil {
 		if err := k.run(ctx, hurry); err != nil {
 			k.why.Store(new(err.Error()))
-			k.log.Error("dead letters are not looked after, trying again", zap.Error(err))
+			k.log.Error("the DLQ service failed, restarting it", zap.Error(err))
 		}
 		sleep(ctx, openPauseMost)
 	}
@@ -119,7 +119,7 @@ func (k *clerk) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if !k.wanted {
-		writeJSON(w, http.StatusNotFound, api.Problem{Code: "path", Message: "this process does not look after dead letters: set dead_letters.enabled, or run scheduler dlq run beside it"})
+		writeJSON(w, http.StatusNotFound, api.Problem{Code: "path", Message: "this process does not run the DLQ service: set dead_letters.enabled, or start scheduler dlq run"})
 		return
 	}
 	why := "the incident store is not open yet"

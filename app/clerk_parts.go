@@ -176,7 +176,7 @@ func openStore(ctx context.Context, c *config.Config, log *zap.Logger) (*store.S
 	}
 	if isFile {
 		if err := os.MkdirAll(c.DeadLetters.DataDir, 0o700); err != nil {
-			return nil, fmt.Errorf("make the directory of the incident store (dead_letters.data_dir): %w", err)
+			return nil, fmt.Errorf("create the directory of the incident store (dead_letters.data_dir): %w", err)
 		}
 	}
 	return store.Open(ctx, store.Options{URL: url}, log)

@@ -149,5 +149,5 @@ func TestProcessWithoutADeskSaysSo(t *testing.T) {
 
 func TestCommandWithoutAStoreHearsHowToGetOne(t *testing.T) {
 	_, err := OpenDesk(context.Background(), deskSettingsFor(t, "127.0.0.1:1"), DeskOptions{}, zap.NewNop())
-	require.ErrorContains(t, err, "scheduler dlq run makes one")
+	require.ErrorContains(t, err, "create it with scheduler dlq run")
 }

@@ -103,7 +103,7 @@ func (n *counter) run(ctx context.Context, fetcher *kafka.Fetcher, limit int64, 
 			select {
 			case b := <-stream.Batches():
 				if b.Err != nil {
-					n.p.Problem = "it cannot be read: " + b.Err.Error()
+					n.p.Problem = "the partition cannot be read: " + b.Err.Error()
 					return
 				}
 				for i := range b.Records {

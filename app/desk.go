@@ -41,7 +41,7 @@ func OpenDesk(ctx context.Context, c *config.Config, o DeskOptions, log *zap.Log
 		if whole, err := filepath.Abs(url); err == nil {
 			url = whole // Often it is the wrong directory.
 		}
-		return nil, fmt.Errorf("there is no incident store at %s (dead_letters.data_dir): scheduler dlq run makes one and reads what has died into it; --scan reads the topics themselves", url)
+		return nil, fmt.Errorf("there is no incident store at %s (dead_letters.data_dir): create it with scheduler dlq run, or read the topics directly with --scan", url)
 	}
 	s, err := openStore(ctx, c, log)
 	if err != nil {

@@ -87,10 +87,10 @@ func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
 	e.BaseFrom = baseFrom(src, rec)
 	e.Target, e.Attempt, e.Hops = req.Target, req.Attempt, req.Hops
 	if req.Excused > 0 {
-		e.Notes = append(e.Notes, fmt.Sprintf("%d of the attempts before this one do not count, because the target was out", req.Excused))
+		e.Notes = append(e.Notes, fmt.Sprintf("%d of the attempts before this one do not count, because the target had an outage", req.Excused))
 	}
 	if jittered(src, rec) {
-		e.Notes = append(e.Notes, "the retry policy's jitter comes from the record's place, which it has not got yet: it may be due a little earlier or later")
+		e.Notes = append(e.Notes, "retry jitter depends on the record's partition and offset, which are not known yet: the due time may differ slightly")
 	}
 	return e, nil
 }
@@ -103,7 +103,7 @@ func (x *explainer) parser(topic string, r *delay.Rules) *delay.Parser {
 }
 
 // ErrPlace says that something is no place of a record.
-var ErrPlace = errors.New("want a record's place, such as orders-delay/0/42: topic, partition and offset")
+var ErrPlace = errors.New("want TOPIC/PARTITION/OFFSET, such as orders-delay/0/42")
 
 // ReadRecord reads one record of the configured cluster; place is
 // topic/partition/offset.

@@ -60,7 +60,7 @@ func (g *guard) around(next http.Handler, open ...string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !slices.Contains(open, r.URL.Path) && !g.admits(r) {
 			w.Header().Set("WWW-Authenticate", "Bearer")
-			const why = "the token is missing or wrong: send it as Authorization: Bearer TOKEN (http.token_file has it)"
+			const why = "the token is missing or wrong: send it as Authorization: Bearer TOKEN (see http.token_file)"
 			if strings.HasPrefix(r.URL.Path, deskPath) { // where all that is refused is JSON
 				writeJSON(w, http.StatusUnauthorized, api.Problem{Code: "token", Message: why})
 				return
@@ -93,7 +93,7 @@ func serverTLS(c *config.HTTPTLS, log *zap.Logger) (*tls.Config, error) {
 func reloaded(log *zap.Logger, key string) func(error) {
 	return func(err error) {
 		if err != nil {
-			log.Warn("a file cannot be used as it is now: what was read before stays in use", zap.String("key", key), zap.Error(err))
+			log.Warn("cannot reload the file: keeping the previous value", zap.String("key", key), zap.Error(err))
 			return
 		}
 		log.Info("the file can be used again", zap.String("key", key))

@@ -75,7 +75,7 @@ func (q HealthQuery) encryption() (*tls.Config, error) {
 		c.VerifyConnection = func(s tls.ConnectionState) error {
 			leaf := firstCertificate(own)
 			if leaf == nil || len(s.PeerCertificates) == 0 || !bytes.Equal(leaf, s.PeerCertificates[0].Raw) {
-				return errors.New("its certificate is not the one in http.tls.cert_file")
+				return errors.New("the server's certificate is not the one in http.tls.cert_file")
 			}
 			return nil
 		}
@@ -115,34 +115,34 @@ func CheckHealth(ctx context.Context, q HealthQuery) (Health, error) {
 	u = u.JoinPath("readyz")
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
-		return Health{}, fmt.Errorf("ask %s: %w", u, err)
+		return Health{}, fmt.Errorf("query %s: %w", u, err)
 	}
 	if q.Token != "" {
 		req.Header.Set("Authorization", "Bearer "+q.Token)
 	}
 	client, err := q.client()
 	if err != nil {
-		return Health{}, fmt.Errorf("ask %s: %w", u, err)
+		return Health{}, fmt.Errorf("query %s: %w", u, err)
 	}
 	resp, err := client.Do(req)
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return Health{}, fmt.Errorf("ask %s: nothing listens there (is the scheduler running, and http.listen this address?)", u)
+		return Health{}, fmt.Errorf("query %s: nothing listens there (is the scheduler running, and http.listen this address?)", u)
 	case err != nil:
-		return Health{}, fmt.Errorf("ask %s: %w", u, err)
+		return Health{}, fmt.Errorf("query %s: %w", u, err)
 	}
 	defer func() { _ = resp.Body.Close() }()
 	const most = 4 << 20
 	body, err := io.ReadAll(io.LimitReader(resp.Body, most))
 	if err != nil {
-		return Health{}, fmt.Errorf("ask %s: %w", u, err)
+		return Health{}, fmt.Errorf("query %s: %w", u, err)
 	}
 	var h Health
 	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusServiceUnavailable {
-		return Health{}, fmt.Errorf("ask %s: the answer is %s: is this a scheduler?", u, resp.Status)
+		return Health{}, fmt.Errorf("query %s: the response is %s: is this a scheduler?", u, resp.Status)
 	}
 	if err := json.Unmarshal(body, &h); err != nil {
-		return Health{}, fmt.Errorf("ask %s: the answer is not a scheduler's: %w", u, err)
+		return Health{}, fmt.Errorf("query %s: the response is not from a scheduler: %w", u, err)
 	}
 	return h, nil
 }

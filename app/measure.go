@@ -41,7 +41,7 @@ func Measure(ctx, hurry context.Context, c *config.Config, o MeasureOptions, log
 		ctx, cancel = context.WithCancelCause(ctx)
 		defer cancel(nil)
 		s := &selfRun{config: selfConfig(c, o.Topics), version: o.Version, log: log, broken: cancel}
-		o.Start, o.Memory, of = s.start, s.memory, "this process, the scheduler and the measuring"
+		o.Start, o.Memory, of = s.start, s.memory, "this process (scheduler and load generator)"
 	} else {
 		m, err := newMemoryQuery(c, o.Metrics)
 		if err != nil {
@@ -137,12 +137,12 @@ const residentMetric = "process_resident_memory_bytes"
 func residentOf(g prometheus.Gatherer) (int64, error) {
 	families, err := g.Gather()
 	if err != nil {
-		return 0, fmt.Errorf("read the own metrics: %w", err)
+		return 0, fmt.Errorf("gather metrics: %w", err)
 	}
 	for _, f := range families {
 		if f.GetName() == residentMetric {
 			return int64(f.GetMetric()[0].GetGauge().GetValue()), nil
 		}
 	}
-	return 0, errors.New("this system does not say what a process takes")
+	return 0, errors.New("this platform does not report resident memory")
 }

@@ -70,18 +70,18 @@ func (q *memoryQuery) resident(ctx context.Context, address string) (int64, erro
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address+"/metrics", nil)
 	if err != nil {
-		return 0, fmt.Errorf("ask %s: %w", address, err)
+		return 0, fmt.Errorf("query %s: %w", address, err)
 	}
 	if q.token != "" {
 		req.Header.Set("Authorization", "Bearer "+q.token)
 	}
 	resp, err := q.client.Do(req)
 	if err != nil {
-		return 0, fmt.Errorf("ask for memory: %w", err)
+		return 0, fmt.Errorf("query the scheduler's memory: %w", err)
 	}
 	defer func() { _ = resp.Body.Close() }() // It was only read.
 	if resp.StatusCode != http.StatusOK {
-		return 0, fmt.Errorf("ask %s/metrics: the answer is %s", address, resp.Status)
+		return 0, fmt.Errorf("query %s/metrics: the response is %s", address, resp.Status)
 	}
 	lines := bufio.NewScanner(resp.Body)
 	for lines.Scan() {
@@ -90,5 +90,5 @@ func (q *memoryQuery) resident(ctx context.Context, address string) (int64, erro
 			return int64(f), err
 		}
 	}
-	return 0, fmt.Errorf("ask %s/metrics: the answer has no %s", address, residentMetric)
+	return 0, fmt.Errorf("query %s/metrics: the response has no %s", address, residentMetric)
 }

@@ -38,7 +38,7 @@ func (m *membership) work(ctx, hurry context.Context) error {
 	select {
 	case err := <-ended:
 		if err == nil {
-			err = errors.New("the membership ended by itself")
+			err = errors.New("the membership ended unexpectedly")
 		}
 		return fmt.Errorf("group %s: %w", m.name, err)
 	case <-ctx.Done():
@@ -56,7 +56,7 @@ func (m *membership) work(ctx, hurry context.Context) error {
 	case err := <-ended:
 		return err
 	case <-time.After(wait):
-		m.log.Warn("the group was not left in time: its session will expire", zap.String("group", m.name))
+		m.log.Warn("timed out leaving the group: the session will expire", zap.String("group", m.name))
 		return nil
 	}
 }

@@ -20,8 +20,8 @@ type healthGauges struct {
 func newHealthGauges(h *health) *healthGauges {
 	return &healthGauges{
 		health:   h,
-		ready:    prometheus.NewDesc("delay_scheduler_ready", "1 when the process as a whole can work.", nil, nil),
-		degraded: prometheus.NewDesc("delay_scheduler_degraded", "Parts in trouble, by reason.", []string{"reason"}, nil),
+		ready:    prometheus.NewDesc("delay_scheduler_ready", "1 if the process is ready, otherwise 0.", nil, nil),
+		degraded: prometheus.NewDesc("delay_scheduler_degraded", "Degraded components, by reason.", []string{"reason"}, nil),
 	}
 }
 

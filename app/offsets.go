@@ -154,7 +154,7 @@ func decodeCommit(t kafka.TopicInfo, partition int32, b kafka.Bounds, commit kaf
 	if commit.Metadata == offset.Candidate {
 		p.Known = max(b.Start, commit.Offset)
 		if p.Lag = max(0, b.End-p.Known); p.Lag > 0 { // with no record there is nothing to wonder about
-			p.Problem = "nothing of it is sent yet: no record carried our headers by the last commit, and only a pattern of sources matches the topic; name it there if it is ours"
+			p.Problem = "not scheduled yet: only a pattern matches the topic, and no record had scheduling headers at the last commit; list the topic by name in sources to schedule it"
 		}
 		return p
 	}

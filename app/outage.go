@@ -55,7 +55,7 @@ func (p *parts) outageTroubles() (out []Trouble) {
 	for _, o := range p.outages(p.scheduler.Partitions(), time.Now()) {
 		if o.Out {
 			out = append(out, Trouble{troubleOutage, o.Target, fmt.Sprintf(
-				"%.0f %% of the retries fail again: %d records wait, and a few are tried now and then without counting (retry.outage)", 100*o.Share, o.Waiting)})
+				"%.0f %% of the retries fail again: %d records wait, and periodic probes do not count as attempts (retry.outage)", 100*o.Share, o.Waiting)})
 		}
 	}
 	return out

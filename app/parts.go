@@ -111,7 +111,7 @@ func (p *parts) closing(log *zap.Logger) steps {
 		add("producer", func(ctx context.Context) error {
 			if err := p.producer.Close(ctx); err != nil {
 				// No failure of the stop: it was awaited for as long as the configuration says.
-				log.Warn("what was not answered before the end is in doubt, and may be sent again after the next start", zap.Error(err))
+				log.Warn("unacknowledged records are in doubt and may be sent again after the next start", zap.Error(err))
 			}
 			return nil
 		})

@@ -127,7 +127,7 @@ func (g *gatherer) broker(ctx context.Context, info kafka.BrokerInfo) preflight.
 	b.Configs, err = g.admin.BrokerConfigs(ctx, info, brokerSettings...)
 	b.ConfigsErr = reason(err)
 	if errors.Is(err, kafka.ErrForbidden) {
-		g.facts.Security = preflight.Security{Known: true, Secured: true, How: "we may not read the brokers' settings"}
+		g.facts.Security = preflight.Security{Known: true, Secured: true, How: "access to the brokers' settings is denied"}
 	}
 	return b
 }
@@ -144,7 +144,7 @@ func (g *gatherer) security() preflight.Security {
 	case k.TLS.Enabled:
 		return preflight.Security{Known: true, Secured: true, How: "kafka.tls is set"}
 	}
-	s := preflight.Security{How: "no broker tells its settings"}
+	s := preflight.Security{How: "no broker reports its settings"}
 	for _, b := range g.facts.Brokers {
 		if b.Configs == nil {
 			if b.ConfigsErr != "" {

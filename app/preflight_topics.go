@@ -149,7 +149,7 @@ func (g *gatherer) source(ctx context.Context, t preflight.Topic, made *sources)
 	}
 	s.NoID = t.Err == "" && !t.Missing && g.states[t.Name].ID == offset.TopicID{}
 	if t.Err != "" || slices.ContainsFunc(t.Partitions, func(p preflight.Partition) bool { return !p.Leader }) {
-		s.PendingErr = "it cannot be read"
+		s.PendingErr = "a partition cannot be read"
 		return s
 	}
 	if err := g.progress(ctx, &s, made); err != nil {

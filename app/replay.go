@@ -60,7 +60,7 @@ func (t replayTopics) Look(ctx context.Context, names ...string) (map[string]dea
 		case s.Err != nil && !f.Missing:
 			f.Closed = s.Err.Error()
 		case s.Operations != nil && !slices.Contains(s.Operations, "WRITE"):
-			f.Closed = "the cluster does not allow it (access WRITE)"
+			f.Closed = "the WRITE permission is missing"
 		}
 		facts[name] = f
 	}
@@ -156,9 +156,9 @@ func refusedForGood(e *kafka.RecordError) map[int]string {
 	for _, r := range append([]*kafka.RecordError{e}, e.Others...) {
 		switch r.Err.Class {
 		case forward.TooLarge:
-			why[r.Index] = "it is larger than the target takes: " + r.Err.Error()
+			why[r.Index] = "the record exceeds the target's size limit: " + r.Err.Error()
 		case forward.Rejected:
-			why[r.Index] = "the target does not take it: " + r.Err.Error()
+			why[r.Index] = "the target rejected the record: " + r.Err.Error()
 		case forward.Transient, forward.UnknownTopic, forward.NotAuthorized, forward.Fatal:
 		}
 	}

@@ -52,7 +52,7 @@ func TestWhatAReplaySendsAndHowFarItIsAreThereTogether(t *testing.T) {
 		err = first.Send(t.Context(), []delay.Outgoing{record(born, "x"), record(born, large), record(born, "y"), record(born, large)}, further)
 		require.ErrorAs(t, err, &refused)
 		require.Len(t, refused.Why, 2)
-		require.Contains(t, refused.Why[3], "larger than the target takes")
+		require.Contains(t, refused.Why[3], "exceeds the target's size limit")
 		require.ErrorIs(t, first.Send(t.Context(), []delay.Outgoing{record(born+"-nowhere", "x")}, further), deadletter.ErrStuck)
 
 		second := open()

@@ -130,7 +130,7 @@ func TestRecordsThatTheTargetNeverTakesStayOpen(t *testing.T) {
 		open, err := d.List(t.Context(), deadletter.Filter{States: []deadletter.State{deadletter.Open}}, deadletter.Order{})
 		require.NoError(t, err)
 		require.Len(t, open.Incidents, 2)
-		require.Contains(t, open.Incidents[0].Note, "larger than the target takes")
+		require.Contains(t, open.Incidents[0].Note, "exceeds the target's size limit")
 	})
 }
 

@@ -152,7 +152,7 @@ func (w *retentionWatch) troubles(now time.Time) (out []Trouble) {
 }
 
 var marginDesc = prometheus.NewDesc("delay_scheduler_retention_margin_seconds",
-	"How long Kafka keeps the oldest pending record yet: its timestamp + retention.ms - now. Absent where nothing is pending or nothing is deleted.", []string{"topic", "partition"}, nil)
+	"Time until Kafka may delete the oldest pending record: its timestamp + retention.ms - now. Absent if nothing is pending or retention is unlimited.", []string{"topic", "partition"}, nil)
 
 var atRiskDesc = prometheus.NewDesc("delay_scheduler_retention_at_risk_records",
 	"Upper bound of the pending records that are due after retention.ms lets Kafka delete them.", []string{"topic", "partition"}, nil)

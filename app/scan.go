@@ -48,9 +48,9 @@ func (c deadChart) Extents(ctx context.Context, topics []string, since time.Time
 	for _, topic := range topics {
 		switch err := why[topic]; {
 		case errors.Is(err, kafka.ErrUnknownTopic):
-			return nil, fmt.Errorf("topic %s: %w: the cluster has none of that name", topic, deadletter.ErrUnknown)
+			return nil, fmt.Errorf("topic %s: %w: the cluster has no such topic", topic, deadletter.ErrUnknown)
 		case err != nil:
-			return nil, fmt.Errorf("ask where topic %s begins and ends: %w", topic, err)
+			return nil, fmt.Errorf("list the offsets of topic %s: %w", topic, err)
 		}
 		for _, p := range states[topic].Partitions {
 			b := bounds[topic][p.ID]

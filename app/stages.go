@@ -214,7 +214,7 @@ func (v *survey) lags(ctx context.Context, admin *kafka.Admin, stages []Stage, g
 			return cmp.Or(cmp.Compare(b.Waiting, a.Waiting), cmp.Compare(a.Group, b.Group))
 		})
 		if read[s.Topic] != nil && s.Groups == nil && s.Unknown == "" {
-			s.Unknown = "no group that we know of has committed offsets of it"
+			s.Unknown = "no known consumer group has committed offsets for the topic"
 		}
 	}
 	return nil

@@ -24,7 +24,7 @@ type StagesOptions struct {
 }
 
 // ErrNoStage says that a topic has no part in delays and retries.
-var ErrNoStage = errors.New("it is no business topic that has a delay or retry topic, and none of those")
+var ErrNoStage = errors.New("no delay or retry topic found")
 
 // Stages says where the records of business topics are, by what the cluster knows: it
 // needs no scheduler that runs.
@@ -79,7 +79,7 @@ func chosen(stages []Stage, topics []string) ([]Stage, error) {
 			}
 		}
 		if !found {
-			return nil, fmt.Errorf("topic %s: %w", name, ErrNoStage)
+			return nil, fmt.Errorf("%w for %q", ErrNoStage, name)
 		}
 	}
 	return slices.DeleteFunc(stages, func(s Stage) bool { return !slices.Contains(wanted, s.Business) }), nil
@@ -202,7 +202,7 @@ func (s *Stage) count(ctx context.Context, c *config.Config, o StagesOptions) {
 	for i := range all {
 		n, exact, known := all[i].Estimate()
 		if !known {
-			s.Unknown = "what is pending was not counted"
+			s.Unknown = "pending records were not counted"
 			return
 		}
 		waiting += n

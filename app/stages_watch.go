@@ -69,7 +69,7 @@ func (w *stageWatch) run(ctx context.Context) {
 		w.mu.Unlock()
 		if ctx.Err() == nil && reason(err) != w.told {
 			w.told = reason(err)
-			w.log.Debug("looked at the stages", zap.Error(err))
+			w.log.Debug("refreshed the stages", zap.Error(err))
 		}
 	}
 }
@@ -140,9 +140,9 @@ func (s *Stage) add(st *scheduler.PartitionStatus) {
 
 var (
 	stageEndDesc = prometheus.NewDesc("delay_scheduler_stage_end_offset",
-		"End offset of all partitions of a topic together: what was ever written to it.", []string{"business", "stage", "topic"}, nil)
+		"Sum of the end offsets of a topic's partitions.", []string{"business", "stage", "topic"}, nil)
 	stageWaitingDesc = prometheus.NewDesc("delay_scheduler_stage_waiting_records",
-		"What waits in a topic: pending in a source, behind which a group is in others, all that there is in a dead-letter topic.", []string{"business", "stage", "topic", "group"}, nil)
+		"Pending records of a source, retained records of a dead-letter topic, or a group's lag on other topics.", []string{"business", "stage", "topic", "group"}, nil)
 )
 
 // Describe implements prometheus.Collector.

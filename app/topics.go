@@ -32,7 +32,7 @@ type Rung struct {
 }
 
 // ErrTopics says that the topics that are asked for do not fit the configuration.
-var ErrTopics = errors.New("these topics do not fit")
+var ErrTopics = errors.New("invalid topic request")
 
 // Ends of the names of a business topic's topics (the package delay has the same).
 const (
@@ -106,9 +106,9 @@ func topicRequest(c *config.Config, o TopicsOptions) (preflight.TopicRequest, []
 	case o.MaxDelay == 0:
 		r.MaxDelay = longest
 	case o.MaxDelay < longest:
-		notes = append(notes, fmt.Sprintf("the configuration takes delays of up to %s (max_delay), the topics are made for %s: set max_delay of their source to the same", preflight.Long(longest), preflight.Long(o.MaxDelay)))
+		notes = append(notes, fmt.Sprintf("the configuration allows delays of up to %s (max_delay), but the topics are planned for %s: lower max_delay of their source to match", preflight.Long(longest), preflight.Long(o.MaxDelay)))
 	case o.MaxDelay > longest:
-		notes = append(notes, fmt.Sprintf("the topics are made for delays of %s, the configuration refuses those above %s (max_delay)", preflight.Long(o.MaxDelay), preflight.Long(longest)))
+		notes = append(notes, fmt.Sprintf("the topics are planned for delays of %s, but the configuration refuses those above %s (max_delay)", preflight.Long(o.MaxDelay), preflight.Long(longest)))
 	}
 	return r, notes, nil
 }

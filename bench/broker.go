@@ -38,7 +38,7 @@ func openCluster(brokers []string) (*cluster, error) {
 	}
 	if len(brokers) == 0 {
 		if ok, why := testkafka.Available(); !ok {
-			return nil, fmt.Errorf("start a broker: %s: name one that runs with -brokers", why)
+			return nil, fmt.Errorf("start a broker: %s: use -brokers to name a running one", why)
 		}
 		server, err := testkafka.Launch(testkafka.WithOptimizer(), testkafka.WithHeap(heap), testkafka.WithListener(secure, testkafka.Listener{TLS: true}))
 		if err != nil {

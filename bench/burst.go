@@ -20,7 +20,7 @@ type burstRun struct {
 
 // errNotPending says that records were still on their way at the instant, so that what
 // would be measured is reading as well.
-var errNotPending = errors.New("not all records were pending before the instant")
+var errNotPending = errors.New("not all records were pending before the due time")
 
 // burst sends all records at one instant, and copies the same log in turns.
 func (b *bench) burst(ctx context.Context) error {
@@ -91,7 +91,7 @@ func (b *bench) forwardBurst(ctx context.Context, r *burstRun, name, ca, source,
 	if err := b.allPending(ctx, p, instant); err != nil {
 		return err
 	}
-	b.say("  all pending %v before the instant", time.Until(instant).Round(10*time.Millisecond))
+	b.say("  all pending %v before the due time", time.Until(instant).Round(10*time.Millisecond))
 	if err := pause(ctx, time.Until(instant)-lookEvery); err != nil {
 		return err
 	}

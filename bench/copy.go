@@ -39,7 +39,7 @@ func (c *cluster) appendsIn(ctx context.Context, topic string, instant int64) (a
 		defer mu.Unlock()
 		for i := range records {
 			if !records[i].AppendTime {
-				return fmt.Errorf("%s is not stamped by the broker", topic)
+				return fmt.Errorf("%s does not use LogAppendTime", topic)
 			}
 			a.add(records[i].Timestamp, instant)
 		}

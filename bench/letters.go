@@ -72,7 +72,7 @@ func (b *bench) desk(ctx context.Context, topic string, l letters) (d desk, err 
 	text := fmt.Sprintf("kafka:\n  brokers: [%q]\ngroup:\n  id: %s\nhttp:\n  listen: 127.0.0.1:0\ndead_letters:\n  topics: [%q]\n  data_dir: %q\n",
 		strings.Join(b.cluster.brokers, `", "`), topic, topic, filepath.Join(b.dir, topic))
 	if err := os.WriteFile(d.file, []byte(text), 0o600); err != nil {
-		return d, fmt.Errorf("configure the desk: %w", err)
+		return d, fmt.Errorf("configure the DLQ service: %w", err)
 	}
 	return d, nil
 }

@@ -60,6 +60,6 @@ func TestForwardedRecordHasAsManyHeadersAsTheOriginal(t *testing.T) {
 func TestRecordOfSomebodyElseHasNoDueTime(t *testing.T) {
 	for _, value := range []string{"", "short", "no number at all"} {
 		_, err := dueOf(&delay.Record{Topic: "x", Offset: 7, Value: []byte(value)})
-		require.ErrorContains(t, err, "x/0 at offset 7 is none of ours")
+		require.ErrorContains(t, err, "x/0 at offset 7 was not written by this run")
 	}
 }

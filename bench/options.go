@@ -57,25 +57,25 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	var brokers, only string
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.SetOutput(stderr)
-	f.StringVar(&brokers, "brokers", os.Getenv(testkafka.EnvBrokers), "bootstrap brokers, comma separated; none: an Apache Kafka is started for the run")
-	f.StringVar(&o.bin, "bin", "", "scheduler binary; none: it is built")
-	f.IntVar(&o.records, "n", 1_000_000, "records of burst, producer, memory, restart, replay and scan")
-	f.IntVar(&o.far, "far", 10_000_000, "records of scattered")
-	f.IntVar(&o.large, "large", 5_000_000, "records of budget")
-	f.IntVar(&o.runs, "runs", 0, "how often each measurement is made; 0: five times, the long ones once")
-	f.IntVar(&o.rate, "rate", 10_000, "records a second of steady")
-	f.IntVar(&o.fastRate, "fast-rate", 50_000, "records a second of fast")
-	f.IntVar(&o.retryRate, "retry-rate", 10_000, "failures a second of retry")
+	f.StringVar(&brokers, "brokers", os.Getenv(testkafka.EnvBrokers), "bootstrap brokers, comma separated (default: start an Apache Kafka broker)")
+	f.StringVar(&o.bin, "bin", "", "scheduler binary (default: build it)")
+	f.IntVar(&o.records, "n", 1_000_000, "record count for burst, producer, memory, restart, replay and scan")
+	f.IntVar(&o.far, "far", 10_000_000, "record count for scattered")
+	f.IntVar(&o.large, "large", 5_000_000, "record count for budget")
+	f.IntVar(&o.runs, "runs", 0, "runs per measurement (default: 5 for short ones, 1 for long ones)")
+	f.IntVar(&o.rate, "rate", 10_000, "records per second for steady")
+	f.IntVar(&o.fastRate, "fast-rate", 50_000, "records per second for fast")
+	f.IntVar(&o.retryRate, "retry-rate", 10_000, "failures per second for retry")
 	f.DurationVar(&o.length, "for", time.Minute, "how long steady, fast and retry send")
-	f.DurationVar(&o.leastDelay, "least-delay", time.Second, "the least of their random delays")
-	f.DurationVar(&o.mostDelay, "most-delay", time.Minute, "the most of their random delays")
-	f.DurationVar(&o.lead, "lead", 0, "how long before its instant a burst begins to be written; 0: by -n")
-	f.DurationVar(&o.span, "scattered-span", aimSpan, "over how long the records of scattered fall due; the must is for 1500s, the aim for 500s")
-	f.DurationVar(&o.farLead, "scattered-lead", 0, "how long before the first of them is due they begin to be written; 0: by -far")
-	f.StringVar(&only, "only", "", "comma separated: "+strings.Join(measurementNames(), ", ")+"; none: all")
-	f.BoolVar(&o.quick, "quick", false, "small numbers, to see that it works: nothing but early, lost and twice binds")
-	f.StringVar(&o.write, "write", "", "file that gets the report (docs/benchmarks.md), unless the run is a quick or a partial one")
-	f.StringVar(&o.profile, "profile", "", "directory that gets CPU and heap profiles of the scheduler")
+	f.DurationVar(&o.leastDelay, "least-delay", time.Second, "minimum random delay")
+	f.DurationVar(&o.mostDelay, "most-delay", time.Minute, "maximum random delay")
+	f.DurationVar(&o.lead, "lead", 0, "time to produce a burst before it is due (default: derived from -n)")
+	f.DurationVar(&o.span, "scattered-span", aimSpan, "range of due times for scattered; the requirement assumes 1500s, the goal 500s")
+	f.DurationVar(&o.farLead, "scattered-lead", 0, "time to produce the records of scattered before the first is due (default: derived from -far)")
+	f.StringVar(&only, "only", "", "measurements to run, comma separated: "+strings.Join(measurementNames(), ", ")+" (default: all)")
+	f.BoolVar(&o.quick, "quick", false, "smoke test with small counts: only early, lost or duplicate records fail it")
+	f.StringVar(&o.write, "write", "", "write the report to this file (docs/benchmarks.md); ignored with -quick or -only")
+	f.StringVar(&o.profile, "profile", "", "directory for CPU and heap profiles of the scheduler")
 	f.BoolVar(&o.jsonOut, "json", false, "print the report as JSON instead of a table")
 	if err := f.Parse(args); err != nil {
 		return o, err
@@ -128,11 +128,11 @@ func list(s string) []string {
 func (o *options) validate(rest []string) error {
 	var errs []error
 	if len(rest) > 0 {
-		errs = append(errs, fmt.Errorf("%q is no flag", rest[0]))
+		errs = append(errs, fmt.Errorf("unexpected argument %q", rest[0]))
 	}
 	for _, name := range o.only {
 		if !slices.Contains(measurementNames(), name) {
-			errs = append(errs, fmt.Errorf("-only: there is no measurement %q, only %s", name, strings.Join(measurementNames(), ", ")))
+			errs = append(errs, fmt.Errorf("-only: unknown measurement %q: choose from %s", name, strings.Join(measurementNames(), ", ")))
 		}
 	}
 	if min(o.records, o.rate, o.fastRate, o.retryRate, o.large) < 1 || o.length < time.Second {

@@ -254,11 +254,11 @@ func (p *process) save(ctx context.Context, path, file string) error {
 	}
 	defer func() { _ = body.Close() }() // It was only read.
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-		return fmt.Errorf("keep a profile: %w", err)
+		return fmt.Errorf("save a profile: %w", err)
 	}
 	out, err := os.Create(file)
 	if err != nil {
-		return fmt.Errorf("keep a profile: %w", err)
+		return fmt.Errorf("save a profile: %w", err)
 	}
 	_, err = io.Copy(out, body)
 	return errors.Join(err, out.Close())

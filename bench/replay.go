@@ -39,7 +39,7 @@ func (b *bench) replay(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		b.say("replay %d of %d: %.0f/s, a plain transactional copy %.0f/s; all noted after %v", n+1, b.o.cheap(), r.replay, r.copy, r.whole)
+		b.say("replay %d of %d: %.0f/s, a plain transactional copy %.0f/s; store updated after %v", n+1, b.o.cheap(), r.replay, r.copy, r.whole)
 		runs = append(runs, r)
 	}
 	ours, plain := per(runs, func(r replayRun) float64 { return r.replay }), per(runs, func(r replayRun) float64 { return r.copy })

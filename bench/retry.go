@@ -153,7 +153,7 @@ func (c *cluster) latenessOfRetries(ctx context.Context, source, target string, 
 func numberOf(r *delay.Record, below int) (int, error) {
 	n, err := strconv.Atoi(strings.TrimPrefix(string(r.Key), "key-"))
 	if err != nil || n < 0 || n >= below {
-		return 0, fmt.Errorf("%s/%d at offset %d is none of ours: key %q", r.Topic, r.Partition, r.Offset, r.Key)
+		return 0, fmt.Errorf("%s/%d at offset %d was not written by this run: key %q", r.Topic, r.Partition, r.Offset, r.Key)
 	}
 	return n, nil
 }

@@ -25,7 +25,7 @@ func TestFailuresAskForTheRetriesThatAreMeasured(t *testing.T) {
 		require.Equal(t, 7+i, n)
 	}
 	_, err := numberOf(asRead(f.make(100, 1)[0]), 100)
-	require.ErrorContains(t, err, "none of ours")
+	require.ErrorContains(t, err, "not written by this run")
 }
 
 func TestStagesFitIntoTheMostThatARecordWaits(t *testing.T) {

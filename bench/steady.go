@@ -173,7 +173,7 @@ func (c *cluster) latenessOf(ctx context.Context, target string) (lateness, erro
 func dueOf(r *delay.Record) (int64, error) {
 	due, err := strconv.ParseInt(string(r.Value[:min(dueDigits, len(r.Value))]), 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("%s/%d at offset %d is none of ours: %w", r.Topic, r.Partition, r.Offset, err)
+		return 0, fmt.Errorf("%s/%d at offset %d was not written by this run: %w", r.Topic, r.Partition, r.Offset, err)
 	}
 	return due, nil
 }

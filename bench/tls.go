@@ -16,12 +16,12 @@ const secure = "SECURE"
 // own: one that was there already has one listener that we know of.
 func (b *bench) encrypted(ctx context.Context) error {
 	if b.cluster.server == nil {
-		b.say("tls: left out, it needs a broker that is started for the run")
+		b.say("tls: skipped, because it cannot run with -brokers")
 		return nil
 	}
 	ca := filepath.Join(b.dir, "ca.pem")
 	if err := os.WriteFile(ca, b.cluster.server.AuthorityPEM(), 0o600); err != nil {
-		return fmt.Errorf("write the authority's certificate: %w", err)
+		return fmt.Errorf("write the CA certificate: %w", err)
 	}
 	// What warmed the broker up was not encrypted: its first burst over TLS takes twice the
 	// time of the next.

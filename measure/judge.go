@@ -81,7 +81,7 @@ func (r *run) copy(ctx context.Context) error {
 	c := copier{to: r.Topics.Copy, sender: s, written: NewHistogram(), least: math.MaxInt64}
 	began, err := Scan(ctx, r.admin, r.Cluster, r.Topics.Source, func(_ int32, records []delay.Record) error {
 		n, err := c.some(ctx, records)
-		r.tell("copying plainly", n, r.result.Records, -1)
+		r.tell("copying for the baseline", n, r.result.Records, -1)
 		return err
 	})
 	if err == nil {

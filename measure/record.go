@@ -30,7 +30,7 @@ func (m mark) append(b []byte) []byte {
 
 func readMark(r *delay.Record) (mark, error) {
 	if len(r.Value) < LeastValue {
-		return mark{}, fmt.Errorf("%s/%d at offset %d is none of ours", r.Topic, r.Partition, r.Offset)
+		return mark{}, fmt.Errorf("%s/%d at offset %d was not written by this run", r.Topic, r.Partition, r.Offset)
 	}
 	return mark{
 		number: binary.BigEndian.Uint64(r.Value),

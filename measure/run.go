@@ -96,7 +96,7 @@ func Run(ctx, hurry context.Context, o Options) (result Result, err error) {
 		Delays: o.Delays.String(), Rate: o.Rate, ValueBytes: o.ValueBytes,
 		Partitions: int(o.Partitions), Targets: len(o.Topics.Targets),
 	}
-	r.tell("making topics", 0, 0, -1)
+	r.tell("creating topics", 0, 0, -1)
 	remove, err := o.Topics.create(ctx, hurry, admin, o.Partitions, o.Replication)
 	if err == nil {
 		err = r.served(ctx)
@@ -264,7 +264,7 @@ func (r *run) out(ctx context.Context) (n int, err error) {
 	for _, topic := range append([]string{r.Topics.DeadLetters}, r.Topics.Targets...) {
 		bounds, err := r.admin.Bounds(ctx, topic)
 		if err != nil {
-			return 0, fmt.Errorf("look how far %s is: %w", topic, err)
+			return 0, fmt.Errorf("list the offsets of %s: %w", topic, err)
 		}
 		for _, b := range bounds {
 			n += int(b.Stable - b.Start)

@@ -183,7 +183,7 @@ func TestRunMeasuresAndLeavesNothingBehind(t *testing.T) {
 		require.LessOrEqual(t, r.Late.P999, r.Late.Max)
 		require.Equal(t, int64(5<<20), r.Memory.Most)
 		require.NotEmpty(t, r.Seconds)
-		require.Equal(t, "making topics", phases[0])
+		require.Equal(t, "creating topics", phases[0])
 		require.Equal(t, "removing topics", phases[len(phases)-1])
 		requireNoTopicsOf(t, o)
 	})

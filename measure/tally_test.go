@@ -32,7 +32,7 @@ func TestEarlyAndCopiesAreCountedAndWarmUpsAreNot(t *testing.T) {
 
 func TestRecordOfSomebodyElseIsNoneOfOurs(t *testing.T) {
 	err := newTally(0).add([]delay.Record{{Topic: "t", Offset: 7, Value: []byte("short")}})
-	require.EqualError(t, err, "t/0 at offset 7 is none of ours")
+	require.EqualError(t, err, "t/0 at offset 7 was not written by this run")
 }
 
 func TestVerdictNamesWhatWasNotKept(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 )
 
 // ErrLeft says that a topic of a run could not be removed.
-var ErrLeft = errors.New("a topic is left")
+var ErrLeft = errors.New("a benchmark topic was not deleted")
 
 // adminWait bounds one thing that a cluster is told.
 const adminWait = time.Minute

@@ -40,7 +40,7 @@ func (r *run) wake(ctx context.Context, s *Sender) error {
 		}
 		left := r.Appear - time.Since(began)
 		if left < 0 {
-			return fmt.Errorf("%w within %v (%d of %d came out)", ErrNobody, r.Appear, n, r.warmUps)
+			return fmt.Errorf("%w within %v (%d of %d delivered)", ErrNobody, r.Appear, n, r.warmUps)
 		}
 		r.tell("waiting for the scheduler", n, r.warmUps, left)
 		select {

@@ -18,7 +18,7 @@ const (
 func (j *judge) access() {
 	for _, s := range j.Sources {
 		if s.Err == "" {
-			j.right(s.Rights, "topic", s.Name, opRead, "it cannot be read")
+			j.right(s.Rights, "topic", s.Name, opRead, "the topic cannot be read")
 		}
 	}
 	for _, d := range j.DeadLetters {
@@ -28,7 +28,7 @@ func (j *judge) access() {
 	}
 	for _, t := range j.Targets {
 		if t.Err == "" && !t.Missing {
-			j.right(t.Rights, "topic", t.Name, opWrite, "what is due for it cannot be written")
+			j.right(t.Rights, "topic", t.Name, opWrite, "due records cannot be delivered")
 		}
 	}
 	switch {
@@ -47,9 +47,9 @@ func (j *judge) right(r Rights, kind, name, operation, without string) {
 	case !r.Known:
 		why := r.Err
 		if why == "" {
-			why = "the broker does not say what is allowed"
+			why = "the broker does not report authorized operations"
 		}
-		j.add(IDAccess, Unknown, subject, fmt.Sprintf("whether %s is allowed cannot be proven: %s", operation, why), fmt.Sprintf("see that %s on it is granted (scheduler topics acls)", operation))
+		j.add(IDAccess, Unknown, subject, fmt.Sprintf("cannot verify that %s is allowed: %s", operation, why), fmt.Sprintf("make sure that %s is granted (scheduler topics acls)", operation))
 	case r.Has(operation):
 		j.add(IDAccess, Pass, subject, operation+" is allowed", "")
 	default:
@@ -67,7 +67,7 @@ func (j *judge) idempotence() {
 		}
 	}
 	if old && j.Security.Known && j.Security.Secured {
-		j.right(j.Cluster, "cluster", "", opIdempotentWrite, "brokers older than 3.0 refuse our sends")
+		j.right(j.Cluster, "cluster", "", opIdempotentWrite, "brokers older than 3.0 reject idempotent producers")
 	}
 }
 
@@ -80,6 +80,6 @@ func (j *judge) unprovable() {
 		}
 	}
 	if len(open) > 0 && j.Security.Known && j.Security.Secured {
-		j.add(IDAccess, Unknown, "targets", fmt.Sprintf("whether WRITE is allowed on every topic that %s matches cannot be proven before a record names it", some(open)), "name targets in full where you can, and see that WRITE on them is granted")
+		j.add(IDAccess, Unknown, "targets", fmt.Sprintf("cannot verify WRITE in advance for the topics that match %s", some(open)), "list targets by name where possible, and grant WRITE on them")
 	}
 }

@@ -13,10 +13,10 @@ func (j *judge) deadLetters() {
 		d := &j.DeadLetters[i]
 		switch {
 		case d.Missing:
-			j.add(IDDeadLetter, Fail, d.Name, fmt.Sprintf("it does not exist, or we may not see it: what is refused of %s waits for it and holds back the commit", some(d.Sources)), "create it (scheduler topics create), or grant WRITE on it")
+			j.add(IDDeadLetter, Fail, d.Name, fmt.Sprintf("the topic does not exist or access is denied: rejected records of %s stay pending and block the committed offset", some(d.Sources)), "create it (scheduler topics create), or grant WRITE on it")
 			continue
 		case d.Err != "":
-			j.add(IDDeadLetter, Fail, d.Name, "it cannot be described: "+d.Err, "grant WRITE on it")
+			j.add(IDDeadLetter, Fail, d.Name, "the topic cannot be described: "+d.Err, "grant WRITE on it")
 			continue
 		}
 		j.deadLetter(d)
@@ -25,15 +25,15 @@ func (j *judge) deadLetters() {
 
 func (j *judge) deadLetter(d *DeadLetter) {
 	if d.Matched != "" {
-		j.add(IDDeadLetterSource, Warn, d.Name, fmt.Sprintf("%s matches it, too; as a dead-letter topic it is never read", d.Matched), "narrow the pattern, so that nobody expects it to be read")
+		j.add(IDDeadLetterSource, Warn, d.Name, fmt.Sprintf("%s matches this topic, but a dead-letter topic is never read as a source", d.Matched), "narrow the pattern to exclude the topic")
 	}
 	j.leaders(&d.Topic)
 	j.replication(&d.Topic)
 	if d.Configs == nil {
-		j.add(IDDeadLetter, Unknown, d.Name, "its settings (size limit, cleanup policy) cannot be read: "+d.ConfigsErr, "grant DESCRIBE_CONFIGS on the topic")
+		j.add(IDDeadLetter, Unknown, d.Name, "the topic's settings (size limit, cleanup policy) cannot be read: "+d.ConfigsErr, "grant DESCRIBE_CONFIGS on the topic")
 		return
 	}
-	j.add(IDDeadLetter, Pass, d.Name, fmt.Sprintf("it is there for %s", some(d.Sources)), "")
+	j.add(IDDeadLetter, Pass, d.Name, fmt.Sprintf("the dead-letter topic of %s exists", some(d.Sources)), "")
 	j.cleanup(&d.Topic)
 	j.deadLetterSize(d)
 }
@@ -42,7 +42,7 @@ func (j *judge) deadLetter(d *DeadLetter) {
 func (j *judge) deadLetterSize(d *DeadLetter) {
 	takes, err := strconv.ParseInt(d.Configs[keySize], 10, 64)
 	if err != nil {
-		j.add(IDDeadLetterSize, Unknown, d.Name, "the broker does not tell "+keySize, "")
+		j.add(IDDeadLetterSize, Unknown, d.Name, "the broker does not report "+keySize, "")
 		return
 	}
 	var largest int64
@@ -57,12 +57,12 @@ func (j *judge) deadLetterSize(d *DeadLetter) {
 	}
 	switch want := largest + deadLetterRoom; {
 	case largest == 0:
-		j.add(IDDeadLetterSize, Unknown, d.Name, fmt.Sprintf("it takes %s; what its sources take cannot be read", size(takes)), "grant DESCRIBE_CONFIGS on the sources")
+		j.add(IDDeadLetterSize, Unknown, d.Name, fmt.Sprintf("max.message.bytes is %s; the sources' limits cannot be read", size(takes)), "grant DESCRIBE_CONFIGS on the sources")
 	case takes < want:
-		j.add(IDDeadLetterSize, Warn, d.Name, fmt.Sprintf("it takes records of %d bytes and %s of %d: with the headers of a dead letter (64 KiB) a large one does not fit, and only a pointer to it is left", takes, of, largest),
+		j.add(IDDeadLetterSize, Warn, d.Name, fmt.Sprintf("the size limit is %d bytes, and that of %s is %d: a large record plus dead-letter headers (up to 64 KiB) does not fit and is replaced by a pointer", takes, of, largest),
 			alter(d.Name, keySize, strconv.FormatInt(want, 10)))
 	default:
-		j.add(IDDeadLetterSize, Pass, d.Name, fmt.Sprintf("it takes what %s takes, with the headers of a dead letter", of), "")
+		j.add(IDDeadLetterSize, Pass, d.Name, fmt.Sprintf("the largest record of %s fits, including dead-letter headers", of), "")
 	}
 }
 
@@ -75,9 +75,9 @@ func (j *judge) targets() {
 		switch {
 		case awaited[t.Name]: // said
 		case t.Missing:
-			j.add(IDTarget, Warn, t.Name, "targets.allow names it and it does not exist, or we may not see it", "create it, or grant WRITE on it")
+			j.add(IDTarget, Warn, t.Name, "the topic is in targets.allow, but does not exist or access is denied", "create it, or grant WRITE on it")
 		case t.Err != "":
-			j.add(IDTarget, Fail, t.Name, "it cannot be described: "+t.Err, "grant WRITE on it")
+			j.add(IDTarget, Fail, t.Name, "the topic cannot be described: "+t.Err, "grant WRITE on it")
 		default:
 			j.leaders(t)
 			j.replication(t)
@@ -98,7 +98,7 @@ func (j *judge) awaited() map[string]bool {
 			if business, ok := strings.CutSuffix(p.Target, delay.RedeliveryTopic("", p.Group)); ok {
 				do = fmt.Sprintf("create it (scheduler topics create --topic %s --group %s), or grant WRITE on it", business, p.Group)
 			}
-			j.add(IDTarget, Warn, p.Target, fmt.Sprintf("it does not exist, or we may not see it, and the record at offset %d of %s/%d goes there: it will wait for the topic, and then become a dead letter", p.Offset, s.Name, p.Partition), do)
+			j.add(IDTarget, Warn, p.Target, fmt.Sprintf("the topic does not exist or access is denied: the record at offset %d of %s/%d will wait for it and then be dead-lettered", p.Offset, s.Name, p.Partition), do)
 		}
 	}
 	return names
@@ -114,11 +114,11 @@ func (j *judge) allowed() {
 	case !all:
 		j.add(IDTargets, Pass, "targets.allow", "targets are limited to "+some(j.Settings.Allow), "")
 	case !j.Security.Known:
-		j.add(IDTargets, Unknown, "targets.allow", "it allows every topic, and whether the cluster is secured cannot be told: "+j.Security.How, "list the topics that producers may write to through the scheduler")
+		j.add(IDTargets, Unknown, "targets.allow", "every target is allowed, and it is unknown whether the cluster is secured: "+j.Security.How, "list the topics that producers may write to through the scheduler")
 	case j.Security.Secured:
-		j.add(IDTargets, Fail, "targets.allow", fmt.Sprintf("it allows every topic, and the cluster is secured (%s): whoever may write to a source writes with the scheduler's rights to any topic", j.Security.How),
+		j.add(IDTargets, Fail, "targets.allow", fmt.Sprintf("every target is allowed on a secured cluster (%s): any producer of a source can write to any topic with the scheduler's permissions", j.Security.How),
 			"list the topics that producers may write to through the scheduler, in targets.allow or in the targets of each source")
 	default:
-		j.add(IDTargets, Pass, "targets.allow", "it allows every topic, as does the cluster", "")
+		j.add(IDTargets, Pass, "targets.allow", "every target is allowed, and the cluster has no access control", "")
 	}
 }

@@ -17,13 +17,13 @@ func (j *judge) group() {
 		j.add(IDGroup, Unknown, name, "the group cannot be described: "+g.Err, "grant READ on the group")
 		return
 	case g.Next:
-		j.add(IDGroup, Fail, name, "it is a group of the new consumer protocol (KIP-848), which the scheduler does not speak", "choose another group.id, or stop its members and delete the group")
+		j.add(IDGroup, Fail, name, "the group uses the new consumer protocol (KIP-848), which the scheduler does not support", "choose another group.id, or stop its members and delete the group")
 		return
 	case g.Type != "" && g.Type != protocolType:
-		j.add(IDGroup, Fail, name, fmt.Sprintf("it is used by something else than consumers (protocol type %q)", g.Type), "choose another group.id")
+		j.add(IDGroup, Fail, name, fmt.Sprintf("the group is not a consumer group (protocol type %q)", g.Type), "choose another group.id")
 		return
 	case g.State == "" || g.State == "Dead":
-		j.add(IDGroup, Pass, name, "there is no such group yet: it begins with the first start", "")
+		j.add(IDGroup, Pass, name, "the group does not exist yet: the first start creates it", "")
 	default:
 		j.add(IDGroup, Pass, name, fmt.Sprintf("state %s, %d members", g.State, len(g.Members)), "")
 	}
@@ -41,10 +41,10 @@ func (j *judge) members() {
 	}
 	switch {
 	case len(strange) > 0:
-		j.add(IDMembers, Warn, j.Settings.Group, fmt.Sprintf("%d of its members do not look like this configuration's (kafka.client_id %s): %s", len(strange), j.Settings.ClientID, some(strange)),
-			"give the scheduler a group of its own: what another consumer gets assigned is not scheduled")
+		j.add(IDMembers, Warn, j.Settings.Group, fmt.Sprintf("%d members do not match kafka.client_id %s: %s", len(strange), j.Settings.ClientID, some(strange)),
+			"give the scheduler a group of its own: partitions assigned to another consumer are not scheduled")
 	case len(j.Group.Members) > 0:
-		j.add(IDMembers, Pass, j.Settings.Group, "all members look like this configuration's", "")
+		j.add(IDMembers, Pass, j.Settings.Group, "all members match kafka.client_id", "")
 	}
 }
 
@@ -57,8 +57,8 @@ func (j *judge) instance() {
 	}
 	for _, m := range j.Group.Members {
 		if m.InstanceID == id {
-			j.add(IDInstance, Warn, id, fmt.Sprintf("group.instance_id is in use by a member at %s: another process with it would throw that one out", m.Host),
-				"start no second process with it; each needs an id of its own")
+			j.add(IDInstance, Warn, id, fmt.Sprintf("group.instance_id is in use by a member at %s: a second process with this id would fence that member", m.Host),
+				"give each process its own group.instance_id")
 			return
 		}
 	}
@@ -71,7 +71,7 @@ func (j *judge) commits() {
 			continue
 		}
 		first := slices.Min(slices.Collect(maps.Keys(s.Foreign)))
-		j.add(IDCommits, Warn, fmt.Sprintf("%s/%d", s.Name, first), fmt.Sprintf("the commits of %d partitions are not the scheduler's: %s", len(s.Foreign), s.Foreign[first]),
-			"see what they mean (scheduler offsets show), and give the scheduler a group of its own")
+		j.add(IDCommits, Warn, fmt.Sprintf("%s/%d", s.Name, first), fmt.Sprintf("the commits of %d partitions were not written by the scheduler: %s", len(s.Foreign), s.Foreign[first]),
+			"inspect them (scheduler offsets show), and give the scheduler a group of its own")
 	}
 }

@@ -84,13 +84,13 @@ func TestEachFaultIsFoundAndWhatToDoIsSaid(t *testing.T) {
 		change      func(f *Facts)
 	}{
 		"broker": {IDBrokers, "broker 1 (kafka-1:9092)", Fail, "connection refused", func(f *Facts) { f.Brokers[0].Err = "connection refused" }},
-		"request not offered": {IDVersions, "broker 1 (kafka-1:9092)", Fail, "Metadata is not offered", func(f *Facts) {
+		"request not offered": {IDVersions, "broker 1 (kafka-1:9092)", Fail, "Metadata is not supported", func(f *Facts) {
 			f.Brokers[0].Requests[0].Offered = false
 		}},
-		"broker too old": {IDVersions, "broker 1 (kafka-1:9092)", Fail, "up to version 9 and needed from 10 on", func(f *Facts) {
+		"broker too old": {IDVersions, "broker 1 (kafka-1:9092)", Fail, "up to version 9, but the scheduler needs 10", func(f *Facts) {
 			f.Brokers[0].Requests[0].Most = 9
 		}},
-		"broker too new": {IDVersions, "broker 1 (kafka-1:9092)", Fail, "offered from version 12 on and spoken up to 11", func(f *Facts) {
+		"broker too new": {IDVersions, "broker 1 (kafka-1:9092)", Fail, "requires version 12, but the scheduler supports up to 11", func(f *Facts) {
 			f.Brokers[0].Requests[0].Lowest = 12
 		}},
 		"named source missing": {IDSources, "sources[0].topics[1]", Warn, "there is no topic pay.retry.30s", func(f *Facts) {
@@ -112,7 +112,7 @@ func TestEachFaultIsFoundAndWhatToDoIsSaid(t *testing.T) {
 		"too few in sync": {IDReplication, "orders", Fail, "1 replicas in sync", func(f *Facts) {
 			f.Targets[0].Partitions[0].InSync = 1
 		}},
-		"one in sync is enough": {IDReplication, "orders-delay", Warn, "only one broker has", func(f *Facts) {
+		"one in sync is enough": {IDReplication, "orders-delay", Warn, "only one copy", func(f *Facts) {
 			f.Sources[0].Configs[keyMinInSync] = "1"
 		}},
 		"producer's time": {IDTimestamp, "orders-delay", Warn, "CreateTime", func(f *Facts) { f.Sources[0].Configs[keyTimestamp] = "CreateTime" }},
@@ -126,7 +126,7 @@ func TestEachFaultIsFoundAndWhatToDoIsSaid(t *testing.T) {
 		"settings hidden": {IDRetention, "orders-delay", Unknown, "not allowed", func(f *Facts) {
 			f.Sources[0].Configs, f.Sources[0].ConfigsErr = nil, "not allowed"
 		}},
-		"retention by size": {IDRetentionBytes, "orders-delay", Warn, "1GiB a partition", func(f *Facts) {
+		"retention by size": {IDRetentionBytes, "orders-delay", Warn, "1GiB per partition", func(f *Facts) {
 			f.Sources[0].Configs[keyRetentionBytes] = "1073741824"
 		}},
 		"tiered": {IDTiering, "orders-delay", Warn, "on the brokers' disks for 1d", func(f *Facts) {
@@ -142,14 +142,14 @@ func TestEachFaultIsFoundAndWhatToDoIsSaid(t *testing.T) {
 			f.Sources[0].Pending[0].Timestamp, f.Sources[0].Pending[0].Due = now.Add(30*time.Minute-14*day), time.Time{}
 		}},
 		"pending not known": {IDPending, "orders-delay", Unknown, "no answer", func(f *Facts) { f.Sources[0].PendingErr = "no answer" }},
-		"no dead-letter topic": {IDDeadLetter, "orders-dlq", Fail, "what is refused of orders-delay waits", func(f *Facts) {
+		"no dead-letter topic": {IDDeadLetter, "orders-dlq", Fail, "rejected records of orders-delay stay pending", func(f *Facts) {
 			f.DeadLetters[0].Missing = true
 		}},
 		"dead-letter topic hidden": {IDDeadLetter, "orders-dlq", Fail, "not authorized", func(f *Facts) { f.DeadLetters[0].Err = "not authorized" }},
 		"dead letters' settings hidden": {IDDeadLetter, "orders-dlq", Unknown, "not allowed", func(f *Facts) {
 			f.DeadLetters[0].Configs, f.DeadLetters[0].ConfigsErr = nil, "not allowed"
 		}},
-		"dead letters too large": {IDDeadLetterSize, "orders-dlq", Warn, "it takes records of 1065535 bytes and orders-delay of 1000000", func(f *Facts) {
+		"dead letters too large": {IDDeadLetterSize, "orders-dlq", Warn, "limit is 1065535 bytes, and that of orders-delay is 1000000", func(f *Facts) {
 			f.DeadLetters[0].Configs[keySize] = "1065535"
 		}},
 		"dead letters are a source": {IDDeadLetterSource, "orders-dlq", Warn, "sources[0].topics[0] (*)", func(f *Facts) {
@@ -157,7 +157,7 @@ func TestEachFaultIsFoundAndWhatToDoIsSaid(t *testing.T) {
 		}},
 		"target missing": {IDTarget, "orders", Warn, "does not exist", func(f *Facts) { f.Targets[0].Missing = true }},
 		"target hidden":  {IDTarget, "orders", Fail, "not authorized", func(f *Facts) { f.Targets[0].Err = "not authorized" }},
-		"pending for a group without a topic": {IDTarget, "orders-billing-redelivery", Warn, "the record at offset 42 of orders-delay/1 goes there", func(f *Facts) {
+		"pending for a group without a topic": {IDTarget, "orders-billing-redelivery", Warn, "the record at offset 42 of orders-delay/1 will wait", func(f *Facts) {
 			p := &f.Sources[0].Pending[0]
 			p.Target, p.Group, p.Nowhere = "orders-billing-redelivery", "billing", true
 		}},
@@ -165,7 +165,7 @@ func TestEachFaultIsFoundAndWhatToDoIsSaid(t *testing.T) {
 			f.Targets[0].Missing = true
 			f.Sources[0].Pending[0].Target, f.Sources[0].Pending[0].Nowhere = "orders", true
 		}},
-		"commits expire":      {IDOffsets, "broker 1 (kafka-1:9092)", Fail, "may be gone", func(f *Facts) { f.Settings.SessionTimeout = 7 * day }},
+		"commits expire":      {IDOffsets, "broker 1 (kafka-1:9092)", Fail, "may expire", func(f *Facts) { f.Settings.SessionTimeout = 7 * day }},
 		"commits expire soon": {IDOffsets, "broker 1 (kafka-1:9092)", Warn, "kept for 1h", func(f *Facts) { f.Brokers[0].Configs["offsets.retention.minutes"] = "60" }},
 		"brokers' settings hidden": {IDOffsets, "broker 1 (kafka-1:9092)", Unknown, "not allowed", func(f *Facts) {
 			f.Brokers[0].Configs, f.Brokers[0].ConfigsErr = nil, "not allowed"
@@ -177,19 +177,19 @@ func TestEachFaultIsFoundAndWhatToDoIsSaid(t *testing.T) {
 		"group forbidden": {IDAccess, "group g", Fail, "READ is not allowed", func(f *Facts) {
 			f.Group.Err, f.Group.Forbidden = "not authorized", true
 		}},
-		"rights not told": {IDAccess, "group g", Unknown, "cannot be proven", func(f *Facts) { f.Group.Rights = Rights{} }},
+		"rights not told": {IDAccess, "group g", Unknown, "cannot verify", func(f *Facts) { f.Group.Rights = Rights{} }},
 		"idempotence on old brokers": {IDAccess, "cluster ", Fail, "IDEMPOTENT_WRITE is not allowed", func(f *Facts) {
 			f.Security.Secured, f.Brokers[0].Requests[1].Most = true, 3
 		}},
 		"targets by pattern": {IDAccess, "targets", Unknown, "orders-*", func(f *Facts) { f.Security.Secured = true }},
-		"every target on a secured cluster": {IDTargets, "targets.allow", Fail, "secured (authorizer x)", func(f *Facts) {
+		"every target on a secured cluster": {IDTargets, "targets.allow", Fail, "secured cluster (authorizer x)", func(f *Facts) {
 			f.Settings.Allow, f.Security = []string{"*"}, Security{Known: true, Secured: true, How: "authorizer x"}
 		}},
-		"every target on a cluster that is not known": {IDTargets, "targets.allow", Unknown, "cannot be told", func(f *Facts) {
+		"every target on a cluster that is not known": {IDTargets, "targets.allow", Unknown, "unknown whether", func(f *Facts) {
 			f.Settings.Allow, f.Security = []string{"*"}, Security{How: "no answer"}
 		}},
 		"clock behind":     {IDClock, "clock", Fail, "behind the brokers' by 2m or more", func(f *Facts) { f.Sources[0].Newest = now.Add(2 * time.Minute) }},
-		"clock not known":  {IDClock, "clock", Unknown, "no broker has stamped", func(f *Facts) { f.Sources[0].Newest = now.Add(-2 * time.Minute) }},
+		"clock not known":  {IDClock, "clock", Unknown, "no record has a broker timestamp", func(f *Facts) { f.Sources[0].Newest = now.Add(-2 * time.Minute) }},
 		"new group":        {IDGroup, "g", Fail, "KIP-848", func(f *Facts) { f.Group = Group{Next: true} }},
 		"group of Connect": {IDGroup, "g", Fail, `"connect"`, func(f *Facts) { f.Group.Type = "connect" }},
 		"group hidden":     {IDGroup, "g", Unknown, "not authorized", func(f *Facts) { f.Group.Err = "not authorized" }},
@@ -199,12 +199,12 @@ func TestEachFaultIsFoundAndWhatToDoIsSaid(t *testing.T) {
 		"instance in use": {IDInstance, "one", Warn, "in use by a member at /10.0.0.7", func(f *Facts) {
 			f.Group.Members = append(f.Group.Members, Member{ClientID: "delay-scheduler-group", InstanceID: "one", Host: "/10.0.0.7"})
 		}},
-		"commits of others": {IDCommits, "orders-delay/3", Warn, "the commits of 2 partitions are not the scheduler's: another program's", func(f *Facts) {
+		"commits of others": {IDCommits, "orders-delay/3", Warn, "the commits of 2 partitions were not written by the scheduler: another program's", func(f *Facts) {
 			f.Sources[0].Foreign = map[int32]string{5: "x", 3: "another program's"}
 		}},
-		"container too small": {IDMemory, "this machine", Fail, "are 448MiB, and the container may take 256MiB", func(f *Facts) { f.Machine.MemoryLimit = 256 << 20 }},
+		"container too small": {IDMemory, "this machine", Fail, "448MiB (1.2 x memory.budget + memory.max_in_flight + fixed overhead), and the container limit is 256MiB", func(f *Facts) { f.Machine.MemoryLimit = 256 << 20 }},
 		"go limit too small":  {IDMemory, "GOMEMLIMIT", Warn, "it is 100MiB", func(f *Facts) { f.Machine.GoLimit = 100 << 20 }},
-		"go limit too large":  {IDMemory, "GOMEMLIMIT", Warn, "more than the container", func(f *Facts) { f.Machine.GoLimit = 2 << 30 }},
+		"go limit too large":  {IDMemory, "GOMEMLIMIT", Warn, "above the container", func(f *Facts) { f.Machine.GoLimit = 2 << 30 }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := sound()

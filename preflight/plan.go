@@ -121,7 +121,7 @@ func PlanTopics(r TopicRequest) (TopicPlan, error) {
 	add := func(name, role string, configs map[string]string) {
 		plan.Topics = append(plan.Topics, p.topic(name, role, configs))
 		if e, ok := r.Existing[name]; ok && e.Configs == nil {
-			plan.Notes = append(plan.Notes, fmt.Sprintf("the settings of %s cannot be read, so nothing is said of them: grant DESCRIBE_CONFIGS on it", name))
+			plan.Notes = append(plan.Notes, fmt.Sprintf("the settings of %s cannot be read, so they were not checked: grant DESCRIBE_CONFIGS on it", name))
 		}
 	}
 	add(r.Topic, "business", nil)
@@ -161,7 +161,7 @@ func (p *planner) complete() error {
 	var errs []error
 	for _, name := range slices.Concat([]string{p.Topic, p.Delay, p.Retry}, p.Ladder, p.DeadLetters) {
 		if !delay.ValidTopic(name) {
-			errs = append(errs, fmt.Errorf("%q is no name of a topic: letters, digits, dot, _ and -, at most 249 of them", name))
+			errs = append(errs, fmt.Errorf("%q is not a valid topic name: use at most 249 letters, digits, dots, _ and -", name))
 		}
 	}
 	for _, back := range p.Redelivery {
@@ -178,13 +178,13 @@ func (p *planner) complete() error {
 		p.Replication = business.Replication
 	}
 	if p.Partitions < 1 {
-		errs = append(errs, fmt.Errorf("the number of partitions is %d and topic %s does not exist to take it from: give --partitions", p.Partitions, p.Topic))
+		errs = append(errs, fmt.Errorf("the number of partitions is %d and topic %s does not exist to copy it from: give --partitions", p.Partitions, p.Topic))
 	}
 	switch {
 	case p.Replication < 1:
-		errs = append(errs, fmt.Errorf("the replication is %d and topic %s does not exist to take it from: give --replication", p.Replication, p.Topic))
+		errs = append(errs, fmt.Errorf("the replication factor is %d and topic %s does not exist to copy it from: give --replication", p.Replication, p.Topic))
 	case p.Brokers > 0 && int(p.Replication) > p.Brokers:
-		errs = append(errs, fmt.Errorf("the replication is %d and there are %d brokers", p.Replication, p.Brokers))
+		errs = append(errs, fmt.Errorf("the replication factor is %d and there are %d brokers", p.Replication, p.Brokers))
 	}
 	if p.MaxDelay <= 0 {
 		errs = append(errs, fmt.Errorf("the longest delay is %s, must be positive", p.MaxDelay))
@@ -201,9 +201,9 @@ func (r Redelivery) Check() error {
 	case delay.ValidTopic(r.Topic):
 		return nil
 	case delay.ValidTopic(r.Group):
-		return fmt.Errorf("group %q cannot have retries of its own: the name of their topic, %s, has %d characters, and 249 are the most", r.Group, r.Topic, len(r.Topic))
+		return fmt.Errorf("group %q cannot have retries of its own: the topic name %s has %d characters, and the limit is 249", r.Group, r.Topic, len(r.Topic))
 	}
-	return fmt.Errorf("group %q cannot have retries of its own: its name is part of the name of their topic, which has only letters, digits, dot, _ and -, at most 249 of them", r.Group)
+	return fmt.Errorf("group %q cannot have retries of its own: its name becomes part of a topic name, which allows at most 249 letters, digits, dots, _ and -", r.Group)
 }
 
 // sizeOf is the largest record that an existing topic takes; 0: not known.
@@ -244,7 +244,7 @@ func leastInSync(replication int16) string {
 func layoutDrift(t PlannedTopic, is ExistingTopic) (drift []Drift) {
 	if is.Partitions != t.Partitions {
 		d := Drift{Setting: "partitions", Is: strconv.Itoa(int(is.Partitions)), Want: strconv.Itoa(int(t.Partitions))}
-		d.Do = "partitions cannot be taken away: plan with --partitions " + d.Is
+		d.Do = "the partition count cannot be reduced: plan with --partitions " + d.Is
 		if is.Partitions < t.Partitions {
 			d.Do = fmt.Sprintf("raise it with kafka-topics.sh --alter --topic %s --partitions %s; keys move to other partitions", t.Name, d.Want)
 		}

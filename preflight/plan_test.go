@@ -165,18 +165,18 @@ func TestPlanRefusesWhatCannotBe(t *testing.T) {
 		change func(r *TopicRequest)
 		want   string
 	}{
-		"name":  {func(r *TopicRequest) { r.Topic = "or ders" }, `"or ders" is no name of a topic`},
-		"group": {func(r *TopicRequest) { r.Redelivery = []Redelivery{{"a/b", "orders-a/b-redelivery"}} }, `group "a/b" cannot have retries of its own: its name is part of`},
+		"name":  {func(r *TopicRequest) { r.Topic = "or ders" }, `"or ders" is not a valid topic name`},
+		"group": {func(r *TopicRequest) { r.Redelivery = []Redelivery{{"a/b", "orders-a/b-redelivery"}} }, `group "a/b" cannot have retries of its own: its name becomes part of`},
 		"long group": {func(r *TopicRequest) {
 			long := strings.Repeat("g", 240)
 			r.Redelivery = []Redelivery{{long, "orders-" + long + "-redelivery"}}
-		}, "has 258 characters, and 249 are the most"},
+		}, "has 258 characters, and the limit is 249"},
 		"no group":    {func(r *TopicRequest) { r.Redelivery = []Redelivery{{"", "orders--redelivery"}} }, "the name of a group is empty"},
-		"rung":        {func(r *TopicRequest) { r.Ladder = []string{"orders.retry.3 0s"} }, "is no name of a topic"},
+		"rung":        {func(r *TopicRequest) { r.Ladder = []string{"orders.retry.3 0s"} }, "is not a valid topic name"},
 		"partitions":  {func(r *TopicRequest) { r.Partitions = 0 }, "give --partitions"},
 		"negative":    {func(r *TopicRequest) { r.Partitions = -1 }, "give --partitions"},
 		"replication": {func(r *TopicRequest) { r.Replication = 0 }, "give --replication"},
-		"brokers":     {func(r *TopicRequest) { r.Brokers = 2 }, "the replication is 3 and there are 2 brokers"},
+		"brokers":     {func(r *TopicRequest) { r.Brokers = 2 }, "the replication factor is 3 and there are 2 brokers"},
 		"delay":       {func(r *TopicRequest) { r.MaxDelay = 0 }, "must be positive"},
 	} {
 		t.Run(name, func(t *testing.T) {

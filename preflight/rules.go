@@ -82,9 +82,9 @@ func Access(r AccessRequest) []AccessRule {
 		add(d, "Write", "refused records are written")
 	}
 	if r.Desk != "" {
-		add(Resource{"group", r.Desk, literal}, "Read", "dead letters are read for the desk")
+		add(Resource{"group", r.Desk, literal}, "Read", "the DLQ service reads dead letters")
 		for _, d := range r.DeadLetters {
-			add(d, "Read", "dead letters are read for the desk")
+			add(d, "Read", "the DLQ service reads dead letters")
 		}
 	}
 	if r.Replays != "" {
@@ -105,9 +105,9 @@ func Access(r AccessRequest) []AccessRule {
 			}
 		}
 		add(Resource{"cluster", "kafka-cluster", literal}, "DescribeConfigs", "check reads the brokers' settings")
-		add(Resource{"topic", "__consumer_offsets", literal}, "Describe", "the brokers are asked for their time when this machine's clock has leapt")
+		add(Resource{"topic", "__consumer_offsets", literal}, "Describe", "the broker clock is read after a local clock jump")
 		for _, group := range r.Consumers {
-			add(Resource{"group", group, literal}, "Describe", "stages and metrics say how far its consumers are behind")
+			add(Resource{"group", group, literal}, "Describe", "stages and metrics report the group's lag")
 		}
 		if r.Decisions != "" {
 			add(Resource{"group", r.Decisions, literal}, "Read", "offsets accept writes decisions about held records, and the service reads them")

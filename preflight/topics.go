@@ -34,13 +34,13 @@ const century = 36500 * day
 // source judges a topic that is read.
 func (j *judge) source(s *Source) {
 	if s.Err != "" {
-		j.add(IDSources, Fail, s.Name, "it cannot be described: "+s.Err, "grant DESCRIBE and READ on it")
+		j.add(IDSources, Fail, s.Name, "the topic cannot be described: "+s.Err, "grant DESCRIBE and READ on it")
 		return
 	}
 	j.leaders(&s.Topic)
 	j.replication(&s.Topic)
 	if s.Configs == nil {
-		j.add(IDRetention, Unknown, s.Name, "its settings (retention, cleanup policy, timestamp type) cannot be read: "+s.ConfigsErr, "grant DESCRIBE_CONFIGS on the topic")
+		j.add(IDRetention, Unknown, s.Name, "the topic's settings (retention, cleanup policy, timestamp type) cannot be read: "+s.ConfigsErr, "grant DESCRIBE_CONFIGS on the topic")
 		return
 	}
 	j.timestamp(s)
@@ -58,8 +58,8 @@ func (j *judge) leaders(t *Topic) {
 		}
 	}
 	if len(without) > 0 {
-		j.add(IDLeader, Fail, t.Name, fmt.Sprintf("%d of %d partitions have no leader (%s): what is in them waits", len(without), len(t.Partitions), some(without)),
-			"bring the brokers back that have its replicas")
+		j.add(IDLeader, Fail, t.Name, fmt.Sprintf("%d of %d partitions have no leader (%s): they cannot be read or written", len(without), len(t.Partitions), some(without)),
+			"restart the brokers that host the replicas")
 		return
 	}
 	j.add(IDLeader, Pass, t.Name, fmt.Sprintf("all %d partitions have a leader", len(t.Partitions)), "")
@@ -78,13 +78,13 @@ func (j *judge) replication(t *Topic) {
 	case err == nil && least > replicas:
 		j.add(IDReplication, Fail, t.Name, fmt.Sprintf("%s is %d and there are %d replicas: every write is refused", keyMinInSync, least, replicas), fmt.Sprintf("lower %s, or add replicas", keyMinInSync))
 	case err == nil && least > inSync:
-		j.add(IDReplication, Fail, t.Name, fmt.Sprintf("%s is %d and a partition has %d replicas in sync: writes to it are refused", keyMinInSync, least, inSync), "bring the brokers back that have its replicas")
+		j.add(IDReplication, Fail, t.Name, fmt.Sprintf("%s is %d and a partition has %d replicas in sync: writes to it are refused", keyMinInSync, least, inSync), "restart the brokers that host the replicas")
 	case replicas == 1:
-		j.add(IDReplication, Warn, t.Name, "there is one replica: what is written is gone when its broker is", "use 3 replicas and "+keyMinInSync+" 2")
+		j.add(IDReplication, Warn, t.Name, "there is one replica: losing its broker loses the records", "use 3 replicas and "+keyMinInSync+" 2")
 	case err != nil:
-		j.add(IDReplication, Unknown, t.Name, fmt.Sprintf("there are %d replicas; %s cannot be read: %s", replicas, keyMinInSync, cmp.Or(t.ConfigsErr, "the broker does not tell it")), "grant DESCRIBE_CONFIGS on the topic")
+		j.add(IDReplication, Unknown, t.Name, fmt.Sprintf("there are %d replicas; %s cannot be read: %s", replicas, keyMinInSync, cmp.Or(t.ConfigsErr, "the broker does not report it")), "grant DESCRIBE_CONFIGS on the topic")
 	case least < 2 && replicas > 2:
-		j.add(IDReplication, Warn, t.Name, fmt.Sprintf("%s is %d with %d replicas: a write that only one broker has counts as written", keyMinInSync, least, replicas), "set "+keyMinInSync+" to 2")
+		j.add(IDReplication, Warn, t.Name, fmt.Sprintf("%s is %d with %d replicas: a write may be acknowledged with only one copy", keyMinInSync, least, replicas), "set "+keyMinInSync+" to 2")
 	default:
 		j.add(IDReplication, Pass, t.Name, fmt.Sprintf("%d replicas, %s %d, at least %d in sync", replicas, keyMinInSync, least, inSync), "")
 	}
@@ -101,7 +101,7 @@ func (j *judge) timestamp(s *Source) {
 func (j *judge) cleanup(t *Topic) {
 	policy := t.Configs[keyCleanup]
 	if strings.Contains(policy, "compact") {
-		j.add(IDCleanup, Fail, t.Name, fmt.Sprintf("%s is %s: of two records with one key the first vanishes, pending or not, and records without a key are refused", keyCleanup, policy), alter(t.Name, keyCleanup, "delete"))
+		j.add(IDCleanup, Fail, t.Name, fmt.Sprintf("%s is %s: compaction deletes older records of a key, even pending ones, and records without a key are refused", keyCleanup, policy), alter(t.Name, keyCleanup, "delete"))
 		return
 	}
 	j.add(IDCleanup, Pass, t.Name, fmt.Sprintf("%s is %s", keyCleanup, orUnset(policy)), "")
@@ -112,19 +112,19 @@ func (j *judge) retention(s *Source) {
 	want := wantedRetention(s.MaxDelay)
 	switch {
 	case !ok:
-		j.add(IDRetention, Unknown, s.Name, "the broker does not tell "+keyRetention, "see that it is above max_delay")
+		j.add(IDRetention, Unknown, s.Name, "the broker does not report "+keyRetention, "make sure that it is above max_delay")
 	case !limited:
-		j.add(IDRetention, Pass, s.Name, "records are kept without a limit of time", "")
+		j.add(IDRetention, Pass, s.Name, "records are kept without a time limit", "")
 	case kept < s.MaxDelay:
-		j.add(IDRetention, Warn, s.Name, fmt.Sprintf("records are kept for %s and may be delayed by %s (%s.max_delay): one that is deleted before it is due is lost with the next restart", long(kept), long(s.MaxDelay), s.Path),
+		j.add(IDRetention, Warn, s.Name, fmt.Sprintf("records are kept for %s and may be delayed by %s (%s.max_delay): a record deleted before it is due is lost at the next restart", long(kept), long(s.MaxDelay), s.Path),
 			alter(s.Name, keyRetention, millis(want))+fmt.Sprintf(", or lower %s.max_delay", s.Path))
 	default:
 		j.add(IDRetention, Pass, s.Name, fmt.Sprintf("records are kept for %s and may be delayed by %s", long(kept), long(s.MaxDelay)), "")
 	}
 	if n, err := strconv.ParseInt(s.Configs[keyRetentionBytes], 10, 64); err == nil && n >= 0 {
-		j.add(IDRetentionBytes, Warn, s.Name, fmt.Sprintf("%s is %s a partition: a burst deletes pending records however young they are", keyRetentionBytes, size(n)), alter(s.Name, keyRetentionBytes, "-1"))
+		j.add(IDRetentionBytes, Warn, s.Name, fmt.Sprintf("%s is %s per partition: a burst can delete pending records of any age", keyRetentionBytes, size(n)), alter(s.Name, keyRetentionBytes, "-1"))
 	} else if err == nil {
-		j.add(IDRetentionBytes, Pass, s.Name, "records are kept without a limit of size", "")
+		j.add(IDRetentionBytes, Pass, s.Name, "records are kept without a size limit", "")
 	}
 }
 
@@ -138,7 +138,7 @@ func (j *judge) tiering(s *Source) {
 		kept, _, _ = retentionOf(s.Configs)
 	}
 	if err == nil && (local == -1 || kept >= s.MaxDelay) {
-		j.add(IDTiering, Pass, s.Name, "storage is tiered, and what may be pending is kept on the brokers' disks", "")
+		j.add(IDTiering, Pass, s.Name, "storage is tiered, and local retention covers max_delay", "")
 		return
 	}
 	j.add(IDTiering, Warn, s.Name, fmt.Sprintf("storage is tiered and records are on the brokers' disks for %s: after a restart older ones are read from the remote tier, which is slow", long(kept)),
@@ -153,7 +153,7 @@ func (j *judge) pending(s *Source) {
 	}
 	switch unread := slices.IndexFunc(s.Risks, func(r Risk) bool { return r.Err != "" }); {
 	case s.PendingErr != "":
-		j.add(IDPending, Unknown, s.Name, "how old the oldest pending record is cannot be told: "+s.PendingErr, "")
+		j.add(IDPending, Unknown, s.Name, "the age of the oldest pending record is unknown: "+s.PendingErr, "")
 	case unread >= 0:
 		r := s.Risks[unread]
 		j.add(IDPending, Unknown, s.Name, fmt.Sprintf("not all pending records of partition %d were compared with %s: %s", r.Partition, keyRetention, r.Err),
@@ -255,7 +255,7 @@ func millis(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(),
 
 func orUnset(s string) string {
 	if s == "" {
-		return "not told"
+		return "not reported"
 	}
 	return s
 }

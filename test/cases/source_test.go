@@ -87,5 +87,5 @@ func TestPartitionWithOnlyAnAbortedTransactionHasNoLag(t *testing.T) {
 	w.awaitCommit(0, 1)
 	w.awaitCommit(1, 2)
 	w.holds("a", 1)
-	require.NotContains(t, w.cli("offsets", "show"), "nothing of it is sent yet")
+	require.NotContains(t, w.cli("offsets", "show"), "not scheduled yet")
 }
