@@ -135,6 +135,7 @@ linters:
             - "!$test"
           allow:
             - $gostd
+            - github.com/HdrHistogram/hdrhistogram-go
             - go.uber.org/zap
             - golang.org/x/sync
             - delay-scheduler/internal/wait$

@@ -20,9 +20,10 @@ func TestPercentilesAreNeverBelowTheTruthAndHardlyAbove(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 0))
-	for _, precision := range []uint{finePrecision, coarsePrecision} {
+	for precision, empty := range map[uint]func() *Histogram{10: NewHistogram, 7: func() *Histogram { return &Histogram{} }} {
 		for range 200 {
-			h := &Histogram{precision: precision}
+			h := empty()
+			require.Zero(t, h.Percentile(50))
 			var values []int64
 			span := int64(1) << r.IntN(40)
 			for range 1 + r.IntN(300) {
@@ -47,7 +48,7 @@ func TestHistogramStaysSmallWhateverIsCounted(t *testing.T) {
 		h.Add(1<<shift - 1)
 	}
 	h.Add(math.MaxInt64)
-	require.LessOrEqual(t, len(h.counts), 64<<finePrecision)
+	require.LessOrEqual(t, h.hdr.GetMemorySize(), 4<<10)
 	require.Equal(t, int64(math.MaxInt64), h.Percentile(100))
 }
 

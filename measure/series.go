@@ -31,7 +31,7 @@ func (s *series) add(dueSecond, late int64) {
 		s.slots = append(s.slots, nil)
 	}
 	if s.slots[i] == nil {
-		s.slots[i] = &Histogram{precision: coarsePrecision}
+		s.slots[i] = &Histogram{}
 	}
 	s.slots[i].Add(late)
 }
