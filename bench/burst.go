@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"delay-scheduler/internal/wait"
 )
 
 // burstTries are how often a burst is set up anew, each time with twice the time, when
@@ -92,8 +94,8 @@ func (b *bench) forwardBurst(ctx context.Context, r *burstRun, name, ca, source,
 		return err
 	}
 	b.say("  all pending %v before the due time", time.Until(instant).Round(10*time.Millisecond))
-	if err := pause(ctx, time.Until(instant)-lookEvery); err != nil {
-		return err
+	if !wait.Sleep(ctx, time.Until(instant)-lookEvery) {
+		return context.Cause(ctx)
 	}
 	if r.burst.cpu, err = b.fire(ctx, p, name); err != nil {
 		return err

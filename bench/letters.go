@@ -15,6 +15,7 @@ import (
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/wait"
 	"delay-scheduler/measure"
 )
 
@@ -114,8 +115,8 @@ func (d desk) read(ctx context.Context) (err error) {
 			d.b.say("  %d dead letters read into the store in %v", s.Total, time.Since(began).Round(time.Second))
 			return nil
 		}
-		if err := pause(ctx, time.Second); err != nil {
-			return fmt.Errorf("wait for the store to have all dead letters: %w", err)
+		if !wait.Sleep(ctx, time.Second) {
+			return fmt.Errorf("wait for the store to have all dead letters: %w", context.Cause(ctx))
 		}
 	}
 }

@@ -174,15 +174,3 @@ func (b *bench) clear(wanted bool) error {
 	b.say("the scheduler's logs are in %s", b.dir)
 	return nil
 }
-
-// pause waits, and gives the reason when ctx ends first.
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"delay-scheduler/internal/wait"
 )
 
 // farAhead is when records are due that are to stay pending.
@@ -35,8 +37,8 @@ func (b *bench) memory(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := pause(ctx, b.o.settle); err != nil {
-		return err
+	if !wait.Sleep(ctx, b.o.settle) {
+		return context.Cause(ctx)
 	}
 	all, err := usageOf(p.child.Pid())
 	if err != nil {

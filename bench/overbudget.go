@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"delay-scheduler/internal/wait"
 )
 
 // tightBudget is the memory.budget that more is pending than fits into: the default.
@@ -70,8 +72,8 @@ func (b *bench) peakPending(ctx context.Context, p *process) (int64, error) {
 	if _, err := b.pendingAll(ctx, p, b.o.large); err != nil {
 		return 0, err
 	}
-	if err := pause(ctx, b.o.settle); err != nil {
-		return 0, err
+	if !wait.Sleep(ctx, b.o.settle) {
+		return 0, context.Cause(ctx)
 	}
 	u, err := usageOf(p.child.Pid())
 	b.say("  resident %d MiB at most", u.peak>>20)

@@ -16,6 +16,7 @@ import (
 
 	"delay-scheduler/internal/port"
 	"delay-scheduler/internal/testproc"
+	"delay-scheduler/internal/wait"
 )
 
 const (
@@ -201,8 +202,8 @@ func (p *process) awaitBy(ctx context.Context, every time.Duration, what string,
 			return fmt.Errorf("wait for %s: the scheduler has ended (%w), see %s", what, p.child.Wait(), p.file("log"))
 		default:
 		}
-		if err := pause(ctx, every); err != nil {
-			return fmt.Errorf("wait for %s: %d records are pending in %d partitions, see %s: %w", what, last.pending(), len(last.Partitions), p.file("log"), err)
+		if !wait.Sleep(ctx, every) {
+			return fmt.Errorf("wait for %s: %d records are pending in %d partitions, see %s: %w", what, last.pending(), len(last.Partitions), p.file("log"), context.Cause(ctx))
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 	"os/exec"
 	"runtime"
 	"strings"
@@ -184,17 +183,7 @@ func describeMachine(ctx context.Context) machine {
 		Date: time.Now().UTC().Format(time.DateTime) + " UTC", Commit: commit(ctx), Cores: runtime.NumCPU(),
 		CPU: "unknown CPU", Memory: "unknown memory", Load: "unknown", Go: runtime.Version(),
 	}
-	if text, err := os.ReadFile("/proc/meminfo"); err == nil {
-		if bytes, err := sizeField(string(text), "MemTotal:"); err == nil {
-			m.Memory = fmt.Sprintf("%.0f GiB", float64(bytes)/(1<<30))
-		}
-	}
-	if text, err := os.ReadFile("/proc/cpuinfo"); err == nil {
-		m.CPU = cpuModel(string(text))
-	}
-	if text, err := os.ReadFile("/proc/loadavg"); err == nil {
-		m.Load, _, _ = strings.Cut(string(text), " ")
-	}
+	m.readHardware("/proc")
 	return m
 }
 
@@ -213,13 +202,4 @@ func commit(ctx context.Context) string {
 		head += "-dirty"
 	}
 	return head
-}
-
-func cpuModel(cpuinfo string) string {
-	for line := range strings.Lines(cpuinfo) {
-		if name, model, ok := strings.Cut(line, ":"); ok && strings.TrimSpace(name) == "model name" {
-			return strings.TrimSpace(model)
-		}
-	}
-	return "unknown CPU"
 }

@@ -113,8 +113,6 @@ func TestReportIsWrittenOnlyWhenAllWasMeasured(t *testing.T) {
 }
 
 func TestMachineIsDescribedAsFarAsItIsKnown(t *testing.T) {
-	require.Equal(t, "A CPU @ 2.00GHz", cpuModel("processor\t: 0\nmodel name\t: A CPU @ 2.00GHz\nmodel name\t: B\n"))
-	require.Equal(t, "unknown CPU", cpuModel("processor\t: 0\n"))
 	m := describeMachine(t.Context())
 	require.NotEmpty(t, m.Go)
 	require.NotEmpty(t, m.Commit)

@@ -7,6 +7,8 @@ import (
 	"math"
 	"math/rand/v2"
 	"time"
+
+	"delay-scheduler/internal/wait"
 )
 
 // aimSpan is over how long the records of scattered fall due for its aim to count.
@@ -114,8 +116,8 @@ func (b *bench) holding(ctx context.Context, p *process, source string, from, be
 	if _, err := b.pendingAll(ctx, p, below); err != nil {
 		return h, err
 	}
-	if err := pause(ctx, b.o.settle); err != nil {
-		return h, err
+	if !wait.Sleep(ctx, b.o.settle) {
+		return h, context.Cause(ctx)
 	}
 	s, err := p.status(ctx)
 	if err != nil {
@@ -156,7 +158,8 @@ func (b *bench) idleCPU(ctx context.Context, p *process) error {
 	}
 	began := time.Now()
 	profiled := b.profile(ctx, p, "cpu", "idle", b.o.idle)
-	if err := errors.Join(pause(ctx, b.o.idle), profiled()); err != nil {
+	wait.Sleep(ctx, b.o.idle)
+	if err := errors.Join(context.Cause(ctx), profiled()); err != nil {
 		return err
 	}
 	after, err := usageOf(p.child.Pid())
@@ -178,15 +181,15 @@ func (b *bench) idleCPU(ctx context.Context, p *process) error {
 func (b *bench) fallDue(ctx context.Context, p *process, from time.Time) (most int64, err error) {
 	b.say("  all pending %v before the first is due", time.Until(from).Round(time.Second))
 	half := from.Add(b.o.span / 2)
-	if err := pause(ctx, time.Until(half)); err != nil {
-		return 0, err
+	if !wait.Sleep(ctx, time.Until(half)) {
+		return 0, context.Cause(ctx)
 	}
 	if err := b.profile(ctx, p, "cpu", "scattered", min(b.o.span/4, 30*time.Second))(); err != nil {
 		return 0, err
 	}
 	// Its status is not asked for until the end: that costs it something.
-	if err := pause(ctx, time.Until(from.Add(b.o.span))); err != nil {
-		return 0, err
+	if !wait.Sleep(ctx, time.Until(from.Add(b.o.span))) {
+		return 0, context.Cause(ctx)
 	}
 	gone, cancel := context.WithTimeout(ctx, patience(b.o.far))
 	defer cancel()

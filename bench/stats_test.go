@@ -1,9 +1,13 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/measure"
@@ -63,19 +67,38 @@ func TestRatesAreOfTheTimeToTheLastAppend(t *testing.T) {
 
 func TestUsageIsReadFromProc(t *testing.T) {
 	status := "Name:\tscheduler\nVmPeak:\t  900 kB\nVmHWM:\t  300 kB\nVmRSS:\t  200 kB\nThreads:\t9\n"
-	stat := "4711 (a (b) c) S 1 2 3 4 5 6 7 8 9 10 150 25 0 0 20 0 9 0"
+	stat := "4711 (a (b) c) S 1 2 3 4 5 6 7 8 9 10 150 25 0 0 20 0 9" + strings.Repeat(" 0", 32)
+	read := func(status, stat string) (usage, error) {
+		fs, err := procfs.NewFS(fakeProc(t, map[string]string{"4711/status": status, "4711/stat": stat}))
+		require.NoError(t, err)
+		p, err := fs.Proc(4711)
+		require.NoError(t, err)
+		return readUsage(p)
+	}
 
-	u, err := parseUsage(status, stat)
+	u, err := read(status, stat)
 
 	require.NoError(t, err)
 	require.Equal(t, usage{resident: 200 << 10, peak: 300 << 10, cpu: 1750 * time.Millisecond}, u)
 
-	_, err = parseUsage("Name:\tx\n", stat)
+	_, err = read("Name:\tx\n", stat)
 	require.ErrorContains(t, err, "VmRSS")
-	_, err = parseUsage(status, "4711 (x) S 1 2")
-	require.ErrorContains(t, err, "no CPU time")
+	_, err = read(status, "4711 (x) S 1 2")
+	require.ErrorContains(t, err, "read the CPU time")
 }
 
 func TestRatioIsThatOfThePairsAndNotOfTheMedians(t *testing.T) {
 	require.InDelta(t, 0.8, ratio([]float64{80, 60, 10}, []float64{100, 40, 50}), 1e-9)
+}
+
+// fakeProc writes files to a directory that stands in for /proc.
+func fakeProc(t *testing.T, files map[string]string) string {
+	t.Helper()
+	root := t.TempDir()
+	for name, text := range files {
+		path := filepath.Join(root, name)
+		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+	}
+	return root
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/wait"
 	"delay-scheduler/measure"
 )
 
@@ -109,8 +110,8 @@ func (b *bench) through(ctx context.Context, p *process, name string, rate int, 
 	gone, cancel := context.WithTimeout(ctx, b.o.mostDelay+patience(sent))
 	defer cancel()
 	// What was just sent may not have been read yet.
-	if err := pause(ctx, b.o.mostDelay); err != nil {
-		return sent, err
+	if !wait.Sleep(ctx, b.o.mostDelay) {
+		return sent, context.Cause(ctx)
 	}
 	return sent, p.await(gone, "the records to be forwarded", func(s status) bool { return len(s.Partitions) == partitions && s.pending() == 0 })
 }

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/prometheus/procfs"
 )
 
 // Process is a child process.
@@ -155,4 +157,15 @@ func (p *Process) AwaitReady(ctx context.Context, addr string, timeout time.Dura
 		_ = resp.Body.Close()
 		return resp.StatusCode == http.StatusOK
 	})
+}
+
+// Memory returns the current and the peak resident memory of a process, in bytes. Both are 0
+// for a zombie. It works on Linux only.
+func Memory(pid int) (resident, peak int64, err error) {
+	p, err := procfs.NewProc(pid)
+	if err != nil {
+		return 0, 0, err
+	}
+	status, err := p.NewStatus()
+	return int64(status.VmRSS), int64(status.VmHWM), err
 }

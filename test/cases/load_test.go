@@ -3,8 +3,6 @@ package cases
 import (
 	"context"
 	"fmt"
-	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"sync/atomic"
@@ -15,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/internal/testproc"
 )
 
 // What a case with more records than memory has in its configuration, in MiB.
@@ -155,19 +154,16 @@ type lazy func() any
 // String implements fmt.Stringer.
 func (l lazy) String() string { return fmt.Sprint(l()) }
 
-var peakLine = regexp.MustCompile(`VmHWM:\s+(\d+) kB`)
-
 // peak is the most memory that the process has had resident, in bytes; 0 where the
 // system does not say.
 func (p *process) peak() int64 {
 	p.w.t.Helper()
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
+	_, peak, err := testproc.Memory(p.cmd.Process.Pid)
 	if err != nil {
 		return 0
 	}
-	found := peakLine.FindSubmatch(text)
-	require.NotNil(p.w.t, found, "the process has ended")
-	return number(p.w.t, string(found[1])) << 10
+	require.Positive(p.w.t, peak, "the process has ended")
+	return peak
 }
 
 // staysWithin says that the process has never had more memory than is stated.

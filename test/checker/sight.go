@@ -2,13 +2,13 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"strconv"
 	"strings"
 	"time"
+
+	"delay-scheduler/internal/testproc"
 )
 
 // sight is what is seen of a process just before it ends: the system keeps the most
@@ -21,8 +21,8 @@ type sight struct {
 // look adds what is seen of a process now. One that does not answer, because it has just
 // been started or has ended by itself, is left out.
 func (s *sight) look(p *process) {
-	if text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.child.Pid())); err == nil {
-		s.resident = max(s.resident, int64(figure(string(text), "VmHWM:"))<<10)
+	if _, peak, err := testproc.Memory(p.child.Pid()); err == nil {
+		s.resident = max(s.resident, peak)
 	}
 	if p.o.used == "" {
 		return

@@ -4,7 +4,6 @@ package soak
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -97,11 +96,11 @@ type sight struct {
 // look judges the memory of a process that runs, and tells what else is seen.
 func (p *process) look() (s sight) {
 	p.t.Helper()
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.child.Pid()))
+	resident, peak, err := testproc.Memory(p.child.Pid())
 	require.NoError(p.t, err)
-	p.peak = max(p.peak, int64(figure(string(text), "VmHWM:"))<<10)
+	p.peak = max(p.peak, peak)
 	require.LessOrEqual(p.t, p.peak>>20, int64(stated), "MiB that %s had resident", p.name)
-	s.resident = figure(string(text), "VmRSS:") * 1024
+	s.resident = float64(resident)
 	metrics, ok := p.get("/metrics")
 	if !ok {
 		return s // it is busy; the next look will see
