@@ -69,7 +69,7 @@ func (c *child) kill() {
 // ended says how a child that has ended did.
 func (c *child) ended() error {
 	if c.err != nil {
-		return fmt.Errorf("the scheduler ended with %w, see %s", c.err, c.logFile())
+		return fmt.Errorf("the scheduler exited with %w, see %s", c.err, c.logFile())
 	}
 	return nil
 }
@@ -85,6 +85,6 @@ func (c *child) stop() error {
 		return c.ended()
 	case <-time.After(stopWait):
 		c.kill()
-		return fmt.Errorf("the scheduler did not end within %v of SIGTERM, see %s", stopWait, c.logFile())
+		return fmt.Errorf("the scheduler did not exit within %v of SIGTERM, see %s", stopWait, c.logFile())
 	}
 }

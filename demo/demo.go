@@ -68,7 +68,7 @@ type show struct {
 }
 
 func (s *show) run(ctx context.Context, brokers string) (Result, error) {
-	fmt.Fprintf(s.o.Out, "an embedded broker on %s and a scheduler process;\n%d records with delays of 0 to %v go to %d targets, and the scheduler is killed after %v\n\n",
+	fmt.Fprintf(s.o.Out, "Starting an embedded broker on %s and a scheduler process.\nSending %d records with delays of 0 to %v to %d targets. The scheduler is killed after %v.\n\n",
 		brokers, s.o.Records, s.o.MaxDelay, len(targets), s.o.KillAt)
 	if err := s.start(); err != nil {
 		return Result{}, err
@@ -111,7 +111,7 @@ func (s *show) awaitReady(ctx context.Context) error {
 		close(s.ready)
 		return nil
 	case <-s.child.done:
-		return errors.Join(errors.New("the scheduler has ended before it did anything"), s.child.ended())
+		return errors.Join(errors.New("the scheduler exited before delivering a record"), s.child.ended())
 	case <-late.C:
 		return fmt.Errorf("the scheduler has delivered nothing within %v, see %s", readyWait, s.child.logFile())
 	case <-ctx.Done():
@@ -144,14 +144,14 @@ func (s *show) watch(ctx context.Context) error {
 		case <-kill:
 			s.down = append(s.down, span{from: time.Now().Add(-drawEvery)})
 			s.child.kill()
-			s.view.say("SIGKILL: the scheduler is dead, %d records are pending", s.pending())
+			s.view.say("SIGKILL: killed the scheduler with %d records pending", s.pending())
 			s.state = "dead"
 			restart = time.After(downFor)
 		case <-restart:
 			if err := s.start(); err != nil {
 				return err
 			}
-			s.view.say("started again: what is pending is read back from Kafka")
+			s.view.say("restarted: the scheduler reads the pending records from Kafka")
 			restart = nil
 		case <-tick.C:
 			s.recovered()

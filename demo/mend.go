@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/wait"
 )
 
 const (
@@ -30,20 +31,18 @@ func (s *retryShow) mend(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	s.view.say("what died, as \"scheduler dlq groups\" shows it:\n")
+	s.view.say("error groups, as shown by \"scheduler dlq groups\":\n")
 	if err := s.o.ShowGroups(s.o.Out, groups); err != nil {
 		return err
 	}
 	fmt.Fprintln(s.o.Out)
-	select {
-	case <-time.After(s.o.Reading):
-	case <-ctx.Done():
+	if !wait.Sleep(ctx, s.o.Reading) {
 		return context.Cause(ctx)
 	}
 	s.provider.mend()
-	s.view.say("all of that is mended: new cards, a free account, a service that takes the new amounts")
+	s.view.say("causes fixed: cards replaced, account unlocked, consumer accepts the new amount format")
 	r, err := desk.Replay(ctx, deadletter.Request{
-		Filter: deadletter.Filter{Topics: []string{unpaidTopic}}, By: "demo", Note: "everything is mended",
+		Filter: deadletter.Filter{Topics: []string{unpaidTopic}}, By: "demo", Note: "causes fixed",
 	}, nil)
 	if err != nil {
 		return fmt.Errorf("replay the dead letters: %w", err)
@@ -70,12 +69,10 @@ func (s *retryShow) deskWith(ctx context.Context, dead int) (deadletter.Desk, er
 			if n, err = desk.Count(ctx, deadletter.Filter{}); n >= int64(dead) {
 				return desk, err
 			}
-			err = errors.Join(fmt.Errorf("it has %d", n), err, desk.Close())
+			err = errors.Join(fmt.Errorf("found %d", n), err, desk.Close())
 		}
-		select {
-		case <-ctx.Done():
-			return nil, fmt.Errorf("the desk does not have the %d dead letters after %v: %w", dead, deskWait, err)
-		case <-time.After(deskLook):
+		if !wait.Sleep(ctx, deskLook) {
+			return nil, fmt.Errorf("the DLQ service did not store %d dead letters within %v: %w", dead, deskWait, err)
 		}
 	}
 }

@@ -108,10 +108,10 @@ type retryShow struct {
 }
 
 func (s *retryShow) run(ctx context.Context, brokers string) error {
-	fmt.Fprintf(s.o.Out, `an embedded broker on %s, a scheduler process, and a consumer that charges
-%d payments; what fails comes back after %s, and then ends in %s
+	fmt.Fprintf(s.o.Out, `Starting an embedded broker on %s, a scheduler process and a consumer that charges
+%d payments. Failed payments are retried after %s, then sent to %s.
 
-a character a payment:  . at the consumer  1-%d waits for that retry  + charged  x given up
+One character per payment:  . processing  1-%d waiting for that retry  + charged  x dead-lettered
 
 `, brokers, s.o.Payments, listed(s.o.Ladder), unpaidTopic, len(s.o.Ladder))
 	if err := s.child.start(); err != nil {
@@ -195,7 +195,7 @@ func (s *retryShow) watch(ctx context.Context) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-s.child.done:
-			return errors.Join(errors.New("the scheduler has ended before the demonstration"), s.child.ended())
+			return errors.Join(errors.New("the scheduler exited before the demo finished"), s.child.ended())
 		case seen := <-s.sightings:
 			s.books.seen(seen, time.Now())
 			if d := seen.dead; d != nil {
@@ -204,7 +204,7 @@ func (s *retryShow) watch(ctx context.Context) error {
 		case <-s.outage:
 			s.outage = nil
 			s.provider.setDown(false)
-			s.view.say("the provider answers again; %d payments wait for their retries", s.books.waiting())
+			s.view.say("the provider is back; %d payments are waiting for a retry", s.books.waiting())
 		case now := <-tick.C:
 			charged, again := s.provider.charges()
 			s.books.settle(charged, again, now)

@@ -27,7 +27,7 @@ type scene struct {
 func newScene(binary string, more func(dir string) string, topics ...devbroker.Topic) (*scene, error) {
 	dir, err := os.MkdirTemp("", "delay-scheduler-demo-")
 	if err != nil {
-		return nil, fmt.Errorf("make a directory for the demonstration: %w", err)
+		return nil, fmt.Errorf("create the demo directory: %w", err)
 	}
 	broker, err := devbroker.Start(devbroker.Options{Listen: "127.0.0.1:0", DataDir: filepath.Join(dir, "broker"), Topics: topics})
 	if err != nil {

@@ -27,28 +27,27 @@ func newOffsetsAccept() *cobra.Command {
 	var a acceptance
 	c := &cobra.Command{
 		Use:   "accept",
-		Short: "Says what becomes of records that are held after a wrong start",
-		Long: `Says what becomes of records that the scheduler holds, because it cannot know whether they were
-sent before:
+		Short: "Send or drop held records that may already have been delivered",
+		Long: `Send or drop held records. The scheduler holds records when it cannot tell whether they were
+already delivered. It holds:
 
-  - overdue records, if the group has no commit and the log is older than the brokers keep commits;
+  - overdue records, if the group has no commit and the log is older than the offset retention;
   - overdue records, if the group has no commit and another scheduler group has read the partition;
   - overdue records, if a mirror copied the commit from another cluster;
   - the whole log, if it ends before the committed offset and leader epochs do not explain why.
 
-With --overdue send all of it is sent, with --overdue drop none of it, and with --since what is due
-from that time on. The decision is committed to the group <group.id>-accepted; the scheduler carries
-it out within seconds, or when it starts.`,
+Choose --overdue send, --overdue drop or --since TIME. The decision is committed to the consumer
+group <group.id>-accepted. The scheduler applies it within seconds, or at its next start.`,
 		Example: `  scheduler offsets accept -c scheduler.yaml --overdue drop
   scheduler offsets accept -c scheduler.yaml --since 2026-01-02T15:04:05Z --topic orders-delay --yes`,
 		Args: usageArgs(cobra.NoArgs),
 	}
 	s := clusterFlags(c, [3]string{"group", "group.id", "consumer group"})
-	c.Flags().StringArrayVar(&a.topics, "topic", nil, "only what is held of this topic; may be repeated")
-	c.Flags().StringVar(&a.overdue, "overdue", "", "send or drop all that is held")
-	c.Flags().StringVar(&a.since, "since", "", "send what is due from this time on (RFC 3339 or epoch ms), drop the rest")
-	c.Flags().BoolVar(&a.yes, "yes", false, "do not ask")
-	c.Flags().DurationVar(&a.wait, "wait", 30*time.Second, "how long to wait until it is carried out; 0 does not wait")
+	c.Flags().StringArrayVar(&a.topics, "topic", nil, "only held records of this topic (repeatable)")
+	c.Flags().StringVar(&a.overdue, "overdue", "", "action for all held records: send or drop")
+	c.Flags().StringVar(&a.since, "since", "", "send records due at or after this time (RFC 3339 or epoch ms) and drop the rest")
+	c.Flags().BoolVar(&a.yes, "yes", false, "skip the confirmation prompt")
+	c.Flags().DurationVar(&a.wait, "wait", 30*time.Second, "how long to wait for the scheduler to apply the decision; 0 does not wait")
 	outputFlag(c, &a.output)
 	c.RunE = func(c *cobra.Command, _ []string) error { return a.run(c, s) }
 	return c
@@ -58,7 +57,7 @@ it out within seconds, or when it starts.`,
 func (a *acceptance) from(now time.Time) (int64, error) {
 	switch {
 	case (a.overdue == "") == (a.since == ""):
-		return 0, usageError{errors.New("say what becomes of held records: either --overdue send, --overdue drop, or --since TIME")}
+		return 0, usageError{errors.New("pass exactly one of --overdue send, --overdue drop or --since TIME")}
 	case a.overdue == "send":
 		return 0, nil
 	case a.overdue == "drop":
@@ -100,7 +99,7 @@ func (a *acceptance) run(c *cobra.Command, s *settings) error {
 		if err := printHeld(c.ErrOrStderr(), held); err != nil {
 			return err
 		}
-		if err := confirm(c, fmt.Sprintf("%s what is held of these %d partitions?", a.verb(), len(held))); err != nil {
+		if err := confirm(c, fmt.Sprintf("%s the held records in these %d partitions?", a.verb(), len(held))); err != nil {
 			return err
 		}
 	}
@@ -128,7 +127,7 @@ func (a *acceptance) verb() string {
 	case "drop":
 		return "Drop"
 	}
-	return "Send, as far as it is due since " + a.since + ", and drop the rest of"
+	return "Send records due since " + a.since + " and drop the rest of"
 }
 
 // report says how far it is. What is left is no failure: it is written down.
@@ -148,7 +147,7 @@ func (a *acceptance) report(c *cobra.Command, held, left []app.HeldPartition) er
 		return err
 	}
 	if len(left) > 0 {
-		fmt.Fprintf(c.OutOrStdout(), "\nThe decision is written down. For %d partitions it will be carried out by the scheduler that owns them, or when one starts.\n", len(left))
+		fmt.Fprintf(c.OutOrStdout(), "\nThe decision is saved. %d partitions have not applied it yet; their current or next scheduler will.\n", len(left))
 	}
 	return nil
 }

@@ -34,28 +34,26 @@ func newBench() *cobra.Command {
 	var f benchFlags
 	c := &cobra.Command{
 		Use:   "bench",
-		Short: "Measures a scheduler on your own cluster: throughput, lateness, early, lost, twice",
-		Long: `Measures the scheduler that runs on your cluster, as its users see it: records are written to a new
-source topic, and how late they are is judged by the append time of the new topics that they come out
-in, which the brokers stamp. Beside it the same records are copied plainly, by the same producer and
-without a delay: what the cluster and this machine can do at best.
+		Short: "Measure throughput, lateness and correctness on your cluster",
+		Long: `Measure a scheduler end to end. The benchmark writes records to a temporary source topic and takes
+lateness from the broker's append time in temporary target topics. As a baseline, the same producer
+also copies the records without a delay (the "plain copy").
 
-The scheduler has to be running, and its configuration (-c) has to read PREFIX-...-delay and to allow
-PREFIX-...-target-1 as a target; it finds the new topic within kafka.metadata_refresh. Where none runs,
-or a busy one must not be disturbed, --self runs one in this process, which reads nothing but the
-source of the run, in a group of its own.
+A scheduler must be running. Its configuration (-c) must read PREFIX-...-delay and allow the target
+PREFIX-...-target-1. It finds the new topic within kafka.metadata_refresh. Alternatively, --self
+starts a scheduler in this process, which has its own group and reads only the benchmark's topic.
 
-Which topics are made is shown and asked first (--yes does not ask). They are removed at the end, also
-after Ctrl-C or a failure; a second Ctrl-C skips that.
+The command asks before it creates topics. It deletes them at the end, also after Ctrl-C or a
+failure. A second Ctrl-C skips the cleanup.
 
-Delays (--delay):
-  30s, or fixed:30s       the same for every record
-  uniform:1s..1m          any between the two
-  exponential:10s         many short ones and few long ones; the mean, and ten times that at most
-  bimodal:1s,1m,0.9       one of the two; nine of ten records have the first
-  instant:30s             all records due at one moment, that long after the start: a burst
+Delay distributions (--delay):
+  30s, or fixed:30s       the same delay for every record
+  uniform:1s..1m          evenly spread between 1s and 1m
+  exponential:10s         a mean of 10s, capped at ten times the mean
+  bimodal:1s,1m,0.9       1s for 90% of the records, 1m for the rest
+  instant:30s             a burst: all records are due 30s after the start
 
-The exit code is 0 if nothing was early, lost, twice or refused.`,
+The exit code is 0 if no record was early, lost, duplicated or refused.`,
 		Example: `  scheduler bench -c scheduler.yaml
   scheduler bench -c scheduler.yaml --rate 5000 --duration 2m --delay uniform:1s..1m --chart late.svg
   scheduler bench --brokers kafka-1:9092 --self --rate 0 --count 1000000 --delay instant:30s --partitions 12 --yes
@@ -70,22 +68,22 @@ The exit code is 0 if nothing was early, lost, twice or refused.`,
 
 func (f *benchFlags) add(c *cobra.Command) {
 	fs := c.Flags()
-	fs.Float64Var(&f.rate, "rate", 1000, "records a second; 0 is as fast as they are taken")
-	fs.IntVar(&f.count, "count", 0, "how many records to write (default: what --rate gives in --duration)")
-	fs.DurationVar(&f.duration, "duration", 0, "how long to write (default: 30s, unless there is a --count)")
-	fs.StringVar(&f.delay, "delay", "uniform:1s..10s", "how far ahead records are due; see above")
-	fs.IntVar(&f.value, "value-size", 200, fmt.Sprintf("bytes of each value, %d or more", measure.LeastValue))
-	fs.IntVar(&f.partitions, "partitions", 4, "partitions of each topic that is made")
-	fs.IntVar(&f.replication, "replication", -1, "replicas of each topic that is made; -1 is the cluster's default")
-	fs.IntVar(&f.targets, "targets", 1, "among how many target topics the records are divided")
-	fs.StringVar(&f.prefix, "prefix", "bench", "how the names of the topics begin")
-	fs.BoolVar(&f.self, "self", false, "run a scheduler in this process instead of measuring one that runs")
-	fs.StringArrayVar(&f.metrics, "metrics", nil, "where a running scheduler serves HTTP, to ask for its memory; may be repeated (default: http.listen of the configuration)")
+	fs.Float64Var(&f.rate, "rate", 1000, "records per second; 0 is unlimited")
+	fs.IntVar(&f.count, "count", 0, "number of records to write (default: --rate times --duration)")
+	fs.DurationVar(&f.duration, "duration", 0, "how long to write (default: 30s, unless --count is set)")
+	fs.StringVar(&f.delay, "delay", "uniform:1s..10s", "delay distribution; see above")
+	fs.IntVar(&f.value, "value-size", 200, fmt.Sprintf("value size in bytes, at least %d", measure.LeastValue))
+	fs.IntVar(&f.partitions, "partitions", 4, "partitions per topic")
+	fs.IntVar(&f.replication, "replication", -1, "replication factor; -1 uses the cluster's default")
+	fs.IntVar(&f.targets, "targets", 1, "number of target topics")
+	fs.StringVar(&f.prefix, "prefix", "bench", "prefix of the topic names")
+	fs.BoolVar(&f.self, "self", false, "start a scheduler in this process and measure that one")
+	fs.StringArrayVar(&f.metrics, "metrics", nil, "scheduler URL to read memory use from (repeatable; default: http.listen)")
 	fs.DurationVar(&f.appear, "appear", 2*time.Minute, "how long the scheduler may take to find the new topic")
-	fs.DurationVar(&f.patience, "patience", 30*time.Second, "how long after the last one was due, or came, a record counts as lost")
-	fs.BoolVar(&f.noCopy, "no-copy", false, "leave out the plain copy")
-	fs.StringVar(&f.chart, "chart", "", "file that gets a chart of lateness over time (SVG)")
-	fs.BoolVar(&f.yes, "yes", false, "do not ask")
+	fs.DurationVar(&f.patience, "patience", 30*time.Second, "count missing records as lost this long after the last due time or arrival")
+	fs.BoolVar(&f.noCopy, "no-copy", false, "skip the plain copy baseline")
+	fs.StringVar(&f.chart, "chart", "", "write an SVG chart of lateness over time to this file")
+	fs.BoolVar(&f.yes, "yes", false, "skip the confirmation prompt")
 	outputFlag(c, &f.output)
 }
 
@@ -190,7 +188,7 @@ func (f *benchFlags) agree(in io.Reader, view io.Writer, o measure.Options) erro
 	if f.yes {
 		return nil
 	}
-	agreed, err := ask(in, view, fmt.Sprintf("Create these %d topics, measure, and remove them again?", len(o.Topics.All())))
+	agreed, err := ask(in, view, fmt.Sprintf("Create these %d topics, run the benchmark and delete them?", len(o.Topics.All())))
 	if err != nil {
 		return err
 	}
@@ -218,7 +216,7 @@ func (f *benchFlags) printed(w io.Writer, r measure.Result) error {
 // benchMisfit is what to do about a configuration that does not fit.
 func benchMisfit(err error) error {
 	if errors.Is(err, app.ErrMeasure) {
-		return usageError{fmt.Errorf("%w: choose --prefix so that the sources and targets of the configuration cover it, give the scheduler's own configuration with -c, or use --self", err)}
+		return usageError{fmt.Errorf("%w: choose a --prefix that matches the configured sources and targets, pass the scheduler's configuration with -c, or use --self", err)}
 	}
 	return err
 }
@@ -227,13 +225,13 @@ func benchMisfit(err error) error {
 func benchFailure(ctx context.Context, err error, appear time.Duration) error {
 	switch {
 	case errors.Is(err, measure.ErrNobody):
-		return fmt.Errorf(`%w: is one running that reads it ("scheduler health"), and is kafka.metadata_refresh below --appear %v? --self runs one here`, err, appear)
+		return fmt.Errorf(`%w: check that a scheduler reads it ("scheduler health") and that kafka.metadata_refresh is below --appear %v, or use --self`, err, appear)
 	case errors.Is(err, app.ErrAddress):
 		return usageError{fmt.Errorf("--metrics: %w", err)}
 	case ctx.Err() != nil && errors.Is(err, measure.ErrLeft):
 		return fmt.Errorf("interrupted: %w", err)
 	case ctx.Err() != nil:
-		return errors.New("interrupted; the topics are removed")
+		return errors.New("interrupted; the topics were deleted")
 	}
 	return err
 }

@@ -31,19 +31,19 @@ func (f *benchFlags) problems() (all []error) {
 			all = append(all, fmt.Errorf(format, args...))
 		}
 	}
-	wrong(!(f.rate >= 0 && f.rate <= mostRate), "--rate is %v, must be 0 to %.0f records a second", f.rate, mostRate)
+	wrong(!(f.rate >= 0 && f.rate <= mostRate), "--rate is %v, must be 0 to %.0f records per second", f.rate, mostRate)
 	wrong(f.count < 0 || f.count > mostRecords, "--count is %d, must be 0 to %d", f.count, mostRecords)
 	wrong(f.duration < 0, "--duration is %v, must not be negative", f.duration)
-	wrong(f.rate == 0 && f.count == 0 && f.duration == 0, "--rate 0 is as fast as it goes: say how many with --count, or how long with --duration")
+	wrong(f.rate == 0 && f.count == 0 && f.duration == 0, "--rate 0 (unlimited) requires --count or --duration")
 	wrong(f.value < measure.LeastValue || f.value > mostValue, "--value-size is %d, must be %d to %d", f.value, measure.LeastValue, mostValue)
 	wrong(f.partitions < 1 || f.partitions > mostPartitions, "--partitions is %d, must be 1 to %d", f.partitions, mostPartitions)
 	wrong(f.targets < 1 || f.targets > mostTopics, "--targets is %d, must be 1 to %d", f.targets, mostTopics)
 	wrong(f.replication != -1 && (f.replication < 1 || f.replication > math.MaxInt16), "--replication is %d, must be at least 1, or -1 for the cluster's default", f.replication)
 	name := measure.NewTopics(f.prefix, "-delay", 1, time.Now()).Targets[0]
-	wrong(f.prefix == "" || !delay.ValidTopic(name), "--prefix is %q, and %q is no legal topic name", f.prefix, name)
+	wrong(f.prefix == "" || !delay.ValidTopic(name), "--prefix is %q, which gives the invalid topic name %q", f.prefix, name)
 	wrong(f.appear <= 0, "--appear is %v, must be above 0", f.appear)
 	wrong(f.patience <= 0, "--patience is %v, must be above 0", f.patience)
-	wrong(f.self && len(f.metrics) > 0, "--metrics is of a scheduler that runs elsewhere, --self runs one here: choose one")
+	wrong(f.self && len(f.metrics) > 0, "--metrics and --self cannot be combined")
 	return append(all, f.chartProblem())
 }
 
@@ -54,7 +54,7 @@ func (f *benchFlags) chartProblem() error {
 	}
 	dir := filepath.Dir(f.chart)
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-		return fmt.Errorf("--chart is %q, and %s is no directory", f.chart, dir)
+		return fmt.Errorf("--chart is %q, but %s is not a directory", f.chart, dir)
 	}
 	return nil
 }
@@ -67,7 +67,7 @@ func (m mistakenFlags) Error() string {
 	if len(lines) == 1 {
 		return lines[0]
 	}
-	return fmt.Sprintf("%d mistakes in the flags:\n  %s", len(lines), strings.Join(lines, "\n  "))
+	return fmt.Sprintf("%d errors in the flags:\n  %s", len(lines), strings.Join(lines, "\n  "))
 }
 
 var errDelays = errors.New("must be 30s, fixed:30s, uniform:1s..1m, exponential:10s, bimodal:1s,1m,0.9 or instant:30s")

@@ -23,9 +23,9 @@ func printBenchPlan(w io.Writer, o measure.Options) error {
 		}
 		bytes = fmt.Sprintf(", about %.0f MiB on each replica", float64(n)*float64(o.ValueBytes+100)*times/mib)
 	} else {
-		records = fmt.Sprintf("as many records as are taken in %v", o.Duration)
+		records = fmt.Sprintf("%v of records", o.Duration)
 	}
-	fmt.Fprintf(w, "%s of %d bytes, %s, %s%s, to these topics, which will be made and removed:\n\n", records, o.ValueBytes, rateText(o.Rate), o.Delays, bytes)
+	fmt.Fprintf(w, "%s of %d bytes, %s, %s%s. These topics will be created and then deleted:\n\n", records, o.ValueBytes, rateText(o.Rate), o.Delays, bytes)
 	replicas := "default"
 	if o.Replication > 0 {
 		replicas = strconv.Itoa(int(o.Replication))
@@ -43,7 +43,7 @@ func printBenchPlan(w io.Writer, o measure.Options) error {
 
 func rateText(rate float64) string {
 	if rate == 0 {
-		return "as fast as they are taken"
+		return "unlimited rate"
 	}
 	return strconv.FormatFloat(rate, 'f', -1, 64) + "/s"
 }
@@ -100,7 +100,7 @@ func printBench(w io.Writer, r measure.Result) error {
 	}
 	rows = [][]string{late("after its due time", r.Late)}
 	if r.Copy.Records > 0 {
-		rows = append(rows, late("a write, beside it", r.Write))
+		rows = append(rows, late("plain write", r.Write))
 	}
 	if err := printTable(w, []string{"APPENDED", "P50", "P99", "P99.9", "MAX"}, rows); err != nil {
 		return err
@@ -128,7 +128,7 @@ func inMS(ms int64) string { return strconv.FormatInt(ms, 10) + " ms" }
 
 func memoryCell(m measure.Memory) string {
 	if m.Most == 0 {
-		return "not known"
+		return "unknown"
 	}
 	return fmt.Sprintf("%d MiB (%d MiB before)", m.Most/mib, m.Before/mib)
 }
@@ -136,30 +136,30 @@ func memoryCell(m measure.Memory) string {
 // benchRemarks are the verdict, and what has to be known to read the figures.
 func benchRemarks(r measure.Result) (lines []string) {
 	if broken := r.Broken(); len(broken) > 0 {
-		lines = append(lines, "The promise was NOT kept: "+strings.Join(broken, ", ")+".")
+		lines = append(lines, "FAILED: "+strings.Join(broken, ", ")+".")
 	} else {
-		lines = append(lines, "Nothing was early, lost, twice or refused.")
+		lines = append(lines, "No record was early, lost, duplicated or refused.")
 	}
 	if share := r.CopyShare(); share > 0 && r.Rate == 0 {
 		lines = append(lines, fmt.Sprintf("Forwarding was %.2f times as fast as the plain copy.", share))
 	}
 	if r.Early > 0 {
-		lines = append(lines, fmt.Sprintf("The earliest came %d ms before its time by the brokers' clock: are the clocks of the scheduler and the brokers synchronised?", r.EarlyMost))
+		lines = append(lines, fmt.Sprintf("One record arrived %d ms early by the broker clock. Check that the scheduler and broker clocks are synchronised.", r.EarlyMost))
 	}
 	if r.RefusedReason != "" {
-		lines = append(lines, "The first refused one: "+r.RefusedReason)
+		lines = append(lines, "First refused record: "+r.RefusedReason)
 	}
 	if !r.BrokerStamped {
-		lines = append(lines, "The brokers do not stamp records: lateness is to when the scheduler sent, not to the append.")
+		lines = append(lines, "The brokers do not set append times, so lateness is measured at the scheduler's send.")
 	}
 	if r.ClockBehind > 0 {
 		lines = append(lines, fmt.Sprintf("The brokers' clock is at least %d ms behind this machine's.", r.ClockBehind))
 	}
 	switch {
 	case r.Memory.Of != "":
-		lines = append(lines, "Memory is that of "+r.Memory.Of+".")
+		lines = append(lines, "Memory was measured for "+r.Memory.Of+".")
 	case r.Memory.Why != "":
-		lines = append(lines, "Memory is not known: "+r.Memory.Why+" (--metrics names where a scheduler serves HTTP).")
+		lines = append(lines, "Memory use is unknown: "+r.Memory.Why+" (pass the scheduler's URL with --metrics).")
 	}
 	return lines
 }

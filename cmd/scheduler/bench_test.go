@@ -29,7 +29,7 @@ func TestBenchMeasuresARunningSchedulerAndItsMemory(t *testing.T) {
 	require.GreaterOrEqual(t, result.Copy.Records, 400)
 	require.Positive(t, result.Memory.Most)
 	require.Equal(t, url, result.Memory.Of)
-	require.Contains(t, r.errOut, "which will be made and removed")
+	require.Contains(t, r.errOut, "will be created and then deleted")
 	svg, err := os.ReadFile(chart)
 	require.NoError(t, err)
 	require.Contains(t, string(svg), "400 records, uniform 100ms to 600ms, 500/s")
@@ -53,8 +53,8 @@ func TestBenchBringsItsOwnSchedulerWhereNoneRuns(t *testing.T) {
 	r := requireOK(t, scheduler(t, "bench", "--self", "--brokers", brokers, "--rate", "0", "--count", "2000", "--delay", "instant:1s", "--value-size", "50", "--no-copy", "--yes"))
 
 	for _, want := range []string{
-		"2000 records of 50 bytes, as fast as they are taken, one instant, 1s after the start", "Nothing was early, lost, twice or refused.",
-		"Memory is that of this process", "The brokers do not stamp records",
+		"2000 records of 50 bytes, unlimited rate, one instant, 1s after the start", "No record was early, lost, duplicated or refused.",
+		"Memory was measured for this process", "The brokers do not set append times",
 	} {
 		require.Contains(t, r.out, want)
 	}
@@ -80,7 +80,7 @@ func TestBenchAsksBeforeItMakesTopics(t *testing.T) {
 	r := scheduler(t, "bench", "--brokers", brokers)
 
 	require.Equal(t, exitUsage, r.code)
-	require.Contains(t, r.errOut, "say --yes")
+	require.Contains(t, r.errOut, "pass --yes")
 	require.Regexp(t, `bench-\w+-target-1 +4 +default`, r.out)
 	require.Empty(t, topicNames(t, brokers))
 }
@@ -106,7 +106,7 @@ func TestInterruptedBenchRemovesItsTopics(t *testing.T) {
 
 	require.Equal(t, exitFailure, b.stop())
 
-	require.Contains(t, b.errOut.String(), "interrupted; the topics are removed")
+	require.Contains(t, b.errOut.String(), "interrupted; the topics were deleted")
 	require.Empty(t, topicNames(t, brokers))
 }
 
@@ -131,10 +131,10 @@ func TestEveryMistakeInTheFlagsOfBenchIsNamedAtOnce(t *testing.T) {
 		"--chart", "/no/such/directory/late.svg")
 
 	require.Equal(t, exitUsage, r.code)
-	require.Contains(t, r.errOut, "13 mistakes in the flags")
+	require.Contains(t, r.errOut, "13 errors in the flags")
 	for _, flag := range []string{
 		"--rate is -1", "--count is -2", "--duration is -3s", `--delay is "soon"`, "--value-size is 3", "--partitions is 0",
-		"--replication is 0", "--targets is 1000000000", `--prefix is "a b"`, "--appear is 0s", "--patience is -1s", "--metrics is of a scheduler", "--chart is",
+		"--replication is 0", "--targets is 1000000000", `--prefix is "a b"`, "--appear is 0s", "--patience is -1s", "--metrics and --self", "--chart is",
 	} {
 		require.Contains(t, r.errOut, "\n  "+flag)
 	}
@@ -175,7 +175,7 @@ func TestResultSaysWhatWasNotKept(t *testing.T) {
 	require.NoError(t, printBench(&b, r))
 	requirePlain(t, b.String())
 	for _, want := range []string{
-		"NOT kept: 1 early, 2 lost, 3 twice, 4 refused.", "7 ms before its time", "The first refused one: LOOP", "9 ms behind", "Memory is not known: nobody", "--metrics",
+		"FAILED: 1 early, 2 lost, 3 twice, 4 refused.", "7 ms early", "First refused record: LOOP", "9 ms behind", "Memory use is unknown: nobody", "--metrics",
 		"0.75 times as fast as the plain copy", "1 partition, 2 targets",
 	} {
 		require.Contains(t, b.String(), want)

@@ -21,25 +21,26 @@ func newCheck() *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:   "check",
-		Short: "Says whether the configuration fits the cluster, and what to do where it does not",
-		Long: `Says whether the configuration fits the cluster and this machine: brokers and what they offer,
-topics and their settings against what may be delayed and what is pending, dead-letter topics,
-permissions, the group and its members' rules, other scheduler groups, the clock, memory.
-Nothing is written or changed. Where retention.ms is below max_delay, all pending records are
-read, for up to half of --timeout.
+		Short: "Check the configuration against the cluster and suggest fixes",
+		Long: `Check the configuration against the cluster and this machine: broker features, topic settings,
+retention, dead-letter topics, ACLs, the group members' rules, other scheduler groups, the clock and
+memory. The service runs the same checks at startup. Nothing is changed. If retention.ms is below
+max_delay, the command reads all pending records, for up to half of --timeout.
 
-fail: it will not work, or records will be lost. warn: it works, and something will be regretted.
-unknown: it cannot be proven from here, and why. The service checks the same at every start.
-The exit code is 1 if anything fails, with --strict also if there is a warning.`,
+  fail     the scheduler will not work, or records will be lost
+  warn     the scheduler will work, but there is a risk
+  unknown  the check could not be completed; the reason is shown
+
+The exit code is 1 if a check fails.`,
 		Example: `  scheduler check -c scheduler.yaml
   scheduler check -c scheduler.yaml --strict -o json
   scheduler check --brokers kafka-1:9092 --all`,
 		Args: usageArgs(cobra.NoArgs),
 	}
 	s := clusterFlags(c, [3]string{"group", "group.id", "consumer group"})
-	c.Flags().BoolVar(&strict, "strict", false, "a warning is a failure, too")
-	c.Flags().BoolVar(&all, "all", false, "list each check that passes in full")
-	c.Flags().DurationVar(&timeout, "timeout", time.Minute, "how long to ask")
+	c.Flags().BoolVar(&strict, "strict", false, "exit with 1 on warnings too")
+	c.Flags().BoolVar(&all, "all", false, "list every passed check separately")
+	c.Flags().DurationVar(&timeout, "timeout", time.Minute, "time limit for the checks")
 	outputFlag(c, &output)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		loaded, err := s.load()
@@ -108,7 +109,7 @@ func folded(findings []preflight.Finding, all bool) []preflight.Finding {
 				continue
 			}
 			done[f.ID] = true
-			f.Subject, f.Found = fmt.Sprintf("%d subjects", passed[f.ID]), "in order (--all lists them)"
+			f.Subject, f.Found = fmt.Sprintf("%d subjects", passed[f.ID]), "ok (--all lists them)"
 		}
 		out = append(out, f)
 	}

@@ -11,7 +11,7 @@ import (
 func newConfig() *cobra.Command {
 	c := group(&cobra.Command{
 		Use:   "config",
-		Short: "Shows and checks configurations",
+		Short: "Show and validate configuration",
 		Example: `  scheduler config default > scheduler.yaml
   scheduler config validate -c scheduler.yaml
   scheduler config show -c scheduler.yaml`,
@@ -23,7 +23,7 @@ func newConfig() *cobra.Command {
 func newConfigDefault() *cobra.Command {
 	return &cobra.Command{
 		Use:     "default",
-		Short:   "Prints a file with every key, its meaning and its default",
+		Short:   "Print a configuration file with every key, its description and its default",
 		Example: "  scheduler config default > scheduler.yaml",
 		Args:    usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -36,9 +36,9 @@ func newConfigDefault() *cobra.Command {
 func newConfigValidate() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "validate",
-		Short: "Names everything that is wrong with a configuration",
-		Long: `Names everything that is wrong with a configuration, one mistake a line, with exit code 2.
-What is legal and most likely not meant is a warning, with exit code 0. No broker is asked.`,
+		Short: "Report all errors in a configuration",
+		Long: `Report all errors in a configuration, one per line, and exit with 2 if there are any. Settings that
+are valid but probably unintended give a warning and exit code 0. No broker is contacted.`,
 		Example: "  scheduler config validate -c scheduler.yaml",
 		Args:    usageArgs(cobra.NoArgs),
 	}
@@ -64,9 +64,9 @@ What is legal and most likely not meant is a warning, with exit code 0. No broke
 func newConfigShow() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "show",
-		Short: "Prints the configuration that results from file, environment and flags",
-		Long: `Prints the configuration that results from flags, environment, file and defaults. Secrets
-are hidden, so the output is no copy of the file.`,
+		Short: "Print the effective configuration",
+		Long: `Print the configuration merged from flags, environment, file and defaults. Secrets are
+redacted, so the output cannot replace the file.`,
 		Example: `  scheduler config show -c scheduler.yaml
   SCHEDULER_GROUP_ID=other scheduler config show`,
 		Args: usageArgs(cobra.NoArgs),

@@ -24,10 +24,10 @@ func newDemo() *cobra.Command {
 	var output string
 	c := &cobra.Command{
 		Use:   "demo",
-		Short: "Shows the main job in 20 seconds, with nothing to install",
-		Long: `Shows the main job in 20 seconds, without any configuration: an embedded broker, a scheduler
-as a process of its own, 300 records with delays of 0 to 12 s, a SIGKILL after 5 s, and a count
-of what arrived. The exit code is 0 only if nothing was lost and nothing was early.`,
+		Short: "Run a 20-second demo of delayed delivery across a crash",
+		Long: `Run a 20-second demo that needs no cluster or configuration. It starts an embedded broker and a
+scheduler process, sends 300 records with delays of 0 to 12 s, and kills and restarts the scheduler
+after 5 s. The exit code is 0 only if no record was lost or early.`,
 		Example: "  scheduler demo\n  scheduler demo -o json",
 		Args:    usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -55,7 +55,7 @@ func perform[R interface{ Kept() bool }](
 ) error {
 	binary, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find this program, which the demonstration starts again: %w", err)
+		return fmt.Errorf("locate the scheduler binary: %w", err)
 	}
 	view := c.OutOrStdout()
 	if output == "json" {
@@ -90,15 +90,15 @@ func printDemo(w io.Writer, r demo.Result) error {
 	}
 	verdict := "Nothing was lost, and nothing was early."
 	if !r.Kept() {
-		verdict = "The promise was NOT kept: no record may be lost or early."
+		verdict = "FAILED: records were lost or delivered early."
 	}
 	fmt.Fprintf(w, "\n%s\n", verdict)
 	if r.Outage > 0 {
-		fmt.Fprintf(w, "%d records fell due while no scheduler was running. They were sent as soon as one was, the latest\n%v late; the percentiles are of the others.\n",
+		fmt.Fprintf(w, "%d records fell due while the scheduler was down. They were sent after the restart, at most\n%v late. The percentiles exclude them.\n",
 			r.Outage, r.OutageLate.Round(10*time.Millisecond))
 	}
 	if r.Duplicates > 0 {
-		fmt.Fprintf(w, "%d records came twice: sent in the last second before the kill, and not committed yet. Both copies\nhave the same delay-id.\n", r.Duplicates)
+		fmt.Fprintf(w, "%d records were duplicated: they were sent between the last commit and the kill. Both copies\nhave the same delay-id.\n", r.Duplicates)
 	}
 	return nil
 }

@@ -32,13 +32,13 @@ func newDemoRetry() *cobra.Command {
 	var output string
 	c := &cobra.Command{
 		Use:   "retry",
-		Short: "Shows in 20 seconds how failed records come back, and what is done about the rest",
-		Long: `Shows how failed records come back, without any configuration: an embedded broker, a scheduler as
-a process of its own, and a consumer that charges 50 payments. Some fail once or a few times, some
-for good, one cannot be read, and the provider is down for 3 s. What fails is retried after 0.5, 1, 2
-and 4 s, and ends in the dead-letter topic after that. Then the causes are mended, and the dead
-letters are shown in groups and replayed. The exit code is 0 only if every payment was charged exactly
-once, and no dead letter is left.`,
+		Short: "Run a 20-second demo of retries, dead letters and replay",
+		Long: `Run a demo of retries that needs no cluster or configuration. It starts an embedded broker, a
+scheduler process and a consumer that charges 50 payments. Some fail temporarily, some permanently,
+one cannot be decoded, and the provider is down for 3 s. Failed payments are retried after 0.5, 1, 2
+and 4 s, then dead-lettered. The demo shows the error groups, fixes the causes and replays them.
+
+The exit code is 0 only if every payment was charged exactly once and no dead letter is left open.`,
 		Example: "  scheduler demo retry\n  scheduler demo retry -o json",
 		Args:    usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -98,11 +98,11 @@ func printDemoRetry(w io.Writer, r demo.RetryResult) error {
 	}
 	verdict := "Every payment was charged exactly once, and no dead letter is left."
 	if !r.Kept() {
-		verdict = "The promise was NOT kept: every payment has to be charged once, and no dead letter may be left."
+		verdict = "FAILED: a payment was not charged exactly once, or a dead letter is still open."
 	}
 	fmt.Fprintf(w, "\n%s\n", verdict)
 	if r.Again > 0 {
-		fmt.Fprintf(w, "%d records came a second time, and the provider knew their payments.\n", r.Again)
+		fmt.Fprintf(w, "%d records were duplicated; the provider did not charge them again.\n", r.Again)
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ func TestNothingIsLostInADemonstration(t *testing.T) {
 	require.Equal(t, 60, r.Sent)
 	require.Equal(t, 60, r.Delivered)
 	require.Contains(t, view.String(), "SIGKILL")
-	require.Contains(t, view.String(), "started again")
+	require.Contains(t, view.String(), "restarted")
 	require.NotContains(t, view.String(), "\x1b", "no terminal")
 }
 
@@ -38,7 +38,7 @@ func TestADemonstrationThatCannotStartSaysWhy(t *testing.T) {
 
 	_, err := demo.Run(t.Context(), demo.Options{Binary: "/bin/false", Records: 1, MaxDelay: time.Second, KillAt: time.Second, Out: io.Discard})
 
-	require.ErrorContains(t, err, "the scheduler has ended before it did anything")
+	require.ErrorContains(t, err, "the scheduler exited before delivering a record")
 	require.ErrorContains(t, err, "exit status 1")
 }
 
@@ -97,7 +97,7 @@ func TestEveryPaymentOfTheDemonstrationIsAccountedFor(t *testing.T) {
 	require.Contains(t, dead["payment-08"].Error, "stolen")
 	require.Equal(t, "MAX_RETRY_EXCEEDED", dead["payment-12"].Reason, "%+v", dead)
 	require.Equal(t, "DESERIALIZE_FAILED", dead["payment-16"].Reason, "%+v", dead)
-	require.Contains(t, view.String(), "the provider answers again")
+	require.Contains(t, view.String(), "the provider is back")
 	require.Contains(t, view.String(), "cardDeclined: the card was reported stolen (NON_RETRYABLE)")
 	require.Contains(t, view.String(), "3 of 3 sent again")
 	require.NotContains(t, view.String(), "\x1b", "no terminal")
@@ -108,7 +108,7 @@ func TestADemonstrationOfRetriesThatCannotStartSaysWhy(t *testing.T) {
 
 	_, err := demo.RunRetry(t.Context(), demo.RetryOptions{Binary: "/bin/false", Payments: 1, Pace: time.Second, Ladder: []time.Duration{time.Second}, Out: io.Discard})
 
-	require.ErrorContains(t, err, "the scheduler has ended before")
+	require.ErrorContains(t, err, "the scheduler exited before")
 	require.ErrorContains(t, err, "exit status 1")
 }
 
@@ -123,7 +123,7 @@ func TestTheTableOfPaymentsSaysWhatBecameOfThem(t *testing.T) {
 	for _, want := range []string{
 		`payment-08   NON_RETRYABLE  1         the card was\u001b[2J stolen`,
 		"50        50       40       0        9        1         0     0     0",
-		"charged exactly once", "1 records came a second time",
+		"charged exactly once", "1 records were duplicated",
 	} {
 		require.Contains(t, b.String(), want)
 	}
@@ -131,7 +131,7 @@ func TestTheTableOfPaymentsSaysWhatBecameOfThem(t *testing.T) {
 	bad.Charged, bad.Lost = 49, 1
 	b.Reset()
 	require.NoError(t, printDemoRetry(&b, bad))
-	require.Contains(t, b.String(), "NOT kept")
+	require.Contains(t, b.String(), "FAILED")
 }
 
 func TestTheDemonstrationsTableSaysWhatThereIsToSay(t *testing.T) {
@@ -141,12 +141,12 @@ func TestTheDemonstrationsTableSaysWhatThereIsToSay(t *testing.T) {
 	var b bytes.Buffer
 
 	require.NoError(t, printDemo(&b, good))
-	for _, want := range []string{"300   300        0     0      2           5 ms      12 ms     20 ms", "Nothing was lost", "40 records fell due", "1.1s late", "2 records came twice"} {
+	for _, want := range []string{"300   300        0     0      2           5 ms      12 ms     20 ms", "Nothing was lost", "40 records fell due", "1.1s late", "2 records were duplicated"} {
 		require.Contains(t, b.String(), want)
 	}
 	b.Reset()
 	require.NoError(t, printDemo(&b, bad))
-	require.Contains(t, b.String(), "NOT kept")
+	require.Contains(t, b.String(), "FAILED")
 	b.Reset()
 	require.NoError(t, printJSON(&b, good))
 	var again demo.Result

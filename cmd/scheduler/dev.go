@@ -20,13 +20,13 @@ func newDev() *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:   "dev",
-		Short: "Runs an embedded broker and a scheduler on this machine",
-		Long: `Runs an embedded Kafka broker and a scheduler in one process, for trying things out and for
-developing producers and consumers without a cluster. The broker's data is in a directory and
-survives restarts and kill -9; a topic that does not exist is made when it is first named.
+		Short: "Run an embedded broker and a scheduler for local development",
+		Long: `Run an embedded Kafka broker and a scheduler in one process, to develop producers and consumers
+without a cluster. The broker's data survives restarts and kill -9. Ctrl-C stops the process; delete
+the data directory to start over.
 
-There are a delay topic (orders-delay), a retry topic (orders-retry), their dead-letter topic
-(orders-dlq) and a target (orders). Stop it with Ctrl-C; remove the data directory to begin anew.`,
+The broker starts with a delay topic (orders-delay), a retry topic (orders-retry), a dead-letter
+topic (orders-dlq) and a target (orders). Other topics are created on first use.`,
 		Example: `  scheduler dev
   scheduler dev --topic payments-delay --topic payments
   scheduler dev --data ./kafka-data --listen 127.0.0.1:19092 --http 127.0.0.1:18080`,
@@ -36,10 +36,10 @@ There are a delay topic (orders-delay), a retry topic (orders-retry), their dead
 			return runDev(c, o, logLevel)
 		},
 	}
-	c.Flags().StringVar(&o.Data, "data", "", "directory of the broker's data (default: one in your home directory)")
-	c.Flags().StringVar(&o.Listen, "listen", "127.0.0.1:9092", "address of the broker; port 0 is any free one")
-	c.Flags().StringVar(&o.HTTP, "http", "127.0.0.1:8080", "address of health, metrics and status; port 0 is any free one")
-	c.Flags().StringArrayVar(&o.Topics, "topic", nil, "make this topic, too; may be repeated")
+	c.Flags().StringVar(&o.Data, "data", "", "broker data directory (default: under your home directory)")
+	c.Flags().StringVar(&o.Listen, "listen", "127.0.0.1:9092", "broker listen address; port 0 picks a free port")
+	c.Flags().StringVar(&o.HTTP, "http", "127.0.0.1:8080", "listen address for health, metrics and status; port 0 picks a free port")
+	c.Flags().StringArrayVar(&o.Topics, "topic", nil, "additional topic to create (repeatable)")
 	c.Flags().StringVar(&logLevel, "log-level", "warn", "debug, info, warn or error")
 	return c
 }
@@ -65,7 +65,7 @@ func runDev(c *cobra.Command, o app.DevOptions, logLevel string) error {
 	out := c.OutOrStdout()
 	err = d.Run(ctx, hurry, func() { printDev(out, d, o) })
 	if err == nil {
-		fmt.Fprintf(out, "\nstopped; what is pending waits in %s for the next start\n", o.Data)
+		fmt.Fprintf(out, "\nstopped; pending records are kept in %s for the next start\n", o.Data)
 	}
 	return err
 }
@@ -87,23 +87,23 @@ func printDev(w io.Writer, d *app.Dev, o app.DevOptions) {
   broker  %s
   status  http://%s/v1/status
   data    %s
-  topics  %s; others are made when they are first named
+  topics  %s; others are created on first use
   note    %s
 
-Paste into another terminal. A record that arrives in 5 seconds:
+Try these in another terminal. Send a record with a 5-second delay:
 
   %s send%s --topic orders-delay --target orders --delay 5s --wait hello
 
-The same with kcat, and a reader of the target:
+Or consume and produce with kcat:
 
   kcat -C -q -u -b %s -t orders -o end -f '%%T %%t %%h %%s\n' &
   echo hello | kcat -P -b %s -t orders-delay -k order-1 -H target-topic=orders -H delay-ms=5000
 
-A failed record, which comes back to orders by the retry policy (after 1 to 2 s the first time):
+Send a failed record. The retry policy returns it to orders after 1 to 2 s:
 
   %s send%s --topic orders-retry --target orders --header retry-count=1 'try again'
 
-What becomes of a record, and how the scheduler stands:
+Inspect a record and the scheduler:
 
   %s explain --topic orders-delay --header target-topic=orders --header delay-ms=5000
   %s offsets show%s

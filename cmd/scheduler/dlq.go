@@ -24,21 +24,22 @@ type deskOpener func(context.Context, *config.Config, app.DeskOptions, *zap.Logg
 func newDLQ(open deskOpener) *cobra.Command {
 	c := group(&cobra.Command{
 		Use:   "dlq",
-		Short: "Shows what died and why, replays it once, and closes the rest",
-		Long: `Shows dead letters in groups with the same cause, replays them once, and keeps account of what
-became of them. Works on every topic of dead_letters.topics (*-dlq), whoever writes it.
+		Short: "Inspect, replay and close dead letters",
+		Long: `Inspect, replay and close dead letters. The commands cover every topic that matches
+dead_letters.topics (*-dlq), whichever program writes it. Dead letters with the same cause form an
+error group (GROUP). A RECORD is written TOPIC/PARTITION/OFFSET.
 
-What has died is read by "scheduler dlq run", or by the service with dead_letters.enabled, into a
-store. The commands ask that store; --scan reads the topics themselves instead, which takes longer
-and knows nothing of what people decided; --server asks a scheduler that runs, over HTTP.
+By default the commands query the store that the DLQ service fills ("scheduler dlq run", or
+dead_letters.enabled). --server queries a running service over HTTP. --scan reads the topics
+directly; it is slower and does not know which records were replayed or closed.
 
-The first minutes of an incident:
+In an incident:
 
-  scheduler dlq groups                  what died, since when, how many
-  scheduler dlq list GROUP              its records, one a line
-  scheduler dlq show RECORD             one of them, with all that is in it
-  scheduler dlq ack GROUP --note "..."  somebody is at it: no more alerts
-  scheduler dlq replay GROUP            when the cause is gone`,
+  scheduler dlq groups                  list the error groups
+  scheduler dlq list GROUP              list the records of one group
+  scheduler dlq show RECORD             show a record's error, headers and value
+  scheduler dlq ack GROUP --note "..."  acknowledge the group to stop its alerts
+  scheduler dlq replay GROUP            replay it after you fix the cause`,
 		Example: `  scheduler dlq groups -c scheduler.yaml
   scheduler dlq replay 3f2a91c0 -c scheduler.yaml --dry-run
   scheduler dlq groups --scan --brokers kafka-1:9092`,
@@ -64,21 +65,23 @@ func (d *deskFlags) add(c *cobra.Command, open deskOpener) {
 	d.opener, d.flags = open, c.Flags()
 	d.unknown = d.whatThereIs
 	d.settings = clusterFlags(c)
-	c.Flags().StringVar(&d.o.Server, "server", "", "ask a running scheduler, such as http://10.0.0.7:8080; its token is http.token (SCHEDULER_HTTP_TOKEN)")
+	c.Flags().StringVar(&d.o.Server, "server", "", "URL of a running DLQ service, such as http://10.0.0.7:8080; uses http.token (SCHEDULER_HTTP_TOKEN)")
 }
 
 // whatThereIs helps whoever has named something that is not there.
-func (d *deskFlags) whatThereIs() string { return d.call("groups", "--all") + " lists what there is" }
+func (d *deskFlags) whatThereIs() string {
+	return d.call("groups", "--all") + " lists all error groups"
+}
 
 // addScan is for commands that need no store.
 func (d *deskFlags) addScan(c *cobra.Command) {
-	c.Flags().BoolVar(&d.o.Scan, "scan", false, "read the topics themselves instead of the store")
+	c.Flags().BoolVar(&d.o.Scan, "scan", false, "read the topics directly instead of the store")
 }
 
 // open gives the desk that the flags mean.
 func (d *deskFlags) open(ctx context.Context) (deadletter.Desk, error) {
 	if d.o.Scan && d.o.Server != "" {
-		return nil, usageError{errors.New("--scan reads the topics from here and --server asks somebody else: give one of the two")}
+		return nil, usageError{errors.New("--scan and --server cannot be combined")}
 	}
 	loaded, err := d.settings.load()
 	if err != nil {
@@ -130,15 +133,15 @@ func (d *deskFlags) advise(ctx context.Context, err error) error {
 	case errors.Is(err, deadletter.ErrNoStore), errors.Is(err, deadletter.ErrRequest):
 		return usageError{err}
 	case errors.Is(err, deadletter.ErrAmbiguous):
-		return fmt.Errorf("%w: write more of its digits", err)
+		return fmt.Errorf("%w: use a longer ID prefix", err)
 	case errors.Is(err, deadletter.ErrUnknown):
 		return fmt.Errorf("%w (%s)", err, d.unknown())
 	case errors.Is(err, deadletter.ErrRunning):
-		return fmt.Errorf("%w: wait for it, or stop it where it runs (%s says whose it is); if its process has died, it can be resumed after half a minute", err, d.call("replays"))
+		return fmt.Errorf("%w: wait for it or stop its process (%s shows who started it); a crashed replay can be resumed after 30 seconds", err, d.call("replays"))
 	case errors.Is(err, deadletter.ErrUnavailable):
 		return err
 	case d.o.Server != "" && d.o.Token == "":
-		return fmt.Errorf("%w\nThis command has no token: it takes the one of the configuration (-c, http.token_file), or SCHEDULER_HTTP_TOKEN", err)
+		return fmt.Errorf("%w\nNo token was sent: set http.token_file in the configuration (-c) or SCHEDULER_HTTP_TOKEN", err)
 	}
 	return err
 }

@@ -21,8 +21,8 @@ const operatorVariable = "SCHEDULER_OPERATOR"
 type operatorFlags struct{ by, note string }
 
 func (o *operatorFlags) add(c *cobra.Command) {
-	c.Flags().StringVar(&o.by, "by", "", "your name, which is kept (default: "+operatorVariable+", else the user of this machine)")
-	c.Flags().StringVar(&o.note, "note", "", "why, or where more is written; it is kept")
+	c.Flags().StringVar(&o.by, "by", "", "operator name to record (default: "+operatorVariable+", else the OS user)")
+	c.Flags().StringVar(&o.note, "note", "", "note to record, such as a reason or a ticket")
 }
 
 func (o *operatorFlags) name() string {
@@ -47,36 +47,35 @@ type decision struct {
 	of          []deadletter.State
 }
 
-const asking = "\n\nWhat is not named record by record is counted and asked about first (--yes does not ask)."
+const asking = "\n\nThe command shows a count and asks for confirmation, unless you name single records or pass --yes."
 
 var decisions = []decision{
 	{
-		action: deadletter.Ack, done: "acknowledged", short: "Says that somebody is at a group: no more alerts of it",
-		long: `Says that somebody is at a group. What else dies in it alerts nobody, until it is resolved and begins
-anew, or somebody reopens it. Nothing happens to the dead letters.`,
+		action: deadletter.Ack, done: "acknowledged", short: "Acknowledge an error group and stop its alerts",
+		long: `Acknowledge an error group. It raises no more alerts until it is reopened, or is resolved and then
+gets a new dead letter. Its dead letters are not changed.`,
 		examples: `  scheduler dlq ack 3f2a91c0 --note "I am calling the provider"
   scheduler dlq ack payments-dlq -c scheduler.yaml`,
 	},
 	{
-		action: deadletter.Resolve, done: "resolved", short: "Closes dead letters that were dealt with",
-		long: `Closes dead letters that were dealt with otherwise than by a replay. The records stay in their topic.
-A group without open ones is resolved; the next one that dies in it opens it again, and alerts.` + asking,
+		action: deadletter.Resolve, done: "resolved", short: "Close dead letters that were handled without a replay",
+		long: `Close dead letters that were handled without a replay. The records stay in their topic. An error
+group with no open dead letters is resolved. A new dead letter reopens it and raises an alert.` + asking,
 		examples: `  scheduler dlq resolve 3f2a91c0 --note "OPS-1204, paid by invoice"
   scheduler dlq resolve -c scheduler.yaml --topic payments-dlq --class SocketTimeoutException --since 1h --yes`,
 		of: []deadletter.State{deadletter.Open},
 	},
 	{
-		action: deadletter.Discard, done: "discarded", short: "Closes dead letters that are given up",
-		long: `Closes dead letters that nobody needs any more, which is told apart from those that were dealt with.
-The records stay in their topic as long as it keeps them; reopen takes it back.` + asking,
+		action: deadletter.Discard, done: "discarded", short: "Close dead letters that are no longer needed",
+		long: `Close dead letters that are no longer needed, marking them discarded rather than resolved. The
+records stay in their topic until retention deletes them. "dlq reopen" undoes this.` + asking,
 		examples: `  scheduler dlq discard 3f2a91c0 --note "test payments"
   scheduler dlq discard payments-dlq/0/42 payments-dlq/0/43 -c scheduler.yaml`,
 		of: []deadletter.State{deadletter.Open},
 	},
 	{
-		action: deadletter.Reopen, done: "reopened", short: "Takes back that dead letters were closed, or a group acknowledged",
-		long: `Makes dead letters open again that were replayed, resolved or discarded, and groups that were
-acknowledged or resolved.` + asking,
+		action: deadletter.Reopen, done: "reopened", short: "Reopen closed dead letters or acknowledged error groups",
+		long: `Reopen replayed, resolved or discarded dead letters, and acknowledged or resolved error groups.` + asking,
 		examples: `  scheduler dlq reopen 3f2a91c0 --note "the provider has lost them"
   scheduler dlq reopen -c scheduler.yaml --replay 20260102-0304-k7xqm --yes`,
 		of: []deadletter.State{deadletter.Replayed, deadletter.Resolved, deadletter.Discarded},
@@ -101,7 +100,7 @@ func newDLQDecision(open deskOpener, what *decision) *cobra.Command {
 	d.add(c, open)
 	s.add(c)
 	o.add(c)
-	c.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	c.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
 	outputFlag(c, &output)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		f, err := s.filter(args, false, time.Now())
@@ -109,7 +108,7 @@ func newDLQDecision(open deskOpener, what *decision) *cobra.Command {
 			return err
 		}
 		if selectsAll(&f) {
-			return usageError{fmt.Errorf("which ones? name groups, records or topics, as in %s (--topic '*' is all of them)", d.call(name, "3f2a91c0"))}
+			return usageError{fmt.Errorf("nothing selected: name error groups, records or topics, as in %s (--topic '*' selects all)", d.call(name, "3f2a91c0"))}
 		}
 		return d.with(c, func(ctx context.Context, desk deadletter.Desk) error {
 			if !yes && what.action != deadletter.Ack && len(f.Positions) == 0 {
@@ -166,9 +165,9 @@ func newDLQSilence(open deskOpener) *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:   "silence GROUP... (--for 4h | --until TIME | --off)",
-		Short: "Keeps alerts about groups back for a while",
-		Long: `Keeps alerts about groups back for a while. Their dead letters are counted and shown as ever, and they
-alert again when the time is over and something more dies.`,
+		Short: "Silence the alerts of error groups temporarily",
+		Long: `Silence the alerts of error groups temporarily. Their dead letters are still counted and listed.
+After the silence ends, the next dead letter raises an alert.`,
 		Example: `  scheduler dlq silence 3f2a91c0 --for 4h --note "provider is back at six"
   scheduler dlq silence 3f2a91c0 --until 06:00 -c scheduler.yaml
   scheduler dlq silence 3f2a91c0 --off`,
@@ -176,9 +175,9 @@ alert again when the time is over and something more dies.`,
 	}
 	d.add(c, open)
 	o.add(c)
-	c.Flags().StringVar(&dur, "for", "", "how long, such as 30m, 4h or 7d")
-	c.Flags().StringVar(&until, "until", "", "until when: RFC 3339, or a time of day")
-	c.Flags().BoolVar(&off, "off", false, "let them alert again")
+	c.Flags().StringVar(&dur, "for", "", "duration of the silence, such as 30m, 4h or 7d")
+	c.Flags().StringVar(&until, "until", "", "end of the silence: RFC 3339 or a time of day")
+	c.Flags().BoolVar(&off, "off", false, "end the silence now")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		end, err := silenceEnd(dur, until, off, time.Now())
 		if err != nil {
@@ -188,7 +187,7 @@ alert again when the time is over and something more dies.`,
 		for i, a := range args {
 			id, ok := groupID(a)
 			if !ok {
-				return usageError{fmt.Errorf("%q is no group: want 4 to 16 digits of its id, as %s shows it", a, d.call("groups"))}
+				return usageError{fmt.Errorf("%q is not an error group ID: use 4 to 16 hex digits, as shown by %s", a, d.call("groups"))}
 			}
 			groups[i] = id
 		}
@@ -196,7 +195,7 @@ alert again when the time is over and something more dies.`,
 			if err := desk.Silence(ctx, groups, end, o.name(), o.note); err != nil {
 				return err
 			}
-			text := "alerts again"
+			text := "silence ended"
 			if !off {
 				text = "no alerts until " + end.Local().Format(minutes)
 			}
@@ -217,13 +216,13 @@ func silenceEnd(dur, until string, off bool, now time.Time) (time.Time, error) {
 	}
 	switch {
 	case given != 1:
-		return time.Time{}, errors.New("say for how long: either --for 4h, or --until 06:00, or --off")
+		return time.Time{}, errors.New("pass exactly one of --for 4h, --until 06:00 or --off")
 	case off:
 		return time.Time{}, nil
 	case dur != "":
 		ms, err := parseDelay(dur)
 		if err != nil || ms == 0 || ms > longestSilence.Milliseconds() {
-			return time.Time{}, fmt.Errorf("--for is %q, must be a time such as 30m, 4h or 7d, and a year at most", dur)
+			return time.Time{}, fmt.Errorf("--for is %q, must be a duration such as 30m, 4h or 7d, at most one year", dur)
 		}
 		return now.Add(time.Duration(ms) * time.Millisecond), nil
 	}
@@ -232,7 +231,7 @@ func silenceEnd(dur, until string, off bool, now time.Time) (time.Time, error) {
 		return t, fmt.Errorf("--until %w", err)
 	}
 	if !t.After(now) {
-		return t, fmt.Errorf("--until is %s, which is over", stamp(t))
+		return t, fmt.Errorf("--until is %s, must be in the future", stamp(t))
 	}
 	return t, nil
 }

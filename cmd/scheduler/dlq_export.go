@@ -28,11 +28,11 @@ func newDLQExport(open deskOpener) *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:   "export [GROUP... | RECORD... | TOPIC...]",
-		Short: "Writes dead letters to a file, for a ticket, a spreadsheet or a program",
-		Long: `Writes dead letters to a file or to standard output, the newest first: as JSON, one a line, or as CSV.
+		Short: "Export dead letters as JSON Lines or CSV",
+		Long: `Export dead letters as JSON Lines or CSV, newest first.
 
-With --records each line also has key, headers and value, read from the topic, as "dlq show -o json"
-has them; what dead_letters.mask hides is not in it. Without, no payload leaves the cluster.
+Payloads are exported only with --records. It reads each key, headers and value from the topic and
+writes them as "dlq show -o json" does. Values that match dead_letters.mask are masked.
 
 ` + selectionUsage,
 		Example: `  scheduler dlq export -c scheduler.yaml --since 24h --file dead.jsonl
@@ -43,9 +43,9 @@ has them; what dead_letters.mask hides is not in it. Without, no payload leaves 
 	d.addScan(c)
 	s.add(c)
 	c.Flags().StringVar(&file, "file", "", "file to write (default: standard output)")
-	c.Flags().BoolVar(&records, "records", false, "with key, headers and value of each record")
-	c.Flags().IntVar(&most, "max", 0, "how many; 0 is all")
-	c.Flags().StringVarP(&output, "output", "o", "json", "json (one a line) or csv")
+	c.Flags().BoolVar(&records, "records", false, "include each record's key, headers and value")
+	c.Flags().IntVar(&most, "max", 0, "maximum number to export; 0 exports all")
+	c.Flags().StringVarP(&output, "output", "o", "json", "output format: json (one object per line) or csv")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		f, err := s.filter(args, d.o.Scan, time.Now())
 		switch {
@@ -54,7 +54,7 @@ has them; what dead_letters.mask hides is not in it. Without, no payload leaves 
 		case output != "json" && output != "csv":
 			return usageError{fmt.Errorf("--output is %q, must be json or csv", output)}
 		case records && output == "csv":
-			return usageError{errors.New("--records needs -o json: a value does not fit into a cell")}
+			return usageError{errors.New("--records requires -o json")}
 		case most < 0:
 			return usageError{fmt.Errorf("--max is %d, must not be negative", most)}
 		}

@@ -27,13 +27,13 @@ func newDLQGroups(open deskOpener) *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:   "groups [GROUP... | RECORD... | TOPIC...]",
-		Short: "Shows what died, in groups with the same cause: the first thing to look at",
-		Long: `Shows dead letters in groups with the same cause: topic, reason, error class, and message without
-the numbers, ids and names that differ from one record to the next. Those with most open ones come
-first. Resolved groups are left out without --all or --state.
+		Short: "List error groups: dead letters grouped by cause",
+		Long: `List error groups, those with the most open dead letters first. An error group has one topic, reason,
+error class and message; numbers, IDs and names in the message are ignored. Its state is open, acked
+(acknowledged) or resolved. Resolved groups are hidden unless you pass --all or --state.
 
-OPEN is how many nobody has dealt with, LAST HOUR how many died in the last 60 minutes, KEYS how many
-keys are affected. A group is open, acked (somebody is at it), or resolved.
+OPEN counts dead letters not yet replayed or closed. LAST HOUR counts those of the last 60 minutes.
+KEYS counts distinct record keys.
 
 ` + selectionUsage,
 		Example: `  scheduler dlq groups -c scheduler.yaml
@@ -44,8 +44,8 @@ keys are affected. A group is open, acked (somebody is at it), or resolved.
 	d.add(c, open)
 	d.addScan(c)
 	s.add(c)
-	c.Flags().BoolVar(&all, "all", false, "resolved groups, too")
-	c.Flags().Lookup("state").Usage = "open, acked or resolved groups; may be repeated (default: open and acked)"
+	c.Flags().BoolVar(&all, "all", false, "include resolved groups")
+	c.Flags().Lookup("state").Usage = "group state: open, acked or resolved (repeatable; default: open and acked)"
 	outputFlag(c, &output, "csv")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		states, err := groupStates(s.states, all)
@@ -69,7 +69,7 @@ keys are affected. A group is open, acked (somebody is at it), or resolved.
 				return printCSV(c.OutOrStdout(), groupHead, rowsOf(groups, groupCells))
 			}
 			if len(groups) == 0 {
-				return d.printNothing(c.OutOrStdout(), "no open group of dead letters", &f, states != nil && !d.o.Scan)
+				return d.printNothing(c.OutOrStdout(), "No open error groups", &f, states != nil && !d.o.Scan)
 			}
 			if err := printGroups(c.OutOrStdout(), groups, time.Now()); err != nil {
 				return err
@@ -84,7 +84,7 @@ keys are affected. A group is open, acked (somebody is at it), or resolved.
 func groupStates(names []string, all bool) ([]deadletter.GroupState, error) {
 	switch {
 	case all && len(names) > 0:
-		return nil, errors.New("--all is every state: leave out --state")
+		return nil, errors.New("--all and --state cannot be combined")
 	case all:
 		return nil, nil
 	case len(names) == 0:
@@ -161,7 +161,7 @@ const mostCause = 240
 func groupRemarks(g *deadletter.Group, now time.Time) []string {
 	remarks := []string{cause(g.Reason, g.Class, clipped(cmp.Or(g.Pattern, g.Sample), mostCause))}
 	if g.By != "" || g.Note != "" {
-		remarks = append(remarks, fmt.Sprintf("%s: %s", cmp.Or(g.By, "somebody"), cmp.Or(g.Note, groupState(g.State))))
+		remarks = append(remarks, fmt.Sprintf("%s: %s", cmp.Or(g.By, "unknown"), cmp.Or(g.Note, groupState(g.State))))
 	}
 	if g.Silence.After(now) {
 		remarks = append(remarks, "no alerts until "+g.Silence.Local().Format(minutes))
@@ -244,12 +244,12 @@ func (d *deskFlags) printNextSteps(w io.Writer, groups []deadletter.Group) error
 		return err
 	}
 	id := shortID(groups[i].ID)
-	fmt.Fprintf(w, " To go on, for instance with %s:\n\n", id)
-	steps := [][2]string{{"its records", d.call("list", id)}}
+	fmt.Fprintf(w, " Next steps, for example for %s:\n\n", id)
+	steps := [][2]string{{"list records", d.call("list", id)}}
 	if alone(groups[i]) && !d.o.Scan {
-		steps = append(steps, [2]string{"somebody is at it", d.call("ack", id, "--note", "...")})
+		steps = append(steps, [2]string{"acknowledge", d.call("ack", id, "--note", "...")})
 	}
-	steps = append(steps, [2]string{"when the cause is gone", d.callReplay(id, false)})
+	steps = append(steps, [2]string{"replay after the fix", d.callReplay(id, false)})
 	return printSteps(w, steps)
 }
 

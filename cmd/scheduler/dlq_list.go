@@ -26,9 +26,9 @@ func newDLQList(open deskOpener) *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:   "list [GROUP... | RECORD... | TOPIC...]",
-		Short: "Lists dead letters, the newest first",
-		Long: `Lists dead letters, the newest first, one a line: where the record is, when it died, what became of
-it, its key (<null> if it has none), how many attempts failed, and the error.
+		Short: "List dead letters, newest first",
+		Long: `List dead letters, newest first. Each row has the record's position, when it was dead-lettered (DIED),
+its state, its key (<null> if it has none), the number of failed attempts (TRIES) and the error.
 
 ` + selectionUsage,
 		Example: `  scheduler dlq list 3f2a91c0 -c scheduler.yaml
@@ -40,7 +40,7 @@ it, its key (<null> if it has none), how many attempts failed, and the error.
 	d.add(c, open)
 	d.addScan(c)
 	s.add(c)
-	c.Flags().IntVar(&most, "max", 50, "how many to list; 0 is all")
+	c.Flags().IntVar(&most, "max", 50, "maximum number to list; 0 lists all")
 	outputFlag(c, &output, "csv")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		f, err := s.filter(args, d.o.Scan, time.Now())
@@ -62,7 +62,7 @@ it, its key (<null> if it has none), how many attempts failed, and the error.
 				return printCSV(c.OutOrStdout(), incidentHead, rowsOf(l.Incidents, incidentCells))
 			}
 			if len(l.Incidents) == 0 {
-				return d.printNothing(c.OutOrStdout(), "no dead letter", &f, false)
+				return d.printNothing(c.OutOrStdout(), "No dead letters", &f, false)
 			}
 			if err := printIncidents(c.OutOrStdout(), l.Incidents, time.Now()); err != nil {
 				return err
@@ -169,10 +169,10 @@ func (d *deskFlags) printRest(ctx context.Context, w io.Writer, desk deadletter.
 			}
 			rest = fmt.Sprintf(" of %d", total)
 		}
-		fmt.Fprintf(w, "\nThese are the newest %d%s: --max 0 lists all, and --since, --class and others narrow them.\n", len(l.Incidents), rest)
+		fmt.Fprintf(w, "\nShowing the newest %d%s: --max 0 lists all; filter with --since, --class and other flags.\n", len(l.Incidents), rest)
 	}
 	fmt.Fprintln(w)
-	return printSteps(w, [][2]string{{"all that is in one", d.call("show", l.Incidents[0].Position.String())}})
+	return printSteps(w, [][2]string{{"show details", d.call("show", l.Incidents[0].Position.String())}})
 }
 
 // printNothing says what was looked at in vain, and what to try.
@@ -184,10 +184,10 @@ func (d *deskFlags) printNothing(w io.Writer, nothing string, f *deadletter.Filt
 	case d.o.Server != "":
 		where = "in the store of " + d.o.Server
 	}
-	fmt.Fprintf(w, "There is %s %s: looked for %s.\n", nothing, where, shown(described(f)))
+	fmt.Fprintf(w, "%s %s: looked for %s.\n", nothing, where, shown(described(f)))
 	var tries []string
 	if !selectsAll(f) {
-		tries = append(tries, "Less narrow: leave out a flag, or look further back (--since 7d).")
+		tries = append(tries, "Try fewer filters or a longer period (--since 7d).")
 	}
 	if resolvedHidden {
 		tries = append(tries, "Resolved groups are shown with --all.")
@@ -196,7 +196,7 @@ func (d *deskFlags) printNothing(w io.Writer, nothing string, f *deadletter.Filt
 		tries = append(tries, d.whatThereIs())
 	}
 	if !d.o.Scan {
-		tries = append(tries, "The store has what a reader has read (scheduler dlq run, or dead_letters.enabled); --scan reads the topics themselves.")
+		tries = append(tries, "The DLQ service fills the store (scheduler dlq run, or dead_letters.enabled); --scan reads the topics directly.")
 	}
 	for _, t := range tries {
 		if _, err := fmt.Fprintln(w, t); err != nil {

@@ -35,35 +35,35 @@ func newDLQReplay(open deskOpener) *cobra.Command {
 	var f replayFlags
 	c := &cobra.Command{
 		Use:   "replay [GROUP... | RECORD... | TOPIC...]",
-		Short: "Sends dead letters again, each of them once",
-		Long: `Sends dead letters again, the oldest first, each of them once: neither Ctrl-C nor a crash repeats or
-skips one, and --resume goes on. What dies after the replay has begun is not taken. Key, value and
-headers of your own are untouched. Consumers need isolation.level=read_committed for it, or they may
-also see what a crash has taken back.
+		Short: "Send dead letters back for processing",
+		Long: `Replay dead letters, oldest first, each one once. After Ctrl-C or a crash, --resume continues without
+repeating or skipping a record. Consumers must use isolation.level=read_committed, or they may also
+see records from aborted transactions. Keys, values and application headers are unchanged. Records
+dead-lettered after the replay starts are not included.
 
-What would be sent is counted and shown, and asked about (--yes does not ask, --dry-run only shows it).
+The command shows a plan and asks for confirmation. --dry-run only shows the plan.
 
-Where to (--to):
-  without it        the consumers that miss it: the record's target-topic, else the redelivery topic of
-                    its target-group, else its original topic; skipped if its headers conflict
-  original          the topic where it was born, for all of its consumer groups
-  redelivery:GROUP  the redelivery topic of this consumer group; with --target-group its name is enough
-  retry             the -retry topic of where it was born, after --delay
-  TOPIC             this topic, for instance one where somebody checks them first
+Destination (--to):
+  (default)         the record's target-topic, else the redelivery topic of its target-group, else
+                    its original topic; a record with conflicting headers is skipped
+  original          the topic it was originally produced to; every consumer group receives it
+  redelivery:GROUP  the redelivery topic of this consumer group; GROUP defaults to --target-group
+  retry             the -retry topic of its original topic, due after --delay
+  TOPIC             any other topic, for example one for manual review
 
-Left out is what was replayed, resolved or discarded (--again takes it, too), and what was replayed as
-often as dead_letters.replay_limit allows (--force).
+Records already replayed, resolved or discarded are excluded unless you pass --again. Records that
+reached dead_letters.replay_limit are excluded unless you pass --force.
 
 ` + selectionUsage + `
 
-With --precheck only those records are sent that a command of yours lets pass, for instance because a
-schema has moved since. ` + deadletter.PrecheckHelp + `
+--precheck sends only the records that your command approves, for example after a schema change.
+` + deadletter.PrecheckHelp + `
 
-With --scan nobody knows what was replayed before: that each record is sent once is not promised, which
---again agrees to. The replay limit then depends on the replay-count header alone.
+--scan has no replay history and may send a record twice, so it requires --again. The replay limit
+then relies on the replay-count header alone.
 
-The exit code is 0 if all was sent, and 1 if something failed, was skipped, or is left. A misspelt
-or unread topic is a failure.`,
+The exit code is 0 if all selected records were sent. It is 1 if any failed, were skipped or remain,
+or if a named topic is unknown or has not been read.`,
 		Example: `  scheduler dlq replay 3f2a91c0 -c scheduler.yaml --dry-run
   scheduler dlq replay payments-dlq/0/42 payments-dlq/0/43
   scheduler dlq replay --topic payments-dlq --class SocketTimeoutException --since 1h --rate 50 --note OPS-1204
@@ -85,16 +85,16 @@ func (f *replayFlags) add(c *cobra.Command, open deskOpener) {
 	f.selection.add(c)
 	f.operator.add(c)
 	fs := c.Flags()
-	fs.StringVar(&f.to, "to", "", "original, redelivery:GROUP, retry, or a topic; see above")
-	fs.StringVar(&f.delay, "delay", "", "with --to retry: how long until they are tried again, such as 10m")
-	fs.Float64Var(&f.rate, "rate", 0, "records a second; 0 is as fast as they are taken")
-	fs.Int64Var(&f.max, "max", 0, "the oldest so many; 0 is all")
-	fs.BoolVar(&f.again, "again", false, "also what was replayed, resolved or discarded")
-	fs.BoolVar(&f.force, "force", false, "also what was replayed as often as is allowed")
-	fs.StringVar(&f.precheck, "precheck", "", "command that says of each record whether it may go on")
-	fs.StringVar(&f.resume, "resume", "", "go on with the replay that has this id, as it was asked for")
-	fs.BoolVar(&f.dryRun, "dry-run", false, "show what would be sent, and send nothing")
-	fs.BoolVar(&f.yes, "yes", false, "do not ask")
+	fs.StringVar(&f.to, "to", "", "destination: original, redelivery:GROUP, retry or a topic; see above")
+	fs.StringVar(&f.delay, "delay", "", "with --to retry: delay before the next attempt, such as 10m")
+	fs.Float64Var(&f.rate, "rate", 0, "records per second; 0 is unlimited")
+	fs.Int64Var(&f.max, "max", 0, "maximum number to replay, oldest first; 0 replays all")
+	fs.BoolVar(&f.again, "again", false, "include records already replayed, resolved or discarded")
+	fs.BoolVar(&f.force, "force", false, "include records that reached the replay limit")
+	fs.StringVar(&f.precheck, "precheck", "", "shell command that approves or rejects each record; see above")
+	fs.StringVar(&f.resume, "resume", "", "resume the replay with this ID, with its original options")
+	fs.BoolVar(&f.dryRun, "dry-run", false, "show the plan and send nothing")
+	fs.BoolVar(&f.yes, "yes", false, "skip the confirmation prompt")
 	outputFlag(c, &f.output)
 }
 
@@ -152,7 +152,7 @@ func (f *replayFlags) replay(ctx, hurry context.Context, c *cobra.Command, desk 
 // aloneWithResume refuses what a replay that goes on cannot take any more.
 func (f *replayFlags) aloneWithResume() error {
 	if len(f.args) > 0 {
-		return usageError{fmt.Errorf("--resume goes on with what was selected then: leave out %s", strings.Join(f.args, " "))}
+		return usageError{fmt.Errorf("--resume uses the original selection: remove %s", strings.Join(f.args, " "))}
 	}
 	var other string
 	f.desk.flags.Visit(func(flag *pflag.Flag) {
@@ -161,7 +161,7 @@ func (f *replayFlags) aloneWithResume() error {
 		}
 	})
 	if other != "" {
-		return usageError{fmt.Errorf("--resume goes on as it was asked for then: leave out --%s", other)}
+		return usageError{fmt.Errorf("--resume uses the original options: remove --%s", other)}
 	}
 	return nil
 }
@@ -180,15 +180,15 @@ func (f *replayFlags) request(now time.Time) (deadletter.Request, error) {
 	}
 	switch {
 	case f.resume == "" && selectsAll(&r.Filter):
-		return r, usageError{fmt.Errorf("which ones? name groups, records or topics, as in %s (--topic '*' is all of them)", f.desk.call("replay", "3f2a91c0"))}
+		return r, usageError{fmt.Errorf("nothing selected: name error groups, records or topics, as in %s (--topic '*' selects all)", f.desk.call("replay", "3f2a91c0"))}
 	case f.rate < 0:
 		return r, usageError{fmt.Errorf("--rate is %v, must not be negative", f.rate)}
 	case f.max < 0:
 		return r, usageError{fmt.Errorf("--max is %d, must not be negative", f.max)}
 	case f.desk.o.Scan && !f.again && !f.dryRun:
-		return r, usageError{errors.New("with --scan nobody knows what was replayed before, so records may go out twice: if that is all right, say --again; else leave out --scan")}
+		return r, usageError{errors.New("--scan has no replay history, so records may be sent twice: pass --again to accept that, or remove --scan")}
 	case f.precheck != "" && f.desk.o.Server != "":
-		return r, usageError{errors.New("--precheck runs a command on this machine, and --server replays on another: use one of the two")}
+		return r, usageError{errors.New("--precheck runs locally and cannot be combined with --server")}
 	}
 	return r, nil
 }
@@ -207,7 +207,7 @@ func (f *replayFlags) target() (t deadletter.Target, err error) {
 			t.Redelivery = f.selection.targetGroup
 		}
 		if t.Redelivery == "" {
-			return t, errors.New("--to redelivery: of which consumer group? say --to redelivery:GROUP; without --to each record goes to the consumers that miss it")
+			return t, errors.New("--to redelivery requires a consumer group: use --to redelivery:GROUP, or omit --to to route each record by its headers")
 		}
 	case !delay.ValidTopic(f.to):
 		return t, fmt.Errorf("--to is %q, must be original, redelivery:GROUP, retry, or a topic", f.to)
@@ -218,7 +218,7 @@ func (f *replayFlags) target() (t deadletter.Target, err error) {
 		return t, nil
 	}
 	if !t.Retry {
-		return t, errors.New("--delay is for --to retry: only a retry topic keeps records until they are due")
+		return t, errors.New("--delay requires --to retry")
 	}
 	ms, err := parseDelay(f.delay)
 	if err != nil {
@@ -280,9 +280,9 @@ func (f *replayFlags) agreeToResume(ctx context.Context, c *cobra.Command, desk 
 	if f.yes {
 		return nil
 	}
-	fmt.Fprintf(c.ErrOrStderr(), "Replay %s, begun %s by %s: %s.\n%d sent, %d skipped, %d left.\n",
+	fmt.Fprintf(c.ErrOrStderr(), "Replay %s, started %s by %s: %s.\n%d sent, %d skipped, %d left.\n",
 		was.ID, relative(time.Until(was.Began)), shown(was.Request.By), shown(described(&was.Request.Filter)), was.Sent, was.Skipped, was.Left)
-	return confirm(c, fmt.Sprintf("Go on with the %d that are left?", was.Left))
+	return confirm(c, fmt.Sprintf("Replay the remaining %d?", was.Left))
 }
 
 // watched shows how a replay stands until it ends. The first signal stops it clean; the
@@ -321,7 +321,7 @@ func (f *replayFlags) watched(ctx, hurry context.Context, stderr io.Writer,
 			return e.replay, e.err
 		case <-hurry.Done():
 			bar.clear()
-			return *last.Load(), errors.New("stopped at once")
+			return *last.Load(), errors.New("aborted by a second signal")
 		}
 	}
 }

@@ -39,10 +39,10 @@ func printReplayPlan(w io.Writer, p *deadletter.Plan, r *deadletter.Request) err
 		remarks = append(remarks, fmt.Sprintf("At %s that takes %s.", rateText(r.Rate), round(time.Duration(float64(p.Total)/r.Rate*float64(time.Second)))))
 	}
 	if p.Taken > 0 {
-		remarks = append(remarks, fmt.Sprintf("Left out: %d that were replayed, resolved or discarded (--again takes them, too).", p.Taken))
+		remarks = append(remarks, fmt.Sprintf("Excluded: %d already replayed, resolved or discarded (--again includes them).", p.Taken))
 	}
 	if p.Limited > 0 {
-		remarks = append(remarks, fmt.Sprintf("Left out: %d that were replayed as often as is allowed and died every time (--force takes them, too).", p.Limited))
+		remarks = append(remarks, fmt.Sprintf("Excluded: %d that reached the replay limit (--force includes them).", p.Limited))
 	}
 	if len(remarks) > 0 && p.Total > 0 {
 		fmt.Fprintln(w)
@@ -67,11 +67,11 @@ func problemsOf(p *deadletter.Plan) error {
 	if len(p.Problems) == 0 {
 		return nil
 	}
-	hint := "scheduler topics create makes topics"
+	hint := "create missing topics with scheduler topics create"
 	if slices.ContainsFunc(p.Problems, func(why string) bool { return strings.HasSuffix(why, "-redelivery does not exist") }) {
-		hint = "scheduler topics create --topic TOPIC --group GROUP makes the redelivery topic of a consumer group"
+		hint = "create the redelivery topic with scheduler topics create --topic TOPIC --group GROUP"
 	}
-	return fmt.Errorf("the replay cannot begin:\n  %s\n--to names another target; %s", strings.Join(p.Problems, "\n  "), hint)
+	return fmt.Errorf("cannot start the replay:\n  %s\nChoose another destination with --to, or %s", strings.Join(p.Problems, "\n  "), hint)
 }
 
 // replayBar shows how a replay stands.
@@ -132,7 +132,7 @@ func (f *replayFlags) report(ctx context.Context, c *cobra.Command, desk deadlet
 		if failure == nil {
 			why = whyStopped(r)
 		}
-		fmt.Fprintf(c.ErrOrStderr(), "%s; nothing of it is lost or sent twice. To go on:\n\n  %s\n\n", shown(why), shown(f.onward(r)))
+		fmt.Fprintf(c.ErrOrStderr(), "%s; no record was lost or sent twice. To resume:\n\n  %s\n\n", shown(why), shown(f.onward(r)))
 	}
 	if failure != nil {
 		return failure
@@ -179,12 +179,12 @@ func (f *replayFlags) printReplayed(ctx context.Context, w io.Writer, desk deadl
 	fmt.Fprintf(w, "\n%d of %s sent%s, %d skipped, %d left\n", r.Sent, counted(int(r.Selected), "dead letter"), took, r.Skipped, r.Left)
 	if r.Skipped > 0 && !f.desk.o.Scan {
 		if err := f.desk.printSkipped(ctx, w, desk, r); err != nil {
-			fmt.Fprintln(w, "why they were skipped is not known:", shown(err.Error()))
+			fmt.Fprintln(w, "cannot read the reasons for skipped records:", shown(err.Error()))
 		}
 	}
 	if r.Sent > 0 && !f.desk.o.Scan {
 		fmt.Fprintln(w)
-		_ = printSteps(w, [][2]string{{"which of them die again", f.desk.call("replays", "show", r.ID)}})
+		_ = printSteps(w, [][2]string{{"check the outcome", f.desk.call("replays", "show", r.ID)}})
 	}
 }
 

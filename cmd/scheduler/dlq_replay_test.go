@@ -36,11 +36,11 @@ TO     200    93 %   payments
        14     7 %    payments-billing-redelivery
 FROM   214    100 %  payments-dlq
 CLASS  213    100 %  com.example.pay.TimeoutException
-       1      <1 %   (not told)
+       1      <1 %   (unknown)
 
 At 50/s that takes 4.3s.
-Left out: 16 that were replayed, resolved or discarded (--again takes them, too).
-Left out: 3 that were replayed as often as is allowed and died every time (--force takes them, too).
+Excluded: 16 already replayed, resolved or discarded (--again includes them).
+Excluded: 3 that reached the replay limit (--force includes them).
 `, r.out)
 	require.Equal(t, d.plan, parse[deadletter.Plan](t, requireOK(t, dlq(t, d, "replay", "3f2a91c0", "--dry-run", "-o", "json"))))
 }
@@ -50,7 +50,7 @@ func TestAReplayIsAskedAbout(t *testing.T) {
 
 	require.Equal(t, exitUsage, r.code)
 	require.Contains(t, r.out, "To replay: 214 dead letters")
-	require.Contains(t, r.errOut, "say --yes")
+	require.Contains(t, r.errOut, "pass --yes")
 }
 
 func TestAReplaySaysWhatWasSentAndHowToSeeWhatDiesAgain(t *testing.T) {
@@ -61,7 +61,7 @@ func TestAReplaySaysWhatWasSentAndHowToSeeWhatDiesAgain(t *testing.T) {
 
 	r := requireOK(t, dlq(t, d, "replay", "3f2a91c0", "--yes", "--again", "--force", "--max", "300", "--by", "ann", "--note", "OPS-1", "--to", "retry", "--delay", "10m"))
 
-	require.Contains(t, r.out, "\n214 of 214 dead letters sent in 3s, 0 skipped, 0 left\n\n  which of them die again  scheduler dlq replays show r1\n")
+	require.Contains(t, r.out, "\n214 of 214 dead letters sent in 3s, 0 skipped, 0 left\n\n  check the outcome  scheduler dlq replays show r1\n")
 	require.Equal(t, deadletter.Request{
 		Filter: deadletter.Filter{Groups: []deadletter.GroupID{"3f2a91c0"}}, To: deadletter.Target{Retry: true, Delay: deadletter.Span(10 * time.Minute)},
 		Again: true, Force: true, Max: 300, By: "ann", Note: "OPS-1",
@@ -86,7 +86,7 @@ func TestAStoppedReplayNamesTheCommandThatGoesOn(t *testing.T) {
 
 	r := dlq(t, d, "replay", "3f2a91c0", "--yes", "--brokers", "kafka-1:9092")
 	require.Equal(t, exitFailure, r.code)
-	require.Contains(t, r.errOut, "stopped: interrupted; nothing of it is lost or sent twice. To go on:\n\n  scheduler dlq replay --resume r1 --brokers kafka-1:9092\n")
+	require.Contains(t, r.errOut, "stopped: interrupted; no record was lost or sent twice. To resume:\n\n  scheduler dlq replay --resume r1 --brokers kafka-1:9092\n")
 
 	// Also if trouble leaves no more than what was seen on the way.
 	d.steps = []deadletter.Replay{{ID: "r2", State: deadletter.ReplayRunning, Selected: 214, Sent: 7, Left: 207}}
@@ -154,7 +154,7 @@ func TestNothingToReplayIsNoFailure(t *testing.T) {
 
 	requireTable(t, `
 There is nothing to replay: looked for group 3f2a91c0.
-Left out: 5 that were replayed, resolved or discarded (--again takes them, too).
+Excluded: 5 already replayed, resolved or discarded (--again includes them).
 `, r.out)
 	require.Equal(t, deadletter.ReplayDone, parse[deadletter.Replay](t, requireOK(t, dlq(t, d, "replay", "3f2a91c0", "--yes", "-o", "json"))).State)
 }
@@ -190,9 +190,9 @@ func TestDecisionsSayHowMuchTheyChanged(t *testing.T) {
 
 	r := dlq(t, d, "discard", "3f2a91c0")
 	require.Equal(t, exitUsage, r.code)
-	require.Contains(t, r.errOut, "say --yes")
+	require.Contains(t, r.errOut, "pass --yes")
 	requireOK(t, dlq(t, d, "discard", "a-dlq/0/1")) // named one by one
-	require.Equal(t, "nothing to reopen: looked for group 3f2a91c0 (scheduler dlq groups --all lists what there is)\n", requireOK(t, dlq(t, &fakeDesk{}, "reopen", "3f2a91c0")).out)
+	require.Equal(t, "nothing to reopen: looked for group 3f2a91c0 (scheduler dlq groups --all lists all error groups)\n", requireOK(t, dlq(t, &fakeDesk{}, "reopen", "3f2a91c0")).out)
 }
 
 func TestSilenceEndsByItself(t *testing.T) {

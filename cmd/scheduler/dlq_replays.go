@@ -20,15 +20,15 @@ func newDLQReplays(open deskOpener) *cobra.Command {
 	)
 	c := group(&cobra.Command{
 		Use:   "replays",
-		Short: "Lists replays: who sent what again, when, and what became of it",
-		Long: `Lists replays, the newest first: who sent what again, when, and how many of it were sent, were skipped,
-are left, and have died again since. They are kept for good.`,
+		Short: "List past and running replays",
+		Long: `List replays, newest first, with operator, start time and selection. The counts are records sent,
+skipped, remaining (LEFT) and dead-lettered again (DIED AGAIN). Replay history never expires.`,
 		Example: `  scheduler dlq replays -c scheduler.yaml
   scheduler dlq replays --max 100 -o csv
   scheduler dlq replays show 20260102-0304-k7xqm`,
 	})
 	d.add(c, open)
-	c.Flags().IntVar(&most, "max", 20, "how many to list")
+	c.Flags().IntVar(&most, "max", 20, "maximum number to list")
 	outputFlag(c, &output, "csv")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if most < 1 {
@@ -45,7 +45,7 @@ are left, and have died again since. They are kept for good.`,
 			case output == "csv":
 				return printCSV(c.OutOrStdout(), replayHead, rowsOf(all, replayCells))
 			case len(all) == 0:
-				_, err := fmt.Fprintln(c.OutOrStdout(), "Nothing was ever replayed.")
+				_, err := fmt.Fprintln(c.OutOrStdout(), "No replays yet.")
 				return err
 			}
 			return printReplays(c.OutOrStdout(), all, time.Now())
@@ -55,7 +55,7 @@ are left, and have died again since. They are kept for good.`,
 	return c
 }
 
-func (d *deskFlags) listReplays() string { return d.call("replays") + " lists them" }
+func (d *deskFlags) listReplays() string { return d.call("replays") + " lists the replays" }
 
 var replayHead = []string{
 	"id", "state", "began", "ended", "by", "selection", "to", "selected", "sent", "skipped", "left", "died_again", "note", "why", "died_again_unknown",
@@ -120,9 +120,9 @@ func newDLQReplaysShow(open deskOpener) *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:   "show ID",
-		Short: "Shows what became of a replay: sent, died again, still quiet",
-		Long: `Shows what became of a replay: how many were sent, how many of those have died again and why, and how
-many are quiet since. A consumer may need its time: look again when its retries are over.`,
+		Short: "Show the outcome of a replay",
+		Long: `Show how many records a replay sent, how many were dead-lettered again ("died again") and why, and
+how many were not ("still quiet"). Check again after the consumer has finished its retries.`,
 		Example: `  scheduler dlq replays show 20260102-0304-k7xqm -c scheduler.yaml
   scheduler dlq replays show 20260102-0304-k7xqm -o json`,
 		Args: usageArgs(cobra.ExactArgs(1)),
@@ -148,7 +148,7 @@ many are quiet since. A consumer may need its time: look again when its retries 
 func (d *deskFlags) printReplay(ctx context.Context, w io.Writer, desk deadletter.Desk, r *deadletter.Replay, now time.Time) error {
 	quiet := strconv.FormatInt(r.Sent-r.DiedAgain, 10)
 	if r.DiedAgainUnknown {
-		quiet = "cannot tell: later dead letters can be matched by neither replay headers nor position, so the replay limit misses them"
+		quiet = "cannot tell: later dead letters cannot be matched by replay headers or position, so the replay limit does not cover them"
 	}
 	facts := [][2]string{
 		{"replay", r.ID},
@@ -182,10 +182,10 @@ func (d *deskFlags) printReplay(ctx context.Context, w io.Writer, desk deadlette
 		if err := printDiedAgain(ctx, w, desk, r, now); err != nil {
 			return err
 		}
-		steps = append(steps, [2]string{"all that died again", d.call("list", "--died-again", r.ID)})
+		steps = append(steps, [2]string{"list repeat failures", d.call("list", "--died-again", r.ID)})
 	}
 	if r.State == deadletter.ReplayStopped && r.Left > 0 {
-		steps = append(steps, [2]string{"go on with what is left", d.call("replay", "--resume", r.ID)})
+		steps = append(steps, [2]string{"resume the replay", d.call("replay", "--resume", r.ID)})
 	}
 	if len(steps) == 0 {
 		return nil
@@ -199,6 +199,6 @@ func printDiedAgain(ctx context.Context, w io.Writer, desk deadletter.Desk, r *d
 	if err != nil || len(l.Incidents) == 0 {
 		return err
 	}
-	fmt.Fprint(w, "\nDied again:\n\n")
+	fmt.Fprint(w, "\nDead-lettered again:\n\n")
 	return printIncidents(w, l.Incidents, now)
 }

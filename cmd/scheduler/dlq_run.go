@@ -9,13 +9,13 @@ import (
 func newDLQRun() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "run",
-		Short: "Reads dead letters and serves the desk, without a scheduler",
-		Long: `Reads every dead-letter topic (dead_letters.topics), keeps what died in the incident store, alerts
-of new groups, and serves /v1/dead-letters, until SIGTERM or SIGINT. With SQLite each process reads
-all partitions. With PostgreSQL the processes divide them in the group <group.id>.dead-letters.
+		Short: "Run the DLQ service without a scheduler",
+		Long: `Run the DLQ service until SIGTERM or SIGINT. It reads the topics in dead_letters.topics into the
+store, alerts on new error groups and serves /v1/dead-letters. With SQLite, each process reads all
+partitions. With PostgreSQL, processes share them in the consumer group <group.id>.dead-letters.
 
-"scheduler run" does the same beside its work with dead_letters.enabled. Once is enough. Beside a
-scheduler on the same machine it needs an HTTP address of its own.`,
+You do not need this command if "scheduler run" has dead_letters.enabled. On the same machine as a
+scheduler, give it a different http.listen address.`,
 		Example: `  scheduler dlq run -c scheduler.yaml
   scheduler dlq run -c scheduler.yaml --set http.listen=127.0.0.1:8081
   scheduler dlq run --brokers kafka-1:9092 --set "dead_letters.topics=*-dlq,orders-dlt"

@@ -26,29 +26,29 @@ type selection struct {
 }
 
 // selectionUsage is the part of a help text that is the same for all who select.
-const selectionUsage = `Which ones is said by arguments, either groups (3f2a91c0: the first digits are enough), or records
-(orders-dlq/0/42), or topics (orders-dlq, '*-dlq'), and by flags. All that is said has to hold; of a
-flag that is repeated one value is enough. Times are 1h or 7d (ago), 02:30, or RFC 3339.`
+const selectionUsage = `Select dead letters with filter flags and one kind of argument: error groups (3f2a91c0; a prefix is
+enough), records (orders-dlq/0/42) or topics (orders-dlq, '*-dlq'). A record must match every filter,
+and any one value of a repeated filter. Times are an age (1h, 7d), a time of day (02:30) or RFC 3339.`
 
 // add comes after the flags of the desk.
 func (s *selection) add(c *cobra.Command) {
 	s.flags, s.stderr = c.Flags(), c.ErrOrStderr
 	fs := c.Flags()
-	fs.StringArrayVar(&s.topics, "topic", nil, "dead-letter topic, or a pattern with * and ?; may be repeated")
-	fs.StringVar(&s.since, "since", "", "died since then: 1h, 7d, 02:30 or RFC 3339")
-	fs.StringVar(&s.until, "until", "", "died before then")
-	fs.StringArrayVar(&s.classes, "class", nil, "error class; the last part of a dotted name is enough, * and ? are taken; may be repeated")
-	fs.StringArrayVar(&s.reasons, "reason", nil, "reason, such as MAX_RETRY_EXCEEDED; may be repeated")
-	fs.StringArrayVar(&s.groups, "group", nil, "group of dead letters, as an argument; may be repeated")
-	fs.StringVar(&s.targetGroup, "target-group", "", "meant for this consumer group alone")
-	fs.StringVar(&s.key, "key", "", "with this key, the whole of it")
-	fs.StringVar(&s.text, "text", "", "with this text in the error's message or the detail")
+	fs.StringArrayVar(&s.topics, "topic", nil, "dead-letter topic; * and ? are wildcards (repeatable)")
+	fs.StringVar(&s.since, "since", "", "dead-lettered since this time: 1h, 7d, 02:30 or RFC 3339")
+	fs.StringVar(&s.until, "until", "", "dead-lettered before this time")
+	fs.StringArrayVar(&s.classes, "class", nil, "error class, with or without its package; * and ? are wildcards (repeatable)")
+	fs.StringArrayVar(&s.reasons, "reason", nil, "reason code, such as MAX_RETRY_EXCEEDED (repeatable)")
+	fs.StringArrayVar(&s.groups, "group", nil, "error group ID or prefix (repeatable)")
+	fs.StringVar(&s.targetGroup, "target-group", "", "consumer group that the record is addressed to")
+	fs.StringVar(&s.key, "key", "", "exact record key")
+	fs.StringVar(&s.text, "text", "", "text in the error message or detail")
 	if fs.Lookup("scan") != nil {
-		fs.StringVar(&s.payload, "payload", "", "with this text in the value; needs --scan")
+		fs.StringVar(&s.payload, "payload", "", "text in the record value; requires --scan")
 	}
-	fs.StringVar(&s.takenByReplay, "replay", "", "taken by the replay with this id")
-	fs.StringVar(&s.diedAgainOf, "died-again", "", "sent by the replay with this id, and dead again")
-	fs.StringArrayVar(&s.states, "state", nil, "open, replayed, resolved or discarded; may be repeated")
+	fs.StringVar(&s.takenByReplay, "replay", "", "records selected by the replay with this ID")
+	fs.StringVar(&s.diedAgainOf, "died-again", "", "records dead-lettered again after the replay with this ID")
+	fs.StringArrayVar(&s.states, "state", nil, "record state: open, replayed, resolved or discarded (repeatable)")
 }
 
 // filter is what the flags and arguments mean. Every error is one of usage.
@@ -138,14 +138,14 @@ func addArguments(f *deadletter.Filter, args []string) error {
 			kinds["records"] = true
 			f.Positions = append(f.Positions, p)
 		case a == "":
-			return errors.New("an argument is empty: want groups, records such as orders-dlq/0/42, or topics")
+			return errors.New("empty argument: expected an error group, a record such as orders-dlq/0/42, or a topic")
 		default:
 			kinds["topics"] = true
 			f.Topics = append(f.Topics, a)
 		}
 	}
 	if len(kinds) > 1 {
-		return fmt.Errorf("%s: arguments are either groups, or records, or topics (--topic narrows a group)", strings.Join(args, " "))
+		return fmt.Errorf("%s: cannot mix error groups, records and topics as arguments (use --topic to filter by topic)", strings.Join(args, " "))
 	}
 	return nil
 }

@@ -23,17 +23,16 @@ func newDLQShow(open deskOpener) *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:   "show TOPIC/PARTITION/OFFSET",
-		Short: "Shows a dead letter with all that is in it",
-		Long: `Shows a dead letter: why it died, where it came from, its headers decoded, and its value as text,
-JSON or hex. The record is read from its topic. Values of headers and JSON fields that match
-dead_letters.mask are not shown to anybody.`,
+		Short: "Show a dead letter's error, headers and value",
+		Long: `Show a dead letter's error, origin, decoded headers and value (as text, JSON or hex). The record is
+read from its topic. Headers and JSON fields that match dead_letters.mask are always masked.`,
 		Example: `  scheduler dlq show payments-dlq/0/42 -c scheduler.yaml
   scheduler dlq show payments-dlq/0/42 --scan --brokers kafka-1:9092 -o json`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 	}
 	d.add(c, open)
 	d.addScan(c)
-	d.unknown = func() string { return "the store has what a reader has read; --scan looks into the topic itself" }
+	d.unknown = func() string { return "the DLQ service may not have read it yet; --scan reads the topic directly" }
 	outputFlag(c, &output)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		p, err := delay.ParsePosition(args[0])
@@ -132,7 +131,7 @@ func incidentFacts(i *deadletter.Incident, now time.Time) [][2]string {
 	}
 	replays := ""
 	if i.Replays > 0 {
-		replays = fmt.Sprintf("%d before it died here, the last from %s", i.Replays, cmp.Or(i.ReplayedFrom.String(), "an unknown place"))
+		replays = fmt.Sprintf("%d before this failure, the last from %s", i.Replays, cmp.Or(i.ReplayedFrom.String(), "an unknown position"))
 		if !i.ReplayedAt.IsZero() {
 			replays += " at " + at(i.ReplayedAt)
 		}
@@ -196,10 +195,10 @@ func formOf(s *deadletter.Shown) string {
 		text += " of " + string(s.Form)
 	}
 	if s.Cut {
-		text += ", of which this is the beginning"
+		text += ", truncated"
 	}
 	if s.Masked && s.Text != "" {
-		text += ", some of it masked"
+		text += ", partly masked"
 	}
 	return text
 }

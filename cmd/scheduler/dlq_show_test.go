@@ -58,7 +58,7 @@ headers
     TimeoutException: no answer
         at Client.call
 
-value, 40 bytes of json, some of it masked
+value, 40 bytes of json, partly masked
   {
     "card": "***",
     "sum": 12
@@ -101,7 +101,7 @@ func TestStatsDrawWhenTheyDied(t *testing.T) {
 BY        COUNT  SHARE  NAME
 TOPIC     120    100 %  payments-dlq
 ATTEMPTS  90     75 %   5
-          30     25 %   (not told)
+          30     25 %   (unknown)
 
 HOUR0   20  ##########
 HOUR1    0
@@ -164,13 +164,13 @@ sent          100
   died again  2
   still quiet 98
 
-Died again:
+Dead-lettered again:
 
 RECORD              DIED     STATE  KEY       TRIES  ERROR
 payments-dlq/0/300  60s ago  open   order-17  5      TimeoutException: no answer from 10.0.0.7:443 after 3000 ms (MAX...
 
-  all that died again      scheduler dlq list --died-again r1
-  go on with what is left  scheduler dlq replay --resume r1
+  list repeat failures  scheduler dlq list --died-again r1
+  resume the replay     scheduler dlq replay --resume r1
 `, "BEGAN", stamp(r.Began)), requireOK(t, dlq(t, d, "replays", "show", "r1")).out)
 	require.Equal(t, r.ID, parse[deadletter.Replay](t, requireOK(t, dlq(t, d, "replays", "show", "r1", "-o", "json"))).ID)
 }

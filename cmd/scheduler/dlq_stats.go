@@ -22,10 +22,9 @@ func newDLQStats(open deskOpener) *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:   "stats [GROUP... | RECORD... | TOPIC...]",
-		Short: "Counts dead letters by topic, reason, class, attempts and hour, and says what stands out",
-		Long: `Counts dead letters by topic, reason, error class, failed attempts, and hour of their death, and says
-what stands out: for instance that most of them failed for a while only, so that longer retries would
-have saved them.
+		Short: "Count dead letters by topic, reason, error class, attempts and hour",
+		Long: `Count dead letters by topic, reason, error class, failed attempts and hour. The output also points
+out patterns, such as mostly temporary failures that longer retries would have covered.
 
 ` + selectionUsage,
 		Example: `  scheduler dlq stats -c scheduler.yaml --since 24h
@@ -51,7 +50,7 @@ have saved them.
 			case output == "csv":
 				return printCSV(c.OutOrStdout(), []string{"by", "name", "count"}, statsRows(&stats))
 			case stats.Total == 0:
-				return d.printNothing(c.OutOrStdout(), "no dead letter", &f, false)
+				return d.printNothing(c.OutOrStdout(), "No dead letters", &f, false)
 			}
 			return printStats(c.OutOrStdout(), &stats, time.Now())
 		})
@@ -118,7 +117,7 @@ func printCounts(w io.Writer, counts []count, total int64) error {
 			}
 			name := t.Name
 			if name == "" || c.by == "attempts" && name == "-1" {
-				name = "(not told)"
+				name = "(unknown)"
 			}
 			rows = append(rows, []string{by, strconv.FormatInt(t.Count, 10), share(t.Count, total), clipped(name, 70)})
 			by = ""

@@ -29,11 +29,11 @@ GROUP     STATE  OPEN  LAST HOUR  KEYS  FIRST    LAST     TOPIC
   delay-ms is <text>: want digits (MALFORMED_HEADER)
   ann: OPS-1204
 
-226 dead letters open in 2 groups. To go on, for instance with 3f2a91c0:
+226 dead letters open in 2 groups. Next steps, for example for 3f2a91c0:
 
-  its records             scheduler dlq list 3f2a91c0 -c x.yaml
-  somebody is at it       scheduler dlq ack 3f2a91c0 --note ... -c x.yaml
-  when the cause is gone  scheduler dlq replay 3f2a91c0 -c x.yaml
+  list records          scheduler dlq list 3f2a91c0 -c x.yaml
+  acknowledge           scheduler dlq ack 3f2a91c0 --note ... -c x.yaml
+  replay after the fix  scheduler dlq replay 3f2a91c0 -c x.yaml
 `, out)
 }
 
@@ -56,12 +56,12 @@ func TestOnlyGroupsWithOpenDeadLettersCountAsOpen(t *testing.T) {
 }
 
 func TestWhoeverNamesNothingIsToldWhatThereIs(t *testing.T) {
-	const help = "scheduler dlq groups --all --brokers a:1 lists what there is"
+	const help = "scheduler dlq groups --all --brokers a:1 lists all error groups"
 	for _, args := range []string{"list payments", "replay payments --yes", "replay payments --dry-run", "resolve payments --yes"} {
 		require.Contains(t, requireOK(t, dlq(t, &fakeDesk{}, append(strings.Fields(args), "--brokers", "a:1")...)).out, help, args)
 	}
 	closed := &fakeDesk{plan: deadletter.Plan{Taken: 3}}
-	require.NotContains(t, requireOK(t, dlq(t, closed, "replay", "payments-dlq", "--yes")).out, "lists what there is")
+	require.NotContains(t, requireOK(t, dlq(t, closed, "replay", "payments-dlq", "--yes")).out, "lists all error groups")
 }
 
 func TestGroupsFitOneHundredColumns(t *testing.T) {
@@ -96,7 +96,7 @@ payments-dlq/0/42  12s ago  open      order-17    5      TimeoutException: no an
 payments-dlq/0/41  3m ago   replayed  <null>      ?      TimeoutException: no answer from 10.0.0.7:443 after 3000 ms ...
 payments-dlq/0/7   2d ago   open      0x0000002a  5      delay-ms is 1e3 (MAX_RETRY_EXCEEDED)
 
-  all that is in one  scheduler dlq show payments-dlq/0/42
+  show details  scheduler dlq show payments-dlq/0/42
 `, r.out)
 }
 
@@ -120,13 +120,13 @@ func TestNothingFoundSaysWhatWasLookedAtAndWhatToTry(t *testing.T) {
 	r := requireOK(t, dlq(t, &fakeDesk{}, "groups", "payments-dlq", "--class", "Timeout*"))
 
 	requireTable(t, `
-There is no open group of dead letters in the store: looked for topic payments-dlq, class Timeout*.
-Less narrow: leave out a flag, or look further back (--since 7d).
+No open error groups in the store: looked for topic payments-dlq, class Timeout*.
+Try fewer filters or a longer period (--since 7d).
 Resolved groups are shown with --all.
-The store has what a reader has read (scheduler dlq run, or dead_letters.enabled); --scan reads the topics themselves.
+The DLQ service fills the store (scheduler dlq run, or dead_letters.enabled); --scan reads the topics directly.
 `, r.out)
 	for _, args := range []string{"list", "stats", "list --scan"} {
-		require.Contains(t, requireOK(t, dlq(t, &fakeDesk{}, strings.Fields(args)...)).out, "There is no dead letter in the")
+		require.Contains(t, requireOK(t, dlq(t, &fakeDesk{}, strings.Fields(args)...)).out, "No dead letters in the")
 	}
 	require.Equal(t, "[]\n", requireOK(t, dlq(t, &fakeDesk{}, "groups", "-o", "json")).out)
 }
@@ -263,9 +263,9 @@ func TestATokenComesFromTheConfigurationOrTheEnvironment(t *testing.T) {
 
 func TestErrorsOfTheDeskSayWhatToDo(t *testing.T) {
 	for err, want := range map[error]string{
-		fmt.Errorf("group 3f2a: %w", deadletter.ErrAmbiguous):       "write more of its digits",
+		fmt.Errorf("group 3f2a: %w", deadletter.ErrAmbiguous):       "use a longer ID prefix",
 		fmt.Errorf("replay of a-dlq: %w", deadletter.ErrRunning):    "scheduler dlq replays --server http://a:1",
-		fmt.Errorf("group 3f2a: %w", deadletter.ErrUnknown):         "scheduler dlq groups --all --server http://a:1 lists what there is",
+		fmt.Errorf("group 3f2a: %w", deadletter.ErrUnknown):         "scheduler dlq groups --all --server http://a:1 lists all error groups",
 		fmt.Errorf("ask http://a:1: %w", deadletter.ErrUnavailable): "not available",
 	} {
 		r := dlq(t, &fakeDesk{err: err}, "groups", "--server", "http://a:1")

@@ -29,11 +29,12 @@ func newExplain() *cobra.Command {
 	var f explainFlags
 	c := &cobra.Command{
 		Use:   "explain [TOPIC/PARTITION/OFFSET | TOPIC PARTITION OFFSET]",
-		Short: "Says when and where a record goes, or why it is refused",
-		Long: `Says what the scheduler makes of a record: its base time, when it is due, its target and its
-dead-letter topic, or why it is refused. The record is read from Kafka, or described by flags,
-and judged by the configuration (-c, else the environment and the defaults) as the service
-judges it. The exit code is 1 if the record is refused or its topic is no source.`,
+		Short: "Show when and where a record is delivered, or why it is refused",
+		Long: `Show a record's base time, due time, target and dead-letter topic, or why it is refused. Name a
+record in Kafka, or describe one with flags. The command applies the same rules as the service, so
+give it the service's configuration.
+
+The exit code is 1 if the record is refused or its topic is not a source.`,
 		Example: `  scheduler explain orders-delay/0/42
   scheduler explain -c scheduler.yaml --brokers kafka-1:9092 orders-delay 0 42
   scheduler explain --topic orders-delay --header target-topic=orders --header delay-ms=30000
@@ -41,9 +42,9 @@ judges it. The exit code is 1 if the record is refused or its topic is no source
 		Args: usageArgs(cobra.MaximumNArgs(3)),
 	}
 	s := clusterFlags(c)
-	c.Flags().StringVar(&f.topic, "topic", "", "topic of a record that is described by flags")
-	c.Flags().StringVar(&f.timestamp, "timestamp", "", "its timestamp, RFC 3339 or epoch ms (default: now)")
-	c.Flags().BoolVar(&f.appendTime, "append-time", false, "its topic is one with LogAppendTime")
+	c.Flags().StringVar(&f.topic, "topic", "", "topic of the described record")
+	c.Flags().StringVar(&f.timestamp, "timestamp", "", "timestamp of the described record, RFC 3339 or epoch ms (default: now)")
+	c.Flags().BoolVar(&f.appendTime, "append-time", false, "assume that the topic uses LogAppendTime")
 	f.headers.add(c)
 	outputFlag(c, &f.output)
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -81,7 +82,7 @@ judges it. The exit code is 1 if the record is refused or its topic is no source
 func (f *explainFlags) read(c *cobra.Command, args []string, get func(context.Context, string) (*delay.Record, error)) (*delay.Record, error) {
 	for _, name := range []string{"topic", "timestamp", "append-time", "header", "header-binary"} {
 		if c.Flags().Changed(name) {
-			return nil, usageError{fmt.Errorf("--%s describes a record and %s names one: give one of the two", name, strings.Join(args, " "))}
+			return nil, usageError{fmt.Errorf("--%s cannot be combined with a record position (%s)", name, strings.Join(args, " "))}
 		}
 	}
 	ctx, _, release := signals(c.Context())

@@ -44,8 +44,8 @@ func (v headerValue) Type() string {
 func (v headerValue) String() string { return "" }
 
 func (h *headerFlags) add(c *cobra.Command) {
-	c.Flags().Var(headerValue{h, false}, "header", "a header with a text; k alone has a null value; may be repeated")
-	c.Flags().Var(headerValue{h, true}, "header-binary", "a header with bytes in hexadecimal; may be repeated")
+	c.Flags().Var(headerValue{h, false}, "header", "text header; a key without = has a null value (repeatable)")
+	c.Flags().Var(headerValue{h, true}, "header-binary", "binary header, in hexadecimal (repeatable)")
 }
 
 func (h *headerFlags) parse() ([]delay.Header, error) {

@@ -24,15 +24,13 @@ func newHealth() *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:   "health",
-		Short: "Asks a running scheduler how it is",
-		Long: `Asks a running scheduler how it is, for images without curl. The exit code is 0 if it is
-ready, 1 if it is not or does not answer. It is ready unless the process as a whole
-cannot work; trouble of one partition, target or dead-letter topic makes it degraded,
-which --strict counts as a failure, too.
+		Short: "Check whether a running scheduler is ready",
+		Long: `Check whether a running scheduler is ready, for example as a probe in an image without curl. The
+exit code is 0 if it is ready, and 1 if it is not or does not respond. A scheduler is ready unless
+the whole process cannot work. A failing partition, target or dead-letter topic makes it degraded.
 
-With the configuration of the process (-c, or SCHEDULER_HTTP_... in the environment) its
-address, its certificate and its token are known. Without the token the answer does not
-say which parts are in trouble.`,
+The address, certificate and token default to those in the configuration (-c or SCHEDULER_HTTP_...).
+Without the token, the response does not list the degraded parts.`,
 		Example: `  scheduler health
   scheduler health -c scheduler.yaml
   scheduler health --url http://10.0.0.7:8080 --strict
@@ -62,13 +60,13 @@ say which parts are in trouble.`,
 			return nil
 		},
 	}
-	c.Flags().StringVarP(&file, "config", "c", "", "configuration file of the scheduler that is asked")
-	c.Flags().StringVar(&q.URL, "url", "", "where the scheduler serves HTTP (default: http.listen of the configuration)")
-	c.Flags().StringVar(&q.CAFile, "ca-file", "", "authorities of its certificate, as PEM (default: the system's)")
-	c.Flags().StringVar(&q.ServerName, "server-name", "", "name that its certificate must be good for (default: the host of --url)")
-	c.Flags().StringVar(&tokenFile, "token-file", "", "file with the token (default: that of the configuration)")
-	c.Flags().BoolVar(&strict, "strict", false, "degraded is a failure, too")
-	c.Flags().DurationVar(&timeout, "timeout", 5*time.Second, "how long to wait for an answer")
+	c.Flags().StringVarP(&file, "config", "c", "", "the scheduler's configuration file")
+	c.Flags().StringVar(&q.URL, "url", "", "scheduler URL (default: http.listen)")
+	c.Flags().StringVar(&q.CAFile, "ca-file", "", "CA certificates in PEM format (default: the system's)")
+	c.Flags().StringVar(&q.ServerName, "server-name", "", "name to verify in the server certificate (default: the host of --url)")
+	c.Flags().StringVar(&tokenFile, "token-file", "", "file containing the HTTP token (default: the configured token)")
+	c.Flags().BoolVar(&strict, "strict", false, "exit with 1 if the scheduler is degraded")
+	c.Flags().DurationVar(&timeout, "timeout", 5*time.Second, "how long to wait for a response")
 	outputFlag(c, &output)
 	return c
 }
@@ -104,7 +102,7 @@ func printHealth(w io.Writer, h app.Health, output string) error {
 	case len(h.Degraded) > 0:
 		state = "ready, degraded"
 	case h.DegradedParts > 0:
-		state = fmt.Sprintf("ready, degraded: %d parts (which ones is said to who has the token: --token-file)", h.DegradedParts)
+		state = fmt.Sprintf("ready, degraded: %d parts (pass --token-file to list them)", h.DegradedParts)
 	}
 	if _, err := fmt.Fprintln(w, state); err != nil || len(h.Degraded) == 0 {
 		return err

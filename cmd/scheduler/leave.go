@@ -13,18 +13,18 @@ func newLeave() *cobra.Command {
 	var yes bool
 	c := &cobra.Command{
 		Use:   "leave",
-		Short: "Removes a static member that was stopped for good",
-		Long: `Removes the member with this group.instance_id from the group. A static member keeps its
-partitions for group.session_timeout after it has stopped, so that a restart finds them; one that
-does not come back leaves them unread for so long, unless it is removed.
+		Short: "Remove a permanently stopped static member from the group",
+		Long: `Remove the member with this group.instance_id from the consumer group. A stopped static member
+keeps its partitions for group.session_timeout, so that a restart gets them back. If it will not
+restart, remove it to reassign them immediately.
 
-Removing a member that still runs makes it end with an error: its partitions go to the others.`,
+A member that is still running exits with an error when it is removed.`,
 		Example: `  scheduler leave -c scheduler.yaml --instance-id delay-scheduler-2
   scheduler leave --brokers kafka-1:9092 --group orders-scheduler --instance-id pod-7 --yes`,
 		Args: usageArgs(cobra.NoArgs),
 	}
-	s := clusterFlags(c, [3]string{"group", "group.id", "consumer group"}, [3]string{"instance-id", "group.instance_id", "the member to remove"})
-	c.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	s := clusterFlags(c, [3]string{"group", "group.id", "consumer group"}, [3]string{"instance-id", "group.instance_id", "instance ID of the member to remove"})
+	c.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		loaded, err := s.load()
 		if err != nil {
@@ -32,7 +32,7 @@ Removing a member that still runs makes it end with an error: its partitions go 
 		}
 		instance := loaded.Group.InstanceID
 		if instance == "" {
-			return usageError{errors.New("which member? name it with --instance-id, or in the configuration (group.instance_id)")}
+			return usageError{errors.New("no member to remove: pass --instance-id or set group.instance_id")}
 		}
 		if !yes {
 			if err := confirm(c, fmt.Sprintf("Remove member %s from group %s?", instance, loaded.Group.ID)); err != nil {

@@ -17,7 +17,7 @@ import (
 func newOffsets() *cobra.Command {
 	c := group(&cobra.Command{
 		Use:     "offsets",
-		Short:   "Shows what is committed, and decides what is held",
+		Short:   "Inspect committed offsets and release held records",
 		Example: "  scheduler offsets show -c scheduler.yaml",
 	})
 	c.AddCommand(newOffsetsShow(), newOffsetsAccept())
@@ -32,22 +32,22 @@ func newOffsetsShow() *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:   "show",
-		Short: "Decodes the group's commits, so that lag in a Kafka UI can be understood",
-		Long: `Decodes what the group has committed of each source partition. Our committed offset is the
-oldest record that is still pending; what is done above it is in the commit's metadata. So the
-lag that a Kafka UI shows counts records that are long delivered: PENDING is what really waits.
+		Short: "Show committed offsets, lag and pending records per partition",
+		Long: `Show the group's commit for each source partition. The committed offset is that of the oldest
+pending record; the commit metadata says which later records are complete. Consumer lag therefore
+includes delivered records. PENDING is the number still waiting.
 
-To count it, up to --read records of each partition are read from the committed offset on, within
---timeout; where there are more, the number is an estimate, marked with ~. Nothing is changed.`,
+To count them, the command reads up to --read records per partition, starting at the committed
+offset. If it reaches that limit or --timeout, it prints an estimate marked ~. Nothing is changed.`,
 		Example: `  scheduler offsets show -c scheduler.yaml
   scheduler offsets show --brokers kafka-1:9092 --group orders-scheduler --topic orders-delay
   scheduler offsets show --read 0 -o json`,
 		Args: usageArgs(cobra.NoArgs),
 	}
 	s := clusterFlags(c, [3]string{"group", "group.id", "consumer group"})
-	c.Flags().StringArrayVar(&o.Topics, "topic", nil, "show this topic only; may be repeated")
-	c.Flags().Int64Var(&o.Read, "read", 100_000, "records of each partition to read at most; 0 reads none")
-	c.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "how long to read")
+	c.Flags().StringArrayVar(&o.Topics, "topic", nil, "only this topic (repeatable)")
+	c.Flags().Int64Var(&o.Read, "read", 100_000, "maximum records to read per partition; 0 skips counting")
+	c.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "time limit for reading")
 	outputFlag(c, &output)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		loaded, err := s.load()
@@ -78,7 +78,7 @@ To count it, up to --read records of each partition are read from the committed 
 
 func printOffsets(w io.Writer, loaded *config.Config, all []app.PartitionOffsets, now time.Time) error {
 	if len(all) == 0 {
-		_, err := fmt.Fprintln(w, "there is no topic that a source matches")
+		_, err := fmt.Fprintln(w, "no topic matches a configured source")
 		return err
 	}
 	var rows [][]string
@@ -94,9 +94,9 @@ func printOffsets(w io.Writer, loaded *config.Config, all []app.PartitionOffsets
 		return err
 	}
 	fmt.Fprintf(w, `
-LAG is what a Kafka UI shows: log end - committed. PENDING is what waits, and what was sent since
-the last commit (every %v). DONE ABOVE is delivered already, though above the committed offset:
-what was due up to HORIZON, but for the exceptions.
+LAG is log end minus committed offset, as in a Kafka UI. PENDING counts waiting records and those
+sent since the last commit (every %v). DONE ABOVE counts delivered records above the committed
+offset: those due up to HORIZON, apart from the exceptions.
 `, loaded.Commit.Interval)
 	if len(remarks) > 0 {
 		fmt.Fprintln(w)
@@ -150,9 +150,9 @@ func offsetsRemarks(p *app.PartitionOffsets, limit int) []string {
 	if h := p.Held; h != nil && !h.Decided {
 		due := ""
 		if h.DueBy != nil {
-			due = ", as far as they were due by " + stamp(*h.DueBy)
+			due = " if due by " + stamp(*h.DueBy)
 		}
-		out = append(out, fmt.Sprintf("%s: offsets %d to %d are held%s: say what becomes of them with scheduler offsets accept", name, h.From, h.Below-1, due))
+		out = append(out, fmt.Sprintf("%s: offsets %d to %d are held%s: send or drop them with scheduler offsets accept", name, h.From, h.Below-1, due))
 	}
 	for _, l := range p.Lanes {
 		target := l.Target
@@ -166,7 +166,7 @@ func offsetsRemarks(p *app.PartitionOffsets, limit int) []string {
 			name, p.PendingExceptions, p.DoneExceptions, strings.TrimSpace(p.Encoding)))
 	}
 	if p.Problem == "" && p.MetadataCharacters > limit*9/10 {
-		out = append(out, fmt.Sprintf("%s: the metadata is full (commit.metadata_limit %d): what is done of the last %d offsets may be missing in it, and be sent again after a restart",
+		out = append(out, fmt.Sprintf("%s: the metadata is full (commit.metadata_limit %d): delivered records among the last %d offsets may be sent again after a restart",
 			name, limit, p.LogEnd-p.Known))
 	}
 	return out

@@ -123,5 +123,5 @@ func TestNothingToShowIsSaid(t *testing.T) {
 
 	r := requireOK(t, scheduler(t, "offsets", "show", "--brokers", broker(t, "orders")))
 
-	require.Contains(t, r.out, "there is no topic that a source matches")
+	require.Contains(t, r.out, "no topic matches a configured source")
 }

@@ -18,7 +18,7 @@ import (
 // for them.
 func outputFlag(c *cobra.Command, to *string, more ...string) {
 	programs := strings.Join(append([]string{"json"}, more...), " or ")
-	c.Flags().StringVarP(to, "output", "o", "table", "table for people, "+programs+" for programs")
+	c.Flags().StringVarP(to, "output", "o", "table", "output format: table or "+programs)
 	before := c.PreRunE
 	c.PreRunE = func(c *cobra.Command, args []string) error {
 		if *to != "table" && *to != "json" && !slices.Contains(more, *to) {

@@ -13,15 +13,15 @@ import (
 func newRoot(stdin io.Reader, stdout, stderr io.Writer) *cobra.Command {
 	root := group(&cobra.Command{
 		Use:   "scheduler",
-		Short: "Delivers Kafka records later",
-		Long: `Delivers Kafka records later: a record written to a *-delay topic with the headers
-target-topic and delay-ms (or a failed one to a *-retry topic) reaches its target when
-it is due, never early and at least once. A crash repeats what was sent since the last
-commit; every copy has the same delay-id header. Kafka is the only storage: a record that
-Kafka deletes or loses before it is due can be lost. scheduler check looks for such risks.
+		Short: "Delay and retry Kafka records, and manage dead letters",
+		Long: `Delay and retry Kafka records, and manage dead letters.
 
-Exit codes: 0 it worked, 1 it was tried and did not work, 2 flags, arguments or the
-configuration are wrong.`,
+Write a record to a *-delay topic with the headers target-topic and delay-ms, or a failed record to
+a *-retry topic. The scheduler delivers it when it is due: never early, and at least once. After a
+crash it resends records sent since the last commit, with the same delay-id header. Pending records
+are stored only in Kafka and can be lost if Kafka deletes or loses them; see "scheduler check".
+
+Exit codes: 0 success, 1 failure, 2 invalid flags, arguments or configuration.`,
 		Example: `  scheduler demo                      # see it work in 20 seconds, nothing to install
   scheduler dev                       # an embedded broker and a scheduler on this machine
   scheduler run -c scheduler.yaml     # the service`,

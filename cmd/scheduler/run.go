@@ -11,13 +11,13 @@ import (
 func newRun() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "run",
-		Short: "Runs the service",
-		Long: `Runs the service until SIGTERM or SIGINT. Then it sends nothing new, waits for what is
-in flight (shutdown.drain_timeout), commits and leaves; a second signal skips the wait.
+		Short: "Run the scheduler service",
+		Long: `Run the scheduler until SIGTERM or SIGINT. It then stops sending, waits for in-flight records
+(shutdown.drain_timeout), commits and exits. A second signal skips the wait. While no broker is
+reachable, the scheduler keeps retrying and /readyz reports the reason.
 
-Flags win over the environment (SCHEDULER_KAFKA_BROKERS=a:9092), that over the file, and
-that over the defaults ("scheduler config default" shows them all). While no broker can
-be reached it keeps trying, and /readyz says why it is not ready.`,
+Settings apply in this order of precedence: flags, environment (SCHEDULER_KAFKA_BROKERS=a:9092),
+file, defaults. "scheduler config default" lists all keys.`,
 		Example: `  scheduler run -c scheduler.yaml
   scheduler run --brokers kafka-1:9092,kafka-2:9092 --group-id orders-scheduler
   scheduler run -c scheduler.yaml --log-level debug --set forward.linger=20ms`,

@@ -33,16 +33,16 @@ func newSend() *cobra.Command {
 	var f sendFlags
 	c := &cobra.Command{
 		Use:   "send --topic TOPIC --target TOPIC (--delay 30s | --at TIME) [VALUE]",
-		Short: "Writes a record that is due later, and can wait for it",
-		Long: `Writes a record that asks for a delay: to a *-delay topic with the headers target-topic and
-delay-ms (--delay) or deliver-at (--at). On a *-retry topic neither is needed: the source's
-policy decides. The value is the argument, a file (--file), or standard input, byte for byte.
+		Short: "Produce a delayed record and optionally wait for its delivery",
+		Long: `Produce a record with the headers target-topic and either delay-ms (--delay) or deliver-at (--at).
+A *-retry topic needs none of them: its retry policy applies. The value comes unchanged from the
+argument, --file or standard input.
 
---wait reads the target, and the dead-letter topic, from their ends, and says when each record
-came out and how late that was: by the target's append time if it is a LogAppendTime topic, and
-else by this machine's clock when the record was read. Records are recognised by their delay-id;
-nothing is added to them. The exit code is 1 if a record was not written, came out in the
-dead-letter topic, or did not come out within --timeout after its due time.`,
+--wait watches the target and dead-letter topics and reports when each record arrived and how late.
+Arrival is the append time if the target uses LogAppendTime, otherwise the local time of reading.
+Records are matched by delay-id; no extra header is added.
+
+The exit code is 1 if a record was not written or, with --wait, was dead-lettered or timed out.`,
 		Example: `  scheduler send --topic orders-delay --target orders --delay 30s --key order-1 hello
   scheduler send --topic orders-delay --target orders --at 18:00:00 --file order.json
   scheduler send --topic orders-delay --target orders --delay 5s --count 1000 --rate 200 --wait hello
@@ -69,17 +69,17 @@ dead-letter topic, or did not come out within --timeout after its due time.`,
 func (f *sendFlags) add(c *cobra.Command) {
 	fs := c.Flags()
 	fs.StringVar(&f.topic, "topic", "", "source topic to write to")
-	fs.StringVar(&f.target, "target", "", "topic where the record goes when it is due (header target-topic)")
-	fs.StringVar(&f.delay, "delay", "", "how long after now, such as 500ms, 30s, 1h, 90d (header delay-ms)")
-	fs.StringVar(&f.at, "at", "", "when: RFC 3339, epoch ms, or a time of day, 15:04:05 (header deliver-at)")
-	fs.StringVar(&f.key, "key", "", "key; without it the key is null")
-	fs.BoolVar(&f.nullValue, "null-value", false, "the value is null (a tombstone)")
+	fs.StringVar(&f.target, "target", "", "topic to deliver the record to (header target-topic)")
+	fs.StringVar(&f.delay, "delay", "", "delay, such as 500ms, 30s, 1h or 90d (header delay-ms)")
+	fs.StringVar(&f.at, "at", "", "due time: RFC 3339, epoch ms or a time of day such as 15:04:05 (header deliver-at)")
+	fs.StringVar(&f.key, "key", "", "record key (default: null)")
+	fs.BoolVar(&f.nullValue, "null-value", false, "send a null value (a tombstone)")
 	f.headers.add(c)
-	fs.IntVar(&f.count, "count", 1, "how many times to write it")
-	fs.Float64Var(&f.rate, "rate", 0, "records a second; 0 is as fast as they are taken")
-	fs.BoolVar(&f.wait, "wait", false, "wait until all have come out, and say how late")
-	fs.DurationVar(&f.timeout, "timeout", 30*time.Second, "with --wait: how long after its due time a record is waited for")
-	fs.StringVar(&f.file, "file", "", "file with the value")
+	fs.IntVar(&f.count, "count", 1, "number of copies to write")
+	fs.Float64Var(&f.rate, "rate", 0, "records per second; 0 is unlimited")
+	fs.BoolVar(&f.wait, "wait", false, "wait for delivery and report lateness")
+	fs.DurationVar(&f.timeout, "timeout", 30*time.Second, "with --wait: how long to wait after a record's due time")
+	fs.StringVar(&f.file, "file", "", "read the value from this file")
 	outputFlag(c, &f.output)
 }
 
@@ -90,7 +90,7 @@ func (f *sendFlags) options(c *cobra.Command, loaded *config.Config, args []stri
 	case f.topic == "":
 		return o, errors.New("--topic is missing: the source topic to write to, such as orders-delay")
 	case !delay.ValidTopic(f.topic):
-		return o, fmt.Errorf("--topic %q is no legal topic name", f.topic)
+		return o, fmt.Errorf("--topic %q is not a valid topic name", f.topic)
 	case f.count < 1:
 		return o, fmt.Errorf("--count is %d, must be at least 1", f.count)
 	case f.rate < 0:
@@ -124,7 +124,7 @@ func (f *sendFlags) allHeaders(now time.Time) ([]delay.Header, error) {
 	}
 	switch {
 	case f.delay != "" && f.at != "":
-		return nil, errors.New("--delay and --at are both given: a record has one due time")
+		return nil, errors.New("--delay and --at cannot be combined")
 	case f.delay != "":
 		ms, err := parseDelay(f.delay)
 		if err != nil {
@@ -169,7 +169,7 @@ func (f *sendFlags) value(c *cobra.Command, args []string) ([]byte, error) {
 	}
 	switch {
 	case given > 1:
-		return nil, errors.New("the value is given more than once: an argument, --file and --null-value exclude each other")
+		return nil, errors.New("pass only one of a value argument, --file and --null-value")
 	case f.nullValue:
 		return nil, nil
 	case len(args) == 1:
@@ -239,7 +239,7 @@ func runSend(c *cobra.Command, loaded *config.Config, o app.SendOptions, output 
 		return errors.Join(err, perr)
 	}
 	if err != nil && result.Failed > 0 {
-		return fmt.Errorf("%d of %d records were not written, the first because: %w", result.Failed, o.Count, err)
+		return fmt.Errorf("%d of %d records were not written; first error: %w", result.Failed, o.Count, err)
 	}
 	if err == nil && !result.Done() {
 		return silentError{exitFailure}
@@ -266,8 +266,8 @@ func showSend(p *progress, at app.SendProgress, wait bool, now time.Time) {
 	case at.Written < at.Total:
 		p.show(now, "%d of %d written", at.Written, at.Total)
 	case wait && at.Due.After(now):
-		p.show(now, "%d of %d came out, the last is due %s", at.Arrived, at.Total, relative(at.Due.Sub(now)))
+		p.show(now, "%d of %d arrived, the last is due %s", at.Arrived, at.Total, relative(at.Due.Sub(now)))
 	case wait:
-		p.show(now, "%d of %d came out, the last was due %s", at.Arrived, at.Total, relative(at.Due.Sub(now)))
+		p.show(now, "%d of %d arrived, the last was due %s", at.Arrived, at.Total, relative(at.Due.Sub(now)))
 	}
 }

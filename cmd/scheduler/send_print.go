@@ -34,8 +34,8 @@ func printSend(w io.Writer, r app.SendResult, o app.SendOptions, output string) 
 		}
 	}
 	if r.Missing > 0 {
-		fmt.Fprintf(w, "\n%d came out neither in %s nor in the dead-letter topic within %v of being due.\n", r.Missing, r.Target, o.Timeout)
-		fmt.Fprintln(w, `Is a scheduler running that reads the topic ("scheduler health"), and how does it stand ("scheduler offsets show")?`)
+		fmt.Fprintf(w, "\n%d did not arrive in %s or the dead-letter topic within %v of the due time.\n", r.Missing, r.Target, o.Timeout)
+		fmt.Fprintln(w, `Check that a scheduler is running ("scheduler health") and reads the topic ("scheduler offsets show").`)
 		if r.Trouble != "" {
 			fmt.Fprintln(w, "The target could not be read:", shown(r.Trouble))
 		}

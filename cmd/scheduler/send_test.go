@@ -91,7 +91,7 @@ func TestWhatDoesNotComeOutIsMissing(t *testing.T) {
 	r := scheduler(t, "send", "--brokers", brokers, "--topic", "orders-delay", "--target", "orders", "--delay", "100ms", "--wait", "--timeout", "200ms", "x")
 
 	require.Equal(t, exitFailure, r.code)
-	require.Contains(t, r.out, "1 came out neither in orders nor in the dead-letter topic")
+	require.Contains(t, r.out, "1 did not arrive in orders or the dead-letter topic")
 }
 
 func TestATopicThatIsNoSourceIsWarnedAbout(t *testing.T) {

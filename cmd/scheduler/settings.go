@@ -19,7 +19,7 @@ type settings struct {
 // configFlags adds -c and the flags of the common keys.
 func configFlags(c *cobra.Command) *settings {
 	s := &settings{}
-	c.Flags().StringVarP(&s.file, "config", "c", "", "configuration file; without it, the environment and the defaults")
+	c.Flags().StringVarP(&s.file, "config", "c", "", "configuration file (default: environment and built-in defaults only)")
 	s.overrides = config.AddFlags(c.Flags())
 	return s
 }
@@ -28,8 +28,8 @@ func configFlags(c *cobra.Command) *settings {
 // cluster one thing. Other flags that set a key come as name and path.
 func clusterFlags(c *cobra.Command, others ...[3]string) *settings {
 	s := &settings{}
-	c.Flags().StringVarP(&s.file, "config", "c", "", "configuration file; without it, the environment and the defaults")
-	flags := append([][3]string{{"brokers", "kafka.brokers", "addresses of brokers, host:port,host:port"}}, others...)
+	c.Flags().StringVarP(&s.file, "config", "c", "", "configuration file (default: environment and built-in defaults only)")
+	flags := append([][3]string{{"brokers", "kafka.brokers", "comma-separated broker addresses, host:port"}}, others...)
 	for _, f := range flags {
 		c.Flags().String(f[0], "", f[2]+" ("+f[1]+")")
 	}
@@ -69,7 +69,7 @@ func (m mistakes) Error() string {
 	if len(lines) == 1 {
 		return "configuration: " + lines[0]
 	}
-	return fmt.Sprintf("%d mistakes in the configuration:\n  %s", len(lines), strings.Join(lines, "\n  "))
+	return fmt.Sprintf("%d errors in the configuration:\n  %s", len(lines), strings.Join(lines, "\n  "))
 }
 
 func (m mistakes) Unwrap() error { return m.err }

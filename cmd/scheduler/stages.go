@@ -22,24 +22,24 @@ func newStages() *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:   "stages [TOPIC...]",
-		Short: "Shows where the records of a business topic are: delayed, retried, dead",
-		Long: `Shows, for each business topic, a line for each topic that its records pass: the topic itself,
-its delay and retry topics, what is redelivered to single consumer groups, and its dead letters.
-TOPIC is a business topic, or any of the others.
+		Short: "Show how many records of a topic are delayed, retrying or dead-lettered",
+		Long: `Show one row for each stage of a business topic (a topic that your consumers read): the topic itself
+and its delay, retry, redelivery and dead-letter topics. TOPIC may be any of these.
 
-WAITING is, for delay and retry, what the scheduler has pending, counted as offsets show does
-(~ marks an estimate); for the business topic and redelivery how far consumer groups are behind;
-for dlq how many are there. What cannot be known is a question mark, with the reason below.
+WAITING depends on the stage. ~ marks an estimate; ? is unknown, with the reason below the table.
+  delay, retry          pending records, counted as in "offsets show"
+  business, redelivery  consumer group lag
+  dlq                   records in the topic
 
-The cluster is asked, so it does not matter whether a scheduler runs. A running one has the same in
-/v1/status and /metrics, of its own partitions. Nothing is changed.`,
+The command only reads from the cluster and needs no running scheduler. A running scheduler reports
+the same for its own partitions in /v1/status and /metrics.`,
 		Example: `  scheduler stages -c scheduler.yaml
   scheduler stages orders --brokers kafka-1:9092
   scheduler stages orders payments -o json`,
 	}
 	s := clusterFlags(c, [3]string{"group-id", "group.id", "consumer group of the scheduler"})
-	c.Flags().Int64Var(&o.Read, "read", 100_000, "records of each partition to read at most to count what is pending; 0 reads none")
-	c.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "how long to take")
+	c.Flags().Int64Var(&o.Read, "read", 100_000, "maximum records to read per partition; 0 skips counting pending records")
+	c.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "time limit for the command")
 	outputFlag(c, &output)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		loaded, err := s.load()
@@ -59,7 +59,7 @@ The cluster is asked, so it does not matter whether a scheduler runs. A running 
 		all, err := app.Stages(ctx, loaded, o)
 		p.clear()
 		if errors.Is(err, app.ErrNoStage) {
-			err = fmt.Errorf("%w (scheduler stages lists them)", err)
+			err = fmt.Errorf("%w (run scheduler stages without arguments to list the topics)", err)
 		}
 		if err != nil {
 			return err
@@ -74,7 +74,7 @@ The cluster is asked, so it does not matter whether a scheduler runs. A running 
 
 func printStages(w io.Writer, all []app.Stage, now time.Time) error {
 	if len(all) == 0 {
-		_, err := fmt.Fprintln(w, "there is no topic that a source matches")
+		_, err := fmt.Fprintln(w, "no topic matches a configured source")
 		return err
 	}
 	var rows [][]string

@@ -64,7 +64,7 @@ func (p *progress) clear() {
 // ask puts a question to the person at the terminal. No terminal is a usage error.
 func ask(in io.Reader, out io.Writer, question string) (bool, error) {
 	if !isTerminal(in) {
-		return false, usageError{fmt.Errorf("nobody can be asked, since standard input is no terminal: say --yes")}
+		return false, usageError{fmt.Errorf("cannot ask for confirmation because standard input is not a terminal: pass --yes")}
 	}
 	fmt.Fprintf(out, "%s [y/N] ", question)
 	var answer string

@@ -25,7 +25,7 @@ const topicsTimeout = time.Minute
 func newTopics() *cobra.Command {
 	c := group(&cobra.Command{
 		Use:   "topics",
-		Short: "Plans and creates the topics that a business topic needs, and lists the access to them",
+		Short: "Plan and create topics, and print the ACLs they need",
 		Example: `  scheduler topics plan -c scheduler.yaml --topic orders --partitions 12 --replication 3
   scheduler topics create -c scheduler.yaml --topic orders --partitions 12 --replication 3
   scheduler topics acls -c scheduler.yaml --principal User:scheduler --topic orders`,
@@ -45,11 +45,11 @@ type topicsFlags struct {
 
 func (f *topicsFlags) add(c *cobra.Command) {
 	f.settings = clusterFlags(c)
-	c.Flags().StringVar(&f.topic, "topic", "", "the business topic, such as orders")
-	c.Flags().Int32Var(&f.partitions, "partitions", 0, "partitions of each topic (default: as many as the business topic has)")
-	c.Flags().Int16Var(&f.replication, "replication", 0, "replicas of each topic (default: as the business topic has)")
+	c.Flags().StringVar(&f.topic, "topic", "", "business topic (the one your consumers read), such as orders")
+	c.Flags().Int32Var(&f.partitions, "partitions", 0, "partitions per topic (default: same as the business topic)")
+	c.Flags().Int16Var(&f.replication, "replication", 0, "replication factor (default: same as the business topic)")
 	f.retries.add(c)
-	c.Flags().StringVar(&f.maxDelay, "max-delay", "", "the longest delay, such as 7d (default: max_delay of the sources)")
+	c.Flags().StringVar(&f.maxDelay, "max-delay", "", "longest delay that retention must cover, such as 7d (default: the sources' max_delay)")
 	outputFlag(c, &f.output)
 }
 
@@ -87,12 +87,13 @@ func newTopicsPlan() *cobra.Command {
 	var f topicsFlags
 	c := &cobra.Command{
 		Use:   "plan",
-		Short: "Shows which topics a business topic needs, and how those that exist differ",
-		Long: `Shows which topics a business topic needs: itself, its delay and retry topics, and their
-dead-letter topic. --group adds the topic that one consumer group's retries come back to
-(orders-billing-redelivery), which that group reads beside the business topic; --ladder adds
-retry topics with a delay of their own (orders.retry.30s), which need a source each. What exists is
-compared with what it should be. Nothing is changed, and the exit code is 0 also if there is drift.`,
+		Short: "Show the required topics and how existing ones differ",
+		Long: `Show the topics that a business topic needs: itself and its delay, retry and dead-letter topics.
+Existing topics are compared with the plan. Nothing is changed, and drift still gives exit code 0.
+
+--group adds a redelivery topic (orders-billing-redelivery), which receives the retries of one
+consumer group. That group reads it in addition to the business topic. --ladder adds retry topics
+with a fixed delay (orders.retry.30s). Each of them needs its own source in the configuration.`,
 		Example: `  scheduler topics plan -c scheduler.yaml --topic orders --partitions 12 --replication 3
   scheduler topics plan -c scheduler.yaml --topic orders --group billing --group ledger
   scheduler topics plan -c scheduler.yaml --topic orders --ladder 30s,5m,1h --max-delay 7d -o json`,
@@ -121,18 +122,19 @@ func newTopicsCreate() *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:   "create",
-		Short: "Creates the topics of a plan that are missing",
-		Long: `Creates the topics of a plan that are missing, after showing it and asking; --yes does not ask.
-What exists stays as it is: where it differs that is reported, and --fix-drift changes the settings.
-Partitions and replicas are never changed. It may be run again at any time. The exit code is 1 if
-something could not be done, or still differs at the end.`,
+		Short: "Create the missing topics",
+		Long: `Show the plan (see "topics plan"), ask for confirmation and create the missing topics. Settings of
+existing topics are changed only with --fix-drift. Partition counts and replication factors are
+never changed. The command is safe to repeat.
+
+The exit code is 1 if a step failed or a topic still differs from the plan.`,
 		Example: `  scheduler topics create -c scheduler.yaml --topic orders --partitions 12 --replication 3
   scheduler topics create -c scheduler.yaml --topic orders --group billing --fix-drift --yes`,
 		Args: usageArgs(cobra.NoArgs),
 	}
 	f.add(c)
-	c.Flags().BoolVar(&yes, "yes", false, "do not ask")
-	c.Flags().BoolVar(&fix, "fix-drift", false, "change the settings of topics that exist, where they differ")
+	c.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	c.Flags().BoolVar(&fix, "fix-drift", false, "update settings of existing topics that differ from the plan")
 	c.RunE = func(c *cobra.Command, _ []string) error { return f.create(c, yes, fix) }
 	return c
 }
@@ -195,9 +197,9 @@ func (f *topicsFlags) conclude(ctx context.Context, c *cobra.Command, view io.Wr
 	case missing > 0:
 		fmt.Fprintf(view, "%d topics are still missing\n", missing)
 	case drift > 0:
-		fmt.Fprintf(view, "every topic is there; %d settings differ, of which --fix-drift changes %d\n", drift, fixable)
+		fmt.Fprintf(view, "all topics exist; %d settings differ, of which --fix-drift changes %d\n", drift, fixable)
 	default:
-		fmt.Fprintln(view, "every topic is there, as it should be")
+		fmt.Fprintln(view, "all topics exist and match the plan")
 		return nil
 	}
 	return silentError{exitFailure}
@@ -234,7 +236,7 @@ func printPlan(w io.Writer, plan preflight.TopicPlan) error {
 			sets = append(sets, key+"="+p.Configs[key])
 		}
 		if len(sets) == 0 {
-			sets = []string{"as they are"}
+			sets = []string{"unchanged"}
 		}
 		t.row([]string{strings.Join(sets, " ")}, p.Name, p.Role, state, strconv.Itoa(int(p.Partitions)), strconv.Itoa(int(p.Replication)))
 	}

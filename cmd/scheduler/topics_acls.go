@@ -21,23 +21,22 @@ func newTopicsACLs() *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:   "acls",
-		Short: "Prints the least access that the service needs, as commands for Kafka's own tool",
-		Long: `Prints the least access that the service needs, as commands for Kafka's own tool, which are to be
-run by who may. With --topic it is that of business topics (or of single sources); without, that of
-all sources of the configuration and of targets.allow. A cluster is asked only where a pattern, such
-as *-delay, cannot be said in an access list. Nothing is changed.`,
+		Short: "Print the minimum ACLs as kafka-acls.sh commands",
+		Long: `Print the minimum ACLs that the scheduler needs, as kafka-acls.sh commands for an administrator to
+run. Without --topic they cover all configured sources and targets.allow. The cluster is contacted
+only to expand patterns that an ACL cannot express, such as *-delay. Nothing is changed.`,
 		Example: `  scheduler topics acls -c scheduler.yaml --principal User:scheduler --topic orders
   scheduler topics acls -c scheduler.yaml --principal User:scheduler --topic orders --group billing --checks
   scheduler topics acls -c scheduler.yaml --principal User:CN=scheduler -o json`,
 		Args: usageArgs(cobra.NoArgs),
 	}
 	s := clusterFlags(c)
-	c.Flags().StringVar(&principal, "principal", "", "whom the access is for, such as User:scheduler")
-	c.Flags().StringVar(&properties, "command-config", "", "file of properties by which Kafka's tool connects, to be put into the commands")
-	c.Flags().StringArrayVar(&o.Topics, "topic", nil, "a business topic, or a source; may be repeated (default: all sources)")
+	c.Flags().StringVar(&principal, "principal", "", "principal to grant access to, such as User:scheduler")
+	c.Flags().StringVar(&properties, "command-config", "", "client properties file to include in the printed commands")
+	c.Flags().StringArrayVar(&o.Topics, "topic", nil, "business topic or source topic (repeatable; default: all sources)")
 	retries.add(c)
-	c.Flags().BoolVar(&o.Checks, "checks", false, "with what check, stages and the retention margin need to know everything, and offsets accept to decide")
-	c.Flags().BoolVar(&o.Old, "before-3.0", false, "brokers are older than 3.0, which want IdempotentWrite on the cluster")
+	c.Flags().BoolVar(&o.Checks, "checks", false, "include the ACLs for check, stages, offsets accept and the retention margin")
+	c.Flags().BoolVar(&o.Old, "before-3.0", false, "include IdempotentWrite on the cluster, for brokers older than 3.0")
 	outputFlag(c, &output)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		kind, name, _ := strings.Cut(principal, ":")
@@ -53,7 +52,7 @@ as *-delay, cannot be said in an access list. Nothing is changed.`,
 			return usageError{err}
 		}
 		if len(o.Topics) == 0 && len(o.Groups)+len(o.Ladder) > 0 {
-			return usageError{errors.New("--group and --ladder are for business topics: name them with --topic")}
+			return usageError{errors.New("--group and --ladder require --topic")}
 		}
 		ctx, _, release := signals(c.Context())
 		defer release()

@@ -16,8 +16,8 @@ type retryTopics struct {
 }
 
 func (r *retryTopics) add(c *cobra.Command) {
-	c.Flags().StringArrayVar(&r.groups, "group", nil, "with the topic that retries of this consumer group alone come back to; may be repeated")
-	c.Flags().StringSliceVar(&r.ladder, "ladder", nil, "with a retry topic for each of these delays, such as 30s,5m,1h")
+	c.Flags().StringArrayVar(&r.groups, "group", nil, "include the redelivery topic of this consumer group (repeatable)")
+	c.Flags().StringSliceVar(&r.ladder, "ladder", nil, "include a retry topic for each of these delays, such as 30s,5m,1h")
 }
 
 // rungs are the delays by the names that the topics get: no dot in them, and no sign.

@@ -21,12 +21,12 @@ func TestTopicsAreCreatedAfterAYesAndOnlyOnce(t *testing.T) {
 	// Nobody is there to say yes, and nothing is done.
 	asked := scheduler(t, append([]string{"topics", "create"}, args...)...)
 	require.Equal(t, exitUsage, asked.code)
-	require.Contains(t, asked.errOut, "say --yes")
+	require.Contains(t, asked.errOut, "pass --yes")
 	require.Len(t, parse[preflight.TopicPlan](t, scheduler(t, append([]string{"topics", "plan", "-o", "json"}, args...)...)).Missing(), 5)
 
 	done := requireOK(t, scheduler(t, append([]string{"topics", "create", "--yes"}, args...)...))
 	require.Equal(t, 5, strings.Count(done.out, "\ncreated "), done.out)
-	require.Contains(t, done.out, "every topic is there, as it should be")
+	require.Contains(t, done.out, "all topics exist and match the plan")
 
 	// Nothing is to be asked any more.
 	again := requireOK(t, scheduler(t, append([]string{"topics", "create", "-o", "json"}, args...)...))

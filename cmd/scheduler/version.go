@@ -30,7 +30,7 @@ func newVersion() *cobra.Command {
 	var output string
 	c := &cobra.Command{
 		Use:     "version",
-		Short:   "Prints the version",
+		Short:   "Print the version",
 		Example: "  scheduler version\n  scheduler version -o json",
 		Args:    usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {

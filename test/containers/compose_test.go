@@ -64,7 +64,7 @@ func TestComposeFileAsItIsDeliversARecord(t *testing.T) {
 
 	t.Log(c.must("run", "--rm", "-T", "sender"))
 	groups := c.must("exec", "-T", "scheduler", "scheduler", "dlq", "groups", "-c", "/etc/delay-scheduler/scheduler.yaml")
-	require.Contains(t, groups, "no open group", "the incident store is on a volume that the image's user may write")
+	require.Contains(t, groups, "No open error groups", "the incident store is on a volume that the image's user may write")
 
 	// A crash with a record pending: whoever waits for it gets it.
 	waited := make(chan error, 1)
