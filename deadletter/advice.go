@@ -100,35 +100,35 @@ func (s *Stats) temporaryAnd(reason delay.Reason, least float64) string {
 
 func shortLadder(s *Stats) string {
 	if part := s.temporaryAnd(delay.ReasonMaxRetryExceeded, 0.5); part != "" {
-		return part + " of them are temporary errors that ran out of attempts: the retry ladder is too short"
+		return part + " are temporary errors that ran out of attempts: add attempts or lengthen the backoff"
 	}
 	return ""
 }
 
 func hasty(s *Stats) string {
 	if part := s.temporaryAnd(delay.ReasonNonRetryable, 0.2); part != "" {
-		return part + " of them are temporary errors that a consumer took for permanent: have it retry them"
+		return part + " are temporary errors that a consumer marked as permanent: make it retry them"
 	}
 	return ""
 }
 
 func unreadable(s *Stats) string {
 	if part := s.died(delay.ReasonDeserializeFailed); part >= 0.2 {
-		return percent(part) + " of them could not be read by their consumer: they die again unless it has been mended, so replay a few first"
+		return percent(part) + " could not be deserialized: fix the consumer or producer, then replay a few first"
 	}
 	return ""
 }
 
 func refused(s *Stats) string {
 	if part := s.died(delay.ReasonUnknownTopic, delay.ReasonNotAuthorized, delay.ReasonTargetRefused); part >= 0.2 {
-		return percent(part) + " of them never reached a consumer: their target is missing or not allowed, which the detail names"
+		return percent(part) + " never reached a consumer: the target topic is missing or not allowed (see the detail in dlq show)"
 	}
 	return ""
 }
 
 func malformed(s *Stats) string {
 	if part := s.died(delay.ReasonMalformedHeader, delay.ReasonDelayOutOfRange); part >= 0.2 {
-		return percent(part) + " of them ask for their delay in a way that cannot be read: their producer has to be mended"
+		return percent(part) + " have malformed or out-of-range headers: fix their producer"
 	}
 	return ""
 }
@@ -136,7 +136,7 @@ func malformed(s *Stats) string {
 func oneCause(s *Stats) string {
 	for _, t := range s.Classes {
 		if part := float64(t.Count) / float64(s.Total); part >= 0.8 && t.Name != "" && len(s.Classes) > 1 {
-			return percent(part) + " of them have one error class, " + t.Name + ": begin there"
+			return percent(part) + " have the same error class, " + t.Name + ": start with it"
 		}
 	}
 	return ""
@@ -145,7 +145,7 @@ func oneCause(s *Stats) string {
 func oneHour(s *Stats) string {
 	for _, t := range s.Hours {
 		if part := float64(t.Count) / float64(s.Total); part >= 0.8 && len(s.Hours) > 1 {
-			return percent(part) + " of them died in the hour from " + t.Name + ": see what happened then"
+			return percent(part) + " were dead-lettered in the hour from " + t.Name + ": check for an outage or a deployment"
 		}
 	}
 	return ""

@@ -9,7 +9,7 @@ import (
 
 // ErrNoStore says that what was asked for needs an incident store, and there are only the
 // topics.
-var ErrNoStore = errors.New("this needs the incident store, and only the topics are read (--scan)")
+var ErrNoStore = errors.New("this needs the incident store and is not available with --scan")
 
 // ErrBrokers says that the brokers do not answer, or not so that anything could be done.
 var ErrBrokers = errors.New("the brokers do not answer")

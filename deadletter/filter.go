@@ -92,7 +92,7 @@ func (f *Filter) Validate() error {
 	}
 	for _, g := range f.Groups {
 		if !validGroup(g) {
-			errs = append(errs, fmt.Errorf("incident group %q: want its 16 hexadecimal digits, or the first %d at least", g, leastGroup))
+			errs = append(errs, fmt.Errorf("error group %q: want its 16 hexadecimal digits, or at least the first %d", g, leastGroup))
 		}
 	}
 	for _, s := range f.States {

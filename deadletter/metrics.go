@@ -68,7 +68,7 @@ func tallyReplays(all []Replay, now time.Time) *replayedToday {
 func newReaderMetrics(r *Reader, reg prometheus.Registerer) *readerMetrics {
 	m := &readerMetrics{
 		incidents: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: namespace, Name: "incidents_total", Help: "Dead letters read from their topics and written down, by topic, reason and error class; those beyond 100 topics and 50 classes are \"other\".",
+			Namespace: namespace, Name: "incidents_total", Help: "Dead letters stored, by topic, reason and error class. Values beyond 100 topics, 50 reasons or 50 classes are \"other\".",
 		}, []string{"topic", "reason", "class"}),
 		lost: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: namespace, Name: "incidents_lost_total", Help: "Offsets of dead-letter topics that were deleted before they were read.",
@@ -122,10 +122,10 @@ func (l *labels) of(value string) string {
 type readerGauges struct{ *Reader }
 
 var (
-	openGroupsDesc = prometheus.NewDesc(namespace+"_open_incident_groups", "Groups of dead letters that nobody has dealt with.", nil, nil)
-	oldestOpenDesc = prometheus.NewDesc(namespace+"_oldest_open_incident_seconds", "How long ago the first one of those groups was seen; 0 when there is none.", nil, nil)
-	replayedDesc   = prometheus.NewDesc(namespace+"_replayed_records", "Records of the replays that began in the last 24 hours, by outcome: sent, skipped, left, and died_again, which are some of those sent.", []string{"outcome"}, nil)
-	unreadDesc     = prometheus.NewDesc(namespace+"_unread_dead_letters", "Offsets of a dead-letter topic that are not read yet, in the partitions of this process.", []string{"topic"}, nil)
+	openGroupsDesc = prometheus.NewDesc(namespace+"_open_incident_groups", "Error groups that are neither acknowledged nor resolved.", nil, nil)
+	oldestOpenDesc = prometheus.NewDesc(namespace+"_oldest_open_incident_seconds", "Seconds since the oldest open error group was first seen; 0 if none is open.", nil, nil)
+	replayedDesc   = prometheus.NewDesc(namespace+"_replayed_records", "Records in replays started in the last 24 hours, by outcome: sent, skipped, left, died_again (sent, then dead-lettered again).", []string{"outcome"}, nil)
+	unreadDesc     = prometheus.NewDesc(namespace+"_unread_dead_letters", "Lag of the incident store behind a dead-letter topic, in offsets, over this process's partitions.", []string{"topic"}, nil)
 )
 
 // Describe implements prometheus.Collector.

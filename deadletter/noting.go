@@ -79,7 +79,7 @@ func (n *noting) run(ctx context.Context) error {
 			err := n.patiently(ctx, func(ctx context.Context) error { return n.note(ctx, log, u) })
 			if err != nil {
 				n.unsettled.Store(true)
-				return fmt.Errorf("note what was sent: %w", err)
+				return fmt.Errorf("record replay progress: %w", err)
 			}
 		}
 		if over {

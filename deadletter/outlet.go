@@ -17,9 +17,9 @@ var (
 	// ErrReplaced: another process has taken the topic over. Nothing was written.
 	ErrReplaced = errors.New("another process has taken over the replay of this topic")
 	// ErrInDoubt: all is written or nothing. Own says which.
-	ErrInDoubt = errors.New("the brokers have not said whether the last records were written")
+	ErrInDoubt = errors.New("the outcome of the last transaction is unknown")
 	// ErrStuck: nothing was written, and it does not help to try again before somebody acts.
-	ErrStuck = errors.New("the brokers do not take the records")
+	ErrStuck = errors.New("the brokers reject the records")
 	// ErrNoTopic: the dead-letter topic is deleted, so nothing can be marked there, and nothing
 	// was written.
 	ErrNoTopic = errors.New("the dead-letter topic does not exist any more")
@@ -92,7 +92,7 @@ type Mark struct {
 
 const markPrefix = "replay="
 
-var errMark = errors.New("is not how far a replay is")
+var errMark = errors.New("is not a replay checkpoint")
 
 // Text is the mark without partition and offset, for the metadata of a commit.
 func (m Mark) Text() string { return markPrefix + m.Replay + " topic=" + m.TopicID.String() }

@@ -19,10 +19,10 @@ type Places struct {
 }
 
 // unknownTarget stands for the topics of those that do not say where they were born.
-const unknownTarget = "(none: they do not say where they were born)"
+const unknownTarget = "(none: original topic unknown)"
 
 // doubtfulTarget stands for the topics of those with a delay.Route.Doubt.
-const doubtfulTarget = "(none: their target is in doubt)"
+const doubtfulTarget = "(none: target uncertain)"
 
 const maxWarnings = 20
 
@@ -31,7 +31,7 @@ func (p Places) plan(ctx context.Context, topics Topics, r Request, bundles []Bu
 	made := planOf(r, bundles)
 	problems, err := p.problems(ctx, topics, r, made)
 	if err != nil {
-		return made, fmt.Errorf("look at the targets of a replay: %w", brokerError{err})
+		return made, fmt.Errorf("check the replay's target topics: %w", brokerError{err})
 	}
 	made.Problems = problems
 	return made, nil
@@ -119,11 +119,11 @@ func (p Places) refuses(topic string, r Request, plan Plan) string {
 	case strings.HasPrefix(topic, "__"):
 		return "is an internal topic"
 	case slices.ContainsFunc(plan.Topics, func(t Tally) bool { return t.Name == topic }):
-		return "is where the dead letters are"
+		return "is the dead-letter topic being replayed"
 	case p.IsDeadLetter != nil && p.IsDeadLetter(topic):
 		return "is a dead-letter topic"
 	case r.To.Topic == topic && p.IsSource != nil && p.IsSource(topic):
-		return "is a topic that the scheduler sends on from: to have the records retried, send them there as retries (--to retry)"
+		return "is a source topic of the scheduler: use --to retry to have the records retried"
 	}
 	return ""
 }

@@ -68,9 +68,9 @@ func TestTargetsThatWouldNotDoAreNamedBeforeAnythingBegins(t *testing.T) {
 		{Target{}, "pay-delay", ""}, // It was refused there, and still has to be delayed.
 		{Target{}, "gone", "gone does not exist"},
 		{Target{Topic: "closed"}, "pay", "closed cannot be written to: not allowed"},
-		{Target{Topic: "pay-dlq"}, "pay", "pay-dlq is where the dead letters are"},
+		{Target{Topic: "pay-dlq"}, "pay", "pay-dlq is the dead-letter topic being replayed"},
 		{Target{Topic: "other-dlq"}, "pay", "other-dlq is a dead-letter topic"},
-		{Target{Topic: "pay-delay"}, "pay", "pay-delay is a topic that the scheduler sends on from: to have the records retried, send them there as retries (--to retry)"},
+		{Target{Topic: "pay-delay"}, "pay", "pay-delay is a source topic of the scheduler: use --to retry to have the records retried"},
 		{Target{Topic: "__consumer_offsets"}, "pay", "__consumer_offsets is an internal topic"},
 		{Target{Topic: "a b"}, "pay", "a b is not a legal topic name"},
 	} {

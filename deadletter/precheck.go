@@ -19,14 +19,14 @@ import (
 )
 
 // PrecheckHelp is what somebody has to know who writes a command for Request.Precheck.
-const PrecheckHelp = `The command is started once, by sh, and gets each record as a line of JSON on its standard input:
+const PrecheckHelp = `The command is started once, with sh. It reads one line of JSON per record from standard input:
   {"position":"orders-dlq/0/42","topic":"orders","key":"4711","value":"{\"total\":3}","headers":[{"name":"type","value":"order"}]}
-position is where the dead letter is, topic where the record will go. What is no UTF-8 is in key_base64 or value_base64
-instead; null is null. It answers with a line of JSON for each, in the same order, and flushes it:
+position is the dead letter and topic is its target. Data that is not UTF-8 is in key_base64 or value_base64 instead.
+A null key or value is null. The command must print and flush one line of JSON per record, in the same order:
   {"ok":true}
   {"ok":false,"reason":"total must not be negative"}
-Records that do not pass stay open, with the reason as their note. If the command ends, is silent for a minute or says
-anything else, the replay stops. What it writes to standard error is shown then.`
+Rejected records stay open, with the reason as their note. If the command exits, prints anything else or is silent for
+a minute, the replay stops and shows the command's standard error.`
 
 const (
 	// precheckLine bounds an answer, precheckReason what is kept of a reason and of the last
@@ -120,10 +120,10 @@ func (c *precheck) abandon() {
 func (c *precheck) failed(err error) error {
 	_ = c.cmd.Wait() // which ends the writing of them
 	if errors.Is(err, io.EOF) {
-		err = fmt.Errorf("the precheck has ended: %s", c.cmd.ProcessState)
+		err = fmt.Errorf("the precheck exited: %s", c.cmd.ProcessState)
 	}
 	if words := c.words.String(); words != "" {
-		err = fmt.Errorf("%w; it said: %s", err, words)
+		err = fmt.Errorf("%w; stderr: %s", err, words)
 	}
 	return err
 }
@@ -147,7 +147,7 @@ func (c *precheck) answer() (v verdict, err error) {
 		return v, err
 	}
 	if json.Unmarshal(line, &v) != nil || v.OK == nil {
-		return v, fmt.Errorf("the precheck says %q: %w", readable(string(line)), errNoVerdict)
+		return v, fmt.Errorf("the precheck printed %q: %w", readable(string(line)), errNoVerdict)
 	}
 	return v, nil
 }

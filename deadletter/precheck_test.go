@@ -49,11 +49,11 @@ func TestPrecheckThatFailsStopsTheReplayAndSaysWhy(t *testing.T) {
 	// The subshell holds the pipes until the test is over, so a replay that waits for it hangs.
 	hang := `read -r a; (while [ -d "` + t.TempDir() + `" ]; do sleep 1; done); true`
 	for _, c := range []struct{ name, script, why string }{
-		{"dies", `read -r a; echo '{"ok":true}'; echo "no such schema" >&2; exit 3`, "the precheck has ended: exit status 3; it said: no such schema"},
-		{"talks nonsense", `while read -r line; do echo "fine"; done`, `the precheck says "fine": want {"ok":true}`},
+		{"dies", `read -r a; echo '{"ok":true}'; echo "no such schema" >&2; exit 3`, "the precheck exited: exit status 3; stderr: no such schema"},
+		{"talks nonsense", `while read -r line; do echo "fine"; done`, `the precheck printed "fine": want {"ok":true}`},
 		{"says yes to nobody", `while read -r line; do echo '{}'; done`, `want {"ok":true}`},
 		{"hangs", hang, "the precheck does not answer"},
-		{"is not there", `exec /nowhere/check`, "the precheck has ended: exit status 127"},
+		{"is not there", `exec /nowhere/check`, "the precheck exited: exit status 127"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

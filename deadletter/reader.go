@@ -83,7 +83,7 @@ var _ scheduler.Handler = (*Reader)(nil)
 // block. A nil registerer gives no metrics.
 func NewReader(o ReaderOptions, logs Logs, in Intake, notify func([]News), log *zap.Logger, reg prometheus.Registerer) (*Reader, error) {
 	if o.Cluster == nil || o.Retention < 0 || o.Memory < 0 {
-		return nil, errors.New("make a reader of dead letters: it needs a way to the cluster's id, and neither retention nor memory below 0")
+		return nil, errors.New("create a dead-letter reader: Cluster is required, and Retention and Memory must not be negative")
 	}
 	if o.Memory == 0 {
 		o.Memory = readerMemory
@@ -143,7 +143,7 @@ func (r *Reader) abandon(claims []scheduler.Claim) {
 	}
 	for _, p := range r.readings {
 		if id, ok := now[p.claim.Topic]; ok && !id.Matches(p.claim.TopicID) {
-			p.lose("the topic was deleted and made anew before all was read")
+			p.lose("the topic was recreated before it was fully read")
 		}
 	}
 }

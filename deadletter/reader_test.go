@@ -140,7 +140,7 @@ func TestPageThatTheStoreRefusesHoldsUpNoOtherPartition(t *testing.T) {
 		m.assign(r)
 		after(time.Minute)
 		m.has("good-dlq", 2, 0, 10)
-		require.Equal(t, []Trouble{{Reason: TroubleUnread, Subject: "bad-dlq/0", Detail: "write dead letters down: a text that no database takes"}}, r.Troubles())
+		require.Equal(t, []Trouble{{Reason: TroubleUnread, Subject: "bad-dlq/0", Detail: "store dead letters: a text that no database takes"}}, r.Troubles())
 		m.store.set(func() { m.store.refuse = nil })
 		after(time.Minute)
 		m.has("bad-dlq", 1, 0, 10)

@@ -78,7 +78,7 @@ func (p *reading) run(ctx context.Context) {
 			pause = retryPause
 		}
 		if errors.Is(err, ErrMoved) {
-			p.log.Debug("somebody else has read on: asking for the position again")
+			p.log.Debug("another process advanced the stored position, reloading it")
 		}
 		if !rest(ctx, pause/2+rand.N(pause/2)) {
 			return
@@ -108,7 +108,7 @@ func (p *reading) read(ctx context.Context) error {
 	at, err := p.position(ctx, log)
 	if note(&p.r.asking, err) != nil {
 		if !away(err) { // else the Reader says so, once for all partitions
-			p.tell(fmt.Errorf("ask the incident store where to read on: %w", err))
+			p.tell(fmt.Errorf("load the read position from the incident store: %w", err))
 		}
 		return err
 	}
@@ -200,7 +200,7 @@ func (p *reading) take(ctx context.Context, s *stretch, b *scheduler.Batch) erro
 // unreadable notes why the log gives nothing. It is tried again all the time.
 func (p *reading) unreadable(err error) {
 	if errors.Is(err, scheduler.ErrGone) {
-		p.lose("the topic was deleted before all was read")
+		p.lose("the topic was deleted before it was fully read")
 		err = nil // whoever deletes a topic knows, and there is nothing to be mended
 	}
 	p.tell(err)
@@ -209,7 +209,7 @@ func (p *reading) unreadable(err error) {
 // missing counts the offsets that a batch says are lost.
 func (p *reading) missing(b *scheduler.Batch, from int64) int64 {
 	if b.Truncated {
-		p.log.Warn("the log ends before what was read already: its last records are lost", zap.Int64("position", from), zap.Int64("log_end", b.Next))
+		p.log.Warn("the log was truncated below the read position: its last records are lost", zap.Int64("position", from), zap.Int64("log_end", b.Next))
 		return from - b.Next
 	}
 	if b.Lost > 0 {

@@ -22,9 +22,9 @@ const (
 
 // Why records are not there any more.
 const (
-	whyExpired   = "the topic does not have the record any more: retention has deleted it"
-	whyCompacted = "the topic does not have the record any more: it was compacted away or deleted"
-	whyRemade    = "the topic was deleted, or deleted and made anew"
+	whyExpired   = "the record is no longer in the topic: retention has deleted it"
+	whyCompacted = "the record is no longer in the topic: it was compacted away or deleted"
+	whyRemade    = "the topic was deleted or recreated"
 )
 
 var errRemade = errors.New(whyRemade)
@@ -82,11 +82,11 @@ func (r *recalling) batch(ctx context.Context, stream scheduler.Stream) (*schedu
 				return nil, errRemade
 			}
 			if !more {
-				return nil, fmt.Errorf("read partition %d again: %w", r.log.Partition, trouble)
+				return nil, fmt.Errorf("refetch from partition %d: %w", r.log.Partition, trouble)
 			}
 			trouble = b.Err
 		case <-limit.C:
-			return nil, fmt.Errorf("read partition %d again: %w", r.log.Partition, trouble)
+			return nil, fmt.Errorf("refetch from partition %d: %w", r.log.Partition, trouble)
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		}

@@ -30,7 +30,7 @@ func (s Span) MarshalText() ([]byte, error) { return []byte(time.Duration(s).Str
 func (s *Span) UnmarshalText(b []byte) error {
 	d, err := time.ParseDuration(string(b))
 	if err != nil || d < 0 {
-		return fmt.Errorf("the duration %q must be such as 30s, 5m or 1h", b)
+		return fmt.Errorf("invalid duration %q: want a value such as 30s, 5m or 1h", b)
 	}
 	*s = Span(d)
 	return nil

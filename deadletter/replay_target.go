@@ -6,7 +6,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-const whyUnborn = "the dead letter does not say where it was born: name a topic to send it to"
+const whyUnborn = "the dead letter has no original topic: name the target with --to TOPIC"
 
 // destination is topicFor, unless the dead letter's route overrides or forbids that.
 func (t Target) destination(born, group string, route delay.Route) (topic, why string) {

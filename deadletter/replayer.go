@@ -46,7 +46,7 @@ func (o ReplayerOptions) withDefaults() ReplayerOptions {
 }
 
 // errPrecheck: a command that checks records runs for those only who are at the machine.
-var errPrecheck = fmt.Errorf("%w: a precheck is a command on the machine that replays, so give it on that machine's command line", ErrRequest)
+var errPrecheck = fmt.Errorf("%w: a precheck runs a local command and is accepted only on the command line", ErrRequest)
 
 // Replayer sends dead letters again, each once, and keeps account of it in a Roll. It may
 // be used by several goroutines. Replays of the same topic exclude each other, whichever
@@ -142,7 +142,7 @@ func (r *Replayer) endDead(ctx context.Context) error {
 			failed = r.endOne(ctx, a)
 		}
 		if failed != nil {
-			err = fmt.Errorf("end replay %s, which has died: %w", a.ID, failed)
+			err = fmt.Errorf("recover crashed replay %s: %w", a.ID, failed)
 		}
 	}
 	return err
@@ -167,7 +167,7 @@ func (r *Replayer) endOne(ctx context.Context, a Replay) error {
 	if len(left) == 0 {
 		state, why = ReplayDone, ""
 	}
-	r.log.Info("ended a replay whose process had died", zap.String("replay", a.ID), zap.String("state", string(state)))
+	r.log.Info("recovered a replay whose process had died", zap.String("replay", a.ID), zap.String("state", string(state)))
 	_, err = r.roll.End(ctx, a.ID, state, why)
 	return err
 }

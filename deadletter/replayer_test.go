@@ -126,7 +126,7 @@ func TestReplayStopsAndSaysWhyWhenNothingIsTakenAnyMore(t *testing.T) {
 		a, err := p.Replay(t.Context(), Request{}, nil)
 		require.ErrorIs(t, err, ErrStuck)
 		require.Equal(t, ReplayStopped, a.State)
-		require.Contains(t, a.Why, "the brokers do not take the records")
+		require.Contains(t, a.Why, "the brokers reject the records")
 		w.brokers.fail = nil
 		_, err = p.Resume(t.Context(), a.ID, nil)
 		require.NoError(t, err)

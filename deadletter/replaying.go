@@ -228,7 +228,7 @@ func (p *replaying) settle(ctx context.Context) error {
 	for _, t := range topics {
 		outlet, marks, err := p.enter(ctx, t.topic)
 		if err != nil {
-			return fmt.Errorf("look what was sent of %s: %w", t.topic, err)
+			return fmt.Errorf("read the replay checkpoints of %s: %w", t.topic, err)
 		}
 		p.leave(ctx, outlet)
 		for _, m := range marks {
@@ -263,8 +263,8 @@ func (p *replaying) known(ctx context.Context, t topicShares, marks []Mark) erro
 		}
 		_, err := p.roll.Replay(ctx, m.Replay)
 		if errors.Is(err, ErrUnknown) {
-			return fmt.Errorf("%w: the last replay, %s, was made with another incident store, or this one was made anew, so what it has sent may go out twice. "+
-				"If that is all right, say so (--again)", ErrRequest, m.Replay)
+			return fmt.Errorf("%w: the last replay, %s, was made with another incident store, or this store was recreated, so its records may be sent twice. "+
+				"Pass --again to accept that", ErrRequest, m.Replay)
 		}
 		if err != nil {
 			return err
@@ -290,7 +290,7 @@ func (p *replaying) end(ctx context.Context, err error) (Replay, error) {
 	case errors.Is(err, ErrReplaced):
 		return p.standing(), p.replaced(ctx, err)
 	case p.unsettled.Load():
-		return p.standing(), fmt.Errorf("%w; what was sent last is not noted, and will be when replay %s is resumed, or another one begins", err, p.id)
+		return p.standing(), fmt.Errorf("%w; the last records sent will be recorded when replay %s is resumed or another replay starts", err, p.id)
 	case err == nil:
 		state = ReplayDone
 	case stopped:

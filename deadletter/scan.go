@@ -95,9 +95,9 @@ func (s *Scanner) sift(ctx context.Context, f Filter, visit func(by *sifter) vis
 func scannable(f *Filter) error {
 	switch {
 	case f.Replay != "" || f.DiedAgain != "":
-		return fmt.Errorf("look for what a replay sent: %w", ErrNoStore)
+		return fmt.Errorf("filter by replay: %w", ErrNoStore)
 	case len(f.States) > 0 && !slices.Contains(f.States, Open):
-		return fmt.Errorf("look for what is %s: %w", f.States[0], ErrNoStore)
+		return fmt.Errorf("filter by state %s: %w", f.States[0], ErrNoStore)
 	}
 	if err := f.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", ErrRequest, err)

@@ -66,7 +66,7 @@ func (s *Scanner) one(ctx context.Context, p delay.Position, take func(*delay.Re
 	case at < 0:
 		return fmt.Sprintf("the topic has %d partitions, the first is 0", len(whole)), nil
 	case p.Offset < whole[at].From:
-		return fmt.Sprintf("the log begins at offset %d: what was before is deleted", whole[at].From), nil
+		return fmt.Sprintf("the log begins at offset %d: earlier records were deleted", whole[at].From), nil
 	case p.Offset >= whole[at].Below:
 		return fmt.Sprintf("the log ends before offset %d", whole[at].Below), nil
 	}
@@ -86,7 +86,7 @@ func (s *Scanner) one(ctx context.Context, p delay.Position, take func(*delay.Re
 
 // Change implements Register.
 func (s *Scanner) Change(context.Context, Change) (Changed, error) {
-	return Changed{}, fmt.Errorf("change what is known of dead letters: %w", ErrNoStore)
+	return Changed{}, fmt.Errorf("change the state of dead letters: %w", ErrNoStore)
 }
 
 // Silence implements Register.
@@ -116,7 +116,7 @@ func (s *Scanner) Replays(context.Context, int) ([]Replay, error) {
 
 // ReplayOf implements Desk.
 func (s *Scanner) ReplayOf(context.Context, string) (Replay, error) {
-	return Replay{}, fmt.Errorf("look a replay up: %w", ErrNoStore)
+	return Replay{}, fmt.Errorf("look up a replay: %w", ErrNoStore)
 }
 
 // Close implements Desk.

@@ -15,7 +15,7 @@ import (
 // Groups implements Register. All of them are open.
 func (s *Scanner) Groups(ctx context.Context, f Filter, states []GroupState) ([]Group, error) {
 	if len(states) > 0 && !slices.Contains(states, GroupOpen) {
-		return nil, fmt.Errorf("look for groups that are %s: %w", states[0], ErrNoStore)
+		return nil, fmt.Errorf("filter error groups by state %s: %w", states[0], ErrNoStore)
 	}
 	f.States = nil
 	c := newScanGroups(s.opts.Now())
@@ -97,7 +97,7 @@ func (c *scanGroups) begin(s *groupShare) *scanGroup {
 		}
 		g.Group = Group{
 			ID: otherGroups, State: GroupOpen, Sample: s.sample,
-			Pattern: fmt.Sprintf("all else: there are more than %d groups; choose fewer topics or a shorter time", groupsMost),
+			Pattern: fmt.Sprintf("all other errors: there are more than %d groups; select fewer topics or a shorter time range", groupsMost),
 		}
 	}
 	c.known[g.ID] = g

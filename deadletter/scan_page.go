@@ -103,11 +103,11 @@ func parseScanMark(s string) (scanMark, error) {
 	died, at, _ := strings.Cut(s, "@")
 	ms, err := strconv.ParseInt(died, 10, 64)
 	if err != nil {
-		return scanMark{}, fmt.Errorf("%w: %q is no cursor that a listing of the topics gives", ErrRequest, s)
+		return scanMark{}, fmt.Errorf("%w: cursor %q did not come from a listing with --scan", ErrRequest, s)
 	}
 	p, err := delay.ParsePosition(at)
 	if err != nil || p.Offset < 0 {
-		return scanMark{}, fmt.Errorf("%w: %q is no cursor that a listing of the topics gives", ErrRequest, s)
+		return scanMark{}, fmt.Errorf("%w: cursor %q did not come from a listing with --scan", ErrRequest, s)
 	}
 	return scanMark{ms, p}, nil
 }

@@ -115,7 +115,7 @@ func (r *scanRun) take(b *scheduler.Batch, below int64, show visitor) error {
 	return show(b.Records[:end])
 }
 
-var errCut = errors.New("the log ends before where it ended when reading began: its topic was made anew, or the cluster has lost records")
+var errCut = errors.New("the log was truncated during the scan: the topic was recreated, or the cluster lost records")
 
 // wait is how long a partition has kept a reading from going on. It counts ticks and not
 // time, so what the reader itself takes does not count.

@@ -14,8 +14,8 @@ import (
 )
 
 // errScanAgain: what was replayed before is written down nowhere.
-var errScanAgain = fmt.Errorf("%w: without the incident store nobody knows what was replayed before, so records may go out twice. "+
-	"If that is all right, say so (--again). The same request given again goes on where it was; another one begins anew", ErrRequest)
+var errScanAgain = fmt.Errorf("%w: without the incident store earlier replays are unknown, so records may be sent twice. "+
+	"Pass --again to accept that. Repeating the same request resumes it; a different request starts over", ErrRequest)
 
 // scanDesk replays from the topics alone.
 type scanDesk struct {
@@ -78,7 +78,7 @@ func (d *scanDesk) Replay(ctx context.Context, r Request, watch func(Replay)) (R
 
 // Resume implements Desk.
 func (d *scanDesk) Resume(context.Context, string, func(Replay)) (Replay, error) {
-	return Replay{}, fmt.Errorf("resume a replay: %w; give the same request again, and it goes on", ErrNoStore)
+	return Replay{}, fmt.Errorf("resume a replay: %w; repeat the same request to continue", ErrNoStore)
 }
 
 // Close implements Desk.

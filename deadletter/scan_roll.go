@@ -74,7 +74,7 @@ func (s *scanRoll) forget(ctx context.Context, id string) error {
 		seen[log.Topic] = true
 		marks, err := marksOf(ctx, s.outlets, log.Topic)
 		if err != nil {
-			return fmt.Errorf("look how far %s was replayed: %w", log.Topic, err)
+			return fmt.Errorf("read the replay checkpoints of %s: %w", log.Topic, err)
 		}
 		for _, m := range marks {
 			at := Log{Cluster: log.Cluster, TopicID: log.TopicID, Topic: log.Topic, Partition: m.Partition}

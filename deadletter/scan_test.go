@@ -81,7 +81,7 @@ func TestScanThatCannotGoOnSaysWhy(t *testing.T) {
 		"no answer":              {func(l *fixedLog) { l.mute = true }, "the brokers do not answer", scanPatience},
 		"trouble that lasts":     {func(l *fixedLog) { l.fails = errors.New("no leader") }, "no leader", scanPatience},
 		"the topic is gone":      {func(l *fixedLog) { l.fails = scheduler.ErrGone }, "does not exist any more", 0},
-		"the topic is made anew": {func(l *fixedLog) { l.now = 15 }, "made anew", scanPatience},
+		"the topic is made anew": {func(l *fixedLog) { l.now = 15 }, "recreated", scanPatience},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -13,19 +13,19 @@ import (
 var (
 	// ErrMoved: somebody else has read this partition on. Its position has to be asked for
 	// again.
-	ErrMoved = errors.New("the partition was read on by another process")
+	ErrMoved = errors.New("another process advanced the partition's read position")
 	// ErrUnavailable: the store does not answer, is locked or full. What was to be written
 	// is not, and it may be tried again.
 	ErrUnavailable = errors.New("the incident store is not available")
 	// ErrUnknown: there is no such group, incident or replay.
 	ErrUnknown = errors.New("unknown")
 	// ErrAmbiguous: the first digits of a group's id are those of several.
-	ErrAmbiguous = errors.New("more than one group has an id that begins so")
+	ErrAmbiguous = errors.New("the prefix matches more than one group: give more digits")
 	// ErrRunning: another replay of the same topic is running.
 	ErrRunning = errors.New("another replay of this topic is running")
 	// ErrRequest: whoever asks has to ask for something else, and the text says for what.
 	// Everybody wraps it who refuses a filter, a change or a replay; over HTTP it is a 400.
-	ErrRequest = errors.New("this cannot be done as it is asked for")
+	ErrRequest = errors.New("invalid request")
 )
 
 // Page is what was read of a partition in one go. The position moves from From to Next

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-var errWhen = errors.New("must be how long ago, such as 30m, 1h or 7d, or RFC 3339, such as 2026-01-02T15:04:05Z")
+var errWhen = errors.New("must be an age such as 30m, 1h or 7d, or an RFC 3339 time such as 2026-01-02T15:04:05Z")
 
 // ParseWhen reads a time of a filter as people write it: how long ago, or when.
 func ParseWhen(s string, now time.Time) (time.Time, error) {

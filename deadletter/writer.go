@@ -167,7 +167,7 @@ func (r *Reader) add(ctx context.Context, sheets []*sheet) ([]News, error) {
 	}
 	news, err := r.in.Add(ctx, pages)
 	if note(&r.writing, err) != nil && !errors.Is(err, ErrMoved) {
-		err = fmt.Errorf("write dead letters down: %w", err)
+		err = fmt.Errorf("store dead letters: %w", err)
 	}
 	return news, err
 }

@@ -179,6 +179,6 @@ func (a *Alerter) lines(alerts []Alert) {
 			zap.String("class", g.Class), zap.String("pattern", g.Pattern), zap.Int64("open", g.Open))
 	}
 	if more := len(alerts) - messageMost; more > 0 {
-		a.log.Warn("dead letters: further groups with alerts", zap.Int("groups", more))
+		a.log.Warn("dead letters: more error groups have alerts", zap.Int("groups", more))
 	}
 }

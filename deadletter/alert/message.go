@@ -51,11 +51,11 @@ func newMessage(source string, alerts []Alert, now time.Time) Message {
 func (k Kind) headline() string {
 	switch k {
 	case KindReopened:
-		return "dead letters: a resolved group is back"
+		return "dead letters: reopened error group"
 	case KindRate:
-		return "dead letters: a group grows fast"
+		return "dead letters: fast-growing error group"
 	}
-	return "dead letters: a new group"
+	return "dead letters: new error group"
 }
 
 // say tells an alert in one line.
@@ -74,7 +74,7 @@ func (a *Alert) say() string {
 	return text + "; dlq list --group " + string(g.ID) + ")"
 }
 
-var errNoJSON = errors.New("it does not make JSON; write texts with the function json, as in {\"text\": {{json .Text}}}")
+var errNoJSON = errors.New("the output is not valid JSON: quote strings with the json function, as in {\"text\": {{json .Text}}}")
 
 // parseForm reads a template and tries it on messages that are not harmless. Nil: none.
 func parseForm(text string) (*template.Template, error) {

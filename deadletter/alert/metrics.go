@@ -20,7 +20,7 @@ type metrics struct{ alerts *prometheus.CounterVec }
 func newMetrics(reg prometheus.Registerer) *metrics {
 	m := &metrics{promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
 		Name: "delay_scheduler_incident_alerts_total",
-		Help: "Alerts about groups of dead letters, by what became of them (sent, logged, refused, failed, dropped).",
+		Help: "Alerts about error groups, by outcome (sent, logged, refused, failed, dropped).",
 	}, []string{"outcome"})}
 	// From zero: of a series that begins with its first failure, a rate never sees it.
 	for _, o := range []string{outcomeSent, outcomeLogged, outcomeRefused, outcomeFailed, outcomeDropped} {

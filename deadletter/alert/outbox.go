@@ -34,7 +34,7 @@ func (a *Alerter) deliver(ctx context.Context, alerts []Alert) (outcome string) 
 	m := newMessage(a.opts.Source, alerts, time.Now())
 	outcome, err := a.send(ctx, &m)
 	if err != nil {
-		a.log.Error("the webhook has not got alerts", zap.Int("groups", len(alerts)), zap.String("id", m.ID), zap.Error(err))
+		a.log.Error("webhook delivery failed, giving up", zap.Int("groups", len(alerts)), zap.String("id", m.ID), zap.Error(err))
 	}
 	return outcome
 }
@@ -54,7 +54,7 @@ func (a *Alerter) send(ctx context.Context, m *Message) (outcome string, err err
 		case !result.again:
 			return outcomeRefused, result.err
 		case tries == 0:
-			a.log.Warn("the webhook does not take alerts; it is tried again", zap.String("id", m.ID), zap.Error(result.err))
+			a.log.Warn("webhook delivery failed, retrying", zap.String("id", m.ID), zap.Error(result.err))
 		}
 		if time.Since(began)+wait > a.opts.GiveUp || !a.pause(ctx, wait) {
 			return outcomeFailed, result.err

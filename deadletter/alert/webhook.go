@@ -107,13 +107,13 @@ func (w *webhook) sign(h http.Header, id string, body []byte, now time.Time) {
 }
 
 var (
-	errNoURL    = errors.New("its address is no URL")
-	errRedirect = errors.New("it answers that it has moved, and alerts follow nobody: configure where it is now")
+	errNoURL    = errors.New("the address is not a valid URL")
+	errRedirect = errors.New("redirects are not followed: configure the webhook's final URL")
 )
 
 // judge says what an answer means.
 func judge(resp *http.Response, now time.Time) attempt {
-	said := fmt.Errorf("it answers %d %s", resp.StatusCode, http.StatusText(resp.StatusCode))
+	said := fmt.Errorf("the webhook returned %d %s", resp.StatusCode, http.StatusText(resp.StatusCode))
 	switch code := resp.StatusCode; {
 	case code < 300:
 		return attempt{}
@@ -144,7 +144,7 @@ func without(u *url.URL, err error) error {
 		err = about.Err
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("it did not answer within %v", postTimeout)
+		return fmt.Errorf("the webhook did not answer within %v", postTimeout)
 	}
-	return errors.New(strings.ReplaceAll(err.Error(), u.Hostname(), "its host"))
+	return errors.New(strings.ReplaceAll(err.Error(), u.Hostname(), "<webhook host>"))
 }

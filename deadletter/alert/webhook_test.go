@@ -185,11 +185,11 @@ func TestTemplateMakesTheBody(t *testing.T) {
 
 func TestTemplateThatIsWrongIsRefusedAtOnce(t *testing.T) {
 	for text, why := range map[string]string{
-		`{"text": "{{.Text}}"}`:       "write texts with the function json",
+		`{"text": "{{.Text}}"}`:       "quote strings with the json function",
 		`{"text": {{json .Txt}}}`:     "Txt",
 		`{"text": {{json .Text}`:      "template",
-		`hello`:                       "does not make JSON",
-		`{{range .Alerts}}{}{{end}}`:  "does not make JSON", // with one alert it does
+		`hello`:                       "is not valid JSON",
+		`{{range .Alerts}}{}{{end}}`:  "is not valid JSON", // with one alert it does
 		`{"a": {{json .Nothing.At}}}`: "Nothing",
 	} {
 		_, err := New(Options{Template: text}, zap.NewNop(), nil)

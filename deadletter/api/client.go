@@ -135,7 +135,7 @@ func (c *client) Silence(ctx context.Context, groups []deadletter.GroupID, until
 // changed or replayed instead. In a URL every key is itself.
 func sendable(f *deadletter.Filter) error {
 	if f.Key != nil && !utf8.ValidString(*f.Key) {
-		return fmt.Errorf("%w: a key that is no text cannot be sent to a server: name the positions", deadletter.ErrRequest)
+		return fmt.Errorf("%w: a key that is not UTF-8 cannot be sent to a server: select by position", deadletter.ErrRequest)
 	}
 	if err := check(f); err != nil {
 		return mistake{err}
@@ -176,7 +176,7 @@ func (c *client) ask(ctx context.Context, method, path string, body, into any) e
 	}
 	r, err := http.NewRequestWithContext(ctx, method, c.base+path, nil)
 	if err != nil {
-		return fmt.Errorf("ask %s: %w", c.base, err)
+		return fmt.Errorf("create a request to %s: %w", c.base, err)
 	}
 	if method == http.MethodPost {
 		r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(sent)), int64(len(sent))
@@ -200,7 +200,7 @@ func (c *client) ask(ctx context.Context, method, path string, body, into any) e
 		return nil
 	}
 	if err := json.Unmarshal(got, into); err != nil {
-		return fmt.Errorf("%s answers something else than a scheduler would: %w", c.base, err)
+		return fmt.Errorf("unexpected response from %s (is it a scheduler?): %w", c.base, err)
 	}
 	return nil
 }
@@ -228,12 +228,12 @@ func (c *client) refused(answer *http.Response, body []byte) error {
 		p.Message += ": is that a scheduler with dead_letters.enabled?"
 	case http.StatusRequestHeaderFieldsTooLarge, http.StatusRequestURITooLong:
 		p.Code = "request"
-		p.Message += ": the filter is too long for a question; name fewer positions"
+		p.Message += ": the filter is too long for a URL; name fewer positions"
 	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		p.Code = "unavailable"
 	}
 	if to := answer.Header.Get("Location"); to != "" {
-		p.Message += fmt.Sprintf(" and sends elsewhere: if %s is right, use that", to)
+		p.Message += fmt.Sprintf(" with a redirect: use %s if that address is correct", to)
 	}
 	return &p
 }

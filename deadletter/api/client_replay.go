@@ -82,7 +82,7 @@ func (c *client) perform(ctx context.Context, path string, body any, watch func(
 			a, heard = now, time.Now()
 		case ctx.Err() != nil: // it is stopped in the next turn
 		case !errors.Is(err, deadletter.ErrUnavailable) && !errors.Is(err, errSlow), time.Since(heard) > c.options.Timeout:
-			return a.Replay, fmt.Errorf("the replay %s may go on, and nothing is heard of it: %w", a.ID, err)
+			return a.Replay, fmt.Errorf("lost contact with replay %s, which may still be running: %w", a.ID, err)
 		}
 	}
 }
@@ -108,7 +108,7 @@ func (c *client) begin(ctx context.Context, path string, body any) (a Account, e
 func (c *client) halt(ctx context.Context, last deadletter.Replay) (deadletter.Replay, error) {
 	a, err := post[Account](context.WithoutCancel(ctx), c, "/replays/"+url.PathEscape(last.ID), Steering{Action: stop})
 	if err != nil {
-		return last, fmt.Errorf("the replay %s could not be stopped and may go on: %w", last.ID, err)
+		return last, fmt.Errorf("replay %s could not be stopped and may still be running: %w", last.ID, err)
 	}
 	if a.Error != nil {
 		return a.Replay, a.Error

@@ -60,7 +60,7 @@ func TestAReplayThatNothingIsHeardOfMayGoOn(t *testing.T) {
 	defer c.Close()
 	r, err := c.Replay(t.Context(), deadletter.Request{By: "anna"}, nil)
 	require.ErrorIs(t, err, deadletter.ErrUnavailable)
-	require.ErrorContains(t, err, "r1 may go on")
+	require.ErrorContains(t, err, "r1, which may still be running")
 	require.Equal(t, "r1", r.ID)
 }
 
@@ -74,7 +74,7 @@ func TestWhatIsNoSchedulerIsSaidToBeNone(t *testing.T) {
 		"the token is wrong": {401, "http.token_file", nil},
 		"<html>":             {502, "502 Bad Gateway", deadletter.ErrUnavailable},
 		"too long":           {431, "name fewer positions", deadletter.ErrRequest},
-		"hello":              {200, "something else than a scheduler", nil},
+		"hello":              {200, "is it a scheduler?", nil},
 	} {
 		_, err := connect(t, answering(t, says(want.status, answer))).Count(t.Context(), deadletter.Filter{})
 		require.ErrorContains(t, err, want.says)

@@ -3,11 +3,11 @@ info:
   title: Dead letters
   version: "1"
   description: >-
-    What died and why, in groups; replays that send each record once; and the accounts of them.
+    Inspect, replay and close dead letters. An incident is a dead letter's metadata, without its payload.
     Times are RFC 3339. A position is topic/partition/offset.
 servers:
   - url: /v1/dead-letters
-# Reading needs the token if the server has one; what changes something is refused if it has none.
+# If the server has a token, every request needs it. Without one the API is read-only.
 security:
   - token: []
   - {}
@@ -24,11 +24,11 @@ paths:
   /groups:
     get:
       operationId: groups
-      summary: Groups of dead letters with the same cause, the ones with most open ones first
+      summary: List error groups, ordered by their number of open dead letters
       parameters:
         - name: states
           in: query
-          description: Of the groups; none means all.
+          description: Error group states. The default is all states.
           schema: {type: array, items: {$ref: "#/components/schemas/GroupState"}}
         - {$ref: "#/components/parameters/topics"}
         - {$ref: "#/components/parameters/since"}
@@ -45,17 +45,17 @@ paths:
         - {$ref: "#/components/parameters/died_again"}
       responses:
         "200":
-          description: All of them
+          description: All matching error groups
           content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Group"}}}}
         default: {$ref: "#/components/responses/Problem"}
   /incidents:
     get:
       operationId: list
-      summary: Dead letters without their payload, newest first
+      summary: List dead letters without payloads, newest first
       parameters:
         - name: after
           in: query
-          description: Next of the page before.
+          description: The cursor from the previous page's next field.
           schema: {type: string}
         - name: most
           in: query
@@ -76,7 +76,7 @@ paths:
         - {$ref: "#/components/parameters/died_again"}
       responses:
         "200":
-          description: A page of them
+          description: One page of dead letters
           content: {application/json: {schema: {$ref: "#/components/schemas/Listing"}}}
         default: {$ref: "#/components/responses/Problem"}
   /incidents/{topic}/{partition}/{offset}:
@@ -86,26 +86,26 @@ paths:
       - {name: offset, in: path, required: true, example: 1, schema: {type: integer, format: int64, minimum: 0}}
     get:
       operationId: get
-      summary: One dead letter without its payload
+      summary: Get a dead letter without its payload
       responses:
         "200":
-          description: It is known
+          description: The dead letter
           content: {application/json: {schema: {$ref: "#/components/schemas/Incident"}}}
         default: {$ref: "#/components/responses/Problem"}
   /incidents/{topic}/{partition}/{offset}/record:
     parameters: *position
     get:
       operationId: show
-      summary: One dead letter with its record as it is in the topic, made readable
+      summary: Get a dead letter with its key, value and headers, decoded and masked
       responses:
         "200":
-          description: It is known, though the record may be gone
+          description: The dead letter. If its record is no longer in the topic, gone says why.
           content: {application/json: {schema: {$ref: "#/components/schemas/Exhibit"}}}
         default: {$ref: "#/components/responses/Problem"}
   /count:
     get:
       operationId: count
-      summary: How many dead letters there are
+      summary: Count dead letters
       parameters: &filter
         - {$ref: "#/components/parameters/states"}
         - {$ref: "#/components/parameters/topics"}
@@ -123,36 +123,36 @@ paths:
         - {$ref: "#/components/parameters/died_again"}
       responses:
         "200":
-          description: So many
+          description: The number of matching dead letters
           content: {application/json: {schema: {$ref: "#/components/schemas/Count"}}}
         default: {$ref: "#/components/responses/Problem"}
   /stats:
     get:
       operationId: stats
-      summary: Dead letters by what they have in common
+      summary: Count dead letters by topic, reason, error class, attempts and hour
       parameters: *filter
       responses:
         "200":
-          description: Counts, each list from the most to the least, hours in order
+          description: Counts in descending order; hours are in time order
           content: {application/json: {schema: {$ref: "#/components/schemas/Stats"}}}
         default: {$ref: "#/components/responses/Problem"}
   /changes:
     post:
       operationId: change
-      summary: Acknowledge, resolve, discard or reopen whatever a filter selects
+      summary: Acknowledge, resolve, discard or reopen the dead letters that match a filter
       security: [{token: []}]
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/Change"}}}
       responses:
         "200":
-          description: What has changed
+          description: The number of dead letters and error groups changed
           content: {application/json: {schema: {$ref: "#/components/schemas/Changed"}}}
         default: {$ref: "#/components/responses/Problem"}
   /silences:
     post:
       operationId: silence
-      summary: Keep alerts about groups back until a time; without one they come again
+      summary: Silence alerts for error groups; omit until to end the silence
       security: [{token: []}]
       requestBody:
         required: true
@@ -163,41 +163,41 @@ paths:
   /plan:
     post:
       operationId: plan
-      summary: What a replay would do; nothing is done
+      summary: Plan a replay without sending anything
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/Request"}}}
       responses:
         "200":
-          description: Its counts, and what would keep it from beginning
+          description: The counts, and any problems that would prevent the replay
           content: {application/json: {schema: {$ref: "#/components/schemas/Plan"}}}
         default: {$ref: "#/components/responses/Problem"}
   /replays:
     get:
       operationId: replays
-      summary: Accounts of replays, newest first
+      summary: List replays, newest first
       parameters:
         - name: most
           in: query
           schema: {type: integer, minimum: 1, maximum: 1000, default: 100}
       responses:
         "200":
-          description: The newest
+          description: The most recent replays
           content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Replay"}}}}
         default: {$ref: "#/components/responses/Problem"}
     post:
       operationId: startReplay
-      summary: Begin a replay, which goes on in the server
+      summary: Start a replay that runs in the server
       description: >-
-        The answer comes when the replay has its id; whoever hangs up before that stops it.
-        How it goes on is told under /replays/{id}.
+        The server responds once the replay has an id. Disconnecting before then stops the replay.
+        Poll /replays/{id} for progress.
       security: [{token: []}]
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/Request"}}}
       responses:
         "200":
-          description: It has begun, or is done already
+          description: The replay, running or already done
           content: {application/json: {schema: {$ref: "#/components/schemas/Replay"}}}
         default: {$ref: "#/components/responses/Problem"}
   /replays/{id}:
@@ -205,22 +205,22 @@ paths:
       - {name: id, in: path, required: true, schema: {type: string, minLength: 1}}
     get:
       operationId: replay
-      summary: How a replay stands
+      summary: Get a replay's status
       responses:
         "200":
-          description: Its account
+          description: The replay's state and counts
           content: {application/json: {schema: {$ref: "#/components/schemas/Replay"}}}
         default: {$ref: "#/components/responses/Problem"}
     post:
       operationId: steerReplay
-      summary: Stop a replay clean, or let one that was stopped go on
+      summary: Stop or resume a replay
       security: [{token: []}]
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/Steering"}}}
       responses:
         "200":
-          description: It has stopped, or goes on
+          description: The stopped or resumed replay
           content: {application/json: {schema: {$ref: "#/components/schemas/Replay"}}}
         default: {$ref: "#/components/responses/Problem"}
 components:
@@ -228,32 +228,32 @@ components:
     token: {type: http, scheme: bearer, description: http.token of the server}
   responses:
     Problem:
-      description: Why not
+      description: The request failed
       headers:
-        Retry-After: {description: Seconds; with 503, schema: {type: integer}}
+        Retry-After: {description: Seconds to wait; sent with 503, schema: {type: integer}}
       content: {application/json: {schema: {$ref: "#/components/schemas/Problem"}}}
-  # Each is a field of Filter under the same name; of a list one is enough, and all that are
-  # there have to hold.
+  # Each parameter is the Filter field of the same name.
+  # Parameters are combined with AND; repeated values with OR.
   parameters:
-    topics: {name: topics, in: query, description: "Names, and patterns with * and ?", schema: {type: array, items: {$ref: "#/components/schemas/Pattern"}}}
-    since: {name: since, in: query, description: "Not before: RFC 3339, or how long ago, such as 1h or 7d", schema: {$ref: "#/components/schemas/When"}}
-    until: {name: until, in: query, description: "And before: like since", schema: {$ref: "#/components/schemas/When"}}
+    topics: {name: topics, in: query, description: "Dead-letter topics: names, or patterns with * and ?", schema: {type: array, items: {$ref: "#/components/schemas/Pattern"}}}
+    since: {name: since, in: query, description: "Dead-lettered at or after this time: RFC 3339, or an age such as 1h or 7d", schema: {$ref: "#/components/schemas/When"}}
+    until: {name: until, in: query, description: "Dead-lettered before this time; same format as since", schema: {$ref: "#/components/schemas/When"}}
     reasons: {name: reasons, in: query, description: Values of dlq-reason, schema: {type: array, items: {type: string, minLength: 1}}}
     classes: {name: classes, in: query, description: "Error classes: names and patterns; the last part of a dotted name is enough", schema: {type: array, items: {type: string, minLength: 1}}}
-    groups: {name: groups, in: query, description: "Ids, or their first digits, at least 4", schema: {type: array, items: {$ref: "#/components/schemas/GroupPrefix"}}}
+    groups: {name: groups, in: query, description: "Error group ids, or prefixes of at least 4 digits", schema: {type: array, items: {$ref: "#/components/schemas/GroupPrefix"}}}
     target_group: {name: target_group, in: query, description: The consumer group that the record was meant for, schema: {type: string}}
-    key: {name: key, in: query, description: The whole key, schema: {type: string}}
-    text: {name: text, in: query, description: "In message or detail, in any case", schema: {type: string}}
-    payload: {name: payload, in: query, description: "In the value: refused by a server, which has no payloads in its store", schema: {type: string}}
+    key: {name: key, in: query, description: The exact record key, schema: {type: string}}
+    text: {name: text, in: query, description: "Case-insensitive substring of the error message or detail", schema: {type: string}}
+    payload: {name: payload, in: query, description: "Substring of the value. The server rejects it, because the store has no payloads", schema: {type: string}}
     states: {name: states, in: query, schema: {type: array, items: {$ref: "#/components/schemas/State"}}}
     positions: {name: positions, in: query, schema: {type: array, items: {$ref: "#/components/schemas/Place"}}}
-    replay: {name: replay, in: query, description: "Id of a replay: what it has taken", schema: {type: string}}
-    died_again: {name: died_again, in: query, description: "Id of a replay: what it has sent and is dead again", schema: {type: string}}
+    replay: {name: replay, in: query, description: "A replay id: matches the dead letters that it selected", schema: {type: string}}
+    died_again: {name: died_again, in: query, description: "A replay id: matches new dead letters of records that it sent", schema: {type: string}}
   schemas:
     Topic: {type: string, pattern: "^[a-zA-Z0-9_-][a-zA-Z0-9._-]*$", maxLength: 249}
     Position: {type: string, pattern: "^[a-zA-Z0-9._-]+/[0-9]+/[0-9]+$", example: orders-dlq/0/42}
     Pattern: {type: string, pattern: "^[a-zA-Z0-9._*?-]+$", maxLength: 249, example: payments-*}
-    Place: {type: string, pattern: "^[a-zA-Z0-9._-]+(/[0-9]+/[0-9]+)?$", description: "A position, or a topic without more", example: orders/0/7}
+    Place: {type: string, pattern: "^[a-zA-Z0-9._-]+(/[0-9]+/[0-9]+)?$", description: "A position, or only a topic", example: orders/0/7}
     When: {type: string, pattern: "^(0|[0-9]{1,4}(d|h|m|s)|[0-9]{4}-[0-9]{2}-[0-9]{2}T.+)$", example: 1h}
     GroupID: {type: string, pattern: "^[0-9a-f]{16}$"}
     GroupPrefix: {type: string, pattern: "^[0-9a-f]{4,16}$"}
@@ -267,8 +267,8 @@ components:
         code:
           type: string
           enum: [token, no_token, host, path, method, too_large, content_type, ambiguous, unknown, running, no_store, unavailable, replaced, brokers, slow, request, internal]
-        message: {type: string, description: What a person can do about it}
-        problems: {type: array, items: {type: string}, description: "Each, if it is more than one"}
+        message: {type: string, description: The error and its fix}
+        problems: {type: array, items: {type: string}, description: "The individual errors, if there are several"}
     Group:
       type: object
       additionalProperties: false
@@ -277,16 +277,16 @@ components:
         id: {$ref: "#/components/schemas/GroupID"}
         topic: {type: string}
         reason: {type: string}
-        class: {type: string, description: Of the error}
-        pattern: {type: string, description: "The message, with what differs from one record to the next marked"}
-        sample: {type: string, description: The message of the first one}
+        class: {type: string, description: The error class}
+        pattern: {type: string, description: "The error message, with placeholders for ids, numbers and other variable parts"}
+        sample: {type: string, description: The error message of the first dead letter}
         state: {$ref: "#/components/schemas/GroupState"}
         first_seen: {type: string, format: date-time}
         last_seen: {type: string, format: date-time}
         count: {type: integer, format: int64}
         open: {type: integer, format: int64}
-        keys: {type: integer, format: int64, description: "Affected keys, within a few percent"}
-        rate_hour: {type: number, description: In the last 60 minutes}
+        keys: {type: integer, format: int64, description: "Distinct keys, accurate to a few percent"}
+        rate_hour: {type: number, description: Dead letters in the last 60 minutes}
         silenced_until: {type: string, format: date-time}
         by: {type: string, description: Who changed it last}
         note: {type: string}
@@ -296,7 +296,7 @@ components:
       required: [incidents]
       properties:
         incidents: {type: array, items: {$ref: "#/components/schemas/Incident"}}
-        next: {type: string, description: "After of the next page; missing: this is the last"}
+        next: {type: string, description: "Pass it as after to get the next page. Absent on the last page"}
     Incident:
       type: object
       additionalProperties: false
@@ -305,24 +305,24 @@ components:
         position: {$ref: "#/components/schemas/Position"}
         group: {$ref: "#/components/schemas/GroupID"}
         state: {$ref: "#/components/schemas/State"}
-        died: {type: string, format: date-time, description: "Its dlq-time, or else when it arrived"}
-        key: {type: string, format: byte, nullable: true, description: "In base64, cut to 256 bytes"}
+        died: {type: string, format: date-time, description: "When the record was dead-lettered: its dlq-time, or else its arrival"}
+        key: {type: string, format: byte, nullable: true, description: "Base64, truncated to 256 bytes"}
         size: {type: integer, description: "Bytes of key, value and headers"}
         reason: {type: string}
         detail: {type: string}
         class: {type: string}
         message: {type: string}
-        attempts: {type: integer, description: "That failed; -1: not told"}
+        attempts: {type: integer, description: "Failed attempts; -1 if unknown"}
         target_group: {type: string}
         target_topic: {type: string, description: Where a replay sends it instead of the original topic}
         target_doubt: {type: string, description: Why a replay skips it unless the request names a target}
         original: {$ref: "#/components/schemas/Place"}
         previous: {$ref: "#/components/schemas/Place"}
         first_failure: {type: string, format: date-time}
-        replays: {type: integer, description: How often it was replayed before it died here}
+        replays: {type: integer, description: Number of earlier replays of this record}
         replayed_from: {$ref: "#/components/schemas/Place"}
         replayed_at: {type: string, format: date-time}
-        replay: {type: string, description: Id of the last replay that has taken it}
+        replay: {type: string, description: Id of the last replay that selected it}
         note: {type: string}
     Exhibit:
       type: object
@@ -333,18 +333,18 @@ components:
         key: {$ref: "#/components/schemas/Shown"}
         value: {$ref: "#/components/schemas/Shown"}
         headers: {type: array, items: {$ref: "#/components/schemas/Shown"}}
-        gone: {type: string, description: Why there is no record any more}
+        gone: {type: string, description: Why the record is no longer in the topic}
     Shown:
       type: object
       additionalProperties: false
       required: [form, size]
       properties:
-        name: {type: string, description: Of a header}
+        name: {type: string, description: The header name}
         form: {type: string, enum: ["null", text, json, number, hex]}
         text: {type: string}
-        size: {type: integer, description: Bytes of the original}
+        size: {type: integer, description: Size of the original in bytes}
         masked: {type: boolean}
-        cut: {type: boolean, description: The text is only its beginning}
+        cut: {type: boolean, description: The text is truncated}
     Count:
       type: object
       additionalProperties: false
@@ -363,7 +363,7 @@ components:
         classes: *tallies
         attempts: *tallies
         hours: *tallies
-        temporary: {type: number, description: "The part that another attempt might have helped, 0 to 1"}
+        temporary: {type: number, description: "The fraction of errors that look temporary, 0 to 1"}
         advice: {type: array, items: {type: string}}
     Tally:
       type: object
@@ -374,7 +374,7 @@ components:
         count: {type: integer, format: int64}
     Filter:
       type: object
-      description: "All that is there has to hold; of a list one is enough. {} means everything. A plan, replay or change that names a misspelt or unread topic fails with 404."
+      description: "Fields are combined with AND; list values with OR. {} matches everything. A plan, replay or change that names a misspelt or unread topic fails with 404."
       additionalProperties: false
       properties:
         topics: {type: array, items: {$ref: "#/components/schemas/Pattern"}}
@@ -398,7 +398,7 @@ components:
       properties:
         action: {type: string, enum: [ack, resolve, discard, reopen]}
         filter: {$ref: "#/components/schemas/Filter"}
-        by: {type: string, minLength: 1, description: "Who does this; it is kept"}
+        by: {type: string, minLength: 1, description: "The operator's name, which is stored"}
         note: {type: string}
     Changed:
       type: object
@@ -419,16 +419,16 @@ components:
     Target:
       type: object
       description: >-
-        One of them, or none: then a record goes to its target-topic. Without one,
+        Set at most one target. By default a record goes to its target-topic. Without one,
         a record that was meant for one consumer group goes to that
-        group's redelivery topic, and any other one to the topic where it was born.
+        group's redelivery topic, and any other record to its original topic.
       additionalProperties: false
       properties:
-        original: {type: boolean, description: "Where it was born, also if only one group had failed"}
-        redelivery: {type: string, description: The redelivery topic of this group}
-        retry: {type: boolean, description: "The -retry topic of where it was born, due after delay"}
+        original: {type: boolean, description: "The original topic, even if only one consumer group failed"}
+        redelivery: {type: string, description: The redelivery topic of this consumer group}
+        retry: {type: boolean, description: "The original topic's -retry topic, due after delay"}
         delay: {type: string, pattern: "^([0-9]{1,7}([.][0-9]+)?(h|m|s|ms|µs|ns))+$", example: 5m0s}
-        topic: {type: string, description: This one}
+        topic: {type: string, description: An explicit target topic}
     Request:
       type: object
       additionalProperties: false
@@ -436,13 +436,13 @@ components:
       properties:
         filter: {$ref: "#/components/schemas/Filter"}
         to: {$ref: "#/components/schemas/Target"}
-        again: {type: boolean, description: "Also what was replayed, resolved or discarded"}
-        force: {type: boolean, description: Also what was replayed as often as is allowed}
-        max: {type: integer, format: int64, minimum: 0, description: "The oldest so many; 0: all"}
-        rate: {type: number, minimum: 0, description: "Records a second; 0: as fast as it goes"}
-        by: {type: string, description: "Who does this; it is kept"}
+        again: {type: boolean, description: "Include replayed, resolved and discarded dead letters"}
+        force: {type: boolean, description: Include dead letters that have reached the replay limit}
+        max: {type: integer, format: int64, minimum: 0, description: "Replay at most this many, oldest first; 0 for all"}
+        rate: {type: number, minimum: 0, description: "Records per second; 0 for no limit"}
+        by: {type: string, description: "The operator's name, which is stored"}
         note: {type: string}
-        precheck: {type: string, readOnly: true, description: "A command of whoever replays on the command line, and refused here"}
+        precheck: {type: string, readOnly: true, description: "The precheck command of a command-line replay. Rejected in requests"}
     Plan:
       type: object
       additionalProperties: false
@@ -452,9 +452,9 @@ components:
         topics: *tallies
         classes: *tallies
         targets: *tallies
-        limited: {type: integer, format: int64, description: "Replayed as often as is allowed: they need force"}
-        taken: {type: integer, format: int64, description: "Dealt with: they need again"}
-        problems: {type: array, items: {type: string}, description: What would keep the replay from beginning}
+        limited: {type: integer, format: int64, description: "Excluded by the replay limit; force includes them"}
+        taken: {type: integer, format: int64, description: "Excluded as replayed, resolved or discarded; again includes them"}
+        problems: {type: array, items: {type: string}, description: Problems that would prevent the replay}
         warnings: {type: array, items: {type: string}, description: "Records that would be skipped, or whose target is uncertain"}
     Steering:
       type: object
@@ -464,7 +464,7 @@ components:
         action: {type: string, enum: [stop, resume]}
     Replay:
       type: object
-      description: "Selected = sent + skipped + left. Died again is how many of those sent have come back dead."
+      description: "selected = sent + skipped + left. died_again counts sent records that were dead-lettered again."
       additionalProperties: false
       required: [id, request, state, began, selected, sent, skipped, left, died_again]
       properties:
@@ -473,7 +473,7 @@ components:
         state: {type: string, enum: [running, done, stopped]}
         began: {type: string, format: date-time}
         ended: {type: string, format: date-time}
-        why: {type: string, description: It was stopped}
+        why: {type: string, description: Why the replay stopped}
         selected: {type: integer, format: int64}
         sent: {type: integer, format: int64}
         skipped: {type: integer, format: int64}

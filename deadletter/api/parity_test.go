@@ -209,7 +209,7 @@ func TestErrorsSurviveTheWire(t *testing.T) {
 
 func TestAReplayThatGivesUpSaysWhyOverTheWire(t *testing.T) {
 	ask := func(s *shelf, d deadletter.Desk) (deadletter.Replay, error) {
-		s.worn = fmt.Errorf("note what was sent: %w", deadletter.ErrUnavailable)
+		s.worn = fmt.Errorf("record replay progress: %w", deadletter.ErrUnavailable)
 		return d.Replay(t.Context(), deadletter.Request{Filter: timeout, By: "anna"}, func(deadletter.Replay) {})
 	}
 	direct, there := stocked(), stocked()

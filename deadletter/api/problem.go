@@ -38,14 +38,14 @@ func (p *Problem) Is(target error) bool {
 
 // What only HTTP can get wrong.
 var (
-	errToken       = errors.New("the token is missing or wrong: send it as Authorization: Bearer TOKEN (http.token_file has it)")
-	errNoToken     = errors.New("nothing can be changed over HTTP as long as the server has no token: set http.token_file, and send the token as Authorization: Bearer TOKEN")
-	errHost        = errors.New("this is served to the machine itself only, under localhost or its address: to reach it by another name, set http.token_file")
-	errPath        = errors.New("there is nothing at this path: openapi.yaml lists what there is")
-	errMethod      = errors.New("this path does not take that method: see the Allow header")
-	errTooLarge    = errors.New("the body is larger than 1 MiB: ask for fewer positions at a time, or for a filter")
-	errContentType = errors.New("the body has to be JSON, and to say so: Content-Type: application/json")
-	errSlow        = errors.New("the answer took too long: ask for less, such as a shorter time or one topic")
+	errToken       = errors.New("the token is missing or wrong: send it as Authorization: Bearer TOKEN (see http.token_file)")
+	errNoToken     = errors.New("the API is read-only because the server has no token: set http.token_file, and send the token as Authorization: Bearer TOKEN")
+	errHost        = errors.New("the Host header must be localhost or an IP address: set http.token_file to allow other names")
+	errPath        = errors.New("unknown path: openapi.yaml lists the routes")
+	errMethod      = errors.New("method not allowed: see the Allow header")
+	errTooLarge    = errors.New("the body is larger than 1 MiB: send fewer positions, or use another filter")
+	errContentType = errors.New("the body must be JSON, sent with Content-Type: application/json")
+	errSlow        = errors.New("the request timed out: narrow it to a shorter time range or one topic")
 )
 
 // codes are what a program may rely on. The first that fits counts, so what is known

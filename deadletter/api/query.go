@@ -129,7 +129,7 @@ func writePositions(f *deadletter.Filter) (values []string) {
 	return values
 }
 
-var errTwice = errors.New("is there more than once, and only one can count")
+var errTwice = errors.New("must not be given more than once")
 
 func one(values []string) (string, error) {
 	if len(values) != 1 {
@@ -148,7 +148,7 @@ func ask(raw string) *question {
 	values, err := url.ParseQuery(raw)
 	q := &question{values: values}
 	if err != nil {
-		q.wrong = append(q.wrong, fmt.Errorf("the query of the URL: %w", err))
+		q.wrong = append(q.wrong, fmt.Errorf("parse the query string: %w", err))
 	}
 	return q
 }
@@ -182,7 +182,7 @@ func (q *question) filter(now time.Time) (f deadletter.Filter) {
 	return f
 }
 
-var errText = errors.New("has bytes that are no text, or a character 0")
+var errText = errors.New("must be valid UTF-8 without NUL characters")
 
 // plain says whether a text is one for every database.
 func plain(s string) bool { return utf8.ValidString(s) && !strings.ContainsRune(s, 0) }
@@ -236,7 +236,7 @@ func (q *question) end() error {
 	}
 	slices.Sort(unknown)
 	for _, name := range unknown {
-		q.wrong = append(q.wrong, fmt.Errorf("%q: there is no such parameter here", name))
+		q.wrong = append(q.wrong, fmt.Errorf("%q: unknown parameter", name))
 	}
 	if len(q.wrong) == 0 {
 		return nil

@@ -28,7 +28,7 @@ const (
 )
 
 // errLocal: a command would run on the server's machine for whoever has its token.
-var errLocal = errors.New("precheck: is a command, and commands are not run for others: replay from the command line, on a machine that reaches the brokers")
+var errLocal = errors.New("precheck: the server does not run commands: replay from the command line, on a machine that reaches the brokers")
 
 func (s *Server) plan(r *http.Request) (any, error) {
 	q, err := s.request(r)
@@ -68,7 +68,7 @@ func (s *Server) request(r *http.Request) (q deadletter.Request, err error) {
 		wrong = append(wrong, fmt.Errorf("max: is %d, must be a number of records, or 0 for all", q.Max))
 	}
 	if q.Rate < 0 {
-		wrong = append(wrong, fmt.Errorf("rate: is %v, must be records a second, or 0 for as fast as it goes", q.Rate))
+		wrong = append(wrong, fmt.Errorf("rate: is %v, must be records per second, or 0 for no limit", q.Rate))
 	}
 	if err := errors.Join(append(wrong, check(&q.Filter))...); err != nil {
 		return q, mistake{err}

@@ -88,7 +88,7 @@ func TestACommandIsNotRunForWhoeverResumes(t *testing.T) {
 	_, base := serve(t, s, Options{Admits: admits})
 	status, _, body := send(t, "POST", base+Base+"/replays/r1", token, `{"action": "resume"}`)
 	require.Equal(t, http.StatusBadRequest, status)
-	require.Contains(t, body, "commands are not run for others")
+	require.Contains(t, body, "does not run commands")
 }
 
 // Nobody could stop a replay whose id was told to nobody.

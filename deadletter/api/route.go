@@ -163,7 +163,7 @@ func (s *Server) silence(r *http.Request) (any, error) {
 	}
 	err := signed(q.By, q.Note)
 	if len(q.Groups) == 0 {
-		err = errors.Join(errors.New("groups: there are none"), err)
+		err = errors.Join(errors.New("groups: must not be empty"), err)
 	}
 	f := deadletter.Filter{Groups: q.Groups}
 	if err := errors.Join(err, check(&f)); err != nil {
@@ -201,7 +201,7 @@ func read(r *http.Request, into any, required ...string) error {
 	d.DisallowUnknownFields()
 	if err = d.Decode(into); err == nil {
 		if _, more := d.Token(); !errors.Is(more, io.EOF) {
-			err = errors.New("there is something behind the JSON object")
+			err = errors.New("unexpected data after the JSON object")
 		}
 	}
 	if err != nil {
@@ -216,7 +216,7 @@ func read(r *http.Request, into any, required ...string) error {
 		}
 	}
 	if hasNull(body) {
-		wrong = append(wrong, errors.New("the body: null is no value here: leave out what is not to be set"))
+		wrong = append(wrong, errors.New("the body: null is not allowed: omit the field instead"))
 	}
 	if len(wrong) > 0 {
 		return mistake{errors.Join(wrong...)}
@@ -239,7 +239,7 @@ func hasNull(text []byte) bool {
 func signed(by, note string) error {
 	var wrong []error
 	if strings.TrimSpace(by) == "" {
-		wrong = append(wrong, errors.New("by: is empty, and has to say who does this"))
+		wrong = append(wrong, errors.New("by: is empty, must name the operator"))
 	}
 	if !plain(by + note) {
 		wrong = append(wrong, fmt.Errorf("by or note: %w", errText))

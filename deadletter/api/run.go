@@ -162,7 +162,7 @@ func (s *replays) account(ctx context.Context, id string) (Account, error) {
 
 // How a replay cannot be steered.
 var (
-	errStopping  = &Problem{Code: "unavailable", Message: "this process is stopping: ask again when it is back"}
+	errStopping  = &Problem{Code: "unavailable", Message: "this process is stopping: retry after it restarts"}
 	errElsewhere = &Problem{Code: "running", Message: "this replay runs in another process: stop it there, or resume it if that process has died"}
 )
 

@@ -185,7 +185,7 @@ func (s *Server) refuse(w http.ResponseWriter, err error) {
 		w.Header().Set("Retry-After", "5")
 	}
 	if p.Code == internal {
-		s.log.Error("a request failed for no reason that is known", zap.Error(err))
+		s.log.Error("request failed with an internal error", zap.Error(err))
 	}
 	s.write(w, status, p)
 }
@@ -202,7 +202,7 @@ func (s *Server) write(w http.ResponseWriter, status int, answer any) {
 		body.Write(a)
 	default:
 		if err := s.options.Encode(&body, a); err != nil {
-			s.log.Error("an answer cannot be written as JSON", zap.Error(err))
+			s.log.Error("cannot encode the response as JSON", zap.Error(err))
 			w.WriteHeader(http.StatusInternalServerError)
 			return
 		}

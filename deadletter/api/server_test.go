@@ -34,8 +34,8 @@ func TestWhatIsRefusedSaysWhy(t *testing.T) {
 		{"GET /incidents/payments-dlq/0/99", "", 404, "unknown", "payments-dlq/0/99"},
 		{"GET /incidents/payments-dlq/-1/0", "", 400, "request", "such as orders-dlq/0/42"},
 		{"GET /incidents/payments-dlq/0/9223372036854775808", "", 400, "request", ""},
-		{"GET /incidents/payments-dlq/0/1?verbose", "", 400, "request", `"verbose": there is no such parameter`},
-		{"GET /incidents?topic=payments-dlq", "", 400, "request", `"topic": there is no such parameter`},
+		{"GET /incidents/payments-dlq/0/1?verbose", "", 400, "request", `"verbose": unknown parameter`},
+		{"GET /incidents?topic=payments-dlq", "", 400, "request", `"topic": unknown parameter`},
 		{"GET /incidents?most=0", "", 400, "request", "1 to 1000"},
 		{"GET /incidents?most=1&most=2", "", 400, "request", "more than once"},
 		{"GET /incidents?text=%zz", "", 400, "request", "%zz"},
@@ -49,21 +49,21 @@ func TestWhatIsRefusedSaysWhy(t *testing.T) {
 		{"POST /plan", `x`, 400, "request", "the body"},
 		{"POST /plan", `null`, 400, "request", "filter: is missing"},
 		{"POST /plan", `[]`, 400, "request", "the body"},
-		{"POST /plan", `{"filter": null, "by": "anna"}`, 400, "request", "leave out what is not to be set"},
-		{"POST /plan", all + `{}`, 400, "request", "behind"},
+		{"POST /plan", `{"filter": null, "by": "anna"}`, 400, "request", "omit the field"},
+		{"POST /plan", all + `{}`, 400, "request", "after the JSON object"},
 		{"POST /plan", `{"filter": {"topic": "a"}, "by": "anna"}`, 400, "request", `unknown field "topic"`},
 		{"POST /plan", `{"filter": {}, "by": "anna", "max": -1, "rate": -1}`, 400, "request", "max: is -1"},
 		{"POST /plan", `{"filter": {}, "by": "anna", "to": {"retry": true, "delay": "soon"}}`, 400, "request", "soon"},
 		{"POST /plan", `{"filter":` + strings.Repeat(`{"a":`, 20_000), 400, "request", "the body"},
 		{"POST /plan", `{"filter": {"text": "` + strings.Repeat("x", most) + `"}, "by": "anna"}`, 413, "too_large", "1 MiB"},
-		{"POST /replays", `{"filter": {}, "by": " "}`, 400, "request", "who does this"},
-		{"POST /replays", `{"filter": {}, "by": "anna", "precheck": "rm -rf /"}`, 400, "request", "commands are not run for others"},
+		{"POST /replays", `{"filter": {}, "by": " "}`, 400, "request", "must name the operator"},
+		{"POST /replays", `{"filter": {}, "by": "anna", "precheck": "rm -rf /"}`, 400, "request", "does not run commands"},
 		{"POST /replays/r9", `{"action": "stop"}`, 404, "unknown", "r9"},
 		{"POST /replays/r9", `{"action": "pause"}`, 400, "request", "stop or resume"},
 		{"POST /changes", `{"action": "discard", "by": "anna"}`, 400, "request", "filter: is missing"},
 		{"POST /changes", `{"action": "delete", "filter": {}, "by": "anna"}`, 400, "request", "ack, resolve, discard or reopen"},
 		{"POST /changes", `{"action": "discard", "filter": {}, "by": "anna", "note": "\u0000"}`, 400, "request", "note"},
-		{"POST /silences", `{"groups": [], "by": "anna"}`, 400, "request", "groups: there are none"},
+		{"POST /silences", `{"groups": [], "by": "anna"}`, 400, "request", "groups: must not be empty"},
 	} {
 		t.Run(c.ask+" "+c.body[:min(len(c.body), 60)], func(t *testing.T) {
 			method, path, _ := strings.Cut(c.ask, " ")
@@ -175,7 +175,7 @@ func TestAQuestionMayNotTakeForEver(t *testing.T) {
 	_, base := serve(t, &sleeper{}, Options{Timeout: 10 * time.Millisecond})
 	status, _, body := send(t, "GET", base+Base+"/count", "", "")
 	require.Equal(t, http.StatusServiceUnavailable, status)
-	require.Contains(t, body, "a shorter time or one topic")
+	require.Contains(t, body, "a shorter time range or one topic")
 }
 
 // raw serves without anything between, and tells when connections close.

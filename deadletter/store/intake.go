@@ -13,7 +13,7 @@ import (
 
 // Next implements deadletter.Intake.
 func (s *Store) Next(ctx context.Context, log deadletter.Log) (next int64, err error) {
-	err = s.read(ctx, "look up how far a partition was read", func(t *txn) error {
+	err = s.read(ctx, "look up a partition's read position", func(t *txn) error {
 		_, next, err = position(ctx, t, log)
 		return err
 	})
@@ -22,7 +22,7 @@ func (s *Store) Next(ctx context.Context, log deadletter.Log) (next int64, err e
 
 // Reached implements deadletter.EpochIntake.
 func (s *Store) Reached(ctx context.Context, log deadletter.Log) (at offset.Position, err error) {
-	err = s.read(ctx, "look up how far a partition was read", func(t *txn) error {
+	err = s.read(ctx, "look up a partition's read position", func(t *txn) error {
 		id, next, err := position(ctx, t, log)
 		epoch := int32(-1)
 		if err == nil && id != 0 {

@@ -40,7 +40,7 @@ func parseCursor(s string) (p place, err error) {
 	return p, nil
 }
 
-var errCursor = fmt.Errorf("%w: the cursor is not one that a listing has given", deadletter.ErrRequest)
+var errCursor = fmt.Errorf("%w: the cursor did not come from a listing", deadletter.ErrRequest)
 
 // List implements deadletter.Register.
 func (s *Store) List(ctx context.Context, f deadletter.Filter, o deadletter.Order) (listing deadletter.Listing, err error) {

@@ -45,7 +45,7 @@ func (s *Store) migrate(ctx context.Context) error {
 			return err
 		}
 		if have > want {
-			return fmt.Errorf("the incident store %w: its tables have version %d, and this one knows %d", errVersion, have, want)
+			return fmt.Errorf("the incident store %w: its schema version is %d, and this program supports %d", errVersion, have, want)
 		}
 		if have == want {
 			return nil

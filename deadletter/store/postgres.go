@@ -30,7 +30,7 @@ type postgres struct {
 	patience time.Duration
 }
 
-var errAddress = errors.New("the address of the incident store has to be postgres://user:password@host:port/database, with %40 and the like for special characters")
+var errAddress = errors.New("the address of the incident store must be postgres://user:password@host:port/database, with special characters percent-encoded (%40 for @)")
 
 func newPostgres(o Options) (*postgres, error) {
 	config, err := pgx.ParseConfig(o.URL)

@@ -27,7 +27,7 @@ func (s *Store) Resume(ctx context.Context, id string) (r deadletter.Replay, err
 		}
 		switch {
 		case a.State == deadletter.ReplayDone:
-			return fmt.Errorf("%w: replay %s is done, there is nothing left of it", deadletter.ErrRequest, id)
+			return fmt.Errorf("%w: replay %s is done and cannot be resumed", deadletter.ErrRequest, id)
 		case a.State == deadletter.ReplayRunning && t.now.Sub(moment(a.alive)) < quiet:
 			return stillRunning{id}
 		}
@@ -64,7 +64,7 @@ func (s *Store) End(ctx context.Context, id string, state deadletter.ReplayState
 // Shares implements deadletter.Roll.
 func (s *Store) Shares(ctx context.Context, id string) (shares []deadletter.Share, err error) {
 	var a account
-	err = s.read(ctx, "look up what a replay has taken", func(t *txn) error {
+	err = s.read(ctx, "look up a replay's partitions", func(t *txn) error {
 		if a, err = accountOf(ctx, t, id); err != nil {
 			return err
 		}
@@ -86,7 +86,7 @@ func (s *Store) Shares(ctx context.Context, id string) (shares []deadletter.Shar
 // Items implements deadletter.Roll.
 func (s *Store) Items(ctx context.Context, id string, log deadletter.Log, from int64, most int) (items []deadletter.Item, err error) {
 	var a account
-	err = s.read(ctx, "look up what a replay has to send", func(t *txn) error {
+	err = s.read(ctx, "look up a replay's pending records", func(t *txn) error {
 		if a, err = accountOf(ctx, t, id); err != nil {
 			return err
 		}
@@ -135,7 +135,7 @@ func partOfReplay(ctx context.Context, t *txn, id string, log deadletter.Log) (p
 
 // Skip implements deadletter.Roll.
 func (s *Store) Skip(ctx context.Context, id string, log deadletter.Log, skips []deadletter.Skip) error {
-	return s.write(ctx, "note what a replay does not send", func(t *txn) error {
+	return s.write(ctx, "record a replay's skipped records", func(t *txn) error {
 		p, err := partOfReplay(ctx, t, id, log)
 		if err != nil {
 			return err
@@ -161,7 +161,7 @@ func (s *Store) Skip(ctx context.Context, id string, log deadletter.Log, skips [
 
 // Sent implements deadletter.Roll.
 func (s *Store) Sent(ctx context.Context, id string, log deadletter.Log, below int64) error {
-	return s.write(ctx, "note what a replay has sent", func(t *txn) error {
+	return s.write(ctx, "record a replay's sent records", func(t *txn) error {
 		p, err := partOfReplay(ctx, t, id, log)
 		if err != nil || below <= p.done {
 			return err

@@ -83,7 +83,7 @@ func (s *Store) Replay(ctx context.Context, id string) (r deadletter.Replay, err
 
 // Alive implements deadletter.Roll.
 func (s *Store) Alive(ctx context.Context, id string) error {
-	return s.write(ctx, "note that a replay is alive", func(t *txn) error {
+	return s.write(ctx, "record a replay's heartbeat", func(t *txn) error {
 		n, err := do(ctx, t, sqlf("update replay set alive = ? where name = ?", millis(t.now), id))
 		if err == nil && n == 0 {
 			err = fmt.Errorf("replay %s: %w", id, deadletter.ErrUnknown)

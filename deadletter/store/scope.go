@@ -178,9 +178,9 @@ func causesOf(ctx context.Context, t *txn, groups []deadletter.GroupID) ([]int64
 		}
 		switch len(found) {
 		case 0:
-			return nil, fmt.Errorf("incident group %s: %w", id, deadletter.ErrUnknown)
+			return nil, fmt.Errorf("error group %s: %w", id, deadletter.ErrUnknown)
 		case 2:
-			return nil, fmt.Errorf("incident group %s: %w", id, deadletter.ErrAmbiguous)
+			return nil, fmt.Errorf("error group %s: %w", id, deadletter.ErrAmbiguous)
 		}
 		causes = append(causes, found[0])
 	}

@@ -37,7 +37,7 @@ func newSQLite(o Options) (*sqliteFile, error) {
 		return nil, errors.New("the incident store has no path")
 	}
 	if scheme, _, found := strings.Cut(o.URL, "://"); found {
-		return nil, fmt.Errorf("the incident store is the path of a file or begins with postgres://, not with %s://", scheme)
+		return nil, fmt.Errorf("the incident store must be a file path or a postgres:// URL, not %s://", scheme)
 	}
 	return &sqliteFile{path: o.URL, patience: o.Patience}, nil
 }
@@ -87,7 +87,7 @@ func (f *sqliteFile) create() error {
 	}
 	file, err := os.OpenFile(f.path, os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return fmt.Errorf("the incident store has to be written: %w", err)
+		return fmt.Errorf("open the incident store for writing: %w", err)
 	}
 	return file.Close()
 }
@@ -252,15 +252,15 @@ func (f *sqliteFile) explain(err error) error {
 	case sqlite3.SQLITE_BUSY, sqlite3.SQLITE_LOCKED:
 		return fmt.Errorf("%w: another process has kept %s locked for %v", deadletter.ErrUnavailable, f.path, f.patience)
 	case sqlite3.SQLITE_FULL:
-		return fmt.Errorf("%w: there is no room left for %s", deadletter.ErrUnavailable, f.path)
+		return fmt.Errorf("%w: no disk space left for %s", deadletter.ErrUnavailable, f.path)
 	case sqlite3.SQLITE_IOERR, sqlite3.SQLITE_CANTOPEN, sqlite3.SQLITE_NOMEM, sqlite3.SQLITE_PROTOCOL:
 		return fmt.Errorf("%w: %s: %w", deadletter.ErrUnavailable, f.path, err)
 	case sqlite3.SQLITE_READONLY, sqlite3.SQLITE_PERM:
-		return fmt.Errorf("%s and its directory have to be written by this user: %w", f.path, err)
+		return fmt.Errorf("%s and its directory must be writable by this user: %w", f.path, err)
 	case sqlite3.SQLITE_NOTADB:
-		return fmt.Errorf("%s is no SQLite database: name another file for the incident store", f.path)
+		return fmt.Errorf("%s is not an SQLite database: name another file for the incident store", f.path)
 	case sqlite3.SQLITE_CORRUPT:
-		return fmt.Errorf("%s is damaged: put a copy in its place, or move it away, and the dead letters that Kafka still has are read again: %w", f.path, err)
+		return fmt.Errorf("%s is damaged: restore a backup, or move it away to rebuild the store from the dead-letter topics: %w", f.path, err)
 	}
 	return fmt.Errorf("%s: %w", f.path, err)
 }

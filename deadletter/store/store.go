@@ -82,7 +82,7 @@ func Open(ctx context.Context, o Options, log *zap.Logger) (*Store, error) {
 		return nil, s.explain(ctx, "open the incident store", err)
 	}
 	if err := s.migrate(ctx); err != nil {
-		return nil, errors.Join(s.explain(ctx, "bring the incident store up to date", err), s.Close())
+		return nil, errors.Join(s.explain(ctx, "migrate the incident store", err), s.Close())
 	}
 	return s, nil
 }

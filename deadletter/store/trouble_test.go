@@ -37,7 +37,7 @@ func TestFilesThatCannotBeUsed(t *testing.T) {
 	dir := t.TempDir()
 	text := filepath.Join(dir, "text.db")
 	require.NoError(t, os.WriteFile(text, []byte(strings.Repeat("this is no database\n", 100)), 0o600))
-	require.ErrorContains(t, openError(t, text), text+" is no SQLite database")
+	require.ErrorContains(t, openError(t, text), text+" is not an SQLite database")
 
 	foreign := filepath.Join(dir, "foreign.db")
 	db, err := sql.Open("sqlite", foreign)
@@ -163,7 +163,7 @@ func TestFullDisk(t *testing.T) {
 	page := pageOf(t, s, died("orders-dlq", 1, func(i *deadletter.Incident) { i.Message = strings.Repeat("long ", 100_000) }))
 	_, err := s.Add(t.Context(), []deadletter.Page{page})
 	require.ErrorIs(t, err, deadletter.ErrUnavailable)
-	require.ErrorContains(t, err, "there is no room left for "+d.url)
+	require.ErrorContains(t, err, "no disk space left for "+d.url)
 	require.NoError(t, writer.QueryRowContext(t.Context(), "pragma max_page_count = 100000").Scan(&pages))
 	_, err = s.Add(t.Context(), []deadletter.Page{page})
 	require.NoError(t, err)
