@@ -153,7 +153,7 @@ func (f *Forwarder) Close() {
 // breakDown notes that the producer cannot go on. Called with mu held.
 func (f *Forwarder) breakDown(err *Error) {
 	if f.broken == nil {
-		f.log.Error("the producer cannot go on", zap.Error(err.Err))
+		f.log.Error("fatal producer error", zap.Error(err.Err))
 	}
 	f.broken = err
 }

@@ -34,11 +34,11 @@ func newMetrics(f *Forwarder, reg prometheus.Registerer) *metrics {
 				.001, .002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5, 10, 30, 60, 300, 900, 3600,
 			},
 		}),
-		returned: counter("returned_total", "Sends that certainly reached no log and are tried again."),
-		inDoubt:  counter("in_doubt_total", "Sends that were not answered: the record may be in its target."),
+		returned: counter("returned_total", "Sends that failed without writing the record and are retried."),
+		inDoubt:  counter("in_doubt_total", "Sends with an unknown outcome: the record may have been written."),
 		parks: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: namespace, Name: "parks_total",
-			Help: "How often a target fell into trouble, by the class of its error.",
+			Help: "Times that sending to a target was paused after an error, by error class.",
 		}, []string{"class"}),
 	}
 	for _, r := range delay.Reasons() {
@@ -66,17 +66,17 @@ func gauges(f *Forwarder) []prometheus.Collector {
 		}, read)
 	}
 	all := []prometheus.Collector{
-		gauge("in_flight_bytes", "Bytes handed to the producer and not answered.", nil, func() float64 {
+		gauge("in_flight_bytes", "Bytes passed to the producer and not yet acknowledged.", nil, func() float64 {
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			return float64(f.room.used)
 		}),
-		gauge("in_flight_limit_bytes", "The most bytes that are handed to the producer at a time.", nil, func() float64 {
+		gauge("in_flight_limit_bytes", "Limit on bytes in flight (memory.max_in_flight).", nil, func() float64 {
 			return float64(f.opts.MaxInFlight)
 		}),
 	}
 	for s := range laneStates {
-		all = append(all, gauge("lanes", "Targets, by state.", prometheus.Labels{"state": s.String()}, func() float64 {
+		all = append(all, gauge("lanes", "Lanes (send queues for target topics), by state.", prometheus.Labels{"state": s.String()}, func() float64 {
 			return float64(f.countLanes(s))
 		}))
 	}

@@ -25,7 +25,7 @@ func (f *Forwarder) park(l *lane, err *Error, at time.Duration) {
 			f.tellApart(l.whole)
 		}
 		f.metrics.parks.WithLabelValues(className(err.Class)).Inc()
-		f.logLane(at, "target in trouble: its records wait", l, err)
+		f.logLane(at, "target unavailable: its records stay pending", l, err)
 	}
 	f.noteRefusal(l, err, at)
 	if first {
@@ -187,7 +187,7 @@ func (f *Forwarder) thrived(l *lane, epoch uint32, at time.Duration) {
 		if l.whole != nil {
 			f.tellApart(l.whole)
 		}
-		f.logLane(at, "target is well again", l, nil)
+		f.logLane(at, "target recovered", l, nil)
 		f.serve(l, at)
 	}
 }

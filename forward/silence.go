@@ -59,5 +59,5 @@ func (u unanswered) silence(at time.Duration) string {
 		return ""
 	}
 	lasts := time.Duration(secondOf(at)-u[0].second) * time.Second
-	return fmt.Sprintf("no answer for %v; records under way so long: %d", lasts, n)
+	return fmt.Sprintf("no produce response for %v; stalled records: %d", lasts, n)
 }

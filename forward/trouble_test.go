@@ -348,7 +348,7 @@ func TestTargetThatDoesNotAnswerIsReportedWhileItGoesOn(t *testing.T) {
 		pass(9 * time.Second)
 		require.Empty(t, w.f.Degraded())
 		pass(3 * time.Second)
-		want := "no answer for 12s; records under way so long: 3"
+		want := "no produce response for 12s; stalled records: 3"
 		require.Equal(t, []Trouble{{TroubleLane, "orders", want}}, w.f.Degraded())
 		require.Equal(t, want, w.lane("orders").Error)
 		require.Empty(t, w.lane("well").Error)
@@ -358,7 +358,7 @@ func TestTargetThatDoesNotAnswerIsReportedWhileItGoesOn(t *testing.T) {
 		o.send("orders", entries(20, 5, 5)...)
 		synctest.Wait()
 		require.Equal(t, 8, o.outcome(delay.Sent))
-		want = "no answer for 12s; records under way so long: 1"
+		want = "no produce response for 12s; stalled records: 1"
 		require.Equal(t, []Trouble{{TroubleLane, "orders", want}}, w.f.Degraded())
 		w.cluster.set("orders", func(t *topic) { t.mute = "" })
 		o.send("orders", entry(30, 5))

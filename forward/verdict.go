@@ -125,7 +125,7 @@ func (f *Forwarder) noteRefusal(l *lane, err *Error, at time.Duration) {
 		"target-topic %q: %v; refused since %s, given up after %v",
 		l.target, err.Err, f.wall(r.firstAt).UTC().Format(time.RFC3339), lasted.Round(time.Millisecond))}
 	if first && !l.dead {
-		f.logLane(at, "target given up: its records go to the dead-letter topic", l, err)
+		f.logLane(at, "giving up on target: its records go to the dead-letter topic", l, err)
 	}
 	l.line.disperse(f.call)
 }

@@ -15,15 +15,15 @@ var (
 	// ErrNone: there is none.
 	ErrNone = errors.New("no commit metadata")
 	// ErrForeign: somebody else wrote it.
-	ErrForeign = errors.New("commit metadata of another program")
+	ErrForeign = errors.New("commit metadata was written by another program")
 	// ErrVersion: another version of this program wrote it.
-	ErrVersion = errors.New("commit metadata of an unknown version")
+	ErrVersion = errors.New("commit metadata has an unknown version")
 	// ErrDamaged: it is not as it was written.
 	ErrDamaged = errors.New("damaged commit metadata")
 	// ErrOtherTopic: it was copied from another cluster, or the topic was recreated since.
-	ErrOtherTopic = errors.New("commit metadata of another topic of the same name")
+	ErrOtherTopic = errors.New("commit metadata belongs to another topic of the same name")
 	// ErrOtherOffset: the offset was moved, and the metadata was left.
-	ErrOtherOffset = errors.New("commit metadata of another offset")
+	ErrOtherOffset = errors.New("commit metadata belongs to another offset")
 )
 
 const (
@@ -40,10 +40,10 @@ func Decode(metadata string, id TopicID, committed int64) (*Set, error) {
 		return nil, err
 	}
 	if !s.TopicID.Matches(id) {
-		return nil, fmt.Errorf("%w: written for topic id %s, this one is %s", ErrOtherTopic, s.TopicID, id)
+		return nil, fmt.Errorf("%w: written for topic id %s, the current id is %s", ErrOtherTopic, s.TopicID, id)
 	}
 	if s.Offset != committed {
-		return nil, fmt.Errorf("%w: written with offset %d, committed is %d", ErrOtherOffset, s.Offset, committed)
+		return nil, fmt.Errorf("%w: written with offset %d, the committed offset is %d", ErrOtherOffset, s.Offset, committed)
 	}
 	return s, nil
 }
@@ -129,7 +129,7 @@ func unwrap(metadata string) ([]byte, error) {
 		return nil, fmt.Errorf("%w: not base64url", ErrDamaged)
 	}
 	if len(b) < leastBytes {
-		return nil, fmt.Errorf("%w: cut off", ErrDamaged)
+		return nil, fmt.Errorf("%w: truncated", ErrDamaged)
 	}
 	body, sum := b[:len(b)-sumBytes], binary.LittleEndian.Uint32(b[len(b)-sumBytes:])
 	if crc32.Checksum(body, castagnoli) != sum {
