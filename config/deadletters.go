@@ -133,7 +133,7 @@ func (c *Config) checkDeadLetterTopics(p *problems) {
 		if strings.HasPrefix(name, internalPrefix) {
 			p.add(indexed(path, i), name, "an internal topic (__*) has no dead letters")
 		} else if _, source := c.SourceFor(name); source && delay.ValidTopic(name) {
-			p.add(indexed(path, i), name, "want a topic that is no source")
+			p.add(indexed(path, i), name, "want a topic that is not a source")
 		}
 	}
 }
@@ -163,7 +163,7 @@ func (c *Config) unread() (w []string) {
 	}
 	for i := range c.Sources {
 		if topic := c.Sources[i].DeadLetterTopic; topic != "" && !c.IsDeadLetter(topic) {
-			w = append(w, fmt.Sprintf("dead_letters.topics does not have sources[%d].dead_letter_topic (%s): what dies there is not read", i, topic))
+			w = append(w, fmt.Sprintf("dead_letters.topics does not match sources[%d].dead_letter_topic (%s): add it, or the DLQ service will not read that topic", i, topic))
 		}
 	}
 	return w

@@ -111,7 +111,7 @@ func optionalDuration(s string, f field) (time.Duration, error) {
 	}
 	d, err := parseDuration(s)
 	if err == nil && f.optional && d == 0 {
-		return 0, fmt.Errorf("%s, or nothing", wantRange(f))
+		return 0, fmt.Errorf("%s, or an empty value", wantRange(f))
 	}
 	return d, err
 }

@@ -42,7 +42,7 @@ func parseDocument(file string, text []byte) (*document, error) {
 	}
 	if err == nil {
 		if err = dec.Decode(new(yaml.Node)); err == nil {
-			err = errors.New("there is more than one document")
+			err = errors.New("found more than one YAML document, want one")
 		} else if errors.Is(err, io.EOF) {
 			err = nil
 		}
@@ -54,7 +54,7 @@ func parseDocument(file string, text []byte) (*document, error) {
 		d.values = v
 	}
 	if d.nodes > maxNodes {
-		return nil, fmt.Errorf("read %s: it unfolds to more than %d values", file, maxNodes)
+		return nil, fmt.Errorf("read %s: the YAML expands to more than %d values", file, maxNodes)
 	}
 	return d, nil
 }
@@ -113,7 +113,7 @@ func (d *document) section(n *yaml.Node, t reflect.Type, path string) (map[strin
 			d.unknown(p)
 		case seen[key]:
 			d.lines[p] = n.Content[i].Line
-			d.report(p, "", "the key is there twice")
+			d.report(p, "", "duplicate key")
 		default:
 			if v, ok := d.value(node, f.typ, p); ok {
 				values[key] = v

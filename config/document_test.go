@@ -11,7 +11,7 @@ func TestSyntaxErrorsNameTheLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"kafka:\n  brokers: [a:1\n":              "read scheduler.yaml: yaml: ",
 		"kafka:\n\tbrokers: a\n":                 "line 2",
-		"group: {}\n---\ngroup: {}\n":            "read scheduler.yaml: there is more than one document",
+		"group: {}\n---\ngroup: {}\n":            "read scheduler.yaml: found more than one YAML document, want one",
 		"group: *nowhere\n":                      "unknown anchor",
 		"kafka: {client_id: \"\x00\"}":           "control characters are not allowed",
 		"- a\n- b\n":                             "the file (scheduler.yaml:1): want a mapping of keys to values",
@@ -39,7 +39,7 @@ func TestUnknownKeysNameTheirPathAndTheNearestKnownKey(t *testing.T) {
 		"sources: [{topics: [a], dialects: dotted}]":        "sources[0].dialects (scheduler.yaml:1): unknown key, the nearest known one is sources[0].dialect",
 		"base: &b {id: x}\ngroup:\n  <<: *b":                "group.<< (scheduler.yaml:3): unknown key",
 		strings.Repeat("x", 100) + ": 1":                    "unknown key",
-		"group: {id: a}\nhttp: {}\nlog: {}\ngroup: {id: b}": "group (scheduler.yaml:4): the key is there twice",
+		"group: {id: a}\nhttp: {}\nlog: {}\ngroup: {id: b}": "group (scheduler.yaml:4): duplicate key",
 	} {
 		require.Contains(t, strings.Join(refused(t, text, nil), "\n"), want, text)
 	}
@@ -92,7 +92,7 @@ sources:
 	for range 1000 {
 		b.WriteString("- topics: *big\n")
 	}
-	require.Equal(t, []string{"read scheduler.yaml: it unfolds to more than 100000 values"}, refused(t, b.String(), nil))
+	require.Equal(t, []string{"read scheduler.yaml: the YAML expands to more than 100000 values"}, refused(t, b.String(), nil))
 }
 
 func TestAFileFullOfMistakesIsNotReportedWhole(t *testing.T) {

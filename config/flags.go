@@ -10,11 +10,11 @@ import (
 
 // flagged are the keys that have a flag of their own.
 var flagged = []struct{ flag, path, usage string }{
-	{"brokers", "kafka.brokers", "addresses of brokers, host:port,host:port"},
+	{"brokers", "kafka.brokers", "bootstrap brokers, as host:port,host:port"},
 	{"group-id", "group.id", "consumer group"},
-	{"instance-id", "group.instance_id", "static membership: an id that no other process has"},
-	{"memory-budget", "memory.budget", "what pending records may take, such as 256MiB"},
-	{"http-listen", "http.listen", "address of health, metrics and status, host:port"},
+	{"instance-id", "group.instance_id", "static member id, unique for each process"},
+	{"memory-budget", "memory.budget", "memory for pending records, such as 256MiB"},
+	{"http-listen", "http.listen", "listen address for health, metrics and status, as host:port"},
 	{"log-level", "log.level", "debug, info, warn or error"},
 	{"log-format", "log.format", "json or console"},
 }
@@ -25,7 +25,7 @@ func AddFlags(fs *pflag.FlagSet) func() (map[string]string, error) {
 	for _, f := range flagged {
 		fs.String(f.flag, "", f.usage+" ("+f.path+")")
 	}
-	set := fs.StringArray("set", nil, "any key of the configuration, as path=value; may be repeated")
+	set := fs.StringArray("set", nil, "set a configuration key, as path=value; may be repeated")
 	return func() (map[string]string, error) { return overrides(fs, *set) }
 }
 

@@ -207,7 +207,7 @@ func takes(f field) string {
 		kind += ", " + wantRange(f)
 	}
 	if f.optional {
-		kind += ", or nothing"
+		kind += ", or an empty value"
 	}
 	if list != "" {
 		kind = strings.Replace(strings.TrimPrefix(kind, "a "), "duration", "durations", 1)

@@ -95,7 +95,7 @@ func wantOneOf(f field) string {
 	last := len(choices) - 1
 	want := strings.Join(choices[:last], ", ") + " or " + choices[last]
 	if f.optional {
-		want += ", or nothing"
+		want += ", or an empty value"
 	}
 	return want
 }

@@ -66,7 +66,7 @@ func readFile(path string) ([]byte, error) {
 		return nil, fmt.Errorf("read configuration: %w", err)
 	}
 	if info.Size() > maxFile {
-		return nil, fmt.Errorf("read configuration %s: %v is more than a configuration can have", path, Bytes(info.Size()))
+		return nil, fmt.Errorf("read configuration %s: file size %v exceeds the limit of %v", path, Bytes(info.Size()), Bytes(maxFile))
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -168,7 +168,7 @@ func unknownEnvironment(environment []string) []string {
 		if slices.ContainsFunc(known, func(path string) bool { return envName(path) == name }) {
 			continue
 		}
-		w = append(w, fmt.Sprintf("environment variable %s sets nothing, the nearest known one is %s", name, nearestVariable(name, known)))
+		w = append(w, fmt.Sprintf("environment variable %s is unknown and ignored, the nearest known one is %s", name, nearestVariable(name, known)))
 	}
 	return w
 }

@@ -211,7 +211,7 @@ func TestVariablesThatSetNothingAreWarnedOf(t *testing.T) {
 	t.Setenv("SCHEDULER_OPERATOR", "ann")
 	c, err := Load("", nil)
 	require.NoError(t, err)
-	require.Equal(t, []string{"environment variable SCHEDULER_KAFKA_BROKER sets nothing, the nearest known one is SCHEDULER_KAFKA_BROKERS"}, c.Warnings())
+	require.Equal(t, []string{"environment variable SCHEDULER_KAFKA_BROKER is unknown and ignored, the nearest known one is SCHEDULER_KAFKA_BROKERS"}, c.Warnings())
 }
 
 func TestFlagsOfTheCommonKeysAndSet(t *testing.T) {
@@ -262,7 +262,7 @@ func TestAFileThatIsNotThereOrNoFile(t *testing.T) {
 	require.ErrorContains(t, err, folder)
 	huge := writeFile(t, strings.Repeat("#\n", maxFile))
 	_, err = Load(huge, nil)
-	require.ErrorContains(t, err, "8MiB is more than a configuration can have")
+	require.ErrorContains(t, err, "file size 8MiB exceeds the limit of 4MiB")
 }
 
 func TestAConfigurationWithFiveMistakesShowsAllFive(t *testing.T) {

@@ -81,7 +81,7 @@ func (c *Config) checkKafkaTLS(p *problems) {
 			{"ca_file", t.CAFile}, {"cert_file", t.CertFile}, {"key_file", t.KeyFile}, {"server_name", t.ServerName},
 		} {
 			if key.value != "" {
-				p.add("kafka.tls."+key.name, key.value, "want nothing while kafka.tls.enabled is false, or true there")
+				p.add("kafka.tls."+key.name, key.value, "TLS is off: set kafka.tls.enabled to true, or remove this key")
 			}
 		}
 		return
@@ -93,7 +93,7 @@ func (c *Config) checkKafkaTLS(p *problems) {
 	}
 	p.checkPair("kafka.tls", t.CertFile, t.KeyFile)
 	if strings.ContainsAny(t.ServerName, " /:@") {
-		p.add("kafka.tls.server_name", t.ServerName, "want a host name, or nothing")
+		p.add("kafka.tls.server_name", t.ServerName, "want a host name, or an empty value")
 	}
 }
 
@@ -101,7 +101,7 @@ func (c *Config) checkSASL(p *problems) {
 	s := c.Kafka.SASL
 	p.checkSecret("kafka.sasl.password", s.Password, s.PasswordFile)
 	if s.Mechanism == "none" {
-		const want = "want nothing while kafka.sasl.mechanism is none, or a mechanism there"
+		const want = "SASL is off: set kafka.sasl.mechanism, or remove this key"
 		for _, key := range []struct{ name, value string }{
 			{"username", s.Username}, {"password", s.Password.String()}, {"password_file", s.PasswordFile},
 		} {
@@ -143,7 +143,7 @@ func (p *problems) checkSecret(path string, secret Secret, file string) {
 		p.add(path+"_file", file, "want one of "+path+" and "+path+"_file, not both")
 	}
 	if _, err := credential.OpenSecret(file, nil); err != nil {
-		p.add(path+"_file", file, "want a readable file with nothing but the secret: "+err.Error())
+		p.add(path+"_file", file, "want a readable file that contains only the secret: "+err.Error())
 	}
 }
 
@@ -158,7 +158,7 @@ func (c *Config) insecure() []string {
 	}
 	switch {
 	case !c.HTTP.Guarded():
-		w = append(w, fmt.Sprintf("http.listen (%s) can be reached from other machines, and without http.token_file everybody there can read status and metrics", c.HTTP.Listen))
+		w = append(w, fmt.Sprintf("http.listen (%s) can be reached from other machines, and without http.token_file anyone can read status and metrics", c.HTTP.Listen))
 	case !c.HTTP.TLS.Enabled():
 		w = append(w, fmt.Sprintf("http.listen (%s) can be reached from other machines, and without http.tls the token can be read on the network", c.HTTP.Listen))
 	}

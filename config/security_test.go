@@ -38,24 +38,24 @@ func (f files) fill(text string) string {
 func TestEveryRuleOfSecuredSettingsNamesPathAndWhatWouldBeRight(t *testing.T) {
 	f := newFiles(t)
 	for text, want := range map[string][]string{
-		"kafka: {tls: {ca_file: CA}}":                                                               {`kafka.tls.ca_file is "CA" (scheduler.yaml:1): want nothing while kafka.tls.enabled is false, or true there`},
-		"kafka: {tls: {server_name: a}}":                                                            {`kafka.tls.server_name is "a" (scheduler.yaml:1): want nothing while`},
+		"kafka: {tls: {ca_file: CA}}":                                                               {`kafka.tls.ca_file is "CA" (scheduler.yaml:1): TLS is off: set kafka.tls.enabled to true, or remove this key`},
+		"kafka: {tls: {server_name: a}}":                                                            {`kafka.tls.server_name is "a" (scheduler.yaml:1): TLS is off`},
 		"kafka: {tls: {enabled: true, ca_file: /none}}":                                             {`kafka.tls.ca_file is "/none" (scheduler.yaml:1): want a file with PEM certificates: read /none: no such file or directory`},
 		"kafka: {tls: {enabled: true, ca_file: NOISE}}":                                             {`: want a file with PEM certificates: read NOISE: there is no PEM certificate in it`},
 		"kafka: {tls: {enabled: true, cert_file: CERT}}":                                            {`kafka.tls.key_file (scheduler.yaml:1): want the private key of kafka.tls.cert_file`},
 		"kafka: {tls: {enabled: true, key_file: KEY}}":                                              {`kafka.tls.cert_file (scheduler.yaml:1): want the certificate of kafka.tls.key_file`},
 		"kafka: {tls: {enabled: true, cert_file: CERT, key_file: CERT}}":                            {`kafka.tls.cert_file is "CERT" (scheduler.yaml:1): want a PEM certificate whose key is in key_file: read CERT: certificate and key: `},
-		"kafka: {tls: {enabled: true, server_name: 'a:1'}}":                                         {`kafka.tls.server_name is "a:1" (scheduler.yaml:1): want a host name, or nothing`},
+		"kafka: {tls: {enabled: true, server_name: 'a:1'}}":                                         {`kafka.tls.server_name is "a:1" (scheduler.yaml:1): want a host name, or an empty value`},
 		"kafka: {sasl: {mechanism: gssapi, username: a, password: geheim}}":                         {`kafka.sasl.mechanism is "gssapi" (scheduler.yaml:1): want none, plain, scram-sha-256 or scram-sha-512`},
 		"kafka: {sasl: {mechanism: plain}}":                                                         {`kafka.sasl.username (scheduler.yaml:1): want the name of a user, since kafka.sasl.mechanism is plain`, `kafka.sasl.password_file (scheduler.yaml:1): want a file with the password, since`},
-		"kafka: {sasl: {username: a, password: geheim}}":                                            {`kafka.sasl.username is "a" (scheduler.yaml:1): want nothing while kafka.sasl.mechanism is none`, `kafka.sasl.password is "***" (scheduler.yaml:1): want nothing while`},
+		"kafka: {sasl: {username: a, password: geheim}}":                                            {`kafka.sasl.username is "a" (scheduler.yaml:1): SASL is off: set kafka.sasl.mechanism`, `kafka.sasl.password is "***" (scheduler.yaml:1): SASL is off`},
 		"kafka: {sasl: {mechanism: plain, username: a, password: geheim, password_file: PASSWORD}}": {`kafka.sasl.password_file is "PASSWORD" (scheduler.yaml:1): want one of kafka.sasl.password and kafka.sasl.password_file, not both`},
-		"kafka: {sasl: {mechanism: plain, username: a, password_file: NOISE}}":                      {`: want a readable file with nothing but the secret: read NOISE: it has more than one line`},
+		"kafka: {sasl: {mechanism: plain, username: a, password_file: NOISE}}":                      {`: want a readable file that contains only the secret: read NOISE: it has more than one line`},
 		"kafka: {sasl: geheim}":                                                                     {`kafka.sasl (scheduler.yaml:1): want a mapping of keys to values`},
 		"http: {tls: {cert_file: CERT}}":                                                            {`http.tls.key_file (scheduler.yaml:1): want the private key of http.tls.cert_file`},
 		"http: {token: geheim, token_file: PASSWORD}":                                               {`http.token_file is "PASSWORD" (scheduler.yaml:1): want one of http.token and http.token_file, not both`},
 		"http: {token: 'geheim geheim'}":                                                            {`http.token (scheduler.yaml:1): want printable ASCII characters without spaces`},
-		"http: {token_file: /none}":                                                                 {`http.token_file is "/none" (scheduler.yaml:1): want a readable file with nothing but the secret: read /none: no such file`},
+		"http: {token_file: /none}":                                                                 {`http.token_file is "/none" (scheduler.yaml:1): want a readable file that contains only the secret: read /none: no such file`},
 	} {
 		said := refused(t, f.fill(text), nil)
 		require.Len(t, said, len(want), "%s: %v", text, said)
@@ -133,8 +133,8 @@ func TestWhatGivesSomethingAwayIsWarnedOf(t *testing.T) {
 		"kafka: {sasl: {mechanism: plain, username: a, password_file: PASSWORD}}":                       {"kafka.sasl.mechanism is plain without kafka.tls.enabled"},
 		"kafka: {tls: {enabled: true}, sasl: {mechanism: plain, username: a, password_file: PASSWORD}}": nil,
 		"kafka: {sasl: {mechanism: scram-sha-256, username: a, password_file: PASSWORD}}":               nil,
-		"http: {listen: '0.0.0.0:8080'}":                {"without http.token_file everybody there can read"},
-		"http: {listen: ':8080'}":                       {"without http.token_file everybody there can read"},
+		"http: {listen: '0.0.0.0:8080'}":                {"without http.token_file anyone can read"},
+		"http: {listen: ':8080'}":                       {"without http.token_file anyone can read"},
 		"http: {listen: '[::1]:8080'}":                  nil,
 		"http: {listen: 'localhost:8080'}":              nil,
 		"http: {listen: ':8080', token_file: PASSWORD}": {"without http.tls the token can be read"},

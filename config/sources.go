@@ -63,7 +63,7 @@ func (c *Config) TargetsOf(s *Source) TargetRules {
 func (c *Config) Warnings() []string {
 	w := append([]string(nil), c.warnings...)
 	if c.Group.InstanceID == "" && c.Group.SessionTimeout > c.Group.RebalanceTimeout {
-		w = append(w, fmt.Sprintf("group.session_timeout (%s) is above group.rebalance_timeout (%s): without group.instance_id this only makes a crash hold up the group for longer",
+		w = append(w, fmt.Sprintf("group.session_timeout (%s) is above group.rebalance_timeout (%s): without group.instance_id this only delays the rebalance after a crash",
 			formatDuration(c.Group.SessionTimeout), formatDuration(c.Group.RebalanceTimeout)))
 	}
 	w = append(w, c.insecure()...)

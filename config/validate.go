@@ -29,7 +29,7 @@ func (c *Config) check() problems {
 		p.add("targets.allow", "[]", `want at least one pattern, ["*"] for all`)
 	}
 	if c.Memory.Budget < leastBudget {
-		p.add("memory.budget", c.Memory.Budget.String(), fmt.Sprintf("want at least %v: with less there is no room for the payloads of what is due at the same time", Bytes(leastBudget)))
+		p.add("memory.budget", c.Memory.Budget.String(), fmt.Sprintf("want at least %v to hold the payloads of records that are due together", Bytes(leastBudget)))
 	}
 	if c.Memory.MaxInFlight > c.Memory.Budget {
 		p.add("memory.max_in_flight", c.Memory.MaxInFlight.String(), fmt.Sprintf("want at most memory.budget (%v)", c.Memory.Budget))
@@ -64,7 +64,7 @@ func (c *Config) checkKafka(p *problems) {
 		p.add("kafka.client_id", c.Kafka.ClientID, "want 1 to 200 letters, digits, dots, underscores or hyphens")
 	}
 	if v := c.Kafka.Version; v != "" && !knownVersion(v) {
-		p.add("kafka.version", v, "want a version of Kafka from 2.8 on, such as 3.9, or nothing")
+		p.add("kafka.version", v, "want Kafka version 2.8 or later, such as 3.9, or an empty value")
 	}
 }
 
@@ -98,7 +98,7 @@ func (c *Config) checkGroup(p *problems) {
 		p.add("group.id", g.ID, "want 1 to 255 printable characters")
 	}
 	if g.InstanceID != "" && !delay.ValidTopic(g.InstanceID) { // Kafka has one rule for both
-		p.add("group.instance_id", g.InstanceID, "want up to 249 letters, digits, dots, underscores or hyphens, or nothing")
+		p.add("group.instance_id", g.InstanceID, "want up to 249 letters, digits, dots, underscores or hyphens, or an empty value")
 	}
 	if g.RebalanceDrain >= g.RebalanceTimeout {
 		p.add("group.rebalance_drain", formatDuration(g.RebalanceDrain),
@@ -170,13 +170,13 @@ func (c *Config) checkDeadLetterTopic(p *problems, topic, path string) {
 		return
 	}
 	if !delay.ValidTopic(topic) || strings.HasPrefix(topic, internalPrefix) {
-		p.add(path, topic, "want a legal topic name that does not begin with __, or nothing")
+		p.add(path, topic, "want a legal topic name that does not begin with __, or an empty value")
 		return
 	}
 	for i := range c.Sources {
 		for j, pattern := range c.Sources[i].Topics {
 			if !strings.HasSuffix(topic, deadLetterSuffix) && delay.MatchGlob(pattern, topic) {
-				p.add(path, topic, fmt.Sprintf("want a topic that is no source, sources[%d].topics[%d] (%s) matches it", i, j, pattern))
+				p.add(path, topic, fmt.Sprintf("want a topic that is not a source, but sources[%d].topics[%d] (%s) matches it", i, j, pattern))
 				return
 			}
 		}
@@ -190,7 +190,7 @@ func checkRetry(p *problems, s *Source, path string) {
 	}
 	if len(r.Steps) > 0 {
 		if s.Delay > 0 {
-			p.add(path+".steps", format(reflect.ValueOf(r.Steps)), "want none, since the source's delay already says when a record comes back")
+			p.add(path+".steps", format(reflect.ValueOf(r.Steps)), "the source's delay already sets the retry interval: remove steps or delay")
 		}
 		return // the rest of the intervals is not used
 	}

@@ -17,7 +17,7 @@ type Position struct {
 }
 
 // ErrPosition says that a text names no record.
-var ErrPosition = errors.New("want a record's place, such as orders-dlq/0/42: topic, partition and offset")
+var ErrPosition = errors.New("want topic/partition/offset, such as orders-dlq/0/42")
 
 // maxPosition is how long one is at most.
 const maxPosition = maxTopicName + len("/2147483647/9223372036854775807")

@@ -20,7 +20,7 @@ type Replay struct {
 }
 
 // ErrNoRecord says that a dead letter only stands for a record that is elsewhere.
-var ErrNoRecord = errors.New("the dead letter is not the record itself")
+var ErrNoRecord = errors.New("the dead letter does not contain the original record")
 
 // replayHeaders is the most that a replay adds to a record's headers.
 const replayHeaders = 7
@@ -125,7 +125,7 @@ func (h *history) standsForAnother(rec *Record) error {
 		return nil
 	}
 	if t := h.of(pointsTo); t != nil {
-		return fmt.Errorf("%w: that was too large for the dead-letter topic and is at %s", ErrNoRecord, show(t.value))
+		return fmt.Errorf("%w: the record was too large for the dead-letter topic and is at %s", ErrNoRecord, show(t.value))
 	}
 	if ref := h.withoutPayload(rec); ref != nil {
 		return fmt.Errorf("%w: %s", ErrNoRecord, ref.Detail)
