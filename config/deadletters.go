@@ -12,74 +12,70 @@ import (
 	"delay-scheduler/delay"
 )
 
-// DeadLetters is the desk for records that died.
+// DeadLetters configures the DLQ service.
 type DeadLetters struct {
-	// Enabled makes "run" read dead letters and serve /v1/dead-letters beside its work.
-	// "dlq run" does so in a process of its own, whatever this says.
+	// Enabled starts the DLQ service and its /v1/dead-letters API inside "scheduler run".
+	// "scheduler dlq run" starts the service alone and ignores this key.
 	// Default: false.
 	Enabled bool `mapstructure:"enabled"`
-	// Topics are names, or patterns in which * stands for any number of characters and ?
-	// for one. A topic may have been written by any framework (docs/dialects.md); sources
-	// and internal topics are never among them.
+	// Topics lists dead-letter topic names or patterns (* and ?), including those of other
+	// frameworks (docs/dialects.md). Sources and internal topics never match.
 	// Default: ["*-dlq"].
 	Topics []string `mapstructure:"topics"`
-	// Store is the URL of the PostgreSQL database that incidents are kept in, such as
-	// postgres://user:password@db/incidents, which any number of processes may share. Rather
-	// use store_file: the URL has a password. Empty means a SQLite file in data_dir, for the
-	// processes of one machine.
+	// Store is the URL of a PostgreSQL database for incidents, such as
+	// postgres://user:password@db/incidents. Any number of processes can share it. Prefer
+	// store_file, because the URL contains a password. Empty means a SQLite file in data_dir,
+	// which only processes on one machine can share.
 	// Default: empty.
 	Store Secret `mapstructure:"store"`
-	// StoreFile is a file with that URL.
+	// StoreFile is a file containing the store URL.
 	// Default: empty.
 	StoreFile string `mapstructure:"store_file"`
-	// DataDir is the directory of dead-letters.db, made if it is not there. It has to be on a
-	// disk of this machine: locks do not hold on a network's. An incident takes half a
-	// kilobyte.
+	// DataDir is the directory for dead-letters.db, and is created if missing. Use a local disk:
+	// locks are unreliable on network file systems. An incident uses about 0.5 KB.
 	// Default: data.
 	DataDir string `mapstructure:"data_dir"`
-	// Retention is how long an incident is kept after its record arrived. Less keeps the store
-	// small; it should not be below the retention of the dead-letter topics, whose records
-	// can be replayed only while there is an incident. The accounts of replays are kept.
+	// Retention is how long an incident is kept after its record arrived. Keep it at least as
+	// long as the retention of the dead-letter topics, because a replay from the store selects
+	// incidents. Replay history does not expire.
 	// Default: 30d.
 	Retention time.Duration `mapstructure:"retention" range:"1m..36500d"`
-	// ReplayLimit is how often a record may be replayed, by its header replay-count, before
-	// that has to be forced. Less stops sooner what dies again and again.
+	// ReplayLimit is how many times a record may be replayed, according to its replay-count
+	// header. Further replays must be forced.
 	// Default: 3.
 	ReplayLimit int `mapstructure:"replay_limit" range:"1..1000"`
-	// Mask are names of headers and of fields of JSON payloads, or patterns, whose values
-	// nobody is shown, such as [authorization, "*card*"]. What is replayed has them.
+	// Mask lists names or patterns of headers and JSON fields whose values are hidden in output,
+	// such as [authorization, "*card*"]. Replayed records keep the real values.
 	// Default: none.
 	Mask []string `mapstructure:"mask"`
-	// Alerts tell somebody of new groups of dead letters, not of each record.
+	// Alerts configures notifications. They are sent per error group, not per record.
 	Alerts Alerts `mapstructure:"alerts"`
 }
 
-// Alerts tell somebody of groups of dead letters. Each is also a line in the log.
+// Alerts configures notifications about error groups. Each alert is also logged.
 type Alerts struct {
-	// Webhook is the URL that alerts are posted to. Rather use webhook_file where the URL
-	// itself is the secret, as with chats. Empty means none.
+	// Webhook is the URL that alerts are posted to. Prefer webhook_file if the URL is a secret,
+	// as with chat services. Empty disables the webhook.
 	// Default: empty.
 	Webhook Secret `mapstructure:"webhook"`
-	// WebhookFile is a file with that URL.
+	// WebhookFile is a file containing the webhook URL.
 	// Default: empty.
 	WebhookFile string `mapstructure:"webhook_file"`
-	// Secret signs what is posted (HMAC-SHA256), so that the receiver can tell that it is
-	// from us. Rather use secret_file. Empty means unsigned.
+	// Secret is the HMAC-SHA256 key that signs webhook requests, so that the receiver can verify
+	// the sender. Prefer secret_file. Empty means unsigned.
 	// Default: empty.
 	Secret Secret `mapstructure:"secret"`
-	// SecretFile is a file with that secret.
+	// SecretFile is a file containing the signing key.
 	// Default: empty.
 	SecretFile string `mapstructure:"secret_file"`
-	// TemplateFile is a Go template (text/template) of what is posted, for a receiver that
-	// wants other JSON than ours.
+	// TemplateFile is a Go text/template file that replaces the default JSON request body.
 	// Default: empty.
 	TemplateFile string `mapstructure:"template_file"`
-	// Rate is how many incidents of one group within a minute alert again, although the
-	// group is known. 0 means that only new and reopened groups alert.
+	// Rate is the number of incidents per minute at which a known error group alerts again. With
+	// 0, only new and reopened groups alert.
 	// Default: 0.
 	Rate int `mapstructure:"rate" range:"0..1000000000"`
-	// Repeat is for how long there is no more than one such alert of a group. Less reminds
-	// sooner.
+	// Repeat is the minimum time between rate alerts for one error group.
 	// Default: 4h.
 	Repeat time.Duration `mapstructure:"repeat" range:"1m..365d"`
 }

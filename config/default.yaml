@@ -1,132 +1,122 @@
-# Every key with its meaning and its default. What a file does not name has the default,
-# so keep only what you change: kafka.brokers alone makes a useful file.
-# Durations: ms, s, m, h, d. Sizes: bytes, KiB, MiB, GiB. All keys but sources can also be set
-# by environment: SCHEDULER_KAFKA_BROKERS=a:9092,b:9092.
+# Every key, with its description and default value. Omitted keys use the default,
+# so keep only the keys that you change. kafka.brokers alone is enough.
+# Durations: ms, s, m, h, d. Sizes: bytes, KiB, MiB, GiB. All keys except sources can also be set
+# in the environment: SCHEDULER_KAFKA_BROKERS=a:9092,b:9092.
 
-# kafka is how the cluster is reached.
+# kafka configures the connection to the cluster.
 kafka:
-  # brokers are the addresses to start from, as host:port. One that answers is
-  # enough to learn of all others; two or three let a start succeed while one is down.
+  # brokers lists the bootstrap brokers as host:port. One is enough. List two or three so that
+  # the process can start while one is down.
   brokers: [localhost:9092]
-  # client_id is the name that brokers see in their logs and quotas. Each role of the
-  # process (group, fetch, produce) appends its own suffix.
+  # client_id identifies the process in broker logs and quotas. Each connection role (group,
+  # fetch, produce) appends a suffix.
   client_id: delay-scheduler
-  # version is the protocol version to speak, such as 3.9, at least 2.8. Empty means
-  # 3.9. Each request is lowered to what the broker offers, so there is hardly ever
-  # a reason to set it.
+  # version is the Kafka protocol version, 2.8 or later. Empty means 3.9. It rarely needs
+  # setting, because each request is downgraded to what the broker supports.
   version: ""
-  # metadata_refresh is how often the cluster is asked for topics and partitions, and
-  # so within what time new ones are seen. Less sees them sooner; more asks less.
-  # A find makes the group rejoin, at most once for each refresh.
+  # metadata_refresh is the interval between checks for new topics and partitions. Finding one
+  # triggers a rebalance, at most once per refresh.
   # Range: 1s to 1h.
   metadata_refresh: 30s
-  # max_decompressed_batch is the most that one compressed record batch may decompress to.
-  # Reading of a partition stops at a larger batch, and the process is degraded with the
-  # reason batch_too_large. Nothing is skipped: raise the limit and restart before the
-  # topic's retention deletes the batch. Each partition that reads such a batch can take
-  # twice its size in addition to memory.budget.
+  # max_decompressed_batch limits the decompressed size of one record batch. A larger batch
+  # stops its partition, with the degraded reason batch_too_large. Nothing is skipped: raise
+  # the limit and restart before retention deletes the batch. Each partition that reads a
+  # large batch can use twice the batch's size on top of memory.budget.
   # Range: 1MiB to 1TiB.
   max_decompressed_batch: 256MiB
   # tls encrypts the connections to brokers.
   tls:
-    # enabled turns TLS on, version 1.2 at least.
+    # enabled turns on TLS, version 1.2 or later.
     enabled: false
-    # ca_file has the certificates of the authorities, as PEM, of which one must have
-    # signed the brokers'. Empty means those that the system trusts. All files here are
-    # read again for every connection, so renewed ones need no restart.
+    # ca_file is a PEM file of CA certificates for verifying the brokers. Empty means the
+    # system's CAs. All TLS files are reread for every connection, so renewal needs no restart.
     ca_file: ""
-    # cert_file is our own certificate, as PEM, with those that lead to its authority:
-    # for brokers that demand one (mutual TLS). It needs key_file.
+    # cert_file is the PEM client certificate chain for mutual TLS. It requires key_file.
     cert_file: ""
-    # key_file is the private key of cert_file, as PEM without a passphrase.
+    # key_file is the unencrypted PEM private key for cert_file.
     key_file: ""
-    # server_name is the name that the brokers' certificates must be good for. Empty
-    # means the host that each broker is reached by, which is right unless brokers are
-    # reached by another name than their certificates have.
+    # server_name is the host name expected in broker certificates. Empty means the host used to
+    # connect to each broker. Set it only if the two differ.
     server_name: ""
-  # sasl is how the process logs in to brokers.
+  # sasl configures authentication to the brokers.
   sasl:
-    # mechanism is the way of logging in. plain sends the password as it is, so it needs
-    # tls; none does not log in, as with a certificate of our own.
+    # mechanism selects the SASL mechanism. Use plain only with TLS, because it sends the
+    # password in clear text. Use none to disable SASL, for example with mutual TLS.
     # One of: none, plain, scram-sha-256, scram-sha-512.
     mechanism: none
-    # username is whom the access lists of the cluster are about.
+    # username is the SASL user, the principal in the cluster's ACLs.
     username: ""
-    # password is the user's. Rather use password_file: an environment or a file with
-    # other settings is seen by more people.
+    # password is the SASL password. Prefer password_file, because more people can usually read
+    # the environment and the configuration file.
     password: ""
-    # password_file is a file with the password. It is read again for every connection, so
-    # a new password needs no restart.
+    # password_file is a file containing the password. It is reread for every connection, so
+    # rotation needs no restart.
     password_file: ""
 
-# group is the membership in the consumer group that decides which process
-# serves which partitions. All processes of one fleet have the same settings here.
+# group configures the consumer group that assigns partitions to processes. Use the same
+# settings on every member, except for instance_id.
 group:
-  # id is the consumer group. Its commits hold what is done, so another id starts
-  # from the beginning of every source, as a new installation does.
+  # id names the consumer group. Its commits record which records were delivered, so a new id
+  # reads every source from the beginning.
   id: delay-scheduler
-  # instance_id makes the membership static: a process that comes back under the same
-  # id within session_timeout takes its partitions back within seconds and without a
-  # rebalance, also after a kill. The price is that the partitions of one stopped for
-  # good are unread for session_timeout. Every process needs an id of its own, such as
-  # the name of its pod. Empty means a dynamic member.
+  # instance_id enables static membership. A process that restarts with the same id within
+  # session_timeout, even after a kill, gets its partitions back in seconds without a
+  # rebalance. If it does not return, its partitions stay unread for session_timeout. Give
+  # each process a unique id, such as its pod name. Empty means dynamic membership.
   instance_id: ""
-  # session_timeout is how long the group waits for a member that is silent. Less
-  # moves the partitions of a crashed process sooner; more outlasts longer pauses of
-  # the network or the machine. With instance_id it has to outlast a restart. Brokers
-  # take 6s to 30m unless they are set otherwise.
+  # session_timeout is how long the group waits for a member's heartbeat. A lower value
+  # reassigns partitions sooner after a crash. A higher value tolerates longer network or
+  # machine pauses. With instance_id, it must be longer than a restart. By default brokers
+  # accept 6s to 30m.
   # Range: 1s to 30m.
   session_timeout: 10s
-  # rebalance_timeout is how long the group waits for its members to join anew when
-  # one comes or goes. Less goes on sooner without a member that hangs; more spares
-  # one that is slow.
+  # rebalance_timeout is how long a rebalance waits for members to rejoin. A lower value
+  # removes a hung member sooner, but may also remove a slow one.
   # Range: 1s to 1h.
   rebalance_timeout: 1m
-  # rebalance_drain is how long a rebalance waits for sends that are not answered yet.
-  # What is unanswered after it is in doubt: the partition's next owner may send it
-  # again. Less lets a group with a slow target go on sooner; more leaves less in
-  # doubt. It must be below rebalance_timeout.
+  # rebalance_drain is how long a rebalance waits for in-flight records. The next owner may
+  # resend any that are still unacknowledged. A lower value shortens rebalances when a target
+  # is slow, but risks more duplicates. It must be below rebalance_timeout.
   # Range: 0s to 1h.
   rebalance_drain: 5s
 
-# sources are the topics that are read, and what their records may ask for. The
-# first source with a matching pattern counts; a topic that no pattern matches is
-# not read, and one that only a pattern matches not before a record of it shows that it
-# is meant for us: another framework's own retry topics are not. A dead-letter topic (*-dlq, or the dead_letter_topic of a source) and
-# an internal one (__*) is never a source. A list in the file replaces the default
-# sources as a whole. Sources can be set in the file only.
+# sources lists the delay and retry topics to read. The first matching source applies. A
+# topic matched only by a pattern is skipped until one of its records shows that it is meant
+# for the scheduler (docs/protocol.md). Dead-letter topics (*-dlq or any dead_letter_topic)
+# and internal topics (__*) are never sources. The list can be set only in the file, where
+# it replaces both default sources, *-delay and *-retry.
 sources:
-    # topics are names, or patterns in which * stands for any number of characters and
-    # ? for one.
+    # topics lists topic names or patterns. In a pattern, * matches any number of characters and
+    # ? matches one.
   - topics: ["*-delay"]
-    # delay is the delay of records that name neither a delay nor a due time, as those
-    # on a ladder topic (payments.retry.30s) do not. Empty means that such a record is
-    # malformed, or on a retry source that the policy decides.
+    # delay applies to records without a delay or due-time header, as on a fixed-delay topic
+    # such as payments.retry.30s. If it is empty, a retry source uses its policy, and any other
+    # source dead-letters such records as malformed.
     # Range: 1ms to 36500d.
     delay: ""
-    # base is what a delay counts from: timestamp is the record's, origin-time the
-    # header of that name.
+    # base selects the time that delays count from: the record's timestamp or its origin-time
+    # header.
     # One of: timestamp, origin-time.
     base: timestamp
-    # targets replace the global rules for this source unless both lists are empty.
-    # They apply to derived targets, such as the topic that a retry goes back to, too.
+    # targets replaces both global lists for this source, unless both lists here are empty. The
+    # rules also apply to derived targets, such as a redelivery topic.
     targets:
-      # allow are names and patterns. Empty allows what deny does not refuse.
+      # allow lists permitted topic names or patterns. Empty permits all that are not denied.
       allow: []
-      # deny are names and patterns that are refused even if allow has them. Internal
-      # topics (__*) are always refused.
+      # deny lists forbidden topic names or patterns, and overrides allow. Internal topics (__*)
+      # are always forbidden.
       deny: []
-    # max_delay is how far ahead of its base time a record may be due. One that asks for
-    # more goes to the dead-letter topic at once. More needs more memory, and a topic
-    # whose retention is longer than it.
+    # max_delay is the longest time allowed between a record's base time and its due time. A
+    # record that exceeds it is dead-lettered immediately. The topic's retention must be longer.
+    # Long delays keep more records pending and so need more memory.
     # Range: 1s to 36500d.
     max_delay: 90d
-    # dead_letter_topic is where refused records go. Empty means the source topic with its
-    # suffix replaced by -dlq. The topic has to exist.
+    # dead_letter_topic receives this source's dead letters and must exist. Empty means the source
+    # topic's name with its suffix replaced by -dlq.
     dead_letter_topic: ""
-    # dialect is another framework's headers that dead letters get beside ours, and retries
-    # where it counts them, so that what reads them already goes on working. What these and
-    # others say is understood without it (docs/dialects.md).
+    # dialect adds another framework's headers to dead letters, so that existing tools can read
+    # them. With dotted or spring, retries also get that framework's attempt counter. All
+    # dialects are read regardless of this setting (docs/dialects.md).
     # One of: dotted, spring, spring-cloud-stream, connect, smallrye.
     dialect: ""
   - topics: ["*-retry"]
@@ -138,256 +128,240 @@ sources:
     max_delay: 90d
     dead_letter_topic: ""
     dialect: ""
-    # retry makes this a retry source by its presence, an empty one ({}) included: its
-    # policy decides when a record comes back that names no due time itself. A ladder
-    # topic has both delay, which then says when, and retry, which says how often.
+    # retry makes this a retry source, even when it is empty ({}). Its policy schedules records
+    # that have no due time. If the source also has a delay, that sets the interval and the
+    # policy only limits the attempts.
     retry:
-      # accept_bare takes records that carry none of our headers, nor those of a framework that
-      # is understood, as a consumer that just republishes what failed writes them. They then have no budget but max_attempts by
-      # retry-attempt, which is lost when the consumer drops all headers.
+      # accept_bare accepts records without any known scheduling or failure header, from consumers
+      # that republish a failed record unchanged. Only the retry-attempt header counts their
+      # attempts, so a consumer that drops headers can retry forever.
       accept_bare: false
-      # steps are the intervals before the first, second and later retries, such as
-      # [30s, 5m, 1h]. The last one repeats. Not empty, it is used instead of initial,
-      # multiplier and max_interval.
+      # steps lists the intervals before successive retries, such as [30s, 5m, 1h]. The last one
+      # repeats. If set, it replaces initial, multiplier and max_interval.
       # Range: 0s to 36500d.
       steps: []
       # initial is the interval before the first retry.
       # Range: 1ms to 36500d.
       initial: 1s
-      # multiplier is by how much each interval is longer than the one before. 1 keeps
-      # them equal; more backs off faster.
+      # multiplier is the factor by which each interval grows. 1 keeps the interval constant.
       # Range: 1 to 1000.
       multiplier: 2
-      # max_interval caps the interval before jitter is added. 0s means no cap but max_delay.
+      # max_interval caps the interval before jitter is added. With 0s, only max_delay applies.
       # Range: 0s to 36500d.
       max_interval: 5m
-      # jitter is the most that is added to an interval, as a part of it; nothing is ever
-      # taken off. It spreads records that failed together: 0 sends them all back at once,
-      # 1 spreads them over twice the interval. A record's jitter comes from its identity,
-      # so a restart does not change it.
+      # jitter is the largest fraction of an interval that is added to it, to spread out records
+      # that failed together. 0 adds nothing; 1 waits between one and two intervals. The amount is
+      # derived from the record's identity, so a restart does not change it.
       # Range: 0 to 1.
       jitter: 1
-      # max_attempts is the number of retries; the next failure goes to the dead-letter
-      # topic. With steps and no value here it is their number.
+      # max_attempts is the number of retries. The next failure is dead-lettered. If steps is set,
+      # the default is the number of steps.
       # Range: 0 to 2147483647.
       max_attempts: 5
-      # max_age ends retries when the first failure is longer ago. 0s means no limit.
+      # max_age dead-letters a record that fails again more than this long after its first failure.
+      # 0s means no limit.
       # Range: 0s to 36500d.
       max_age: 0s
-      # outage keeps retries back while a target is out, as when the provider behind it is
-      # down: a few are tried now and then, and their attempts do not count. It is off unless
-      # share is set.
+      # outage configures a circuit breaker for each target, for provider outages. While it is
+      # open, retries wait, except for a few trials that do not count as attempts. It is off
+      # unless share is set (docs/retries.md).
       outage:
-        # share is the part of the retries to one target that has to fail again for the target
-        # to be out, such as 0.5. Less is careful sooner; it has to be well above what fails
-        # again on a usual day. 0 turns the guard off.
+        # share is the fraction of a target's retries that must fail again to open the circuit
+        # breaker, such as 0.5. Keep it well above the normal fraction. 0 disables the breaker.
         # Range: 0 to 1.
         share: 0
-        # samples is how many retries have to fail again before anything is concluded. Less
-        # notices an outage sooner, and at all where fewer records are under way than use up
-        # their attempts with so many failures; more is mistaken less often.
+        # samples is the minimum number of failed retries before the breaker opens. A higher value
+        # causes fewer false alarms, but detects an outage later. With little traffic, records may
+        # use up their attempts before a high value is reached.
         # Range: 1 to 1000000.
         samples: 10
-        # window is how long a retry may take to come back when it fails, so it has to be above
-        # all that the consumer waits for its provider. What has not come back by then has
-        # succeeded. While a target is out, five retries are tried at a time, and the time
-        # between grows from one window to five. Less notices both ends of an outage sooner.
+        # window is how long the breaker waits for a retry to fail before counting it as a success.
+        # Set it above the consumer's total timeout for its provider. An open breaker sends five
+        # trials at a time, at intervals that grow from one window to five. A lower value detects
+        # the start and end of an outage sooner.
         # Range: 1s to 1h.
         window: 1m
-        # catch_up is the longest time over which what has waited leaves once the target is well
-        # again, or the scheduler after a stop: evenly over half the time for which it has
-        # waited, but no longer than this. Less has it done sooner; more spares the provider.
-        # 0s sends all of it at once.
+        # catch_up limits the time taken to send a retry backlog after an outage or scheduler
+        # downtime. The backlog is spread evenly over half the time it waited, up to this limit. A
+        # higher value puts less load on the provider. 0s sends the backlog at once.
         # Range: 0s to 1d.
         catch_up: 30m
 
-# targets are the topics that records may be sent to, for all sources without
-# rules of their own.
+# targets restricts the topics that records may be sent to. A source can override allow and
+# deny.
 targets:
-  # allow are names and patterns. A producer chooses its target by a header, so list
-  # here what producers may write to through us.
+  # allow lists permitted topic names or patterns. Anyone who can write to a source can reach
+  # these topics through the scheduler.
   allow: ["*"]
-  # deny are names and patterns that are refused even if allow has them. Internal
-  # topics (__*) are always refused.
+  # deny lists forbidden topic names or patterns, and overrides allow. Internal topics (__*)
+  # are always forbidden.
   deny: []
-  # allow_sources permits targets that are themselves sources. Then max_hops bounds
-  # how often a record may go from source to source.
+  # allow_sources permits targets that are themselves sources, up to max_hops.
   allow_sources: false
-  # max_hops is how often a record may be sent on to a source before it goes to the
-  # dead-letter topic.
+  # max_hops is how many times a record may be forwarded to a source. The next hop is
+  # dead-lettered with the reason LOOP.
   # Range: 1 to 1000.
   max_hops: 10
 
-# memory bounds what pending records take.
+# memory limits the memory used by pending records.
 memory:
-  # budget is what the payloads and the index of all partitions may take together. The
-  # payloads of what is due next are held as long as it lasts; of all other pending
-  # records only due time and offset, in 4 to 8 bytes, and their payloads are read back
-  # from Kafka before they are due. Half of it is divided among the partitions, so that
-  # one with a burst cannot take the others' part. More means fewer passes over the
-  # log. A partition stops reading only when the index alone takes three quarters. The
-  # process takes 1.2 x budget + max_in_flight + 80 MiB in all. At least 8MiB.
+  # budget limits the payloads and indexes of all partitions together. It must be at least
+  # 8MiB. Payloads that are due soonest stay in memory. Other records keep a 4 to 8 byte index
+  # entry and are refetched before they are due, so a larger budget means fewer refetches.
+  # Half of the budget is reserved in per-partition shares, which a burst elsewhere cannot
+  # use. Reading pauses only when the index alone uses three quarters. The process needs more
+  # than the budget: size it with docs/memory.md.
   # Range: 1 to 1TiB.
   budget: 256MiB
-  # max_in_flight is how much may be sent and not yet acknowledged. A target gets a
-  # quarter of it at most, or half while nothing else is sent. Less keeps a stop short;
-  # more keeps fast targets busier. It must not be above budget.
+  # max_in_flight limits the bytes sent but not yet acknowledged. One target may use a quarter,
+  # or half if no other is active. A lower value shortens shutdown; a higher value raises
+  # throughput. It must not exceed budget.
   # Range: 256KiB to 1TiB.
   max_in_flight: 32MiB
 
-# forward is how records are sent when they are due.
+# forward configures how due records are produced.
 forward:
-  # timestamp is what a forwarded record has: now is the time of sending, source is
-  # the source record's. With source, a target's retention counts from when the delay
-  # was asked for.
+  # timestamp selects a forwarded record's timestamp: the time of sending (now) or that of the
+  # source record (source). With source, the delay counts against the target's retention.
   # One of: now, source.
   timestamp: now
-  # keep_scheduling_headers passes target-topic, delay-ms, next-retry-time and deliver-at
-  # on to the target. It cannot be used with a retry source, where a left-over header
-  # would count as a new request.
+  # keep_scheduling_headers keeps target-topic, delay-ms, next-retry-time and deliver-at on
+  # forwarded records. It cannot be combined with a retry source, which would read them as a
+  # new request.
   keep_scheduling_headers: false
-  # give_up_after is how long a target may be unknown or refuse us before its records go
-  # to the dead-letter topic. Less reports a mistaken name sooner; more leaves time to
-  # create the topic or grant the access.
+  # give_up_after is how long a target may be missing or deny access before its records are
+  # dead-lettered. A lower value exposes a mistyped name sooner. A higher value leaves time to
+  # create the topic or grant access.
   # Range: 0s to 365d.
   give_up_after: 10m
-  # max_lanes is how many targets can be sent to at one time. Records for others wait
-  # for a lane to become idle. Each lane takes some kilobytes.
+  # max_lanes limits the number of lanes, the send queues for target topics. Records for
+  # further targets wait until a lane is idle. Each lane uses a few kilobytes.
   # Range: 1 to 100000.
   max_lanes: 1000
-  # compression is that of the batches sent to targets.
+  # compression is the codec for batches sent to targets.
   # One of: none, lz4, snappy, gzip, zstd.
   compression: none
-  # linger is how long a batch waits to be filled. Less sends sooner; more makes
-  # larger batches, which costs brokers and this process less. All records are this
-  # much later at most.
+  # linger is how long a batch waits for more records, and so the most latency it adds. A
+  # higher value makes larger batches, which reduces load on the scheduler and the brokers.
   # Range: 0s to 1s.
   linger: 5ms
 
-# commit is how progress is stored in the consumer group.
+# commit configures how progress is stored in the consumer group.
 commit:
-  # interval is how often progress is stored. What was sent since the last commit may
-  # be sent again after a crash, so less means fewer duplicates and more commits. It
-  # must not be above a third of group.session_timeout, nor of group.rebalance_timeout:
-  # a process that commits more rarely would have to stop sending, not knowing
-  # whether its partitions are still its own.
+  # interval is the time between commits. A lower value means fewer duplicates after a crash
+  # (docs/guarantees.md). It must not exceed a third of group.session_timeout or of
+  # group.rebalance_timeout, because a process sends only while a recent commit proves that it
+  # owns the partition.
   # Range: 10ms to 10m.
   interval: 1s
-  # metadata_limit is the longest commit metadata that is sent, in characters. It says
-  # what above the committed offset is done; what does not fit may be sent again after
-  # a restart. It is lowered to the broker's own limit (offset.metadata.max.bytes)
-  # where that can be read.
+  # metadata_limit is the maximum length of commit metadata, in characters. The metadata lists
+  # delivered records above the committed offset. Records that do not fit may be resent after
+  # a restart. The limit is lowered to the broker's offset.metadata.max.bytes if the scheduler
+  # can read that setting.
   # Range: 256 to 32767.
   metadata_limit: 4096
 
-# clock is what happens when this machine's clock cannot be trusted.
+# clock configures the response to clock skew and clock jumps.
 clock:
-  # max_skew is how far the clock may be behind the brokers', or jump ahead, before the
-  # process reports itself degraded. Less notices smaller errors; more tolerates an
-  # unruly clock.
+  # max_skew is how far the local clock may lag the broker clock, or jump forward, before the
+  # process reports itself degraded.
   # Range: 1s to 1d.
   max_skew: 1m
-  # on_jump is what happens after the clock has jumped ahead by more than max_skew: hold
-  # lets records leave as if it had not, until the brokers confirm the new time, which
-  # usually takes seconds; send believes it at once.
+  # on_jump selects the response to a forward jump larger than max_skew. With hold, the
+  # scheduler ignores the jump until the brokers confirm the new time, usually within seconds.
+  # With send, it uses the new time immediately.
   # One of: hold, send.
   on_jump: hold
 
-# dead_letters are read, grouped and kept for whoever is on call: what died, why, and what
-# became of it.
+# dead_letters configures the DLQ service, which stores each dead letter as an incident and
+# groups incidents by error (docs/dlq-service.md).
 dead_letters:
-  # enabled makes "run" read dead letters and serve /v1/dead-letters beside its work.
-  # "dlq run" does so in a process of its own, whatever this says.
+  # enabled starts the DLQ service and its /v1/dead-letters API inside "scheduler run".
+  # "scheduler dlq run" starts the service alone and ignores this key.
   enabled: false
-  # topics are names, or patterns in which * stands for any number of characters and ?
-  # for one. A topic may have been written by any framework (docs/dialects.md); sources
-  # and internal topics are never among them.
+  # topics lists dead-letter topic names or patterns (* and ?), including those of other
+  # frameworks (docs/dialects.md). Sources and internal topics never match.
   topics: ["*-dlq"]
-  # store is the URL of the PostgreSQL database that incidents are kept in, such as
-  # postgres://user:password@db/incidents, which any number of processes may share. Rather
-  # use store_file: the URL has a password. Empty means a SQLite file in data_dir, for the
-  # processes of one machine.
+  # store is the URL of a PostgreSQL database for incidents, such as
+  # postgres://user:password@db/incidents. Any number of processes can share it. Prefer
+  # store_file, because the URL contains a password. Empty means a SQLite file in data_dir,
+  # which only processes on one machine can share.
   store: ""
-  # store_file is a file with that URL.
+  # store_file is a file containing the store URL.
   store_file: ""
-  # data_dir is the directory of dead-letters.db, made if it is not there. It has to be on a
-  # disk of this machine: locks do not hold on a network's. An incident takes half a
-  # kilobyte.
+  # data_dir is the directory for dead-letters.db, and is created if missing. Use a local disk:
+  # locks are unreliable on network file systems. An incident uses about 0.5 KB.
   data_dir: data
-  # retention is how long an incident is kept after its record arrived. Less keeps the store
-  # small; it should not be below the retention of the dead-letter topics, whose records
-  # can be replayed only while there is an incident. The accounts of replays are kept.
+  # retention is how long an incident is kept after its record arrived. Keep it at least as
+  # long as the retention of the dead-letter topics, because a replay from the store selects
+  # incidents. Replay history does not expire.
   # Range: 1m to 36500d.
   retention: 30d
-  # replay_limit is how often a record may be replayed, by its header replay-count, before
-  # that has to be forced. Less stops sooner what dies again and again.
+  # replay_limit is how many times a record may be replayed, according to its replay-count
+  # header. Further replays must be forced.
   # Range: 1 to 1000.
   replay_limit: 3
-  # mask are names of headers and of fields of JSON payloads, or patterns, whose values
-  # nobody is shown, such as [authorization, "*card*"]. What is replayed has them.
+  # mask lists names or patterns of headers and JSON fields whose values are hidden in output,
+  # such as [authorization, "*card*"]. Replayed records keep the real values.
   mask: []
-  # alerts tell somebody of new groups of dead letters, not of each record.
+  # alerts configures notifications. They are sent per error group, not per record.
   alerts:
-    # webhook is the URL that alerts are posted to. Rather use webhook_file where the URL
-    # itself is the secret, as with chats. Empty means none.
+    # webhook is the URL that alerts are posted to. Prefer webhook_file if the URL is a secret,
+    # as with chat services. Empty disables the webhook.
     webhook: ""
-    # webhook_file is a file with that URL.
+    # webhook_file is a file containing the webhook URL.
     webhook_file: ""
-    # secret signs what is posted (HMAC-SHA256), so that the receiver can tell that it is
-    # from us. Rather use secret_file. Empty means unsigned.
+    # secret is the HMAC-SHA256 key that signs webhook requests, so that the receiver can verify
+    # the sender. Prefer secret_file. Empty means unsigned.
     secret: ""
-    # secret_file is a file with that secret.
+    # secret_file is a file containing the signing key.
     secret_file: ""
-    # template_file is a Go template (text/template) of what is posted, for a receiver that
-    # wants other JSON than ours.
+    # template_file is a Go text/template file that replaces the default JSON request body.
     template_file: ""
-    # rate is how many incidents of one group within a minute alert again, although the
-    # group is known. 0 means that only new and reopened groups alert.
+    # rate is the number of incidents per minute at which a known error group alerts again. With
+    # 0, only new and reopened groups alert.
     # Range: 0 to 1000000000.
     rate: 0
-    # repeat is for how long there is no more than one such alert of a group. Less reminds
-    # sooner.
+    # repeat is the minimum time between rate alerts for one error group.
     # Range: 1m to 365d.
     repeat: 4h
 
-# http serves health, metrics and status.
+# http configures the server for health, metrics and status.
 http:
-  # listen is the address, as host:port. Port 0 takes a free one. Serve other machines
-  # with 0.0.0.0:8080, and then with a token.
+  # listen is the server's address, as host:port. Port 0 picks a free port. To serve other
+  # machines, use 0.0.0.0:8080 and set a token.
   listen: "127.0.0.1:8080"
-  # tls makes it HTTPS, if a certificate is given.
+  # tls enables HTTPS when a certificate is set.
   tls:
-    # cert_file is the certificate that is shown, as PEM, with those that lead to its
-    # authority. It and key_file are read again for every connection, so renewed ones
-    # need no restart.
+    # cert_file is the PEM server certificate chain. It and key_file are reread for every
+    # connection, so renewal needs no restart.
     cert_file: ""
-    # key_file is the private key of cert_file, as PEM without a passphrase.
+    # key_file is the unencrypted PEM private key for cert_file.
     key_file: ""
-  # token is what whoever asks for anything but /livez and /readyz has to send, as
-  # "Authorization: Bearer TOKEN". Without it /readyz says no more than whether the
-  # process is ready, why not, and how many parts are in trouble. Rather use
-  # token_file. Empty means that everybody may ask for everything.
+  # token is required as "Authorization: Bearer TOKEN" on all routes except /livez and
+  # /readyz. To callers without it, /readyz shows only readiness, its reason and the number of
+  # degraded parts. Prefer token_file. Empty disables authentication.
   token: ""
-  # token_file is a file with the token. It is read again for every request, so a new
-  # token needs no restart.
+  # token_file is a file containing the token. It is reread for every request, so rotation
+  # needs no restart.
   token_file: ""
-  # pprof serves Go's profiles under /debug/pprof. They show what is in memory, so
-  # leave it off where strangers can reach the address.
+  # pprof serves Go profiles under /debug/pprof. Profiles reveal what is in memory, so leave
+  # it off if untrusted clients can reach the address.
   pprof: false
 
-# log is what the process writes to standard error.
+# log configures logging to standard error.
 log:
-  # level is the least level that is written. Keys and payloads are never logged.
+  # level is the minimum log level. Keys and payloads are never logged.
   # One of: debug, info, warn, error.
   level: info
-  # format is json for machines, console for people.
+  # format selects structured (json) or human-readable (console) log lines.
   # One of: json, console.
   format: json
 
-# shutdown is how the process stops.
+# shutdown configures the graceful stop.
 shutdown:
-  # drain_timeout is how long a stop waits for sends that are not answered yet. What is
-  # unanswered after it is in doubt and may be sent again after the next start. It
-  # should be below what ends the process by force (30s in Kubernetes).
+  # drain_timeout is how long a stop waits for in-flight records. Any that are still
+  # unacknowledged may be resent after the next start. Keep it below the supervisor's grace
+  # period (30s by default in Kubernetes).
   # Range: 0s to 1h.
   drain_timeout: 20s

@@ -1,6 +1,7 @@
 package config
 
 import (
+	_ "embed"
 	"flag"
 	"fmt"
 	"go/ast"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -71,10 +73,10 @@ func (c comments) text(section reflect.Type, f field) (text, claimed string) {
 func (c comments) defaultYAML() string {
 	var w writer
 	told := map[string]bool{}
-	w.WriteString("# Every key with its meaning and its default. What a file does not name has the default,\n" +
-		"# so keep only what you change: kafka.brokers alone makes a useful file.\n" +
-		"# Durations: ms, s, m, h, d. Sizes: bytes, KiB, MiB, GiB. All keys but sources can also be set\n" +
-		"# by environment: SCHEDULER_KAFKA_BROKERS=a:9092,b:9092.\n\n")
+	w.WriteString("# Every key, with its description and default value. Omitted keys use the default,\n" +
+		"# so keep only the keys that you change. kafka.brokers alone is enough.\n" +
+		"# Durations: ms, s, m, h, d. Sizes: bytes, KiB, MiB, GiB. All keys except sources can also be set\n" +
+		"# in the environment: SCHEDULER_KAFKA_BROKERS=a:9092,b:9092.\n\n")
 	w.comment = func(section reflect.Type, f field) string {
 		key := section.Name() + "." + f.name
 		if told[key] {
@@ -110,35 +112,27 @@ func spaced(text string) string {
 
 func (c comments) docs() string {
 	var b strings.Builder
-	b.WriteString(docsHead)
+	b.WriteString(docsHead + "\n")
 	for _, f := range fieldsOf(configType) {
 		c.docSection(&b, configType, f, valueOf(Default()).Field(f.index), f.name)
 	}
 	return strings.TrimRight(b.String(), "\n") + "\n"
 }
 
-const docsHead = `# Configuration
+//go:embed testdata/intro.md
+var docsHead string
 
-<!-- Generated from the comments in config/config.go by: make generate -->
+var (
+	// literal matches key names and topic patterns, whose _ and * Markdown would interpret.
+	literal = regexp.MustCompile(`(?:[\w-]+\.)*[\w-]*[_*][\w*-]*`)
+	pageRef = regexp.MustCompile(`docs/([a-z-]+\.md)`)
+)
 
-A file, the environment and flags are put together. A flag wins over the environment, the environment over
-the file, the file over the default. Everything has a default, so the smallest useful file is
-
-` + "```yaml" + `
-kafka:
-  brokers: [localhost:9092]
-` + "```" + `
-
-- **Environment**: ` + "`SCHEDULER_`" + ` and the path in capitals with underscores, ` + "`SCHEDULER_KAFKA_BROKERS=a:9092,b:9092`" + `. Lists are
-  separated by commas. An empty variable counts as not set.
-- **Flags**: the common keys have one of their own (` + "`scheduler run --help`" + `), all others can be set with ` + "`--set path=value`" + `.
-- **Durations** are Go's (` + "`500ms`, `30s`, `1h30m`" + `), and ` + "`d`" + ` stands for 24 hours (` + "`90d`" + `).
-- **Sizes** are bytes, or have ` + "`KiB`, `MiB` or `GiB`" + `.
-- **Mistakes** stop the start. All of them are named at once, each with its path, its value and what would be right; an unknown
-  key is one of them. ` + "`scheduler config validate -c FILE`" + ` does only that, ` + "`scheduler config show -c FILE`" + ` prints what is in force,
-  ` + "`scheduler config default`" + ` a file with everything in it.
-
-`
+// markdown formats a key's description, which begins with the key's name.
+func markdown(text string) string {
+	name, rest, _ := strings.Cut(text, " ")
+	return "`" + name + "` " + pageRef.ReplaceAllString(literal.ReplaceAllString(rest, "`$0`"), "[$1]($1)")
+}
 
 func (c comments) docSection(b *strings.Builder, section reflect.Type, f field, v reflect.Value, path string) {
 	t, ok := structOf(f.typ)
@@ -157,7 +151,7 @@ func (c comments) docSection(b *strings.Builder, section reflect.Type, f field, 
 		v = reflect.ValueOf(r)
 	}
 	text, _ := c.text(section, f)
-	fmt.Fprintf(b, "## %s\n\n%s\n\n", path, text)
+	fmt.Fprintf(b, "## %s\n\n%s\n\n", path, markdown(text))
 	var inner strings.Builder
 	for _, g := range fieldsOf(t) {
 		_, nested := structOf(g.typ)
@@ -172,10 +166,10 @@ func (c comments) docSection(b *strings.Builder, section reflect.Type, f field, 
 
 func (c comments) docKey(b *strings.Builder, section reflect.Type, f field, v reflect.Value, path string) {
 	text, _ := c.text(section, f)
-	fmt.Fprintf(b, "### %s\n\n%s\n\n", path, text)
-	fmt.Fprintf(b, "Takes %s. Default `%s`", takes(f), written(v, f))
+	fmt.Fprintf(b, "### %s\n\n%s\n\n", path, markdown(text))
+	fmt.Fprintf(b, "Value: %s. Default: `%s`", takes(f), written(v, f))
 	if !strings.Contains(path, "[]") {
-		fmt.Fprintf(b, ", environment `%s`", envName(path))
+		fmt.Fprintf(b, ". Environment: `%s`", envName(path))
 	}
 	b.WriteString(".\n\n")
 }
@@ -193,7 +187,7 @@ func takes(f field) string {
 		t, list = t.Elem(), "a list of "
 	}
 	kind := map[reflect.Kind]string{
-		reflect.String: "text", reflect.Bool: "`true` or `false`", reflect.Int: "a whole number", reflect.Float64: "a number",
+		reflect.String: "a string", reflect.Bool: "`true` or `false`", reflect.Int: "an integer", reflect.Float64: "a number",
 	}[t.Kind()]
 	switch {
 	case t == durationType:
@@ -210,7 +204,7 @@ func takes(f field) string {
 		kind += ", or an empty value"
 	}
 	if list != "" {
-		kind = strings.Replace(strings.TrimPrefix(kind, "a "), "duration", "durations", 1)
+		kind = strings.NewReplacer("a duration", "durations", "a string", "strings").Replace(kind)
 	}
 	return list + kind
 }

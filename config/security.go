@@ -10,55 +10,51 @@ import (
 
 // KafkaTLS encrypts the connections to brokers.
 type KafkaTLS struct {
-	// Enabled turns TLS on, version 1.2 at least.
+	// Enabled turns on TLS, version 1.2 or later.
 	// Default: false.
 	Enabled bool `mapstructure:"enabled"`
-	// CAFile has the certificates of the authorities, as PEM, of which one must have
-	// signed the brokers'. Empty means those that the system trusts. All files here are
-	// read again for every connection, so renewed ones need no restart.
+	// CAFile is a PEM file of CA certificates for verifying the brokers. Empty means the
+	// system's CAs. All TLS files are reread for every connection, so renewal needs no restart.
 	// Default: empty.
 	CAFile string `mapstructure:"ca_file"`
-	// CertFile is our own certificate, as PEM, with those that lead to its authority:
-	// for brokers that demand one (mutual TLS). It needs key_file.
+	// CertFile is the PEM client certificate chain for mutual TLS. It requires key_file.
 	// Default: empty.
 	CertFile string `mapstructure:"cert_file"`
-	// KeyFile is the private key of cert_file, as PEM without a passphrase.
+	// KeyFile is the unencrypted PEM private key for cert_file.
 	// Default: empty.
 	KeyFile string `mapstructure:"key_file"`
-	// ServerName is the name that the brokers' certificates must be good for. Empty
-	// means the host that each broker is reached by, which is right unless brokers are
-	// reached by another name than their certificates have.
+	// ServerName is the host name expected in broker certificates. Empty means the host used to
+	// connect to each broker. Set it only if the two differ.
 	// Default: empty.
 	ServerName string `mapstructure:"server_name"`
 }
 
-// SASL is how the process logs in to brokers.
+// SASL configures authentication to the brokers.
 type SASL struct {
-	// Mechanism is the way of logging in. plain sends the password as it is, so it needs
-	// tls; none does not log in, as with a certificate of our own.
+	// Mechanism selects the SASL mechanism. Use plain only with TLS, because it sends the
+	// password in clear text. Use none to disable SASL, for example with mutual TLS.
 	// Default: none.
 	Mechanism string `mapstructure:"mechanism" oneof:"none plain scram-sha-256 scram-sha-512"`
-	// Username is whom the access lists of the cluster are about.
+	// Username is the SASL user, the principal in the cluster's ACLs.
 	// Default: empty.
 	Username string `mapstructure:"username"`
-	// Password is the user's. Rather use password_file: an environment or a file with
-	// other settings is seen by more people.
+	// Password is the SASL password. Prefer password_file, because more people can usually read
+	// the environment and the configuration file.
 	// Default: empty.
 	Password Secret `mapstructure:"password"`
-	// PasswordFile is a file with the password. It is read again for every connection, so
-	// a new password needs no restart.
+	// PasswordFile is a file containing the password. It is reread for every connection, so
+	// rotation needs no restart.
 	// Default: empty.
 	PasswordFile string `mapstructure:"password_file"`
 }
 
-// HTTPTLS makes HTTP HTTPS when both files are given.
+// HTTPTLS enables HTTPS when both files are set.
 type HTTPTLS struct {
-	// CertFile is the certificate that is shown, as PEM, with those that lead to its
-	// authority. It and key_file are read again for every connection, so renewed ones
-	// need no restart.
+	// CertFile is the PEM server certificate chain. It and key_file are reread for every
+	// connection, so renewal needs no restart.
 	// Default: empty.
 	CertFile string `mapstructure:"cert_file"`
-	// KeyFile is the private key of cert_file, as PEM without a passphrase.
+	// KeyFile is the unencrypted PEM private key for cert_file.
 	// Default: empty.
 	KeyFile string `mapstructure:"key_file"`
 }
