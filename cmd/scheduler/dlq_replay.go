@@ -57,7 +57,14 @@ reached dead_letters.replay_limit are excluded unless you pass --force.
 ` + selectionUsage + `
 
 --precheck sends only the records that your command approves, for example after a schema change.
-` + deadletter.PrecheckHelp + `
+The command is started once with sh. It receives one JSON line per record on standard input:
+  {"position":"orders-dlq/0/42","topic":"orders","key":"4711","value":"{\"total\":3}","headers":[{"name":"type","value":"order"}]}
+position locates the dead letter; topic is its destination. Data that is not UTF-8 is in key_base64
+or value_base64; null stays null. The command must write and flush one line per record, in order:
+  {"ok":true}
+  {"ok":false,"reason":"total must not be negative"}
+A rejected record stays open, with the reason as its note. If the command exits, writes anything
+else or does not respond for a minute, the replay stops and shows the command's standard error.
 
 --scan has no replay history and may send a record twice, so it requires --again. The replay limit
 then relies on the replay-count header alone.
