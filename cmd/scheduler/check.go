@@ -70,15 +70,15 @@ The exit code is 1 if a check fails.`,
 }
 
 func printFindings(w io.Writer, findings []preflight.Finding, all bool) error {
-	t := newWrapped(w, "RESULT", "CHECK", "SUBJECT", "FOUND")
+	var rows [][]string
 	for _, f := range folded(findings, all) {
-		text := []string{f.Found}
+		row := []string{string(f.Severity), f.ID, f.Subject, f.Found}
 		if f.Do != "" {
-			text = append(text, "-> "+f.Do)
+			row = append(row, "-> "+f.Do)
 		}
-		t.row(text, string(f.Severity), f.ID, f.Subject)
+		rows = append(rows, row)
 	}
-	if err := t.flush(); err != nil {
+	if err := WrappedTable(w, []string{"RESULT", "CHECK", "SUBJECT", "FOUND"}, rows); err != nil {
 		return err
 	}
 	n := preflight.Count(findings)

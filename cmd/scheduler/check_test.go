@@ -19,7 +19,7 @@ func TestCheckFailsWhereSomethingFailsAndSaysWhatToDo(t *testing.T) {
 	require.Empty(t, r.errOut)
 	lines := strings.Split(r.out, "\n")
 	require.Regexp(t, `^RESULT +CHECK +SUBJECT +FOUND$`, lines[0])
-	require.Regexp(t, `^fail +dead_letter_topic +orders-dlq +it does not exist`, lines[1])
+	require.Regexp(t, `^fail +dead_letter_topic +orders-dlq +the topic does not exist`, lines[1])
 	require.Contains(t, r.out, "-> create it (scheduler topics create)")
 	require.Regexp(t, `\n1 fail, \d+ warn, \d+ unknown, \d+ pass\n$`, r.out)
 	for _, line := range lines {
@@ -53,18 +53,4 @@ func TestCheckOfNoBrokerIsAFailure(t *testing.T) {
 	require.Equal(t, exitUsage, scheduler(t, "check", "-o", "yaml").code)
 	require.Equal(t, exitUsage, scheduler(t, "check", "extra").code)
 	require.Equal(t, exitUsage, scheduler(t, "check", "-c", "/no/such/file").code)
-}
-
-func TestTextIsBrokenBetweenWordsAndWordsStayWhole(t *testing.T) {
-	t.Parallel()
-	require.Equal(t, []string{"one two", "three"}, breakText("one two  three", 7))
-	require.Equal(t, []string{"a", "retention.ms=1", "b"}, breakText("a retention.ms=1 b", 5))
-	require.Equal(t, []string{""}, breakText("", 5))
-	var out strings.Builder
-	w := newWrapped(&out, "A", "TEXT")
-	w.width = func() int { return 1 } // the text gets its least room
-	w.row([]string{"first second third fourth fifth sixth seventh", "-> \x1b[2J"}, "ä")
-	require.NoError(t, w.flush())
-	require.NotContains(t, out.String(), "\x1b")
-	require.Equal(t, "A  TEXT\nä  first second third fourth fifth sixth\n   seventh\n   -> \\u001b[2J\n", out.String())
 }

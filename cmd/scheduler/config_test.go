@@ -74,5 +74,6 @@ func TestProbableMistakesAreWarnings(t *testing.T) {
 
 	r := requireOK(t, scheduler(t, "config", "validate", "-c", path))
 
-	require.Contains(t, r.errOut, "warning: sources[1].topics[0] (orders-delay) never decides")
+	require.Contains(t, r.errOut, "warning: sources[1].topics[0] (orders-delay) ")
+	require.Contains(t, r.errOut, "the first match wins")
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -112,10 +111,6 @@ func listed[T any](all []T) []T {
 	return all
 }
 
-// tableWidth is what tables of groups fit into, also on a wider terminal: what is pasted
-// into a chat at night is read on a phone.
-const tableWidth = 100
-
 // printGroups has a line of figures for each group, and under it what happened.
 func printGroups(w io.Writer, groups []deadletter.Group, now time.Time) error {
 	var rows, under [][]string
@@ -128,31 +123,6 @@ func printGroups(w io.Writer, groups []deadletter.Group, now time.Time) error {
 		under = append(under, groupRemarks(g, now))
 	}
 	return printRemarked(w, []string{"GROUP", "STATE", "OPEN", "LAST HOUR", "KEYS", "FIRST", "LAST", "TOPIC"}, rows, under)
-}
-
-// printRemarked is printTable with lines of text under each row.
-func printRemarked(w io.Writer, head []string, rows, under [][]string) error {
-	var table bytes.Buffer
-	if err := printTable(&table, head, rows); err != nil {
-		return err
-	}
-	const indent = 2
-	room := min(widthOf(w), tableWidth) - indent
-	var b strings.Builder
-	lines := strings.Split(strings.TrimSuffix(table.String(), "\n"), "\n")
-	for i, line := range lines {
-		b.WriteString(strings.TrimRight(line, " ") + "\n")
-		if i == 0 {
-			continue
-		}
-		for _, remark := range under[i-1] {
-			for _, text := range breakText(shown(remark), room) {
-				b.WriteString(strings.Repeat(" ", indent) + clipped(text, room) + "\n")
-			}
-		}
-	}
-	_, err := io.WriteString(w, b.String())
-	return err
 }
 
 // mostCause is how many characters of a message are shown in a group: two lines and a bit.

@@ -121,21 +121,10 @@ func printIncidents(w io.Writer, all []deadletter.Incident, now time.Time) error
 	const keyMost = 24
 	head := []string{"RECORD", "DIED", "STATE", "KEY", "TRIES", "ERROR"}
 	rows := rowsOf(all, func(i *deadletter.Incident) []string {
-		return []string{i.Position.String(), ago(now.Sub(i.Died)), string(i.State), clipped(shown(keyText(i.Key)), keyMost), attemptsCell(i.Attempts)}
+		summary := cause(string(i.Reason), i.Class, cmp.Or(i.Message, i.Detail))
+		return []string{i.Position.String(), ago(now.Sub(i.Died)), string(i.State), clipped(keyText(i.Key), keyMost), attemptsCell(i.Attempts), summary}
 	})
-	room := widthOf(w)
-	for column := range rows[0] {
-		most := len(head[column])
-		for _, r := range rows {
-			most = max(most, utf8.RuneCountInString(r[column]))
-		}
-		room -= most + 2
-	}
-	for i := range all {
-		message := cmp.Or(all[i].Message, all[i].Detail)
-		rows[i] = append(rows[i], clipped(shown(cause(string(all[i].Reason), all[i].Class, message)), max(room, leastText)))
-	}
-	return printTable(w, head, rows)
+	return TruncatedTable(w, head, rows)
 }
 
 func attemptsCell(n int32) string {

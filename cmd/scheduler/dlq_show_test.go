@@ -15,7 +15,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-func text(name, value string) deadletter.Shown {
+func textValue(name, value string) deadletter.Shown {
 	return deadletter.Shown{Name: name, Form: deadletter.FormText, Text: value, Size: len(value)}
 }
 
@@ -23,14 +23,14 @@ func TestAnExhibitHasAllThatIsInIt(t *testing.T) {
 	in := anIncident(42, 12*time.Minute)
 	in.FirstFailure, in.Detail = in.Died.Add(-time.Hour), "5 attempts failed"
 	e := deadletter.Exhibit{
-		Incident: in, Key: text("", "order-17"),
+		Incident: in, Key: textValue("", "order-17"),
 		Value: deadletter.Shown{Form: deadletter.FormJSON, Text: "{\n  \"card\": \"***\",\n  \"sum\": 12\n}", Size: 40, Masked: true},
 		Headers: []deadletter.Shown{
-			text("dlq-reason", "MAX_RETRY_EXCEEDED"),
+			textValue("dlq-reason", "MAX_RETRY_EXCEEDED"),
 			{Name: "secret", Form: deadletter.FormText, Size: 9, Masked: true},
 			{Name: "null", Form: deadletter.FormNull},
 			{Name: "hex", Form: deadletter.FormHex, Text: "00ff", Size: 2},
-			text("error-stack", "TimeoutException: no answer\n\tat Client.call"),
+			textValue("error-stack", "TimeoutException: no answer\n\tat Client.call"),
 		},
 	}
 
@@ -176,7 +176,7 @@ payments-dlq/0/300  60s ago  open   order-17  5      TimeoutException: no answer
 }
 
 func TestAnExportIsOneDocumentALine(t *testing.T) {
-	d := &fakeDesk{incidents: []deadletter.Incident{anIncident(2, time.Hour), anIncident(1, time.Hour)}, exhibit: deadletter.Exhibit{Value: text("", "hello")}}
+	d := &fakeDesk{incidents: []deadletter.Incident{anIncident(2, time.Hour), anIncident(1, time.Hour)}, exhibit: deadletter.Exhibit{Value: textValue("", "hello")}}
 	path := filepath.Join(t.TempDir(), "dead.jsonl")
 
 	r := requireOK(t, dlq(t, d, "export", "--file", path))

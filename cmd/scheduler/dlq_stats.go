@@ -92,10 +92,8 @@ func printStats(w io.Writer, s *deadletter.Stats, now time.Time) error {
 		fmt.Fprintln(w)
 	}
 	for _, a := range s.Advice {
-		for _, line := range breakText(shown(a), min(widthOf(w), tableWidth)) {
-			if _, err := fmt.Fprintln(w, line); err != nil {
-				return err
-			}
+		if _, err := fmt.Fprintln(w, Wrap(a, TextWidth(w))); err != nil {
+			return err
 		}
 	}
 	return nil

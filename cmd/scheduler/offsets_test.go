@@ -68,7 +68,7 @@ func TestOnlyAPartitionWithRecordsIsRemarkedOnUntilOneIsOurs(t *testing.T) {
 
 	r := requireOK(t, scheduler(t, "offsets", "show", "--brokers", brokers, "--group", "g"))
 
-	require.Contains(t, r.out, "orders-delay/1: nothing of it is sent yet")
+	require.Contains(t, r.out, "orders-delay/1: not scheduled yet")
 	require.NotContains(t, r.out, "orders-delay/0: ")
 }
 

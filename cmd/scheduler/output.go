@@ -5,7 +5,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"unicode"
 	"unicode/utf8"
 
@@ -75,19 +74,4 @@ func shownLines(s string) string {
 		lines[i] = shown(lines[i])
 	}
 	return strings.Join(lines, "\n")
-}
-
-// printTable aligns rows under a header line. Cells may hold any text.
-func printTable(w io.Writer, head []string, rows [][]string) error {
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	for _, r := range append([][]string{head}, rows...) {
-		cells := make([]string, len(r))
-		for i := range r {
-			cells[i] = shown(r[i])
-		}
-		if _, err := fmt.Fprintln(t, strings.Join(cells, "\t")); err != nil {
-			return err
-		}
-	}
-	return t.Flush()
 }

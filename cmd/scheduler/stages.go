@@ -89,7 +89,7 @@ func printStages(w io.Writer, all []app.Stage, now time.Time) error {
 			row[5] = relative(s.Oldest.Sub(now))
 		}
 		if s.LastError != "" {
-			row[6] = brief(s.LastError)
+			row[6] = clipped(s.LastError, 80) // -o json has the full text
 		}
 		rows = append(rows, row)
 		if s.Unknown != "" {
@@ -127,15 +127,4 @@ func stageWaiting(s *app.Stage) string {
 		cells = append(cells, fmt.Sprintf("%d more", more))
 	}
 	return strings.Join(cells, ", ")
-}
-
-// brief keeps what fits beside the other cells; -o json has all of it.
-func brief(text string) string { return clipped(text, 80) }
-
-// clipped is a text of at most so many characters.
-func clipped(text string, most int) string {
-	if runes := []rune(text); len(runes) > most {
-		return string(runes[:most-3]) + "..."
-	}
-	return text
 }

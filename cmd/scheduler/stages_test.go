@@ -30,7 +30,7 @@ func TestStagesAreShownWithoutAScheduler(t *testing.T) {
 	require.Equal(t, []string{"orders", "retry", "orders-retry", "1", "1"}, rows[2][:5])
 	require.Contains(t, r.out, "Timeout: ")
 	require.Equal(t, []string{"orders", "dlq", "orders-dlq", "0", "0", "-", "-"}, rows[3])
-	require.Contains(t, r.out, "\norders: no group that we know of has committed offsets of it\n")
+	require.Contains(t, r.out, "\norders: no known consumer group has committed offsets for the topic\n")
 	require.NotContains(t, r.out, "mails")
 
 	all := parse[[]app.Stage](t, requireOK(t, scheduler(t, "stages", "--brokers", brokers, "-o", "json")))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -15,6 +16,29 @@ func isTerminal(stream any) bool {
 	f, ok := stream.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
+
+const (
+	// defaultWidth applies to pipes, files and terminals of unknown width.
+	defaultWidth = 120
+	// tableWidth keeps prose readable when it is pasted into a chat.
+	tableWidth = 100
+)
+
+// widthOf returns COLUMNS if it is set, else the terminal's width.
+func widthOf(w io.Writer) int {
+	if n, err := strconv.Atoi(os.Getenv("COLUMNS")); err == nil && n > 0 {
+		return n
+	}
+	if f, ok := w.(*os.File); ok {
+		if n, _, err := term.GetSize(int(f.Fd())); err == nil && n > 0 {
+			return n
+		}
+	}
+	return defaultWidth
+}
+
+// TextWidth returns the width at which to wrap prose.
+func TextWidth(w io.Writer) int { return min(widthOf(w), tableWidth) }
 
 // Intervals of the progress line.
 const (

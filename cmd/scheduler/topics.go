@@ -222,7 +222,7 @@ func todo(plan preflight.TopicPlan, fix bool) string {
 }
 
 func printPlan(w io.Writer, plan preflight.TopicPlan) error {
-	t := newWrapped(w, "TOPIC", "FOR", "STATE", "PARTITIONS", "REPLICATION", "SETTINGS")
+	var rows [][]string
 	for _, p := range plan.Topics {
 		state := "exists"
 		switch {
@@ -238,9 +238,9 @@ func printPlan(w io.Writer, plan preflight.TopicPlan) error {
 		if len(sets) == 0 {
 			sets = []string{"unchanged"}
 		}
-		t.row([]string{strings.Join(sets, " ")}, p.Name, p.Role, state, strconv.Itoa(int(p.Partitions)), strconv.Itoa(int(p.Replication)))
+		rows = append(rows, []string{p.Name, p.Role, state, strconv.Itoa(int(p.Partitions)), strconv.Itoa(int(p.Replication)), strings.Join(sets, " ")})
 	}
-	if err := t.flush(); err != nil {
+	if err := WrappedTable(w, []string{"TOPIC", "FOR", "STATE", "PARTITIONS", "REPLICATION", "SETTINGS"}, rows); err != nil {
 		return err
 	}
 	if err := printDrift(w, plan); err != nil {
@@ -261,15 +261,15 @@ func printDrift(w io.Writer, plan preflight.TopicPlan) error {
 	if _, err := fmt.Fprintln(w); err != nil {
 		return err
 	}
-	t := newWrapped(w, "TOPIC", "SETTING", "IS", "SHOULD BE", "WHAT TO DO")
+	var rows [][]string
 	for _, p := range plan.Topics {
 		for _, d := range p.Drift {
 			do := d.Do
 			if d.Fixable {
 				do = "topics create --fix-drift changes it"
 			}
-			t.row([]string{do}, p.Name, d.Setting, d.Is, d.Want)
+			rows = append(rows, []string{p.Name, d.Setting, d.Is, d.Want, do})
 		}
 	}
-	return t.flush()
+	return WrappedTable(w, []string{"TOPIC", "SETTING", "IS", "SHOULD BE", "WHAT TO DO"}, rows)
 }
