@@ -6,16 +6,16 @@
 #   docker-compose -f deploy/compose.yaml exec scheduler scheduler dlq groups -c /etc/delay-scheduler/scheduler.yaml
 #   docker-compose -f deploy/compose.yaml down                # -v removes the data, too
 #
-# It needs docker-compose 1.29 or any newer Compose. Images: KAFKA_IMAGE has the conventions
-# of the official one (KAFKA_* variables, KRaft), SCHEDULER_IMAGE is what `make image` built.
-# On the host the broker is localhost:9092 (KAFKA_PORT) and HTTP 127.0.0.1:8080 (HTTP_PORT).
+# Needs docker-compose 1.29 or later. KAFKA_IMAGE must follow the official image's conventions
+# (KAFKA_* variables, KRaft). SCHEDULER_IMAGE is the result of `make image`. On the host, the broker
+# is at localhost:9092 (KAFKA_PORT) and HTTP at 127.0.0.1:8080 (HTTP_PORT).
 
 services:
   kafka:
     image: ${KAFKA_IMAGE:-apache/kafka:4.1.1}
     hostname: kafka
     environment:
-      # Once one variable is given, all have to be: the image's default file is ignored then.
+      # Setting any variable disables the image's default file, so all are set here.
       CLUSTER_ID: 4L6g3nShT-eMCtK--X86sw
       KAFKA_NODE_ID: 1
       KAFKA_PROCESS_ROLES: broker,controller
@@ -27,7 +27,7 @@ services:
       KAFKA_INTER_BROKER_LISTENER_NAME: INTERNAL
       KAFKA_LOG_DIRS: /var/lib/kafka/data
       KAFKA_AUTO_CREATE_TOPICS_ENABLE: "false"
-      # One broker: nothing can have more replicas.
+      # A single broker allows only one replica.
       KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: 1
       KAFKA_TRANSACTION_STATE_LOG_REPLICATION_FACTOR: 1
       KAFKA_TRANSACTION_STATE_LOG_MIN_ISR: 1
@@ -39,14 +39,14 @@ services:
     ports:
       - "127.0.0.1:${KAFKA_PORT:-9092}:9092"
     healthcheck:
-      # A port that answers; asking with Kafka's own tools would start a JVM each time.
+      # Checks only the port, because Kafka's tools would start a JVM each time.
       test: ["CMD", "bash", "-c", "exec 3<>/dev/tcp/127.0.0.1/19092"]
       interval: 2s
       timeout: 5s
       retries: 60
     restart: unless-stopped
 
-  # It makes the topics and ends.
+  # Creates the topics and exits.
   topics:
     image: ${KAFKA_IMAGE:-apache/kafka:4.1.1}
     depends_on:
@@ -73,20 +73,20 @@ services:
         condition: service_completed_successfully
     volumes:
       - ./scheduler.yaml:/etc/delay-scheduler/scheduler.yaml:ro
-      # What died, and what became of it: all else is in Kafka.
+      # The incident store. All other state is in Kafka.
       - incidents:/var/lib/delay-scheduler
     ports:
       - "127.0.0.1:${HTTP_PORT:-8080}:8080"
-    # Above shutdown.drain_timeout, or a stop is a kill.
+    # Must exceed shutdown.drain_timeout plus 10 s, or the process is killed while draining.
     stop_grace_period: 35s
-    # Above what the process takes, see scheduler.yaml.
+    # See memory in scheduler.yaml.
     mem_limit: 640m
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
     restart: unless-stopped
 
-  # One record with a delay, and the wait for it.
+  # Sends one delayed record and waits for it.
   sender:
     image: ${SCHEDULER_IMAGE:-delay-scheduler:latest}
     profiles: [sender]

@@ -1,5 +1,5 @@
-# The configuration, the same for the Deployment and the StatefulSet. What is
-# not here has its default: `scheduler config default` prints all keys.
+# Configuration for the Deployment and the StatefulSet. `scheduler config default` prints all keys
+# and defaults.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -14,12 +14,12 @@ data:
       # All processes that share the work have the same id.
       id: delay-scheduler
     targets:
-      # A producer chooses its target by a header, so name what may be written to.
+      # Producers choose the target in a header, so list the targets that they may use.
       allow: ["orders", "orders-*-redelivery"]
     memory:
-      # The container's memory limit has to be above 1.2 x budget + max_in_flight + 80 MiB.
+      # Raise the container's memory limit along with these (docs/memory.md).
       budget: 256MiB
       max_in_flight: 32MiB
     shutdown:
-      # terminationGracePeriodSeconds has to be above this and the 10 s for leaving the group.
+      # terminationGracePeriodSeconds must exceed this plus 10 s for leaving the group.
       drain_timeout: 20s

@@ -1,6 +1,5 @@
-# A fleet of its own: dynamic members. A pod that goes leaves the group, so its partitions
-# move within a second; one that crashes costs the group one group.session_timeout (10 s).
-# Replicas beyond the number of source partitions have nothing to do.
+# Standalone schedulers as dynamic group members (docs/operations.md#membership). Replicas beyond
+# the number of source partitions are idle.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -8,9 +7,9 @@ metadata:
   labels:
     app.kubernetes.io/name: delay-scheduler
 spec:
-  # With hpa.yaml, remove this line, or each apply sets the number back.
+  # Remove this line if you use hpa.yaml, or each apply resets the count.
   replicas: 2
-  # Each pod that comes or goes is a rebalance, so one at a time.
+  # Replace one pod at a time: each start or stop causes a rebalance.
   minReadySeconds: 10
   strategy:
     type: RollingUpdate
@@ -24,7 +23,7 @@ spec:
         app.kubernetes.io/name: delay-scheduler
     spec:
       automountServiceAccountToken: false
-      # Above shutdown.drain_timeout and 10 s to leave the group.
+      # Must exceed shutdown.drain_timeout plus 10 s.
       terminationGracePeriodSeconds: 45
       securityContext:
         runAsNonRoot: true
@@ -45,8 +44,8 @@ spec:
           args: [run, -c, /etc/delay-scheduler/scheduler.yaml]
           ports:
             - {name: http, containerPort: 8080}
-          # Alive is a process that answers. Brokers that are away are no reason to restart it:
-          # it would have to read everything pending again.
+          # Liveness ignores the brokers. A restart would not fix them, and forces a re-read of all
+          # pending records.
           startupProbe:
             httpGet: {path: /livez, port: http}
             periodSeconds: 1
@@ -56,18 +55,16 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # Ready is a member of the group. It paces a rolling update. What concerns a part only
-          # (degraded) leaves it ready.
+          # A pod is ready once it has joined the group, which paces rolling updates. A degraded pod
+          # stays ready.
           readinessProbe:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
             requests: {cpu: 100m, memory: 512Mi}
-            # The process keeps its heap below 1.2 x memory.budget + memory.max_in_flight + 80 MiB,
-            # 420 MiB here, which it works out itself. The limit is above that. Do not set
-            # GOMEMLIMIT: it overrides the sum, and one that is forgotten when the budget is raised
-            # makes the collector run all the time. No CPU limit: throttling makes records late.
+            # Sized for memory.budget as in docs/memory.md. Do not set GOMEMLIMIT: the process
+            # computes its own. No CPU limit, because throttling makes records late.
             limits: {memory: 512Mi}
           securityContext:
             allowPrivilegeEscalation: false

@@ -1,6 +1,5 @@
-# The same as desk.yaml without PostgreSQL: one process, and its SQLite file on a volume of its
-# own. The root stays read-only. Take desk.yaml as soon as replays are made on a schedule, or
-# from more than this one pod.
+# The DLQ service as one pod, with SQLite on a volume. Use desk.yaml instead for scheduled replays,
+# or to replay from outside this pod.
 #
 #   kubectl exec delay-scheduler-desk-0 -- scheduler dlq groups -c /etc/delay-scheduler/scheduler.yaml
 apiVersion: apps/v1
@@ -10,7 +9,7 @@ metadata:
   labels:
     app.kubernetes.io/name: delay-scheduler-desk
 spec:
-  # Never more: each would have a file, and incidents, of its own.
+  # Keep this at 1: each replica would have a separate store.
   replicas: 1
   serviceName: delay-scheduler-desk
   selector:
@@ -51,14 +50,14 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # Not ready is one whose store or brokers are away.
+          # Fails while the store or the brokers are unavailable.
           readinessProbe:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
             requests: {cpu: 50m, memory: 384Mi}
-            # It takes 176 MiB itself. The rest is for commands that are given in the pod.
+            # The service needs 176 MiB. The rest is for commands run with kubectl exec.
             limits: {memory: 384Mi}
           securityContext:
             allowPrivilegeEscalation: false
@@ -76,8 +75,8 @@ spec:
     - metadata:
         name: incidents
       spec:
-        # A disk of the node or of the cloud: locks do not hold on a file system of the network.
+        # Use block storage: SQLite's locks are unreliable on network file systems.
         accessModes: [ReadWriteOncePod]
         resources:
-          # Half a kilobyte an incident: 2 million.
+          # About 2 million incidents at 0.5 kB each.
           requests: {storage: 1Gi}

@@ -1,6 +1,5 @@
-# The desk for dead letters as a service of its own (docs/operations.md, "The desk for dead
-# letters"): it keeps what died in PostgreSQL, alerts, and serves /v1/dead-letters. Schedulers
-# with dead_letters.enabled do the same beside their work, and do not need it.
+# The standalone DLQ service, with PostgreSQL (docs/dlq-service.md). You do not need it if the
+# schedulers run with dead_letters.enabled.
 #
 #   kubectl create secret generic delay-scheduler-incidents --from-literal=url=postgres://user:password@host/incidents
 #   kubectl exec deploy/delay-scheduler-desk -- scheduler dlq groups -c /etc/delay-scheduler/scheduler.yaml
@@ -11,7 +10,7 @@ metadata:
   labels:
     app.kubernetes.io/name: delay-scheduler-desk
 spec:
-  # Any number share the topics out. One is enough: what dies while it is away is caught up on.
+  # Replicas divide the partitions. One is enough, because it catches up after downtime.
   replicas: 1
   selector:
     matchLabels:
@@ -51,14 +50,14 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # Not ready is one whose store or brokers are away.
+          # Fails while the store or the brokers are unavailable.
           readinessProbe:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
             requests: {cpu: 50m, memory: 384Mi}
-            # It takes 176 MiB itself. The rest is for commands that are given in the pod.
+            # The service needs 176 MiB. The rest is for commands run with kubectl exec.
             limits: {memory: 384Mi}
           securityContext:
             allowPrivilegeEscalation: false

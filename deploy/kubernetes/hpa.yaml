@@ -1,7 +1,5 @@
-# Scales the Deployment by the memory that pending records take, the one thing that more
-# processes have more of. It does not look at the group's lag, which counts records that are
-# long delivered (docs/operations.md, "What lag means"), nor at what is overdue: a
-# target in trouble makes records overdue, and no number of schedulers mends it.
+# Scales the Deployment on index memory. Consumer lag and overdue records are poor signals
+# (docs/operations.md#autoscaling).
 #
 # The metric comes from prometheus-adapter with this rule:
 #   externalRules:
@@ -33,7 +31,7 @@ spec:
           type: Value
           value: "40"
   behavior:
-    # Each step is a rebalance; records that wait for days make no haste.
+    # Scale slowly: each step causes a rebalance.
     scaleUp:
       stabilizationWindowSeconds: 120
       policies:

@@ -1,6 +1,5 @@
-# In: Prometheus. Out: brokers, name resolution, and PostgreSQL for the desk of dead letters (a
-# webhook for its alerts has to be added). The kubelet's probes come from the node, which no
-# policy concerns. Change the namespaces and the port to yours.
+# Ingress: Prometheus. Egress: brokers, DNS, and PostgreSQL for the DLQ service. Adjust the
+# namespaces and ports, and add your webhook. Kubelet probes come from the node and need no rule.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -1,4 +1,4 @@
-# One at a time, so that a drained node costs one rebalance and not one for each pod.
+# Evict one pod at a time, because each eviction causes a rebalance.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -1,6 +1,5 @@
-# Replays dead letters every night (docs/runbook.md, "Every night, without anybody"). It needs
-# the store of desk.yaml, and an image with what checks the records, since the scheduler's has
-# no shell:
+# Replays dead letters every night (docs/runbook.md). It needs the store of desk.yaml. The
+# scheduler's image has no shell, so build one that includes your filter program:
 #
 #   FROM alpine:3.22
 #   COPY --from=registry.example.com/delay-scheduler:VERSION /usr/local/bin/scheduler /usr/local/bin/
@@ -16,8 +15,8 @@ spec:
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
-      # What was skipped once would be skipped again. A job that failed says in its log what is
-      # left, and so does "dlq replays".
+      # A rerun would skip the same records. After a failure, the log and "dlq replays" show the
+      # remaining records.
       backoffLimit: 0
       template:
         metadata:

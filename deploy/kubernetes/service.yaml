@@ -1,6 +1,6 @@
-# For whoever scrapes /metrics, and the StatefulSet's governing service. Headless: a metric
-# is one pod's, so there is nothing to balance. The port has no authentication unless
-# it is configured; networkpolicy.yaml says who reaches it.
+# Used for scraping /metrics and as the StatefulSet's governing service. It is headless because
+# metrics are per pod. The port has no authentication by default; networkpolicy.yaml restricts
+# access.
 apiVersion: v1
 kind: Service
 metadata:
@@ -13,7 +13,7 @@ metadata:
     prometheus.io/path: /metrics
 spec:
   clusterIP: None
-  # Metrics are wanted most of those that are not ready.
+  # Keep scraping pods that are not ready.
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: delay-scheduler

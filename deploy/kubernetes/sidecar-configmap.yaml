@@ -21,9 +21,9 @@ data:
     targets:
       allow: ["orders", "orders-*-redelivery"]
     memory:
-      # The container's memory limit has to be above 1.2 x budget + max_in_flight + 80 MiB.
+      # Raise the container's memory limit along with these (docs/memory.md).
       budget: 256MiB
       max_in_flight: 32MiB
     shutdown:
-      # terminationGracePeriodSeconds has to be above this and the 10 s for leaving the group.
+      # terminationGracePeriodSeconds must exceed this plus 10 s for leaving the group.
       drain_timeout: 20s

@@ -1,8 +1,7 @@
-# The scheduler beside a service, as a native sidecar (Kubernetes 1.29 or later): an init
-# container with restartPolicy Always. It starts before the service and stops after it, so
-# what the service writes while it stops is still taken. All pods of the service share one
-# group, which no other service may use. The members are dynamic, because the pods of a
-# Deployment have new names each time.
+# The scheduler as a native sidecar (Kubernetes 1.29 or later): an init container with restartPolicy
+# Always. It starts before the service and stops after it, so it also reads records written during
+# shutdown. All pods of the service share one group, which no other service may use. The members are
+# dynamic, because pod names change.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -20,7 +19,7 @@ spec:
         app.kubernetes.io/name: orders
     spec:
       automountServiceAccountToken: false
-      # It is shared: what the service takes to stop, then shutdown.drain_timeout and 10 s.
+      # Must cover the service's shutdown, then shutdown.drain_timeout plus 10 s.
       terminationGracePeriodSeconds: 60
       initContainers:
         - name: scheduler
@@ -32,8 +31,7 @@ spec:
             - {name: SCHEDULER_HTTP_LISTEN, value: "0.0.0.0:8089"}
           ports:
             - {name: scheduler-http, containerPort: 8089}
-          # Alive is a process that answers. Until this has succeeded once, the service is not
-          # started; it does not wait for a broker.
+          # The service starts once this probe succeeds. The probe does not depend on the brokers.
           startupProbe:
             httpGet: {path: /livez, port: scheduler-http}
             periodSeconds: 1
@@ -43,14 +41,12 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # No readinessProbe: a sidecar's counts for the pod, and a broker that is away for a
-          # minute would take the service out of its load balancer. Alerts tell what is wrong.
+          # No readinessProbe: it would apply to the whole pod, so a broker outage would remove the
+          # service from its load balancer. Rely on the alerts.
           resources:
             requests: {cpu: 100m, memory: 512Mi}
-            # The process keeps its heap below 1.2 x memory.budget + memory.max_in_flight + 80 MiB,
-            # 420 MiB here, which it works out itself. The limit is above that. Do not set
-            # GOMEMLIMIT: it overrides the sum, and one that is forgotten when the budget is raised
-            # makes the collector run all the time. No CPU limit: throttling makes records late.
+            # Sized for memory.budget as in docs/memory.md. Do not set GOMEMLIMIT: the process
+            # computes its own. No CPU limit, because throttling makes records late.
             limits: {memory: 512Mi}
           securityContext:
             runAsNonRoot: true
@@ -65,7 +61,7 @@ spec:
           volumeMounts:
             - {name: config, mountPath: /etc/delay-scheduler, readOnly: true}
       containers:
-        # Your service stands here.
+        # Replace this with your service.
         - name: orders
           image: registry.example.com/orders:VERSION
           ports:

@@ -1,6 +1,6 @@
-# A fleet of static members: each pod comes back under its own name and takes its partitions
-# back within seconds, without a rebalance, also after a kill. The price: the partitions of
-# one that stops for good are not read for group.session_timeout. So before scaling down:
+# Standalone schedulers as static group members, which restart without a rebalance
+# (docs/operations.md#membership). The partitions of a removed pod stay unread for
+# group.session_timeout, so run this after scaling down:
 #   scheduler leave -c scheduler.yaml --instance-id delay-scheduler-2
 apiVersion: apps/v1
 kind: StatefulSet
@@ -11,7 +11,7 @@ metadata:
 spec:
   replicas: 2
   serviceName: delay-scheduler
-  # Nobody waits for anybody: the order of the pods means nothing to the group.
+  # The group does not depend on the order in which pods start.
   podManagementPolicy: Parallel
   minReadySeconds: 10
   selector:
@@ -23,7 +23,7 @@ spec:
         app.kubernetes.io/name: delay-scheduler
     spec:
       automountServiceAccountToken: false
-      # Above shutdown.drain_timeout and 10 s to close.
+      # Must exceed shutdown.drain_timeout plus 10 s.
       terminationGracePeriodSeconds: 45
       securityContext:
         runAsNonRoot: true
@@ -39,13 +39,13 @@ spec:
             - name: SCHEDULER_GROUP_INSTANCE_ID
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
-            # Has to outlast the restart of a pod, on another node if need be. It is at most the
+            # Must exceed a pod's restart time, including a move to another node. The maximum is the
             # broker's group.max.session.timeout.ms (30 min).
             - {name: SCHEDULER_GROUP_SESSION_TIMEOUT, value: 2m}
           ports:
             - {name: http, containerPort: 8080}
-          # Alive is a process that answers. Brokers that are away are no reason to restart it:
-          # it would have to read everything pending again.
+          # Liveness ignores the brokers. A restart would not fix them, and forces a re-read of all
+          # pending records.
           startupProbe:
             httpGet: {path: /livez, port: http}
             periodSeconds: 1
@@ -55,18 +55,16 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # Ready is a member of the group. It paces a rolling update. What concerns a part only
-          # (degraded) leaves it ready.
+          # A pod is ready once it has joined the group, which paces rolling updates. A degraded pod
+          # stays ready.
           readinessProbe:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
             requests: {cpu: 100m, memory: 512Mi}
-            # The process keeps its heap below 1.2 x memory.budget + memory.max_in_flight + 80 MiB,
-            # 420 MiB here, which it works out itself. The limit is above that. Do not set
-            # GOMEMLIMIT: it overrides the sum, and one that is forgotten when the budget is raised
-            # makes the collector run all the time. No CPU limit: throttling makes records late.
+            # Sized for memory.budget as in docs/memory.md. Do not set GOMEMLIMIT: the process
+            # computes its own. No CPU limit, because throttling makes records late.
             limits: {memory: 512Mi}
           securityContext:
             allowPrivilegeEscalation: false

@@ -1,7 +1,5 @@
-# Alerts of the scheduler. Each has its section in docs/operations.md, which the runbook
-# names; set the address of your copy there. They use only metrics that the program has,
-# which test/deploy checks. None looks at the group's lag: it counts records that
-# are long delivered (docs/operations.md, "What lag means").
+# Each alert has a section in docs/alerts.md. Point runbook_url at your copy of that page. No rule
+# uses consumer lag, which includes delivered records (docs/metrics.md#what-lag-means).
 groups:
   - name: delay-scheduler
     rules:
@@ -10,18 +8,18 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: No scheduler is scraped
-          description: No process has reported for 5 minutes. Nothing is delivered; nothing is lost either while the sources' retention lasts.
-          runbook_url: docs/operations.md#delayschedulerabsent
+          summary: No scheduler is being scraped
+          description: No process has reported for 5 minutes. If none is running, pending records wait in Kafka until their retention expires.
+          runbook_url: docs/alerts.md#delayschedulerabsent
 
       - alert: DelaySchedulerNotReady
         expr: min by (job, instance) (delay_scheduler_ready) == 0
         for: 3m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} cannot work"
-          description: It reaches no broker, or is no member of its group. /readyz says why.
-          runbook_url: docs/operations.md#delayschedulernotready
+          summary: "{{ $labels.instance }} is not ready"
+          description: It cannot reach a broker or has not joined its group. See /readyz.
+          runbook_url: docs/alerts.md#delayschedulernotready
 
       - alert: DelaySchedulerOverdue
         expr: max by (job, topic, partition) (delay_scheduler_oldest_overdue_seconds) > 60
@@ -29,26 +27,26 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.topic }}/{{ $labels.partition }} has a record {{ $value | humanizeDuration }} overdue"
-          description: Records are due and not sent. Usually their target is in trouble; delay_scheduler_degraded and /v1/status say which.
-          runbook_url: docs/operations.md#delayscheduleroverdue
+          description: Due records are not being sent. Usually their target is failing. See delay_scheduler_degraded and /v1/status.
+          runbook_url: docs/alerts.md#delayscheduleroverdue
 
       - alert: DelaySchedulerLate
         expr: histogram_quantile(0.99, sum by (job, le) (rate(delay_scheduler_lateness_seconds_bucket[10m]))) > 5
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: One in a hundred records is more than 5 s late
-          description: Measured from due to acknowledged. After a start it counts what fell due meanwhile.
-          runbook_url: docs/operations.md#delayschedulerlate
+          summary: p99 lateness is above 5 s
+          description: Lateness runs from due time to acknowledgement. It is expected to be high after downtime.
+          runbook_url: docs/alerts.md#delayschedulerlate
 
       - alert: DelaySchedulerHeld
         expr: sum by (job, instance, reason) (delay_scheduler_degraded{reason=~"producer|lease|stuck|topic_deleted|clock_jump|dead_letter_topic|held|hanging_transaction|batch_too_large|retention"}) > 0
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} sends nothing for some partitions or dead letters ({{ $labels.reason }})"
-          description: Records are held that no waiting will send, or only a person can say what is right.
-          runbook_url: docs/operations.md#delayschedulerheld
+          summary: "{{ $labels.instance }} has records that are blocked or at risk ({{ $labels.reason }})"
+          description: This probably needs an operator. /readyz names the affected part.
+          runbook_url: docs/alerts.md#delayschedulerheld
 
       - alert: DelaySchedulerDegraded
         expr: sum by (job, instance, reason) (delay_scheduler_degraded{reason!~"producer|lease|stuck|topic_deleted|clock_jump|dead_letter_topic|held|hanging_transaction|batch_too_large|retention"}) > 0
@@ -56,8 +54,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is degraded ({{ $labels.reason }})"
-          description: A part is in trouble, everything else goes on. /readyz names the part.
-          runbook_url: docs/operations.md#delayschedulerdegraded
+          description: Part of the process is failing, and the rest still works. /readyz names the affected part.
+          runbook_url: docs/alerts.md#delayschedulerdegraded
 
       - alert: DelaySchedulerRetentionRisk
         expr: sum by (job, topic) (delay_scheduler_retention_at_risk_records) > 0
@@ -65,7 +63,7 @@ groups:
         annotations:
           summary: "Kafka may delete {{ $value | humanize }} pending records of {{ $labels.topic }} before they are due"
           description: Their delay is longer than retention.ms of the topic. Raise it now.
-          runbook_url: docs/operations.md#delayschedulerretentionrisk
+          runbook_url: docs/alerts.md#delayschedulerretentionrisk
 
       - alert: DelaySchedulerOtherGroup
         expr: sum by (job) (delay_scheduler_degraded{reason="other_group"}) > 0
@@ -74,7 +72,7 @@ groups:
         annotations:
           summary: Another scheduler group reads the same sources
           description: Every record is delivered twice. /readyz names the other group.
-          runbook_url: docs/operations.md#delayschedulerothergroup
+          runbook_url: docs/alerts.md#delayschedulerothergroup
 
       - alert: DelaySchedulerOffsetsLost
         expr: >-
@@ -83,27 +81,26 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Records were deleted from a source before they were sent
-          description: Retention, or a person, deleted what was pending. It cannot be delivered any more.
-          runbook_url: docs/operations.md#delayscheduleroffsetslost
+          description: Retention, truncation or deletion removed them. The log has the offsets, and producers must send the records again.
+          runbook_url: docs/alerts.md#delayscheduleroffsetslost
 
       - alert: DelaySchedulerLogTruncated
         expr: sum by (job) (increase(delay_scheduler_truncated_logs_total[15m])) > 0
         labels: {severity: critical}
         annotations:
-          summary: A source ends before the committed offset
+          summary: A source log was truncated
           description: The cluster lost acknowledged records, or was restored from a backup.
-          runbook_url: docs/operations.md#delayschedulerlogtruncated
+          runbook_url: docs/alerts.md#delayschedulerlogtruncated
 
       - alert: DelaySchedulerDeadLetters
         expr: sum by (job, reason) (increase(delay_scheduler_dead_letters_total{reason!="MAX_RETRY_EXCEEDED"}[15m])) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | humanize }} records became dead letters ({{ $labels.reason }})"
-          description: The records are in the dead-letter topic, with dlq-reason and dlq-detail.
-          runbook_url: docs/operations.md#delayschedulerdeadletters
+          summary: "{{ $value | humanize }} records were dead-lettered ({{ $labels.reason }})"
+          description: Their dlq-reason and dlq-detail headers give the cause.
+          runbook_url: docs/alerts.md#delayschedulerdeadletters
 
-      # What comes back to consumers counts among the records, as its next failure does among
-      # the failures.
+      # Redeliveries count in the denominator, because their failures count in the numerator.
       - alert: DelaySchedulerProviderFailing
         expr: >-
           sum by (job, business) (rate(delay_scheduler_retries_total[3m]))
@@ -112,59 +109,59 @@ groups:
         for: 3m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of what consumers of {{ $labels.business }} try fails"
-          description: What their consumers call is most likely down. They are retried; those whose retries are used up become dead letters.
-          runbook_url: docs/operations.md#delayschedulerproviderfailing
+          summary: "Consumers of {{ $labels.business }} fail on {{ $value | humanizePercentage }} of records"
+          description: A service that they call is probably down. Records that exhaust their retries will be dead-lettered.
+          runbook_url: docs/alerts.md#delayschedulerproviderfailing
 
       - alert: DelaySchedulerRetriesExhausted
         expr: sum by (job, business, topic) (increase(delay_scheduler_given_up_records_total{why="exhausted"}[15m])) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | humanize }} records of {{ $labels.topic }} have used up their retries"
-          description: They are in the dead-letter topic, with the last error, and are not tried again by themselves.
-          runbook_url: docs/operations.md#delayschedulerretriesexhausted
+          summary: "{{ $value | humanize }} records of {{ $labels.topic }} exhausted their retries"
+          description: They are in the dead-letter topic with their last error. Replay them after fixing the cause.
+          runbook_url: docs/alerts.md#delayschedulerretriesexhausted
 
-      # Longer than all steps of your policies together, with their jitter.
+      # Set the threshold above the sum of your retry intervals, including jitter.
       - alert: DelaySchedulerRetryTooOld
         expr: max by (job, topic) (delay_scheduler_oldest_retry_seconds) > 4 * 3600
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "A record in {{ $labels.topic }} has been failing for {{ $value | humanizeDuration }}"
-          description: It is retried for longer than policies usually take, or cannot be sent back.
-          runbook_url: docs/operations.md#delayschedulerretrytooold
+          description: Either its retry policy is longer than this alert's threshold, or its target is failing.
+          runbook_url: docs/alerts.md#delayschedulerretrytooold
 
-      # What the scheduler gives up has its own alerts. It counts there for longer, so that the
-      # two do not overlap at the end.
+      # Dead letters written by the scheduler have their own alerts. The longer window in "unless"
+      # keeps this alert from firing as those resolve.
       - alert: DelaySchedulerDeadLettersGrowing
         expr: >-
           sum by (job, business) (increase(delay_scheduler_stage_end_offset{stage="dlq"}[15m])) > 0
           unless sum by (job, business) (increase(delay_scheduler_given_up_records_total[20m])) > 0
         labels: {severity: warning}
         annotations:
-          summary: "The dead letters of {{ $labels.business }} grow by {{ $value | humanize }}"
-          description: Consumers write them, for records that no retry would help or that they cannot read.
-          runbook_url: docs/operations.md#delayschedulerdeadlettersgrowing
+          summary: "Consumers of {{ $labels.business }} dead-lettered {{ $value | humanize }} records"
+          description: The records failed permanently or could not be decoded. Run scheduler stages for the latest error.
+          runbook_url: docs/alerts.md#delayschedulerdeadlettersgrowing
 
-      # The desk for dead letters (dead_letters.enabled, or "dlq run"). New groups alert by its
-      # webhook; these say that nobody has heard, or that it does not see everything.
+      # The next five alerts need the DLQ service (dead_letters.enabled, or "dlq run"). New error
+      # groups are reported by its webhook.
       - alert: DelaySchedulerIncidentsForgotten
         expr: max by (job) (delay_scheduler_oldest_open_incident_seconds) > 24 * 3600
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "A group of dead letters has been open for {{ $value | humanizeDuration }}"
-          description: Nobody has replayed, resolved or acknowledged it. Kafka deletes the records when the retention of their topic is over.
-          runbook_url: docs/operations.md#delayschedulerincidentsforgotten
+          summary: "An error group has been open for {{ $value | humanizeDuration }}"
+          description: Replay, resolve or acknowledge it before the dead-letter topic's retention expires.
+          runbook_url: docs/alerts.md#delayschedulerincidentsforgotten
 
       - alert: DelaySchedulerIncidentsPouring
         expr: sum by (job, topic) (rate(delay_scheduler_incidents_total[5m])) * 60 > 100
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value | humanize }} records a minute die into {{ $labels.topic }}"
-          description: Something that all of them need is broken. dlq groups says what.
-          runbook_url: docs/operations.md#delayschedulerincidentspouring
+          summary: "{{ $labels.topic }} receives {{ $value | humanize }} dead letters a minute"
+          description: They probably share one cause. Run scheduler dlq groups.
+          runbook_url: docs/alerts.md#delayschedulerincidentspouring
 
       - alert: DelaySchedulerDeadLettersUnread
         expr: sum by (job, topic) (delay_scheduler_unread_dead_letters) > 10000
@@ -172,82 +169,82 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanize }} offsets of {{ $labels.topic }} are not in the incident store"
-          description: The store is away or too slow, or the topic cannot be read. Groups, counts and alerts are behind.
-          runbook_url: docs/operations.md#delayschedulerdeadlettersunread
+          description: The store is unavailable or slow, or the topic cannot be read. Error groups, counts and webhooks are out of date.
+          runbook_url: docs/alerts.md#delayschedulerdeadlettersunread
 
       - alert: DelaySchedulerIncidentsLost
         expr: sum by (job) (increase(delay_scheduler_incidents_lost_total[15m])) > 0
         labels: {severity: critical}
         annotations:
-          summary: Dead letters were deleted before anybody could see them
-          description: Retention was faster than the desk. The records are gone.
-          runbook_url: docs/operations.md#delayschedulerincidentslost
+          summary: Dead letters were deleted before the DLQ service read them
+          description: They cannot be recovered. Raise retention.ms on the dead-letter topics.
+          runbook_url: docs/alerts.md#delayschedulerincidentslost
 
       - alert: DelaySchedulerAlertsUndelivered
         expr: sum by (job, outcome) (increase(delay_scheduler_incident_alerts_total{outcome=~"refused|failed|dropped"}[15m])) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanize }} alerts about dead letters did not reach the webhook ({{ $labels.outcome }})"
-          description: They are in the log, and dlq groups has them.
-          runbook_url: docs/operations.md#delayscheduleralertsundelivered
+          description: Find them in the log or with scheduler dlq groups.
+          runbook_url: docs/alerts.md#delayscheduleralertsundelivered
 
       - alert: DelaySchedulerInDoubt
         expr: sum by (job) (increase(delay_scheduler_in_doubt_records_total[15m])) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | humanize }} sends were unanswered when their partition was given up"
+          summary: "{{ $value | humanize }} records were unacknowledged at a stop or rebalance"
           description: They may be delivered twice, with the same delay-id.
-          runbook_url: docs/operations.md#delayschedulerindoubt
+          runbook_url: docs/alerts.md#delayschedulerindoubt
 
       - alert: DelaySchedulerBudgetNearlyUsed
         expr: max by (job, instance) (delay_scheduler_budget_index_bytes / delay_scheduler_budget_limit_bytes) > 0.6
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} needs {{ $value | humanizePercentage }} of memory.budget for its index alone"
-          description: At 75 % partitions stop reading, and short delays behind the stop are late.
-          runbook_url: docs/operations.md#delayschedulerbudgetnearlyused
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of memory.budget for its index"
+          description: At 75% partitions stop reading, and new records can be late. Raise the budget or add processes.
+          runbook_url: docs/alerts.md#delayschedulerbudgetnearlyused
 
       - alert: DelaySchedulerCommitsRefused
         expr: sum by (job, instance) (increase(delay_scheduler_commit_errors_total[10m])) > 10
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: commits are refused"
-          description: After 0.7 of the session timeout without one, sends are held.
-          runbook_url: docs/operations.md#delayschedulercommitsrefused
+          summary: "Commits of {{ $labels.instance }} are being rejected"
+          description: Sending stops after 0.7 of the session timeout without a successful commit. The log has the error.
+          runbook_url: docs/alerts.md#delayschedulercommitsrefused
 
       - alert: DelaySchedulerMetadataRefused
         expr: sum by (job) (increase(delay_scheduler_commit_metadata_refused_total[15m])) > 0
         labels: {severity: warning}
         annotations:
-          summary: Commit metadata was damaged, foreign or of another version
-          description: What was delivered above the committed offset is not known and may be sent again.
-          runbook_url: docs/operations.md#delayschedulermetadatarefused
+          summary: Commit metadata was damaged, foreign or of an unknown version
+          description: Delivered records above the committed offset may be sent again.
+          runbook_url: docs/alerts.md#delayschedulermetadatarefused
 
       - alert: DelaySchedulerCompletedSetDropped
         expr: sum by (job) (increase(delay_scheduler_completed_set_dropped_records_total[15m])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: What is delivered no longer fits into the commit
-          description: After a crash those records would be sent again.
-          runbook_url: docs/operations.md#delayschedulercompletedsetdropped
+          summary: The list of delivered records exceeds commit.metadata_limit
+          description: A crash would resend the records that were left out.
+          runbook_url: docs/alerts.md#delayschedulercompletedsetdropped
 
       - alert: DelaySchedulerRebalancing
         expr: sum by (job, instance) (increase(delay_scheduler_rebalances_total[30m])) > 10
         labels: {severity: warning}
         annotations:
-          summary: The group has been reassigned {{ $value | humanize }} times in 30 minutes
-          description: A member comes and goes.
-          runbook_url: docs/operations.md#delayschedulerrebalancing
+          summary: The group has rebalanced {{ $value | humanize }} times in 30 minutes
+          description: Look for a crashing member, an autoscaler or frequent topic creation.
+          runbook_url: docs/alerts.md#delayschedulerrebalancing
 
       - alert: DelaySchedulerRestarting
         expr: changes(process_start_time_seconds[30m]) > 3 and on (job, instance) delay_scheduler_ready
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has started {{ $value }} times in 30 minutes"
-          description: Each crash may repeat what was sent since the last commit, and everything pending is read again.
-          runbook_url: docs/operations.md#delayschedulerrestarting
+          description: Each crash can resend the records sent since the last commit. Check the memory limit and the log.
+          runbook_url: docs/alerts.md#delayschedulerrestarting
 
       - alert: DelaySchedulerFutureTimestamps
         expr: sum by (job) (increase(delay_scheduler_future_timestamp_records_total[15m])) > 0
@@ -255,5 +252,5 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Producers' clocks are ahead
-          description: A delay counts from the record's timestamp, so these records are late by as much.
-          runbook_url: docs/operations.md#delayschedulerfuturetimestamps
+          description: A delay counts from the record's timestamp, so their records are late. Set LogAppendTime on the source.
+          runbook_url: docs/alerts.md#delayschedulerfuturetimestamps

@@ -2,7 +2,7 @@
 rule_files: [alerts.yaml]
 evaluation_interval: 1m
 tests:
-  - name: one far record makes lag and nothing else (F-49)
+  - name: one long delay causes lag but no alert (F-49)
     interval: 1m
     input_series:
       - {series: 'delay_scheduler_ready{job="ds",instance="a"}', values: '1x60'}
@@ -16,7 +16,7 @@ tests:
         eval_time: 50m
         exp_samples: [{labels: '{}', value: 0}]
 
-  - name: nobody is there
+  - name: no scheduler is scraped
     interval: 1m
     input_series: []
     alert_rule_test:
@@ -28,9 +28,9 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations:
-              summary: No scheduler is scraped
-              description: No process has reported for 5 minutes. Nothing is delivered; nothing is lost either while the sources' retention lasts.
-              runbook_url: docs/operations.md#delayschedulerabsent
+              summary: No scheduler is being scraped
+              description: No process has reported for 5 minutes. If none is running, pending records wait in Kafka until their retention expires.
+              runbook_url: docs/alerts.md#delayschedulerabsent
 
   - name: not ready, and back
     interval: 1m
@@ -45,9 +45,9 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: ds, instance: a}
             exp_annotations:
-              summary: a cannot work
-              description: It reaches no broker, or is no member of its group. /readyz says why.
-              runbook_url: docs/operations.md#delayschedulernotready
+              summary: a is not ready
+              description: It cannot reach a broker or has not joined its group. See /readyz.
+              runbook_url: docs/alerts.md#delayschedulernotready
       - alertname: DelaySchedulerNotReady
         eval_time: 17m
         exp_alerts: []
@@ -66,8 +66,8 @@ tests:
           - exp_labels: {severity: critical, job: ds, topic: orders-delay, partition: "3"}
             exp_annotations:
               summary: orders-delay/3 has a record 5m 0s overdue
-              description: Records are due and not sent. Usually their target is in trouble; delay_scheduler_degraded and /v1/status say which.
-              runbook_url: docs/operations.md#delayscheduleroverdue
+              description: Due records are not being sent. Usually their target is failing. See delay_scheduler_degraded and /v1/status.
+              runbook_url: docs/alerts.md#delayscheduleroverdue
 
   - name: reasons are divided between two alerts
     interval: 1m
@@ -81,9 +81,9 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: ds, instance: a, reason: lease}
             exp_annotations:
-              summary: a sends nothing for some partitions or dead letters (lease)
-              description: Records are held that no waiting will send, or only a person can say what is right.
-              runbook_url: docs/operations.md#delayschedulerheld
+              summary: a has records that are blocked or at risk (lease)
+              description: This probably needs an operator. /readyz names the affected part.
+              runbook_url: docs/alerts.md#delayschedulerheld
       - alertname: DelaySchedulerDegraded
         eval_time: 9m
         exp_alerts: []
@@ -93,8 +93,8 @@ tests:
           - exp_labels: {severity: warning, job: ds, instance: a, reason: lane}
             exp_annotations:
               summary: a is degraded (lane)
-              description: A part is in trouble, everything else goes on. /readyz names the part.
-              runbook_url: docs/operations.md#delayschedulerdegraded
+              description: Part of the process is failing, and the rest still works. /readyz names the affected part.
+              runbook_url: docs/alerts.md#delayschedulerdegraded
 
   - name: dead letters, by reason, and quiet again
     interval: 1m
@@ -110,13 +110,13 @@ tests:
         eval_time: 40m
         exp_samples: [{labels: '{}', value: 0}]
 
-  - name: the provider is failing, and is well again
+  - name: the provider fails and recovers
     interval: 1m
     input_series:
       - {series: 'delay_scheduler_ready{job="ds",instance="a"}', values: '1x60'}
       - {series: 'delay_scheduler_stage_end_offset{job="ds",instance="a",business="orders",stage="business",topic="orders"}', values: '1000+100x60'}
       - {series: 'delay_scheduler_stage_end_offset{job="ds",instance="a",business="orders",stage="redelivery",topic="orders-billing-redelivery"}', values: '0+1x10 10+100x10 1010+1x40'}
-      # Of two processes, each with its partitions.
+      # Two processes, each with its own partitions.
       - {series: 'delay_scheduler_retries_total{job="ds",instance="a",business="orders",topic="orders-retry",attempt="1"}', values: '0+1x10 10+60x10 610+1x40'}
       - {series: 'delay_scheduler_retries_total{job="ds",instance="b",business="orders",topic="orders-retry",attempt="2"}', values: '0+1x10 10+60x10 610+1x40'}
       # One in ten fails.
@@ -132,14 +132,14 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: ds, business: orders}
             exp_annotations:
-              summary: 60% of what consumers of orders try fails
-              description: What their consumers call is most likely down. They are retried; those whose retries are used up become dead letters.
-              runbook_url: docs/operations.md#delayschedulerproviderfailing
+              summary: Consumers of orders fail on 60% of records
+              description: A service that they call is probably down. Records that exhaust their retries will be dead-lettered.
+              runbook_url: docs/alerts.md#delayschedulerproviderfailing
       - alertname: DelaySchedulerProviderFailing
         eval_time: 30m
         exp_alerts: []
 
-  # After a stop, all that failed meanwhile is read at once. And a single failure is no outage.
+  # A restart reads the backlog of failures at once. A single failure is not an outage.
   - name: neither a restart nor a quiet topic looks like a failing provider
     interval: 1m
     input_series:
@@ -153,7 +153,7 @@ tests:
         eval_time: 50m
         exp_samples: [{labels: '{}', value: 0}]
 
-  - name: retries that are used up are told by source, once
+  - name: exhausted retries alert once per source
     interval: 1m
     input_series:
       - {series: 'delay_scheduler_ready{job="ds",instance="a"}', values: '1x60'}
@@ -197,7 +197,7 @@ tests:
         eval_time: 20m
         exp_samples: [{labels: '{alertname="DelaySchedulerRetryTooOld", topic="orders-retry"}', value: 1}]
 
-  - name: what is deleted while it is pending is lost as well
+  - name: deleted pending records count as lost
     interval: 1m
     input_series:
       - {series: 'delay_scheduler_ready{job="ds",instance="a"}', values: '1x60'}
@@ -245,7 +245,7 @@ tests:
           - {labels: '{alertname="DelaySchedulerCompletedSetDropped"}', value: 1}
           - {labels: '{alertname="DelaySchedulerFutureTimestamps"}', value: 1}
 
-  - name: dead letters that nobody sees or deals with
+  - name: unread and unhandled dead letters
     interval: 1m
     input_series:
       - {series: 'delay_scheduler_ready{job="ds",instance="a"}', values: '1x60'}
@@ -284,7 +284,7 @@ tests:
             exp_annotations:
               summary: Kafka may delete 2 pending records of orders-delay before they are due
               description: Their delay is longer than retention.ms of the topic. Raise it now.
-              runbook_url: docs/operations.md#delayschedulerretentionrisk
+              runbook_url: docs/alerts.md#delayschedulerretentionrisk
       - alertname: DelaySchedulerRetentionRisk
         eval_time: 11m
         exp_alerts: []
@@ -304,4 +304,4 @@ tests:
             exp_annotations:
               summary: Another scheduler group reads the same sources
               description: Every record is delivered twice. /readyz names the other group.
-              runbook_url: docs/operations.md#delayschedulerothergroup
+              runbook_url: docs/alerts.md#delayschedulerothergroup

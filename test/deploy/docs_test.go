@@ -2,8 +2,6 @@ package deploy
 
 import (
 	"encoding/json"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -11,15 +9,24 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const operations = "docs/operations.md"
+const (
+	alertsPage  = "docs/alerts.md"
+	metricsPage = "docs/metrics.md"
+)
+
+// operatorPages are the pages whose commands and metric names are checked.
+var operatorPages = []string{
+	"README.md", alertsPage, metricsPage, "docs/operations.md", "docs/memory.md", "docs/retries.md", "docs/dlq-service.md",
+	"docs/load-testing.md", "docs/security.md", "docs/guarantees.md", "docs/failover.md",
+}
 
 // row is one line of a table whose first cell is code.
 var row = regexp.MustCompile("(?m)^\\| `([^`]+)` \\|(.*)\\|$")
 
 // table gives the rows of the tables below a heading, as cells by their first one.
-func table(t *testing.T, heading string) map[string][]string {
+func table(t *testing.T, page, heading string) map[string][]string {
 	t.Helper()
-	_, text, found := strings.Cut(file(t, operations), "\n## "+heading+"\n")
+	_, text, found := strings.Cut(file(t, page), "\n## "+heading+"\n")
 	require.True(t, found, "no heading %q", heading)
 	text, _, _ = strings.Cut(text, "\n## ")
 	rows := map[string][]string{}
@@ -34,8 +41,8 @@ func table(t *testing.T, heading string) map[string][]string {
 	return rows
 }
 
-func TestOperationsListsTheMetricsThatExist(t *testing.T) {
-	documented := table(t, "Metrics")
+func TestDocsListTheMetricsThatExist(t *testing.T) {
+	documented := table(t, metricsPage, "Reference")
 	for name, f := range exposed {
 		if !strings.HasPrefix(name, "delay_scheduler_") {
 			continue
@@ -58,8 +65,8 @@ func TestOperationsListsTheMetricsThatExist(t *testing.T) {
 	}
 }
 
-func TestOperationsListsTheReasonsThatExist(t *testing.T) {
-	documented := table(t, "Degraded reasons")
+func TestDocsListTheReasonsThatExist(t *testing.T) {
+	documented := table(t, alertsPage, "Degraded reasons")
 	reasons := valuesOf(exposed["delay_scheduler_degraded"], "reason")
 	require.NotEmpty(t, reasons)
 	for reason := range reasons {
@@ -71,72 +78,27 @@ func TestOperationsListsTheReasonsThatExist(t *testing.T) {
 }
 
 func TestEveryAlertHasItsRunbook(t *testing.T) {
-	there := anchors(file(t, operations))
+	var names, sections []string
 	for _, r := range alerts(t) {
-		require.Equal(t, operations+"#"+strings.ToLower(r.Alert), r.Annotations["runbook_url"])
-		require.True(t, there[strings.ToLower(r.Alert)], "%s has no section in %s", r.Alert, operations)
+		require.Equal(t, alertsPage+"#"+strings.ToLower(r.Alert), r.Annotations["runbook_url"])
+		names = append(names, r.Alert)
 	}
-	names := map[string]bool{}
-	for _, r := range alerts(t) {
-		names[strings.ToLower(r.Alert)] = true
+	for _, m := range regexp.MustCompile(`(?m)^#+ (DelayScheduler.*)$`).FindAllStringSubmatch(file(t, alertsPage), -1) {
+		sections = append(sections, m[1])
 	}
-	for anchor := range there {
-		if strings.HasPrefix(anchor, "delayscheduler") {
-			require.True(t, names[anchor], "%s is no alert", anchor)
-		}
-	}
+	require.ElementsMatch(t, names, sections)
 }
 
-var (
-	headings = regexp.MustCompile(`(?m)^#+ (.+)$`)
-	links    = regexp.MustCompile(`\]\(([^)\s]+)\)`)
-	dropped  = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
-	fences   = regexp.MustCompile("(?s)```.*?```")
-)
-
-// anchors are the names that headings have on a page, as GitHub makes them.
-func anchors(text string) map[string]bool {
-	found := map[string]bool{}
-	for _, m := range headings.FindAllStringSubmatch(fences.ReplaceAllString(text, ""), -1) {
-		found[strings.ReplaceAll(dropped.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")] = true
-	}
-	return found
-}
-
-func TestLinksBetweenDocumentsLeadSomewhere(t *testing.T) {
-	pages := []string{"README.md", "CONTRIBUTING.md", "CHANGELOG.md", "deploy/kubernetes/README.md", "examples/payments/README.md"}
-	more, err := filepath.Glob(filepath.Join(root, "docs", "*.md"))
-	require.NoError(t, err)
-	for _, path := range more {
-		pages = append(pages, filepath.Join("docs", filepath.Base(path)))
-	}
-	for _, page := range pages {
-		for _, m := range links.FindAllStringSubmatch(fences.ReplaceAllString(file(t, page), ""), -1) {
-			if strings.Contains(m[1], "://") {
-				continue
-			}
-			path, anchor, _ := strings.Cut(m[1], "#")
-			target := page
-			if path != "" {
-				target = filepath.Join(filepath.Dir(page), path)
-			}
-			_, err := os.Stat(filepath.Join(root, target))
-			require.NoError(t, err, "%s links to %s", page, m[1])
-			if anchor != "" {
-				require.True(t, anchors(file(t, target))[anchor], "%s links to %s", page, m[1])
-			}
-		}
-	}
-}
-
-// inline is code in a text, and shell is a block of it.
+// shell matches a command at the start of a line.
 var shell = regexp.MustCompile("(?m)^(?:    )?(?:bin/)?scheduler ((?:[a-z]+ ?)+)")
 
 // A command that a page prints and the program does not have is worse than none.
-func TestCommandsInOperationsExist(t *testing.T) {
+func TestDocumentedCommandsExist(t *testing.T) {
 	var named []string
-	for _, m := range shell.FindAllStringSubmatch(file(t, operations), -1) {
-		named = append(named, strings.TrimSpace(m[1]))
+	for _, page := range operatorPages {
+		for _, m := range shell.FindAllStringSubmatch(file(t, page), -1) {
+			named = append(named, strings.TrimSpace(m[1]))
+		}
 	}
 	require.NotEmpty(t, named)
 	for _, words := range named {

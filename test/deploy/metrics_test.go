@@ -201,9 +201,9 @@ func TestDashboardUsesOnlyMetricsThatExist(t *testing.T) {
 func TestEveryMetricThatATextNamesExists(t *testing.T) {
 	name := regexp.MustCompile(`delay_scheduler_[a-z_]+[a-z]`)
 	derived := []string{"delay_scheduler_budget_index_percent"} // what hpa.yaml has an adapter make
-	for _, path := range []string{
-		"README.md", "docs/operations.md", "docs/faq.md", "deploy/kubernetes/hpa.yaml", "deploy/grafana/dashboard.json", "deploy/prometheus/alerts_test.yaml",
-	} {
+	for _, path := range append([]string{
+		"CHANGELOG.md", "docs/faq.md", "deploy/kubernetes/hpa.yaml", "deploy/grafana/dashboard.json", "deploy/prometheus/alerts_test.yaml",
+	}, operatorPages...) {
 		for _, found := range name.FindAllString(file(t, path), -1) {
 			f, _ := family(found)
 			require.True(t, f != nil || slices.Contains(derived, found), "%s names %s, which does not exist", path, found)
