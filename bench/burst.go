@@ -156,44 +156,43 @@ func (b *bench) reportBurst(runs []burstRun) {
 
 	b.report.Machine.CopyRate = copiedOwn
 	b.report.judge(goalBurst, figure{
-		Name: "burst: forwarded/s over a plain copy by the same producer", Value: overOwn,
+		Name: "burst: throughput / plain copy", Value: overOwn,
 		Text: fmt.Sprintf("%.2f (%.0f/s against %.0f/s)", overOwn, forwarded, copiedOwn),
 		Runs: rate(burst), Beside: rate(own),
-		Note: "Records due at one instant, from that instant to their last append, against the same log read and written " +
-			"through the producer that the scheduler itself uses, first fetch to last append: what scheduling costs on top. In turns: the median of the pairs' ratios, and of each side.",
+		Note: "All records have one due time. The burst is timed from then to the last append, the copy from its first fetch to its last append.",
 	})
 	b.report.judge(goalForwarded, figure{
-		Name: "burst: forwarded/s", Value: forwarded, Unit: "/s", Text: fmt.Sprintf("%.0f/s", forwarded), Runs: rate(burst),
-		Note: "The same, absolute.",
+		Name: "burst: throughput", Value: forwarded, Unit: "/s", Text: fmt.Sprintf("%.0f/s", forwarded), Runs: rate(burst),
+		Note: "Records per second in those bursts.",
 	})
 	b.reportBurstLate(runs)
 	b.report.add(figure{
-		Name: "burst: over a copy by sarama's producer", Value: overLibrary,
+		Name: "burst: throughput / copy with sarama's producer", Value: overLibrary,
 		Text: fmt.Sprintf("%.2f (%.0f/s against %.0f/s)", overLibrary, forwarded, copied), Runs: rate(burst), Beside: rate(library),
-		Note: "The same against a copy through sarama's AsyncProducer with the same batches and acks.",
+		Note: "The baseline copies through sarama's AsyncProducer, with the same batching and acks.",
 	})
 	b.report.add(figure{
-		Name: "burst: CPU of a record", Value: cpu(burst), Unit: "us",
+		Name: "burst: CPU per record", Value: cpu(burst), Unit: "us",
 		Text: fmt.Sprintf("%.2f us (copies: ours %.2f, sarama %.2f)", cpu(burst), cpu(own), cpu(library)),
-		Note: "CPU time of the process per record. A copy reads and writes; the burst only writes, having read before.",
+		Note: "CPU time of the process per record. A copy reads and writes; the burst only writes, because its records are already in memory.",
 	})
 	b.report.exactly("burst: early", sum(per(runs, func(r burstRun) int64 { return int64(r.early) })),
-		"Records that the broker stamped before their instant, in all runs.")
-	b.report.exactly("burst: lost or twice", sum(per(runs, func(r burstRun) int64 { return int64(r.missing) })),
-		"By how many records the targets differ from what was written.")
+		"Records appended before their due time, over all runs.")
+	b.report.exactly("burst: lost or duplicated", sum(per(runs, func(r burstRun) int64 { return int64(r.missing) })),
+		"The difference between records written and records delivered.")
 }
 
 // reportBurstLate reports how late the first and nearly the last were.
 func (b *bench) reportBurstLate(runs []burstRun) {
 	first := median(per(runs, func(r burstRun) int64 { return r.first }))
 	b.report.judge(goalFirst, figure{
-		Name: "burst: first late by", Value: float64(first), Unit: "ms", Text: fmt.Sprintf("%d ms", first),
+		Name: "burst: lateness of the first record", Value: float64(first), Unit: "ms", Text: fmt.Sprintf("%d ms", first),
 		Runs: per(runs, func(r burstRun) float64 { return float64(r.first) }),
-		Note: "From the instant to the first append in the target, the median of the runs.",
+		Note: "Median time from the due time to the first append.",
 	})
 	late := per(runs, func(r burstRun) float64 { return float64(r.p99) / float64(max(r.own.took.Milliseconds(), 1)) })
 	b.report.judge(goalBurstLate, figure{
-		Name: "burst: p99 late over the time of the plain copy", Value: median(late), Text: fmt.Sprintf("%.2f", median(late)), Runs: late,
-		Note: "How late 99 of 100 records were at most, over the time that the copy by the same producer took for all. Medians.",
+		Name: "burst: p99 lateness / duration of plain copy", Value: median(late), Text: fmt.Sprintf("%.2f", median(late)), Runs: late,
+		Note: "The burst's p99 lateness divided by the time needed to copy all records.",
 	})
 }

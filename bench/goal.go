@@ -7,7 +7,7 @@ import "fmt"
 const (
 	leastCopy   = 400_000 // records a second of the plain copy in the same run
 	mostIdle    = 5       // ms, the 99th percentile of the idle probe
-	unboundOnly = "the run has no plain copy and no idle probe to go by"
+	unboundOnly = "the run lacks a plain copy or an idle probe"
 )
 
 // goal is what a figure must be, and what it aims to be.
@@ -79,7 +79,7 @@ func (m *machine) unbound() string {
 	case m.CopyRate == 0 || !m.Probed:
 		return unboundOnly
 	case m.CopyRate < leastCopy:
-		return fmt.Sprintf("the plain copy does %.0f/s, not %d", m.CopyRate, leastCopy)
+		return fmt.Sprintf("the plain copy reaches %.0f/s, not %d", m.CopyRate, leastCopy)
 	case m.IdleP99 >= mostIdle:
 		return fmt.Sprintf("the idle probe has a p99 of %d ms, not under %d", m.IdleP99, mostIdle)
 	}
@@ -94,7 +94,7 @@ func (r *report) bind() {
 		switch {
 		case f.Held == nil || *f.Held || f.Always:
 		case r.Quick:
-			f.Unbound = "the run was a quick one"
+			f.Unbound = "quick run"
 		case f.Absolute:
 			f.Unbound = r.Unbound
 		}

@@ -18,13 +18,13 @@ func TestVerdictSaysMustAndAim(t *testing.T) {
 		value         float64
 		must, verdict string
 	}{
-		{atMost, 1.1, "<= 1.3", "held, aim reached"},
-		{atMost, 1.2, "<= 1.3", "held"},
+		{atMost, 1.1, "<= 1.3", "pass, goal met"},
+		{atMost, 1.2, "<= 1.3", "pass"},
 		{atMost, 1.31, "<= 1.3", "MISSED"},
-		{atLeast, 400_000, ">= 190000/s", "held, aim reached"},
-		{atLeast, 190_000, ">= 190000/s", "held"},
+		{atLeast, 400_000, ">= 190000/s", "pass, goal met"},
+		{atLeast, 190_000, ">= 190000/s", "pass"},
 		{atLeast, 189_999, ">= 190000/s", "MISSED"},
-		{goal{must: 1}, 1, "<= 1", "held"},
+		{goal{must: 1}, 1, "<= 1", "pass"},
 	} {
 		f := c.goal.judged(figure{Value: c.value})
 		require.Equal(t, c.must, f.Must)
@@ -50,14 +50,14 @@ func verdicts(r *report) (all []string) {
 }
 
 func TestAbsoluteFiguresBindOnlyOnAFastAndQuietMachine(t *testing.T) {
-	const missed, unbound = "MISSED", "missed, does not bind"
+	const missed, unbound = "MISSED", "missed, not enforced"
 	fine := machine{CopyRate: 400_000, Probed: true, IdleP99: 4}
 	require.Equal(t, []string{missed, missed, missed}, verdicts(slow(fine)))
-	require.Contains(t, slow(fine).binding(), "All figures bind.")
+	require.Contains(t, slow(fine).binding(), "All requirements are enforced.")
 	for why, m := range map[string]machine{
-		"the plain copy does 399999/s, not 400000":             {CopyRate: 399_999, Probed: true, IdleP99: 4},
-		"the idle probe has a p99 of 5 ms, not under 5":        {CopyRate: 400_000, Probed: true, IdleP99: 5},
-		"the run has no plain copy and no idle probe to go by": {Probed: true},
+		"the plain copy reaches 399999/s, not 400000":   {CopyRate: 399_999, Probed: true, IdleP99: 4},
+		"the idle probe has a p99 of 5 ms, not under 5": {CopyRate: 400_000, Probed: true, IdleP99: 5},
+		"the run lacks a plain copy or an idle probe":   {Probed: true},
 	} {
 		r := slow(m)
 		require.Equal(t, []string{unbound, missed, missed}, verdicts(r), why)
@@ -69,7 +69,7 @@ func TestAbsoluteFiguresBindOnlyOnAFastAndQuietMachine(t *testing.T) {
 func TestQuickRunBindsPromisesAlone(t *testing.T) {
 	r := slow(machine{CopyRate: 400_000, Probed: true})
 	r.Quick = true
-	require.Equal(t, []string{"missed, does not bind", "missed, does not bind", "MISSED"}, verdicts(r))
+	require.Equal(t, []string{"missed, not enforced", "missed, not enforced", "MISSED"}, verdicts(r))
 	require.True(t, r.missed())
 	r.Figures = r.Figures[:2]
 	require.False(t, r.missed())
@@ -82,7 +82,7 @@ func TestFarRecordsAreChargedWithThePayloadThatMadeRoom(t *testing.T) {
 		holding{usage: usage{resident: 310 << 20}, far: 9_000_000, payload: 130 << 20})
 	f := b.report.Figures[0]
 	require.InDelta(t, float64(80<<20)/8_000_000, f.Value, 0.001)
-	require.Equal(t, "held", f.verdict())
+	require.Equal(t, "pass", f.verdict())
 
 	b.reportFarMemory(holding{}, holding{})
 	require.Equal(t, "MISSED", b.report.Figures[1].verdict(), "nothing went beyond the budget")
@@ -90,7 +90,7 @@ func TestFarRecordsAreChargedWithThePayloadThatMadeRoom(t *testing.T) {
 
 func TestAimOfScatteredCountsOverItsOwnTimeOnly(t *testing.T) {
 	late := lateness{Histogram: measured(50, 60)}
-	for span, verdict := range map[int]string{1500: "held", 500: "held, aim reached"} {
+	for span, verdict := range map[int]string{1500: "pass", 500: "pass, goal met"} {
 		b := &bench{report: new(report), stderr: io.Discard, o: options{far: 2, span: seconds(span)}}
 		b.reportScattered(late, 1<<20)
 		require.Equal(t, verdict, b.report.Figures[0].verdict(), "%d s", span)

@@ -6,39 +6,39 @@ import (
 	"strings"
 )
 
-// notes are written by people: what stands in the way of aims that are not reached.
-//
-//go:embed notes.md
-var notes string
+// The parts of the page that do not depend on a run.
+var (
+	//go:embed terms.md
+	terms string
+	//go:embed notes.md
+	notes string
+)
 
 // markdown is the report for docs/benchmarks.md.
 func (r *report) markdown() string {
-	var b strings.Builder
+	var b, methods strings.Builder
 	m := r.Machine
 	fmt.Fprintf(&b, `# Benchmarks
 
-Made by %s from one run and from bench/notes.md; do not edit. The ratios are of one run on one
-machine and can be compared with those of another; everything else says only in which region the
-figures lie.
+%s generates this page from one run, bench/terms.md and bench/notes.md. To measure your own cluster, see [Load testing](load-testing.md).
 
-| | |
+| Setup | |
 |---|---|
 | machine | %d cores, %s, %s; load average before the run %s |
 | software | Apache Kafka %s (one node), %s |
 | commit | %s |
 | date | %s |
 | command | %s |
-| records | %d, each with a key of %d bytes, a value of %d and three headers, in %d partitions, unless a line says otherwise |
+| records | %d, each with a %d-byte key, a %d-byte value and three headers, in %d partitions, unless a row says otherwise |
 
-| figure | value | must | aim | |
+| Figure | Value | Requirement | Goal | Result |
 |---|---|---|---|---|
 `, "`make bench`", m.Cores, m.CPU, m.Memory, m.Load, m.Kafka, m.Go, m.Commit, m.Date, "`"+r.Command+"`", r.Records, keyBytes, valueBytes, partitions)
 	for _, f := range r.ordered() {
 		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", f.Name, f.Text, f.Must, f.Aim, f.verdict())
+		if method := f.Note + f.single() + "\n"; !strings.Contains(methods.String(), method) {
+			fmt.Fprintf(&methods, "- **%s.** %s", f.Name, method)
+		}
 	}
-	fmt.Fprintf(&b, "\n%s\n\n%s\n\n## What they are\n\n", r.binding(), strings.TrimSpace(notes))
-	for _, f := range r.ordered() {
-		fmt.Fprintf(&b, "- **%s.** %s%s\n", f.Name, f.Note, f.single())
-	}
-	return b.String()
+	return fmt.Sprintf("%s\n%s\n\n%s\n## Method\n\n%s\n%s", &b, r.binding(), notes, terms, &methods)
 }

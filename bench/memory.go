@@ -72,14 +72,14 @@ func (b *bench) reportMemory(none, all usage, bytes, charged int64) {
 	each := float64(all.resident-none.resident) / n
 	b.say("  resident %d MiB with none, %d MiB with all, %d MiB at most", none.resident/mib, all.resident/mib, all.peak/mib)
 	b.report.add(figure{
-		Name: "memory: resident for a pending record with its payload", Value: each, Unit: "B",
-		Text: fmt.Sprintf("%.0f B (its own bytes: %.0f, charged to the budget: %.0f)", each, float64(bytes)/n, float64(charged)/n),
-		Note: "Resident memory with all records pending less that with none, for each record, 10 s after the last was read. " +
-			"Its own bytes are key, value and headers. Go's collector lets garbage grow to as much as there is live, so resident memory can be twice what is charged.",
+		Name: "memory: RSS per pending record with payload", Value: each, Unit: "B",
+		Text: fmt.Sprintf("%.0f B (record size: %.0f, charged to the budget: %.0f)", each, float64(bytes)/n, float64(charged)/n),
+		Note: "Growth of resident memory (RSS) per record, 10 s after the last was read. Record size covers key, value and headers. " +
+			"Uncollected garbage can make RSS twice the amount charged.",
 	})
 	b.report.add(figure{
-		Name: "memory: most at any moment", Value: float64(all.peak) / mib, Unit: "MiB",
+		Name: "memory: peak RSS", Value: float64(all.peak) / mib, Unit: "MiB",
 		Text: fmt.Sprintf("%d MiB (%d MiB with none pending, budget %s)", all.peak/mib, none.resident/mib, budget),
-		Note: "The peak of resident memory while the records were read, beside that of the idle process.",
+		Note: "The peak while those records were read.",
 	})
 }

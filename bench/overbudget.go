@@ -82,11 +82,11 @@ func (b *bench) peakPending(ctx context.Context, p *process) (int64, error) {
 
 func (b *bench) reportOverBudget(most, stated int64) {
 	b.report.judge(goalOverBudget, figure{
-		Name:  "memory: most resident over budget and stated fixed part",
+		Name:  "memory: peak RSS / documented total",
 		Value: float64(most) / float64(stated),
 		Text:  fmt.Sprintf("%.2f (%d MiB of %d MiB)", float64(most)/float64(stated), most>>20, stated>>20),
-		Note: fmt.Sprintf("The peak of resident memory, through reading and a restart after a SIGKILL, with %s pending of which %.1f %% have values of 1 kB and the rest of 100 kB, "+
-			"at a budget of %s. What is stated is what docs/operations.md says that the process takes in all: 1.2 x memory.budget + memory.max_in_flight + 80 MiB.",
+		Note: fmt.Sprintf("Peak resident memory during reading and a restart after SIGKILL. Of %s pending records, %.1f %% have 1 kB values and the rest 100 kB. "+
+			"The budget is %s. The baseline is the process total in docs/memory.md.",
 			short(b.o.large), 100-100.0/bigEvery, tightBudget),
 	})
 }

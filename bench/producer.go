@@ -33,9 +33,9 @@ func (b *bench) producers(ctx context.Context) error {
 	}
 	share := ratio(ours, library)
 	b.report.judge(goalProducer, figure{
-		Name: "producer, CPU of a record over sarama's AsyncProducer", Value: share,
+		Name: "producer: CPU per record / sarama's AsyncProducer", Value: share,
 		Text: fmt.Sprintf("%.2f (%.2f us against %.2f us)", share, median(ours), median(library)), Runs: ours, Beside: library,
-		Note: "CPU time of a process that does nothing but write the same records in memory, with the same batches and acks. In turns: the median of the pairs' ratios, and of each side.",
+		Note: "CPU time of a process that only produces records from memory. Both producers use the same batching and acks.",
 	})
 	return nil
 }

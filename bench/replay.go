@@ -46,10 +46,9 @@ func (b *bench) replay(ctx context.Context) error {
 	whole := median(per(runs, func(r replayRun) float64 { return r.whole.Seconds() }))
 	share := ratio(ours, plain)
 	b.report.judge(goalReplay, figure{
-		Name: "replay of dead letters, over a plain transactional copy", Value: share,
+		Name: "replay: throughput / transactional copy", Value: share,
 		Text: fmt.Sprintf("%.2f (%.0f/s against %.0f/s)", share, median(ours), median(plain)), Runs: ours, Beside: plain,
-		Note: fmt.Sprintf("From the first append to the last, in turns: the median of the pairs' ratios, and of each side. From its begin until each incident is noted as replayed, "+
-			"a replay of %d takes %.1f s: the store has to touch each.", b.o.records, whole),
+		Note: fmt.Sprintf("Timed from the first append to the last. Including the update of every incident in the store, a replay of %d records takes %.1f s.", b.o.records, whole),
 	})
 	return nil
 }
@@ -155,9 +154,9 @@ func (b *bench) scannedBy(ctx context.Context, d desk, name string, into any, ar
 	}
 	share := ratio(ours, plain)
 	b.report.judge(goalScan, figure{
-		Name: name + ", over a plain re-read", Value: share,
+		Name: name + ": throughput / plain read", Value: share,
 		Text: fmt.Sprintf("%.2f (%.0f/s against %.0f/s)", share, median(ours), median(plain)), Runs: ours, Beside: plain,
-		Note: "The whole command, from its start to its end, against reading the same log and doing nothing with it, in turns: the median of the pairs' ratios, and of each side.",
+		Note: "Timed from the command's start to its exit.",
 	})
 	return nil
 }

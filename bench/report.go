@@ -39,13 +39,13 @@ func (f *figure) verdict() string {
 	case f.Held == nil:
 		return ""
 	case !*f.Held && f.Unbound != "":
-		return "missed, does not bind"
+		return "missed, not enforced"
 	case !*f.Held:
 		return "MISSED"
 	case f.Reached != nil && *f.Reached:
-		return "held, aim reached"
+		return "pass, goal met"
 	}
-	return "held"
+	return "pass"
 }
 
 // machine is where it was measured.
@@ -122,7 +122,7 @@ func (r *report) ordered() (all []*figure) {
 func (r *report) table(w io.Writer) error {
 	fmt.Fprintf(w, "\n%s\n\n", r.title())
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "figure\tvalue\tmust\taim\t")
+	fmt.Fprintln(t, "figure\tvalue\trequirement\tgoal\t")
 	for _, f := range r.ordered() {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", f.Name, f.Text, f.Must, f.Aim, f.verdict())
 	}
@@ -136,14 +136,14 @@ func (r *report) table(w io.Writer) error {
 // binding says which figures bind.
 func (r *report) binding() string {
 	m := r.Machine
-	beside := fmt.Sprintf("A plain copy does %.0f/s, the idle probe p50 %d, p99 %d ms.", m.CopyRate, m.IdleP50, m.IdleP99)
+	beside := fmt.Sprintf("Plain copy: %.0f/s. Idle probe: p50 %d ms, p99 %d ms.", m.CopyRate, m.IdleP50, m.IdleP99)
 	switch {
 	case r.Quick:
-		return beside + " The run was a quick one: only what is lost, early or twice binds."
+		return beside + " A quick run fails only on lost, early or duplicated records."
 	case r.Unbound != "":
-		return beside + " Absolute figures do not bind, since " + r.Unbound + "; the ratios do."
+		return beside + " Requirements on absolute throughput and lateness are not enforced, because " + r.Unbound + "."
 	}
-	return beside + " All figures bind."
+	return beside + " All requirements are enforced."
 }
 
 func (r *report) json(w io.Writer) error {
@@ -160,7 +160,7 @@ func (f *figure) single() string {
 	}
 	s := " Runs: " + numbers(f.Runs)
 	if len(f.Beside) > 0 {
-		s += "; beside them: " + numbers(f.Beside)
+		s += "; baseline: " + numbers(f.Beside)
 	}
 	return s + "."
 }

@@ -38,12 +38,12 @@ func TestTableSaysWhatHeld(t *testing.T) {
 	lines := strings.Split(strings.TrimSpace(b.String()), "\n")
 	require.Equal(t, "1000 records, Kafka 4.4.0, 2 cores (A CPU), 24 GiB, load before 0.10, go1.26.0, commit 0123456789ab", lines[0])
 	require.Equal(t, []string{
-		"figure        value                       must    aim",
-		"burst         0.75 (300/s against 400/s)  >= 0.5  >= 0.9  held",
-		"early         2                           0               MISSED",
+		"figure        value                       requirement  goal",
+		"burst         0.75 (300/s against 400/s)  >= 0.5       >= 0.9  pass",
+		"early         2                           0                    MISSED",
 		"first append  3 ms",
 		"",
-		"A plain copy does 500000/s, the idle probe p50 1, p99 2 ms. All figures bind.",
+		"Plain copy: 500000/s. Idle probe: p50 1 ms, p99 2 ms. All requirements are enforced.",
 	}, trimmed(lines[2:]))
 }
 
@@ -73,15 +73,29 @@ func TestMarkdownHasMachineCommandFiguresAndALineOnEach(t *testing.T) {
 		"| commit | 0123456789ab |",
 		"| date | 2026-01-02 03:04:05 UTC |",
 		"| command | `go run ./bench -n 1000` |",
-		"| burst | 0.75 (300/s against 400/s) | >= 0.5 | >= 0.9 | held |",
+		"| burst | 0.75 (300/s against 400/s) | >= 0.5 | >= 0.9 | pass |",
 		"| first append | 3 ms |  |  |  |",
-		"- **burst.** What it is. Runs: 300, 310, 290; beside them: 1.23, 400, 390.",
+		"- **burst.** What it is. Runs: 300, 310, 290; baseline: 1.23, 400, 390.",
 		"- **first append.** When it came.\n",
-		"All figures bind.",
+		"All requirements are enforced.",
 		notes,
 	} {
 		require.Contains(t, text, want)
 	}
+}
+
+func TestMarkdownDescribesASharedMethodOnce(t *testing.T) {
+	r := example()
+	r.exactly("burst: early", 0, "Shared.")
+	r.exactly("steady: early", 0, "Shared.")
+	require.Equal(t, 1, strings.Count(r.markdown(), "Shared."))
+}
+
+func TestPublishedPageHasTheGeneratorsProse(t *testing.T) {
+	page, err := os.ReadFile("../docs/benchmarks.md")
+	require.NoError(t, err)
+	require.Contains(t, string(page), terms, "make the same edit in bench/terms.md and the page")
+	require.Contains(t, string(page), notes, "make the same edit in bench/notes.md and the page")
 }
 
 func TestJSONHasTheValuesBehindTheTexts(t *testing.T) {

@@ -108,14 +108,13 @@ func (b *bench) reportRestart(n int, runs []restartRun) {
 	member := median(seconds(func(r restartRun) time.Duration { return r.member }))
 	over := ratio(pending, reread)
 	b.report.judge(goalRestart, figure{
-		Name: fmt.Sprintf("restart: ready with %s pending over a plain re-read", short(n)), Value: over,
+		Name: fmt.Sprintf("restart: time with %s pending / plain read", short(n)), Value: over,
 		Text: fmt.Sprintf("%.2f (%.2f s against %.2f s)", over, median(pending), median(reread)),
 		Runs: pending, Beside: reread,
-		Note: "After a SIGKILL with all records pending: from the start of the process until everything is pending again, against reading the same log " +
-			"and doing nothing with it. In turns: the median of the pairs' ratios, and of each side. The status is looked at every 10 ms, which counts against the restart.",
+		Note: "Time from process start, after SIGKILL, until all records are pending again. Status polling adds up to 10 ms.",
 	})
 	b.report.add(figure{
-		Name: fmt.Sprintf("restart: a member of the group after, %s", short(n)), Value: member, Unit: "s", Text: fmt.Sprintf("%.2f s", member),
-		Note: "The part of it that passes before the first record is read, with a static membership.",
+		Name: fmt.Sprintf("restart: time to join the group, %s", short(n)), Value: member, Unit: "s", Text: fmt.Sprintf("%.2f s", member),
+		Note: "The part of a static member's restart before the first read.",
 	})
 }

@@ -173,10 +173,10 @@ func (b *bench) reportRetry(runs []steadyRun) {
 	p99 := per(runs, func(r steadyRun) float64 { return float64(r.late.P99) })
 	name := "retry " + short(b.o.retryRate) + " failures/s"
 	b.report.judge(goalRetryP99, figure{
-		Name: name + ": p99 late", Value: median(p99), Unit: "ms", Runs: p99,
-		Text: fmt.Sprintf("%.0f ms (p50: %.0f ms, a timer: %.2f ms)", median(p99), median(p50), median(per(runs, func(r steadyRun) float64 { return r.timer.P99 }))),
-		Note: fmt.Sprintf("Append time in the redelivery topic of a consumer group less due time, of failures written to a retry topic for %v. "+
-			"The policy decides when they are due, by the count that they carry: the stages from %v on, with full jitter.", b.o.length, max(b.o.leastDelay, time.Millisecond)),
+		Name: name + ": p99 lateness", Value: median(p99), Unit: "ms", Runs: p99,
+		Text: fmt.Sprintf("%.0f ms (p50: %.0f ms, timer: %.2f ms)", median(p99), median(p50), median(per(runs, func(r steadyRun) float64 { return r.timer.P99 }))),
+		Note: fmt.Sprintf("Failures are written to a retry topic for %v and return on a redelivery topic. "+
+			"Their retry counts select backoff intervals from %v upwards, with full jitter.", b.o.length, max(b.o.leastDelay, time.Millisecond)),
 	})
 	b.reportWorst(name, runs)
 }

@@ -130,11 +130,11 @@ func (b *bench) holding(ctx context.Context, p *process, source string, from, be
 }
 
 func (b *bench) reportFarMemory(before, after holding) {
-	const name = "memory: resident for a pending record without payload"
+	const name = "memory: RSS per pending record without payload"
 	more := after.far - before.far
 	if more <= 0 {
 		// A value that misses any goal: nothing was shown.
-		f := goalFarRecord.judged(figure{Name: name, Value: math.Inf(1), Text: "no record is without payload", Note: "What is pending has to go beyond the budget."})
+		f := goalFarRecord.judged(figure{Name: name, Value: math.Inf(1), Text: "no record is without payload", Note: "The pending records must exceed the budget."})
 		f.Value = 0
 		b.report.add(f)
 		return
@@ -144,9 +144,9 @@ func (b *bench) reportFarMemory(before, after holding) {
 	each := float64(grown+given) / float64(more)
 	b.report.judge(goalFarRecord, figure{
 		Name: name, Value: each, Unit: "B",
-		Text: fmt.Sprintf("%.1f B (resident memory grew by %d MiB, %d MiB of payload made room)", each, grown>>20, given>>20),
-		Note: fmt.Sprintf("With a tenth of %s records pending, which is more than the budget of %s has room for, and then with all: growth of resident memory, and the payload that was "+
-			"given up meanwhile since the budget is for both, for each record that came to be without payload.", short(b.o.far), tightBudget),
+		Text: fmt.Sprintf("%.1f B (RSS grew by %d MiB, %d MiB of payloads evicted)", each, grown>>20, given>>20),
+		Note: fmt.Sprintf("Measured between a tenth of %s records, which already fills the budget of %s, and all of them. "+
+			"RSS growth plus evicted payload bytes is divided by the increase in records without payload.", short(b.o.far), tightBudget),
 	})
 }
 
@@ -169,9 +169,9 @@ func (b *bench) idleCPU(ctx context.Context, p *process) error {
 	share := 100 * (after.cpu - before.cpu).Seconds() / time.Since(began).Seconds()
 	b.say("  idle: %.2f %% of a core", share)
 	b.report.judge(goalIdleCPU, figure{
-		Name: fmt.Sprintf("idle: CPU with %s pending, of a core", short(b.o.far)), Value: share, Unit: "%",
+		Name: fmt.Sprintf("idle: share of one core with %s pending", short(b.o.far)), Value: share, Unit: "%",
 		Text: fmt.Sprintf("%.2f %%", share),
-		Note: fmt.Sprintf("CPU time of the process over %v in which nothing is written and nothing is due. Its status was not asked for.", b.o.idle),
+		Note: fmt.Sprintf("CPU time over %v without writes, due records or status requests.", b.o.idle),
 	})
 	return nil
 }
@@ -203,15 +203,14 @@ func (b *bench) reportScattered(late lateness, most int64) {
 	p50, p99 := late.Percentile(50), late.Percentile(99)
 	b.say("  late p50 %d, p99 %d, max %d ms; resident %d MiB at most", p50, p99, late.Max(), most>>20)
 	f := goalScattered.judged(figure{
-		Name: name + ": p99 late", Value: float64(p99), Unit: "ms",
+		Name: name + ": p99 lateness", Value: float64(p99), Unit: "ms",
 		Text: fmt.Sprintf("%d ms (p50: %d ms, max: %d ms)", p99, p50, late.Max()),
-		Note: fmt.Sprintf("Append time in the target less due time, in an order of due times that has nothing to do with that of offsets, at a budget of %s, after the restart of above. "+
-			"The process took %d MiB at most.", tightBudget, most>>20),
+		Note: fmt.Sprintf("Due times are unrelated to offsets. Measured after a restart, with a budget of %s. Peak RSS was %d MiB.", tightBudget, most>>20),
 	})
 	f.Aim += fmt.Sprintf(" over %.0f s", aimSpan.Seconds())
 	f.Reached = new(*f.Reached && b.o.span <= aimSpan)
 	b.report.add(f)
-	b.report.exactly(name+": early", int64(late.early), "Records that the broker stamped before their due time.")
+	b.report.exactly(name+": early", int64(late.early), "Records appended before their due time, over all runs.")
 	missing := max(b.o.far-late.Count(), late.Count()-b.o.far)
-	b.report.exactly(name+": lost or twice", int64(missing), "By how many records the target differs from what was written: those sent twice after the kill count as well.")
+	b.report.exactly(name+": lost or duplicated", int64(missing), "Also counts duplicates caused by the SIGKILL.")
 }

@@ -206,22 +206,22 @@ func probe() (stop func() []float64) {
 }
 
 // timerText says what the machine alone adds.
-const timerText = "The timer is one of 1 ms in the process that sends, over the same time: what the machine alone adds."
+const timerText = "The timer value is the p99 lateness of a 1 ms timer in the load generator, which shows the machine's own jitter."
 
 func (b *bench) reportSteady(runs []steadyRun) {
 	p50 := per(runs, func(r steadyRun) float64 { return float64(r.late.P50) })
 	p99 := per(runs, func(r steadyRun) float64 { return float64(r.late.P99) })
 	m := b.report.Machine
 	b.report.judge(goalSteadyP50, figure{
-		Name: fmt.Sprintf("steady %s/s: p50 late", short(b.o.rate)), Value: median(p50), Unit: "ms", Runs: p50,
+		Name: fmt.Sprintf("steady %s/s: p50 lateness", short(b.o.rate)), Value: median(p50), Unit: "ms", Runs: p50,
 		Text: fmt.Sprintf("%.0f ms (idle probe: %d ms)", median(p50), m.IdleP50),
-		Note: fmt.Sprintf("Append time in the target less due time, at %d/s for %v with random delays of %v to %v. The linger of 5 ms is in it. "+
-			"The idle probe is the append of a record that nobody schedules, while nothing else goes on.", b.o.rate, b.o.length, b.o.leastDelay, b.o.mostDelay),
+		Note: fmt.Sprintf("Records are written at %d/s for %v, with random delays of %v to %v. "+
+			"Lateness includes the linger of up to 5 ms.", b.o.rate, b.o.length, b.o.leastDelay, b.o.mostDelay),
 	})
 	b.report.judge(goalSteadyP99, figure{
-		Name: fmt.Sprintf("steady %s/s: p99 late", short(b.o.rate)), Value: median(p99), Unit: "ms", Runs: p99,
-		Text: fmt.Sprintf("%.0f ms (idle probe: %d ms, a timer: %.2f ms)", median(p99), m.IdleP99, median(per(runs, func(r steadyRun) float64 { return r.timer.P99 }))),
-		Note: "The same, the 99th percentile. " + timerText,
+		Name: fmt.Sprintf("steady %s/s: p99 lateness", short(b.o.rate)), Value: median(p99), Unit: "ms", Runs: p99,
+		Text: fmt.Sprintf("%.0f ms (idle probe: %d ms, timer: %.2f ms)", median(p99), m.IdleP99, median(per(runs, func(r steadyRun) float64 { return r.timer.P99 }))),
+		Note: "The same load. " + timerText,
 	})
 	b.reportWorst("steady "+short(b.o.rate)+"/s", runs)
 }
@@ -230,19 +230,19 @@ func (b *bench) reportFast(runs []steadyRun) {
 	p99 := per(runs, func(r steadyRun) float64 { return float64(r.late.P99) })
 	name := "steady " + short(b.o.fastRate) + "/s"
 	b.report.judge(goalFastP99, figure{
-		Name: name + ": p99 late", Value: median(p99), Unit: "ms", Runs: p99,
-		Text: fmt.Sprintf("%.0f ms (p50: %d ms, a timer: %.2f ms)", median(p99), median(per(runs, func(r steadyRun) int64 { return r.late.P50 })),
+		Name: name + ": p99 lateness", Value: median(p99), Unit: "ms", Runs: p99,
+		Text: fmt.Sprintf("%.0f ms (p50: %d ms, timer: %.2f ms)", median(p99), median(per(runs, func(r steadyRun) int64 { return r.late.P50 })),
 			median(per(runs, func(r steadyRun) float64 { return r.timer.P99 }))),
-		Note: fmt.Sprintf("The same at %d/s.", b.o.fastRate),
+		Note: fmt.Sprintf("The same load at %d/s.", b.o.fastRate),
 	})
 	b.reportWorst(name, runs)
 }
 
 func (b *bench) reportWorst(name string, runs []steadyRun) {
 	worst := percentile(per(runs, func(r steadyRun) int64 { return r.late.Max }), 100)
-	b.report.add(figure{Name: name + ": max late", Value: float64(worst), Unit: "ms", Text: fmt.Sprintf("%d ms", worst), Note: "The worst record of all runs."})
+	b.report.add(figure{Name: name + ": max lateness", Value: float64(worst), Unit: "ms", Text: fmt.Sprintf("%d ms", worst), Note: "The highest lateness in any run."})
 	b.report.exactly(name+": early", sum(per(runs, func(r steadyRun) int64 { return int64(r.early) })),
-		"Records that the broker stamped before their due time, in all runs.")
-	b.report.exactly(name+": lost or twice", sum(per(runs, func(r steadyRun) int64 { return int64(r.missing) })),
-		"By how many records the targets differ from what was written.")
+		"Records appended before their due time, over all runs.")
+	b.report.exactly(name+": lost or duplicated", sum(per(runs, func(r steadyRun) int64 { return int64(r.missing) })),
+		"The difference between records written and records delivered.")
 }

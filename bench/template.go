@@ -51,10 +51,10 @@ func (b *bench) template(ctx context.Context) error {
 			own.us(n), float64(n)/own.took.Seconds(), library.us(n), float64(n)/library.took.Seconds())
 	}
 	b.report.judge(goalTemplate, figure{
-		Name: "consumer template, CPU of a record more than a bare consumer group", Value: median(more), Unit: "us",
+		Name: "Go consumer: CPU per record above a bare consumer group", Value: median(more), Unit: "us",
 		Text: fmt.Sprintf("%.2f us (%.2f us against %.2f us)", median(more), median(ours), median(bare)), Runs: ours, Beside: bare,
-		Note: "CPU time of a process that gives the same log to a handler that does nothing: through kafka.NewRetryConsumer, and through sarama's ConsumerGroup " +
-			"with its own commits. Medians, in turns. Below zero: the template is cheaper.",
+		Note: "CPU time of kafka.NewRetryConsumer minus that of sarama's ConsumerGroup with its own commits. " +
+			"Both call an empty handler. Median of alternating runs.",
 	})
 	return nil
 }

@@ -80,10 +80,9 @@ func (b *bench) reportEncrypted(plain, over []burstRun) {
 	with, without := median(per(over, rate)), median(per(plain, rate))
 	share := ratio(per(over, rate), per(plain, rate))
 	b.report.judge(goalTLS, figure{
-		Name: "burst over TLS, over one without", Value: share,
+		Name: "burst: throughput with TLS / without", Value: share,
 		Text: fmt.Sprintf("%.2f (%.0f/s against %.0f/s)", share, with, without),
 		Runs: per(over, rate), Beside: per(plain, rate),
-		Note: "The burst of above with every connection of the scheduler over TLS 1.3, against one without, in turns: the median of the pairs' ratios, and of each side. " +
-			"Client and broker share the processors, so both ends of the encryption count.",
+		Note: "All scheduler connections use TLS 1.3. The broker shares the cores, so the figure includes encryption at both ends.",
 	})
 }
