@@ -9,16 +9,15 @@ import (
 	"delay-scheduler/delay"
 )
 
-// What error classes and messages have in them, in small letters, when another attempt may
-// succeed without anybody having done anything.
+// Lower-case substrings of error classes and messages that indicate a temporary error.
 var (
-	passingClasses = []string{
+	temporaryClasses = []string{
 		"timeout", "timedout", "deadlineexceeded", "unavailable", "notavailable", "toomanyrequests", "ratelimit", "throttl",
 		"badgateway", "connectexception", "connecterror", "connectionerror", "connectionrefused", "connectionreset", "brokenpipe", "disconnect",
 		"circuitbreaker", "callnotpermitted", "deadlock", "cannotacquirelock", "optimisticlock", "serializationfailure",
 		"notleader", "notcoordinator", "notenoughreplicas", "transient", "temporar",
 	}
-	passingMessages = []string{
+	temporaryMessages = []string{
 		"timeout", "timed out", "deadline exceeded", "etimedout", "connection refused", "econnrefused", "connection reset", "econnreset",
 		"connection is not available", "connection is closed", "connection closed", "broken pipe", "epipe", "no route to host", "network is unreachable",
 		"service unavailable", "code = unavailable", "temporar", "try again", "eai_again", "too many requests", "too many connections",
@@ -27,18 +26,18 @@ var (
 	}
 )
 
-// passingStatuses are those of HTTP responses.
-var passingStatuses = []string{"408", "425", "429", "502", "503", "504"}
+// temporaryStatuses are HTTP status codes.
+var temporaryStatuses = []string{"408", "425", "429", "502", "503", "504"}
 
-// Temporary says whether another attempt might have helped, by the error's class and its
-// message, or the pattern of that.
+// Temporary reports whether a retry might have succeeded, judged by the error class and the
+// message or its fingerprint.
 func Temporary(class, message string) bool {
-	if containsAny(class, passingClasses) || containsAny(message, passingMessages) {
+	if containsAny(class, temporaryClasses) || containsAny(message, temporaryMessages) {
 		return true
 	}
-	// A number that a pattern still has is a code.
+	// Any number left in a fingerprint is a code.
 	numbers := strings.FieldsFunc(Fingerprint(message), func(c rune) bool { return c < '0' || c > '9' })
-	return slices.ContainsFunc(numbers, func(n string) bool { return slices.Contains(passingStatuses, n) })
+	return slices.ContainsFunc(numbers, func(n string) bool { return slices.Contains(temporaryStatuses, n) })
 }
 
 func containsAny(text string, signs []string) bool {
@@ -46,27 +45,26 @@ func containsAny(text string, signs []string) bool {
 	return slices.ContainsFunc(signs, func(sign string) bool { return strings.Contains(text, sign) })
 }
 
-// leastForAdvice is how many incidents say something.
-const leastForAdvice = 10
+// minForAdvice is the smallest number of incidents that gets advice.
+const minForAdvice = 10
 
-// Judge adds to the tallies what follows from them. Temporary is judged by the classes, unless
-// whoever knows the messages has set it.
+// Judge derives Advice from the counts. If Temporary is not set, it is estimated from the classes.
 func (s *Stats) Judge() {
 	if s.Temporary == 0 {
 		s.Temporary = s.share(s.Classes, func(class string) bool { return Temporary(class, "") })
 	}
 	s.Advice = nil
-	if s.Total < leastForAdvice {
+	if s.Total < minForAdvice {
 		return
 	}
-	for _, rule := range [...]func(*Stats) string{shortLadder, hasty, unreadable, refused, malformed, oneCause, oneHour} {
+	for _, rule := range [...]func(*Stats) string{tooFewAttempts, wronglyPermanent, unreadable, refused, malformed, oneCause, oneHour} {
 		if advice := rule(s); advice != "" {
 			s.Advice = append(s.Advice, advice)
 		}
 	}
 }
 
-// share is the part of all that tallies with certain names are.
+// share returns the fraction of Total in the tallies whose names match.
 func (s *Stats) share(tallies []Tally, is func(name string) bool) float64 {
 	n := int64(0)
 	for _, t := range tallies {
@@ -77,17 +75,17 @@ func (s *Stats) share(tallies []Tally, is func(name string) bool) float64 {
 	return float64(n) / float64(max(s.Total, 1))
 }
 
-func (s *Stats) died(reasons ...delay.Reason) float64 {
+func (s *Stats) reasonShare(reasons ...delay.Reason) float64 {
 	return s.share(s.Reasons, func(name string) bool { return slices.Contains(reasons, delay.Reason(name)) })
 }
 
-// percent rounds down, so that nothing is said to be more than it is.
+// percent rounds down, so that advice never overstates.
 func percent(share float64) string { return fmt.Sprintf("%d %%", int(math.Floor(share*100+1e-6))) }
 
-// temporaryAnd finds temporary errors that died for a reason. The tallies do not say which
-// incidents have both, but how many must.
+// temporaryAnd returns the percentage of incidents that are temporary and have the reason. The two
+// are counted separately, so it is a lower bound.
 func (s *Stats) temporaryAnd(reason delay.Reason, least float64) string {
-	died := s.died(reason)
+	died := s.reasonShare(reason)
 	part := s.Temporary + died - 1
 	switch {
 	case part < least:
@@ -98,14 +96,14 @@ func (s *Stats) temporaryAnd(reason delay.Reason, least float64) string {
 	return percent(part)
 }
 
-func shortLadder(s *Stats) string {
+func tooFewAttempts(s *Stats) string {
 	if part := s.temporaryAnd(delay.ReasonMaxRetryExceeded, 0.5); part != "" {
 		return part + " are temporary errors that ran out of attempts: add attempts or lengthen the backoff"
 	}
 	return ""
 }
 
-func hasty(s *Stats) string {
+func wronglyPermanent(s *Stats) string {
 	if part := s.temporaryAnd(delay.ReasonNonRetryable, 0.2); part != "" {
 		return part + " are temporary errors that a consumer marked as permanent: make it retry them"
 	}
@@ -113,21 +111,21 @@ func hasty(s *Stats) string {
 }
 
 func unreadable(s *Stats) string {
-	if part := s.died(delay.ReasonDeserializeFailed); part >= 0.2 {
+	if part := s.reasonShare(delay.ReasonDeserializeFailed); part >= 0.2 {
 		return percent(part) + " could not be deserialized: fix the consumer or producer, then replay a few first"
 	}
 	return ""
 }
 
 func refused(s *Stats) string {
-	if part := s.died(delay.ReasonUnknownTopic, delay.ReasonNotAuthorized, delay.ReasonTargetRefused); part >= 0.2 {
+	if part := s.reasonShare(delay.ReasonUnknownTopic, delay.ReasonNotAuthorized, delay.ReasonTargetRefused); part >= 0.2 {
 		return percent(part) + " never reached a consumer: the target topic is missing or not allowed (see the detail in dlq show)"
 	}
 	return ""
 }
 
 func malformed(s *Stats) string {
-	if part := s.died(delay.ReasonMalformedHeader, delay.ReasonDelayOutOfRange); part >= 0.2 {
+	if part := s.reasonShare(delay.ReasonMalformedHeader, delay.ReasonDelayOutOfRange); part >= 0.2 {
 		return percent(part) + " have malformed or out-of-range headers: fix their producer"
 	}
 	return ""

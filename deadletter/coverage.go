@@ -26,7 +26,7 @@ func (e uncoveredError) Error() string { return string(e) }
 func (uncoveredError) Is(target error) bool { return target == ErrUnknown }
 
 // Change implements Register.
-func (d *desk) Change(ctx context.Context, c Change) (Changed, error) {
+func (d *storeDesk) Change(ctx context.Context, c Change) (Changed, error) {
 	if err := d.checkTopics(ctx, &c.Filter, false); err != nil {
 		return Changed{}, err
 	}
@@ -40,7 +40,7 @@ func (d *desk) Change(ctx context.Context, c Change) (Changed, error) {
 // checkTopics fails if a filter names a topic that the store has never read, so that a typo is
 // not taken for "nothing to do". If the selection is empty, the store must also be up to date.
 // Otherwise known topics need no broker.
-func (d *desk) checkTopics(ctx context.Context, f *Filter, empty bool) error {
+func (d *storeDesk) checkTopics(ctx context.Context, f *Filter, empty bool) error {
 	catalog, ok := d.store.(Catalog)
 	if !ok || d.cluster.Chart == nil || f.Validate() != nil {
 		return nil // The store reports an invalid filter.
@@ -74,7 +74,7 @@ func (d *desk) checkTopics(ctx context.Context, f *Filter, empty bool) error {
 }
 
 // checkTopic compares the store with the topics that a name or pattern matches.
-func (d *desk) checkTopic(ctx context.Context, name string, known bool) error {
+func (d *storeDesk) checkTopic(ctx context.Context, name string, known bool) error {
 	ctx, cancel := context.WithTimeout(ctx, coverageTimeout)
 	defer cancel()
 	all, err := d.cluster.Chart.Topics(ctx)
@@ -98,7 +98,7 @@ func (d *desk) checkTopic(ctx context.Context, name string, known bool) error {
 }
 
 // checkRead fails if the store is behind the end of a partition.
-func (d *desk) checkRead(ctx context.Context, topics []string) error {
+func (d *storeDesk) checkRead(ctx context.Context, topics []string) error {
 	extents, err := d.cluster.Chart.Extents(ctx, topics, time.Time{})
 	if err != nil {
 		return fmt.Errorf("check for unread dead letters: %w", brokerError{err})

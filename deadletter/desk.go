@@ -7,74 +7,42 @@ import (
 	"delay-scheduler/delay"
 )
 
-// ErrNoStore says that what was asked for needs an incident store, and there are only the
-// topics.
+// ErrNoStore reports that an operation needs the incident store and a scan cannot do it.
 var ErrNoStore = errors.New("this needs the incident store and is not available with --scan")
 
-// ErrBrokers says that the brokers do not answer, or not so that anything could be done.
+// ErrBrokers reports that the brokers gave no usable response.
 var ErrBrokers = errors.New("the brokers do not answer")
 
-// brokerError is what the cluster has said instead of an answer.
+// brokerError makes a cluster's error match ErrBrokers.
 type brokerError struct{ error }
 
 func (brokerError) Is(target error) bool { return target == ErrBrokers }
 
 func (e brokerError) Unwrap() error { return e.error }
 
-// Desk is what people can do with dead letters. A store with a cluster behind it offers it,
-// the topics alone (as far as they can), and a client of another process's HTTP API.
+// Desk is the set of operations on dead letters. NewDesk implements it on a store, NewScanDesk on
+// the topics alone, and api.NewClient on another process's HTTP API.
 type Desk interface {
 	Register
-	// Show reads a record from its topic. That it is gone is no error (Exhibit.Gone).
+	// Show reads a record from its topic. A deleted record is not an error (Exhibit.Gone).
 	Show(ctx context.Context, p delay.Position) (Exhibit, error)
-	// Plan says what a replay would do, and does nothing.
+	// Plan is a dry run of Replay.
 	Plan(ctx context.Context, r Request) (Plan, error)
-	// Replay sends until all is done or ctx ends, which is a clean stop and no error. It tells
-	// watch how it stands, at once when the replay has its id and then some times a second.
+	// Replay sends until it is done or ctx ends, which is a clean stop and not an error. It calls
+	// watch several times a second once the replay has an id.
 	Replay(ctx context.Context, r Request, watch func(Replay)) (Replay, error)
-	// Resume goes on with one that was stopped.
+	// Resume continues a stopped replay.
 	Resume(ctx context.Context, id string, watch func(Replay)) (Replay, error)
-	Replays(ctx context.Context, most int) ([]Replay, error)
+	Replays(ctx context.Context, limit int) ([]Replay, error)
 	ReplayOf(ctx context.Context, id string) (Replay, error)
 	Close() error
 }
 
-// Gallery is a desk that shows many dead letters as fast as their topics can be read.
+// Gallery is a Desk that can fetch many records in one pass.
 type Gallery interface {
-	// ShowAll is Show for each of them, in their order.
+	// ShowAll returns the result of Show for each incident, in the same order.
 	ShowAll(ctx context.Context, all []Incident) ([]Exhibit, error)
 }
-
-// Exhibit is a dead letter with all that is in it, fit to be shown to a person.
-type Exhibit struct {
-	Incident Incident `json:"incident"`
-	Key      Shown    `json:"key"`
-	Value    Shown    `json:"value"`
-	Headers  []Shown  `json:"headers"`
-	Gone     string   `json:"gone,omitempty"` // why there is no record any more
-}
-
-// Shown is a value that was made readable. What a rule masks is not in it.
-type Shown struct {
-	Name   string `json:"name,omitempty"` // of a header
-	Form   Form   `json:"form"`
-	Text   string `json:"text,omitempty"`
-	Size   int    `json:"size"` // bytes of the original
-	Masked bool   `json:"masked,omitempty"`
-	Cut    bool   `json:"cut,omitempty"` // the text is only its beginning
-}
-
-// Form is how a value is written in Shown.Text.
-type Form string
-
-// The forms.
-const (
-	FormNull   Form = "null"
-	FormText   Form = "text"
-	FormJSON   Form = "json" // indented
-	FormNumber Form = "number"
-	FormHex    Form = "hex"
-)
 
 // Plan is what a replay would do.
 type Plan struct {
@@ -82,12 +50,11 @@ type Plan struct {
 	Topics  []Tally `json:"topics"`
 	Classes []Tally `json:"classes"`
 	Targets []Tally `json:"targets"`
-	// Limited were replayed as often as is allowed and need Request.Force; Taken need
+	// Limited have reached the replay limit and need Request.Force. Taken are not open and need
 	// Request.Again. Neither is in Total.
 	Limited int64 `json:"limited"`
 	Taken   int64 `json:"taken"`
-	// Problems would keep the replay from beginning: a target that is missing, or is a
-	// source or a dead-letter topic.
+	// Problems prevent the replay, such as a target that is missing or is a dead-letter topic.
 	Problems []string `json:"problems,omitempty"`
 	// Warnings name records that would be skipped, or whose target is uncertain.
 	Warnings []string `json:"warnings,omitempty"`
@@ -97,21 +64,21 @@ type Plan struct {
 type Bundle struct {
 	Topic        string // their dead-letter topic
 	Class        string
-	Born         string // topic
+	Born         string // their original topic
 	TargetGroup  string
 	State        State
-	Limited      bool // replayed as often as is allowed
+	Limited      bool // at the replay limit
 	Count        int64
 	Route        delay.Route
 	RouteUnknown bool // stored by a version that did not record Route
 }
 
-// Bundler sums up what a request selects, whatever its state and replays.
+// Bundler counts the incidents that a request selects, ignoring state and the replay limit.
 type Bundler interface {
 	Bundles(ctx context.Context, r Request, limit int32) ([]Bundle, error)
 }
 
-// Store is all that a store does.
+// Store is the complete interface of an incident store.
 type Store interface {
 	Intake
 	Register

@@ -1,7 +1,6 @@
 package deadletter
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,19 +10,20 @@ import (
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/deadletter/internal/refetch"
 	"delay-scheduler/delay"
 )
 
-// DeskOptions are for the desk on a store.
+// DeskOptions configure NewDesk and NewScanDesk.
 type DeskOptions struct {
 	ReplayerOptions
 	Places
-	// Mask are patterns of the names whose values Show shows nobody.
+	// Mask lists the name patterns whose values Show hides.
 	Mask []string
 }
 
-// desk is a store with the cluster that its incidents are from.
-type desk struct {
+// storeDesk answers from a store, and uses the cluster for records and replays.
+type storeDesk struct {
 	Register
 	store    Store
 	cluster  Cluster
@@ -32,18 +32,18 @@ type desk struct {
 }
 
 var (
-	_ Desk    = (*desk)(nil)
-	_ Gallery = (*desk)(nil)
+	_ Desk    = (*storeDesk)(nil)
+	_ Gallery = (*storeDesk)(nil)
 )
 
-// NewDesk makes the desk on a store. It closes the store and the way to the cluster.
+// NewDesk returns a Desk on a store. Closing it closes the store and the cluster.
 func NewDesk(o DeskOptions, s Store, c Cluster, log *zap.Logger) Desk {
 	o.ReplayerOptions = o.withDefaults()
-	return &desk{Register: s, store: s, cluster: c, replayer: NewReplayer(o.ReplayerOptions, s, c, log), opts: o}
+	return &storeDesk{Register: s, store: s, cluster: c, replayer: NewReplayer(o.ReplayerOptions, s, c, log), opts: o}
 }
 
-// refuse makes an error of what is the matter.
-func refuse(problems []string) error {
+// problemsError joins a plan's problems into one ErrRequest.
+func problemsError(problems []string) error {
 	if len(problems) == 0 {
 		return nil
 	}
@@ -51,7 +51,7 @@ func refuse(problems []string) error {
 }
 
 // Plan implements Desk.
-func (d *desk) Plan(ctx context.Context, r Request) (Plan, error) {
+func (d *storeDesk) Plan(ctx context.Context, r Request) (Plan, error) {
 	bundles, err := d.store.Bundles(ctx, r, d.opts.Limit)
 	if err != nil {
 		return Plan{}, fmt.Errorf("plan a replay: %w", err)
@@ -63,10 +63,10 @@ func (d *desk) Plan(ctx context.Context, r Request) (Plan, error) {
 }
 
 // Replay implements Desk.
-func (d *desk) Replay(ctx context.Context, r Request, watch func(Replay)) (Replay, error) {
+func (d *storeDesk) Replay(ctx context.Context, r Request, watch func(Replay)) (Replay, error) {
 	p, err := d.Plan(ctx, r)
 	if err == nil {
-		err = refuse(p.Problems)
+		err = problemsError(p.Problems)
 	}
 	if err != nil {
 		return Replay{}, err
@@ -75,31 +75,31 @@ func (d *desk) Replay(ctx context.Context, r Request, watch func(Replay)) (Repla
 }
 
 // Resume implements Desk.
-func (d *desk) Resume(ctx context.Context, id string, watch func(Replay)) (Replay, error) {
+func (d *storeDesk) Resume(ctx context.Context, id string, watch func(Replay)) (Replay, error) {
 	return d.replayer.Resume(ctx, id, watch)
 }
 
 // Replays implements Desk.
-func (d *desk) Replays(ctx context.Context, most int) ([]Replay, error) {
-	return d.store.Replays(ctx, most)
+func (d *storeDesk) Replays(ctx context.Context, limit int) ([]Replay, error) {
+	return d.store.Replays(ctx, limit)
 }
 
 // ReplayOf implements Desk.
-func (d *desk) ReplayOf(ctx context.Context, id string) (Replay, error) {
+func (d *storeDesk) ReplayOf(ctx context.Context, id string) (Replay, error) {
 	return d.store.Replay(ctx, id)
 }
 
 // Close implements Desk.
-func (d *desk) Close() error {
+func (d *storeDesk) Close() error {
 	d.cluster.close()
 	return d.store.Close()
 }
 
-// showPatience is how long somebody waits who only wants to see a record.
-const showPatience = 15 * time.Second
+// showTimeout is shorter than a replay's, because a person is waiting.
+const showTimeout = 15 * time.Second
 
 // Show implements Desk.
-func (d *desk) Show(ctx context.Context, p delay.Position) (Exhibit, error) {
+func (d *storeDesk) Show(ctx context.Context, p delay.Position) (Exhibit, error) {
 	i, err := d.Get(ctx, p)
 	if err != nil {
 		return Exhibit{}, err
@@ -108,8 +108,8 @@ func (d *desk) Show(ctx context.Context, p delay.Position) (Exhibit, error) {
 	return shown[0], err
 }
 
-// ShowAll implements Gallery. What lies close together in a topic is read in one go.
-func (d *desk) ShowAll(ctx context.Context, all []Incident) ([]Exhibit, error) {
+// ShowAll implements Gallery. Nearby offsets share a fetch.
+func (d *storeDesk) ShowAll(ctx context.Context, all []Incident) ([]Exhibit, error) {
 	shown := make([]Exhibit, len(all))
 	logs := map[Log][]*Exhibit{}
 	for i := range all {
@@ -117,41 +117,40 @@ func (d *desk) ShowAll(ctx context.Context, all []Incident) ([]Exhibit, error) {
 		logs[all[i].Log()] = append(logs[all[i].Log()], &shown[i])
 	}
 	for log, of := range logs {
-		if err := d.showLog(ctx, log, of); err != nil {
+		if err := d.showPartition(ctx, log, of); err != nil {
 			return shown, fmt.Errorf("read %s: %w", of[0].Incident.Position, brokerError{err})
 		}
 	}
 	return shown, nil
 }
 
-// showLog reads the records of one partition.
-func (d *desk) showLog(ctx context.Context, log Log, shown []*Exhibit) error {
+// showPartition fetches the records of one partition.
+func (d *storeDesk) showPartition(ctx context.Context, log Log, shown []*Exhibit) error {
 	at := make(map[int64]*Exhibit, len(shown))
-	items := make([]Item, len(shown))
+	offsets := make([]int64, len(shown))
 	for i, e := range shown {
-		at[e.Incident.Position.Offset], items[i] = e, Item{Position: e.Incident.Position}
+		offsets[i] = e.Incident.Position.Offset
+		at[offsets[i]] = e
 	}
-	slices.SortFunc(items, func(a, b Item) int { return cmp.Compare(a.Position.Offset, b.Position.Offset) })
-	r := recalling{
-		cluster: d.cluster, patience: showPatience, log: log,
-		take: func(_ context.Context, i Item, rec *delay.Record) error {
-			e := at[i.Position.Offset]
-			*e = Exhibited(e.Incident, rec, d.opts.Mask)
-			delete(at, i.Position.Offset)
-			return nil
-		},
-		missing: func(i Item, why string) {
-			at[i.Position.Offset].Gone = why
-			delete(at, i.Position.Offset)
-		},
+	slices.Sort(offsets)
+	r := d.cluster.refetcher(log, showTimeout)
+	r.Found = func(_ context.Context, rec *delay.Record) error {
+		e := at[rec.Offset]
+		*e = Exhibited(e.Incident, rec, d.opts.Mask)
+		delete(at, rec.Offset)
+		return nil
 	}
-	other, err := d.cluster.remade(ctx, log)
-	if err == nil && !other {
-		err = r.read(ctx, items, len(items) == 1)
+	r.Missing = func(offset int64, why string) {
+		at[offset].Gone = why
+		delete(at, offset)
 	}
-	if other || errors.Is(err, errRemade) {
+	recreated, err := d.cluster.recreated(ctx, log)
+	if err == nil && !recreated {
+		err = r.Read(ctx, offsets, len(offsets) == 1)
+	}
+	if recreated || errors.Is(err, refetch.ErrRecreated) {
 		for _, e := range at {
-			e.Gone = whyRemade
+			e.Gone = refetch.WhyRecreated
 		}
 		return nil
 	}

@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/deadletter/internal/refetch"
 )
 
 func TestManyDeadLettersAreShownInTheOrderOfTheQuestion(t *testing.T) {
 	w := newReplayWorld()
 	w.brokers.starts["a-dlq"] = 2
-	d := &desk{cluster: w.brokers.as(&mortal{})}
+	d := &storeDesk{cluster: w.brokers.as(&mortal{})}
 	var all []Incident
 	for topic, partitions := range w.brokers.letters {
 		for partition, records := range partitions {
@@ -28,7 +30,7 @@ func TestManyDeadLettersAreShownInTheOrderOfTheQuestion(t *testing.T) {
 		at := all[i].Position
 		require.Equal(t, at, e.Incident.Position)
 		if at.Topic == "a-dlq" && at.Offset < 2 {
-			require.Equal(t, whyExpired, e.Gone)
+			require.Equal(t, refetch.WhyExpired, e.Gone)
 			continue
 		}
 		require.Equal(t, at.String(), e.Value.Text)
@@ -38,6 +40,6 @@ func TestManyDeadLettersAreShownInTheOrderOfTheQuestion(t *testing.T) {
 	all[0].TopicID[0]++ // of a topic that was there before
 	shown, err = d.ShowAll(t.Context(), all[:2])
 	require.NoError(t, err)
-	require.Equal(t, whyRemade, shown[0].Gone)
+	require.Equal(t, refetch.WhyRecreated, shown[0].Gone)
 	require.Empty(t, shown[1].Gone)
 }

@@ -11,28 +11,27 @@ import (
 	"delay-scheduler/delay"
 )
 
-// Filter says which incidents are meant. Everything that is set has to hold; of a list
-// one is enough. The zero value means all of them.
+// Filter selects incidents. Fields are combined with AND and list values with OR. The zero value
+// matches everything.
 type Filter struct {
 	Topics      []string         `json:"topics,omitempty"` // names and patterns with * and ?
-	Since       time.Time        `json:"since,omitzero"`   // when it died: not before
-	Until       time.Time        `json:"until,omitzero"`   // and before
+	Since       time.Time        `json:"since,omitzero"`   // dead-lettered at or after
+	Until       time.Time        `json:"until,omitzero"`   // dead-lettered before
 	Reasons     []string         `json:"reasons,omitempty"`
-	Classes     []string         `json:"classes,omitempty"` // names and patterns, in any case; the last part of a dotted name is enough
+	Classes     []string         `json:"classes,omitempty"` // see MatchClass
 	Groups      []GroupID        `json:"groups,omitempty"`
 	TargetGroup string           `json:"target_group,omitempty"`
 	Key         *string          `json:"key,omitempty"`     // the whole key
-	Text        string           `json:"text,omitempty"`    // in message or detail, in any case
-	Payload     string           `json:"payload,omitempty"` // in the value, which only a scan has
+	Text        string           `json:"text,omitempty"`    // in message or detail, case-insensitive
+	Payload     string           `json:"payload,omitempty"` // in the value; scans only
 	States      []State          `json:"states,omitempty"`
 	Positions   []delay.Position `json:"positions,omitempty"`
-	Replay      string           `json:"replay,omitempty"`     // taken by this replay
-	DiedAgain   string           `json:"died_again,omitempty"` // sent by this replay, and dead again: the new incidents
+	Replay      string           `json:"replay,omitempty"`     // selected by this replay
+	DiedAgain   string           `json:"died_again,omitempty"` // new incidents of records that this replay sent
 }
 
-// Match says whether a filter selects an incident, as far as that can be seen from the
-// incident: Payload is not judged (see MatchPayload), and DiedAgain, which only a store can
-// answer, selects nothing.
+// Match reports whether the filter selects an incident. It ignores Payload (see MatchPayload).
+// DiedAgain needs a store and matches nothing here.
 func (f *Filter) Match(i *Incident) bool {
 	return f.matchTime(i.Died) && f.DiedAgain == "" &&
 		(f.Replay == "" || f.Replay == i.Replay) &&
@@ -47,7 +46,7 @@ func (f *Filter) Match(i *Incident) bool {
 		(f.Text == "" || containsFold(i.Message, f.Text) || containsFold(i.Detail, f.Text))
 }
 
-// MatchPayload says whether the value of a record has what is looked for.
+// MatchPayload reports whether a record's value contains Payload.
 func (f *Filter) MatchPayload(value []byte) bool {
 	return f.Payload == "" || bytes.Contains(value, []byte(f.Payload))
 }
@@ -60,14 +59,15 @@ func (f *Filter) matchGroup(id GroupID) bool {
 	return anyOf(f.Groups, func(g GroupID) bool { return strings.HasPrefix(string(id), string(g)) })
 }
 
-// MatchClass says whether a name or pattern means an error class, in any case. The last part
-// of a dotted class is enough: TimeoutException is java.util.concurrent.TimeoutException.
+// MatchClass reports whether a name or pattern matches an error class, ignoring case. The last
+// part of a dotted class is enough: TimeoutException matches
+// java.util.concurrent.TimeoutException.
 func MatchClass(glob, class string) bool {
 	glob, class = strings.ToLower(glob), strings.ToLower(class)
 	return delay.MatchGlob(glob, class) || delay.MatchGlob(glob, class[strings.LastIndexByte(class, '.')+1:])
 }
 
-// anyOf says whether one of a list holds, or the list is empty.
+// anyOf reports whether the list is empty or has a match.
 func anyOf[T any](list []T, holds func(T) bool) bool {
 	return len(list) == 0 || slices.ContainsFunc(list, holds)
 }
@@ -76,10 +76,10 @@ func containsFold(text, part string) bool {
 	return strings.Contains(strings.ToLower(text), strings.ToLower(part))
 }
 
-// leastGroup is how many digits of a group's id have to be given.
-const leastGroup = 4
+// minGroupPrefix is the shortest accepted prefix of a GroupID.
+const minGroupPrefix = 4
 
-// Validate says what in a filter cannot be meant.
+// Validate reports every invalid field.
 func (f *Filter) Validate() error {
 	var errs []error
 	for _, glob := range f.Topics {
@@ -92,7 +92,7 @@ func (f *Filter) Validate() error {
 	}
 	for _, g := range f.Groups {
 		if !validGroup(g) {
-			errs = append(errs, fmt.Errorf("error group %q: want its 16 hexadecimal digits, or at least the first %d", g, leastGroup))
+			errs = append(errs, fmt.Errorf("error group %q: want its 16 hexadecimal digits, or at least the first %d", g, minGroupPrefix))
 		}
 	}
 	for _, s := range f.States {
@@ -112,7 +112,7 @@ func (f *Filter) Validate() error {
 }
 
 func validGroup(id GroupID) bool {
-	if len(id) < leastGroup || len(id) > 16 {
+	if len(id) < minGroupPrefix || len(id) > 16 {
 		return false
 	}
 	return strings.Trim(string(id), "0123456789abcdef") == ""

@@ -81,8 +81,8 @@ func TestAFilterThatCannotBeMeantIsRefused(t *testing.T) {
 	for want, f := range map[string]deadletter.Filter{
 		`topic "a b" cannot match`:         {Topics: []string{"a b"}},
 		`is not before until`:              {Since: noon, Until: noon},
-		`error group "012": want`:       {Groups: []deadletter.GroupID{"012"}},
-		`error group "ORDERS": want`:    {Groups: []deadletter.GroupID{"ORDERS"}},
+		`error group "012": want`:          {Groups: []deadletter.GroupID{"012"}},
+		`error group "ORDERS": want`:       {Groups: []deadletter.GroupID{"ORDERS"}},
 		`state "closed": want open`:        {States: []deadletter.State{"closed"}},
 		`topic, partition and offset`:      {Positions: []delay.Position{{}}},
 		`an empty class or reason selects`: {Reasons: []string{""}},

@@ -1,38 +1,52 @@
 package deadletter
 
-import "time"
+import (
+	"time"
 
-// GroupID is 16 hexadecimal digits. People may write the first few, at least 4.
+	"delay-scheduler/deadletter/internal/fingerprint"
+)
+
+// GroupID identifies an error group with 16 hexadecimal digits. Filters accept a prefix of 4 or more.
 type GroupID string
 
-// GroupState is how a group stands.
+// GroupState is the state of an error group.
 type GroupState string
 
-// The states of a group. A new incident reopens one that is resolved, and leaves one that
-// is acknowledged as it is.
+// The states of an error group. A new incident reopens a resolved group, but not an acknowledged one.
 const (
 	GroupOpen         GroupState = "open"
-	GroupAcknowledged GroupState = "acknowledged" // somebody is at it
+	GroupAcknowledged GroupState = "acknowledged" // someone is working on it
 	GroupResolved     GroupState = "resolved"     // none of its incidents is open
 )
 
-// Group is what incidents with the same cause have in common: topic, reason, error class,
-// and the message without what differs from one record to the next.
+// Group is an error group: the incidents with the same topic, reason, error class and Fingerprint.
 type Group struct {
 	ID      GroupID    `json:"id"`
 	Topic   string     `json:"topic"`
 	Reason  string     `json:"reason"`
 	Class   string     `json:"class,omitempty"`
-	Pattern string     `json:"pattern"` // the message, with what was taken out marked
-	Sample  string     `json:"sample"`  // the cause of the first incident, word for word
+	Pattern string     `json:"pattern"` // the fingerprint
+	Sample  string     `json:"sample"`  // the first incident's cause, verbatim
 	State   GroupState `json:"state"`
 	First   time.Time  `json:"first_seen"`
 	Last    time.Time  `json:"last_seen"`
 	Count   int64      `json:"count"`
 	Open    int64      `json:"open"`
-	Keys    int64      `json:"keys"`      // affected keys, exact up to some hundred and then within a few percent
+	Keys    int64      `json:"keys"`      // distinct keys: exact up to a few hundred, then within a few percent
 	Rate    float64    `json:"rate_hour"` // incidents in the last 60 minutes
 	Silence time.Time  `json:"silenced_until,omitzero"`
 	By      string     `json:"by,omitempty"` // who changed it last, with Note
 	Note    string     `json:"note,omitempty"`
 }
+
+// GroupOf returns an incident's error group and the fingerprint of its message.
+func GroupOf(i *Incident) (id GroupID, pattern string) {
+	pattern = Fingerprint(i.Cause())
+	key := fingerprint.AppendKey(make([]byte, 0, 512), i.Position.Topic, string(i.Reason), i.Class, pattern)
+	return GroupID(fingerprint.ID(key)), pattern
+}
+
+// Fingerprint replaces the parts of a message that vary between records with placeholders:
+// numbers, ids, addresses, times and quoted text. It keeps status and error codes and the names of
+// columns, fields and constraints. It runs in linear time.
+func Fingerprint(message string) string { return fingerprint.Pattern(message) }

@@ -9,8 +9,7 @@ import (
 	"delay-scheduler/offset"
 )
 
-// Log is a partition of a dead-letter topic. A topic that was deleted and made anew has
-// other logs, whose offsets mean other records.
+// Log identifies a partition of a dead-letter topic. A recreated topic has different Logs.
 type Log struct {
 	Cluster   string // the cluster's id
 	TopicID   offset.TopicID
@@ -18,14 +17,14 @@ type Log struct {
 	Partition int32
 }
 
-// State is what became of an incident.
+// State is the state of an incident.
 type State string
 
 // The states of an incident.
 const (
-	Open      State = "open"      // nobody has dealt with it
-	Replayed  State = "replayed"  // sent again, and quiet since
-	Resolved  State = "resolved"  // dealt with otherwise
+	Open      State = "open"      // not handled yet
+	Replayed  State = "replayed"  // sent by a replay
+	Resolved  State = "resolved"  // handled in another way
 	Discarded State = "discarded" // given up on purpose
 )
 
@@ -37,25 +36,24 @@ type Incident struct {
 	Group    GroupID        `json:"group"`
 	State    State          `json:"state"`
 	Died     time.Time      `json:"died"`
-	// Key is null, or the record's key, cut to MaxKey bytes.
+	// Key is nil, or the record's key truncated to MaxKey bytes.
 	Key          []byte         `json:"key"`
 	Size         int            `json:"size"` // bytes of key, value and headers
 	Reason       delay.Reason   `json:"reason"`
 	Detail       string         `json:"detail,omitempty"`
 	Class        string         `json:"class,omitempty"`
 	Message      string         `json:"message,omitempty"`
-	Attempts     int32          `json:"attempts"` // -1: not told
+	Attempts     int32          `json:"attempts"` // -1: unknown
 	TargetGroup  string         `json:"target_group,omitempty"`
 	Born         delay.Position `json:"original,omitzero"`
 	Previous     delay.Position `json:"previous,omitzero"`
 	FirstFailure time.Time      `json:"first_failure,omitzero"`
-	// Replays is how often the record was replayed before it died here, ReplayedFrom where
-	// it was dead then, and ReplayedAt when.
+	// Replays counts earlier replays of the record. ReplayedFrom and ReplayedAt describe the last.
 	Replays      int32          `json:"replays"`
 	ReplayedFrom delay.Position `json:"replayed_from,omitzero"`
 	ReplayedAt   time.Time      `json:"replayed_at,omitzero"`
-	// Replay is the last replay that has taken this incident; empty: none. Note is what the
-	// last change or replay said of it.
+	// Replay is the id of the last replay that selected this incident, if any. Note comes from the
+	// last change or replay.
 	Replay string `json:"replay,omitempty"`
 	Note   string `json:"note,omitempty"`
 	delay.Route
@@ -66,7 +64,7 @@ type Incident struct {
 // MaxKey is how many bytes of a key are kept.
 const MaxKey = 256
 
-// NewIncident makes the incident of a dead letter. It keeps nothing of the record's memory.
+// NewIncident builds the incident of a dead letter. It does not retain the record's memory.
 func NewIncident(log Log, rec *delay.Record) Incident {
 	i := incidentOf(log, rec, delay.ReadLetter(rec))
 	i.Group, _ = GroupOf(&i)
@@ -77,11 +75,11 @@ func NewIncident(log Log, rec *delay.Record) Incident {
 func incidentOf(log Log, rec *delay.Record, l delay.Letter) Incident {
 	return Incident{
 		Cluster: log.Cluster, TopicID: log.TopicID,
-		Position:     delay.Position{Topic: log.Topic, Partition: log.Partition, Offset: rec.Offset},
+		Position:     positionIn(log, rec.Offset),
 		State:        Open,
 		Died:         timeOf(l.Died),
 		Key:          bytes.Clone(rec.Key[:min(len(rec.Key), MaxKey)]),
-		Size:         sizeOf(rec),
+		Size:         sizeOf(rec.Key, rec.Value, rec.Headers),
 		Reason:       l.Reason,
 		Detail:       l.Detail,
 		Class:        l.Class,
@@ -98,7 +96,7 @@ func incidentOf(log Log, rec *delay.Record, l delay.Letter) Incident {
 	}
 }
 
-// timeOf gives a time in epoch ms; the zero time for 0, which is not known.
+// timeOf converts epoch milliseconds. 0 means unknown and gives the zero time.
 func timeOf(ms int64) time.Time {
 	if ms == 0 {
 		return time.Time{}
@@ -106,25 +104,25 @@ func timeOf(ms int64) time.Time {
 	return time.UnixMilli(ms).UTC()
 }
 
-func sizeOf(rec *delay.Record) int {
-	n := len(rec.Key) + len(rec.Value)
-	for i := range rec.Headers {
-		n += len(rec.Headers[i].Key) + len(rec.Headers[i].Value)
+func sizeOf(key, value []byte, headers []delay.Header) int {
+	n := len(key) + len(value)
+	for i := range headers {
+		n += len(headers[i].Key) + len(headers[i].Value)
 	}
 	return n
 }
 
-// Cause is what the incident died of, in words: the last error's message, or the scheduler's
-// detail where no consumer has failed or it was not for the failures that it died.
+// Cause returns the consumer's last error message, or the scheduler's detail if there is no
+// message or the scheduler refused the record.
 func (i *Incident) Cause() string {
-	if noFailure(i.Reason) {
+	if refusedByScheduler(i.Reason) {
 		return cmp.Or(i.Detail, i.Message)
 	}
 	return cmp.Or(i.Message, i.Detail)
 }
 
-// noFailure says whether a reason has nothing to do with what a consumer has failed at.
-func noFailure(r delay.Reason) bool {
+// refusedByScheduler reports whether a reason is unrelated to consumer failures.
+func refusedByScheduler(r delay.Reason) bool {
 	switch r {
 	case delay.ReasonMalformedHeader, delay.ReasonDelayOutOfRange, delay.ReasonTargetRefused, delay.ReasonUnknownTopic,
 		delay.ReasonNotAuthorized, delay.ReasonRecordTooLarge, delay.ReasonLoop:
@@ -136,4 +134,8 @@ func noFailure(r delay.Reason) bool {
 // Log is where the incident was read.
 func (i *Incident) Log() Log {
 	return Log{Cluster: i.Cluster, TopicID: i.TopicID, Topic: i.Position.Topic, Partition: i.Position.Partition}
+}
+
+func positionIn(log Log, offset int64) delay.Position {
+	return delay.Position{Topic: log.Topic, Partition: log.Partition, Offset: offset}
 }

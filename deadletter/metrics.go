@@ -10,30 +10,28 @@ import (
 
 const namespace = "delay_scheduler"
 
-// How many topics and error classes the metrics tell apart. Whoever writes a record chooses
-// its class.
+// Limits on label cardinality. Producers choose these values.
 const (
-	mostTopics  = 100
-	mostReasons = 50
-	mostClasses = 50
-	// otherLabel stands for the rest.
+	maxTopicLabels  = 100
+	maxReasonLabels = 50
+	maxClassLabels  = 50
+	// otherLabel replaces values beyond a limit.
 	otherLabel = "other"
-	// mostLabel is the length of a label: longer ones end with what tells them apart.
-	mostLabel = 120
+	// maxLabelLength keeps the end of a longer value, which is the distinctive part.
+	maxLabelLength = 120
 )
 
-// readerMetrics are about what was read, and what is open in the store. What the writer
-// counts with is its goroutine's own.
+// readerMetrics describe ingestion and the store. Only the writer's goroutine uses the labels.
 type readerMetrics struct {
 	incidents *prometheus.CounterVec
 	lost      prometheus.Counter
-	open      atomic.Pointer[openGroups]    // nil: not counted yet
-	replayed  atomic.Pointer[replayedToday] // the same
+	open      atomic.Pointer[openGroups]   // nil: not counted yet
+	replayed  atomic.Pointer[replayTotals] // nil: not counted yet
 
 	topics, reasons, classes labels
 }
 
-// openGroups are how many there are, and since when.
+// openGroups summarises the open error groups.
 type openGroups struct {
 	count  int
 	oldest time.Time
@@ -49,16 +47,16 @@ func tallyOpen(groups []Group) *openGroups {
 	return t
 }
 
-// replayedSince is how far back replays are counted.
-const replayedSince = 24 * time.Hour
+// replayWindow is how far back replays are counted.
+const replayWindow = 24 * time.Hour
 
-// replayedToday is what became of the records of recent replays.
-type replayedToday struct{ sent, skipped, left, diedAgain int64 }
+// replayTotals sums the outcomes of recent replays.
+type replayTotals struct{ sent, skipped, left, diedAgain int64 }
 
-func tallyReplays(all []Replay, now time.Time) *replayedToday {
-	t := &replayedToday{}
+func tallyReplays(all []Replay, now time.Time) *replayTotals {
+	t := &replayTotals{}
 	for i := range all {
-		if r := &all[i]; now.Sub(r.Began) < replayedSince {
+		if r := &all[i]; now.Sub(r.Began) < replayWindow {
 			t.sent, t.skipped, t.left, t.diedAgain = t.sent+r.Sent, t.skipped+r.Skipped, t.left+r.Left, t.diedAgain+r.DiedAgain
 		}
 	}
@@ -73,9 +71,9 @@ func newReaderMetrics(r *Reader, reg prometheus.Registerer) *readerMetrics {
 		lost: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: namespace, Name: "incidents_lost_total", Help: "Offsets of dead-letter topics that were deleted before they were read.",
 		}),
-		topics: labels{most: mostTopics}, reasons: labels{most: mostReasons}, classes: labels{most: mostClasses},
+		topics: labels{limit: maxTopicLabels}, reasons: labels{limit: maxReasonLabels}, classes: labels{limit: maxClassLabels},
 	}
-	m.incidents.WithLabelValues(otherLabel, otherLabel, otherLabel) // there before anything dies
+	m.incidents.WithLabelValues(otherLabel, otherLabel, otherLabel) // exported before the first dead letter
 	if reg != nil {
 		reg.MustRegister(m.incidents, m.lost, readerGauges{r})
 	}
@@ -95,30 +93,30 @@ func (m *readerMetrics) written(p *Page) {
 	}
 }
 
-// labels are the first so many values that came.
+// labels admits the first limit distinct values.
 type labels struct {
-	most int
-	seen map[string]string
+	limit int
+	seen  map[string]string
 }
 
 func (l *labels) of(value string) string {
 	if known, ok := l.seen[value]; ok {
 		return known
 	}
-	if len(l.seen) >= l.most {
+	if len(l.seen) >= l.limit {
 		return otherLabel
 	}
 	if l.seen == nil {
 		l.seen = map[string]string{}
 	}
-	// The value may be a piece of something larger, which would be kept with it.
+	// A substring would pin its whole backing array.
 	value = strings.Clone(value)
-	shown := strings.ToValidUTF8(value[max(0, len(value)-mostLabel):], "")
+	shown := strings.ToValidUTF8(value[max(0, len(value)-maxLabelLength):], "")
 	l.seen[value] = shown
 	return shown
 }
 
-// readerGauges are collected when they are asked for.
+// readerGauges are computed on each scrape.
 type readerGauges struct{ *Reader }
 
 var (
@@ -154,7 +152,7 @@ func (g readerGauges) Collect(ch chan<- prometheus.Metric) {
 	lags := map[string]int64{}
 	for _, p := range g.current() {
 		topic := p.claim.Topic
-		if _, ok := lags[topic]; !ok && len(lags) >= mostTopics {
+		if _, ok := lags[topic]; !ok && len(lags) >= maxTopicLabels {
 			topic = otherLabel
 		}
 		lags[topic] += p.lag()

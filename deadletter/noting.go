@@ -8,99 +8,96 @@ import (
 	"time"
 )
 
-// noting writes down what was sent. It may lag behind: if the process dies, the marks of the
-// last transactions tell the rest. So sending does not wait for the store, which has to touch
-// each incident and takes longer than the brokers.
-type noting struct {
-	*replaying
+// recorder writes a replay's progress to the journal in the background, because the store updates
+// every incident and is slower than the brokers. It may lag safely: after a crash the Marks supply
+// the rest.
+type recorder struct {
+	*replayJob
 	wake  chan struct{} // capacity 1
-	ended chan struct{} // closed when nothing more comes
+	ended chan struct{} // closed when the sender is done
 
-	mu      sync.Mutex // guards what follows
-	unnoted map[Log]unnoted
+	mu      sync.Mutex // guards pending
+	pending map[Log]sentRange
 }
 
-// unnoted is what was sent from a partition and is not in the store yet.
-type unnoted struct {
+// sentRange is a partition's progress that is not in the journal yet.
+type sentRange struct {
 	below int64
 	runs  []Run
 }
 
-func newNoting(p *replaying) *noting {
-	return &noting{replaying: p, wake: make(chan struct{}, 1), ended: make(chan struct{}), unnoted: map[Log]unnoted{}}
+func newRecorder(j *replayJob) *recorder {
+	return &recorder{replayJob: j, wake: make(chan struct{}, 1), ended: make(chan struct{}), pending: map[Log]sentRange{}}
 }
 
-// sent says that all that was waiting below an offset is written.
-func (n *noting) sent(log Log, below int64, runs []Run) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.unnoted[log] = unnoted{below, append(n.unnoted[log].runs, runs...)}
+// sent reports that every pending item below an offset was committed.
+func (r *recorder) sent(log Log, below int64, runs []Run) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.pending[log] = sentRange{below, append(r.pending[log].runs, runs...)}
 	select {
-	case n.wake <- struct{}{}:
+	case r.wake <- struct{}{}:
 	default:
 	}
 }
 
-// end says that nothing more comes.
-func (n *noting) end() { close(n.ended) }
+func (r *recorder) end() { close(r.ended) }
 
-// take gives what is to be noted.
-func (n *noting) take() map[Log]unnoted {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	taken := maps.Clone(n.unnoted)
-	clear(n.unnoted)
+func (r *recorder) take() map[Log]sentRange {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	taken := maps.Clone(r.pending)
+	clear(r.pending)
 	return taken
 }
 
-func (n *noting) note(ctx context.Context, log Log, u unnoted) error {
-	if tracer, ok := n.roll.(Tracer); ok && len(u.runs) > 0 {
-		if err := tracer.Wrote(ctx, n.id, log, u.runs); err != nil {
+func (r *recorder) record(ctx context.Context, log Log, u sentRange) error {
+	if tracer, ok := r.journal.(Tracer); ok && len(u.runs) > 0 {
+		if err := tracer.Wrote(ctx, r.id, log, u.runs); err != nil {
 			return err
 		}
 	}
-	return n.roll.Sent(ctx, n.id, log, u.below)
+	return r.journal.Sent(ctx, r.id, log, u.below)
 }
 
-// run notes until the end. That ctx ends does not keep it from noting what was sent before,
-// for as long as it is patient.
-func (n *noting) run(ctx context.Context) error {
-	ctx, cancel := outlive(ctx, n.opts.Patience)
+// run records progress until end is called. It continues for up to Patience after ctx ends.
+func (r *recorder) run(ctx context.Context) error {
+	ctx, cancel := withGrace(ctx, r.opts.Patience)
 	defer cancel()
 	for {
-		over := false
+		done := false
 		select {
-		case <-n.wake:
-		case <-n.ended:
-			over = true
+		case <-r.wake:
+		case <-r.ended:
+			done = true
 		}
 		began := time.Now()
-		for log, u := range n.take() {
-			err := n.patiently(ctx, func(ctx context.Context) error { return n.note(ctx, log, u) })
+		for log, u := range r.take() {
+			err := r.retryStore(ctx, func(ctx context.Context) error { return r.record(ctx, log, u) })
 			if err != nil {
-				n.unsettled.Store(true)
+				r.unrecorded.Store(true)
 				return fmt.Errorf("record replay progress: %w", err)
 			}
 		}
-		if over {
+		if done {
 			return nil
 		}
-		if n.req.Rate == 0 {
-			n.rest(noteShare * time.Since(began))
+		if r.req.Rate == 0 {
+			r.pause(recordPauseFactor * time.Since(began))
 		}
 	}
 }
 
-// noteShare is how much longer than a note the pause after it is, as long as records are
-// sent as fast as it goes: brokers and sending may need the processors more.
-const noteShare = 9
+// recordPauseFactor limits recording to a tenth of the time in a replay without a rate, which
+// leaves the CPU to sending.
+const recordPauseFactor = 9
 
-// rest waits, at most until the end.
-func (n *noting) rest(d time.Duration) {
+// pause waits for d, or until the sender is done.
+func (r *recorder) pause(d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
-	case <-n.ended:
+	case <-r.ended:
 	}
 }

@@ -6,26 +6,27 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
+	"delay-scheduler/deadletter/internal/refetch"
 	"delay-scheduler/delay"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
 
-// How an Outlet refuses, beside a RefusedError.
+// Errors of an Outlet, in addition to RefusedError.
 var (
-	// ErrReplaced: another process has taken the topic over. Nothing was written.
+	// ErrReplaced: another process has fenced this one. Nothing was written.
 	ErrReplaced = errors.New("another process has taken over the replay of this topic")
-	// ErrInDoubt: all is written or nothing. Own says which.
+	// ErrInDoubt: the transaction may or may not have committed. Own tells which.
 	ErrInDoubt = errors.New("the outcome of the last transaction is unknown")
-	// ErrStuck: nothing was written, and it does not help to try again before somebody acts.
+	// ErrStuck: nothing was written, and retries will fail until an operator acts.
 	ErrStuck = errors.New("the brokers reject the records")
-	// ErrNoTopic: the dead-letter topic is deleted, so nothing can be marked there, and nothing
-	// was written.
+	// ErrNoTopic: the dead-letter topic was deleted, so no Mark can be committed. Nothing was written.
 	ErrNoTopic = errors.New("the dead-letter topic does not exist any more")
 )
 
-// RefusedError names the records of a Send that can never be written. Nothing was.
+// RefusedError lists the records of a Send that were rejected permanently. Nothing was written.
 type RefusedError struct {
 	Why map[int]string // by index
 }
@@ -33,14 +34,14 @@ type RefusedError struct {
 // Error implements error.
 func (e *RefusedError) Error() string { return fmt.Sprintf("%d records were refused", len(e.Why)) }
 
-// Cluster is what a replay needs of the brokers.
+// Cluster is the access to Kafka that a Desk or Replayer needs.
 type Cluster struct {
 	Records scheduler.Recaller
 	Outlets Outlets
 	Topics  Topics
-	// Chart lets a desk refuse misspelt and unread topics. Nil: they select nothing.
+	// Chart lets a Desk reject misspelt and unread topics. Nil: they select nothing.
 	Chart Chart
-	// Close ends the connections. Nil: that is not the desk's business.
+	// Close closes the connections. Nil: the caller closes them.
 	Close func()
 }
 
@@ -50,42 +51,42 @@ func (c Cluster) close() {
 	}
 }
 
-// Topics says what topics there are.
+// Topics provides topic metadata.
 type Topics interface {
 	// Look describes topics by name.
 	Look(ctx context.Context, names ...string) (map[string]TopicFacts, error)
 }
 
-// TopicFacts are what matters of a topic.
+// TopicFacts is the metadata of one topic.
 type TopicFacts struct {
-	ID      offset.TopicID // zero where the brokers are too old to have them
+	ID      offset.TopicID // zero on brokers without topic ids
 	Missing bool
-	Closed  string // why we may not write to it; empty: we may
+	Closed  string // why it is not writable; empty if it is
 }
 
-// Outlets opens the way out for the dead letters of one topic.
+// Outlets opens the Outlet of a dead-letter topic.
 type Outlets interface {
 	Open(topic string) (Outlet, error)
 }
 
-// Outlet writes the records of one dead-letter topic in transactions, under a name that one
-// process has at a time.
+// Outlet is the transactional producer for one dead-letter topic. One process at a time owns its
+// transactional id.
 type Outlet interface {
-	// Own takes the name, unless somebody has taken it from us, which is ErrReplaced. It waits
-	// until what was left open under it has ended, and says how far the partitions are done.
+	// Own acquires the transactional id, waits for its open transaction to end, and returns the
+	// committed Marks. It returns ErrReplaced if this Outlet was fenced.
 	Own(ctx context.Context) ([]Mark, error)
-	// Send writes records and how far their partition is done with them, all or nothing. Any
-	// error but those above may pass. Once ctx has ended it is given up, if it still can be.
-	// It may report where a record was written through a Tag that is a *delay.Position.
+	// Send commits records and their Mark atomically. Errors other than those above are retriable. If
+	// ctx ends, Send aborts where it still can. It may report where a record was written through a Tag
+	// that is a *delay.Position.
 	Send(ctx context.Context, records []delay.Outgoing, m Mark) error
 	Close(ctx context.Context) error
 }
 
-// Mark is how far a replay is done with a partition. It is in the same transaction as the
-// records that were sent.
+// Mark is a replay's checkpoint in one partition. It is an offset commit in the same transaction
+// as the records.
 type Mark struct {
 	Partition int32
-	Below     int64 // whatever the replay has taken below it is done
+	Below     int64 // every selected item below this offset is done
 	Replay    string
 	TopicID   offset.TopicID // of the dead-letter topic
 }
@@ -94,10 +95,10 @@ const markPrefix = "replay="
 
 var errMark = errors.New("is not a replay checkpoint")
 
-// Text is the mark without partition and offset, for the metadata of a commit.
+// Text encodes the Mark as commit metadata.
 func (m Mark) Text() string { return markPrefix + m.Replay + " topic=" + m.TopicID.String() }
 
-// ParseMark reads a commit. One that is no replay's is an error.
+// ParseMark decodes an offset commit. It fails if no replay wrote the commit.
 func ParseMark(partition int32, below int64, text string) (Mark, error) {
 	m := Mark{Partition: partition, Below: below}
 	replay, topic, ok := strings.Cut(strings.TrimPrefix(text, markPrefix), " topic=")
@@ -111,4 +112,21 @@ func ParseMark(partition int32, below int64, text string) (Mark, error) {
 	m.Replay = replay
 	copy(m.TopicID[:], id)
 	return m, nil
+}
+
+// recreated reports whether the topic was deleted or recreated. Recreation is undetectable without
+// topic ids.
+func (c Cluster) recreated(ctx context.Context, log Log) (bool, error) {
+	facts, err := c.Topics.Look(ctx, log.Topic)
+	now, noID := facts[log.Topic], offset.TopicID{}
+	return now.Missing || now.ID != noID && log.TopicID != noID && now.ID != log.TopicID, err
+}
+
+// refetcher reads records of a partition by offset. The caller sets Found and Missing.
+func (c Cluster) refetcher(log Log, timeout time.Duration) *refetch.Reader {
+	return &refetch.Reader{
+		Records: c.Records, Topic: log.Topic, Partition: log.Partition, TopicID: log.TopicID,
+		Timeout: timeout, ErrNoResponse: ErrBrokers,
+		Recreated: func(ctx context.Context) (bool, error) { return c.recreated(ctx, log) },
+	}
 }

@@ -11,22 +11,21 @@ import (
 	"delay-scheduler/delay"
 )
 
-// Places says which topics a replay must not send to.
+// Places identifies the topics that a replay must not send to.
 type Places struct {
-	// IsDeadLetter and IsSource know the configured dead-letter topics and the scheduler's own
-	// sources. Nil: there are none.
+	// IsDeadLetter and IsSource match the configured dead-letter and source topics. Nil matches none.
 	IsDeadLetter, IsSource func(topic string) bool
 }
 
-// unknownTarget stands for the topics of those that do not say where they were born.
+// unknownTarget is a Plan's target for records without an original topic.
 const unknownTarget = "(none: original topic unknown)"
 
-// doubtfulTarget stands for the topics of those with a delay.Route.Doubt.
+// doubtfulTarget is a Plan's target for records with a delay.Route.Doubt.
 const doubtfulTarget = "(none: target uncertain)"
 
 const maxWarnings = 20
 
-// plan says what a request would do.
+// plan counts the selection and checks its targets.
 func (p Places) plan(ctx context.Context, topics Topics, r Request, bundles []Bundle) (Plan, error) {
 	made := planOf(r, bundles)
 	problems, err := p.problems(ctx, topics, r, made)
@@ -37,7 +36,7 @@ func (p Places) plan(ctx context.Context, topics Topics, r Request, bundles []Bu
 	return made, nil
 }
 
-// planOf sums up what a request selects.
+// planOf counts the selection.
 func planOf(r Request, bundles []Bundle) Plan {
 	var p Plan
 	warnings := map[string]int64{}
@@ -56,7 +55,7 @@ func planOf(r Request, bundles []Bundle) Plan {
 		classes[b.Class] += b.Count
 		to, why := r.To.destination(b.Born, b.TargetGroup, b.Route)
 		switch {
-		case why == whyUnborn:
+		case why == whyNoOrigin:
 			to = unknownTarget
 		case why != "":
 			to = doubtfulTarget
@@ -76,7 +75,7 @@ func planOf(r Request, bundles []Bundle) Plan {
 	return p
 }
 
-// talliesOf gives counts from the most to the least.
+// talliesOf sorts counts in descending order.
 func talliesOf(counts map[string]int64) []Tally {
 	all := make([]Tally, 0, len(counts))
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
@@ -86,7 +85,7 @@ func talliesOf(counts map[string]int64) []Tally {
 	return all
 }
 
-// problems says what is the matter with the targets of a plan.
+// problems lists the targets that cannot be used, with the reason.
 func (p Places) problems(ctx context.Context, topics Topics, r Request, plan Plan) ([]string, error) {
 	var problems, names []string
 	for _, t := range plan.Targets {
@@ -111,7 +110,7 @@ func (p Places) problems(ctx context.Context, topics Topics, r Request, plan Pla
 	return problems, err
 }
 
-// refuses says why nothing may be replayed to a topic; empty: it may.
+// refuses returns why a topic is a forbidden target, or "".
 func (p Places) refuses(topic string, r Request, plan Plan) string {
 	switch {
 	case !delay.ValidTopic(topic):

@@ -1,17 +1,13 @@
 package deadletter
 
 import (
-	"context"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
-
-	"delay-scheduler/delay"
 )
 
 // checker writes a shell script that is a precheck.
@@ -77,23 +73,4 @@ func TestPrecheckIsRefusedToThoseWhoAreNotAtTheMachine(t *testing.T) {
 	_, err := p.Replay(t.Context(), Request{Precheck: "true"}, nil)
 	require.ErrorIs(t, err, ErrRequest)
 	require.Empty(t, w.ledger.replays)
-}
-
-func TestPrecheckGetsTheRecordAsItWillBeSent(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "questions")
-	c, err := startPrecheck(t.Context(), "tee "+file+` | sed 's/.*/{"ok":true}/'`, time.Minute)
-	require.NoError(t, err)
-	p := &parcel{log: Log{Topic: "a-dlq"}, offsets: []int64{7}, records: []delay.Outgoing{{
-		Topic: "a", Value: []byte{0xff}, Headers: []delay.Header{{Key: []byte("type"), Value: []byte("<order>")}},
-	}}}
-	over := make(chan error)
-	go func() { over <- c.sift(context.Background(), p) }()
-	// sed keeps its answer for itself until it has more to say, or its input ends.
-	require.Eventually(t, func() bool { b, _ := os.ReadFile(file); return strings.HasSuffix(string(b), "\n") }, time.Minute, time.Millisecond)
-	require.NoError(t, c.in.Close())
-	require.NoError(t, <-over)
-	c.close()
-	text, err := os.ReadFile(file)
-	require.NoError(t, err)
-	require.JSONEq(t, `{"position":"a-dlq/0/7","topic":"a","key":null,"value":null,"value_base64":"/w==","headers":[{"name":"type","value":"<order>"}]}`, string(text))
 }

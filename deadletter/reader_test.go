@@ -234,9 +234,9 @@ func TestWhatIsTooOldGoesInSmallPieces(t *testing.T) {
 		m.store.expired = []int{2500, 10}
 		r := m.open(ReaderOptions{Retention: time.Hour})
 		defer r.Stop()
-		after(expireEvery + time.Second)
+		after(expireInterval + time.Second)
 		m.store.set(func() { require.Equal(t, []int{10}, m.store.expired) })
-		after(expireEvery)
+		after(expireInterval)
 		m.store.set(func() { require.Empty(t, m.store.expired) })
 	})
 }
@@ -272,19 +272,19 @@ func TestOpenGroupsAndReplaysAreCountedAndNoticeAStoreThatIsAway(t *testing.T) {
 		defer r.Stop()
 		after(time.Second)
 		require.Equal(t, &openGroups{count: 2, oldest: began.Add(-time.Hour)}, r.metrics.open.Load())
-		require.Equal(t, &replayedToday{sent: 15, skipped: 2, left: 7, diedAgain: 3}, r.metrics.replayed.Load())
+		require.Equal(t, &replayTotals{sent: 15, skipped: 2, left: 7, diedAgain: 3}, r.metrics.replayed.Load())
 		require.Empty(t, r.Troubles())
 		desk.away.Store(true)
-		after(countEvery)
+		after(gaugeInterval)
 		require.Len(t, r.Troubles(), 1)
 	})
 }
 
 func TestLabelsThatRecordsChooseAreBounded(t *testing.T) {
-	l := labels{most: 3}
+	l := labels{limit: 3}
 	require.Equal(t, "a", l.of("a"))
 	require.Equal(t, "b", l.of("b\xff"))
-	require.Len(t, l.of(string(make([]byte, 5000))), mostLabel)
+	require.Len(t, l.of(string(make([]byte, 5000))), maxLabelLength)
 	require.Equal(t, "other", l.of("d"))
 	require.Equal(t, "a", l.of("a"))
 }

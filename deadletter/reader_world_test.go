@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/wait"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
@@ -234,7 +235,7 @@ func (f *fakeIntake) Add(ctx context.Context, pages []Page) ([]News, error) {
 	f.mu.Lock()
 	takes := f.takes
 	f.mu.Unlock()
-	if takes > 0 && !rest(ctx, takes) {
+	if takes > 0 && !wait.Sleep(ctx, takes) {
 		return nil, ctx.Err()
 	}
 	f.mu.Lock()

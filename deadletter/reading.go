@@ -10,116 +10,113 @@ import (
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/wait"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
 
 const (
-	// retryPause is the pause before a partition is begun anew; it doubles up to
-	// retryPauseMost, and starts again when something was written.
-	retryPause     = 100 * time.Millisecond
-	retryPauseMost = 10 * time.Second
-	// pieceSize is how many records are looked at before room is asked for what they become:
-	// every partition may have so many beside what the reader may hold.
-	pieceSize = 256
+	// readBackoff precedes a new readAttempt. It doubles up to maxReadBackoff and resets on progress.
+	readBackoff    = 100 * time.Millisecond
+	maxReadBackoff = 10 * time.Second
+	// pageRecords is how many records are converted before buffer space is reserved. Each partition
+	// can exceed the memory limit by this many incidents.
+	pageRecords = 256
 )
 
-// reading is one partition, from its claim until it is given up. Its goroutine owns it, but
-// for what is atomic.
-type reading struct {
-	r     *Reader
-	claim scheduler.Claim
-	log   *zap.Logger
-	end   context.CancelFunc
-	done  chan struct{} // closed when the goroutine is over
+// partitionReader reads one assigned partition. Other goroutines change only its atomic fields.
+type partitionReader struct {
+	r      *Reader
+	claim  scheduler.Claim
+	log    *zap.Logger
+	cancel context.CancelFunc
+	done   chan struct{} // closed when run returns
 
 	stored atomic.Int64 // the position in the store, or where the log starts; -1: not known
-	next   atomic.Int64 // the end of what the tray was given
-	logEnd atomic.Int64 // as last heard; 0: not known
-	// trouble keeps the partition from being read, refusal what was read from being written;
-	// nil: nothing does.
-	trouble, refusal atomic.Pointer[string]
+	next   atomic.Int64 // the offset after the last buffered page
+	logEnd atomic.Int64 // from the last fetch; 0: not known
+	// readErr is why fetching fails, and storeErr why the store rejects pages. Nil when healthy.
+	readErr, storeErr atomic.Pointer[string]
 
-	told atomic.Int64 // what the group has
+	committed atomic.Int64 // the last offset sent to the group
 }
 
-// stretch is what is read from a position that the store has given, until it refuses what
-// follows it.
-type stretch struct {
-	reading *reading
-	log     Log
-	history int64 // see Page.History; -1: not known yet
-	floor   arrivalFloor
-	refused atomic.Bool
+// readAttempt reads from a stored position until the store rejects one of its pages.
+type readAttempt struct {
+	partition *partitionReader
+	log       Log
+	history   int64 // see Page.History; -1: not known yet
+	floor     arrivalFloor
+	rejected  atomic.Bool
 	// announced is set with the first page. That is written even if it is empty, so that the
 	// store learns the history and the topic id of an idle partition.
 	announced bool
-	end       context.CancelCauseFunc
+	cancel    context.CancelCauseFunc
 }
 
-// refuse ends it. Its pages are of no use any more.
-func (s *stretch) refuse(why error) {
-	if p := s.reading; !errors.Is(why, ErrMoved) && p.refusal.Swap(new(why.Error())) == nil {
+// reject ends the attempt and invalidates its buffered pages.
+func (a *readAttempt) reject(why error) {
+	if p := a.partition; !errors.Is(why, ErrMoved) && p.storeErr.Swap(new(why.Error())) == nil {
 		p.log.Error("the incident store refuses dead letters, trying again", zap.Error(why))
 	}
-	s.refused.Store(true)
-	s.end(why)
+	a.rejected.Store(true)
+	a.cancel(why)
 }
 
-func (p *reading) run(ctx context.Context) {
+func (p *partitionReader) run(ctx context.Context) {
 	defer close(p.done)
-	for pause := retryPause; ; pause = min(2*pause, retryPauseMost) {
+	for pause := readBackoff; ; pause = min(2*pause, maxReadBackoff) {
 		before := p.stored.Load()
 		err := p.read(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		if p.stored.Load() != before {
-			pause = retryPause
+			pause = readBackoff
 		}
 		if errors.Is(err, ErrMoved) {
 			p.log.Debug("another process advanced the stored position, reloading it")
 		}
-		if !rest(ctx, pause/2+rand.N(pause/2)) {
+		if !wait.Sleep(ctx, pause/2+rand.N(pause/2)) {
 			return
 		}
 	}
 }
 
-// tell keeps what is wrong with the log, nil when it is over, and says when that begins.
-func (p *reading) tell(err error) {
+// setReadError sets or clears readErr, and logs the first error of a series.
+func (p *partitionReader) setReadError(err error) {
 	if err == nil {
-		p.trouble.Store(nil)
+		p.readErr.Store(nil)
 		return
 	}
-	if p.trouble.Swap(new(err.Error())) == nil {
+	if p.readErr.Swap(new(err.Error())) == nil {
 		p.log.Warn("dead letters cannot be read, trying again", zap.Error(err))
 	}
 }
 
-// read reads from the stored position on, until ctx ends or the store refuses something.
-func (p *reading) read(ctx context.Context) error {
+// read runs one readAttempt.
+func (p *partitionReader) read(ctx context.Context) error {
 	cluster, err := p.r.opts.Cluster(ctx)
 	if err != nil {
-		p.tell(err)
+		p.setReadError(err)
 		return err
 	}
 	log := Log{Cluster: cluster, TopicID: p.claim.TopicID, Topic: p.claim.Topic, Partition: p.claim.Partition}
 	at, err := p.position(ctx, log)
-	if note(&p.r.asking, err) != nil {
-		if !away(err) { // else the Reader says so, once for all partitions
-			p.tell(fmt.Errorf("load the read position from the incident store: %w", err))
+	if trackAvailability(&p.r.queryErr, err) != nil {
+		if !isUnavailable(err) { // The Reader reports an outage once for all partitions.
+			p.setReadError(fmt.Errorf("load the read position from the incident store: %w", err))
 		}
 		return err
 	}
 	p.stored.Store(at.Next)
 	p.next.Store(at.Next)
-	ctx, end := context.WithCancelCause(ctx)
-	defer end(nil)
-	s := &stretch{reading: p, log: log, end: end, history: -1}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	a := &readAttempt{partition: p, log: log, cancel: cancel, history: -1}
 	if history := p.r.opts.History; history != nil {
-		if s.history, err = history(ctx, log); err != nil {
-			p.tell(err)
+		if a.history, err = history(ctx, log); err != nil {
+			p.setReadError(err)
 			return err
 		}
 	}
@@ -128,7 +125,7 @@ func (p *reading) read(ctx context.Context) error {
 	for {
 		select {
 		case b := <-stream.Batches():
-			if err := p.take(ctx, s, &b); err != nil {
+			if err := p.ingest(ctx, a, &b); err != nil {
 				return err
 			}
 		case <-ctx.Done():
@@ -137,56 +134,56 @@ func (p *reading) read(ctx context.Context) error {
 	}
 }
 
-func (p *reading) position(ctx context.Context, log Log) (offset.Position, error) {
-	if in, ok := p.r.in.(EpochIntake); ok {
+func (p *partitionReader) position(ctx context.Context, log Log) (offset.Position, error) {
+	if in, ok := p.r.store.(EpochIntake); ok {
 		return in.Reached(ctx, log)
 	}
-	next, err := p.r.in.Next(ctx, log)
+	next, err := p.r.store.Next(ctx, log)
 	return offset.Position{Next: next}, err
 }
 
-func (p *reading) open(log Log, at offset.Position) scheduler.Stream {
+func (p *partitionReader) open(log Log, at offset.Position) scheduler.Stream {
 	if logs, ok := p.r.logs.(scheduler.Resumer); ok && at.Next > 0 {
 		return logs.Resume(log.Topic, log.Partition, log.TopicID, at.Next, at)
 	}
 	return p.r.logs.OpenLog(log.Topic, log.Partition, log.TopicID, at.Next)
 }
 
-// take makes incidents of a batch and puts them on the tray, piece by piece.
-func (p *reading) take(ctx context.Context, s *stretch, b *scheduler.Batch) error {
+// ingest converts a batch to pages of incidents and buffers them.
+func (p *partitionReader) ingest(ctx context.Context, a *readAttempt, b *scheduler.Batch) error {
 	defer b.GiveBack()
 	if b.Err != nil {
-		p.unreadable(b.Err)
+		p.fetchFailed(b.Err)
 		return nil
 	}
-	p.tell(nil)
+	p.setReadError(nil)
 	p.stored.CompareAndSwap(-1, b.LogStart)
 	p.logEnd.Store(b.LogEnd)
-	if s.history < 0 {
-		s.history = b.LogEnd
+	if a.history < 0 {
+		a.history = b.LogEnd
 	}
 	now := time.Now()
-	s.floor.raise(b.Records, now)
+	a.floor.raise(b.Records, now)
 	from := p.next.Load()
-	lost := p.missing(b, from)
+	lost := p.lostOffsets(b, from)
 	for records := b.Records; ; lost = 0 {
-		piece := records[:min(len(records), pieceSize)]
-		records = records[len(piece):]
-		page := Page{Log: s.log, From: from, Next: b.Next, Lost: lost, History: s.history, Epoch: b.Reached.Epoch}
+		chunk := records[:min(len(records), pageRecords)]
+		records = records[len(chunk):]
+		page := Page{Log: a.log, From: from, Next: b.Next, Lost: lost, History: a.history, Epoch: b.Reached.Epoch}
 		if len(records) > 0 {
-			page.Next = piece[len(piece)-1].Offset + 1
+			page.Next = chunk[len(chunk)-1].Offset + 1
 		}
-		if page.Next == page.From && s.announced {
-			return nil // only news of the log
+		if page.Next == page.From && a.announced {
+			return nil // The batch has only metadata.
 		}
-		s.announced = true
-		page.Incidents = make([]Incident, len(piece))
-		for i := range piece {
-			page.Incidents[i] = NewIncident(s.log, &piece[i])
-			page.Incidents[i].Arrival = arrivalOf(&piece[i], page.Incidents[i].Died, now)
+		a.announced = true
+		page.Incidents = make([]Incident, len(chunk))
+		for i := range chunk {
+			page.Incidents[i] = NewIncident(a.log, &chunk[i])
+			page.Incidents[i].Arrival = arrivalOf(&chunk[i], page.Incidents[i].Died, now)
 			p.r.mask.Apply(&page.Incidents[i])
 		}
-		if err := p.r.tray.put(ctx, s, page); err != nil {
+		if err := p.r.buffer.put(ctx, a, page); err != nil {
 			return err
 		}
 		from = page.Next
@@ -197,17 +194,17 @@ func (p *reading) take(ctx context.Context, s *stretch, b *scheduler.Batch) erro
 	}
 }
 
-// unreadable notes why the log gives nothing. It is tried again all the time.
-func (p *reading) unreadable(err error) {
+// fetchFailed records a fetch error. The stream retries by itself.
+func (p *partitionReader) fetchFailed(err error) {
 	if errors.Is(err, scheduler.ErrGone) {
-		p.lose("the topic was deleted before it was fully read")
-		err = nil // whoever deletes a topic knows, and there is nothing to be mended
+		p.countLost("the topic was deleted before it was fully read")
+		err = nil // A deleted topic is not a failure to fix.
 	}
-	p.tell(err)
+	p.setReadError(err)
 }
 
-// missing counts the offsets that a batch says are lost.
-func (p *reading) missing(b *scheduler.Batch, from int64) int64 {
+// lostOffsets returns the number of offsets lost to retention or truncation.
+func (p *partitionReader) lostOffsets(b *scheduler.Batch, from int64) int64 {
 	if b.Truncated {
 		p.log.Warn("the log was truncated below the read position: its last records are lost", zap.Int64("position", from), zap.Int64("log_end", b.Next))
 		return from - b.Next
@@ -218,13 +215,13 @@ func (p *reading) missing(b *scheduler.Batch, from int64) int64 {
 	return b.Lost
 }
 
-// lose counts what will never be read of a log that is gone, once.
-func (p *reading) lose(why string) {
+// countLost counts the unread offsets of a deleted topic, once.
+func (p *partitionReader) countLost(why string) {
 	if lost := p.logEnd.Swap(0) - max(p.next.Load(), 0); lost > 0 {
 		p.r.metrics.lost.Add(float64(lost))
 		p.log.Warn("dead letters are lost: "+why, zap.Int64("offsets", lost))
 	}
 }
 
-// lag is how many offsets are not read and written down yet.
-func (p *reading) lag() int64 { return max(p.logEnd.Load()-max(p.stored.Load(), 0), 0) }
+// lag is the number of offsets not stored yet.
+func (p *partitionReader) lag() int64 { return max(p.logEnd.Load()-max(p.stored.Load(), 0), 0) }

@@ -8,19 +8,17 @@ import (
 	"delay-scheduler/delay"
 )
 
-// Target is where a replay sends to. Exactly one of them is set, or none: then a record
-// goes to its target-topic; without one, a record
-// that was meant for one consumer group goes to that group's redelivery topic, and any other
-// one to the topic where it was born.
+// Target is a replay's destination. Set at most one. By default a record goes to its target-topic,
+// else to the redelivery topic of its target-group, else to its original topic.
 type Target struct {
-	Original   bool   `json:"original,omitempty"`   // where it was born, also if only one group had failed
+	Original   bool   `json:"original,omitempty"`   // the original topic, even if only one group failed
 	Redelivery string `json:"redelivery,omitempty"` // the redelivery topic of this group
-	Retry      bool   `json:"retry,omitempty"`      // the -retry topic of where it was born, due after Delay
+	Retry      bool   `json:"retry,omitempty"`      // the original topic's -retry topic, due after Delay
 	Delay      Span   `json:"delay,omitempty"`
-	Topic      string `json:"topic,omitempty"` // this one
+	Topic      string `json:"topic,omitempty"` // an explicit topic
 }
 
-// Span is a duration that JSON has as people write it: 5m0s.
+// Span is a duration that is encoded as text, such as 5m0s.
 type Span time.Duration
 
 // MarshalText implements encoding.TextMarshaler.
@@ -36,40 +34,49 @@ func (s *Span) UnmarshalText(b []byte) error {
 	return nil
 }
 
-// Request is what somebody wants replayed.
+// Request describes a replay.
 type Request struct {
 	Filter Filter  `json:"filter"`
 	To     Target  `json:"to,omitzero"`
-	Again  bool    `json:"again,omitempty"` // also what was replayed, resolved or discarded
-	Force  bool    `json:"force,omitempty"` // also what was replayed as often as is allowed
-	Max    int64   `json:"max,omitempty"`   // the oldest so many; 0: all
-	Rate   float64 `json:"rate,omitempty"`  // records a second; 0: as fast as it goes
+	Again  bool    `json:"again,omitempty"` // include replayed, resolved and discarded incidents
+	Force  bool    `json:"force,omitempty"` // ignore the replay limit
+	Max    int64   `json:"max,omitempty"`   // at most this many, oldest first; 0: all
+	Rate   float64 `json:"rate,omitempty"`  // records per second; 0: no limit
 	By     string  `json:"by"`
 	Note   string  `json:"note,omitempty"`
-	// Precheck is a command on the machine of whoever replays, so it is refused over HTTP. It
-	// says of every record whether it may go on.
+	// Precheck is a local command that accepts or rejects each record. The HTTP API refuses it.
 	Precheck string `json:"precheck,omitempty"`
 }
 
-// ReplayState is how a replay stands.
+// PrecheckHelp documents the protocol of Request.Precheck. Its value is part of the released API.
+const PrecheckHelp = `The command is started once, by sh, and gets each record as a line of JSON on its standard input:
+  {"position":"orders-dlq/0/42","topic":"orders","key":"4711","value":"{\"total\":3}","headers":[{"name":"type","value":"order"}]}
+position is where the dead letter is, topic where the record will go. What is no UTF-8 is in key_base64 or value_base64
+instead; null is null. It answers with a line of JSON for each, in the same order, and flushes it:
+  {"ok":true}
+  {"ok":false,"reason":"total must not be negative"}
+Records that do not pass stay open, with the reason as their note. If the command ends, is silent for a minute or says
+anything else, the replay stops. What it writes to standard error is shown then.`
+
+// ReplayState is the state of a replay.
 type ReplayState string
 
 // The states of a replay.
 const (
 	ReplayRunning ReplayState = "running"
 	ReplayDone    ReplayState = "done"
-	ReplayStopped ReplayState = "stopped" // by a person, a crash or trouble: it can be resumed
+	ReplayStopped ReplayState = "stopped" // by a user, a crash or an error; resumable
 )
 
-// Replay is the account of one, kept for good.
+// Replay is the status of a replay. A store never expires it.
 type Replay struct {
 	ID      string      `json:"id"`
 	Request Request     `json:"request"`
 	State   ReplayState `json:"state"`
 	Began   time.Time   `json:"began"`
 	Ended   time.Time   `json:"ended,omitzero"`
-	Why     string      `json:"why,omitempty"` // it was stopped
-	// Selected = Sent + Skipped + Left. DiedAgain of those sent have come back dead.
+	Why     string      `json:"why,omitempty"` // why it stopped
+	// Selected = Sent + Skipped + Left. DiedAgain counts sent records that were dead-lettered again.
 	Selected  int64 `json:"selected"`
 	Sent      int64 `json:"sent"`
 	Skipped   int64 `json:"skipped"`
@@ -80,13 +87,12 @@ type Replay struct {
 	DiedAgainUnknown bool `json:"died_again_unknown,omitempty"`
 }
 
-// Item is an incident that a replay has taken.
+// Item is an incident that a replay selected. It is pending until it is sent or skipped.
 type Item struct {
 	Position delay.Position
 }
 
-// Skip is an item that a replay does not send, and why. Its incident stays as it was, with
-// the reason as its note.
+// Skip is an item that is not sent. Its incident keeps its state and gets Why as its note.
 type Skip struct {
 	Position delay.Position
 	Why      string
@@ -95,38 +101,33 @@ type Skip struct {
 // Share is a partition's part in a replay.
 type Share struct {
 	Log     Log
-	Waiting int64 // items neither sent nor skipped
+	Waiting int64 // pending items
 }
 
-// Roll is what a replay needs of a store. What belongs to a replay is fixed when it begins,
-// so nothing that dies later is taken. The order of writing is: skips, then the Kafka
-// transaction with the records and the position below which all is done, then Sent. So
-// whatever is waiting below a committed position was sent, and Sent can be made up for.
+// Roll is the replay journal. The package documentation explains the order of its writes.
 //
-// That is done before a replay is ended as stopped: what is waiting in one that stopped was
-// certainly not sent, and of one that is running only its process knows, or whoever resumes
-// it after a crash.
+// A pending item of a stopped replay was certainly not sent. In a running replay it may have been,
+// and only the Marks can tell.
 type Roll interface {
-	// Begin writes a replay down and takes what the request selects, but for what has been
-	// replayed as often as limit allows. What is waiting in replays that stopped is taken
-	// from them. Another one of the same topics in the state running gives ErrRunning, with
-	// its id in the text, also if it has died: then it has to be resumed and ended first.
+	// Begin creates a replay and fixes its selection, without incidents at the replay limit. It takes
+	// over pending items of stopped replays. It returns ErrRunning, with the id in the text, if a
+	// replay of the same topics is running. A crashed one must be resumed and ended first.
 	Begin(ctx context.Context, id string, r Request, limit int32) (Replay, error)
-	// Resume lets a stopped replay go on, or a running one that has given no sign of life (any
-	// of these methods but the last two) for 30 s. ErrRunning: it has, or another one of the
-	// same topics is running.
+	// Resume restarts a stopped replay, or a running one with no heartbeat for 30 s. Every method but
+	// the last two is a heartbeat. ErrRunning: it is alive, or another replay of its topics is
+	// running.
 	Resume(ctx context.Context, id string) (Replay, error)
 	Shares(ctx context.Context, id string) ([]Share, error)
-	// Items gives what is waiting from an offset on, ascending.
-	Items(ctx context.Context, id string, log Log, from int64, most int) ([]Item, error)
-	// Skip passes over what is not waiting any more.
+	// Items returns pending items from an offset, ascending.
+	Items(ctx context.Context, id string, log Log, from int64, limit int) ([]Item, error)
+	// Skip records skips. It ignores items that are no longer pending.
 	Skip(ctx context.Context, id string, log Log, skips []Skip) error
-	// Sent says that all that was waiting below an offset was sent. It may be said again.
+	// Sent records every pending item below an offset as sent. It is idempotent.
 	Sent(ctx context.Context, id string, log Log, below int64) error
-	// Alive is a sign of life while nothing is to be written.
+	// Alive records a heartbeat.
 	Alive(ctx context.Context, id string) error
 	End(ctx context.Context, id string, s ReplayState, why string) (Replay, error)
-	// Replays gives the newest first; Replay one.
-	Replays(ctx context.Context, most int) ([]Replay, error)
+	// Replays returns the newest first.
+	Replays(ctx context.Context, limit int) ([]Replay, error)
 	Replay(ctx context.Context, id string) (Replay, error)
 }

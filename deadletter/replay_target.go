@@ -6,10 +6,10 @@ import (
 	"delay-scheduler/delay"
 )
 
-const whyUnborn = "the dead letter has no original topic: name the target with --to TOPIC"
+const whyNoOrigin = "the dead letter has no original topic: name the target with --to TOPIC"
 
 // destination is topicFor, unless the dead letter's route overrides or forbids that.
-func (t Target) destination(born, group string, route delay.Route) (topic, why string) {
+func (t Target) destination(origin, group string, route delay.Route) (topic, why string) {
 	byDefault := t == Target{}
 	switch {
 	case route.Doubt != "" && t.Topic == "" && (route.Target == "" || byDefault):
@@ -17,19 +17,18 @@ func (t Target) destination(born, group string, route delay.Route) (topic, why s
 	case route.Target != "" && byDefault:
 		return route.Target, ""
 	}
-	return t.topicFor(born, group)
+	return t.topicFor(origin, group)
 }
 
-// topicFor names the topic where a dead letter goes that was born in a topic and had failed
-// for a group, if it says so; or why there is none.
-func (t Target) topicFor(born, group string) (topic, why string) {
+// topicFor returns the target for an original topic and a failed consumer group, or why there is none.
+func (t Target) topicFor(origin, group string) (topic, why string) {
 	switch {
 	case t.Topic != "":
 		return t.Topic, ""
-	case born == "":
-		return "", whyUnborn
+	case origin == "":
+		return "", whyNoOrigin
 	}
-	business := (&delay.Rules{}).Business(born)
+	business := (&delay.Rules{}).Business(origin)
 	switch {
 	case t.Retry:
 		return delay.RetryTopic(business), ""
@@ -37,12 +36,11 @@ func (t Target) topicFor(born, group string) (topic, why string) {
 		return delay.RedeliveryTopic(business, t.Redelivery), ""
 	case group != "" && !t.Original:
 		return delay.RedeliveryTopic(business, group), ""
-	case strings.HasSuffix(born, delaySuffix):
-		return born, "" // It never left, and still has to.
+	case strings.HasSuffix(origin, delaySuffix):
+		return origin, "" // It was never delivered and still needs its delay.
 	}
-	// Nobody is born in a retry topic: somebody has put it there and not said where it was from.
+	// A retry topic is the origin only if a producer omitted original-topic.
 	return business, ""
 }
 
-// delaySuffix is that of topics whose records are sent on when they are due.
 const delaySuffix = "-delay"

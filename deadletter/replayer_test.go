@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/deadletter/internal/refetch"
 	"delay-scheduler/delay"
 	"delay-scheduler/offset"
 )
@@ -114,7 +115,7 @@ func TestReplayBeginsThoughTheBrokersAreAwayForAWhile(t *testing.T) {
 		a, err := p.Replay(t.Context(), Request{Again: true}, nil)
 		require.ErrorContains(t, err, "no broker answers")
 		require.Equal(t, ReplayStopped, a.State)
-		require.InDelta(t, replayPatience.Seconds(), time.Since(began).Seconds(), 5)
+		require.InDelta(t, defaultReplayTimeout.Seconds(), time.Since(began).Seconds(), 5)
 	})
 }
 
@@ -144,8 +145,8 @@ func TestRecordsThatAreGoneAreSkippedWithTheReason(t *testing.T) {
 		done, err := p.Replay(t.Context(), Request{}, nil)
 		require.NoError(t, err)
 		require.Equal(t, []int64{20, 13, 7, 0}, []int64{done.Selected, done.Sent, done.Skipped, done.Left})
-		require.Equal(t, whyExpired, w.ledger.note("a-dlq", 0, 1))
-		require.Equal(t, whyCompacted, w.ledger.note("a-dlq", 0, 7))
+		require.Equal(t, refetch.WhyExpired, w.ledger.note("a-dlq", 0, 1))
+		require.Equal(t, refetch.WhyCompacted, w.ledger.note("a-dlq", 0, 7))
 	})
 }
 
@@ -157,7 +158,7 @@ func TestNothingIsReplayedOfATopicThatWasMadeAnew(t *testing.T) {
 		done, err := p.Replay(t.Context(), Request{}, nil)
 		require.NoError(t, err)
 		require.Equal(t, int64(20), done.Skipped)
-		require.Equal(t, whyRemade, w.ledger.note("b-dlq", 0, 0))
+		require.Equal(t, refetch.WhyRecreated, w.ledger.note("b-dlq", 0, 0))
 		require.Empty(t, w.brokers.arrived)
 	})
 }

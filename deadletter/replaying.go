@@ -12,67 +12,69 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"delay-scheduler/deadletter/internal/precheck"
+	"delay-scheduler/internal/wait"
 )
 
 const (
-	// aliveEvery is well below the 30 s after which others may take over.
-	aliveEvery = 5 * time.Second
-	watchEvery = 250 * time.Millisecond
-	// lastGrace is how long what was begun may go on once the replay is to end.
-	lastGrace = 5 * time.Second
+	// heartbeatInterval is well below the 30 s after which others may take over.
+	heartbeatInterval = 5 * time.Second
+	watchInterval     = 250 * time.Millisecond
+	// stopGrace is how long work in flight may continue after a stop.
+	stopGrace = 5 * time.Second
 )
 
-// replaying is one replay under way. Its topics are done one after the other; for each
-// there are some that read ahead and prepare, each a partition (loading), one that sends
-// (sending), and one that writes down what was sent (noting).
-type replaying struct {
+// replayJob is one running replay. It handles one topic at a time, in a pipeline of loaders, a
+// sender and a recorder.
+type replayJob struct {
 	*Replayer
-	id      string
-	req     Request
-	resumed bool      // another process may have been at it
-	due     time.Time // when the rate allows more; the sending goroutine's own
-	// check is the command that says which records may go on; nil: none does.
-	check *precheck
-	// unsettled says that something may have been sent and not noted. Then the replay must
-	// not be ended, as others could take what is waiting.
-	unsettled atomic.Bool
+	id       string
+	req      Request
+	resumed  bool      // another process may have sent part of it
+	nextSend time.Time // when the rate allows the next batch; owned by the sender
+	// check is nil without Request.Precheck.
+	check *precheck.Process
+	// unrecorded is set while the journal may lack sent records. The replay must then stay running, or
+	// another replay could take over its pending items and repeat them.
+	unrecorded atomic.Bool
 
-	mu      sync.Mutex // guards account
-	account Replay
+	mu     sync.Mutex // guards status
+	status Replay
 }
 
-// topicShares are the partitions of one dead-letter topic in which something is waiting.
+// topicShares are the partitions of one topic that have pending items.
 type topicShares struct {
 	topic  string
 	shares []Share
 }
 
-func newReplaying(r *Replayer, a Replay) *replaying {
-	return &replaying{Replayer: r, id: a.ID, req: a.Request, account: a}
+func newReplayJob(r *Replayer, a Replay) *replayJob {
+	return &replayJob{Replayer: r, id: a.ID, req: a.Request, status: a}
 }
 
-// run does a replay that is ours, and ends it.
-func (p *replaying) run(ctx context.Context, watch func(Replay)) (Replay, error) {
-	stop := p.accompany(ctx, watch)
-	err := p.all(ctx)
+// run executes and ends a replay that this process owns.
+func (j *replayJob) run(ctx context.Context, watch func(Replay)) (Replay, error) {
+	stop := j.startReporting(ctx, watch)
+	err := j.sendAll(ctx)
 	stop()
-	a, err := p.end(ctx, err)
+	a, err := j.end(ctx, err)
 	if watch != nil {
 		watch(a)
 	}
 	return a, err
 }
 
-// accompany gives signs of life and tells how it stands, until it is stopped.
-func (p *replaying) accompany(ctx context.Context, watch func(Replay)) (stop func()) {
+// startReporting sends heartbeats to the journal and the status to watch.
+func (j *replayJob) startReporting(ctx context.Context, watch func(Replay)) (stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var work sync.WaitGroup
 	work.Go(func() {
-		// A sign that does not get through only lets others take over sooner.
-		every(ctx, aliveEvery, func() { _ = p.roll.Alive(ctx, p.id) })
+		// A failed heartbeat only lets others take over sooner.
+		every(ctx, heartbeatInterval, func() { _ = j.journal.Alive(ctx, j.id) })
 	})
 	if watch != nil {
-		work.Go(func() { every(ctx, watchEvery, func() { watch(p.standing()) }) })
+		work.Go(func() { every(ctx, watchInterval, func() { watch(j.snapshot()) }) })
 	}
 	return func() {
 		cancel()
@@ -93,67 +95,66 @@ func every(ctx context.Context, d time.Duration, do func()) {
 	}
 }
 
-func (p *replaying) standing() Replay {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.account
+func (j *replayJob) snapshot() Replay {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.status
 }
 
-// count notes what became of records.
-func (p *replaying) count(sent, skipped int) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.account.Sent += int64(sent)
-	p.account.Skipped += int64(skipped)
-	p.account.Left -= int64(sent + skipped)
+func (j *replayJob) count(sent, skipped int) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.status.Sent += int64(sent)
+	j.status.Skipped += int64(skipped)
+	j.status.Left -= int64(sent + skipped)
 }
 
-// recount takes the account from the store.
-func (p *replaying) recount(ctx context.Context) error {
-	a, err := p.roll.Replay(ctx, p.id)
+// reload reads the status from the journal.
+func (j *replayJob) reload(ctx context.Context) error {
+	a, err := j.journal.Replay(ctx, j.id)
 	if err == nil {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.account = a
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.status = a
 	}
 	return err
 }
 
-// all does the topics. Its error is the cause of ctx if that has ended.
-func (p *replaying) all(ctx context.Context) error {
-	if p.resumed {
-		if err := p.settle(ctx); err != nil {
+// sendAll replays every topic.
+func (j *replayJob) sendAll(ctx context.Context) error {
+	if j.resumed {
+		if err := j.reconcile(ctx); err != nil {
 			return err
 		}
-		if err := p.recount(ctx); err != nil {
+		if err := j.reload(ctx); err != nil {
 			return err
 		}
 	}
-	if p.req.Precheck != "" {
-		check, err := startPrecheck(ctx, p.req.Precheck, p.opts.Patience)
+	if j.req.Precheck != "" {
+		check, err := precheck.Start(ctx, j.req.Precheck, j.opts.Patience)
 		if err != nil {
 			return err
 		}
-		defer check.close()
-		p.check = check
+		defer check.Close(stopGrace)
+		j.check = check
 	}
-	topics, err := p.topics(ctx)
+	topics, err := j.topics(ctx)
 	if err != nil {
 		return err
 	}
 	for _, t := range topics {
-		if err := p.one(ctx, t); err != nil {
+		if err := j.sendTopic(ctx, t); err != nil {
 			return fmt.Errorf("replay %s: %w", t.topic, err)
 		}
 	}
 	return nil
 }
 
-// topics gives what is waiting, by topic.
-func (p *replaying) topics(ctx context.Context) ([]topicShares, error) {
+// topics returns the pending partitions by topic.
+func (j *replayJob) topics(ctx context.Context) ([]topicShares, error) {
 	var shares []Share
-	err := p.patiently(ctx, func(ctx context.Context) (err error) {
-		shares, err = p.roll.Shares(ctx, p.id)
+	err := j.retryStore(ctx, func(ctx context.Context) (err error) {
+		shares, err = j.journal.Shares(ctx, j.id)
 		return err
 	})
 	shares = slices.DeleteFunc(shares, func(s Share) bool { return s.Waiting == 0 })
@@ -171,79 +172,78 @@ func (p *replaying) topics(ctx context.Context) ([]topicShares, error) {
 	return topics, err
 }
 
-// one does a topic.
-func (p *replaying) one(ctx context.Context, t topicShares) error {
-	outlet, marks, err := p.enter(ctx, t.topic)
+// sendTopic runs the pipeline for one topic.
+func (j *replayJob) sendTopic(ctx context.Context, t topicShares) error {
+	outlet, marks, err := j.acquire(ctx, t.topic)
 	if err != nil {
 		return err
 	}
-	defer p.leave(ctx, outlet)
-	if err := p.known(ctx, t, marks); err != nil {
+	defer closeOutlet(ctx, outlet)
+	if err := j.checkSameStore(ctx, t, marks); err != nil {
 		return err
 	}
-	parcels := make(chan *parcel, 1)
+	batches := make(chan *replayBatch, 1)
 	work, ctx := errgroup.WithContext(ctx)
 	work.Go(func() error {
-		defer close(parcels)
-		return p.load(ctx, t, parcels)
+		defer close(batches)
+		return j.load(ctx, t, batches)
 	})
-	notes := newNoting(p)
+	progress := newRecorder(j)
 	work.Go(func() error {
-		s := sending{replaying: p, outlet: outlet, notes: notes}
-		return s.run(ctx, parcels)
+		s := sender{replayJob: j, outlet: outlet, recorder: progress}
+		return s.run(ctx, batches)
 	})
-	work.Go(func() error { return notes.run(ctx) })
+	work.Go(func() error { return progress.run(ctx) })
 	return work.Wait()
 }
 
-// enter makes sure that nobody else writes for a topic. It lets the brokers be away for a while.
-func (p *replaying) enter(ctx context.Context, topic string) (Outlet, []Mark, error) {
-	outlet, err := p.cluster.Outlets.Open(topic)
+// acquire opens a topic's outlet and fences its previous owner. It retries for up to Patience.
+func (j *replayJob) acquire(ctx context.Context, topic string) (Outlet, []Mark, error) {
+	outlet, err := j.cluster.Outlets.Open(topic)
 	if err != nil {
 		return nil, nil, err
 	}
 	began := time.Now()
-	for wait := 50 * time.Millisecond; ; wait = min(2*wait, 2*time.Second) {
+	for backoff := 50 * time.Millisecond; ; backoff = min(2*backoff, 2*time.Second) {
 		marks, err := outlet.Own(ctx)
 		if err == nil {
 			return outlet, marks, nil
 		}
-		final := errors.Is(err, ErrReplaced) || errors.Is(err, ErrStuck) || time.Since(began) > p.opts.Patience
-		if final || !rest(ctx, wait) {
-			p.leave(ctx, outlet)
+		final := errors.Is(err, ErrReplaced) || errors.Is(err, ErrStuck) || time.Since(began) > j.opts.Patience
+		if final || !wait.Sleep(ctx, backoff) {
+			closeOutlet(ctx, outlet)
 			return nil, nil, err
 		}
 	}
 }
 
-// settle notes what a process has sent that died before it could. It does so in all topics
-// before anything else: the replay may be stopped at any time, and then others take what
-// is waiting.
-func (p *replaying) settle(ctx context.Context) error {
-	p.unsettled.Store(true)
-	topics, err := p.topics(ctx)
+// reconcile updates the journal from the Marks of a crashed process. It covers all topics before
+// anything is sent, because the replay can stop at any time and release its pending items.
+func (j *replayJob) reconcile(ctx context.Context) error {
+	j.unrecorded.Store(true)
+	topics, err := j.topics(ctx)
 	if err != nil {
 		return err
 	}
 	for _, t := range topics {
-		outlet, marks, err := p.enter(ctx, t.topic)
+		outlet, marks, err := j.acquire(ctx, t.topic)
 		if err != nil {
 			return fmt.Errorf("read the replay checkpoints of %s: %w", t.topic, err)
 		}
-		p.leave(ctx, outlet)
+		closeOutlet(ctx, outlet)
 		for _, m := range marks {
-			if log := t.log(m); log != nil && m.Replay == p.id {
-				if err := p.patiently(ctx, func(ctx context.Context) error { return p.roll.Sent(ctx, p.id, *log, m.Below) }); err != nil {
+			if log := t.log(m); log != nil && m.Replay == j.id {
+				if err := j.retryStore(ctx, func(ctx context.Context) error { return j.journal.Sent(ctx, j.id, *log, m.Below) }); err != nil {
 					return err
 				}
 			}
 		}
 	}
-	p.unsettled.Store(false)
+	j.unrecorded.Store(false)
 	return nil
 }
 
-// log is where a mark was set; nil: not where anything is waiting.
+// log returns the partition of a Mark, or nil if that has no pending items.
 func (t *topicShares) log(m Mark) (found *Log) {
 	for i := range t.shares {
 		if log := &t.shares[i].Log; log.Partition == m.Partition && log.TopicID.Matches(m.TopicID) {
@@ -255,13 +255,13 @@ func (t *topicShares) log(m Mark) (found *Log) {
 	return found
 }
 
-// known refuses to go on where a replay was that the store knows nothing of.
-func (p *replaying) known(ctx context.Context, t topicShares, marks []Mark) error {
+// checkSameStore fails if a partition was last replayed through another store.
+func (j *replayJob) checkSameStore(ctx context.Context, t topicShares, marks []Mark) error {
 	for _, m := range marks {
-		if p.req.Again || m.Replay == p.id || t.log(m) == nil {
+		if j.req.Again || m.Replay == j.id || t.log(m) == nil {
 			continue
 		}
-		_, err := p.roll.Replay(ctx, m.Replay)
+		_, err := j.journal.Replay(ctx, m.Replay)
 		if errors.Is(err, ErrUnknown) {
 			return fmt.Errorf("%w: the last replay, %s, was made with another incident store, or this store was recreated, so its records may be sent twice. "+
 				"Pass --again to accept that", ErrRequest, m.Replay)
@@ -273,59 +273,85 @@ func (p *replaying) known(ctx context.Context, t topicShares, marks []Mark) erro
 	return nil
 }
 
-// leave closes an outlet. What it might leave open is ended by whoever comes next.
-func (p *replaying) leave(ctx context.Context, o Outlet) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastGrace)
+// closeOutlet ignores errors: the next owner ends any open transaction.
+func closeOutlet(ctx context.Context, o Outlet) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopGrace)
 	defer cancel()
 	_ = o.Close(ctx)
 }
 
-// end writes down how it ended, unless that is for others to say.
-func (p *replaying) end(ctx context.Context, err error) (Replay, error) {
-	stopped := ctx.Err() != nil // Whatever the error says, that is the reason.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastGrace)
+// end records the final state, unless the job was fenced or its journal is incomplete.
+func (j *replayJob) end(ctx context.Context, err error) (Replay, error) {
+	stopped := ctx.Err() != nil // Cancellation takes precedence over err.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopGrace)
 	defer cancel()
 	state, why := ReplayStopped, ""
 	switch {
 	case errors.Is(err, ErrReplaced):
-		return p.standing(), p.replaced(ctx, err)
-	case p.unsettled.Load():
-		return p.standing(), fmt.Errorf("%w; the last records sent will be recorded when replay %s is resumed or another replay starts", err, p.id)
+		return j.snapshot(), j.replaced(ctx, err)
+	case j.unrecorded.Load():
+		return j.snapshot(), fmt.Errorf("%w; the last records sent will be recorded when replay %s is resumed or another replay starts", err, j.id)
 	case err == nil:
 		state = ReplayDone
 	case stopped:
-		why, err = "stopped by "+cmp.Or(p.req.By, "its user"), nil
+		why, err = "stopped by "+cmp.Or(j.req.By, "its user"), nil
 	default:
 		why = err.Error()
 	}
-	a, failed := p.roll.End(ctx, p.id, state, why)
+	a, failed := j.journal.End(ctx, j.id, state, why)
 	if failed != nil {
-		return p.standing(), errors.Join(err, fmt.Errorf("end replay %s: %w", p.id, failed))
+		return j.snapshot(), errors.Join(err, fmt.Errorf("end replay %s: %w", j.id, failed))
 	}
 	return a, err
 }
 
-// replaced says who runs now.
-func (p *replaying) replaced(ctx context.Context, err error) error {
-	all, _ := p.roll.Replays(ctx, recentReplays)
+// replaced adds the running replays to err.
+func (j *replayJob) replaced(ctx context.Context, err error) error {
+	all, _ := j.journal.Replays(ctx, recentReplays)
 	for _, a := range all {
-		if a.State == ReplayRunning && a.ID != p.id {
+		if a.State == ReplayRunning && a.ID != j.id {
 			err = fmt.Errorf("%w; running now: replay %s of %s", err, a.ID, a.Request.By)
 		}
 	}
 	return err
 }
 
-// patiently lets the store be away for a while. What is under way when ctx ends may end.
-func (r *Replayer) patiently(ctx context.Context, ask func(context.Context) error) error {
+// retryStore retries for up to Patience while the store is unavailable.
+func (r *Replayer) retryStore(ctx context.Context, call func(context.Context) error) error {
 	began := time.Now()
-	for wait := 50 * time.Millisecond; ; wait = min(2*wait, 2*time.Second) {
-		err := ask(ctx)
+	for backoff := 50 * time.Millisecond; ; backoff = min(2*backoff, 2*time.Second) {
+		err := call(ctx)
 		if !errors.Is(err, ErrUnavailable) || time.Since(began) > r.opts.Patience {
 			return err
 		}
-		if !rest(ctx, wait) {
+		if !wait.Sleep(ctx, backoff) {
 			return err
 		}
 	}
+}
+
+// load runs a loader for each partition of a topic.
+func (j *replayJob) load(ctx context.Context, t topicShares, to chan<- *replayBatch) error {
+	work, ctx := errgroup.WithContext(ctx)
+	work.SetLimit(maxLoaders)
+	if j.check != nil {
+		work.SetLimit(1) // The precheck is not safe for concurrent use.
+	}
+	for _, s := range t.shares {
+		l := loader{replayJob: j, batches: to, log: s.Log, next: &replayBatch{log: s.Log}}
+		work.Go(func() error { return l.run(ctx) })
+	}
+	return work.Wait()
+}
+
+// recordSkips writes skips to the journal and counts them.
+func (j *replayJob) recordSkips(ctx context.Context, log Log, skips []Skip) error {
+	if len(skips) == 0 {
+		return nil
+	}
+	err := j.retryStore(ctx, func(ctx context.Context) error { return j.journal.Skip(ctx, j.id, log, skips) })
+	if err == nil {
+		j.count(0, len(skips))
+	}
+	return err
 }

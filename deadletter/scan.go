@@ -10,33 +10,31 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// ScanOptions are how topics are read.
+// ScanOptions configure a Scanner.
 type ScanOptions struct {
-	// Topics are read where a filter names none: names, and patterns with * and ?.
+	// Topics are scanned if a filter names none: names, or patterns with * and ?.
 	Topics []string
-	// Mask are patterns of the names whose values nobody is shown.
+	// Mask lists the name patterns whose values are hidden.
 	Mask []string
-	// Progress hears some times a second how far a reading is, and once more at its end.
-	// Nil: nobody wants to know.
+	// Progress, if not nil, is called several times a second and at the end of a scan.
 	Progress func(Progress)
-	// Patience is how long nothing may come before a reading gives up. Zero: 15 s.
+	// Patience is how long a scan may stall before it fails. 0: 15 s.
 	Patience time.Duration
 	// Now is the wall clock. Nil: time.Now.
 	Now func() time.Time
 }
 
-// Progress is how far a reading is.
+// Progress reports how far a scan is.
 type Progress struct {
-	Records int64   // looked at, wanted or not
-	Share   float64 // of all that there is to read, 0 to 1
+	Records int64   // read, whether or not they match
+	Share   float64 // the fraction read, 0 to 1
 }
 
-// scanPatience is well above what a cluster takes to elect leaders.
-const scanPatience = 15 * time.Second
+// defaultScanTimeout is well above the time of a leader election.
+const defaultScanTimeout = 15 * time.Second
 
-// Scanner is the desk that has no store: it reads the topics anew for each question. All
-// that it finds is open, as nobody has written anything else down. What only a store can
-// know gives ErrNoStore. Its methods may be called by several goroutines.
+// Scanner is a Desk without a store: every query reads the topics, and every incident is open.
+// Operations that need a store return ErrNoStore. It is safe for concurrent use.
 type Scanner struct {
 	opts  ScanOptions
 	mask  *Mask
@@ -44,10 +42,10 @@ type Scanner struct {
 	chart Chart
 }
 
-// NewScanner reads nothing yet. Log and chart remain the caller's to close.
+// NewScanner returns a Scanner. The caller closes log and chart.
 func NewScanner(o ScanOptions, log scheduler.Log, chart Chart) *Scanner {
 	if o.Patience == 0 {
-		o.Patience = scanPatience
+		o.Patience = defaultScanTimeout
 	}
 	if o.Now == nil {
 		o.Now = time.Now
@@ -55,20 +53,18 @@ func NewScanner(o ScanOptions, log scheduler.Log, chart Chart) *Scanner {
 	return &Scanner{opts: o, mask: NewMask(o.Mask), log: log, chart: chart}
 }
 
-// Read reads the dead letters that a filter means, up to where their topics end now: what
-// dies later is not met. Each partition has a goroutine that calls take in the order of
-// the log, so several call it at a time. Record and incident are good for the call only; a
-// copy of the incident may be kept. It has no Group unless the filter names some: to find it
-// takes longer than all else, and GroupOf does for whoever needs it. An error of take ends
-// the reading and is returned.
+// Read calls take for each matching dead letter, up to the current end offsets. Calls are in
+// offset order within a partition and concurrent across partitions. The arguments are valid only
+// during the call; a copy of the incident may be kept. Group is expensive, so it is set only if
+// the filter names groups (see GroupOf). An error from take ends the scan.
 func (s *Scanner) Read(ctx context.Context, f Filter, take func(rec *delay.Record, i *Incident) error) error {
-	return s.sift(ctx, f, func(by *sifter) visitor {
+	return s.scan(ctx, f, func(m *matcher) visitor {
 		return func(records []delay.Record) error {
 			for n := range records {
-				if !by.may(&records[n]) {
+				if !m.prefilter(&records[n]) {
 					continue
 				}
-				if i := by.read(); i != nil {
+				if i := m.read(); i != nil {
 					if err := take(&records[n], i); err != nil {
 						return err
 					}
@@ -79,8 +75,8 @@ func (s *Scanner) Read(ctx context.Context, f Filter, take func(rec *delay.Recor
 	})
 }
 
-// sift reads what a filter may mean, with a sifter and a visitor for each partition.
-func (s *Scanner) sift(ctx context.Context, f Filter, visit func(by *sifter) visitor) error {
+// scan reads the ranges that may match a filter, with one matcher and visitor per partition.
+func (s *Scanner) scan(ctx context.Context, f Filter, visit func(m *matcher) visitor) error {
 	if err := scannable(&f); err != nil {
 		return err
 	}
@@ -88,10 +84,10 @@ func (s *Scanner) sift(ctx context.Context, f Filter, visit func(by *sifter) vis
 	if err != nil {
 		return err
 	}
-	return s.readAll(ctx, extents, func(log Log) visitor { return visit(newSifter(&f, log, s.mask)) })
+	return s.readAll(ctx, extents, func(log Log) visitor { return visit(newMatcher(&f, log, s.mask)) })
 }
 
-// scannable refuses what only a store knows.
+// scannable rejects filters that are invalid or need a store.
 func scannable(f *Filter) error {
 	switch {
 	case f.Replay != "" || f.DiedAgain != "":

@@ -2,58 +2,60 @@ package deadletter
 
 import (
 	"hash/maphash"
+
+	"delay-scheduler/deadletter/internal/fingerprint"
 )
 
-// causes remember what the dead letters of a partition have died of. Many have the very same
-// cause, and most others differ in a number: of each kind only the first is taken apart.
-type causes struct {
-	told   map[string]told        // by what they are made from
-	shapes map[string]*groupShare // by reason, class and what is left of a message without long numbers
-	groups map[string]*groupShare // by what all of a group have in common
-	key    []byte                 // the one at hand, of any of them
+// causeCache avoids fingerprinting most records of a partition: many messages are identical, and
+// most others differ only in numbers.
+type causeCache struct {
+	exact  map[string]cachedCause // by raw headers
+	shapes map[string]*groupDelta // by reason, class and message shape
+	groups map[string]*groupDelta // by group key
+	key    []byte                 // scratch space for lookups
 }
 
-// told is what somebody is told of a cause.
-type told struct {
+// cachedCause is a masked cause and its error group.
+type cachedCause struct {
 	text  string
-	group *groupShare
+	group *groupDelta
 }
 
 const (
-	// causesMost is how many causes and groups are remembered.
-	causesMost = 1000
-	// shapesMost is more: numbers of other lengths make other shapes.
-	shapesMost = 4000
+	// maxCachedCauses also limits the cached groups.
+	maxCachedCauses = 1000
+	// maxCachedShapes is larger, because each length of a number is another shape.
+	maxCachedShapes = 4000
 )
 
-func newCauses() causes {
-	return causes{told: map[string]told{}, shapes: map[string]*groupShare{}, groups: map[string]*groupShare{}}
+func newCauseCache() causeCache {
+	return causeCache{exact: map[string]cachedCause{}, shapes: map[string]*groupDelta{}, groups: map[string]*groupDelta{}}
 }
 
-// cause says what that record has died of. It is masked as the incident would be.
-func (s *sifter) cause() told {
+// cause returns the cause of the current record.
+func (s *matcher) cause() cachedCause {
 	c := &s.causes
 	c.key = s.AppendCause(c.key[:0])
-	t, known := c.told[string(c.key)]
+	t, known := c.exact[string(c.key)]
 	if known {
 		return t
 	}
-	var made string
-	if len(c.told) < causesMost {
-		made = string(c.key)
+	var key string
+	if len(c.exact) < maxCachedCauses {
+		key = string(c.key)
 	}
-	t.text = s.mask.redact(s.causeText())
+	t.text = s.mask.rules().Redact(s.causeText())
 	t.group = s.groupOf(t.text)
-	if made != "" {
-		c.told[made] = t
+	if key != "" {
+		c.exact[key] = t
 	}
 	return t
 }
 
-// causeText is as Incident.Cause.
-func (s *sifter) causeText() string {
+// causeText must agree with Incident.Cause.
+func (s *matcher) causeText() string {
 	first, second := s.Message, s.Detail
-	if noFailure(s.Reason()) {
+	if refusedByScheduler(s.Reason()) {
 		first, second = second, first
 	}
 	if text := first(); text != "" {
@@ -62,23 +64,23 @@ func (s *sifter) causeText() string {
 	return second()
 }
 
-// groupOf is as GroupOf.
-func (s *sifter) groupOf(cause string) *groupShare {
+// groupOf must agree with GroupOf.
+func (s *matcher) groupOf(cause string) *groupDelta {
 	c, reason, class := &s.causes, string(s.Reason()), s.Class()
-	c.key = appendShape(appendParts(c.key[:0], reason, class), cause, '0')
+	c.key = fingerprint.AppendShape(fingerprint.AppendKey(c.key[:0], reason, class), cause)
 	if g := c.shapes[string(c.key)]; g != nil {
 		return g
 	}
 	var shape string
 	pattern := Fingerprint(cause)
-	if len(c.shapes) < shapesMost && isShaped(cause, pattern) {
+	if len(c.shapes) < maxCachedShapes && fingerprint.CoversShape(cause, pattern) {
 		shape = string(c.key)
 	}
-	c.key = appendParts(c.key[:0], s.log.Topic, reason, class, pattern)
+	c.key = fingerprint.AppendKey(c.key[:0], s.log.Topic, reason, class, pattern)
 	g := c.groups[string(c.key)]
 	if g == nil {
-		g = &groupShare{id: groupNamed(c.key), topic: s.log.Topic, reason: reason, class: class, pattern: pattern}
-		if len(c.groups) >= causesMost {
+		g = &groupDelta{id: GroupID(fingerprint.ID(c.key)), topic: s.log.Topic, reason: reason, class: class, pattern: pattern}
+		if len(c.groups) >= maxCachedCauses {
 			clear(c.groups)
 		}
 		c.groups[string(c.key)] = g
@@ -89,86 +91,56 @@ func (s *sifter) groupOf(cause string) *groupShare {
 	return g
 }
 
-// longNumber is from how many digits on it does not matter to a pattern which they are, unless
-// it keeps them all. Shorter ones may be the status of a response or a part of an address.
-const longNumber = 4
-
-// appendShape appends a message with another digit for all those of long numbers.
-func appendShape(b []byte, message string, digit byte) []byte {
-	start := len(b)
-	b = append(b, message...)
-	for text, i := b[start:], 0; i < len(text); i++ {
-		from := i
-		for i < len(text) && isDigit(text[i]) {
-			i++
-		}
-		isPort := i-from == 5 && from > 0 && text[from-1] == ':' // or is too large for one
-		if i-from >= longNumber && !isPort {
-			for n := range text[from:i] {
-				text[from+n] = digit
-			}
-		}
-	}
-	return b
-}
-
-// isShaped says whether all messages of the same shape have a pattern: it has no digit of a
-// long number.
-func isShaped(message, pattern string) bool {
-	return Fingerprint(string(appendShape(nil, message, '0'))) == pattern && Fingerprint(string(appendShape(nil, message, '1'))) == pattern
-}
-
-// groupShare is what some records of a partition add to a group.
-type groupShare struct {
+// groupDelta is one batch's contribution to an error group.
+type groupDelta struct {
 	id                            GroupID
 	topic, reason, class, pattern string
 
-	count, recent int64 // recent ones count for the rate
-	first, last   int64 // when they died, in epoch ms
+	count, recent int64 // recent: within the last hour
+	first, last   int64 // epoch ms
 	sample        string
-	keys          []uint64 // their hashes, but for those that cannot count any more
-	below         uint64   // as in distinct
+	keys          []uint64 // hashes that can still enter the sketch
+	below         uint64   // see distinctSketch
 }
 
-// add counts a record. It says whether it is the first.
-func (g *groupShare) add(died int64, cause string) bool {
+// add counts a record and reports whether it is the first.
+func (g *groupDelta) add(millis int64, cause string) bool {
 	g.count++
-	if g.count == 1 || died < g.first {
-		g.first, g.sample = died, cause
+	if g.count == 1 || millis < g.first {
+		g.first, g.sample = millis, cause
 	}
-	if g.count == 1 || died > g.last {
-		g.last = died
+	if g.count == 1 || millis > g.last {
+		g.last = millis
 	}
 	return g.count == 1
 }
 
-func (g *groupShare) addKey(hash uint64) {
+func (g *groupDelta) addKey(hash uint64) {
 	if g.below == 0 || hash < g.below {
 		g.keys = append(g.keys, hash)
 	}
 }
 
-// shares collect what a page of records adds to all groups.
-type shares struct {
-	of   *scanGroups
-	some []*groupShare
+// groupDeltas accumulates one batch, so that the totals are locked once per batch.
+type groupDeltas struct {
+	total  *scanGroups
+	deltas []*groupDelta
 }
 
-func (s *shares) add(by *sifter, key []byte) {
-	t, died := by.cause(), by.Died()
-	if t.group.add(died, t.text) {
-		s.some = append(s.some, t.group)
+func (s *groupDeltas) add(m *matcher, key []byte) {
+	t, millis := m.cause(), m.Died()
+	if t.group.add(millis, t.text) {
+		s.deltas = append(s.deltas, t.group)
 	}
-	if died > s.of.hour {
+	if millis > s.total.hour {
 		t.group.recent++
 	}
 	if key != nil {
-		t.group.addKey(maphash.Bytes(s.of.seed, key))
+		t.group.addKey(maphash.Bytes(s.total.seed, key))
 	}
 }
 
-// handOver adds them to the groups, and begins anew.
-func (s *shares) handOver() {
-	s.of.add(s.some)
-	s.some = s.some[:0]
+func (s *groupDeltas) flush() {
+	s.total.add(s.deltas)
+	s.deltas = s.deltas[:0]
 }

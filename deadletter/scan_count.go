@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"sync"
@@ -17,11 +16,11 @@ import (
 // Count implements Register.
 func (s *Scanner) Count(ctx context.Context, f Filter) (int64, error) {
 	var all atomic.Int64
-	err := s.sift(ctx, f, func(by *sifter) visitor {
+	err := s.scan(ctx, f, func(m *matcher) visitor {
 		return func(records []delay.Record) error {
 			var n int64
 			for at := range records {
-				if by.may(&records[at]) && (!by.whole || by.read() != nil) {
+				if m.prefilter(&records[at]) && (!m.needsIncident || m.read() != nil) {
 					n++
 				}
 			}
@@ -32,29 +31,28 @@ func (s *Scanner) Count(ctx context.Context, f Filter) (int64, error) {
 	return all.Load(), err
 }
 
-// Stats implements Register. Temporary is estimated from the first of each class where
-// there are many.
+// Stats implements Register. Temporary is estimated from a sample of each class.
 func (s *Scanner) Stats(ctx context.Context, f Filter) (Stats, error) {
 	c := scanStats{
 		topics: nameCounts{}, reasons: nameCounts{}, classes: nameCounts{}, attempts: nameCounts{}, hours: nameCounts{},
-		judged: nameCounts{}, passing: nameCounts{},
+		sampled: nameCounts{}, temporary: nameCounts{},
 	}
-	err := s.sift(ctx, f, func(by *sifter) visitor {
-		same, judged := map[scanKind]int64{}, nameCounts{}
+	err := s.scan(ctx, f, func(m *matcher) visitor {
+		counts, sampled := map[statsKey]int64{}, nameCounts{}
 		return func(records []delay.Record) error {
 			for at := range records {
-				if !by.may(&records[at]) || by.whole && by.read() == nil {
+				if !m.prefilter(&records[at]) || m.needsIncident && m.read() == nil {
 					continue
 				}
-				class := by.Class()
-				same[scanKind{by.Reason(), class, by.Attempts(), by.Died() / time.Hour.Milliseconds()}]++
-				if judged[class] < judgedMost {
-					judged.add(class, 1)
-					c.judge(class, by.Message())
+				class := m.Class()
+				counts[statsKey{m.Reason(), class, m.Attempts(), m.Died() / time.Hour.Milliseconds()}]++
+				if sampled[class] < samplesPerClass {
+					sampled.add(class, 1)
+					c.sample(class, m.Message())
 				}
 			}
-			c.add(by.log.Topic, same)
-			clear(same)
+			c.add(m.log.Topic, counts)
+			clear(counts)
 			return nil
 		}
 	})
@@ -64,39 +62,39 @@ func (s *Scanner) Stats(ctx context.Context, f Filter) (Stats, error) {
 	return c.stats(), nil
 }
 
-// scanKind is what dead letters of a topic have in common that are counted together.
-type scanKind struct {
+// statsKey holds the dimensions of Stats within one topic.
+type statsKey struct {
 	reason   delay.Reason
 	class    string
 	attempts int32
 	hour     int64 // since the epoch
 }
 
-// scanStats counts incidents by what they have in common.
+// scanStats accumulates Stats over all partitions.
 type scanStats struct {
-	mu                                        sync.Mutex // guards what follows
+	mu                                        sync.Mutex // guards the fields below
 	total                                     int64
 	topics, reasons, classes, attempts, hours nameCounts
-	judged, passing                           nameCounts // by class: those that were judged, and that might have passed
+	sampled, temporary                        nameCounts // by class
 }
 
-// judgedMost is how many of a class are judged in each partition.
-const judgedMost = 100
+// samplesPerClass applies to each partition.
+const samplesPerClass = 100
 
-func (c *scanStats) judge(class, message string) {
+func (c *scanStats) sample(class, message string) {
 	temporary := Temporary(class, message)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.judged.add(class, 1)
+	c.sampled.add(class, 1)
 	if temporary {
-		c.passing.add(class, 1)
+		c.temporary.add(class, 1)
 	}
 }
 
-func (c *scanStats) add(topic string, same map[scanKind]int64) {
+func (c *scanStats) add(topic string, counts map[statsKey]int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for k, n := range same {
+	for k, n := range counts {
 		c.total += n
 		c.topics.add(topic, n)
 		c.reasons.add(string(k.reason), n)
@@ -109,39 +107,28 @@ func (c *scanStats) add(topic string, same map[scanKind]int64) {
 func (c *scanStats) stats() Stats {
 	s := Stats{
 		Total: c.total, Open: c.total,
-		Topics: c.topics.most(), Reasons: c.reasons.most(), Classes: c.classes.most(),
-		Attempts: c.attempts.most(), Hours: c.hours.most(),
+		Topics: talliesOf(c.topics), Reasons: talliesOf(c.reasons), Classes: talliesOf(c.classes),
+		Attempts: talliesOf(c.attempts), Hours: talliesOf(c.hours),
 	}
 	slices.SortFunc(s.Hours, func(a, b Tally) int { return cmp.Compare(a.Name, b.Name) })
-	for class, n := range c.passing {
-		s.Temporary += float64(c.classes[class]) / float64(c.total) * float64(n) / float64(c.judged[class])
+	for class, n := range c.temporary {
+		s.Temporary += float64(c.classes[class]) / float64(c.total) * float64(n) / float64(c.sampled[class])
 	}
 	s.Judge()
 	return s
 }
 
-// namesMost is how many names are counted one by one. Whoever writes dead letters
-// chooses them, so there may be any number.
-const namesMost = 10_000
+// maxNames bounds memory, because producers choose the names.
+const maxNames = 10_000
 
-// nameCounts count names. All for which there is no room share one.
+// nameCounts counts by name. Names beyond maxNames share one entry.
 type nameCounts map[string]int64
 
-var otherNames = fmt.Sprintf("(others, beyond %d)", namesMost)
+var otherNames = fmt.Sprintf("(others, beyond %d)", maxNames)
 
 func (t nameCounts) add(name string, n int64) {
-	if _, known := t[name]; !known && len(t) >= namesMost {
+	if _, known := t[name]; !known && len(t) >= maxNames {
 		name = otherNames
 	}
 	t[name] += n
-}
-
-// most are all of them, from the most to the least.
-func (t nameCounts) most() []Tally {
-	all := make([]Tally, 0, len(t))
-	for _, name := range slices.Sorted(maps.Keys(t)) {
-		all = append(all, Tally{name, t[name]})
-	}
-	slices.SortStableFunc(all, func(a, b Tally) int { return cmp.Compare(b.Count, a.Count) })
-	return all
 }

@@ -11,19 +11,18 @@ import (
 
 var _ Desk = (*Scanner)(nil)
 
-// List implements Register. It reads everything that the filter means, however few it
-// shows, as the newest may be anywhere.
+// List implements Register. Every page needs a full scan, because the newest may be anywhere.
 func (s *Scanner) List(ctx context.Context, f Filter, o Order) (Listing, error) {
 	p, err := newScanPage(o)
 	if err != nil {
 		return Listing{}, err
 	}
-	err = s.sift(ctx, f, func(by *sifter) visitor {
+	err = s.scan(ctx, f, func(m *matcher) visitor {
 		return func(records []delay.Record) error {
-			// The newest first: most of the others need not be read then.
+			// Newest first, so that most records need no full decoding.
 			for n := range slices.Backward(records) {
-				if by.may(&records[n]) && p.wants(by.Died()) {
-					if i := by.read(); i != nil {
+				if m.prefilter(&records[n]) && p.wants(m.Died()) {
+					if i := m.read(); i != nil {
 						p.add(i)
 					}
 				}
@@ -40,7 +39,7 @@ func (s *Scanner) List(ctx context.Context, f Filter, o Order) (Listing, error) 
 // Get implements Register.
 func (s *Scanner) Get(ctx context.Context, p delay.Position) (Incident, error) {
 	var found Incident
-	gone, err := s.one(ctx, p, func(_ *delay.Record, i *Incident) { found = *i })
+	gone, err := s.readOne(ctx, p, func(_ *delay.Record, i *Incident) { found = *i })
 	if err == nil && gone != "" {
 		err = fmt.Errorf("%s: %w: %s", p, ErrUnknown, gone)
 	}
@@ -50,13 +49,13 @@ func (s *Scanner) Get(ctx context.Context, p delay.Position) (Incident, error) {
 // Show implements Desk.
 func (s *Scanner) Show(ctx context.Context, p delay.Position) (Exhibit, error) {
 	shown := Exhibit{Incident: Incident{Position: p}}
-	gone, err := s.one(ctx, p, func(rec *delay.Record, i *Incident) { shown = Exhibited(*i, rec, s.opts.Mask) })
+	gone, err := s.readOne(ctx, p, func(rec *delay.Record, i *Incident) { shown = Exhibited(*i, rec, s.opts.Mask) })
 	shown.Gone = gone
 	return shown, err
 }
 
-// one reads one record, or says why it is not there.
-func (s *Scanner) one(ctx context.Context, p delay.Position, take func(*delay.Record, *Incident)) (gone string, err error) {
+// readOne reads one record, or returns why it is gone.
+func (s *Scanner) readOne(ctx context.Context, p delay.Position, take func(*delay.Record, *Incident)) (gone string, err error) {
 	whole, err := s.chart.Extents(ctx, []string{p.Topic}, time.Time{})
 	if err != nil {
 		return "", err

@@ -118,29 +118,29 @@ func TestScanTellsNobodyWhatIsMasked(t *testing.T) {
 
 func TestGroupsOfAScanAreBounded(t *testing.T) {
 	c := newScanGroups(time.Now())
-	for n := range 2 * groupsMost {
-		c.add([]*groupShare{{id: GroupID(fmt.Sprintf("%016x", n+1)), count: 1}})
+	for n := range 2 * maxScanGroups {
+		c.add([]*groupDelta{{id: GroupID(fmt.Sprintf("%016x", n+1)), count: 1}})
 	}
 	all := c.groups()
-	require.Len(t, all, groupsMost+1)
+	require.Len(t, all, maxScanGroups+1)
 	require.Equal(t, otherGroups, all[0].ID)
-	require.EqualValues(t, groupsMost, all[0].Count)
+	require.EqualValues(t, maxScanGroups, all[0].Count)
 	require.Contains(t, all[0].Pattern, "more than 10000 groups")
 }
 
 func TestKeysAreCountedExactlyAndThenWithinAFewPercent(t *testing.T) {
-	for _, n := range []int{0, 1, 100, distinctMost, 5000, 10_000, 50_000, 100_000} {
+	for _, n := range []int{0, 1, 100, sketchSize, 5000, 10_000, 50_000, 100_000} {
 		seed := maphash.MakeSeed()
-		var d distinct
-		for i := range max(3*distinctMost, 2*n) {
+		var d distinctSketch
+		for i := range max(3*sketchSize, 2*n) {
 			if n > 0 {
 				d.add(maphash.String(seed, fmt.Sprint(i%n)))
 			}
 		}
-		if n <= distinctMost {
+		if n <= sketchSize {
 			require.EqualValues(t, n, d.count())
 		}
 		require.InEpsilon(t, n+1, d.count()+1, 0.25, "five times the usual error")
-		require.LessOrEqual(t, cap(d.least), 4*distinctMost)
+		require.LessOrEqual(t, cap(d.smallest), 4*sketchSize)
 	}
 }

@@ -9,32 +9,29 @@ import (
 	"delay-scheduler/delay"
 )
 
-// Extent is what there is to read of a partition: offsets From up to and without Below.
+// Extent is the offset range [From, Below) of a partition.
 type Extent struct {
 	Log         Log
 	From, Below int64
 }
 
-// Chart says what there is to read.
+// Chart lists topics and their offset ranges.
 type Chart interface {
-	// Topics are the names of all topics that can be seen.
+	// Topics returns the names of all visible topics.
 	Topics(ctx context.Context) ([]string, error)
-	// Extents gives all partitions of some topics as they are now, each from the first record
-	// with a timestamp not before since; the zero time means from its start. A topic that does
-	// not exist gives an error that wraps ErrUnknown.
+	// Extents returns every partition of the topics, from the first timestamp at or after since (zero:
+	// from the start) to the current end. A missing topic gives an error that wraps ErrUnknown.
 	Extents(ctx context.Context, topics []string, since time.Time) ([]Extent, error)
 }
 
 const (
-	// scanMargin is how much earlier than a filter says reading begins: who notes when a
-	// record died and who gives it its timestamp may have different clocks.
+	// scanMargin allows for clock skew between dlq-time and the record's timestamp.
 	scanMargin = time.Minute
-	// near is how many offsets may lie between two that are wanted, for both to be read in
-	// one go.
-	near = 1000
+	// maxExtentGap is the distance below which two offsets share an extent.
+	maxExtentGap = 1000
 )
 
-// extents finds what has to be read for a filter.
+// extents returns the ranges that may match a filter.
 func (s *Scanner) extents(ctx context.Context, f *Filter) ([]Extent, error) {
 	if len(f.Positions) > 0 {
 		return s.around(ctx, f.Positions)
@@ -50,8 +47,7 @@ func (s *Scanner) extents(ctx context.Context, f *Filter) ([]Extent, error) {
 	return s.chart.Extents(ctx, topics, since)
 }
 
-// topics finds those that are meant. A name has to be there, which Extents says; a pattern
-// need not match any.
+// topics expands patterns. Plain names are kept, so that Extents reports a missing one.
 func (s *Scanner) topics(ctx context.Context, patterns []string) ([]string, error) {
 	if len(patterns) == 0 {
 		patterns = s.opts.Topics
@@ -76,8 +72,7 @@ func (s *Scanner) topics(ctx context.Context, patterns []string) ([]string, erro
 	return slices.Compact(topics), nil
 }
 
-// around finds the extents that have certain positions in them and little else. A position
-// without an offset means the whole topic.
+// around returns small extents that cover positions. A position without an offset is a whole topic.
 func (s *Scanner) around(ctx context.Context, positions []delay.Position) ([]Extent, error) {
 	var topics []string
 	wanted := map[delay.Position][]int64{} // offsets by partition
@@ -102,7 +97,7 @@ func (s *Scanner) around(ctx context.Context, positions []delay.Position) ([]Ext
 	return extents, nil
 }
 
-// around gives the parts of an extent that have certain offsets in them.
+// around returns the parts of e that cover offsets.
 func (e Extent) around(offsets []int64) []Extent {
 	var parts []Extent
 	slices.Sort(offsets)
@@ -110,7 +105,7 @@ func (e Extent) around(offsets []int64) []Extent {
 		if o < e.From || o >= e.Below {
 			continue
 		}
-		if last := len(parts) - 1; last >= 0 && o-parts[last].Below < near {
+		if last := len(parts) - 1; last >= 0 && o-parts[last].Below < maxExtentGap {
 			parts[last].Below = o + 1
 		} else {
 			parts = append(parts, Extent{Log: e.Log, From: o, Below: o + 1})

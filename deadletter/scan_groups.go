@@ -12,22 +12,22 @@ import (
 	"delay-scheduler/delay"
 )
 
-// Groups implements Register. All of them are open.
+// Groups implements Register. Every group is open.
 func (s *Scanner) Groups(ctx context.Context, f Filter, states []GroupState) ([]Group, error) {
 	if len(states) > 0 && !slices.Contains(states, GroupOpen) {
 		return nil, fmt.Errorf("filter error groups by state %s: %w", states[0], ErrNoStore)
 	}
 	f.States = nil
 	c := newScanGroups(s.opts.Now())
-	err := s.sift(ctx, f, func(by *sifter) visitor {
-		met := shares{of: c}
+	err := s.scan(ctx, f, func(m *matcher) visitor {
+		deltas := groupDeltas{total: c}
 		return func(records []delay.Record) error {
 			for n := range records {
-				if by.may(&records[n]) && (!by.whole || by.read() != nil) {
-					met.add(by, records[n].Key)
+				if m.prefilter(&records[n]) && (!m.needsIncident || m.read() != nil) {
+					deltas.add(m, records[n].Key)
 				}
 			}
-			met.handOver()
+			deltas.flush()
 			return nil
 		}
 	})
@@ -38,19 +38,18 @@ func (s *Scanner) Groups(ctx context.Context, f Filter, states []GroupState) ([]
 }
 
 const (
-	// groupsMost is how many groups are told apart. There are more only where messages differ
-	// in what no fingerprint takes out.
-	groupsMost = 10_000
-	// otherGroups is the id of the group that all others are in.
+	// maxScanGroups bounds memory when messages vary in ways that fingerprints keep.
+	maxScanGroups = 10_000
+	// otherGroups collects the groups beyond that limit.
 	otherGroups GroupID = "0000000000000000"
 )
 
-// scanGroups sorts incidents into groups.
+// scanGroups accumulates error groups over all partitions.
 type scanGroups struct {
-	hour int64 // epoch ms: what died after it counts for the rate
+	hour int64 // an hour ago, in epoch ms
 	seed maphash.Seed
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards known
 	known map[GroupID]*scanGroup
 }
 
@@ -61,17 +60,17 @@ func newScanGroups(now time.Time) *scanGroups {
 type scanGroup struct {
 	Group
 	first, last int64 // epoch ms
-	keys        distinct
+	keys        distinctSketch
 }
 
-// add takes in what shares have, and leaves them empty.
-func (c *scanGroups) add(some []*groupShare) {
+// add merges deltas and resets them.
+func (c *scanGroups) add(deltas []*groupDelta) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, s := range some {
+	for _, s := range deltas {
 		g := c.known[s.id]
 		if g == nil {
-			g = c.begin(s)
+			g = c.newGroup(s)
 		}
 		g.Count += s.count
 		g.Rate += float64(s.recent)
@@ -86,18 +85,18 @@ func (c *scanGroups) add(some []*groupShare) {
 	}
 }
 
-// begin makes a new group, or gives the one for those that there is no room for.
-func (c *scanGroups) begin(s *groupShare) *scanGroup {
+// newGroup creates a group, or returns otherGroups at the limit.
+func (c *scanGroups) newGroup(s *groupDelta) *scanGroup {
 	g := &scanGroup{first: s.first, last: s.last, Group: Group{
 		ID: s.id, Topic: s.topic, Reason: s.reason, Class: s.class, Pattern: s.pattern, Sample: s.sample, State: GroupOpen,
 	}}
-	if len(c.known) >= groupsMost {
+	if len(c.known) >= maxScanGroups {
 		if others := c.known[otherGroups]; others != nil {
 			return others
 		}
 		g.Group = Group{
 			ID: otherGroups, State: GroupOpen, Sample: s.sample,
-			Pattern: fmt.Sprintf("all other errors: there are more than %d groups; select fewer topics or a shorter time range", groupsMost),
+			Pattern: fmt.Sprintf("all other errors: there are more than %d groups; select fewer topics or a shorter time range", maxScanGroups),
 		}
 	}
 	c.known[g.ID] = g
@@ -117,40 +116,38 @@ func (c *scanGroups) groups() []Group {
 	return all
 }
 
-// distinctMost is how many hashes are kept: the estimate is off by one in the square root
-// of it, 4 %.
-const distinctMost = 512
+// sketchSize gives a standard error of 1/sqrt(512), about 4 %.
+const sketchSize = 512
 
-// distinct says how many different hashes it was given: exactly as long as it has all of
-// them, and then from how densely the least ones lie.
-type distinct struct {
-	least []uint64 // in any order, some of them twice
-	below uint64   // none from here on is kept; 0: all are
+// distinctSketch is a k-minimum-values sketch. Its count is exact up to sketchSize hashes.
+type distinctSketch struct {
+	smallest []uint64 // unsorted, with duplicates
+	below    uint64   // only smaller hashes are kept; 0: all are
 }
 
-func (d *distinct) add(hash uint64) {
-	if len(d.least) == cap(d.least) && len(d.least) >= 2*distinctMost {
-		d.tidy()
+func (d *distinctSketch) add(hash uint64) {
+	if len(d.smallest) == cap(d.smallest) && len(d.smallest) >= 2*sketchSize {
+		d.compact()
 	}
-	if d.below == 0 || hash < d.below { // as it is now: one above it would raise it again
-		d.least = append(d.least, hash)
+	if d.below == 0 || hash < d.below { // Checked after compact, or a larger hash would raise the bound.
+		d.smallest = append(d.smallest, hash)
 	}
 }
 
-func (d *distinct) tidy() {
-	slices.Sort(d.least)
-	d.least = slices.Compact(d.least)
-	if len(d.least) > distinctMost {
-		d.below = d.least[distinctMost]
-		d.least = d.least[:distinctMost]
+func (d *distinctSketch) compact() {
+	slices.Sort(d.smallest)
+	d.smallest = slices.Compact(d.smallest)
+	if len(d.smallest) > sketchSize {
+		d.below = d.smallest[sketchSize]
+		d.smallest = d.smallest[:sketchSize]
 	}
 }
 
-func (d *distinct) count() int64 {
-	d.tidy()
+func (d *distinctSketch) count() int64 {
+	d.compact()
 	if d.below == 0 {
-		return int64(len(d.least))
+		return int64(len(d.smallest))
 	}
 	const all = 1 << 64
-	return int64(distinctMost * (all / float64(d.below)))
+	return int64(sketchSize * (all / float64(d.below)))
 }

@@ -14,31 +14,30 @@ import (
 	"delay-scheduler/delay"
 )
 
-// scanMost is how many incidents a page has if nobody says.
-const scanMost = 100
+const defaultPageSize = 100
 
-// scanPage keeps the newest incidents after a cursor, and none more than it shows.
+// scanPage keeps only the newest limit incidents after a cursor.
 type scanPage struct {
-	after *scanMark // nil: from the newest
-	most  int
+	after *scanCursor // nil: from the newest
+	limit int
 
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	kept oldestFirst
-	more bool // there were some for which there was no room
-	// floor is when the oldest that is kept died, once more is set. It may be read without mu.
+	more bool // there is a next page
+	// floor is the time of the oldest incident kept, once more is set. It may be read without mu.
 	floor atomic.Int64
 }
 
 func newScanPage(o Order) (*scanPage, error) {
-	p := &scanPage{most: o.Most}
+	p := &scanPage{limit: o.Most}
 	p.floor.Store(math.MinInt64)
-	if p.most <= 0 {
-		p.most = scanMost
+	if p.limit <= 0 {
+		p.limit = defaultPageSize
 	}
 	if o.After == "" {
 		return p, nil
 	}
-	after, err := parseScanMark(o.After)
+	after, err := parseScanCursor(o.After)
 	if err != nil {
 		return nil, err
 	}
@@ -46,77 +45,74 @@ func newScanPage(o Order) (*scanPage, error) {
 	return p, nil
 }
 
-// wants says whether one that died at a time may be on the page, or tells something.
-func (p *scanPage) wants(died int64) bool {
-	return died >= p.floor.Load() && (p.after == nil || died <= p.after.died)
+// wants reports whether an incident with this time could affect the page.
+func (p *scanPage) wants(millis int64) bool {
+	return millis >= p.floor.Load() && (p.after == nil || millis <= p.after.millis)
 }
 
 func (p *scanPage) add(i *Incident) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
-	case p.after != nil && compareMarks(markOf(i), *p.after) <= 0:
+	case p.after != nil && compareCursors(cursorOf(i), *p.after) <= 0:
 		return
-	case len(p.kept) < p.most:
+	case len(p.kept) < p.limit:
 		heap.Push(&p.kept, *i)
 		return
 	}
 	p.more = true
-	if compareMarks(markOf(i), markOf(&p.kept[0])) < 0 {
+	if compareCursors(cursorOf(i), cursorOf(&p.kept[0])) < 0 {
 		p.kept[0] = *i
 		heap.Fix(&p.kept, 0)
 	}
-	p.floor.Store(markOf(&p.kept[0]).died)
+	p.floor.Store(cursorOf(&p.kept[0]).millis)
 }
 
 func (p *scanPage) listing() Listing {
-	slices.SortFunc(p.kept, func(a, b Incident) int { return compareMarks(markOf(&a), markOf(&b)) })
+	slices.SortFunc(p.kept, func(a, b Incident) int { return compareCursors(cursorOf(&a), cursorOf(&b)) })
 	for n := range p.kept {
 		p.kept[n].Group, _ = GroupOf(&p.kept[n])
 	}
 	l := Listing{Incidents: p.kept}
 	if p.more {
-		last := markOf(&p.kept[len(p.kept)-1])
+		last := cursorOf(&p.kept[len(p.kept)-1])
 		l.Next = last.String()
 	}
 	return l
 }
 
-// scanMark is the place of an incident in a listing.
-type scanMark struct {
-	died int64 // epoch ms
-	at   delay.Position
+// scanCursor is an incident's sort key in a listing.
+type scanCursor struct {
+	millis int64 // Incident.Died
+	at     delay.Position
 }
 
-func markOf(i *Incident) scanMark { return scanMark{i.Died.UnixMilli(), i.Position} }
+func cursorOf(i *Incident) scanCursor { return scanCursor{i.Died.UnixMilli(), i.Position} }
 
-// compareMarks puts the newest first.
-func compareMarks(a, b scanMark) int {
-	return cmp.Or(cmp.Compare(b.died, a.died), cmp.Compare(a.at.Topic, b.at.Topic),
+// compareCursors sorts the newest first.
+func compareCursors(a, b scanCursor) int {
+	return cmp.Or(cmp.Compare(b.millis, a.millis), cmp.Compare(a.at.Topic, b.at.Topic),
 		cmp.Compare(a.at.Partition, b.at.Partition), cmp.Compare(b.at.Offset, a.at.Offset))
 }
 
-// String is how a cursor is written: time@topic/partition/offset.
-func (m scanMark) String() string { return strconv.FormatInt(m.died, 10) + "@" + m.at.String() }
+// String encodes the cursor as time@topic/partition/offset.
+func (m scanCursor) String() string { return strconv.FormatInt(m.millis, 10) + "@" + m.at.String() }
 
-func parseScanMark(s string) (scanMark, error) {
-	died, at, _ := strings.Cut(s, "@")
-	ms, err := strconv.ParseInt(died, 10, 64)
-	if err != nil {
-		return scanMark{}, fmt.Errorf("%w: cursor %q did not come from a listing with --scan", ErrRequest, s)
+func parseScanCursor(s string) (scanCursor, error) {
+	millis, at, _ := strings.Cut(s, "@")
+	ms, err := strconv.ParseInt(millis, 10, 64)
+	p, posErr := delay.ParsePosition(at)
+	if err != nil || posErr != nil || p.Offset < 0 {
+		return scanCursor{}, fmt.Errorf("%w: cursor %q did not come from a listing with --scan", ErrRequest, s)
 	}
-	p, err := delay.ParsePosition(at)
-	if err != nil || p.Offset < 0 {
-		return scanMark{}, fmt.Errorf("%w: cursor %q did not come from a listing with --scan", ErrRequest, s)
-	}
-	return scanMark{ms, p}, nil
+	return scanCursor{ms, p}, nil
 }
 
-// oldestFirst is a heap with the incident on top that goes first.
+// oldestFirst is a heap with the next incident to evict on top.
 type oldestFirst []Incident
 
 func (h oldestFirst) Len() int           { return len(h) }
-func (h oldestFirst) Less(i, j int) bool { return compareMarks(markOf(&h[i]), markOf(&h[j])) > 0 }
+func (h oldestFirst) Less(i, j int) bool { return compareCursors(cursorOf(&h[i]), cursorOf(&h[j])) > 0 }
 func (h oldestFirst) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
 func (h *oldestFirst) Push(x any)        { *h = append(*h, x.(Incident)) }
 func (h *oldestFirst) Pop() any {

@@ -16,23 +16,22 @@ import (
 )
 
 const (
-	// scanParallel is how many partitions are read at a time. Each has some MiB of records in
-	// memory.
+	// scanParallel is how many partitions are read at once. Each buffers a few MiB.
 	scanParallel = 32
 	scanTick     = time.Second
 	progressTick = 200 * time.Millisecond
 )
 
-// visitor is shown the records of a partition, some at a time.
+// visitor receives the records of one partition in batches.
 type visitor func([]delay.Record) error
 
 // scanRun is one pass over the topics.
 type scanRun struct {
 	scanner *Scanner
-	whole   int64 // offsets there are to read
+	total   int64 // offsets to read
 
 	records, passed atomic.Int64
-	steps           atomic.Int64 // batches that brought any partition on
+	steps           atomic.Int64 // batches that advanced any partition
 }
 
 // readAll reads extents, one goroutine for each partition, the largest partitions first.
@@ -44,7 +43,7 @@ func (s *Scanner) readAll(ctx context.Context, extents []Extent, visit func(Log)
 		if size := e.Below - e.From; size > 0 {
 			runs[e.Log] = append(runs[e.Log], e)
 			sizes[e.Log] += size
-			r.whole += size
+			r.total += size
 		}
 	}
 	order := make([]Log, 0, len(runs))
@@ -57,9 +56,9 @@ func (s *Scanner) readAll(ctx context.Context, extents []Extent, visit func(Log)
 	g.SetLimit(scanParallel)
 	for _, log := range order {
 		g.Go(func() error {
-			show := visit(log)
+			consume := visit(log)
 			for _, e := range runs[log] {
-				if err := r.read(ctx, e, show); err != nil {
+				if err := r.read(ctx, e, consume); err != nil {
 					return err
 				}
 			}
@@ -70,21 +69,21 @@ func (s *Scanner) readAll(ctx context.Context, extents []Extent, visit func(Log)
 }
 
 // read reads one extent to its end.
-func (r *scanRun) read(ctx context.Context, e Extent, show visitor) error {
+func (r *scanRun) read(ctx context.Context, e Extent, consume visitor) error {
 	stream := r.scanner.log.Open(e.Log.Topic, e.Log.Partition, e.From)
 	defer stream.Close()
 	tick := time.NewTicker(scanTick)
 	defer tick.Stop()
-	w := wait{patience: r.scanner.opts.Patience}
+	w := stallDetector{timeout: r.scanner.opts.Patience}
 	var floor arrivalFloor
 	for next := e.From; next < e.Below; {
 		select {
 		case b := <-stream.Batches():
 			floor.raise(b.Records, r.scanner.opts.Now())
-			err := r.take(&b, e.Below, show)
+			err := r.take(&b, e.Below, consume)
 			b.GiveBack()
 			if err == nil {
-				err = w.hear(&b, next, e.Below)
+				err = w.observe(&b, next, e.Below)
 			}
 			if err != nil {
 				return fmt.Errorf("read %s/%d: %w", e.Log.Topic, e.Log.Partition, err)
@@ -105,72 +104,69 @@ func (r *scanRun) read(ctx context.Context, e Extent, show visitor) error {
 	return nil
 }
 
-// take shows the records of a batch to whoever reads.
-func (r *scanRun) take(b *scheduler.Batch, below int64, show visitor) error {
+// take passes on the records of a batch that are within the extent.
+func (r *scanRun) take(b *scheduler.Batch, below int64, consume visitor) error {
 	end, _ := slices.BinarySearchFunc(b.Records, below, func(rec delay.Record, at int64) int { return cmp.Compare(rec.Offset, at) })
 	if end == 0 {
 		return nil
 	}
 	r.records.Add(int64(end))
-	return show(b.Records[:end])
+	return consume(b.Records[:end])
 }
 
-var errCut = errors.New("the log was truncated during the scan: the topic was recreated, or the cluster lost records")
+var errTruncated = errors.New("the log was truncated during the scan: the topic was recreated, or the cluster lost records")
 
-// wait is how long a partition has kept a reading from going on. It counts ticks and not
-// time, so what the reader itself takes does not count.
-type wait struct {
-	patience time.Duration
-	trouble  error // what the partition is known to have; nil: nothing
-	troubled int   // ticks since then
-	steps    int64 // of all partitions, as last seen
-	quiet    int   // ticks without any
+// stallDetector times out a partition. It counts ticks, so that time in a slow visitor is excluded.
+type stallDetector struct {
+	timeout time.Duration
+	err     error // the partition's current error
+	failing int   // ticks with an error
+	steps   int64 // scanRun.steps at the last tick
+	quiet   int   // ticks without progress in any partition
 }
 
-// hear takes in what a batch says of the partition, which is to be read from next up to
-// below.
-func (w *wait) hear(b *scheduler.Batch, next, below int64) error {
+// observe updates the error from a batch. [next, below) remains to be read.
+func (w *stallDetector) observe(b *scheduler.Batch, next, below int64) error {
 	switch {
 	case errors.Is(b.Err, scheduler.ErrGone):
 		return b.Err
 	case b.Truncated:
-		return errCut
+		return errTruncated
 	case b.Err != nil:
-		w.trouble = brokerError{b.Err}
+		w.err = brokerError{b.Err}
 		return nil
 	case b.Next <= next && b.LogEnd < below:
-		w.trouble = errCut // unless its leader is new and does not know its end yet
+		w.err = errTruncated // Not final: a new leader may not know its end yet.
 		return nil
 	}
-	w.trouble, w.troubled = nil, 0
+	w.err, w.failing = nil, 0
 	return nil
 }
 
-// tick says when it has been too long. While other partitions are read, one may wait for
-// its turn.
-func (w *wait) tick(steps int64) error {
+// tick fails after the timeout. A healthy partition may wait as long as others make progress.
+func (w *stallDetector) tick(steps int64) error {
 	if w.quiet++; steps != w.steps {
 		w.steps, w.quiet = steps, 0
 	}
-	if w.trouble != nil {
-		w.troubled++
+	if w.err != nil {
+		w.failing++
 	}
 	switch {
-	case time.Duration(w.troubled)*scanTick >= w.patience:
-		return w.trouble
-	case time.Duration(w.quiet)*scanTick >= w.patience:
-		return cmp.Or(w.trouble, ErrBrokers)
+	case time.Duration(w.failing)*scanTick >= w.timeout:
+		return w.err
+	case time.Duration(w.quiet)*scanTick >= w.timeout:
+		return cmp.Or(w.err, ErrBrokers)
 	}
 	return nil
 }
 
-// report tells how far the reading is until it is stopped.
+// report calls ScanOptions.Progress until it is stopped.
 func (r *scanRun) report() (stop func()) {
-	tell := r.scanner.opts.Progress
-	if tell == nil {
+	notify := r.scanner.opts.Progress
+	if notify == nil {
 		return func() {}
 	}
-	over, done := make(chan struct{}), make(chan struct{})
+	quit, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
 		tick := time.NewTicker(progressTick)
@@ -178,23 +174,23 @@ func (r *scanRun) report() (stop func()) {
 		for {
 			select {
 			case <-tick.C:
-				tell(r.progress())
-			case <-over:
-				tell(r.progress())
+				notify(r.progress())
+			case <-quit:
+				notify(r.progress())
 				return
 			}
 		}
 	}()
 	return func() {
-		close(over)
+		close(quit)
 		<-done
 	}
 }
 
 func (r *scanRun) progress() Progress {
 	p := Progress{Records: r.records.Load(), Share: 1}
-	if r.whole > 0 {
-		p.Share = float64(r.passed.Load()) / float64(r.whole)
+	if r.total > 0 {
+		p.Share = float64(r.passed.Load()) / float64(r.total)
 	}
 	return p
 }

@@ -13,7 +13,6 @@ import (
 	"delay-scheduler/delay"
 )
 
-// errScanAgain: what was replayed before is written down nowhere.
 var errScanAgain = fmt.Errorf("%w: without the incident store earlier replays are unknown, so records may be sent twice. "+
 	"Pass --again to accept that. Repeating the same request resumes it; a different request starts over", ErrRequest)
 
@@ -25,8 +24,8 @@ type scanDesk struct {
 	log     *zap.Logger
 }
 
-// NewScanDesk lets a scanner replay. The desk closes the way to the cluster. Its marks must
-// not be those of replays with a store, which would lose theirs.
+// NewScanDesk adds replays to a Scanner. Closing the Desk closes the cluster. The cluster must
+// keep its Marks apart from those of replays with a store, or it would overwrite them.
 func NewScanDesk(o DeskOptions, s *Scanner, c Cluster, log *zap.Logger) Desk {
 	o.ReplayerOptions = o.withDefaults()
 	return &scanDesk{Scanner: s, opts: o, cluster: c, log: log}
@@ -67,13 +66,13 @@ func (d *scanDesk) Replay(ctx context.Context, r Request, watch func(Replay)) (R
 	}
 	p, err := d.Plan(ctx, r)
 	if err == nil {
-		err = refuse(p.Problems)
+		err = problemsError(p.Problems)
 	}
 	if err != nil {
 		return Replay{}, err
 	}
-	roll := &scanRoll{scanner: d.Scanner, outlets: d.cluster.Outlets}
-	return NewReplayer(d.opts.ReplayerOptions, roll, d.cluster, d.log).replayAs(ctx, scanID(r), r, watch)
+	journal := &scanJournal{scanner: d.Scanner, outlets: d.cluster.Outlets}
+	return NewReplayer(d.opts.ReplayerOptions, journal, d.cluster, d.log).replayAs(ctx, scanID(r), r, watch)
 }
 
 // Resume implements Desk.
@@ -87,11 +86,11 @@ func (d *scanDesk) Close() error {
 	return d.Scanner.Close()
 }
 
-// scanID is the same for the same request: what it selects and where that goes.
+// scanID derives a replay id from selection and target, so that repeating a request resumes it.
 func scanID(r Request) string {
 	same, err := json.Marshal(Request{Filter: r.Filter, To: r.To, Force: r.Force})
 	if err != nil {
-		panic(err) // It has nothing that cannot be written.
+		panic(err) // Every field can be encoded.
 	}
 	sum := sha256.Sum256(same)
 	return "scan-" + hex.EncodeToString(sum[:8])

@@ -7,74 +7,70 @@ import (
 	"delay-scheduler/delay"
 )
 
-// sifter judges the records of a partition one after the other, and reads of each no more
-// than it has to: most of them nobody means.
-type sifter struct {
+// matcher applies a filter to the records of one partition. It decodes lazily, because most
+// records do not match.
+type matcher struct {
 	delay.Envelope
 	filter *Filter
 	log    Log
 	mask   *Mask
-	// whole says that the filter asks for what may does not look at.
-	whole    bool
-	classes  map[string]bool // whether they are meant, as found out before
-	text     string          // of the filter, in small letters
-	causes   causes
-	rec      *delay.Record
-	incident Incident // one for all: it is larger than most records
+	// needsIncident is set if the filter has fields that prefilter ignores.
+	needsIncident bool
+	classes       map[string]bool // cached results of matchesClass
+	text          string          // Filter.Text in lower case
+	causes        causeCache
+	rec           *delay.Record
+	incident      Incident // reused: it is larger than most records
 }
 
-func newSifter(f *Filter, log Log, mask *Mask) *sifter {
-	return &sifter{
+func newMatcher(f *Filter, log Log, mask *Mask) *matcher {
+	return &matcher{
 		filter: f, log: log, mask: mask, classes: map[string]bool{},
-		whole: len(f.Positions) > 0 || f.TargetGroup != "",
-		text:  strings.ToLower(f.Text), causes: newCauses(),
+		needsIncident: len(f.Positions) > 0 || f.TargetGroup != "",
+		text:          strings.ToLower(f.Text), causes: newCauseCache(),
 	}
 }
 
-// may says whether the next record can be meant. Unless whole is set it is.
-func (s *sifter) may(rec *delay.Record) bool {
-	f := s.filter
+// prefilter makes rec the current record and reports whether it can match.
+func (m *matcher) prefilter(rec *delay.Record) bool {
+	f := m.filter
 	if f.Key != nil && (rec.Key == nil || string(rec.Key) != *f.Key) || !f.MatchPayload(rec.Value) {
 		return false
 	}
-	s.rec = rec
-	s.Take(rec)
-	return (f.Since.IsZero() && f.Until.IsZero() || f.matchTime(timeOf(s.Died()))) &&
-		(len(f.Reasons) == 0 || slices.Contains(f.Reasons, string(s.Reason()))) &&
-		(len(f.Classes) == 0 || s.means(s.Class())) &&
-		(s.text == "" || s.has(s.Message()) || s.has(s.Detail())) &&
-		(len(f.Groups) == 0 || f.matchGroup(s.cause().group.id))
+	m.rec = rec
+	m.Take(rec)
+	return (f.Since.IsZero() && f.Until.IsZero() || f.matchTime(timeOf(m.Died()))) &&
+		(len(f.Reasons) == 0 || slices.Contains(f.Reasons, string(m.Reason()))) &&
+		(len(f.Classes) == 0 || m.matchesClass(m.Class())) &&
+		(m.text == "" || m.containsText(m.Message()) || m.containsText(m.Detail())) &&
+		(len(f.Groups) == 0 || f.matchGroup(m.cause().group.id))
 }
 
-// has looks in what can be shown: else it would tell what is masked to whoever guesses.
-func (s *sifter) has(told string) bool {
-	if s.mask != nil {
-		told = s.mask.redact(told)
-	}
-	return strings.Contains(strings.ToLower(told), s.text)
+// containsText searches the masked text, so that guessing cannot reveal masked values.
+func (m *matcher) containsText(text string) bool {
+	return strings.Contains(strings.ToLower(m.mask.rules().Redact(text)), m.text)
 }
 
-func (s *sifter) means(class string) bool {
-	meant, known := s.classes[class]
+func (m *matcher) matchesClass(class string) bool {
+	matches, known := m.classes[class]
 	if !known {
-		meant = anyOf(s.filter.Classes, func(glob string) bool { return MatchClass(glob, class) })
-		if len(s.classes) < namesMost {
-			s.classes[class] = meant
+		matches = anyOf(m.filter.Classes, func(glob string) bool { return MatchClass(glob, class) })
+		if len(m.classes) < maxNames {
+			m.classes[class] = matches
 		}
 	}
-	return meant
+	return matches
 }
 
-// read gives the incident of that record, which is good until the next; nil: it is not
-// meant.
-func (s *sifter) read() *Incident {
-	s.incident = incidentOf(s.log, s.rec, s.Letter())
-	s.mask.Apply(&s.incident)
-	if len(s.filter.Groups) > 0 {
-		s.incident.Group = s.cause().group.id
+// read returns the current record's incident, valid until the next call, or nil if it does not match.
+func (m *matcher) read() *Incident {
+	m.incident = incidentOf(m.log, m.rec, m.Letter())
+	m.mask.Apply(&m.incident)
+	if len(m.filter.Groups) > 0 {
+		m.incident.Group = m.cause().group.id
 	}
-	if s.whole && !s.filter.Match(&s.incident) {
+	if m.needsIncident && !m.filter.Match(&m.incident) {
 		return nil
 	}
-	return &s.incident
+	return &m.incident
 }

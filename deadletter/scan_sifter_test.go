@@ -45,11 +45,11 @@ func TestSifterMeansWhatTheFilterDoes(t *testing.T) {
 			_, i := someDeath(x, log, now)
 			f.Groups = []GroupID{i.Group}
 		}
-		by := newSifter(&f, log, nil)
+		by := newMatcher(&f, log, nil)
 		for n := range int64(50) {
 			r, want := someDeath(x, log, now)
 			r.Offset, want.Position.Offset = n, n
-			got := by.may(&r) && (!by.whole || by.read() != nil)
+			got := by.prefilter(&r) && (!by.needsIncident || by.read() != nil)
 			require.Equal(t, f.Match(&want), got, "%+v: %+v", f, want)
 			by.Take(&r)
 			cause := by.cause()
@@ -94,7 +94,7 @@ func TestMessagesOfOneShapeHaveTheirOwnGroups(t *testing.T) {
 		"[2001:db8::#]:#", "id=a#b#c", "#-#-#", "0f8fad5b-d9cb-469f-a165-7086#", "host#", "at #:#:#", "Dec #, #", "\"#\"", "column \"c#\"", "-#", "#.#", "0x#",
 		"http://host:#/orders/#?x=#", "user#@example.com", "failed", "is", "'#'", "{\"code\":#}", "%#", "Error: #", "error code: #",
 	}
-	by := newSifter(&Filter{}, Log{Topic: "orders-dlq"}, nil)
+	by := newMatcher(&Filter{}, Log{Topic: "orders-dlq"}, nil)
 	for range 20_000 {
 		var message []string
 		for range 1 + x.IntN(3) {
@@ -107,7 +107,7 @@ func TestMessagesOfOneShapeHaveTheirOwnGroups(t *testing.T) {
 		}
 		r := died("orders-dlq", 0, 0, time.Now(), "k", "Timeout", strings.Join(message, " "))
 		want := NewIncident(by.log, &r)
-		require.True(t, by.may(&r))
+		require.True(t, by.prefilter(&r))
 		require.Equal(t, want.Group, by.cause().group.id, want.Message)
 	}
 	require.NotEmpty(t, by.causes.shapes)
@@ -119,20 +119,20 @@ func BenchmarkSift(b *testing.B) {
 		records[n] = died("orders-dlq", 0, int64(n), time.Now(), "k", "Timeout", fmt.Sprintf("no answer to order %d", n))
 	}
 	for name, f := range map[string]Filter{"class": {Classes: []string{"Rejected"}}, "text": {Text: "refused"}} {
-		by := newSifter(&f, Log{}, nil)
+		by := newMatcher(&f, Log{}, nil)
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for n := 0; b.Loop(); n++ {
-				by.may(&records[n%len(records)])
+				by.prefilter(&records[n%len(records)])
 			}
 		})
 	}
 }
 
 func TestAScanQuotesNothingThatIsMasked(t *testing.T) {
-	by := newSifter(&Filter{}, Log{Topic: "orders-dlq"}, NewMask([]string{"card"}))
+	by := newMatcher(&Filter{}, Log{Topic: "orders-dlq"}, NewMask([]string{"card"}))
 	rec := delay.Record{Headers: []delay.Header{{Key: []byte("last-error-msg"), Value: []byte("no card=4242 here")}}}
-	require.True(t, by.may(&rec))
+	require.True(t, by.prefilter(&rec))
 	require.Equal(t, "no card=*** here", by.read().Message)
 	require.Equal(t, "no card=*** here", by.cause().text)
 }
@@ -150,13 +150,13 @@ func BenchmarkScannedGroups(b *testing.B) {
 		}
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
-			by, met := newSifter(&Filter{}, Log{}, nil), shares{of: newScanGroups(time.Now())}
+			by, met := newMatcher(&Filter{}, Log{}, nil), groupDeltas{total: newScanGroups(time.Now())}
 			for n := 0; b.Loop(); n++ {
-				if by.may(&records[n%len(records)]) {
+				if by.prefilter(&records[n%len(records)]) {
 					met.add(by, records[n%len(records)].Key)
 				}
 				if n%1000 == 0 {
-					met.handOver()
+					met.flush()
 				}
 			}
 		})

@@ -78,10 +78,10 @@ func TestScanThatCannotGoOnSaysWhy(t *testing.T) {
 		why   string
 		after time.Duration
 	}{
-		"no answer":              {func(l *fixedLog) { l.mute = true }, "the brokers do not answer", scanPatience},
-		"trouble that lasts":     {func(l *fixedLog) { l.fails = errors.New("no leader") }, "no leader", scanPatience},
+		"no answer":              {func(l *fixedLog) { l.mute = true }, "the brokers do not answer", defaultScanTimeout},
+		"trouble that lasts":     {func(l *fixedLog) { l.fails = errors.New("no leader") }, "no leader", defaultScanTimeout},
 		"the topic is gone":      {func(l *fixedLog) { l.fails = scheduler.ErrGone }, "does not exist any more", 0},
-		"the topic is made anew": {func(l *fixedLog) { l.now = 15 }, "recreated", scanPatience},
+		"the topic is made anew": {func(l *fixedLog) { l.now = 15 }, "recreated", defaultScanTimeout},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -7,28 +7,30 @@ import (
 	"slices"
 	"time"
 
+	"delay-scheduler/deadletter/internal/refetch"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/wait"
 )
 
-// sending sends what was loaded, one transaction after the other.
-type sending struct {
-	*replaying
-	outlet Outlet
-	notes  *noting
+// sender commits batches, one transaction at a time.
+type sender struct {
+	*replayJob
+	outlet   Outlet
+	recorder *recorder
 }
 
-func (s *sending) run(ctx context.Context, parcels <-chan *parcel) error {
-	defer s.notes.end()
+func (s *sender) run(ctx context.Context, batches <-chan *replayBatch) error {
+	defer s.recorder.end()
 	for {
 		select {
-		case p, more := <-parcels:
+		case b, more := <-batches:
 			if !more {
 				return nil
 			}
-			if err := s.pace(ctx, len(p.records)); err != nil {
+			if err := s.pace(ctx, len(b.records)); err != nil {
 				return err
 			}
-			if err := s.send(ctx, p); err != nil {
+			if err := s.send(ctx, b); err != nil {
 				return err
 			}
 		case <-ctx.Done():
@@ -37,122 +39,117 @@ func (s *sending) run(ctx context.Context, parcels <-chan *parcel) error {
 	}
 }
 
-// pace waits until the rate allows some records.
-func (s *sending) pace(ctx context.Context, n int) error {
+// pace waits until the rate allows n more records.
+func (s *sender) pace(ctx context.Context, n int) error {
 	if s.req.Rate > 0 {
 		now := time.Now()
-		if wait := s.due.Sub(now); wait > 0 {
-			if !rest(ctx, wait) {
+		if d := s.nextSend.Sub(now); d > 0 {
+			if !wait.Sleep(ctx, d) {
 				return context.Cause(ctx)
 			}
-			now = s.due
+			now = s.nextSend
 		}
-		s.due = now.Add(time.Duration(float64(n) / s.req.Rate * float64(time.Second)))
+		s.nextSend = now.Add(time.Duration(float64(n) / s.req.Rate * float64(time.Second)))
 	}
 	return context.Cause(ctx)
 }
 
-// send sends a parcel, but for what is refused.
-func (s *sending) send(ctx context.Context, p *parcel) error {
+// send commits a batch, skipping the records that the target rejects.
+func (s *sender) send(ctx context.Context, b *replayBatch) error {
 	began := time.Now()
-	for wait := 50 * time.Millisecond; len(p.records) > 0; {
+	for backoff := 50 * time.Millisecond; len(b.records) > 0; {
 		var positions []delay.Position
-		if _, traces := s.roll.(Tracer); traces && !s.req.To.Retry { // No consumer sees positions in a retry topic.
-			positions = p.track()
+		if _, traces := s.journal.(Tracer); traces && !s.req.To.Retry { // No consumer sees positions in a retry topic.
+			positions = b.track()
 		}
 		at := s.opts.Now()
-		err := s.transact(ctx, p)
+		err := s.transact(ctx, b)
 		var refused *RefusedError
 		switch {
 		case err == nil:
-			s.count(len(p.records), 0)
-			s.notes.sent(p.log, p.below(), p.runs(positions, at))
+			s.count(len(b.records), 0)
+			s.recorder.sent(b.log, b.below(), b.runs(positions, at))
 			return nil
 		case errors.As(err, &refused):
-			if err := s.pass(ctx, p.log, p.refuse(refused)); err != nil {
+			if err := s.recordSkips(ctx, b.log, b.reject(refused.Why)); err != nil {
 				return err
 			}
 			continue
 		case errors.Is(err, ErrNoTopic):
-			return s.pass(ctx, p.log, p.refuseAll(whyRemade))
+			return s.recordSkips(ctx, b.log, b.rejectAll(refetch.WhyRecreated))
 		case ctx.Err() != nil, errors.Is(err, ErrReplaced), errors.Is(err, ErrInDoubt), errors.Is(err, ErrStuck), time.Since(began) > s.opts.Patience:
 			return err
 		}
-		rest(ctx, wait)
-		wait = min(2*wait, 2*time.Second)
+		wait.Sleep(ctx, backoff)
+		backoff = min(2*backoff, 2*time.Second)
 	}
 	return nil
 }
 
-// transact sends once. A transaction that is under way when ctx ends may still end well.
-func (s *sending) transact(ctx context.Context, p *parcel) error {
-	ctx, cancel := outlive(ctx, lastGrace)
+// transact makes one attempt. It may still commit for stopGrace after ctx ends.
+func (s *sender) transact(ctx context.Context, b *replayBatch) error {
+	ctx, cancel := withGrace(ctx, stopGrace)
 	defer cancel()
-	m := Mark{Partition: p.log.Partition, Below: p.below(), Replay: s.id, TopicID: p.log.TopicID}
-	err := s.outlet.Send(ctx, p.records, m)
+	m := Mark{Partition: b.log.Partition, Below: b.below(), Replay: s.id, TopicID: b.log.TopicID}
+	err := s.outlet.Send(ctx, b.records, m)
 	if !errors.Is(err, ErrInDoubt) {
 		return err
 	}
-	return s.decide(context.WithoutCancel(ctx), m, err)
+	return s.resolveInDoubt(context.WithoutCancel(ctx), m, err)
 }
 
-// decide finds out what became of a transaction whose end is not known: its mark is there or
-// it is not.
-func (s *sending) decide(ctx context.Context, m Mark, doubt error) error {
-	s.unsettled.Store(true)
+// resolveInDoubt finds the outcome of a transaction: it committed if its Mark is stored.
+func (s *sender) resolveInDoubt(ctx context.Context, m Mark, doubt error) error {
+	s.unrecorded.Store(true)
 	ctx, cancel := context.WithTimeout(ctx, s.opts.Patience)
 	defer cancel()
-	for wait := 50 * time.Millisecond; ; wait = min(2*wait, 2*time.Second) {
+	for backoff := 50 * time.Millisecond; ; backoff = min(2*backoff, 2*time.Second) {
 		marks, err := s.outlet.Own(ctx)
 		switch {
 		case err == nil:
-			s.unsettled.Store(false)
+			s.unrecorded.Store(false)
 			if slices.Contains(marks, m) {
 				return nil
 			}
-			return errDropped
+			return errAborted
 		case errors.Is(err, ErrReplaced):
 			return err
-		case !rest(ctx, wait):
+		case !wait.Sleep(ctx, backoff):
 			return fmt.Errorf("%w: %w", doubt, err)
 		}
 	}
 }
 
-var errDropped = errors.New("the brokers have aborted the transaction")
+var errAborted = errors.New("the brokers have aborted the transaction")
 
-// refuse takes out the records that can never be written.
-func (p *parcel) refuse(e *RefusedError) []Skip {
+// reject removes records by index and returns them as skips.
+func (b *replayBatch) reject(reasons map[int]string) []Skip {
 	var skips []Skip
-	records, offsets := p.records[:0:0], p.offsets[:0:0]
-	for i := range p.records {
-		if why, ok := e.Why[i]; ok {
-			skips = append(skips, Skip{Position: positionIn(p.log, p.offsets[i]), Why: why})
+	records, offsets := b.records[:0:0], b.offsets[:0:0]
+	for i := range b.records {
+		if why, ok := reasons[i]; ok {
+			skips = append(skips, Skip{Position: b.position(i), Why: why})
 			continue
 		}
-		records, offsets = append(records, p.records[i]), append(offsets, p.offsets[i])
+		records, offsets = append(records, b.records[i]), append(offsets, b.offsets[i])
 	}
-	p.records, p.offsets = records, offsets
+	b.records, b.offsets = records, offsets
 	return skips
 }
 
-func (p *parcel) refuseAll(why string) []Skip {
-	skips := make([]Skip, len(p.offsets))
-	for i, o := range p.offsets {
-		skips[i] = Skip{Position: positionIn(p.log, o), Why: why}
+func (b *replayBatch) rejectAll(why string) []Skip {
+	skips := make([]Skip, len(b.offsets))
+	for i, o := range b.offsets {
+		skips[i] = Skip{Position: positionIn(b.log, o), Why: why}
 	}
 	return skips
 }
 
-func positionIn(log Log, offset int64) delay.Position {
-	return delay.Position{Topic: log.Topic, Partition: log.Partition, Offset: offset}
-}
-
-// outlive gives a context that ends a while after another one.
-func outlive(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+// withGrace returns a context that ends d after ctx.
+func withGrace(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	out, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
-		rest(out, d)
+		wait.Sleep(out, d)
 		cancel()
 	})
 	return out, func() {

@@ -9,28 +9,25 @@ import (
 	"delay-scheduler/offset"
 )
 
-// How a store refuses.
+// Errors of a store.
 var (
-	// ErrMoved: somebody else has read this partition on. Its position has to be asked for
-	// again.
+	// ErrMoved: the page does not start at the stored position. Reload the position.
 	ErrMoved = errors.New("another process advanced the partition's read position")
-	// ErrUnavailable: the store does not answer, is locked or full. What was to be written
-	// is not, and it may be tried again.
+	// ErrUnavailable: the store is unreachable, locked or full. Nothing was written; retry later.
 	ErrUnavailable = errors.New("the incident store is not available")
 	// ErrUnknown: there is no such group, incident or replay.
 	ErrUnknown = errors.New("unknown")
-	// ErrAmbiguous: the first digits of a group's id are those of several.
+	// ErrAmbiguous: a GroupID prefix matches several groups.
 	ErrAmbiguous = errors.New("the prefix matches more than one group: give more digits")
 	// ErrRunning: another replay of the same topic is running.
 	ErrRunning = errors.New("another replay of this topic is running")
-	// ErrRequest: whoever asks has to ask for something else, and the text says for what.
-	// Everybody wraps it who refuses a filter, a change or a replay; over HTTP it is a 400.
+	// ErrRequest is wrapped by every error for an invalid filter, change or replay (HTTP 400).
 	ErrRequest = errors.New("invalid request")
 )
 
-// Page is what was read of a partition in one go. The position moves from From to Next
-// together with what is found. Next below From says that the log was cut there: incidents
-// from Next on are of records that are gone, and others will have their offsets.
+// Page is a range of a partition with its incidents. Storing it moves the read position from From
+// to Next. Next below From reports a truncation: incidents from Next on are gone, and their
+// offsets will be reused.
 type Page struct {
 	Log        Log
 	From, Next int64 // From -1: it was never read
@@ -44,7 +41,7 @@ type Page struct {
 	Epoch offset.Epoch
 }
 
-// News is what pages did to a group.
+// News is the effect of stored pages on one error group.
 type News struct {
 	Group    Group // as it is now
 	Added    int64
@@ -54,15 +51,14 @@ type News struct {
 
 // Intake is what the reader needs of a store.
 type Intake interface {
-	// Next gives the position where reading a partition goes on; -1: it was never read.
+	// Next returns a partition's read position, or -1 if it was never read.
 	Next(ctx context.Context, log Log) (int64, error)
-	// Add writes incidents and positions in one transaction: all pages or none. A page
-	// whose From is not the position that is stored gives ErrMoved. Incidents that are known
-	// are left as they are.
+	// Add stores the incidents and positions of all pages in one transaction. It returns ErrMoved if a
+	// page's From is not the stored position. Existing incidents are unchanged.
 	Add(ctx context.Context, pages []Page) ([]News, error)
-	// Expire deletes up to most incidents that arrived before a time and are not taken by a
-	// replay that runs, and groups that have none left, and says how many incidents.
-	Expire(ctx context.Context, before time.Time, most int) (int, error)
+	// Expire deletes up to limit incidents that arrived before a time, except those in a running
+	// replay, and returns their number. It also deletes groups that become empty.
+	Expire(ctx context.Context, before time.Time, limit int) (int, error)
 }
 
 // EpochIntake is an Intake that keeps Page.Epoch, so that a reader detects a truncation that
@@ -72,7 +68,7 @@ type EpochIntake interface {
 	Reached(ctx context.Context, log Log) (offset.Position, error)
 }
 
-// Order is how a listing is paged: newest first, those after a cursor.
+// Order selects one page of a listing, which is sorted newest first.
 type Order struct {
 	After string // the cursor of the page before; empty: from the newest
 	Most  int    // 0: 100
@@ -85,15 +81,15 @@ type Listing struct {
 	Next string `json:"next,omitempty"`
 }
 
-// Action is what a person decides.
+// Action is an operator's decision.
 type Action string
 
-// The actions. Each is meant for open incidents, but Reopen.
+// The actions. All but Reopen apply to open incidents.
 const (
-	Ack     Action = "ack"     // groups: somebody is at it, so a further incident alerts nobody
+	Ack     Action = "ack"     // acknowledge groups, which stops their alerts
 	Resolve Action = "resolve" // dealt with
 	Discard Action = "discard" // given up
-	Reopen  Action = "reopen"  // back to open: what was replayed, resolved or discarded, or only acknowledged
+	Reopen  Action = "reopen"  // set incidents and acknowledged groups back to open
 )
 
 // Change is an action on whatever a filter selects.
@@ -104,28 +100,27 @@ type Change struct {
 	Note   string `json:"note,omitempty"`
 }
 
-// Changed says how much a change has changed.
+// Changed counts the effect of a Change.
 type Changed struct {
 	Incidents int64 `json:"incidents"`
 	Groups    int64 `json:"groups"`
 }
 
-// Register is what people ask of a store. Filter.Payload is refused: there are no payloads.
+// Register queries and changes incidents. A store has no payloads and rejects Filter.Payload.
 type Register interface {
-	// Groups gives those with incidents that the filter selects, the ones with most open
-	// incidents first. States of the filter are ignored; states nil: all.
+	// Groups returns the error groups with matching incidents, most open incidents first. It ignores
+	// Filter.States. Nil states means all.
 	Groups(ctx context.Context, f Filter, states []GroupState) ([]Group, error)
 	List(ctx context.Context, f Filter, o Order) (Listing, error)
 	Get(ctx context.Context, p delay.Position) (Incident, error)
 	Count(ctx context.Context, f Filter) (int64, error)
 	Stats(ctx context.Context, f Filter) (Stats, error)
 	Change(ctx context.Context, c Change) (Changed, error)
-	// Silence keeps alerts about groups back until a time; the zero time ends that.
-	Silence(ctx context.Context, groups []GroupID, until time.Time, by, note string) error
+	// Silence suppresses alerts for groups until a time. The zero time ends a silence.
+	Silence(ctx context.Context, groups []GroupID, until time.Time, m, note string) error
 }
 
-// Stats are counts of incidents by what they have in common, each from the most to the
-// least, hours in order.
+// Stats are incident counts in descending order. Hours are in time order.
 type Stats struct {
 	Total     int64    `json:"total"`
 	Open      int64    `json:"open"`
@@ -133,12 +128,12 @@ type Stats struct {
 	Reasons   []Tally  `json:"reasons"`
 	Classes   []Tally  `json:"classes"`
 	Attempts  []Tally  `json:"attempts"`
-	Hours     []Tally  `json:"hours"`     // RFC 3339 of the hour's begin; those without any are left out
-	Temporary float64  `json:"temporary"` // the part of them that another attempt might have helped (see Temporary)
+	Hours     []Tally  `json:"hours"`     // named by their start in RFC 3339; empty hours are omitted
+	Temporary float64  `json:"temporary"` // the fraction of temporary errors (see Temporary)
 	Advice    []string `json:"advice,omitempty"`
 }
 
-// Tally is how many incidents have something.
+// Tally is the number of incidents with one value.
 type Tally struct {
 	Name  string `json:"name"`
 	Count int64  `json:"count"`

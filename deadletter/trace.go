@@ -25,16 +25,16 @@ type Tracer interface {
 }
 
 // track asks the outlet for the position of each record (see Outlet.Send).
-func (p *parcel) track() []delay.Position {
-	positions := make([]delay.Position, len(p.records))
-	for i := range p.records {
-		p.records[i].Tag = &positions[i]
+func (b *replayBatch) track() []delay.Position {
+	positions := make([]delay.Position, len(b.records))
+	for i := range b.records {
+		b.records[i].Tag = &positions[i]
 	}
 	return positions
 }
 
 // runs groups the positions that the outlet reported.
-func (p *parcel) runs(positions []delay.Position, at time.Time) []Run {
+func (b *replayBatch) runs(positions []delay.Position, at time.Time) []Run {
 	var runs []Run
 	ends := map[delay.Position]int{} // the run that a position would continue
 	for i, pos := range positions {
@@ -46,7 +46,7 @@ func (p *parcel) runs(positions []delay.Position, at time.Time) []Run {
 		if !ok || len(runs[n].Sources) == MaxRun {
 			n, runs = len(runs), append(runs, Run{First: pos, At: at})
 		}
-		runs[n].Sources = append(runs[n].Sources, p.offsets[i])
+		runs[n].Sources = append(runs[n].Sources, b.offsets[i])
 		pos.Offset++
 		ends[pos] = n
 	}

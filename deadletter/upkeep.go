@@ -5,39 +5,37 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"delay-scheduler/internal/wait"
 )
 
 const (
-	// expireEvery is how often it is looked for what is too old, and expirePiece how much of
-	// it goes at a time: whoever writes waits for it.
-	expireEvery = time.Minute
-	expirePiece = 1000
-	// countEvery is how often open groups and replays are counted.
-	countEvery = 15 * time.Second
-	// countPatience is for one count, which nobody waits for.
-	countPatience = 10 * time.Second
+	// expireBatch is small, because a delete blocks other writers.
+	expireInterval = time.Minute
+	expireBatch    = 1000
+	gaugeInterval  = 15 * time.Second
+	gaugeTimeout   = 10 * time.Second
 )
 
-// expire deletes what is too old until ctx ends.
-func (r *Reader) expire(ctx context.Context) {
-	for r.opts.Retention > 0 && rest(ctx, expireEvery) {
+// expireLoop enforces Retention.
+func (r *Reader) expireLoop(ctx context.Context) {
+	for r.opts.Retention > 0 && wait.Sleep(ctx, expireInterval) {
 		for more := true; more; {
 			began := time.Now()
-			n, err := r.in.Expire(ctx, began.Add(-r.opts.Retention), expirePiece)
+			n, err := r.store.Expire(ctx, began.Add(-r.opts.Retention), expireBatch)
 			if err != nil && ctx.Err() == nil {
 				r.log.Warn("old incidents could not be deleted", zap.Error(err))
 			}
-			// Half of the time at least is for others.
-			more = err == nil && n == expirePiece && rest(ctx, time.Since(began))
+			// Leave at least half of the time to other writers.
+			more = err == nil && n == expireBatch && wait.Sleep(ctx, time.Since(began))
 		}
 	}
 }
 
-// count counts open groups and replays until ctx ends. So it is also noticed that the store
-// is away when nothing dies.
-func (r *Reader) count(ctx context.Context) {
+// gaugeLoop counts open groups and replays. It also detects a store outage while the topics are idle.
+func (r *Reader) gaugeLoop(ctx context.Context) {
 	for r.opts.Desk != nil {
-		limited, cancel := context.WithTimeout(ctx, countPatience)
+		limited, cancel := context.WithTimeout(ctx, gaugeTimeout)
 		groups, err := r.opts.Desk.Groups(limited, Filter{}, []GroupState{GroupOpen})
 		var replays []Replay
 		if err == nil {
@@ -47,11 +45,11 @@ func (r *Reader) count(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if note(&r.asking, err) == nil {
+		if trackAvailability(&r.queryErr, err) == nil {
 			r.metrics.open.Store(tallyOpen(groups))
 			r.metrics.replayed.Store(tallyReplays(replays, time.Now()))
 		}
-		if !rest(ctx, countEvery) {
+		if !wait.Sleep(ctx, gaugeInterval) {
 			return
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 var errWhen = errors.New("must be an age such as 30m, 1h or 7d, or an RFC 3339 time such as 2026-01-02T15:04:05Z")
 
-// ParseWhen reads a time of a filter as people write it: how long ago, or when.
+// ParseWhen parses an RFC 3339 time, or an age such as 30m or 7d.
 func ParseWhen(s string, now time.Time) (time.Time, error) {
 	if t, err := time.Parse(time.RFC3339Nano, s); err == nil {
 		return t, nil

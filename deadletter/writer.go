@@ -6,151 +6,159 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
+
+	"delay-scheduler/internal/wait"
 )
 
-// tray is where partitions put what they have read, and the writer takes it from: all that
-// has come while it wrote goes into its next transaction.
-type tray struct {
-	most  int64
-	room  *semaphore.Weighted // for all that lies here or is being written
-	ready chan struct{}       // capacity 1: there is something
+// ingestBuffer is the bounded queue from the partition readers to the writer. Everything that
+// arrives during one transaction goes into the next.
+type ingestBuffer struct {
+	limit  int64
+	memory *semaphore.Weighted // bytes buffered or being written
+	ready  chan struct{}       // capacity 1: pages is not empty
 
-	mu     sync.Mutex // guards sheets
-	sheets []*sheet   // in the order in which their first pages came
+	mu    sync.Mutex      // guards pages
+	pages []*bufferedPage // in order of arrival
 }
 
-// sheet is what a stretch has on the tray.
-type sheet struct {
-	stretch *stretch
+// bufferedPage is one or more merged pages of a readAttempt.
+type bufferedPage struct {
+	attempt *readAttempt
 	page    Page
-	room    int64
+	size    int64
 }
 
-func newTray(most int64) *tray {
-	return &tray{most: most, room: semaphore.NewWeighted(most), ready: make(chan struct{}, 1)}
+func newIngestBuffer(limit int64) *ingestBuffer {
+	return &ingestBuffer{limit: limit, memory: semaphore.NewWeighted(limit), ready: make(chan struct{}, 1)}
 }
 
-// incidentSize is what an incident takes beside its texts.
+// incidentSize is the memory of an incident without its strings.
 const incidentSize = 512
 
-// put waits for room. The error is why ctx has ended.
-func (t *tray) put(ctx context.Context, s *stretch, p Page) error {
-	size := int64(incidentSize) // also of a page that only moves the position: see settle
+// put adds a page. It blocks while the buffer is full.
+func (b *ingestBuffer) put(ctx context.Context, s *readAttempt, p Page) error {
+	size := int64(incidentSize) // Empty pages count too, for awaitEmpty.
 	for i := range p.Incidents {
 		in := &p.Incidents[i]
 		size += incidentSize + int64(len(in.Key)+len(in.Detail)+len(in.Class)+len(in.Message)+len(in.Target)+len(in.Doubt))
 	}
-	size = min(size, t.most)
-	if t.room.Acquire(ctx, size) != nil {
+	size = min(size, b.limit)
+	if b.memory.Acquire(ctx, size) != nil {
 		return context.Cause(ctx)
 	}
-	t.add(&sheet{stretch: s, page: p, room: size})
+	b.add(&bufferedPage{attempt: s, page: p, size: size})
 	select {
-	case t.ready <- struct{}{}:
+	case b.ready <- struct{}{}:
 	default:
 	}
 	return nil
 }
 
-// add lengthens the sheet that the stretch has here, if there is one: a transaction moves
-// every position once. But a page that goes back stands alone, as the store forgets by it
-// what was there before.
-func (t *tray) add(next *sheet) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	back := next.page.Next < next.page.From
-	for _, s := range slices.Backward(t.sheets) {
-		if s.stretch != next.stretch {
+// add merges a page into the last one of its attempt, so that a transaction moves each position
+// once. A truncation is never merged, because the store must see it to delete incidents.
+func (b *ingestBuffer) add(next *bufferedPage) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	truncated := next.page.Next < next.page.From
+	for _, s := range slices.Backward(b.pages) {
+		if s.attempt != next.attempt {
 			continue
 		}
-		if back || s.page.Next < s.page.From {
+		if truncated || s.page.Next < s.page.From {
 			break
 		}
 		s.page.Incidents = append(s.page.Incidents, next.page.Incidents...)
 		s.page.Next, s.page.Epoch = next.page.Next, next.page.Epoch
 		s.page.Lost += next.page.Lost
-		s.room += next.room
+		s.size += next.size
 		return
 	}
-	t.sheets = append(t.sheets, next)
+	b.pages = append(b.pages, next)
 }
 
-func (t *tray) take() []*sheet {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	all := t.sheets
-	t.sheets = nil
+func (b *ingestBuffer) take() []*bufferedPage {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	all := b.pages
+	b.pages = nil
 	return all
 }
 
-// settle waits until nothing lies here and nothing is being written, or ctx ends. Whoever
-// gets all the room knows.
-func (t *tray) settle(ctx context.Context) {
-	if t.room.Acquire(ctx, t.most) == nil {
-		t.room.Release(t.most)
+// awaitEmpty waits until nothing is buffered or being written, or ctx ends.
+func (b *ingestBuffer) awaitEmpty(ctx context.Context) {
+	if b.memory.Acquire(ctx, b.limit) == nil {
+		b.memory.Release(b.limit)
 	}
 }
 
 const (
-	// writePause is the pause after a store did not take anything; it doubles up to
-	// writePauseMost.
-	writePause     = 100 * time.Millisecond
-	writePauseMost = 10 * time.Second
-	// writePatience is for one transaction. After it, nobody knows whether it was committed;
-	// if it was, the store says that the position has moved.
-	writePatience = time.Minute
+	// writeBackoff applies while the store is unavailable. It doubles up to maxWriteBackoff.
+	writeBackoff    = 100 * time.Millisecond
+	maxWriteBackoff = 10 * time.Second
+	// writeTimeout limits one transaction. If it committed after all, the retry gets ErrMoved.
+	writeTimeout = time.Minute
 )
 
-// write writes what is on the tray until ctx ends.
-func (r *Reader) write(ctx context.Context) {
+// ingestWriter moves pages from the buffer to the store, on one goroutine.
+type ingestWriter struct {
+	buffer  *ingestBuffer
+	store   Intake
+	metrics *readerMetrics
+	notify  func([]News)
+	err     atomic.Pointer[string] // set while writes find the store unavailable
+}
+
+// run empties the buffer until ctx ends.
+func (w *ingestWriter) run(ctx context.Context) {
 	for {
 		select {
-		case <-r.tray.ready:
-			r.writeAll(ctx, r.tray.take())
+		case <-w.buffer.ready:
+			w.writeAll(ctx, w.buffer.take())
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// writeAll writes sheets in one transaction, as often as it takes. If the store refuses
-// them, they are written one by one: then only the partition that is to blame begins anew.
-func (r *Reader) writeAll(ctx context.Context, sheets []*sheet) {
-	for pause := writePause; ; pause = min(2*pause, writePauseMost) {
-		if sheets = r.wanted(sheets); len(sheets) == 0 {
+// writeAll stores pages in one transaction, retrying while the store is unavailable. If the store
+// rejects them, they are written one by one, so that only the partition at fault restarts.
+func (w *ingestWriter) writeAll(ctx context.Context, buffered []*bufferedPage) {
+	for pause := writeBackoff; ; pause = min(2*pause, maxWriteBackoff) {
+		if buffered = w.dropRejected(buffered); len(buffered) == 0 {
 			return
 		}
-		news, err := r.add(ctx, sheets)
+		news, err := w.add(ctx, buffered)
 		switch {
 		case err == nil:
-			r.written(sheets, news)
+			w.written(buffered, news)
 			return
-		case away(err):
-			if !rest(ctx, pause) {
+		case isUnavailable(err):
+			if !wait.Sleep(ctx, pause) {
 				return
 			}
 		case ctx.Err() != nil:
 			return
-		case len(sheets) == 1:
-			sheets[0].stretch.refuse(err)
+		case len(buffered) == 1:
+			buffered[0].attempt.reject(err)
 		default:
-			for i := range sheets {
-				r.writeAll(ctx, sheets[i:i+1:i+1])
+			for i := range buffered {
+				w.writeAll(ctx, buffered[i:i+1:i+1])
 			}
 			return
 		}
 	}
 }
 
-// wanted leaves out what the store would refuse, as it refused what was before it.
-func (r *Reader) wanted(sheets []*sheet) []*sheet {
-	var left []*sheet
-	for _, s := range sheets {
-		if s.stretch.refused.Load() {
-			r.tray.room.Release(s.room)
+// dropRejected discards pages that follow a rejected one.
+func (w *ingestWriter) dropRejected(buffered []*bufferedPage) []*bufferedPage {
+	var left []*bufferedPage
+	for _, s := range buffered {
+		if s.attempt.rejected.Load() {
+			w.buffer.memory.Release(s.size)
 			continue
 		}
 		left = append(left, s)
@@ -158,30 +166,30 @@ func (r *Reader) wanted(sheets []*sheet) []*sheet {
 	return left
 }
 
-func (r *Reader) add(ctx context.Context, sheets []*sheet) ([]News, error) {
-	ctx, cancel := context.WithTimeout(ctx, writePatience)
+func (w *ingestWriter) add(ctx context.Context, buffered []*bufferedPage) ([]News, error) {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	pages := make([]Page, len(sheets))
-	for i, s := range sheets {
+	pages := make([]Page, len(buffered))
+	for i, s := range buffered {
 		pages[i] = s.page
 	}
-	news, err := r.in.Add(ctx, pages)
-	if note(&r.writing, err) != nil && !errors.Is(err, ErrMoved) {
+	news, err := w.store.Add(ctx, pages)
+	if trackAvailability(&w.err, err) != nil && !errors.Is(err, ErrMoved) {
 		err = fmt.Errorf("store dead letters: %w", err)
 	}
 	return news, err
 }
 
-// written says that sheets are in the store.
-func (r *Reader) written(sheets []*sheet, news []News) {
-	for _, s := range sheets {
-		p := s.stretch.reading
+// written publishes the result of a committed transaction.
+func (w *ingestWriter) written(buffered []*bufferedPage, news []News) {
+	for _, s := range buffered {
+		p := s.attempt.partition
 		p.stored.Store(s.page.Next)
-		p.refusal.Store(nil)
-		r.metrics.written(&s.page)
-		r.tray.room.Release(s.room)
+		p.storeErr.Store(nil)
+		w.metrics.written(&s.page)
+		w.buffer.memory.Release(s.size)
 	}
 	if len(news) > 0 {
-		r.notify(news)
+		w.notify(news)
 	}
 }

@@ -19,6 +19,7 @@ import (
 	sqlite3 "modernc.org/sqlite/lib"
 
 	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/wait"
 )
 
 // applicationID is in the header of our files, so that those of others are not written to:
@@ -70,9 +71,7 @@ func (f *sqliteFile) claimInTime(ctx context.Context, db *sql.DB) error {
 		if !isBusy(err) || time.Since(began) > f.patience {
 			return err
 		}
-		select {
-		case <-time.After(breath):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, breath) {
 			return ctx.Err()
 		}
 	}
@@ -156,12 +155,8 @@ const (
 )
 
 func (f *sqliteFile) begin(ctx context.Context, _ *sql.DB, free time.Duration) (*sql.Tx, error) {
-	if free < breath {
-		select {
-		case <-time.After(breath - free):
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
+	if free < breath && !wait.Sleep(ctx, breath-free) {
+		return nil, ctx.Err()
 	}
 	for began := time.Now(); ; {
 		tx, err := f.writer.BeginTx(ctx, nil)

@@ -1,15 +1,15 @@
-package deadletter_test
+package mask_test
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/deadletter"
+	"delay-scheduler/deadletter/internal/mask"
 )
 
-func TestAnIncidentDoesNotQuoteWhatIsMasked(t *testing.T) {
-	m := deadletter.NewMask([]string{"card", "*token*", ""})
+func TestMessagesAndKeysLoseMaskedValues(t *testing.T) {
+	m := mask.New([]string{"card", "*token*", ""})
 	for message, want := range map[string]string{
 		"the card was declined":                       "the card was declined",
 		"card=4242-4242 was declined":                 "card=*** was declined",
@@ -26,10 +26,7 @@ func TestAnIncidentDoesNotQuoteWhatIsMasked(t *testing.T) {
 		"discard=1":                                   "discard=1",
 		"card=":                                       "card=***",
 	} {
-		i := deadletter.Incident{Message: message, Detail: message}
-		m.Apply(&i)
-		require.Equal(t, want, i.Message)
-		require.Equal(t, want, i.Detail)
+		require.Equal(t, want, m.Redact(message))
 	}
 	for key, want := range map[string]string{
 		"customer-7":           "customer-7",
@@ -37,22 +34,7 @@ func TestAnIncidentDoesNotQuoteWhatIsMasked(t *testing.T) {
 		`{"id":"card"}`:        `{"id":"card"}`,
 		`{"id":7,"card":"4`:    `"***"`,
 	} {
-		i := deadletter.Incident{Key: []byte(key)}
-		m.Apply(&i)
-		require.Equal(t, want, string(i.Key))
+		require.Equal(t, want, string(m.Key([]byte(key), 256)))
 	}
-	i := deadletter.Incident{Message: "card=1"}
-	deadletter.NewMask(nil).Apply(&i)
-	require.Equal(t, "card=1", i.Message)
-}
-
-func TestTheGroupOfAMaskedMessageIsThatOfWhatIsLeft(t *testing.T) {
-	groups := map[deadletter.GroupID]bool{}
-	for _, card := range []string{"abcd", "efgh"} {
-		i := deadletter.Incident{Message: "no card=" + card}
-		m := deadletter.NewMask([]string{"card"})
-		m.Apply(&i)
-		groups[i.Group] = true
-	}
-	require.Len(t, groups, 1)
+	require.Equal(t, "card=1", mask.New(nil).Redact("card=1"))
 }

@@ -1,4 +1,4 @@
-package deadletter_test
+package fingerprint_test
 
 import (
 	"fmt"
@@ -10,8 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/deadletter"
-	"delay-scheduler/delay"
+	"delay-scheduler/deadletter/internal/fingerprint"
 )
 
 // causes are messages as libraries write them, each with its pattern. No two are alike.
@@ -117,7 +116,7 @@ var causes = [][2]string{
 func TestAFingerprintKeepsTheCauseAndTakesOutTheRecord(t *testing.T) {
 	seen := map[string]string{}
 	for _, c := range causes {
-		got := deadletter.Fingerprint(c[0])
+		got := fingerprint.Pattern(c[0])
 		require.Equal(t, c[1], got, "%s", c[0])
 		require.Empty(t, seen[got], "%s", c[0])
 		seen[got] = c[0] + " "
@@ -147,7 +146,7 @@ func TestAMillionMessagesOfFortyKindsAreFortyGroups(t *testing.T) {
 	groups, first := map[string]int{}, map[string]string{}
 	for i := range n {
 		message := fill(r, templates[i%len(templates)])
-		pattern := deadletter.Fingerprint(message)
+		pattern := fingerprint.Pattern(message)
 		if groups[pattern]++; groups[pattern] == 1 {
 			first[pattern] = message
 			require.LessOrEqual(t, len(groups), 2*len(templates), "%s", pattern)
@@ -202,35 +201,9 @@ func fill(r *rand.Rand, template string) string {
 
 func TestLongMessagesAreToldApartByTheirBeginning(t *testing.T) {
 	long := strings.Repeat("and so on ", 100)
-	a, b := deadletter.Fingerprint("order 1 of 20: "+long[:900]), deadletter.Fingerprint("order 12345678901 of 2: "+long[:890])
+	a, b := fingerprint.Pattern("order 1 of 20: "+long[:900]), fingerprint.Pattern("order 12345678901 of 2: "+long[:890])
 	require.Equal(t, a, b)
 	require.LessOrEqual(t, len(a), 300)
-}
-
-func TestAGroupIsATopicAReasonAClassAndAPattern(t *testing.T) {
-	i := deadletter.Incident{
-		Position: delay.Position{Topic: "orders-dlq", Offset: 5}, Reason: delay.ReasonNonRetryable,
-		Class: "Timeout", Message: "no answer to payment-1",
-	}
-	id, pattern := deadletter.GroupOf(&i)
-	require.Equal(t, "no answer to payment-<n>", pattern)
-	require.Regexp(t, "^[0-9a-f]{16}$", id)
-
-	same := i
-	same.Position.Offset, same.Message, same.Attempts = 6, "no answer to payment-22", 9
-	other, _ := deadletter.GroupOf(&same)
-	require.Equal(t, id, other)
-	for _, change := range []func(i *deadletter.Incident){
-		func(i *deadletter.Incident) { i.Position.Topic = "carts-dlq" },
-		func(i *deadletter.Incident) { i.Reason = delay.ReasonMaxRetryExceeded },
-		func(i *deadletter.Incident) { i.Class = "Refused" },
-		func(i *deadletter.Incident) { i.Message = "no answer to order-1" },
-	} {
-		different := i
-		change(&different)
-		other, _ := deadletter.GroupOf(&different)
-		require.NotEqual(t, id, other)
-	}
 }
 
 // FuzzFingerprint takes any text. Properties:
@@ -246,8 +219,8 @@ func FuzzFingerprint(f *testing.F) {
 	f.Add(strings.Repeat("\"'`", 100))
 	f.Add(strings.Repeat("a@", 100) + "://" + strings.Repeat("://", 30))
 	f.Fuzz(func(t *testing.T, message string) {
-		pattern := deadletter.Fingerprint(message)
-		require.Equal(t, pattern, deadletter.Fingerprint(message))
+		pattern := fingerprint.Pattern(message)
+		require.Equal(t, pattern, fingerprint.Pattern(message))
 		require.LessOrEqual(t, len(pattern), 300)
 		require.Equal(t, strings.ToValidUTF8(pattern, ""), pattern)
 		require.NotContains(t, pattern, "\n")
@@ -281,7 +254,7 @@ func TestAFingerprintTakesTimeInProportionToTheLength(t *testing.T) {
 			least := time.Hour
 			for range 3 {
 				began := processCPU(t)
-				deadletter.Fingerprint(text)
+				fingerprint.Pattern(text)
 				least = min(least, processCPU(t)-began)
 			}
 			return least
@@ -301,6 +274,6 @@ func processCPU(t *testing.T) time.Duration {
 func BenchmarkFingerprint(b *testing.B) {
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
-		deadletter.Fingerprint(causes[i%len(causes)][0])
+		fingerprint.Pattern(causes[i%len(causes)][0])
 	}
 }

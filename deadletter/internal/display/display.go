@@ -1,0 +1,158 @@
+// Package display formats a record for a terminal: masked, limited in size and free of control
+// characters. All functions are pure.
+package display
+
+import (
+	"encoding/hex"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"delay-scheduler/deadletter/internal/mask"
+	"delay-scheduler/delay"
+)
+
+// Output limits in bytes. The header limit fits any stack trace that this project writes.
+const (
+	maxValue   = 64 << 10
+	maxHeader  = 16 << 10
+	maxName    = 256
+	maxHeaders = 1 << 20 // all headers together
+)
+
+// Values of Field.Form.
+const (
+	Null   = "null"
+	Text   = "text"
+	JSON   = "json"
+	Number = "number"
+	Hex    = "hex"
+)
+
+// Field is a formatted key, value or header.
+type Field struct {
+	Name, Form, Text  string
+	Size              int // of the original, in bytes
+	Masked, Truncated bool
+}
+
+// Record formats every part of a record.
+func Record(m *mask.Mask, rec *delay.Record) (key, value Field, headers []Field) {
+	budget := maxHeaders
+	for _, h := range rec.Headers {
+		f := header(m, h, min(maxHeader, budget))
+		budget -= len(f.Text)
+		headers = append(headers, f)
+	}
+	return format(m, rec.Key, maxValue), format(m, rec.Value, maxValue), headers
+}
+
+func header(m *mask.Mask, h delay.Header, limit int) Field {
+	f := Field{Form: Text, Size: len(h.Value)}
+	n, isNumber := delay.NumberIn(h)
+	switch {
+	case h.Value == nil:
+		f.Form = Null
+	case m.Matches(string(h.Key)):
+		f.Masked = true
+	case isNumber:
+		f.Form, f.Text = Number, strconv.FormatInt(n, 10)
+	case mask.LooksLikeJSON(h.Value):
+		f = format(m, h.Value, limit)
+	case isText(h.Value):
+		text := m.Redact(string(h.Value))
+		f = format(nil, []byte(text), limit)
+		f.Size, f.Masked = len(h.Value), text != string(h.Value)
+	default:
+		f = format(m, h.Value, limit)
+	}
+	name, _ := truncate(escapeUnprintable(string(h.Key[:min(len(h.Key), maxName)])), maxName)
+	f.Name = name
+	return f
+}
+
+// format renders a value as JSON, else as text, else in hexadecimal.
+func format(m *mask.Mask, v []byte, limit int) Field {
+	f := Field{Size: len(v)}
+	if v == nil {
+		f.Form = Null
+		return f
+	}
+	if mask.LooksLikeJSON(v) {
+		if text, masked, ok := m.JSON(v, limit, "\n"); ok {
+			f.Form, f.Masked = JSON, masked
+			f.Text, f.Truncated = truncate(escapeUnprintable(text), limit)
+			return f
+		}
+	}
+	part := v[:min(len(v), limit)]
+	if len(part) < len(v) {
+		part = wholeRunes(part)
+	}
+	if f.Form = Hex; isText(part) {
+		f.Form = Text
+	}
+	switch {
+	case m.OccursIn(string(v)):
+		f.Masked = true
+		return f
+	case f.Form == Text:
+		f.Text, f.Truncated = truncate(escapeUnprintable(string(part)), limit)
+	default:
+		f.Text, f.Truncated = truncate(hex.EncodeToString(part), limit&^1)
+	}
+	f.Truncated = f.Truncated || len(part) < len(v)
+	return f
+}
+
+// isText reports whether v is readable text. Terminal escapes count as text.
+func isText(v []byte) bool {
+	for _, c := range v {
+		if c < ' ' && c != '\t' && c != '\n' && c != '\r' && c != 0x1b {
+			return false
+		}
+	}
+	return utf8.Valid(v)
+}
+
+// wholeRunes drops an incomplete rune at the end.
+func wholeRunes(v []byte) []byte {
+	for i := len(v) - 1; i >= 0 && i >= len(v)-utf8.UTFMax; i-- {
+		if utf8.RuneStart(v[i]) {
+			if !utf8.FullRune(v[i:]) {
+				return v[:i]
+			}
+			break
+		}
+	}
+	return v
+}
+
+func truncate(text string, limit int) (string, bool) {
+	if len(text) <= limit {
+		return text, false
+	}
+	return string(wholeRunes([]byte(text[:limit]))), true
+}
+
+// escapeUnprintable writes control and invisible characters as JSON escapes.
+func escapeUnprintable(text string) string {
+	hidden := func(c rune) bool { return !unicode.IsPrint(c) && c != '\n' && c != '\t' }
+	if strings.IndexFunc(text, hidden) < 0 {
+		return text
+	}
+	var b strings.Builder
+	for _, c := range text {
+		if !hidden(c) {
+			b.WriteRune(c)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, c) {
+			b.WriteString(`\u`)
+			b.WriteString(hex.EncodeToString([]byte{byte(unit >> 8), byte(unit)}))
+		}
+	}
+	return b.String()
+}

@@ -1,0 +1,52 @@
+package fingerprint
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+)
+
+// AppendKey appends the parts that identify an error group, each terminated by NUL.
+func AppendKey(b []byte, parts ...string) []byte {
+	for _, part := range parts {
+		b = append(append(b, part...), 0)
+	}
+	return b
+}
+
+// ID hashes a key from AppendKey to 16 hexadecimal digits.
+func ID(key []byte) string {
+	sum := sha256.Sum256(key)
+	return hex.EncodeToString(sum[:8])
+}
+
+// AppendShape appends message with its long numbers zeroed. A shape is a cheap cache key for a
+// pattern, valid where CoversShape holds.
+func AppendShape(b []byte, message string) []byte { return appendShape(b, message, '0') }
+
+// CoversShape reports whether message's pattern is also that of every message with the same shape.
+func CoversShape(message, pattern string) bool {
+	return Pattern(string(appendShape(nil, message, '0'))) == pattern && Pattern(string(appendShape(nil, message, '1'))) == pattern
+}
+
+// longNumber is the length from which a number's digits affect a pattern only if it keeps them
+// all. A shorter number may be an HTTP status or part of an address.
+const longNumber = 4
+
+// appendShape appends message with every digit of its long numbers replaced.
+func appendShape(b []byte, message string, digit byte) []byte {
+	start := len(b)
+	b = append(b, message...)
+	for text, i := b[start:], 0; i < len(text); i++ {
+		from := i
+		for i < len(text) && isDigit(text[i]) {
+			i++
+		}
+		isPort := i-from == 5 && from > 0 && text[from-1] == ':' // Its value decides whether it is a valid port.
+		if i-from >= longNumber && !isPort {
+			for n := range text[from:i] {
+				text[from+n] = digit
+			}
+		}
+	}
+	return b
+}

@@ -1,0 +1,202 @@
+package fingerprint
+
+import (
+	"bytes"
+	"net/netip"
+	"strings"
+)
+
+// maxPattern limits a pattern in bytes. Messages are truncated at 1 KiB, at a point that depends
+// on their variable parts, so the end of a long message would split its group.
+const maxPattern = 300
+
+// Placeholders for the variable parts.
+const (
+	placeholderNumber = "<n>" // numbers, ids, times
+	placeholderText   = "<...>"
+	placeholderIP     = "<ip>"
+	placeholderEmail  = "<email>"
+)
+
+// Pattern replaces the variable parts of a message with placeholders, in linear time.
+func Pattern(message string) string {
+	s := lexer{text: message, end: len(message), out: make([]byte, 0, min(len(message), maxPattern)+32)}
+	s.run(len(message))
+	out := bytes.TrimRight(s.out[:min(len(s.out), maxPattern)], " ")
+	return strings.ToValidUTF8(string(out), "")
+}
+
+// lexer turns one message into its pattern.
+type lexer struct {
+	text     string
+	pos, end int // the unread range; narrowed inside a quotation
+	out      []byte
+	lastWord [16]byte // in lower case
+	lastLen  int
+}
+
+// run consumes the text up to end.
+func (s *lexer) run(end int) {
+	outer := s.end
+	s.end = end
+	// Read past the limit, because merging adjacent placeholders shortens the output.
+	for s.pos < end && len(s.out) < maxPattern+16 {
+		c := s.text[s.pos]
+		switch {
+		case c <= ' ' || c == 0x7f:
+			s.space()
+		case (c == '"' || c == '\'' || c == '`') && s.opensQuote():
+			s.quotation(c)
+		case isWord(c):
+			s.chunk()
+		case (c == '-' || c == '+') && s.isSign():
+			s.pos++
+		default:
+			s.out = append(s.out, c)
+			s.pos++
+		}
+	}
+	s.pos, s.end = end, outer
+}
+
+func (s *lexer) space() {
+	if n := len(s.out); n > 0 && s.out[n-1] != ' ' {
+		s.out = append(s.out, ' ')
+	}
+	s.pos++
+}
+
+// opensQuote tells an opening quote from an apostrophe or an inch mark.
+func (s *lexer) opensQuote() bool {
+	return (s.pos == 0 || !isWord(s.text[s.pos-1])) && s.pos+1 < s.end && s.text[s.pos+1] != ' '
+}
+
+// isSign reports whether a + or - is the sign of a number.
+func (s *lexer) isSign() bool {
+	return s.pos+1 < s.end && isDigit(s.text[s.pos+1]) && (s.pos == 0 || !isWord(s.text[s.pos-1]))
+}
+
+// quotation replaces quoted text unless it identifies the cause. An unterminated quotation was
+// truncated, and is always replaced.
+func (s *lexer) quotation(quote byte) {
+	from := s.pos + 1
+	to := s.closingQuote(from, quote)
+	switch {
+	case to < s.end && s.keepsQuoted(from, to):
+		s.out = append(s.out, quote)
+		s.pos = from
+		s.run(to)
+		s.out = append(s.out, quote)
+	default:
+		s.placeholder(placeholderText)
+		s.lastLen = 0
+	}
+	s.pos = min(to+1, s.end)
+}
+
+// closingQuote finds the end of a quotation.
+func (s *lexer) closingQuote(at int, quote byte) int {
+	for ; at < s.end; at++ {
+		switch c := s.text[at]; {
+		case c == '\\':
+			at++
+		case c == quote && (quote != '\'' || at+1 == s.end || !isWord(s.text[at+1])):
+			return at
+		}
+	}
+	return s.end
+}
+
+// keepsQuoted reports whether quoted text identifies the cause.
+func (s *lexer) keepsQuoted(from, to int) bool {
+	role := s.role()
+	if role&nestedMessage != 0 {
+		return true
+	}
+	if !isName(s.text[from:to]) {
+		return false
+	}
+	// The whole message of a Python KeyError is the quoted key.
+	return role&identifier != 0 || bytes.HasSuffix(s.out, []byte("for key ")) ||
+		from == 1 && to == len(s.text)-1 || s.isKey(to)
+}
+
+// isKey reports whether a quotation is a JSON key.
+func (s *lexer) isKey(end int) bool {
+	before := bytes.TrimRight(s.out, " ")
+	return len(before) > 0 && strings.IndexByte("{,", before[len(before)-1]) >= 0 && strings.HasPrefix(s.text[end+1:s.end], ":")
+}
+
+// isName reports whether text could be an identifier.
+func isName(text string) bool {
+	if text == "" || len(text) > 64 || isDigit(text[0]) {
+		return false
+	}
+	for i := range len(text) {
+		if c := text[i]; !isWord(c) && c != '.' && c != '-' && c != '$' || c >= 0x80 {
+			return false
+		}
+	}
+	return true
+}
+
+// placeholder appends m. Adjacent ones merge, so a list, date or decimal becomes one.
+func (s *lexer) placeholder(m string) {
+	out := s.out
+	if m == placeholderNumber {
+		out = trimDate(out)
+	}
+	before := bytes.TrimSuffix(out, []byte(", "))
+	if n := len(before); n > 0 && n == len(out) && strings.IndexByte(" ,.:-+_", out[n-1]) >= 0 {
+		before = out[:n-1]
+	}
+	if bytes.HasSuffix(before, []byte(m)) {
+		s.out = before
+		return
+	}
+	s.out = append(out, m...)
+}
+
+// trimDate removes trailing weekday and month names.
+func trimDate(out []byte) []byte {
+	for range 2 {
+		end := len(bytes.TrimRight(out, ", -"))
+		if end < 3 || end == len(out) || end > 3 && isWord(out[end-4]) || !isDate(out[end-3:end]) {
+			break
+		}
+		out = out[:end-3]
+	}
+	return out
+}
+
+func isDate(word []byte) bool {
+	switch string(word) {
+	case "Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun",
+		"Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec":
+		return true
+	}
+	return false
+}
+
+func isDigit(c byte) bool { return c >= '0' && c <= '9' }
+
+func isLetter(c byte) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' || c >= 0x80 }
+
+func isWord(c byte) bool { return isLetter(c) || isDigit(c) || c == '_' }
+
+func isHex(c byte) bool { return isDigit(c) || c|0x20 >= 'a' && c|0x20 <= 'f' }
+
+// isAddress reports whether text is an IP address, with or without a port.
+func isAddress(text string) bool {
+	if len(text) < 3 || len(text) > 64 || !isHex(text[0]) {
+		return false
+	}
+	if strings.Count(text, ".") < 3 && strings.Count(text, ":") < 2 {
+		return false
+	}
+	if _, err := netip.ParseAddr(text); err == nil {
+		return true
+	}
+	_, err := netip.ParseAddrPort(text)
+	return err == nil
+}

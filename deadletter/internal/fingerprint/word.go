@@ -1,0 +1,292 @@
+package fingerprint
+
+import (
+	"bytes"
+	"net/http"
+	"strconv"
+	"strings"
+)
+
+// inChunk are the bytes that chunks are made of.
+var inChunk = func() (in [256]bool) {
+	for c := range in {
+		in[c] = isWord(byte(c)) || strings.IndexByte("-.:/@%+&~$#\\'", byte(c)) >= 0
+	}
+	return in
+}()
+
+// chunk reads up to the next space, bracket or quote: words, paths, addresses, times.
+func (s *lexer) chunk() {
+	end := s.pos
+	for end < s.end && inChunk[s.text[end]] {
+		end++
+	}
+	if i := strings.Index(s.text[s.pos:end], "://"); i > 0 {
+		s.segment(s.pos + i)
+		s.url()
+		return
+	}
+	for !isWord(s.text[end-1]) {
+		end-- // the chunk begins with a word, so it ends there at the latest
+	}
+	for s.pos < end {
+		to := end
+		if i := strings.IndexByte(s.text[s.pos:end], '/'); i >= 0 {
+			to = s.pos + i
+		}
+		s.segment(to)
+		if to < end {
+			s.out = append(s.out, '/')
+			s.pos++
+		}
+	}
+}
+
+// url keeps the host and path except for ids, and drops credentials, query and fragment.
+func (s *lexer) url() {
+	s.out = append(s.out, "://"...)
+	s.pos += len("://")
+	end := s.pos + until(s.text[s.pos:s.end], " \t\r\n\"'`<>(){}|,")
+	for end > s.pos && strings.IndexByte(".:;!]", s.text[end-1]) >= 0 {
+		end--
+	}
+	pathEnd := s.pos + until(s.text[s.pos:end], "?#")
+	s.pos += strings.LastIndexByte(s.text[s.pos:s.pos+until(s.text[s.pos:pathEnd], "/")], '@') + 1
+	for s.pos < pathEnd {
+		to := s.pos + until(s.text[s.pos:pathEnd], "/")
+		if strings.IndexByte(s.text[s.pos:to], '%') >= 0 {
+			s.placeholder(placeholderNumber)
+			s.pos = to
+		}
+		s.segment(to)
+		if to < pathEnd {
+			s.out = append(s.out, '/')
+			s.pos++
+		}
+	}
+	if pathEnd < end {
+		s.out = append(s.out, "?"+placeholderText...)
+	}
+	s.pos = end
+	s.remember("http") // a status may follow
+}
+
+// until returns the index of the first of chars, or len(text).
+func until(text, chars string) int {
+	if i := strings.IndexAny(text, chars); i >= 0 {
+		return i
+	}
+	return len(text)
+}
+
+// segment reads the text between two slashes.
+func (s *lexer) segment(end int) {
+	if isAddress(s.text[s.pos:end]) {
+		s.placeholder(placeholderIP)
+		s.pos = end
+		return
+	}
+	if i := strings.IndexByte(s.text[s.pos:end], '@'); i > 0 {
+		s.email(s.pos+i, end)
+	}
+	for s.pos < end {
+		to := s.pos
+		for to < end && (isWord(s.text[to]) || s.text[to] == '-' || s.text[to] == '\'') {
+			to++
+		}
+		s.word(to)
+		for s.pos < end && !isWord(s.text[s.pos]) {
+			s.out = append(s.out, s.text[s.pos])
+			s.pos++
+		}
+	}
+}
+
+// email consumes the e-mail address around an @, if there is one.
+func (s *lexer) email(at, end int) {
+	from, to := at, at+1
+	for from > s.pos && (isWord(s.text[from-1]) || strings.IndexByte(".%+-", s.text[from-1]) >= 0) {
+		from--
+	}
+	for to < end && (isWord(s.text[to]) || s.text[to] == '-' || s.text[to] == '.') {
+		to++
+	}
+	dot := strings.LastIndexByte(s.text[at:to], '.')
+	if from == at || dot < 2 || !isLetter(s.text[min(at+dot+1, to-1)]) {
+		return
+	}
+	if from > s.pos {
+		s.segment(from)
+	}
+	s.placeholder(placeholderEmail)
+	s.pos = to
+}
+
+// word reads letters and digits with - and _ between them.
+func (s *lexer) word(end int) {
+	for s.pos < end {
+		if isUUID(s.text[s.pos:end]) {
+			s.placeholder(placeholderNumber)
+			s.pos += uuidLength
+			continue
+		}
+		to := s.pos
+		for to < end && s.text[to] != '-' && s.text[to] != '_' {
+			to++
+		}
+		if to > s.pos && s.part(s.text[s.pos:to]) {
+			s.pos = end
+			return
+		}
+		s.pos = to
+		for s.pos < end && (s.text[s.pos] == '-' || s.text[s.pos] == '_') {
+			s.out = append(s.out, s.text[s.pos])
+			s.pos++
+		}
+	}
+}
+
+// part consumes one part of a word. It returns true for a random id, which may contain - and _ and
+// so extends to the end of the word.
+func (s *lexer) part(text string) bool {
+	digits, transitions, hex, before := 0, 0, true, false
+	for i := range len(text) {
+		digit := isDigit(text[i])
+		if digit {
+			digits++
+		}
+		if i > 0 && digit != before {
+			transitions++
+		}
+		hex, before = hex && isHex(text[i]), digit
+	}
+	letters := len(text) - digits
+	afterAt := len(s.out) > 0 && s.out[len(s.out)-1] == '@' // a Java identity hash
+	switch {
+	case s.isCode(text, digits):
+		s.out = append(s.out, text...)
+		s.lastLen = 0
+	case digits == 0 && !(hex && (afterAt || letters >= 8)):
+		s.out = append(s.out, text...)
+		s.remember(text)
+	case letters == 0 || hex && letters+digits >= 6:
+		s.placeholder(placeholderNumber)
+	default:
+		noun := strings.TrimRight(text, "0123456789")
+		if len(noun) == letters && nouns[strings.ToLower(noun)] {
+			s.out = append(s.out, noun...)
+			s.placeholder(placeholderNumber)
+			return false
+		}
+		s.placeholder(placeholderNumber)
+		return len(text) >= 6 && transitions > 1
+	}
+	return false
+}
+
+const uuidLength = len("01234567-0123-0123-0123-0123456789ab")
+
+func isUUID(text string) bool {
+	if len(text) < uuidLength || text[8] != '-' || text[13] != '-' || text[18] != '-' || text[23] != '-' {
+		return false
+	}
+	for i := range uuidLength {
+		if !isHex(text[i]) && text[i] != '-' {
+			return false
+		}
+	}
+	return true
+}
+
+// role is what a keyword announces.
+type role uint8
+
+const (
+	code          role = 1 << iota // a short number
+	status                         // the status of an HTTP response
+	longCode                       // a code of up to five characters
+	identifier                     // the name of a column, field or the like
+	nestedMessage                  // another message
+	filler                         // nothing: the previous word still applies
+)
+
+var roles = map[string]role{
+	"is": filler, "was": filler, "of": filler,
+	"code": code | identifier, "status": code | identifier, "exit": code, "signal": code, "rc": code, "statuscode": code,
+	"http": status, "response": status, "returned": status, "error": status | nestedMessage,
+	"errno": longCode, "winerror": longCode, "sqlstate": longCode, "sqlcode": longCode, "ora": longCode, "errorcode": longCode | identifier,
+	"message": nestedMessage, "msg": nestedMessage, "detail": nestedMessage, "details": nestedMessage, "reason": nestedMessage, "description": nestedMessage,
+	"column": identifier, "table": identifier, "relation": identifier, "constraint": identifier, "index": identifier, "schema": identifier, "enum": identifier,
+	"field": identifier, "property": identifier, "attribute": identifier, "parameter": identifier, "argument": identifier, "header": identifier,
+	"method": identifier, "function": identifier, "class": identifier, "type": identifier, "module": identifier, "variable": identifier,
+	"keyerror": identifier, "reading": identifier, "setting": identifier, "topic": identifier,
+}
+
+// nouns are kept when digits follow directly, as in order42. Other letters may be part of an id.
+var nouns = func() map[string]bool {
+	m := map[string]bool{}
+	for noun := range strings.FieldsSeq(`account batch broker client customer device event file host int invoice item job
+		message node order partition payment pod product queue request row server session shard step task tenant test
+		thread ticket topic transaction uint user utf worker`) {
+		m[noun] = true
+	}
+	return m
+}()
+
+func (s *lexer) role() role { return roles[string(s.lastWord[:s.lastLen])] }
+
+// maxFiller saves the map lookup for most words.
+const maxFiller = len("was")
+
+// remember keeps a word as context for the next token. A word that is too long has no role.
+func (s *lexer) remember(word string) {
+	if len(word) <= maxFiller && roles[word]&filler != 0 {
+		return
+	}
+	s.lastLen = 0
+	if len(word) <= len(s.lastWord) {
+		for i := range len(word) {
+			s.lastWord[i] = word[i]
+			if word[i] >= 'A' && word[i] <= 'Z' {
+				s.lastWord[i] |= 0x20
+			}
+		}
+		s.lastLen = len(word)
+	}
+}
+
+// isCode reports whether text is a status or error code.
+func (s *lexer) isCode(text string, digits int) bool {
+	if digits == 0 || len(text) > 5 {
+		return false
+	}
+	if digits == 3 && len(text) == 3 && s.isStatus(text) {
+		return true
+	}
+	switch r := s.role(); {
+	case r&longCode != 0:
+		return true
+	case r&code != 0:
+		return digits == len(text) && digits <= 3
+	case r&status != 0:
+		return digits == len(text) && digits == 3 && text[0] >= '1' && text[0] <= '5'
+	}
+	return false
+}
+
+// isStatus reports whether the message starts with an HTTP status, as in "503 Service Unavailable"
+// or "[503] during". Other leading numbers are counts.
+func (s *lexer) isStatus(number string) bool {
+	before, bracket := bytes.CutSuffix(s.out, []byte("["))
+	if len(before) > 0 && !bytes.HasSuffix(before, []byte("Exception: ")) && !bytes.HasSuffix(before, []byte("Error: ")) {
+		return false
+	}
+	n, _ := strconv.Atoi(number) // The caller checked the digits.
+	phrase, _, _ := strings.Cut(http.StatusText(n), " ")
+	rest := strings.ToLower(s.text[s.pos+len(number) : min(s.pos+40, s.end)])
+	if phrase == "" {
+		return false
+	}
+	return bracket && strings.HasPrefix(rest, "] ") || strings.HasPrefix(rest, " "+strings.ToLower(phrase)) ||
+		strings.HasPrefix(rest, " server error") || strings.HasPrefix(rest, " client error") || strings.HasPrefix(rest, ` {"`)
+}

@@ -1,0 +1,132 @@
+// Package mask hides sensitive values by name, in JSON and in free text. A Mask is immutable and
+// safe for concurrent use.
+package mask
+
+import (
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"delay-scheduler/delay"
+)
+
+// Mask is a set of case-insensitive name patterns with * and ?. A nil Mask hides nothing.
+type Mask struct {
+	names      []string
+	within     []string       // names, widened to match a substring
+	assignment *regexp.Regexp // a name and the separator before its value
+}
+
+// New compiles patterns. It returns nil if there are none.
+func New(patterns []string) *Mask {
+	var m Mask
+	var names []string
+	for _, p := range patterns {
+		if p = strings.ToLower(p); p == "" {
+			continue
+		}
+		m.names = append(m.names, p)
+		m.within = append(m.within, "*"+strings.Trim(p, "*")+"*")
+		names = append(names, strings.NewReplacer(`\*`, `[\w.$-]*`, `\?`, `[\w.$-]`).Replace(regexp.QuoteMeta(p)))
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	m.assignment = regexp.MustCompile(`(?i)(?:^|[^\w])(?:` + strings.Join(names, "|") + `)\\*["']?\s*[:=]\s*`)
+	return &m
+}
+
+// Matches reports whether the value of a header or field is masked.
+func (m *Mask) Matches(name string) bool { return m != nil && matchAny(m.names, name) }
+
+// OccursIn reports whether a masked name occurs anywhere in text.
+func (m *Mask) OccursIn(text string) bool {
+	return m != nil && matchAny(m.within, unescape(text))
+}
+
+func matchAny(globs []string, text string) bool {
+	text = strings.ToLower(text)
+	for _, glob := range globs {
+		if delay.MatchGlob(glob, text) {
+			return true
+		}
+	}
+	return false
+}
+
+var escaped = regexp.MustCompile(`\\u[0-9a-fA-F]{4}`)
+
+// unescape decodes \u escapes, which could disguise a name in JSON.
+func unescape(text string) string {
+	if !strings.Contains(text, `\u`) {
+		return text // The regexp is much slower.
+	}
+	return escaped.ReplaceAllStringFunc(text, func(e string) string {
+		n, _ := strconv.ParseUint(e[2:], 16, 32)
+		return string(rune(n))
+	})
+}
+
+// Key masks a record key: JSON field by field, up to limit bytes, and anything else as a whole.
+func (m *Mask) Key(key []byte, limit int) []byte {
+	if key == nil || !m.OccursIn(string(key)) {
+		return key
+	}
+	if text, masked, ok := m.JSON(key, math.MaxInt, ""); ok {
+		if !masked {
+			return key
+		}
+		return []byte(text[:min(len(text), limit)])
+	}
+	return []byte(maskedValue)
+}
+
+// Redact hides assigned values in free text, such as card=4242 or "card": "4242".
+func (m *Mask) Redact(text string) string {
+	if !m.OccursIn(text) {
+		return text
+	}
+	var b strings.Builder
+	for {
+		at := m.assignment.FindStringIndex(text)
+		if at == nil {
+			break
+		}
+		b.WriteString(text[:at[1]])
+		b.WriteString("***")
+		text = text[at[1]+valueLength(text[at[1]:]):]
+	}
+	b.WriteString(text)
+	return b.String()
+}
+
+// valueLength returns the length of the value at the start of text. An object, an array or an
+// unterminated string extends to the end.
+func valueLength(text string) int {
+	escapes := len(text) - len(strings.TrimLeft(text, `\`))
+	rest := text[escapes:]
+	if rest == "" {
+		return len(text)
+	}
+	switch c := rest[0]; c {
+	case '{', '[':
+		return len(text)
+	case '"', '\'':
+		end := text[:escapes+1] // escaped like the opening quote
+		for from := escapes + 1; ; {
+			i := strings.Index(text[from:], end)
+			if i < 0 {
+				return len(text)
+			}
+			from += i + len(end)
+			if before := from - len(end) - 1; before < escapes+1 || text[before] != '\\' {
+				return from
+			}
+		}
+	}
+	if i := strings.IndexAny(text, " \t\r\n,;&}])\"'"); i >= 0 {
+		return i
+	}
+	return len(text)
+}

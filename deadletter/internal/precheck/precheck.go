@@ -1,0 +1,219 @@
+// Package precheck runs the user's command that accepts or rejects each record of a replay. The
+// protocol is one line of JSON per record in each direction (see deadletter.PrecheckHelp).
+package precheck
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os/exec"
+	"strings"
+	"sync"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"delay-scheduler/delay"
+)
+
+const (
+	// maxLine limits a response. maxReason limits the text kept of a reason or of standard error.
+	maxLine   = 64 << 10
+	maxReason = 500
+)
+
+var (
+	errTimeout   = errors.New("the precheck does not answer")
+	errNoVerdict = errors.New(`want {"ok":true} or {"ok":false,"reason":"..."}`)
+)
+
+// Process is a running precheck command. It is not safe for concurrent use.
+type Process struct {
+	cmd     *exec.Cmd
+	in      io.WriteCloser
+	out     io.ReadCloser
+	lines   *bufio.Reader
+	stderr  tailBuffer
+	timeout time.Duration
+	kill    context.CancelFunc
+}
+
+// Start runs command with sh. timeout limits the wait for each verdict.
+func Start(ctx context.Context, command string, timeout time.Duration) (*Process, error) {
+	ctx, kill := context.WithCancel(context.WithoutCancel(ctx))
+	c := &Process{cmd: exec.CommandContext(ctx, "sh", "-c", command), timeout: timeout, kill: kill}
+	c.cmd.Stderr, c.cmd.WaitDelay = &c.stderr, time.Second
+	var err error
+	if c.in, err = c.cmd.StdinPipe(); err == nil {
+		if c.out, err = c.cmd.StdoutPipe(); err == nil {
+			err = c.cmd.Start()
+		}
+	}
+	if err != nil {
+		kill()
+		return nil, fmt.Errorf("start the precheck: %w", err)
+	}
+	c.lines = bufio.NewReaderSize(c.out, maxLine)
+	return c, nil
+}
+
+// Close closes the command's input, and kills it if it has not exited after grace.
+func (c *Process) Close(grace time.Duration) {
+	_ = c.in.Close()
+	deadline := time.AfterFunc(grace, c.kill)
+	defer deadline.Stop()
+	_ = c.cmd.Wait() // The exit status no longer matters.
+	c.kill()
+}
+
+// Check returns the reasons for the rejected records, by index. position locates a record's dead
+// letter. After an error the command has ended.
+func (c *Process) Check(ctx context.Context, records []delay.Outgoing, position func(int) delay.Position) (map[int]string, error) {
+	silent := time.AfterFunc(c.timeout, c.abort)
+	defer silent.Stop()
+	defer context.AfterFunc(ctx, c.abort)()
+	var writing sync.WaitGroup
+	writing.Go(func() { c.write(records, position) })
+	rejected := map[int]string{}
+	var err error
+	for i := 0; i < len(records) && err == nil; i++ {
+		var v verdict
+		if v, err = c.readVerdict(); err == nil && !v.passes() {
+			rejected[i] = v.reason()
+		}
+		if !silent.Reset(c.timeout) {
+			err = errTimeout
+		}
+	}
+	if err != nil {
+		c.abort() // unblocks write
+		writing.Wait()
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		return nil, c.failed(err)
+	}
+	writing.Wait()
+	return rejected, nil
+}
+
+func (c *Process) abort() {
+	c.kill()
+	_ = c.in.Close()
+	_ = c.out.Close()
+}
+
+// failed adds the exit status and standard error to err.
+func (c *Process) failed(err error) error {
+	_ = c.cmd.Wait() // finishes copying standard error
+	if errors.Is(err, io.EOF) {
+		err = fmt.Errorf("the precheck exited: %s", c.cmd.ProcessState)
+	}
+	if stderr := c.stderr.String(); stderr != "" {
+		err = fmt.Errorf("%w; stderr: %s", err, stderr)
+	}
+	return err
+}
+
+// write sends the records. A write error surfaces as a missing verdict.
+func (c *Process) write(records []delay.Outgoing, position func(int) delay.Position) {
+	w := bufio.NewWriter(c.in)
+	e := json.NewEncoder(w)
+	e.SetEscapeHTML(false)
+	for i := range records {
+		if e.Encode(newRequest(position(i), &records[i])) != nil {
+			return
+		}
+	}
+	_ = w.Flush()
+}
+
+func (c *Process) readVerdict() (v verdict, err error) {
+	line, err := c.lines.ReadSlice('\n')
+	if err != nil {
+		return v, err
+	}
+	if json.Unmarshal(line, &v) != nil || v.OK == nil {
+		return v, fmt.Errorf("the precheck printed %q: %w", oneLine(string(line)), errNoVerdict)
+	}
+	return v, nil
+}
+
+type verdict struct {
+	OK     *bool  `json:"ok"`
+	Reason string `json:"reason"`
+}
+
+func (v verdict) passes() bool { return *v.OK }
+
+func (v verdict) reason() string {
+	if why := oneLine(v.Reason); why != "" {
+		return "precheck: " + why
+	}
+	return "it did not pass the precheck"
+}
+
+// request is one line of the command's input.
+type request struct {
+	Position    delay.Position  `json:"position"`
+	Topic       string          `json:"topic"`
+	Key         *string         `json:"key"`
+	KeyBase64   []byte          `json:"key_base64,omitempty"`
+	Value       *string         `json:"value"`
+	ValueBase64 []byte          `json:"value_base64,omitempty"`
+	Headers     []requestHeader `json:"headers"`
+}
+
+type requestHeader struct {
+	Name        string  `json:"name"`
+	Value       *string `json:"value"`
+	ValueBase64 []byte  `json:"value_base64,omitempty"`
+}
+
+func newRequest(at delay.Position, r *delay.Outgoing) request {
+	q := request{Position: at, Topic: r.Topic, Headers: make([]requestHeader, len(r.Headers))}
+	q.Key, q.KeyBase64 = textOrBytes(r.Key)
+	q.Value, q.ValueBase64 = textOrBytes(r.Value)
+	for i, h := range r.Headers {
+		q.Headers[i].Name = string(h.Key)
+		q.Headers[i].Value, q.Headers[i].ValueBase64 = textOrBytes(h.Value)
+	}
+	return q
+}
+
+func textOrBytes(b []byte) (*string, []byte) {
+	switch {
+	case b == nil:
+		return nil, nil
+	case utf8.Valid(b):
+		return new(string(b)), nil
+	}
+	return nil, b
+}
+
+// oneLine reduces a program's output to one short, printable line.
+func oneLine(s string) string {
+	s = strings.Join(strings.FieldsFunc(strings.ToValidUTF8(s, "?"), func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }), " ")
+	if len(s) > maxReason {
+		s = strings.ToValidUTF8(s[:maxReason], "") + "..."
+	}
+	return s
+}
+
+// tailBuffer keeps the last maxReason bytes written to it.
+type tailBuffer struct{ end []byte }
+
+// Write implements io.Writer.
+func (l *tailBuffer) Write(b []byte) (int, error) {
+	l.end = append(l.end, b...)
+	if over := len(l.end) - maxReason; over > 0 {
+		l.end = bytes.Clone(l.end[over:])
+	}
+	return len(b), nil
+}
+
+func (l *tailBuffer) String() string { return oneLine(string(l.end)) }

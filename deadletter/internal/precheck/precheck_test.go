@@ -1,0 +1,35 @@
+package precheck
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/delay"
+)
+
+func TestPrecheckGetsTheRecordAsItWillBeSent(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "questions")
+	c, err := Start(t.Context(), "tee "+file+` | sed 's/.*/{"ok":true}/'`, time.Minute)
+	require.NoError(t, err)
+	records := []delay.Outgoing{{
+		Topic: "a", Value: []byte{0xff}, Headers: []delay.Header{{Key: []byte("type"), Value: []byte("<order>")}},
+	}}
+	over := make(chan error)
+	go func() {
+		_, err := c.Check(t.Context(), records, func(int) delay.Position { return delay.Position{Topic: "a-dlq", Offset: 7} })
+		over <- err
+	}()
+	// sed keeps its answer for itself until it has more to say, or its input ends.
+	require.Eventually(t, func() bool { b, _ := os.ReadFile(file); return strings.HasSuffix(string(b), "\n") }, time.Minute, time.Millisecond)
+	require.NoError(t, c.in.Close())
+	require.NoError(t, <-over)
+	c.Close(time.Minute)
+	text, err := os.ReadFile(file)
+	require.NoError(t, err)
+	require.JSONEq(t, `{"position":"a-dlq/0/7","topic":"a","key":null,"value":null,"value_base64":"/w==","headers":[{"name":"type","value":"<order>"}]}`, string(text))
+}

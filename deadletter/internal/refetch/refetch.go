@@ -1,0 +1,157 @@
+// Package refetch reads the records at given offsets of a partition, and says why any are gone.
+// Replays and detail views need it because the incident store has no payloads.
+package refetch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/offset"
+	"delay-scheduler/scheduler"
+)
+
+const (
+	// maxGap is the distance below which two offsets share a range.
+	maxGap = 1000
+	// A range with more than sparseRatio offsets per wanted record lists the wanted ones.
+	sparseRatio = 4
+)
+
+// Reasons why a record is gone.
+const (
+	WhyExpired   = "the record is no longer in the topic: retention has deleted it"
+	WhyCompacted = "the record is no longer in the topic: it was compacted away or deleted"
+	WhyRecreated = "the topic was deleted or recreated"
+)
+
+// ErrRecreated reports that the offsets belong to a topic that no longer exists.
+var ErrRecreated = errors.New(WhyRecreated)
+
+// Reader reads one partition. It calls its functions on the caller's goroutine.
+type Reader struct {
+	Records       scheduler.Recaller
+	Topic         string
+	Partition     int32
+	TopicID       offset.TopicID
+	Timeout       time.Duration // for each batch
+	ErrNoResponse error         // the cause of a timeout without a fetch error
+	// Recreated is asked after a fetch error whether the topic was deleted or recreated.
+	Recreated func(ctx context.Context) (bool, error)
+	// Found or Missing is called for each offset, in order. Found may keep the record.
+	Found   func(ctx context.Context, rec *delay.Record) error
+	Missing func(offset int64, why string)
+}
+
+// Read fetches ascending offsets, in merged ranges unless exactly is set. Only a fetch at the
+// exact offset proves that a record is gone, so absent records are requested again that way.
+func (r *Reader) Read(ctx context.Context, offsets []int64, exactly bool) error {
+	stream := r.Records.Recall(r.Topic, r.Partition, r.TopicID, rangesOf(offsets, exactly))
+	defer stream.Close()
+	for len(offsets) > 0 {
+		b, err := r.nextBatch(ctx, stream)
+		if err != nil {
+			return err
+		}
+		if offsets, err = r.match(ctx, offsets, b, exactly); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// nextBatch waits for records. Streams retry by themselves, so errors count only after Timeout.
+func (r *Reader) nextBatch(ctx context.Context, stream scheduler.Stream) (*scheduler.Batch, error) {
+	limit := time.NewTimer(r.Timeout)
+	defer limit.Stop()
+	lastErr := r.ErrNoResponse
+	for {
+		select {
+		case b, more := <-stream.Batches():
+			if b.Err == nil && more {
+				return &b, nil
+			}
+			if recreated, err := r.Recreated(ctx); err == nil && recreated {
+				return nil, ErrRecreated
+			}
+			if !more {
+				return nil, fmt.Errorf("refetch from partition %d: %w", r.Partition, lastErr)
+			}
+			lastErr = b.Err
+		case <-limit.C:
+			return nil, fmt.Errorf("refetch from partition %d: %w", r.Partition, lastErr)
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+// match handles the offsets that a batch covers and returns the rest.
+func (r *Reader) match(ctx context.Context, offsets []int64, b *scheduler.Batch, exactly bool) ([]int64, error) {
+	records := b.Records
+	for len(offsets) > 0 && offsets[0] < b.Next {
+		at := offsets[0]
+		for len(records) > 0 && records[0].Offset < at {
+			records = records[1:]
+		}
+		n, err := 1, error(nil)
+		if len(records) > 0 && records[0].Offset == at {
+			err = r.Found(ctx, &records[0])
+		} else {
+			below := b.Next
+			if len(records) > 0 {
+				below = records[0].Offset
+			}
+			for n < len(offsets) && offsets[n] < below {
+				n++
+			}
+			err = r.absent(ctx, offsets[:n], b.LogStart, exactly)
+		}
+		if err != nil {
+			return nil, err
+		}
+		offsets = offsets[n:]
+	}
+	return offsets, nil
+}
+
+// absent handles offsets that a batch covered without a record.
+func (r *Reader) absent(ctx context.Context, offsets []int64, logStart int64, exactly bool) error {
+	for len(offsets) > 0 && offsets[0] < logStart {
+		r.Missing(offsets[0], WhyExpired)
+		offsets = offsets[1:]
+	}
+	if len(offsets) > 0 && !exactly {
+		return r.Read(ctx, offsets, true)
+	}
+	for _, at := range offsets {
+		r.Missing(at, WhyCompacted)
+	}
+	return nil
+}
+
+// rangesOf merges nearby offsets into ranges.
+func rangesOf(offsets []int64, exactly bool) []scheduler.Range {
+	var ranges []scheduler.Range
+	offsets = slices.Clone(offsets) // The stream keeps them.
+	begin := 0                      // index of the last range's first offset
+	end := func(below int) {
+		if n := len(ranges); n > 0 && ranges[n-1].Below-ranges[n-1].From > sparseRatio*int64(below-begin) {
+			ranges[n-1].Only = offsets[begin:below:below]
+		}
+		begin = below
+	}
+	for i, at := range offsets {
+		if n := len(ranges); n > 0 && !exactly && at-ranges[n-1].Below < maxGap {
+			ranges[n-1].Below = at + 1
+			continue
+		}
+		end(i)
+		ranges = append(ranges, scheduler.Range{From: at, Below: at + 1, Exact: exactly})
+	}
+	end(len(offsets))
+	return ranges
+}

@@ -1,0 +1,82 @@
+package deadletter
+
+import (
+	"delay-scheduler/deadletter/internal/display"
+	"delay-scheduler/deadletter/internal/mask"
+	"delay-scheduler/delay"
+)
+
+// Exhibit is the detail view of a dead letter.
+type Exhibit struct {
+	Incident Incident `json:"incident"`
+	Key      Shown    `json:"key"`
+	Value    Shown    `json:"value"`
+	Headers  []Shown  `json:"headers"`
+	Gone     string   `json:"gone,omitempty"` // why the record is no longer in the topic
+}
+
+// Shown is a key, value or header, masked and formatted for display.
+type Shown struct {
+	Name   string `json:"name,omitempty"` // of a header
+	Form   Form   `json:"form"`
+	Text   string `json:"text,omitempty"`
+	Size   int    `json:"size"` // bytes of the original
+	Masked bool   `json:"masked,omitempty"`
+	Cut    bool   `json:"cut,omitempty"` // the text is truncated
+}
+
+// Form is how a value is written in Shown.Text.
+type Form string
+
+// The forms.
+const (
+	FormNull   Form = "null"
+	FormText   Form = "text"
+	FormJSON   Form = "json" // indented
+	FormNumber Form = "number"
+	FormHex    Form = "hex"
+)
+
+// Exhibited builds the detail view of a dead letter. Headers and JSON fields that match the mask
+// (see Mask) are hidden at any depth. A value that contains such a name and cannot be parsed is
+// hidden entirely.
+func Exhibited(i Incident, rec *delay.Record, mask []string) Exhibit {
+	m := NewMask(mask)
+	group := i.Group // Keep the stored id: masking may compute another.
+	m.Apply(&i)
+	i.Group = group
+	key, value, headers := display.Record(m.rules(), rec)
+	e := Exhibit{Incident: i, Key: shownOf(key), Value: shownOf(value), Headers: make([]Shown, len(headers))}
+	for n, h := range headers {
+		e.Headers[n] = shownOf(h)
+	}
+	return e
+}
+
+func shownOf(f display.Field) Shown {
+	return Shown{Name: f.Name, Form: Form(f.Form), Text: f.Text, Size: f.Size, Masked: f.Masked, Cut: f.Truncated}
+}
+
+// Mask hides the values of headers and JSON fields by name. Names are case-insensitive patterns
+// with * and ?. A nil Mask hides nothing.
+type Mask mask.Mask
+
+// NewMask compiles patterns. It returns nil if there are none.
+func NewMask(patterns []string) *Mask { return (*Mask)(mask.New(patterns)) }
+
+func (m *Mask) rules() *mask.Mask { return (*mask.Mask)(m) }
+
+// Apply hides the values that an incident's message, detail or key quotes from the payload. If
+// that changes the incident, its error group is recomputed.
+func (m *Mask) Apply(i *Incident) {
+	if m == nil {
+		return
+	}
+	message, detail := m.rules().Redact(i.Message), m.rules().Redact(i.Detail)
+	key := m.rules().Key(i.Key, MaxKey)
+	if message == i.Message && detail == i.Detail && string(key) == string(i.Key) {
+		return
+	}
+	i.Message, i.Detail, i.Key = message, detail, key
+	i.Group, _ = GroupOf(i)
+}
