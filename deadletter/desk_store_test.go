@@ -10,9 +10,9 @@ import (
 )
 
 func TestManyDeadLettersAreShownInTheOrderOfTheQuestion(t *testing.T) {
-	w := newReplayWorld()
+	w := newReplayEnv()
 	w.brokers.starts["a-dlq"] = 2
-	d := &storeDesk{cluster: w.brokers.as(&mortal{})}
+	d := &storeDesk{cluster: w.brokers.as(&fakeProcess{})}
 	var all []Incident
 	for topic, partitions := range w.brokers.letters {
 		for partition, records := range partitions {

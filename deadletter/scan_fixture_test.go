@@ -128,8 +128,8 @@ func (l *fixedLog) batch(next int64) scheduler.Batch {
 	return b
 }
 
-// died makes a dead letter.
-func died(topic string, partition int32, offset int64, at time.Time, key, class, message string) delay.Record {
+// deadLetter builds a record with the scheduler's headers.
+func deadLetter(topic string, partition int32, offset int64, at time.Time, key, class, message string) delay.Record {
 	return delay.Record{
 		Topic: topic, Partition: partition, Offset: offset, Timestamp: at.UnixMilli(),
 		Key: []byte(key), Value: []byte("order " + strconv.FormatInt(offset, 10)),
@@ -150,7 +150,7 @@ func outage(now time.Time) *fixedTopics {
 			l := &fixedLog{start: 5, end: 5 + 2*30}
 			for i := range int64(30) { // each in a transaction, so a marker follows
 				class := []string{"Timeout", "com.example.Rejected"}[i%2]
-				l.records = append(l.records, died(topic, p, 5+2*i, now.Add(time.Duration(i-29)*time.Minute), fmt.Sprint("customer-", i%10), class, fmt.Sprintf("order %d failed", i)))
+				l.records = append(l.records, deadLetter(topic, p, 5+2*i, now.Add(time.Duration(i-29)*time.Minute), fmt.Sprint("customer-", i%10), class, fmt.Sprintf("order %d failed", i)))
 			}
 			d.logs[topic] = append(d.logs[topic], l)
 		}

@@ -151,3 +151,57 @@ func (d *distinctSketch) count() int64 {
 	const all = 1 << 64
 	return int64(sketchSize * (all / float64(d.below)))
 }
+
+// groupDelta is one batch's contribution to an error group.
+type groupDelta struct {
+	id                            GroupID
+	topic, reason, class, pattern string
+
+	count, recent int64 // recent: within the last hour
+	first, last   int64 // epoch ms
+	sample        string
+	keys          []uint64 // hashes that can still enter the sketch
+	below         uint64   // see distinctSketch
+}
+
+// add counts a record and reports whether it is the first.
+func (g *groupDelta) add(millis int64, cause string) bool {
+	g.count++
+	if g.count == 1 || millis < g.first {
+		g.first, g.sample = millis, cause
+	}
+	if g.count == 1 || millis > g.last {
+		g.last = millis
+	}
+	return g.count == 1
+}
+
+func (g *groupDelta) addKey(hash uint64) {
+	if g.below == 0 || hash < g.below {
+		g.keys = append(g.keys, hash)
+	}
+}
+
+// groupDeltas accumulates one batch, so that the totals are locked once per batch.
+type groupDeltas struct {
+	total  *scanGroups
+	deltas []*groupDelta
+}
+
+func (s *groupDeltas) add(m *matcher, key []byte) {
+	t, millis := m.cause(), m.Died()
+	if t.group.add(millis, t.text) {
+		s.deltas = append(s.deltas, t.group)
+	}
+	if millis > s.total.hour {
+		t.group.recent++
+	}
+	if key != nil {
+		t.group.addKey(maphash.Bytes(s.total.seed, key))
+	}
+}
+
+func (s *groupDeltas) flush() {
+	s.total.add(s.deltas)
+	s.deltas = s.deltas[:0]
+}

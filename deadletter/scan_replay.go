@@ -1,12 +1,15 @@
 package deadletter
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"sync"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -94,4 +97,209 @@ func scanID(r Request) string {
 	}
 	sum := sha256.Sum256(same)
 	return "scan-" + hex.EncodeToString(sum[:8])
+}
+
+// scanJournal is the in-memory journal of one replay without a store. Begin fills it by a scan.
+type scanJournal struct {
+	scanner *Scanner
+	outlets Outlets
+
+	mu     sync.Mutex // guards the fields below
+	status Replay
+	shares map[Log][]scanItem // by offset
+	sent   map[Log]int        // the number of items below the last Mark
+}
+
+type scanItem struct {
+	offset int64
+	millis int64 // Incident.Died, raised so that it never decreases within a partition
+	done   bool  // sent or skipped
+}
+
+var _ Roll = (*scanJournal)(nil)
+
+// Begin implements Roll.
+func (s *scanJournal) Begin(ctx context.Context, id string, r Request, limit int32) (Replay, error) {
+	s.shares, s.sent = map[Log][]scanItem{}, map[Log]int{}
+	err := s.scanner.Read(ctx, r.Filter, func(_ *delay.Record, i *Incident) error {
+		if i.Replays >= limit && !r.Force {
+			return nil
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		items, item := s.shares[i.Log()], scanItem{offset: i.Position.Offset, millis: i.Died.UnixMilli()}
+		if n := len(items); n > 0 {
+			item.millis = max(item.millis, items[n-1].millis)
+		}
+		s.shares[i.Log()] = append(items, item)
+		return nil
+	})
+	if err == nil {
+		err = s.dropSent(ctx, id)
+	}
+	if err != nil {
+		return Replay{}, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.limit(r.Max)
+	s.status = Replay{ID: id, Request: r, State: ReplayRunning, Began: time.Now()}
+	for _, items := range s.shares {
+		s.status.Selected += int64(len(items))
+	}
+	s.status.Left = s.status.Selected
+	return s.status, nil
+}
+
+// dropSent removes the items that the same request has already sent. It fences the previous owner.
+func (s *scanJournal) dropSent(ctx context.Context, id string) error {
+	seen := map[string]bool{}
+	for log := range s.shares {
+		if seen[log.Topic] {
+			continue
+		}
+		seen[log.Topic] = true
+		marks, err := marksOf(ctx, s.outlets, log.Topic)
+		if err != nil {
+			return fmt.Errorf("read the replay checkpoints of %s: %w", log.Topic, err)
+		}
+		for _, m := range marks {
+			at := Log{Cluster: log.Cluster, TopicID: log.TopicID, Topic: log.Topic, Partition: m.Partition}
+			if m.Replay == id && m.TopicID.Matches(log.TopicID) {
+				s.shares[at] = slices.DeleteFunc(s.shares[at], func(i scanItem) bool { return i.offset < m.Below })
+			}
+		}
+	}
+	return nil
+}
+
+func marksOf(ctx context.Context, outlets Outlets, topic string) ([]Mark, error) {
+	o, err := outlets.Open(topic)
+	if err != nil {
+		return nil, err
+	}
+	defer closeOutlet(ctx, o)
+	return o.Own(ctx)
+}
+
+// limit keeps the oldest items. They are a prefix of each partition, so the rest stays above the Mark.
+func (s *scanJournal) limit(limit int64) {
+	var dates []int64
+	for _, items := range s.shares {
+		for _, i := range items {
+			dates = append(dates, i.millis)
+		}
+	}
+	if limit <= 0 || int64(len(dates)) <= limit {
+		return
+	}
+	slices.Sort(dates)
+	last := dates[limit-1]
+	older, _ := slices.BinarySearch(dates, last)
+	ties := limit - int64(older) // how many items at exactly that time fit
+	for log, items := range s.shares {
+		n := lowerBoundOf(items, last)
+		for n < len(items) && items[n].millis == last && ties > 0 {
+			n, ties = n+1, ties-1
+		}
+		s.shares[log] = items[:n]
+	}
+}
+
+func lowerBoundOf(items []scanItem, millis int64) int {
+	n, _ := slices.BinarySearchFunc(items, millis, func(i scanItem, at int64) int { return cmp.Compare(i.millis, at) })
+	return n
+}
+
+// Shares implements Roll.
+func (s *scanJournal) Shares(context.Context, string) ([]Share, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var shares []Share
+	for log, items := range s.shares {
+		share := Share{Log: log}
+		for _, i := range items {
+			if !i.done {
+				share.Waiting++
+			}
+		}
+		shares = append(shares, share)
+	}
+	return shares, nil
+}
+
+// Items implements Roll.
+func (s *scanJournal) Items(_ context.Context, _ string, log Log, from int64, limit int) ([]Item, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var items []Item
+	for _, i := range s.shares[log][s.index(log, from):] {
+		if len(items) == limit {
+			break
+		}
+		if !i.done {
+			items = append(items, Item{Position: positionIn(log, i.offset)})
+		}
+	}
+	return items, nil
+}
+
+// index finds the first item from an offset on.
+func (s *scanJournal) index(log Log, from int64) int {
+	n, _ := slices.BinarySearchFunc(s.shares[log], from, func(i scanItem, at int64) int { return cmp.Compare(i.offset, at) })
+	return n
+}
+
+// Skip implements Roll.
+func (s *scanJournal) Skip(_ context.Context, _ string, log Log, skips []Skip) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, skip := range skips {
+		if i := &s.shares[log][s.index(log, skip.Position.Offset)]; !i.done {
+			i.done = true
+			s.status.Skipped++
+			s.status.Left--
+		}
+	}
+	return nil
+}
+
+// Sent implements Roll.
+func (s *scanJournal) Sent(_ context.Context, _ string, log Log, below int64) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	items, n := s.shares[log], s.sent[log]
+	for ; n < len(items) && items[n].offset < below; n++ {
+		if !items[n].done {
+			items[n].done = true
+			s.status.Sent++
+			s.status.Left--
+		}
+	}
+	s.sent[log] = n
+	return nil
+}
+
+// Alive implements Roll.
+func (s *scanJournal) Alive(context.Context, string) error { return nil }
+
+// End implements Roll.
+func (s *scanJournal) End(_ context.Context, _ string, state ReplayState, why string) (Replay, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.status.State, s.status.Why, s.status.Ended = state, why, time.Now()
+	return s.status, nil
+}
+
+// Resume implements Roll. There is nothing to resume.
+func (s *scanJournal) Resume(context.Context, string) (Replay, error) { return Replay{}, ErrNoStore }
+
+// Replays implements Roll. No other replays are known.
+func (s *scanJournal) Replays(context.Context, int) ([]Replay, error) { return nil, nil }
+
+// Replay implements Roll.
+func (s *scanJournal) Replay(context.Context, string) (Replay, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.status, nil
 }

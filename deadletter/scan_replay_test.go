@@ -50,8 +50,8 @@ func (c identified) Extents(ctx context.Context, topics []string, since time.Tim
 }
 
 // scans is a desk on the topics of a world, whose process does not survive a step.
-func (w *replayWorld) scans(last int) (Desk, *mortal) {
-	m := &mortal{last: last}
+func (w *replayEnv) scans(last int) (Desk, *fakeProcess) {
+	m := &fakeProcess{last: last}
 	o := DeskOptions{ReplayerOptions: ReplayerOptions{Batch: 3}}
 	return NewScanDesk(o, openBrokers{w.brokers}.scanner(), w.brokers.as(m), zap.NewNop()), m
 }
@@ -61,7 +61,7 @@ func TestReplayWithoutAStoreGoesOnIfItIsGivenAgain(t *testing.T) {
 	for last := 1; ; last++ {
 		survived := false
 		synctest.Test(t, func(t *testing.T) {
-			w := newReplayWorld()
+			w := newReplayEnv()
 			d, m := w.scans(last)
 			_, _ = d.Replay(t.Context(), again, nil)
 			survived = !m.dead
@@ -71,7 +71,7 @@ func TestReplayWithoutAStoreGoesOnIfItIsGivenAgain(t *testing.T) {
 			require.Equal(t, rest.Selected, rest.Sent)
 			w.requireArrivedOnce(t)
 
-			w.brokers.bury("b-dlq", 0, "b", 2)
+			w.brokers.addDeadLetters("b-dlq", 0, "b", 2)
 			d, _ = w.scans(0)
 			more, err := d.Replay(t.Context(), again, nil)
 			require.NoError(t, err)
@@ -90,7 +90,7 @@ func TestReplayWithoutAStoreGoesOnIfItIsGivenAgain(t *testing.T) {
 
 func TestReplayWithoutAStoreTakesTheOldestFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newReplayWorld()
+		w := newReplayEnv()
 		for n := range 7 {
 			d, _ := w.scans(0)
 			done, err := d.Replay(t.Context(), Request{Again: true, Max: 3}, nil)
@@ -106,7 +106,7 @@ func TestReplayWithoutAStoreTakesTheOldestFirst(t *testing.T) {
 
 func TestReplayWithoutAStoreSaysWhatItDoesNotKnow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, _ := newReplayWorld().scans(0)
+		d, _ := newReplayEnv().scans(0)
 		_, err := d.Replay(t.Context(), Request{}, nil)
 		require.ErrorIs(t, err, ErrRequest)
 		require.ErrorContains(t, err, "--again")

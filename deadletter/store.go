@@ -138,3 +138,30 @@ type Tally struct {
 	Name  string `json:"name"`
 	Count int64  `json:"count"`
 }
+
+// Bundle is a number of incidents that a replay treats alike.
+type Bundle struct {
+	Topic        string // their dead-letter topic
+	Class        string
+	Born         string // their original topic
+	TargetGroup  string
+	State        State
+	Limited      bool // at the replay limit
+	Count        int64
+	Route        delay.Route
+	RouteUnknown bool // stored by a version that did not record Route
+}
+
+// Bundler counts the incidents that a request selects, ignoring state and the replay limit.
+type Bundler interface {
+	Bundles(ctx context.Context, r Request, limit int32) ([]Bundle, error)
+}
+
+// Store is the complete interface of an incident store.
+type Store interface {
+	Intake
+	Register
+	Roll
+	Bundler
+	Close() error
+}

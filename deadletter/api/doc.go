@@ -1,7 +1,6 @@
-// Package api is the desk for dead letters over HTTP: a Server for a desk, and a client
-// that is a desk again. What openapi.yaml says of it is what it does; tests hold the two
-// together.
+// Package api serves a deadletter.Desk over HTTP, and has a client that implements Desk. Tests
+// check the server against openapi.yaml, and the client's results against those of a local Desk.
 //
-// The server owns the goroutines of the replays that it was asked for, and Close stops
-// them. A client has none; it is safe for concurrent use.
+// The Server owns the goroutines of the replays that it starts, and Close stops them. A client
+// has no goroutines and is safe for concurrent use.
 package api

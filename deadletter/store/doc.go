@@ -1,13 +1,16 @@
-// Package store keeps incidents in a database: an SQLite file, or PostgreSQL for a fleet.
+// Package store keeps incidents in SQLite or PostgreSQL. It never reads a topic. Package deadletter
+// defines filters and error groups.
 //
-// It never reads a topic and decides nothing about an incident: what a filter means is said
-// by deadletter.Filter, what belongs together by deadletter.GroupOf. Only one process writes
-// at a time, in both databases, so all that is counted can be kept right in the transaction
-// that changes what it counts; nobody has to wait for reading.
+// Both databases have one writer at a time, so counts are updated in the transaction that changes
+// the incidents. Readers do not wait. A Store is safe for concurrent use, also by several processes.
 //
-// What incidents have in common is stored once: a row of cause for each group, one of branch
-// for each way on which incidents of a group came. Numbers come from tally, which knows how
-// many there are of a kind in each hour, and not from the incidents.
+// The main tables are:
 //
-// A Store may be used by any number of goroutines, and its database by other processes.
+//	log       a partition and its read position
+//	incident  a dead letter
+//	cause     an error group
+//	branch    origin and target, shared by the incidents of a group that took the same route
+//	tally     incident counts by branch, hour and state; queries count from here where they can
+//	replay    the replay journal, with share (per partition) and item (per record)
+//	run       offsets that a replay wrote, to link second failures (trace.go)
 package store

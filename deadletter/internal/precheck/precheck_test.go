@@ -24,7 +24,7 @@ func TestPrecheckGetsTheRecordAsItWillBeSent(t *testing.T) {
 		_, err := c.Check(t.Context(), records, func(int) delay.Position { return delay.Position{Topic: "a-dlq", Offset: 7} })
 		over <- err
 	}()
-	// sed keeps its answer for itself until it has more to say, or its input ends.
+	// sed buffers its output until its input ends.
 	require.Eventually(t, func() bool { b, _ := os.ReadFile(file); return strings.HasSuffix(string(b), "\n") }, time.Minute, time.Millisecond)
 	require.NoError(t, c.in.Close())
 	require.NoError(t, <-over)

@@ -11,6 +11,22 @@ import (
 	"delay-scheduler/delay"
 )
 
+// Plan is what a replay would do.
+type Plan struct {
+	Total   int64   `json:"total"`
+	Topics  []Tally `json:"topics"`
+	Classes []Tally `json:"classes"`
+	Targets []Tally `json:"targets"`
+	// Limited have reached the replay limit and need Request.Force. Taken are not open and need
+	// Request.Again. Neither is in Total.
+	Limited int64 `json:"limited"`
+	Taken   int64 `json:"taken"`
+	// Problems prevent the replay, such as a target that is missing or is a dead-letter topic.
+	Problems []string `json:"problems,omitempty"`
+	// Warnings name records that would be skipped, or whose target is uncertain.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
 // Places identifies the topics that a replay must not send to.
 type Places struct {
 	// IsDeadLetter and IsSource match the configured dead-letter and source topics. Nil matches none.
@@ -126,3 +142,50 @@ func (p Places) refuses(topic string, r Request, plan Plan) string {
 	}
 	return ""
 }
+
+// problemsError joins a plan's problems into one ErrRequest.
+func problemsError(problems []string) error {
+	if len(problems) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: %s", ErrRequest, strings.Join(problems, "; "))
+}
+
+const whyNoOrigin = "the dead letter has no original topic: name the target with --to TOPIC"
+
+// destination is topicFor, unless the dead letter's route overrides or forbids that.
+func (t Target) destination(origin, group string, route delay.Route) (topic, why string) {
+	byDefault := t == Target{}
+	switch {
+	case route.Doubt != "" && t.Topic == "" && (route.Target == "" || byDefault):
+		return "", route.Doubt + ": name the topic with --to TOPIC"
+	case route.Target != "" && byDefault:
+		return route.Target, ""
+	}
+	return t.topicFor(origin, group)
+}
+
+// topicFor returns the target for an original topic and a failed consumer group, or why there is none.
+func (t Target) topicFor(origin, group string) (topic, why string) {
+	switch {
+	case t.Topic != "":
+		return t.Topic, ""
+	case origin == "":
+		return "", whyNoOrigin
+	}
+	business := (&delay.Rules{}).Business(origin)
+	switch {
+	case t.Retry:
+		return delay.RetryTopic(business), ""
+	case t.Redelivery != "":
+		return delay.RedeliveryTopic(business, t.Redelivery), ""
+	case group != "" && !t.Original:
+		return delay.RedeliveryTopic(business, group), ""
+	case strings.HasSuffix(origin, delaySuffix):
+		return origin, "" // It was never delivered and still needs its delay.
+	}
+	// A retry topic is the origin only if a producer omitted original-topic.
+	return business, ""
+}
+
+const delaySuffix = "-delay"

@@ -12,9 +12,8 @@ import (
 	"delay-scheduler/delay"
 )
 
-// TestSifterMeansWhatTheFilterDoes compares it with the filter, which has to read all of a
-// record.
-func TestSifterMeansWhatTheFilterDoes(t *testing.T) {
+// Filter.Match, which decodes the whole record, is the reference.
+func TestMatcherAgreesWithFilter(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	x := rand.New(rand.NewPCG(seed, 0))
@@ -42,12 +41,12 @@ func TestSifterMeansWhatTheFilterDoes(t *testing.T) {
 			f.TargetGroup = "billing"
 		}
 		if x.IntN(4) == 0 {
-			_, i := someDeath(x, log, now)
+			_, i := randomDeadLetter(x, log, now)
 			f.Groups = []GroupID{i.Group}
 		}
 		by := newMatcher(&f, log, nil)
 		for n := range int64(50) {
-			r, want := someDeath(x, log, now)
+			r, want := randomDeadLetter(x, log, now)
 			r.Offset, want.Position.Offset = n, n
 			got := by.prefilter(&r) && (!by.needsIncident || by.read() != nil)
 			require.Equal(t, f.Match(&want), got, "%+v: %+v", f, want)
@@ -66,11 +65,11 @@ func TestSifterMeansWhatTheFilterDoes(t *testing.T) {
 	require.Greater(t, meant, 500)
 }
 
-// someDeath is one of many that are alike in part.
-func someDeath(x *rand.Rand, log Log, now time.Time) (delay.Record, Incident) {
+// randomDeadLetter draws from few values, so that records often share them.
+func randomDeadLetter(x *rand.Rand, log Log, now time.Time) (delay.Record, Incident) {
 	class := []string{"Timeout", "com.example.Timeout", "Rejected", ""}[x.IntN(4)]
 	message := []string{fmt.Sprint("Order ", x.IntN(3), " refused"), "refused", " \t", ""}[x.IntN(4)]
-	r := died(log.Topic, 0, 0, now.Add(-time.Duration(x.IntN(30))*time.Minute), fmt.Sprint("k", x.IntN(3)), class, message)
+	r := deadLetter(log.Topic, 0, 0, now.Add(-time.Duration(x.IntN(30))*time.Minute), fmt.Sprint("k", x.IntN(3)), class, message)
 	if x.IntN(2) == 0 {
 		r.Headers = append(r.Headers, delay.Header{Key: []byte(delay.HeaderTargetGroup), Value: []byte("billing")})
 	}
@@ -105,7 +104,7 @@ func TestMessagesOfOneShapeHaveTheirOwnGroups(t *testing.T) {
 			}
 			message = append(message, part)
 		}
-		r := died("orders-dlq", 0, 0, time.Now(), "k", "Timeout", strings.Join(message, " "))
+		r := deadLetter("orders-dlq", 0, 0, time.Now(), "k", "Timeout", strings.Join(message, " "))
 		want := NewIncident(by.log, &r)
 		require.True(t, by.prefilter(&r))
 		require.Equal(t, want.Group, by.cause().group.id, want.Message)
@@ -113,10 +112,10 @@ func TestMessagesOfOneShapeHaveTheirOwnGroups(t *testing.T) {
 	require.NotEmpty(t, by.causes.shapes)
 }
 
-func BenchmarkSift(b *testing.B) {
+func BenchmarkPrefilter(b *testing.B) {
 	records := make([]delay.Record, 1000)
 	for n := range records {
-		records[n] = died("orders-dlq", 0, int64(n), time.Now(), "k", "Timeout", fmt.Sprintf("no answer to order %d", n))
+		records[n] = deadLetter("orders-dlq", 0, int64(n), time.Now(), "k", "Timeout", fmt.Sprintf("no answer to order %d", n))
 	}
 	for name, f := range map[string]Filter{"class": {Classes: []string{"Rejected"}}, "text": {Text: "refused"}} {
 		by := newMatcher(&f, Log{}, nil)
@@ -146,7 +145,7 @@ func BenchmarkScannedGroups(b *testing.B) {
 			if name == "others" {
 				text = fmt.Sprintf(message, n)
 			}
-			records[n] = died("orders-dlq", 0, int64(n), time.Now(), fmt.Sprint("k", n), "Timeout", text)
+			records[n] = deadLetter("orders-dlq", 0, int64(n), time.Now(), fmt.Sprint("k", n), "Timeout", text)
 		}
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()

@@ -11,12 +11,12 @@ import (
 	"delay-scheduler/delay"
 )
 
-// ledger is a store as Roll wants it, and no more.
-type ledger struct {
-	mu      sync.Mutex
-	entries map[Log][]*entry
-	replays map[string]*replayEntry
-	away    int // so many calls find it unavailable
+// fakeJournal is a minimal Roll.
+type fakeJournal struct {
+	mu          sync.Mutex
+	entries     map[Log][]*entry
+	replays     map[string]*replayEntry
+	unavailable int // so many calls find it unavailable
 }
 
 type entry struct {
@@ -33,15 +33,15 @@ type replayEntry struct {
 	alive time.Time
 }
 
-// ledgerOf has an incident for each dead letter.
-func ledgerOf(b *brokers) *ledger {
-	l := &ledger{entries: map[Log][]*entry{}, replays: map[string]*replayEntry{}}
+// newFakeJournal has an incident for each dead letter.
+func newFakeJournal(b *brokers) *fakeJournal {
+	l := &fakeJournal{entries: map[Log][]*entry{}, replays: map[string]*replayEntry{}}
 	l.read(b)
 	return l
 }
 
 // read adds the dead letters that are new.
-func (l *ledger) read(b *brokers) {
+func (l *fakeJournal) read(b *brokers) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for topic, partitions := range b.letters {
@@ -55,7 +55,7 @@ func (l *ledger) read(b *brokers) {
 }
 
 // states counts the incidents.
-func (l *ledger) states() map[State]int {
+func (l *fakeJournal) states() map[State]int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n := map[State]int{}
@@ -68,7 +68,7 @@ func (l *ledger) states() map[State]int {
 }
 
 // note is what was last said of an incident.
-func (l *ledger) note(topic string, partition int32, at int64) string {
+func (l *fakeJournal) note(topic string, partition int32, at int64) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for log, entries := range l.entries {
@@ -79,17 +79,16 @@ func (l *ledger) note(topic string, partition int32, at int64) string {
 	return ""
 }
 
-// of is the ledger as a process has it.
-func (l *ledger) of(m *mortal) Roll { return &page{l, m} }
+// of returns one process's connection to the journal.
+func (l *fakeJournal) of(m *fakeProcess) Roll { return &journalClient{l, m} }
 
-type page struct {
-	*ledger
-	*mortal
+type journalClient struct {
+	*fakeJournal
+	*fakeProcess
 }
 
-// write is a database transaction: it happens, or it does not, and the process may die
-// before it hears which.
-func (p *page) write(id string, do func() error) error {
+// write is an atomic transaction. The process may be killed before it learns the outcome.
+func (p *journalClient) write(id string, do func() error) error {
 	if err := p.step(); err != nil {
 		return err
 	}
@@ -99,11 +98,11 @@ func (p *page) write(id string, do func() error) error {
 	return p.step()
 }
 
-func (p *page) do(id string, do func() error) error {
-	p.ledger.mu.Lock()
-	defer p.ledger.mu.Unlock()
-	if p.away > 0 {
-		p.away--
+func (p *journalClient) do(id string, do func() error) error {
+	p.fakeJournal.mu.Lock()
+	defer p.fakeJournal.mu.Unlock()
+	if p.unavailable > 0 {
+		p.unavailable--
 		return ErrUnavailable
 	}
 	if r := p.replays[id]; r != nil {
@@ -112,7 +111,7 @@ func (p *page) do(id string, do func() error) error {
 	return do()
 }
 
-func (p *page) each(visit func(Log, *entry)) {
+func (p *journalClient) each(visit func(Log, *entry)) {
 	for log, entries := range p.entries {
 		for _, e := range entries {
 			visit(log, e)
@@ -121,7 +120,7 @@ func (p *page) each(visit func(Log, *entry)) {
 }
 
 // running finds another replay that runs and has something waiting in a topic.
-func (p *page) running(id string, topics map[string]bool) error {
+func (p *journalClient) running(id string, topics map[string]bool) error {
 	var err error
 	p.each(func(log Log, e *entry) {
 		if e.waiting && e.replay != id && topics[log.Topic] && p.replays[e.replay].State == ReplayRunning {
@@ -131,7 +130,7 @@ func (p *page) running(id string, topics map[string]bool) error {
 	return err
 }
 
-func (p *page) Begin(_ context.Context, id string, r Request, limit int32) (a Replay, err error) {
+func (p *journalClient) Begin(_ context.Context, id string, r Request, limit int32) (a Replay, err error) {
 	err = p.write(id, func() error {
 		var taken []*entry
 		topics := map[string]bool{}
@@ -159,12 +158,12 @@ func (p *page) Begin(_ context.Context, id string, r Request, limit int32) (a Re
 	return a, err
 }
 
-func (p *page) Resume(_ context.Context, id string) (a Replay, err error) {
+func (p *journalClient) Resume(_ context.Context, id string) (a Replay, err error) {
 	if err := p.step(); err != nil {
 		return a, err
 	}
-	p.ledger.mu.Lock()
-	defer p.ledger.mu.Unlock()
+	p.fakeJournal.mu.Lock()
+	defer p.fakeJournal.mu.Unlock()
 	r := p.replays[id]
 	if r.State == ReplayRunning && time.Since(r.alive) < 30*time.Second {
 		return a, fmt.Errorf("%w: %s", ErrRunning, id)
@@ -178,7 +177,7 @@ func (p *page) Resume(_ context.Context, id string) (a Replay, err error) {
 	return r.Replay, nil
 }
 
-func (p *page) Shares(_ context.Context, id string) (shares []Share, err error) {
+func (p *journalClient) Shares(_ context.Context, id string) (shares []Share, err error) {
 	err = p.do(id, func() error {
 		waiting := map[Log]int64{}
 		p.each(func(log Log, e *entry) {
@@ -194,7 +193,7 @@ func (p *page) Shares(_ context.Context, id string) (shares []Share, err error) 
 	return shares, err
 }
 
-func (p *page) Items(_ context.Context, id string, log Log, from int64, most int) (items []Item, err error) {
+func (p *journalClient) Items(_ context.Context, id string, log Log, from int64, most int) (items []Item, err error) {
 	err = p.do(id, func() error {
 		for _, e := range p.entries[log] {
 			if e.waiting && e.replay == id && e.at >= from && len(items) < most {
@@ -206,7 +205,7 @@ func (p *page) Items(_ context.Context, id string, log Log, from int64, most int
 	return items, err
 }
 
-func (p *page) Skip(_ context.Context, id string, log Log, skips []Skip) error {
+func (p *journalClient) Skip(_ context.Context, id string, log Log, skips []Skip) error {
 	return p.write(id, func() error {
 		for _, s := range skips {
 			if e := p.entries[log][s.Position.Offset]; e.waiting && e.replay == id {
@@ -219,7 +218,7 @@ func (p *page) Skip(_ context.Context, id string, log Log, skips []Skip) error {
 	})
 }
 
-func (p *page) Sent(_ context.Context, id string, log Log, below int64) error {
+func (p *journalClient) Sent(_ context.Context, id string, log Log, below int64) error {
 	return p.write(id, func() error {
 		for _, e := range p.entries[log] {
 			if e.waiting && e.replay == id && e.at < below {
@@ -232,7 +231,7 @@ func (p *page) Sent(_ context.Context, id string, log Log, below int64) error {
 	})
 }
 
-func (p *page) Alive(_ context.Context, id string) error {
+func (p *journalClient) Alive(_ context.Context, id string) error {
 	if err := p.alive(); err != nil {
 		return err
 	}
@@ -240,7 +239,7 @@ func (p *page) Alive(_ context.Context, id string) error {
 }
 
 // alive is no step: when it comes does not matter.
-func (m *mortal) alive() error {
+func (m *fakeProcess) alive() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.dead {
@@ -249,7 +248,7 @@ func (m *mortal) alive() error {
 	return nil
 }
 
-func (p *page) End(_ context.Context, id string, s ReplayState, why string) (a Replay, err error) {
+func (p *journalClient) End(_ context.Context, id string, s ReplayState, why string) (a Replay, err error) {
 	err = p.write(id, func() error {
 		r := p.replays[id]
 		r.State, r.Why, r.Ended = s, why, time.Now()
@@ -259,9 +258,9 @@ func (p *page) End(_ context.Context, id string, s ReplayState, why string) (a R
 	return a, err
 }
 
-func (p *page) Replays(context.Context, int) ([]Replay, error) {
-	p.ledger.mu.Lock()
-	defer p.ledger.mu.Unlock()
+func (p *journalClient) Replays(context.Context, int) ([]Replay, error) {
+	p.fakeJournal.mu.Lock()
+	defer p.fakeJournal.mu.Unlock()
 	var all []Replay
 	for _, r := range p.replays {
 		all = append(all, r.Replay)
@@ -270,9 +269,9 @@ func (p *page) Replays(context.Context, int) ([]Replay, error) {
 	return all, nil
 }
 
-func (p *page) Replay(_ context.Context, id string) (Replay, error) {
-	p.ledger.mu.Lock()
-	defer p.ledger.mu.Unlock()
+func (p *journalClient) Replay(_ context.Context, id string) (Replay, error) {
+	p.fakeJournal.mu.Lock()
+	defer p.fakeJournal.mu.Unlock()
 	if r := p.replays[id]; r != nil {
 		return r.Replay, nil
 	}

@@ -98,7 +98,7 @@ func TestScanTellsNobodyWhatIsMasked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &fixedTopics{logs: map[string][]*fixedLog{"a-dlq": {{end: 2}}}}
 		for n, card := range []string{"4111", "5222"} {
-			d.logs["a-dlq"][0].records = append(d.logs["a-dlq"][0].records, died("a-dlq", 0, int64(n), time.Now(), "k", "Refused", "refused: card="+card))
+			d.logs["a-dlq"][0].records = append(d.logs["a-dlq"][0].records, deadLetter("a-dlq", 0, int64(n), time.Now(), "k", "Refused", "refused: card="+card))
 		}
 		s := scanner(t, d, func(o *ScanOptions) { o.Mask = []string{"card"} })
 		l, err := s.List(t.Context(), Filter{}, Order{})

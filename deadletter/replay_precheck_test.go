@@ -18,15 +18,15 @@ func checker(t *testing.T, script string) string {
 	return "sh " + file
 }
 
-func prechecked(t *testing.T, w *replayWorld, command string, patience time.Duration) (Replay, error) {
+func prechecked(t *testing.T, w *replayEnv, command string, patience time.Duration) (Replay, error) {
 	t.Helper()
-	m := &mortal{}
+	m := &fakeProcess{}
 	o := ReplayerOptions{Batch: 3, Prechecks: true, Patience: patience}
-	return NewReplayer(o, w.ledger.of(m), w.brokers.as(m), zap.NewNop()).Replay(t.Context(), Request{Precheck: command}, nil)
+	return NewReplayer(o, w.journal.of(m), w.brokers.as(m), zap.NewNop()).Replay(t.Context(), Request{Precheck: command}, nil)
 }
 
 func TestOnlyWhatPassesThePrecheckIsSent(t *testing.T) {
-	w := newReplayWorld()
+	w := newReplayEnv()
 	done, err := prechecked(t, w, checker(t, `while read -r line; do
 	case "$line" in
 	*'"value":"a-dlq/0/4"'*) echo '{"ok":false,"reason":"no \u001b[31mtotal"}' ;;
@@ -36,9 +36,9 @@ func TestOnlyWhatPassesThePrecheckIsSent(t *testing.T) {
 done`), time.Minute)
 	require.NoError(t, err)
 	require.Equal(t, []int64{18, 2}, []int64{done.Sent, done.Skipped})
-	require.Equal(t, "precheck: no [31mtotal", w.ledger.note("a-dlq", 0, 4))
-	require.Equal(t, "it did not pass the precheck", w.ledger.note("a-dlq", 0, 5))
-	require.Equal(t, map[State]int{Replayed: 18, Open: 2}, w.ledger.states())
+	require.Equal(t, "precheck: no [31mtotal", w.journal.note("a-dlq", 0, 4))
+	require.Equal(t, "it did not pass the precheck", w.journal.note("a-dlq", 0, 5))
+	require.Equal(t, map[State]int{Replayed: 18, Open: 2}, w.journal.states())
 }
 
 func TestPrecheckThatFailsStopsTheReplayAndSaysWhy(t *testing.T) {
@@ -53,7 +53,7 @@ func TestPrecheckThatFailsStopsTheReplayAndSaysWhy(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			w := newReplayWorld()
+			w := newReplayEnv()
 			patience := time.Minute // also for a shell that is slow to start
 			if c.name == "hangs" {
 				patience = time.Second
@@ -68,9 +68,9 @@ func TestPrecheckThatFailsStopsTheReplayAndSaysWhy(t *testing.T) {
 }
 
 func TestPrecheckIsRefusedToThoseWhoAreNotAtTheMachine(t *testing.T) {
-	w := newReplayWorld()
+	w := newReplayEnv()
 	p, _ := w.process(0)
 	_, err := p.Replay(t.Context(), Request{Precheck: "true"}, nil)
 	require.ErrorIs(t, err, ErrRequest)
-	require.Empty(t, w.ledger.replays)
+	require.Empty(t, w.journal.replays)
 }

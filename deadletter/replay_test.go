@@ -16,7 +16,7 @@ import (
 
 func TestReplaySkipsWhatATargetRefusesAndSendsTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newReplayWorld()
+		w := newReplayEnv()
 		w.brokers.refuse = func(r delay.Outgoing) string {
 			if string(r.Value) == "a-dlq/0/4" || string(r.Value) == "a-dlq/0/5" {
 				return "too large"
@@ -28,14 +28,14 @@ func TestReplaySkipsWhatATargetRefusesAndSendsTheOthers(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, ReplayDone, done.State)
 		require.Equal(t, []int64{20, 18, 2, 0}, []int64{done.Selected, done.Sent, done.Skipped, done.Left})
-		require.Equal(t, map[State]int{Replayed: 18, Open: 2}, w.ledger.states())
-		require.Equal(t, "too large", w.ledger.note("a-dlq", 0, 4))
+		require.Equal(t, map[State]int{Replayed: 18, Open: 2}, w.journal.states())
+		require.Equal(t, "too large", w.journal.note("a-dlq", 0, 4))
 	})
 }
 
 func TestReplayThatIsStoppedEndsCleanAndGoesOnWhereItWas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newReplayWorld()
+		w := newReplayEnv()
 		p, _ := w.process(0)
 		ctx, stop := context.WithCancel(t.Context())
 		time.AfterFunc(2500*time.Millisecond, stop)
@@ -55,7 +55,7 @@ func TestReplayThatIsStoppedEndsCleanAndGoesOnWhereItWas(t *testing.T) {
 
 func TestReplayKeepsItsRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newReplayWorld()
+		w := newReplayEnv()
 		p, _ := w.process(0)
 		began := time.Now()
 		var seen []int64
@@ -71,7 +71,7 @@ func TestReplayKeepsItsRate(t *testing.T) {
 
 func TestLostAnswerToACommitIsDecidedByItsMark(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newReplayWorld()
+		w := newReplayEnv()
 		w.brokers.doubt, w.brokers.dropped = 2, 2
 		p, _ := w.process(0)
 		_, err := p.Replay(t.Context(), Request{}, nil)
@@ -82,16 +82,16 @@ func TestLostAnswerToACommitIsDecidedByItsMark(t *testing.T) {
 
 func TestReplayWaitsForStoreAndBrokersThatAreAwayForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newReplayWorld()
+		w := newReplayEnv()
 		tries := 0
 		w.brokers.fail = func() error {
 			tries++
 			if tries%3 != 0 {
 				return errors.New("no leader")
 			}
-			w.ledger.mu.Lock()
-			defer w.ledger.mu.Unlock()
-			w.ledger.away = 3
+			w.journal.mu.Lock()
+			defer w.journal.mu.Unlock()
+			w.journal.unavailable = 3
 			return nil
 		}
 		p, _ := w.process(0)
@@ -103,7 +103,7 @@ func TestReplayWaitsForStoreAndBrokersThatAreAwayForAWhile(t *testing.T) {
 
 func TestReplayBeginsThoughTheBrokersAreAwayForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newReplayWorld()
+		w := newReplayEnv()
 		w.brokers.silent = 5
 		p, _ := w.process(0)
 		_, err := p.Replay(t.Context(), Request{}, nil)
@@ -121,7 +121,7 @@ func TestReplayBeginsThoughTheBrokersAreAwayForAWhile(t *testing.T) {
 
 func TestReplayStopsAndSaysWhyWhenNothingIsTakenAnyMore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newReplayWorld()
+		w := newReplayEnv()
 		w.brokers.fail = func() error { return ErrStuck }
 		p, _ := w.process(0)
 		a, err := p.Replay(t.Context(), Request{}, nil)
@@ -137,7 +137,7 @@ func TestReplayStopsAndSaysWhyWhenNothingIsTakenAnyMore(t *testing.T) {
 
 func TestRecordsThatAreGoneAreSkippedWithTheReason(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newReplayWorld()
+		w := newReplayEnv()
 		w.brokers.starts["a-dlq"] = 2
 		log := w.brokers.letters["a-dlq"][0]
 		w.brokers.letters["a-dlq"][0] = append(append([]delay.Record{}, log[:6]...), log[9:]...)
@@ -145,31 +145,31 @@ func TestRecordsThatAreGoneAreSkippedWithTheReason(t *testing.T) {
 		done, err := p.Replay(t.Context(), Request{}, nil)
 		require.NoError(t, err)
 		require.Equal(t, []int64{20, 13, 7, 0}, []int64{done.Selected, done.Sent, done.Skipped, done.Left})
-		require.Equal(t, refetch.WhyExpired, w.ledger.note("a-dlq", 0, 1))
-		require.Equal(t, refetch.WhyCompacted, w.ledger.note("a-dlq", 0, 7))
+		require.Equal(t, refetch.WhyExpired, w.journal.note("a-dlq", 0, 1))
+		require.Equal(t, refetch.WhyCompacted, w.journal.note("a-dlq", 0, 7))
 	})
 }
 
 func TestNothingIsReplayedOfATopicThatWasMadeAnew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newReplayWorld()
+		w := newReplayEnv()
 		w.brokers.id = offset.TopicID{8}
 		p, _ := w.process(0)
 		done, err := p.Replay(t.Context(), Request{}, nil)
 		require.NoError(t, err)
 		require.Equal(t, int64(20), done.Skipped)
-		require.Equal(t, refetch.WhyRecreated, w.ledger.note("b-dlq", 0, 0))
+		require.Equal(t, refetch.WhyRecreated, w.journal.note("b-dlq", 0, 0))
 		require.Empty(t, w.brokers.arrived)
 	})
 }
 
 func TestReplayNeverChasesWhatDiesAfterItBegan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newReplayWorld()
+		w := newReplayEnv()
 		p, _ := w.process(0)
 		w.brokers.fail = func() error {
-			w.brokers.bury("a-dlq", 0, "a", 3) // whatever is sent dies again
-			w.ledger.read(w.brokers)
+			w.brokers.addDeadLetters("a-dlq", 0, "a", 3) // whatever is sent dies again
+			w.journal.read(w.brokers)
 			return nil
 		}
 		done, err := p.Replay(t.Context(), Request{}, nil)
@@ -180,7 +180,7 @@ func TestReplayNeverChasesWhatDiesAfterItBegan(t *testing.T) {
 
 func TestSecondReplayOfATopicIsRefusedWhileTheFirstLives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newReplayWorld()
+		w := newReplayEnv()
 		first, _ := w.process(0)
 		second, _ := w.process(0)
 		over := make(chan error)
@@ -188,7 +188,7 @@ func TestSecondReplayOfATopicIsRefusedWhileTheFirstLives(t *testing.T) {
 			_, err := first.Replay(t.Context(), Request{Rate: 0.2}, nil)
 			over <- err
 		}()
-		time.Sleep(50 * time.Second) //nolint:forbidigo // the first is at it, and has been silent but for signs of life
+		time.Sleep(50 * time.Second) //nolint:forbidigo // the first replay sends only heartbeats meanwhile
 		_, err := second.Replay(t.Context(), Request{}, nil)
 		require.ErrorIs(t, err, ErrRunning)
 		require.NoError(t, <-over)
@@ -199,7 +199,7 @@ func TestSecondReplayOfATopicIsRefusedWhileTheFirstLives(t *testing.T) {
 // A process may be suspended for longer than others wait for it.
 func TestReplayThatWasTakenOverStopsAndSaysByWhom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newReplayWorld()
+		w := newReplayEnv()
 		suspended, _ := w.process(0)
 		awake, resume := make(chan struct{}), make(chan struct{})
 		sends := 0
@@ -221,12 +221,12 @@ func TestReplayThatWasTakenOverStopsAndSaysByWhom(t *testing.T) {
 			over <- err
 		}()
 		<-awake
-		synctest.Wait() // What it does beside sending is a sign of life, too.
-		w.ledger.mu.Lock()
-		for _, r := range w.ledger.replays {
+		synctest.Wait() // Its other journal calls are heartbeats too.
+		w.journal.mu.Lock()
+		for _, r := range w.journal.replays {
 			r.alive = time.Now().Add(-time.Minute)
 		}
-		w.ledger.mu.Unlock()
+		w.journal.mu.Unlock()
 		other, _ := w.process(0)
 		_, err := other.Replay(t.Context(), Request{By: "bert"}, nil)
 		require.NoError(t, err)
@@ -238,11 +238,11 @@ func TestReplayThatWasTakenOverStopsAndSaysByWhom(t *testing.T) {
 
 func TestReplayIsRefusedWhereAnotherStoreKnowsWhatWasSent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newReplayWorld()
+		w := newReplayEnv()
 		first, _ := w.process(0)
 		_, err := first.Replay(t.Context(), Request{}, nil)
 		require.NoError(t, err)
-		w.ledger = ledgerOf(w.brokers)
+		w.journal = newFakeJournal(w.brokers)
 		second, _ := w.process(0)
 		a, err := second.Replay(t.Context(), Request{}, nil)
 		require.ErrorIs(t, err, ErrRequest)

@@ -3,6 +3,7 @@ package deadletter
 import (
 	"cmp"
 	"container/heap"
+	"context"
 	"fmt"
 	"math"
 	"slices"
@@ -120,4 +121,29 @@ func (h *oldestFirst) Pop() any {
 	last := old[len(old)-1]
 	*h = old[:len(old)-1]
 	return last
+}
+
+// List implements Register. Every page needs a full scan, because the newest may be anywhere.
+func (s *Scanner) List(ctx context.Context, f Filter, o Order) (Listing, error) {
+	p, err := newScanPage(o)
+	if err != nil {
+		return Listing{}, err
+	}
+	err = s.scan(ctx, f, func(m *matcher) visitor {
+		return func(records []delay.Record) error {
+			// Newest first, so that most records need no full decoding.
+			for n := range slices.Backward(records) {
+				if m.prefilter(&records[n]) && p.wants(m.Died()) {
+					if i := m.read(); i != nil {
+						p.add(i)
+					}
+				}
+			}
+			return nil
+		}
+	})
+	if err != nil {
+		return Listing{}, err
+	}
+	return p.listing(), nil
 }

@@ -316,20 +316,6 @@ func (j *replayJob) replaced(ctx context.Context, err error) error {
 	return err
 }
 
-// retryStore retries for up to Patience while the store is unavailable.
-func (r *Replayer) retryStore(ctx context.Context, call func(context.Context) error) error {
-	began := time.Now()
-	for backoff := 50 * time.Millisecond; ; backoff = min(2*backoff, 2*time.Second) {
-		err := call(ctx)
-		if !errors.Is(err, ErrUnavailable) || time.Since(began) > r.opts.Patience {
-			return err
-		}
-		if !wait.Sleep(ctx, backoff) {
-			return err
-		}
-	}
-}
-
 // load runs a loader for each partition of a topic.
 func (j *replayJob) load(ctx context.Context, t topicShares, to chan<- *replayBatch) error {
 	work, ctx := errgroup.WithContext(ctx)

@@ -18,7 +18,7 @@ import (
 )
 
 func TestReaderWritesDownEveryDeadLetterOnceAndShowsHowFarItIs(t *testing.T) {
-	inMorgue(t, func(t *testing.T, m *morgue) {
+	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		m.set("a-dlq", 1, 0, 3000)
 		m.set("b-dlq", 2, 10, 20) // its first records are gone, and nobody has missed them
 		m.set("c-dlq", 3, 0, 0)
@@ -42,7 +42,7 @@ func TestReaderWritesDownEveryDeadLetterOnceAndShowsHowFarItIs(t *testing.T) {
 }
 
 func TestReaderGoesOnWhereTheStoreSaysWhateverTheGroupHas(t *testing.T) {
-	inMorgue(t, func(t *testing.T, m *morgue) {
+	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		m.set("a-dlq", 1, 0, 100)
 		m.store.next[Log{Cluster: "cluster", TopicID: offset.TopicID{1}, Topic: "a-dlq"}] = 60
 		r := m.open(ReaderOptions{})
@@ -55,7 +55,7 @@ func TestReaderGoesOnWhereTheStoreSaysWhateverTheGroupHas(t *testing.T) {
 }
 
 func TestWhatComesWhileTheStoreWritesIsOneTransaction(t *testing.T) {
-	inMorgue(t, func(t *testing.T, m *morgue) {
+	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		m.store.takes = time.Second
 		for i := range 20 {
 			m.set(fmt.Sprintf("%d-dlq", i), byte(i+1), 0, 1000)
@@ -81,7 +81,7 @@ func TestWhatComesWhileTheStoreWritesIsOneTransaction(t *testing.T) {
 }
 
 func TestStoreThatIsAwayStopsReadingAndLosesNothing(t *testing.T) {
-	inMorgue(t, func(t *testing.T, m *morgue) {
+	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		m.set("a-dlq", 1, 0, 50_000)
 		r := m.open(ReaderOptions{Memory: 1 << 20})
 		defer r.Stop()
@@ -106,7 +106,7 @@ func TestStoreThatIsAwayStopsReadingAndLosesNothing(t *testing.T) {
 
 // Two processes that both take a partition for their own write every incident once.
 func TestReadersOfTheSamePartitionDoNotRepeatEachOther(t *testing.T) {
-	inMorgue(t, func(t *testing.T, m *morgue) {
+	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		m.set("a-dlq", 1, 0, 20_000)
 		m.set("b-dlq", 2, 0, 20_000)
 		m.store.takes = 10 * time.Millisecond
@@ -124,7 +124,7 @@ func TestReadersOfTheSamePartitionDoNotRepeatEachOther(t *testing.T) {
 }
 
 func TestPageThatTheStoreRefusesHoldsUpNoOtherPartition(t *testing.T) {
-	inMorgue(t, func(t *testing.T, m *morgue) {
+	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		m.set("bad-dlq", 1, 0, 10)
 		m.set("good-dlq", 2, 0, 10)
 		m.store.refuse = func(pages []Page) error {
@@ -149,7 +149,7 @@ func TestPageThatTheStoreRefusesHoldsUpNoOtherPartition(t *testing.T) {
 }
 
 func TestDeadLettersDeletedBeforeTheyWereReadAreCounted(t *testing.T) {
-	inMorgue(t, func(t *testing.T, m *morgue) {
+	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		m.set("a-dlq", 1, 0, 100)
 		r := m.open(ReaderOptions{})
 		defer r.Stop()
@@ -169,7 +169,7 @@ func TestDeadLettersDeletedBeforeTheyWereReadAreCounted(t *testing.T) {
 
 // A topic is made anew while the store is away. What was read of the old one is kept.
 func TestTopicThatIsMadeAnewIsAnotherLogAndItsUnreadRecordsAreCounted(t *testing.T) {
-	inMorgue(t, func(t *testing.T, m *morgue) {
+	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		m.set("a-dlq", 1, 0, 5000)
 		m.store.refuse = func(pages []Page) error {
 			if pages == nil {
@@ -194,7 +194,7 @@ func TestTopicThatIsMadeAnewIsAnotherLogAndItsUnreadRecordsAreCounted(t *testing
 }
 
 func TestLogThatWasCutGoesOnAtItsEndWithOtherRecords(t *testing.T) {
-	inMorgue(t, func(t *testing.T, m *morgue) {
+	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		m.set("a-dlq", 1, 0, 100)
 		r := m.open(ReaderOptions{})
 		defer r.Stop()
@@ -213,7 +213,7 @@ func TestLogThatWasCutGoesOnAtItsEndWithOtherRecords(t *testing.T) {
 }
 
 func TestReleaseWritesAndCommitsWhatWasRead(t *testing.T) {
-	inMorgue(t, func(t *testing.T, m *morgue) {
+	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		m.set("a-dlq", 1, 0, 1000)
 		m.store.takes = 300 * time.Millisecond
 		r := m.open(ReaderOptions{})
@@ -230,7 +230,7 @@ func TestReleaseWritesAndCommitsWhatWasRead(t *testing.T) {
 }
 
 func TestWhatIsTooOldGoesInSmallPieces(t *testing.T) {
-	inMorgue(t, func(t *testing.T, m *morgue) {
+	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		m.store.expired = []int{2500, 10}
 		r := m.open(ReaderOptions{Retention: time.Hour})
 		defer r.Stop()
@@ -241,26 +241,26 @@ func TestWhatIsTooOldGoesInSmallPieces(t *testing.T) {
 	})
 }
 
-// standing is a store that only tells how things stand.
-type standing struct {
+// gaugeStore answers only the queries for gauges.
+type gaugeStore struct {
 	away    atomic.Bool
 	groups  []Group
 	replays []Replay
 }
 
-func (s *standing) Groups(context.Context, Filter, []GroupState) ([]Group, error) {
+func (s *gaugeStore) Groups(context.Context, Filter, []GroupState) ([]Group, error) {
 	if s.away.Load() {
 		return nil, ErrUnavailable
 	}
 	return s.groups, nil
 }
 
-func (s *standing) Replays(context.Context, int) ([]Replay, error) { return s.replays, nil }
+func (s *gaugeStore) Replays(context.Context, int) ([]Replay, error) { return s.replays, nil }
 
 func TestOpenGroupsAndReplaysAreCountedAndNoticeAStoreThatIsAway(t *testing.T) {
-	inMorgue(t, func(t *testing.T, m *morgue) {
+	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		began := time.Now()
-		desk := &standing{
+		desk := &gaugeStore{
 			groups: []Group{{First: began.Add(-time.Minute)}, {First: began.Add(-time.Hour)}},
 			replays: []Replay{
 				{Began: began.Add(-time.Hour), Sent: 10, Skipped: 2, DiedAgain: 3},
@@ -290,12 +290,12 @@ func TestLabelsThatRecordsChooseAreBounded(t *testing.T) {
 }
 
 func TestReaderMetricsCanBeCollected(t *testing.T) {
-	inMorgue(t, func(t *testing.T, m *morgue) {
+	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		reg := prometheus.NewPedanticRegistry()
 		m.set("a-dlq", 1, 0, 10)
 		r, err := NewReader(ReaderOptions{
 			Cluster: func(context.Context) (string, error) { return "cluster", nil },
-			Desk:    &standing{},
+			Desk:    &gaugeStore{},
 		}, m, m.store, func([]News) {}, m.logger(), reg)
 		require.NoError(t, err)
 		defer r.Stop()
@@ -308,7 +308,7 @@ func TestReaderMetricsCanBeCollected(t *testing.T) {
 }
 
 func TestReaderStartStopStress(t *testing.T) {
-	m := newMorgue(t)
+	m := newIngestEnv(t)
 	m.set("a-dlq", 1, 0, 10_000)
 	var running sync.WaitGroup
 	for range 10 {
@@ -337,7 +337,7 @@ func TestMillionDeadLettersOfFortyMessagesKeepMemoryFlat(t *testing.T) {
 		t.Skip("slow: run make test-integration")
 	}
 	const million = 1_000_000
-	m := newMorgue(t)
+	m := newIngestEnv(t)
 	m.set("a-dlq", 1, 0, million)
 	done := make(chan struct{})
 	count := &countingIntake{fakeIntake: m.store, most: million, done: done}

@@ -157,3 +157,32 @@ func withGrace(ctx context.Context, d time.Duration) (context.Context, context.C
 		cancel()
 	}
 }
+
+// track asks the outlet for the position of each record (see Outlet.Send).
+func (b *replayBatch) track() []delay.Position {
+	positions := make([]delay.Position, len(b.records))
+	for i := range b.records {
+		b.records[i].Tag = &positions[i]
+	}
+	return positions
+}
+
+// runs groups the positions that the outlet reported.
+func (b *replayBatch) runs(positions []delay.Position, at time.Time) []Run {
+	var runs []Run
+	ends := map[delay.Position]int{} // the run that a position would continue
+	for i, pos := range positions {
+		if pos.IsZero() {
+			continue
+		}
+		n, ok := ends[pos]
+		delete(ends, pos)
+		if !ok || len(runs[n].Sources) == MaxRun {
+			n, runs = len(runs), append(runs, Run{First: pos, At: at})
+		}
+		runs[n].Sources = append(runs[n].Sources, b.offsets[i])
+		pos.Offset++
+		ends[pos] = n
+	}
+	return runs
+}

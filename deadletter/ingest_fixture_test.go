@@ -22,13 +22,12 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// morgue is a cluster with dead-letter topics of one partition each, a store, and a group
-// that hears how far they are read. Everything may be changed at any time.
-type morgue struct {
+// ingestEnv fakes single-partition topics, a store and a group. Tests may change it at any time.
+type ingestEnv struct {
 	t *testing.T
 
 	mu      sync.Mutex // guards what follows
-	logs    map[string]*deadLog
+	logs    map[string]*fakeLog
 	changed chan struct{} // closed and made anew when logs change
 	opened  []int64       // the positions that streams were opened at
 	told    map[string]int64
@@ -37,23 +36,23 @@ type morgue struct {
 	store *fakeIntake
 }
 
-// deadLog is a log whose records are made when they are read.
-type deadLog struct {
+// fakeLog generates its records as they are read.
+type fakeLog struct {
 	id         offset.TopicID
 	start, end int64
 	err        error // why it cannot be read
 }
 
-func newMorgue(t *testing.T) *morgue {
-	return &morgue{t: t, logs: map[string]*deadLog{}, changed: make(chan struct{}), told: map[string]int64{}, store: newFakeIntake()}
+func newIngestEnv(t *testing.T) *ingestEnv {
+	return &ingestEnv{t: t, logs: map[string]*fakeLog{}, changed: make(chan struct{}), told: map[string]int64{}, store: newFakeIntake()}
 }
 
-// set makes a log, or another one of the same name.
-func (m *morgue) set(topic string, id byte, start, end int64) {
-	m.change(func() { m.logs[topic] = &deadLog{id: offset.TopicID{id}, start: start, end: end} })
+// set creates or recreates a log.
+func (m *ingestEnv) set(topic string, id byte, start, end int64) {
+	m.change(func() { m.logs[topic] = &fakeLog{id: offset.TopicID{id}, start: start, end: end} })
 }
 
-func (m *morgue) change(how func()) {
+func (m *ingestEnv) change(how func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	how()
@@ -61,7 +60,7 @@ func (m *morgue) change(how func()) {
 	m.changed = make(chan struct{})
 }
 
-func (m *morgue) open(o ReaderOptions) *Reader {
+func (m *ingestEnv) open(o ReaderOptions) *Reader {
 	m.t.Helper()
 	o.Cluster = func(context.Context) (string, error) { return "cluster", nil }
 	r, err := NewReader(o, m, m.store, func(news []News) {
@@ -73,10 +72,10 @@ func (m *morgue) open(o ReaderOptions) *Reader {
 	return r
 }
 
-func (m *morgue) logger() *zap.Logger { return zaptest.NewLogger(m.t) }
+func (m *ingestEnv) logger() *zap.Logger { return zaptest.NewLogger(m.t) }
 
 // assign gives a reader all logs that there are.
-func (m *morgue) assign(r *Reader) {
+func (m *ingestEnv) assign(r *Reader) {
 	r.Quiesce(m.t.Context())
 	m.mu.Lock()
 	var claims []scheduler.Claim
@@ -88,7 +87,7 @@ func (m *morgue) assign(r *Reader) {
 }
 
 // Commit implements scheduler.Session.
-func (m *morgue) Commit(commits []scheduler.Commit) {
+func (m *ingestEnv) Commit(commits []scheduler.Commit) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, c := range commits {
@@ -98,11 +97,11 @@ func (m *morgue) Commit(commits []scheduler.Commit) {
 }
 
 // ID implements scheduler.Session.
-func (m *morgue) ID() string { return "session" }
+func (m *ingestEnv) ID() string { return "session" }
 
 // OpenLog implements Logs.
-func (m *morgue) OpenLog(topic string, _ int32, id offset.TopicID, from int64) scheduler.Stream {
-	s := &deadStream{batches: make(chan scheduler.Batch), quit: make(chan struct{})}
+func (m *ingestEnv) OpenLog(topic string, _ int32, id offset.TopicID, from int64) scheduler.Stream {
+	s := &fakeStream{batches: make(chan scheduler.Batch), quit: make(chan struct{})}
 	m.mu.Lock()
 	m.opened = append(m.opened, from)
 	m.mu.Unlock()
@@ -110,19 +109,19 @@ func (m *morgue) OpenLog(topic string, _ int32, id offset.TopicID, from int64) s
 	return s
 }
 
-type deadStream struct {
+type fakeStream struct {
 	batches chan scheduler.Batch
 	quit    chan struct{}
 	once    sync.Once
 }
 
 // Batches implements scheduler.Stream.
-func (s *deadStream) Batches() <-chan scheduler.Batch { return s.batches }
+func (s *fakeStream) Batches() <-chan scheduler.Batch { return s.batches }
 
 // Close implements scheduler.Stream.
-func (s *deadStream) Close() { s.once.Do(func() { close(s.quit) }) }
+func (s *fakeStream) Close() { s.once.Do(func() { close(s.quit) }) }
 
-func (s *deadStream) feed(m *morgue, topic string, id offset.TopicID, next int64) {
+func (s *fakeStream) feed(m *ingestEnv, topic string, id offset.TopicID, next int64) {
 	for told := int64(-1); ; {
 		m.mu.Lock()
 		log, changed := *m.logs[topic], m.changed
@@ -165,7 +164,7 @@ func (s *deadStream) feed(m *morgue, topic string, id offset.TopicID, next int64
 }
 
 // await waits for a change; nil: the stream was closed.
-func (m *morgue) await(changed, quit chan struct{}) chan struct{} {
+func (m *ingestEnv) await(changed, quit chan struct{}) chan struct{} {
 	select {
 	case <-changed:
 		return changed
@@ -281,7 +280,7 @@ func (f *fakeIntake) Expire(_ context.Context, _ time.Time, most int) (int, erro
 }
 
 // has says that a log's incidents are those from one offset up to another, each once.
-func (m *morgue) has(topic string, id byte, from, below int64) {
+func (m *ingestEnv) has(topic string, id byte, from, below int64) {
 	m.t.Helper()
 	m.store.mu.Lock()
 	defer m.store.mu.Unlock()
@@ -293,9 +292,9 @@ func (m *morgue) has(topic string, id byte, from, below int64) {
 	}
 }
 
-func inMorgue(t *testing.T, test func(t *testing.T, m *morgue)) {
+func withIngestEnv(t *testing.T, test func(t *testing.T, m *ingestEnv)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) { test(t, newMorgue(t)) })
+	synctest.Test(t, func(t *testing.T) { test(t, newIngestEnv(t)) })
 }
 
 // after lets time pass until nothing happens any more.

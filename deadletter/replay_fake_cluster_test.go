@@ -13,12 +13,11 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// errKilled is all that a process hears once it is dead. What it still asks for has no
-// effect.
+// errKilled is returned by every call of a killed process. Those calls have no effect.
 var errKilled = errors.New("this process is dead")
 
-// mortal is a process that dies at one of its steps: anything that others can see.
-type mortal struct {
+// fakeProcess is killed at a chosen step. A step is any externally visible action.
+type fakeProcess struct {
 	mu    sync.Mutex
 	steps int
 	last  int // the step that it does not survive; 0: it lives
@@ -26,7 +25,7 @@ type mortal struct {
 }
 
 // step says whether what follows still happens.
-func (m *mortal) step() error {
+func (m *fakeProcess) step() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.dead {
@@ -46,15 +45,15 @@ type brokers struct {
 	letters map[string]map[int32][]delay.Record
 	starts  map[string]int64 // where the logs of a topic begin
 	missing map[string]bool
-	owners  map[string]int // who has the name of a topic: the last that came
+	owners  map[string]int // the latest owner of each transactional id
 	marks   map[string]map[int32]Mark
 	arrived []delay.Outgoing
 	refuse  func(delay.Outgoing) string
 	// fail is asked before each transaction. Its error is the answer.
 	fail func() error
-	// silent is how often whoever wants the name of a topic gets no answer.
+	// silent is how many calls of Own get no response.
 	silent int
-	// doubt is how many answers to a commit are lost, dropped to one that came to nothing.
+	// doubt counts lost responses to successful commits, and dropped those to aborted ones.
 	doubt, dropped int
 }
 
@@ -65,8 +64,8 @@ func newBrokers() *brokers {
 	}
 }
 
-// bury writes dead letters of a business topic.
-func (b *brokers) bury(topic string, partition int32, born string, n int) {
+// addDeadLetters writes dead letters of a business topic.
+func (b *brokers) addDeadLetters(topic string, partition int32, born string, n int) {
 	if b.letters[topic] == nil {
 		b.letters[topic] = map[int32][]delay.Record{}
 	}
@@ -99,18 +98,18 @@ func (b *brokers) values(topic string) []string {
 	return values
 }
 
-// as is the cluster as a process has it.
-func (b *brokers) as(m *mortal) Cluster {
-	way := &clusterWay{b, m}
+// as returns one process's connection to the cluster.
+func (b *brokers) as(m *fakeProcess) Cluster {
+	way := &fakeCluster{b, m}
 	return Cluster{Records: way, Topics: way, Outlets: way}
 }
 
-type clusterWay struct {
+type fakeCluster struct {
 	*brokers
-	*mortal
+	*fakeProcess
 }
 
-func (w *clusterWay) Look(_ context.Context, names ...string) (map[string]TopicFacts, error) {
+func (w *fakeCluster) Look(_ context.Context, names ...string) (map[string]TopicFacts, error) {
 	w.brokers.mu.Lock()
 	defer w.brokers.mu.Unlock()
 	facts := map[string]TopicFacts{}
@@ -121,7 +120,7 @@ func (w *clusterWay) Look(_ context.Context, names ...string) (map[string]TopicF
 }
 
 // Recall gives a range in batches of three records.
-func (w *clusterWay) Recall(topic string, partition int32, _ offset.TopicID, ranges []scheduler.Range) scheduler.Stream {
+func (w *fakeCluster) Recall(topic string, partition int32, _ offset.TopicID, ranges []scheduler.Range) scheduler.Stream {
 	w.brokers.mu.Lock()
 	defer w.brokers.mu.Unlock()
 	log, start := w.letters[topic][partition], w.starts[topic]
@@ -143,26 +142,26 @@ func (w *clusterWay) Recall(topic string, partition int32, _ offset.TopicID, ran
 		out <- b
 	}
 	close(out)
-	return recalled{out}
+	return refetchStream{out}
 }
 
-type recalled struct{ batches chan scheduler.Batch }
+type refetchStream struct{ batches chan scheduler.Batch }
 
-func (r recalled) Batches() <-chan scheduler.Batch { return r.batches }
-func (r recalled) Close()                          {}
+func (r refetchStream) Batches() <-chan scheduler.Batch { return r.batches }
+func (r refetchStream) Close()                          {}
 
-func (w *clusterWay) Open(topic string) (Outlet, error) {
-	return &way{clusterWay: w, topic: topic}, nil
+func (w *fakeCluster) Open(topic string) (Outlet, error) {
+	return &fakeOutlet{fakeCluster: w, topic: topic}, nil
 }
 
-// way is an outlet. It takes the name of its topic with the first Own.
-type way struct {
-	*clusterWay
+// fakeOutlet acquires the transactional id on the first Own.
+type fakeOutlet struct {
+	*fakeCluster
 	topic string
 	turn  int
 }
 
-func (o *way) Own(context.Context) ([]Mark, error) {
+func (o *fakeOutlet) Own(context.Context) ([]Mark, error) {
 	if err := o.step(); err != nil {
 		return nil, err
 	}
@@ -187,7 +186,7 @@ func (o *way) Own(context.Context) ([]Mark, error) {
 }
 
 // Send may die before the commit, and after it.
-func (o *way) Send(_ context.Context, records []delay.Outgoing, m Mark) error {
+func (o *fakeOutlet) Send(_ context.Context, records []delay.Outgoing, m Mark) error {
 	if err := o.step(); err != nil {
 		return err
 	}
@@ -197,7 +196,7 @@ func (o *way) Send(_ context.Context, records []delay.Outgoing, m Mark) error {
 	return o.step()
 }
 
-func (o *way) commit(records []delay.Outgoing, m Mark) error {
+func (o *fakeOutlet) commit(records []delay.Outgoing, m Mark) error {
 	o.brokers.mu.Lock()
 	defer o.brokers.mu.Unlock()
 	if o.owners[o.topic] != o.turn {
@@ -236,4 +235,4 @@ func (o *way) commit(records []delay.Outgoing, m Mark) error {
 	return nil
 }
 
-func (o *way) Close(context.Context) error { return nil }
+func (o *fakeOutlet) Close(context.Context) error { return nil }

@@ -12,30 +12,29 @@ import (
 	"go.uber.org/zap"
 )
 
-// replayWorld is a cluster with dead letters and the store that knows them. Processes come
-// and go.
-type replayWorld struct {
+// replayEnv is a cluster and a journal that outlive the processes of a test.
+type replayEnv struct {
 	brokers *brokers
-	ledger  *ledger
+	journal *fakeJournal
 }
 
-func newReplayWorld() *replayWorld {
+func newReplayEnv() *replayEnv {
 	b := newBrokers()
-	b.bury("a-dlq", 0, "a", 11)
-	b.bury("a-dlq", 1, "a", 4)
-	b.bury("b-dlq", 0, "b", 5)
-	return &replayWorld{b, ledgerOf(b)}
+	b.addDeadLetters("a-dlq", 0, "a", 11)
+	b.addDeadLetters("a-dlq", 1, "a", 4)
+	b.addDeadLetters("b-dlq", 0, "b", 5)
+	return &replayEnv{b, newFakeJournal(b)}
 }
 
 // process makes a replayer that does not survive a step; 0: it does.
-func (w *replayWorld) process(last int) (*Replayer, *mortal) {
-	m := &mortal{last: last}
+func (w *replayEnv) process(last int) (*Replayer, *fakeProcess) {
+	m := &fakeProcess{last: last}
 	o := ReplayerOptions{Batch: 3}
-	return NewReplayer(o, w.ledger.of(m), w.brokers.as(m), zap.NewNop()), m
+	return NewReplayer(o, w.journal.of(m), w.brokers.as(m), zap.NewNop()), m
 }
 
 // requireArrivedOnce says that everything has arrived, and nothing twice.
-func (w *replayWorld) requireArrivedOnce(t *testing.T) {
+func (w *replayEnv) requireArrivedOnce(t *testing.T) {
 	t.Helper()
 	for topic, partitions := range w.brokers.letters {
 		var want []string
@@ -49,13 +48,13 @@ func (w *replayWorld) requireArrivedOnce(t *testing.T) {
 	}
 }
 
-// requireOnce says that besides the store knows it.
-func (w *replayWorld) requireOnce(t *testing.T) {
+// requireOnce also checks the journal.
+func (w *replayEnv) requireOnce(t *testing.T) {
 	t.Helper()
 	w.requireArrivedOnce(t)
-	require.Equal(t, map[State]int{Replayed: 20}, w.ledger.states())
+	require.Equal(t, map[State]int{Replayed: 20}, w.journal.states())
 	var sent int64
-	for _, r := range w.ledger.replays {
+	for _, r := range w.journal.replays {
 		require.Equal(t, r.Selected, r.Sent+r.Skipped+r.Left, "account of %s", r.ID)
 		require.Zero(t, r.Left, "left in %s", r.ID)
 		require.NotEqual(t, ReplayRunning, r.State, r.ID)
@@ -66,7 +65,7 @@ func (w *replayWorld) requireOnce(t *testing.T) {
 
 func TestReplaySendsEachDeadLetterOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newReplayWorld()
+		w := newReplayEnv()
 		p, _ := w.process(0)
 		done, err := p.Replay(t.Context(), Request{By: "anna"}, nil)
 		require.NoError(t, err)
@@ -79,13 +78,12 @@ func TestReplaySendsEachDeadLetterOnce(t *testing.T) {
 	})
 }
 
-// A process dies at each of its steps, which are all that others can see of it. What it has
-// begun is then resumed, or somebody begins anew.
+// The process is killed at each step in turn. The replay is then resumed, or a new one started.
 func TestKilledReplayNeitherRepeatsNorSkips(t *testing.T) {
 	steps := stepsOf(t)
 	for _, goOn := range []struct {
 		name string
-		with func(context.Context, *testing.T, *replayWorld, *Replayer) error
+		with func(context.Context, *testing.T, *replayEnv, *Replayer) error
 	}{
 		{"resumed", resumeLast},
 		{"begun anew", beginAnew},
@@ -117,7 +115,7 @@ func TestReplayKilledTwiceNeitherRepeatsNorSkips(t *testing.T) {
 func stepsOf(t *testing.T) (steps int) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		p, life := newReplayWorld().process(0)
+		p, life := newReplayEnv().process(0)
 		_, err := p.Replay(t.Context(), Request{}, nil)
 		require.NoError(t, err)
 		steps = life.steps
@@ -127,10 +125,10 @@ func stepsOf(t *testing.T) (steps int) {
 }
 
 // killedAt lets one process after the other die at a step, and a last one live.
-func killedAt(t *testing.T, goOn func(context.Context, *testing.T, *replayWorld, *Replayer) error, lasts ...int) {
+func killedAt(t *testing.T, goOn func(context.Context, *testing.T, *replayEnv, *Replayer) error, lasts ...int) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		w := newReplayWorld()
+		w := newReplayEnv()
 		for n, last := range append(lasts, 0) {
 			p, _ := w.process(last)
 			var err error
@@ -152,8 +150,8 @@ func killedAt(t *testing.T, goOn func(context.Context, *testing.T, *replayWorld,
 }
 
 // resumeLast resumes the newest replay, if any was begun, and does what is left.
-func resumeLast(ctx context.Context, t *testing.T, w *replayWorld, p *Replayer) error {
-	all, err := w.ledger.of(&mortal{}).Replays(ctx, 1)
+func resumeLast(ctx context.Context, t *testing.T, w *replayEnv, p *Replayer) error {
+	all, err := w.journal.of(&fakeProcess{}).Replays(ctx, 1)
 	require.NoError(t, err)
 	if len(all) > 0 && all[0].State != ReplayDone {
 		if _, err := p.Resume(ctx, all[0].ID, nil); err != nil {
@@ -163,9 +161,9 @@ func resumeLast(ctx context.Context, t *testing.T, w *replayWorld, p *Replayer) 
 	return beginAnew(ctx, t, w, p)
 }
 
-// resumeForAMoment has somebody resume who thinks better of it.
-func resumeForAMoment(ctx context.Context, t *testing.T, w *replayWorld, p *Replayer) error {
-	all, err := w.ledger.of(&mortal{}).Replays(ctx, 1)
+// resumeForAMoment resumes a replay and stops it again.
+func resumeForAMoment(ctx context.Context, t *testing.T, w *replayEnv, p *Replayer) error {
+	all, err := w.journal.of(&fakeProcess{}).Replays(ctx, 1)
 	require.NoError(t, err)
 	if len(all) > 0 {
 		stopped, stop := context.WithCancel(ctx)
@@ -176,7 +174,7 @@ func resumeForAMoment(ctx context.Context, t *testing.T, w *replayWorld, p *Repl
 	return beginAnew(ctx, t, w, p)
 }
 
-func beginAnew(ctx context.Context, _ *testing.T, _ *replayWorld, p *Replayer) error {
+func beginAnew(ctx context.Context, _ *testing.T, _ *replayEnv, p *Replayer) error {
 	_, err := p.Replay(ctx, Request{}, nil)
 	return err
 }

@@ -1,0 +1,162 @@
+package deadletter
+
+import (
+	"slices"
+	"strings"
+
+	"delay-scheduler/deadletter/internal/fingerprint"
+	"delay-scheduler/delay"
+)
+
+// matcher applies a filter to the records of one partition. It decodes lazily, because most
+// records do not match.
+type matcher struct {
+	delay.Envelope
+	filter *Filter
+	log    Log
+	mask   *Mask
+	// needsIncident is set if the filter has fields that prefilter ignores.
+	needsIncident bool
+	classes       map[string]bool // cached results of matchesClass
+	text          string          // Filter.Text in lower case
+	causes        causeCache
+	rec           *delay.Record
+	incident      Incident // reused: it is larger than most records
+}
+
+func newMatcher(f *Filter, log Log, mask *Mask) *matcher {
+	return &matcher{
+		filter: f, log: log, mask: mask, classes: map[string]bool{},
+		needsIncident: len(f.Positions) > 0 || f.TargetGroup != "",
+		text:          strings.ToLower(f.Text), causes: newCauseCache(),
+	}
+}
+
+// prefilter makes rec the current record and reports whether it can match.
+func (m *matcher) prefilter(rec *delay.Record) bool {
+	f := m.filter
+	if f.Key != nil && (rec.Key == nil || string(rec.Key) != *f.Key) || !f.MatchPayload(rec.Value) {
+		return false
+	}
+	m.rec = rec
+	m.Take(rec)
+	return (f.Since.IsZero() && f.Until.IsZero() || f.matchTime(timeOf(m.Died()))) &&
+		(len(f.Reasons) == 0 || slices.Contains(f.Reasons, string(m.Reason()))) &&
+		(len(f.Classes) == 0 || m.matchesClass(m.Class())) &&
+		(m.text == "" || m.containsText(m.Message()) || m.containsText(m.Detail())) &&
+		(len(f.Groups) == 0 || f.matchGroup(m.cause().group.id))
+}
+
+// containsText searches the masked text, so that guessing cannot reveal masked values.
+func (m *matcher) containsText(text string) bool {
+	return strings.Contains(strings.ToLower(m.mask.rules().Redact(text)), m.text)
+}
+
+func (m *matcher) matchesClass(class string) bool {
+	matches, known := m.classes[class]
+	if !known {
+		matches = anyOf(m.filter.Classes, func(glob string) bool { return MatchClass(glob, class) })
+		if len(m.classes) < maxNames {
+			m.classes[class] = matches
+		}
+	}
+	return matches
+}
+
+// read returns the current record's incident, valid until the next call, or nil if it does not match.
+func (m *matcher) read() *Incident {
+	m.incident = incidentOf(m.log, m.rec, m.Letter())
+	m.mask.Apply(&m.incident)
+	if len(m.filter.Groups) > 0 {
+		m.incident.Group = m.cause().group.id
+	}
+	if m.needsIncident && !m.filter.Match(&m.incident) {
+		return nil
+	}
+	return &m.incident
+}
+
+// causeCache avoids fingerprinting most records of a partition: many messages are identical, and
+// most others differ only in numbers.
+type causeCache struct {
+	exact  map[string]cachedCause // by raw headers
+	shapes map[string]*groupDelta // by reason, class and message shape
+	groups map[string]*groupDelta // by group key
+	key    []byte                 // scratch space for lookups
+}
+
+// cachedCause is a masked cause and its error group.
+type cachedCause struct {
+	text  string
+	group *groupDelta
+}
+
+const (
+	// maxCachedCauses also limits the cached groups.
+	maxCachedCauses = 1000
+	// maxCachedShapes is larger, because each length of a number is another shape.
+	maxCachedShapes = 4000
+)
+
+func newCauseCache() causeCache {
+	return causeCache{exact: map[string]cachedCause{}, shapes: map[string]*groupDelta{}, groups: map[string]*groupDelta{}}
+}
+
+// cause returns the cause of the current record.
+func (m *matcher) cause() cachedCause {
+	c := &m.causes
+	c.key = m.AppendCause(c.key[:0])
+	t, known := c.exact[string(c.key)]
+	if known {
+		return t
+	}
+	var key string
+	if len(c.exact) < maxCachedCauses {
+		key = string(c.key)
+	}
+	t.text = m.mask.rules().Redact(m.causeText())
+	t.group = m.groupOf(t.text)
+	if key != "" {
+		c.exact[key] = t
+	}
+	return t
+}
+
+// causeText must agree with Incident.Cause.
+func (m *matcher) causeText() string {
+	first, second := m.Message, m.Detail
+	if refusedByScheduler(m.Reason()) {
+		first, second = second, first
+	}
+	if text := first(); text != "" {
+		return text
+	}
+	return second()
+}
+
+// groupOf must agree with GroupOf.
+func (m *matcher) groupOf(cause string) *groupDelta {
+	c, reason, class := &m.causes, string(m.Reason()), m.Class()
+	c.key = fingerprint.AppendShape(fingerprint.AppendKey(c.key[:0], reason, class), cause)
+	if g := c.shapes[string(c.key)]; g != nil {
+		return g
+	}
+	var shape string
+	pattern := Fingerprint(cause)
+	if len(c.shapes) < maxCachedShapes && fingerprint.CoversShape(cause, pattern) {
+		shape = string(c.key)
+	}
+	c.key = fingerprint.AppendKey(c.key[:0], m.log.Topic, reason, class, pattern)
+	g := c.groups[string(c.key)]
+	if g == nil {
+		g = &groupDelta{id: GroupID(fingerprint.ID(c.key)), topic: m.log.Topic, reason: reason, class: class, pattern: pattern}
+		if len(c.groups) >= maxCachedCauses {
+			clear(c.groups)
+		}
+		c.groups[string(c.key)] = g
+	}
+	if shape != "" {
+		c.shapes[shape] = g
+	}
+	return g
+}
