@@ -97,6 +97,18 @@ linters:
             - delay-scheduler/offset$
             - delay-scheduler/forward$
             - delay-scheduler/scheduler$
+            - delay-scheduler/deadletter/internal
+        deadletter-internal:
+          list-mode: strict
+          files:
+            - "**/deadletter/internal/**/*.go"
+            - "!$test"
+          allow:
+            - $gostd
+            - delay-scheduler/delay$
+            - delay-scheduler/offset$
+            - delay-scheduler/scheduler$
+            - delay-scheduler/deadletter/internal/mask$
         # What is around the desk knows the desk, and one thing outside of it.
         deadletter-store:
           list-mode: strict
@@ -110,6 +122,7 @@ linters:
             - github.com/pressly/goose
             - github.com/axiomhq/hyperloglog
             - modernc.org/sqlite
+            - delay-scheduler/internal/wait$
             - delay-scheduler/delay$
             - delay-scheduler/offset$
             - delay-scheduler/deadletter$
