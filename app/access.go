@@ -8,7 +8,8 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/inspect"
+	"delay-scheduler/internal/setup"
 	"delay-scheduler/preflight"
 )
 
@@ -26,10 +27,10 @@ type AccessOptions struct {
 func Access(ctx context.Context, c *config.Config, o AccessOptions) ([]preflight.AccessRule, []string, error) {
 	a := accessList{config: c, request: preflight.AccessRequest{Group: c.Group.ID, Decisions: DecisionGroup(c), Old: o.Old, Checks: o.Checks, OtherGroups: o.Checks}}
 	if c.DeadLetters.Enabled {
-		a.request.Desk, a.request.Replays = deskGroup(c), replayGroup(c)
+		a.request.Desk, a.request.Replays = setup.DLQGroup(c), setup.ReplayGroup(c)
 	}
 	var err error
-	if a.made, err = newSources(c); err != nil {
+	if a.made, err = setup.NewSources(c); err != nil {
 		return nil, nil, err
 	}
 	a.request.Consumers = o.Groups
@@ -48,14 +49,14 @@ func Access(ctx context.Context, c *config.Config, o AccessOptions) ([]preflight
 
 type accessList struct {
 	config  *config.Config
-	made    *sources
+	made    *setup.Sources
 	request preflight.AccessRequest
 	notes   []string
 }
 
 // named adds one business topic, or one source.
 func (a *accessList) named(name string, o AccessOptions) error {
-	if a.made.isSource(name) {
+	if a.made.IsSource(name) {
 		a.source(name)
 		return nil
 	}
@@ -84,7 +85,7 @@ func (a *accessList) named(name string, o AccessOptions) error {
 
 func (a *accessList) source(name string) {
 	res, _ := preflight.TopicResource(name)
-	dead, _ := preflight.TopicResource(a.made.of(name).Rules.DeadLetter(name))
+	dead, _ := preflight.TopicResource(a.made.Of(name).Rules.DeadLetter(name))
 	a.request.Sources = append(a.request.Sources, res)
 	a.request.DeadLetters = append(a.request.DeadLetters, dead)
 }
@@ -110,7 +111,7 @@ func (a *accessList) patterns(ctx context.Context) error {
 			res, ok := preflight.TopicResource(pattern)
 			switch {
 			case ok && res.Pattern == "literal" && res.Name != "*":
-				if a.made.isSource(pattern) {
+				if a.made.IsSource(pattern) {
 					a.source(pattern)
 				}
 			case ok && res.Name != "*":
@@ -120,7 +121,7 @@ func (a *accessList) patterns(ctx context.Context) error {
 			}
 		}
 	}
-	for _, pattern := range settingsOf(a.config).Allow {
+	for _, pattern := range inspect.Settings(a.config).Allow {
 		a.target(pattern)
 	}
 	if len(open) == 0 {
@@ -141,7 +142,7 @@ func (a *accessList) prefix(res preflight.Resource, src *config.Source) {
 
 // present adds the topics that there are of patterns that cannot be said.
 func (a *accessList) present(ctx context.Context, paths []string) error {
-	admin, err := kafka.NewAdmin(clusterOptions(a.config))
+	admin, err := setup.Admin(a.config)
 	if err != nil {
 		return err
 	}
@@ -151,7 +152,7 @@ func (a *accessList) present(ctx context.Context, paths []string) error {
 		return fmt.Errorf("find the topics of %s, which no ACL can express (or name topics with --topic): %w", strings.Join(paths, ", "), err)
 	}
 	for _, t := range topics {
-		path, ok := patternFor(a.config, t.Name)
+		path, ok := inspect.PatternFor(a.config, t.Name)
 		if ok && strings.Contains(strings.Join(paths, ",")+",", path+",") {
 			a.source(t.Name)
 		}

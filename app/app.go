@@ -3,6 +3,7 @@ package app
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -11,6 +12,10 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/dlqservice"
+	"delay-scheduler/internal/httpserver"
+	"delay-scheduler/internal/lifecycle"
+	"delay-scheduler/internal/setup"
 	"delay-scheduler/kafka"
 )
 
@@ -22,124 +27,99 @@ type App struct {
 	log      *zap.Logger
 	registry *prometheus.Registry
 	health   *health
-	server   *server
-	guard    *guard
-	parts    atomic.Pointer[parts] // nil until they are made
-	watches  atomic.Pointer[watches]
-	clerk    *clerk
-	// deskOnly leaves out the scheduler: only dead letters are looked after.
-	deskOnly bool
-	// unjudged leaves out the preflight: an embedded broker is no cluster to be judged.
-	unjudged bool
+	server   *httpserver.Server
+	auth     *httpserver.Auth
+	dlq      *dlqservice.Service
+	parts    atomic.Pointer[parts] // nil until the scheduler runs
+	closers  lifecycle.Closers
+
+	dlqOnly       bool // no scheduler runs
+	skipPreflight bool // for dev and bench, whose topics are not meant for production
 }
 
-// closeWithin bounds the closing of what has nothing left to do: what was in flight has
-// been awaited.
-const closeWithin = 2 * time.Second
-
-// New makes an app and binds its HTTP address. Nothing else runs before Run, which
-// must follow: it also gives the address back.
+// New creates an app and binds its HTTP address. Run must follow, to release the address.
 func New(c *config.Config, version string, log *zap.Logger) (*App, error) {
 	return (&App{config: c, version: version, log: log}).open()
 }
 
-// NewDesk makes an app that reads dead letters and serves the desk for them, without the
-// scheduler. All else is as with New.
+// NewDesk is New for a process that runs only the DLQ service.
 func NewDesk(c *config.Config, version string, log *zap.Logger) (*App, error) {
-	return (&App{config: c, version: version, log: log, deskOnly: true}).open()
+	return (&App{config: c, version: version, log: log, dlqOnly: true}).open()
 }
 
 func (a *App) open() (*App, error) {
 	a.started, a.registry, a.health = time.Now(), prometheus.NewRegistry(), newHealth(a.log)
 	a.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), newHealthGauges(a.health))
 	var err error
-	if a.guard, err = newGuard(&a.config.HTTP, a.log); err != nil {
+	if a.auth, err = httpserver.NewAuth(&a.config.HTTP, a.log); err != nil {
 		return nil, err
 	}
-	a.clerk = &clerk{config: a.config, guard: a.guard, log: a.log, wanted: a.deskOnly || a.config.DeadLetters.Enabled}
-	encrypt, err := serverTLS(&a.config.HTTP.TLS, a.log)
-	if err != nil {
+	a.dlq = dlqservice.New(a.config, a.auth.Verifier(), a.log)
+	if a.server, err = httpserver.Listen(&a.config.HTTP, a.routes(), a.log); err != nil {
 		return nil, err
 	}
-	if a.server, err = listen(a.config.HTTP.Listen, a.routes(), encrypt, a.log); err != nil {
-		return nil, err
-	}
+	a.closers.Add("http", a.server.Stop) // closed last, so that a drain can be observed
 	return a, nil
 }
 
 // Address is where HTTP is served.
-func (a *App) Address() string { return a.server.address() }
+func (a *App) Address() string { return a.server.Address() }
 
-// Run works until ctx ends or the membership cannot go on. Then it stops in order:
-// not ready, nothing new is read or sent, what is in flight is awaited and committed,
-// the group is left, all is closed, HTTP last. When hurry ends, the waits are cut short.
+// Run works until ctx ends or the group membership fails. It then reports not ready, drains and
+// commits in-flight records, leaves the group and closes all components. When hurry ends, the
+// waits are cut short.
 func (a *App) Run(ctx, hurry context.Context) error {
 	a.log.Info("starting", zap.String("version", a.version), zap.Strings("brokers", a.config.Kafka.Brokers),
 		zap.String("group", a.config.Group.ID), zap.String("http", a.Address()))
 	kafka.SetLogger(a.log)
-	limitMemory(a.memoryNeed(), a.log)
-	work := a.schedule
-	if a.deskOnly {
-		work = a.attend
+	work, memory := a.runScheduler, setup.MemoryNeed(a.config)
+	if a.dlqOnly {
+		work, memory = a.runDLQ, setup.DLQMemoryNeed
 	}
-	end, err := work(ctx, hurry)
-	end = append(end, step{"http", a.server.stop})
-	a.health.set("stopping", "stopping")
-	stopCtx, cancel := context.WithTimeout(hurry, closeWithin)
-	defer cancel()
-	err = errors.Join(err, end.run(stopCtx, a.log))
+	setup.LimitMemory(memory, a.log)
+	err := work(ctx, hurry)
+	a.health.set("stopping")
+	err = errors.Join(err, a.closers.Close(hurry, a.log))
 	a.log.Info("stopped", zap.Error(err))
 	return err
 }
 
-// schedule delivers records, and looks after dead letters beside it if that is wanted. It
-// gives what is left to be closed.
-func (a *App) schedule(ctx, hurry context.Context) (steps, error) {
-	p, err := newParts(a.config, a.log, a.registry)
+// runScheduler runs the scheduler, its monitors and, if enabled, the DLQ service.
+func (a *App) runScheduler(ctx, hurry context.Context) error {
+	p, err := newParts(a.config, &a.closers, a.log, a.registry)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	a.parts.Store(p)
-	w := newWatches(a, p)
-	a.watches.Store(w)
-	a.health.attach(p.member, p.schedulerTroubles, p.forwarderTroubles, p.outageTroubles, w.troubles, a.clerk.troubles)
-	a.health.set("running", "")
-	ctx, cancel := context.WithCancel(ctx)
+	a.health.attach(p.ready, troubles(p.scheduler.Troubles), troubles(p.forwarder.Degraded), troubles(p.monitors.Troubles), troubles(a.dlq.Troubles))
+	a.health.set("running")
+	var background sync.WaitGroup
+	defer background.Wait()
+	ctx, cancel := context.WithCancel(ctx) // The membership may fail before ctx ends.
 	defer cancel()
-	watched := w.start(ctx)
-	attended := make(chan struct{})
-	go func() {
-		defer close(attended)
-		if a.clerk.wanted {
-			a.clerk.runBeside(ctx, hurry)
-		}
-	}()
-	m := membership{
-		name: a.config.Group.ID, group: p.group, patience: a.config.Shutdown.DrainTimeout, log: a.log,
-		drain: func(ctx context.Context) {
-			a.health.set("stopping", "stopping")
+	background.Go(func() { a.health.watch(ctx) })
+	background.Go(func() { p.monitors.Run(ctx, a.skipPreflight) })
+	if a.config.DeadLetters.Enabled {
+		background.Go(func() { a.dlq.Supervise(ctx, hurry) })
+	}
+	m := lifecycle.Membership{
+		Name: a.config.Group.ID, Group: p.group, DrainTimeout: a.config.Shutdown.DrainTimeout, Log: a.log,
+		Drain: func(ctx context.Context) {
+			a.health.set("stopping")
 			p.scheduler.Drain(ctx)
 		},
 	}
-	err = m.work(ctx, hurry)
-	cancel() // it may have ended by itself
-	watched()
-	<-attended
-	return p.closing(a.log), err
+	return m.Run(ctx, hurry)
 }
 
-// attend looks after dead letters and does nothing else.
-func (a *App) attend(ctx, hurry context.Context) (steps, error) {
-	a.health.attach(a.clerk.member, a.clerk.troubles)
-	a.health.set("running", "")
-	looked := make(chan struct{})
+// runDLQ runs only the DLQ service.
+func (a *App) runDLQ(ctx, hurry context.Context) error {
+	a.health.attach(a.dlq.Ready, troubles(a.dlq.Troubles))
+	a.health.set("running")
+	var background sync.WaitGroup
+	defer background.Wait()
 	ctx, cancel := context.WithCancel(ctx)
-	go func() {
-		defer close(looked)
-		a.health.watch(ctx)
-	}()
-	err := a.clerk.run(ctx, hurry)
-	cancel()
-	<-looked
-	return nil, err
+	defer cancel()
+	background.Go(func() { a.health.watch(ctx) })
+	return a.dlq.Run(ctx, hurry)
 }

@@ -1,7 +1,6 @@
-// Package app wires the parts to one process, runs them, stops them in order, and
-// shows over HTTP how they are.
+// Package app wires the components into a process, runs and stops them, and serves health,
+// status and metrics. App starts every long-lived goroutine and waits for it.
 //
-// It decides nothing about records, partitions or targets. It starts every long-lived
-// part and waits for each when it stops; it can be embedded (the dev command and the
-// tests do) as well as run by cmd/scheduler.
+// The package is also the Go API behind the commands: Send, Offsets, Explain, PlanTopics and
+// others. These functions share no state with an App.
 package app

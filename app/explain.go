@@ -9,7 +9,9 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/inspect"
+	"delay-scheduler/internal/safejson"
+	"delay-scheduler/internal/setup"
 )
 
 // ErrNoSource says that no source of the configuration matches a topic.
@@ -53,12 +55,12 @@ func Explain(c *config.Config, rec *delay.Record) (Explanation, error) {
 // explainer explains many records. It is not for concurrent use.
 type explainer struct {
 	config  *config.Config
-	sources *sources
+	sources *setup.Sources
 	parsers map[string]*delay.Parser
 }
 
 func newExplainer(c *config.Config) (*explainer, error) {
-	all, err := newSources(c)
+	all, err := setup.NewSources(c)
 	if err != nil {
 		return nil, err
 	}
@@ -71,18 +73,18 @@ func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
 	if !ok {
 		return Explanation{Topic: rec.Topic}, fmt.Errorf("topic %s: %w (sources: %s)", rec.Topic, ErrNoSource, patterns(c))
 	}
-	rules := x.sources.made[src]
+	rules := x.sources.Of(rec.Topic)
 	e := Explanation{Topic: rec.Topic, Source: nameSource(c, src), DeadLetter: rules.Rules.DeadLetter(rec.Topic)}
 	e.place(rec)
 	req, ref := rules.Judge(x.parser(rec.Topic, rules.Rules), rec)
 	if ref == nil && req.Conflict != nil {
-		ref, e.Due, e.DueMS = req.Conflict, new(instant(req.Due)), req.Due
+		ref, e.Due, e.DueMS = req.Conflict, new(safejson.Time(req.Due)), req.Due
 	}
 	if ref != nil {
 		e.Refused = &Refused{Reason: string(ref.Reason), Detail: ref.Detail}
 		return e, nil
 	}
-	base, due := instant(req.Base), instant(req.Due)
+	base, due := safejson.Time(req.Base), safejson.Time(req.Due)
 	e.Base, e.Due, e.DueMS = &base, &due, req.Due
 	e.BaseFrom = baseFrom(src, rec)
 	e.Target, e.Attempt, e.Hops = req.Target, req.Attempt, req.Hops
@@ -112,13 +114,13 @@ func ReadRecord(ctx context.Context, c *config.Config, place string) (*delay.Rec
 	if err != nil {
 		return nil, fmt.Errorf("%q: %w", place, err)
 	}
-	admin, err := kafka.NewAdmin(clusterOptions(c))
+	admin, err := setup.Admin(c)
 	if err != nil {
 		return nil, err
 	}
 	defer admin.Close()
 	// All topics, so that a broker that makes what is named does not make this one.
-	if _, err := sourceTopics(ctx, admin, c, []string{at.topic}); err != nil {
+	if _, err := inspect.SourceTopics(ctx, admin, c, []string{at.topic}); err != nil {
 		return nil, err
 	}
 	rec, err := admin.ReadRecord(ctx, at.topic, at.partition, at.offset)

@@ -8,6 +8,11 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"delay-scheduler/deadletter"
+	"delay-scheduler/forward"
+	"delay-scheduler/internal/wait"
+	"delay-scheduler/scheduler"
 )
 
 // Trouble degrades the process without stopping it.
@@ -15,6 +20,16 @@ type Trouble struct {
 	Reason  string `json:"reason"`
 	Subject string `json:"subject,omitempty"`
 	Detail  string `json:"detail"`
+}
+
+// troubles converts a component's list to the common type.
+func troubles[T scheduler.Trouble | forward.Trouble | deadletter.Trouble](list func() []T) func() []Trouble {
+	return func() (out []Trouble) {
+		for _, t := range list() {
+			out = append(out, Trouble(t))
+		}
+		return out
+	}
 }
 
 // Health is the answer of /readyz and /v1/status. The process is ready unless it as
@@ -36,19 +51,18 @@ type health struct {
 	member  func() (bool, string)
 
 	mu    sync.Mutex
-	phase string // starting, running, stopping
-	why   string
+	phase string           // starting, running, stopping
 	known map[Trouble]bool // by reason and subject; already logged
 }
 
 func newHealth(log *zap.Logger) *health {
-	return &health{log: log.Named("health"), phase: "starting", why: "starting", known: map[Trouble]bool{}}
+	return &health{log: log.Named("health"), phase: "starting", known: map[Trouble]bool{}}
 }
 
-func (h *health) set(phase, why string) {
+func (h *health) set(phase string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.phase, h.why = phase, why
+	h.phase = phase
 }
 
 // attach adds the parts once they exist.
@@ -60,7 +74,7 @@ func (h *health) attach(member func() (bool, string), sources ...func() []Troubl
 
 func (h *health) now() Health {
 	h.mu.Lock()
-	phase, why, member, sources := h.phase, h.why, h.member, h.sources
+	phase, member, sources := h.phase, h.member, h.sources
 	h.mu.Unlock()
 	out := Health{}
 	for _, troubles := range sources {
@@ -72,7 +86,7 @@ func (h *health) now() Health {
 	})
 	switch {
 	case phase != "running":
-		out.Why = why
+		out.Why = phase
 	case member != nil:
 		out.Ready, out.Why = member()
 	}
@@ -81,8 +95,7 @@ func (h *health) now() Health {
 
 // watch looks until ctx ends.
 func (h *health) watch(ctx context.Context) {
-	for ctx.Err() == nil {
-		sleep(ctx, healthEvery)
+	for wait.Sleep(ctx, healthEvery) {
 		h.look()
 	}
 }

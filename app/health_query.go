@@ -15,8 +15,11 @@ import (
 	"os"
 	"syscall"
 
+	"go.uber.org/zap"
+
 	"delay-scheduler/config"
 	"delay-scheduler/credential"
+	"delay-scheduler/internal/setup"
 )
 
 // HealthQuery is where and how to ask a running process for its health.
@@ -42,16 +45,16 @@ func OwnHealth(c *config.Config) (HealthQuery, error) {
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 		host = "127.0.0.1"
 	}
-	q := HealthQuery{URL: "http://" + net.JoinHostPort(host, port), Token: c.HTTP.Token.Reveal(), CertFile: c.HTTP.TLS.CertFile}
+	q := HealthQuery{URL: "http://" + net.JoinHostPort(host, port), CertFile: c.HTTP.TLS.CertFile}
 	if c.HTTP.TLS.Enabled() {
 		q.URL = "https://" + net.JoinHostPort(host, port)
 	}
-	if c.HTTP.TokenFile != "" {
-		file, err := credential.OpenSecret(c.HTTP.TokenFile, nil)
-		if err != nil {
-			return HealthQuery{}, fmt.Errorf("http.token_file: %w", err)
-		}
-		q.Token = file.Now()
+	token, err := setup.Secret("http.token", c.HTTP.Token, c.HTTP.TokenFile, zap.NewNop())
+	if err != nil {
+		return HealthQuery{}, err
+	}
+	if token != nil {
+		q.Token = token()
 	}
 	return q, nil
 }

@@ -3,13 +3,14 @@ package app
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
-	"go.uber.org/zap"
-
 	"delay-scheduler/config"
+	"delay-scheduler/internal/inspect"
+	"delay-scheduler/internal/safejson"
+	"delay-scheduler/internal/setup"
+	"delay-scheduler/internal/wait"
 	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
 )
@@ -34,7 +35,7 @@ type HeldPartition struct {
 
 // Held reads which partitions hold something back, of some topics or of all sources.
 func Held(ctx context.Context, c *config.Config, topics []string) ([]HeldPartition, error) {
-	admin, err := kafka.NewAdmin(clusterOptions(c))
+	admin, err := setup.Admin(c)
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +44,7 @@ func Held(ctx context.Context, c *config.Config, topics []string) ([]HeldPartiti
 }
 
 func heldBy(ctx context.Context, admin *kafka.Admin, c *config.Config, topics []string) ([]HeldPartition, error) {
-	found, err := sourceTopics(ctx, admin, c, topics)
+	found, err := inspect.SourceTopics(ctx, admin, c, topics)
 	if err != nil || len(found) == 0 {
 		return nil, err
 	}
@@ -75,7 +76,7 @@ func heldBy(ctx context.Context, admin *kafka.Admin, c *config.Config, topics []
 func newHeldPartition(topic string, partition int32, h *offset.Hold) HeldPartition {
 	held := HeldPartition{Topic: topic, Partition: partition, From: h.From, Below: h.Below, Decided: h.Decided, due: h.Due}
 	if h.Due != offset.Everything {
-		by := instant(h.Due)
+		by := safejson.Time(h.Due)
 		held.DueBy = &by
 	}
 	return held
@@ -85,7 +86,7 @@ func newHeldPartition(topic string, partition int32, h *offset.Hold) HeldPartiti
 // are dropped, the others sent. The scheduler that owns a partition carries it out
 // within seconds, or when it starts.
 func Accept(ctx context.Context, c *config.Config, held []HeldPartition, since int64) error {
-	admin, err := kafka.NewAdmin(clusterOptions(c))
+	admin, err := setup.Admin(c)
 	if err != nil {
 		return err
 	}
@@ -101,14 +102,13 @@ func Accept(ctx context.Context, c *config.Config, held []HeldPartition, since i
 	return admin.Commit(ctx, DecisionGroup(c), commits)
 }
 
-// acceptLook is how often it is looked whether a decision was carried out, and by the
-// scheduler whether there is one.
-const acceptLook = time.Second
+// acceptInterval is how often AwaitAccepted polls.
+const acceptInterval = time.Second
 
 // AwaitAccepted waits until none of the partitions is held undecided, and gives those
 // that still are when ctx ends. Progress hears how many those are.
 func AwaitAccepted(ctx context.Context, c *config.Config, held []HeldPartition, progress func(left int)) ([]HeldPartition, error) {
-	admin, err := kafka.NewAdmin(clusterOptions(c))
+	admin, err := setup.Admin(c)
 	if err != nil {
 		return held, err
 	}
@@ -128,7 +128,7 @@ func AwaitAccepted(ctx context.Context, c *config.Config, held []HeldPartition, 
 		if len(left) == 0 {
 			return left, nil
 		}
-		sleep(ctx, acceptLook)
+		wait.Sleep(ctx, acceptInterval)
 	}
 }
 
@@ -145,58 +145,10 @@ func topicsOf(held []HeldPartition) []string {
 	return slices.Compact(names)
 }
 
-// watchDecisions carries out what was decided about the partitions of this process, until
-// ctx ends. As long as nothing is held it asks nothing.
-func (p *parts) watchDecisions(ctx context.Context, c *config.Config, log *zap.Logger) {
-	admin, err := kafka.NewAdmin(clusterOptions(c))
-	if err != nil {
-		log.Error("decisions about held records cannot be read", zap.Error(err))
-		return
-	}
-	defer admin.Close()
-	var told string
-	for sleep(ctx, acceptLook); ctx.Err() == nil; sleep(ctx, acceptLook) {
-		err := p.carryOutDecisions(ctx, admin, DecisionGroup(c))
-		if err == nil || ctx.Err() != nil {
-			told = ""
-			continue
-		}
-		if err.Error() != told {
-			told = err.Error()
-			log.Warn("decisions about held records cannot be read", zap.Error(err))
-		}
-	}
-}
-
-func (p *parts) carryOutDecisions(ctx context.Context, admin *kafka.Admin, group string) error {
-	var topics []string
-	for _, st := range p.scheduler.Partitions() {
-		if st.Held != nil {
-			topics = append(topics, st.Topic)
-		}
-	}
-	if len(topics) == 0 {
-		return nil
-	}
-	slices.Sort(topics)
-	decided, err := admin.Committed(ctx, group, slices.Compact(topics)...)
-	if err != nil {
-		return fmt.Errorf("look for decisions: %w", err)
-	}
-	for topic, partitions := range decided {
-		for number, commit := range partitions {
-			if d, err := offset.ParseDecision(commit.Metadata); err == nil {
-				p.scheduler.Decide(topic, number, d)
-			}
-		}
-	}
-	return nil
-}
-
 // Leave removes a static member from the group, so that its partitions are shared out at
 // once and not after group.session_timeout.
 func Leave(ctx context.Context, c *config.Config, instance string) error {
-	admin, err := kafka.NewAdmin(clusterOptions(c))
+	admin, err := setup.Admin(c)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/setup"
 	"delay-scheduler/measure"
 )
 
@@ -32,7 +33,7 @@ var ErrMeasure = errors.New("the run does not fit the configuration")
 
 // Measure measures a scheduler on the configured cluster.
 func Measure(ctx, hurry context.Context, c *config.Config, o MeasureOptions, log *zap.Logger) (measure.Result, error) {
-	o.Cluster = clusterOptions(c)
+	o.Cluster = setup.Cluster(c, zap.NewNop())
 	o.Cluster.ClientID += "-bench"
 	o.Compression, o.Linger = c.Forward.Compression, c.Forward.Linger
 	of := ""
@@ -112,7 +113,7 @@ func (s *selfRun) start(ctx context.Context) (stop func() error, err error) {
 	if s.app, err = New(s.config, s.version, s.log); err != nil {
 		return nil, err
 	}
-	s.app.unjudged = true
+	s.app.skipPreflight = true
 	// It outlives ctx: it is stopped in order also when the run is interrupted.
 	work, end := context.WithCancel(context.WithoutCancel(ctx))
 	ended := make(chan error, 1)

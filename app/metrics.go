@@ -7,6 +7,7 @@ import (
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/forward"
+	"delay-scheduler/internal/monitor"
 	"delay-scheduler/scheduler"
 )
 
@@ -40,7 +41,7 @@ func (g *healthGauges) Collect(ch chan<- prometheus.Metric) {
 	}
 	ch <- prometheus.MustNewConstMetric(g.ready, prometheus.GaugeValue, ready)
 	counts := map[string]float64{}
-	for _, reason := range slices.Concat(scheduler.TroubleReasons(), forward.TroubleReasons(), deadletter.TroubleReasons(), []string{troublePreflight, troubleRetention, troubleRules, troubleOtherGroup, troubleOutage}) {
+	for _, reason := range slices.Concat(scheduler.TroubleReasons(), forward.TroubleReasons(), deadletter.TroubleReasons(), monitor.TroubleReasons()) {
 		counts[reason] = 0
 	}
 	for _, t := range now.Degraded {

@@ -3,12 +3,14 @@ package app
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/inspect"
+	"delay-scheduler/internal/safejson"
+	"delay-scheduler/internal/setup"
 	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
 )
@@ -92,19 +94,16 @@ const offsetsParallel = 8
 
 // Offsets decodes what the group has committed of its sources.
 func Offsets(ctx context.Context, c *config.Config, o OffsetsOptions) ([]PartitionOffsets, error) {
-	admin, err := kafka.NewAdmin(clusterOptions(c))
+	admin, err := setup.Admin(c)
 	if err != nil {
 		return nil, err
 	}
 	defer admin.Close()
-	topics, err := sourceTopics(ctx, admin, c, o.Topics)
+	topics, err := inspect.SourceTopics(ctx, admin, c, o.Topics)
 	if err != nil {
 		return nil, err
 	}
-	var names []string
-	for _, t := range topics {
-		names = append(names, t.Name)
-	}
+	names := inspect.TopicNames(topics)
 	committed, err := admin.Committed(ctx, c.Group.ID, names...)
 	if err != nil {
 		return nil, err
@@ -126,26 +125,6 @@ func Offsets(ctx context.Context, c *config.Config, o OffsetsOptions) ([]Partiti
 		err = countAll(ctx, c, topics, committed, all, o)
 	}
 	return all, err
-}
-
-// sourceTopics are the named topics, or all that are sources.
-func sourceTopics(ctx context.Context, admin *kafka.Admin, c *config.Config, named []string) ([]kafka.TopicInfo, error) {
-	all, err := admin.Topics(ctx)
-	if err != nil {
-		return nil, err
-	}
-	var found []kafka.TopicInfo
-	for _, t := range all {
-		if _, source := c.SourceFor(t.Name); slices.Contains(named, t.Name) || len(named) == 0 && source {
-			found = append(found, t)
-		}
-	}
-	for _, name := range named {
-		if !slices.ContainsFunc(found, func(t kafka.TopicInfo) bool { return t.Name == name }) {
-			return nil, fmt.Errorf("topic %s: %w", name, kafka.ErrUnknownTopic)
-		}
-	}
-	return found, nil
 }
 
 // decodeCommit reads one partition's commit.
@@ -175,20 +154,9 @@ func decodeCommit(t kafka.TopicInfo, partition int32, b kafka.Bounds, commit kaf
 		p.describe(info)
 	}
 	if _, err := offset.Decode(commit.Metadata, t.ID, commit.Offset); err != nil {
-		p.Problem = metadataProblem(err)
+		p.Problem = inspect.MetadataProblem(err)
 	}
 	return p
-}
-
-// metadataProblem says what it means that the metadata cannot be used.
-func metadataProblem(err error) string {
-	switch {
-	case errors.Is(err, offset.ErrNone):
-		return "the commit has no metadata: nothing is known to be done above the committed offset"
-	case errors.Is(err, offset.ErrForeign):
-		return "the metadata is another program's: the group is shared with one, or its offsets were set by hand"
-	}
-	return err.Error() + ": nothing is known to be done above the committed offset"
 }
 
 func (p *PartitionOffsets) describe(info offset.Info) {
@@ -207,7 +175,7 @@ func (p *PartitionOffsets) describe(info offset.Info) {
 			p.Encoding += s.Kinds
 		}
 		if s.Horizon != nil && s.Horizon.Due > 0 {
-			h := instant(s.Horizon.Due)
+			h := safejson.Time(s.Horizon.Due)
 			if p.Horizon == nil || h.After(*p.Horizon) {
 				p.Horizon, p.HorizonOffset = &h, s.Horizon.Offset
 			}
@@ -216,7 +184,7 @@ func (p *PartitionOffsets) describe(info offset.Info) {
 			if l.Lane == offset.HeldLane { // nothing of it is done, as Held says
 				continue
 			}
-			p.Lanes = append(p.Lanes, LaneMark{Lane: fmt.Sprintf("%016x", l.Lane), Horizon: instant(l.Horizon.Due), id: l.Lane})
+			p.Lanes = append(p.Lanes, LaneMark{Lane: fmt.Sprintf("%016x", l.Lane), Horizon: safejson.Time(l.Horizon.Due), id: l.Lane})
 		}
 	}
 }

@@ -1,12 +1,10 @@
 package app
 
 import (
-	"context"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/testkafka"
@@ -45,27 +43,4 @@ func TestLongDelayBehindAShortOneIsAtRisk(t *testing.T) {
 		require.Equal(t, preflight.Pass, about(findingsOf(t, c), preflight.IDPending, topic).Severity)
 		r.shutDown()
 	})
-}
-
-func TestScanThatIsCutShortIsUnknown(t *testing.T) {
-	b := testkafka.Fake(t)
-	b.CreateTopic("a-delay", 1, map[string]string{"retention.ms": "86400000"})
-	produceDelayed(t, b, "a-delay", "a", "1800000")
-	g := &gatherer{config: settings(t, b.Addrs()...)}
-	_, err := g.check(t.Context(), false)
-	require.NoError(t, err)
-	made, err := newSources(g.config)
-	require.NoError(t, err)
-
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	b.ControlKey(int16(kmsg.Fetch), func(kmsg.Request) (kmsg.Response, error, bool) {
-		b.KeepControl()
-		cancel()
-		return nil, nil, true
-	})
-	require.NoError(t, g.scanPending(ctx, made))
-	f := about(preflight.Judge(g.facts), preflight.IDPending, "a-delay")
-	require.Equal(t, preflight.Unknown, f.Severity)
-	require.Contains(t, f.Found, "timed out after 0 records")
 }

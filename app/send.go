@@ -6,8 +6,13 @@ import (
 	"fmt"
 	"time"
 
+	"go.uber.org/zap"
+
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/inspect"
+	"delay-scheduler/internal/safejson"
+	"delay-scheduler/internal/setup"
 	"delay-scheduler/kafka"
 	"delay-scheduler/preflight"
 )
@@ -93,7 +98,7 @@ func Send(ctx context.Context, c *config.Config, o SendOptions) (SendResult, err
 	if err != nil {
 		return SendResult{}, err
 	}
-	w, err := kafka.NewWriter(ctx, clusterOptions(c), o.Topic, s.size())
+	w, err := kafka.NewWriter(ctx, setup.Cluster(c, zap.NewNop()), o.Topic, s.size())
 	if err != nil {
 		return SendResult{}, err
 	}
@@ -182,16 +187,16 @@ func (s *sender) warnOfRetention(ctx context.Context, c *config.Config) {
 	if s.o.Warn == nil || err != nil || e.Due == nil {
 		return
 	}
-	admin, err := kafka.NewAdmin(clusterOptions(c))
+	admin, err := setup.Admin(c)
 	if err != nil {
 		return
 	}
 	defer admin.Close()
 	ctx, cancel := context.WithTimeout(ctx, sendConfigTimeout)
 	defer cancel()
-	settings, _ := topicSettings(ctx, admin, []string{s.o.Topic})
+	settings, _ := inspect.TopicConfigs(ctx, admin, []string{s.o.Topic})
 	kept, limited, _ := preflight.Retention(settings[s.o.Topic])
-	if wait := e.Due.Sub(instant(now)); limited && wait > kept {
+	if wait := e.Due.Sub(safejson.Time(now)); limited && wait > kept {
 		s.o.Warn(fmt.Sprintf("the record is due in %s, but retention.ms of %s is %s: Kafka may delete it before delivery; raise retention.ms",
 			preflight.Long(wait), s.o.Topic, preflight.Long(kept)))
 	}
@@ -285,7 +290,7 @@ func (s *sender) wrote(r kafka.Written) {
 	rec := s.record(r.Partition, r.Offset, r.Timestamp)
 	sent := &Sent{
 		ID:        delay.Identity(s.o.Topic, r.Partition, r.Offset, r.Timestamp),
-		Partition: r.Partition, Offset: r.Offset, Written: instant(r.Timestamp),
+		Partition: r.Partition, Offset: r.Offset, Written: safejson.Time(r.Timestamp),
 	}
 	if e, err := s.explain.explain(rec); err == nil && e.Due != nil {
 		sent.Due = *e.Due

@@ -13,43 +13,6 @@ import (
 	"delay-scheduler/internal/testkafka"
 )
 
-func named(stages []Stage) (all []string) {
-	for _, s := range stages {
-		text := s.Business + " " + s.Stage + " " + s.Topic
-		if s.group != "" {
-			text += " of " + s.group
-		}
-		if s.missing {
-			text += " missing"
-		}
-		all = append(all, text)
-	}
-	return all
-}
-
-func TestTopicsAreSortedIntoTheStagesOfTheirBusinessTopics(t *testing.T) {
-	c := config.Default()
-	c.Sources = append(c.Sources, config.Source{Topics: []string{"*.retry.*"}, Delay: time.Second})
-	made, err := newSources(c)
-	require.NoError(t, err)
-	stages := findStages(made, []string{
-		"__consumer_offsets", "mails", "orders", "orders-billing-redelivery", "orders-delay", "orders-dlq", "orders-eu", "orders-eu-billing-redelivery",
-		"orders-eu-delay", "orders-redelivery", "orders-retry", "orders.retry.1h", "orders.retry.30s", "orders.retry.5m", "pay-retry", "strange-redelivery",
-	})
-	require.Equal(t, []string{
-		"orders business orders", "orders delay orders-delay", "orders retry orders-retry",
-		"orders retry orders.retry.30s", "orders retry orders.retry.5m", "orders retry orders.retry.1h",
-		"orders redelivery orders-billing-redelivery of billing", "orders dlq orders-dlq",
-		"orders-eu business orders-eu", "orders-eu delay orders-eu-delay",
-		"orders-eu redelivery orders-eu-billing-redelivery of billing", "orders-eu dlq orders-eu-dlq missing",
-		"pay retry pay-retry", "pay dlq pay-dlq missing",
-	}, named(stages))
-	require.Equal(t, []string{"billing"}, consumers(stages))
-
-	mine := looksAfter(stages, map[string]bool{"orders-delay": false, "orders-retry": true, "pay-retry": true})
-	require.Equal(t, []string{"pay retry pay-retry", "pay dlq pay-dlq missing"}, named(mine), "one process for each business topic")
-}
-
 // troubled is a business topic with something at each stage: a record that its group has
 // not read, one that fails, one that has failed too often, and one that a consumer gave up.
 func troubled(t *testing.T, b testkafka.Broker) (base string, c *config.Config) {
@@ -76,7 +39,7 @@ func troubled(t *testing.T, b testkafka.Broker) (base string, c *config.Config) 
 // requireStages looks at what both the process and the cluster alone know.
 func requireStages(t *testing.T, base string, all []Stage) {
 	t.Helper()
-	require.Equal(t, []string{stageBusiness, stageDelay, stageRetry, stageRedelivery, stageDeadLetters},
+	require.Equal(t, []string{"business", "delay", "retry", "redelivery", "dlq"},
 		[]string{all[0].Stage, all[1].Stage, all[2].Stage, all[3].Stage, all[4].Stage})
 	for i, want := range []struct{ end, waiting int64 }{{3, 1}, {0, 0}, {2, 1}, {0, -1}, {2, 2}} {
 		require.Equal(t, base, all[i].Business)

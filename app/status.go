@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"delay-scheduler/forward"
+	"delay-scheduler/internal/monitor"
+	"delay-scheduler/internal/setup"
 	"delay-scheduler/scheduler"
 )
 
@@ -21,6 +23,9 @@ type Status struct {
 	// process, the other topics if it is the one that looks after them.
 	Stages []Stage `json:"stages"`
 }
+
+// Outage is a target whose circuit breaker is open, or whose backlog is draining afterwards.
+type Outage monitor.Outage
 
 // BudgetStatus is how much of memory.budget is used, and what the process may take.
 type BudgetStatus struct {
@@ -40,14 +45,14 @@ func (a *App) Status() Status {
 		return st
 	}
 	st.Partitions = p.scheduler.Partitions()
-	st.Budget = BudgetStatus{UsedBytes: p.budget.Used(), LimitBytes: p.budget.Limit(), ProcessBytes: memoryNeed(a.config)}
+	st.Budget = BudgetStatus{UsedBytes: p.budget.Used(), LimitBytes: p.budget.Limit(), ProcessBytes: setup.MemoryNeed(a.config)}
 	for i := range st.Partitions {
 		st.Budget.IndexBytes += st.Partitions[i].IndexBytes
 	}
-	st.Outages = p.outages(st.Partitions, time.Now())
-	st.Lanes = p.forwarder.Lanes()
-	if w := a.watches.Load(); w != nil {
-		st.Stages = w.stages.current()
+	for _, o := range monitor.Outages(p.sources.Guards, st.Partitions, time.Now()) {
+		st.Outages = append(st.Outages, Outage(o))
 	}
+	st.Lanes = p.forwarder.Lanes()
+	st.Stages = exportStages(p.monitors.Stages.Stages())
 	return st
 }

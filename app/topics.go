@@ -11,6 +11,8 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/inspect"
+	"delay-scheduler/internal/setup"
 	"delay-scheduler/kafka"
 	"delay-scheduler/preflight"
 )
@@ -34,11 +36,7 @@ type Rung struct {
 // ErrTopics says that the topics that are asked for do not fit the configuration.
 var ErrTopics = errors.New("invalid topic request")
 
-// Ends of the names of a business topic's topics (the package delay has the same).
-const (
-	delaySuffix      = "-delay"
-	redeliverySuffix = "-redelivery"
-)
+const delaySuffix = "-delay"
 
 // PlanTopics says which topics a business topic needs, and what is wrong with those that
 // exist. The error is ErrTopics if the request or the configuration has to be changed.
@@ -47,7 +45,7 @@ func PlanTopics(ctx context.Context, c *config.Config, o TopicsOptions) (preflig
 	if err != nil {
 		return preflight.TopicPlan{}, err
 	}
-	admin, err := kafka.NewAdmin(clusterOptions(c))
+	admin, err := setup.Admin(c)
 	if err != nil {
 		return preflight.TopicPlan{}, err
 	}
@@ -76,12 +74,12 @@ func topicRequest(c *config.Config, o TopicsOptions) (preflight.TopicRequest, []
 			r.Redelivery = append(r.Redelivery, back)
 		}
 	}
-	made, err := newSources(c)
+	made, err := setup.NewSources(c)
 	if err != nil {
 		return r, nil, err
 	}
 	var errs []error
-	if made.isSource(o.Topic) {
+	if made.IsSource(o.Topic) {
 		errs = append(errs, fmt.Errorf("%s is itself a source: name the business topic, whose delay topic is <name>%s", o.Topic, delaySuffix))
 	}
 	errs = append(errs, readsAs(c, r.Delay, o.Topic, false, Rung{}), readsAs(c, r.Retry, o.Topic, true, Rung{}))
@@ -97,7 +95,7 @@ func topicRequest(c *config.Config, o TopicsOptions) (preflight.TopicRequest, []
 	for _, name := range slices.Concat([]string{r.Delay, r.Retry}, r.Ladder) {
 		src, _ := c.SourceFor(name)
 		longest = max(longest, src.MaxDelay)
-		if d := made.of(name).Rules.DeadLetter(name); !slices.Contains(r.DeadLetters, d) {
+		if d := made.Of(name).Rules.DeadLetter(name); !slices.Contains(r.DeadLetters, d) {
 			r.DeadLetters = append(r.DeadLetters, d)
 		}
 	}
@@ -137,7 +135,7 @@ func readsAs(c *config.Config, name, business string, retries bool, rung Rung) e
 }
 
 // refusedReturns finds the topics that retries should go back to and may not.
-func refusedReturns(made *sources, r preflight.TopicRequest) (notes []string) {
+func refusedReturns(made *setup.Sources, r preflight.TopicRequest) (notes []string) {
 	returns := []string{r.Topic}
 	for _, back := range r.Redelivery {
 		returns = append(returns, back.Topic)
@@ -146,7 +144,7 @@ func refusedReturns(made *sources, r preflight.TopicRequest) (notes []string) {
 		if !delay.ValidTopic(name) {
 			continue // the plan says so
 		}
-		if why := made.of(r.Retry).Rules.Refuses(name); why != "" {
+		if why := made.Of(r.Retry).Rules.Refuses(name); why != "" {
 			notes = append(notes, fmt.Sprintf("retries that go back to %s will end in the dead-letter topic: it %s", name, why))
 		}
 	}
@@ -176,13 +174,13 @@ func existing(ctx context.Context, admin *kafka.Admin, r *preflight.TopicRequest
 			break
 		}
 	}
-	g := gatherer{admin: admin}
-	if g.states, err = admin.DescribeTopics(ctx, names...); err != nil {
+	states, err := admin.DescribeTopics(ctx, names...)
+	if err != nil {
 		return err
 	}
-	settings, _ := g.settings(ctx, names)
+	settings, _ := inspect.ExistingConfigs(ctx, admin, states)
 	r.Existing = map[string]preflight.ExistingTopic{}
-	for name, state := range g.states {
+	for name, state := range states {
 		switch {
 		case errors.Is(state.Err, kafka.ErrUnknownTopic):
 			continue
@@ -202,7 +200,7 @@ func existing(ctx context.Context, admin *kafka.Admin, r *preflight.TopicRequest
 // drifted. It tells of each thing done. One that somebody else has created meanwhile is
 // none the worse.
 func CreateTopics(ctx context.Context, c *config.Config, plan preflight.TopicPlan, fix bool, tell func(string)) error {
-	admin, err := kafka.NewAdmin(clusterOptions(c))
+	admin, err := setup.Admin(c)
 	if err != nil {
 		return err
 	}

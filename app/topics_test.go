@@ -8,13 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/setup"
 	"delay-scheduler/internal/testkafka"
-	"delay-scheduler/kafka"
 	"delay-scheduler/preflight"
 )
 
 func alterTopic(ctx context.Context, c *config.Config, topic string, configs map[string]string) error {
-	admin, err := kafka.NewAdmin(clusterOptions(c))
+	admin, err := setup.Admin(c)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,154 @@
+package app
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"go.uber.org/zap"
+
+	"delay-scheduler/config"
+	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/dlqservice"
+	"delay-scheduler/internal/testkafka"
+)
+
+// nowhere is a PostgreSQL that does not answer.
+const nowhere = "postgres://me@127.0.0.1:1/incidents"
+
+func deskSettingsFor(t *testing.T, brokers ...string) *config.Config {
+	t.Helper()
+	c := settings(t, brokers...)
+	c.DeadLetters.DataDir = filepath.Join(t.TempDir(), "data")
+	return c
+}
+
+// runDesk runs what "dlq run" does.
+func runDesk(t *testing.T, c *config.Config) *running {
+	t.Helper()
+	a, err := NewDesk(c, "test", zap.NewNop())
+	require.NoError(t, err)
+	return start(t, a)
+}
+
+// ask gets something from the desk over HTTP.
+func (r *running) ask(path string, into any) int {
+	r.t.Helper()
+	req, err := http.NewRequestWithContext(r.t.Context(), http.MethodGet, "http://"+r.Address()+path, nil)
+	require.NoError(r.t, err)
+	resp, err := http.DefaultClient.Do(req)
+	require.NoError(r.t, err)
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	require.NoError(r.t, err)
+	if into != nil {
+		require.NoError(r.t, json.Unmarshal(body, into), string(body))
+	}
+	return resp.StatusCode
+}
+
+func (r *running) awaitDead(n int64) {
+	r.t.Helper()
+	require.Eventually(r.t, func() bool {
+		var stats deadletter.Stats
+		return r.ask(dlqservice.Path+"/stats", &stats) == http.StatusOK && stats.Total == n
+	}, patience, 20*time.Millisecond)
+}
+
+func TestWhatTheSchedulerRefusesIsOnTheDeskOfTheSameProcess(t *testing.T) {
+	b := testkafka.Fake(t)
+	for _, topic := range []string{"a-delay", "a", "a-dlq"} {
+		b.CreateTopic(topic, 1, nil)
+	}
+	c := deskSettingsFor(t, b.Addrs()...)
+	c.DeadLetters.Enabled = true
+	r := run(t, c)
+	r.awaitReady()
+	testkafka.Produce(t, b, &kgo.Record{Topic: "a-delay", Headers: []kgo.RecordHeader{{Key: "target-topic", Value: []byte("a")}, {Key: "delay-ms", Value: []byte("soon")}}})
+	r.awaitDead(1)
+	var listing deadletter.Listing
+	require.Equal(t, http.StatusOK, r.ask(dlqservice.Path+"/incidents", &listing))
+	require.Equal(t, "a-dlq/0/0", listing.Incidents[0].Position.String())
+	require.Eventually(t, func() bool { // It is counted after it is in the store.
+		return strings.Contains(metricsOf(t, r), `delay_scheduler_incidents_total{class="",reason="MALFORMED_HEADER",topic="a-dlq"} 1`)
+	}, patience, 20*time.Millisecond)
+	r.stop()
+	require.NoError(t, r.ended())
+	require.EqualValues(t, 1, testkafka.Committed(t, b, c.Group.ID+".dead-letters", "a-dlq")[0].Offset, "so its lag can be seen")
+
+	// The commands find the same in the store.
+	desk, err := OpenDesk(t.Context(), c, DeskOptions{}, zap.NewNop())
+	require.NoError(t, err)
+	defer desk.Close()
+	n, err := desk.Count(t.Context(), deadletter.Filter{})
+	require.NoError(t, err)
+	require.EqualValues(t, 1, n)
+}
+
+func TestStoreThatIsAwayDegradesASchedulerAndNoMore(t *testing.T) {
+	b := testkafka.Fake(t)
+	b.CreateTopic("a-delay", 1, nil)
+	c := deskSettingsFor(t, b.Addrs()...)
+	c.DeadLetters.Enabled, c.DeadLetters.Store = true, nowhere
+	r := run(t, c)
+	r.awaitReady()
+	require.Eventually(t, func() bool {
+		_, h := r.get("/readyz")
+		return len(h.Degraded) == 1 && h.Degraded[0].Reason == deadletter.TroubleStore
+	}, patience, 20*time.Millisecond)
+	var refusal struct{ Code string }
+	require.Equal(t, http.StatusServiceUnavailable, r.ask(dlqservice.Path+"/groups", &refusal))
+	require.Equal(t, "unavailable", refusal.Code)
+	r.stop()
+	require.NoError(t, r.ended())
+}
+
+func TestDeskAloneIsNotReadyWithoutItsStoreAndSaysWhy(t *testing.T) {
+	b := testkafka.Fake(t)
+	c := deskSettingsFor(t, b.Addrs()...)
+	c.DeadLetters.Store = nowhere
+	r := runDesk(t, c)
+	require.Eventually(t, func() bool {
+		code, h := r.get("/readyz")
+		return code == http.StatusServiceUnavailable && strings.Contains(h.Why, "127.0.0.1")
+	}, patience, 20*time.Millisecond)
+	r.stop()
+	require.NoError(t, r.ended())
+}
+
+func TestDeskAloneReadsDeadLettersAndSchedulesNothing(t *testing.T) {
+	b := testkafka.Fake(t)
+	b.CreateTopic("a-delay", 1, nil)
+	c := deskSettingsFor(t, b.Addrs()...)
+	r := runDesk(t, c)
+	r.awaitReady() // nothing has died yet, so there is no topic for it
+	_, h := r.get("/readyz")
+	require.Empty(t, h.Degraded)
+	b.CreateTopic("a-dlq", 3, nil)
+	testkafka.Produce(t, b, &kgo.Record{Topic: "a-dlq"}, &kgo.Record{Topic: "a-dlq"})
+	r.awaitDead(2)
+	r.stop()
+	require.NoError(t, r.ended())
+	require.Empty(t, testkafka.Committed(t, b, c.Group.ID, "a-delay"))
+}
+
+func TestProcessWithoutADeskSaysSo(t *testing.T) {
+	r := run(t, settings(t, testkafka.Fake(t).Addrs()...))
+	var refusal struct{ Message string }
+	require.Equal(t, http.StatusNotFound, r.ask(dlqservice.Path+"/groups", &refusal))
+	require.Contains(t, refusal.Message, "dead_letters.enabled")
+	r.stop()
+	require.NoError(t, r.ended())
+}
+
+func TestCommandWithoutAStoreHearsHowToGetOne(t *testing.T) {
+	_, err := OpenDesk(context.Background(), deskSettingsFor(t, "127.0.0.1:1"), DeskOptions{}, zap.NewNop())
+	require.ErrorContains(t, err, "create it with scheduler dlq run")
+}

@@ -1,0 +1,25 @@
+package app
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/config"
+	"delay-scheduler/delay"
+)
+
+func TestExplainTellsOfAttemptsThatDoNotCount(t *testing.T) {
+	rec := &delay.Record{Topic: "pay-retry", Timestamp: 1_790_000_000_000, Headers: []delay.Header{
+		{Key: []byte(delay.HeaderRetryAttempt), Value: []byte("17")}, {Key: []byte(delay.HeaderRetryExcused), Value: []byte("14/17")},
+	}}
+	e, err := Explain(config.Default(), rec)
+	require.NoError(t, err)
+	require.Nil(t, e.Refused)
+	require.EqualValues(t, 18, e.Attempt)
+	require.Contains(t, e.Notes[0], "14 of the attempts before this one do not count")
+	rec.Headers[1].Value = []byte("12")
+	e, err = Explain(config.Default(), rec)
+	require.NoError(t, err)
+	require.Equal(t, "attempt 6 is above max_attempts 5, and 12 more did not count", e.Refused.Detail)
+}

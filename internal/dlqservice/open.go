@@ -1,0 +1,113 @@
+package dlqservice
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/config"
+	"delay-scheduler/deadletter"
+	"delay-scheduler/deadletter/store"
+	"delay-scheduler/internal/setup"
+	"delay-scheduler/kafka"
+)
+
+// OpenStore opens the configured incident store for a command. It creates no SQLite file.
+func OpenStore(ctx context.Context, c *config.Config, log *zap.Logger) (deadletter.Desk, error) {
+	url, isFile, err := storeURL(c)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := os.Stat(url); isFile && errors.Is(err, os.ErrNotExist) {
+		if abs, err := filepath.Abs(url); err == nil {
+			url = abs // The usual cause is a wrong working directory.
+		}
+		return nil, fmt.Errorf("there is no incident store at %s (dead_letters.data_dir): create it with scheduler dlq run, or read the topics directly with --scan", url)
+	}
+	_, desk, err := openDesk(ctx, c, true, log)
+	return desk, err
+}
+
+// OpenScan reads the dead-letter topics directly, without a store. progress may be nil.
+func OpenScan(c *config.Config, progress func(deadletter.Progress), log *zap.Logger) (deadletter.Desk, error) {
+	// These replays know nothing of the store's, so they commit to a group of their own.
+	cluster, err := replayCluster(c, setup.ReplayGroup(c)+".scan", log)
+	if err != nil {
+		return nil, err
+	}
+	closeReplay := cluster.Close
+	scan, err := newClients(kafka.FetchOptions{Options: setup.Cluster(c, log)}, log)
+	if err != nil {
+		closeReplay()
+		return nil, err
+	}
+	cluster.Close = func() {
+		closeReplay()
+		scan.close()
+	}
+	scanner := deadletter.NewScanner(deadletter.ScanOptions{
+		Topics: c.DeadLetters.Topics, Mask: c.DeadLetters.Mask, Progress: progress,
+	}, scan.fetcher, metadata{scan.admin})
+	return deadletter.NewScanDesk(deskOptions(c, true), scanner, cluster, log), nil
+}
+
+// openDesk opens the store and a Desk on it. Closing the Desk closes the store.
+func openDesk(ctx context.Context, c *config.Config, local bool, log *zap.Logger) (*store.Store, deadletter.Desk, error) {
+	s, err := openStore(ctx, c, log)
+	if err != nil {
+		return nil, nil, err
+	}
+	cluster, err := replayCluster(c, setup.ReplayGroup(c), log)
+	if err != nil {
+		return nil, nil, errors.Join(err, s.Close())
+	}
+	return s, deadletter.NewDesk(deskOptions(c, local), s, cluster, log), nil
+}
+
+// deskOptions allows prechecks, which run programs, only for local commands and never for the API.
+func deskOptions(c *config.Config, local bool) deadletter.DeskOptions {
+	return deadletter.DeskOptions{
+		ReplayerOptions: deadletter.ReplayerOptions{Limit: int32(c.DeadLetters.ReplayLimit), Prechecks: local},
+		Places: deadletter.Places{
+			IsDeadLetter: c.IsDeadLetter,
+			IsSource: func(topic string) bool {
+				_, ok := c.SourceFor(topic)
+				return ok
+			},
+		},
+		Mask: c.DeadLetters.Mask,
+	}
+}
+
+// storeFile is the SQLite file in dead_letters.data_dir.
+const storeFile = "dead-letters.db"
+
+// storeURL returns the URL of the configured store, or the path of its SQLite file.
+func storeURL(c *config.Config) (url string, isFile bool, err error) {
+	d := &c.DeadLetters
+	secret, err := setup.Secret("dead_letters.store", d.Store, d.StoreFile, zap.NewNop())
+	switch {
+	case err != nil:
+		return "", false, err
+	case secret != nil:
+		return secret(), false, nil
+	}
+	return filepath.Join(d.DataDir, storeFile), true, nil
+}
+
+func openStore(ctx context.Context, c *config.Config, log *zap.Logger) (*store.Store, error) {
+	url, isFile, err := storeURL(c)
+	if err != nil {
+		return nil, err
+	}
+	if isFile {
+		if err := os.MkdirAll(c.DeadLetters.DataDir, 0o700); err != nil {
+			return nil, fmt.Errorf("create the directory of the incident store (dead_letters.data_dir): %w", err)
+		}
+	}
+	return store.Open(ctx, store.Options{URL: url}, log)
+}

@@ -1,0 +1,67 @@
+package httpserver
+
+import (
+	"crypto/sha256"
+	"crypto/subtle"
+	"net/http"
+	"slices"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/config"
+	"delay-scheduler/deadletter/api"
+	"delay-scheduler/internal/safejson"
+	"delay-scheduler/internal/setup"
+)
+
+// Auth checks the bearer token of requests.
+type Auth struct {
+	token func() string // nil: authentication is off
+}
+
+// NewAuth reads http.token or http.token_file.
+func NewAuth(c *config.HTTP, log *zap.Logger) (*Auth, error) {
+	token, err := setup.Secret("http.token", c.Token, c.TokenFile, log)
+	if err != nil {
+		return nil, err
+	}
+	return &Auth{token}, nil
+}
+
+// Allows reports whether a request has the token or none is required. Comparing hashes keeps the
+// timing independent of the token and its length.
+func (a *Auth) Allows(r *http.Request) bool {
+	if a.token == nil {
+		return true
+	}
+	scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	want, got := sha256.Sum256([]byte(a.token())), sha256.Sum256([]byte(given))
+	return subtle.ConstantTimeCompare(want[:], got[:]) == 1 && strings.EqualFold(scheme, "Bearer")
+}
+
+// Verifier returns Allows, or nil if no token is configured.
+func (a *Auth) Verifier() func(*http.Request) bool {
+	if a.token == nil {
+		return nil
+	}
+	return a.Allows
+}
+
+// Wrap requires the token on all but the public paths, so a new route is protected by default.
+// Under apiPath the error is JSON.
+func (a *Auth) Wrap(next http.Handler, apiPath string, public ...string) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !slices.Contains(public, r.URL.Path) && !a.Allows(r) {
+			w.Header().Set("WWW-Authenticate", "Bearer")
+			const why = "the token is missing or wrong: send it as Authorization: Bearer TOKEN (see http.token_file)"
+			if strings.HasPrefix(r.URL.Path, apiPath) {
+				safejson.Respond(w, http.StatusUnauthorized, api.Problem{Code: "token", Message: why})
+				return
+			}
+			http.Error(w, why, http.StatusUnauthorized)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}

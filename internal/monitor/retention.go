@@ -1,0 +1,157 @@
+package monitor
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+
+	"delay-scheduler/internal/inspect"
+	"delay-scheduler/internal/setup"
+	"delay-scheduler/internal/wait"
+	"delay-scheduler/kafka"
+	"delay-scheduler/preflight"
+	"delay-scheduler/scheduler"
+)
+
+const (
+	retentionInterval  = time.Minute     // enough, because the warning comes an hour ahead
+	retentionFirstPoll = 2 * time.Second // lets newly assigned partitions read their records
+	retentionTimeout   = 20 * time.Second
+)
+
+// retentionMonitor reports the claimed partitions whose pending records Kafka may delete.
+// The loops count the records that are due too late. The monitor reads the oldest pending
+// record, which may also be overdue or held.
+type retentionMonitor struct {
+	sources    *setup.Sources
+	partitions func() []scheduler.PartitionStatus
+	retention  func(topic string) time.Duration // 0: unlimited or unknown
+	log        *zap.Logger
+
+	mu     sync.Mutex // guards oldest
+	oldest map[topicPartition]oldestRecord
+}
+
+type topicPartition struct {
+	topic     string
+	partition int32
+}
+
+// oldestRecord is the oldest pending record of a partition.
+type oldestRecord struct {
+	from   int64 // the fetch offset
+	record preflight.Pending
+}
+
+func (m *retentionMonitor) run(ctx context.Context, admin *kafka.Admin) {
+	for pause := retentionFirstPoll; wait.Sleep(ctx, pause); pause = retentionInterval {
+		limited, cancel := context.WithTimeout(ctx, retentionTimeout)
+		m.poll(limited, admin)
+		cancel()
+	}
+}
+
+// poll replaces the oldest records. A partition that cannot be read becomes unknown.
+func (m *retentionMonitor) poll(ctx context.Context, admin *kafka.Admin) {
+	from := map[string]map[int32]int64{}
+	for _, st := range m.partitions() {
+		if st.Pending == 0 && st.Position >= st.LogEnd {
+			continue
+		}
+		if from[st.Topic] == nil {
+			from[st.Topic] = map[int32]int64{}
+		}
+		from[st.Topic][st.Partition] = max(st.Watermark, st.LogStart)
+	}
+	next := map[topicPartition]oldestRecord{}
+	for topic, partitions := range from {
+		if err := m.pollTopic(ctx, admin, topic, partitions, next); err != nil {
+			m.log.Debug("the retention margin is not known", zap.String("topic", topic), zap.Error(err))
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.oldest = next
+}
+
+// pollTopic fills in the partitions of one topic. A record is read only when another one
+// has become the oldest.
+func (m *retentionMonitor) pollTopic(ctx context.Context, admin *kafka.Admin, topic string, from map[int32]int64, next map[topicPartition]oldestRecord) error {
+	unread := map[int32]int64{}
+	for p, at := range from {
+		key := topicPartition{topic, p}
+		if known, ok := m.known(key); ok && known.from == at {
+			next[key] = known
+		} else {
+			unread[p] = at
+		}
+	}
+	if len(unread) == 0 {
+		return nil
+	}
+	records, err := admin.FirstRecords(ctx, topic, unread)
+	for p, rec := range records {
+		next[topicPartition{topic, p}] = oldestRecord{from: unread[p], record: inspect.Pending(rec, m.sources)}
+	}
+	return err
+}
+
+func (m *retentionMonitor) known(key topicPartition) (oldestRecord, bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	h, ok := m.oldest[key]
+	return h, ok
+}
+
+// troubles are the partitions whose records may be deleted before they are sent.
+func (m *retentionMonitor) troubles(now time.Time) (out []scheduler.Trouble) {
+	for _, st := range m.partitions() {
+		retention := m.retention(st.Topic)
+		if retention == 0 {
+			continue
+		}
+		var oldest *preflight.Pending
+		if h, ok := m.known(topicPartition{st.Topic, st.Partition}); ok {
+			oldest = &h.record
+		}
+		risk := preflight.Risk{Records: st.AtRisk, DelayMillis: st.AtRiskDelay}
+		if why := risk.Describe(oldest, retention, now); why != "" {
+			out = append(out, scheduler.Trouble{
+				Reason: reasonRetention, Subject: fmt.Sprintf("%s/%d", st.Topic, st.Partition),
+				Detail: why + ": raise retention.ms of the topic; a deleted record is lost at the next restart",
+			})
+		}
+	}
+	return out
+}
+
+var marginDesc = prometheus.NewDesc("delay_scheduler_retention_margin_seconds",
+	"Time until Kafka may delete the oldest pending record: its timestamp + retention.ms - now. Absent if nothing is pending or retention is unlimited.", []string{"topic", "partition"}, nil)
+
+var atRiskDesc = prometheus.NewDesc("delay_scheduler_retention_at_risk_records",
+	"Upper bound of the pending records that are due after retention.ms lets Kafka delete them.", []string{"topic", "partition"}, nil)
+
+// Describe implements prometheus.Collector.
+func (m *retentionMonitor) Describe(ch chan<- *prometheus.Desc) {
+	ch <- marginDesc
+	ch <- atRiskDesc
+}
+
+// Collect implements prometheus.Collector.
+func (m *retentionMonitor) Collect(ch chan<- prometheus.Metric) {
+	now := time.Now()
+	for _, st := range m.partitions() {
+		partition := strconv.Itoa(int(st.Partition))
+		ch <- prometheus.MustNewConstMetric(atRiskDesc, prometheus.GaugeValue, float64(st.AtRisk), st.Topic, partition)
+		h, ok := m.known(topicPartition{st.Topic, st.Partition})
+		if retention := m.retention(st.Topic); ok && retention > 0 {
+			margin := preflight.Margin(h.record.Timestamp, retention, now)
+			ch <- prometheus.MustNewConstMetric(marginDesc, prometheus.GaugeValue, margin.Seconds(), st.Topic, partition)
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package setup
+
+import (
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"strconv"
+	"strings"
+
+	"delay-scheduler/config"
+)
+
+// rulePrefix marks the announced keys that are rules, which all members must agree on.
+// Other keys are free for capabilities.
+const rulePrefix = "rule."
+
+// Announcement is what a member tells its group: a digest of each setting that decides
+// whether, when, where or in what form a record is delivered.
+//
+// Members of different versions compare these digests. Never change how one is computed;
+// announce a new setting under a new key.
+func Announcement(c *config.Config) map[string]string {
+	values := map[string][]string{}
+	add := func(key string, value any) { values[key] = append(values[key], fmt.Sprint(value)) }
+	set := func(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
+	add("targets.allow_sources", c.Targets.AllowSources)
+	add("targets.max_hops", c.Targets.MaxHops)
+	add("forward.timestamp", c.Forward.Timestamp)
+	add("forward.keep_scheduling_headers", c.Forward.KeepSchedulingHeaders)
+	add("forward.give_up_after", c.Forward.GiveUpAfter)
+	for i := range c.Sources {
+		s := &c.Sources[i]
+		add("sources", set(s.Topics))
+		add("targets.allow", set(c.TargetsOf(s).Allow))
+		add("targets.deny", set(c.TargetsOf(s).Deny))
+		add("sources[].delay", s.Delay)
+		add("sources[].base", s.Base)
+		add("sources[].max_delay", s.MaxDelay)
+		add("sources[].dead_letter_topic", s.DeadLetterTopic)
+		add("sources[].dialect", s.Dialect)
+		var policy []any
+		if r := s.Retry; r != nil {
+			policy = []any{r.AcceptBare, r.Steps, r.Initial, r.Multiplier, r.MaxInterval, r.Jitter, r.Attempts(), r.MaxAge}
+		}
+		add("sources[].retry", policy)
+	}
+	pairs := make(map[string]string, len(values))
+	for key, list := range values {
+		// A value that all sources share counts once, so that adding a source does not make
+		// every key differ.
+		if len(set(list)) == 1 {
+			list = list[:1]
+		}
+		h := fnv.New64a()
+		fmt.Fprintf(h, "%q", list)
+		pairs[rulePrefix+key] = strconv.FormatUint(h.Sum64(), 36)
+	}
+	return pairs
+}
+
+// AnnouncedRules returns the digests in an announcement by configuration key.
+func AnnouncedRules(pairs map[string]string) map[string]string {
+	rules := map[string]string{}
+	for key, digest := range pairs {
+		if name, ok := strings.CutPrefix(key, rulePrefix); ok {
+			rules[name] = digest
+		}
+	}
+	return rules
+}

@@ -1,0 +1,41 @@
+// Package setup derives client options, source rules and memory limits from the configuration. It
+// opens no connection.
+package setup
+
+import (
+	"go.uber.org/zap"
+
+	"delay-scheduler/config"
+	"delay-scheduler/kafka"
+)
+
+// Cluster returns the client options. Reloads of credential files are logged to log.
+func Cluster(c *config.Config, log *zap.Logger) kafka.Options {
+	t, s := c.Kafka.TLS, c.Kafka.SASL
+	security := kafka.SecurityOptions{
+		TLS: t.Enabled, CAFile: t.CAFile, CertFile: t.CertFile, KeyFile: t.KeyFile, ServerName: t.ServerName,
+		Mechanism: s.Mechanism, Username: s.Username, PasswordFile: s.PasswordFile,
+	}
+	if s.PasswordFile == "" {
+		security.Password = s.Password.Reveal
+	}
+	return kafka.Options{
+		Brokers: c.Kafka.Brokers, ClientID: c.Kafka.ClientID, Version: c.Kafka.Version,
+		MetadataRefresh: c.Kafka.MetadataRefresh, Security: kafka.NewSecurity(security, log),
+		MaxDecompressedBatch: int64(c.Kafka.MaxDecompressedBatch),
+	}
+}
+
+// Admin returns an admin client that does not log.
+func Admin(c *config.Config) (*kafka.Admin, error) { return kafka.NewAdmin(Cluster(c, zap.NewNop())) }
+
+// Fetcher returns a fetcher without logs or metrics.
+func Fetcher(c *config.Config) (*kafka.Fetcher, error) {
+	return kafka.NewFetcher(kafka.FetchOptions{Options: Cluster(c, zap.NewNop())}, zap.NewNop(), nil)
+}
+
+// DLQGroup is the consumer group of the DLQ service.
+func DLQGroup(c *config.Config) string { return c.Group.ID + ".dead-letters" }
+
+// ReplayGroup is the memberless group whose offsets record the progress of replays.
+func ReplayGroup(c *config.Config) string { return c.Group.ID + ".replay" }

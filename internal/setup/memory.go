@@ -1,0 +1,59 @@
+package setup
+
+import (
+	"os"
+	"runtime/debug"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/config"
+)
+
+// fixedMemory covers code, stacks, connections and garbage collector headroom.
+const fixedMemory = 80 << 20
+
+// outsideHeap is the part of fixedMemory that the Go runtime counts late or not at all.
+const outsideHeap = 32 << 20
+
+// dlqMemory covers the DLQ service's fetch responses, unwritten incidents and store.
+const dlqMemory = 96 << 20
+
+// DLQMemoryNeed is the peak memory of a process that runs only the DLQ service.
+const DLQMemoryNeed = fixedMemory + dlqMemory
+
+const (
+	// A fetch response is memory.budget / fetchShare. Three may be in flight (new records, a rebuild,
+	// a refetch) and each doubles when decompressed, which adds up to a fifth of the budget.
+	fetchShare = 32
+	minFetch   = 1 << 20
+	maxFetch   = 16 << 20
+	// maxPartitionFetch is one partition's share of a response.
+	maxPartitionFetch = 1 << 20
+)
+
+// FetchBytes returns the size limits of a fetch response and of one partition in it.
+func FetchBytes(c *config.Config) (response, partition int32) {
+	n := int32(min(max(int64(c.Memory.Budget)/fetchShare, minFetch), maxFetch))
+	return n, min(n, maxPartitionFetch)
+}
+
+// LimitMemory sets the runtime's memory limit, unless GOMEMLIMIT does. Without one the heap could
+// grow to twice the live data, far beyond memory.budget.
+func LimitMemory(need int64, log *zap.Logger) {
+	if os.Getenv("GOMEMLIMIT") != "" {
+		return
+	}
+	limit := need - outsideHeap
+	debug.SetMemoryLimit(limit)
+	log.Info("memory limit set", zap.Int64("bytes", limit))
+}
+
+// MemoryNeed returns the peak memory of a scheduler process.
+func MemoryNeed(c *config.Config) int64 {
+	budget := int64(c.Memory.Budget)
+	need := budget + budget/5 + int64(c.Memory.MaxInFlight) + fixedMemory
+	if c.DeadLetters.Enabled {
+		need += dlqMemory
+	}
+	return need
+}

@@ -1,0 +1,65 @@
+package setup
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/config"
+	"delay-scheduler/scheduler"
+)
+
+// What a guard does must not change what becomes of a record that is read again.
+func TestTheOutageGuardIsNoPartOfTheFingerprint(t *testing.T) {
+	of := func(share float64) scheduler.Source {
+		c := config.Default()
+		c.Sources[1].Retry.Outage.Share = share
+		all, err := NewSources(c)
+		require.NoError(t, err)
+		return all.Of("a-retry")
+	}
+	off, on := of(0), of(0.5)
+	require.Nil(t, off.Guard)
+	require.NotNil(t, on.Guard)
+	require.Equal(t, off.Fingerprint, on.Fingerprint)
+}
+
+// A record for a topic that has become a source is refused from then on. Without another
+// fingerprint it would be taken for one that was refused before, and is done.
+func TestAnotherSourceChangesWhatIsRefusedAndNoDueTimes(t *testing.T) {
+	of := func(also ...config.Source) uint64 {
+		c := config.Default()
+		c.Sources = append(c.Sources, also...)
+		all, err := NewSources(c)
+		require.NoError(t, err)
+		return all.Of("a-retry").Fingerprint
+	}
+	before, now := of(), of(config.Source{Topics: []string{"orders"}})
+	require.NotEqual(t, before>>32, now>>32)
+	require.Equal(t, uint32(before), uint32(now))
+}
+
+func TestAnnouncementChangesOnlyInTheChangedRule(t *testing.T) {
+	announce := func(change func(*config.Config)) map[string]string {
+		c := config.Default()
+		c.Targets.Allow = []string{"a", "b"}
+		change(c)
+		return AnnouncedRules(Announcement(c))
+	}
+	before := announce(func(*config.Config) {})
+	require.Equal(t, "chf63w6dq3jo", before["targets.allow"], "running members compare this digest")
+	for changed, change := range map[string]func(*config.Config){
+		"nothing":             func(c *config.Config) { c.Targets.Allow, c.Memory.Budget = []string{"b", "a"}, 1 },
+		"targets.allow":       func(c *config.Config) { c.Targets.Allow = []string{"a"} },
+		"targets.deny":        func(c *config.Config) { c.Targets.Deny = []string{"a"} },
+		"sources":             func(c *config.Config) { c.Sources[0].Topics = []string{"a-delay"} },
+		"sources[].max_delay": func(c *config.Config) { c.Sources[1].MaxDelay = time.Hour },
+		"sources[].retry":     func(c *config.Config) { c.Sources[1].Retry.MaxAttempts = 77 },
+		"forward.timestamp":   func(c *config.Config) { c.Forward.Timestamp = "source" },
+	} {
+		for key, digest := range announce(change) {
+			require.Equal(t, key == changed, digest != before[key], "%s after changing %s", key, changed)
+		}
+	}
+}

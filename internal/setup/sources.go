@@ -1,0 +1,106 @@
+package setup
+
+import (
+	"fmt"
+	"hash/fnv"
+
+	"delay-scheduler/config"
+	"delay-scheduler/delay"
+	"delay-scheduler/retry"
+	"delay-scheduler/scheduler"
+)
+
+// Sources holds the rules and retry policy of each configured source. It is safe for concurrent
+// use.
+type Sources struct {
+	config   *config.Config
+	byConfig map[*config.Source]scheduler.Source
+	Guards   []*retry.Guard // the circuit breakers of all sources
+}
+
+// NewSources compiles the configured sources.
+func NewSources(c *config.Config) (*Sources, error) {
+	s := &Sources{config: c, byConfig: map[*config.Source]scheduler.Source{}}
+	for i := range c.Sources {
+		src := &c.Sources[i]
+		source := scheduler.Source{Rules: s.rules(src)}
+		var policy retry.Policy
+		if src.Retry != nil {
+			p, err := newPolicy(src.Retry)
+			if err != nil {
+				return nil, fmt.Errorf("sources[%d].retry: %w", i, err)
+			}
+			source.Policy, source.Attempts, policy = p, p.MaxAttempts, *p
+			if err := s.addBreaker(&source, &src.Retry.Outage); err != nil {
+				return nil, fmt.Errorf("sources[%d].retry.outage: %w", i, err)
+			}
+		}
+		source.Fingerprint = fingerprint(c, src, policy)
+		s.byConfig[src] = source
+	}
+	return s, nil
+}
+
+// addBreaker gives a source its circuit breaker, if retry.outage enables one.
+func (s *Sources) addBreaker(source *scheduler.Source, o *config.Outage) error {
+	if o.Share == 0 {
+		return nil
+	}
+	g, err := retry.NewGuard(retry.Rules{Share: o.Share, Samples: o.Samples, Window: o.Window})
+	if err != nil {
+		return err
+	}
+	source.Guard, source.CatchUp = g, o.CatchUp
+	s.Guards = append(s.Guards, g)
+	return nil
+}
+
+func newPolicy(r *config.Retry) (*retry.Policy, error) {
+	return retry.New(retry.Policy{
+		Steps: r.Steps, Initial: r.Initial, Multiplier: r.Multiplier, MaxInterval: r.MaxInterval,
+		Jitter: r.Jitter, MaxAttempts: r.Attempts(), MaxAge: r.MaxAge,
+	})
+}
+
+func (s *Sources) rules(src *config.Source) *delay.Rules {
+	targets := s.config.TargetsOf(src)
+	dialect, _ := delay.DialectNamed(src.Dialect) // validated by config
+	return &delay.Rules{
+		Delay: src.Delay, HasDelay: src.Delay > 0, OriginTime: src.Base == "origin-time", MaxDelay: src.MaxDelay,
+		Allow: targets.Allow, Deny: targets.Deny,
+		AllowSources: s.config.Targets.AllowSources, MaxHops: s.config.Targets.MaxHops,
+		IsSource: s.IsSource, Retry: src.Retry != nil, AcceptBare: src.Retry != nil && src.Retry.AcceptBare,
+		DeadLetterTopic: src.DeadLetterTopic, KeepSchedulingHeaders: s.config.Forward.KeepSchedulingHeaders,
+		Dialect: dialect, SourceTimestamp: s.config.Forward.Timestamp == "source",
+	}
+}
+
+// IsSource reports whether the scheduler reads a topic.
+func (s *Sources) IsSource(topic string) bool {
+	_, ok := s.config.SourceFor(topic)
+	return ok
+}
+
+// Of returns the source of a topic. Any other topic gets empty rules, which reject every record.
+func (s *Sources) Of(topic string) scheduler.Source {
+	if src, ok := s.config.SourceFor(topic); ok {
+		source := s.byConfig[src]
+		source.Candidate = !s.config.Names(topic)
+		return source
+	}
+	return scheduler.Source{Rules: &delay.Rules{}}
+}
+
+// fingerprint hashes the settings that decide a record's due time and target (lower half) and
+// those that reject it (upper half). It is stored in commits. Rejection depends on all sources,
+// because a source may not be a target.
+func fingerprint(c *config.Config, src *config.Source, policy retry.Policy) uint64 {
+	dues, refusals := fnv.New32a(), fnv.New32a()
+	fmt.Fprintf(dues, "%v|%v|%+v", src.Delay, src.Base, policy)
+	fmt.Fprintf(refusals, "%v|%+v|%v|%v|%v", src.MaxDelay, c.TargetsOf(src),
+		c.Targets.AllowSources, c.Targets.MaxHops, src.Retry != nil && src.Retry.AcceptBare)
+	for i := range c.Sources {
+		fmt.Fprintf(refusals, "|%q|%q", c.Sources[i].Topics, c.Sources[i].DeadLetterTopic)
+	}
+	return uint64(refusals.Sum32())<<32 | uint64(dues.Sum32())
+}
