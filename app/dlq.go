@@ -12,17 +12,16 @@ import (
 	"delay-scheduler/internal/dlqservice"
 )
 
-// DeskOptions say where dead letters are looked up: in the configured store, unless one of
-// the others is set.
+// DeskOptions select where dead letters are read from. The default is the configured store.
 type DeskOptions struct {
-	Scan   bool   // in the topics themselves
-	Server string // by the process that serves HTTP here, such as http://10.0.0.7:8080
-	Token  string // that it asks for
-	// Progress hears how far topics are read. Nil: nobody.
+	Scan   bool   // read the topics directly
+	Server string // query a DLQ service, such as http://10.0.0.7:8080
+	Token  string // the bearer token of Server
+	// Progress reports the progress of a scan. It may be nil.
 	Progress func(deadletter.Progress)
 }
 
-// OpenDesk gives the desk to a command. ErrAddress: the server's is none.
+// OpenDesk opens the dead letters for a command. It returns ErrAddress if Server is not a URL.
 func OpenDesk(ctx context.Context, c *config.Config, o DeskOptions, log *zap.Logger) (deadletter.Desk, error) {
 	switch {
 	case o.Server != "":
@@ -34,7 +33,7 @@ func OpenDesk(ctx context.Context, c *config.Config, o DeskOptions, log *zap.Log
 }
 
 func serverDesk(c *config.Config, o DeskOptions) (deadletter.Desk, error) {
-	// Whoever has the server's configuration has its certificate, whatever signed that.
+	// Trust the certificate of the server's own configuration, whoever signed it.
 	encrypt, err := HealthQuery{CertFile: c.HTTP.TLS.CertFile}.encryption()
 	if err != nil {
 		return nil, err

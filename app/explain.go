@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -74,7 +75,8 @@ func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
 		return Explanation{Topic: rec.Topic}, fmt.Errorf("topic %s: %w (sources: %s)", rec.Topic, ErrNoSource, patterns(c))
 	}
 	rules := x.sources.Of(rec.Topic)
-	e := Explanation{Topic: rec.Topic, Source: nameSource(c, src), DeadLetter: rules.Rules.DeadLetter(rec.Topic)}
+	name := fmt.Sprintf("%s (%s)", inspect.SourcePath(c, src), strings.Join(src.Topics, ", "))
+	e := Explanation{Topic: rec.Topic, Source: name, DeadLetter: rules.Rules.DeadLetter(rec.Topic)}
 	e.place(rec)
 	req, ref := rules.Judge(x.parser(rec.Topic, rules.Rules), rec)
 	if ref == nil && req.Conflict != nil {
@@ -167,21 +169,7 @@ func jittered(src *config.Source, rec *delay.Record) bool {
 }
 
 func hasHeader(rec *delay.Record, name string) bool {
-	for i := range rec.Headers {
-		if string(rec.Headers[i].Key) == name {
-			return true
-		}
-	}
-	return false
-}
-
-func nameSource(c *config.Config, src *config.Source) string {
-	for i := range c.Sources {
-		if &c.Sources[i] == src {
-			return fmt.Sprintf("sources[%d] (%s)", i, strings.Join(src.Topics, ", "))
-		}
-	}
-	return ""
+	return slices.ContainsFunc(rec.Headers, func(h delay.Header) bool { return string(h.Key) == name })
 }
 
 func patterns(c *config.Config) string {

@@ -48,22 +48,16 @@ func heldBy(ctx context.Context, admin *kafka.Admin, c *config.Config, topics []
 	if err != nil || len(found) == 0 {
 		return nil, err
 	}
-	ids := map[string]offset.TopicID{}
-	names := make([]string, 0, len(found))
-	for _, t := range found {
-		ids[t.Name] = t.ID
-		names = append(names, t.Name)
-	}
-	committed, err := admin.Committed(ctx, c.Group.ID, names...)
+	committed, err := admin.Committed(ctx, c.Group.ID, inspect.TopicNames(found)...)
 	if err != nil {
 		return nil, err
 	}
 	var all []HeldPartition
-	for topic, partitions := range committed {
-		for p, commit := range partitions {
-			set, err := offset.Decode(commit.Metadata, ids[topic], commit.Offset)
+	for _, t := range found {
+		for p, commit := range committed[t.Name] {
+			set, err := offset.Decode(commit.Metadata, t.ID, commit.Offset)
 			if err == nil && set.Hold != nil {
-				all = append(all, newHeldPartition(topic, p, set.Hold))
+				all = append(all, newHeldPartition(t.Name, p, set.Hold))
 			}
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
@@ -130,13 +129,8 @@ func (s *selfRun) start(ctx context.Context) (stop func() error, err error) {
 	}, nil
 }
 
-func (s *selfRun) memory(context.Context) (int64, error) { return residentOf(s.app.registry) }
-
-// residentMetric is what a process takes, as Prometheus' own collector names it.
-const residentMetric = "process_resident_memory_bytes"
-
-func residentOf(g prometheus.Gatherer) (int64, error) {
-	families, err := g.Gather()
+func (s *selfRun) memory(context.Context) (int64, error) {
+	families, err := s.app.registry.Gather()
 	if err != nil {
 		return 0, fmt.Errorf("gather metrics: %w", err)
 	}

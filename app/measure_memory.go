@@ -16,6 +16,8 @@ import (
 // metricsWait bounds one answer: what is slower would be sampled too seldom.
 const metricsWait = 5 * time.Second
 
+const residentMetric = "process_resident_memory_bytes"
+
 // memoryQuery asks running schedulers what they take.
 type memoryQuery struct {
 	urls   []string

@@ -22,6 +22,10 @@ const countEvery = 100 * time.Millisecond
 // countAll reads every partition, some at a time, until all are read or the time is
 // up. A partition that cannot be read has that for its problem.
 func countAll(ctx context.Context, c *config.Config, topics []kafka.TopicInfo, committed map[string]map[int32]kafka.Committed, all []PartitionOffsets, o OffsetsOptions) error {
+	sources, err := setup.NewSources(c)
+	if err != nil {
+		return err
+	}
 	fetcher, err := setup.Fetcher(c)
 	if err != nil {
 		return err
@@ -39,10 +43,7 @@ func countAll(ctx context.Context, c *config.Config, topics []kafka.TopicInfo, c
 		for i := range all {
 			p := &all[i]
 			g.Go(func() error {
-				n, err := newCounter(c, p, ids[p.Topic], committed[p.Topic][p.Partition])
-				if err != nil {
-					return err
-				}
+				n := newCounter(sources.Of(p.Topic), p, ids[p.Topic], committed[p.Topic][p.Partition])
 				n.run(ctx, fetcher, o.Read, &read)
 				return nil
 			})
@@ -75,12 +76,8 @@ type counter struct {
 	counted Counted
 }
 
-func newCounter(c *config.Config, p *PartitionOffsets, id offset.TopicID, commit kafka.Committed) (*counter, error) {
-	all, err := setup.NewSources(c)
-	if err != nil {
-		return nil, err
-	}
-	n := &counter{p: p, source: all.Of(p.Topic), from: p.LogStart, lanes: map[uint64]*LaneMark{}}
+func newCounter(source scheduler.Source, p *PartitionOffsets, id offset.TopicID, commit kafka.Committed) *counter {
+	n := &counter{p: p, source: source, from: p.LogStart, lanes: map[uint64]*LaneMark{}}
 	for i := range p.Lanes {
 		n.lanes[p.Lanes[i].id] = &p.Lanes[i]
 	}
@@ -91,7 +88,7 @@ func newCounter(c *config.Config, p *PartitionOffsets, id offset.TopicID, commit
 		n.tracker.SetHold(set.Hold)
 		n.tracker.Restore(set)
 	}
-	return n, nil
+	return n
 }
 
 // run reads up to the log's end as it was, limit offsets, or the end of ctx.

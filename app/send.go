@@ -13,7 +13,9 @@ import (
 	"delay-scheduler/internal/inspect"
 	"delay-scheduler/internal/safejson"
 	"delay-scheduler/internal/setup"
+	"delay-scheduler/internal/wait"
 	"delay-scheduler/kafka"
+	"delay-scheduler/measure"
 	"delay-scheduler/preflight"
 )
 
@@ -98,7 +100,7 @@ func Send(ctx context.Context, c *config.Config, o SendOptions) (SendResult, err
 	if err != nil {
 		return SendResult{}, err
 	}
-	w, err := kafka.NewWriter(ctx, setup.Cluster(c, zap.NewNop()), o.Topic, s.size())
+	w, err := kafka.NewWriter(ctx, setup.Cluster(c, zap.NewNop()), o.Topic, int(measure.Payload([]delay.Outgoing{o.Record})))
 	if err != nil {
 		return SendResult{}, err
 	}
@@ -210,26 +212,14 @@ func (s *sender) record(partition int32, offset, timestamp int64) *delay.Record 
 	}
 }
 
-func (s *sender) size() int {
-	n := len(s.o.Record.Key) + len(s.o.Record.Value)
-	for _, h := range s.o.Record.Headers {
-		n += len(h.Key) + len(h.Value)
-	}
-	return n
-}
-
 // write writes all records at their pace.
 func (s *sender) write(ctx context.Context, w *kafka.Writer) error {
 	defer w.Finish()
 	began := time.Now()
-	timer := time.NewTimer(0)
-	defer timer.Stop()
 	for n := range s.o.Count {
 		if s.o.Rate > 0 {
-			timer.Reset(time.Until(began.Add(time.Duration(float64(n) / s.o.Rate * float64(time.Second)))))
-			select {
-			case <-timer.C:
-			case <-ctx.Done():
+			at := began.Add(time.Duration(float64(n) / s.o.Rate * float64(time.Second)))
+			if !wait.Sleep(ctx, time.Until(at)) {
 				return context.Cause(ctx)
 			}
 		}
@@ -350,7 +340,6 @@ func (s *sender) claim(sent *Sent, d delivery) {
 	if a.Late < 0 {
 		s.counts.Early++
 	}
-	sent.Arrival.Late = a.Late
 	s.lates = append(s.lates, a.Late)
 }
 

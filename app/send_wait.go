@@ -14,6 +14,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/safejson"
 	"delay-scheduler/internal/setup"
+	"delay-scheduler/internal/wait"
 	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 )
@@ -103,16 +104,9 @@ func (s *sender) watchOutlets(ctx context.Context, c *config.Config) (stop func(
 
 // awaitOutlet reads a topic that does not exist yet from its first record.
 func (s *sender) awaitOutlet(ctx context.Context, admin *kafka.Admin, fetcher *kafka.Fetcher, topic string) {
-	tick := time.NewTicker(outletEvery)
-	defer tick.Stop()
 	var readers sync.WaitGroup
 	defer readers.Wait()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for wait.Sleep(ctx, outletEvery) {
 		bounds, err := admin.Bounds(ctx, topic)
 		if err != nil {
 			s.complain(ctx, err)

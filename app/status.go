@@ -19,8 +19,7 @@ type Status struct {
 	Outages    []Outage                    `json:"outages,omitempty"`
 	Partitions []scheduler.PartitionStatus `json:"partitions"`
 	Lanes      []forward.LaneStatus        `json:"lanes"`
-	// Stages say where the records of business topics are: sources by the partitions of this
-	// process, the other topics if it is the one that looks after them.
+	// Stages cover the local partitions of sources, and other topics if this member polls them.
 	Stages []Stage `json:"stages"`
 }
 

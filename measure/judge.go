@@ -56,11 +56,7 @@ func (r *run) refusals(ctx context.Context) error {
 }
 
 func reason(headers []delay.Header) string {
-	why := map[string]string{}
-	for _, h := range headers {
-		why[string(h.Key)] = string(h.Value)
-	}
-	return why[delay.HeaderDLQReason] + ": " + why[delay.HeaderDLQDetail]
+return fmt.Sprintf("%s: %s", delay.Find(headers, delay.HeaderDLQReason), delay.Find(headers, delay.HeaderDLQDetail))
 }
 
 // copy reads the source and writes it to another topic: what Kafka and our producer do

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"delay-scheduler/internal/wait"
 	"delay-scheduler/kafka"
 )
 
@@ -200,14 +201,7 @@ func (r *run) sample(ctx context.Context) (most func() int64) {
 	peak := m.Before
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		tick := time.NewTicker(time.Second)
-		defer tick.Stop()
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-tick.C:
-			}
+		for wait.Sleep(ctx, time.Second) {
 			if now, err := r.Memory(ctx); err == nil {
 				peak = max(peak, now)
 			}
@@ -223,8 +217,6 @@ func (r *run) sample(ctx context.Context) (most func() int64) {
 // await waits until as many records came out as are wanted, and a moment longer for
 // those that come twice; or until nothing has come for too long. It gives their number.
 func (r *run) await(ctx context.Context, want int) (n int, err error) {
-	tick := time.NewTicker(lookEvery)
-	defer tick.Stop()
 	moved, last := time.Now(), -1
 	for {
 		if n, err = r.out(ctx); err != nil {
@@ -241,9 +233,7 @@ func (r *run) await(ctx context.Context, want int) (n int, err error) {
 		if n >= want && quiet > quietFor || r.givenUp {
 			return n, nil
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, lookEvery) {
 			return n, context.Cause(ctx)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/wait"
 )
 
 const (
@@ -31,8 +32,6 @@ func (r *run) wake(ctx context.Context, s *Sender) error {
 	}
 	r.warmUps = len(records)
 	began := time.Now()
-	tick := time.NewTicker(lookEvery)
-	defer tick.Stop()
 	for {
 		n, err := r.out(ctx)
 		if err != nil || n >= r.warmUps {
@@ -43,9 +42,7 @@ func (r *run) wake(ctx context.Context, s *Sender) error {
 			return fmt.Errorf("%w within %v (%d of %d delivered)", ErrNobody, r.Appear, n, r.warmUps)
 		}
 		r.tell("waiting for the scheduler", n, r.warmUps, left)
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, lookEvery) {
 			return context.Cause(ctx)
 		}
 	}

@@ -135,11 +135,11 @@ func (j *judge) keptFor(b Broker, key string, kept time.Duration) {
 	every := j.Settings.SessionTimeout / 3
 	switch do := "raise " + key + " to 10080 (7 days) or more"; {
 	case kept <= 3*every:
-		j.add(IDOffsets, Fail, b.name(), fmt.Sprintf("commits are kept for %s and made every %s: a commit may expire before the next one", long(kept), long(every)), do)
+		j.add(IDOffsets, Fail, b.name(), fmt.Sprintf("commits are kept for %s and made every %s: a commit may expire before the next one", Long(kept), Long(every)), do)
 	case kept < 24*time.Hour:
-		j.add(IDOffsets, Warn, b.name(), fmt.Sprintf("commits are kept for %s: a stop of that length loses them, and every source is read from its start again", long(kept)), do)
+		j.add(IDOffsets, Warn, b.name(), fmt.Sprintf("commits are kept for %s: a stop of that length loses them, and every source is read from its start again", Long(kept)), do)
 	default:
-		j.add(IDOffsets, Pass, b.name(), fmt.Sprintf("commits are kept for %s after a stop", long(kept)), "")
+		j.add(IDOffsets, Pass, b.name(), fmt.Sprintf("commits are kept for %s after a stop", Long(kept)), "")
 	}
 }
 
@@ -158,12 +158,12 @@ func (j *judge) clock() {
 		j.add(IDClock, Unknown, "clock", "no record has a broker timestamp from the last minute, so the local clock cannot be compared with the brokers'",
 			"keep the clocks synchronised (NTP); write a record to a source with LogAppendTime and check again")
 	case ahead > j.Settings.MaxSkew:
-		j.add(IDClock, Fail, "clock", fmt.Sprintf("this machine's clock is behind the brokers' by %s or more (newest record of %s; clock.max_skew %s): records are delivered late", long(ahead), of, long(j.Settings.MaxSkew)),
+		j.add(IDClock, Fail, "clock", fmt.Sprintf("this machine's clock is behind the brokers' by %s or more (newest record of %s; clock.max_skew %s): records are delivered late", Long(ahead), of, Long(j.Settings.MaxSkew)),
 			"synchronise the clocks (NTP)")
 	case ahead > 0:
-		j.add(IDClock, Pass, "clock", fmt.Sprintf("this machine's clock is behind the brokers' by %s at least, within clock.max_skew", long(ahead)), "")
+		j.add(IDClock, Pass, "clock", fmt.Sprintf("this machine's clock is behind the brokers' by %s at least, within clock.max_skew", Long(ahead)), "")
 	default:
-		j.add(IDClock, Pass, "clock", fmt.Sprintf("this machine's clock is not behind the brokers', and ahead of them by %s at most", long(-ahead)), "")
+		j.add(IDClock, Pass, "clock", fmt.Sprintf("this machine's clock is not behind the brokers', and ahead of them by %s at most", Long(-ahead)), "")
 	}
 }
 

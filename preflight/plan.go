@@ -144,7 +144,7 @@ func PlanTopics(r TopicRequest) (TopicPlan, error) {
 // business topic is there, both get the brokers' default.
 func (p *planner) redelivery(size string) map[string]string {
 	configs := map[string]string{keyCleanup: "delete", keySize: size}
-	switch kept, limited, ok := retentionOf(p.Existing[p.Topic].Configs); {
+	switch kept, limited, ok := Retention(p.Existing[p.Topic].Configs); {
 	case ok && limited:
 		configs[keyRetention] = millis(kept)
 	case ok:

@@ -10,8 +10,8 @@ import (
 
 const day = 24 * time.Hour
 
-// long writes a duration in the largest units that say it.
-func long(d time.Duration) string {
+// Long formats a duration in its largest fitting unit, up to days.
+func Long(d time.Duration) string {
 	switch {
 	case d >= day && d%day == 0:
 		return strconv.FormatInt(int64(d/day), 10) + "d"
@@ -65,5 +65,3 @@ func numbers(partitions []int32) string {
 	return some(names)
 }
 
-// Long writes a duration as findings do: in days, if it is that long.
-func Long(d time.Duration) string { return long(d) }

@@ -108,7 +108,7 @@ func (j *judge) cleanup(t *Topic) {
 }
 
 func (j *judge) retention(s *Source) {
-	kept, limited, ok := retentionOf(s.Configs)
+	kept, limited, ok := Retention(s.Configs)
 	want := wantedRetention(s.MaxDelay)
 	switch {
 	case !ok:
@@ -116,10 +116,10 @@ func (j *judge) retention(s *Source) {
 	case !limited:
 		j.add(IDRetention, Pass, s.Name, "records are kept without a time limit", "")
 	case kept < s.MaxDelay:
-		j.add(IDRetention, Warn, s.Name, fmt.Sprintf("records are kept for %s and may be delayed by %s (%s.max_delay): a record deleted before it is due is lost at the next restart", long(kept), long(s.MaxDelay), s.Path),
+		j.add(IDRetention, Warn, s.Name, fmt.Sprintf("records are kept for %s and may be delayed by %s (%s.max_delay): a record deleted before it is due is lost at the next restart", Long(kept), Long(s.MaxDelay), s.Path),
 			alter(s.Name, keyRetention, millis(want))+fmt.Sprintf(", or lower %s.max_delay", s.Path))
 	default:
-		j.add(IDRetention, Pass, s.Name, fmt.Sprintf("records are kept for %s and may be delayed by %s", long(kept), long(s.MaxDelay)), "")
+		j.add(IDRetention, Pass, s.Name, fmt.Sprintf("records are kept for %s and may be delayed by %s", Long(kept), Long(s.MaxDelay)), "")
 	}
 	if n, err := strconv.ParseInt(s.Configs[keyRetentionBytes], 10, 64); err == nil && n >= 0 {
 		j.add(IDRetentionBytes, Warn, s.Name, fmt.Sprintf("%s is %s per partition: a burst can delete pending records of any age", keyRetentionBytes, size(n)), alter(s.Name, keyRetentionBytes, "-1"))
@@ -135,19 +135,19 @@ func (j *judge) tiering(s *Source) {
 	local, err := strconv.ParseInt(s.Configs[keyLocal], 10, 64)
 	kept := time.Duration(local) * time.Millisecond
 	if err == nil && local == -2 { // Kafka's word for: as retention.ms
-		kept, _, _ = retentionOf(s.Configs)
+		kept, _, _ = Retention(s.Configs)
 	}
 	if err == nil && (local == -1 || kept >= s.MaxDelay) {
 		j.add(IDTiering, Pass, s.Name, "storage is tiered, and local retention covers max_delay", "")
 		return
 	}
-	j.add(IDTiering, Warn, s.Name, fmt.Sprintf("storage is tiered and records are on the brokers' disks for %s: after a restart older ones are read from the remote tier, which is slow", long(kept)),
+	j.add(IDTiering, Warn, s.Name, fmt.Sprintf("storage is tiered and records are on the brokers' disks for %s: after a restart older ones are read from the remote tier, which is slow", Long(kept)),
 		fmt.Sprintf("set %s to max_delay (%s) or more, or expect longer restarts", keyLocal, millis(s.MaxDelay)))
 }
 
 // pending compares the retention with what waits now.
 func (j *judge) pending(s *Source) {
-	kept, limited, _ := retentionOf(s.Configs)
+	kept, limited, _ := Retention(s.Configs)
 	if limited && j.endangered(s, kept) {
 		return
 	}
@@ -163,7 +163,7 @@ func (j *judge) pending(s *Source) {
 		for _, p := range s.Pending {
 			least = min(least, Margin(p.Timestamp, kept, j.Now))
 		}
-		j.add(IDPending, Pass, s.Name, fmt.Sprintf("the oldest pending record is kept for another %s", long(least)), "")
+		j.add(IDPending, Pass, s.Name, fmt.Sprintf("the oldest pending record is kept for another %s", Long(least)), "")
 	}
 }
 
@@ -192,7 +192,7 @@ func (r Risk) Describe(oldest *Pending, retention time.Duration, now time.Time) 
 		if r.Records == 1 {
 			count = "1 pending record is"
 		}
-		reasons = append(reasons, fmt.Sprintf("%s at risk of deletion before delivery: the longest delay is %s and %s is %s", count, long(r.delay()), keyRetention, long(retention)))
+		reasons = append(reasons, fmt.Sprintf("%s at risk of deletion before delivery: the longest delay is %s and %s is %s", count, Long(r.delay()), keyRetention, Long(retention)))
 	}
 	if oldest != nil {
 		if why := Endangered(*oldest, retention, now); why != "" {
@@ -219,11 +219,11 @@ func Endangered(p Pending, retention time.Duration, now time.Time) string {
 	goes := p.Timestamp.Add(retention)
 	switch {
 	case margin <= 0:
-		return fmt.Sprintf("the oldest pending record (offset %d) is older than %s (%s): it may be deleted at any moment", p.Offset, keyRetention, long(retention))
+		return fmt.Sprintf("the oldest pending record (offset %d) is older than %s (%s): it may be deleted at any moment", p.Offset, keyRetention, Long(retention))
 	case !p.Due.IsZero() && p.Due.After(goes):
-		return fmt.Sprintf("the oldest pending record (offset %d) is due at %s and may be deleted from %s on (%s is %s)", p.Offset, stamp(p.Due), stamp(goes), keyRetention, long(retention))
+		return fmt.Sprintf("the oldest pending record (offset %d) is due at %s and may be deleted from %s on (%s is %s)", p.Offset, stamp(p.Due), stamp(goes), keyRetention, Long(retention))
 	case margin < tooClose:
-		return fmt.Sprintf("the oldest pending record (offset %d) may be deleted in %s (%s is %s)", p.Offset, long(margin), keyRetention, long(retention))
+		return fmt.Sprintf("the oldest pending record (offset %d) may be deleted in %s (%s is %s)", p.Offset, Long(margin), keyRetention, Long(retention))
 	}
 	return ""
 }
@@ -233,10 +233,6 @@ func stamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05Z") }
 // Retention gives a topic's retention time. It is not limited if Kafka keeps records
 // for ever, or for longer than can be told; ok is false if the setting is not there.
 func Retention(configs map[string]string) (kept time.Duration, limited, ok bool) {
-	return retentionOf(configs)
-}
-
-func retentionOf(configs map[string]string) (kept time.Duration, limited, ok bool) {
 	ms, err := strconv.ParseInt(configs[keyRetention], 10, 64)
 	if err != nil {
 		return 0, false, false

@@ -53,17 +53,22 @@ func PatternFor(c *config.Config, topic string) (path string, ok bool) {
 	if !ok {
 		return "", false
 	}
-	for i := range c.Sources {
-		if &c.Sources[i] != src {
-			continue
-		}
-		for k, pattern := range src.Topics {
-			if delay.MatchGlob(pattern, topic) {
-				return fmt.Sprintf("sources[%d].topics[%d]", i, k), true
-			}
+	for k, pattern := range src.Topics {
+		if delay.MatchGlob(pattern, topic) {
+			return fmt.Sprintf("%s.topics[%d]", SourcePath(c, src), k), true
 		}
 	}
 	return "", false
+}
+
+// SourcePath returns the configuration path of a source, such as sources[0].
+func SourcePath(c *config.Config, src *config.Source) string {
+	for i := range c.Sources {
+		if &c.Sources[i] == src {
+			return fmt.Sprintf("sources[%d]", i)
+		}
+	}
+	return ""
 }
 
 // TopicConfigs returns each topic's settings, or why they could not be read.

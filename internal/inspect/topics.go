@@ -92,11 +92,7 @@ func (g *gatherer) matches(name string) string {
 func (g *gatherer) source(ctx context.Context, t preflight.Topic) preflight.Source {
 	src, _ := g.config.SourceFor(t.Name)
 	s := preflight.Source{Topic: t, MaxDelay: src.MaxDelay, DeadLetter: g.sources.Of(t.Name).Rules.DeadLetter(t.Name)}
-	for i := range g.config.Sources {
-		if src == &g.config.Sources[i] {
-			s.Path = fmt.Sprintf("sources[%d]", i)
-		}
-	}
+	s.Path = SourcePath(g.config, src)
 	s.NoID = t.Err == "" && !t.Missing && g.states[t.Name].ID == offset.TopicID{}
 	if t.Err != "" || slices.ContainsFunc(t.Partitions, func(p preflight.Partition) bool { return !p.Leader }) {
 		s.PendingErr = "a partition cannot be read"

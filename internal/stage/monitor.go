@@ -82,8 +82,7 @@ func (m *Monitor) poll(ctx context.Context, admin *kafka.Admin) ([]Stage, error)
 		m.topics, m.listedAt = inspect.TopicNames(topics), time.Now()
 	}
 	stages := ownedStages(find(m.sources, m.topics), claimed)
-	_, err := readOffsets(ctx, admin, stages, redeliveryGroups(stages))
-	if err != nil {
+	if _, err := readOffsets(ctx, admin, stages, redeliveryGroups(stages)); err != nil {
 		return nil, err
 	}
 	return stages, nil
