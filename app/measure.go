@@ -93,6 +93,7 @@ func selfConfig(c *config.Config, topics measure.Topics) *config.Config {
 	own.Targets.Allow, own.Targets.Deny = topics.Targets, nil
 	own.Group.ID, own.Group.InstanceID = topics.Source, ""
 	own.HTTP = config.HTTP{Listen: "127.0.0.1:0"}
+	own.DeadLetters.Enabled = false
 	return &own
 }
 

@@ -1,0 +1,18 @@
+package app
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/config"
+	"delay-scheduler/measure"
+)
+
+func TestBenchSchedulerDoesNotRunTheDLQService(t *testing.T) {
+	c := config.Default()
+	c.DeadLetters.Enabled = true
+	require.False(t, selfConfig(c, measure.NewTopics("bench", "-delay", 1, time.Now())).DeadLetters.Enabled)
+	require.True(t, c.DeadLetters.Enabled)
+}
