@@ -178,6 +178,13 @@ linters:
           deny:
             - pkg: github.com/IBM/sarama
               desc: "only kafka knows the client: what depends on time must compile and be tested without it"
+        below-app:
+          list-mode: lax
+          files:
+            - "**/internal/{dlqservice,httpserver,inspect,lifecycle,monitor,safejson,setup,stage}/*.go"
+          deny:
+            - pkg: delay-scheduler/app
+              desc: "app wires these packages; they never import it"
         viper:
           list-mode: lax
           files:
