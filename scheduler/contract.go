@@ -10,13 +10,12 @@ import (
 	"delay-scheduler/offset"
 )
 
-// Batch is what one read of a partition gave.
+// Batch is the result of one fetch of a partition.
 type Batch struct {
 	// Records have ascending offsets and alias the fetch buffer. May be empty.
 	Records []delay.Record
-	// Release says that nobody uses Records any more, nor what they alias, which is then
-	// used again. It is good for one call from any goroutine; without one the collector
-	// takes them. Nil: nothing to give back.
+	// Release lets the fetch buffer be reused. Call it at most once, from any goroutine; without a call
+	// the buffer is garbage collected. It may be nil.
 	Release func()
 	// Next is the position after the batch. An offset below it that is in no
 	// batch does not exist: a transaction marker, compacted, or deleted.
@@ -31,8 +30,8 @@ type Batch struct {
 	LogStart, LogEnd int64
 	// Lost counts offsets skipped because the log starts later than was asked for.
 	Lost int64
-	// Truncated says that the log was cut below the position, whether it has grown again
-	// since or not; reading goes on where it was cut.
+	// Truncated says that the log was truncated below the position, even if it has grown again. Reading
+	// continues at the truncation point.
 	Truncated bool
 	// Reached is the furthest position read, including the one that the stream resumed. In a
 	// Truncated batch a known epoch proves that the records below Next are unchanged.
@@ -44,6 +43,10 @@ type Batch struct {
 	// goes on by itself.
 	Err error
 }
+
+// ErrBatchTooLarge is wrapped by Batch.Err when a record batch exceeds the decompression limit.
+// Reading stays at that batch, so nothing is skipped.
+var ErrBatchTooLarge = errors.New("decompressed size exceeds the limit")
 
 // GiveBack calls Release if there is one, once.
 func (b *Batch) GiveBack() {
@@ -91,15 +94,12 @@ type Range struct {
 	Only []int64
 }
 
-// Recaller reads again what was read before: the payloads of records that were given up
-// for memory. It has connections of its own, so neither fresh records nor sends wait for
-// it.
+// Recaller refetches evicted payloads. It has its own connections, so it delays neither new records
+// nor sends.
 type Recaller interface {
-	// Recall reads ranges that ascend and do not overlap, of the log with that id. Its
-	// batches have From set and hold no record outside the ranges. After the last range
-	// the channel is closed. What lies below the start of the log is passed over with a
-	// batch that has Lost set. Trouble comes as batches with an Err, and reading goes on
-	// by itself when it is over.
+	// Recall reads ascending, disjoint ranges of the log with that id, then closes the channel. Batches
+	// have From set and no record outside the ranges. A batch with Lost skips offsets below the log's
+	// start. A failure arrives as a batch with Err, and reading resumes by itself.
 	Recall(topic string, partition int32, id offset.TopicID, ranges []Range) Stream
 }
 
@@ -150,38 +150,37 @@ var (
 	// ErrGone: the topic was deleted (code 3).
 	ErrGone = errors.New("the topic does not exist any more")
 	// ErrMetadataTooLarge: the broker takes less metadata (code 12).
-	ErrMetadataTooLarge = errors.New("the broker takes less commit metadata")
+	ErrMetadataTooLarge = errors.New("the commit metadata exceeds the broker's offset.metadata.max.bytes")
 	// ErrUnavailable: the retries are used up and the commit is known not to be stored.
-	ErrUnavailable = errors.New("the group coordinator does not take the commit")
+	ErrUnavailable = errors.New("the group coordinator did not accept the commit")
 )
 
-// Port is one partition's way out. It is used by that partition's goroutine alone.
+// Port is one partition's connection to the forwarder. Only that partition's goroutine uses it.
 type Port interface {
 	// Send takes entries for one target in order and says how many it took. Ready
 	// is signalled when more may be taken.
 	Send(target string, entries []bucket.Entry) int
-	// Apart says which partitions of a target are in trouble while others are well. What is
-	// for those is sent by SendPart, and Send takes only what was sorted by the latest answer.
+	// Apart returns the failing partitions of an otherwise healthy target. Their records go through
+	// SendPart; Send accepts only entries that were filtered by the latest answer.
 	Apart(target string) []delay.Part
 	// SendPart does what Send does with entries for one partition of a target.
 	SendPart(target string, part delay.Part, entries []bucket.Entry) int
 	// SendDeadLetters does the same with entries that carry a refusal.
 	SendDeadLetters(entries []bucket.Entry) int
-	// Expect says that records for a target are due soon, so that what has to be asked of
-	// the cluster for them is asked before. It may be called any number of times.
+	// Expect prefetches the metadata of a target whose records are due soon. It may be repeated.
 	Expect(target string)
-	// Drain reports what has ended since the last call.
+	// Drain reports the outcomes since the last call.
 	Drain(func(e bucket.Entry, o delay.Outcome))
-	// Ready has capacity 1 and is signalled on results and on room.
+	// Ready has capacity 1 and is signalled on outcomes and on free capacity.
 	Ready() <-chan struct{}
 	// InFlight counts the entries taken and not yet reported.
 	InFlight() int
 	// Held counts those of InFlight that wait for their dead-letter topic; nothing else
 	// may wait for them.
 	Held() int
-	// SetLease ends handing over at a time of the boot clock.
+	// SetLease sets the boot time after which nothing is produced.
 	SetLease(until time.Duration)
-	// Withdraw gives back what no producer has got yet; Send takes nothing until Resume.
+	// Withdraw returns the entries that no producer has yet. Send accepts nothing until Resume.
 	Withdraw()
 	Resume()
 	// Abandon reports all that is still in flight as in doubt.
@@ -200,36 +199,33 @@ type Policy interface {
 	Next(attempt int32, identity uint64, base, firstFailure int64) (interval time.Duration, refusal string)
 }
 
-// Guard knows which targets of a retry source are out: most of what is sent to them fails
-// again. All partitions of the source share it, so it is safe for concurrent use. Times
-// are of the boot clock.
+// Guard is a circuit breaker for each target of a retry source. It opens when most retries fail
+// again. All partitions of the source share it concurrently. Times are on the boot clock.
 type Guard interface {
-	// Take says how many of n records may leave for a target now, and counts them as sent.
-	// While the target is out there are few, and their attempts do not count.
+	// Take returns how many of n records may be sent now, and counts them as sent. While the breaker is
+	// open (out), only probes may, and their attempts are excused.
 	Take(target string, n int, now time.Duration) (may int, out bool)
-	// GiveBack takes back some that did not leave after all.
+	// GiveBack refunds records that were not sent after all.
 	GiveBack(target string, n int)
-	// Failed says that a record came back from a target, and how long ago. A trial is one
-	// that was sent while the target was out, by whatever process.
+	// Failed reports a retry that failed again, and how long ago. A trial is a probe that any process
+	// sent while the breaker was open.
 	Failed(target string, trial bool, ago, now time.Duration)
 }
 
-// Witness knows the brokers' time. It is asked only after the wall clock has leapt, and by
-// no loop.
+// Witness reads the brokers' clock. It is called only after a clock jump, and never by a loop.
 type Witness interface {
-	// Stamped gives the newest time that the group's coordinator has stamped a commit with.
+	// Stamped returns the timestamp of the latest commit at the group's coordinator.
 	Stamped(ctx context.Context) (time.Time, error)
 }
 
-// Handler is what a membership drives. Its methods are never called concurrently.
+// Handler receives the consumer group's events. Its methods are never called concurrently.
 type Handler interface {
 	// Quiesce comes first when a generation begins: when it returns, nothing is sent
 	// or committed under the old one any more.
 	Quiesce(ctx context.Context)
 	// Assign comes next, with all claims. It does not block.
 	Assign(s Session, claims []Claim)
-	// Release comes when the group re-forms: what is in flight is awaited until ctx
-	// ends, everything is committed, which may take a few seconds more, and the
-	// partitions hold.
+	// Release begins a rebalance. It waits for records in flight until ctx ends, then commits, which may
+	// take a few seconds more.
 	Release(ctx context.Context)
 }

@@ -1,14 +1,9 @@
-// Package scheduler keeps what is pending and decides when it leaves. It runs one
-// loop per partition: fill, fire, complete, commit.
+// Package scheduler runs one loop for each claimed source partition: read, wait, send, commit.
 //
-// It never talks to Kafka and never imports a client: it reads through a Log, sends
-// through a Port, commits through a Session, and is told by a membership what it
-// owns (Handler). So all of it runs under testing/synctest.
+// It imports no Kafka client. It reads through a Log, sends through a Port, commits through a
+// Session and learns its assignment as a Handler, so all of it runs under testing/synctest.
 //
-// A partition's state (index, completed set, waiting records) belongs to the
-// goroutine of its loop; others reach it by command or read the snapshot that the
-// loop publishes. The state outlives the claim: over a rebalance it is kept when the
-// group still holds exactly our last commit. Two mutexes are shared, and neither is
-// held while a loop is waited for: the Scheduler's guards the table of partitions and
-// what is remembered of lost ones, the Clock's what is known of the clocks.
+// A partition's state belongs to the goroutine of its loop. Other goroutines send it commands or
+// read its published snapshot. The state survives a rebalance if the group still has exactly our
+// last commit. The Scheduler and the Clock each have a mutex, never held while waiting for a loop.
 package scheduler

@@ -1,11 +1,13 @@
 package scheduler
 
 import (
-	"slices"
 	"time"
 
 	"go.uber.org/zap"
 )
+
+// maxSleep bounds the wait between turns, and so the cost of a clock step or a missed signal.
+const maxSleep = time.Second
 
 // atOnce is the timer of a loop that has more to do. Arming one with zero costs more,
 // and under the race detector two expired timers of one synctest bubble can crash the
@@ -16,18 +18,22 @@ var atOnce = func() <-chan time.Time {
 	return now
 }()
 
-// run is the loop. It ends when a command sets ended.
 func (p *partition) run() {
 	defer close(p.quit)
 	defer p.close()
-	timer := time.NewTimer(maxTimer)
+	timer := time.NewTimer(maxSleep)
 	defer timer.Stop()
-	p.begin()
+	p.reader.open(p.intake.start.from)
+	p.log.Info("partition claimed", zap.Int64("committed", p.claim.Committed), zap.Bool("completed_set", p.store.Offsets().Restoring()))
 	for {
 		wake := atOnce
 		if wait := p.turn(); wait > 0 {
 			timer.Reset(wait)
 			wake = timer.C
+		}
+		batches := p.reader.batches()
+		if p.drains.active(forTruncation) {
+			batches = nil
 		}
 		select {
 		case c := <-p.commands:
@@ -35,113 +41,91 @@ func (p *partition) run() {
 				return
 			}
 			c(p)
-		case b := <-p.wanted():
-			p.accept(b)
-		case b, more := <-p.recalled():
-			p.acceptRecalled(b, more)
-		case r := <-p.commits.results:
-			p.committed(r)
+		case b := <-batches:
+			if truncated := p.intake.accept(p.store, &b); truncated {
+				p.logTruncated(b)
+			}
+		case b, open := <-p.refetcher.batches():
+			p.refetcher.accept(p.store, b, open)
+		case r := <-p.committer.results:
+			p.commitEnded(p.committer.finish(r))
 		case <-p.port.Ready():
 		case <-wake:
 		}
 	}
 }
 
-func (p *partition) begin() {
-	boot := p.s.parts.Clock.Boot()
-	p.commits.results = make(chan commitResult, 1)
-	p.rebuild = beginRebuild(boot)
-	p.stream = p.open(p.from())
-	p.log.Info("partition claimed", zap.Int64("committed", p.claim.Committed), zap.Bool("completed_set", p.tracker.Restoring()))
-}
-
-// close gives everything back. What is still unanswered is in doubt from here on.
-func (p *partition) close() {
-	p.drop(&p.release)
-	p.drop(&p.stop)
-	p.port.Abandon()
-	p.port.Drain(p.over)
-	p.port.Close()
-	if p.stream != nil {
-		p.stream.Close()
-	}
-	p.index.Clear()
-	p.endPass(p.s.parts.Clock.Boot())
-	p.unsettle()
-	p.endRebuild()
-	p.account.Close()
-	p.snapshot.Store(nil)
-}
-
-// turn does all that can be done now and says how long nothing will have to be
-// done. The time is read once, so one turn cannot contradict itself.
+// turn does a bounded amount of work and returns how long the loop may sleep. It reads the time
+// once, so that its decisions agree.
 func (p *partition) turn() time.Duration {
-	wall, boot, leaps := p.s.parts.Clock.read()
-	p.turned.Store(int64(boot))
-	p.more = false
-	if leaps != p.leaps {
-		p.leapt(leaps, boot)
+	wall, boot, jumps := p.clock.read()
+	p.lastTurn.Store(int64(boot))
+	p.store.SetTime(wall.UnixMilli(), boot)
+	p.committer.observeJumps(jumps, boot)
+	p.s.verifyClock()
+
+	p.sender.collect(p.store)
+	p.store.YieldMemory()
+	if m := p.refetcher.apply(p.store); m != nil {
+		p.offsetReused(m)
 	}
-	p.s.doubt()
-	p.port.Drain(p.over)
-	p.heed()
-	p.takeRecalled(wall.UnixMilli())
-	p.takeBack()
-	p.carryOut(boot)
-	p.renewed(boot)
-	p.takeIn(wall, boot)
-	if p.maySend(boot) {
-		p.fire(wall.UnixMilli(), boot)
+	p.store.Requeue()
+	p.resetIfDrained(boot)
+	if rebuilt := p.intake.advance(p.store, wall, boot); rebuilt {
+		p.refetcher.expect(boot - p.intake.rebuild.began) // A pass may read the same range.
+		p.status.nextAt = boot
 	}
-	p.plan(wall.UnixMilli(), boot)
-	p.settle(wall.UnixMilli())
-	p.step(boot)
-	p.maybeCommit(boot)
-	p.publish(wall, boot)
-	if p.more {
+	moreDue := p.maySend(boot) && p.sendDue(wall.UnixMilli(), boot)
+	if p.reader.active() && p.phase != gone {
+		p.refetcher.plan(p.store, boot)
+	}
+	p.store.ChargeIndex()
+	p.advancePhase(boot)
+	if p.committer.due(p.commitMode(), boot) {
+		p.committer.commit(p.intake.progress(p.store, p.committer.limit), p.reader.reached.Epoch, boot)
+	}
+	if p.status.due(boot) {
+		if p.phase == running {
+			p.store.Announce(p.port.Expect)
+		}
+		p.status.latest.Store(p.describe(wall.UnixMilli(), boot))
+	}
+
+	if moreDue || p.reader.busy || p.refetcher.runnable() {
 		return 0
 	}
-	return p.nextWake(wall, boot)
+	wakeAt := min(boot+maxSleep, p.refetcher.wakeAt(p.store, boot), p.committer.wakeAt, p.drains.wakeAt(), p.lingerAt(), p.status.wakeAt)
+	return p.store.Idle(wall, wakeAt-boot)
 }
 
-// nextWake is the time until the next record is due, and never more than maxTimer:
-// after a clock step or a suspension the loop looks again within that.
-func (p *partition) nextWake(wall time.Time, boot time.Duration) time.Duration {
-	wait := maxTimer
-	if due, ok := p.index.NextDue(); ok {
-		if due > wall.UnixMilli() {
-			wait = min(wait, time.UnixMilli(due).Sub(wall))
-		} else if p.popNext > boot {
-			wait = min(wait, p.popNext-boot)
-		}
+func (p *partition) maySend(boot time.Duration) bool {
+	if !p.committer.leased(boot) || p.drains.active(forDecision) || p.drains.active(forTruncation) {
+		return false
 	}
-	if r := &p.recall; r.passAt > boot && (len(p.late) > 0 || len(r.doubtful) > 0) {
-		wait = min(wait, r.passAt-boot)
-	}
-	if p.commits.wanted {
-		wait = min(wait, max(p.commits.notBefore-boot, 0))
-	}
-	if p.phase == held && p.mayLinger() {
-		wait = min(wait, max(p.since+lingerAfter-boot, 0))
-	}
-	if p.unshown {
-		wait = min(wait, max(p.shown+statusEvery-boot, 0))
-	}
-	if p.source.Guard != nil && slices.ContainsFunc(p.waiters, func(l *lane) bool { return l.gate.over != 0 }) {
-		wait = min(wait, gateTick)
-	}
-	for _, o := range [...]*order{p.release, p.stop} {
-		if o != nil && o.hurry {
-			wait = min(wait, max(o.giveUp-boot, 0))
-		}
-	}
-	return max(wait, 0)
+	// While lingering, each chunk is committed before the next, so a new owner repeats at most one.
+	return p.phase == running || p.phase == lingering && p.port.InFlight() == p.port.Held() && p.committer.idle()
 }
 
-// wanted is the stream's channel when there is room for another batch.
-func (p *partition) wanted() <-chan Batch {
-	if p.have || p.stalled || p.stream == nil || p.renewal != nil {
-		return nil
+// sendDue reports whether more records can be sent at once.
+func (p *partition) sendDue(now int64, boot time.Duration) bool {
+	if p.phase == running {
+		p.store.RetryRejected()
 	}
-	return p.stream.Batches()
+	more := p.store.Pop(now + faultEarly)
+	p.sender.send(p.store, sendLimits{inFlight: p.committer.maxInFlight, oneChunk: p.phase == lingering}, now, boot)
+	return more && p.phase == running
+}
+
+func (p *partition) commitMode() commitMode {
+	switch {
+	case !p.phase.sends() && p.phase != draining, !p.intake.hasProgress(p.store):
+		return commitNever
+	case p.drains.active(forTruncation): // The completed set would call new records done.
+		return commitNever
+	case p.drains.awaitsCommit():
+		return commitFinal
+	case p.phase == lingering:
+		return commitEager
+	}
+	return commitPeriodic
 }

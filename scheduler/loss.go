@@ -1,25 +1,40 @@
 package scheduler
 
-import "go.uber.org/zap"
+import (
+	"time"
 
-// reportLoss counts and logs pending records that Kafka no longer has.
-func (p *partition) reportLoss(records int64, cause string) {
-	if records == 0 {
-		return
-	}
-	p.metrics.gone.Add(float64(records))
-	p.lost = losses{records: p.lost.records + records, last: p.s.parts.Clock.Boot(), told: true}
-	p.log.Error("pending records are lost: "+cause, zap.Int64("records", records))
+	"go.uber.org/zap"
+
+	"delay-scheduler/bucket"
+)
+
+// lossReportedFor is how long a loss keeps the process degraded.
+const lossReportedFor = 10 * time.Minute
+
+// losses counts and logs pending records that Kafka no longer has.
+type losses struct {
+	*scope
+
+	records int64
+	last    time.Duration // boot time
 }
 
-// topicDeleted ends all work on the partition. A topic of the same name may exist again.
-func (p *partition) topicDeleted() {
-	if p.phase == gone {
-		return
+func (l *losses) add(records int64, cause string) {
+	if records > 0 {
+		l.count(records)
+		l.log.Error("pending records are lost: "+cause, zap.Int64("records", records))
 	}
-	p.commits.fenced = true
-	p.port.Withdraw()
-	p.setPhase(gone, p.s.parts.Clock.Boot())
-	p.log.Warn("the source topic was deleted", zap.Stringer("topic_id", p.claim.TopicID))
-	p.reportLoss(int64(p.tracker.Pending()), "their source topic was deleted")
+}
+
+// addRecord logs only the first loss, because retention deletes whole segments.
+func (l *losses) addRecord(e bucket.Entry, target string) {
+	if l.count(1); l.records == 1 {
+		l.log.Error("a pending record is lost: retention or a deletion removed it from the source log",
+			zap.Int64("offset", e.Offset), zap.Int64("due_ms", e.Due), zap.String("target", target))
+	}
+}
+
+func (l *losses) count(records int64) {
+	l.metrics.gone.Add(float64(records))
+	l.records, l.last = l.records+records, l.clock.Boot()
 }

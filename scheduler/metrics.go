@@ -14,7 +14,7 @@ const namespace = "delay_scheduler"
 type metrics struct {
 	inDoubt, skipped, lost, truncated, future, stalls  prometheus.Counter
 	dropped, commitErrors, metadataRefused, rebalances prometheus.Counter
-	spilled, recalled, gone, passes                    prometheus.Counter
+	evicted, refetched, gone, passes                   prometheus.Counter
 	rebuild                                            prometheus.Histogram
 	retries, givenUp                                   *prometheus.CounterVec
 }
@@ -24,8 +24,8 @@ func newMetrics(s *Scheduler, reg prometheus.Registerer) *metrics {
 		return prometheus.NewCounter(prometheus.CounterOpts{Namespace: namespace, Name: name, Help: help})
 	}
 	m := &metrics{
-		inDoubt:         counter("in_doubt_records_total", "Sends that were unanswered when their partition was given up; they may be sent again."),
-		skipped:         counter("skipped_as_done_records_total", "Records found done when a partition was rebuilt."),
+		inDoubt:         counter("in_doubt_records_total", "Sends that were unanswered when their partition was released; they may be sent again."),
+		skipped:         counter("skipped_as_done_records_total", "Records skipped as already completed when a partition was rebuilt."),
 		lost:            counter("lost_offsets_total", "Offsets deleted from a source before they were read."),
 		truncated:       counter("truncated_logs_total", "Truncations of a source log below what was read of it."),
 		future:          counter("future_timestamp_records_total", "Records whose producer timestamp is ahead of our clock by more than clock.max_skew."),
@@ -34,16 +34,16 @@ func newMetrics(s *Scheduler, reg prometheus.Registerer) *metrics {
 		commitErrors:    counter("commit_errors_total", "Commits that were refused."),
 		metadataRefused: counter("commit_metadata_refused_total", "Commit metadata that was damaged or foreign when a partition was claimed."),
 		rebalances:      counter("rebalances_total", "Assignments received from the group."),
-		spilled:         counter("payloads_given_up_total", "Payloads of pending records given up for memory; they are read back before they are due."),
-		recalled:        counter("payloads_read_back_total", "Payloads read back from the source."),
+		evicted:         counter("payloads_given_up_total", "Payloads of pending records evicted from memory; they are refetched before they are due."),
+		refetched:       counter("payloads_read_back_total", "Payloads refetched from the source."),
 		gone:            counter("gone_records_total", "Pending records lost to retention, log truncation or deletion of their source."),
-		passes:          counter("recall_passes_total", "Passes over a source to read payloads back."),
+		passes:          counter("recall_passes_total", "Passes over a source to refetch payloads."),
 		rebuild: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Namespace: namespace, Name: "rebuild_seconds", Help: "Time from a claim until its buckets were rebuilt.",
 			Buckets: []float64{.01, .05, .1, .5, 1, 5, 10, 30, 60, 300, 1800},
 		}),
 		retries: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: namespace, Name: "retries_total", Help: "Failed records that were read from a retry source, by the number of the retry that they come for.",
+			Namespace: namespace, Name: "retries_total", Help: "Failed records that were read from a retry source, by attempt number.",
 		}, []string{"business", "topic", "attempt"}),
 		givenUp: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: namespace, Name: "given_up_records_total", Help: "Records of a source that became dead letters: their retries were used up (exhausted), or no retry would help (permanent).",
@@ -51,7 +51,7 @@ func newMetrics(s *Scheduler, reg prometheus.Registerer) *metrics {
 	}
 	if reg != nil {
 		reg.MustRegister(m.inDoubt, m.skipped, m.lost, m.truncated, m.future, m.stalls, m.dropped,
-			m.commitErrors, m.metadataRefused, m.rebalances, m.spilled, m.recalled, m.gone, m.passes, m.rebuild, m.retries, m.givenUp, newGauges(s))
+			m.commitErrors, m.metadataRefused, m.rebalances, m.evicted, m.refetched, m.gone, m.passes, m.rebuild, m.retries, m.givenUp, newGauges(s))
 	}
 	return m
 }
@@ -61,7 +61,7 @@ type gauges struct {
 	s                                                       *Scheduler
 	pending, bytes, nextDue, overdue, watermark, above, pos *prometheus.Desc
 	oldest, logEnd, setBytes, used, limit                   *prometheus.Desc
-	far, late, horizon, rebuilt, structures, failing, kept  *prometheus.Desc
+	far, late, horizon, rebuilt, indexBytes, failing, kept  *prometheus.Desc
 }
 
 func newGauges(s *Scheduler) *gauges {
@@ -74,30 +74,30 @@ func newGauges(s *Scheduler) *gauges {
 	return &gauges{
 		s:          s,
 		pending:    per("pending_records", "Records read and not yet done."),
-		bytes:      per("pending_bytes", "What the pending records are charged against memory.budget."),
+		bytes:      per("pending_bytes", "Bytes of pending records charged against memory.budget."),
 		nextDue:    per("next_due_timestamp_seconds", "Due time of the next record; 0 when nothing is pending."),
 		overdue:    per("overdue_not_in_flight_records", "Records that are due and neither sent nor in flight."),
-		oldest:     per("oldest_overdue_seconds", "How long ago the oldest of those was due; 0 when there is none."),
+		oldest:     per("oldest_overdue_seconds", "Time since the oldest overdue record was due; 0 when there is none."),
 		watermark:  per("watermark_offset", "Everything below this offset is done."),
-		above:      per("completed_above_watermark", "Offsets above the watermark that are done: lag that is no work."),
+		above:      per("completed_above_watermark", "Offsets above the watermark that are completed but still count as consumer lag."),
 		pos:        per("position_offset", "Next offset to be read."),
 		logEnd:     per("log_end_offset", "Last stable offset of the source."),
 		setBytes:   per("completed_set_bytes", "Length of the commit metadata."),
-		far:        per("far_records", "Pending records of which no more than due time and offset is in memory."),
-		late:       per("awaiting_payload_records", "Records that are due and whose payload is not back from the source yet."),
+		far:        per("far_records", "Pending records whose payload is not in memory."),
+		late:       per("awaiting_payload_records", "Records that are due and whose payload is not refetched yet."),
 		horizon:    per("payload_horizon_timestamp_seconds", "Records due before this have their payload in memory or under way; 0 when all have."),
 		rebuilt:    per("rebuild_share", "How much of what the log held at the claim has been read, 0 to 1; 1 when it is over."),
-		failing:    per("oldest_retry_seconds", "How long ago that of the pending retries failed first that has been failing for longest; 0 when there is none."),
-		kept:       per("kept_back_records", "Records that are due and wait because their target is out, or leave slowly because it was."),
-		structures: one("budget_index_bytes", "What indexes and completed sets take of the budget."),
-		used:       one("budget_used_bytes", "What all pending records are charged."),
+		failing:    per("oldest_retry_seconds", "Time since the earliest first failure of the pending retries; 0 when there is none."),
+		kept:       per("kept_back_records", "Due records that wait for an open circuit breaker or a slow start."),
+		indexBytes: one("budget_index_bytes", "Bytes of memory.budget used by indexes and completed sets."),
+		used:       one("budget_used_bytes", "Bytes of memory.budget in use."),
 		limit:      one("budget_limit_bytes", "memory.budget."),
 	}
 }
 
 // Describe implements prometheus.Collector.
 func (g *gauges) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{g.pending, g.bytes, g.nextDue, g.overdue, g.oldest, g.watermark, g.above, g.pos, g.logEnd, g.setBytes, g.far, g.late, g.horizon, g.rebuilt, g.failing, g.kept, g.structures, g.used, g.limit} {
+	for _, d := range []*prometheus.Desc{g.pending, g.bytes, g.nextDue, g.overdue, g.oldest, g.watermark, g.above, g.pos, g.logEnd, g.setBytes, g.far, g.late, g.horizon, g.rebuilt, g.failing, g.kept, g.indexBytes, g.used, g.limit} {
 		ch <- d
 	}
 }
@@ -133,7 +133,7 @@ func (g *gauges) Collect(ch chan<- prometheus.Metric) {
 		}
 		gauge(g.kept, float64(kept), l...)
 	}
-	gauge(g.structures, float64(g.s.structures.Load()))
+	gauge(g.indexBytes, float64(g.s.indexBytes.Load()))
 	gauge(g.used, float64(g.s.parts.Budget.Used()))
 	gauge(g.limit, float64(g.s.parts.Budget.Limit()))
 }

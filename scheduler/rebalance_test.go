@@ -86,8 +86,8 @@ func TestStopThatBeginsDuringAnAssignmentStopsWhatIsAssigned(t *testing.T) {
 				}()
 				synctest.Wait()
 				next, claim := w.group.next(), w.group.claim()
-				p := w.s.loop(place{"a-delay", 0})
-				require.True(t, w.s.ask(p, func(p *partition) bool { return p.adopt(next, claim) }))
+				p := w.s.loop(topicPartition{"a-delay", 0})
+				require.True(t, w.s.ask(p, func(p *partition) bool { return p.keep(next, claim) }))
 				<-drained
 				w.after(10 * time.Second)
 				require.Equal(t, []int64{0}, w.offsets())
@@ -233,10 +233,10 @@ func TestLeaseOutlastsACommitThatIsNotTaken(t *testing.T) {
 			return nil
 		}
 		w.group.mu.Unlock()
-		p := w.s.loop(place{"a-delay", 0})
+		p := w.s.loop(topicPartition{"a-delay", 0})
 		for range 1000 {
 			w.after(10 * time.Millisecond)
-			require.True(t, w.s.ask(p, func(p *partition) bool { return p.s.parts.Clock.Boot() < p.lease }))
+			require.True(t, w.s.ask(p, func(p *partition) bool { return p.committer.leased(p.clock.Boot()) }))
 		}
 		require.Greater(t, failed, 1)
 	})

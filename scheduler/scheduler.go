@@ -32,9 +32,6 @@ type Options struct {
 	Retention func(topic string) time.Duration
 }
 
-// silence is how long a member may be silent and surely is one still.
-func (o Options) silence() time.Duration { return min(o.SessionTimeout, o.RebalanceTimeout) }
-
 func (o Options) validate() error {
 	var errs []error
 	for name, d := range map[string]time.Duration{
@@ -64,8 +61,7 @@ type Parts struct {
 	Witness  Witness // nil: the brokers cannot be asked for their time
 }
 
-// place names a partition.
-type place struct {
+type topicPartition struct {
 	topic     string
 	partition int32
 }
@@ -74,7 +70,7 @@ type place struct {
 type remembered struct {
 	reached offset.Position
 	set     *offset.Set
-	turns   int // assignments it has outlived
+	age     int // assignments it has outlived
 }
 
 // rememberFor is the number of assignments over which uncommitted completions are
@@ -90,16 +86,16 @@ type Scheduler struct {
 	nonce   uint64
 	wg      sync.WaitGroup
 
-	life      context.Context //nolint:containedctx // of what is asked beside the loops: Stop ends it
-	end       context.CancelFunc
-	examining atomic.Bool // a leap of the clock
+	ctx       context.Context //nolint:containedctx // for background requests; Stop cancels it
+	cancel    context.CancelFunc
+	verifying atomic.Bool // a clock jump
 
-	structures atomic.Int64 // what the indexes of all partitions take
-	rebuilding atomic.Int64 // what the payloads would take that are read for rebuilds
+	indexBytes atomic.Int64 // of all partitions
+	rebuilds   rebuildLoad
 
 	mu       sync.Mutex // guards what follows; never held while a loop is waited for
-	loops    map[place]*partition
-	memory   map[place][]remembered
+	loops    map[topicPartition]*partition
+	memory   map[topicPartition][]remembered
 	stopping bool
 	drained  bool // all that a stop awaits was awaited
 }
@@ -115,21 +111,22 @@ func New(o Options, parts Parts, log *zap.Logger, reg prometheus.Registerer) (*S
 	}
 	s := &Scheduler{
 		opts: o, parts: parts, log: log.Named("scheduler"),
-		nonce:  binary.BigEndian.Uint64(seed[:]),
-		loops:  map[place]*partition{},
-		memory: map[place][]remembered{},
+		rebuilds: rebuildLoad{budget: parts.Budget},
+		nonce:    binary.BigEndian.Uint64(seed[:]),
+		loops:    map[topicPartition]*partition{},
+		memory:   map[topicPartition][]remembered{},
 	}
-	s.life, s.end = context.WithCancel(context.Background())
+	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.metrics = newMetrics(s, reg)
 	return s, nil
 }
 
 // Quiesce implements Handler.
 func (s *Scheduler) Quiesce(ctx context.Context) {
-	s.each(ctx, func(p *partition, done chan struct{}) {
+	await(ctx, s.broadcast(func(p *partition, done func()) {
 		p.quiesce()
-		close(done)
-	})
+		done()
+	}))
 }
 
 // Release implements Handler. After a Drain it waits for no more than the commits.
@@ -142,7 +139,7 @@ func (s *Scheduler) Release(ctx context.Context) {
 		cancel()
 		ctx = over
 	}
-	s.drainAll(ctx, false)
+	s.drainAll(ctx, forRebalance)
 }
 
 // Drain is the first half of a stop: nothing new is read or sent, what is in flight
@@ -151,50 +148,41 @@ func (s *Scheduler) Drain(ctx context.Context) {
 	s.mu.Lock()
 	s.stopping = true
 	s.mu.Unlock()
-	s.drainAll(ctx, true)
+	s.drainAll(ctx, forStop)
 	s.mu.Lock()
 	s.drained = true
 	s.mu.Unlock()
 }
 
-func (s *Scheduler) drainAll(ctx context.Context, stop bool) {
-	waits := s.order(func(p *partition, done chan struct{}) { p.drain(&order{stop: stop, done: done}) })
+func (s *Scheduler) drainAll(ctx context.Context, r drainReason) {
+	waits := s.broadcast(func(p *partition, done func()) { p.release(r, done) })
 	if await(ctx, waits) {
 		return
 	}
 	// No more time for what is in flight; the commits get a little.
-	_ = s.order(func(p *partition, done chan struct{}) {
-		p.hasten(stop)
-		close(done)
-	})
-	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience+time.Second)
+	s.broadcast(func(p *partition, _ func()) { p.drains.expire(r, p.clock.Boot()) })
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout+time.Second)
 	defer cancel()
 	await(last, waits)
 }
 
-// each runs a command on every loop and waits until all have closed their done, or
-// ctx ends.
-func (s *Scheduler) each(ctx context.Context, c func(p *partition, done chan struct{})) {
-	await(ctx, s.order(c))
-}
+// receipt tells when a command has finished or its loop has ended.
+type receipt struct{ done, quit <-chan struct{} }
 
-// wait is for a command to be carried out, or for the loop to end before it is.
-type wait struct{ done, quit <-chan struct{} }
-
-// order hands a command to every loop, which closes done when it has carried it out.
-func (s *Scheduler) order(c func(p *partition, done chan struct{})) []wait {
-	var waits []wait
+// broadcast hands a command to every loop. The command calls done when it has finished.
+func (s *Scheduler) broadcast(c func(p *partition, done func())) []receipt {
+	var waits []receipt
 	for _, p := range s.all() {
 		done := make(chan struct{})
-		if p.do(func(p *partition) { c(p, done) }) {
-			waits = append(waits, wait{done, p.quit})
+		if p.do(func(p *partition) { c(p, func() { close(done) }) }) {
+			waits = append(waits, receipt{done, p.quit})
 		}
 	}
 	return waits
 }
 
 // await is false when ctx ends first.
-func await(ctx context.Context, waits []wait) bool {
+func await(ctx context.Context, waits []receipt) bool {
 	for _, w := range waits {
 		select {
 		case <-w.done:
@@ -219,24 +207,24 @@ func (s *Scheduler) all() []*partition {
 	return all
 }
 
-// Assign implements Handler. State that the group confirms goes on; all else ends. In a stop
-// nothing begins: what goes on can commit what it still awaits.
+// Assign implements Handler. It keeps the loops whose last commit the group still has and replaces
+// the others. During a stop it starts none; those it keeps can still commit.
 func (s *Scheduler) Assign(session Session, claims []Claim) {
 	s.metrics.rebalances.Inc()
-	kept := map[place]bool{}
+	kept := map[topicPartition]bool{}
 	for _, c := range claims {
-		at := place{c.Topic, c.Partition}
-		if p := s.loop(at); p != nil && s.ask(p, func(p *partition) bool { return p.adopt(session, c) }) {
+		at := topicPartition{c.Topic, c.Partition}
+		if p := s.loop(at); p != nil && s.ask(p, func(p *partition) bool { return p.keep(session, c) }) {
 			kept[at] = true
 		}
 	}
 	for _, p := range s.all() {
-		if at := (place{p.claim.Topic, p.claim.Partition}); !kept[at] {
+		if at := (topicPartition{p.claim.Topic, p.claim.Partition}); !kept[at] {
 			s.discard(at, p)
 		}
 	}
 	for _, c := range claims {
-		if at := (place{c.Topic, c.Partition}); !kept[at] && !s.isStopping() {
+		if at := (topicPartition{c.Topic, c.Partition}); !kept[at] && !s.isStopping() {
 			s.start(at, session, c)
 		}
 	}
@@ -250,13 +238,13 @@ func (s *Scheduler) isStopping() bool {
 	return s.stopping
 }
 
-func (s *Scheduler) loop(at place) *partition {
+func (s *Scheduler) loop(at topicPartition) *partition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.loops[at]
 }
 
-// ask puts a question to a loop; false when it has ended.
+// ask runs q on a loop and returns its result, or false if the loop has ended.
 func (s *Scheduler) ask(p *partition, q func(p *partition) bool) bool {
 	answer := make(chan bool, 1)
 	if !p.do(func(p *partition) { answer <- q(p) }) {
@@ -270,34 +258,30 @@ func (s *Scheduler) ask(p *partition, q func(p *partition) bool) bool {
 	}
 }
 
-func (s *Scheduler) start(at place, session Session, c Claim) {
+func (s *Scheduler) start(at topicPartition, session Session, c Claim) {
 	p := newPartition(s, c, s.opts.Source(c.Topic))
 	s.mu.Lock()
 	if s.stopping { // A stop that has begun since Assign looked would not wait for it.
 		s.mu.Unlock()
 		p.port.Close()
-		p.account.Close()
+		p.store.Close()
 		return
 	}
 	memory := slices.Clone(s.memory[at])
 	s.loops[at] = p
 	s.mu.Unlock()
-	p.restore(memory)
-	p.begun(session)
-	p.turned.Store(int64(s.parts.Clock.Boot()))
+	p.intake.restore(p.store.Offsets(), memory)
+	p.beginSession(session)
+	p.lastTurn.Store(int64(s.parts.Clock.Boot()))
 	s.wg.Go(p.run)
 }
 
 // discard ends a loop. What it completed and could not commit is remembered, in
 // case the partition comes back before anybody else has recorded it.
-func (s *Scheduler) discard(at place, p *partition) {
+func (s *Scheduler) discard(at topicPartition, p *partition) {
 	var left *remembered
 	s.ask(p, func(p *partition) bool {
-		p.port.Abandon()
-		p.port.Drain(p.over)
-		if p.commits.unsettled() && p.phase != gone {
-			left = p.remember()
-		}
+		left = p.uncommitted()
 		return true
 	})
 	p.do(nil)
@@ -310,21 +294,25 @@ func (s *Scheduler) discard(at place, p *partition) {
 	}
 }
 
-func (p *partition) remember() *remembered {
-	set := p.tracker.Memory()
-	if p.renewal != nil {
-		set = set.Below(p.cut)
+// uncommitted ends all sends and returns the completions that the group may not have, or nil.
+func (p *partition) uncommitted() *remembered {
+	p.sender.abandon(p.store)
+	if c := p.committer; p.phase == gone || c.idle() && c.sent == c.accepted {
+		return nil
 	}
-	return &remembered{reached: p.reached, set: set}
+	set := p.store.Offsets().Memory()
+	if p.drains.active(forTruncation) {
+		set = set.Below(p.truncatedAt)
+	}
+	return &remembered{reached: p.reader.reached, set: set}
 }
 
-// forgetFrom forgets what is remembered of a partition from an offset on, where its log was
-// cut: other records are there now.
-func (s *Scheduler) forgetFrom(at place, cut int64) {
+// forgetFrom drops the remembered completions from the offset at which the log was truncated.
+func (s *Scheduler) forgetFrom(at topicPartition, end int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, r := range s.memory[at] {
-		s.memory[at][i].set, s.memory[at][i].reached = r.set.Below(cut), r.reached.Below(cut)
+		s.memory[at][i].set, s.memory[at][i].reached = r.set.Below(end), r.reached.Below(end)
 	}
 }
 
@@ -332,9 +320,9 @@ func (s *Scheduler) forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for at, list := range s.memory {
-		list = slices.DeleteFunc(list, func(r remembered) bool { return r.turns >= rememberFor })
+		list = slices.DeleteFunc(list, func(r remembered) bool { return r.age >= rememberFor })
 		for i := range list {
-			list[i].turns++
+			list[i].age++
 		}
 		if s.memory[at] = list; len(list) == 0 {
 			delete(s.memory, at)
@@ -348,7 +336,7 @@ func (s *Scheduler) Stop() {
 	s.mu.Lock()
 	s.stopping = true
 	s.mu.Unlock()
-	s.end()
+	s.cancel()
 	for _, p := range s.all() {
 		p.do(nil)
 	}

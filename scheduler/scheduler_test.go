@@ -21,7 +21,7 @@ func TestTargetIsLookedUpBeforeItsFirstRecordIsDue(t *testing.T) {
 		require.Len(t, w.out.expected, 1)
 		ahead := at.Sub(w.out.expected[0].at)
 		require.Positive(t, ahead)
-		require.LessOrEqual(t, ahead, expectWithin)
+		require.LessOrEqual(t, ahead, 5*time.Second)
 	})
 }
 

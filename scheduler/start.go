@@ -29,12 +29,12 @@ func startOf(c Claim) (Claim, start) {
 
 // restore loads the completed set from the commit and from this process's uncommitted
 // completions. Unreadable metadata means that nothing above the commit is known to be done.
-func (p *partition) restore(memory []remembered) {
-	set, err := offset.Decode(p.claim.Metadata, p.claim.TopicID, p.claim.Committed)
-	if err != nil && p.claim.Committed >= 0 {
-		if p.claim.Metadata != "" {
-			p.metrics.metadataRefused.Inc()
-			p.log.Warn("commit metadata is not used: records sent before may be sent again", zap.Error(err))
+func (in *intake) restore(offsets *offset.Tracker, memory []remembered) {
+	set, err := offset.Decode(in.claim.Metadata, in.claim.TopicID, in.claim.Committed)
+	if err != nil && in.claim.Committed >= 0 {
+		if in.claim.Metadata != "" {
+			in.metrics.metadataRefused.Inc()
+			in.log.Warn("commit metadata is not used: records sent before may be sent again", zap.Error(err))
 		}
 		// The offset was set by hand or by another program. Remembered completions would defeat that.
 		return
@@ -42,40 +42,25 @@ func (p *partition) restore(memory []remembered) {
 	if faultForget {
 		set = nil
 	}
+	var reached offset.Position
 	if set != nil {
-		p.tracker.SetHold(set.Hold)
-		p.retries.countFrom(set.Reached())
-		p.reached = offset.Position{Next: set.Reached(), Epoch: p.claim.Epoch}
+		offsets.SetHold(set.Hold)
+		in.retries.countFrom(set.Reached())
+		reached = offset.Position{Next: set.Reached(), Epoch: in.claim.Epoch}
 	}
 	var also []*offset.Set
 	for _, r := range slices.Backward(memory) {
 		// One position is validated, and it vouches only for what was read under the same epoch.
-		if !r.set.TopicID.Matches(p.claim.TopicID) || p.reached.Epoch.Known() && r.reached.Epoch != p.reached.Epoch {
+		if !r.set.TopicID.Matches(in.claim.TopicID) || reached.Epoch.Known() && r.reached.Epoch != reached.Epoch {
 			continue
 		}
 		also = append(also, r.set)
-		if r.reached.Next > p.reached.Next {
-			p.reached = r.reached
+		if r.reached.Next > reached.Next {
+			reached = r.reached
 		}
 	}
+	in.reader.setReached(reached)
 	if set != nil || len(also) > 0 {
-		p.tracker.Restore(set, also...)
+		offsets.Restore(set, also...)
 	}
-}
-
-// from is where reading continues; -1 is the log's start.
-func (p *partition) from() int64 {
-	if p.started {
-		return p.tracker.Next()
-	}
-	return p.start.from
-}
-
-// open starts a stream that first checks the log against what was read of it before.
-func (p *partition) open(from int64) Stream {
-	c := &p.claim
-	if log, ok := p.s.parts.Log.(Resumer); ok {
-		return log.Resume(c.Topic, c.Partition, c.TopicID, from, p.reached)
-	}
-	return p.s.parts.Log.Open(c.Topic, c.Partition, from)
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
 )
 
@@ -144,14 +143,6 @@ func TestRecordsDueTogetherKeepTheirOrderAlthoughAPayloadIsLate(t *testing.T) {
 	})
 }
 
-// A pass for a few late records says nothing of how long a window takes.
-func TestWindowIsBegunEarlyAlsoAfterAShortPass(t *testing.T) {
-	r := recalling{stream: &fakeRecall{quit: make(chan struct{})}, took: 20 * time.Second, began: 0}
-	p := &partition{recall: r, account: bucket.NewBudget(1 << 20).Open()}
-	p.endPass(5 * time.Millisecond)
-	require.GreaterOrEqual(t, p.recall.lead(), 40*time.Second)
-}
-
 func TestFailedReadsAreTriedAgainAndSaid(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *workbench) {
 		w.limit = small
@@ -221,20 +212,6 @@ func TestAnotherRecordUnderAPendingOffsetIsNotSentForIt(t *testing.T) {
 			require.Equal(t, s.offset == last, s.target == "b", "offset %d", s.offset)
 		}
 	})
-}
-
-// TestAPassSaysWhichRecordsItWantsWhereTheyLieFarApart: others need not be made of what
-// is read over.
-func TestAPassSaysWhichRecordsItWantsWhereTheyLieFarApart(t *testing.T) {
-	r := &recalling{alone: map[int64]struct{}{900_003: {}}}
-	for _, o := range []int64{10, 11, 12, 100, 150, 900_000, 900_003} {
-		r.wanted = append(r.wanted, bucket.Wanted{Offset: o})
-	}
-	require.Equal(t, []Range{
-		{From: 10, Below: 151, Only: []int64{10, 11, 12, 100, 150}},
-		{From: 900_000, Below: 900_001},
-		{From: 900_003, Below: 900_004, Exact: true},
-	}, r.ranges(512))
 }
 
 func TestWhatWaitsForATargetInTroubleGivesUpItsPayloadsFirst(t *testing.T) {
@@ -379,11 +356,13 @@ func TestRebuildSaysHowFarItIs(t *testing.T) {
 		require.EqualValues(t, 1, st.RebuildShare)
 		require.EqualValues(t, 5000, st.RebuildRecords)
 	})
-	r := beginRebuild(0)
-	require.Zero(t, r.share(0))
-	r.aim(100, &Batch{LogStart: 0, LogEnd: 300}, time.Now())
-	require.InDelta(t, 0.25, r.share(150), 0.001)
-	require.Equal(t, 30*time.Second, r.left(150, 10*time.Second))
+	r := newRebuild(newScope(), new(rebuildLoad))
+	share, _ := r.progress(0, r.began)
+	require.Zero(t, share)
+	r.estimate(100, &Batch{LogStart: 0, LogEnd: 300})
+	share, left := r.progress(150, r.began+10*time.Second)
+	require.InDelta(t, 0.25, share, 0.001)
+	require.Equal(t, 30*time.Second, left)
 }
 
 // putLarge appends a record with a value of that size.

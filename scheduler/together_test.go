@@ -50,9 +50,9 @@ func (w *workbench) restart(reform bool) {
 // nothingLeft checks that a partition with nothing pending remembers no record and no target.
 func (w *workbench) nothingLeft() {
 	w.t.Helper()
-	w.s.ask(w.s.loop(place{"a-delay", 0}), func(p *partition) bool {
-		left := len(p.lanes.byName) + len(p.lanes.parts) + len(p.waiters) + len(p.late) + len(p.ties) + len(p.condemned.waiting)
-		require.Zero(w.t, left+p.unshelved)
+	w.s.ask(w.s.loop(topicPartition{"a-delay", 0}), func(p *partition) bool {
+		st := p.store.Stats()
+		require.Zero(w.t, st.Lanes+st.Overdue+p.store.Refetching())
 		return true
 	})
 }

@@ -66,7 +66,7 @@ func TestWhatIsDueForTargetsInTroubleLeavesPayloadsSomeRoomHoweverMuchItIs(t *te
 		w.out.ack = 50 * time.Millisecond
 		w.start()
 		w.after(30 * time.Second)
-		require.Greater(t, w.s.structures.Load(), w.limit)
+		require.Greater(t, w.s.indexBytes.Load(), w.limit)
 		late := w.lateness()
 		require.Equal(t, 2000, len(late))
 		for offset, ms := range late {

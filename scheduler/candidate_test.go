@@ -12,7 +12,7 @@ import (
 func TestTopicOfAnotherProgramIsLeftAloneAndReported(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *workbench) {
 		w.candidate = true
-		for range 3 * adoptAfter {
+		for range 3 * foreignAfter {
 			w.topic.put(header("retry_topic-attempts", "1"))
 		}
 		w.start()
@@ -28,7 +28,7 @@ func TestTopicOfAnotherProgramIsLeftAloneAndReported(t *testing.T) {
 		w.candidate = false
 		w.start()
 		w.after(10 * time.Second)
-		require.Len(t, w.out.all(), 3*adoptAfter)
+		require.Len(t, w.out.all(), 3*foreignAfter)
 	})
 }
 

@@ -1,4 +1,4 @@
-package scheduler
+package pending
 
 import (
 	"cmp"
@@ -11,14 +11,14 @@ import (
 	"delay-scheduler/bucket"
 )
 
-func TestShelfSortsKeysInFewRuns(t *testing.T) {
+func TestKeyQueueSortsKeysInFewRuns(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	for name, due := range map[string]func(int64) int64{
 		"ascending":  func(i int64) int64 { return i / 3 },
 		"descending": func(i int64) int64 { return -i },
 		"random":     func(int64) int64 { return r.Int64N(500) },
 	} {
-		var s shelf
+		var s keyQueue
 		var want []bucket.Key
 		pop := func(n int) {
 			slices.SortFunc(want, func(a, b bucket.Key) int {

@@ -1,4 +1,4 @@
-package scheduler
+package pending
 
 import (
 	"cmp"
@@ -7,12 +7,12 @@ import (
 	"delay-scheduler/bucket"
 )
 
-// shelf holds the keys of a lane's due records whose payloads were evicted. It returns them
+// keyQueue holds the keys of a lane's due records whose payloads were evicted. It returns them
 // in (due, offset) order, whatever order they were added in.
 //
 // Keys are stored as delta-coded ascending runs. Usually there is one run; runs of similar
 // length are merged, which keeps their number logarithmic.
-type shelf struct {
+type keyQueue struct {
 	runs   []*keyRun
 	n      int
 	popped bucket.Key // the key that pop returned last
@@ -57,17 +57,17 @@ func mergeRuns(a, b *keyRun) *keyRun {
 }
 
 // Len counts the keys.
-func (s *shelf) Len() int { return s.n }
+func (s *keyQueue) Len() int { return s.n }
 
 // Bytes is the memory that the keys take.
-func (s *shelf) Bytes() (n int64) {
+func (s *keyQueue) Bytes() (n int64) {
 	for _, r := range s.runs {
 		n += r.rest.Bytes()
 	}
 	return n
 }
 
-func (s *shelf) push(k bucket.Key) {
+func (s *keyQueue) push(k bucket.Key) {
 	s.n++
 	for _, r := range s.runs {
 		if r.last.Less(k) {
@@ -80,7 +80,7 @@ func (s *shelf) push(k bucket.Key) {
 }
 
 // compact merges runs that are within a factor of two in length.
-func (s *shelf) compact() {
+func (s *keyQueue) compact() {
 	slices.SortFunc(s.runs, func(a, b *keyRun) int { return cmp.Compare(b.n, a.n) })
 	for i := len(s.runs) - 1; i > 0; i-- {
 		if a, b := s.runs[i-1], s.runs[i]; a.n < 2*b.n {
@@ -89,8 +89,8 @@ func (s *shelf) compact() {
 	}
 }
 
-// least is the index of the run with the smallest key. The shelf must not be empty.
-func (s *shelf) least() (at int) {
+// least is the index of the run with the smallest key. The queue must not be empty.
+func (s *keyQueue) least() (at int) {
 	for i, r := range s.runs {
 		if r.first.Less(s.runs[at].first) {
 			at = i
@@ -99,11 +99,11 @@ func (s *shelf) least() (at int) {
 	return at
 }
 
-// hasBefore reports whether the shelf holds a smaller key than k.
-func (s *shelf) hasBefore(k bucket.Key) bool { return s.n > 0 && s.runs[s.least()].first.Less(k) }
+// hasBefore reports whether the queue holds a smaller key than k.
+func (s *keyQueue) hasBefore(k bucket.Key) bool { return s.n > 0 && s.runs[s.least()].first.Less(k) }
 
 // pop removes up to n of the smallest keys and appends them to dst.
-func (s *shelf) pop(n int, dst []bucket.Key) []bucket.Key {
+func (s *keyQueue) pop(n int, dst []bucket.Key) []bucket.Key {
 	for range min(n, s.n) {
 		at := s.least()
 		s.popped = s.runs[at].pop()

@@ -1,4 +1,4 @@
-package scheduler
+package admission
 
 import (
 	"testing"
@@ -8,22 +8,22 @@ import (
 	"pgregory.net/rapid"
 )
 
-// flock is what waits at a gate, in steps of gateTick.
-type flock struct {
-	gate    gate
+// simulation is a backlog under a slow start, in steps of Tick.
+type simulation struct {
+	ramp    slowStart
 	waiting int
 	boot    time.Duration
 	left    []int // by second
 }
 
 // pass lets time go by in which some fall due at each step.
-func (f *flock) pass(d time.Duration, joining int, overdue, most time.Duration) {
-	for end := f.boot + d; f.boot < end; f.boot += gateTick {
+func (f *simulation) pass(d time.Duration, joining int, overdue, most time.Duration) {
+	for end := f.boot + d; f.boot < end; f.boot += Tick {
 		for range joining {
-			f.gate.joins(0)
+			f.ramp.add(0)
 		}
 		f.waiting += joining
-		n := f.gate.opens(f.waiting, overdue, most, f.boot)
+		n := f.ramp.allow(f.waiting, overdue, most, f.boot)
 		f.waiting -= n
 		second := int(f.boot / time.Second)
 		for len(f.left) <= second {
@@ -33,57 +33,57 @@ func (f *flock) pass(d time.Duration, joining int, overdue, most time.Duration) 
 	}
 }
 
-// TestHerdLeavesEvenly states, for a herd of any size that has waited for any time:
+// TestBacklogLeavesEvenly states, for a backlog of any size that has waited for any time:
 //
 //  1. All of it has left after half the time, or the longest time that is allowed.
 //  2. No second sees more than a tenth above the mean, and the two that it takes to count
 //     in whole records.
 //  3. What falls due meanwhile adds to the stream what it brings, and no more.
-func TestHerdLeavesEvenly(t *testing.T) {
+func TestBacklogLeavesEvenly(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		size := rapid.IntRange(herdLeast, 1_000_000).Draw(t, "size")
+		size := rapid.IntRange(minBacklog, 1_000_000).Draw(t, "size")
 		overdue := time.Duration(rapid.IntRange(20, 7200).Draw(t, "overdue")) * time.Second
 		most := time.Duration(rapid.IntRange(10, 1800).Draw(t, "most")) * time.Second
 		joining := rapid.IntRange(0, 50).Draw(t, "joining")
-		f := flock{waiting: size}
+		f := simulation{waiting: size}
 		took := min(overdue/2, most)
 		f.pass(took, joining, overdue, most)
 		require.LessOrEqual(t, f.waiting, 1+size/50, "the last steps are left")
-		f.pass(2*gateTick, joining, 0, most)
+		f.pass(2*Tick, joining, 0, most)
 		require.Zero(t, f.waiting)
-		require.False(t, f.gate.shut())
-		mean := float64(size+joining) / took.Seconds() // those that joined at the first step are of the herd
+		require.False(t, f.ramp.active())
+		mean := float64(size+joining) / took.Seconds() // those that joined at the first step are of the backlog
 		for _, n := range f.left[:len(f.left)-1] {
-			require.LessOrEqual(t, float64(n), 1.12*mean+2+float64(joining)*float64(time.Second/gateTick))
+			require.LessOrEqual(t, float64(n), 1.12*mean+2+float64(joining)*float64(time.Second/Tick))
 		}
 	})
 }
 
-func TestWhatIsNoHerdIsNotKept(t *testing.T) {
+func TestSmallOrFreshBacklogIsNotPaced(t *testing.T) {
 	for name, g := range map[string]struct {
 		waiting       int
 		overdue, most time.Duration
 	}{
 		"a burst that is due now": {1_000_000, 0, time.Hour},
-		"few":                     {herdLeast - 1, time.Hour, time.Hour},
+		"few":                     {minBacklog - 1, time.Hour, time.Hour},
 		"not wanted":              {1_000_000, time.Hour, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var at gate
-			require.Equal(t, g.waiting, at.opens(g.waiting, g.overdue, g.most, time.Hour))
-			require.False(t, at.shut())
+			var at slowStart
+			require.Equal(t, g.waiting, at.allow(g.waiting, g.overdue, g.most, time.Hour))
+			require.False(t, at.active())
 		})
 	}
 }
 
-func TestHerdThatIsFoundBitByBitLeavesEvenlyAsWell(t *testing.T) {
-	var f flock
+func TestBacklogThatIsFoundBitByBitLeavesEvenlyAsWell(t *testing.T) {
+	var f simulation
 	for range 100 { // as a rebuild reads it
 		for range 1000 {
-			f.gate.joins(time.Hour)
+			f.ramp.add(time.Hour)
 		}
 		f.waiting += 1000
-		f.pass(gateTick, 0, time.Hour, time.Hour)
+		f.pass(Tick, 0, time.Hour, time.Hour)
 	}
 	f.pass(31*time.Minute, 0, time.Hour, time.Hour)
 	require.Zero(t, f.waiting)

@@ -1,0 +1,67 @@
+package scheduler
+
+import (
+	"fmt"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/delay"
+)
+
+// foreignAfter is how many records without our headers mark a partition as another program's.
+const foreignAfter = 1000
+
+// candidate tracks a partition that has no commit and that only a pattern matches. It may be
+// another framework's orders-retry, which must not be emptied into a DLQ. Until a record has our
+// headers, nothing is stored or sent, and commits carry only a marker.
+type candidate struct {
+	undecided bool
+	from      int64 // offset of the first record, or the position while there is none; -1: nothing was read
+	skipped   int   // records without our headers
+	examined  bool  // up to the log's end at the claim, or foreignAfter records
+}
+
+// foreign reports that the partition has nothing of ours so far.
+func (c *candidate) foreign() bool { return c.undecided && c.examined }
+
+func (c *candidate) skip(b *Batch, end int64) {
+	if b.Truncated && b.Next <= c.from {
+		c.skipped = 0
+	}
+	if c.skipped == 0 { // Aborted records and transaction markers are no lag.
+		c.from = b.Next
+		if len(b.Records) > 0 {
+			c.from = b.Records[0].Offset
+		}
+	}
+	c.skipped += len(b.Records)
+	c.examined = c.examined || c.skipped >= foreignAfter || b.Next >= min(end, b.LogEnd)
+}
+
+// examine reports whether a candidate's batch may be added to the store.
+func (in *intake) examine(b *Batch) bool {
+	c := &in.candidate
+	if !slices.ContainsFunc(b.Records, func(r delay.Record) bool { return in.source.Rules.MeantForUs(r.Headers) }) {
+		if c.skip(b, in.rebuild.target); c.skipped >= foreignAfter {
+			in.reader.close()
+			in.log.Warn("ignoring the topic: none of its first records has scheduler headers; list it by name in sources to read it", zap.Int("records", c.skipped))
+		}
+		return false
+	}
+	c.undecided = false
+	// Replace the marker at once: under it, records deleted while we are stopped go unreported.
+	in.advanced()
+	if c.skipped > 0 { // The skipped records are ours too, and malformed.
+		in.log.Info("a record has scheduler headers: reading the topic from its start", zap.Int("passed_over", c.skipped))
+		in.reader.open(c.from)
+	}
+	return c.skipped == 0
+}
+
+func (c *candidate) describe(st *PartitionStatus) {
+	if c.undecided && c.skipped > 0 {
+		st.Fetch = "waiting for a record that is ours"
+		st.foreign = fmt.Sprintf("none of the first %d records has scheduler headers, and only a pattern matches the topic: list it by name in sources to read it", c.skipped)
+	}
+}

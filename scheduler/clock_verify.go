@@ -1,0 +1,49 @@
+package scheduler
+
+import (
+	"context"
+	"time"
+
+	"delay-scheduler/internal/wait"
+)
+
+const (
+	minVerifyBackoff = time.Second
+	maxVerifyBackoff = 30 * time.Second
+	verifyTimeout    = 10 * time.Second
+)
+
+// verifyClock starts checking a clock jump against the brokers, once for all partitions.
+func (s *Scheduler) verifyClock() {
+	if s.parts.Witness != nil && s.parts.Clock.unconfirmed() && s.verifying.CompareAndSwap(false, true) {
+		s.wg.Go(s.pollBrokerClock)
+	}
+}
+
+// pollBrokerClock runs until the jump is confirmed or undone. The brokers' latest timestamp may be
+// old, so only one that is newer than the previous answer counts: it was made between the two.
+// The partitions keep committing meanwhile, so that there is one.
+func (s *Scheduler) pollBrokerClock() {
+	defer s.verifying.Store(false)
+	clock := s.parts.Clock
+	var last time.Time
+	var lastAsked time.Duration // boot time
+	for backoff := minVerifyBackoff; clock.unconfirmed(); backoff = min(2*backoff, maxVerifyBackoff) {
+		asked := clock.Boot()
+		ctx, cancel := context.WithTimeout(s.ctx, verifyTimeout)
+		at, err := s.parts.Witness.Stamped(ctx)
+		cancel()
+		switch {
+		case s.ctx.Err() != nil:
+			return
+		case err != nil:
+			clock.brokerFailed(err)
+		default:
+			if !last.IsZero() && at.After(last) {
+				clock.observeBroker(at, clock.Boot()-lastAsked)
+			}
+			last, lastAsked = at, asked
+		}
+		wait.Sleep(s.ctx, backoff)
+	}
+}

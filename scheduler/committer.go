@@ -1,0 +1,206 @@
+package scheduler
+
+import (
+	"errors"
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/offset"
+)
+
+const (
+	leaseShare    = 0.7 // of the silence that the group allows; renewed after a third
+	commitBackoff = 500 * time.Millisecond
+	jumpGrace     = 2 * time.Second // after a clock jump, before an expired lease is reported
+	// The bounds of committer.maxInFlight.
+	inFlightFloor, inFlightCeiling = 64, 8192
+)
+
+// commitMode says how soon progress is committed.
+type commitMode uint8
+
+const (
+	commitNever    commitMode = iota
+	commitPeriodic            // after the commit interval
+	commitEager               // at once
+	commitFinal               // at once, and the lease is not renewed
+)
+
+// committer owns a partition's session, commits and lease. Times are on the boot clock.
+//
+// Kafka does not fence produce requests, so records are sent only under a lease. It counts from
+// the sending of the last accepted commit and ends before the group could reassign the partition.
+// Renewing it also keeps the group's offsets from expiring.
+type committer struct {
+	*scope
+
+	interval, silence time.Duration
+
+	session  Session
+	fenced   bool // the session has ended
+	lease    time.Duration
+	onLease  func(until time.Duration)
+	jumps    int // of the clock
+	jumpedAt time.Duration
+
+	dirty          bool // there is progress since the last commit was sent
+	inFlight       bool // one commit at a time
+	sent, accepted sentCommit
+	results        chan commitResult
+	wakeAt         time.Duration
+	failures       int // in a row
+	retryAt        time.Duration
+	lastErr        error
+
+	limit       int   // of the metadata's length
+	dropped     int64 // completions that did not fit into the last commit
+	maxInFlight int   // records of one lane
+}
+
+// sentCommit identifies a commit; its metadata has this process's nonce.
+type sentCommit struct {
+	offset   int64
+	metadata string
+	at       time.Duration
+	session  Session // nil: there is no commit
+}
+
+func (c sentCommit) is(claim Claim) bool {
+	return c.session != nil && c.offset == claim.Committed && c.metadata == claim.Metadata
+}
+
+type commitResult struct {
+	commit sentCommit
+	err    error
+}
+
+func newCommitter(sc *scope, o Options, onLease func(time.Duration)) *committer {
+	_, _, jumps := sc.clock.read()
+	return &committer{
+		scope: sc, interval: o.CommitInterval, silence: min(o.SessionTimeout, o.RebalanceTimeout), onLease: onLease,
+		jumps: jumps, results: make(chan commitResult, 1), limit: o.MetadataLimit, maxInFlight: inFlightCeiling,
+	}
+}
+
+// begin starts a generation. The assignment itself grants the first lease.
+func (c *committer) begin(s Session, boot time.Duration) {
+	c.session, c.fenced, c.failures, c.dirty = s, false, 0, true
+	c.renewLease(boot)
+}
+
+func (c *committer) renewLease(from time.Duration) {
+	c.lease = from + time.Duration(leaseShare*float64(c.silence))
+	c.onLease(c.lease)
+}
+
+func (c *committer) leased(boot time.Duration) bool { return boot < c.lease }
+
+// observeJumps ends the lease after a clock jump. A paused virtual machine looks like one, and
+// the group may have reassigned the partition meanwhile. The next commit finds out.
+func (c *committer) observeJumps(jumps int, boot time.Duration) {
+	if jumps != c.jumps {
+		c.jumps, c.jumpedAt, c.lease = jumps, boot, boot
+		c.onLease(boot)
+	}
+}
+
+func (c *committer) markDirty() { c.dirty = true }
+
+func (c *committer) idle() bool { return !c.dirty && !c.inFlight }
+
+// saved reports whether all progress was committed under the current session.
+func (c *committer) saved() bool { return c.idle() && c.accepted.session == c.session }
+
+// owns reports whether nobody else has committed since the partition was claimed.
+func (c *committer) owns(claim Claim) bool {
+	unchanged := c.accepted.session == nil && claim.Committed == c.claim.Committed && claim.Metadata == c.claim.Metadata
+	return unchanged || c.accepted.is(claim) || c.sent.is(claim)
+}
+
+// due reports whether to commit now. Otherwise it sets wakeAt.
+func (c *committer) due(mode commitMode, boot time.Duration) bool {
+	c.wakeAt = never
+	if mode == commitNever || c.inFlight || c.fenced || mode == commitFinal && c.saved() {
+		return false
+	}
+	at := c.sent.at + c.silence/3
+	switch {
+	case c.sent.at < c.jumpedAt, c.dirty && mode != commitPeriodic:
+		at = boot
+	case c.dirty, c.clock.unconfirmed(): // The brokers' time is read from commits.
+		at = c.sent.at + c.interval
+	}
+	if c.failures > 0 {
+		at = max(at, c.retryAt)
+	}
+	if boot < at {
+		c.wakeAt = at
+	}
+	return boot >= at
+}
+
+// commit sends a commit. Its result arrives on results and must be passed to finish.
+func (c *committer) commit(enc offset.Encoded, epoch offset.Epoch, boot time.Duration) {
+	c.metrics.dropped.Add(float64(max(enc.Dropped-c.dropped, 0)))
+	c.dropped = enc.Dropped
+	// The completed set lists records in flight one by one. A burst with slow acknowledgements
+	// would outgrow the metadata, and what does not fit is sent again after a crash.
+	switch size := len(enc.Metadata); {
+	case enc.Dropped > 0 || size > c.limit*3/4:
+		c.maxInFlight = max(c.maxInFlight/2, inFlightFloor)
+	case size < c.limit/2:
+		c.maxInFlight = min(c.maxInFlight*2, inFlightCeiling)
+	}
+	sent := sentCommit{offset: enc.Offset, metadata: enc.Metadata, at: boot, session: c.session}
+	c.sent, c.dirty, c.inFlight = sent, false, true
+	c.session.Commit([]Commit{{
+		Topic: c.claim.Topic, Partition: c.claim.Partition, Offset: sent.offset, Metadata: sent.metadata,
+		Epoch: epoch, TopicID: c.claim.TopicID,
+		// One commit is in flight at a time and the channel holds one, so this never blocks.
+		Done: func(err error) { c.results <- commitResult{sent, err} },
+	}})
+}
+
+// finish applies a result. It returns ErrFenced or ErrGone if the session can commit no more.
+func (c *committer) finish(r commitResult) error {
+	c.inFlight, c.lastErr = false, r.err
+	current := r.commit.session == c.session
+	if r.err == nil {
+		c.accepted, c.failures = r.commit, 0
+		if current && r.commit.at >= c.jumpedAt {
+			c.renewLease(r.commit.at)
+		}
+		return nil
+	}
+	c.dirty = true
+	c.metrics.commitErrors.Inc()
+	switch {
+	case !current: // The next commit repeats its progress.
+	case errors.Is(r.err, ErrFenced), errors.Is(r.err, ErrGone):
+		c.fenced = true
+		return r.err
+	case errors.Is(r.err, ErrMetadataTooLarge):
+		c.limit = max(len(r.commit.metadata)/2, 64)
+		c.log.Warn("the broker rejected the commit metadata as too large; lowering the limit", zap.Int("limit", c.limit))
+	default:
+		if c.failures++; c.failures == 1 {
+			c.log.Warn("commit failed; retrying", zap.Error(r.err))
+		}
+		// From its start: the session may have retried for most of the lease already.
+		c.retryAt = r.commit.at + commitBackoff
+	}
+	return nil
+}
+
+func (c *committer) describe(st *PartitionStatus, boot time.Duration) {
+	st.Session, st.Committed = c.session.ID(), c.claim.Committed
+	st.CommitBytes, st.CommitDropped, st.commitErrors = len(c.sent.metadata), c.dropped, c.failures
+	st.leaseOver = boot >= max(c.lease, c.jumpedAt+jumpGrace)
+	if c.accepted.session != nil {
+		st.Committed, st.CommitAge = c.accepted.offset, boot-c.accepted.at
+	}
+	if c.lastErr != nil {
+		st.CommitError = c.lastErr.Error()
+	}
+}

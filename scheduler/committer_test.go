@@ -1,0 +1,90 @@
+package scheduler
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/offset"
+)
+
+// startCommitter has a commit interval of 1 s and a lease of 21 s, renewed after 10 s.
+func startCommitter() (*committer, *fakeGroup) {
+	o := Options{CommitInterval: time.Second, MetadataLimit: 1000, SessionTimeout: 30 * time.Second, RebalanceTimeout: time.Minute}
+	c, g := newCommitter(newScope(), o, func(time.Duration) {}), newFakeGroup()
+	c.begin(g.next(), 0)
+	return c, g
+}
+
+func commitAt(c *committer, boot time.Duration, size int) error {
+	c.commit(offset.Encoded{Offset: 1, Metadata: strings.Repeat("x", size)}, offset.Epoch{}, boot)
+	return c.finish(<-c.results)
+}
+
+func TestCommitterSchedulesByModeAndProgress(t *testing.T) {
+	c, g := startCommitter()
+	next := func(mode commitMode) time.Duration {
+		if c.due(mode, 0) {
+			return 0
+		}
+		return c.wakeAt
+	}
+	all := func() []time.Duration {
+		return []time.Duration{next(commitNever), next(commitPeriodic), next(commitEager), next(commitFinal)}
+	}
+	require.Equal(t, []time.Duration{never, time.Second, 0, 0}, all())
+	require.NoError(t, commitAt(c, 0, 1))
+	require.Equal(t, []time.Duration{never, 10 * time.Second, 10 * time.Second, never}, all())
+	g.refuse(ErrUnavailable)
+	require.NoError(t, commitAt(c, 0, 1))
+	require.Equal(t, []time.Duration{never, time.Second, commitBackoff, commitBackoff}, all())
+	g.refuse(ErrFenced)
+	require.ErrorIs(t, commitAt(c, 0, 1), ErrFenced)
+	require.Equal(t, []time.Duration{never, never, never, never}, all())
+}
+
+func TestCommitterRenewsTheLeaseOnlyWithACommitSentAfterAClockJump(t *testing.T) {
+	c, _ := startCommitter()
+	c.commit(offset.Encoded{}, offset.Epoch{}, time.Second)
+	c.observeJumps(1, 2*time.Second)
+	require.NoError(t, c.finish(<-c.results))
+	require.False(t, c.leased(2*time.Second))
+	require.True(t, c.due(commitPeriodic, 2*time.Second))
+
+	require.NoError(t, commitAt(c, 2*time.Second, 1))
+	require.True(t, c.leased(22*time.Second))
+	require.False(t, c.leased(23*time.Second))
+}
+
+func TestCommitterIsNotFencedByAnEarlierGeneration(t *testing.T) {
+	c, g := startCommitter()
+	next := g.next()
+	c.commit(offset.Encoded{}, offset.Epoch{}, 0)
+	c.begin(next, 0)
+	require.NoError(t, c.finish(<-c.results))
+	require.True(t, c.due(commitFinal, 0))
+}
+
+func TestCommitterRecognizesOnlyItsLastCommit(t *testing.T) {
+	c, g := startCommitter()
+	first := g.claim()
+	require.True(t, c.owns(first))
+	require.NoError(t, commitAt(c, 0, 1))
+	require.True(t, c.owns(g.claim()))
+	require.False(t, c.owns(first))
+	require.False(t, c.owns(Claim{Committed: 1, Metadata: "y"}))
+}
+
+func TestCommitterAdaptsToTheSizeOfTheMetadata(t *testing.T) {
+	c, g := startCommitter()
+	for range 10 {
+		require.NoError(t, commitAt(c, 0, 800))
+	}
+	require.Equal(t, inFlightFloor, c.maxInFlight)
+	g.refuse(ErrMetadataTooLarge)
+	require.NoError(t, commitAt(c, 0, 400))
+	require.Equal(t, 2*inFlightFloor, c.maxInFlight)
+	require.Equal(t, 200, c.limit)
+}

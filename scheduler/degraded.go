@@ -1,0 +1,118 @@
+package scheduler
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"delay-scheduler/offset"
+)
+
+const (
+	stuckAfter        = 10 * time.Second // without a turn of the loop
+	maxCommitFailures = 3                // in a row
+)
+
+// Trouble is a degraded reason: a failure that does not stop the process.
+type Trouble struct {
+	Reason  string `json:"reason"`  // one of a fixed list; a metric label
+	Subject string `json:"subject"` // the part concerned
+	Detail  string `json:"detail"`
+}
+
+// Reasons for which the scheduler reports itself degraded.
+const (
+	TroubleBudget        = "budget"
+	TroubleFetch         = "fetch"
+	TroubleCommit        = "commit"
+	TroubleLease         = "lease"
+	TroubleGone          = "topic_deleted"
+	TroubleStuck         = "stuck"
+	TroubleJump          = "clock_jump"
+	TroubleBehind        = "clock_behind"
+	TroubleHeld          = "held"
+	TroubleForeign       = "foreign_topic"
+	TroubleHanging       = "hanging_transaction"
+	TroubleGoneRecords   = "gone_records"
+	TroublePayload       = "payload_late"
+	TroubleBatchTooLarge = "batch_too_large"
+)
+
+// TroubleReasons lists all reasons, so that a metric can show those that are absent.
+func TroubleReasons() []string {
+	return []string{TroubleBudget, TroubleFetch, TroubleCommit, TroubleLease, TroubleGone, TroubleStuck, TroubleJump, TroubleBehind, TroubleHeld, TroubleForeign, TroubleHanging, TroubleGoneRecords, TroublePayload, TroubleBatchTooLarge}
+}
+
+// Troubles lists what is wrong at the moment.
+func (s *Scheduler) Troubles() []Trouble {
+	out := s.parts.Clock.troubles()
+	boot := s.parts.Clock.Boot()
+	for _, p := range s.all() {
+		subject := fmt.Sprintf("%s/%d", p.claim.Topic, p.claim.Partition)
+		if idle := boot - time.Duration(p.lastTurn.Load()); idle > stuckAfter {
+			out = append(out, Trouble{TroubleStuck, subject, fmt.Sprintf("the partition loop has made no progress for %v", idle.Round(time.Second))})
+		}
+		if st := p.status.latest.Load(); st != nil {
+			out = append(out, st.troubles(subject)...)
+		}
+	}
+	return out
+}
+
+func (st *PartitionStatus) troubles(subject string) []Trouble {
+	var out []Trouble
+	if st.stalled {
+		out = append(out, Trouble{TroubleBudget, subject, fmt.Sprintf("memory.budget is used up: reading is paused at offset %d of %d", st.Position, st.LogEnd)})
+	}
+	if errors.Is(st.fetchErr, ErrBatchTooLarge) {
+		out = append(out, Trouble{TroubleBatchTooLarge, subject, st.Fetch})
+	} else if st.fetchErr != nil {
+		out = append(out, Trouble{TroubleFetch, subject, st.Fetch})
+	}
+	if st.commitErrors >= maxCommitFailures {
+		out = append(out, Trouble{TroubleCommit, subject, st.CommitError})
+	}
+	if st.leaseOver {
+		out = append(out, Trouble{TroubleLease, subject, "no recent commit succeeded: sending is paused because another process may own the partition; check the group coordinator"})
+	}
+	if st.Held != nil {
+		out = append(out, Trouble{TroubleHeld, subject, st.Held.describe()})
+	}
+	if st.foreign != "" {
+		out = append(out, Trouble{TroubleForeign, subject, st.foreign})
+	}
+	if h := st.hanging; h != nil {
+		out = append(out, Trouble{TroubleHanging, subject, h.describe()})
+	}
+	if st.lostRecords {
+		out = append(out, Trouble{TroubleGoneRecords, subject, fmt.Sprintf("%d pending records are not in the log any more and cannot be sent: retention, truncation or deletion (the log starts at %d)", st.Gone, st.LogStart)})
+	}
+	if st.payloadLate {
+		why := "the broker is too slow or memory.budget is too small for this rate"
+		if st.payloadErr != nil {
+			why = st.payloadErr.Error()
+		}
+		out = append(out, Trouble{TroublePayload, subject, fmt.Sprintf("%d records are due and their payloads are not refetched yet: %s", st.AwaitingPayload, why)})
+	}
+	if st.gone {
+		out = append(out, Trouble{TroubleGone, subject, "the topic was deleted with records pending"})
+	}
+	return out
+}
+
+func (h *Held) describe() string {
+	what := fmt.Sprintf("%d overdue records that may have been delivered before (expired commits, another group or a mirror failover)", h.Records)
+	if h.Due == offset.Everything {
+		what = fmt.Sprintf("offsets %d to %d of a log that ended before the committed offset", h.From, h.Below-1)
+	}
+	return what + " are held: send or drop them with scheduler offsets accept"
+}
+
+func (t *Transaction) describe() string {
+	who := "an unknown producer"
+	if t.ProducerID >= 0 {
+		who = fmt.Sprintf("producer id %d", t.ProducerID)
+	}
+	return fmt.Sprintf("a transaction of %s has been open since offset %d for %v: later records cannot be read until it ends (kafka-transactions.sh abort ends it by hand)",
+		who, t.Offset, t.Open.Round(time.Second))
+}

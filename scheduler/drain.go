@@ -1,0 +1,110 @@
+package scheduler
+
+import (
+	"math"
+	"time"
+
+	"go.uber.org/zap"
+)
+
+const (
+	// drainTimeout bounds the wait for records in flight before a reset, and the wait for the
+	// last commit of a rebalance or stop that has run out of time.
+	drainTimeout = 3 * time.Second
+	never        = time.Duration(math.MaxInt64)
+)
+
+// drainReason says why a partition waits for its records in flight.
+type drainReason uint8
+
+const (
+	forRebalance drainReason = iota
+	forStop
+	forTruncation
+	forDecision // about a hold
+	drainReasons
+)
+
+// resets reports whether the drain is followed by a reset of the store instead of a commit.
+func (r drainReason) resets() bool { return r == forTruncation || r == forDecision }
+
+// drains is the one place that waits for records in flight. Drains for different reasons may
+// overlap, and none ends another. Times are on the boot clock.
+type drains struct {
+	port interface {
+		Withdraw()
+		InFlight() int
+		Held() int
+	}
+	log *zap.Logger
+	all [drainReasons]*drain
+}
+
+type drain struct {
+	deadline time.Duration // for the records in flight
+	drained  bool
+	then     func()
+}
+
+// begin stops sending. It first ends an earlier drain for the same reason.
+func (ds *drains) begin(r drainReason, deadline time.Duration, then func()) {
+	ds.end(r)
+	ds.all[r] = &drain{deadline: deadline, then: then}
+	ds.port.Withdraw()
+}
+
+// end removes a drain and runs what waits for it.
+func (ds *drains) end(r drainReason) {
+	if d := ds.all[r]; d != nil {
+		ds.cancel(r)
+		d.then()
+	}
+}
+
+func (ds *drains) cancel(r drainReason) { ds.all[r] = nil }
+
+func (ds *drains) active(r drainReason) bool { return ds.all[r] != nil }
+
+// expire moves a drain's deadline to now.
+func (ds *drains) expire(r drainReason, boot time.Duration) {
+	if d := ds.all[r]; d != nil {
+		d.deadline = min(d.deadline, boot)
+	}
+}
+
+func (ds *drains) expired(r drainReason, boot time.Duration) bool {
+	return ds.active(r) && boot >= ds.all[r].deadline
+}
+
+// drained reports whether all records have been answered or the deadline has passed.
+func (ds *drains) drained(r drainReason, boot time.Duration) bool {
+	d := ds.all[r]
+	if d == nil || d.drained {
+		return d != nil
+	}
+	n := ds.port.InFlight()
+	if r.resets() { // Records that wait for their DLQ may do so for any time.
+		n -= ds.port.Held()
+	}
+	if d.drained = n <= 0 || boot >= d.deadline; d.drained && n > 0 {
+		ds.log.Warn("sends are still unanswered", zap.Int("records", n))
+	}
+	return d.drained
+}
+
+// awaitsCommit reports whether a rebalance or a stop now waits only for its commit.
+func (ds *drains) awaitsCommit() bool {
+	return ds.active(forRebalance) && ds.all[forRebalance].drained || ds.active(forStop) && ds.all[forStop].drained
+}
+
+// commitDeadline returns when a drain stops waiting for its commit.
+func (ds *drains) commitDeadline(r drainReason) time.Duration {
+	if d := ds.all[r]; d != nil && d.deadline != never {
+		return d.deadline + drainTimeout
+	}
+	return never
+}
+
+func (ds *drains) wakeAt() time.Duration {
+	return min(ds.commitDeadline(forRebalance), ds.commitDeadline(forStop))
+}

@@ -1,0 +1,51 @@
+// Package admission decides how many due records may be sent to a target now. A record that
+// is not admitted stays pending, in order, and is offered again.
+package admission
+
+import (
+	"time"
+
+	"delay-scheduler/bucket"
+)
+
+// Tick is how often a Paced lane is offered again.
+const Tick = 50 * time.Millisecond
+
+// Admission limits the sends of one lane. Only the partition's goroutine calls it.
+// Times are on the boot clock.
+type Admission interface {
+	// Admit returns how many of the offered records may be sent now, and counts them as sent.
+	Admit(o Offer, boot time.Duration) int
+	// Refund takes back n admitted records that were not delivered.
+	Refund(n int)
+	// Arrived reports a record that joins the lane, and how overdue it is.
+	Arrived(overdue time.Duration)
+	// State tells the pending store whether the lane's payloads are worth their memory.
+	State() State
+	// Prefetch returns how many payloads a Paced lane needs in memory.
+	Prefetch(boot time.Duration) int
+}
+
+// Excuser decides whether the retry attempts that were just admitted are excused, that is,
+// not counted against the limit. It is separate from Admission: waiting alone excuses nothing.
+type Excuser interface {
+	Excused() bool
+}
+
+// State is the effect that an Admission currently has on its lane.
+type State uint8
+
+// The payloads of a lane that is not Unlimited are evicted first.
+const (
+	Unlimited State = iota
+	Paced           // records are admitted at a limited rate
+	Blocked         // at most a probe is admitted
+)
+
+// Offer describes a lane that has records to send.
+type Offer struct {
+	Records  []bucket.Entry // next in order; not empty, and not to be kept
+	Waiting  int            // all due records of the lane that are not in flight
+	Refusing bool           // the forwarder has accepted nothing for a while
+	Now      int64          // epoch ms
+}

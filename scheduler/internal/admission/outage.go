@@ -1,0 +1,67 @@
+package admission
+
+import "time"
+
+// Breaker is a circuit breaker for each target, shared by all partitions of a retry source.
+type Breaker interface {
+	Take(target string, n int, boot time.Duration) (admitted int, open bool)
+	GiveBack(target string, n int)
+}
+
+// Outage protects the consumer of a retry target. It admits only probes while the circuit
+// breaker is open, and then releases the backlog with a slow start.
+type Outage struct {
+	breaker Breaker
+	target  string
+	catchUp time.Duration
+	open    bool // the breaker's last answer
+	ramp    slowStart
+}
+
+// NewOutage returns the admission for one lane. A slow start lasts at most catchUp.
+func NewOutage(b Breaker, target string, catchUp time.Duration) *Outage {
+	return &Outage{breaker: b, target: target, catchUp: catchUp}
+}
+
+// Admit implements Admission.
+func (a *Outage) Admit(o Offer, boot time.Duration) int {
+	n := len(o.Records)
+	if a.open || o.Refusing {
+		// Probe with one record. If it succeeds, the others follow with a new slow start.
+		a.ramp, n = slowStart{}, 1
+	} else {
+		// Not the first record: a producer may name any due time in the past.
+		overdue := time.Duration(o.Now-o.Records[min(minBacklog, n)-1].Due) * time.Millisecond
+		n = min(n, a.ramp.allow(o.Waiting, overdue, a.catchUp, boot))
+	}
+	if n == 0 {
+		return 0
+	}
+	if n, a.open = a.breaker.Take(a.target, n, boot); a.open {
+		a.ramp = slowStart{}
+	}
+	return n
+}
+
+// Refund implements Admission.
+func (a *Outage) Refund(n int) { a.breaker.GiveBack(a.target, n) }
+
+// Arrived implements Admission.
+func (a *Outage) Arrived(overdue time.Duration) { a.ramp.add(overdue) }
+
+// Prefetch implements Admission.
+func (a *Outage) Prefetch(boot time.Duration) int { return a.ramp.upcoming(boot) }
+
+// State implements Admission.
+func (a *Outage) State() State {
+	switch {
+	case a.open:
+		return Blocked
+	case a.ramp.active():
+		return Paced
+	}
+	return Unlimited
+}
+
+// Excused implements Excuser. The consumer may still be down during the slow start.
+func (a *Outage) Excused() bool { return a.State() != Unlimited }

@@ -1,0 +1,66 @@
+package admission
+
+import (
+	"math"
+	"time"
+)
+
+const (
+	// A slow start begins when minBacklog records have been overdue for minOverdue.
+	minBacklog = 16
+	minOverdue = 5 * time.Second
+	rampShare  = 0.2              // of a slow start's duration, in which the rate rises
+	readAhead  = 10 * time.Second // payloads are refetched this long before their turn
+)
+
+// slowStart spreads a backlog over half the time that it has waited. The rate is low at first,
+// so a consumer that is still down fails few records. Records that fall due meanwhile raise the
+// rate and do not prolong the wait. The zero value is inactive.
+type slowStart struct {
+	start, end time.Duration
+	withheld   float64 // records that may not be sent yet
+	share      float64 // the result of remaining when withheld was last updated
+}
+
+func (s *slowStart) active() bool { return s.end != 0 }
+
+// allow returns how many of the waiting records may be sent now.
+func (s *slowStart) allow(waiting int, overdue, longest, boot time.Duration) int {
+	if !s.active() {
+		if waiting < minBacklog || overdue < minOverdue || longest <= 0 {
+			return waiting
+		}
+		// One record goes at once, to find out whether the forwarder accepts any.
+		*s = slowStart{withheld: float64(waiting - 1), share: 1, start: boot, end: boot + min(longest, overdue/2)}
+	}
+	share := remaining(float64(boot-s.start) / float64(s.end-s.start))
+	if share <= 0 {
+		*s = slowStart{}
+		return waiting
+	}
+	s.withheld *= share / s.share
+	s.share = share
+	return max(waiting-int(math.Ceil(s.withheld)), 0)
+}
+
+// add counts a long overdue record as part of the backlog. A rebuild finds them gradually.
+func (s *slowStart) add(overdue time.Duration) {
+	if s.active() && overdue >= minOverdue {
+		s.withheld++
+	}
+}
+
+// upcoming slightly overestimates how many records will be sent within readAhead.
+func (s *slowStart) upcoming(boot time.Duration) int {
+	share := float64(readAhead) / float64(max(s.end-boot, readAhead))
+	return int(s.withheld*share) + minBacklog
+}
+
+// remaining returns the share of the backlog that is still withheld after a share of the time.
+func remaining(elapsed float64) float64 {
+	const rate = 1 / (1 - rampShare/2) // ends the backlog exactly on time
+	if elapsed < rampShare {
+		return 1 - rate*elapsed*elapsed/(2*rampShare)
+	}
+	return 1 - rate*(elapsed-rampShare/2)
+}

@@ -1,0 +1,207 @@
+package pending
+
+import (
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/bucket"
+	"delay-scheduler/delay"
+	"delay-scheduler/scheduler/internal/admission"
+)
+
+const (
+	// The refetchSet may use the budget divided by refetchingDivisor, within these record counts.
+	refetchingDivisor = 64
+	minRefetching     = 256
+	maxRefetching     = 16384
+	// maxUnordered bounds the records that are sent out of due order. A commit lists each of
+	// them, and its metadata holds two or three thousand.
+	maxUnordered = 2048
+)
+
+// backlog moves due records between the states ready, refetching and evicted, in order.
+// It knows neither the index nor the completed set.
+type backlog struct {
+	mem       *memory
+	evictions interface{ Add(float64) }
+	log       *zap.Logger
+	capacity  int // of refetching
+	boot      time.Duration
+
+	lanes      laneTable
+	active     []*Lane // those with queued records
+	refetching refetchSet
+	unplaced   []bucket.Entry // collected for requeue, which sorts a lane once for all of them
+	keys       []bucket.Key   // scratch
+}
+
+func newBacklog(cfg Config, mem *memory) backlog {
+	fit := cfg.Budget.Limit() / refetchingDivisor / (bucket.Cost(0) + refetchingBytes)
+	return backlog{
+		mem: mem, evictions: cfg.Evictions, log: cfg.Log,
+		capacity:   int(min(max(fit, minRefetching), maxRefetching)),
+		lanes:      laneTable{byName: map[laneName]*Lane{}, created: cfg.NewLane},
+		refetching: refetchSet{missing: map[int64]missingPayload{}, ties: map[tie][]bucket.Entry{}},
+	}
+}
+
+func (b *backlog) maxUnordered() int { return min(b.capacity, maxUnordered) }
+
+func (b *backlog) bytes() int64 {
+	n := int64(len(b.refetching.missing)) * refetchingBytes
+	for _, l := range b.active {
+		n += l.evicted.keys.Bytes()
+	}
+	return n
+}
+
+// readyUnlimited counts the ready records of unlimited lanes. A limited lane must not slow
+// popping down: its admission needs the full size of its backlog.
+func (b *backlog) readyUnlimited() (n int) {
+	for _, l := range b.active {
+		if l.state() == admission.Unlimited {
+			n += l.Ready()
+		}
+	}
+	return n
+}
+
+// hasIdleLane reports whether some lane's next record may still be in the index.
+func (b *backlog) hasIdleLane() bool { return len(b.active) < len(b.lanes.byName) }
+
+func (b *backlog) activate(l *Lane) {
+	if !l.active {
+		l.active = true
+		b.active = append(b.active, l)
+	}
+}
+
+// add queues a record that has its payload and follows all others of its due time.
+func (b *backlog) add(l *Lane, e bucket.Entry) {
+	switch {
+	case l.evicted.blocks():
+		l.evicted.tail = append(l.evicted.tail, e)
+	case len(b.refetching.ties) > 0 && b.refetching.addIfTied(e):
+		return
+	default:
+		l.ready.push(e)
+	}
+	b.activate(l)
+}
+
+func (b *backlog) addWithoutPayload(l *Lane, e bucket.Entry) {
+	switch q := &l.evicted; {
+	case len(q.tail) > 0:
+		q.tail = append(q.tail, e)
+	case q.busy() || e.Due < q.skippedBelow || b.postponesRefetch(l):
+		b.evict(l, &e)
+		b.activate(l)
+	default:
+		b.refetching.add(l, e, false)
+	}
+}
+
+// postponesRefetch reports whether a lane sends so little that its refetches would delay other
+// lanes. A backlog in all lanes is no reason: catching up needs payloads.
+func (b *backlog) postponesRefetch(l *Lane) bool {
+	return l.slow(b.boot) || (l.refusedSince != 0 || l.Ready() > Chunk) && b.hasIdleLane()
+}
+
+func (b *backlog) addReturned(l *Lane, e bucket.Entry) {
+	if !l.hasReturned || l.returnedUpTo.Less(e.Key()) {
+		l.returnedUpTo, l.hasReturned = e.Key(), true
+	}
+	b.unplaced = append(b.unplaced, e)
+}
+
+// resolve gives a refetching record its payload, or removes it if m is nil.
+func (b *backlog) resolve(l *Lane, offset int64, m delay.Message) {
+	to := &b.unplaced
+	if l.evicted.busy() {
+		to = &l.evicted.refetched
+		b.activate(l)
+	}
+	*to = append(*to, b.refetching.resolve(l, offset, m)...)
+}
+
+func (b *backlog) flushRefetched() {
+	for _, l := range b.active {
+		l.flushRefetched()
+	}
+}
+
+func (b *backlog) requeue() {
+	if len(b.unplaced) > 0 {
+		b.insertAll(b.unplaced)
+		clear(b.unplaced)
+		b.unplaced = b.unplaced[:0]
+	}
+}
+
+func (b *backlog) insertAll(entries []bucket.Entry) {
+	byLane := map[uint32][]bucket.Entry{}
+	for _, e := range entries {
+		byLane[e.Lane] = append(byLane[e.Lane], e)
+	}
+	for id, entries := range byLane {
+		b.insert(b.lanes.byID[id], entries)
+	}
+}
+
+// insert adds records with payloads to a lane, each at its place in the order. It reuses entries.
+func (b *backlog) insert(l *Lane, entries []bucket.Entry) {
+	b.activate(l)
+	q, ties := &l.evicted, b.refetching.ties
+	if !q.blocks() && len(ties) == 0 {
+		l.ready.insert(entries)
+		return
+	}
+	slices.SortFunc(entries, compare)
+	last := entries[len(entries)-1]
+	precedes := func(e bucket.Entry) bool { return compare(e, last) < 0 }
+	if slices.ContainsFunc(q.refetched, precedes) {
+		l.flushRefetched()
+	}
+	if slices.ContainsFunc(q.tail, precedes) {
+		b.evictTail(l, len(q.tail)) // The key queue sorts them.
+	}
+	ready := l.readyUpTo(entries[0].Due, last.Due)
+	front := entries[:0]
+	for _, e := range entries {
+		at := tie{e.Due, l.id}
+		i, _ := slices.BinarySearchFunc(ties[at], e, compare)
+		// An evicted record with an earlier due time goes first, unless that would put e
+		// behind a later offset of its own due time.
+		follows := q.keys.hasBefore(e.Key()) || q.requested > 0 && q.keys.popped.Less(e.Key())
+		switch {
+		case follows && i == len(ties[at]) && e.Offset >= ready[e.Due]:
+			b.evict(l, &e)
+		case i > 0:
+			ties[at] = slices.Insert(ties[at], i, e)
+		default:
+			front = append(front, e)
+		}
+	}
+	if len(front) > 0 {
+		l.ready.insert(front)
+	}
+}
+
+// readyUpTo maps each due time in a range to the greatest offset that is ready to be sent.
+// It is only needed, and only computed, while the lane has evicted records.
+func (l *Lane) readyUpTo(from, to int64) map[int64]int64 {
+	if !l.evicted.busy() {
+		return nil
+	}
+	ready := map[int64]int64{}
+	for _, entries := range [...][]bucket.Entry{l.ready.front, l.ready.rest[l.ready.head:], l.evicted.refetched} {
+		for i := range entries {
+			if e := &entries[i]; from <= e.Due && e.Due <= to {
+				ready[e.Due] = max(ready[e.Due], e.Offset)
+			}
+		}
+	}
+	return ready
+}

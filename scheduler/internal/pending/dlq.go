@@ -1,0 +1,52 @@
+package pending
+
+import (
+	"time"
+
+	"delay-scheduler/bucket"
+)
+
+const (
+	dlqBackoff  = 10 * time.Second // after a record was rejected
+	dlqInterval = time.Second      // between batches while none is rejected
+	dlqMaxBatch = 512
+	dlqBytes    = 24 // the size of a dlqKey
+)
+
+// dlqQueue holds records that their target rejects permanently while the DLQ accepts nothing and
+// the forwarder's own queue is full. That may last long, so they keep no payload. They are
+// refetched in growing batches and offered to their target again, which may accept them by then.
+type dlqQueue struct {
+	keys    []dlqKey
+	retryAt time.Duration // boot time
+	batch   int
+}
+
+type dlqKey struct {
+	tie
+
+	offset int64
+}
+
+func (q *dlqQueue) bytes() int64 { return int64(cap(q.keys)) * dlqBytes }
+
+func (q *dlqQueue) add(e bucket.Entry, boot time.Duration) {
+	q.keys = append(q.keys, dlqKey{tie{e.Due, e.Lane}, e.Offset})
+	q.retryAt, q.batch = boot+dlqBackoff, 1
+}
+
+// RetryRejected refetches the next batch of the records that await the DLQ, if it is time.
+func (s *Store) RetryRejected() {
+	q, b := &s.awaitingDLQ, &s.due
+	if len(q.keys) == 0 || b.boot < q.retryAt || s.Refetching() > b.maxUnordered()/2 {
+		return
+	}
+	n := min(len(q.keys), q.batch, int(max(s.mem.capacity(), 1)))
+	s.mem.chargeEntries(n)
+	for _, k := range q.keys[:n] {
+		l := s.Lane(k.lane)
+		l.due++
+		b.refetching.add(l, k.entry(k.offset), false)
+	}
+	q.keys, q.retryAt, q.batch = dropFirst(q.keys, n), b.boot+dlqInterval, min(2*q.batch, dlqMaxBatch)
+}

@@ -1,0 +1,25 @@
+// Package pending stores the records of one source partition from reading to completion, within
+// a memory budget. It does no I/O, reads no clock and belongs to one goroutine.
+//
+// # States
+//
+//	indexed       bucket.Index  not popped yet; a far record has no payload
+//	ready         readyQueue    due, with its payload, next to be sent
+//	refetching    refetchSet    due, and waits for its payload or that of a predecessor
+//	evicted       evictedQueue  due, for a lane that is too slow to be worth a refetch now
+//	in flight     the caller    between Lane.Sent and Store.Finish
+//	awaiting DLQ  dlqQueue      rejected by its target while the DLQ accepts nothing
+//
+// Store.complete is the only way out. Only the type memory charges the budget.
+//
+// # Order
+//
+// A lane sends its ready records first, then the refetching ones, then the evicted ones. Among
+// records with the same due time, offsets ascend along these states.
+//
+// # Memory
+//
+// When a payload does not fit, Store.evict drops payloads that are needed later, and the budget
+// asks the other partitions to do the same. Store.Prefetch selects the payloads to read again
+// before they are due. Reading new records stops only when the indexes themselves no longer fit.
+package pending

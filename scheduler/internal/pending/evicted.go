@@ -1,0 +1,165 @@
+package pending
+
+import (
+	"math"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/bucket"
+	"delay-scheduler/scheduler/internal/admission"
+)
+
+// A slow lane keeps up to keptRecords payloads, to resume with at once. All slow lanes together
+// keep at most the partition's share divided by keptDivisor, which may be no record.
+const (
+	keptRecords = 256
+	keptDivisor = 8
+)
+
+// evictedQueue holds a lane's due records whose payloads were dropped, and those that must not
+// overtake them. The fields are in sending order.
+type evictedQueue struct {
+	refetched []bucket.Entry // arrived in log order; sorted and made ready when the pass ends
+	requested int            // moved to the refetchSet
+	keys      keyQueue
+	tail      []bucket.Entry // fell due later; may have payloads
+
+	// Records due before skippedBelow were left out of a prefetch. They join keys when due,
+	// because they could fill the refetchSet, which all lanes share.
+	skippedBelow int64
+}
+
+func (q *evictedQueue) len() int { return len(q.refetched) + q.keys.Len() + len(q.tail) }
+
+// busy reports whether an evicted record is not yet ready again.
+func (q *evictedQueue) busy() bool {
+	return q.keys.Len() > 0 || q.requested > 0 || len(q.refetched) > 0
+}
+
+// blocks reports whether a record that falls due now must join the tail.
+func (q *evictedQueue) blocks() bool { return q.busy() || len(q.tail) > 0 }
+
+// evict reduces a record to its key and returns the bytes freed.
+func (b *backlog) evict(l *Lane, e *bucket.Entry) int64 {
+	if len(e.Message) > 0 {
+		b.evictions.Add(1)
+	}
+	l.evicted.keys.push(e.Key())
+	return b.mem.release(e)
+}
+
+// evictTail evicts the first n records of a lane's tail.
+func (b *backlog) evictTail(l *Lane, n int) (freed int64) {
+	for i := range n {
+		freed += b.evict(l, &l.evicted.tail[i])
+	}
+	l.evicted.tail = dropFirst(l.evicted.tail, n)
+	return freed
+}
+
+// evictSlowLanes evicts lane after lane until goal bytes are freed.
+func (b *backlog) evictSlowLanes(goal int64) (freed int64) {
+	b.requeue() // Unplaced records would overtake evicted ones.
+	for _, l := range b.active {
+		if freed < goal && l.slow(b.boot) {
+			freed += b.evictLane(l)
+		}
+	}
+	return freed
+}
+
+func (b *backlog) evictLane(l *Lane) int64 {
+	l.flushRefetched()
+	before, ready := l.evicted.keys.Len(), l.Ready()
+	freed, earliest := b.evictTail(l, len(l.evicted.tail)), int64(math.MaxInt64)
+	evict := func(e *bucket.Entry) {
+		earliest = min(earliest, e.Due)
+		freed += b.evict(l, e)
+	}
+	l.ready.truncate(keptRecords, b.mem.account.Share()/keptDivisor/int64(len(b.active)), evict)
+	if l.Ready() < ready {
+		b.refetching.removeFrom(l, earliest, evict) // They would overtake the evicted records.
+	}
+	if freed > 0 && before == 0 && l.probedAt == 0 { // Once for each failure.
+		b.log.Info("evicted the payloads of records for a failing target", zap.String("target", l.Target), zap.Int("records", l.evicted.keys.Len()))
+	}
+	return freed
+}
+
+// refill requests evicted payloads. Lanes that are sending share the refetchSet equally.
+func (b *backlog) refill() {
+	sending := 0
+	for _, l := range b.active {
+		if l.evicted.busy() && l.refusedSince == 0 {
+			sending++
+		}
+	}
+	for _, l := range b.active {
+		if !l.evicted.busy() {
+			b.promoteTail(l)
+		}
+		if l.evicted.keys.Len() == 0 || l.Ready() > Chunk/2 {
+			continue
+		}
+		b.keys = l.evicted.keys.pop(b.refillCount(l, max(sending, 1)), b.keys[:0])
+		b.mem.chargeEntries(len(b.keys))
+		for _, k := range b.keys {
+			b.refetching.add(l, tie{k.Due, l.id}.entry(k.Offset), true)
+		}
+	}
+}
+
+// refillCount returns how many evicted payloads a lane can use now, as one of so many lanes.
+func (b *backlog) refillCount(l *Lane, lanes int) int {
+	n := min(b.capacity-len(b.refetching.missing), max(b.capacity/lanes, 1)-l.evicted.requested,
+		max(int(b.mem.capacity())/lanes, minPrefetch))
+	switch {
+	case l.state() == admission.Paced:
+		want, have := l.Admission.Prefetch(b.boot), l.Waiting()-l.evicted.keys.Len()-len(l.evicted.tail)
+		if have > want/2 {
+			return 0
+		}
+		return min(n, want-have)
+	case l.refusedSince != 0: // A refused lane needs one record to probe its target with.
+		if l.Ready() > 0 || b.boot-l.probedAt < refusingAfter || b.refetching.hasBefore(l, bucket.Endless) {
+			return 0
+		}
+		l.probedAt = b.boot
+		return min(n, 1)
+	}
+	return n
+}
+
+// promoteTail requeues the tail, up to the first record whose refetch has to be postponed.
+// It leaves half of the refetchSet free: when that is full, nothing is popped for any lane.
+func (b *backlog) promoteTail(l *Lane) {
+	tail := l.evicted.tail
+	l.evicted.tail = nil
+	for i, e := range tail {
+		switch {
+		case len(e.Message) > 0:
+			b.add(l, e)
+		case b.postponesRefetch(l) || b.refetching.unordered() >= b.maxUnordered()/2:
+			l.evicted.tail = dropFirst(tail, i)
+			b.evictTail(l, mostlyWithoutPayload(l.evicted.tail))
+			return
+		default:
+			b.refetching.add(l, e, false)
+		}
+	}
+}
+
+// mostlyWithoutPayload returns the length of the longest prefix in which at least half of the
+// records have no payload. Refetching it whole takes fewer passes.
+func mostlyWithoutPayload(entries []bucket.Entry) (n int) {
+	missing := 0
+	for i := range entries {
+		if len(entries[i].Message) == 0 {
+			missing++
+		}
+		if 2*missing > i {
+			n = i + 1
+		}
+	}
+	return n
+}

@@ -1,0 +1,168 @@
+package pending
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"delay-scheduler/bucket"
+	"delay-scheduler/delay"
+	"delay-scheduler/offset"
+	"delay-scheduler/scheduler/internal/admission"
+)
+
+// refusingAfter is how long a lane must be refused before its payloads are evicted first.
+const refusingAfter = time.Second
+
+// Lane is the queue of one source partition for one target.
+type Lane struct {
+	laneName
+
+	Admission admission.Admission // nil: unlimited
+	Excuser   admission.Excuser   // nil: attempts always count
+
+	id       uint32
+	hash     uint64 // identifies the lane in the completed set
+	pending  int    // records in any state
+	due      int    // records that are ready, refetching, evicted or in flight
+	inFlight int
+	soonest  int64 // earliest due time added since the target was last announced
+	active   bool  // listed in backlog.active
+
+	ready   readyQueue
+	evicted evictedQueue
+
+	// returnedUpTo is the greatest key that the forwarder returned, if hasReturned.
+	returnedUpTo bucket.Key
+	hasReturned  bool
+
+	refusedSince time.Duration // boot time; 0: the last offer was accepted
+	probedAt     time.Duration // boot time of the last refetch of a probe
+}
+
+type laneName struct {
+	Target string
+	DLQ    bool // for records refused at intake; a DLQ may also be an ordinary target
+	// Part is the one target partition that the lane is for. The zero value means all others.
+	Part     delay.Part
+	released bool // the completed set tracks records released from a hold separately
+}
+
+// Isolated reports whether the lane is for a single failing partition of its target.
+func (l *Lane) Isolated() bool { return l.Part.Of != 0 }
+
+// Ready counts the records that could be sent now.
+func (l *Lane) Ready() int { return l.ready.len() }
+
+// InFlight counts the records between Sent and Store.Finish.
+func (l *Lane) InFlight() int { return l.inFlight }
+
+// Waiting counts the due records that are not in flight.
+func (l *Lane) Waiting() int { return l.due - l.inFlight }
+
+// Sent marks the first n records from Store.Next as in flight. 0 means that all were refused.
+func (l *Lane) Sent(n int, boot time.Duration) {
+	if n > 0 {
+		l.inFlight += n
+		l.ready.drop(n)
+		l.refusedSince, l.probedAt = 0, 0
+	} else if l.refusedSince == 0 {
+		l.refusedSince = boot
+	}
+}
+
+// Refusing reports whether every offer has been refused for a while.
+func (l *Lane) Refusing(boot time.Duration) bool {
+	return l.refusedSince != 0 && boot-l.refusedSince >= refusingAfter
+}
+
+func (l *Lane) state() admission.State {
+	if l.Admission == nil {
+		return admission.Unlimited
+	}
+	return l.Admission.State()
+}
+
+// slow reports whether other lanes have priority for memory.
+func (l *Lane) slow(boot time.Duration) bool {
+	return l.state() != admission.Unlimited || l.Refusing(boot)
+}
+
+func (l *Lane) queued() int { return l.ready.len() + l.evicted.len() }
+
+// flushRefetched makes the evicted records whose payloads have arrived ready.
+func (l *Lane) flushRefetched() {
+	if len(l.evicted.refetched) > 0 {
+		l.ready.insert(l.evicted.refetched)
+		l.evicted.refetched = nil
+	}
+}
+
+// trackedDue returns a record's due time in the completed set. A refused record has none that
+// every configuration agrees on.
+func (l *Lane) trackedDue(due int64) int64 {
+	if l.DLQ && !l.released {
+		return offset.Refused
+	}
+	return due
+}
+
+func (n laneName) withPart(p delay.Part) laneName {
+	n.Part = p
+	return n
+}
+
+func (l *Lane) isPartOf(whole *Lane) bool { return l.withPart(whole.Part) == whole.laneName }
+
+// laneTable numbers the lanes. It reuses the number of an empty lane, so a producer that invents
+// target names cannot make it grow beyond what is pending.
+type laneTable struct {
+	byName   map[laneName]*Lane
+	byID     []*Lane
+	free     []uint32
+	isolated []*Lane
+	last     *Lane // usually the next record's lane too
+	created  func(*Lane)
+}
+
+func (t *laneTable) get(name laneName) *Lane {
+	if t.last != nil && t.last.laneName == name {
+		return t.last
+	}
+	if l, ok := t.byName[name]; ok {
+		t.last = l
+		return l
+	}
+	l := &Lane{laneName: name, hash: offset.LaneOf(name.Target), soonest: math.MaxInt64}
+	if name.released {
+		l.hash = offset.HeldLane
+	}
+	if n := len(t.free); n > 0 {
+		l.id, t.free = t.free[n-1], t.free[:n-1]
+		t.byID[l.id] = l
+	} else {
+		l.id = uint32(len(t.byID))
+		t.byID = append(t.byID, l)
+	}
+	t.byName[name] = l
+	if l.Isolated() {
+		t.isolated = append(t.isolated, l)
+	}
+	t.created(l)
+	return l
+}
+
+func (t *laneTable) removeIfEmpty(l *Lane) {
+	if l.pending > 0 {
+		return
+	}
+	if t.last == l {
+		t.last = nil
+	}
+	if l.Isolated() {
+		t.isolated = slices.DeleteFunc(t.isolated, func(other *Lane) bool { return other == l })
+	}
+	delete(t.byName, l.laneName)
+	t.byID[l.id] = nil
+	t.free = append(t.free, l.id)
+}

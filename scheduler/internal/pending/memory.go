@@ -1,0 +1,128 @@
+package pending
+
+import (
+	"sync/atomic"
+
+	"delay-scheduler/bucket"
+)
+
+const (
+	// indexShare of the budget may be used by indexes. Without payloads nothing could be sent.
+	indexShare = 0.75
+	// An index may always use its partition's share divided by guaranteedIndexDivisor. Records
+	// due in days in one partition must not stop the others from being read.
+	guaranteedIndexDivisor = 4
+	// Overdue payloads may always use the partition's share divided by overdraftDivisor. The keys
+	// of a failing target can fill the budget, and others would then send one record at a time.
+	overdraftDivisor = 4
+	noOffset         = -1
+)
+
+// memory does all of a store's accounting. A record outside the compact queues is charged
+// bucket.Cost. The structures around records are charged as a whole, once a turn.
+type memory struct {
+	budget     *bucket.Budget
+	account    *bucket.Account
+	allIndexes *atomic.Int64 // the sum of index over all stores
+
+	index     int64 // charged for the index, the completed set and the queues
+	reserved  int64 // charged for payloads that are being prefetched
+	average   int64 // moving average of a record's cost
+	oversized int64 // offset of the one record that may exceed the budget by any amount
+	full      bool  // the index may not grow
+}
+
+func newMemory(b *bucket.Budget, allIndexes *atomic.Int64) *memory {
+	return &memory{budget: b, account: b.Open(), allIndexes: allIndexes, average: 512, oversized: noOffset}
+}
+
+func (m *memory) close() {
+	m.allIndexes.Add(-m.index)
+	m.index = 0
+	m.account.Close()
+}
+
+// cost returns the cost of a record with a payload of that size, and updates the average.
+func (m *memory) cost(size int) int64 {
+	cost := bucket.Cost(size)
+	m.average += (cost - m.average) / 64
+	return cost
+}
+
+// capacity estimates how many more payloads fit.
+func (m *memory) capacity() int64 { return m.account.Free() / m.average }
+
+func (m *memory) tryCharge(bytes int64) bool { return m.account.Take(bytes) }
+
+func (m *memory) refund(bytes int64) { m.account.Release(bytes) }
+
+// chargeEntries charges n records without payload. They exist already, so it cannot fail.
+func (m *memory) chargeEntries(n int) { m.account.Force(int64(n) * bucket.Cost(0)) }
+
+// release refunds a record that is completed or reduced to its key, and returns the amount.
+func (m *memory) release(e *bucket.Entry) int64 {
+	if e.Offset == m.oversized {
+		m.oversized = noOffset
+	}
+	cost := bucket.Cost(len(e.Message))
+	m.refund(cost)
+	return cost
+}
+
+// overdraw charges an overdue payload beyond the budget, within the overdraft. One record that
+// can be sent at once may have any size: a record larger than the budget must be delivered too.
+func (m *memory) overdraw(bytes, offset int64, sendable bool) bool {
+	if m.account.Used()-m.index+bytes > m.account.Share()/overdraftDivisor {
+		if m.oversized != noOffset || !sendable {
+			return false
+		}
+		m.oversized = offset
+	}
+	m.account.Force(bytes)
+	return true
+}
+
+// reserve charges up to n average records in advance and returns how many.
+func (m *memory) reserve(n int64) int64 {
+	for n > 0 && !m.tryCharge(n*m.average) {
+		n /= 2
+	}
+	m.reserved = n * m.average
+	return n
+}
+
+func (m *memory) useReserved(bytes int64) bool {
+	if m.reserved < bytes {
+		return false
+	}
+	m.reserved -= bytes
+	return true
+}
+
+func (m *memory) releaseReserved() {
+	m.refund(m.reserved)
+	m.reserved = 0
+}
+
+// resizeIndex charges the structures at their current size, calling evict if they do not fit.
+// Growth that has happened cannot be refused, so it sets full instead.
+func (m *memory) resizeIndex(size int64, evict func(bytes int64)) {
+	grown := size - m.index
+	m.index = size
+	m.allIndexes.Add(grown)
+	switch {
+	case grown <= 0:
+		m.refund(-grown)
+	case !m.tryCharge(grown):
+		if evict(grown); !m.tryCharge(grown) {
+			m.account.Force(grown)
+			m.full = true
+		}
+	}
+	m.full = m.full || !m.indexFits()
+}
+
+func (m *memory) indexFits() bool {
+	return float64(m.allIndexes.Load()) <= indexShare*float64(m.budget.Limit()) ||
+		m.index <= m.account.Share()/guaranteedIndexDivisor
+}

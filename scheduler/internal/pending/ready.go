@@ -1,0 +1,93 @@
+package pending
+
+import (
+	"cmp"
+	"slices"
+
+	"delay-scheduler/bucket"
+)
+
+// readyQueue holds due records with payloads, in sending order: front, then rest[head:].
+// Only front is ever sorted, so an insertion does not copy a long backlog.
+type readyQueue struct {
+	front, rest []bucket.Entry
+	head        int
+}
+
+const maxSpareEntries = 4096 // a burst leaves a large array behind; only a small one is kept
+
+func compare(a, b bucket.Entry) int {
+	return cmp.Or(cmp.Compare(a.Due, b.Due), cmp.Compare(a.Offset, b.Offset))
+}
+
+func (q *readyQueue) len() int { return len(q.front) + len(q.rest) - q.head }
+
+func (q *readyQueue) push(e bucket.Entry) { q.rest = append(q.rest, e) }
+
+// insert adds records at their places in (due, offset) order.
+func (q *readyQueue) insert(entries []bucket.Entry) {
+	last := slices.MaxFunc(entries, compare)
+	n := len(q.rest)
+	for n > q.head && compare(q.rest[n-1], last) > 0 {
+		n--
+	}
+	q.front = slices.Concat(q.front, entries, q.rest[q.head:n])
+	clear(q.rest[q.head:n])
+	if q.head = n; n == len(q.rest) {
+		q.rest, q.head = q.rest[:0], 0
+	}
+	slices.SortFunc(q.front, compare)
+}
+
+// peek returns up to n of the first records.
+func (q *readyQueue) peek(n int) []bucket.Entry {
+	if len(q.front) > 0 {
+		return q.front[:min(n, len(q.front))]
+	}
+	return q.rest[q.head:min(q.head+n, len(q.rest))]
+}
+
+// drop removes the first n of the records that peek returned.
+func (q *readyQueue) drop(n int) {
+	if len(q.front) > 0 {
+		q.front = dropFirst(q.front, n)
+		return
+	}
+	clear(q.rest[q.head : q.head+n])
+	q.head += n
+	switch {
+	case q.head == len(q.rest):
+		if cap(q.rest) > maxSpareEntries {
+			q.rest = nil
+		}
+		q.rest, q.head = q.rest[:0], 0
+	case q.head > maxSpareEntries && q.head > len(q.rest)/2:
+		q.rest, q.head = slices.Clone(q.rest[q.head:]), 0
+	}
+}
+
+// truncate keeps the longest prefix within both limits and passes the other records to removed.
+func (q *readyQueue) truncate(records int, bytes int64, removed func(*bucket.Entry)) {
+	cut := func(entries []bucket.Entry) (kept int) {
+		for i := range entries {
+			records, bytes = records-1, bytes-bucket.Cost(len(entries[i].Message))
+			if records >= 0 && bytes >= 0 {
+				kept++
+			} else {
+				removed(&entries[i])
+			}
+		}
+		clear(entries[kept:])
+		return kept
+	}
+	q.front = q.front[:cut(q.front)]
+	q.rest = q.rest[:q.head+cut(q.rest[q.head:])]
+}
+
+// dropFirst removes n elements and lets the garbage collector have what they refer to.
+func dropFirst[T any](s []T, n int) []T {
+	if clear(s[:n]); n == len(s) {
+		return nil
+	}
+	return s[n:]
+}

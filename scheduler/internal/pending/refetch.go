@@ -1,0 +1,160 @@
+package pending
+
+import (
+	"slices"
+	"time"
+
+	"delay-scheduler/bucket"
+	"delay-scheduler/delay"
+)
+
+const (
+	maxPrefetchAhead = 10 * time.Minute
+	minPrefetch      = 256     // records that are worth a pass over the log, unless they are due
+	maxPrefetch      = 1 << 18 // bounds the turn that selects them
+	// A prefetch leaves the partition's memory divided by slackDivisor free, for new records and
+	// for what the index allocates around the prefetched ones.
+	slackDivisor = 8
+)
+
+// Result is the outcome of Prefetch or Restore.
+type Result uint8
+
+// The results.
+const (
+	OK       Result = iota
+	Skipped         // nothing was done, and the caller can go on
+	NoMemory        // try again later
+	Mismatch        // the log has another record at that offset than the one that was indexed
+)
+
+// Refetching counts the due records that wait for their payloads.
+func (s *Store) Refetching() int { return len(s.due.refetching.missing) }
+
+// Awaits reports whether the record at an offset is one of them.
+func (s *Store) Awaits(offset int64) bool {
+	_, ok := s.due.refetching.missing[offset]
+	return ok
+}
+
+// Awaited appends all of them to dst, in no order.
+func (s *Store) Awaited(dst []bucket.Wanted) []bucket.Wanted {
+	for offset, r := range s.due.refetching.missing {
+		dst = append(dst, bucket.Wanted{Due: r.due, Offset: offset, Lane: r.lane})
+	}
+	return dst
+}
+
+// RecordBytes estimates the size of a record.
+func (s *Store) RecordBytes() int64 { return s.mem.average }
+
+// Prefetch appends the earliest far records to dst if the first is due within lead, and reserves
+// memory for them until EndPass. It takes as many as fit: with scattered due times every pass
+// reads the whole log, so half the records a pass means twice the reading.
+func (s *Store) Prefetch(dst []bucket.Wanted, lead time.Duration) ([]bucket.Wanted, Result) {
+	due, ok := s.index.FarDue()
+	if !ok || due-s.now > lead.Milliseconds() {
+		return dst, Skipped
+	}
+	account := s.mem.account
+	slack := (account.Used() + account.Free()) / slackDivisor
+	if short := 2*slack - account.Free(); short > 0 {
+		s.due.evictSlowLanes(short)
+	}
+	n := min((account.Free()-slack)/s.mem.average, maxPrefetch)
+	if n < minPrefetch && due > s.now {
+		s.cfg.Budget.Ask(due)
+		return dst, NoMemory
+	}
+	n = s.mem.reserve(max(n, 0))
+	result, first, until := Skipped, len(dst), s.now+maxPrefetchAhead.Milliseconds()
+	for left := maxPrefetch; n > 0 && left > 0; {
+		at := len(dst)
+		dst = s.index.Draw(min(int(n), left), until, dst)
+		drawn := len(dst) - at
+		if drawn == 0 {
+			break
+		}
+		if !s.mem.useReserved(int64(drawn) * bucket.Cost(0)) {
+			s.mem.chargeEntries(drawn)
+		}
+		// Skipped records leave their memory to others, if those are due soon.
+		dst = dst[:at+len(slices.DeleteFunc(dst[at:], s.skipsPrefetch))]
+		n, left = s.mem.reserved/s.mem.average-int64(len(dst)-first), left-drawn
+		result, until = OK, s.now+2*lead.Milliseconds()
+	}
+	return dst, result
+}
+
+// skipsPrefetch leaves out deleted records and those that will wait behind evicted ones.
+func (s *Store) skipsPrefetch(w bucket.Wanted) bool {
+	l := s.Lane(w.Lane)
+	if n := l.evicted.keys.Len(); n > 0 && l.slow(s.due.boot) || n > s.due.capacity {
+		l.evicted.skippedBelow = max(l.evicted.skippedBelow, w.Due+1)
+		return true
+	}
+	return w.Offset < s.logStart
+}
+
+// Restore gives a record its refetched payload. If the store Awaits it, only w.Offset is used.
+func (s *Store) Restore(w bucket.Wanted, rec *delay.Record, req *delay.Request, ref *delay.Refusal) Result {
+	r, awaited := s.due.refetching.missing[w.Offset]
+	if awaited {
+		w.Due, w.Lane = r.due, r.lane
+	}
+	l := s.Lane(w.Lane)
+	switch {
+	case l == nil, l.DLQ != (ref != nil),
+		l.DLQ && w.Due != 0 && w.Due != rec.Timestamp,
+		!l.DLQ && (l.Target != req.Target || w.Due != req.Due):
+		return Mismatch
+	}
+	m := delay.Pack(rec, req, ref)
+	bytes := s.mem.cost(len(m)) - bucket.Cost(0)
+	if !s.chargeRefetched(l, w, bytes, awaited) {
+		s.due.flushRefetched() // Sending them frees memory.
+		// The pass waits for memory only if that delays no record that could be sent.
+		if awaited && s.due.refetching.isFirst(w) ||
+			!awaited && w.Due-s.now >= time.Second.Milliseconds() && s.Refetching() == 0 {
+			return NoMemory
+		}
+		return Skipped
+	}
+	if s.Awaits(w.Offset) { // Charging may have evicted it again.
+		s.due.resolve(l, w.Offset, m)
+	} else if !s.index.Fill(w, m) { // It has moved, and is requested again when it is due.
+		s.mem.refund(bytes)
+	}
+	return OK
+}
+
+func (s *Store) chargeRefetched(l *Lane, w bucket.Wanted, bytes int64, awaited bool) bool {
+	if s.mem.useReserved(bytes) {
+		return true
+	}
+	if l.slow(s.due.boot) { // It may displace only the payloads of slow lanes.
+		if s.due.evictSlowLanes(bytes); s.mem.tryCharge(bytes) {
+			return true
+		}
+	} else if s.allocate(bytes, w.Due) {
+		return true
+	}
+	return awaited && s.mem.overdraw(bytes, w.Offset, s.due.refetching.isFirst(w))
+}
+
+// Deleted reports that the log no longer has a wanted record. It completes as Lost when it is
+// due: waiting for it would pin the watermark forever.
+func (s *Store) Deleted(offset int64) {
+	if r, ok := s.due.refetching.missing[offset]; ok {
+		s.due.resolve(s.Lane(r.lane), offset, nil)
+		s.complete(r.entry(offset), Lost)
+	} else if offset >= s.logStart {
+		s.deleted[offset] = struct{}{}
+	}
+}
+
+// EndPass releases the unused reservation and makes the refetched records ready.
+func (s *Store) EndPass() {
+	s.mem.releaseReserved()
+	s.due.flushRefetched()
+}

@@ -1,0 +1,114 @@
+package pending
+
+import (
+	"slices"
+
+	"delay-scheduler/bucket"
+	"delay-scheduler/delay"
+)
+
+const refetchingBytes = 96 // one record's share of the maps
+
+// tie groups the records of a lane that have the same due time. They are sent in offset order.
+type tie struct {
+	due  int64
+	lane uint32
+}
+
+func (t tie) entry(offset int64) bucket.Entry {
+	return bucket.Entry{Due: t.due, Offset: offset, Lane: t.lane}
+}
+
+// refetchSet holds due records that wait for their payloads, and the records tied behind them.
+// Other records overtake them, so that one missing payload delays as few as possible.
+type refetchSet struct {
+	missing map[int64]missingPayload // by offset
+	ties    map[tie][]bucket.Entry   // the first entry has no payload
+	evicted int                      // how many of missing came from an evictedQueue
+}
+
+type missingPayload struct {
+	tie
+
+	evicted bool
+}
+
+// unordered counts the records that will be sent in log order instead of due order.
+func (r *refetchSet) unordered() int { return len(r.missing) - r.evicted }
+
+func (r *refetchSet) add(l *Lane, e bucket.Entry, evicted bool) {
+	at := tie{e.Due, e.Lane}
+	r.missing[e.Offset] = missingPayload{at, evicted}
+	r.ties[at] = append(r.ties[at], e)
+	if evicted {
+		r.evicted++
+		l.evicted.requested++
+	}
+}
+
+// addIfTied queues a record behind a tied one that has no payload, if there is one.
+func (r *refetchSet) addIfTied(e bucket.Entry) bool {
+	at := tie{e.Due, e.Lane}
+	tied, ok := r.ties[at]
+	if ok {
+		r.ties[at] = append(tied, e)
+	}
+	return ok
+}
+
+// isFirst reports whether a record could be sent as soon as it has its payload.
+func (r *refetchSet) isFirst(w bucket.Wanted) bool {
+	tied := r.ties[tie{w.Due, w.Lane}]
+	return len(tied) > 0 && tied[0].Offset == w.Offset
+}
+
+func (r *refetchSet) forget(l *Lane, offset int64) {
+	if r.missing[offset].evicted {
+		r.evicted--
+		l.evicted.requested--
+	}
+	delete(r.missing, offset)
+}
+
+// resolve gives a missing record its payload, or removes it if m is nil. It removes and returns
+// the records that no longer have to wait.
+func (r *refetchSet) resolve(l *Lane, offset int64, m delay.Message) []bucket.Entry {
+	at := r.missing[offset].tie
+	r.forget(l, offset)
+	tied := r.ties[at]
+	i := slices.IndexFunc(tied, func(e bucket.Entry) bool { return e.Offset == offset })
+	if tied[i].Message = m; m == nil {
+		tied = slices.Delete(tied, i, i+1)
+	}
+	n := slices.IndexFunc(tied, func(e bucket.Entry) bool { return e.Message == nil })
+	if n < 0 {
+		delete(r.ties, at)
+		return tied
+	}
+	r.ties[at] = tied[n:]
+	return tied[:n]
+}
+
+// removeFrom passes a lane's records from a due time on to removed.
+func (r *refetchSet) removeFrom(l *Lane, due int64, removed func(*bucket.Entry)) {
+	for at, tied := range r.ties {
+		if at.lane != l.id || at.due < due {
+			continue
+		}
+		for i := range tied {
+			r.forget(l, tied[i].Offset)
+			removed(&tied[i])
+		}
+		delete(r.ties, at)
+	}
+}
+
+// hasBefore reports whether a lane has a record with a key below k.
+func (r *refetchSet) hasBefore(l *Lane, k bucket.Key) bool {
+	for at, tied := range r.ties {
+		if at.lane == l.id && tied[0].Key().Less(k) {
+			return true
+		}
+	}
+	return false
+}

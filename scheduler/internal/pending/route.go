@@ -1,0 +1,123 @@
+package pending
+
+import (
+	"slices"
+
+	"delay-scheduler/bucket"
+	"delay-scheduler/delay"
+	"delay-scheduler/offset"
+)
+
+// EachLane calls send for every lane that has queued records. Isolated lanes come last, because
+// Next may move records to them that precede their own.
+func (s *Store) EachLane(send func(*Lane)) {
+	b := &s.due
+	for _, isolated := range [...]bool{false, true} {
+		for i := 0; i < len(b.active); i++ { // Next may append.
+			switch l := b.active[i]; {
+			case l.Isolated() != isolated:
+			case isolated && l.Ready() > 0 && b.awaitsReturned(l):
+				l.Sent(0, b.boot) // Its payloads may have to make way for those records.
+			default:
+				send(l)
+			}
+		}
+	}
+	b.active = slices.DeleteFunc(b.active, func(l *Lane) bool {
+		l.active = l.queued() > 0 || l.evicted.requested > 0
+		return !l.active
+	})
+}
+
+// Next returns up to n of a lane's first ready records. It moves those for failing partitions
+// of the target to isolated lanes, so it may return none. Keys are hashed only in that case.
+func (s *Store) Next(l *Lane, n int, failing func(target string) []delay.Part) []bucket.Entry {
+	next := l.ready.peek(n)
+	if l.DLQ || l.Isolated() {
+		return next
+	}
+	parts := failing(l.Target)
+	for _, other := range s.due.lanes.isolated { // A recovered partition first sends its backlog.
+		if other.isPartOf(l) && other.Waiting() > 0 && !slices.Contains(parts, other.Part) {
+			parts = append(slices.Clip(parts), other.Part)
+		}
+	}
+	if len(parts) == 0 {
+		return next
+	}
+	if n = len(next) - s.isolate(l, next, parts); n == 0 {
+		// Moving records on is progress. A lane that stayed marked as refused would
+		// refetch one probe a second and never offer it to the target.
+		l.refusedSince, l.probedAt = 0, 0
+	}
+	return l.ready.peek(n)
+}
+
+// isolate moves those of a lane's next records that belong to parts, and returns how many.
+func (s *Store) isolate(l *Lane, next []bucket.Entry, parts []delay.Part) int {
+	var moved []bucket.Entry
+	for i, e := range slices.Backward(next) {
+		key := delay.KeyHash(e.Message.Key())
+		at := slices.IndexFunc(parts, func(part delay.Part) bool { return part.Takes(key) })
+		if at < 0 {
+			next[i+len(moved)] = e
+			continue
+		}
+		to := s.isolatedLane(l, parts[at])
+		s.offsets.Move(e.Offset, l.trackedDue(e.Due), l.hash, to.hash)
+		l.pending, l.due = l.pending-1, l.due-1
+		to.pending, to.due = to.pending+1, to.due+1
+		e.Lane = to.id
+		moved = append(moved, e)
+	}
+	slices.Reverse(moved)
+	requeued := len(l.ready.front) > 0 // Such records may precede those already isolated.
+	l.ready.drop(len(moved))
+	s.due.lanes.removeIfEmpty(l)
+	if requeued {
+		s.due.insertAll(moved)
+		return len(moved)
+	}
+	for _, e := range moved {
+		s.due.add(s.Lane(e.Lane), e)
+	}
+	return len(moved)
+}
+
+func (s *Store) isolatedLane(whole *Lane, part delay.Part) *Lane {
+	l := s.due.lanes.get(whole.withPart(part))
+	if l.pending == 0 {
+		l.hash = s.offsets.Part(whole.hash, offset.Part(part))
+	}
+	return l
+}
+
+// track reports a record to the completed set. After a restart the record may be done, or belong
+// to a lane that the previous owner had isolated.
+func (s *Store) track(rec *delay.Record, l *Lane, due int64, fromRules bool) (_ *Lane, done bool) {
+	if !s.offsets.Divided() {
+		return l, s.offsets.Read(rec.Offset, l.trackedDue(due), l.hash, fromRules)
+	}
+	hash, done := s.offsets.ReadKeyed(rec.Offset, l.trackedDue(due), l.hash, delay.KeyHash(rec.Key), fromRules)
+	part, ok := s.offsets.PartOf(hash)
+	if done || !ok {
+		return l, done
+	}
+	isolated := s.isolatedLane(l, delay.Part(part))
+	s.due.lanes.removeIfEmpty(l)
+	return isolated, false
+}
+
+// awaitsReturned reports whether an isolated lane must wait for returned records in its target's
+// main lane. They may be for its partition, which is known only once Next has seen their keys.
+func (b *backlog) awaitsReturned(isolated *Lane) bool {
+	l := b.lanes.byName[isolated.withPart(delay.Part{})]
+	if l == nil || !l.hasReturned {
+		return false
+	}
+	end := bucket.Key{Due: l.returnedUpTo.Due, Offset: l.returnedUpTo.Offset + 1}
+	before := func(e bucket.Entry) bool { return e.Key().Less(end) }
+	l.hasReturned = len(l.ready.front) > 0 && before(l.ready.front[0]) || l.evicted.keys.hasBefore(end) ||
+		slices.ContainsFunc(l.evicted.refetched, before) || b.refetching.hasBefore(l, end)
+	return l.hasReturned
+}

@@ -1,0 +1,97 @@
+package pending
+
+import (
+	"math"
+	"time"
+
+	"delay-scheduler/bucket"
+	"delay-scheduler/scheduler/internal/admission"
+)
+
+const (
+	announceAhead    = 5 * time.Second
+	maxAnnounceLanes = 1024 // with more targets, fetching their metadata in advance does not pay
+)
+
+// Stats describes a store. Times are due times in epoch ms, and 0 means none.
+type Stats struct {
+	Bytes, IndexBytes int64
+	Lanes, Far        int
+	NextDue           int64 // in the index
+	PayloadHorizon    int64 // of the first far record
+	Overdue           int   // popped and not in flight
+	OldestOverdue     int64
+	OldestRefetching  int64          // math.MaxInt64: none
+	Limited           map[string]int // records that wait for admission, by target
+}
+
+func (st *Stats) addOverdue(n int, due int64) {
+	st.Overdue += n
+	if st.OldestOverdue == 0 || due < st.OldestOverdue {
+		st.OldestOverdue = due
+	}
+}
+
+// Stats returns the current figures.
+func (s *Store) Stats() Stats {
+	st := Stats{Bytes: s.mem.account.Used(), IndexBytes: s.mem.index, Lanes: len(s.due.lanes.byName), Far: s.index.Far()}
+	if edge := s.index.Edge(); edge != bucket.Endless {
+		st.PayloadHorizon = edge.Due
+	}
+	st.OldestRefetching = math.MaxInt64
+	for at, tied := range s.due.refetching.ties {
+		st.OldestRefetching = min(st.OldestRefetching, at.due)
+		st.addOverdue(len(tied), st.OldestRefetching)
+	}
+	if due, ok := s.index.NextDue(); ok {
+		if st.NextDue = due; due <= s.now {
+			st.addOverdue(0, due)
+		}
+	}
+	for _, l := range s.due.active {
+		if l.state() != admission.Unlimited {
+			if st.Limited == nil {
+				st.Limited = map[string]int{}
+			}
+			st.Limited[l.Target] += l.Waiting()
+		}
+		if first := l.ready.peek(1); len(first) > 0 {
+			st.addOverdue(l.queued(), first[0].Due)
+		}
+	}
+	for _, k := range s.awaitingDLQ.keys {
+		st.addOverdue(1, k.due)
+	}
+	return st
+}
+
+// Idle returns how long the store has nothing new to send, at most limit.
+func (s *Store) Idle(wall time.Time, limit time.Duration) time.Duration {
+	if due, ok := s.index.NextDue(); ok && due > s.now {
+		limit = min(limit, time.UnixMilli(due).Sub(wall))
+	} else if ok && s.nextPop > s.due.boot {
+		limit = min(limit, s.nextPop-s.due.boot)
+	}
+	for _, l := range s.due.active {
+		if l.state() == admission.Paced {
+			return min(limit, admission.Tick)
+		}
+	}
+	return limit
+}
+
+// Announce calls expect for each target whose first record is due soon.
+func (s *Store) Announce(expect func(target string)) {
+	if len(s.due.lanes.byID) > maxAnnounceLanes {
+		return
+	}
+	for _, l := range s.due.lanes.byID {
+		if l == nil || l.DLQ || l.soonest > s.now+announceAhead.Milliseconds() {
+			continue
+		}
+		if l.soonest > s.now {
+			expect(l.Target)
+		}
+		l.soonest = math.MaxInt64
+	}
+}

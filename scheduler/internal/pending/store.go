@@ -1,0 +1,219 @@
+package pending
+
+import (
+	"math"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/bucket"
+	"delay-scheduler/delay"
+	"delay-scheduler/offset"
+)
+
+const (
+	// Chunk is the most records popped in one turn. It bounds how long a turn takes.
+	Chunk = 2048
+	// While largeBacklog records are ready, chunks are popped at least popInterval apart.
+	largeBacklog = 4 * Chunk
+	popInterval  = 5 * time.Millisecond
+)
+
+// Reason says why a record is no longer pending.
+type Reason uint8
+
+// The reasons for a completion.
+const (
+	Delivered Reason = iota
+	DeadLettered
+	Lost // the log no longer has its payload
+)
+
+// Config is what a Store keeps across a Reset. All fields are required.
+type Config struct {
+	Budget     *bucket.Budget
+	IndexBytes *atomic.Int64 // the sum over all stores of the Budget
+	DLQ        string
+	// NewLane may set the Admission and the Excuser of a new lane.
+	NewLane func(*Lane)
+	// Completed observes each completion. It must not call the Store.
+	Completed func(e bucket.Entry, target string, why Reason)
+	Evictions interface{ Add(float64) }
+	Log       *zap.Logger
+}
+
+// Store holds a partition's pending records.
+type Store struct {
+	cfg         Config
+	offsets     *offset.Tracker
+	mem         *memory
+	index       *bucket.Index
+	due         backlog
+	awaitingDLQ dlqQueue
+
+	now      int64         // epoch ms
+	nextPop  time.Duration // boot time; applies to a large backlog
+	popped   []bucket.Entry
+	logStart int64
+	deleted  map[int64]struct{} // indexed offsets above logStart that the log no longer has
+
+	lastRequest   uint64 // serial of the budget's last request for memory
+	payloadsUntil int64  // see KeepPayloadsUntil
+	trimmed       bool   // payloads beyond payloadsUntil have been dropped
+}
+
+// New returns an empty store that records its progress in offsets.
+func New(cfg Config, offsets *offset.Tracker) *Store {
+	mem := newMemory(cfg.Budget, cfg.IndexBytes)
+	return &Store{
+		cfg: cfg, offsets: offsets, mem: mem, index: bucket.New(), due: newBacklog(cfg, mem),
+		deleted: map[int64]struct{}{}, payloadsUntil: math.MaxInt64,
+	}
+}
+
+// Reset closes the store and returns an empty one for the same log. Nothing may be in flight.
+func (s *Store) Reset(offsets *offset.Tracker) *Store {
+	s.Close()
+	fresh := New(s.cfg, offsets)
+	fresh.SetTime(s.now, s.due.boot)
+	fresh.SetLogStart(s.logStart)
+	return fresh
+}
+
+// Close returns all memory to the budget.
+func (s *Store) Close() {
+	s.index.Clear()
+	s.mem.close()
+}
+
+// Offsets returns the watermark, the completed set and the hold.
+func (s *Store) Offsets() *offset.Tracker { return s.offsets }
+
+// SetTime sets the wall time, in epoch ms, and the boot time for the calls that follow.
+func (s *Store) SetTime(now int64, boot time.Duration) { s.now, s.due.boot = now, boot }
+
+// LogStart returns the offset below which no payload can be refetched.
+func (s *Store) LogStart() int64 { return s.logStart }
+
+// SetLogStart sets that offset.
+func (s *Store) SetLogStart(offset int64) { s.logStart = offset }
+
+// Add indexes a record, unless the completed set has it. Offsets must ascend. A record with a
+// refusal goes to the DLQ. released says that it was held and an operator has accepted it.
+func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, due int64, released bool) (added bool) {
+	name, fromRules := laneName{Target: req.Target, released: released}, req.FromRules
+	if ref != nil {
+		name.Target, name.DLQ, fromRules = s.cfg.DLQ, true, fromRules || ref.FromRules
+	}
+	l, done := s.track(rec, s.due.lanes.get(name), due, fromRules)
+	if done {
+		s.due.lanes.removeIfEmpty(l)
+		return false
+	}
+	l.pending++
+	l.soonest = min(l.soonest, due)
+	e := bucket.Entry{Due: due, Offset: rec.Offset, Lane: l.id}
+	if s.index.Near(e.Key()) {
+		if s.skipsPayload(due) && s.index.Defer(e) {
+			return true
+		}
+		m := delay.Pack(rec, req, ref)
+		switch {
+		case s.allocate(s.mem.cost(len(m)), due):
+			e.Message = m
+		case s.index.Defer(e): // It would be the last of the near records.
+			return true
+		default:
+			s.mem.chargeEntries(1)
+		}
+	}
+	s.index.Add(e)
+	return true
+}
+
+// Pop moves a chunk of the records that are due by until to their lanes, and requests the
+// evicted payloads that lanes can use. It reports whether to call it again at once.
+func (s *Store) Pop(until int64) (more bool) {
+	// Popping a whole burst at once would take the processors from the sending of its first
+	// records. Popping continues slowly, because another lane's records may follow the burst.
+	large := s.due.readyUnlimited() >= largeBacklog
+	paused := large && (s.due.boot < s.nextPop || !s.due.hasIdleLane())
+	limit := min(Chunk, s.due.maxUnordered()-s.due.refetching.unordered()) // All may lack a payload.
+	if !paused && limit > 0 {
+		s.nextPop = s.due.boot + popInterval
+		more = s.popChunk(until, limit) == limit && !large
+	}
+	s.due.requeue()
+	s.due.refill()
+	return more
+}
+
+func (s *Store) popChunk(until int64, limit int) int {
+	far := s.index.Far()
+	s.popped = s.index.PopDue(until, limit, s.popped[:0])
+	if far -= s.index.Far(); far > 0 {
+		s.mem.chargeEntries(far)
+	}
+	for _, e := range s.popped {
+		l := s.Lane(e.Lane)
+		s.offsets.Due(e.Offset, l.trackedDue(e.Due), l.hash)
+		l.due++
+		if l.Admission != nil {
+			l.Admission.Arrived(time.Duration(s.now-e.Due) * time.Millisecond)
+		}
+		if len(e.Message) > 0 {
+			s.due.add(l, e)
+		} else if _, deleted := s.deleted[e.Offset]; deleted || e.Offset < s.logStart {
+			delete(s.deleted, e.Offset)
+			s.complete(e, Lost)
+		} else {
+			s.due.addWithoutPayload(l, e)
+		}
+	}
+	clear(s.popped)
+	return len(s.popped)
+}
+
+// Lane returns the lane of a pending entry.
+func (s *Store) Lane(id uint32) *Lane { return s.due.lanes.byID[id] }
+
+// Finish applies the outcome of a record in flight. Call Requeue after a series of them.
+func (s *Store) Finish(e bucket.Entry, o delay.Outcome) {
+	l := s.Lane(e.Lane)
+	l.inFlight--
+	switch o {
+	case delay.Sent:
+		s.complete(e, Delivered)
+	case delay.DeadLettered:
+		s.awaitingDLQ.retryAt = 0
+		s.complete(e, DeadLettered)
+	case delay.Returned:
+		s.due.addReturned(l, e)
+	case delay.Condemned:
+		l.due--
+		s.mem.release(&e)
+		s.awaitingDLQ.add(e, s.due.boot)
+	case delay.InDoubt: // It stays pending for the next reader of the partition.
+	}
+}
+
+// Requeue puts returned and refetched records at their places in their lanes.
+func (s *Store) Requeue() { s.due.requeue() }
+
+// complete ends a due record that is in no queue.
+func (s *Store) complete(e bucket.Entry, why Reason) {
+	l := s.Lane(e.Lane)
+	s.offsets.Complete(e.Offset, l.trackedDue(e.Due), l.hash)
+	for _, other := range s.due.lanes.isolated {
+		// Earlier records may still wait in an isolated lane for the same target partition.
+		if why != Lost && other != l && other.isPartOf(l) && other.Part.Takes(delay.KeyHash(e.Message.Key())) {
+			s.offsets.Overtaken(e.Offset, l.trackedDue(e.Due), other.hash)
+		}
+	}
+	s.mem.release(&e)
+	l.pending--
+	l.due--
+	s.due.lanes.removeIfEmpty(l)
+	s.cfg.Completed(e, l.Target, why)
+}

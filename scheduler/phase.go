@@ -1,0 +1,161 @@
+package scheduler
+
+import (
+	"errors"
+	"time"
+
+	"go.uber.org/zap"
+)
+
+// lingerAfter is longer than a rebalance normally takes.
+const lingerAfter = 700 * time.Millisecond
+
+// phase says what a loop may do.
+type phase uint8
+
+const (
+	running     phase = iota // sends and commits
+	draining                 // waits for records in flight, then commits
+	rebalancing              // waits for the next generation
+	lingering                // sends in small committed chunks under the old generation
+	quiet                    // neither sends nor commits until it is assigned again
+	gone                     // the topic was deleted
+)
+
+// String returns the released value of PartitionStatus.Phase.
+func (p phase) String() string {
+	return [...]string{"running", "draining", "held", "lingering", "quiet", "gone"}[p]
+}
+
+func (p phase) sends() bool { return p == running || p == lingering }
+
+// setPhase never leaves the phase gone.
+func (p *partition) setPhase(to phase) {
+	if p.phase != gone && p.phase != to {
+		p.log.Debug("phase", zap.Stringer("from", p.phase), zap.Stringer("to", to))
+		p.phase, p.phaseSince = to, p.clock.Boot()
+	}
+}
+
+// beginSession starts work under a generation.
+func (p *partition) beginSession(s Session) {
+	p.committer.begin(s, p.clock.Boot())
+	switch {
+	case !p.stopping:
+		p.setPhase(running)
+		p.port.Resume()
+	case p.drains.active(forStop): // Records in flight can still be committed.
+		p.setPhase(draining)
+	default:
+		p.setPhase(quiet)
+	}
+}
+
+// keep continues under a new generation, if nobody else has worked on the partition meanwhile.
+func (p *partition) keep(s Session, c Claim) bool {
+	if !c.TopicID.Matches(p.claim.TopicID) {
+		p.topicDeleted()
+	}
+	if p.phase == gone || c.TopicID != p.claim.TopicID || !p.committer.owns(c) {
+		return false
+	}
+	p.beginSession(s)
+	p.log.Info("partition kept", zap.Int("pending", p.store.Offsets().Pending()))
+	return true
+}
+
+// release begins a rebalance or a stop, and calls done after its last commit.
+func (p *partition) release(r drainReason, done func()) {
+	p.drains.begin(r, never, done)
+	if r == forStop {
+		p.stopping = true
+		p.reader.close()
+	} else if !p.stopping && p.store.Offsets().Pending() > 0 {
+		// A recreated topic causes a rebalance. The commit finds that out before the partition moves.
+		p.committer.markDirty()
+	}
+	if p.phase != quiet {
+		p.setPhase(draining)
+	}
+}
+
+// released reports whether a rebalance or a stop has nothing more to wait for. Only a stop waits
+// for the next generation if it cannot commit under this one.
+func (p *partition) released(r drainReason, boot time.Duration) bool {
+	switch c := p.committer; {
+	case !p.drains.drained(r, boot):
+		return false
+	case boot >= p.drains.commitDeadline(r):
+		return true
+	case c.inFlight:
+		return false
+	case c.saved(), p.phase == gone, !p.intake.hasProgress(p.store):
+		return true
+	default:
+		return (r != forStop || p.drains.expired(r, boot)) && (c.fenced || p.commitMode() == commitNever)
+	}
+}
+
+func (p *partition) advancePhase(boot time.Duration) {
+	switch {
+	case boot < p.lingerAt():
+	case p.drains.active(forStop):
+		p.setPhase(draining)
+	default:
+		p.port.Resume()
+		p.setPhase(lingering)
+		p.log.Info("the rebalance is slow: continuing under the old generation", zap.String("session", p.committer.session.ID()))
+	}
+	if p.released(forRebalance, boot) {
+		p.drains.end(forRebalance)
+		if p.phase == draining && p.committer.fenced {
+			p.setPhase(quiet)
+		} else if p.phase == draining {
+			p.setPhase(rebalancing)
+		}
+	}
+	if p.released(forStop, boot) {
+		p.drains.end(forStop)
+		p.setPhase(quiet)
+	}
+}
+
+// lingerAt returns when to continue under the old generation. After a member's crash a rebalance
+// can take a whole session timeout, and nobody else owns the partition until a commit is fenced.
+func (p *partition) lingerAt() time.Duration {
+	if p.phase != rebalancing || p.committer.fenced || p.committer.inFlight {
+		return never
+	}
+	return p.phaseSince + lingerAfter
+}
+
+// quiesce ends the old generation. Records in flight may still complete.
+func (p *partition) quiesce() {
+	p.port.Withdraw()
+	p.drains.end(forRebalance)
+	p.setPhase(quiet)
+}
+
+func (p *partition) commitEnded(err error) {
+	switch {
+	case errors.Is(err, ErrFenced):
+		p.log.Info("the commit was fenced: the generation has ended", zap.String("session", p.committer.session.ID()))
+		p.port.Withdraw()
+		if p.phase.sends() {
+			p.setPhase(quiet)
+		}
+	case errors.Is(err, ErrGone):
+		p.topicDeleted()
+	}
+}
+
+// topicDeleted ends all work on the partition. A topic of the same name may exist again.
+func (p *partition) topicDeleted() {
+	if p.phase == gone {
+		return
+	}
+	p.port.Withdraw()
+	p.setPhase(gone)
+	p.log.Warn("the source topic was deleted", zap.Stringer("topic_id", p.claim.TopicID))
+	p.losses.add(int64(p.store.Offsets().Pending()), "their source topic was deleted")
+}

@@ -1,0 +1,121 @@
+package scheduler
+
+import (
+	"go.uber.org/zap"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/offset"
+)
+
+// readChunk is the most records taken from a batch in one turn, so that a large batch does not
+// delay records that fall due meanwhile.
+const readChunk = 1024
+
+// cursor is a stream and the position in its current batch.
+type cursor struct {
+	stream Stream // nil: closed
+	batch  Batch
+	unread []delay.Record
+	busy   bool // the batch is not finished
+}
+
+// batches returns nil while no batch can be accepted. That is the back-pressure on fetching.
+func (c *cursor) batches() <-chan Batch {
+	if c.stream == nil || c.busy {
+		return nil
+	}
+	return c.stream.Batches()
+}
+
+func (c *cursor) beginBatch(b Batch) { c.batch, c.unread, c.busy = b, b.Records, true }
+
+func (c *cursor) endBatch() { *c = cursor{stream: c.stream} }
+
+func (c *cursor) close() {
+	if c.stream != nil {
+		c.stream.Close()
+	}
+	*c = cursor{}
+}
+
+// reader owns the stream of a partition's new records and what it has shown of the log.
+type reader struct {
+	*scope
+	cursor
+
+	from Log
+	// reached covers every offset in the completed set. Its epoch is committed.
+	reached offset.Position
+	stalled bool // closed until the store has memory again
+	logEnd  int64
+	hanging *Transaction
+	err     error
+}
+
+// open starts a stream that first checks the log against reached. -1 is the log's start.
+func (r *reader) open(at int64) {
+	r.close()
+	if log, ok := r.from.(Resumer); ok {
+		r.stream = log.Resume(r.claim.Topic, r.claim.Partition, r.claim.TopicID, at, r.reached)
+	} else {
+		r.stream = r.from.Open(r.claim.Topic, r.claim.Partition, at)
+	}
+}
+
+func (r *reader) close() {
+	r.cursor.close()
+	r.stalled = false
+}
+
+// stall drops the rest of the batch too: keeping it would pin a whole fetch response.
+func (r *reader) stall() {
+	r.metrics.stalls.Inc()
+	r.log.Warn("memory.budget is used up by the index alone: reading pauses until pending records are sent", zap.Int64("next", r.unread[0].Offset))
+	r.cursor.close()
+	r.stalled = true
+}
+
+func (r *reader) active() bool { return r.stream != nil || r.stalled }
+
+func (r *reader) setReached(p offset.Position) { r.reached = p }
+
+// take returns the next records of the batch.
+func (r *reader) take() (records []delay.Record) {
+	n := min(len(r.unread), readChunk)
+	records, r.unread = r.unread[:n], r.unread[n:]
+	return records
+}
+
+// observe records and logs what a batch says about the log.
+func (r *reader) observe(b *Batch, position int64) {
+	switch {
+	case b.Err != nil && r.err == nil:
+		r.log.Warn("partition cannot be read", zap.Error(b.Err))
+	case b.Err == nil && r.err != nil:
+		r.log.Info("partition can be read again")
+	}
+	if r.err = b.Err; b.Err == nil {
+		r.hanging, r.logEnd = b.Hanging, b.LogEnd
+	}
+	if b.Lost > 0 {
+		r.metrics.lost.Add(float64(b.Lost))
+		r.log.Error("retention or a deletion removed offsets before they were read", zap.Int64("offsets", b.Lost), zap.Int64("log_start", b.LogStart))
+	}
+	if b.Truncated {
+		r.metrics.truncated.Inc()
+		r.log.Error("the source log was truncated: Kafka has lost the records from that offset on", zap.Int64("at", b.Next),
+			zap.Int64("position", max(position, r.reached.Next)))
+	}
+}
+
+func (r *reader) describe(st *PartitionStatus) {
+	st.LogEnd, st.hanging, st.stalled, st.fetchErr = r.logEnd, r.hanging, r.stalled, r.err
+	switch {
+	case r.err != nil:
+		st.Fetch = r.err.Error()
+	case r.stalled:
+		st.Fetch = "stalled: memory.budget is used up"
+	default:
+		st.Fetch = "reading"
+	}
+}

@@ -1,0 +1,219 @@
+package scheduler
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/bucket"
+	"delay-scheduler/scheduler/internal/pending"
+)
+
+const (
+	// minLead and maxLead bound how long before its due time a payload is prefetched.
+	minLead = 3 * time.Second
+	maxLead = 2 * time.Minute
+	// passInterval keeps a log that returns nothing from being polled in a loop. It applies to
+	// overdue payloads too: passes for them alone would keep delaying the next prefetch.
+	passInterval = 100 * time.Millisecond
+	// A gap of gapBytes is read through, because another request takes about as long.
+	gapBytes = 256 << 10
+	// A range lists its offsets if fewer than one in sparseRatio is wanted. A denser range is read
+	// whole, which also serves records that fall due during the pass.
+	sparseRatio = 4
+)
+
+// refetcher reads the payloads that the store wants, one pass over the log at a time.
+// Times are on the boot clock.
+type refetcher struct {
+	*scope
+	pass
+
+	from Recaller
+	// A wanted offset that a batch skipped is fetched again by itself. Only a fetch at exactly
+	// that offset, or a log that starts above it, proves that it was deleted.
+	unconfirmed []bucket.Wanted
+	exact       map[int64]bool
+
+	notBefore      time.Duration
+	passTime       time.Duration // the expected duration of a pass
+	reportAt       time.Duration // of a mismatch; 0: none was seen
+	read, restored int64         // records
+}
+
+type pass struct {
+	cursor
+
+	wanted   []bucket.Wanted // not reached yet, by offset
+	began    time.Duration
+	prefetch bool  // it is not only for overdue records
+	blocked  bool  // the next payload waits for memory
+	matched  int64 // the offset after the last record that matched the index
+	mismatch *mismatch
+	err      error
+}
+
+// mismatch is a wanted record whose offset now holds another one.
+type mismatch struct {
+	bucket.Wanted
+
+	trustedBelow int64
+}
+
+// reset forgets all that concerns a store which is being replaced.
+func (r *refetcher) reset(store *pending.Store) {
+	r.endPass(store)
+	*r = refetcher{scope: r.scope, from: r.from, passTime: r.passTime}
+}
+
+// expect says that a pass may take that long.
+func (r *refetcher) expect(d time.Duration) { r.passTime = max(r.passTime, d) }
+
+func (r *refetcher) runnable() bool { return r.busy && !r.blocked }
+
+func (r *refetcher) wakeAt(store *pending.Store, boot time.Duration) time.Duration {
+	if r.notBefore > boot && (store.Refetching() > 0 || len(r.unconfirmed) > 0) {
+		return r.notBefore
+	}
+	return never
+}
+
+// plan starts a pass if none is running and the store wants payloads.
+func (r *refetcher) plan(store *pending.Store, boot time.Duration) {
+	if r.stream != nil || boot < r.notBefore {
+		return
+	}
+	// The lead covers two passes, because a prefetch may have to wait for the pass before it.
+	wanted, result := store.Prefetch(store.Awaited(nil), min(minLead+2*r.passTime, maxLead))
+	if result == pending.NoMemory {
+		r.notBefore = boot + passInterval
+	}
+	if wanted = append(wanted, r.unconfirmed...); len(wanted) == 0 {
+		store.EndPass()
+		return
+	}
+	slices.SortFunc(wanted, func(a, b bucket.Wanted) int { return cmp.Compare(a.Offset, b.Offset) })
+	wanted = slices.CompactFunc(wanted, func(a, b bucket.Wanted) bool { return a.Offset == b.Offset })
+	r.pass, r.unconfirmed = pass{wanted: wanted, began: boot, prefetch: result == pending.OK}, nil
+	r.stream = r.from.Recall(r.claim.Topic, r.claim.Partition, r.claim.TopicID, ranges(wanted, r.exact, store.RecordBytes()))
+	r.metrics.passes.Inc()
+}
+
+// ranges merges wanted offsets that are close to each other.
+func ranges(wanted []bucket.Wanted, exact map[int64]bool, recordBytes int64) (out []Range) {
+	gap := max(gapBytes/max(recordBytes, 1), 1)
+	offsets := make([]int64, len(wanted))
+	for i, w := range wanted {
+		offsets[i] = w.Offset
+	}
+	for len(offsets) > 0 {
+		r, n := Range{From: offsets[0], Below: offsets[0] + 1, Exact: exact[offsets[0]]}, 1
+		for ; n < len(offsets) && !r.Exact && !exact[offsets[n]] && offsets[n]-r.Below <= gap; n++ {
+			r.Below = offsets[n] + 1
+		}
+		if r.Below-r.From > sparseRatio*int64(n) {
+			r.Only = offsets[:n:n]
+		}
+		out, offsets = append(out, r), offsets[n:]
+	}
+	return out
+}
+
+// accept takes a batch for apply to work through. open is false after the last one.
+func (r *refetcher) accept(store *pending.Store, b Batch, open bool) {
+	switch {
+	case !open:
+		r.endPass(store)
+		return
+	case b.Err != nil && r.err == nil:
+		r.log.Warn("payloads cannot be refetched", zap.Error(b.Err))
+	case b.Err == nil && r.err != nil:
+		r.log.Info("payloads can be refetched again")
+	}
+	if r.err = b.Err; b.Err == nil {
+		store.SetLogStart(max(store.LogStart(), b.LogStart))
+		r.beginBatch(b)
+		r.read += int64(b.Passed)
+	}
+}
+
+// apply merges a chunk of the batch with the wanted offsets. It returns the first mismatch, if any.
+func (r *refetcher) apply(store *pending.Store) *mismatch {
+	r.blocked, r.mismatch = false, nil
+	for n := 0; r.runnable() && n < readChunk; {
+		next := r.batch.Next
+		if len(r.wanted) > 0 {
+			next = min(next, r.wanted[0].Offset)
+		}
+		switch {
+		case len(r.unread) > 0 && r.unread[0].Offset < next:
+			// It may have fallen due since the pass began.
+			if at := r.unread[0].Offset; !store.Awaits(at) || r.restore(store, bucket.Wanted{Offset: at}) {
+				r.unread = r.unread[1:]
+			}
+		case next == r.batch.Next:
+			r.endBatch()
+		case len(r.unread) == 0 || r.unread[0].Offset > next:
+			r.notFound(store, r.wanted[0])
+			r.wanted, n = r.wanted[1:], n+1
+		case r.restore(store, r.wanted[0]):
+			r.unread, r.wanted, n = r.unread[1:], r.wanted[1:], n+1
+		}
+	}
+	return r.mismatch
+}
+
+// restore offers the next record to the store. It returns false if the pass must wait for memory.
+func (r *refetcher) restore(store *pending.Store, w bucket.Wanted) bool {
+	rec := &r.unread[0]
+	req, ref := r.source.Judge(r.parser, rec)
+	switch store.Restore(w, rec, &req, ref) {
+	case pending.Mismatch:
+		// Give the main stream time to report the truncation: it knows the exact offset.
+		boot := r.clock.Boot()
+		if r.reportAt = cmp.Or(r.reportAt, boot+drainTimeout); boot >= r.reportAt && r.mismatch == nil {
+			r.mismatch = &mismatch{w, max(r.matched, store.Offsets().Low())}
+		}
+		return true
+	case pending.OK:
+		r.restored++
+		r.metrics.refetched.Inc()
+	case pending.NoMemory:
+		r.blocked = true
+	case pending.Skipped:
+	}
+	r.matched = w.Offset + 1
+	return !r.blocked
+}
+
+func (r *refetcher) notFound(store *pending.Store, w bucket.Wanted) {
+	if w.Offset < r.batch.LogStart || w.Offset == r.batch.From {
+		store.Deleted(w.Offset)
+		return
+	}
+	if r.exact == nil {
+		r.exact = map[int64]bool{}
+	}
+	r.exact[w.Offset] = true
+	r.unconfirmed = append(r.unconfirmed, w)
+}
+
+// endPass ends the pass, if any. The next one asks for the offsets that it has not reached.
+func (r *refetcher) endPass(store *pending.Store) {
+	if r.stream == nil {
+		return
+	}
+	r.close()
+	store.EndPass()
+	boot := r.clock.Boot()
+	if r.prefetch && len(r.wanted) == 0 {
+		r.passTime /= 2 // It decays slowly: a late prefetch costs more than an early one.
+	}
+	r.expect(boot - r.began)
+	if r.unconfirmed = append(r.unconfirmed, r.wanted...); len(r.unconfirmed) == 0 {
+		r.exact = nil
+	}
+	r.pass, r.notBefore = pass{}, boot+passInterval
+}

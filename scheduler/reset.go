@@ -1,0 +1,106 @@
+package scheduler
+
+import (
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/offset"
+)
+
+// reset builds a new store and reads the partition again from an offset, skipping what is done.
+// A drain comes first, because records still in flight are sent a second time.
+func (p *partition) reset(done *offset.Set, from int64) {
+	p.drains.cancel(forTruncation)
+	p.sender.abandon(p.store)
+	p.reader.close()
+	p.refetcher.reset(p.store)
+	offsets := p.newTracker(from)
+	offsets.Restore(done)
+	offsets.SetHold(done.Hold)
+	p.store = p.store.Reset(offsets)
+	p.intake.reset()
+	p.committer.markDirty()
+	if p.stopping {
+		return
+	}
+	p.reader.open(from)
+	if p.phase.sends() {
+		p.port.Resume()
+	}
+}
+
+func (p *partition) resetIfDrained(boot time.Duration) {
+	if p.phase != running {
+		p.drains.cancel(forDecision) // The caller of Decide repeats it.
+	}
+	// The last commit is all that the next owner learns of a truncation, so it needs the reset.
+	if p.drains.expired(forRebalance, boot) || p.drains.expired(forStop, boot) {
+		p.drains.expire(forTruncation, boot)
+	}
+	for _, r := range [...]drainReason{forDecision, forTruncation} {
+		if p.drains.drained(r, boot) {
+			p.drains.end(r)
+		}
+	}
+}
+
+// truncate forgets all offsets from at on, because other records will get them, and plans a reset.
+func (p *partition) truncate(at int64, reset func()) {
+	p.s.forgetFrom(topicPartition{p.claim.Topic, p.claim.Partition}, at)
+	p.truncatedAt = at
+	p.reader.setReached(p.reader.reached.Below(at))
+	p.drains.begin(forTruncation, p.clock.Boot()+drainTimeout, reset)
+}
+
+// logTruncated handles a truncation that the stream has detected.
+func (p *partition) logTruncated(b Batch) {
+	p.truncate(b.Next, func() {
+		offsets := p.store.Offsets()
+		hold := p.intake.truncated(&b)
+		p.losses.add(offsets.PendingFrom(b.Next), "the source log was truncated")
+		p.reset(offsets.Snapshot().Below(b.Next), min(offsets.Low(), b.Next))
+		if hold != nil {
+			p.store.Offsets().SetHold(hold)
+		}
+	})
+}
+
+// offsetReused handles a truncation that only a refetch has detected. Its position is unknown, so
+// completions count only up to the last record that matched: a duplicate is better than a loss.
+func (p *partition) offsetReused(m *mismatch) {
+	if p.drains.active(forTruncation) {
+		return
+	}
+	p.log.Error("a pending offset now holds another record: the source log was truncated and has grown again; rebuilding",
+		zap.Int64("offset", m.Offset), zap.Int64("due_ms", m.Due))
+	p.metrics.truncated.Inc()
+	p.truncate(m.trustedBelow, func() {
+		offsets := p.store.Offsets()
+		p.reset(offsets.Snapshot().Below(m.trustedBelow), offsets.Low())
+	})
+}
+
+// Decide applies an operator's decision about the held records of a partition. It returns false
+// if there is no such hold or it cannot be applied at the moment.
+func (s *Scheduler) Decide(topic string, number int32, d offset.Decision) bool {
+	p := s.loop(topicPartition{topic, number})
+	return p != nil && s.ask(p, func(p *partition) bool { return p.decide(d) })
+}
+
+func (p *partition) decide(d offset.Decision) bool {
+	hold := p.store.Offsets().Hold()
+	if !d.About(hold) || p.phase != running || p.drains.active(forDecision) {
+		return false
+	}
+	p.log.Info("applying the decision about the held records", zap.Int64("held", p.intake.held), zap.Int64("below", d.Below), zap.Int64("since_ms", d.Since))
+	p.drains.begin(forDecision, p.clock.Boot()+drainTimeout, func() {
+		done, from := p.store.Offsets().Snapshot(), p.store.Offsets().Low()
+		if hold.Due == offset.Everything {
+			from = min(from, hold.From)
+		}
+		done.Hold = hold.Decide(d.Since)
+		p.reset(done, from)
+	})
+	return true
+}

@@ -1,0 +1,124 @@
+package scheduler
+
+import (
+	"time"
+
+	"delay-scheduler/bucket"
+	"delay-scheduler/delay"
+	"delay-scheduler/offset"
+	"delay-scheduler/scheduler/internal/admission"
+	"delay-scheduler/scheduler/internal/pending"
+)
+
+// lingerChunk is how many records of a lane are sent between commits under an old generation.
+const lingerChunk = 128
+
+// sender passes ready records through admission to the port, and outcomes back to the store.
+type sender struct {
+	*scope
+
+	port    Port
+	givenUp givenUp
+}
+
+// sendLimits apply to each lane.
+type sendLimits struct {
+	inFlight int
+	oneChunk bool // send at most lingerChunk records
+}
+
+func newSender(sc *scope, port Port) *sender {
+	return &sender{scope: sc, port: port, givenUp: newGivenUp(sc.metrics, sc.claim.Topic, sc.source)}
+}
+
+// configure chooses the admission of a new lane.
+func (s *sender) configure(l *pending.Lane) {
+	if s.source.Guard != nil && !l.DLQ {
+		outage := admission.NewOutage(s.source.Guard, l.Target, s.source.CatchUp)
+		l.Admission, l.Excuser = outage, outage
+	}
+}
+
+// send offers each lane's ready records. Refused ones are offered again in the next turn.
+func (s *sender) send(store *pending.Store, limits sendLimits, now int64, boot time.Duration) {
+	chunk := pending.Chunk
+	if limits.oneChunk {
+		chunk = lingerChunk
+	}
+	store.EachLane(func(l *pending.Lane) {
+		maxInFlight := limits.inFlight + s.port.Held()
+		for l.Ready() > 0 && l.InFlight() < maxInFlight {
+			batch := store.Next(l, min(chunk, maxInFlight-l.InFlight()), s.port.Apart)
+			if len(batch) == 0 {
+				continue
+			}
+			if batch = admit(l, batch, now, boot); len(batch) == 0 {
+				return
+			}
+			n := s.offer(l, batch)
+			if faultCommit {
+				for _, e := range batch[:n] {
+					store.Offsets().Complete(e.Offset, e.Due, offset.LaneOf(l.Target))
+				}
+			}
+			l.Sent(n, boot)
+			if n < len(batch) && l.Admission != nil {
+				l.Admission.Refund(len(batch) - n)
+			}
+			if n < len(batch) || limits.oneChunk {
+				return
+			}
+		}
+	})
+}
+
+// admit returns the part of a batch that may be sent now. An excuse is written into the record,
+// so that the handling of its next failure depends on the record alone.
+func admit(l *pending.Lane, batch []bucket.Entry, now int64, boot time.Duration) []bucket.Entry {
+	if a := l.Admission; a != nil {
+		batch = batch[:a.Admit(admission.Offer{Records: batch, Waiting: l.Waiting(), Refusing: l.Refusing(boot), Now: now}, boot)]
+		if len(batch) == 0 && a.State() == admission.Blocked {
+			l.Sent(0, boot)
+		}
+	}
+	if l.Excuser != nil {
+		for i := range batch {
+			batch[i].Message.Excuse(l.Excuser.Excused())
+		}
+	}
+	return batch
+}
+
+func (s *sender) offer(l *pending.Lane, batch []bucket.Entry) (accepted int) {
+	switch {
+	case l.DLQ:
+		return s.port.SendDeadLetters(batch)
+	case l.Isolated():
+		return s.port.SendPart(l.Target, l.Part, batch)
+	}
+	return s.port.Send(l.Target, batch)
+}
+
+// collect applies the outcomes that the port has.
+func (s *sender) collect(store *pending.Store) {
+	s.port.Drain(func(e bucket.Entry, o delay.Outcome) {
+		switch o {
+		case delay.Returned, delay.Condemned:
+			if a := store.Lane(e.Lane).Admission; a != nil {
+				a.Refund(1)
+			}
+		case delay.InDoubt:
+			s.metrics.inDoubt.Inc()
+		case delay.DeadLettered:
+			s.givenUp.count(e.Message)
+		case delay.Sent:
+		}
+		store.Finish(e, o)
+	})
+}
+
+// abandon ends all sends. The unanswered ones are in doubt.
+func (s *sender) abandon(store *pending.Store) {
+	s.port.Abandon()
+	s.collect(store)
+}

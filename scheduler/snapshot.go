@@ -1,0 +1,64 @@
+package scheduler
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+const (
+	statusEvery  = 250 * time.Millisecond
+	overdueGrace = 1000 // ms after which a due record that is not in flight is reported
+)
+
+// publisher holds a loop's latest snapshot for other goroutines. Times are on the boot clock.
+type publisher struct {
+	latest         atomic.Pointer[PartitionStatus]
+	nextAt, wakeAt time.Duration
+}
+
+// due reports whether to publish now. Otherwise it sets wakeAt, so that no turn goes unpublished.
+func (p *publisher) due(boot time.Duration) bool {
+	if boot < p.nextAt {
+		p.wakeAt = p.nextAt
+		return false
+	}
+	p.nextAt, p.wakeAt = boot+statusEvery, never
+	return true
+}
+
+func (p *partition) describe(now int64, boot time.Duration) *PartitionStatus {
+	offsets, stats, in := p.store.Offsets(), p.store.Stats(), p.intake
+	st := &PartitionStatus{
+		Topic: p.claim.Topic, Partition: p.claim.Partition, Phase: p.phase.String(), gone: p.phase == gone,
+		Pending: offsets.Pending(), InFlight: p.port.InFlight(), LogStart: p.store.LogStart(),
+		Watermark: offsets.Low(), Position: offsets.Next(), CompletedAbove: offsets.Above(),
+		Bytes: stats.Bytes, IndexBytes: stats.IndexBytes, Far: stats.Far, PayloadHorizon: stats.PayloadHorizon,
+		NextDue: stats.NextDue, Overdue: stats.Overdue, OldestOverdue: stats.OldestOverdue, KeptBack: stats.Limited,
+		AwaitingPayload: p.store.Refetching(), payloadLate: stats.OldestRefetching <= now-overdueGrace,
+		ReadBack: p.refetcher.restored, payloadErr: p.refetcher.err,
+		Gone: p.losses.records, lostRecords: p.losses.records > 0 && boot-p.losses.last < lossReportedFor,
+		Rebuilding: !in.rebuild.done && !in.candidate.foreign(), RebuildRecords: in.rebuild.records,
+	}
+	st.RebuildShare, st.RebuildLeft = in.rebuild.progress(st.Position, boot)
+	if st.ReadBack > 0 {
+		st.Amplification = float64(p.refetcher.read) / float64(st.ReadBack)
+	}
+	if st.NextDue != 0 && st.NextDue <= now-overdueGrace {
+		st.Overdue++ // Overdue records in the index cannot be counted, so one stands for all.
+	}
+	if h := offsets.Hold(); h != nil && !h.Decided {
+		st.Held = &Held{Records: in.held, From: h.From, Below: h.Below, Due: h.Due}
+	}
+	p.committer.describe(st, boot)
+	st.leaseOver = st.leaseOver && p.phase == running
+	p.reader.describe(st)
+	in.candidate.describe(st)
+	in.retries.show(st, now)
+	var retention time.Duration
+	if of := p.s.opts.Retention; of != nil {
+		retention = of(st.Topic)
+	}
+	st.AtRisk, st.AtRiskDelay = in.risk.count(retention, now)
+	st.AtRisk = min(st.AtRisk, int64(st.Pending))
+	return st
+}
