@@ -228,3 +228,39 @@ func TestDroppingALogThatEndsBeforeTheCommitSendsNothingOfIt(t *testing.T) {
 		require.Nil(t, w.held())
 	})
 }
+
+func TestDecisionDoesNotHideATruncation(t *testing.T) {
+	for _, decideFirst := range []bool{true, false} {
+		inBubble(t, func(t *testing.T, w *workbench) {
+			w.oldLog()
+			for range 100 {
+				w.topic.add("a", time.Second)
+			}
+			w.start()
+			w.after(3 * time.Second)
+			w.out.set(func() { w.out.ack = time.Second })
+			w.topic.add("a", 0) // Both wait for this one.
+			w.after(100 * time.Millisecond)
+			if decideFirst {
+				require.True(t, w.decide(0))
+			}
+			w.topic.truncate(50)
+			w.after(100 * time.Millisecond)
+			w.decide(0)
+			for range 100 {
+				w.topic.addOld("new", time.Minute, time.Second)
+			}
+			w.after(time.Minute)
+			if w.held() != nil { // The service repeats a decision every second.
+				require.True(t, w.decide(0))
+				w.after(time.Minute)
+			}
+			sent := map[string]int{}
+			for _, s := range w.out.all() {
+				sent[s.target]++
+			}
+			require.Equal(t, 100, sent["new"])
+			require.Equal(t, 1, sent["b"], "the held record")
+		})
+	}
+}

@@ -11,7 +11,6 @@ import (
 // reset builds a new store and reads the partition again from an offset, skipping what is done.
 // A drain comes first, because records still in flight are sent a second time.
 func (p *partition) reset(done *offset.Set, from int64) {
-	p.drains.cancel(forTruncation)
 	p.sender.abandon(p.store)
 	p.reader.close()
 	p.refetcher.reset(p.store)
@@ -31,8 +30,9 @@ func (p *partition) reset(done *offset.Set, from int64) {
 }
 
 func (p *partition) resetIfDrained(boot time.Duration) {
-	if p.phase != running {
-		p.drains.cancel(forDecision) // The caller of Decide repeats it.
+	// A decision's reset would keep completions above a truncation. The caller of Decide repeats it.
+	if p.phase != running || p.drains.active(forTruncation) {
+		p.drains.cancel(forDecision)
 	}
 	// The last commit is all that the next owner learns of a truncation, so it needs the reset.
 	if p.drains.expired(forRebalance, boot) || p.drains.expired(forStop, boot) {
