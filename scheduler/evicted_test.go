@@ -174,3 +174,30 @@ func TestWhatWasNotReadBackForATroubleHoldsBackNobodyAfterIt(t *testing.T) {
 		})
 	}
 }
+
+// One record at a time may exceed the budget. A failing target must not keep that right.
+func TestFailingTargetDoesNotStopRefetchesWhenTheBudgetIsFull(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *workbench) {
+		w.limit = small
+		w.out.refuse["failing"] = true
+		w.start()
+		for _, to := range []string{"failing", "a"} {
+			for range 100 {
+				w.topic.add(to, time.Minute)
+			}
+		}
+		w.after(time.Second)
+		for range 20 { // other partitions, which take the whole budget
+			other := w.s.parts.Budget.Open()
+			other.Force(w.limit / 20)
+			defer other.Close()
+		}
+		for range 50 {
+			w.s.parts.Budget.Ask(0)
+			w.after(time.Second)
+		}
+		require.Equal(t, 200, w.status().Far)
+		w.after(time.Hour)
+		require.Equal(t, 100, len(w.out.all()))
+	})
+}

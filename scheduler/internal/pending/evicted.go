@@ -76,7 +76,8 @@ func (b *backlog) evictLane(l *Lane) int64 {
 		earliest = min(earliest, e.Due)
 		freed += b.evict(l, e)
 	}
-	l.ready.truncate(keptRecords, b.mem.account.Share()/keptDivisor/int64(len(b.active)), evict)
+	// A kept record is within the kept share. Its overdraft would block the other lanes.
+	l.ready.truncate(keptRecords, b.mem.account.Share()/keptDivisor/int64(len(b.active)), b.mem.endOverdraft, evict)
 	if l.Ready() < ready {
 		b.refetching.removeFrom(l, earliest, evict) // They would overtake the evicted records.
 	}

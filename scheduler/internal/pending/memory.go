@@ -61,9 +61,7 @@ func (m *memory) chargeEntries(n int) { m.account.Force(int64(n) * bucket.Cost(0
 
 // release refunds a record that is completed or reduced to its key, and returns the amount.
 func (m *memory) release(e *bucket.Entry) int64 {
-	if e.Offset == m.oversized {
-		m.oversized = noOffset
-	}
+	m.endOverdraft(e.Offset)
 	cost := bucket.Cost(len(e.Message))
 	m.refund(cost)
 	return cost
@@ -80,6 +78,13 @@ func (m *memory) overdraw(bytes, offset int64, sendable bool) bool {
 	}
 	m.account.Force(bytes)
 	return true
+}
+
+// endOverdraft lets another record exceed the budget, if this one did.
+func (m *memory) endOverdraft(offset int64) {
+	if offset == m.oversized {
+		m.oversized = noOffset
+	}
 }
 
 // reserve charges up to n average records in advance and returns how many.

@@ -66,13 +66,14 @@ func (q *readyQueue) drop(n int) {
 	}
 }
 
-// truncate keeps the longest prefix within both limits and passes the other records to removed.
-func (q *readyQueue) truncate(records int, bytes int64, removed func(*bucket.Entry)) {
+// truncate keeps the longest prefix within both limits. It reports each record to a callback.
+func (q *readyQueue) truncate(records int, bytes int64, stays func(offset int64), removed func(*bucket.Entry)) {
 	cut := func(entries []bucket.Entry) (kept int) {
 		for i := range entries {
 			records, bytes = records-1, bytes-bucket.Cost(len(entries[i].Message))
 			if records >= 0 && bytes >= 0 {
 				kept++
+				stays(entries[i].Offset)
 			} else {
 				removed(&entries[i])
 			}

@@ -139,7 +139,14 @@ func (s *Store) chargeRefetched(l *Lane, w bucket.Wanted, bytes int64, awaited b
 	} else if s.allocate(bytes, w.Due) {
 		return true
 	}
-	return awaited && s.mem.overdraw(bytes, w.Offset, s.due.refetching.isFirst(w))
+	first := s.due.refetching.isFirst(w)
+	if first { // The oversized record may be tied behind this one, and each would wait for the other.
+		if e, ok := s.due.refetching.dropPayload(tie{w.Due, w.Lane}, s.mem.oversized); ok {
+			s.mem.release(&e)
+			s.mem.chargeEntries(1)
+		}
+	}
+	return awaited && s.mem.overdraw(bytes, w.Offset, first)
 }
 
 // Deleted reports that the log no longer has a wanted record. It completes as Lost when it is

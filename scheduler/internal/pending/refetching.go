@@ -89,6 +89,17 @@ func (r *refetchSet) resolve(l *Lane, offset int64, m delay.Message) []bucket.En
 	return tied[:n]
 }
 
+// dropPayload makes a tied record wait for its payload again, and returns it as it was.
+func (r *refetchSet) dropPayload(at tie, offset int64) (bucket.Entry, bool) {
+	for i, e := range r.ties[at] {
+		if e.Offset == offset {
+			r.ties[at][i].Message, r.missing[offset] = nil, missingPayload{tie: at}
+			return e, true
+		}
+	}
+	return bucket.Entry{}, false
+}
+
 // removeFrom passes a lane's records from a due time on to removed.
 func (r *refetchSet) removeFrom(l *Lane, due int64, removed func(*bucket.Entry)) {
 	for at, tied := range r.ties {
