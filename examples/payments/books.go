@@ -104,7 +104,7 @@ func show(ctx context.Context, file string, out io.Writer) error {
 	fmt.Fprintf(out, "\n%d payments charged: %s in the ledger, %s in its accounts, %s at the provider\n",
 		len(b.charged), money(b.payments), money(b.accounts), money(b.charges))
 	if !b.balance() {
-		return errors.New("the books do not balance: a process died between the provider's answer and its own commit; start it again")
+		return errors.New("the books do not balance: the service crashed between a charge and its commit; restart it")
 	}
 	fmt.Fprintln(out, "the books balance")
 	return nil

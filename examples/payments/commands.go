@@ -16,11 +16,11 @@ import (
 
 const usage = `Charges every payment of a Kafka topic once, however often it is delivered.
 
-  payments           charge what comes, until Ctrl-C
+  payments           charge payments until Ctrl-C
   payments send      write payments to the topic
   payments ledger    print what was charged, and whether the books balance
 
-Example, beside "scheduler dev --topic payments":
+Example, with "scheduler dev --topic payments":
 
   payments send --count 20 --copies 2
   SIMULATE_TEMPORARY=0.5 payments
@@ -71,15 +71,15 @@ func parse(args []string, out io.Writer) (s settings, err error) {
 		fmt.Fprint(out, usage)
 		f.PrintDefaults()
 	}
-	brokers := f.String("brokers", "127.0.0.1:9092", "where Kafka is: `host:port[,host:port]`")
-	f.StringVar(&s.topic, "topic", "payments", "where payments come from")
-	f.StringVar(&s.group, "group", "billing", "the consumer group; what failed for it comes back on <topic>-<group>-redelivery")
-	f.StringVar(&s.instance, "instance", "", "a name of its own for each process: one that was killed has its partitions back at once")
-	f.StringVar(&s.database, "database", "payments.db", "the ledger, a `file`; the provider's books are beside it")
-	f.IntVar(&s.batch.count, "count", 20, "send: how many payments, pay-1 and on; the same ones each time")
-	f.IntVar(&s.batch.copies, "copies", 1, "send: how often each is written")
-	f.IntVar(&s.batch.declined, "declined", 1, "send: how many of them the provider declines")
-	f.IntVar(&s.batch.broken, "broken", 1, "send: how many records beside them are no JSON")
+	brokers := f.String("brokers", "127.0.0.1:9092", "broker addresses: `host:port[,host:port]`")
+	f.StringVar(&s.topic, "topic", "payments", "payments topic")
+	f.StringVar(&s.group, "group", "billing", "consumer group; its retries arrive on <topic>-<group>-redelivery")
+	f.StringVar(&s.instance, "instance", "", "static member id, unique for each process; avoids a rebalance after a crash")
+	f.StringVar(&s.database, "database", "payments.db", "ledger `file`; the simulated provider stores its data next to it")
+	f.IntVar(&s.batch.count, "count", 20, "send: number of payments; ids always start at pay-1")
+	f.IntVar(&s.batch.copies, "copies", 1, "send: copies of each payment")
+	f.IntVar(&s.batch.declined, "declined", 1, "send: number of payments that the provider declines")
+	f.IntVar(&s.batch.broken, "broken", 1, "send: number of extra records with invalid JSON")
 	if err := f.Parse(args); err != nil {
 		return s, err
 	}
