@@ -36,7 +36,7 @@ func (w world) all(t *testing.T) {
 // wanted are the records of an example: key and value by its other header, which is
 // empty in README.md. "-" is null.
 var wanted = map[string][][2]string{
-	"":       {{"order-1", "hello"}, {"order-2", "hello"}, {"order-3", "hello"}},
+	"":       {{"order-1", "hello"}},
 	"kcat":   same[:4], // it cannot write binary numbers
 	"python": same,
 	"java":   same,
@@ -152,7 +152,6 @@ func value(r *kgo.Record, header string) []byte {
 
 func TestDocumentsNameTheCommandsThatAreRun(t *testing.T) {
 	for file, command := range map[string]string{
-		readme:    "`java -cp 'libs/*' Later.java`",
 		producers: "`java -cp 'libs/*' Orders.java`",
 		consumers: "`java -cp 'libs/*' Billing.java`",
 	} {

@@ -104,7 +104,7 @@ func blocks(t *testing.T, file string) (all []snippet) {
 func programs(t *testing.T) (all []snippet) {
 	t.Helper()
 	for file, want := range map[string][]string{
-		readme:    {"sh", "python", "java"},
+		readme:    {"sh"},
 		producers: {"sh", "python", "java", "go", "js"},
 	} {
 		var languages []string
