@@ -82,7 +82,7 @@ func (c *Config) shadowed() []string {
 			path := fmt.Sprintf("sources[%d].topics[%d]", i, j)
 			for _, e := range earlier {
 				if covers(e.pattern, pattern) {
-					w = append(w, fmt.Sprintf("%s (%s) never decides: the first match wins, and %s (%s) matches all that it does", path, pattern, e.path, e.pattern))
+					w = append(w, fmt.Sprintf("%s (%s) has no effect: the first match wins, and %s (%s) already matches those topics", path, pattern, e.path, e.pattern))
 					break
 				}
 			}

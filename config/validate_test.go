@@ -152,8 +152,8 @@ sources:
 - topics: ["x*-retry", "*y"]
 `)
 	require.Equal(t, []string{
-		"sources[1].topics[0] (orders-delay) never decides: the first match wins, and sources[0].topics[0] (*-delay) matches all that it does",
-		"sources[2].topics[0] (x*-retry) never decides: the first match wins, and sources[1].topics[2] (*-retry) matches all that it does",
+		"sources[1].topics[0] (orders-delay) has no effect: the first match wins, and sources[0].topics[0] (*-delay) already matches those topics",
+		"sources[2].topics[0] (x*-retry) has no effect: the first match wins, and sources[1].topics[2] (*-retry) already matches those topics",
 	}, c.Warnings())
 }
 
