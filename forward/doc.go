@@ -1,18 +1,17 @@
-// Package forward takes due records to their targets: it decides when a target may
-// be written to, how much may be under way, what follows from an error, and what
-// ends in a dead-letter topic.
+// Package forward sends due records to their targets. It decides when a target may be written to,
+// how much may be in flight, what an error means and which records go to the DLQ. It never looks
+// at due times, never commits and imports no Kafka client.
 //
-// Every target has a lane, and so has a partition that is in trouble while others of its
-// target are well. A lane in trouble takes nothing until a probe finds the target well, so
-// its records wait with whoever owns them and hold back nobody else's. What is handed to
-// the producer is bounded in bytes, for all lanes together and for each.
+// Each target has a lane, and so has a failing partition of an otherwise healthy target. A failing
+// lane accepts nothing until a probe succeeds, so its records wait in the caller's memory. Bytes
+// in flight are bounded for each lane and in total, so unsent records of a failing lane are returned.
+// A Port accepts nothing until its returned records are drained, or later ones would overtake them.
 //
-// The package never looks at when a record is due, never commits, and knows no Kafka
-// client: the Producer is handed in, and refusals come in the classes declared here.
+// A retry with conflicting origin headers keeps its lane and due time, because stored commits
+// identify it by them. The Port diverts it to the DLQ.
 //
-// Concurrency: a Port belongs to the goroutine of one source partition. The lanes
-// belong to the Forwarder, under one mutex that is held for moments and never while
-// records are built or produced. One goroutine, the keeper, drops idle lanes and hands
-// over what waits for a dead-letter topic; a lane that is not open has one more, which
-// asks the cluster. Lock order: Forwarder.pumping, Forwarder.mu, Port.mu.
+// A Port belongs to the goroutine of one source partition. Lanes are guarded by Forwarder.mu,
+// which is never held while records are built or produced. One goroutine drops idle lanes and
+// sends waiting dead letters, and each lane that is not open has one that probes the cluster.
+// Lock order: Forwarder.pumping, Forwarder.mu, Port.mu.
 package forward

@@ -1,22 +1,21 @@
-// Package retry is what both sides of a retry need: the backoff policy by which the
-// scheduler says when a failed record is tried again, and the template for consumers in
-// Go, which does everything around a Handler.
+// Package retry has both sides of a retry: the scheduler's backoff Policy and circuit breaker
+// (Guard), and the Consumer for services written in Go. It imports no Kafka client;
+// kafka.NewRetryConsumer supplies the interfaces in contract.go.
 //
-// A Policy is pure: no clock, no client, no state; the same record gives the same answer
-// in every process and after every restart.
+// A Policy is a pure function of the record, so every process computes the same due time.
 //
-// A Guard knows for the scheduler which targets are out, from what is sent to them and what
-// comes back. It is told the time, is shared by all who ask it, and decides nothing about a
-// record.
+// A Consumer calls a Handler for each record and writes failures to the retry topic or the DLQ.
+// An offset completes when the handler succeeds or all in-sync replicas have that new record.
 //
-// A Consumer takes partitions from a group, gives their records to the handler, and hands
-// on what fails: to the retry topic, from which the scheduler sends it back to this group
-// alone, or to the dead-letter topic. It completes an offset only when the handler was
-// done with it or all replicas have the record that stands for it. It knows no client:
-// package kafka gives it what it reads with, writes with and commits to (contract.go), so
-// that all that depends on time can be tested in none.
-//
-// Concurrency: each partition has a goroutine that owns its state (partition.run), and
-// workers that call the handler and own nothing. Whoever starts one waits for it; only a
-// handler that never returns is left behind, and counted.
+//   - One goroutine owns each partition's state. Workers only call the handler. Whoever first
+//     changes job.at, the worker or a timeout, decides the call's result. A handler that never
+//     returns is abandoned and counted.
+//   - Records that must be handled in order share a queue, for a partition or a key (line.go).
+//   - Commits have the scheduler's completed set and leader epoch, so a waiting record causes no
+//     repeats after a crash (progress.go, position.go).
+//   - A failing retry topic gets one record at a time. A bounded number of others wait (outbox.go).
+//   - A partition has one commit in flight, plain or transactional. Two could be stored in either
+//     order (transact.go).
+//   - Rebalances and the lease work as in the scheduler. A result for a revoked partition is
+//     discarded: the new owner handles the record, and two retries could charge twice (release.go).
 package retry
