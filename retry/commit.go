@@ -109,7 +109,7 @@ func (p *partition) committed(sent sentCommit, err error) {
 	c.flying = false
 	if err == nil {
 		if c.errors > 0 {
-			p.log.Info("commits are taken again")
+			p.log.Info("commits succeed again")
 		}
 		c.accepted, c.errors = sent, 0
 		p.leaseEnd.Store(sent.lease)
@@ -123,16 +123,16 @@ func (p *partition) committed(sent sentCommit, err error) {
 	case errors.Is(err, ErrFenced):
 		p.fence(p.session)
 		p.c.fenced(p.session)
-		p.log.Info("the generation is over", zap.String("session", p.session.ID()))
+		p.log.Info("the commit was fenced: the generation has ended", zap.String("session", p.session.ID()))
 	case errors.Is(err, ErrGone):
-		p.log.Warn("the topic was deleted: what was pending of it is given up")
+		p.log.Warn("the topic was deleted: its pending records are dropped")
 		p.leave(p.c.opts.patience())
 	case errors.Is(err, ErrMetadataTooLarge):
 		c.limit = len(sent.metadata) / 2 // in the end there is none
-		p.log.Warn("the broker takes less commit metadata", zap.Int("limit", c.limit))
+		p.log.Warn("the broker rejected the commit metadata as too large; lowering the limit", zap.Int("limit", c.limit))
 	default:
 		if c.errors++; c.errors == 1 {
-			p.log.Warn("a commit is not taken, trying again", zap.Error(err))
+			p.log.Warn("commit failed; retrying", zap.Error(err))
 		}
 		c.notBefore = p.now.Add(commitPause)
 	}

@@ -81,12 +81,12 @@ func NewConsumer(o ConsumerOptions, parts Parts, h Handler, log *zap.Logger, reg
 		err = errors.Join(err, errors.New("ExactlyOnce needs a transactor"))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("make a consumer: %w", err)
+		return nil, fmt.Errorf("create the consumer: %w", err)
 	}
 	o = o.WithDefaults()
 	backoff, err := New(*o.Backoff)
 	if err != nil {
-		return nil, fmt.Errorf("make a consumer: %w", err)
+		return nil, fmt.Errorf("create the consumer: %w", err)
 	}
 	var seed [8]byte
 	_, _ = rand.Read(seed[:]) // it never fails

@@ -133,7 +133,7 @@ var (
 	// ErrGone: the topic of the partition was deleted.
 	ErrGone = errors.New("the topic does not exist any more")
 	// ErrMetadataTooLarge: the broker takes less commit metadata.
-	ErrMetadataTooLarge = errors.New("the broker takes less commit metadata")
+	ErrMetadataTooLarge = errors.New("the commit metadata exceeds the broker's offset.metadata.max.bytes")
 	// ErrTooLarge: the topic takes no record of this size.
 	ErrTooLarge = errors.New("the topic takes no record of this size")
 	// ErrRejected: the topic refuses this very record for good.

@@ -95,7 +95,7 @@ func TestOptionsNameEverythingThatIsWrong(t *testing.T) {
 	}
 	err := o.Validate()
 	for _, want := range []string{
-		"no consumer group", `"a" is named twice`, `"b c" is no name`, "negative: -1", "a duration of the consumer is negative", "rule 0", "KeepOrder", `rung "soon"`, "retry policy",
+		"no consumer group", `"a" is named twice`, `"b c" is not a valid topic name`, "negative: -1", "a duration of the consumer is negative", "rule 0", "KeepOrder", `rung "soon"`, "retry policy",
 	} {
 		require.ErrorContains(t, err, want)
 	}

@@ -33,7 +33,7 @@ func newMetrics(c *Consumer, reg prometheus.Registerer) (*metrics, error) {
 	m := &metrics{
 		records: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: namespace, Name: "records_total",
-			Help: "Records that are over: done, handed to a retry topic, or to a dead-letter topic.",
+			Help: "Records that were handled, or written to a retry or dead-letter topic.",
 		}, []string{"topic", "outcome"}),
 		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: namespace, Name: "handler_failures_total", Help: "Calls of the handler that did not succeed, quick attempts included.",
@@ -60,7 +60,7 @@ func newMetrics(c *Consumer, reg prometheus.Registerer) (*metrics, error) {
 		return m, nil
 	}
 	abandoned := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Namespace: namespace, Name: "abandoned_handlers", Help: "Handlers that were left behind and have not returned.",
+		Namespace: namespace, Name: "abandoned_handlers", Help: "Handlers that timed out and have not returned.",
 	}, func() float64 { return float64(c.abandoned.Load()) })
 	// A service may have consumers of several groups.
 	reg = prometheus.WrapRegistererWith(prometheus.Labels{"group": c.opts.Group}, reg)

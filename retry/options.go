@@ -148,9 +148,9 @@ func (o ConsumerOptions) validateNames() error {
 		case seen[topic]:
 			errs = append(errs, fmt.Errorf("topic %q is named twice", topic))
 		case !delay.ValidTopic(topic):
-			errs = append(errs, fmt.Errorf("%q is no name of a topic", topic))
+			errs = append(errs, fmt.Errorf("%q is not a valid topic name", topic))
 		case !delay.ValidTopic(delay.RedeliveryTopic(topic, o.Group)):
-			errs = append(errs, fmt.Errorf("%q cannot be the name of the topic that retries of group %q come back to: a group's name may have letters, digits, dot, dash and underscore", delay.RedeliveryTopic(topic, o.Group), o.Group))
+			errs = append(errs, fmt.Errorf("invalid redelivery topic name %q for group %q: use only letters, digits, dot, dash and underscore in Group", delay.RedeliveryTopic(topic, o.Group), o.Group))
 		}
 		seen[topic] = true
 	}
@@ -159,7 +159,7 @@ func (o ConsumerOptions) validateNames() error {
 	}
 	for _, rung := range o.Ladder {
 		if !delay.ValidRung(rung) {
-			errs = append(errs, fmt.Errorf("rung %q of Ladder is no duration such as 30s", rung))
+			errs = append(errs, fmt.Errorf("rung %q of Ladder is not a duration such as 30s", rung))
 		}
 	}
 	return errors.Join(errs...)

@@ -162,7 +162,7 @@ func (p *partition) answered(w *way, x *parcel, err error) {
 		p.shrink(w, x, err)
 	default:
 		if errors.Is(err, ErrFatal) {
-			p.c.fail(fmt.Errorf("hand over to %s: %w", w.topic, err))
+			p.c.fail(fmt.Errorf("write a failed record to %s: %w", w.topic, err))
 		}
 		// It passes. Where nobody knows, the record goes once more: at least once.
 		w.waiting = append(w.waiting, x)
@@ -180,7 +180,7 @@ func (p *partition) taken(w *way, x *parcel) {
 		p.metrics.buried.Inc()
 	}
 	if w.told {
-		p.log.Info("the topic takes records again", zap.String("to", w.topic), zap.Int("waiting", len(w.waiting)))
+		p.log.Info("the topic accepts records again", zap.String("to", w.topic), zap.Int("waiting", len(w.waiting)))
 	}
 	w.failed, w.told = 0, false
 }
@@ -194,7 +194,7 @@ func (p *partition) trouble(w *way, err error) {
 	w.failed++
 	if !w.told {
 		w.told = true
-		p.log.Warn("a topic does not take failed records: they wait, and the others go on until there are too many",
+		p.log.Warn("cannot write failed records; others are handled until MaxWaiting is reached",
 			zap.String("to", w.topic), zap.Int("waiting", len(w.waiting)), zap.Error(err))
 	}
 }

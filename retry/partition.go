@@ -211,7 +211,7 @@ func (p *partition) accept(b Batch) {
 	p.notePosition(&b)
 	if b.Lost > 0 {
 		p.metrics.lost.Add(float64(b.Lost))
-		p.log.Error("records are gone before they were read: retention or deletion", zap.Int64("offsets", b.Lost))
+		p.log.Error("retention or a deletion removed records before they were read", zap.Int64("offsets", b.Lost))
 	}
 	p.batch, p.at, p.have = b, 0, true
 }

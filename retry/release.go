@@ -143,7 +143,7 @@ func (p *partition) linger() {
 	p.lingerAt = time.Time{}
 	if p.phase == held && p.leased() {
 		p.phase, p.lingers = running, true
-		p.log.Info("the group has not re-formed yet: going on under the old generation", zap.String("session", p.session.ID()))
+		p.log.Info("the rebalance is slow: continuing under the old generation", zap.String("session", p.session.ID()))
 	}
 }
 

@@ -39,7 +39,7 @@ func simulated(what string) (func(*delay.Record) bool, error) {
 	if strings.ContainsAny(what, "0123456789") && strings.Trim(what, "0123456789.,+-%eE") == "" {
 		share, err := strconv.ParseFloat(what, 64)
 		if err != nil || !(share >= 0 && share <= 1) { // the negation catches NaN
-			return nil, fmt.Errorf("simulate failures: %q is no share from 0 to 1, such as 0.3 (a glob of keys that are numbers needs a *)", what)
+			return nil, fmt.Errorf("simulate failures: %q is not a fraction from 0 to 1, such as 0.3 (a glob of keys that are numbers needs a *)", what)
 		}
 		return func(*delay.Record) bool { return rand.Float64() < share }, nil
 	}

@@ -81,7 +81,7 @@ func (p *partition) transacted(loads []load, sent sentCommit, err error) {
 		}
 	}
 	if errors.Is(err, ErrFatal) {
-		p.c.fail(fmt.Errorf("hand over in a transaction: %w", err))
+		p.c.fail(fmt.Errorf("write failed records in a transaction: %w", err))
 	}
 }
 

@@ -216,7 +216,7 @@ func (p *partition) abandon(j *job, as *fault) {
 	p.crew.size--
 	p.crew.idle-- // returned counts the worker as idle
 	p.crew.present.Done()
-	p.log.Error("a handler does not return and is left behind", zap.Int64("offset", j.tasks[at].offset))
+	p.log.Error("abandoned a handler that does not return", zap.Int64("offset", j.tasks[at].offset))
 	p.c.leftBehind()
 	p.returned(j, int(at), as)
 }
