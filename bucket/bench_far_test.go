@@ -7,10 +7,10 @@ import (
 	"math/rand/v2"
 	"os"
 	"runtime"
-	"strconv"
-	"strings"
 	"testing"
 	"time"
+
+	"delay-scheduler/internal/testproc"
 )
 
 // hundred adds the sizes that take gigabytes and minutes.
@@ -93,11 +93,6 @@ func benchFar(b *testing.B, n int64, due func(*rand.Rand, int64) int64) {
 // resident is what the process takes, in bytes.
 func resident() int64 {
 	runtime.GC()
-	data, err := os.ReadFile("/proc/self/statm")
-	if err != nil {
-		return 0
-	}
-	fields := strings.Fields(string(data))
-	pages, _ := strconv.ParseInt(fields[1], 10, 64)
-	return pages * int64(os.Getpagesize())
+	bytes, _, _ := testproc.Memory(os.Getpid()) // 0 without /proc
+	return bytes
 }

@@ -67,10 +67,13 @@ func (f *Forwarder) probe(ctx context.Context, l *lane, quit <-chan struct{}) {
 		// What need not wait arms no timer: under the race detector two expired timers
 		// of one synctest bubble can crash the runtime (seen with Go 1.26).
 		if wait := f.untilProbe(l); wait > 0 {
-			if !pause(ctx, quit, wait) {
-				return
+			select {
+			case <-time.After(wait):
+				continue
+			case <-quit:
+			case <-ctx.Done():
 			}
-			continue
+			return
 		}
 		p := f.beginAsking(l, quit)
 		if p == nil {
@@ -83,20 +86,6 @@ func (f *Forwarder) probe(ctx context.Context, l *lane, quit <-chan struct{}) {
 		if f.answered(l, err) {
 			return
 		}
-	}
-}
-
-// pause waits, and says whether to go on.
-func pause(ctx context.Context, quit <-chan struct{}, wait time.Duration) bool {
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-quit:
-		return false
-	case <-timer.C:
-		return true
 	}
 }
 
