@@ -25,7 +25,7 @@ linters:
     - unused
     - usetesting
   settings:
-    # The arrows of docs/ARCHITECTURE.md. A list that is strict names all that may be
+    # The import rules of docs/ARCHITECTURE.md. A list that is strict names all that may be
     # imported; the others name what may not.
     depguard:
       rules:
@@ -70,6 +70,7 @@ linters:
           list-mode: strict
           files:
             - "**/scheduler/*.go"
+            - "**/scheduler/internal/**/*.go"
             - "**/forward/*.go"
             # **/scheduler also matches cmd/scheduler.
             - "!**/cmd/scheduler/*.go"
@@ -82,6 +83,7 @@ linters:
             - delay-scheduler/delay$
             - delay-scheduler/bucket$
             - delay-scheduler/offset$
+            - delay-scheduler/scheduler/internal/
         deadletter:
           list-mode: strict
           files:
