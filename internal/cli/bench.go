@@ -1,0 +1,234 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+	"go.uber.org/zap"
+
+	"delay-scheduler/app"
+	"delay-scheduler/config"
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/terminal"
+	"delay-scheduler/measure"
+)
+
+type benchFlags struct {
+	config                        *command.Config
+	rate                          float64
+	count, value, targets         int
+	duration                      time.Duration
+	delay, prefix                 string
+	partitions, replication       int
+	self, noCopy, yes             bool
+	metrics                       []string
+	discoveryTimeout, lossTimeout time.Duration
+	chart, output, version        string
+}
+
+func newBench(version string) *cobra.Command {
+	f := benchFlags{version: version}
+	c := &cobra.Command{
+		Use:   "bench",
+		Short: "Measure throughput, lateness and correctness on your cluster",
+		Long: `Measure a scheduler end to end. The benchmark writes records to a temporary source topic and takes
+lateness from the broker's append time in temporary target topics. As a baseline, the same producer
+also copies the records without a delay (the "plain copy").
+
+A scheduler must be running. Its configuration (-c) must read PREFIX-...-delay and allow the target
+PREFIX-...-target-1. It finds the new topic within kafka.metadata_refresh. Alternatively, --self
+starts a scheduler in this process, which has its own group and reads only the benchmark's topic.
+
+The command asks before it creates topics. It deletes them at the end, also after Ctrl-C or a
+failure. A second Ctrl-C skips the cleanup.
+
+Delay distributions (--delay):
+  30s, or fixed:30s       the same delay for every record
+  uniform:1s..1m          evenly spread between 1s and 1m
+  exponential:10s         a mean of 10s, capped at ten times the mean
+  bimodal:1s,1m,0.9       1s for 90% of the records, 1m for the rest
+  instant:30s             a burst: all records are due 30s after the start
+
+The exit code is 0 if no record was early, lost, duplicated or refused.`,
+		Example: `  scheduler bench -c scheduler.yaml
+  scheduler bench -c scheduler.yaml --rate 5000 --duration 2m --delay uniform:1s..1m --chart late.svg
+  scheduler bench --brokers kafka-1:9092 --self --rate 0 --count 1000000 --delay instant:30s --partitions 12 --yes
+  scheduler bench -c scheduler.yaml --prefix orders-bench --metrics http://10.0.0.7:8080 --metrics http://10.0.0.8:8080 -o json --yes`,
+		Args: command.Args(cobra.NoArgs),
+	}
+	f.config = command.ClusterFlags(c)
+	f.add(c)
+	c.RunE = func(c *cobra.Command, _ []string) error { return f.run(c) }
+	return c
+}
+
+func (f *benchFlags) add(c *cobra.Command) {
+	fs := c.Flags()
+	fs.Float64Var(&f.rate, "rate", 1000, "records per second; 0 is unlimited")
+	fs.IntVar(&f.count, "count", 0, "number of records to write (default: --rate times --duration)")
+	fs.DurationVar(&f.duration, "duration", 0, "how long to write (default: 30s, unless --count is set)")
+	fs.StringVar(&f.delay, "delay", "uniform:1s..10s", "delay distribution; see above")
+	fs.IntVar(&f.value, "value-size", 200, fmt.Sprintf("value size in bytes, at least %d", measure.LeastValue))
+	fs.IntVar(&f.partitions, "partitions", 4, "partitions per topic")
+	fs.IntVar(&f.replication, "replication", -1, "replication factor; -1 uses the cluster's default")
+	fs.IntVar(&f.targets, "targets", 1, "number of target topics")
+	fs.StringVar(&f.prefix, "prefix", "bench", "prefix of the topic names")
+	fs.BoolVar(&f.self, "self", false, "start a scheduler in this process and measure that one")
+	fs.StringArrayVar(&f.metrics, "metrics", nil, "scheduler URL to read memory use from (repeatable; default: http.listen)")
+	fs.DurationVar(&f.discoveryTimeout, "appear", 2*time.Minute, "how long the scheduler may take to find the new topic")
+	fs.DurationVar(&f.lossTimeout, "patience", 30*time.Second, "count missing records as lost this long after the last due time or arrival")
+	fs.BoolVar(&f.noCopy, "no-copy", false, "skip the plain copy baseline")
+	fs.StringVar(&f.chart, "chart", "", "write an SVG chart of lateness over time to this file")
+	fs.BoolVar(&f.yes, "yes", false, "skip the confirmation prompt")
+	command.OutputFlag(c, &f.output)
+}
+
+// options validates and converts the flags. The error joins all problems.
+func (f *benchFlags) options(now time.Time) (app.MeasureOptions, error) {
+	o := app.MeasureOptions{Self: f.self, Version: f.version, Metrics: f.metrics}
+	delays, err := parseDelays(f.delay)
+	if err := errors.Join(append(f.validate(), err)...); err != nil {
+		return o, err
+	}
+	o.Options = measure.Options{
+		Topics:     f.topics(now),
+		Partitions: int32(f.partitions), Replication: int16(f.replication),
+		Count: f.count, Duration: f.duration, Rate: f.rate, Delays: delays, ValueBytes: f.value,
+		Appear: f.discoveryTimeout, Patience: f.lossTimeout,
+	}
+	if o.Count == 0 && o.Duration == 0 {
+		o.Duration = 30 * time.Second
+	}
+	return o, nil
+}
+
+// topics names the run's topics. With --self the source must not match *-delay: a second
+// scheduler would duplicate every record.
+func (f *benchFlags) topics(now time.Time) measure.Topics {
+	suffix := "-delay"
+	if f.self {
+		suffix = "-source"
+	}
+	t := measure.NewTopics(f.prefix, suffix, f.targets, now)
+	if f.noCopy {
+		t.Copy = ""
+	}
+	return t
+}
+
+func (f *benchFlags) run(c *cobra.Command) error {
+	o, err := f.options(time.Now())
+	if err != nil {
+		return command.UsageList("flags", "", err)
+	}
+	cfg, err := f.config.Load()
+	if err != nil {
+		return err
+	}
+	if !f.self {
+		if err := app.CheckMeasure(cfg, o.Topics, o.Delays); err != nil {
+			return benchConfigError(err)
+		}
+	}
+	view := command.MessageWriter(c, f.output)
+	if err := f.confirm(c.InOrStdin(), view, o.Options); err != nil {
+		return err
+	}
+	ctx, abort, release := command.Signals(c.Context())
+	defer release()
+	result, err := f.measure(ctx, abort, c.ErrOrStderr(), cfg, o)
+	if err != nil {
+		return benchRunError(ctx, err, f.discoveryTimeout)
+	}
+	if err := f.report(c.OutOrStdout(), result); err != nil {
+		return err
+	}
+	if len(result.Broken()) > 0 {
+		return command.ErrReported
+	}
+	return nil
+}
+
+func (f *benchFlags) measure(ctx, abort context.Context, stderr io.Writer, cfg *config.Config, o app.MeasureOptions) (measure.Result, error) {
+	log := zap.NewNop()
+	if f.self {
+		quiet := *cfg
+		quiet.Log = config.Log{Level: "warn", Format: "console"}
+		var err error
+		if log, err = command.NewLogger(&quiet, stderr); err != nil {
+			return measure.Result{}, err
+		}
+	}
+	bar, phase := terminal.NewProgress(stderr), ""
+	o.Progress = func(p measure.Progress) {
+		if p.Phase != phase {
+			phase = p.Phase
+			bar.Refresh()
+		}
+		bar.Show("%s", benchLine(p))
+	}
+	result, err := app.Measure(ctx, abort, cfg, o, log)
+	bar.Clear()
+	return result, err
+}
+
+// confirm prints the plan and asks for confirmation.
+func (f *benchFlags) confirm(in io.Reader, view io.Writer, o measure.Options) error {
+	if err := printBenchPlan(view, o); err != nil {
+		return err
+	}
+	if f.yes {
+		return nil
+	}
+	agreed, err := command.Ask(in, view, fmt.Sprintf("Create these %d topics, run the benchmark and delete them?", len(o.Topics.All())))
+	if err != nil {
+		return err
+	}
+	if !agreed {
+		fmt.Fprintln(view, "nothing was done")
+		return command.ErrReported
+	}
+	return nil
+}
+
+// report prints the result and writes the --chart file.
+func (f *benchFlags) report(w io.Writer, r measure.Result) error {
+	if f.chart != "" {
+		title := fmt.Sprintf("Lateness by second: %d records, %s, %s", r.Records, r.Delays, terminal.Rate(r.Rate))
+		if err := os.WriteFile(f.chart, []byte(measure.Chart(title, r.Seconds)), 0o644); err != nil {
+			return fmt.Errorf("--chart: %w", err)
+		}
+	}
+	if f.output == "json" {
+		return app.EncodeJSON(w, r)
+	}
+	return printBench(w, r)
+}
+
+// benchConfigError adds a hint if the configuration does not cover the run's topics.
+func benchConfigError(err error) error {
+	if errors.Is(err, app.ErrMeasure) {
+		return command.Usagef("%w: choose a --prefix that matches the configured sources and targets, pass the scheduler's configuration with -c, or use --self", err)
+	}
+	return err
+}
+
+// benchRunError adds a hint to the error of an unfinished run.
+func benchRunError(ctx context.Context, err error, discoveryTimeout time.Duration) error {
+	switch {
+	case errors.Is(err, measure.ErrNobody):
+		return fmt.Errorf(`%w: check that a scheduler reads it ("scheduler health") and that kafka.metadata_refresh is below --appear %v, or use --self`, err, discoveryTimeout)
+	case errors.Is(err, app.ErrAddress):
+		return command.Usagef("--metrics: %w", err)
+	case ctx.Err() != nil && errors.Is(err, measure.ErrLeft):
+		return fmt.Errorf("interrupted: %w", err)
+	case ctx.Err() != nil:
+		return errors.New("interrupted; the topics were deleted")
+	}
+	return err
+}

@@ -1,0 +1,113 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"delay-scheduler/app"
+	"delay-scheduler/config"
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/terminal"
+	"delay-scheduler/preflight"
+)
+
+func newCheck() *cobra.Command {
+	var (
+		output      string
+		strict, all bool
+		timeout     time.Duration
+	)
+	c := &cobra.Command{
+		Use:   "check",
+		Short: "Check the configuration against the cluster and suggest fixes",
+		Long: `Check the configuration against the cluster and this machine: broker features, topic settings,
+retention, dead-letter topics, ACLs, the group members' rules, other scheduler groups, the clock and
+memory. The service runs the same checks at startup. Nothing is changed. If retention.ms is below
+max_delay, the command reads all pending records, for up to half of --timeout.
+
+  fail     the scheduler will not work, or records will be lost
+  warn     the scheduler will work, but there is a risk
+  unknown  the check could not be completed; the reason is shown
+
+The exit code is 1 if a check fails.`,
+		Example: `  scheduler check -c scheduler.yaml
+  scheduler check -c scheduler.yaml --strict -o json
+  scheduler check --brokers kafka-1:9092 --all`,
+		Args: command.Args(cobra.NoArgs),
+	}
+	s := command.ClusterFlags(c, command.GroupFlag)
+	c.Flags().BoolVar(&strict, "strict", false, "exit with 1 on warnings too")
+	c.Flags().BoolVar(&all, "all", false, "list every passed check separately")
+	c.Flags().DurationVar(&timeout, "timeout", time.Minute, "time limit for the checks")
+	command.OutputFlag(c, &output)
+	c.RunE = s.RunE(func(cfg *config.Config, _ []string) error {
+		ctx, cancel := command.Context(c, timeout)
+		defer cancel()
+		findings, err := app.Check(ctx, cfg)
+		if err != nil {
+			return err
+		}
+		if output == "json" {
+			err = app.EncodeJSON(c.OutOrStdout(), findings)
+		} else {
+			err = printFindings(c.OutOrStdout(), findings, all)
+		}
+		n := preflight.Count(findings)
+		if err == nil && (n[preflight.Fail] > 0 || strict && n[preflight.Warn] > 0) {
+			return command.ErrReported
+		}
+		return err
+	})
+	return c
+}
+
+func printFindings(w io.Writer, findings []preflight.Finding, all bool) error {
+	var rows [][]string
+	for _, f := range collapsePassed(findings, all) {
+		row := []string{string(f.Severity), f.ID, f.Subject, f.Found}
+		if f.Do != "" {
+			row = append(row, "-> "+f.Do)
+		}
+		rows = append(rows, row)
+	}
+	if err := terminal.WrappedTable(w, []string{"RESULT", "CHECK", "SUBJECT", "FOUND"}, rows); err != nil {
+		return err
+	}
+	n := preflight.Count(findings)
+	var parts []string
+	for _, s := range preflight.Severities() {
+		parts = append(parts, fmt.Sprintf("%d %s", n[s], s))
+	}
+	_, err := fmt.Fprintf(w, "\n%s\n", strings.Join(parts, ", "))
+	return err
+}
+
+// collapsePassed merges the passed findings of each check into one row.
+func collapsePassed(findings []preflight.Finding, all bool) []preflight.Finding {
+	if all {
+		return findings
+	}
+	passed := map[string]int{}
+	for _, f := range findings {
+		if f.Severity == preflight.Pass {
+			passed[f.ID]++
+		}
+	}
+	var out []preflight.Finding
+	done := map[string]bool{}
+	for _, f := range findings {
+		if f.Severity == preflight.Pass && passed[f.ID] > 1 {
+			if done[f.ID] {
+				continue
+			}
+			done[f.ID] = true
+			f.Subject, f.Found = fmt.Sprintf("%d subjects", passed[f.ID]), "ok (--all lists them)"
+		}
+		out = append(out, f)
+	}
+	return out
+}

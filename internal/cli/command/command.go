@@ -1,0 +1,102 @@
+// Package command holds what all commands share: exit codes, common flags, confirmation
+// and signal handling. It defines no command itself.
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"delay-scheduler/internal/cli/terminal"
+)
+
+// Exit codes, the same for every subcommand.
+const (
+	ExitOK      = 0
+	ExitFailure = 1 // the operation failed
+	ExitUsage   = 2 // flags, arguments or configuration are wrong; nothing was tried
+)
+
+// Root prepares the top-level command for Execute, which prints the errors.
+func Root(c *cobra.Command) *cobra.Command {
+	c.SilenceUsage, c.SilenceErrors = true, true
+	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
+		return Usagef("%w (see %s --help)", err, c.CommandPath())
+	})
+	return Group(c)
+}
+
+// Execute runs root, prints its error and returns the exit code.
+func Execute(ctx context.Context, root *cobra.Command, stderr io.Writer) int {
+	err := root.ExecuteContext(ctx)
+	if err == nil {
+		return ExitOK
+	}
+	if errors.Is(err, ErrReported) {
+		return ExitFailure
+	}
+	fmt.Fprintln(stderr, "scheduler:", terminal.EscapeLines(err.Error()))
+	if _, ok := errors.AsType[usageError](err); ok {
+		return ExitUsage
+	}
+	return ExitFailure
+}
+
+type usageError struct{ err error }
+
+func (e usageError) Error() string { return e.err.Error() }
+func (e usageError) Unwrap() error { return e.err }
+
+// Usage marks err as invalid flags, arguments or configuration.
+func Usage(err error) error { return usageError{err} }
+
+// Usagef is Usage of a formatted error.
+func Usagef(format string, args ...any) error { return Usage(fmt.Errorf(format, args...)) }
+
+// UsageList is Usage for joined errors in subject, one per line. A single error gets prefix instead.
+func UsageList(subject, prefix string, err error) error {
+	var joined interface{ Unwrap() []error }
+	if !errors.As(err, &joined) || len(joined.Unwrap()) == 1 {
+		return Usagef("%s%w", prefix, err)
+	}
+	var lines []string
+	for _, err := range joined.Unwrap() {
+		lines = append(lines, err.Error())
+	}
+	return Usagef("%d errors in the %s:\n  %s", len(lines), subject, strings.Join(lines, "\n  "))
+}
+
+// ErrReported exits with ExitFailure and no message: the output already shows the failure.
+var ErrReported = errors.New("exit code 1")
+
+// Args turns cobra's argument errors into usage errors.
+func Args(check cobra.PositionalArgs) cobra.PositionalArgs {
+	return func(c *cobra.Command, args []string) error {
+		if err := check(c, args); err != nil {
+			return Usagef("%w (see %s --help)", err, c.CommandPath())
+		}
+		return nil
+	}
+}
+
+// Group makes c a parent command that prints its help. An unknown subcommand is a usage
+// error; cobra's own check would exit with ExitFailure.
+func Group(c *cobra.Command) *cobra.Command {
+	c.Args = func(c *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return nil
+		}
+		hint := ""
+		if near := c.SuggestionsFor(args[0]); len(near) > 0 {
+			hint = ", did you mean " + strings.Join(near, " or ") + "?"
+		}
+		return Usagef("unknown command %q for %q%s (see %s --help)", args[0], c.CommandPath(), hint, c.CommandPath())
+	}
+	c.RunE = func(c *cobra.Command, _ []string) error { return c.Help() }
+	c.SuggestionsMinimumDistance = 2
+	return c
+}

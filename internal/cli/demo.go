@@ -1,0 +1,103 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"delay-scheduler/app"
+	"delay-scheduler/demo"
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/terminal"
+)
+
+// Parameters of the delay demo, which takes about 20 seconds.
+const (
+	demoRecords  = 300
+	demoMaxDelay = 12 * time.Second
+	demoKillAt   = 5 * time.Second
+)
+
+func newDemo() *cobra.Command {
+	var output string
+	c := &cobra.Command{
+		Use:   "demo",
+		Short: "Run a 20-second demo of delayed delivery across a crash",
+		Long: `Run a 20-second demo that needs no cluster or configuration. It starts an embedded broker and a
+scheduler process, sends 300 records with delays of 0 to 12 s, and kills and restarts the scheduler
+after 5 s. The exit code is 0 only if no record was lost or early.`,
+		Example: "  scheduler demo\n  scheduler demo -o json",
+		Args:    command.Args(cobra.NoArgs),
+		RunE:    func(c *cobra.Command, _ []string) error { return runDemo(c, output, printDemo, delayDemo) },
+	}
+	command.OutputFlag(c, &output)
+	c.AddCommand(newDemoRetry())
+	return c
+}
+
+func delayDemo(ctx context.Context, binary string, view io.Writer) (demo.Result, error) {
+	return demo.Run(ctx, demo.Options{
+		Binary: binary, Records: demoRecords, MaxDelay: demoMaxDelay, KillAt: demoKillAt,
+		Out: view, Live: terminal.IsTerminal(view),
+	})
+}
+
+// runDemo runs a demo and prints its result. It fails if a guarantee was violated.
+func runDemo[R interface{ Kept() bool }](
+	c *cobra.Command, output string, print func(io.Writer, R) error, run func(ctx context.Context, binary string, view io.Writer) (R, error),
+) error {
+	binary, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("locate the scheduler binary: %w", err)
+	}
+	view := command.MessageWriter(c, output)
+	ctx, _, release := command.Signals(c.Context())
+	defer release()
+	result, err := run(ctx, binary, view)
+	if err != nil {
+		return err
+	}
+	if output == "json" {
+		err = app.EncodeJSON(c.OutOrStdout(), result)
+	} else {
+		err = print(view, result)
+	}
+	if err == nil && !result.Kept() {
+		return command.ErrReported
+	}
+	return err
+}
+
+func printDemo(w io.Writer, r demo.Result) error {
+	fmt.Fprintln(w)
+	head := []string{"SENT", "DELIVERED", "LOST", "EARLY", "DUPLICATES", "P50 LATE", "P99 LATE", "MAX LATE"}
+	row := []string{
+		strconv.Itoa(r.Sent), strconv.Itoa(r.Delivered), strconv.Itoa(r.Lost), strconv.Itoa(r.Early), strconv.Itoa(r.Duplicates),
+		milliseconds(r.P50), milliseconds(r.P99), milliseconds(r.Max),
+	}
+	if err := terminal.Table(w, head, [][]string{row}); err != nil {
+		return err
+	}
+	verdict := "Nothing was lost, and nothing was early."
+	if !r.Kept() {
+		verdict = "FAILED: records were lost or delivered early."
+	}
+	fmt.Fprintf(w, "\n%s\n", verdict)
+	if r.Outage > 0 {
+		fmt.Fprintf(w, "%d records fell due while the scheduler was down. They were sent after the restart, at most\n%v late. The percentiles exclude them.\n",
+			r.Outage, r.OutageLate.Round(10*time.Millisecond))
+	}
+	if r.Duplicates > 0 {
+		fmt.Fprintf(w, "%d records were duplicated: they were sent between the last commit and the kill. Both copies\nhave the same delay-id.\n", r.Duplicates)
+	}
+	return nil
+}
+
+func milliseconds(d time.Duration) string {
+	return strconv.FormatInt(d.Round(time.Millisecond).Milliseconds(), 10) + " ms"
+}

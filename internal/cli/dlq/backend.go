@@ -1,0 +1,151 @@
+package dlq
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"go.uber.org/zap"
+
+	"delay-scheduler/app"
+	"delay-scheduler/config"
+	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/terminal"
+)
+
+// Opener is app.OpenDesk, or a fake in tests.
+type Opener func(context.Context, *config.Config, app.DeskOptions, *zap.Logger) (deadletter.Desk, error)
+
+// backendFlags selects where dead letters are read: the store, --scan or --server.
+type backendFlags struct {
+	opener       Opener
+	config       *command.Config
+	flags        *pflag.FlagSet
+	o            app.DeskOptions
+	notFoundHint func() string // appended to deadletter.ErrUnknown
+}
+
+func (d *backendFlags) add(c *cobra.Command, open Opener) {
+	d.opener, d.flags = open, c.Flags()
+	d.notFoundHint = d.groupsHint
+	d.config = command.ClusterFlags(c)
+	c.Flags().StringVar(&d.o.Server, "server", "", "URL of a running DLQ service, such as http://10.0.0.7:8080; uses http.token (SCHEDULER_HTTP_TOKEN)")
+}
+
+// addScan is for commands that need no store.
+func (d *backendFlags) addScan(c *cobra.Command) {
+	c.Flags().BoolVar(&d.o.Scan, "scan", false, "read the topics directly instead of the store")
+}
+
+func (d *backendFlags) open(ctx context.Context) (deadletter.Desk, error) {
+	if d.o.Scan && d.o.Server != "" {
+		return nil, command.Usagef("--scan and --server cannot be combined")
+	}
+	cfg, err := d.config.Load()
+	if err != nil {
+		return nil, err
+	}
+	if d.o.Server != "" {
+		own, err := app.OwnHealth(cfg)
+		if err != nil {
+			return nil, command.Usage(err)
+		}
+		d.o.Token = own.Token
+	}
+	backend, err := d.opener(ctx, cfg, d.o, zap.NewNop())
+	if errors.Is(err, app.ErrAddress) {
+		return nil, command.Usagef("--server: %w", err)
+	}
+	return backend, err
+}
+
+// with opens the backend, calls do and closes the backend.
+func (d *backendFlags) with(c *cobra.Command, do func(context.Context, deadletter.Desk) error) error {
+	p := terminal.NewProgress(c.ErrOrStderr())
+	var drawing sync.Mutex
+	d.o.Progress = func(at deadletter.Progress) { // a scan calls this concurrently
+		drawing.Lock()
+		defer drawing.Unlock()
+		p.Show("%3.0f%%  %d records read", at.Share*100, at.Records)
+		if at.Share >= 1 {
+			p.Clear()
+		}
+	}
+	ctx, _, release := command.Signals(c.Context())
+	defer release()
+	backend, err := d.open(ctx)
+	if err != nil {
+		return d.withHint(ctx, err)
+	}
+	err = d.withHint(ctx, do(ctx, backend))
+	return errors.Join(err, backend.Close())
+}
+
+// withHint adds a suggested fix to known errors.
+func (d *backendFlags) withHint(ctx context.Context, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil && errors.Is(err, context.Canceled):
+		return errors.New("interrupted")
+	case errors.Is(err, deadletter.ErrNoStore), errors.Is(err, deadletter.ErrRequest):
+		return command.Usage(err)
+	case errors.Is(err, deadletter.ErrAmbiguous):
+		return fmt.Errorf("%w: use a longer ID prefix", err)
+	case errors.Is(err, deadletter.ErrUnknown):
+		return fmt.Errorf("%w (%s)", err, d.notFoundHint())
+	case errors.Is(err, deadletter.ErrRunning):
+		return fmt.Errorf("%w: wait for it or stop its process (%s shows who started it); a crashed replay can be resumed after 30 seconds", err, d.commandLine("replays"))
+	case errors.Is(err, deadletter.ErrUnavailable):
+		return err
+	case d.o.Server != "" && d.o.Token == "":
+		return fmt.Errorf("%w\nNo token was sent: set http.token_file in the configuration (-c) or SCHEDULER_HTTP_TOKEN", err)
+	}
+	return err
+}
+
+// Page sizes. A scan rereads the topics for every page, so its pages are large.
+const (
+	pageSize     = 1000
+	scanPageSize = 1_000_000
+)
+
+// eachPage pages through up to limit matches (0 is all), newest first.
+func (d *backendFlags) eachPage(ctx context.Context, backend deadletter.Desk, f deadletter.Filter, limit int, do func(deadletter.Listing) error) error {
+	page := pageSize
+	if d.o.Scan {
+		page = scanPageSize
+	}
+	for left, after := limit, ""; ; {
+		size := page
+		if limit > 0 {
+			size = min(page, left)
+		}
+		l, err := backend.List(ctx, f, deadletter.Order{After: after, Most: size})
+		if err != nil {
+			return err
+		}
+		if err := do(l); err != nil {
+			return err
+		}
+		left, after = left-len(l.Incidents), l.Next
+		if after == "" || limit > 0 && left <= 0 {
+			return nil
+		}
+	}
+}
+
+// list collects the pages of eachPage.
+func (d *backendFlags) list(ctx context.Context, backend deadletter.Desk, f deadletter.Filter, limit int) (deadletter.Listing, error) {
+	l := deadletter.Listing{Incidents: []deadletter.Incident{}}
+	err := d.eachPage(ctx, backend, f, limit, func(page deadletter.Listing) error {
+		l.Incidents = append(l.Incidents, page.Incidents...)
+		l.Next = page.Next
+		return nil
+	})
+	return l, err
+}

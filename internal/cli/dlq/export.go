@@ -1,0 +1,202 @@
+package dlq
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"delay-scheduler/app"
+	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/terminal"
+)
+
+func newExport(open Opener) *cobra.Command {
+	var (
+		d            backendFlags
+		s            filterFlags
+		file, output string
+		records      bool
+		limit        int
+	)
+	c := &cobra.Command{
+		Use:   "export [GROUP... | RECORD... | TOPIC...]",
+		Short: "Export dead letters as JSON Lines or CSV",
+		Long: `Export dead letters as JSON Lines or CSV, newest first.
+
+Payloads are exported only with --records. It reads each key, headers and value from the topic and
+writes them as "dlq show -o json" does. Values that match dead_letters.mask are masked.
+
+` + filterHelp,
+		Example: `  scheduler dlq export -c scheduler.yaml --since 24h --file dead.jsonl
+  scheduler dlq export payments-dlq -o csv --file dead.csv
+  scheduler dlq export 3f2a91c0 --records --max 100`,
+	}
+	d.add(c, open)
+	d.addScan(c)
+	s.add(c)
+	c.Flags().StringVar(&file, "file", "", "file to write (default: standard output)")
+	c.Flags().BoolVar(&records, "records", false, "include each record's key, headers and value")
+	c.Flags().IntVar(&limit, "max", 0, "maximum number to export; 0 exports all")
+	c.Flags().StringVarP(&output, "output", "o", "json", "output format: json (one object per line) or csv")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		f, err := s.filter(args, d.o.Scan, time.Now())
+		switch {
+		case err != nil:
+			return err
+		case output != "json" && output != "csv":
+			return command.Usagef("--output is %q, must be json or csv", output)
+		case records && output == "csv":
+			return command.Usagef("--records requires -o json")
+		case limit < 0:
+			return command.Usagef("--max is %d, must not be negative", limit)
+		}
+		return d.with(c, func(ctx context.Context, backend deadletter.Desk) error {
+			return exportTo(c, file, func(w io.Writer, count func()) error {
+				if output == "csv" {
+					return d.exportCSV(ctx, w, backend, f, limit, count)
+				}
+				return d.exportLines(ctx, w, backend, f, limit, records, count)
+			})
+		})
+	}
+	return c
+}
+
+// exportTo writes to file, or to stdout if file is empty.
+func exportTo(c *cobra.Command, file string, write func(w io.Writer, count func()) error) error {
+	if file == "" {
+		_, err := writeWithProgress(c, c.OutOrStdout(), write)
+		return err
+	}
+	// Dead letters may hold sensitive data, so only the owner can read the file.
+	to, err := os.OpenFile(file, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	if err != nil {
+		return fmt.Errorf("--file: %w", err)
+	}
+	n, err := writeWithProgress(c, to, write)
+	if err := errors.Join(err, to.Close()); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(c.ErrOrStderr(), "%s written to %s\n", terminal.Count(n, "dead letter"), file)
+	return err
+}
+
+func writeWithProgress(c *cobra.Command, to io.Writer, write func(w io.Writer, count func()) error) (n int, err error) {
+	p := terminal.NewProgress(c.ErrOrStderr())
+	w := bufio.NewWriter(to)
+	err = write(w, func() {
+		n++
+		p.Show("%d written", n)
+	})
+	p.Clear()
+	if err := errors.Join(err, w.Flush()); err != nil {
+		return n, fmt.Errorf("after %s: %w", terminal.Count(n, "dead letter"), err)
+	}
+	return n, nil
+}
+
+func (d *backendFlags) exportCSV(ctx context.Context, w io.Writer, backend deadletter.Desk, f deadletter.Filter, limit int, count func()) error {
+	head := incidentHead
+	return d.eachPage(ctx, backend, f, limit, func(page deadletter.Listing) error {
+		for range page.Incidents {
+			count()
+		}
+		defer func() { head = nil }()
+		return printCSV(w, head, rowsOf(page.Incidents, incidentCells))
+	})
+}
+
+// exportLines writes JSON Lines.
+func (d *backendFlags) exportLines(ctx context.Context, w io.Writer, backend deadletter.Desk, f deadletter.Filter, limit int, records bool, count func()) error {
+	write := func(line any) error {
+		text, err := json.Marshal(line)
+		if err != nil {
+			return err
+		}
+		if _, err := w.Write(append(app.Escape(text), '\n')); err != nil {
+			return err
+		}
+		count()
+		return nil
+	}
+	return d.eachPage(ctx, backend, f, limit, func(page deadletter.Listing) error {
+		if records {
+			return eachDetail(ctx, backend, page.Incidents, func(e deadletter.Exhibit) error { return write(e) })
+		}
+		for i := range page.Incidents {
+			if err := write(page.Incidents[i]); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+const (
+	// detailBatch is the number of records per batch read. Each takes at most a megabyte.
+	detailBatch = 200
+	// detailConcurrency limits parallel reads on a backend without batch reads.
+	detailConcurrency = 16
+)
+
+// eachDetail reads each incident's record and calls do in order.
+func eachDetail(ctx context.Context, backend deadletter.Desk, all []deadletter.Incident, do func(deadletter.Exhibit) error) error {
+	batcher, ok := backend.(deadletter.Gallery)
+	if !ok {
+		return eachDetailConcurrently(ctx, backend, all, do)
+	}
+	for batch := range slices.Chunk(all, detailBatch) {
+		detail, err := batcher.ShowAll(ctx, batch)
+		if err != nil {
+			return err
+		}
+		for i := range detail {
+			if err := do(detail[i]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// eachDetailConcurrently reads single records ahead. It waits for all reads before it returns.
+func eachDetailConcurrently(ctx context.Context, backend deadletter.Desk, all []deadletter.Incident, do func(deadletter.Exhibit) error) error {
+	type result struct {
+		detail deadletter.Exhibit
+		err    error
+	}
+	ctx, stop := context.WithCancel(ctx)
+	var reading sync.WaitGroup
+	defer reading.Wait()
+	defer stop()
+	var inFlight []chan result
+	for next := 0; next < len(all) || len(inFlight) > 0; {
+		for ; next < len(all) && len(inFlight) < detailConcurrency; next++ {
+			at, to := all[next].Position, make(chan result, 1)
+			inFlight = append(inFlight, to)
+			reading.Go(func() {
+				e, err := backend.Show(ctx, at)
+				to <- result{e, err}
+			})
+		}
+		first := <-inFlight[0]
+		inFlight = inFlight[1:]
+		if first.err != nil {
+			return first.err
+		}
+		if err := do(first.detail); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,209 @@
+package dlq
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"delay-scheduler/deadletter"
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/cli/command"
+)
+
+// filterFlags holds the flags that select dead letters.
+type filterFlags struct {
+	stderr                                                               func() io.Writer
+	flags                                                                *pflag.FlagSet
+	topics, classes, reasons, groups, states                             []string
+	since, until, targetGroup, key, text, payload, replayID, diedAgainOf string
+}
+
+// filterHelp is part of the help of every command with filterFlags.
+const filterHelp = `Select dead letters with filter flags and one kind of argument: error groups (3f2a91c0; a prefix is
+enough), records (orders-dlq/0/42) or topics (orders-dlq, '*-dlq'). A record must match every filter,
+and any one value of a repeated filter. Times are an age (1h, 7d), a time of day (02:30) or RFC 3339.`
+
+// add must be called after addScan, because --payload exists only with --scan.
+func (s *filterFlags) add(c *cobra.Command) {
+	s.flags, s.stderr = c.Flags(), c.ErrOrStderr
+	fs := c.Flags()
+	fs.StringArrayVar(&s.topics, "topic", nil, "dead-letter topic; * and ? are wildcards (repeatable)")
+	fs.StringVar(&s.since, "since", "", "dead-lettered since this time: 1h, 7d, 02:30 or RFC 3339")
+	fs.StringVar(&s.until, "until", "", "dead-lettered before this time")
+	fs.StringArrayVar(&s.classes, "class", nil, "error class, with or without its package; * and ? are wildcards (repeatable)")
+	fs.StringArrayVar(&s.reasons, "reason", nil, "reason code, such as MAX_RETRY_EXCEEDED (repeatable)")
+	fs.StringArrayVar(&s.groups, "group", nil, "error group ID or prefix (repeatable)")
+	fs.StringVar(&s.targetGroup, "target-group", "", "consumer group that the record is addressed to")
+	fs.StringVar(&s.key, "key", "", "exact record key")
+	fs.StringVar(&s.text, "text", "", "text in the error message or detail")
+	if fs.Lookup("scan") != nil {
+		fs.StringVar(&s.payload, "payload", "", "text in the record value; requires --scan")
+	}
+	fs.StringVar(&s.replayID, "replay", "", "records selected by the replay with this ID")
+	fs.StringVar(&s.diedAgainOf, "died-again", "", "records dead-lettered again after the replay with this ID")
+	fs.StringArrayVar(&s.states, "state", nil, "record state: open, replayed, resolved or discarded (repeatable)")
+}
+
+// filter converts the flags and arguments. Every error is a usage error.
+func (s *filterFlags) filter(args []string, scan bool, now time.Time) (deadletter.Filter, error) {
+	f := deadletter.Filter{
+		Topics: slices.Clone(s.topics), Classes: s.classes, TargetGroup: s.targetGroup, Text: s.text, Payload: s.payload,
+		Replay: s.replayID, DiedAgain: s.diedAgainOf,
+	}
+	if s.flags.Changed("key") {
+		f.Key = &s.key
+	}
+	for _, r := range s.reasons {
+		f.Reasons = append(f.Reasons, strings.ToUpper(r))
+	}
+	for _, g := range s.groups {
+		f.Groups = append(f.Groups, deadletter.GroupID(strings.ToLower(g)))
+	}
+	for _, name := range s.states {
+		f.States = append(f.States, deadletter.State(strings.ToLower(name)))
+	}
+	if err := s.addTimes(&f, now); err != nil {
+		return f, command.Usage(err)
+	}
+	if err := addArguments(&f, args); err != nil {
+		return f, command.Usage(err)
+	}
+	if err := f.Validate(); err != nil {
+		return f, command.Usage(err)
+	}
+	if f.Payload != "" && !scan {
+		return f, command.Usagef("--payload needs --scan: the store has no payloads")
+	}
+	if scan && (s.since != "" || s.until != "") {
+		fmt.Fprintln(s.stderr(), "note: --scan cannot tell when a dead letter arrived if it has neither dlq-time nor LogAppendTime; it may be newer than its timestamp")
+	}
+	return f, nil
+}
+
+func (s *filterFlags) addTimes(f *deadletter.Filter, now time.Time) (err error) {
+	if s.since != "" {
+		if f.Since, err = parsePast(s.since, now); err != nil {
+			return fmt.Errorf("--since %w", err)
+		}
+	}
+	if s.until != "" {
+		if f.Until, err = parsePast(s.until, now); err != nil {
+			return fmt.Errorf("--until %w", err)
+		}
+	}
+	return nil
+}
+
+// parsePast parses a filter's time. A time of day means its most recent occurrence.
+func parsePast(s string, now time.Time) (time.Time, error) {
+	t, ok := command.TimeOfDay(s, now)
+	if !ok {
+		return deadletter.ParseWhen(s, now)
+	}
+	if t.After(now) {
+		t = t.AddDate(0, 0, -1)
+	}
+	return t, nil
+}
+
+// groupDigits matches an error group ID or a prefix of one.
+var groupDigits = regexp.MustCompile(`^[0-9a-fA-F]{4,16}$`)
+
+func groupID(s string) (deadletter.GroupID, bool) {
+	return deadletter.GroupID(strings.ToLower(s)), groupDigits.MatchString(s)
+}
+
+// addArguments parses error groups, record positions or topics. It rejects a mix: filters
+// are combined with AND, so a group and a record of another group would match nothing.
+func addArguments(f *deadletter.Filter, args []string) error {
+	kinds := map[string]bool{}
+	for _, a := range args {
+		id, isGroup := groupID(a)
+		switch {
+		case isGroup:
+			kinds["groups"] = true
+			f.Groups = append(f.Groups, id)
+		case strings.Contains(a, "/"):
+			p, err := delay.ParsePosition(a)
+			if err != nil {
+				return err
+			}
+			kinds["records"] = true
+			f.Positions = append(f.Positions, p)
+		case a == "":
+			return errors.New("empty argument: expected an error group, a record such as orders-dlq/0/42, or a topic")
+		default:
+			kinds["topics"] = true
+			f.Topics = append(f.Topics, a)
+		}
+	}
+	if len(kinds) > 1 {
+		return fmt.Errorf("%s: cannot mix error groups, records and topics as arguments (use --topic to filter by topic)", strings.Join(args, " "))
+	}
+	return nil
+}
+
+// selectsAll reports whether f is empty.
+func selectsAll(f *deadletter.Filter) bool { return describeFilter(f) == everything }
+
+const everything = "all dead letters"
+
+// describeFilter describes f in words. The text is also a value in "replays -o csv".
+func describeFilter(f *deadletter.Filter) string {
+	var parts []string
+	add := func(what string, values ...string) {
+		if len(values) > 0 && values[0] != "" {
+			parts = append(parts, what+strings.Join(values, " or "))
+		}
+	}
+	if n := len(f.Positions); n > 3 {
+		add("", strconv.Itoa(n)+" records")
+	} else {
+		add("", texts(f.Positions)...)
+	}
+	add("group ", texts(f.Groups)...)
+	add("topic ", f.Topics...)
+	add("reason ", f.Reasons...)
+	add("class ", f.Classes...)
+	if !f.Since.IsZero() {
+		add("since ", f.Since.Local().Format(minuteLayout))
+	}
+	if !f.Until.IsZero() {
+		add("before ", f.Until.Local().Format(minuteLayout))
+	}
+	add("for consumer group ", f.TargetGroup)
+	if f.Key != nil {
+		add("key ", strconv.Quote(*f.Key))
+	}
+	if f.Text != "" {
+		add("text ", strconv.Quote(f.Text))
+	}
+	if f.Payload != "" {
+		add("payload with ", strconv.Quote(f.Payload))
+	}
+	add("state ", texts(f.States)...)
+	add("taken by replay ", f.Replay)
+	add("dead again after replay ", f.DiedAgain)
+	if len(parts) == 0 {
+		return everything
+	}
+	return strings.Join(parts, ", ")
+}
+
+const minuteLayout = "2006-01-02 15:04"
+
+func texts[T any](values []T) []string {
+	var all []string
+	for _, v := range values {
+		all = append(all, fmt.Sprint(v))
+	}
+	return all
+}

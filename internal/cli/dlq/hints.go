@@ -1,0 +1,93 @@
+package dlq
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/terminal"
+)
+
+// backendFlagNames are the flags that suggested commands inherit.
+var backendFlagNames = []string{"config", "brokers", "server", "scan"}
+
+// commandLine returns a dlq command to paste, with this invocation's binary and backend flags.
+func (d *backendFlags) commandLine(words ...string) string {
+	words = append([]string{os.Args[0], "dlq"}, words...)
+	for _, name := range backendFlagNames {
+		if f := d.flags.Lookup(name); f != nil && f.Changed {
+			words = append(words, command.FlagArgs(f)...)
+		}
+	}
+	for i := range words {
+		words[i] = shellQuote(words[i])
+	}
+	return strings.Join(words, " ")
+}
+
+// replayCommandLine adds --again for closed records, and for scans, which have no history.
+func (d *backendFlags) replayCommandLine(what string, before bool) string {
+	if d.o.Scan || before {
+		return d.commandLine("replay", what, "--again")
+	}
+	return d.commandLine("replay", what)
+}
+
+func shellQuote(word string) string {
+	odd := func(c rune) bool {
+		return !strings.ContainsRune("-_./:=,@%+", c) && (c < '0' || c > '9') && (c < 'a' || c > 'z') && (c < 'A' || c > 'Z')
+	}
+	if word != "" && strings.IndexFunc(word, odd) < 0 {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}
+
+func (d *backendFlags) groupsHint() string {
+	return d.commandLine("groups", "--all") + " lists all error groups"
+}
+
+func (d *backendFlags) replaysHint() string { return d.commandLine("replays") + " lists the replays" }
+
+// printSteps prints pairs of a label and a suggested command.
+func printSteps(w io.Writer, steps [][2]string) error {
+	width := 0
+	for _, s := range steps {
+		width = max(width, len(s[0]))
+	}
+	for _, s := range steps {
+		if _, err := fmt.Fprintf(w, "  %-*s  %s\n", width, s[0], terminal.Escape(s[1])); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// printNoMatch describes an empty result and suggests what to try.
+func (d *backendFlags) printNoMatch(w io.Writer, nothing string, f *deadletter.Filter, resolvedHidden bool) error {
+	where := "in the store"
+	switch {
+	case d.o.Scan:
+		where = "in the topics"
+	case d.o.Server != "":
+		where = "in the store of " + d.o.Server
+	}
+	fmt.Fprintf(w, "%s %s: looked for %s.\n", nothing, where, terminal.Escape(describeFilter(f)))
+	var hints []string
+	if !selectsAll(f) {
+		hints = append(hints, "Try fewer filters or a longer period (--since 7d).")
+	}
+	if resolvedHidden {
+		hints = append(hints, "Resolved groups are shown with --all.")
+	}
+	if !resolvedHidden && !selectsAll(f) {
+		hints = append(hints, d.groupsHint())
+	}
+	if !d.o.Scan {
+		hints = append(hints, "The DLQ service fills the store (scheduler dlq run, or dead_letters.enabled); --scan reads the topics directly.")
+	}
+	return terminal.Lines(w, hints...)
+}

@@ -1,0 +1,123 @@
+package dlq
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"delay-scheduler/app"
+	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/terminal"
+)
+
+func newList(open Opener) *cobra.Command {
+	var (
+		d      backendFlags
+		s      filterFlags
+		limit  int
+		output string
+	)
+	c := &cobra.Command{
+		Use:   "list [GROUP... | RECORD... | TOPIC...]",
+		Short: "List dead letters, newest first",
+		Long: `List dead letters, newest first. Each row has the record's position, when it was dead-lettered (DIED),
+its state, its key (<null> if it has none), the number of failed attempts (TRIES) and the error.
+
+` + filterHelp,
+		Example: `  scheduler dlq list 3f2a91c0 -c scheduler.yaml
+  scheduler dlq list payments-dlq --since 1h --class SocketTimeoutException --state open
+  scheduler dlq list --key order-17 --since 7d
+  scheduler dlq list --scan --payload '"account":"ada"' --brokers kafka-1:9092
+  scheduler dlq list --since 3h --until 1h --max 0 -o csv`,
+	}
+	d.add(c, open)
+	d.addScan(c)
+	s.add(c)
+	c.Flags().IntVar(&limit, "max", 50, "maximum number to list; 0 lists all")
+	command.OutputFlag(c, &output, "csv")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		f, err := s.filter(args, d.o.Scan, time.Now())
+		if err != nil {
+			return err
+		}
+		if limit < 0 {
+			return command.Usagef("--max is %d, must not be negative", limit)
+		}
+		return d.with(c, func(ctx context.Context, backend deadletter.Desk) error {
+			l, err := d.list(ctx, backend, f, limit)
+			if err != nil {
+				return err
+			}
+			switch output {
+			case "json":
+				return app.EncodeJSON(c.OutOrStdout(), l)
+			case "csv":
+				return printCSV(c.OutOrStdout(), incidentHead, rowsOf(l.Incidents, incidentCells))
+			}
+			if len(l.Incidents) == 0 {
+				return d.printNoMatch(c.OutOrStdout(), "No dead letters", &f, false)
+			}
+			if err := printIncidents(c.OutOrStdout(), l.Incidents, time.Now()); err != nil {
+				return err
+			}
+			return d.printListFooter(ctx, c.OutOrStdout(), backend, f, l)
+		})
+	}
+	return c
+}
+
+func printIncidents(w io.Writer, all []deadletter.Incident, now time.Time) error {
+	const maxKeyWidth = 24
+	head := []string{"RECORD", "DIED", "STATE", "KEY", "TRIES", "ERROR"}
+	rows := rowsOf(all, func(i *deadletter.Incident) []string {
+		summary := cause(string(i.Reason), i.Class, cmp.Or(i.Message, i.Detail))
+		return []string{i.Position.String(), ago(now.Sub(i.Died)), string(i.State), terminal.Truncate(keyText(i.Key), maxKeyWidth), attemptsCell(i.Attempts), summary}
+	})
+	return terminal.TruncatedTable(w, head, rows)
+}
+
+func attemptsCell(n int32) string {
+	if n < 0 {
+		return "?"
+	}
+	return strconv.Itoa(int(n))
+}
+
+// keyText formats a key as text, or as hex if it is not printable.
+func keyText(key []byte) string {
+	switch {
+	case key == nil:
+		return "<null>"
+	case len(key) == 0:
+		return "<empty>"
+	case utf8.Valid(key) && strings.IndexFunc(string(key), func(c rune) bool { return !unicode.IsPrint(c) }) < 0:
+		return string(key)
+	}
+	return "0x" + hex.EncodeToString(key)
+}
+
+func (d *backendFlags) printListFooter(ctx context.Context, w io.Writer, backend deadletter.Desk, f deadletter.Filter, l deadletter.Listing) error {
+	if l.Next != "" {
+		rest := ", and there are more"
+		if f.Text == "" { // Counting text matches is much slower than finding the newest.
+			total, err := backend.Count(ctx, f)
+			if err != nil {
+				return err
+			}
+			rest = fmt.Sprintf(" of %d", total)
+		}
+		fmt.Fprintf(w, "\nShowing the newest %d%s: --max 0 lists all; filter with --since, --class and other flags.\n", len(l.Incidents), rest)
+	}
+	fmt.Fprintln(w)
+	return printSteps(w, [][2]string{{"show details", d.commandLine("show", l.Incidents[0].Position.String())}})
+}

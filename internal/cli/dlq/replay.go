@@ -1,0 +1,331 @@
+package dlq
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"delay-scheduler/app"
+	"delay-scheduler/deadletter"
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/terminal"
+)
+
+type replayFlags struct {
+	backend           backendFlags
+	filters           filterFlags
+	operator          operatorFlags
+	to, delay, resume string
+	precheck, output  string
+	rate              float64
+	max               int64
+	again, force      bool
+	dryRun, yes       bool
+	args              []string
+}
+
+func newReplay(open Opener) *cobra.Command {
+	var f replayFlags
+	c := &cobra.Command{
+		Use:   "replay [GROUP... | RECORD... | TOPIC...]",
+		Short: "Send dead letters back for processing",
+		Long: `Replay dead letters, oldest first, each one once. After Ctrl-C or a crash, --resume continues without
+repeating or skipping a record. Consumers must use isolation.level=read_committed, or they may also
+see records from aborted transactions. Keys, values and application headers are unchanged. Records
+dead-lettered after the replay starts are not included.
+
+The command shows a plan and asks for confirmation. --dry-run only shows the plan.
+
+Destination (--to):
+  (default)         the record's target-topic, else the redelivery topic of its target-group, else
+                    its original topic; a record with conflicting headers is skipped
+  original          the topic it was originally produced to; every consumer group receives it
+  redelivery:GROUP  the redelivery topic of this consumer group; GROUP defaults to --target-group
+  retry             the -retry topic of its original topic, due after --delay
+  TOPIC             any other topic, for example one for manual review
+
+Records already replayed, resolved or discarded are excluded unless you pass --again. Records that
+reached dead_letters.replay_limit are excluded unless you pass --force.
+
+` + filterHelp + `
+
+--precheck sends only the records that your command approves, for example after a schema change.
+The command is started once with sh. It receives one JSON line per record on standard input:
+  {"position":"orders-dlq/0/42","topic":"orders","key":"4711","value":"{\"total\":3}","headers":[{"name":"type","value":"order"}]}
+position locates the dead letter; topic is its destination. Data that is not UTF-8 is in key_base64
+or value_base64; null stays null. The command must write and flush one line per record, in order:
+  {"ok":true}
+  {"ok":false,"reason":"total must not be negative"}
+A rejected record stays open, with the reason as its note. If the command exits, writes anything
+else or does not respond for a minute, the replay stops and shows the command's standard error.
+
+--scan has no replay history and may send a record twice, so it requires --again. The replay limit
+then relies on the replay-count header alone.
+
+The exit code is 0 if all selected records were sent. It is 1 if any failed, were skipped or remain,
+or if a named topic is unknown or has not been read.`,
+		Example: `  scheduler dlq replay 3f2a91c0 -c scheduler.yaml --dry-run
+  scheduler dlq replay payments-dlq/0/42 payments-dlq/0/43
+  scheduler dlq replay --topic payments-dlq --class SocketTimeoutException --since 1h --rate 50 --note OPS-1204
+  scheduler dlq replay payments-dlq --to retry --delay 10m --max 1000 --yes
+  scheduler dlq replay payments-dlq --precheck ./worth-it --max 500 --yes -o json
+  scheduler dlq replay --resume 20260102-0304-k7xqm -c scheduler.yaml`,
+	}
+	f.add(c, open)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		f.args = args
+		return f.run(c)
+	}
+	return c
+}
+
+func (f *replayFlags) add(c *cobra.Command, open Opener) {
+	f.backend.add(c, open)
+	f.backend.addScan(c)
+	f.filters.add(c)
+	f.operator.add(c)
+	fs := c.Flags()
+	fs.StringVar(&f.to, "to", "", "destination: original, redelivery:GROUP, retry or a topic; see above")
+	fs.StringVar(&f.delay, "delay", "", "with --to retry: delay before the next attempt, such as 10m")
+	fs.Float64Var(&f.rate, "rate", 0, "records per second; 0 is unlimited")
+	fs.Int64Var(&f.max, "max", 0, "maximum number to replay, oldest first; 0 replays all")
+	fs.BoolVar(&f.again, "again", false, "include records already replayed, resolved or discarded")
+	fs.BoolVar(&f.force, "force", false, "include records that reached the replay limit")
+	fs.StringVar(&f.precheck, "precheck", "", "shell command that approves or rejects each record; see above")
+	fs.StringVar(&f.resume, "resume", "", "resume the replay with this ID, with its original options")
+	fs.BoolVar(&f.dryRun, "dry-run", false, "show the plan and send nothing")
+	fs.BoolVar(&f.yes, "yes", false, "skip the confirmation prompt")
+	command.OutputFlag(c, &f.output)
+}
+
+func (f *replayFlags) run(c *cobra.Command) error {
+	if f.resume != "" {
+		f.backend.notFoundHint = f.backend.replaysHint
+		if err := f.validateResume(); err != nil {
+			return err
+		}
+	}
+	r, err := f.request(time.Now())
+	if err != nil {
+		return err
+	}
+	ctx, abort, release := command.Signals(c.Context())
+	defer release()
+	backend, err := f.backend.open(ctx)
+	if err != nil {
+		return f.backend.withHint(ctx, err)
+	}
+	err = f.backend.withHint(ctx, f.replay(ctx, abort, c, backend, r))
+	if abort.Err() != nil {
+		return err // Close would wait for in-flight records
+	}
+	return errors.Join(err, backend.Close())
+}
+
+func (f *replayFlags) replay(ctx, abort context.Context, c *cobra.Command, backend deadletter.Desk, r deadletter.Request) error {
+	begin := func(ctx context.Context, watch func(deadletter.Replay)) (deadletter.Replay, error) {
+		return backend.Replay(ctx, r, watch)
+	}
+	if f.resume != "" {
+		begin = func(ctx context.Context, watch func(deadletter.Replay)) (deadletter.Replay, error) {
+			return backend.Resume(ctx, f.resume, watch)
+		}
+		if err := f.confirmResume(ctx, c, backend); err != nil {
+			return err
+		}
+	} else {
+		plan, err := backend.Plan(ctx, r)
+		if err != nil {
+			return err
+		}
+		if proceed, err := f.confirm(c, &r, &plan); !proceed || err != nil {
+			return err
+		}
+	}
+	done, err := f.runWithProgress(ctx, abort, c.ErrOrStderr(), begin)
+	if done.ID == "" {
+		return err
+	}
+	return f.report(ctx, c, backend, &done, err)
+}
+
+// validateResume rejects arguments and flags that would change a resumed replay.
+func (f *replayFlags) validateResume() error {
+	if len(f.args) > 0 {
+		return command.Usagef("--resume uses the original selection: remove %s", strings.Join(f.args, " "))
+	}
+	var other string
+	f.backend.flags.Visit(func(flag *pflag.Flag) {
+		if !slices.Contains(append([]string{"resume", "yes", "output"}, backendFlagNames...), flag.Name) {
+			other = flag.Name
+		}
+	})
+	if other != "" {
+		return command.Usagef("--resume uses the original options: remove --%s", other)
+	}
+	return nil
+}
+
+// request validates and converts the flags. Every error is a usage error.
+func (f *replayFlags) request(now time.Time) (deadletter.Request, error) {
+	r := deadletter.Request{
+		Again: f.again, Force: f.force, Max: f.max, Rate: f.rate, Precheck: f.precheck, By: f.operator.name(), Note: f.operator.note,
+	}
+	var err error
+	if r.Filter, err = f.filters.filter(f.args, f.backend.o.Scan, now); err != nil {
+		return r, err
+	}
+	if r.To, err = f.target(); err != nil {
+		return r, command.Usage(err)
+	}
+	switch {
+	case f.resume == "" && selectsAll(&r.Filter):
+		return r, command.Usagef("nothing selected: name error groups, records or topics, as in %s (--topic '*' selects all)", f.backend.commandLine("replay", "3f2a91c0"))
+	case f.rate < 0:
+		return r, command.Usagef("--rate is %v, must not be negative", f.rate)
+	case f.max < 0:
+		return r, command.Usagef("--max is %d, must not be negative", f.max)
+	case f.backend.o.Scan && !f.again && !f.dryRun:
+		return r, command.Usagef("--scan has no replay history, so records may be sent twice: pass --again to accept that, or remove --scan")
+	case f.precheck != "" && f.backend.o.Server != "":
+		return r, command.Usagef("--precheck runs locally and cannot be combined with --server")
+	}
+	return r, nil
+}
+
+// target reads --to and --delay.
+func (f *replayFlags) target() (t deadletter.Target, err error) {
+	name, group, _ := strings.Cut(f.to, ":")
+	switch {
+	case f.to == "":
+	case f.to == "original":
+		t.Original = true
+	case f.to == "retry":
+		t.Retry = true
+	case name == "redelivery":
+		if t.Redelivery = group; group == "" {
+			t.Redelivery = f.filters.targetGroup
+		}
+		if t.Redelivery == "" {
+			return t, errors.New("--to redelivery requires a consumer group: use --to redelivery:GROUP, or omit --to to route each record by its headers")
+		}
+	case !delay.ValidTopic(f.to):
+		return t, fmt.Errorf("--to is %q, must be original, redelivery:GROUP, retry, or a topic", f.to)
+	default:
+		t.Topic = f.to
+	}
+	if f.delay == "" {
+		return t, nil
+	}
+	if !t.Retry {
+		return t, errors.New("--delay requires --to retry")
+	}
+	ms, err := command.ParseDelay(f.delay)
+	if err != nil {
+		return t, fmt.Errorf("--delay %w", err)
+	}
+	t.Delay = deadletter.Span(time.Duration(ms) * time.Millisecond)
+	return t, nil
+}
+
+// confirm prints the plan and asks. It returns false for a dry run or an empty plan.
+func (f *replayFlags) confirm(c *cobra.Command, r *deadletter.Request, plan *deadletter.Plan) (bool, error) {
+	if f.output == "json" && f.dryRun {
+		return false, errors.Join(app.EncodeJSON(c.OutOrStdout(), plan), planError(plan))
+	}
+	view := command.MessageWriter(c, f.output)
+	if err := printReplayPlan(view, plan, r); err != nil {
+		return false, err
+	}
+	if err := planError(plan); err != nil {
+		return false, err
+	}
+	if plan.Total+plan.Taken+plan.Limited == 0 {
+		fmt.Fprintln(view, f.backend.groupsHint())
+	}
+	if f.dryRun {
+		return false, nil
+	}
+	if plan.Total == 0 {
+		if f.output == "json" {
+			return false, app.EncodeJSON(c.OutOrStdout(), deadletter.Replay{Request: *r, State: deadletter.ReplayDone})
+		}
+		return false, nil
+	}
+	if f.yes {
+		return true, nil
+	}
+	fmt.Fprintln(view)
+	if err := command.Confirm(c, fmt.Sprintf("Replay %s?", terminal.Count(int(plan.Total), "dead letter"))); err != nil {
+		return false, err
+	}
+	// The user did not confirm records dead-lettered after the plan was made.
+	r.Max = plan.Total
+	return true, nil
+}
+
+func (f *replayFlags) confirmResume(ctx context.Context, c *cobra.Command, backend deadletter.Desk) error {
+	was, err := backend.ReplayOf(ctx, f.resume)
+	if err != nil {
+		return err
+	}
+	if was.State == deadletter.ReplayDone {
+		return fmt.Errorf("replay %s is done: %d sent, %d skipped; nothing is left to resume", was.ID, was.Sent, was.Skipped)
+	}
+	if f.yes {
+		return nil
+	}
+	fmt.Fprintf(c.ErrOrStderr(), "Replay %s, started %s by %s: %s.\n%d sent, %d skipped, %d left.\n",
+		was.ID, terminal.Relative(time.Until(was.Began)), terminal.Escape(was.Request.By), terminal.Escape(describeFilter(&was.Request.Filter)), was.Sent, was.Skipped, was.Left)
+	return command.Confirm(c, fmt.Sprintf("Replay the remaining %d?", was.Left))
+}
+
+// runWithProgress runs a replay and shows its progress. The first signal stops it gracefully.
+// The second returns immediately; --resume then settles the in-flight records.
+func (f *replayFlags) runWithProgress(ctx, abort context.Context, stderr io.Writer,
+	begin func(context.Context, func(deadletter.Replay)) (deadletter.Replay, error),
+) (deadletter.Replay, error) {
+	type end struct {
+		replay deadletter.Replay
+		err    error
+	}
+	bar := newReplayBar(stderr)
+	seen := make(chan deadletter.Replay, 1)
+	ended := make(chan end, 1)
+	var last atomic.Pointer[deadletter.Replay] // seen may still be unread when the replay ends
+	last.Store(&deadletter.Replay{})
+	go func() {
+		r, err := begin(ctx, func(r deadletter.Replay) {
+			last.Store(&r)
+			select {
+			case seen <- r:
+			default: // drop this update; a newer one follows
+			}
+		})
+		ended <- end{r, err}
+	}()
+	for {
+		select {
+		case r := <-seen:
+			bar.show(r, time.Now())
+		case e := <-ended:
+			bar.Clear()
+			if e.replay.ID == "" {
+				e.replay = *last.Load()
+			}
+			return e.replay, e.err
+		case <-abort.Done():
+			bar.Clear()
+			return *last.Load(), errors.New("aborted by a second signal")
+		}
+	}
+}

@@ -1,0 +1,212 @@
+package dlq
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"delay-scheduler/app"
+	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/terminal"
+)
+
+func printReplayPlan(w io.Writer, p *deadletter.Plan, r *deadletter.Request) error {
+	if p.Total == 0 {
+		fmt.Fprintf(w, "There is nothing to replay: looked for %s.\n", terminal.Escape(describeFilter(&r.Filter)))
+	} else {
+		// The counts cover all eligible records, ignoring --max.
+		total, what := max(p.Total, sumOf(p.Targets)), terminal.Count(int(p.Total), "dead letter")
+		if total > p.Total {
+			what = fmt.Sprintf("the oldest %d of %d dead letters", p.Total, total)
+		}
+		fmt.Fprintf(w, "To replay: %s (%s)\n\n", what, terminal.Escape(describeFilter(&r.Filter)))
+		if err := printCounts(w, []breakdown{{"to", p.Targets}, {"from", p.Topics}, {"class", p.Classes}}, total); err != nil {
+			return err
+		}
+	}
+	var notes []string
+	for _, warning := range p.Warnings {
+		notes = append(notes, warning+".")
+	}
+	if r.Rate > 0 && p.Total > 0 {
+		notes = append(notes, fmt.Sprintf("At %s that takes %s.", terminal.Rate(r.Rate), terminal.Duration(time.Duration(float64(p.Total)/r.Rate*float64(time.Second)))))
+	}
+	if p.Taken > 0 {
+		notes = append(notes, fmt.Sprintf("Excluded: %d already replayed, resolved or discarded (--again includes them).", p.Taken))
+	}
+	if p.Limited > 0 {
+		notes = append(notes, fmt.Sprintf("Excluded: %d that reached the replay limit (--force includes them).", p.Limited))
+	}
+	if len(notes) > 0 && p.Total > 0 {
+		fmt.Fprintln(w)
+	}
+	return terminal.Lines(w, notes...)
+}
+
+func sumOf(tallies []deadletter.Tally) (n int64) {
+	for _, t := range tallies {
+		n += t.Count
+	}
+	return n
+}
+
+// planError returns the problems that prevent a replay, or nil.
+func planError(p *deadletter.Plan) error {
+	if len(p.Problems) == 0 {
+		return nil
+	}
+	hint := "create missing topics with scheduler topics create"
+	if slices.ContainsFunc(p.Problems, func(why string) bool { return strings.HasSuffix(why, "-redelivery does not exist") }) {
+		hint = "create the redelivery topic with scheduler topics create --topic TOPIC --group GROUP"
+	}
+	return fmt.Errorf("cannot start the replay:\n  %s\nChoose another destination with --to, or %s", strings.Join(p.Problems, "\n  "), hint)
+}
+
+// replayBar shows a replay's progress.
+type replayBar struct {
+	*terminal.Progress
+	began time.Time // first update in this process, so that a resumed replay shows its own rate
+	done  int64     // records processed before began
+}
+
+func newReplayBar(w io.Writer) *replayBar { return &replayBar{Progress: terminal.NewProgress(w)} }
+
+func (b *replayBar) show(r deadletter.Replay, now time.Time) {
+	done := r.Sent + r.Skipped
+	if b.began.IsZero() {
+		b.began, b.done = now, done
+	}
+	b.Show("%s", replayLine(r, done-b.done, now.Sub(b.began)))
+}
+
+// replayLine formats the progress. It estimates the time left from the rate done/in.
+func replayLine(r deadletter.Replay, done int64, in time.Duration) string {
+	passed := r.Sent + r.Skipped
+	line := fmt.Sprintf("%s  %d of %d sent", terminal.Bar(passed, r.Selected), r.Sent, r.Selected)
+	if r.Skipped > 0 {
+		line += fmt.Sprintf(", %d skipped", r.Skipped)
+	}
+	if done > 0 && in > 0 {
+		speed := float64(done) / in.Seconds()
+		left := time.Duration(float64(r.Selected-passed) / speed * float64(time.Second))
+		line += fmt.Sprintf(", %.0f/s, %v left", speed, left.Round(time.Second))
+	}
+	return line
+}
+
+// report prints a replay's result and how to resume it. Any unsent record is a failure.
+func (f *replayFlags) report(ctx context.Context, c *cobra.Command, backend deadletter.Desk, r *deadletter.Replay, failure error) error {
+	if errors.Is(failure, deadletter.ErrRequest) && r.Sent == 0 {
+		return failure // an invalid request cannot be resumed
+	}
+	if f.output == "json" {
+		if err := app.EncodeJSON(c.OutOrStdout(), r); err != nil {
+			return errors.Join(failure, err)
+		}
+	} else {
+		// Fetch the skip reasons even after Ctrl-C.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+		defer cancel()
+		f.printReplayed(ctx, c.OutOrStdout(), backend, r)
+	}
+	if r.State != deadletter.ReplayDone {
+		why := "stopped"
+		if failure == nil {
+			why = stopReason(r)
+		}
+		fmt.Fprintf(c.ErrOrStderr(), "%s; no record was lost or sent twice. To resume:\n\n  %s\n\n", terminal.Escape(why), terminal.Escape(f.resumeCommandLine(r)))
+	}
+	if failure != nil {
+		return failure
+	}
+	if r.Skipped > 0 || r.Left > 0 || r.State != deadletter.ReplayDone {
+		return command.ErrReported
+	}
+	return nil
+}
+
+func stopReason(r *deadletter.Replay) string {
+	if r.Why == "" || strings.HasPrefix(r.Why, "stopped") {
+		return cmp.Or(r.Why, "stopped")
+	}
+	return "stopped: " + r.Why
+}
+
+// resumeCommandLine returns the command that resumes r. A scan has no stored request,
+// so it repeats the original command with absolute times.
+func (f *replayFlags) resumeCommandLine(r *deadletter.Replay) string {
+	if !f.backend.o.Scan {
+		return f.backend.commandLine("replay", "--resume", r.ID)
+	}
+	words := append([]string{"replay"}, f.args...)
+	f.backend.flags.Visit(func(flag *pflag.Flag) {
+		switch {
+		case flag.Name == "since":
+			words = append(words, "--since", r.Request.Filter.Since.Format(time.RFC3339Nano))
+		case flag.Name == "until":
+			words = append(words, "--until", r.Request.Filter.Until.Format(time.RFC3339Nano))
+		case !slices.Contains(backendFlagNames, flag.Name):
+			words = append(words, command.FlagArgs(flag)...)
+		}
+	})
+	return f.backend.commandLine(words...)
+}
+
+func (f *replayFlags) printReplayed(ctx context.Context, w io.Writer, backend deadletter.Desk, r *deadletter.Replay) {
+	took := ""
+	if !r.Ended.IsZero() && f.resume == "" {
+		took = " in " + terminal.Duration(r.Ended.Sub(r.Began))
+	}
+	fmt.Fprintf(w, "\n%d of %s sent%s, %d skipped, %d left\n", r.Sent, terminal.Count(int(r.Selected), "dead letter"), took, r.Skipped, r.Left)
+	if r.Skipped > 0 && !f.backend.o.Scan {
+		if err := f.backend.printSkipped(ctx, w, backend, r); err != nil {
+			fmt.Fprintln(w, "cannot read the reasons for skipped records:", terminal.Escape(err.Error()))
+		}
+	}
+	if r.Sent > 0 && !f.backend.o.Scan {
+		fmt.Fprintln(w)
+		_ = printSteps(w, [][2]string{{"check the outcome", f.backend.commandLine("replays", "show", r.ID)}})
+	}
+}
+
+// maxSkipped limits the records that printSkipped reads.
+const maxSkipped = 10_000
+
+// printSkipped counts skipped records by reason, which the replay stored as their note.
+func (d *backendFlags) printSkipped(ctx context.Context, w io.Writer, backend deadletter.Desk, r *deadletter.Replay) error {
+	f := deadletter.Filter{Replay: r.ID, States: []deadletter.State{deadletter.Open}}
+	if r.Request.Again {
+		f.States = nil
+	}
+	l, err := d.list(ctx, backend, f, maxSkipped)
+	if err != nil {
+		return err
+	}
+	by := map[string]int64{}
+	for _, i := range l.Incidents {
+		if i.Note != "" && i.Note != r.Request.Note {
+			by[i.Note]++
+		}
+	}
+	if len(by) == 0 {
+		return nil
+	}
+	var reasons []deadletter.Tally
+	for why, n := range by {
+		reasons = append(reasons, deadletter.Tally{Name: why, Count: n})
+	}
+	slices.SortFunc(reasons, func(a, b deadletter.Tally) int {
+		return cmp.Or(cmp.Compare(b.Count, a.Count), strings.Compare(a.Name, b.Name))
+	})
+	fmt.Fprintln(w)
+	return printCounts(w, []breakdown{{"skipped", reasons}}, r.Skipped)
+}

@@ -1,0 +1,243 @@
+package dlq
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/user"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"delay-scheduler/app"
+	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/terminal"
+)
+
+// operatorVariable names the operator where an OS account is shared.
+const operatorVariable = "SCHEDULER_OPERATOR"
+
+// operatorFlags holds the name and note that are recorded with a change.
+type operatorFlags struct{ by, note string }
+
+func (o *operatorFlags) add(c *cobra.Command) {
+	c.Flags().StringVar(&o.by, "by", "", "operator name to record (default: "+operatorVariable+", else the OS user)")
+	c.Flags().StringVar(&o.note, "note", "", "note to record, such as a reason or a ticket")
+}
+
+func (o *operatorFlags) name() string {
+	if o.by != "" {
+		return o.by
+	}
+	if name := os.Getenv(operatorVariable); name != "" {
+		return name
+	}
+	if u, err := user.Current(); err == nil && u.Username != "" {
+		return u.Username
+	}
+	return "unknown"
+}
+
+// stateChange is a command that changes the state of dead letters.
+type stateChange struct {
+	action      deadletter.Action
+	short, long string
+	examples    string
+	done        string // past tense, for the result message
+	from        []deadletter.State
+}
+
+const confirmHelp = "\n\nThe command shows a count and asks for confirmation, unless you name single records or pass --yes."
+
+var stateChanges = []stateChange{
+	{
+		action: deadletter.Ack, done: "acknowledged", short: "Acknowledge an error group and stop its alerts",
+		long: `Acknowledge an error group. It raises no more alerts until it is reopened, or is resolved and then
+gets a new dead letter. Its dead letters are not changed.`,
+		examples: `  scheduler dlq ack 3f2a91c0 --note "I am calling the provider"
+  scheduler dlq ack payments-dlq -c scheduler.yaml`,
+	},
+	{
+		action: deadletter.Resolve, done: "resolved", short: "Close dead letters that were handled without a replay",
+		long: `Close dead letters that were handled without a replay. The records stay in their topic. An error
+group with no open dead letters is resolved. A new dead letter reopens it and raises an alert.` + confirmHelp,
+		examples: `  scheduler dlq resolve 3f2a91c0 --note "OPS-1204, paid by invoice"
+  scheduler dlq resolve -c scheduler.yaml --topic payments-dlq --class SocketTimeoutException --since 1h --yes`,
+		from: []deadletter.State{deadletter.Open},
+	},
+	{
+		action: deadletter.Discard, done: "discarded", short: "Close dead letters that are no longer needed",
+		long: `Close dead letters that are no longer needed, marking them discarded rather than resolved. The
+records stay in their topic until retention deletes them. "dlq reopen" undoes this.` + confirmHelp,
+		examples: `  scheduler dlq discard 3f2a91c0 --note "test payments"
+  scheduler dlq discard payments-dlq/0/42 payments-dlq/0/43 -c scheduler.yaml`,
+		from: []deadletter.State{deadletter.Open},
+	},
+	{
+		action: deadletter.Reopen, done: "reopened", short: "Reopen closed dead letters or acknowledged error groups",
+		long: `Reopen replayed, resolved or discarded dead letters, and acknowledged or resolved error groups.` + confirmHelp,
+		examples: `  scheduler dlq reopen 3f2a91c0 --note "the provider has lost them"
+  scheduler dlq reopen -c scheduler.yaml --replay 20260102-0304-k7xqm --yes`,
+		from: []deadletter.State{deadletter.Replayed, deadletter.Resolved, deadletter.Discarded},
+	},
+}
+
+func newStateChange(open Opener, change *stateChange) *cobra.Command {
+	var (
+		d      backendFlags
+		s      filterFlags
+		o      operatorFlags
+		yes    bool
+		output string
+	)
+	name := string(change.action)
+	c := &cobra.Command{
+		Use:     name + " [GROUP... | RECORD... | TOPIC...]",
+		Short:   change.short,
+		Long:    change.long + "\n\n" + filterHelp,
+		Example: change.examples,
+	}
+	d.add(c, open)
+	s.add(c)
+	o.add(c)
+	c.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	command.OutputFlag(c, &output)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		f, err := s.filter(args, false, time.Now())
+		if err != nil {
+			return err
+		}
+		if selectsAll(&f) {
+			return command.Usagef("nothing selected: name error groups, records or topics, as in %s (--topic '*' selects all)", d.commandLine(name, "3f2a91c0"))
+		}
+		return d.with(c, func(ctx context.Context, backend deadletter.Desk) error {
+			if !yes && change.action != deadletter.Ack && len(f.Positions) == 0 {
+				if err := change.confirm(ctx, c, backend, f); err != nil {
+					return err
+				}
+			}
+			changed, err := backend.Change(ctx, deadletter.Change{Action: change.action, Filter: f, By: o.name(), Note: o.note})
+			if err != nil {
+				return err
+			}
+			if output == "json" {
+				return app.EncodeJSON(c.OutOrStdout(), changed)
+			}
+			if changed == (deadletter.Changed{}) {
+				_, err := fmt.Fprintf(c.OutOrStdout(), "nothing to %s: looked for %s (%s)\n", change.action, terminal.Escape(describeFilter(&f)), d.groupsHint())
+				return err
+			}
+			return change.report(c, changed)
+		})
+	}
+	return c
+}
+
+// confirm asks for confirmation if the change affects any record.
+func (change *stateChange) confirm(ctx context.Context, c *cobra.Command, backend deadletter.Desk, f deadletter.Filter) error {
+	from := f
+	if len(f.States) == 0 {
+		from.States = change.from
+	}
+	n, err := backend.Count(ctx, from)
+	if err != nil || n == 0 {
+		return err
+	}
+	verb := strings.ToUpper(string(change.action[:1])) + string(change.action[1:])
+	return command.Confirm(c, fmt.Sprintf("%s %s (%s)?", verb, terminal.Count(int(n), "dead letter"), terminal.Escape(describeFilter(&f))))
+}
+
+func (change *stateChange) report(c *cobra.Command, changed deadletter.Changed) error {
+	text := terminal.Count(int(changed.Groups), "group")
+	if changed.Incidents > 0 {
+		text = terminal.Count(int(changed.Incidents), "dead letter") + " of " + text
+	}
+	_, err := fmt.Fprintf(c.OutOrStdout(), "%s %s\n", change.done, text)
+	return err
+}
+
+func newSilence(open Opener) *cobra.Command {
+	var (
+		d          backendFlags
+		o          operatorFlags
+		until, dur string
+		off        bool
+	)
+	c := &cobra.Command{
+		Use:   "silence GROUP... (--for 4h | --until TIME | --off)",
+		Short: "Silence the alerts of error groups temporarily",
+		Long: `Silence the alerts of error groups temporarily. Their dead letters are still counted and listed.
+After the silence ends, the next dead letter raises an alert.`,
+		Example: `  scheduler dlq silence 3f2a91c0 --for 4h --note "provider is back at six"
+  scheduler dlq silence 3f2a91c0 --until 06:00 -c scheduler.yaml
+  scheduler dlq silence 3f2a91c0 --off`,
+		Args: command.Args(cobra.MinimumNArgs(1)),
+	}
+	d.add(c, open)
+	o.add(c)
+	c.Flags().StringVar(&dur, "for", "", "duration of the silence, such as 30m, 4h or 7d")
+	c.Flags().StringVar(&until, "until", "", "end of the silence: RFC 3339 or a time of day")
+	c.Flags().BoolVar(&off, "off", false, "end the silence now")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		end, err := silenceEnd(dur, until, off, time.Now())
+		if err != nil {
+			return command.Usage(err)
+		}
+		groups := make([]deadletter.GroupID, len(args))
+		for i, a := range args {
+			id, ok := groupID(a)
+			if !ok {
+				return command.Usagef("%q is not an error group ID: use 4 to 16 hex digits, as shown by %s", a, d.commandLine("groups"))
+			}
+			groups[i] = id
+		}
+		return d.with(c, func(ctx context.Context, backend deadletter.Desk) error {
+			if err := backend.Silence(ctx, groups, end, o.name(), o.note); err != nil {
+				return err
+			}
+			text := "silence ended"
+			if !off {
+				text = "no alerts until " + end.Local().Format(minuteLayout)
+			}
+			_, err := fmt.Fprintf(c.OutOrStdout(), "%s: %s\n", strings.Join(texts(groups), ", "), text)
+			return err
+		})
+	}
+	return c
+}
+
+// silenceEnd returns the zero time for --off.
+func silenceEnd(dur, until string, off bool, now time.Time) (time.Time, error) {
+	given := 0
+	for _, is := range []bool{dur != "", until != "", off} {
+		if is {
+			given++
+		}
+	}
+	switch {
+	case given != 1:
+		return time.Time{}, errors.New("pass exactly one of --for 4h, --until 06:00 or --off")
+	case off:
+		return time.Time{}, nil
+	case dur != "":
+		ms, err := command.ParseDelay(dur)
+		if err != nil || ms == 0 || ms > maxSilence.Milliseconds() {
+			return time.Time{}, fmt.Errorf("--for is %q, must be a duration such as 30m, 4h or 7d, at most one year", dur)
+		}
+		return now.Add(time.Duration(ms) * time.Millisecond), nil
+	}
+	t, err := command.ParseTime(until, now)
+	if err != nil {
+		return t, fmt.Errorf("--until %w", err)
+	}
+	if !t.After(now) {
+		return t, fmt.Errorf("--until is %s, must be in the future", terminal.Timestamp(t))
+	}
+	return t, nil
+}
+
+// maxSilence keeps a silence from being permanent by accident.
+const maxSilence = 365 * 24 * time.Hour

@@ -1,0 +1,9 @@
+package cli
+
+// A scratch image has no CA certificates or time zones, so the binary embeds both.
+// The system's own take precedence.
+import (
+	_ "time/tzdata"
+
+	_ "golang.org/x/crypto/x509roots/fallback"
+)

@@ -1,0 +1,143 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"delay-scheduler/app"
+	"delay-scheduler/config"
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/terminal"
+)
+
+// explainTimeout limits reading one record.
+const explainTimeout = 15 * time.Second
+
+// explainFlags describes a hypothetical record.
+type explainFlags struct {
+	topic, timestamp, output string
+	appendTime               bool
+	headers                  headerFlags
+}
+
+func newExplain() *cobra.Command {
+	var f explainFlags
+	c := &cobra.Command{
+		Use:   "explain [TOPIC/PARTITION/OFFSET | TOPIC PARTITION OFFSET]",
+		Short: "Show when and where a record is delivered, or why it is refused",
+		Long: `Show a record's base time, due time, target and dead-letter topic, or why it is refused. Name a
+record in Kafka, or describe one with flags. The command applies the same rules as the service, so
+give it the service's configuration.
+
+The exit code is 1 if the record is refused or its topic is not a source.`,
+		Example: `  scheduler explain orders-delay/0/42
+  scheduler explain -c scheduler.yaml --brokers kafka-1:9092 orders-delay 0 42
+  scheduler explain --topic orders-delay --header target-topic=orders --header delay-ms=30000
+  scheduler explain --topic orders-retry --header retry-count=3 --timestamp 2026-01-02T15:04:05Z -o json`,
+		Args: command.Args(cobra.MaximumNArgs(3)),
+	}
+	s := command.ClusterFlags(c)
+	c.Flags().StringVar(&f.topic, "topic", "", "topic of the described record")
+	c.Flags().StringVar(&f.timestamp, "timestamp", "", "timestamp of the described record, RFC 3339 or epoch ms (default: now)")
+	c.Flags().BoolVar(&f.appendTime, "append-time", false, "assume that the topic uses LogAppendTime")
+	f.headers.add(c)
+	command.OutputFlag(c, &f.output)
+	c.RunE = s.RunE(func(cfg *config.Config, args []string) (err error) {
+		var rec *delay.Record
+		if len(args) > 0 {
+			rec, err = f.read(c, cfg, args)
+		} else {
+			rec, err = f.describe(time.Now())
+		}
+		if err != nil {
+			return err
+		}
+		e, err := app.Explain(cfg, rec)
+		if err != nil {
+			return err
+		}
+		if err := printExplanation(c.OutOrStdout(), e, f.output, time.Now()); err != nil {
+			return err
+		}
+		if e.Refused != nil {
+			return command.ErrReported
+		}
+		return nil
+	})
+	return c
+}
+
+// read gets the record that the arguments name.
+func (f *explainFlags) read(c *cobra.Command, cfg *config.Config, args []string) (*delay.Record, error) {
+	for _, name := range []string{"topic", "timestamp", "append-time", "header", "header-binary"} {
+		if c.Flags().Changed(name) {
+			return nil, command.Usagef("--%s cannot be combined with a record position (%s)", name, strings.Join(args, " "))
+		}
+	}
+	ctx, cancel := command.Context(c, explainTimeout)
+	defer cancel()
+	rec, err := app.ReadRecord(ctx, cfg, strings.Join(args, "/"))
+	if errors.Is(err, app.ErrPlace) {
+		return nil, command.Usage(err)
+	}
+	return rec, err
+}
+
+// describe makes the record that the flags describe.
+func (f *explainFlags) describe(now time.Time) (*delay.Record, error) {
+	if f.topic == "" {
+		return nil, command.Usagef("name a record, as in explain orders-delay/0/42, or describe one with --topic and --header")
+	}
+	headers, err := f.headers.parse()
+	if err != nil {
+		return nil, command.Usage(err)
+	}
+	at := now
+	if f.timestamp != "" {
+		if at, err = command.ParseTime(f.timestamp, now); err != nil {
+			return nil, command.Usagef("--timestamp %w", err)
+		}
+	}
+	return &delay.Record{Topic: f.topic, Partition: 0, Offset: -1, Timestamp: at.UnixMilli(), AppendTime: f.appendTime, Headers: headers}, nil
+}
+
+func printExplanation(w io.Writer, e app.Explanation, output string, now time.Time) error {
+	if output == "json" {
+		return app.EncodeJSON(w, e)
+	}
+	var rows []string
+	row := func(name, value string) { rows = append(rows, fmt.Sprintf("%-13s %s", name, value)) }
+	if e.Refused != nil {
+		row("refused", e.Refused.Reason)
+		row("because", e.Refused.Detail)
+		when := "once"
+		if e.Due != nil {
+			when = terminal.Timestamp(*e.Due)
+		}
+		row("goes to", e.DeadLetter+" at "+when)
+	} else {
+		row("due", fmt.Sprintf("%s, %s", terminal.Timestamp(*e.Due), terminal.Relative(e.Due.Sub(now))))
+		row("base", fmt.Sprintf("%s, %s", terminal.Timestamp(*e.Base), e.BaseFrom))
+		row("target", e.Target)
+		if e.Attempt > 0 {
+			row("attempt", strconv.Itoa(int(e.Attempt)))
+		}
+		if e.Hops > 0 {
+			row("hops", strconv.Itoa(int(e.Hops)))
+		}
+		row("dead letters", e.DeadLetter)
+	}
+	row("delay-id", e.DelayID)
+	row("decided by", e.Source)
+	for _, n := range e.Notes {
+		row("note", n)
+	}
+	return terminal.Lines(w, rows...)
+}

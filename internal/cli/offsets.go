@@ -1,0 +1,165 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"delay-scheduler/app"
+	"delay-scheduler/config"
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/terminal"
+)
+
+func newOffsets() *cobra.Command {
+	c := command.Group(&cobra.Command{
+		Use:     "offsets",
+		Short:   "Inspect committed offsets and release held records",
+		Example: "  scheduler offsets show -c scheduler.yaml",
+	})
+	c.AddCommand(newOffsetsShow(), newOffsetsAccept())
+	return c
+}
+
+func newOffsetsShow() *cobra.Command {
+	var (
+		o       app.OffsetsOptions
+		timeout time.Duration
+		output  string
+	)
+	c := &cobra.Command{
+		Use:   "show",
+		Short: "Show committed offsets, lag and pending records per partition",
+		Long: `Show the group's commit for each source partition. The committed offset is that of the oldest
+pending record; the commit metadata says which later records are complete. Consumer lag therefore
+includes delivered records. PENDING is the number still waiting.
+
+To count them, the command reads up to --read records per partition, starting at the committed
+offset. If it reaches that limit or --timeout, it prints an estimate marked ~. Nothing is changed.`,
+		Example: `  scheduler offsets show -c scheduler.yaml
+  scheduler offsets show --brokers kafka-1:9092 --group orders-scheduler --topic orders-delay
+  scheduler offsets show --read 0 -o json`,
+		Args: command.Args(cobra.NoArgs),
+	}
+	s := command.ClusterFlags(c, command.GroupFlag)
+	c.Flags().StringArrayVar(&o.Topics, "topic", nil, "only this topic (repeatable)")
+	c.Flags().Int64Var(&o.Read, "read", 100_000, "maximum records to read per partition; 0 skips counting")
+	c.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "time limit for reading")
+	command.OutputFlag(c, &output)
+	c.RunE = s.RunE(func(cfg *config.Config, _ []string) error {
+		if o.Read < 0 {
+			return command.Usagef("--read is %d, must not be negative", o.Read)
+		}
+		ctx, cancel := command.Context(c, timeout)
+		defer cancel()
+		p := terminal.NewProgress(c.ErrOrStderr())
+		o.Progress = func(read int64) { p.Show("%d records read", read) }
+		all, err := app.Offsets(ctx, cfg, o)
+		p.Clear()
+		if err != nil {
+			return err
+		}
+		if output == "json" {
+			return app.EncodeJSON(c.OutOrStdout(), all)
+		}
+		return printOffsets(c.OutOrStdout(), cfg, all, time.Now())
+	})
+	return c
+}
+
+func printOffsets(w io.Writer, cfg *config.Config, all []app.PartitionOffsets, now time.Time) error {
+	if len(all) == 0 {
+		_, err := fmt.Fprintln(w, "no topic matches a configured source")
+		return err
+	}
+	var rows [][]string
+	var notes []string
+	for i := range all {
+		p := &all[i]
+		rows = append(rows, offsetsRow(p, now))
+		notes = append(notes, offsetsNotes(p, cfg.Commit.MetadataLimit)...)
+	}
+	fmt.Fprintf(w, "group %s\n\n", cfg.Group.ID)
+	head := []string{"PARTITION", "COMMITTED", "LOG END", "LAG", "PENDING", "DONE ABOVE", "NEXT DUE", "HORIZON", "METADATA"}
+	if err := terminal.Table(w, head, rows); err != nil {
+		return err
+	}
+	fmt.Fprintf(w, `
+LAG is log end minus committed offset, as in a Kafka UI. PENDING counts waiting records and those
+sent since the last commit (every %v). DONE ABOVE counts delivered records above the committed
+offset: those due up to HORIZON, apart from the exceptions.
+`, cfg.Commit.Interval)
+	if len(notes) > 0 {
+		fmt.Fprintln(w)
+	}
+	return terminal.Lines(w, notes...)
+}
+
+func offsetsRow(p *app.PartitionOffsets, now time.Time) []string {
+	row := []string{
+		fmt.Sprintf("%s/%d", p.Topic, p.Partition), "-", strconv.FormatInt(p.LogEnd, 10), strconv.FormatInt(p.Lag, 10),
+		"?", "?", "-", "-", "-",
+	}
+	if p.Committed != nil {
+		row[1] = strconv.FormatInt(*p.Committed, 10)
+		row[8] = metadataCell(p)
+	}
+	if n, exact, known := p.Estimate(); known {
+		about := "~"
+		if exact {
+			about = ""
+		}
+		row[4], row[5] = about+strconv.FormatInt(n, 10), about+strconv.FormatInt(p.Lag-n, 10)
+	}
+	if p.Counted != nil && p.Counted.NextDue != nil {
+		row[6] = terminal.Relative(p.Counted.NextDue.Sub(now))
+	}
+	if p.Horizon != nil {
+		row[7] = p.Horizon.Local().Format("2006-01-02 15:04:05.000")
+	}
+	return row
+}
+
+func metadataCell(p *app.PartitionOffsets) string {
+	cell := fmt.Sprintf("%d characters", p.MetadataCharacters)
+	if n := p.PendingExceptions + p.DoneExceptions; n > 0 {
+		cell += fmt.Sprintf(", %d exceptions", n)
+	}
+	return cell
+}
+
+// offsetsNotes returns the details printed below the table.
+func offsetsNotes(p *app.PartitionOffsets, limit int) []string {
+	var out []string
+	name := fmt.Sprintf("%s/%d", p.Topic, p.Partition)
+	if p.Problem != "" {
+		out = append(out, name+": "+p.Problem)
+	}
+	if h := p.Held; h != nil && !h.Decided {
+		due := ""
+		if h.DueBy != nil {
+			due = " if due by " + terminal.Timestamp(*h.DueBy)
+		}
+		out = append(out, fmt.Sprintf("%s: offsets %d to %d are held%s: send or drop them with scheduler offsets accept", name, h.From, h.Below-1, due))
+	}
+	for _, l := range p.Lanes {
+		target := l.Target
+		if target == "" {
+			target = "a target (" + l.Lane + ")"
+		}
+		out = append(out, fmt.Sprintf("%s: %s lags behind, done up to %s", name, target, terminal.Timestamp(l.Horizon)))
+	}
+	if p.PendingExceptions > 0 || p.DoneExceptions > 0 {
+		out = append(out, fmt.Sprintf("%s: exceptions: %d pending before the horizon, %d done after it (%s)",
+			name, p.PendingExceptions, p.DoneExceptions, strings.TrimSpace(p.Encoding)))
+	}
+	if p.Problem == "" && p.MetadataCharacters > limit*9/10 {
+		out = append(out, fmt.Sprintf("%s: the metadata is full (commit.metadata_limit %d): delivered records among the last %d offsets may be sent again after a restart",
+			name, limit, p.LogEnd-p.Known))
+	}
+	return out
+}

@@ -1,0 +1,178 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"delay-scheduler/app"
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/terminal"
+	"delay-scheduler/offset"
+)
+
+type acceptFlags struct {
+	topics  []string
+	overdue string
+	since   string
+	yes     bool
+	wait    time.Duration
+	output  string
+}
+
+func newOffsetsAccept() *cobra.Command {
+	var a acceptFlags
+	c := &cobra.Command{
+		Use:   "accept",
+		Short: "Send or drop held records that may already have been delivered",
+		Long: `Send or drop held records. The scheduler holds records when it cannot tell whether they were
+already delivered. It holds:
+
+  - overdue records, if the group has no commit and the log is older than the offset retention;
+  - overdue records, if the group has no commit and another scheduler group has read the partition;
+  - overdue records, if a mirror copied the commit from another cluster;
+  - the whole log, if it ends before the committed offset and leader epochs do not explain why.
+
+Choose --overdue send, --overdue drop or --since TIME. The decision is committed to the consumer
+group <group.id>-accepted. The scheduler applies it within seconds, or at its next start.`,
+		Example: `  scheduler offsets accept -c scheduler.yaml --overdue drop
+  scheduler offsets accept -c scheduler.yaml --since 2026-01-02T15:04:05Z --topic orders-delay --yes`,
+		Args: command.Args(cobra.NoArgs),
+	}
+	s := command.ClusterFlags(c, command.GroupFlag)
+	c.Flags().StringArrayVar(&a.topics, "topic", nil, "only held records of this topic (repeatable)")
+	c.Flags().StringVar(&a.overdue, "overdue", "", "action for all held records: send or drop")
+	c.Flags().StringVar(&a.since, "since", "", "send records due at or after this time (RFC 3339 or epoch ms) and drop the rest")
+	c.Flags().BoolVar(&a.yes, "yes", false, "skip the confirmation prompt")
+	c.Flags().DurationVar(&a.wait, "wait", 30*time.Second, "how long to wait for the scheduler to apply the decision; 0 does not wait")
+	command.OutputFlag(c, &a.output)
+	c.RunE = func(c *cobra.Command, _ []string) error { return a.run(c, s) }
+	return c
+}
+
+// from returns the earliest due time to send, in epoch ms.
+func (a *acceptFlags) from(now time.Time) (int64, error) {
+	switch {
+	case (a.overdue == "") == (a.since == ""):
+		return 0, command.Usagef("pass exactly one of --overdue send, --overdue drop or --since TIME")
+	case a.overdue == "send":
+		return 0, nil
+	case a.overdue == "drop":
+		return offset.Everything, nil
+	case a.overdue != "":
+		return 0, command.Usagef("--overdue is %q, must be send or drop", a.overdue)
+	}
+	t, err := command.ParseTime(a.since, now)
+	if err != nil {
+		return 0, command.Usagef("--since %w", err)
+	}
+	return t.UnixMilli(), nil
+}
+
+func (a *acceptFlags) run(c *cobra.Command, s *command.Config) error {
+	since, err := a.from(time.Now())
+	if err != nil {
+		return err
+	}
+	cfg, err := s.Load()
+	if err != nil {
+		return err
+	}
+	ctx, _, release := command.Signals(c.Context())
+	defer release()
+	held, err := app.Held(ctx, cfg, a.topics)
+	if err != nil {
+		return err
+	}
+	held = undecided(held)
+	if len(held) == 0 {
+		if a.output == "json" {
+			return app.EncodeJSON(c.OutOrStdout(), []app.HeldPartition{})
+		}
+		_, err := fmt.Fprintf(c.OutOrStdout(), "group %s holds nothing\n", cfg.Group.ID)
+		return err
+	}
+	if !a.yes {
+		if err := printHeld(c.ErrOrStderr(), held); err != nil {
+			return err
+		}
+		if err := command.Confirm(c, fmt.Sprintf("%s the held records in these %d partitions?", a.verb(), len(held))); err != nil {
+			return err
+		}
+	}
+	if err := app.Accept(ctx, cfg, held, since); err != nil {
+		return err
+	}
+	left := held
+	if a.wait > 0 {
+		ctx, cancel := context.WithTimeout(ctx, a.wait)
+		defer cancel()
+		p := terminal.NewProgress(c.ErrOrStderr())
+		left, err = app.AwaitAccepted(ctx, cfg, held, func(left int) { p.Show("%d partitions to go", left) })
+		p.Clear()
+		if err != nil {
+			return err
+		}
+	}
+	return a.report(c, held, left)
+}
+
+func (a *acceptFlags) verb() string {
+	switch a.overdue {
+	case "send":
+		return "Send"
+	case "drop":
+		return "Drop"
+	}
+	return "Send records due since " + a.since + " and drop the rest of"
+}
+
+// report prints each partition's state. Those left are not a failure: the decision is saved.
+func (a *acceptFlags) report(c *cobra.Command, held, left []app.HeldPartition) error {
+	for i := range held {
+		held[i].Decided = true
+		for _, l := range left {
+			if l.Topic == held[i].Topic && l.Partition == held[i].Partition {
+				held[i].Decided = false
+			}
+		}
+	}
+	if a.output == "json" {
+		return app.EncodeJSON(c.OutOrStdout(), held)
+	}
+	if err := printHeld(c.OutOrStdout(), held); err != nil {
+		return err
+	}
+	if len(left) > 0 {
+		fmt.Fprintf(c.OutOrStdout(), "\nThe decision is saved. %d partitions have not applied it yet; their current or next scheduler will.\n", len(left))
+	}
+	return nil
+}
+
+func undecided(all []app.HeldPartition) []app.HeldPartition {
+	var some []app.HeldPartition
+	for _, h := range all {
+		if !h.Decided {
+			some = append(some, h)
+		}
+	}
+	return some
+}
+
+func printHeld(w io.Writer, held []app.HeldPartition) error {
+	var rows [][]string
+	for _, h := range held {
+		due, state := "any time", "held"
+		if h.DueBy != nil {
+			due = "until " + terminal.Timestamp(*h.DueBy)
+		}
+		if h.Decided {
+			state = "carried out"
+		}
+		rows = append(rows, []string{fmt.Sprintf("%s/%d", h.Topic, h.Partition), fmt.Sprintf("%d to %d", h.From, h.Below-1), due, state})
+	}
+	return terminal.Table(w, []string{"PARTITION", "OFFSETS", "DUE", "STATE"}, rows)
+}

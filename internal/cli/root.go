@@ -1,0 +1,65 @@
+// Package cli implements the scheduler's command line. A command parses flags, calls
+// package app and prints the result.
+package cli
+
+import (
+	"context"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"delay-scheduler/app"
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/dlq"
+)
+
+// Run executes a command line and returns its exit code.
+func Run(ctx context.Context, version string, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	root := newRoot(resolveVersion(version), stdin, stdout, stderr)
+	root.SetArgs(args)
+	return command.Execute(ctx, root, stderr)
+}
+
+func newRoot(version string, stdin io.Reader, stdout, stderr io.Writer) *cobra.Command {
+	root := command.Root(&cobra.Command{
+		Use:   "scheduler",
+		Short: "Delay and retry Kafka records, and manage dead letters",
+		Long: `Delay and retry Kafka records, and manage dead letters.
+
+Write a record to a *-delay topic with the headers target-topic and delay-ms, or a failed record to
+a *-retry topic. The scheduler delivers it when it is due: never early, and at least once. After a
+crash it resends records sent since the last commit, with the same delay-id header. Pending records
+are stored only in Kafka and can be lost if Kafka deletes or loses them; see "scheduler check".
+
+Exit codes: 0 success, 1 failure, 2 invalid flags, arguments or configuration.`,
+		Example: `  scheduler demo                      # see it work in 20 seconds, nothing to install
+  scheduler dev                       # an embedded broker and a scheduler on this machine
+  scheduler run -c scheduler.yaml     # the service`,
+	})
+	root.SetIn(stdin)
+	root.SetOut(stdout)
+	root.SetErr(stderr)
+	root.AddCommand(newRun(version), newDev(version), newDemo(), newSend(), newExplain(), newStages(), newOffsets(), newLeave(),
+		dlq.New(version, app.OpenDesk), newCheck(), newTopics(), newBench(version), newHealth(), newConfig(), newVersion(version))
+	addBuiltins(root)
+	return root
+}
+
+// addBuiltins adds cobra's help and completion commands. They capture the root's
+// streams, so set those first.
+func addBuiltins(root *cobra.Command) {
+	root.InitDefaultHelpCmd()
+	root.InitDefaultCompletionCmd()
+	for _, c := range root.Commands() {
+		switch c.Name() {
+		case "help":
+			c.Example = "  scheduler help send"
+		case "completion":
+			command.Group(c)
+			c.Example = "  source <(scheduler completion bash)"
+			for _, shell := range c.Commands() {
+				shell.Example = "  scheduler completion " + shell.Name()
+			}
+		}
+	}
+}

@@ -1,0 +1,31 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+
+	"delay-scheduler/app"
+	"delay-scheduler/config"
+	"delay-scheduler/internal/cli/command"
+)
+
+func newRun(version string) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "run",
+		Short: "Run the scheduler service",
+		Long: `Run the scheduler until SIGTERM or SIGINT. It then stops sending, waits for in-flight records
+(shutdown.drain_timeout), commits and exits. A second signal skips the wait. While no broker is
+reachable, the scheduler keeps retrying and /readyz reports the reason.
+
+Settings apply in this order of precedence: flags, environment (SCHEDULER_KAFKA_BROKERS=a:9092),
+file, defaults. "scheduler config default" lists all keys.`,
+		Example: `  scheduler run -c scheduler.yaml
+  scheduler run --brokers kafka-1:9092,kafka-2:9092 --group-id orders-scheduler
+  scheduler run -c scheduler.yaml --log-level debug --set forward.linger=20ms`,
+		Args: command.Args(cobra.NoArgs),
+	}
+	s := command.ConfigFlags(c)
+	c.RunE = s.RunE(func(cfg *config.Config, _ []string) error {
+		return command.Serve(c, cfg, version, app.New)
+	})
+	return c
+}

@@ -1,0 +1,268 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"delay-scheduler/app"
+	"delay-scheduler/config"
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/terminal"
+	"delay-scheduler/kafka"
+)
+
+type sendFlags struct {
+	topic, target, delay, at string
+	key, file, output        string
+	nullValue, wait          bool
+	headers                  headerFlags
+	count                    int
+	rate                     float64
+	timeout                  time.Duration
+}
+
+func newSend() *cobra.Command {
+	var f sendFlags
+	c := &cobra.Command{
+		Use:   "send --topic TOPIC --target TOPIC (--delay 30s | --at TIME) [VALUE]",
+		Short: "Produce a delayed record and optionally wait for its delivery",
+		Long: `Produce a record with the headers target-topic and either delay-ms (--delay) or deliver-at (--at).
+A *-retry topic needs none of them: its retry policy applies. The value comes unchanged from the
+argument, --file or standard input.
+
+--wait watches the target and dead-letter topics and reports when each record arrived and how late.
+Arrival is the append time if the target uses LogAppendTime, otherwise the local time of reading.
+Records are matched by delay-id; no extra header is added.
+
+The exit code is 1 if a record was not written or, with --wait, was dead-lettered or timed out.`,
+		Example: `  scheduler send --topic orders-delay --target orders --delay 30s --key order-1 hello
+  scheduler send --topic orders-delay --target orders --at 18:00:00 --file order.json
+  scheduler send --topic orders-delay --target orders --delay 5s --count 1000 --rate 200 --wait hello
+  scheduler send --topic orders-delay --target orders --header-binary delay-ms=00000000000007d0 --wait hello
+  echo -n hello | scheduler send -c scheduler.yaml --topic orders-retry --header retry-count=2`,
+		Args: command.Args(cobra.MaximumNArgs(1)),
+	}
+	s := command.ClusterFlags(c)
+	f.add(c)
+	c.RunE = s.RunE(func(cfg *config.Config, args []string) error {
+		o, err := f.options(c, cfg, args, time.Now())
+		if err != nil {
+			return command.Usage(err)
+		}
+		return runSend(c, cfg, o, f.output)
+	})
+	return c
+}
+
+func (f *sendFlags) add(c *cobra.Command) {
+	fs := c.Flags()
+	fs.StringVar(&f.topic, "topic", "", "source topic to write to")
+	fs.StringVar(&f.target, "target", "", "topic to deliver the record to (header target-topic)")
+	fs.StringVar(&f.delay, "delay", "", "delay, such as 500ms, 30s, 1h or 90d (header delay-ms)")
+	fs.StringVar(&f.at, "at", "", "due time: RFC 3339, epoch ms or a time of day such as 15:04:05 (header deliver-at)")
+	fs.StringVar(&f.key, "key", "", "record key (default: null)")
+	fs.BoolVar(&f.nullValue, "null-value", false, "send a null value (a tombstone)")
+	f.headers.add(c)
+	fs.IntVar(&f.count, "count", 1, "number of copies to write")
+	fs.Float64Var(&f.rate, "rate", 0, "records per second; 0 is unlimited")
+	fs.BoolVar(&f.wait, "wait", false, "wait for delivery and report lateness")
+	fs.DurationVar(&f.timeout, "timeout", 30*time.Second, "with --wait: how long to wait after a record's due time")
+	fs.StringVar(&f.file, "file", "", "read the value from this file")
+	command.OutputFlag(c, &f.output)
+}
+
+// options validates and converts the flags. Every error is a usage error.
+func (f *sendFlags) options(c *cobra.Command, cfg *config.Config, args []string, now time.Time) (app.SendOptions, error) {
+	o := app.SendOptions{Topic: f.topic, Count: f.count, Rate: f.rate, Wait: f.wait, Timeout: f.timeout}
+	switch {
+	case f.topic == "":
+		return o, errors.New("--topic is missing: the source topic to write to, such as orders-delay")
+	case !delay.ValidTopic(f.topic):
+		return o, fmt.Errorf("--topic %q is not a valid topic name", f.topic)
+	case f.count < 1:
+		return o, fmt.Errorf("--count is %d, must be at least 1", f.count)
+	case f.rate < 0:
+		return o, fmt.Errorf("--rate is %v, must not be negative", f.rate)
+	case f.timeout < 0:
+		return o, fmt.Errorf("--timeout is %v, must not be negative", f.timeout)
+	}
+	headers, err := f.allHeaders(now)
+	if err != nil {
+		return o, err
+	}
+	if err := f.requireHeaders(cfg, headers); err != nil {
+		return o, err
+	}
+	o.Record.Headers = headers
+	if c.Flags().Changed("key") {
+		o.Record.Key = []byte(f.key)
+	}
+	o.Record.Value, err = f.value(c, args)
+	return o, err
+}
+
+// allHeaders returns the headers for --target, --delay and --at, then the explicit ones.
+func (f *sendFlags) allHeaders(now time.Time) ([]delay.Header, error) {
+	var headers []delay.Header
+	add := func(name, value string) {
+		headers = append(headers, delay.Header{Key: []byte(name), Value: []byte(value)})
+	}
+	if f.target != "" {
+		add(delay.HeaderTargetTopic, f.target)
+	}
+	switch {
+	case f.delay != "" && f.at != "":
+		return nil, errors.New("--delay and --at cannot be combined")
+	case f.delay != "":
+		ms, err := command.ParseDelay(f.delay)
+		if err != nil {
+			return nil, fmt.Errorf("--delay %w", err)
+		}
+		add(delay.HeaderDelayMS, strconv.FormatInt(ms, 10))
+	case f.at != "":
+		at, err := command.ParseTime(f.at, now)
+		if err != nil {
+			return nil, fmt.Errorf("--at %w", err)
+		}
+		add(delay.HeaderDeliverAt, strconv.FormatInt(at.UnixMilli(), 10))
+	}
+	given, err := f.headers.parse()
+	return append(headers, given...), err
+}
+
+// requireHeaders rejects missing scheduling headers. Invalid values pass, because the
+// user may want to see the record refused.
+func (f *sendFlags) requireHeaders(cfg *config.Config, headers []delay.Header) error {
+	source, known := cfg.SourceFor(f.topic)
+	retries := known && source.Retry != nil
+	if !retries && !hasHeader(headers, delay.HeaderTargetTopic) {
+		return errors.New("--target is missing: the topic where the record goes when it is due")
+	}
+	if retries || known && source.Delay > 0 {
+		return nil
+	}
+	if !hasHeader(headers, delay.HeaderDelayMS, delay.HeaderDeliverAt, delay.HeaderNextRetryTime) {
+		return errors.New("--delay or --at is missing: when the record is due")
+	}
+	return nil
+}
+
+// value is the argument, the file, or standard input.
+func (f *sendFlags) value(c *cobra.Command, args []string) ([]byte, error) {
+	given := len(args)
+	for _, is := range []bool{f.nullValue, f.file != ""} {
+		if is {
+			given++
+		}
+	}
+	switch {
+	case given > 1:
+		return nil, errors.New("pass only one of a value argument, --file and --null-value")
+	case f.nullValue:
+		return nil, nil
+	case len(args) == 1:
+		return []byte(args[0]), nil
+	case f.file != "":
+		b, err := os.ReadFile(f.file)
+		if err != nil {
+			return nil, fmt.Errorf("--file: %w", err)
+		}
+		return nonNil(b), nil
+	}
+	if terminal.IsTerminal(c.InOrStdin()) {
+		fmt.Fprintln(c.ErrOrStderr(), "reading the value from standard input; Ctrl-D ends it")
+	}
+	b, err := io.ReadAll(c.InOrStdin())
+	if err != nil {
+		return nil, fmt.Errorf("read the value from standard input: %w", err)
+	}
+	return nonNil(b), nil
+}
+
+// nonNil keeps an empty value from becoming null.
+func nonNil(b []byte) []byte {
+	if b == nil {
+		return []byte{}
+	}
+	return b
+}
+
+// createTopicHint suggests "topics create" for a conventional name, else kafka-topics.sh.
+func createTopicHint(c *cobra.Command, cfg *config.Config, topic string) string {
+	business, delays := strings.CutSuffix(topic, "-delay")
+	business, retries := strings.CutSuffix(business, "-retry")
+	if !delays && !retries {
+		return fmt.Sprintf("kafka-topics.sh --bootstrap-server %s --create --topic %s --partitions 4 --config message.timestamp.type=LogAppendTime",
+			cfg.Kafka.Brokers[0], topic)
+	}
+	words := []string{os.Args[0], "topics", "create"}
+	for _, name := range []string{"config", "brokers"} {
+		if f := c.Flags().Lookup(name); f.Changed {
+			words = append(words, command.FlagArgs(f)...)
+		}
+	}
+	return strings.Join(append(words, "--topic", business, "--partitions 12 --replication 3"), " ")
+}
+
+func runSend(c *cobra.Command, cfg *config.Config, o app.SendOptions, output string) error {
+	warnIfRefused(c.ErrOrStderr(), cfg, o)
+	p := terminal.NewProgress(c.ErrOrStderr())
+	o.Warn = func(text string) { fmt.Fprintln(c.ErrOrStderr(), "warning:", text) }
+	o.Progress = func(at app.SendProgress) { showSend(p, at, o.Wait, time.Now()) }
+	ctx, _, release := command.Signals(c.Context())
+	defer release()
+	result, err := app.Send(ctx, cfg, o)
+	p.Clear()
+	if errors.Is(err, kafka.ErrUnknownTopic) {
+		return fmt.Errorf("%w: create it first, for instance\n  %s", err, createTopicHint(c, cfg, o.Topic))
+	}
+	if errors.Is(err, context.Canceled) {
+		err = errors.New("interrupted")
+	}
+	if err != nil && result.Written == 0 {
+		return err
+	}
+	if perr := printSend(c.OutOrStdout(), result, o, output); perr != nil {
+		return errors.Join(err, perr)
+	}
+	if err != nil && result.Failed > 0 {
+		return fmt.Errorf("%d of %d records were not written; first error: %w", result.Failed, o.Count, err)
+	}
+	if err == nil && !result.Done() {
+		return command.ErrReported
+	}
+	return err
+}
+
+// warnIfRefused only warns, because the service may run with another configuration.
+func warnIfRefused(w io.Writer, cfg *config.Config, o app.SendOptions) {
+	e, err := app.Explain(cfg, &delay.Record{
+		Topic: o.Topic, Offset: -1, Timestamp: time.Now().UnixMilli(), Key: o.Record.Key, Value: o.Record.Value, Headers: o.Record.Headers,
+	})
+	switch {
+	case err != nil:
+		fmt.Fprintln(w, "warning:", err)
+	case e.Refused != nil:
+		fmt.Fprintf(w, "warning: this will be refused: %s: %s\n", e.Refused.Reason, e.Refused.Detail)
+	}
+}
+
+func showSend(p *terminal.Progress, at app.SendProgress, wait bool, now time.Time) {
+	switch {
+	case at.Written < at.Total:
+		p.Show("%d of %d written", at.Written, at.Total)
+	case wait && at.Due.After(now):
+		p.Show("%d of %d arrived, the last is due %s", at.Arrived, at.Total, terminal.Relative(at.Due.Sub(now)))
+	case wait:
+		p.Show("%d of %d arrived, the last was due %s", at.Arrived, at.Total, terminal.Relative(at.Due.Sub(now)))
+	}
+}

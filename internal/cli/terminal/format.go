@@ -1,0 +1,47 @@
+package terminal
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"delay-scheduler/preflight"
+)
+
+// Timestamp formats t in local time, with milliseconds.
+func Timestamp(t time.Time) string { return t.Local().Format("2006-01-02T15:04:05.000Z07:00") }
+
+// Relative formats an offset from now, such as "in 5s" or "2s ago".
+func Relative(d time.Duration) string {
+	switch {
+	case d > 0:
+		return "in " + Duration(d)
+	case d > -time.Millisecond:
+		return "now"
+	}
+	return Duration(-d) + " ago"
+}
+
+// Duration formats d with about three significant digits.
+func Duration(d time.Duration) string {
+	if d >= 24*time.Hour {
+		return fmt.Sprintf("%.1f days", d.Hours()/24)
+	}
+	return preflight.Long(d)
+}
+
+// Count formats n with a noun in the singular or plural.
+func Count(n int, what string) string {
+	if n != 1 {
+		what += "s"
+	}
+	return fmt.Sprintf("%d %s", n, what)
+}
+
+// Rate formats a limit in records per second; 0 is unlimited.
+func Rate(rate float64) string {
+	if rate == 0 {
+		return "unlimited rate"
+	}
+	return strconv.FormatFloat(rate, 'f', -1, 64) + "/s"
+}

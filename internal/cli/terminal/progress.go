@@ -1,0 +1,68 @@
+package terminal
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+)
+
+// Intervals of the progress line.
+const (
+	redrawEvery = 200 * time.Millisecond
+	repeatEvery = 5 * time.Second // for pipes and files
+)
+
+// Progress is a status line, redrawn on a terminal and repeated elsewhere. A short
+// operation prints nothing. It is not safe for concurrent use.
+type Progress struct {
+	w       io.Writer
+	live    bool
+	drawn   time.Time
+	visible bool
+}
+
+// NewProgress returns a progress line on w.
+func NewProgress(w io.Writer) *Progress {
+	return &Progress{w: w, live: IsTerminal(w), drawn: time.Now()}
+}
+
+// Show draws the line, at most once per interval.
+func (p *Progress) Show(format string, args ...any) {
+	every := repeatEvery
+	if p.live {
+		every = redrawEvery
+	}
+	if time.Since(p.drawn) < every {
+		return
+	}
+	p.drawn = time.Now()
+	if p.live {
+		p.visible = true
+		fmt.Fprintf(p.w, "\r\x1b[K"+format, args...)
+		return
+	}
+	fmt.Fprintf(p.w, format+"\n", args...)
+}
+
+// Clear removes the line before something else is written.
+func (p *Progress) Clear() {
+	if p.visible {
+		fmt.Fprint(p.w, "\r\x1b[K")
+		p.visible = false
+	}
+}
+
+// Refresh makes the next Show draw immediately.
+func (p *Progress) Refresh() { p.drawn = time.Time{} }
+
+// Bar formats done out of total as a progress bar with a percentage.
+func Bar(done, total int64) string {
+	const width = 24
+	share := 1.0
+	if total > 0 {
+		share = min(float64(done)/float64(total), 1)
+	}
+	full := int(share * width)
+	return fmt.Sprintf("[%s%s] %3.0f%%", strings.Repeat("#", full), strings.Repeat(".", width-full), share*100)
+}

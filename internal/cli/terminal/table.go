@@ -1,0 +1,104 @@
+package terminal
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/jedib0t/go-pretty/v6/text"
+)
+
+const (
+	columnGap = "  "
+	// minLastColumn keeps the last column readable, even if rows then overflow the terminal.
+	minLastColumn = 40
+)
+
+// Table prints aligned columns, one line per row.
+func Table(w io.Writer, head []string, rows [][]string) error {
+	_, err := fmt.Fprintln(w, render(head, rows, Escape))
+	return err
+}
+
+// TruncatedTable is Table with the last column truncated at the terminal's width.
+func TruncatedTable(w io.Writer, head []string, rows [][]string) error {
+	width := lastColumnWidth(lineWidth(w), head, rows)
+	_, err := fmt.Fprintln(w, render(head, rows, func(s string) string { return Truncate(s, width) }))
+	return err
+}
+
+// WrappedTable is Table with the last column wrapped at the terminal's width.
+// Cells beyond the last column become further paragraphs in it.
+func WrappedTable(w io.Writer, head []string, rows [][]string) error {
+	width := lastColumnWidth(lineWidth(w)-1, head, rows)
+	_, err := fmt.Fprintln(w, render(head, rows, func(s string) string { return Wrap(s, width) }))
+	return err
+}
+
+// AnnotatedTable is Table with the paragraphs of notes[i] indented below row i.
+func AnnotatedTable(w io.Writer, head []string, rows, notes [][]string) error {
+	const indent = "  "
+	width := TextWidth(w) - len(indent)
+	lines := strings.Split(render(head, rows, Escape), "\n")
+	for i := range notes {
+		for _, note := range notes[i] {
+			for line := range strings.SplitSeq(Wrap(note, width), "\n") {
+				lines[i+1] += "\n" + indent + Truncate(line, width)
+			}
+		}
+	}
+	_, err := fmt.Fprintln(w, strings.Join(lines, "\n"))
+	return err
+}
+
+// render lays out a table without borders. formatLast must escape the cells of the last column.
+func render(head []string, rows [][]string, formatLast func(string) string) string {
+	t := table.NewWriter()
+	t.SetStyle(table.Style{Box: table.BoxStyle{PaddingRight: columnGap}})
+	t.SuppressTrailingSpaces()
+	last := len(head) - 1
+	for _, cells := range append([][]string{head}, rows...) {
+		var row table.Row
+		for _, cell := range cells[:last] {
+			row = append(row, Escape(cell))
+		}
+		var paragraphs []string
+		for _, cell := range cells[last:] {
+			paragraphs = append(paragraphs, formatLast(cell))
+		}
+		t.AppendRow(append(row, strings.Join(paragraphs, "\n")))
+	}
+	return t.Render()
+}
+
+// lastColumnWidth returns the part of total that the other columns leave free.
+func lastColumnWidth(total int, head []string, rows [][]string) int {
+	for i, name := range head[:len(head)-1] {
+		width := len(name)
+		for _, row := range rows {
+			width = max(width, text.StringWidthWithoutEscSequences(Escape(row[i])))
+		}
+		total -= width + len(columnGap)
+	}
+	return max(total, minLastColumn)
+}
+
+// Wrap escapes s and wraps it between words. A word longer than width gets its own line:
+// text.WrapSoft would split it, and users copy topic names and settings from the output.
+func Wrap(s string, width int) string {
+	words := strings.Fields(Escape(s))
+	if i := slices.IndexFunc(words, func(word string) bool { return text.StringWidth(word) > width }); i >= 0 {
+		before, after := strings.Join(words[:i], " "), strings.Join(words[i+1:], " ")
+		return strings.TrimSpace(Wrap(before, width) + "\n" + words[i] + "\n" + Wrap(after, width))
+	}
+	lines := strings.Split(text.WrapSoft(strings.Join(words, " "), width), "\n")
+	for i := range lines {
+		lines[i] = strings.TrimRight(lines[i], " ")
+	}
+	return strings.Join(lines, "\n")
+}
+
+// Truncate escapes s and shortens it to at most width columns.
+func Truncate(s string, width int) string { return text.Snip(Escape(s), width, "...") }

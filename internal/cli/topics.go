@@ -1,0 +1,294 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"delay-scheduler/app"
+	"delay-scheduler/config"
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/terminal"
+	"delay-scheduler/preflight"
+)
+
+// topicsTimeout limits each step that talks to the cluster.
+const topicsTimeout = time.Minute
+
+func newTopics() *cobra.Command {
+	c := command.Group(&cobra.Command{
+		Use:   "topics",
+		Short: "Plan and create topics, and print the ACLs they need",
+		Example: `  scheduler topics plan -c scheduler.yaml --topic orders --partitions 12 --replication 3
+  scheduler topics create -c scheduler.yaml --topic orders --partitions 12 --replication 3
+  scheduler topics acls -c scheduler.yaml --principal User:scheduler --topic orders`,
+	})
+	c.AddCommand(newTopicsPlan(), newTopicsCreate(), newTopicsACLs())
+	return c
+}
+
+// topicsFlags is shared by "topics plan" and "topics create".
+type topicsFlags struct {
+	config                  *command.Config
+	topic, maxDelay, output string
+	partitions              int32
+	replication             int16
+	retries                 retryTopicFlags
+}
+
+func (f *topicsFlags) add(c *cobra.Command) {
+	f.config = command.ClusterFlags(c)
+	c.Flags().StringVar(&f.topic, "topic", "", "business topic (the one your consumers read), such as orders")
+	c.Flags().Int32Var(&f.partitions, "partitions", 0, "partitions per topic (default: same as the business topic)")
+	c.Flags().Int16Var(&f.replication, "replication", 0, "replication factor (default: same as the business topic)")
+	f.retries.add(c)
+	c.Flags().StringVar(&f.maxDelay, "max-delay", "", "longest delay that retention must cover, such as 7d (default: the sources' max_delay)")
+	command.OutputFlag(c, &f.output)
+}
+
+// plan compares the required topics with the cluster.
+func (f *topicsFlags) plan(ctx context.Context) (*config.Config, preflight.TopicPlan, error) {
+	ctx, cancel := context.WithTimeout(ctx, topicsTimeout)
+	defer cancel()
+	cfg, err := f.config.Load()
+	if err != nil {
+		return nil, preflight.TopicPlan{}, err
+	}
+	o := app.TopicsOptions{Topic: f.topic, Partitions: f.partitions, Replication: f.replication, Groups: f.retries.groups}
+	if f.topic == "" {
+		return nil, preflight.TopicPlan{}, command.Usagef("name the business topic with --topic")
+	}
+	if o.Ladder, err = f.retries.parseLadder(); err != nil {
+		return nil, preflight.TopicPlan{}, command.Usage(err)
+	}
+	if f.maxDelay != "" {
+		ms, err := command.ParseDelay(f.maxDelay)
+		if err == nil && (ms <= 0 || ms > math.MaxInt64/int64(2*time.Millisecond)) {
+			err = fmt.Errorf("is %q, must be above 0 and below 146 years", f.maxDelay)
+		}
+		if err != nil {
+			return nil, preflight.TopicPlan{}, command.Usagef("--max-delay %w", err)
+		}
+		o.MaxDelay = time.Duration(ms) * time.Millisecond
+	}
+	plan, err := app.PlanTopics(ctx, cfg, o)
+	if errors.Is(err, app.ErrTopics) {
+		err = command.Usage(err)
+	}
+	return cfg, plan, err
+}
+
+func newTopicsPlan() *cobra.Command {
+	var f topicsFlags
+	c := &cobra.Command{
+		Use:   "plan",
+		Short: "Show the required topics and how existing ones differ",
+		Long: `Show the topics that a business topic needs: itself and its delay, retry and dead-letter topics.
+Existing topics are compared with the plan. Nothing is changed, and drift still gives exit code 0.
+
+--group adds a redelivery topic (orders-billing-redelivery), which receives the retries of one
+consumer group. That group reads it in addition to the business topic. --ladder adds retry topics
+with a fixed delay (orders.retry.30s). Each of them needs its own source in the configuration.`,
+		Example: `  scheduler topics plan -c scheduler.yaml --topic orders --partitions 12 --replication 3
+  scheduler topics plan -c scheduler.yaml --topic orders --group billing --group ledger
+  scheduler topics plan -c scheduler.yaml --topic orders --ladder 30s,5m,1h --max-delay 7d -o json`,
+		Args: command.Args(cobra.NoArgs),
+	}
+	f.add(c)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		ctx, _, release := command.Signals(c.Context())
+		defer release()
+		_, plan, err := f.plan(ctx)
+		if err != nil {
+			return err
+		}
+		if f.output == "json" {
+			return app.EncodeJSON(c.OutOrStdout(), plan)
+		}
+		return printPlan(c.OutOrStdout(), plan)
+	}
+	return c
+}
+
+func newTopicsCreate() *cobra.Command {
+	var (
+		f        topicsFlags
+		yes, fix bool
+	)
+	c := &cobra.Command{
+		Use:   "create",
+		Short: "Create the missing topics",
+		Long: `Show the plan (see "topics plan"), ask for confirmation and create the missing topics. Settings of
+existing topics are changed only with --fix-drift. Partition counts and replication factors are
+never changed. The command is safe to repeat.
+
+The exit code is 1 if a step failed or a topic still differs from the plan.`,
+		Example: `  scheduler topics create -c scheduler.yaml --topic orders --partitions 12 --replication 3
+  scheduler topics create -c scheduler.yaml --topic orders --group billing --fix-drift --yes`,
+		Args: command.Args(cobra.NoArgs),
+	}
+	f.add(c)
+	c.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	c.Flags().BoolVar(&fix, "fix-drift", false, "update settings of existing topics that differ from the plan")
+	c.RunE = func(c *cobra.Command, _ []string) error { return f.create(c, yes, fix) }
+	return c
+}
+
+func (f *topicsFlags) create(c *cobra.Command, yes, fix bool) error {
+	ctx, _, release := command.Signals(c.Context())
+	defer release()
+	cfg, plan, err := f.plan(ctx)
+	if err != nil {
+		return err
+	}
+	view := command.MessageWriter(c, f.output)
+	if err := printPlan(view, plan); err != nil {
+		return err
+	}
+	question := createPrompt(plan, fix)
+	if question != "" && !yes {
+		agreed, err := command.Ask(c.InOrStdin(), view, "\n"+question)
+		if err != nil {
+			return err
+		}
+		if !agreed {
+			fmt.Fprintln(view, "nothing was changed")
+			return command.ErrReported
+		}
+	}
+	if question != "" {
+		fmt.Fprintln(view)
+		ctx, cancel := context.WithTimeout(ctx, topicsTimeout)
+		defer cancel()
+		if err := app.CreateTopics(ctx, cfg, plan, fix, func(s string) { fmt.Fprintln(view, s) }); err != nil {
+			return err
+		}
+	}
+	return f.verify(ctx, c, view)
+}
+
+// verify plans again and fails if a difference remains.
+func (f *topicsFlags) verify(ctx context.Context, c *cobra.Command, view io.Writer) error {
+	_, plan, err := f.plan(ctx)
+	if err != nil {
+		return err
+	}
+	if f.output == "json" {
+		if err := app.EncodeJSON(c.OutOrStdout(), plan); err != nil {
+			return err
+		}
+	}
+	drift, fixable := plan.Drifts()
+	switch missing := len(plan.Missing()); {
+	case missing > 0:
+		fmt.Fprintf(view, "%d topics are still missing\n", missing)
+	case drift > 0:
+		fmt.Fprintf(view, "all topics exist; %d settings differ, of which --fix-drift changes %d\n", drift, fixable)
+	default:
+		fmt.Fprintln(view, "all topics exist and match the plan")
+		return nil
+	}
+	return command.ErrReported
+}
+
+// createPrompt returns the confirmation question, or "" if there is nothing to do.
+func createPrompt(plan preflight.TopicPlan, fix bool) string {
+	var parts []string
+	if n := len(plan.Missing()); n > 0 {
+		parts = append(parts, fmt.Sprintf("create %d topics", n))
+	}
+	if _, fixable := plan.Drifts(); fix && fixable > 0 {
+		parts = append(parts, fmt.Sprintf("change %d settings", fixable))
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	text := strings.Join(parts, " and ")
+	return strings.ToUpper(text[:1]) + text[1:] + "?"
+}
+
+func printPlan(w io.Writer, plan preflight.TopicPlan) error {
+	var rows [][]string
+	for _, p := range plan.Topics {
+		state := "exists"
+		switch {
+		case !p.Exists:
+			state = "to be created"
+		case len(p.Drift) > 0:
+			state = "differs"
+		}
+		var sets []string
+		for _, key := range slices.Sorted(maps.Keys(p.Configs)) {
+			sets = append(sets, key+"="+p.Configs[key])
+		}
+		if len(sets) == 0 {
+			sets = []string{"unchanged"}
+		}
+		rows = append(rows, []string{p.Name, p.Role, state, strconv.Itoa(int(p.Partitions)), strconv.Itoa(int(p.Replication)), strings.Join(sets, " ")})
+	}
+	if err := terminal.WrappedTable(w, []string{"TOPIC", "FOR", "STATE", "PARTITIONS", "REPLICATION", "SETTINGS"}, rows); err != nil {
+		return err
+	}
+	if err := printDrift(w, plan); err != nil {
+		return err
+	}
+	for _, n := range plan.Notes {
+		if _, err := fmt.Fprintln(w, "\nnote:", terminal.Escape(n)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func printDrift(w io.Writer, plan preflight.TopicPlan) error {
+	if n, _ := plan.Drifts(); n == 0 {
+		return nil
+	}
+	if _, err := fmt.Fprintln(w); err != nil {
+		return err
+	}
+	var rows [][]string
+	for _, p := range plan.Topics {
+		for _, d := range p.Drift {
+			do := d.Do
+			if d.Fixable {
+				do = "topics create --fix-drift changes it"
+			}
+			rows = append(rows, []string{p.Name, d.Setting, d.Is, d.Want, do})
+		}
+	}
+	return terminal.WrappedTable(w, []string{"TOPIC", "SETTING", "IS", "SHOULD BE", "WHAT TO DO"}, rows)
+}
+
+// retryTopicFlags selects the optional redelivery and fixed-delay retry topics.
+type retryTopicFlags struct {
+	groups, ladder []string
+}
+
+func (r *retryTopicFlags) add(c *cobra.Command) {
+	c.Flags().StringArrayVar(&r.groups, "group", nil, "include the redelivery topic of this consumer group (repeatable)")
+	c.Flags().StringSliceVar(&r.ladder, "ladder", nil, "include a retry topic for each of these delays, such as 30s,5m,1h")
+}
+
+// parseLadder parses --ladder. Each delay is part of a topic name, so it has no dot or sign.
+func (r *retryTopicFlags) parseLadder() ([]app.Rung, error) {
+	var all []app.Rung
+	for _, name := range r.ladder {
+		ms, err := command.ParseDelay(name)
+		if err != nil || ms == 0 || !delay.ValidRung(name) {
+			return nil, fmt.Errorf("--ladder has %q, must be delays in whole numbers such as 500ms, 30s, 5m, 1h or 1d", name)
+		}
+		all = append(all, app.Rung{Name: name, Delay: time.Duration(ms) * time.Millisecond})
+	}
+	return all, nil
+}

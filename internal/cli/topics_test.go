@@ -1,0 +1,125 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/testcli"
+	"delay-scheduler/preflight"
+)
+
+func TestTopicsAreCreatedAfterAYesAndOnlyOnce(t *testing.T) {
+	t.Parallel()
+	brokers := broker(t)
+	args := []string{"--brokers", brokers, "--topic", "orders", "--partitions", "3", "--replication", "1", "--group", "billing", "--max-delay", "7d"}
+
+	plan := testcli.Parse[preflight.TopicPlan](t, testcli.RequireOK(t, scheduler(t, append([]string{"topics", "plan", "-o", "json"}, args...)...)))
+	require.Len(t, plan.Missing(), 5)
+	require.Equal(t, "1209600000", plan.Topics[1].Configs["retention.ms"])
+
+	// Without a terminal or --yes, nothing is created.
+	asked := scheduler(t, append([]string{"topics", "create"}, args...)...)
+	require.Equal(t, command.ExitUsage, asked.Code)
+	require.Contains(t, asked.Stderr, "pass --yes")
+	require.Len(t, testcli.Parse[preflight.TopicPlan](t, scheduler(t, append([]string{"topics", "plan", "-o", "json"}, args...)...)).Missing(), 5)
+
+	done := testcli.RequireOK(t, scheduler(t, append([]string{"topics", "create", "--yes"}, args...)...))
+	require.Equal(t, 5, strings.Count(done.Stdout, "\ncreated "), done.Stdout)
+	require.Contains(t, done.Stdout, "all topics exist and match the plan")
+
+	// Nothing is to be asked any more.
+	again := testcli.RequireOK(t, scheduler(t, append([]string{"topics", "create", "-o", "json"}, args...)...))
+	require.Empty(t, testcli.Parse[preflight.TopicPlan](t, again).Missing())
+	require.NotContains(t, again.Stderr, "created")
+}
+
+func TestDriftIsReportedAndChangedOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	args := []string{"--brokers", broker(t, "orders", "orders-delay"), "--topic", "orders", "--yes"}
+
+	first := scheduler(t, append([]string{"topics", "create"}, args...)...)
+	require.Equal(t, command.ExitFailure, first.Code, first.Stdout)
+	require.Regexp(t, `orders-delay +message.timestamp.type +CreateTime +LogAppendTime +topics create --fix-drift changes it`, first.Stdout)
+	require.Contains(t, first.Stdout, "3 settings differ, of which --fix-drift changes 3")
+	plan := testcli.RequireOK(t, scheduler(t, append([]string{"topics", "plan"}, args[:4]...)...))
+	require.Contains(t, plan.Stdout, "differs")
+
+	fixed := testcli.RequireOK(t, scheduler(t, append([]string{"topics", "create", "--fix-drift"}, args...)...))
+	require.Contains(t, fixed.Stdout, "changed the settings of orders-delay")
+}
+
+func TestTopicsOfAWrongNameAreAUsageError(t *testing.T) {
+	t.Parallel()
+	for _, args := range [][]string{
+		{"topics", "plan"},
+		{"topics", "plan", "--topic", "or ders", "--partitions", "1", "--replication", "1"},
+		{"topics", "plan", "--topic", "orders-delay", "--partitions", "1", "--replication", "1"},
+		{"topics", "plan", "--topic", "orders", "--max-delay", "soon"},
+		{"topics", "plan", "--topic", "orders", "--max-delay", "0s"},
+		{"topics", "acls", "--topic", "orders"},
+		{"topics", "acls", "--principal", "scheduler", "--topic", "orders"},
+		{"topics", "acls", "--principal", "User:x", "--topic", "or ders"},
+		{"topics", "acls", "--principal", "User:x", "--topic", "orders", "--group", "a/b"},
+		{"topics", "acls", "--principal", "User:x", "--group", "billing"},
+		{"topics", "plan", "--topic", "orders", "--partitions", "1", "--replication", "1", "--group", "a/b"},
+		{"topics", "plan", "--topic", "orders", "--ladder", "1.5s"},
+		{"topics", "nonsense"},
+	} {
+		r := scheduler(t, args...)
+		require.Equal(t, command.ExitUsage, r.Code, "%v: %s%s", args, r.Stdout, r.Stderr)
+		require.NotEmpty(t, r.Stderr)
+	}
+	missing := scheduler(t, "topics", "plan", "--brokers", broker(t), "--topic", "orders")
+	require.Equal(t, command.ExitUsage, missing.Code)
+	require.Contains(t, missing.Stderr, "give --partitions")
+	require.Contains(t, missing.Stderr, "give --replication")
+}
+
+func TestEveryGroupGetsItsTopicAndItsAccess(t *testing.T) {
+	t.Parallel()
+	yaml := testcli.File(t, "scheduler.yaml", `sources:
+  - topics: ["*-delay"]
+  - topics: ["*-retry"]
+    retry: {}
+  - topics: ["*.retry.30s"]
+    delay: 30s
+    retry: {}
+`)
+	args := []string{"-c", yaml, "--brokers", broker(t), "--topic", "orders", "--group", "billing", "--group", "ledger", "--ladder", "30s"}
+
+	made := testcli.RequireOK(t, scheduler(t, append([]string{"topics", "create", "--yes", "--partitions", "2", "--replication", "1"}, args...)...))
+	access := testcli.RequireOK(t, scheduler(t, append([]string{"topics", "acls", "--principal", "User:scheduler"}, args...)...))
+
+	for _, topic := range []string{"orders-billing-redelivery", "orders-ledger-redelivery", "orders.retry.30s"} {
+		require.Contains(t, made.Stdout, "created "+topic)
+		require.Contains(t, access.Stdout, " --topic "+topic+" ")
+	}
+	refused := scheduler(t, "topics", "plan", "--brokers", "127.0.0.1:1", "--topic", "orders", "--partitions", "1", "--replication", "1", "--group", "team/billing")
+	require.Contains(t, refused.Stderr, `group "team/billing" cannot have retries of its own`)
+}
+
+func TestAccessListIsReadyToPaste(t *testing.T) {
+	t.Parallel()
+	args := []string{"topics", "acls", "--brokers", "kafka-1:9092", "--principal", "User:scheduler", "--topic", "orders", "--group", "billing"}
+
+	r := testcli.RequireOK(t, scheduler(t, args...))
+	rules := testcli.Parse[[]ruleOutput](t, testcli.RequireOK(t, scheduler(t, append(args, "-o", "json")...)))
+
+	require.Equal(t, `# membership and commits
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Read --group delay-scheduler --resource-pattern-type literal
+# delayed and failed records are read
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Read --topic orders-delay --resource-pattern-type literal
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Read --topic orders-retry --resource-pattern-type literal
+# records that are due are written
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Write --topic orders-billing-redelivery --resource-pattern-type literal
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Write --topic orders --resource-pattern-type literal
+# refused records are written
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Write --topic orders-dlq --resource-pattern-type literal
+`, r.Stdout)
+	require.Len(t, rules, 6)
+	require.Equal(t, "User:scheduler", rules[0].Principal)
+	require.Contains(t, r.Stdout, rules[5].Command)
+}
