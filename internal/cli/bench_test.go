@@ -13,13 +13,20 @@ import (
 
 	"delay-scheduler/app"
 	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/port"
 	"delay-scheduler/internal/testcli"
 	"delay-scheduler/measure"
 )
 
 func TestBenchMeasuresARunningSchedulerAndItsMemory(t *testing.T) {
 	t.Parallel()
-	_, brokers, url := dev(t, t.TempDir())
+	// Not dev: its broker recreates a deleted topic when the scheduler refreshes metadata.
+	brokers := broker(t, "orders-delay", "orders-dlq")
+	listen, err := port.Free()
+	require.NoError(t, err)
+	url := "http://" + listen
+	start(t, "run", "--brokers", brokers, "--http-listen", listen, "--set", "kafka.metadata_refresh=1s")
+	require.Eventually(t, func() bool { return scheduler(t, "health", "--url", url).Code == command.ExitOK }, testTimeout, 50*time.Millisecond)
 	chart := filepath.Join(t.TempDir(), "late.svg")
 
 	r := testcli.RequireOK(t, scheduler(t, "bench", "--brokers", brokers, "--metrics", url, "--rate", "500", "--count", "400", "--delay", "uniform:100ms..600ms",
@@ -35,9 +42,7 @@ func TestBenchMeasuresARunningSchedulerAndItsMemory(t *testing.T) {
 	svg, err := os.ReadFile(chart)
 	require.NoError(t, err)
 	require.Contains(t, string(svg), "400 records, uniform 100ms to 600ms, 500/s")
-	// The source may be there again: dev makes whatever topic a client names, and the
-	// scheduler may have asked for it while it went.
-	require.NotRegexp(t, "bench-[a-z0-9]+-(target|copy|dlq)", topicNames(t, brokers))
+	require.Equal(t, "orders-delay orders-dlq", topicNames(t, brokers))
 }
 
 func topicNames(t *testing.T, brokers string) string {
