@@ -169,6 +169,25 @@ linters:
             - github.com/spf13/viper
             - github.com/spf13/pflag
             - go.yaml.in/yaml
+        cli-terminal:
+          list-mode: strict
+          files:
+            - "**/internal/cli/terminal/*.go"
+            - "!$test"
+          allow:
+            - $gostd
+            - github.com/jedib0t/go-pretty
+            - golang.org/x/term
+            - delay-scheduler/preflight$
+        cli:
+          list-mode: lax
+          files:
+            - "**/*.go"
+            - "!**/internal/cli/**"
+            - "!**/cmd/scheduler/*.go"
+          deny:
+            - pkg: delay-scheduler/internal/cli
+              desc: "only cmd/scheduler imports the command line"
         sarama:
           list-mode: lax
           files:
