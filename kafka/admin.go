@@ -10,7 +10,7 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"delay-scheduler/delay"
+	"delay-scheduler/internal/wait"
 )
 
 const (
@@ -18,8 +18,6 @@ const (
 	settlePause = 100 * time.Millisecond
 	// settleTries bounds them: leaders of a new topic are elected within a second or two.
 	settleTries = 50
-	// explainBytes is what is fetched to read one record; a larger batch comes whole.
-	explainBytes = 64 << 10
 )
 
 // Admin answers the commands' questions about a cluster and makes and deletes topics.
@@ -77,52 +75,11 @@ func (a *Admin) Cluster(ctx context.Context) (ClusterInfo, error) {
 
 // ClusterID gives the cluster's id; empty: it has none.
 func (a *Admin) ClusterID(ctx context.Context) (string, error) {
-	// It is said whatever is asked; one topic is less than all.
-	m, err := a.lookup.metadata(ctx, "__consumer_offsets")
+	m, err := a.lookup.cluster(ctx)
 	if err != nil {
 		return "", fmt.Errorf("ask for the cluster's id: %w", err)
 	}
 	return m.clusterID, nil
-}
-
-// Bounds gives the bounds of all partitions of a topic. The error is ErrUnknownTopic
-// if there is none of that name.
-func (a *Admin) Bounds(ctx context.Context, topic string) (map[int32]Bounds, error) {
-	var all map[int32]Bounds
-	err := whenSettled(ctx, func() error {
-		t, brokers, err := a.topic(ctx, topic)
-		if err != nil {
-			return err
-		}
-		all, err = a.boundsOf(ctx, topic, t, brokers)
-		return err
-	})
-	if err != nil {
-		return nil, fmt.Errorf("list the offsets of topic %s: %w", topic, err)
-	}
-	return all, nil
-}
-
-func (a *Admin) boundsOf(ctx context.Context, topic string, t topicMetadata, brokers map[int32]string) (map[int32]Bounds, error) {
-	led := make(map[string][]int32)
-	for p, pm := range t.partitions {
-		addr, ok := brokers[pm.leader]
-		if !ok {
-			return nil, fmt.Errorf("partition %d: %w", p, errLeaderless)
-		}
-		led[addr] = append(led[addr], p)
-	}
-	all := make(map[int32]Bounds, len(t.partitions))
-	for addr, partitions := range led {
-		conn := connection{config: a.conf, addr: addr}
-		some, err := listBounds(ctx, &conn, topic, partitions...)
-		conn.close()
-		if err != nil {
-			return nil, err
-		}
-		maps.Copy(all, some)
-	}
-	return all, nil
 }
 
 // topic looks one topic up.
@@ -138,68 +95,11 @@ func (a *Admin) topic(ctx context.Context, name string) (topicMetadata, map[int3
 	return t, m.brokers, t.err
 }
 
-// ErrNoRecord says that an offset holds no record that a reader would see.
-var ErrNoRecord = errors.New("there is no record")
-
-// ReadRecord reads one record. The error is ErrNoRecord if the offset is outside the
-// log, or was a transaction marker, aborted, undecided, or compacted away.
-func (a *Admin) ReadRecord(ctx context.Context, topic string, partition int32, offset int64) (delay.Record, error) {
-	var record delay.Record
-	err := whenSettled(ctx, func() (err error) {
-		record, err = a.readRecord(ctx, topic, partition, offset)
-		return err
-	})
-	if err != nil {
-		return delay.Record{}, fmt.Errorf("read %s/%d at offset %d: %w", topic, partition, offset, err)
-	}
-	return record, nil
-}
-
-func (a *Admin) readRecord(ctx context.Context, topic string, partition int32, offset int64) (delay.Record, error) {
-	t, brokers, err := a.topic(ctx, topic)
-	if err != nil {
-		return delay.Record{}, err
-	}
-	p, ok := t.partitions[partition]
-	if !ok {
-		return delay.Record{}, fmt.Errorf("the topic has %d partitions, the first is 0", len(t.partitions))
-	}
-	addr, ok := brokers[p.leader]
-	if !ok {
-		return delay.Record{}, errLeaderless
-	}
-	conn := connection{config: a.conf, addr: addr}
-	defer conn.close()
-	bounds, err := listBounds(ctx, &conn, topic, partition)
-	if err != nil {
-		return delay.Record{}, err
-	}
-	if b := bounds[partition]; offset < b.Start || offset >= b.Stable {
-		return delay.Record{}, fmt.Errorf("%w: the log has offsets %d to %d", ErrNoRecord, b.Start, b.Stable-1)
-	}
-	return a.fetchRecord(ctx, &conn, topic, partition, offset)
-}
-
-func (a *Admin) fetchRecord(ctx context.Context, conn *connection, topic string, partition int32, offset int64) (delay.Record, error) {
-	part, err := fetchPart(ctx, conn, topic, partition, offset, sarama.ReadCommitted)
-	if err != nil {
-		return delay.Record{}, err
-	}
-	page := decodePage(topic, partition, offset, part.limited(a.batchLimit), nil, 1)
-	if len(page.records) > 0 && page.records[0].Offset == offset {
-		return copyRecords(page.records[:1])[0], nil
-	}
-	if page.next == offset && page.err != nil {
-		return delay.Record{}, page.err
-	}
-	return delay.Record{}, fmt.Errorf("%w: a transaction marker, an aborted record, or compacted away", ErrNoRecord)
-}
-
 // whenSettled tries again what fails only because a leader is just being elected.
 func whenSettled(ctx context.Context, try func() error) error {
 	for n := 1; ; n++ {
 		err := try()
-		if err == nil || !isUnsettled(err) || n == settleTries || !pause(ctx, settlePause) {
+		if err == nil || !isUnsettled(err) || n == settleTries || !wait.Sleep(ctx, settlePause) {
 			return err
 		}
 	}
@@ -209,4 +109,52 @@ func isUnsettled(err error) bool {
 	return errors.Is(err, errLeaderless) || errors.Is(err, sarama.ErrLeaderNotAvailable) ||
 		errors.Is(err, sarama.ErrNotLeaderForPartition) || errors.Is(err, sarama.ErrNotController) ||
 		errors.Is(err, sarama.ErrOffsetNotAvailable)
+}
+
+// atController makes a request to the cluster's controller.
+func (a *Admin) atController(ctx context.Context, call func(*sarama.Broker) error) error {
+	m, err := a.lookup.cluster(ctx)
+	if err != nil {
+		return err
+	}
+	addr, ok := m.brokers[m.controller]
+	if !ok {
+		return sarama.ErrNotController
+	}
+	conn := connection{config: a.conf, addr: addr}
+	defer conn.close()
+	return conn.do(ctx, requestTimeout+connectTimeout, call)
+}
+
+// withCoordinator retries while the group's coordinator moves or loads, or has unstable offsets.
+func (a *Admin) withCoordinator(ctx context.Context, group string, try func(*groupCoordinator) error) error {
+	c := &groupCoordinator{config: a.conf, group: group, lookup: a.lookup}
+	defer c.close()
+	for n := 1; ; n++ {
+		err := try(c)
+		again := coordinatorMoved(err) || coordinatorBusy(err) || errors.Is(err, sarama.ErrUnstableOffsetCommit)
+		if !again || n == settleTries || !wait.Sleep(ctx, settlePause) {
+			return err
+		}
+	}
+}
+
+// atCoordinator sends a request to the group's coordinator. request returns the response's error too.
+func (a *Admin) atCoordinator(ctx context.Context, group string, request func(*sarama.Broker) error) error {
+	return a.withCoordinator(ctx, group, func(c *groupCoordinator) error {
+		var answered error
+		_, err := c.do(ctx, requestTimeout, func(b *sarama.Broker) error {
+			if answered = request(b); isTransport(answered) {
+				return answered
+			}
+			return nil
+		})
+		if err == nil {
+			err = answered
+		}
+		if coordinatorMoved(err) {
+			c.lost()
+		}
+		return err
+	})
 }

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/IBM/sarama"
@@ -42,11 +41,10 @@ var requestKinds = []struct {
 
 // Offers says what a broker offers of the requests that we make.
 func (a *Admin) Offers(ctx context.Context, addr string) ([]RequestOffer, error) {
+	conn := connection{config: a.conf, addr: addr}
+	defer conn.close()
 	var resp *sarama.ApiVersionsResponse
-	err := a.at(ctx, addr, func(b *sarama.Broker) (err error) {
-		resp, err = b.ApiVersions(&sarama.ApiVersionsRequest{Version: 2})
-		return err
-	})
+	err := conn.do(ctx, askTimeout, call((*sarama.Broker).ApiVersions, &sarama.ApiVersionsRequest{Version: 2}, &resp))
 	if err == nil {
 		err = kafkaError(sarama.KError(resp.ErrorCode))
 	}
@@ -66,9 +64,6 @@ func (a *Admin) Offers(ctx context.Context, addr string) ([]RequestOffer, error)
 	return offers, nil
 }
 
-// ErrForbidden says that we are not allowed to do something.
-var ErrForbidden = errors.New("the cluster does not allow it")
-
 // BrokerConfigs reads settings of one broker; one that it does not know is left out. The
 // error is ErrForbidden if they are not ours to see.
 func (a *Admin) BrokerConfigs(ctx context.Context, b BrokerInfo, names ...string) (map[string]string, error) {
@@ -77,56 +72,4 @@ func (a *Admin) BrokerConfigs(ctx context.Context, b BrokerInfo, names ...string
 		return nil, fmt.Errorf("read the settings of broker %d: %w", b.ID, err)
 	}
 	return values, nil
-}
-
-// forbidden gives a refusal for want of rights a name that others know.
-func forbidden(err error) error {
-	for _, code := range []sarama.KError{
-		sarama.ErrTopicAuthorizationFailed, sarama.ErrClusterAuthorizationFailed, sarama.ErrGroupAuthorizationFailed,
-	} {
-		if errors.Is(err, code) {
-			return fmt.Errorf("%w (%w)", ErrForbidden, err)
-		}
-	}
-	return err
-}
-
-// at makes one request to one broker.
-func (a *Admin) at(ctx context.Context, addr string, call func(*sarama.Broker) error) error {
-	conn := connection{config: a.conf, addr: addr}
-	defer conn.close()
-	return conn.do(ctx, askTimeout, call)
-}
-
-// AlterTopic changes settings of a topic and leaves the others as they are.
-func (a *Admin) AlterTopic(ctx context.Context, name string, configs map[string]string) error {
-	entries := make(map[string]sarama.IncrementalAlterConfigsEntry, len(configs))
-	for k, v := range configs {
-		entries[k] = sarama.IncrementalAlterConfigsEntry{Operation: sarama.IncrementalAlterConfigsOperationSet, Value: &v}
-	}
-	req := &sarama.IncrementalAlterConfigsRequest{Resources: []*sarama.IncrementalAlterConfigsResource{
-		{Type: sarama.TopicResource, Name: name, ConfigEntries: entries},
-	}}
-	err := whenSettled(ctx, func() error {
-		var resp *sarama.IncrementalAlterConfigsResponse
-		err := a.atController(ctx, func(b *sarama.Broker) (err error) {
-			resp, err = b.IncrementalAlterConfigs(req)
-			return err
-		})
-		switch {
-		case err != nil:
-			return err
-		case len(resp.Resources) != 1:
-			return sarama.ErrIncompleteResponse
-		}
-		r := resp.Resources[0]
-		if err := forbidden(kafkaError(sarama.KError(r.ErrorCode))); err != nil {
-			return fmt.Errorf("%w: %s", err, r.ErrorMsg)
-		}
-		return nil
-	})
-	if err != nil {
-		return fmt.Errorf("change the settings of topic %s: %w", name, err)
-	}
-	return nil
 }

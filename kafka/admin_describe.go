@@ -64,10 +64,7 @@ func (a *Admin) DescribeTopics(ctx context.Context, names ...string) (map[string
 	req := sarama.NewMetadataRequest(a.conf.Version, names)
 	req.IncludeTopicAuthorizedOperations = req.Version >= 8
 	var resp *sarama.MetadataResponse
-	err := a.lookup.ask(ctx, func(b *sarama.Broker) (err error) {
-		resp, err = b.GetMetadata(req)
-		return err
-	})
+	err := a.lookup.ask(ctx, call((*sarama.Broker).GetMetadata, req, &resp))
 	if err != nil {
 		return nil, fmt.Errorf("describe topics: %w", unreachable(err))
 	}

@@ -5,18 +5,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/IBM/sarama"
-
 	"delay-scheduler/delay"
 )
-
-// firstTries bounds how many fetches may pass markers and aborted records in search of
-// a record.
-const firstTries = 8
-
-// remoteTries is how often a single read from tiered storage may time out. The first one
-// also loads the segment's indexes.
-const remoteTries = 3
 
 // FirstRecords reads, for each partition of a topic, the first record at or after an
 // offset. A partition that has none is left out. What can be read is given also if
@@ -38,9 +28,9 @@ func (a *Admin) FirstRecords(ctx context.Context, topic string, from map[int32]i
 		led[addr] = append(led[addr], p)
 	}
 	for addr, partitions := range led {
-		conn := connection{config: a.conf, addr: addr}
+		conn := newFetchConn(a.conf, addr)
 		for _, p := range partitions {
-			rec, some, ferr := a.firstRecord(ctx, &conn, topic, p, from[p])
+			rec, some, ferr := conn.firstRecord(ctx, topic, p, from[p], a.batchLimit)
 			if ferr != nil {
 				err = cmp.Or(err, fmt.Errorf("read %s/%d at offset %d: %w", topic, p, from[p], forbidden(ferr)))
 			} else if some {
@@ -52,40 +42,41 @@ func (a *Admin) FirstRecords(ctx context.Context, topic string, from map[int32]i
 	return found, err
 }
 
-func (a *Admin) firstRecord(ctx context.Context, conn *connection, topic string, partition int32, from int64) (delay.Record, bool, error) {
-	for range firstTries {
-		part, err := fetchPart(ctx, conn, topic, partition, from, sarama.ReadCommitted)
-		if err != nil {
-			return delay.Record{}, false, err
-		}
-		page := decodePage(topic, partition, from, part.limited(a.batchLimit), nil, 1) // of the first batch that has any
-		if len(page.records) > 0 {
-			return copyRecords(page.records[:1])[0], true, nil
-		}
-		if page.next == from || page.next >= stableEnd(part) {
-			return delay.Record{}, false, page.err // nil at the end
-		}
-		from = page.next
+// ReadRecord reads one record. The error is ErrNoRecord if the offset is outside the
+// log, or was a transaction marker, aborted, undecided, or compacted away.
+func (a *Admin) ReadRecord(ctx context.Context, topic string, partition int32, offset int64) (delay.Record, error) {
+	var record delay.Record
+	err := whenSettled(ctx, func() (err error) {
+		record, err = a.readRecord(ctx, topic, partition, offset)
+		return err
+	})
+	if err != nil {
+		return delay.Record{}, fmt.Errorf("read %s/%d at offset %d: %w", topic, partition, offset, err)
 	}
-	return delay.Record{}, false, nil
+	return record, nil
 }
 
-// fetchPart asks for what a partition has at an offset.
-func fetchPart(ctx context.Context, conn *connection, topic string, partition int32, from int64, isolation sarama.IsolationLevel) (*part, error) {
-	for range remoteTries {
-		req := newFetchRequest(isolation, 0, explainBytes)
-		req.AddBlock(topic, partition, from, explainBytes, -1)
-		resp, err := conn.fetch(ctx, requestTimeout, req)
-		if err != nil {
-			return nil, err
-		}
-		p := resp.part(topic, partition)
-		if p == nil {
-			return nil, sarama.ErrIncompleteResponse
-		}
-		if !withheld(p, from) {
-			return p, kafkaError(p.Err)
-		}
+func (a *Admin) readRecord(ctx context.Context, topic string, partition int32, offset int64) (delay.Record, error) {
+	t, brokers, err := a.topic(ctx, topic)
+	if err != nil {
+		return delay.Record{}, err
 	}
-	return nil, errWithheld
+	p, ok := t.partitions[partition]
+	if !ok {
+		return delay.Record{}, fmt.Errorf("the topic has %d partitions, the first is 0", len(t.partitions))
+	}
+	addr, ok := brokers[p.leader]
+	if !ok {
+		return delay.Record{}, errLeaderless
+	}
+	conn := newFetchConn(a.conf, addr)
+	defer conn.close()
+	bounds, err := conn.listBounds(ctx, topic, partition)
+	if err != nil {
+		return delay.Record{}, err
+	}
+	if b := bounds[partition]; offset < b.Start || offset >= b.Stable {
+		return delay.Record{}, fmt.Errorf("%w: the log has offsets %d to %d", ErrNoRecord, b.Start, b.Stable-1)
+	}
+	return conn.fetchRecord(ctx, topic, partition, offset, a.batchLimit)
 }

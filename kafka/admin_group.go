@@ -50,21 +50,16 @@ func (a *Admin) Committed(ctx context.Context, group string, topics ...string) (
 	return all, nil
 }
 
-// committedAt asks the group's coordinator, until offsets that a transaction has
-// pending are decided and the coordinator has loaded the group.
-func (a *Admin) committedAt(ctx context.Context, group string, places []place) (map[place]committedOffset, error) {
-	coordinator := &groupCoordinator{config: a.conf, group: group, lookup: a.lookup}
-	defer coordinator.close()
-	for n := 1; ; n++ {
-		found, err := coordinator.offsets(ctx, places)
-		if errors.Is(err, sarama.ErrGroupIDNotFound) {
-			return nil, nil
-		}
-		again := coordinatorMoved(err) || coordinatorBusy(err) || errors.Is(err, sarama.ErrUnstableOffsetCommit)
-		if err == nil || !again || n == settleTries || !pause(ctx, settlePause) {
-			return found, err
-		}
+// committedAt waits until offsets that are pending in a transaction are stable.
+func (a *Admin) committedAt(ctx context.Context, group string, places []place) (found map[place]committedOffset, err error) {
+	err = a.withCoordinator(ctx, group, func(c *groupCoordinator) (err error) {
+		found, err = c.offsets(ctx, places)
+		return err
+	})
+	if errors.Is(err, sarama.ErrGroupIDNotFound) {
+		return nil, nil
 	}
+	return found, err
 }
 
 // Commit stores offsets for a group that has no members. A group that has some takes
@@ -100,62 +95,45 @@ func (a *Admin) Commit(ctx context.Context, group string, commits map[string]map
 	return nil
 }
 
-// ErrNoInstance says that a group has no member of an instance id.
-var ErrNoInstance = errors.New("the group has no static member of that instance id")
-
-// RemoveInstance removes a static member from a group, which then shares out its
-// partitions at once instead of after the session timeout. The error is ErrNoInstance if
-// there is none.
-func (a *Admin) RemoveInstance(ctx context.Context, group, instance string) error {
-	req := &sarama.LeaveGroupRequest{
-		Version: 3, GroupId: group,
-		Members: []sarama.MemberIdentity{{GroupInstanceId: &instance}},
-	}
-	err := a.atCoordinator(ctx, group, func(b *sarama.Broker) error {
-		resp, err := b.LeaveGroup(req)
-		if err != nil {
-			return err
-		}
-		if err := kafkaError(resp.Err); err != nil {
-			return err
-		}
-		if len(resp.Members) != 1 {
-			return sarama.ErrIncompleteResponse
-		}
-		return kafkaError(resp.Members[0].Err)
-	})
-	if errors.Is(err, sarama.ErrUnknownMemberId) || errors.Is(err, sarama.ErrGroupIDNotFound) {
-		err = ErrNoInstance
-	}
-	if err != nil {
-		return fmt.Errorf("remove instance %s from group %s: %w", instance, group, err)
-	}
-	return nil
+// Lag is how far a group is behind the end of a topic.
+type Lag struct {
+	Offsets int64
+	// Next are the offsets that it reads next, of the partitions where it is behind.
+	Next map[int32]int64
 }
 
-// atCoordinator puts a question to the group's coordinator until it is one that has
-// loaded the group.
-func (a *Admin) atCoordinator(ctx context.Context, group string, question func(*sarama.Broker) error) error {
-	coordinator := &groupCoordinator{config: a.conf, group: group, lookup: a.lookup}
-	defer coordinator.close()
-	for n := 1; ; n++ {
-		var answered error
-		_, err := coordinator.do(ctx, requestTimeout, func(b *sarama.Broker) error {
-			answered = question(b)
-			if isTransport(answered) {
-				return answered
-			}
-			return nil
-		})
-		if err == nil {
-			err = answered
-		}
-		moved := coordinatorMoved(err)
-		if moved {
-			coordinator.lost()
-		}
-		if err == nil || !(moved || coordinatorBusy(err)) || n == settleTries || !pause(ctx, settlePause) {
-			return err
+// Lags says how far a group is behind the ends of topics, of those of which it has committed
+// something. Partitions that it has no commit of are not counted: what it would read of
+// them is for its members to decide. The error is ErrForbidden if it is not ours to see.
+func (a *Admin) Lags(ctx context.Context, group string, topics map[string]map[int32]Bounds) (map[string]Lag, error) {
+	var places []place
+	for name, partitions := range topics {
+		for p := range partitions {
+			places = append(places, place{name, p})
 		}
 	}
+	lags := map[string]Lag{}
+	if len(places) == 0 {
+		return lags, nil
+	}
+	found, err := a.committedAt(ctx, group, places)
+	if err != nil {
+		return nil, fmt.Errorf("read the offsets of group %s: %w", group, forbidden(err))
+	}
+	for p, c := range found {
+		if c.offset < 0 {
+			continue
+		}
+		lag, ok := lags[p.topic]
+		if !ok {
+			lag.Next = map[int32]int64{}
+		}
+		b := topics[p.topic][p.partition]
+		if next := max(c.offset, b.Start); next < b.End {
+			lag.Offsets += b.End - next
+			lag.Next[p.partition] = next
+		}
+		lags[p.topic] = lag
+	}
+	return lags, nil
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/IBM/sarama"
 )
@@ -34,27 +36,21 @@ type Subscription struct {
 }
 
 // DescribeGroup describes a group.
-func (a *Admin) DescribeGroup(ctx context.Context, group string) (GroupState, error) {
-	coordinator := &groupCoordinator{config: a.conf, group: group, lookup: a.lookup}
-	defer coordinator.close()
-	for n := 1; ; n++ {
-		state, err := describeGroup(ctx, coordinator)
-		if err == nil || !coordinatorMoved(err) && !coordinatorBusy(err) || n == settleTries || !pause(ctx, settlePause) {
-			if err != nil {
-				err = fmt.Errorf("describe group %s: %w", group, forbidden(err))
-			}
-			return state, err
-		}
+func (a *Admin) DescribeGroup(ctx context.Context, group string) (state GroupState, err error) {
+	err = a.withCoordinator(ctx, group, func(c *groupCoordinator) (err error) {
+		state, err = describeGroup(ctx, c)
+		return err
+	})
+	if err != nil {
+		return state, fmt.Errorf("describe group %s: %w", group, forbidden(err))
 	}
+	return state, nil
 }
 
 func describeGroup(ctx context.Context, c *groupCoordinator) (GroupState, error) {
 	req := &sarama.DescribeGroupsRequest{Version: 4, Groups: []string{c.group}, IncludeAuthorizedOperations: true}
 	var resp *sarama.DescribeGroupsResponse
-	_, err := c.do(ctx, offsetsTimeout, func(b *sarama.Broker) (err error) {
-		resp, err = b.DescribeGroups(req)
-		return err
-	})
+	_, err := c.do(ctx, offsetsTimeout, call((*sarama.Broker).DescribeGroups, req, &resp))
 	switch {
 	case err != nil:
 		return GroupState{}, err
@@ -92,9 +88,68 @@ func isNextGroup(ctx context.Context, c *groupCoordinator) bool {
 	req := sarama.NewConsumerGroupDescribeRequest(c.config.Version)
 	req.GroupIDs = []string{c.group}
 	var resp *sarama.ConsumerGroupDescribeResponse
-	_, err := c.do(ctx, offsetsTimeout, func(b *sarama.Broker) (err error) {
-		resp, err = b.ConsumerGroupDescribe(req)
-		return err
-	})
+	_, err := c.do(ctx, offsetsTimeout, call((*sarama.Broker).ConsumerGroupDescribe, req, &resp))
 	return err == nil && len(resp.Groups) == 1 && errors.Is(resp.Groups[0].ErrorCode, sarama.ErrNoError)
+}
+
+// Groups lists the consumer groups that we may see, by name.
+func (a *Admin) Groups(ctx context.Context) ([]string, error) {
+	m, err := a.lookup.cluster(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list groups: %w", err)
+	}
+	found := map[string]bool{}
+	for _, addr := range m.brokers { // each knows those that it coordinates
+		conn := connection{config: a.conf, addr: addr}
+		groups, err := conn.listGroups(ctx)
+		conn.close()
+		if err != nil {
+			return nil, err
+		}
+		for name := range groups {
+			found[name] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(found)), nil
+}
+
+// ErrNoInstance says that a group has no member of an instance id.
+var ErrNoInstance = errors.New("the group has no static member of that instance id")
+
+// RemoveInstance removes a static member from a group, which then shares out its
+// partitions at once instead of after the session timeout. The error is ErrNoInstance if
+// there is none.
+func (a *Admin) RemoveInstance(ctx context.Context, group, instance string) error {
+	req := &sarama.LeaveGroupRequest{
+		Version: 3, GroupId: group,
+		Members: []sarama.MemberIdentity{{GroupInstanceId: &instance}},
+	}
+	err := a.atCoordinator(ctx, group, func(b *sarama.Broker) error {
+		resp, err := b.LeaveGroup(req)
+		if err != nil {
+			return err
+		}
+		if err := kafkaError(resp.Err); err != nil {
+			return err
+		}
+		if len(resp.Members) != 1 {
+			return sarama.ErrIncompleteResponse
+		}
+		return kafkaError(resp.Members[0].Err)
+	})
+	if errors.Is(err, sarama.ErrUnknownMemberId) || errors.Is(err, sarama.ErrGroupIDNotFound) {
+		err = ErrNoInstance
+	}
+	if err != nil {
+		return fmt.Errorf("remove instance %s from group %s: %w", instance, group, err)
+	}
+	return nil
+}
+
+// SchedulerGroups finds the scheduler groups, other than own, with commits for any of the
+// partitions, and says how many groups it searched. With an error the result is partial.
+// Brokers silently hide the groups that the caller may not describe, unless it may describe
+// the cluster; then the error is ErrForbidden.
+func (a *Admin) SchedulerGroups(ctx context.Context, own string, partitions map[string][]int32) (found []SchedulerGroup, searched int, err error) {
+	return findSchedulers(ctx, a.conf, a.lookup, own, partitions)
 }

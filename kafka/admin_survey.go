@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -91,10 +90,7 @@ func boundsAt(ctx context.Context, conn *connection, start int64, places []place
 			req.AddBlock(p.topic, p.partition, ask.at, 1)
 		}
 		var resp *sarama.OffsetResponse
-		err := conn.do(ctx, requestTimeout, func(b *sarama.Broker) (err error) {
-			resp, err = b.GetAvailableOffsets(req)
-			return err
-		})
+		err := conn.do(ctx, requestTimeout, call((*sarama.Broker).GetAvailableOffsets, req, &resp))
 		for _, p := range places {
 			offset, perr := offsetAt(resp, err, p)
 			if perr != nil {
@@ -122,83 +118,42 @@ func offsetAt(resp *sarama.OffsetResponse, err error, p place) (int64, error) {
 	return block.Offset, kafkaError(block.Err)
 }
 
-// Groups lists the consumer groups that we may see, by name.
-func (a *Admin) Groups(ctx context.Context) ([]string, error) {
-	// Which brokers there are is said whatever is asked; one topic is less than all.
-	m, err := a.lookup.metadata(ctx, "__consumer_offsets")
+// Bounds gives the bounds of all partitions of a topic. The error is ErrUnknownTopic
+// if there is none of that name.
+func (a *Admin) Bounds(ctx context.Context, topic string) (map[int32]Bounds, error) {
+	var all map[int32]Bounds
+	err := whenSettled(ctx, func() error {
+		t, brokers, err := a.topic(ctx, topic)
+		if err != nil {
+			return err
+		}
+		all, err = a.boundsOf(ctx, topic, t, brokers)
+		return err
+	})
 	if err != nil {
-		return nil, fmt.Errorf("list groups: %w", err)
+		return nil, fmt.Errorf("list the offsets of topic %s: %w", topic, err)
 	}
-	found := map[string]bool{}
-	for _, addr := range m.brokers { // each knows those that it coordinates
+	return all, nil
+}
+
+func (a *Admin) boundsOf(ctx context.Context, topic string, t topicMetadata, brokers map[int32]string) (map[int32]Bounds, error) {
+	led := make(map[string][]int32)
+	for p, pm := range t.partitions {
+		addr, ok := brokers[pm.leader]
+		if !ok {
+			return nil, fmt.Errorf("partition %d: %w", p, errLeaderless)
+		}
+		led[addr] = append(led[addr], p)
+	}
+	all := make(map[int32]Bounds, len(t.partitions))
+	for addr, partitions := range led {
 		conn := connection{config: a.conf, addr: addr}
-		groups, err := listGroups(ctx, &conn)
+		some, err := conn.listBounds(ctx, topic, partitions...)
 		conn.close()
 		if err != nil {
 			return nil, err
 		}
-		for name := range groups {
-			found[name] = true
-		}
+		maps.Copy(all, some)
 	}
-	return slices.Sorted(maps.Keys(found)), nil
-}
-
-// listGroups returns the protocol type of each group that one broker coordinates.
-func listGroups(ctx context.Context, conn *connection) (map[string]string, error) {
-	var resp *sarama.ListGroupsResponse
-	err := conn.do(ctx, askTimeout, func(b *sarama.Broker) (err error) {
-		resp, err = b.ListGroups(&sarama.ListGroupsRequest{Version: 2})
-		return err
-	})
-	if err == nil {
-		err = forbidden(kafkaError(resp.Err))
-	}
-	if err != nil {
-		return nil, fmt.Errorf("list the groups of broker %s: %w", conn.addr, err)
-	}
-	return resp.Groups, nil
-}
-
-// Lag is how far a group is behind the end of a topic.
-type Lag struct {
-	Offsets int64
-	// Next are the offsets that it reads next, of the partitions where it is behind.
-	Next map[int32]int64
-}
-
-// Lags says how far a group is behind the ends of topics, of those of which it has committed
-// something. Partitions that it has no commit of are not counted: what it would read of
-// them is for its members to decide. The error is ErrForbidden if it is not ours to see.
-func (a *Admin) Lags(ctx context.Context, group string, topics map[string]map[int32]Bounds) (map[string]Lag, error) {
-	var places []place
-	for name, partitions := range topics {
-		for p := range partitions {
-			places = append(places, place{name, p})
-		}
-	}
-	lags := map[string]Lag{}
-	if len(places) == 0 {
-		return lags, nil
-	}
-	found, err := a.committedAt(ctx, group, places)
-	if err != nil {
-		return nil, fmt.Errorf("read the offsets of group %s: %w", group, forbidden(err))
-	}
-	for p, c := range found {
-		if c.offset < 0 {
-			continue
-		}
-		lag, ok := lags[p.topic]
-		if !ok {
-			lag.Next = map[int32]int64{}
-		}
-		b := topics[p.topic][p.partition]
-		if next := max(c.offset, b.Start); next < b.End {
-			lag.Offsets += b.End - next
-			lag.Next[p.partition] = next
-		}
-		lags[p.topic] = lag
-	}
-	return lags, nil
+	return all, nil
 }

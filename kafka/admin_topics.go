@@ -10,6 +10,7 @@ import (
 
 	"github.com/IBM/sarama"
 
+	"delay-scheduler/internal/wait"
 	"delay-scheduler/offset"
 )
 
@@ -52,10 +53,7 @@ func (a *Admin) CreateTopic(ctx context.Context, name string, partitions int32, 
 	req := sarama.NewCreateTopicsRequest(a.conf.Version, map[string]*sarama.TopicDetail{name: detail}, requestTimeout, false)
 	err := whenSettled(ctx, func() error {
 		var resp *sarama.CreateTopicsResponse
-		err := a.atController(ctx, func(b *sarama.Broker) (err error) {
-			resp, err = b.CreateTopics(req)
-			return err
-		})
+		err := a.atController(ctx, call((*sarama.Broker).CreateTopics, req, &resp))
 		if err != nil {
 			return err
 		}
@@ -73,7 +71,7 @@ func (a *Admin) CreateTopic(ctx context.Context, name string, partitions int32, 
 	if err == nil {
 		// The controller knows it before the brokers do.
 		_, err = a.Bounds(ctx, name)
-		for n := 0; errors.Is(err, ErrUnknownTopic) && n < settleTries && pause(ctx, settlePause); n++ {
+		for n := 0; errors.Is(err, ErrUnknownTopic) && n < settleTries && wait.Sleep(ctx, settlePause); n++ {
 			_, err = a.Bounds(ctx, name)
 		}
 	}
@@ -88,10 +86,7 @@ func (a *Admin) DeleteTopic(ctx context.Context, name string) error {
 	req := sarama.NewDeleteTopicsRequest(a.conf.Version, []string{name}, requestTimeout)
 	err := whenSettled(ctx, func() error {
 		var resp *sarama.DeleteTopicsResponse
-		err := a.atController(ctx, func(b *sarama.Broker) (err error) {
-			resp, err = b.DeleteTopics(req)
-			return err
-		})
+		err := a.atController(ctx, call((*sarama.Broker).DeleteTopics, req, &resp))
 		if err != nil {
 			return err
 		}
@@ -110,22 +105,6 @@ func (a *Admin) DeleteTopic(ctx context.Context, name string) error {
 	return nil
 }
 
-// atController makes a request to the cluster's controller.
-func (a *Admin) atController(ctx context.Context, call func(*sarama.Broker) error) error {
-	// The answer names the controller whatever is asked; one topic is less than all.
-	m, err := a.lookup.metadata(ctx, "__consumer_offsets")
-	if err != nil {
-		return err
-	}
-	addr, ok := m.brokers[m.controller]
-	if !ok {
-		return sarama.ErrNotController
-	}
-	conn := connection{config: a.conf, addr: addr}
-	defer conn.close()
-	return conn.do(ctx, requestTimeout+connectTimeout, call)
-}
-
 // ConfigValue is one setting of a topic.
 type ConfigValue struct {
 	Value string
@@ -136,15 +115,12 @@ type ConfigValue struct {
 // TopicConfigs gives all settings of some topics. The error is ErrUnknownTopic if one
 // of them does not exist.
 func (a *Admin) TopicConfigs(ctx context.Context, topics ...string) (map[string]map[string]ConfigValue, error) {
-	req := a.configRequest()
+	req := configRequest(a.conf)
 	for _, name := range topics {
 		req.Resources = append(req.Resources, &sarama.ConfigResource{Type: sarama.TopicResource, Name: name})
 	}
 	var resp *sarama.DescribeConfigsResponse
-	err := a.lookup.ask(ctx, func(b *sarama.Broker) (err error) {
-		resp, err = b.DescribeConfigs(req)
-		return err
-	})
+	err := a.lookup.ask(ctx, call((*sarama.Broker).DescribeConfigs, req, &resp))
 	if err != nil {
 		return nil, fmt.Errorf("describe topics: %w", unreachable(err))
 	}
@@ -163,28 +139,43 @@ func (a *Admin) TopicConfigs(ctx context.Context, topics ...string) (map[string]
 }
 
 // MetadataLimit is how many characters of commit metadata the brokers take.
-func (a *Admin) MetadataLimit(ctx context.Context) (int, error) {
-	limit, err := a.metadataLimit(ctx)
+func (a *Admin) MetadataLimit(ctx context.Context) (limit int, err error) {
+	value, err := a.lookup.brokerSetting(ctx, metadataLimit)
+	if err == nil {
+		limit, err = strconv.Atoi(value)
+	}
 	if err != nil {
 		return 0, fmt.Errorf("read the brokers' %s: %w", metadataLimit, err)
 	}
 	return limit, nil
 }
 
-func (a *Admin) metadataLimit(ctx context.Context) (int, error) {
-	value, err := brokerSetting(ctx, a.conf, a.lookup, metadataLimit)
+// AlterTopic changes settings of a topic and leaves the others as they are.
+func (a *Admin) AlterTopic(ctx context.Context, name string, configs map[string]string) error {
+	entries := make(map[string]sarama.IncrementalAlterConfigsEntry, len(configs))
+	for k, v := range configs {
+		entries[k] = sarama.IncrementalAlterConfigsEntry{Operation: sarama.IncrementalAlterConfigsOperationSet, Value: &v}
+	}
+	req := &sarama.IncrementalAlterConfigsRequest{Resources: []*sarama.IncrementalAlterConfigsResource{
+		{Type: sarama.TopicResource, Name: name, ConfigEntries: entries},
+	}}
+	err := whenSettled(ctx, func() error {
+		var resp *sarama.IncrementalAlterConfigsResponse
+		err := a.atController(ctx, call((*sarama.Broker).IncrementalAlterConfigs, req, &resp))
+		switch {
+		case err != nil:
+			return err
+		case len(resp.Resources) != 1:
+			return sarama.ErrIncompleteResponse
+		}
+		r := resp.Resources[0]
+		if err := forbidden(kafkaError(sarama.KError(r.ErrorCode))); err != nil {
+			return fmt.Errorf("%w: %s", err, r.ErrorMsg)
+		}
+		return nil
+	})
 	if err != nil {
-		return 0, err
+		return fmt.Errorf("change the settings of topic %s: %w", name, err)
 	}
-	return strconv.Atoi(value)
-}
-
-func (a *Admin) configRequest() *sarama.DescribeConfigsRequest { return configRequest(a.conf) }
-
-func resourceError(r *sarama.ResourceResponse) error {
-	code := sarama.KError(r.ErrorCode)
-	if errors.Is(code, sarama.ErrUnknownTopicOrPartition) {
-		return ErrUnknownTopic
-	}
-	return forbidden(kafkaError(code))
+	return nil
 }

@@ -8,14 +8,10 @@ import (
 	"time"
 
 	"github.com/IBM/sarama"
-	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
 )
-
-// ErrUnknownTopic says that a topic does not exist.
-var ErrUnknownTopic = errors.New("the topic does not exist")
 
 // errNotPlaced says that a record is written, and that nobody can say where.
 var errNotPlaced = errors.New("it was written, but the broker does not say where")
@@ -56,9 +52,6 @@ type Writer struct {
 	closing chan struct{}
 }
 
-// writing is one record under way: the Tag that the producer knows.
-type writing struct{ Written }
-
 // NewWriter makes sure that the topic exists and can be written to. Largest is the size
 // of the largest record to come.
 func NewWriter(ctx context.Context, o Options, topic string, largest int) (*Writer, error) {
@@ -73,12 +66,10 @@ func NewWriter(ctx context.Context, o Options, topic string, largest int) (*Writ
 		topic: topic, room: make(chan struct{}, room), ended: make(chan *writing, room),
 		over: make(chan struct{}), results: make(chan Written), closing: make(chan struct{}),
 	}
-	producer, err := newProducer(ProducerOptions{Options: o, Patience: writePatience}, w.sink, zap.NewNop(), nil)
+	producer, err := newTracking(ProducerOptions{Options: o, Patience: writePatience}, w.sink)
 	if err != nil {
 		return nil, err
 	}
-	producer.loop.placed = placeWritten
-	producer.loop.start()
 	w.producer = producer
 	go w.collect()
 	return w, nil
@@ -116,23 +107,9 @@ func (w *Writer) Write(ctx context.Context, r delay.Outgoing) error {
 		return context.Cause(ctx)
 	}
 	r.Topic = w.topic
-	r.Tag = &writing{Written{Tag: r.Tag, Partition: -1, Offset: noOffset}}
+	r.Tag = &writing{Tag: r.Tag, Partition: -1, Offset: noOffset}
 	w.producer.Produce(w.topic, []delay.Outgoing{r})
 	return nil
-}
-
-// placeWritten notes where a batch's records are.
-func placeWritten(b *produceBatch) {
-	for i := range b.records {
-		r := b.records[i].Tag.(*writing)
-		r.Partition, r.Timestamp = b.part.index, b.timestamp(i)
-		if b.offset != noOffset {
-			r.Offset = b.offset + int64(i)
-		}
-		if b.appendedMS != 0 {
-			r.Timestamp = b.appendedMS
-		}
-	}
 }
 
 // sink takes the producer's answers.
@@ -203,7 +180,7 @@ func (w *Writer) collect() {
 
 func (w *Writer) give(r *writing) {
 	select {
-	case w.results <- r.Written:
+	case w.results <- Written(*r):
 	case <-w.closing:
 	}
 	<-w.room

@@ -12,18 +12,18 @@ import (
 type Bounds struct{ Start, End, Stable int64 }
 
 // listBounds asks the leader of some partitions of a topic for their bounds.
-func listBounds(ctx context.Context, conn *connection, topic string, partitions ...int32) (map[int32]Bounds, error) {
+func (c *connection) listBounds(ctx context.Context, topic string, partitions ...int32) (map[int32]Bounds, error) {
 	// The ends come last, and the stable one before the other: what is written meanwhile
 	// must not make the start greater than an end.
-	start, err := listOffsets(ctx, conn, topic, partitions, sarama.OffsetOldest, sarama.ReadUncommitted)
+	start, err := c.listOffsets(ctx, topic, partitions, sarama.OffsetOldest, sarama.ReadUncommitted)
 	if err != nil {
 		return nil, err
 	}
-	stable, err := listOffsets(ctx, conn, topic, partitions, sarama.OffsetNewest, sarama.ReadCommitted)
+	stable, err := c.listOffsets(ctx, topic, partitions, sarama.OffsetNewest, sarama.ReadCommitted)
 	if err != nil {
 		return nil, err
 	}
-	end, err := listOffsets(ctx, conn, topic, partitions, sarama.OffsetNewest, sarama.ReadUncommitted)
+	end, err := c.listOffsets(ctx, topic, partitions, sarama.OffsetNewest, sarama.ReadUncommitted)
 	if err != nil {
 		return nil, err
 	}
@@ -34,17 +34,14 @@ func listBounds(ctx context.Context, conn *connection, topic string, partitions 
 	return all, nil
 }
 
-func listOffsets(ctx context.Context, conn *connection, topic string, partitions []int32, at int64, isolation sarama.IsolationLevel) (map[int32]int64, error) {
-	req := sarama.NewOffsetRequest(conn.config.Version)
+func (c *connection) listOffsets(ctx context.Context, topic string, partitions []int32, at int64, isolation sarama.IsolationLevel) (map[int32]int64, error) {
+	req := sarama.NewOffsetRequest(c.config.Version)
 	req.IsolationLevel = isolation
 	for _, p := range partitions {
 		req.AddBlock(topic, p, at, 1)
 	}
 	var resp *sarama.OffsetResponse
-	err := conn.do(ctx, requestTimeout, func(broker *sarama.Broker) (err error) {
-		resp, err = broker.GetAvailableOffsets(req)
-		return err
-	})
+	err := c.do(ctx, requestTimeout, call((*sarama.Broker).GetAvailableOffsets, req, &resp))
 	if err != nil {
 		return nil, err
 	}
@@ -60,4 +57,17 @@ func listOffsets(ctx context.Context, conn *connection, topic string, partitions
 		offsets[p] = block.Offset
 	}
 	return offsets, nil
+}
+
+// listGroups returns the protocol type of each group that one broker coordinates.
+func (c *connection) listGroups(ctx context.Context) (map[string]string, error) {
+	var resp *sarama.ListGroupsResponse
+	err := c.do(ctx, askTimeout, call((*sarama.Broker).ListGroups, &sarama.ListGroupsRequest{Version: 2}, &resp))
+	if err == nil {
+		err = forbidden(kafkaError(resp.Err))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list the groups of broker %s: %w", c.addr, err)
+	}
+	return resp.Groups, nil
 }

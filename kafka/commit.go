@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/wait"
 	"delay-scheduler/scheduler"
 )
 
@@ -63,12 +64,6 @@ type pendingCommit struct {
 }
 
 func (p pendingCommit) place() place { return place{p.Topic, p.Partition} }
-
-// place is a partition.
-type place struct {
-	topic     string
-	partition int32
-}
 
 // start starts the goroutine; close ends it. The caller has filled in the rest.
 func (c *committer) start() {
@@ -125,12 +120,7 @@ func (c *committer) enqueue(s *session, commits []scheduler.Commit) {
 // errLeft answers commits for which there is nobody any more.
 var errLeft = fmt.Errorf("%w: we have left the group", scheduler.ErrUnavailable)
 
-func (c *committer) signal() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
-}
+func (c *committer) signal() { signal(c.wake) }
 
 // run is the goroutine.
 func (c *committer) run() {
@@ -143,7 +133,7 @@ func (c *committer) run() {
 		case <-c.wake:
 		}
 		if c.len() < commitBatchFull {
-			pause(c.life, commitLinger)
+			wait.Sleep(c.life, commitLinger)
 		}
 		for batch := c.next(); len(batch) > 0; batch = c.next() {
 			c.store(batch)

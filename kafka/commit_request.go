@@ -76,45 +76,6 @@ func (c *committer) splitByTopicID(b *sarama.Broker, batch []pendingCommit) (cur
 	return current, stale, nil
 }
 
-// commitVerdict is what an answer means for one partition's commit.
-type commitVerdict uint8
-
-const (
-	commitStored   commitVerdict = iota
-	commitFenced                 // the generation is over
-	commitGone                   // the topic was deleted
-	commitTooLarge               // its metadata is
-	commitSplit                  // the request is
-	commitAgain                  // try again; it may have been stored
-	commitDenied                 // it is not stored, and trying again is of no use
-)
-
-// judgeCommit decides what a broker's code means for a commit.
-func judgeCommit(code sarama.KError) commitVerdict {
-	switch code {
-	case sarama.ErrNoError:
-		return commitStored
-	case sarama.ErrIllegalGeneration, sarama.ErrUnknownMemberId, sarama.ErrFencedInstancedId,
-		// Commits of the old generation are taken while a rebalance is prepared. This code
-		// is for members that have joined the next one already, which an eager member has
-		// only after it is done with the old.
-		sarama.ErrRebalanceInProgress:
-		return commitFenced
-	case sarama.ErrUnknownTopicOrPartition:
-		return commitGone
-	case sarama.ErrOffsetMetadataTooLarge:
-		return commitTooLarge
-	case sarama.ErrInvalidCommitOffsetSize:
-		return commitSplit
-	case sarama.ErrTopicAuthorizationFailed, sarama.ErrGroupAuthorizationFailed, sarama.ErrInvalidGroupId:
-		return commitDenied
-	default:
-		// Among them the coordinator's codes. A broker gives COORDINATOR_NOT_AVAILABLE also
-		// when it has appended the offsets and the replicas did not follow in time.
-		return commitAgain
-	}
-}
-
 // commitOutcome finds a commit's answer. An answer without it says nothing.
 func commitOutcome(resp *sarama.OffsetCommitResponse, p pendingCommit) (commitVerdict, error) {
 	code, ok := resp.Errors[p.Topic][p.Partition]

@@ -9,6 +9,7 @@ import (
 	"github.com/IBM/sarama"
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/wait"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
@@ -18,7 +19,7 @@ func (c *committer) store(batch []pendingCommit) {
 	s := batch[0].session
 	t := &commitAttempt{session: s, deadline: time.Now().Add(c.budget)}
 	start := time.Now()
-	for wait := commitPause; ; wait = min(2*wait, commitPauseMost) {
+	for backoff := commitPause; ; backoff = min(2*backoff, commitPauseMost) {
 		batch = c.try(t, batch)
 		switch {
 		case len(batch) == 0:
@@ -31,7 +32,7 @@ func (c *committer) store(batch []pendingCommit) {
 			t.split = false
 			continue
 		}
-		if time.Now().Add(wait).After(t.deadline) || !pause(c.life, wait) {
+		if time.Now().Add(backoff).After(t.deadline) || !wait.Sleep(c.life, backoff) {
 			c.conclude(t, batch)
 			return
 		}
@@ -244,7 +245,7 @@ func (c *committer) confirm(t *commitAttempt, batch []pendingCommit) (rest []pen
 	found, err := c.coordinator.offsets(ctx, places)
 	for err != nil {
 		c.log.Debug("commits in doubt could not be looked up", zap.Error(err))
-		if t.session.Lost() || !pause(ctx, commitPause) {
+		if t.session.Lost() || !wait.Sleep(ctx, commitPause) {
 			return batch
 		}
 		found, err = c.coordinator.offsets(ctx, places)

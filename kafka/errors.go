@@ -195,3 +195,6 @@ func isProducerOver(err error) bool {
 	return errors.Is(err, sarama.ErrInvalidProducerEpoch) || errors.Is(err, sarama.ErrProducerFenced) ||
 		errors.Is(err, sarama.ErrInvalidProducerIDMapping) || errors.Is(err, sarama.ErrUnknownProducerID)
 }
+
+// errNotSent wraps what kept a request from leaving us.
+var errNotSent = errors.New("not sent")

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,18 +32,10 @@ type FetchOptions struct {
 }
 
 func (o FetchOptions) withDefaults() FetchOptions {
-	if o.MaxWait == 0 {
-		o.MaxWait = 500 * time.Millisecond
-	}
-	if o.MaxBytes == 0 {
-		o.MaxBytes = 16 << 20
-	}
-	if o.PartitionBytes == 0 {
-		o.PartitionBytes = 1 << 20
-	}
-	if o.HangingAfter == 0 {
-		o.HangingAfter = DefaultHangingAfter
-	}
+	o.MaxWait = cmp.Or(o.MaxWait, 500*time.Millisecond)
+	o.MaxBytes = cmp.Or(o.MaxBytes, 16<<20)
+	o.PartitionBytes = cmp.Or(o.PartitionBytes, 1<<20)
+	o.HangingAfter = cmp.Or(o.HangingAfter, DefaultHangingAfter)
 	return o
 }
 

@@ -86,7 +86,7 @@ func (s *stream) validate(ctx context.Context, p *part) bool {
 func (s *stream) findTruncation(ctx context.Context) {
 	v := &s.validation
 	reached := max(v.reached.Next, s.next)
-	bounds, err := s.bounds(ctx)
+	bounds, err := s.node.bounds(ctx, s.topic, s.partition)
 	end := min(reached, bounds.End)
 	cut := end
 	if err == nil && v.reached.Epoch.Known() {

@@ -14,6 +14,8 @@ import (
 	"github.com/klauspost/compress/snappy/xerial"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
+
+	"delay-scheduler/scheduler"
 )
 
 // Codecs, as a batch names them.
@@ -178,4 +180,10 @@ func blockSize(block []byte) (int, error) {
 		err = fmt.Errorf("a block of %d bytes says that it unpacks to %d", len(block), n)
 	}
 	return n, err
+}
+
+// batchTooLarge names the limit and how to raise it.
+func batchTooLarge(limit int64) error {
+	return fmt.Errorf("%w of %g MiB: raise kafka.max_decompressed_batch (MaxDecompressedBatch in Go) and restart",
+		scheduler.ErrBatchTooLarge, float64(limit)/(1<<20))
 }

@@ -1,12 +1,8 @@
 package kafka
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"time"
-
-	"github.com/IBM/sarama"
 
 	"delay-scheduler/scheduler"
 )
@@ -54,37 +50,5 @@ func (s *stream) watchTransactions(ctx context.Context, p *part) {
 	h.known = true
 	if b, err := s.node.batchAt(ctx, s.topic, s.partition, h.at); err == nil {
 		h.producer = b.producer
-	}
-}
-
-var errNoBatch = errors.New("there is no batch")
-
-// batchAt asks for the batch at an offset, or the next one, whether it is committed or not.
-func (n *node) batchAt(ctx context.Context, topic string, partition int32, offset int64) (*batch, error) {
-	select {
-	case conn := <-n.aside:
-		defer func() {
-			conn.close()
-			n.aside <- conn
-		}()
-		return batchAt(ctx, &conn, topic, partition, offset)
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
-}
-
-func batchAt(ctx context.Context, conn *connection, topic string, partition int32, offset int64) (*batch, error) {
-	p, err := fetchPart(ctx, conn, topic, partition, offset, sarama.ReadUncommitted)
-	if err != nil {
-		return nil, err
-	}
-	for rest := p.records; ; {
-		var b *batch
-		if b, rest, err = nextBatch(rest); b == nil {
-			return nil, cmp.Or(err, errNoBatch)
-		}
-		if b.last >= offset {
-			return b, nil
-		}
 	}
 }

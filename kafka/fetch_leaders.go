@@ -121,9 +121,6 @@ func (l *leaders) find(ctx context.Context, topic string, partition int32, after
 	}
 }
 
-// errLeaderless says that the partition's brokers are gone or still choosing.
-var errLeaderless = errors.New("the partition has no leader")
-
 func (a topicAnswer) leader(topic string, partition int32) (leader, error) {
 	if a.err != nil {
 		return leader{}, fmt.Errorf("ask who leads %s: %w", topic, a.err)
@@ -143,12 +140,4 @@ func (a topicAnswer) leader(topic string, partition int32) (leader, error) {
 		return leader{id: a.topic.id}, errLeaderless
 	}
 	return leader{node: p.leader, epoch: p.epoch, addr: addr, id: a.topic.id}, nil
-}
-
-// signal wakes a loop that waits on a channel of capacity 1.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"context"
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -75,15 +74,15 @@ type node struct {
 	quick *poller
 	tail  *poller
 	past  *poller
-	aside chan connection // the one connection for questions, held by whoever asks
+	aside chan *fetchConn // the one connection for questions, held by whoever asks
 
 	mu     sync.Mutex          // guards what follows and the pollers' waiting and sent
 	motion map[*wish]time.Time // answered lately and not back in the long poll
 }
 
 func newNode(o FetchOptions, conf *sarama.Config, addr string, m *fetchMetrics) *node {
-	n := &node{addr: addr, opts: o, motion: make(map[*wish]time.Time), aside: make(chan connection, 1)}
-	n.aside <- connection{config: conf, addr: addr}
+	n := &node{addr: addr, opts: o, motion: make(map[*wish]time.Time), aside: make(chan *fetchConn, 1)}
+	n.aside <- newFetchConn(conf, addr)
 	n.quick = newPoller(n, "quick", conf, m)
 	n.tail = newPoller(n, "tail", conf, m)
 	n.past = newPoller(n, "past", conf, m)
@@ -126,20 +125,27 @@ func (n *node) forget(w *wish) {
 	}
 }
 
-// bounds asks the broker for a partition's bounds, over a connection that is opened for
-// the purpose: it is rare, and the pollers' are busy.
-func (n *node) bounds(ctx context.Context, topic string, partition int32) (Bounds, error) {
+// query runs a one-off request on a temporary connection, because the pollers' are busy.
+func query[T any](ctx context.Context, n *node, request func(*fetchConn) (T, error)) (result T, err error) {
 	select {
 	case conn := <-n.aside:
-		defer func() {
-			conn.close()
-			n.aside <- conn
-		}()
-		all, err := listBounds(ctx, &conn, topic, partition)
-		return all[partition], err
+		result, err = request(conn)
+		conn.close()
+		n.aside <- conn
+		return result, err
 	case <-ctx.Done():
-		return Bounds{}, context.Cause(ctx)
+		return result, context.Cause(ctx)
 	}
+}
+
+func (n *node) bounds(ctx context.Context, topic string, partition int32) (Bounds, error) {
+	all, err := query(ctx, n, func(c *fetchConn) (map[int32]Bounds, error) { return c.listBounds(ctx, topic, partition) })
+	return all[partition], err
+}
+
+// batchAt returns the batch at or after an offset, committed or not.
+func (n *node) batchAt(ctx context.Context, topic string, partition int32, offset int64) (*batch, error) {
+	return query(ctx, n, func(c *fetchConn) (*batch, error) { return c.batchAt(ctx, topic, partition, offset) })
 }
 
 // silent says that the broker owes the answer that this wish waits for, or waits
@@ -159,116 +165,4 @@ func (n *node) moving(now time.Time) int {
 		}
 	}
 	return len(n.motion)
-}
-
-// poller makes one request after the other over one connection.
-type poller struct {
-	node    *node
-	name    string // a label of metrics
-	tail    bool
-	conn    connection
-	metrics *fetchMetrics
-	wake    chan struct{}
-	maxWait time.Duration
-	// shrink halves the limits that often. A response that does not arrive within the
-	// timeout would not arrive the next time either.
-	shrink int
-
-	// Guarded by the node's mu.
-	waiting []*wish
-	named   map[place]struct{} // what the last request was for
-	sent    time.Time          // of the request under way; zero: none
-}
-
-func newPoller(n *node, name string, conf *sarama.Config, m *fetchMetrics) *poller {
-	p := &poller{
-		node: n, name: name, tail: name == "tail", metrics: m, wake: make(chan struct{}, 1),
-		named: make(map[place]struct{}), conn: connection{config: conf, addr: n.addr},
-	}
-	if p.tail {
-		p.maxWait = n.opts.MaxWait
-	}
-	return p
-}
-
-func (p *poller) run(ctx context.Context) {
-	defer p.conn.close()
-	for {
-		wishes, wait := p.next(ctx)
-		if wishes == nil {
-			return
-		}
-		resp, err := p.fetch(ctx, wishes, wait)
-		p.answer(wishes, resp, err, time.Now())
-	}
-}
-
-// next waits for wishes to fetch and says how long the broker may wait; nil when ctx
-// ended. A long poll lets partitions join that are in motion, for joinWait.
-func (p *poller) next(ctx context.Context) ([]*wish, time.Duration) {
-	n := p.node
-	var held *time.Timer
-	due := false
-	for {
-		var expired <-chan time.Time
-		n.mu.Lock()
-		now := time.Now()
-		p.sent = time.Time{}
-		if len(p.waiting) > 0 {
-			moving := 0
-			if p.tail {
-				moving = n.moving(now)
-			}
-			if moving == 0 || due {
-				p.sent = now
-				wishes := p.take()
-				n.mu.Unlock()
-				if moving > 0 {
-					return wishes, min(shortWait, p.maxWait)
-				}
-				return wishes, p.maxWait
-			}
-			if held == nil {
-				held = time.NewTimer(joinWait)
-				defer held.Stop()
-			}
-			expired = held.C
-		}
-		n.mu.Unlock()
-		select {
-		case <-p.wake:
-		case <-expired:
-			due = true
-		case <-ctx.Done():
-			return nil, 0
-		}
-	}
-}
-
-// take picks the wishes of the next request: all for a long poll; for a quick one, in
-// the order they came, one that wants to be alone, or as many as can have their full
-// share of the response: brokers fill responses from the front, and the rest of a
-// longer list would go empty. A request names a partition once, so another stream of the
-// same one waits for the next request. The caller holds the node's mu.
-func (p *poller) take() []*wish {
-	clear(p.named)
-	room := int64(p.node.opts.MaxBytes)
-	if p.tail {
-		room = math.MaxInt64
-	}
-	alone := p.waiting[0].poll == pollAlone
-	var taken, left []*wish
-	for _, w := range p.waiting {
-		at := place{topic: w.topic, partition: w.partition}
-		_, named := p.named[at]
-		if len(taken) == 0 || !named && !alone && w.poll != pollAlone && int64(w.bytes) <= room {
-			taken = append(taken, w)
-			p.named[at] = struct{}{}
-			room -= int64(w.bytes)
-		} else {
-			left = append(left, w)
-		}
-	}
-	p.waiting = left
-	return taken
 }

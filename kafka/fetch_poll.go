@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -15,6 +16,118 @@ const maxShrink = 6
 // errUndecodable says that a response came and made no sense to the client library. A
 // partition's log may be damaged, and the response of all its neighbours with it.
 var errUndecodable = errors.New("the response cannot be decoded")
+
+// poller makes one request after the other over one connection.
+type poller struct {
+	node    *node
+	name    string // a label of metrics
+	tail    bool
+	conn    *fetchConn
+	metrics *fetchMetrics
+	wake    chan struct{}
+	maxWait time.Duration
+	// shrink halves the limits that often. A response that does not arrive within the
+	// timeout would not arrive the next time either.
+	shrink int
+
+	// Guarded by the node's mu.
+	waiting []*wish
+	named   map[place]struct{} // what the last request was for
+	sent    time.Time          // of the request under way; zero: none
+}
+
+func newPoller(n *node, name string, conf *sarama.Config, m *fetchMetrics) *poller {
+	p := &poller{
+		node: n, name: name, tail: name == "tail", metrics: m, wake: make(chan struct{}, 1),
+		named: make(map[place]struct{}), conn: newFetchConn(conf, n.addr),
+	}
+	if p.tail {
+		p.maxWait = n.opts.MaxWait
+	}
+	return p
+}
+
+func (p *poller) run(ctx context.Context) {
+	defer p.conn.close()
+	for {
+		wishes, wait := p.next(ctx)
+		if wishes == nil {
+			return
+		}
+		resp, err := p.fetch(ctx, wishes, wait)
+		p.answer(wishes, resp, err, time.Now())
+	}
+}
+
+// next waits for wishes to fetch and says how long the broker may wait; nil when ctx
+// ended. A long poll lets partitions join that are in motion, for joinWait.
+func (p *poller) next(ctx context.Context) ([]*wish, time.Duration) {
+	n := p.node
+	var held *time.Timer
+	due := false
+	for {
+		var expired <-chan time.Time
+		n.mu.Lock()
+		now := time.Now()
+		p.sent = time.Time{}
+		if len(p.waiting) > 0 {
+			moving := 0
+			if p.tail {
+				moving = n.moving(now)
+			}
+			if moving == 0 || due {
+				p.sent = now
+				wishes := p.take()
+				n.mu.Unlock()
+				if moving > 0 {
+					return wishes, min(shortWait, p.maxWait)
+				}
+				return wishes, p.maxWait
+			}
+			if held == nil {
+				held = time.NewTimer(joinWait)
+				defer held.Stop()
+			}
+			expired = held.C
+		}
+		n.mu.Unlock()
+		select {
+		case <-p.wake:
+		case <-expired:
+			due = true
+		case <-ctx.Done():
+			return nil, 0
+		}
+	}
+}
+
+// take picks the wishes of the next request: all for a long poll; for a quick one, in
+// the order they came, one that wants to be alone, or as many as can have their full
+// share of the response: brokers fill responses from the front, and the rest of a
+// longer list would go empty. A request names a partition once, so another stream of the
+// same one waits for the next request. The caller holds the node's mu.
+func (p *poller) take() []*wish {
+	clear(p.named)
+	room := int64(p.node.opts.MaxBytes)
+	if p.tail {
+		room = math.MaxInt64
+	}
+	alone := p.waiting[0].poll == pollAlone
+	var taken, left []*wish
+	for _, w := range p.waiting {
+		at := place{topic: w.topic, partition: w.partition}
+		_, named := p.named[at]
+		if len(taken) == 0 || !named && !alone && w.poll != pollAlone && int64(w.bytes) <= room {
+			taken = append(taken, w)
+			p.named[at] = struct{}{}
+			room -= int64(w.bytes)
+		} else {
+			left = append(left, w)
+		}
+	}
+	p.waiting = left
+	return taken
+}
 
 // fetch makes one request for all wishes.
 func (p *poller) fetch(ctx context.Context, wishes []*wish, wait time.Duration) (*fetched, error) {
@@ -85,12 +198,4 @@ func (p *poller) quiet(w *wish, part *part, resp *fetched, now time.Time) bool {
 	return p.tail && errors.Is(part.Err, sarama.ErrNoError) && part.nothing() &&
 		stableEnd(part) == w.end && stableEnd(part) <= w.from && part.LogStartOffset == w.start &&
 		now.Sub(w.heard) < statusInterval
-}
-
-// stableEnd is the last stable offset; brokers that know no transactions tell none.
-func stableEnd(p *part) int64 {
-	if p.LastStableOffset < 0 {
-		return p.HighWaterMarkOffset
-	}
-	return p.LastStableOffset
 }

@@ -1,7 +1,9 @@
 package kafka
 
 import (
+	"context"
 	"errors"
+	"net"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -32,4 +34,78 @@ func newFetchRequest(isolation sarama.IsolationLevel, wait time.Duration, maxByt
 // named one partition only, a remote read has timed out.
 func withheld(p *part, from int64) bool {
 	return errors.Is(p.Err, sarama.ErrNoError) && p.nothing() && from < stableEnd(p)
+}
+
+// fetchConn is a connection that leaves the records of fetch responses undecoded.
+type fetchConn struct{ connection }
+
+// newFetchConn does not connect yet.
+func newFetchConn(config *sarama.Config, addr string) *fetchConn {
+	wrap := func(c net.Conn) net.Conn { return &tap{Conn: c} }
+	return &fetchConn{connection{config: config, addr: addr, wrap: wrap}}
+}
+
+// fetch makes one fetch request.
+func (c *fetchConn) fetch(ctx context.Context, within time.Duration, req *sarama.FetchRequest) (*fetched, error) {
+	var resp *sarama.FetchResponse
+	err := c.do(ctx, within, func(b *sarama.Broker) (err error) {
+		resp, err = b.Fetch(req)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &fetched{FetchResponse: resp, kept: c.socket().(*tap).take()}, nil
+}
+
+// fetched is the response to a fetch.
+type fetched struct {
+	*sarama.FetchResponse
+	kept *kept // nil: nothing
+}
+
+// part is what a response says of one partition.
+type part struct {
+	*sarama.FetchResponseBlock
+	records []byte // as they came, in batches, the last of which may be cut off
+	kept    *kept
+	limit   int64 // Options.MaxDecompressedBatch
+}
+
+// limited sets the size to which one batch may decompress.
+func (p *part) limited(limit int64) *part {
+	p.limit = limit
+	return p
+}
+
+// release says that nobody uses the records any more, nor anything that aliases them.
+func (p *part) release() { p.kept.release() }
+
+// part gives what is said of a partition, nil if nothing.
+func (f *fetched) part(topic string, partition int32) *part {
+	block := f.GetBlock(topic, partition)
+	if block == nil {
+		return nil
+	}
+	p := &part{FetchResponseBlock: block}
+	if f.kept != nil {
+		var ok bool
+		if p.records, ok = f.kept.records[place{topic: topic, partition: partition}]; ok {
+			p.kept = f.kept
+		}
+	}
+	return p
+}
+
+// nothing says that there are no records in it, not even a piece of one.
+func (p *part) nothing() bool {
+	return len(p.records) == 0 && len(p.RecordsSet) == 0 && !p.Partial
+}
+
+// stableEnd is the last stable offset; brokers that know no transactions tell none.
+func stableEnd(p *part) int64 {
+	if p.LastStableOffset < 0 {
+		return p.HighWaterMarkOffset
+	}
+	return p.LastStableOffset
 }

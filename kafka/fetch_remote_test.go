@@ -106,9 +106,9 @@ func readTiered(t *testing.T, b testkafka.Broker) {
 		}
 	})
 	t.Run("one batch", func(t *testing.T) {
-		conn := connection{config: startFetcher(t, b).conf, addr: b.Addrs()[0]}
+		conn := newFetchConn(startFetcher(t, b).conf, b.Addrs()[0])
 		defer conn.close()
-		got, err := batchAt(t.Context(), &conn, tieredTopic, 1, tieredRecords-1)
+		got, err := conn.batchAt(t.Context(), tieredTopic, 1, tieredRecords-1)
 		require.NoError(t, err)
 		require.EqualValues(t, tieredRecords-1, got.last)
 	})

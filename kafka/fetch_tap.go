@@ -1,13 +1,11 @@
 package kafka
 
 import (
-	"context"
 	"encoding/binary"
 	"io"
 	"net"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/IBM/sarama"
 )
@@ -28,6 +26,8 @@ const (
 // response without them; the records stay as the bytes that they came in. It is good for
 // one fetch at a time on its connection, which is how a connection is used.
 type tap struct {
+	net.Conn
+
 	mu      sync.Mutex // guards what follows
 	awaited bool       // the next response is a fetch's
 	number  uint32     // of that request
@@ -83,8 +83,14 @@ func (t *tap) wrote(request []byte) {
 	t.kept = nil
 }
 
-// read gives the library what it is to see of a connection.
-func (t *tap) read(conn net.Conn, b []byte) (int, error) {
+// Write implements net.Conn.
+func (t *tap) Write(b []byte) (int, error) {
+	t.wrote(b)
+	return t.Conn.Write(b)
+}
+
+// Read implements net.Conn.
+func (t *tap) Read(b []byte) (int, error) {
 	t.mu.Lock()
 	awaited, version, number := t.awaited, t.version, t.number
 	n := copy(b, t.rest)
@@ -94,9 +100,9 @@ func (t *tap) read(conn net.Conn, b []byte) (int, error) {
 		return n, nil
 	}
 	if !awaited {
-		return conn.Read(b)
+		return t.Conn.Read(b)
 	}
-	response, kept, err := t.readFetch(conn, version, number)
+	response, kept, err := t.readFetch(t.Conn, version, number)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.awaited = false
@@ -196,61 +202,4 @@ func (s *splitter) partition(topic string, version int16) {
 	s.out = append(s.out, 0, 0, 0, 0) // no records
 	s.in.at, s.from = end, end
 	s.kept[place{topic: topic, partition: index}] = records
-}
-
-// fetched is the response to a fetch.
-type fetched struct {
-	*sarama.FetchResponse
-	kept *kept // nil: nothing
-}
-
-// part is what a response says of one partition.
-type part struct {
-	*sarama.FetchResponseBlock
-	records []byte // as they came, in batches, the last of which may be cut off
-	kept    *kept
-	limit   int64 // Options.MaxDecompressedBatch
-}
-
-// limited sets the size to which one batch may decompress.
-func (p *part) limited(limit int64) *part {
-	p.limit = limit
-	return p
-}
-
-// release says that nobody uses the records any more, nor anything that aliases them.
-func (p *part) release() { p.kept.release() }
-
-// part gives what is said of a partition, nil if nothing.
-func (f *fetched) part(topic string, partition int32) *part {
-	block := f.GetBlock(topic, partition)
-	if block == nil {
-		return nil
-	}
-	p := &part{FetchResponseBlock: block}
-	if f.kept != nil {
-		var ok bool
-		if p.records, ok = f.kept.records[place{topic: topic, partition: partition}]; ok {
-			p.kept = f.kept
-		}
-	}
-	return p
-}
-
-// nothing says that there are no records in it, not even a piece of one.
-func (p *part) nothing() bool {
-	return len(p.records) == 0 && len(p.RecordsSet) == 0 && !p.Partial
-}
-
-// fetch makes one fetch request.
-func (c *connection) fetch(ctx context.Context, within time.Duration, req *sarama.FetchRequest) (*fetched, error) {
-	var resp *sarama.FetchResponse
-	err := c.do(ctx, within, func(b *sarama.Broker) (err error) {
-		resp, err = b.Fetch(req)
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	return &fetched{FetchResponse: resp, kept: c.link.wire.tap.take()}, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/IBM/sarama"
 
+	"delay-scheduler/internal/wait"
 	"delay-scheduler/scheduler"
 )
 
@@ -86,7 +87,7 @@ func (s *stream) fail(ctx context.Context, err error) {
 	}
 	s.fetcher.metrics.failures.WithLabelValues(causeOf(err)).Inc()
 	s.complain(ctx, err)
-	pause(ctx, s.trouble.backoff())
+	wait.Sleep(ctx, s.trouble.backoff())
 }
 
 // noResponse deals with a request that failed as a whole.
@@ -128,7 +129,7 @@ func (s *stream) refused(ctx context.Context, code sarama.KError) {
 // deletion of records move the start past it; a lost log, or one restored from an older
 // copy, ends before it.
 func (s *stream) outOfRange(ctx context.Context) {
-	bounds, err := s.bounds(ctx)
+	bounds, err := s.node.bounds(ctx, s.topic, s.partition)
 	switch {
 	case err != nil:
 		s.leave()
@@ -160,11 +161,6 @@ func (s *stream) move(ctx context.Context, bounds Bounds, to int64, b scheduler.
 	s.deliver(ctx, b)
 }
 
-// bounds asks the leader.
-func (s *stream) bounds(ctx context.Context) (Bounds, error) {
-	return s.node.bounds(ctx, s.topic, s.partition)
-}
-
 // fetchCauses are all that causeOf gives.
 var fetchCauses = []string{"connection", "leader", "missing", "refused", "undecodable"}
 
@@ -182,4 +178,15 @@ func causeOf(err error) string {
 		return "refused"
 	}
 	return "connection"
+}
+
+// oversizePause is the wait before a batch over the decompression limit is fetched again. Each
+// attempt decompresses up to the limit, and can only succeed if the batch was deleted.
+const oversizePause = 30 * time.Second
+
+// oversize reports such a batch at once, since the error is not transient, and waits.
+func (s *stream) oversize(ctx context.Context, err error) {
+	s.trouble.since = time.Now().Add(-quietTime)
+	s.fail(ctx, err)
+	wait.Sleep(ctx, oversizePause)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/wait"
 	"delay-scheduler/scheduler"
 )
 
@@ -137,7 +138,7 @@ func (g *Group) loop(ctx context.Context) error {
 			continue
 		}
 		g.failed(g.explain(err))
-		pause(ctx, pauseFor/2+rand.N(pauseFor/2))
+		wait.Sleep(ctx, pauseFor/2+rand.N(pauseFor/2))
 		pauseFor = min(2*pauseFor, rejoinPauseMost)
 	}
 	return nil

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/IBM/sarama"
+
+	"delay-scheduler/internal/wait"
 )
 
 const (
@@ -106,17 +108,15 @@ func (c *groupClient) trouble(err error) {
 func (c *groupClient) Coordinator(string) (*sarama.Broker, error) {
 	ctx, cancel := context.WithTimeout(c.waiting(), coordinatorPatience)
 	defer cancel()
-	for wait := 50 * time.Millisecond; ; wait = min(2*wait, time.Second) {
+	for backoff := 50 * time.Millisecond; ; backoff = min(2*backoff, time.Second) {
 		link, err := c.coordinator.get(ctx)
 		if err == nil {
 			c.trouble(nil)
 			return link.broker, nil
 		}
 		c.trouble(err)
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, backoff) {
 			return nil, err
-		case <-time.After(wait):
 		}
 	}
 }
@@ -139,28 +139,25 @@ func (c *groupClient) RefreshMetadata(topics ...string) error {
 	ctx, cancel := context.WithTimeout(c.waiting(), metadataPatience+2*askTimeout)
 	defer cancel()
 	deadline := time.Now().Add(metadataPatience)
-	for wait := 100 * time.Millisecond; ; wait *= 2 {
+	for backoff := 100 * time.Millisecond; ; backoff *= 2 {
 		states, err := c.lookup.topics(ctx, topics...)
 		if err == nil {
 			// A broker that has just started may not have heard of every topic.
-			late := time.Now().Add(wait).After(deadline)
+			late := time.Now().Add(backoff).After(deadline)
 			if c.learn(topics, states, late) {
 				return nil
 			}
 			c.lookup.another()
 		} else {
 			c.trouble(err)
-			if time.Now().Add(wait).After(deadline) || ctx.Err() != nil {
+			if time.Now().Add(backoff).After(deadline) || ctx.Err() != nil {
 				if name, ok := c.unheard(topics); ok {
 					return fmt.Errorf("nothing is known of topic %q: %w", name, err)
 				}
 				return nil
 			}
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(wait):
-		}
+		wait.Sleep(ctx, backoff)
 	}
 }
 
@@ -263,7 +260,7 @@ func (c *groupClient) attend(ctx context.Context, waiting func() bool) {
 			continue
 		}
 		probe := newLink(c.config, addr)
-		stop := context.AfterFunc(ctx, probe.wire.cut)
+		stop := context.AfterFunc(ctx, probe.abort)
 		err := probe.open(connectTimeout)
 		stop()
 		probe.close()

@@ -51,7 +51,7 @@ func (c *groupCoordinator) get(ctx context.Context) (*link, error) {
 	if !c.use(link) {
 		return nil, errCut
 	}
-	stop := context.AfterFunc(ctx, link.wire.cut)
+	stop := context.AfterFunc(ctx, link.abort)
 	defer stop()
 	if err := link.open(connectTimeout); err != nil {
 		c.forget()
@@ -115,7 +115,7 @@ func (c *groupCoordinator) use(link *link) bool {
 	c.giving.Lock()
 	defer c.giving.Unlock()
 	c.active = link
-	link.wire.patience.Store(int64(c.patience))
+	link.patience.Store(int64(c.patience))
 	return !c.closed
 }
 
@@ -124,7 +124,7 @@ func (c *groupCoordinator) cut() {
 	c.giving.Lock()
 	defer c.giving.Unlock()
 	if c.active != nil {
-		c.active.wire.cut()
+		c.active.abort()
 	}
 }
 
@@ -134,7 +134,7 @@ func (c *groupCoordinator) setPatience(d time.Duration) {
 	defer c.giving.Unlock()
 	c.patience = d
 	if c.active != nil {
-		c.active.wire.patience.Store(int64(d))
+		c.active.patience.Store(int64(d))
 	}
 }
 
@@ -155,7 +155,7 @@ func (c *groupCoordinator) heard() time.Time {
 	if c.active == nil {
 		return time.Time{}
 	}
-	return time.Unix(0, c.active.wire.heard.Load())
+	return time.Unix(0, c.active.heard.Load())
 }
 
 // close ends the connection. Waits are ended by their contexts.

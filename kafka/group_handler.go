@@ -10,6 +10,7 @@ import (
 	"github.com/IBM/sarama"
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/wait"
 	"delay-scheduler/scheduler"
 )
 
@@ -122,8 +123,7 @@ func (g *Group) keptFor(ctx context.Context, found map[place]committedOffset) ti
 	}
 	ctx, cancel := context.WithTimeout(ctx, keptTimeout)
 	defer cancel()
-	conf := g.opts.config("group")
-	kept, err := keptFor(ctx, conf, g.client.lookup)
+	kept, err := g.client.lookup.keptFor(ctx)
 	if err != nil {
 		g.log.Info("how long commits are kept cannot be read: taking the default", zap.Duration("kept_for", kept), zap.Error(err))
 	}
@@ -135,7 +135,7 @@ func (g *Group) keptFor(ctx context.Context, found map[place]committedOffset) ti
 // brokers hear of a new topic one after the other.
 func (g *Group) awaitStates(ctx context.Context, topics []string) (map[string]topicState, error) {
 	deadline := time.Now().Add(metadataPatience)
-	for wait := 50 * time.Millisecond; ; wait = min(2*wait, time.Second) {
+	for backoff := 50 * time.Millisecond; ; backoff = min(2*backoff, time.Second) {
 		states, err := g.client.lookup.topics(ctx, topics...)
 		missing := slices.ContainsFunc(topics, func(name string) bool { return states[name].Err != nil })
 		switch {
@@ -146,7 +146,7 @@ func (g *Group) awaitStates(ctx context.Context, topics []string) (map[string]to
 		default:
 			g.client.lookup.another()
 		}
-		if !pause(ctx, wait) {
+		if !wait.Sleep(ctx, backoff) {
 			return nil, context.Cause(ctx)
 		}
 	}

@@ -26,25 +26,36 @@ var errCut = errors.New("the connection was given up")
 type link struct {
 	addr   string
 	broker *sarama.Broker
-	wire   *wire
 	config sarama.Config
-	served atomic.Bool // a request was answered
+	dialer Dialer
+	wrap   func(net.Conn) net.Conn // optional
+	life   context.Context         //nolint:containedctx // ends with the link, which also interrupts dialling
+	end    context.CancelFunc
+
+	patience atomic.Int64 // ns; 0: the configured read timeout
+	heard    atomic.Int64 // Unix ns
+	written  atomic.Int64 // bytes
+	served   atomic.Bool  // a request was answered
+	broken   atomic.Bool
+
+	mu   sync.Mutex // guards conn
+	conn net.Conn
 }
 
 func newLink(config *sarama.Config, addr string) *link {
 	l := &link{addr: addr, config: forConnection(config), broker: sarama.NewBroker(addr)}
-	l.wire = &wire{timeout: config.Net.DialTimeout}
-	l.wire.life, l.wire.end = context.WithCancel(context.Background())
+	l.dialer = &net.Dialer{Timeout: config.Net.DialTimeout}
+	l.life, l.end = context.WithCancel(context.Background())
 	if config.Net.Proxy.Enable {
-		l.wire.dialer = config.Net.Proxy.Dialer
+		l.dialer = config.Net.Proxy.Dialer
 	}
-	l.config.Net.Proxy.Enable, l.config.Net.Proxy.Dialer = true, l.wire
+	l.config.Net.Proxy.Enable, l.config.Net.Proxy.Dialer = true, l
 	return l
 }
 
 // open connects and introduces us, within a time. On an error the link is closed.
 func (l *link) open(within time.Duration) error {
-	expired := time.AfterFunc(within, l.wire.cut)
+	expired := time.AfterFunc(within, l.abort)
 	err := l.broker.Open(&l.config)
 	if err == nil {
 		_, err = l.broker.Connected()
@@ -57,7 +68,7 @@ func (l *link) open(within time.Duration) error {
 	}
 	if err != nil {
 		l.close()
-		return fmt.Errorf("connect to broker %s: %w", l.addr, plain(explainOpening(l.wire.dialer, err)))
+		return fmt.Errorf("connect to broker %s: %w", l.addr, plain(explainOpening(l.dialer, err)))
 	}
 	return nil
 }
@@ -67,7 +78,7 @@ func (l *link) open(within time.Duration) error {
 func (l *link) do(ctx context.Context, within time.Duration, request func(*sarama.Broker) error) error {
 	limit, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	stop := context.AfterFunc(limit, l.wire.cut)
+	stop := context.AfterFunc(limit, l.abort)
 	defer stop()
 	err := request(l.broker)
 	switch {
@@ -79,113 +90,101 @@ func (l *link) do(ctx context.Context, within time.Duration, request func(*saram
 	case limit.Err() != nil:
 		return fmt.Errorf("no answer within %v: %w", within, errCut)
 	case !l.served.Load():
-		return explainFirst(l.wire.dialer, err)
+		return explainFirst(l.dialer, err)
 	}
 	return err
 }
 
 // ok is false once anything went wrong with the connection. It takes no lock of the
 // library, so it can be asked while a request is pending.
-func (l *link) ok() bool { return !l.wire.broken.Load() }
+func (l *link) ok() bool { return !l.broken.Load() }
 
 // close gives up the connection. It does not wait for an answer.
 func (l *link) close() {
-	l.wire.cut()
+	l.abort()
 	_ = l.broker.Close() // only says that it is not connected
 }
 
-// wire is a link's way to the network: it dials for the library and keeps hold of
-// what it gave.
-type wire struct {
-	dialer  Dialer // nil: plain TCP
-	timeout time.Duration
-	life    context.Context //nolint:containedctx // the connection's own life: cut ends it, also in the middle of dialling
-	end     context.CancelFunc
-
-	// patience is the longest silence (in ns) while an answer is awaited; 0 leaves it
-	// to the library's configuration.
-	patience atomic.Int64
-	heard    atomic.Int64 // when the broker last said something, in ns
-	broken   atomic.Bool
-	tap      tap
-
-	mu   sync.Mutex // guards conn
-	conn net.Conn
-}
-
 // Dial implements Dialer.
-func (w *wire) Dial(network, address string) (net.Conn, error) {
-	conn, err := w.dial(network, address)
+func (l *link) Dial(network, address string) (net.Conn, error) {
+	conn, err := dialWith(l.life, l.dialer, network, address)
 	if err != nil {
-		w.broken.Store(true)
+		l.broken.Store(true)
 		return nil, err
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.life.Err() != nil {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.life.Err() != nil {
 		_ = conn.Close()
 		return nil, errCut
 	}
-	w.conn = conn
-	return &wireConn{Conn: conn, wire: w}, nil
+	if l.wrap != nil {
+		conn = l.wrap(conn)
+	}
+	l.conn = conn
+	return &wireConn{Conn: conn, link: l}, nil
 }
 
-func (w *wire) dial(network, address string) (net.Conn, error) {
-	if w.dialer != nil {
-		return dialWith(w.life, w.dialer, network, address)
+// abort closes the connection, or keeps it from being made.
+func (l *link) abort() {
+	l.broken.Store(true)
+	l.end()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.conn != nil {
+		_ = l.conn.Close()
 	}
-	d := net.Dialer{Timeout: w.timeout}
-	return d.DialContext(w.life, network, address)
 }
 
-// cut closes the connection, or keeps it from being made.
-func (w *wire) cut() {
-	w.broken.Store(true)
-	w.end()
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.conn != nil {
-		_ = w.conn.Close()
-	}
+// bytesWritten lets a caller tell a write that sent nothing from one the broker may have seen.
+func (l *link) bytesWritten() int64 { return l.written.Load() }
+
+// hungUp reports whether the broker has closed the connection. No response may be pending.
+func (l *link) hungUp() bool { return hungUp(l.socket()) }
+
+func (l *link) socket() net.Conn {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.conn
 }
 
 // wireConn notes trouble and applies the patience.
 type wireConn struct {
 	net.Conn
-	wire *wire
+	link *link
 }
 
 // Read implements net.Conn.
 func (c *wireConn) Read(b []byte) (int, error) {
-	n, err := c.wire.tap.read(c.Conn, b)
+	n, err := c.Conn.Read(b)
 	if n > 0 {
-		c.wire.heard.Store(time.Now().UnixNano())
+		c.link.heard.Store(time.Now().UnixNano())
 	}
 	if err != nil {
-		c.wire.broken.Store(true)
+		c.link.broken.Store(true)
 	}
 	return n, err
 }
 
 // Write implements net.Conn.
 func (c *wireConn) Write(b []byte) (int, error) {
-	c.wire.tap.wrote(b)
 	n, err := c.Conn.Write(b)
+	c.link.written.Add(int64(n))
 	if err != nil {
-		c.wire.broken.Store(true)
+		c.link.broken.Store(true)
 	}
 	return n, err
 }
 
 // Close implements net.Conn.
 func (c *wireConn) Close() error {
-	c.wire.broken.Store(true)
+	c.link.broken.Store(true)
 	return c.Conn.Close()
 }
 
 // SetReadDeadline is called by the library before it waits for an answer.
 func (c *wireConn) SetReadDeadline(t time.Time) error {
-	if p := time.Duration(c.wire.patience.Load()); p > 0 {
+	if p := time.Duration(c.link.patience.Load()); p > 0 {
 		if limit := time.Now().Add(p); t.IsZero() || limit.Before(t) {
 			t = limit
 		}

@@ -4,14 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/IBM/sarama"
-
-	"delay-scheduler/offset"
 )
 
 const (
@@ -153,7 +150,7 @@ type opened struct {
 
 func (l *lookup) openOne(ctx context.Context, addr string, results chan<- opened) {
 	link := newLink(l.config, addr)
-	stop := context.AfterFunc(ctx, link.wire.cut)
+	stop := context.AfterFunc(ctx, link.abort)
 	err := link.open(connectTimeout)
 	if !stop() && err == nil {
 		link.close()
@@ -242,35 +239,4 @@ func (l *lookup) coordinator(ctx context.Context, kind sarama.CoordinatorType, n
 var coordinated = map[sarama.CoordinatorType]string{
 	sarama.CoordinatorGroup:       "group",
 	sarama.CoordinatorTransaction: "transactional id",
-}
-
-// topicState is what the group needs to know of a topic.
-type topicState struct {
-	ID         offset.TopicID
-	Partitions []int32 // ascending; also those without a leader
-	Err        error   // why there are none
-}
-
-// deleted says that the topic with that id is gone, whether or not its name exists again.
-func (t topicState) deleted(id offset.TopicID) bool {
-	return errors.Is(t.Err, sarama.ErrUnknownTopicOrPartition) || !t.ID.Matches(id)
-}
-
-// topics describes topics by name; without names, all of them.
-func (l *lookup) topics(ctx context.Context, names ...string) (map[string]topicState, error) {
-	m, err := l.metadata(ctx, names...)
-	if err != nil {
-		return nil, fmt.Errorf("read metadata: %w", err)
-	}
-	states := make(map[string]topicState, len(m.topics))
-	for name, t := range m.topics {
-		// Of leaders, and of what is wrong with them, the group need not know: it shares
-		// out partitions that exist.
-		state := topicState{ID: t.id, Err: t.err, Partitions: slices.Sorted(maps.Keys(t.partitions))}
-		if errors.Is(t.err, sarama.ErrLeaderNotAvailable) && len(state.Partitions) > 0 {
-			state.Err = nil
-		}
-		states[name] = state
-	}
-	return states, nil
 }

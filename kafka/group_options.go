@@ -51,10 +51,7 @@ type GroupOptions struct {
 }
 
 func (o GroupOptions) validateGroup() error {
-	var errs []error
-	if err := o.validate(); err != nil {
-		errs = append(errs, err)
-	}
+	errs := []error{o.validate()}
 	if o.ID == "" {
 		errs = append(errs, errors.New("no group id is given: set group.id"))
 	}
@@ -70,7 +67,7 @@ func (o GroupOptions) validateGroup() error {
 	if o.Match == nil {
 		errs = append(errs, errors.New("no rule for source topics is given"))
 	}
-	if len(errs) == 0 {
+	if errors.Join(errs...) == nil {
 		// The library knows which instance ids brokers take.
 		if err := o.groupConfig().Validate(); err != nil {
 			errs = append(errs, fmt.Errorf("instance id %q: %w: check group.instance_id", o.InstanceID, err))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
 // Status says how the membership stands.
@@ -105,25 +106,22 @@ type groupMetrics struct {
 // newGroupMetrics registers with reg, if there is one.
 func newGroupMetrics(reg prometheus.Registerer) *groupMetrics {
 	const namespace = "delay_scheduler"
-	m := &groupMetrics{
-		generations: prometheus.NewCounter(prometheus.CounterOpts{
+	f := promauto.With(reg)
+	return &groupMetrics{
+		generations: f.NewCounter(prometheus.CounterOpts{
 			Namespace: namespace, Name: "group_generations_total", Help: "Generations of the consumer group that were joined.",
 		}),
-		claims: prometheus.NewGauge(prometheus.GaugeOpts{
+		claims: f.NewGauge(prometheus.GaugeOpts{
 			Namespace: namespace, Name: "group_claims", Help: "Partitions that the consumer group has given to this process.",
 		}),
-		commitRequests: prometheus.NewCounter(prometheus.CounterOpts{
+		commitRequests: f.NewCounter(prometheus.CounterOpts{
 			Namespace: namespace, Name: "commit_requests_total", Help: "Requests that were sent to store offsets.",
 		}),
-		commitSeconds: prometheus.NewHistogram(prometheus.HistogramOpts{
+		commitSeconds: f.NewHistogram(prometheus.HistogramOpts{
 			Namespace: namespace, Name: "commit_seconds", Help: "Time until the offsets of a request were stored.",
 			Buckets: []float64{.001, .002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5},
 		}),
 	}
-	if reg != nil {
-		reg.MustRegister(m.generations, m.claims, m.commitRequests, m.commitSeconds)
-	}
-	return m
 }
 
 func (m *groupMetrics) joined(claims int) {

@@ -11,6 +11,7 @@ import (
 	"github.com/IBM/sarama"
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/wait"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
@@ -47,7 +48,7 @@ func (g *Group) look(ctx context.Context) (topicView, error) {
 // takes a change for new that the group has dealt with already, and ends another
 // generation for it. The only error is that ctx has ended.
 func (g *Group) awaitTopics(ctx context.Context) (topicView, error) {
-	for wait := lookPause; ; wait = min(2*wait, lookPauseMost) {
+	for backoff := lookPause; ; backoff = min(2*backoff, lookPauseMost) {
 		view, err := g.look(ctx)
 		switch {
 		case ctx.Err() != nil:
@@ -63,9 +64,9 @@ func (g *Group) awaitTopics(ctx context.Context) (topicView, error) {
 			return view, nil
 		default:
 			g.idle()
-			wait = min(g.opts.refresh()/2, lookPauseMost)
+			backoff = min(g.opts.refresh()/2, lookPauseMost)
 		}
-		if !pause(ctx, wait) {
+		if !wait.Sleep(ctx, backoff) {
 			return nil, context.Cause(ctx)
 		}
 	}
@@ -151,7 +152,7 @@ func (g *Group) watch(ctx context.Context, base map[string]topicBase, done chan 
 		return
 	}
 	every := max(g.opts.refresh()/2, 10*time.Millisecond)
-	for pause(ctx, every*9/10+rand.N(every/10)) {
+	for wait.Sleep(ctx, every*9/10+rand.N(every/10)) {
 		view, err := g.look(ctx)
 		if err != nil {
 			if ctx.Err() == nil {
@@ -172,7 +173,7 @@ func (g *Group) watch(ctx context.Context, base map[string]topicBase, done chan 
 // topics again: what was made meanwhile would stay unread until something else
 // changes. It is asked once, after the first join of the process.
 func (g *Group) checkCover(ctx context.Context, base map[string]topicBase) bool {
-	for wait := joinBackoff; ; wait = min(2*wait, lookPauseMost) {
+	for backoff := joinBackoff; ; backoff = min(2*backoff, lookPauseMost) {
 		counts, settled, err := g.assigned(ctx)
 		switch {
 		case err == nil && settled:
@@ -186,7 +187,7 @@ func (g *Group) checkCover(ctx context.Context, base map[string]topicBase) bool 
 		case err != nil:
 			g.log.Debug("the group could not be described", zap.Error(err))
 		}
-		if !pause(ctx, wait) {
+		if !wait.Sleep(ctx, backoff) {
 			return true
 		}
 	}
@@ -198,10 +199,7 @@ func (g *Group) assigned(ctx context.Context) (counts map[string]int, settled bo
 	var resp *sarama.DescribeGroupsResponse
 	// The commits' connection is used, which must not be cut when the session ends: the
 	// last commits come then.
-	if _, err := g.committer.coordinator.do(context.WithoutCancel(ctx), time.Second, func(b *sarama.Broker) (err error) {
-		resp, err = b.DescribeGroups(req)
-		return err
-	}); err != nil {
+	if _, err := g.committer.coordinator.do(context.WithoutCancel(ctx), time.Second, call((*sarama.Broker).DescribeGroups, req, &resp)); err != nil {
 		return nil, false, err
 	}
 	if len(resp.Groups) != 1 {

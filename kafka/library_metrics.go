@@ -1,6 +1,14 @@
 package kafka
 
-import "github.com/rcrowley/go-metrics"
+import (
+	"log"
+	"strings"
+	"sync/atomic"
+
+	"github.com/IBM/sarama"
+	"github.com/rcrowley/go-metrics"
+	"go.uber.org/zap"
+)
 
 // noMetrics is a registry that keeps nothing: nobody reads what the library counts. It
 // would keep four metrics for every topic we write to, two of them with a sample of 1028
@@ -27,3 +35,30 @@ func (noMetrics) GetOrRegister(_ string, metric any) any {
 	}
 	return metric
 }
+
+func init() {
+	// The library has these in package variables only. They are set here, once, before
+	// any connection can exist.
+	sarama.MaxDecompressedBatchSize = DefaultMaxDecompressedBatch // only for formats before Kafka 0.11
+	sarama.Logger = log.New(&libraryLog, "", 0)
+}
+
+// libraryLog is where the client library's log goes.
+var libraryLog librarySink
+
+// librarySink can be given another logger while connections use it: a process may
+// have more than one app in it, one after the other or at a time.
+type librarySink struct{ to atomic.Pointer[zap.Logger] }
+
+// Write implements io.Writer.
+func (s *librarySink) Write(line []byte) (int, error) {
+	if to := s.to.Load(); to != nil {
+		to.Debug(strings.TrimSpace(string(line)))
+	}
+	return len(line), nil
+}
+
+// SetLogger sends what the client library says to a log, at debug level: whatever of it
+// matters we say ourselves, with the topic and partition it is about. The library has
+// one logger for the whole process, so the last call decides.
+func SetLogger(to *zap.Logger) { libraryLog.to.Store(to.Named("sarama")) }

@@ -3,8 +3,9 @@ package kafka
 import (
 	"context"
 	"errors"
+	"fmt"
+	"maps"
 	"slices"
-	"strings"
 
 	"github.com/IBM/sarama"
 
@@ -64,30 +65,6 @@ func (l *lookup) metadata(ctx context.Context, topics ...string) (*metadata, err
 	return m, nil
 }
 
-// unreachable makes one line of the error of a question that no broker answered, and
-// says what to do about it.
-func unreachable(err error) error {
-	var several interface{ Unwrap() []error }
-	errs := []error{err}
-	if errors.As(err, &several) {
-		errs = several.Unwrap()
-	}
-	var causes []string
-	named := true
-	for _, cause := range errs {
-		var told *transportError
-		named = named && errors.As(cause, &told) && told.named
-		if text := cause.Error(); !slices.Contains(causes, text) {
-			causes = append(causes, text)
-		}
-	}
-	text := strings.Join(causes, "; ")
-	if !named {
-		text += ": check kafka.brokers"
-	}
-	return &transportError{text: text, named: true, err: err}
-}
-
 func readMetadata(resp *sarama.MetadataResponse) *metadata {
 	m := &metadata{
 		controller: resp.ControllerID,
@@ -117,4 +94,50 @@ func readTopic(t *sarama.TopicMetadata) topicMetadata {
 		tm.partitions[p.ID] = partitionMetadata{err: kafkaError(p.Err), leader: p.Leader, epoch: p.LeaderEpoch, replicas: p.Replicas, inSync: p.Isr}
 	}
 	return tm
+}
+
+// place is a partition.
+type place struct {
+	topic     string
+	partition int32
+}
+
+// topicState is what the group needs to know of a topic.
+type topicState struct {
+	ID         offset.TopicID
+	Partitions []int32 // ascending; also those without a leader
+	Err        error   // why there are none
+}
+
+// deleted says that the topic with that id is gone, whether or not its name exists again.
+func (t topicState) deleted(id offset.TopicID) bool {
+	return errors.Is(t.Err, sarama.ErrUnknownTopicOrPartition) || !t.ID.Matches(id)
+}
+
+// topics describes topics by name; without names, all of them.
+func (l *lookup) topics(ctx context.Context, names ...string) (map[string]topicState, error) {
+	m, err := l.metadata(ctx, names...)
+	if err != nil {
+		return nil, fmt.Errorf("read metadata: %w", err)
+	}
+	states := make(map[string]topicState, len(m.topics))
+	for name, t := range m.topics {
+		// Of leaders, and of what is wrong with them, the group need not know: it shares
+		// out partitions that exist.
+		state := topicState{ID: t.id, Err: t.err, Partitions: slices.Sorted(maps.Keys(t.partitions))}
+		if errors.Is(t.err, sarama.ErrLeaderNotAvailable) && len(state.Partitions) > 0 {
+			state.Err = nil
+		}
+		states[name] = state
+	}
+	return states, nil
+}
+
+// commitsTopic is where brokers store committed offsets.
+const commitsTopic = "__consumer_offsets"
+
+// cluster returns the brokers, the controller and the cluster id. Every metadata response
+// has them, so it names one topic to keep the response small.
+func (l *lookup) cluster(ctx context.Context) (*metadata, error) {
+	return l.metadata(ctx, commitsTopic)
 }

@@ -1,16 +1,14 @@
 package kafka
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"log"
 	"net"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/IBM/sarama"
-	"go.uber.org/zap"
 )
 
 // DefaultClientID is the client id when none is given.
@@ -35,28 +33,6 @@ const (
 	// whose requests may rightly take longer (joining a group) raise it.
 	requestTimeout = 10 * time.Second
 )
-
-func init() {
-	// The library has these in package variables only. They are set here, once, before
-	// any connection can exist.
-	sarama.MaxDecompressedBatchSize = DefaultMaxDecompressedBatch // only for formats before Kafka 0.11
-	sarama.Logger = log.New(&libraryLog, "", 0)
-}
-
-// libraryLog is where the client library's log goes.
-var libraryLog librarySink
-
-// librarySink can be given another logger while connections use it: a process may
-// have more than one app in it, one after the other or at a time.
-type librarySink struct{ to atomic.Pointer[zap.Logger] }
-
-// Write implements io.Writer.
-func (s *librarySink) Write(line []byte) (int, error) {
-	if to := s.to.Load(); to != nil {
-		to.Debug(strings.TrimSpace(string(line)))
-	}
-	return len(line), nil
-}
 
 // Dialer opens connections to brokers. Tests use it to stand between us and a broker.
 type Dialer interface {
@@ -128,10 +104,7 @@ func (o Options) version() (sarama.KafkaVersion, error) {
 
 // refresh is the metadata refresh interval with its default.
 func (o Options) refresh() time.Duration {
-	if o.MetadataRefresh == 0 {
-		return DefaultMetadataRefresh
-	}
-	return o.MetadataRefresh
+	return cmp.Or(o.MetadataRefresh, DefaultMetadataRefresh)
 }
 
 // config makes a fresh client configuration for one role. Roles share nothing: closing
@@ -140,11 +113,7 @@ func (o Options) refresh() time.Duration {
 // options and sets what its role needs on top.
 func (o Options) config(role string) *sarama.Config {
 	c := sarama.NewConfig()
-	c.ClientID = o.ClientID
-	if c.ClientID == "" {
-		c.ClientID = DefaultClientID
-	}
-	c.ClientID += "-" + role
+	c.ClientID = cmp.Or(o.ClientID, DefaultClientID) + "-" + role
 	// An unknown version was refused by validate.
 	c.Version, _ = o.version()
 	c.MetricRegistry = noMetrics{}
@@ -171,8 +140,3 @@ func (o Options) config(role string) *sarama.Config {
 	c.Consumer.Offsets.Initial = sarama.OffsetOldest
 	return c
 }
-
-// SetLogger sends what the client library says to a log, at debug level: whatever of it
-// matters we say ourselves, with the topic and partition it is about. The library has
-// one logger for the whole process, so the last call decides.
-func SetLogger(to *zap.Logger) { libraryLog.to.Store(to.Named("sarama")) }

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,20 +59,11 @@ type ProducerOptions struct {
 
 // withDefaults fills in what was left out.
 func (o ProducerOptions) withDefaults() ProducerOptions {
-	def := func(v *time.Duration, d time.Duration) {
-		if *v == 0 {
-			*v = d
-		}
-	}
-	def(&o.RequestTimeout, DefaultProduceTimeout)
-	def(&o.Patience, DefaultPatience)
-	def(&o.SlowAfter, DefaultSlowAfter)
-	if o.MaxBatchBytes == 0 {
-		o.MaxBatchBytes = DefaultBatchBytes
-	}
-	if o.MaxBatchRecords == 0 {
-		o.MaxBatchRecords = DefaultBatchRecords
-	}
+	o.RequestTimeout = cmp.Or(o.RequestTimeout, DefaultProduceTimeout)
+	o.Patience = cmp.Or(o.Patience, DefaultPatience)
+	o.SlowAfter = cmp.Or(o.SlowAfter, DefaultSlowAfter)
+	o.MaxBatchBytes = cmp.Or(o.MaxBatchBytes, DefaultBatchBytes)
+	o.MaxBatchRecords = cmp.Or(o.MaxBatchRecords, DefaultBatchRecords)
 	return o
 }
 
@@ -188,4 +180,37 @@ func (p *Producer) Close(ctx context.Context) error {
 		return fmt.Errorf("close producer: %d records were not acknowledged: %w", n, context.Cause(ctx))
 	}
 	return nil
+}
+
+// writing mirrors kafka.Written.
+type writing struct {
+	Tag               any
+	Partition         int32
+	Offset, Timestamp int64
+	Err               error
+}
+
+// newTracking returns a producer whose records carry a *Result as their tag. It fills in
+// the position and the timestamp before it acknowledges a record.
+func newTracking(o ProducerOptions, sink forward.Sink) (*Producer, error) {
+	p, err := newProducer(o, sink, zap.NewNop(), nil)
+	if err == nil {
+		p.loop.placed = placeWritten
+		p.loop.start()
+	}
+	return p, err
+}
+
+// placeWritten notes where a batch's records are.
+func placeWritten(b *produceBatch) {
+	for i := range b.records {
+		r := b.records[i].Tag.(*writing)
+		r.Partition, r.Timestamp = b.part.index, b.timestamp(i)
+		if b.offset != noOffset {
+			r.Offset = b.offset + int64(i)
+		}
+		if b.appendedMS != 0 {
+			r.Timestamp = b.appendedMS
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -14,12 +15,6 @@ import (
 // corruptTries is how often a batch is sent whose checksum the broker says is wrong:
 // more often than the wire is to blame.
 const corruptTries = 3
-
-// What an error of the library is when a request could not be made.
-type (
-	packetEncodingError = sarama.PacketEncodingError
-	kafkaCode           = sarama.KError
-)
 
 // answered takes the end of a request: an answer or a failure.
 func (l *produceLoop) answered(r *produceRequest, a produceAnswer, now time.Time) {
@@ -244,4 +239,10 @@ func (l *produceLoop) part(b *produceBatch, records []delay.Outgoing, refused *f
 	}
 	l.bytes += n.bytes
 	return n
+}
+
+// isTransport says whether an error of AsyncProduce means that the connection is
+// of no use any more, and not that this request could not be made.
+func (a *produceAnswer) isTransport() bool {
+	return a.err != nil && !errors.As(a.err, new(sarama.PacketEncodingError)) && !errors.As(a.err, new(sarama.KError))
 }

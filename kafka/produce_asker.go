@@ -29,8 +29,8 @@ type produceAsker struct {
 	mu     sync.Mutex // guards what follows; held for no I/O
 	known  []string   // addresses from the metadata
 	last   string     // the one to ask after all others; "": none
-	idle   *produceLink
-	spare  *produceLink   // to the one before, see another
+	idle   *link
+	spare  *link          // to the one before, see another
 	paired time.Time      // since when there is one
 	wg     sync.WaitGroup // attempts
 }
@@ -47,10 +47,10 @@ func (a *produceAsker) learn(addrs []string) {
 }
 
 // candidates are whom to ask, in order. The first may be connected already.
-func (a *produceAsker) candidates() []*produceLink {
+func (a *produceAsker) candidates() []*link {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	var links []*produceLink
+	var links []*link
 	if a.idle != nil {
 		links = append(links, a.idle)
 	}
@@ -64,8 +64,8 @@ func (a *produceAsker) candidates() []*produceLink {
 		addrs = append(slices.DeleteFunc(addrs, isLast), a.last)
 	}
 	for _, addr := range addrs {
-		if !slices.ContainsFunc(links, func(l *produceLink) bool { return l.addr == addr && l != a.idle }) {
-			links = append(links, newProduceLink(addr, a.config))
+		if !slices.ContainsFunc(links, func(l *link) bool { return l.addr == addr && l != a.idle }) {
+			links = append(links, newLink(a.config, addr))
 		}
 	}
 	a.idle = nil
@@ -73,7 +73,7 @@ func (a *produceAsker) candidates() []*produceLink {
 }
 
 // keep takes a connection that has answered for the next question.
-func (a *produceAsker) keep(l *produceLink) {
+func (a *produceAsker) keep(l *link) {
 	a.mu.Lock()
 	old := a.idle
 	a.idle = l
@@ -97,12 +97,12 @@ func (a *produceAsker) another() {
 		a.paired = time.Now()
 	}
 	a.last, a.idle, a.spare = old.addr, next, old
-	var over []*produceLink
+	var over []*link
 	switch {
 	case next != nil && (next.addr == old.addr || time.Since(a.paired) > askerPair):
-		a.idle, a.spare, over = nil, nil, []*produceLink{next, old}
+		a.idle, a.spare, over = nil, nil, []*link{next, old}
 	case !slices.Contains(a.known, old.addr): // It may be a seed, which is another name of a broker.
-		a.spare, over = nil, []*produceLink{old}
+		a.spare, over = nil, []*link{old}
 	}
 	a.mu.Unlock()
 	for _, l := range over {
@@ -148,7 +148,7 @@ func askAny[T any](ctx context.Context, a *produceAsker, question func(*sarama.B
 	// The first is asked even if ctx has ended: its connection may be open, and whoever
 	// asks is who closes it.
 	ask()
-	lastErr := error(errLinkAborted)
+	lastErr := errCut
 	for failed := 0; ; ask() {
 		select {
 		case <-hedge.C:
@@ -169,7 +169,7 @@ func askAny[T any](ctx context.Context, a *produceAsker, question func(*sarama.B
 }
 
 // askOne puts a question to one broker and keeps the connection if it answered.
-func askOne[T any](ctx context.Context, a *produceAsker, l *produceLink, question func(*sarama.Broker) (T, error)) (T, error) {
+func askOne[T any](ctx context.Context, a *produceAsker, l *link, question func(*sarama.Broker) (T, error)) (T, error) {
 	var none T
 	stop := context.AfterFunc(ctx, l.abort)
 	if connected, _ := l.broker.Connected(); !connected {

@@ -19,7 +19,7 @@ const pipeline = 5
 // loop.
 type produceConn struct {
 	node     *produceNode
-	link     *produceLink
+	link     *link
 	requests chan *produceRequest // capacity pipeline, so that the loop never blocks
 	quit     chan struct{}        // closed by the loop: no request will follow
 
@@ -131,13 +131,13 @@ func (l *produceLoop) transmit(c *produceConn, r *produceRequest) {
 		return
 	}
 	slab := recordSlabs.Get().(*recordSlab)
-	before := c.link.written.Load()
+	before := c.link.bytesWritten()
 	err := c.link.broker.AsyncProduce(l.encode(r, slab), func(resp *sarama.ProduceResponse, err error) {
 		l.answer(r, produceAnswer{resp: resp, err: err, written: true})
 	})
 	slab.release()
 	if err != nil {
-		l.answer(r, produceAnswer{err: err, written: c.link.written.Load() != before})
+		l.answer(r, produceAnswer{err: err, written: c.link.bytesWritten() != before})
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/forward"
+	"delay-scheduler/internal/wait"
 )
 
 // produceIdentity is what a broker knows us by. Sequences count per partition and
@@ -102,10 +103,10 @@ func (l *produceLoop) askIdentity() {
 	}
 	l.identityAsked = true
 	l.wg.Go(func() {
-		for wait := firstBackoff; ; wait = min(2*wait, lastBackoff) {
+		for backoff := firstBackoff; ; backoff = min(2*backoff, lastBackoff) {
 			resp, err := askAny(l.life, l.locator.brokers, l.initProducerID)
 			l.inbox.post(func(now time.Time) { l.gotIdentity(resp, err, now) })
-			if err == nil || !pause(l.life, wait) {
+			if err == nil || !wait.Sleep(l.life, backoff) {
 				return
 			}
 		}

@@ -26,7 +26,7 @@ func stillLoop(t *testing.T, topic string) (*produceLoop, *produceConn, *ackLog)
 	l.learn(viewOf(topic, 1, 1), testTime)
 	n := l.nodes[1]
 	n.fast = &produceConn{
-		node: n, up: true, lastUse: testTime, link: newProduceLink(n.addr, l.config),
+		node: n, up: true, lastUse: testTime, link: newLink(l.config, n.addr),
 		requests: make(chan *produceRequest, pipeline), quit: make(chan struct{}),
 	}
 	return l, n.fast, acks

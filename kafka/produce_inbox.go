@@ -58,7 +58,7 @@ func (in *produceInbox) add(topic string, records []delay.Outgoing, ms int64) {
 	in.records = append(in.records, records...)
 	waiting := len(in.records)
 	in.mu.Unlock()
-	in.signal()
+	signal(in.wake)
 	if waiting >= yieldRecords {
 		runtime.Gosched()
 	}
@@ -82,14 +82,7 @@ func (in *produceInbox) post(do func(now time.Time)) {
 		in.items = append(in.items, inboxItem{do: do})
 	}
 	in.mu.Unlock()
-	in.signal()
-}
-
-func (in *produceInbox) signal() {
-	select {
-	case in.wake <- struct{}{}:
-	default:
-	}
+	signal(in.wake)
 }
 
 // take gives the loop all there is, until giveBack.

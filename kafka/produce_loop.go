@@ -17,7 +17,6 @@ import (
 var (
 	errProducerClosed = errors.New("the producer is closed")
 	errNoIdentity     = errors.New("no producer id yet")
-	errNoLeader       = errors.New("the partition has no leader")
 	errNotConnected   = errors.New("no connection to the leader yet")
 	errNotEnlisted    = errors.New("the partition is not in the transaction yet")
 	errUnanswered     = errors.New("not acknowledged when the producer was closed")

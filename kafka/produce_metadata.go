@@ -11,6 +11,7 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/forward"
+	"delay-scheduler/internal/wait"
 )
 
 // locatePause is the least time between two questions, so that a topic that is asked
@@ -119,30 +120,20 @@ func (l *produceLocator) enlist(answer chan targetView, topics ...string) {
 		}
 		l.wanted[topic] = waiting
 	}
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
+	signal(l.wake)
 }
 
 // run asks until ctx ends.
 func (l *produceLocator) run(ctx context.Context) {
 	defer l.end()
-	pause := time.NewTimer(0)
-	defer pause.Stop()
-	for {
-		select {
-		case <-pause.C:
-		case <-ctx.Done():
-			return
-		}
+	for ctx.Err() == nil {
 		select {
 		case <-l.wake:
 		case <-ctx.Done():
 			return
 		}
 		l.round(ctx)
-		pause.Reset(locatePause)
+		wait.Sleep(ctx, locatePause)
 	}
 }
 

@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"errors"
 	"slices"
 	"time"
 
@@ -264,7 +263,7 @@ func (l *produceLoop) connect(n *produceNode, slow bool, now time.Time) *produce
 	}
 	c := &produceConn{
 		node: n, slow: slow, lastUse: now,
-		link:     newProduceLink(n.addr, l.config),
+		link:     newLink(l.config, n.addr),
 		requests: make(chan *produceRequest, pipeline),
 		quit:     make(chan struct{}),
 	}
@@ -330,10 +329,4 @@ func (l *produceLoop) drop(c *produceConn) {
 	isIt := func(o *produceConn) bool { return o == c }
 	n.slow = slices.DeleteFunc(n.slow, isIt)
 	n.retired = slices.DeleteFunc(n.retired, isIt)
-}
-
-// isTransport says whether an error of AsyncProduce means that the connection is
-// of no use any more, and not that this request could not be made.
-func (a *produceAnswer) isTransport() bool {
-	return a.err != nil && !errors.As(a.err, new(packetEncodingError)) && !errors.As(a.err, new(kafkaCode))
 }

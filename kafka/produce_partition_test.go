@@ -58,7 +58,7 @@ func TestRecordsWithoutAKeyRatherGoToASlowPartitionThanToOneThatRefusesThem(t *t
 	topic.parts[0].health.slow, topic.parts[2].health.slow = true, true
 	for range 50 {
 		topic.sticky = topic.parts[1]
-		topic.parts[1].refused.err = &forward.Error{Class: forward.Transient, Err: errNoLeader}
+		topic.parts[1].refused.err = &forward.Error{Class: forward.Transient, Err: errLeaderless}
 		require.NotSame(t, topic.parts[1], topic.keyless())
 	}
 }

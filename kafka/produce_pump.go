@@ -150,7 +150,7 @@ func (l *produceLoop) hindrance(p *producePartition, b *produceBatch, now time.T
 	case p.node == nil && p.topic.absent.err != nil:
 		return forward.UnknownTopic, p.topic.absent.err.Err
 	case p.node == nil:
-		return forward.Transient, errNoLeader
+		return forward.Transient, errLeaderless
 	case now.Before(p.trouble.retryAt):
 		return p.trouble.class, p.trouble.err
 	case l.transaction != nil && p.enlistedIn != l.transaction.number:

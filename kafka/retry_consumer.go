@@ -82,9 +82,7 @@ func NewRetryConsumer(o RetryConsumerOptions, h retry.Handler, log *zap.Logger, 
 		return nil, fmt.Errorf("make a consumer: %w", err)
 	}
 	o.ConsumerOptions = o.WithDefaults()
-	if o.ClientID == "" {
-		o.ClientID = o.Group
-	}
+	o.ClientID = cmp.Or(o.ClientID, o.Group)
 	c := &RetryConsumer{opts: o, log: log.Named("consumer"), topics: newRetryTopics(o, log)}
 	// The metrics of what is below are those of the scheduler, whose panels would count
 	// every service in.

@@ -8,7 +8,11 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"delay-scheduler/internal/wait"
 )
+
+const firstTopicCheck = 200 * time.Millisecond
 
 // retryTopics looks whether the topics are there that a consumer reads and writes. The
 // consumer does without them, so somebody has to say that they are missing.
@@ -39,10 +43,7 @@ func (t *retryTopics) missing() []string {
 
 // watch looks until ctx ends.
 func (t *retryTopics) watch(ctx context.Context) {
-	for wait := lookPause; ; wait = t.every {
-		if !pause(ctx, wait) {
-			return
-		}
+	for d := firstTopicCheck; wait.Sleep(ctx, d); d = t.every {
 		states, err := t.lookup.topics(ctx, slices.Concat(t.reads, t.writes)...)
 		if err != nil {
 			continue // the group says so

@@ -105,7 +105,7 @@ func reload(log *zap.Logger, key string) func(error) {
 	}
 }
 
-// apply makes a role's configuration use it. It and newLink and newProduceLink are where
+// apply makes a role's configuration use it. It and newLink are where
 // encryption and login are set, for every connection that there is.
 //
 // TLS is not left to the library: there a handshake that fails on the certificate counts

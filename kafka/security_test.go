@@ -38,7 +38,6 @@ func TestEveryConnectionHasThePasswordOfThatMoment(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, []byte("second"), 0o600))
 
 	require.Equal(t, "second", newLink(role, "a:1").config.Net.SASL.Password)
-	require.Equal(t, "second", newProduceLink("a:1", role).config.Net.SASL.Password)
 	require.Equal(t, "first", role.Net.SASL.Password, "what other connections read is not changed")
 }
 
@@ -99,9 +98,6 @@ func TestTroubleWithCertificatesNamesTheKeyToLookAt(t *testing.T) {
 			config := Options{Brokers: []string{addr}, Security: NewSecurity(tt.o, zap.NewNop())}.config("test")
 
 			require.ErrorContains(t, newLink(config, addr).open(5*time.Second), tt.want)
-			p := newProduceLink(addr, config)
-			defer p.close()
-			require.ErrorContains(t, p.open(5*time.Second), tt.want)
 		})
 	}
 	t.Run("TLS port without TLS", func(t *testing.T) {
@@ -114,7 +110,7 @@ func TestTroubleWithCertificatesNamesTheKeyToLookAt(t *testing.T) {
 func TestHandshakeIsInterruptedWithItsConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l *link
-		o := Options{Dialer: silentPipe(func() { l.wire.cut() }), Security: NewSecurity(SecurityOptions{TLS: true}, zap.NewNop())}
+		o := Options{Dialer: silentPipe(func() { l.abort() }), Security: NewSecurity(SecurityOptions{TLS: true}, zap.NewNop())}
 		l = newLink(o.config("test"), "silent:1")
 		began := time.Now()
 		require.Error(t, l.open(time.Minute))

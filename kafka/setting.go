@@ -25,15 +25,15 @@ var errNotTold = errors.New("the broker does not tell")
 
 // brokerSetting reads a setting of whichever broker answers first. Only a broker itself
 // knows its settings, so each is asked for its own.
-func brokerSetting(ctx context.Context, conf *sarama.Config, l *lookup, name string) (string, error) {
-	m, err := l.metadata(ctx, "__consumer_offsets")
+func (l *lookup) brokerSetting(ctx context.Context, name string) (string, error) {
+	m, err := l.cluster(ctx)
 	if err != nil {
 		return "", err
 	}
 	err = errNotTold
 	for id, addr := range m.brokers {
 		var values map[string]string
-		if values, err = brokerSettings(ctx, conf, id, addr, name); err != nil {
+		if values, err = brokerSettings(ctx, l.config, id, addr, name); err != nil {
 			continue // another broker will do
 		}
 		if value, told := values[name]; told {
@@ -51,10 +51,7 @@ func brokerSettings(ctx context.Context, conf *sarama.Config, id int32, addr str
 	conn := connection{config: conf, addr: addr}
 	defer conn.close()
 	var resp *sarama.DescribeConfigsResponse
-	err := conn.do(ctx, askTimeout, func(b *sarama.Broker) (err error) {
-		resp, err = b.DescribeConfigs(req)
-		return err
-	})
+	err := conn.do(ctx, askTimeout, call((*sarama.Broker).DescribeConfigs, req, &resp))
 	switch {
 	case err == nil && len(resp.Resources) != 1:
 		err = sarama.ErrIncompleteResponse
@@ -81,8 +78,8 @@ func configRequest(conf *sarama.Config) *sarama.DescribeConfigsRequest {
 
 // keptFor is how long the brokers keep commits that nobody renews. Where that cannot be
 // read it is taken to be Kafka's default.
-func keptFor(ctx context.Context, conf *sarama.Config, l *lookup) (time.Duration, error) {
-	value, err := brokerSetting(ctx, conf, l, commitsKept)
+func (l *lookup) keptFor(ctx context.Context) (time.Duration, error) {
+	value, err := l.brokerSetting(ctx, commitsKept)
 	if err != nil {
 		return commitsKeptDefault, err
 	}

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,9 +47,7 @@ type TransactorOptions struct {
 func (o TransactorOptions) withDefaults() TransactorOptions {
 	o.ProducerOptions = o.ProducerOptions.withDefaults()
 	o.Linger = 0
-	if o.Timeout == 0 {
-		o.Timeout = DefaultTransactionTimeout
-	}
+	o.Timeout = cmp.Or(o.Timeout, DefaultTransactionTimeout)
 	return o
 }
 
@@ -201,7 +200,7 @@ func (t *Transactor) Close(ctx context.Context) error {
 	t.mu.Lock()
 	t.closed = true
 	t.mu.Unlock()
-	t.signal()
+	signal(t.wake)
 	select {
 	case <-t.over:
 	case <-ctx.Done():
@@ -218,11 +217,4 @@ func (t *Transactor) Close(ctx context.Context) error {
 		err = errors.Join(err, fmt.Errorf("close transactor: a transaction of %q may still be open", t.opts.ID))
 	}
 	return err
-}
-
-func (t *Transactor) signal() {
-	select {
-	case t.wake <- struct{}{}:
-	default:
-	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/forward"
+	"delay-scheduler/internal/wait"
 	"delay-scheduler/scheduler"
 )
 
@@ -28,7 +29,7 @@ type transactQuestion func(*sarama.Broker) (sarama.KError, error)
 func (t *Transactor) ask(ctx context.Context, c *groupCoordinator, question transactQuestion) (lost bool, err error) {
 	limit, cancel := context.WithTimeout(ctx, t.opts.Patience)
 	defer cancel()
-	for wait := transactPause; ; wait = min(2*wait, transactPauseMost) {
+	for backoff := transactPause; ; backoff = min(2*backoff, transactPauseMost) {
 		var answer sarama.KError
 		reached, err := c.do(limit, requestTimeout, func(b *sarama.Broker) (err error) {
 			answer, err = question(b)
@@ -44,7 +45,7 @@ func (t *Transactor) ask(ctx context.Context, c *groupCoordinator, question tran
 		if err == nil || !passes(err) {
 			return lost, err
 		}
-		if !pause(limit, wait) {
+		if !wait.Sleep(limit, backoff) {
 			if ctx.Err() != nil {
 				err = context.Cause(ctx)
 			}

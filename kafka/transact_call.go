@@ -100,7 +100,7 @@ func (t *Transactor) enqueue(c *transactCall) bool {
 		return false
 	}
 	t.queue = append(t.queue, c)
-	t.signal()
+	signal(t.wake)
 	return true
 }
 

@@ -14,9 +14,6 @@ import (
 )
 
 const (
-	// commitsTopic is where brokers keep the offsets that groups commit. The coordinator of a
-	// group leads the group's partition of it, and stamps what it writes there itself.
-	commitsTopic = "__consumer_offsets"
 	// newestTime asks ListOffsets for the record with the greatest timestamp (KIP-734).
 	newestTime = -3
 	// newestTimeSince is the version of the request that knows it, of Kafka 3.0. It has the
@@ -78,10 +75,7 @@ func (w *Witness) stamped(ctx context.Context) (time.Time, error) {
 	req := &sarama.OffsetRequest{Version: newestTimeSince}
 	req.AddBlock(commitsTopic, partition, newestTime, 1)
 	var resp *sarama.OffsetResponse
-	if err := conn.do(ctx, requestTimeout, func(b *sarama.Broker) (err error) {
-		resp, err = b.GetAvailableOffsets(req)
-		return err
-	}); err != nil {
+	if err := conn.do(ctx, requestTimeout, call((*sarama.Broker).GetAvailableOffsets, req, &resp)); err != nil {
 		return time.Time{}, err
 	}
 	block := resp.GetBlock(commitsTopic, partition)
