@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/IBM/sarama"
+
+	"delay-scheduler/kafka/internal/connection"
 )
 
 // RequestOffer is a kind of request that we make, and what a broker offers of it.
@@ -41,12 +43,12 @@ var requestKinds = []struct {
 
 // Offers says what a broker offers of the requests that we make.
 func (a *Admin) Offers(ctx context.Context, addr string) ([]RequestOffer, error) {
-	conn := connection{config: a.conf, addr: addr}
-	defer conn.close()
+	conn := connection.Conn{Config: a.conf, Addr: addr}
+	defer conn.Close()
 	var resp *sarama.ApiVersionsResponse
-	err := conn.do(ctx, askTimeout, call((*sarama.Broker).ApiVersions, &sarama.ApiVersionsRequest{Version: 2}, &resp))
+	err := conn.Do(ctx, connection.LookupTimeout, connection.Call((*sarama.Broker).ApiVersions, &sarama.ApiVersionsRequest{Version: 2}, &resp))
 	if err == nil {
-		err = kafkaError(sarama.KError(resp.ErrorCode))
+		err = connection.CodeError(sarama.KError(resp.ErrorCode))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("ask broker %s what it offers: %w", addr, err)
@@ -67,7 +69,7 @@ func (a *Admin) Offers(ctx context.Context, addr string) ([]RequestOffer, error)
 // BrokerConfigs reads settings of one broker; one that it does not know is left out. The
 // error is ErrForbidden if they are not ours to see.
 func (a *Admin) BrokerConfigs(ctx context.Context, b BrokerInfo, names ...string) (map[string]string, error) {
-	values, err := brokerSettings(ctx, a.conf, b.ID, b.Addr, names...)
+	values, err := connection.BrokerSettings(ctx, a.conf, b.ID, b.Addr, names...)
 	if err != nil {
 		return nil, fmt.Errorf("read the settings of broker %d: %w", b.ID, err)
 	}

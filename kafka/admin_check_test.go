@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/kafka/internal/fetch"
 )
 
 func TestAdminDescribesTopicsWithWhatIsAllowed(t *testing.T) {
@@ -97,7 +98,7 @@ func TestAdminDescribesAGroup(t *testing.T) {
 		require.Eventually(t, func() bool {
 			s, err := a.DescribeGroup(t.Context(), group)
 			return err == nil && s.State == "Stable" && len(s.Members) == 1
-		}, patience, 10*time.Millisecond)
+		}, testkafka.Timeout, 10*time.Millisecond)
 		s, err := a.DescribeGroup(t.Context(), group)
 		require.NoError(t, err)
 		require.Equal(t, "consumer", s.Type)
@@ -110,22 +111,22 @@ func TestAdminReadsTheFirstRecordsFromOffsets(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		a, topic := startAdmin(t, b), testkafka.UniqueName(t)
 		b.CreateTopic(topic, 3, nil)
-		w := newTransactions(t, b, topic)
-		w.begin()
+		w := testkafka.NewTxnWriter(t, b, topic)
+		w.Begin()
 		aborted := &kgo.Record{Topic: topic}
 		if b.Real() {
 			// More than one fetch takes, so that the first one has nothing to give. The embedded
 			// broker tells of an aborted batch only together with its marker.
-			aborted.Value = make([]byte, 2*explainBytes)
+			aborted.Value = make([]byte, 2*fetch.ExplainBytes)
 		}
-		require.NoError(t, w.client.ProduceSync(t.Context(), aborted).FirstErr())
-		w.end(kgo.TryAbort)
+		require.NoError(t, w.Client.ProduceSync(t.Context(), aborted).FirstErr())
+		w.End(kgo.TryAbort)
 		require.Eventually(t, func() bool {
 			bounds, err := a.Bounds(t.Context(), topic)
 			return err == nil && bounds[0] == Bounds{End: 2, Stable: 2}
-		}, patience, 10*time.Millisecond)
-		produceTo(t, b, numbered(topic, 0, 2, 5)...)
-		produceTo(t, b, numbered(topic, 1, 0, 3)...)
+		}, testkafka.Timeout, 10*time.Millisecond)
+		testkafka.WriteBatch(t, b, testkafka.Numbered(topic, 0, 2, 5)...)
+		testkafka.WriteBatch(t, b, testkafka.Numbered(topic, 1, 0, 3)...)
 		found, err := a.FirstRecords(t.Context(), topic, map[int32]int64{0: 0, 1: 1, 2: 0})
 		require.NoError(t, err)
 		require.Len(t, found, 2)
@@ -145,7 +146,7 @@ func TestAdminChangesSettingsOfATopicAndLeavesTheOthers(t *testing.T) {
 		require.Eventually(t, func() bool {
 			configs, err := a.TopicConfigs(t.Context(), topic)
 			return err == nil && configs[topic]["retention.ms"].Value == "2000000" && configs[topic]["max.message.bytes"].Value == "2000000"
-		}, patience, 10*time.Millisecond)
+		}, testkafka.Timeout, 10*time.Millisecond)
 	})
 }
 

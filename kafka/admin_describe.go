@@ -9,6 +9,7 @@ import (
 
 	"github.com/IBM/sarama"
 
+	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/offset"
 )
 
@@ -64,9 +65,9 @@ func (a *Admin) DescribeTopics(ctx context.Context, names ...string) (map[string
 	req := sarama.NewMetadataRequest(a.conf.Version, names)
 	req.IncludeTopicAuthorizedOperations = req.Version >= 8
 	var resp *sarama.MetadataResponse
-	err := a.lookup.ask(ctx, call((*sarama.Broker).GetMetadata, req, &resp))
+	err := a.lookup.Do(ctx, connection.Call((*sarama.Broker).GetMetadata, req, &resp))
 	if err != nil {
-		return nil, fmt.Errorf("describe topics: %w", unreachable(err))
+		return nil, fmt.Errorf("describe topics: %w", connection.Unreachable(err))
 	}
 	for _, t := range resp.Topics {
 		states[t.Name] = stateOf(t)
@@ -80,7 +81,7 @@ func (a *Admin) DescribeTopics(ctx context.Context, names ...string) (map[string
 }
 
 func stateOf(t *sarama.TopicMetadata) TopicState {
-	s := TopicState{ID: offset.TopicID(t.Uuid), Operations: operations(t.TopicAuthorizedOperations), Err: kafkaError(t.Err)}
+	s := TopicState{ID: offset.TopicID(t.Uuid), Operations: operations(t.TopicAuthorizedOperations), Err: connection.CodeError(t.Err)}
 	switch {
 	case errors.Is(s.Err, sarama.ErrUnknownTopicOrPartition):
 		s.Err = ErrUnknownTopic
@@ -103,15 +104,15 @@ func (a *Admin) ClusterOperations(ctx context.Context) (Operations, error) {
 	req := sarama.NewDescribeClusterRequest(a.conf.Version)
 	req.IncludeClusterAuthorizedOperations = true
 	var resp *sarama.DescribeClusterResponse
-	err := a.lookup.ask(ctx, func(b *sarama.Broker) (err error) {
+	err := a.lookup.Do(ctx, func(b *sarama.Broker) (err error) {
 		resp, err = b.DescribeCluster(req)
 		if errors.Is(err, sarama.ErrUnsupportedVersion) {
-			return refusal{err} // another broker would not know it either
+			return connection.FinalError{Err: err} // another broker would not know it either
 		}
 		return err
 	})
 	if err == nil {
-		err = kafkaError(resp.Err)
+		err = connection.CodeError(resp.Err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("describe the cluster: %w", err)

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/kafka/internal/group"
 	"delay-scheduler/offset"
 )
 
@@ -45,7 +47,7 @@ func TestOnlySchedulersCountAsSchedulerGroups(t *testing.T) {
 			name + "-accepted":    offset.Decision{Below: 1}.String(),
 			name + "-plain":       "",
 		})
-		for _, n := range []int32{2, maxNamedPartitions + 1} {
+		for _, n := range []int32{2, group.MaxNamedPartitions + 1} {
 			var partitions []int32
 			for p := range n {
 				partitions = append(partitions, p)
@@ -99,12 +101,12 @@ func TestClaimNamesTheOtherGroupUnlessItHasItsOwnCommit(t *testing.T) {
 	o := groupOptions(b, "second", "new", "candidate", "committed")
 	o.FindOtherGroups = true
 	m := startMember(t, o)
-	m.awaitClaims(6)
-	marked := map[place]string{}
-	for at, c := range m.held() {
+
+	marked := map[connection.TopicPartition]string{}
+	for _, c := range m.awaitClaims(6) {
 		if c.OtherGroup != "" {
-			marked[at] = c.OtherGroup
+			marked[connection.TopicPartition{Topic: c.Topic, Partition: c.Partition}] = c.OtherGroup
 		}
 	}
-	require.Equal(t, map[place]string{{"new", 0}: "first", {"candidate", 0}: "first"}, marked)
+	require.Equal(t, map[connection.TopicPartition]string{{Topic: "new", Partition: 0}: "first", {Topic: "candidate", Partition: 0}: "first"}, marked)
 }

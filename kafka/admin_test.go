@@ -53,7 +53,7 @@ func TestAdminMakesDescribesAndDeletesTopics(t *testing.T) {
 		require.Eventually(t, func() bool {
 			_, err := a.Bounds(t.Context(), topic)
 			return err != nil
-		}, patience, 10*time.Millisecond)
+		}, testkafka.Timeout, 10*time.Millisecond)
 		_, err = a.Bounds(t.Context(), topic)
 		require.ErrorIs(t, err, ErrUnknownTopic)
 		_, err = a.TopicConfigs(t.Context(), topic)
@@ -66,16 +66,16 @@ func TestAdminReadsOneRecord(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		a, topic := startAdmin(t, b), testkafka.UniqueName(t)
 		b.CreateTopic(topic, 1, nil)
-		w := newTransactions(t, b, topic)
-		w.begin()
-		w.write(0)
-		w.end(kgo.TryCommit)
+		w := testkafka.NewTxnWriter(t, b, topic)
+		w.Begin()
+		w.Write(0)
+		w.End(kgo.TryCommit)
 		require.Eventually(t, func() bool { // a real broker writes the marker in its own time
 			bounds, err := a.Bounds(t.Context(), topic)
 			return err == nil && bounds[0] == Bounds{End: 2, Stable: 2}
-		}, patience, 10*time.Millisecond)
-		produceTo(t, b, numbered(topic, 0, 2, 5)...)
-		deleteRecords(t, b, topic, 0)
+		}, testkafka.Timeout, 10*time.Millisecond)
+		testkafka.WriteBatch(t, b, testkafka.Numbered(topic, 0, 2, 5)...)
+		testkafka.DeleteRecords(t, b, topic, 0)
 
 		for _, at := range []int64{0, 2, 4, 6} {
 			r, err := a.ReadRecord(t.Context(), topic, 0, at)
@@ -140,7 +140,7 @@ func TestAdminDescribesTheClusterWithBrokersThatCannotBeReached(t *testing.T) {
 	}
 
 	fake.Proxy(2).Refuse()
-	info, err = startAdmin(t, endpoint{fake.Addrs()[0]}).Cluster(t.Context())
+	info, err = startAdmin(t, testkafka.Addrs{fake.Addrs()[0]}).Cluster(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, info.Brokers[0].Err)
 	require.Error(t, info.Brokers[2].Err)
@@ -150,7 +150,7 @@ func TestAdminSaysWhatToDoWhenNoBrokerAnswers(t *testing.T) {
 	addr, err := port.Free()
 	require.NoError(t, err)
 
-	_, err = startAdmin(t, endpoint{addr}).Topics(t.Context())
+	_, err = startAdmin(t, testkafka.Addrs{addr}).Topics(t.Context())
 	require.EqualError(t, err, "list topics: connect to broker "+addr+": connection refused: check kafka.brokers")
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/internal/wait"
+	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/offset"
 )
 
@@ -31,14 +32,14 @@ type TopicInfo struct {
 
 // Topics lists the topics by name.
 func (a *Admin) Topics(ctx context.Context) ([]TopicInfo, error) {
-	m, err := a.lookup.metadata(ctx)
+	m, err := a.lookup.Metadata(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list topics: %w", err)
 	}
-	infos := make([]TopicInfo, 0, len(m.topics))
-	for _, name := range slices.Sorted(maps.Keys(m.topics)) {
-		t := m.topics[name]
-		infos = append(infos, TopicInfo{Name: name, ID: t.id, Partitions: len(t.partitions), Internal: t.internal, Err: t.err})
+	infos := make([]TopicInfo, 0, len(m.Topics))
+	for _, name := range slices.Sorted(maps.Keys(m.Topics)) {
+		t := m.Topics[name]
+		infos = append(infos, TopicInfo{Name: name, ID: t.ID, Partitions: len(t.Partitions), Internal: t.Internal, Err: t.Err})
 	}
 	return infos, nil
 }
@@ -50,10 +51,10 @@ func (a *Admin) CreateTopic(ctx context.Context, name string, partitions int32, 
 	for k, v := range configs {
 		detail.ConfigEntries[k] = &v
 	}
-	req := sarama.NewCreateTopicsRequest(a.conf.Version, map[string]*sarama.TopicDetail{name: detail}, requestTimeout, false)
+	req := sarama.NewCreateTopicsRequest(a.conf.Version, map[string]*sarama.TopicDetail{name: detail}, connection.RequestTimeout, false)
 	err := whenSettled(ctx, func() error {
 		var resp *sarama.CreateTopicsResponse
-		err := a.atController(ctx, call((*sarama.Broker).CreateTopics, req, &resp))
+		err := a.atController(ctx, connection.Call((*sarama.Broker).CreateTopics, req, &resp))
 		if err != nil {
 			return err
 		}
@@ -83,10 +84,10 @@ func (a *Admin) CreateTopic(ctx context.Context, name string, partitions int32, 
 
 // DeleteTopic deletes a topic. The error is ErrUnknownTopic if there is none.
 func (a *Admin) DeleteTopic(ctx context.Context, name string) error {
-	req := sarama.NewDeleteTopicsRequest(a.conf.Version, []string{name}, requestTimeout)
+	req := sarama.NewDeleteTopicsRequest(a.conf.Version, []string{name}, connection.RequestTimeout)
 	err := whenSettled(ctx, func() error {
 		var resp *sarama.DeleteTopicsResponse
-		err := a.atController(ctx, call((*sarama.Broker).DeleteTopics, req, &resp))
+		err := a.atController(ctx, connection.Call((*sarama.Broker).DeleteTopics, req, &resp))
 		if err != nil {
 			return err
 		}
@@ -97,7 +98,7 @@ func (a *Admin) DeleteTopic(ctx context.Context, name string) error {
 		case errors.Is(code, sarama.ErrUnknownTopicOrPartition):
 			return ErrUnknownTopic
 		}
-		return kafkaError(code)
+		return connection.CodeError(code)
 	})
 	if err != nil {
 		return fmt.Errorf("delete topic %s: %w", name, err)
@@ -115,18 +116,18 @@ type ConfigValue struct {
 // TopicConfigs gives all settings of some topics. The error is ErrUnknownTopic if one
 // of them does not exist.
 func (a *Admin) TopicConfigs(ctx context.Context, topics ...string) (map[string]map[string]ConfigValue, error) {
-	req := configRequest(a.conf)
+	req := connection.ConfigRequest(a.conf)
 	for _, name := range topics {
 		req.Resources = append(req.Resources, &sarama.ConfigResource{Type: sarama.TopicResource, Name: name})
 	}
 	var resp *sarama.DescribeConfigsResponse
-	err := a.lookup.ask(ctx, call((*sarama.Broker).DescribeConfigs, req, &resp))
+	err := a.lookup.Do(ctx, connection.Call((*sarama.Broker).DescribeConfigs, req, &resp))
 	if err != nil {
-		return nil, fmt.Errorf("describe topics: %w", unreachable(err))
+		return nil, fmt.Errorf("describe topics: %w", connection.Unreachable(err))
 	}
 	all := make(map[string]map[string]ConfigValue, len(topics))
 	for _, r := range resp.Resources {
-		if err := resourceError(r); err != nil {
+		if err := connection.ResourceError(r); err != nil {
 			return nil, fmt.Errorf("describe topic %s: %w", r.Name, err)
 		}
 		values := make(map[string]ConfigValue, len(r.Configs))
@@ -140,7 +141,7 @@ func (a *Admin) TopicConfigs(ctx context.Context, topics ...string) (map[string]
 
 // MetadataLimit is how many characters of commit metadata the brokers take.
 func (a *Admin) MetadataLimit(ctx context.Context) (limit int, err error) {
-	value, err := a.lookup.brokerSetting(ctx, metadataLimit)
+	value, err := a.lookup.BrokerSetting(ctx, metadataLimit)
 	if err == nil {
 		limit, err = strconv.Atoi(value)
 	}
@@ -161,7 +162,7 @@ func (a *Admin) AlterTopic(ctx context.Context, name string, configs map[string]
 	}}
 	err := whenSettled(ctx, func() error {
 		var resp *sarama.IncrementalAlterConfigsResponse
-		err := a.atController(ctx, call((*sarama.Broker).IncrementalAlterConfigs, req, &resp))
+		err := a.atController(ctx, connection.Call((*sarama.Broker).IncrementalAlterConfigs, req, &resp))
 		switch {
 		case err != nil:
 			return err
@@ -169,7 +170,7 @@ func (a *Admin) AlterTopic(ctx context.Context, name string, configs map[string]
 			return sarama.ErrIncompleteResponse
 		}
 		r := resp.Resources[0]
-		if err := forbidden(kafkaError(sarama.KError(r.ErrorCode))); err != nil {
+		if err := connection.WrapForbidden(connection.CodeError(sarama.KError(r.ErrorCode))); err != nil {
 			return fmt.Errorf("%w: %s", err, r.ErrorMsg)
 		}
 		return nil

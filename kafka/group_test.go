@@ -2,230 +2,62 @@ package kafka
 
 import (
 	"context"
-	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/zap"
-	"go.uber.org/zap/zaptest/observer"
+	"go.uber.org/zap/zaptest"
 
 	"delay-scheduler/internal/testkafka"
 	"delay-scheduler/scheduler"
 )
 
-func TestTwoMembersShareThePartitionsAndTakeOverWhenOneLeaves(t *testing.T) {
-	t.Parallel()
-	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
-		topic := testkafka.UniqueName(t)
-		b.CreateTopic(topic, 6, nil)
-		o := groupOptions(b, topic, topic)
-		o.SessionTimeout = longSession // Who leaves without a word is missed after the test.
+// longSession outlasts every test, so no test can pass by waiting for a session to expire.
+const longSession = 5 * testkafka.Timeout
 
-		first := startMember(t, o)
-		first.awaitClaims(6)
-		require.Equal(t, []string{"quiesce", "assign"}, first.history())
+func groupOptions(b testkafka.Endpoint, id string, topics ...string) GroupOptions {
+	return GroupOptions{
+		Options: Options{Brokers: b.Addrs()}, ID: id, SessionTimeout: 30 * time.Second, RebalanceTimeout: time.Minute,
+		Match: func(topic string) bool { return slices.Contains(topics, topic) },
+	}
+}
 
-		second := startMember(t, o)
-		awaitOwners(t, 6, first, second)
-		require.Len(t, first.held(), 3)
-		require.Equal(t, []string{"quiesce", "assign", "release", "quiesce", "assign"}, first.history())
+// member is a running Group that remembers its claims.
+type member struct {
+	t      *testing.T
+	claims atomic.Pointer[[]scheduler.Claim]
+	stop   func()
+}
 
-		second.stop()
-		require.NoError(t, second.err)
-		require.Equal(t, "release", second.history()[len(second.history())-1])
-		first.awaitClaims(6)
+func (m *member) Quiesce(context.Context)                              {}
+func (m *member) Release(context.Context)                              { m.claims.Store(nil) }
+func (m *member) Assign(_ scheduler.Session, claims []scheduler.Claim) { m.claims.Store(&claims) }
+
+func startMember(t *testing.T, o GroupOptions) *member {
+	t.Helper()
+	m := &member{t: t}
+	g, err := NewGroup(o, m, zaptest.NewLogger(t), nil)
+	require.NoError(t, err)
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan error, 1)
+	go func() { done <- g.Run(ctx) }()
+	m.stop = sync.OnceFunc(func() {
+		cancel()
+		require.NoError(t, <-done)
 	})
+	t.Cleanup(m.stop)
+	return m
 }
 
-func TestClaimsCarryTheTopicIDAndWhatTheGroupHasStored(t *testing.T) {
-	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
-		topic := testkafka.UniqueName(t)
-		b.CreateTopic(topic, 2, nil)
-		o := groupOptions(b, topic, topic)
-
-		m := startMember(t, o)
-		m.awaitClaims(2)
-		claim := m.held()[place{topic, 1}]
-		require.Equal(t, int64(-1), claim.Committed)
-		require.Equal(t, 7*24*time.Hour, claim.KeptFor, "the brokers' default")
-		require.NotZero(t, claim.TopicID)
-
-		s, _ := m.generation()
-		require.NoError(t, commitOne(t, s, topic, 1, 42, "what is done"))
-		require.Equal(t, testkafka.Commit{Offset: 42, Metadata: "what is done"}, testkafka.Committed(t, b, topic, topic)[1])
-		m.stop()
-
-		again := startMember(t, o)
-		again.awaitClaims(2)
-		require.Equal(t, scheduler.Claim{Topic: topic, Partition: 1, TopicID: claim.TopicID, Committed: 42, Metadata: "what is done"}, again.held()[place{topic, 1}])
-		require.Equal(t, int64(-1), again.held()[place{topic, 0}].Committed)
-	})
-}
-
-func TestAStaticMemberThatComesBackKeepsItsPartitionsAndGeneration(t *testing.T) {
-	t.Parallel()
-	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
-		topic := testkafka.UniqueName(t)
-		b.CreateTopic(topic, 4, nil)
-		a, z := groupOptions(b, topic, topic), groupOptions(b, topic, topic)
-		a.InstanceID, z.InstanceID = "a", "z"
-
-		first, other := startMember(t, a), startMember(t, z)
-		awaitOwners(t, 4, first, other)
-		before, assigns := other.generation()
-		had, generation := first.held(), first.group.Status().Generation
-
-		first.stop()
-		require.NoError(t, first.err)
-		back := startMember(t, a)
-		back.awaitClaims(len(had))
-		require.Equal(t, had, back.held())
-		if b.Real() {
-			// The embedded broker compares what the members subscribed with, too.
-			require.Equal(t, generation, back.group.Status().Generation)
-			now, n := other.generation()
-			require.Equal(t, assigns, n, "the other member should not notice")
-			require.Same(t, before, now)
-		}
-	})
-}
-
-func TestASecondProcessWithTheSameInstanceIDEndsTheFirst(t *testing.T) {
-	t.Parallel()
-	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
-		topic := testkafka.UniqueName(t)
-		b.CreateTopic(topic, 2, nil)
-		o := groupOptions(b, topic, topic)
-		o.InstanceID = "the-one"
-
-		first := startMember(t, o)
-		first.awaitClaims(2)
-		s, _ := first.generation()
-		second := startMember(t, o)
-		second.awaitClaims(2)
-
-		require.ErrorIs(t, commitOne(t, s, topic, 0, 1, ""), scheduler.ErrFenced)
-		select {
-		case <-first.done:
-		case <-time.After(patience):
-			require.FailNow(t, "the fenced process should end")
-		}
-		require.ErrorIs(t, first.err, ErrFencedInstance)
-		require.ErrorContains(t, first.err, "group.instance_id")
-		require.ErrorContains(t, first.err, "the-one")
-		require.Len(t, second.held(), 2)
-		require.NoError(t, func() error { s, _ := second.generation(); return commitOne(t, s, topic, 0, 1, "") }())
-	})
-}
-
-func TestReleaseMayStillCommitAndIsBounded(t *testing.T) {
-	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
-		topic := testkafka.UniqueName(t)
-		b.CreateTopic(topic, 2, nil)
-		o := groupOptions(b, topic, topic)
-		var answers []error // of the last release: a new topic may make the group form twice
-		var bound time.Duration
-
-		m := startMember(t, o, func(r *recorder) {
-			r.release = func(ctx context.Context, s scheduler.Session, claims []scheduler.Claim) {
-				deadline, ok := ctx.Deadline()
-				require.True(t, ok)
-				bound, answers = time.Until(deadline), nil
-				for _, c := range claims {
-					answers = append(answers, commitOne(t, s, c.Topic, c.Partition, 7, "the last"))
-				}
-			}
-		})
-		m.awaitClaims(2)
-		m.stop()
-		require.Equal(t, []error{nil, nil}, answers)
-		require.LessOrEqual(t, bound, o.RebalanceDrain)
-		require.Equal(t, int64(7), testkafka.Committed(t, b, topic, topic)[0].Offset)
-	})
-}
-
-func TestTheStatusTellsWhatTheMembershipIsDoing(t *testing.T) {
-	t.Parallel()
-	b := testkafka.Fake(t)
-	topic := testkafka.UniqueName(t)
-	m := startMember(t, groupOptions(b, topic, topic))
-
-	require.Eventually(t, func() bool { return m.group.Status().LastError == errNoTopic.Error() }, patience, 5*time.Millisecond)
-	require.False(t, m.group.Status().Joined)
-	b.CreateTopic(topic, 3, nil)
-	m.awaitClaims(3)
-	s := m.group.Status()
-	require.True(t, s.Joined)
-	require.Equal(t, 3, s.Claims)
-	require.Empty(t, s.LastError)
-	session, _ := m.generation()
-	require.Equal(t, session.ID(), fmt.Sprintf("%s/%d", s.Member, s.Generation))
-	m.stop()
-	require.False(t, m.group.Status().Joined)
-}
-
-func TestAJoinThatTakesLongIsToldOnce(t *testing.T) {
-	core, told := observer.New(zap.InfoLevel)
-	g := &Group{log: zap.New(core)}
-
-	joining := g.joiningAloud()
-	require.True(t, joining())
-	require.True(t, joining())
-	require.Equal(t, 1, told.Len())
-
-	g.active = true
-	require.False(t, g.joiningAloud()())
-	require.Equal(t, 1, told.Len())
-}
-
-func TestNothingIsFetchedAndNoOffsetIsLookedUp(t *testing.T) {
-	t.Parallel()
-	// The library's group is there to share out partitions; what it would read of them
-	// is lost to the scheduler and pays for memory.
-	b := testkafka.Fake(t)
-	topic := testkafka.UniqueName(t)
-	b.CreateTopic(topic, 8, nil)
-	seen := watchKeys(b, keyFetch, keyListOffsets)
-	m := startMember(t, groupOptions(b, topic, topic))
-	m.awaitClaims(8)
-	heartbeats := watchKeys(b, keyHeartbeat)
-	require.Eventually(t, func() bool { return heartbeats.Hits() >= 2 }, patience, 5*time.Millisecond)
-	require.Zero(t, seen.Hits())
-}
-
-func TestTheHandlerIsQuiescedBeforeTheClaimsAreLookedUp(t *testing.T) {
-	t.Parallel()
-	// The library asks for every claim's offset, one after the other, before it says that
-	// there is a new generation. Others have our partitions by then.
-	b := testkafka.Fake(t)
-	topic := testkafka.UniqueName(t)
-	b.CreateTopic(topic, 6, nil)
-	o := groupOptions(b, topic, topic)
-	fetches := watchKeys(b, keyOffsetFetch)
-	atQuiesce := make(chan int, 10)
-	first := startMember(t, o, func(r *recorder) { r.quiesce = func() { atQuiesce <- fetches.Hits() } })
-	first.awaitClaims(6)
-	<-atQuiesce
-	before := fetches.Hits()
-	second := startMember(t, o)
-	awaitOwners(t, 6, first, second)
-	require.Equal(t, before, <-atQuiesce)
-	require.Greater(t, fetches.Hits(), before)
-}
-
-func TestOnlyDynamicMembersSayThatTheyLeave(t *testing.T) {
-	b := testkafka.Fake(t)
-	topic := testkafka.UniqueName(t)
-	b.CreateTopic(topic, 1, nil)
-	leaves := watchKeys(b, keyLeaveGroup)
-	o := groupOptions(b, topic, topic)
-	o.InstanceID = "static"
-	static := startMember(t, o)
-	static.awaitClaims(1)
-	static.stop()
-	require.Zero(t, leaves.Hits())
-	dynamic, _, _ := joinedMember(t, b, 1)
-	dynamic.stop()
-	require.Positive(t, leaves.Hits())
+func (m *member) awaitClaims(n int) []scheduler.Claim {
+	m.t.Helper()
+	var claims *[]scheduler.Claim
+	require.Eventually(m.t, func() bool {
+		claims = m.claims.Load()
+		return claims != nil && len(*claims) == n
+	}, testkafka.Timeout, 5*time.Millisecond)
+	return *claims
 }

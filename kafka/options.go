@@ -1,142 +1,81 @@
 package kafka
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
 	"net"
-	"strings"
 	"time"
 
-	"github.com/IBM/sarama"
+	"go.uber.org/zap"
+
+	"delay-scheduler/kafka/internal/connection"
 )
 
-// DefaultClientID is the client id when none is given.
-const DefaultClientID = "delay-scheduler"
-
-// DefaultMetadataRefresh is the refresh interval when none is given.
-const DefaultMetadataRefresh = 30 * time.Second
-
-// DefaultMaxDecompressedBatch is the decompression limit when none is given. Brokers limit only
-// the compressed size, and some codecs compress zeros ten thousand to one.
-const DefaultMaxDecompressedBatch = 256 << 20
-
-// defaultVersion is the protocol we speak when none is configured. Every request is
-// lowered to what the broker offers, so it also works with older brokers.
-var defaultVersion = sarama.V3_9_0_0
-
+// Defaults of Options.
 const (
-	// dialTimeout bounds a connection attempt: a broker that is gone answers with a
-	// refusal at once, one behind a dropping firewall not at all.
-	dialTimeout = 5 * time.Second
-	// requestTimeout bounds a request that the broker is not allowed to delay. Roles
-	// whose requests may rightly take longer (joining a group) raise it.
-	requestTimeout = 10 * time.Second
+	DefaultClientID             = connection.DefaultClientID
+	DefaultMetadataRefresh      = connection.DefaultMetadataRefresh
+	DefaultMaxDecompressedBatch = connection.DefaultMaxDecompressedBatch
 )
 
-// Dialer opens connections to brokers. Tests use it to stand between us and a broker.
+// Options say how to reach a cluster. The options of every client embed them.
+type Options struct {
+	// Brokers are the bootstrap addresses, as host:port.
+	Brokers []string
+	// ClientID is the prefix of the client id; the role is appended. Default: delay-scheduler.
+	ClientID string
+	// Version is the Kafka protocol version, such as 3.9 or 3.9.0. Default: 3.9.
+	Version string
+	// MetadataRefresh is the longest time until new topics and partitions are seen. Default: 30 s.
+	MetadataRefresh time.Duration
+	// Dialer opens connections. Default: plain TCP with a timeout.
+	Dialer Dialer
+	// Security adds TLS and SASL. Nil means neither.
+	Security *Security
+	// MaxDecompressedBatch limits the decompressed bytes of one fetched batch. Reading of a
+	// partition stops at a larger one. Default: 256 MiB.
+	MaxDecompressedBatch int64
+}
+
+func (o Options) forConnection() connection.Options {
+	return connection.Options{
+		Brokers: o.Brokers, ClientID: o.ClientID, Version: o.Version, MetadataRefresh: o.MetadataRefresh,
+		Dialer: o.Dialer, Security: (*connection.Security)(o.Security), MaxDecompressedBatch: o.MaxDecompressedBatch,
+	}
+}
+
+// Dialer opens connections to brokers.
 type Dialer interface {
 	Dial(network, address string) (net.Conn, error)
 }
 
-// Options are how a cluster is reached. Every role's own options embed them.
-type Options struct {
-	// Brokers are the addresses (host:port) to start from; the others are learned.
-	Brokers []string
-	// ClientID is the first part of the client id that brokers see; the role is
-	// appended. Empty: DefaultClientID.
-	ClientID string
-	// Version is the Kafka protocol version, such as 3.9 or 3.9.0. Empty: 3.9.
-	Version string
-	// MetadataRefresh is within how long new topics and partitions are seen.
-	// Zero: DefaultMetadataRefresh.
-	MetadataRefresh time.Duration
-	// Dialer opens connections. Nil: plain TCP with a timeout.
-	Dialer Dialer
-	// Security encrypts them and logs in. Nil: neither.
-	Security *Security
-	// MaxDecompressedBatch is the most bytes that one fetched batch may decompress to. Reading
-	// of a partition stops at a larger one. Zero: DefaultMaxDecompressedBatch.
-	MaxDecompressedBatch int64
+// SecurityOptions configure TLS and SASL. All files are read again for every connection.
+type SecurityOptions struct {
+	// TLS encrypts connections.
+	TLS bool
+	// CAFile holds the CAs of the brokers' certificates. Default: the system's.
+	CAFile string
+	// CertFile and KeyFile are the optional client certificate.
+	CertFile, KeyFile string
+	// ServerName is the name to verify in the brokers' certificates. Default: their hosts.
+	ServerName string
+
+	// Mechanism is plain, scram-sha-256 or scram-sha-512. None or empty disables SASL.
+	Mechanism string
+	Username  string
+	// Password is a function so that printing the options does not show it. If it is nil,
+	// PasswordFile is used.
+	Password     func() string
+	PasswordFile string
 }
 
-// validate names everything that is wrong with the options.
-func (o Options) validate() error {
-	var errs []error
-	if len(o.Brokers) == 0 {
-		errs = append(errs, errors.New("no broker address is given: set kafka.brokers"))
-	}
-	for _, addr := range o.Brokers {
-		if _, _, err := net.SplitHostPort(addr); err != nil {
-			errs = append(errs, fmt.Errorf("broker address %q is not host:port: check kafka.brokers", addr))
-		}
-	}
-	if o.MetadataRefresh < 0 {
-		errs = append(errs, fmt.Errorf("metadata refresh %v is negative: check kafka.metadata_refresh", o.MetadataRefresh))
-	}
-	if o.MaxDecompressedBatch < 0 {
-		errs = append(errs, fmt.Errorf("decompression limit %d is negative: check kafka.max_decompressed_batch", o.MaxDecompressedBatch))
-	}
-	if _, err := o.version(); err != nil {
-		errs = append(errs, err)
-	}
-	if o.Security != nil && o.Security.err != nil {
-		errs = append(errs, o.Security.err)
-	}
-	return errors.Join(errs...)
+// Security holds the credentials that all connections share.
+type Security connection.Security
+
+// NewSecurity reads all files once, or returns nil if neither TLS nor SASL is enabled. Invalid
+// options are reported by the constructors that receive the result. If a file becomes
+// unusable later, its last good contents stay in use and one warning is logged.
+func NewSecurity(o SecurityOptions, log *zap.Logger) *Security {
+	return (*Security)(connection.NewSecurity(connection.SecurityOptions(o), log))
 }
 
-// version is the protocol version to speak.
-func (o Options) version() (sarama.KafkaVersion, error) {
-	if o.Version == "" {
-		return defaultVersion, nil
-	}
-	text := o.Version
-	if strings.Count(text, ".") == 1 {
-		text += ".0"
-	}
-	v, err := sarama.ParseKafkaVersion(text)
-	if err != nil {
-		return defaultVersion, fmt.Errorf("protocol version %q is none that is known: check kafka.version", o.Version)
-	}
-	return v, nil
-}
-
-// refresh is the metadata refresh interval with its default.
-func (o Options) refresh() time.Duration {
-	return cmp.Or(o.MetadataRefresh, DefaultMetadataRefresh)
-}
-
-// config makes a fresh client configuration for one role. Roles share nothing: closing
-// a client also drops its metrics from the registry, whoever else still uses them, and
-// what a role changes in its copy must not reach another. The caller has validated the
-// options and sets what its role needs on top.
-func (o Options) config(role string) *sarama.Config {
-	c := sarama.NewConfig()
-	c.ClientID = cmp.Or(o.ClientID, DefaultClientID) + "-" + role
-	// An unknown version was refused by validate.
-	c.Version, _ = o.version()
-	c.MetricRegistry = noMetrics{}
-
-	c.Net.DialTimeout = dialTimeout
-	c.Net.ReadTimeout = requestTimeout
-	c.Net.WriteTimeout = requestTimeout
-	if o.Dialer != nil {
-		c.Net.Proxy.Enable = true
-		c.Net.Proxy.Dialer = o.Dialer
-	}
-	if o.Security != nil {
-		o.Security.apply(c, o.Dialer)
-	}
-
-	c.Metadata.AllowAutoTopicCreation = false
-	c.Metadata.Full = false
-	c.Metadata.RefreshFrequency = o.refresh()
-	c.Metadata.Retry.Max = 3
-	c.Metadata.Retry.BackoffFunc = sarama.NewExponentialBackoff(100*time.Millisecond, 2*time.Second)
-
-	// Nothing may be committed or reset behind our back.
-	c.Consumer.Offsets.AutoCommit.Enable = false
-	c.Consumer.Offsets.Initial = sarama.OffsetOldest
-	return c
-}
+// SetLogger sends sarama's log to a logger, at debug level. It applies to the whole process.
+func SetLogger(to *zap.Logger) { connection.SetLogger(to) }

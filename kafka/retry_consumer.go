@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	"delay-scheduler/kafka/internal/produce"
 	"delay-scheduler/retry"
 )
 
@@ -78,7 +79,7 @@ type RetryConsumer struct {
 // NewRetryConsumer makes a consumer that has no connection yet. Run does the rest, once.
 // A nil registerer gives no metrics.
 func NewRetryConsumer(o RetryConsumerOptions, h retry.Handler, log *zap.Logger, reg prometheus.Registerer) (*RetryConsumer, error) {
-	if err := errors.Join(o.Validate(), o.validate()); err != nil {
+	if err := errors.Join(o.Validate(), o.forConnection().Validate()); err != nil {
 		return nil, fmt.Errorf("make a consumer: %w", err)
 	}
 	o.ConsumerOptions = o.WithDefaults()
@@ -114,7 +115,7 @@ func (c *RetryConsumer) wire(h retry.Handler, log *zap.Logger, reg prometheus.Re
 		if err != nil {
 			return err
 		}
-		parts.Transactor = &retryTransactor{transactor: c.transactor, group: o.Group, instance: o.InstanceID}
+		parts.Transactor = &retryTransactor{transactor: (*produce.Transactor)(c.transactor), group: o.Group, instance: o.InstanceID}
 	}
 	if c.engine, err = retry.NewConsumer(o.ConsumerOptions, parts, h, log, reg); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +11,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
 
@@ -120,21 +124,21 @@ func TestARetryConsumerHandsOnWhatFailsAndReadsWhatComesBack(t *testing.T) {
 			return nil
 		})
 		testkafka.Produce(t, b, &kgo.Record{Topic: topic, Value: []byte("ok")}, &kgo.Record{Topic: topic, Value: []byte("flaky")}, &kgo.Record{Topic: topic, Value: []byte("poisoned")})
-		again := testkafka.ReadAll(t, b, topic+"-retry", 1, patience)
+		again := testkafka.ReadAll(t, b, topic+"-retry", 1, testkafka.Timeout)
 		require.Len(t, again, 1)
 		require.Equal(t, o.Group, headerOf(again[0], "target-group"))
 		require.Equal(t, 2, s.called("flaky"))
-		dead := testkafka.ReadAll(t, b, topic+"-dlq", 1, patience)
+		dead := testkafka.ReadAll(t, b, topic+"-dlq", 1, testkafka.Timeout)
 		require.Len(t, dead, 1)
 		require.Equal(t, "NON_RETRYABLE", headerOf(dead[0], "dlq-reason"))
-		require.Eventually(t, func() bool { return testkafka.Committed(t, b, o.Group, topic)[0].Offset == 3 }, patience, 50*time.Millisecond)
+		require.Eventually(t, func() bool { return testkafka.Committed(t, b, o.Group, topic)[0].Offset == 3 }, testkafka.Timeout, 50*time.Millisecond)
 
 		redelivery := delay.RedeliveryTopic(topic, o.Group)
-		require.Eventually(t, func() bool { return len(s.consumer.Missing()) == 1 }, patience, 20*time.Millisecond)
+		require.Eventually(t, func() bool { return len(s.consumer.Missing()) == 1 }, testkafka.Timeout, 20*time.Millisecond)
 		require.Equal(t, []string{redelivery}, s.consumer.Missing())
 		b.CreateTopic(redelivery, 1, nil)
 		testkafka.Produce(t, b, &kgo.Record{Topic: redelivery, Value: []byte("back")})
-		require.Eventually(t, func() bool { return s.called("back") == 1 && s.consumer.Missing() == nil && s.consumer.Ready() == nil }, patience, 20*time.Millisecond)
+		require.Eventually(t, func() bool { return s.called("back") == 1 && s.consumer.Missing() == nil && s.consumer.Ready() == nil }, testkafka.Timeout, 20*time.Millisecond)
 	})
 }
 
@@ -156,9 +160,9 @@ func TestARetryConsumerHandsOverAndCommitsInOneTransaction(t *testing.T) {
 			return nil
 		})
 		testkafka.Produce(t, b, values(topic, 0, 200)...)
-		require.Len(t, testkafka.ReadAll(t, b, topic+"-retry", 20, patience, kgo.FetchIsolationLevel(kgo.ReadCommitted())), 20)
+		require.Len(t, testkafka.ReadAll(t, b, topic+"-retry", 20, testkafka.Timeout, kgo.FetchIsolationLevel(kgo.ReadCommitted())), 20)
 		b.CreateTopic(topic+"-dlq", 1, nil)
-		require.Len(t, testkafka.ReadAll(t, b, topic+"-dlq", 1, patience, kgo.FetchIsolationLevel(kgo.ReadCommitted())), 1)
+		require.Len(t, testkafka.ReadAll(t, b, topic+"-dlq", 1, testkafka.Timeout, kgo.FetchIsolationLevel(kgo.ReadCommitted())), 1)
 		s.stop()
 		committed := testkafka.Committed(t, b, o.Group, topic)
 		require.Equal(t, int64(200), committed[0].Offset+committed[1].Offset)
@@ -173,9 +177,9 @@ func TestARetryConsumerMayBeginAtTheEnd(t *testing.T) {
 		o := serviceOptions(t, b, topic)
 		o.StartAtEnd = true
 		s := startService(t, o, func(context.Context, *delay.Record) error { return nil })
-		require.Eventually(t, func() bool { return testkafka.Committed(t, b, o.Group, topic)[0].Offset == 10 }, patience, 20*time.Millisecond)
+		require.Eventually(t, func() bool { return testkafka.Committed(t, b, o.Group, topic)[0].Offset == 10 }, testkafka.Timeout, 20*time.Millisecond)
 		testkafka.Produce(t, b, values(topic, 10, 12)...)
-		require.Eventually(t, func() bool { return s.called("v11") == 1 }, patience, 10*time.Millisecond)
+		require.Eventually(t, func() bool { return s.called("v11") == 1 }, testkafka.Timeout, 10*time.Millisecond)
 		require.Equal(t, 2, s.values())
 	})
 }
@@ -193,11 +197,11 @@ func TestRetryConsumersComeAndGoAndHandleEverything(t *testing.T) {
 		}
 		first := startService(t, o, slow)
 		testkafka.Produce(t, b, values(topic, 0, 500)...)
-		require.Eventually(t, func() bool { return first.values() > 100 }, patience, time.Millisecond)
+		require.Eventually(t, func() bool { return first.values() > 100 }, testkafka.Timeout, time.Millisecond)
 		second := startService(t, o, slow)
-		require.Eventually(t, func() bool { return second.consumer.Ready() == nil }, patience, time.Millisecond)
+		require.Eventually(t, func() bool { return second.consumer.Ready() == nil }, testkafka.Timeout, time.Millisecond)
 		testkafka.Produce(t, b, values(topic, 500, 1000)...)
-		require.Eventually(t, func() bool { return second.values() > 0 }, patience, time.Millisecond)
+		require.Eventually(t, func() bool { return second.values() > 0 }, testkafka.Timeout, time.Millisecond)
 		first.stop()
 		testkafka.Produce(t, b, values(topic, 1000, 1500)...)
 		total := func() int {
@@ -209,7 +213,7 @@ func TestRetryConsumersComeAndGoAndHandleEverything(t *testing.T) {
 			}
 			return n
 		}
-		require.Eventually(t, func() bool { return total() == 1500 }, patience, 20*time.Millisecond)
+		require.Eventually(t, func() bool { return total() == 1500 }, testkafka.Timeout, 20*time.Millisecond)
 	})
 }
 
@@ -225,7 +229,7 @@ func TestAProcessThatIsCutOffLeavesItsRecordsToItsSuccessor(t *testing.T) {
 		b.CreateTopic(topic, 1, nil)
 		testkafka.Produce(t, b, values(topic, 0, 1000)...)
 		o := serviceOptions(t, b, topic)
-		network := &frozenDialer{}
+		network := &testkafka.FrozenDialer{}
 		cut := o
 		cut.Dialer = network
 		slow := func(context.Context, *delay.Record) error {
@@ -233,11 +237,11 @@ func TestAProcessThatIsCutOffLeavesItsRecordsToItsSuccessor(t *testing.T) {
 			return nil
 		}
 		first := startService(t, cut, slow)
-		require.Eventually(t, func() bool { return first.values() > 50 }, patience, 10*time.Millisecond)
-		network.freeze()
+		require.Eventually(t, func() bool { return first.values() > 50 }, testkafka.Timeout, 10*time.Millisecond)
+		network.Freeze()
 		second := startService(t, o, slow)
-		require.Eventually(t, func() bool { return second.values() > 50 }, patience, 10*time.Millisecond)
-		defer network.thaw()
+		require.Eventually(t, func() bool { return second.values() > 50 }, testkafka.Timeout, 10*time.Millisecond)
+		defer network.Thaw()
 		began := time.Now()
 		second.mu.Lock()
 		for _, calls := range second.calls {
@@ -276,12 +280,44 @@ func TestAStopThatMeetsARebalanceCutsNoHandlerShort(t *testing.T) {
 			return ctx.Err()
 		}
 		first := startService(t, o, slow)
-		require.Eventually(t, func() bool { return first.called("v0") == 1 }, patience, time.Millisecond)
+		require.Eventually(t, func() bool { return first.called("v0") == 1 }, testkafka.Timeout, time.Millisecond)
 		first.cancel()
 		second := startService(t, o, slow)
 		<-first.done
 		require.Equal(t, "done", ended.Load())
-		require.Eventually(t, func() bool { return second.called("v1") == 1 }, patience, time.Millisecond)
+		require.Eventually(t, func() bool { return second.called("v1") == 1 }, testkafka.Timeout, time.Millisecond)
 		require.Zero(t, second.called("v0"))
 	})
+}
+
+func TestRetryConsumerKeepsPayloadsThroughThrottlingAndSizeLimits(t *testing.T) {
+	t.Parallel()
+	for _, exactlyOnce := range []bool{false, true} {
+		t.Run(fmt.Sprint("exactly once ", exactlyOnce), func(t *testing.T) {
+			t.Parallel()
+			c := testkafka.Fake(t, kfake.SeedTopics(1, "orders"))
+			value := bytes.Repeat([]byte("line "), 10_000)
+			outputs := []string{"orders-retry", "orders-dlq"}
+			for _, topic := range outputs {
+				c.CreateTopic(topic, 1, map[string]string{"max.message.bytes": "5000"})
+				c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: topic, Err: kerr.PolicyViolation, Count: 3})
+				testkafka.Produce(t, c, &kgo.Record{Topic: "orders", Key: []byte(topic), Value: value})
+			}
+			o := serviceOptions(t, c, "orders")
+			o.ExactlyOnce = exactlyOnce
+			startService(t, o, func(_ context.Context, rec *delay.Record) error {
+				if string(rec.Key) == "orders-dlq" {
+					return retry.Permanent(errors.New("no such account"))
+				}
+				return errors.New("the provider is down")
+			})
+			for _, topic := range []string{"orders-dlq", "orders-retry"} {
+				got := testkafka.ReadAll(t, c, topic, 1, testkafka.Timeout, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+				require.NotEmpty(t, got)
+				require.Empty(t, headerOf(got[0], "dlq-pointer"))
+				require.Equal(t, topic, string(got[0].Key))
+				require.Equal(t, value, got[0].Value)
+			}
+		})
+	}
 }

@@ -26,7 +26,7 @@ func (s *service) awaitStall(reason string) (detail string) {
 			}
 		}
 		return detail != ""
-	}, patience, 20*time.Millisecond)
+	}, testkafka.Timeout, 20*time.Millisecond)
 	return detail
 }
 
@@ -38,21 +38,21 @@ func TestRetryConsumerReportsAHangingTransaction(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)
 		b.CreateTopic(topic, 1, nil)
-		produceTo(t, b, &kgo.Record{Topic: topic, Value: []byte("before")})
-		w := newTransactions(t, b, topic)
-		w.begin()
-		w.write(1)
-		id, _, err := w.client.ProducerID(t.Context())
+		testkafka.WriteBatch(t, b, &kgo.Record{Topic: topic, Value: []byte("before")})
+		w := testkafka.NewTxnWriter(t, b, topic)
+		w.Begin()
+		w.Write(1)
+		id, _, err := w.Client.ProducerID(t.Context())
 		require.NoError(t, err)
-		produceTo(t, b, &kgo.Record{Topic: topic, Value: []byte("after")})
+		testkafka.WriteBatch(t, b, &kgo.Record{Topic: topic, Value: []byte("after")})
 
 		o := serviceOptions(t, b, topic)
 		o.HangingAfter = 100 * time.Millisecond
 		s := startService(t, o, succeed)
 		require.Contains(t, s.awaitStall(retry.StallHangingTransaction), fmt.Sprintf("producer id %d has been open at offset 1 ", id))
 		require.Zero(t, s.called("after"))
-		w.end(kgo.TryAbort)
-		require.Eventually(t, func() bool { return s.called("after") == 1 && len(s.consumer.Stalled()) == 0 }, patience, 20*time.Millisecond)
+		w.End(kgo.TryAbort)
+		require.Eventually(t, func() bool { return s.called("after") == 1 && len(s.consumer.Stalled()) == 0 }, testkafka.Timeout, 20*time.Millisecond)
 		require.Equal(t, 2, s.values())
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/wait"
+	"delay-scheduler/kafka/internal/connection"
 )
 
 const firstTopicCheck = 200 * time.Millisecond
@@ -20,7 +21,7 @@ type retryTopics struct {
 	reads, writes []string
 	every         time.Duration
 	log           *zap.Logger
-	lookup        *lookup
+	lookup        *connection.Lookup
 
 	mu     sync.Mutex // guards what follows
 	absent map[string]bool
@@ -28,12 +29,12 @@ type retryTopics struct {
 
 func newRetryTopics(o RetryConsumerOptions, log *zap.Logger) *retryTopics {
 	return &retryTopics{
-		reads: o.Reads(), writes: o.Writes(), every: o.refresh(), log: log.Named("consumer"),
-		lookup: newLookup(o.config("topics"), o.Brokers), absent: map[string]bool{},
+		reads: o.Reads(), writes: o.Writes(), every: o.forConnection().RefreshInterval(), log: log.Named("consumer"),
+		lookup: connection.NewLookup(o.forConnection().Config("topics"), o.Brokers), absent: map[string]bool{},
 	}
 }
 
-func (t *retryTopics) close() { t.lookup.close() }
+func (t *retryTopics) close() { t.lookup.Close() }
 
 func (t *retryTopics) missing() []string {
 	t.mu.Lock()
@@ -44,7 +45,7 @@ func (t *retryTopics) missing() []string {
 // watch looks until ctx ends.
 func (t *retryTopics) watch(ctx context.Context) {
 	for d := firstTopicCheck; wait.Sleep(ctx, d); d = t.every {
-		states, err := t.lookup.topics(ctx, slices.Concat(t.reads, t.writes)...)
+		states, err := t.lookup.Topics(ctx, slices.Concat(t.reads, t.writes)...)
 		if err != nil {
 			continue // the group says so
 		}

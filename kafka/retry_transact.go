@@ -9,12 +9,15 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
+	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/kafka/internal/group"
+	"delay-scheduler/kafka/internal/produce"
 	"delay-scheduler/retry"
 )
 
 // retryTransactor makes the transactions of ExactlyOnce.
 type retryTransactor struct {
-	transactor      *Transactor
+	transactor      *produce.Transactor
 	group, instance string
 }
 
@@ -33,12 +36,17 @@ func (o RetryConsumerOptions) transactionalID() string {
 
 // Transact implements retry.Transactor.
 func (t *retryTransactor) Transact(ctx context.Context, records []delay.Outgoing, s retry.Session, c retry.Commit) error {
-	of := s.(*retrySession).Session.(*session) // there are no others
-	err := t.transactor.Transact(ctx, records, GroupOffsets{
-		Group: t.group, Member: of.member, Instance: t.instance, Generation: of.generation,
-		Offsets: map[string]map[int32]Committed{c.Topic: {c.Partition: {Offset: c.Offset, Metadata: c.Metadata, epoch: c.Epoch}}},
+	of := s.(*retrySession).Session.(*group.Session) // there are no others
+	err := t.transactor.Transact(ctx, records, produce.GroupOffsets{
+		Group: t.group, Member: of.Member, Instance: t.instance, Generation: of.Generation,
+		Offsets: map[string]map[int32]connection.Committed{c.Topic: {c.Partition: {Offset: c.Offset, Metadata: c.Metadata, Epoch: c.Epoch}}},
 	})
-	var blamed *RecordError
+	return transactError(ctx, err)
+}
+
+// transactError translates the result of a transaction to the errors of package retry.
+func transactError(ctx context.Context, err error) error {
+	var blamed *produce.RecordError
 	var refused *forward.Error
 	switch {
 	case err == nil:
@@ -56,7 +64,7 @@ func (t *retryTransactor) Transact(ctx context.Context, records []delay.Outgoing
 	return commitRefusal(err)
 }
 
-func refusedRecords(e *RecordError) *retry.RecordError {
+func refusedRecords(e *produce.RecordError) *retry.RecordError {
 	refused := &retry.RecordError{Index: e.Index, Err: retryRefusal(e.Err, false)}
 	for _, other := range e.Others {
 		refused.Others = append(refused.Others, refusedRecords(other))

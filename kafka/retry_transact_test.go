@@ -2,55 +2,56 @@ package kafka
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap/zaptest"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
+	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/kafka/internal/group"
+	"delay-scheduler/kafka/internal/produce"
 	"delay-scheduler/retry"
 )
 
 // A transactor that was shut out while it committed takes nothing more. A consumer that only
 // hears that the outcome is not known would wait for ever, and look alive.
 func TestConsumerHearsThatItsTransactorIsOver(t *testing.T) {
-	x := &Transactor{wake: make(chan struct{}, 1)}
-	answer := func(before func()) {
-		<-x.wake
-		calls, _ := x.take()
-		before()
-		calls[0].answer(fmt.Errorf("%w: fenced", ErrInDoubt))
-	}
-	transact := func(ctx context.Context) error {
-		r := &retryTransactor{transactor: x, group: "g"}
-		return r.Transact(ctx, []delay.Outgoing{{Topic: "a-retry"}}, &retrySession{&session{}}, retry.Commit{Topic: "a"})
-	}
-	go answer(func() {})
-	err := transact(t.Context())
+	inDoubt := fmt.Errorf("%w: fenced", ErrInDoubt)
+	err := transactError(t.Context(), inDoubt)
 	require.ErrorIs(t, err, retry.ErrUncertain)
 	require.ErrorIs(t, err, retry.ErrFatal)
 
 	ctx, leave := context.WithCancel(t.Context())
-	go answer(leave)
-	err = transact(ctx)
+	leave()
+	err = transactError(ctx, inDoubt)
 	require.ErrorIs(t, err, retry.ErrUncertain)
 	require.NotErrorIs(t, err, retry.ErrFatal)
 }
 
 func TestConsumerHearsOfEveryRecordThatATransactionRefused(t *testing.T) {
-	x := &Transactor{wake: make(chan struct{}, 1)}
-	go func() {
-		<-x.wake
-		calls, _ := x.take()
-		calls[0].blame(1, &forward.Error{Class: forward.TooLarge, Err: errors.New("large")})
-		calls[0].blame(2, &forward.Error{Class: forward.Rejected, Err: errors.New("no key")})
-		calls[0].answer(calls[0].err)
-	}()
-	r := &retryTransactor{transactor: x, group: "g"}
-	records := make([]delay.Outgoing, 3)
-	err := r.Transact(t.Context(), records, &retrySession{&session{}}, retry.Commit{Topic: "a"})
+	b := testkafka.Fake(t, kfake.SeedTopics(1, "a", "strict"))
+	b.CreateTopic("small", 1, map[string]string{"max.message.bytes": "70"})
+	b.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "strict", Err: kerr.InvalidRecord, Count: -1})
+	o := ProducerOptions{Options: Options{Brokers: b.Addrs()}, Patience: testkafka.Timeout}
+	x, err := NewTransactor(TransactorOptions{ProducerOptions: o, ID: "x"}, zaptest.NewLogger(t), nil)
+	require.NoError(t, err)
+	defer x.Close(t.Context())
+	records := []delay.Outgoing{{Topic: "a"}, {Topic: "small", Value: make([]byte, 1000)}, {Topic: "strict"}}
+
+	var public *RecordError
+	require.ErrorAs(t, x.Transact(t.Context(), records, GroupOffsets{}), &public)
+	require.Len(t, public.Others, 1)
+	require.Equal(t, []int{1, 2}, []int{public.Index, public.Others[0].Index})
+	require.Equal(t, forward.TooLarge, public.Err.Class)
+
+	r := &retryTransactor{transactor: (*produce.Transactor)(x), group: "g"}
+	err = r.Transact(t.Context(), records, &retrySession{&group.Session{}}, retry.Commit{Topic: "a"})
 	var refused *retry.RecordError
 	require.ErrorAs(t, err, &refused)
 	require.Equal(t, 1, refused.Index)

@@ -62,7 +62,7 @@ func TestRetryConsumerHandlesNewRecordsOfATruncatedLog(t *testing.T) {
 		})
 	}
 	for _, c := range cases {
-		require.Eventually(t, func() bool { return c.s.values() == 100 }, patience, 20*time.Millisecond)
+		require.Eventually(t, func() bool { return c.s.values() == 100 }, testkafka.Timeout, 20*time.Millisecond)
 		if !c.running {
 			c.s.stop()
 		}
@@ -86,7 +86,7 @@ func TestRetryConsumerHandlesNewRecordsOfATruncatedLog(t *testing.T) {
 			topic := c.o.Topics[0]
 			require.Eventually(t, func() bool {
 				return testkafka.Committed(t, cluster, c.o.Group, topic)[0].Offset == int64(50+c.fresh)
-			}, patience, 100*time.Millisecond)
+			}, testkafka.Timeout, 100*time.Millisecond)
 			require.Equal(t, want, s.values())
 			for i := range c.fresh {
 				require.Equal(t, 1, s.called(fmt.Sprint("v", 100+i)), "new record %d", i)
@@ -100,7 +100,7 @@ func TestRetryConsumerCommitsTheLeaderEpoch(t *testing.T) {
 	for name, key := range map[string]kmsg.Key{"in a transaction": kmsg.TxnOffsetCommit, "before its first record": kmsg.OffsetCommit} {
 		t.Run(name, func(t *testing.T) {
 			b := testkafka.Fake(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "orders", "orders-dlq"))
-			epoch := elect(t, b, "orders")
+			epoch := testkafka.MoveLeader(t, b, "orders")
 			require.Positive(t, epoch)
 			testkafka.Produce(t, b, values("orders", 0, 1)...)
 			var committed atomic.Int32
@@ -116,7 +116,7 @@ func TestRetryConsumerCommitsTheLeaderEpoch(t *testing.T) {
 			o := serviceOptions(t, b, "orders")
 			o.ExactlyOnce, o.StartAtEnd, o.CommitInterval = key == kmsg.TxnOffsetCommit, key == kmsg.OffsetCommit, 50*time.Millisecond
 			startService(t, o, func(context.Context, *delay.Record) error { return retry.Permanent(errors.New("no such account")) })
-			require.Eventually(t, func() bool { return committed.Load() == epoch }, patience, 20*time.Millisecond)
+			require.Eventually(t, func() bool { return committed.Load() == epoch }, testkafka.Timeout, 20*time.Millisecond)
 		})
 	}
 }

@@ -1,0 +1,124 @@
+package testkafka
+
+import (
+	"errors"
+	"net"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Timeout is how long tests wait for what must happen. It is spent only on failure.
+const Timeout = time.Minute
+
+// RequireReturns fails if call hangs. Tests set the timeout that call must not wait for to
+// more than patience, so that a slow machine cannot be mistaken for a wait.
+func RequireReturns(t testing.TB, call func()) {
+	t.Helper()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		call()
+	}()
+	select {
+	case <-done:
+	case <-time.After(Timeout):
+		require.FailNow(t, "the call did not return")
+	}
+}
+
+// DialFunc adapts a function to Dialer.
+type DialFunc func(network, address string) (net.Conn, error)
+
+func (d DialFunc) Dial(network, address string) (net.Conn, error) { return d(network, address) }
+
+// SilentPipe connects to a peer that calls onRequest at the first byte and never answers.
+// It uses no network, so it works under synctest.
+func SilentPipe(onRequest func()) DialFunc {
+	return DialFunc(func(string, string) (net.Conn, error) {
+		client, peer := net.Pipe()
+		go func() {
+			if _, err := peer.Read(make([]byte, 1)); err == nil {
+				onRequest()
+			}
+		}()
+		return client, nil
+	})
+}
+
+// Addrs is an endpoint that is only addresses.
+type Addrs []string
+
+// Addrs implements Endpoint.
+func (a Addrs) Addrs() []string { return a }
+
+// FrozenDialer can take a process off the network without closing anything.
+type FrozenDialer struct {
+	mu     sync.Mutex
+	thawed chan struct{} // not nil: frozen; closed by thaw
+}
+
+func (d *FrozenDialer) Freeze() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.thawed = make(chan struct{})
+}
+
+func (d *FrozenDialer) Thaw() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	close(d.thawed)
+	d.thawed = nil
+}
+
+func (d *FrozenDialer) state() chan struct{} {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.thawed
+}
+
+// Dial implements Dialer.
+func (d *FrozenDialer) Dial(network, address string) (net.Conn, error) {
+	if d.state() != nil {
+		return nil, errors.New("the network is down")
+	}
+	conn, err := net.Dial(network, address)
+	if err != nil {
+		return nil, err
+	}
+	return &frozenConn{Conn: conn, dialer: d, closed: make(chan struct{})}, nil
+}
+
+type frozenConn struct {
+	net.Conn
+	dialer *FrozenDialer
+	once   sync.Once
+	closed chan struct{}
+}
+
+func (c *frozenConn) wait() error {
+	if thawed := c.dialer.state(); thawed != nil {
+		select {
+		case <-thawed:
+		case <-c.closed:
+			return net.ErrClosed
+		}
+	}
+	return nil
+}
+
+// Write implements net.Conn.
+func (c *frozenConn) Write(b []byte) (int, error) {
+	if err := c.wait(); err != nil {
+		return 0, err
+	}
+	return c.Conn.Write(b)
+}
+
+// Close implements net.Conn.
+func (c *frozenConn) Close() error {
+	c.once.Do(func() { close(c.closed) })
+	return c.Conn.Close()
+}

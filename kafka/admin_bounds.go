@@ -1,0 +1,165 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/IBM/sarama"
+
+	"delay-scheduler/kafka/internal/connection"
+)
+
+// Bounds are a partition's log start offset, high watermark and last stable offset.
+type Bounds struct{ Start, End, Stable int64 }
+
+// AllBounds gives the bounds of all partitions of some topics, with three requests to each
+// broker however many topics there are. A topic of which one partition cannot be told is
+// left out, and why says the reason: a sum without it would be wrong. The topics have to
+// exist: a broker may make what it is asked for.
+func (a *Admin) AllBounds(ctx context.Context, topics ...string) (all map[string]map[int32]Bounds, why map[string]error, err error) {
+	return a.BoundsSince(ctx, time.Time{}, topics...)
+}
+
+// BoundsSince does the same with logs that begin with the first record whose timestamp is
+// not before a time; one that has none begins at its end.
+func (a *Admin) BoundsSince(ctx context.Context, since time.Time, topics ...string) (all map[string]map[int32]Bounds, why map[string]error, err error) {
+	all, why = map[string]map[int32]Bounds{}, map[string]error{}
+	if len(topics) == 0 {
+		return all, why, nil // an empty list would mean all
+	}
+	m, err := a.lookup.Metadata(ctx, topics...)
+	if err != nil {
+		return nil, nil, fmt.Errorf("look up topics: %w", err)
+	}
+	led := map[string][]connection.TopicPartition{}
+	for _, name := range topics {
+		t, ok := m.Topics[name]
+		switch {
+		case !ok || errors.Is(t.Err, sarama.ErrUnknownTopicOrPartition):
+			why[name] = ErrUnknownTopic
+			continue
+		case t.Err != nil && len(t.Partitions) == 0:
+			why[name] = connection.WrapForbidden(t.Err)
+			continue
+		}
+		all[name] = make(map[int32]Bounds, len(t.Partitions))
+		for p, pm := range t.Partitions {
+			if addr, ok := m.Brokers[pm.Leader]; ok {
+				led[addr] = append(led[addr], connection.TopicPartition{Topic: name, Partition: p})
+			} else {
+				why[name] = fmt.Errorf("partition %d: %w", p, connection.ErrNoLeader)
+			}
+		}
+	}
+	for addr, places := range led {
+		conn := connection.Conn{Config: a.conf, Addr: addr}
+		boundsAt(ctx, &conn, startAt(since), places, all, why)
+		conn.Close()
+	}
+	for name := range why {
+		delete(all, name)
+	}
+	return all, why, context.Cause(ctx)
+}
+
+// startAt is how a broker is asked for the first offset since a time.
+func startAt(since time.Time) int64 {
+	if since.IsZero() {
+		return sarama.OffsetOldest
+	}
+	return max(0, since.UnixMilli())
+}
+
+// boundsAt asks one leader. The ends come last, and the stable one before the other: what
+// is written meanwhile must not make the start greater than an end.
+func boundsAt(ctx context.Context, conn *connection.Conn, start int64, places []connection.TopicPartition, all map[string]map[int32]Bounds, why map[string]error) {
+	for _, ask := range []struct {
+		at        int64
+		isolation sarama.IsolationLevel
+		put       func(b *Bounds, offset int64)
+	}{
+		{start, sarama.ReadUncommitted, func(b *Bounds, o int64) { b.Start = o }},
+		{sarama.OffsetNewest, sarama.ReadCommitted, func(b *Bounds, o int64) { b.Stable = o }},
+		{sarama.OffsetNewest, sarama.ReadUncommitted, func(b *Bounds, o int64) {
+			if b.End = o; b.Start < 0 { // nothing is as young
+				b.Start = o
+			}
+		}},
+	} {
+		req := sarama.NewOffsetRequest(conn.Config.Version)
+		req.IsolationLevel = ask.isolation
+		for _, p := range places {
+			req.AddBlock(p.Topic, p.Partition, ask.at, 1)
+		}
+		var resp *sarama.OffsetResponse
+		err := conn.Do(ctx, connection.RequestTimeout, connection.Call((*sarama.Broker).GetAvailableOffsets, req, &resp))
+		for _, p := range places {
+			offset, perr := offsetAt(resp, err, p)
+			if perr != nil {
+				why[p.Topic] = fmt.Errorf("partition %d: %w", p.Partition, connection.WrapForbidden(perr))
+				continue
+			}
+			b := all[p.Topic][p.Partition]
+			ask.put(&b, offset)
+			all[p.Topic][p.Partition] = b
+		}
+		if err != nil {
+			return // that broker does not answer
+		}
+	}
+}
+
+func offsetAt(resp *sarama.OffsetResponse, err error, p connection.TopicPartition) (int64, error) {
+	if err != nil {
+		return 0, err
+	}
+	block := resp.GetBlock(p.Topic, p.Partition)
+	if block == nil {
+		return 0, sarama.ErrIncompleteResponse
+	}
+	return block.Offset, connection.CodeError(block.Err)
+}
+
+// Bounds gives the bounds of all partitions of a topic. The error is ErrUnknownTopic
+// if there is none of that name.
+func (a *Admin) Bounds(ctx context.Context, topic string) (map[int32]Bounds, error) {
+	var all map[int32]Bounds
+	err := whenSettled(ctx, func() error {
+		t, brokers, err := a.topic(ctx, topic)
+		if err != nil {
+			return err
+		}
+		all, err = a.boundsOf(ctx, topic, t, brokers)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list the offsets of topic %s: %w", topic, err)
+	}
+	return all, nil
+}
+
+func (a *Admin) boundsOf(ctx context.Context, topic string, t connection.TopicMetadata, brokers map[int32]string) (map[int32]Bounds, error) {
+	led := make(map[string][]int32)
+	for p, pm := range t.Partitions {
+		addr, ok := brokers[pm.Leader]
+		if !ok {
+			return nil, fmt.Errorf("partition %d: %w", p, connection.ErrNoLeader)
+		}
+		led[addr] = append(led[addr], p)
+	}
+	all := make(map[int32]Bounds, len(t.Partitions))
+	for addr, partitions := range led {
+		conn := connection.Conn{Config: a.conf, Addr: addr}
+		some, err := conn.ListBounds(ctx, topic, partitions...)
+		conn.Close()
+		if err != nil {
+			return nil, err
+		}
+		for p, b := range some {
+			all[p] = Bounds(b)
+		}
+	}
+	return all, nil
+}

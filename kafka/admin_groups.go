@@ -1,0 +1,161 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/IBM/sarama"
+
+	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/kafka/internal/group"
+)
+
+// GroupState is what its coordinator says of a group.
+type GroupState struct {
+	State    string // Kafka's word for it; Dead or empty: there is no such group
+	Type     string // consumer, or what else uses the group protocol
+	Protocol string // how partitions are shared out
+	// Next says that the group has the protocol of KIP-848.
+	Next       bool
+	Members    []GroupMember
+	Operations Operations
+}
+
+// GroupMember is one member of a group.
+type GroupMember struct {
+	ID, InstanceID, ClientID, Host string
+	// Subscription is nil if it is unknown. Brokers omit it during a rebalance.
+	Subscription *Subscription
+}
+
+// Subscription is what a member sent when it joined.
+type Subscription struct {
+	Topics []string
+	// Announced is its GroupOptions.Announce. It is nil for other programs and older versions.
+	Announced map[string]string
+}
+
+// DescribeGroup describes a group.
+func (a *Admin) DescribeGroup(ctx context.Context, group string) (state GroupState, err error) {
+	err = a.withCoordinator(ctx, group, func(c *connection.Coordinator) (err error) {
+		state, err = describeGroup(ctx, c)
+		return err
+	})
+	if err != nil {
+		return state, fmt.Errorf("describe group %s: %w", group, connection.WrapForbidden(err))
+	}
+	return state, nil
+}
+
+func describeGroup(ctx context.Context, c *connection.Coordinator) (GroupState, error) {
+	req := &sarama.DescribeGroupsRequest{Version: 4, Groups: []string{c.Key}, IncludeAuthorizedOperations: true}
+	var resp *sarama.DescribeGroupsResponse
+	_, err := c.Do(ctx, connection.OffsetsTimeout, connection.Call((*sarama.Broker).DescribeGroups, req, &resp))
+	switch {
+	case err != nil:
+		return GroupState{}, err
+	case len(resp.Groups) != 1:
+		return GroupState{}, sarama.ErrIncompleteResponse
+	}
+	g := resp.Groups[0]
+	if err := connection.CodeError(g.Err); err != nil && !errors.Is(err, sarama.ErrGroupIDNotFound) {
+		if connection.CoordinatorMoved(err) {
+			c.Invalidate()
+		}
+		return GroupState{}, err
+	}
+	state := GroupState{State: g.State, Type: g.ProtocolType, Protocol: g.Protocol, Operations: operations(g.AuthorizedOperations)}
+	for _, m := range g.Members {
+		member := GroupMember{ID: m.MemberId, ClientID: m.ClientId, Host: m.ClientHost}
+		if m.GroupInstanceId != nil {
+			member.InstanceID = *m.GroupInstanceId
+		}
+		if meta, err := m.GetMemberMetadata(); err == nil && meta != nil {
+			member.Subscription = &Subscription{Topics: meta.Topics, Announced: group.ParseAnnouncement(meta.UserData)}
+		}
+		state.Members = append(state.Members, member)
+	}
+	if state.State == "" || state.State == "Dead" {
+		// A group of the newer protocol looks like none to this request.
+		state.Next = isNextGroup(ctx, c)
+	}
+	return state, nil
+}
+
+// isNextGroup asks for a group of the protocol of KIP-848. A broker that does not know
+// the request has none.
+func isNextGroup(ctx context.Context, c *connection.Coordinator) bool {
+	req := sarama.NewConsumerGroupDescribeRequest(c.Config.Version)
+	req.GroupIDs = []string{c.Key}
+	var resp *sarama.ConsumerGroupDescribeResponse
+	_, err := c.Do(ctx, connection.OffsetsTimeout, connection.Call((*sarama.Broker).ConsumerGroupDescribe, req, &resp))
+	return err == nil && len(resp.Groups) == 1 && errors.Is(resp.Groups[0].ErrorCode, sarama.ErrNoError)
+}
+
+// Groups lists the consumer groups that we may see, by name.
+func (a *Admin) Groups(ctx context.Context) ([]string, error) {
+	m, err := a.lookup.Cluster(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list groups: %w", err)
+	}
+	found := map[string]bool{}
+	for _, addr := range m.Brokers { // each knows those that it coordinates
+		conn := connection.Conn{Config: a.conf, Addr: addr}
+		groups, err := conn.ListGroups(ctx)
+		conn.Close()
+		if err != nil {
+			return nil, err
+		}
+		for name := range groups {
+			found[name] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(found)), nil
+}
+
+// ErrNoInstance says that a group has no member of an instance id.
+var ErrNoInstance = errors.New("the group has no static member of that instance id")
+
+// RemoveInstance removes a static member from a group, which then shares out its
+// partitions at once instead of after the session timeout. The error is ErrNoInstance if
+// there is none.
+func (a *Admin) RemoveInstance(ctx context.Context, group, instance string) error {
+	req := &sarama.LeaveGroupRequest{
+		Version: 3, GroupId: group,
+		Members: []sarama.MemberIdentity{{GroupInstanceId: &instance}},
+	}
+	err := a.atCoordinator(ctx, group, func(b *sarama.Broker) error {
+		resp, err := b.LeaveGroup(req)
+		if err != nil {
+			return err
+		}
+		if err := connection.CodeError(resp.Err); err != nil {
+			return err
+		}
+		if len(resp.Members) != 1 {
+			return sarama.ErrIncompleteResponse
+		}
+		return connection.CodeError(resp.Members[0].Err)
+	})
+	if errors.Is(err, sarama.ErrUnknownMemberId) || errors.Is(err, sarama.ErrGroupIDNotFound) {
+		err = ErrNoInstance
+	}
+	if err != nil {
+		return fmt.Errorf("remove instance %s from group %s: %w", instance, group, err)
+	}
+	return nil
+}
+
+// SchedulerGroup is a consumer group with commits that a scheduler wrote.
+type SchedulerGroup = group.SchedulerGroup
+
+// SchedulerGroups finds the scheduler groups, other than own, with commits for any of the
+// partitions, and says how many groups it searched. With an error the result is partial.
+// Brokers silently hide the groups that the caller may not describe, unless it may describe
+// the cluster; then the error is ErrForbidden.
+func (a *Admin) SchedulerGroups(ctx context.Context, own string, partitions map[string][]int32) (found []SchedulerGroup, searched int, err error) {
+	return group.FindSchedulers(ctx, a.conf, a.lookup, own, partitions)
+}

@@ -1,0 +1,42 @@
+package kafka
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/internal/testkafka"
+)
+
+func TestMembersWithAndWithoutAnnouncementShareAGroup(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for rebalances")
+	}
+	pairs := map[string]string{"rule.targets.allow": "x", "unknown key": "a&b=c"}
+	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
+		for _, order := range [][]map[string]string{{nil, pairs}, {pairs, nil}} { // the first leads
+			name := testkafka.UniqueName(t)
+			b.CreateTopic(name, 4, nil)
+			o := groupOptions(b, name, name)
+			o.Announce = order[0]
+			leader := startMember(t, o)
+			leader.awaitClaims(4)
+			o.Announce = order[1]
+			follower := startMember(t, o)
+			follower.awaitClaims(2)
+			leader.awaitClaims(2)
+
+			admin, err := NewAdmin(o.Options)
+			require.NoError(t, err)
+			state, err := admin.DescribeGroup(t.Context(), name)
+			admin.Close()
+			require.NoError(t, err)
+			var got []map[string]string
+			for _, m := range state.Members {
+				require.Equal(t, []string{name}, m.Subscription.Topics)
+				got = append(got, m.Subscription.Announced)
+			}
+			require.ElementsMatch(t, order, got)
+		}
+	})
+}

@@ -1,0 +1,137 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/IBM/sarama"
+
+	"delay-scheduler/kafka/internal/connection"
+)
+
+// Committed is what a group has stored for a partition.
+type Committed struct {
+	Offset   int64 // -1: nothing
+	Metadata string
+}
+
+// Committed reads what a group has stored for all partitions of some topics. A group
+// that never was has stored nothing. The error is ErrUnknownTopic if one of the topics
+// does not exist.
+func (a *Admin) Committed(ctx context.Context, group string, topics ...string) (map[string]map[int32]Committed, error) {
+	var places []connection.TopicPartition
+	for _, name := range topics {
+		t, _, err := a.topic(ctx, name)
+		if err != nil {
+			return nil, fmt.Errorf("look up topic %s: %w", name, err)
+		}
+		for p := range t.Partitions {
+			places = append(places, connection.TopicPartition{Topic: name, Partition: p})
+		}
+	}
+	found, err := a.committedAt(ctx, group, places)
+	if err != nil {
+		return nil, fmt.Errorf("read the offsets of group %s: %w", group, err)
+	}
+	all := make(map[string]map[int32]Committed, len(topics))
+	for _, p := range places {
+		if all[p.Topic] == nil {
+			all[p.Topic] = make(map[int32]Committed)
+		}
+		c, ok := found[p]
+		if !ok {
+			c.Offset = -1
+		}
+		all[p.Topic][p.Partition] = Committed{Offset: c.Offset, Metadata: c.Metadata}
+	}
+	return all, nil
+}
+
+// committedAt waits until offsets that are pending in a transaction are stable.
+func (a *Admin) committedAt(ctx context.Context, group string, places []connection.TopicPartition) (found map[connection.TopicPartition]connection.Committed, err error) {
+	err = a.withCoordinator(ctx, group, func(c *connection.Coordinator) (err error) {
+		found, err = c.Offsets(ctx, places)
+		return err
+	})
+	if errors.Is(err, sarama.ErrGroupIDNotFound) {
+		return nil, nil
+	}
+	return found, err
+}
+
+// Commit stores offsets for a group that has no members. A group that has some takes
+// commits from them alone.
+func (a *Admin) Commit(ctx context.Context, group string, commits map[string]map[int32]Committed) error {
+	req := &sarama.OffsetCommitRequest{Version: 7, ConsumerGroup: group, ConsumerGroupGeneration: sarama.GroupGenerationUndefined}
+	for topic, partitions := range commits {
+		for p, c := range partitions {
+			req.AddBlockWithLeaderEpoch(topic, p, c.Offset, -1, 0, c.Metadata)
+		}
+	}
+	var resp *sarama.OffsetCommitResponse
+	err := a.atCoordinator(ctx, group, func(b *sarama.Broker) (err error) {
+		if resp, err = b.CommitOffset(req); err != nil {
+			return err
+		}
+		for topic, partitions := range commits {
+			for p := range partitions {
+				code, ok := resp.Errors[topic][p]
+				if !ok {
+					return sarama.ErrIncompleteResponse
+				}
+				if err := connection.CodeError(code); err != nil {
+					return fmt.Errorf("%s/%d: %w", topic, p, err)
+				}
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("commit to group %s: %w", group, err)
+	}
+	return nil
+}
+
+// Lag is how far a group is behind the end of a topic.
+type Lag struct {
+	Offsets int64
+	// Next are the offsets that it reads next, of the partitions where it is behind.
+	Next map[int32]int64
+}
+
+// Lags says how far a group is behind the ends of topics, of those of which it has committed
+// something. Partitions that it has no commit of are not counted: what it would read of
+// them is for its members to decide. The error is ErrForbidden if it is not ours to see.
+func (a *Admin) Lags(ctx context.Context, group string, topics map[string]map[int32]Bounds) (map[string]Lag, error) {
+	var places []connection.TopicPartition
+	for name, partitions := range topics {
+		for p := range partitions {
+			places = append(places, connection.TopicPartition{Topic: name, Partition: p})
+		}
+	}
+	lags := map[string]Lag{}
+	if len(places) == 0 {
+		return lags, nil
+	}
+	found, err := a.committedAt(ctx, group, places)
+	if err != nil {
+		return nil, fmt.Errorf("read the offsets of group %s: %w", group, connection.WrapForbidden(err))
+	}
+	for p, c := range found {
+		if c.Offset < 0 {
+			continue
+		}
+		lag, ok := lags[p.Topic]
+		if !ok {
+			lag.Next = map[int32]int64{}
+		}
+		b := topics[p.Topic][p.Partition]
+		if next := max(c.Offset, b.Start); next < b.End {
+			lag.Offsets += b.End - next
+			lag.Next[p.Partition] = next
+		}
+		lags[p.Topic] = lag
+	}
+	return lags, nil
+}

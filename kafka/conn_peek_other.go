@@ -1,8 +1,0 @@
-//go:build !unix
-
-package kafka
-
-import "net"
-
-// hungUp cannot be told here; the answer that does not come will tell.
-func hungUp(net.Conn) bool { return false }

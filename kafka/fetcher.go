@@ -1,0 +1,76 @@
+package kafka
+
+import (
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+
+	"delay-scheduler/kafka/internal/fetch"
+	"delay-scheduler/offset"
+	"delay-scheduler/scheduler"
+)
+
+// DefaultHangingAfter is the default of FetchOptions.HangingAfter.
+const DefaultHangingAfter = fetch.DefaultHangingAfter
+
+// FetchOptions configure a Fetcher.
+type FetchOptions struct {
+	Options
+	// MaxWait is how long a broker holds a request for records to arrive. Default: 500 ms.
+	MaxWait time.Duration
+	// MaxBytes limits one response. Default: 16 MiB.
+	MaxBytes int32
+	// PartitionBytes limits one partition's share of a response. A larger batch is fetched
+	// alone. Default: 1 MiB.
+	PartitionBytes int32
+	// HangingAfter is how long a transaction may stay open before it is reported. Default: 30 s.
+	HangingAfter time.Duration
+}
+
+func (o FetchOptions) forFetcher() fetch.Options {
+	return fetch.Options{
+		Options: o.forConnection(), MaxWait: o.MaxWait, MaxBytes: o.MaxBytes,
+		PartitionBytes: o.PartitionBytes, HangingAfter: o.HangingAfter,
+	}
+}
+
+// Fetcher reads partitions with read_committed isolation. It holds at most three responses
+// per broker and one undelivered batch per stream.
+type Fetcher fetch.Fetcher
+
+var (
+	_ scheduler.Log      = (*Fetcher)(nil)
+	_ scheduler.Resumer  = (*Fetcher)(nil)
+	_ scheduler.Recaller = (*Fetcher)(nil)
+)
+
+// NewFetcher returns a fetcher, which connects when a partition is opened.
+func NewFetcher(o FetchOptions, log *zap.Logger, reg prometheus.Registerer) (*Fetcher, error) {
+	f, err := fetch.New(o.forFetcher(), log, reg)
+	return (*Fetcher)(f), err
+}
+
+// Open starts reading a partition at an offset. Failures arrive as batches with an Err. The
+// stream fetches again when its last batch has been received.
+func (f *Fetcher) Open(topic string, partition int32, from int64) scheduler.Stream {
+	return f.OpenLog(topic, partition, offset.TopicID{}, from)
+}
+
+// OpenLog is like Open, but reads nothing from a topic with another id.
+func (f *Fetcher) OpenLog(topic string, partition int32, id offset.TopicID, from int64) scheduler.Stream {
+	return f.Resume(topic, partition, id, from, offset.Position{})
+}
+
+// Resume implements scheduler.Resumer.
+func (f *Fetcher) Resume(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position) scheduler.Stream {
+	return (*fetch.Fetcher)(f).Resume(topic, partition, id, from, reached)
+}
+
+// Recall implements scheduler.Recaller: it refetches offset ranges on a separate connection.
+func (f *Fetcher) Recall(topic string, partition int32, id offset.TopicID, ranges []scheduler.Range) scheduler.Stream {
+	return (*fetch.Fetcher)(f).Recall(topic, partition, id, ranges)
+}
+
+// Close ends all streams and connections and waits for their goroutines.
+func (f *Fetcher) Close() { (*fetch.Fetcher)(f).Close() }

@@ -1,0 +1,81 @@
+package connection
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/IBM/sarama"
+)
+
+// Conn is a way to one broker that outlives its links: one is opened when a
+// request needs it and closed after any trouble. It is used by one goroutine.
+type Conn struct {
+	Config *sarama.Config
+	Addr   string
+	Wrap   func(net.Conn) net.Conn // optional; applied to each new socket
+	link   *Link                   // nil: none
+}
+
+// Socket returns the wrapped socket. It is valid after a successful request.
+func (c *Conn) Socket() net.Conn { return c.link.socket() }
+
+// Do makes one request; within bounds the answer, not the connecting. call returns
+// what the library returns: what the answer says stays with the caller.
+func (c *Conn) Do(ctx context.Context, within time.Duration, call func(*sarama.Broker) error) error {
+	if err := c.Open(ctx); err != nil {
+		return err
+	}
+	err := c.link.do(ctx, within, call)
+	if err == nil {
+		return nil
+	}
+	c.Close()
+	if cause := context.Cause(ctx); cause != nil {
+		return cause
+	}
+	return fmt.Errorf("broker %s: %w", c.Addr, Simplify(err))
+}
+
+func (c *Conn) Open(ctx context.Context) error {
+	if c.link != nil && c.link.ok() {
+		return nil
+	}
+	c.Close()
+	l := NewLink(c.Config, c.Addr)
+	l.wrap = c.Wrap
+	stop := context.AfterFunc(ctx, l.Abort)
+	defer stop()
+	if err := l.Open(ConnectTimeout); err != nil {
+		if cause := context.Cause(ctx); cause != nil {
+			return cause
+		}
+		return err
+	}
+	c.link = l
+	return nil
+}
+
+func (c *Conn) Close() {
+	if c.link != nil {
+		c.link.Close()
+		c.link = nil
+	}
+}
+
+// Signal wakes a loop that waits on a channel of capacity 1.
+func Signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// Call adapts a method of sarama.Broker to the request functions of this package.
+func Call[Req, Resp any](method func(*sarama.Broker, Req) (Resp, error), req Req, resp *Resp) func(*sarama.Broker) error {
+	return func(b *sarama.Broker) (err error) {
+		*resp, err = method(b, req)
+		return err
+	}
+}

@@ -1,0 +1,73 @@
+package connection
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/IBM/sarama"
+)
+
+// Bounds are a partition's offsets: the first there is, the end (the next one to be
+// written), and the stable end, up to which transactions are decided.
+type Bounds struct{ Start, End, Stable int64 }
+
+// ListBounds asks the leader of some partitions of a topic for their bounds.
+func (c *Conn) ListBounds(ctx context.Context, topic string, partitions ...int32) (map[int32]Bounds, error) {
+	// The ends come last, and the stable one before the other: what is written meanwhile
+	// must not make the start greater than an end.
+	start, err := c.listOffsets(ctx, topic, partitions, sarama.OffsetOldest, sarama.ReadUncommitted)
+	if err != nil {
+		return nil, err
+	}
+	stable, err := c.listOffsets(ctx, topic, partitions, sarama.OffsetNewest, sarama.ReadCommitted)
+	if err != nil {
+		return nil, err
+	}
+	end, err := c.listOffsets(ctx, topic, partitions, sarama.OffsetNewest, sarama.ReadUncommitted)
+	if err != nil {
+		return nil, err
+	}
+	all := make(map[int32]Bounds, len(partitions))
+	for _, p := range partitions {
+		all[p] = Bounds{Start: start[p], End: end[p], Stable: stable[p]}
+	}
+	return all, nil
+}
+
+func (c *Conn) listOffsets(ctx context.Context, topic string, partitions []int32, at int64, isolation sarama.IsolationLevel) (map[int32]int64, error) {
+	req := sarama.NewOffsetRequest(c.Config.Version)
+	req.IsolationLevel = isolation
+	for _, p := range partitions {
+		req.AddBlock(topic, p, at, 1)
+	}
+	var resp *sarama.OffsetResponse
+	err := c.Do(ctx, RequestTimeout, Call((*sarama.Broker).GetAvailableOffsets, req, &resp))
+	if err != nil {
+		return nil, err
+	}
+	offsets := make(map[int32]int64, len(partitions))
+	for _, p := range partitions {
+		block := resp.GetBlock(topic, p)
+		if block == nil {
+			return nil, sarama.ErrIncompleteResponse
+		}
+		if err := CodeError(block.Err); err != nil {
+			return nil, fmt.Errorf("list offsets of %s/%d: %w", topic, p, err)
+		}
+		offsets[p] = block.Offset
+	}
+	return offsets, nil
+}
+
+// ListGroups returns the protocol type of each group that one broker coordinates.
+func (c *Conn) ListGroups(ctx context.Context) (map[string]string, error) {
+	var resp *sarama.ListGroupsResponse
+	err := c.Do(ctx, LookupTimeout, Call((*sarama.Broker).ListGroups, &sarama.ListGroupsRequest{Version: 2}, &resp))
+	if err == nil {
+		err = WrapForbidden(CodeError(resp.Err))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list the groups of broker %s: %w", c.Addr, err)
+	}
+	return resp.Groups, nil
+}

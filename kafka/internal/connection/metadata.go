@@ -1,0 +1,143 @@
+package connection
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/IBM/sarama"
+
+	"delay-scheduler/offset"
+)
+
+// Metadata is what one broker said about the cluster.
+type Metadata struct {
+	ClusterID  string
+	Controller int32
+	Brokers    map[int32]string // addresses by id
+	Topics     map[string]TopicMetadata
+}
+
+// TopicMetadata is one topic's part of it. err is the topic's own (unknown,
+// unauthorised) and does not touch the other topics of the same answer.
+type TopicMetadata struct {
+	Err        error // nil or a sarama.KError
+	ID         offset.TopicID
+	Internal   bool
+	Partitions map[int32]PartitionMetadata
+}
+
+// PartitionMetadata is one partition's part of it.
+type PartitionMetadata struct {
+	err      error // nil or a sarama.KError
+	Leader   int32 // -1: none
+	Epoch    int32 // of the leader
+	replicas []int32
+	inSync   []int32
+}
+
+// Metadata asks about exactly the named topics, once, or about all if none is named.
+// Unlike the library's client it remembers no names and retries no topic: one that
+// does not exist, has no leader or is not ours to see costs nothing but its own
+// error. The error returned says that no broker could be asked.
+func (l *Lookup) Metadata(ctx context.Context, topics ...string) (*Metadata, error) {
+	var m *Metadata
+	err := l.Do(ctx, func(b *sarama.Broker) error {
+		resp, err := b.GetMetadata(sarama.NewMetadataRequest(l.config.Version, topics))
+		if err != nil {
+			return err
+		}
+		if len(resp.Brokers) == 0 {
+			return errors.New("the broker is starting and knows nothing yet")
+		}
+		l.learn(resp.Brokers)
+		m = readMetadata(resp)
+		return nil
+	})
+	if err != nil {
+		if cause := context.Cause(ctx); cause != nil {
+			return nil, cause
+		}
+		return nil, Unreachable(err)
+	}
+	return m, nil
+}
+
+func readMetadata(resp *sarama.MetadataResponse) *Metadata {
+	m := &Metadata{
+		Controller: resp.ControllerID,
+		Brokers:    make(map[int32]string, len(resp.Brokers)),
+		Topics:     make(map[string]TopicMetadata, len(resp.Topics)),
+	}
+	if resp.ClusterID != nil {
+		m.ClusterID = *resp.ClusterID
+	}
+	for _, b := range resp.Brokers {
+		m.Brokers[b.ID()] = b.Addr()
+	}
+	for _, t := range resp.Topics {
+		m.Topics[t.Name] = readTopic(t)
+	}
+	return m
+}
+
+func readTopic(t *sarama.TopicMetadata) TopicMetadata {
+	tm := TopicMetadata{
+		Err:        CodeError(t.Err),
+		ID:         offset.TopicID(t.Uuid),
+		Internal:   t.IsInternal,
+		Partitions: make(map[int32]PartitionMetadata, len(t.Partitions)),
+	}
+	for _, p := range t.Partitions {
+		tm.Partitions[p.ID] = PartitionMetadata{err: CodeError(p.Err), Leader: p.Leader, Epoch: p.LeaderEpoch, replicas: p.Replicas, inSync: p.Isr}
+	}
+	return tm
+}
+
+// TopicPartition is a partition.
+type TopicPartition struct {
+	Topic     string
+	Partition int32
+}
+
+// TopicState is what the group needs to know of a topic.
+type TopicState struct {
+	ID         offset.TopicID
+	Partitions []int32 // ascending; also those without a leader
+	Err        error   // why there are none
+}
+
+// Deleted says that the topic with that id is gone, whether or not its name exists again.
+func (t TopicState) Deleted(id offset.TopicID) bool {
+	return errors.Is(t.Err, sarama.ErrUnknownTopicOrPartition) || !t.ID.Matches(id)
+}
+
+// Topics describes topics by name; without names, all of them.
+func (l *Lookup) Topics(ctx context.Context, names ...string) (map[string]TopicState, error) {
+	m, err := l.Metadata(ctx, names...)
+	if err != nil {
+		return nil, fmt.Errorf("read metadata: %w", err)
+	}
+	states := make(map[string]TopicState, len(m.Topics))
+	for name, t := range m.Topics {
+		// Of leaders, and of what is wrong with them, the group need not know: it shares
+		// out partitions that exist.
+		state := TopicState{ID: t.ID, Err: t.Err, Partitions: slices.Sorted(maps.Keys(t.Partitions))}
+		if errors.Is(t.Err, sarama.ErrLeaderNotAvailable) && len(state.Partitions) > 0 {
+			state.Err = nil
+		}
+		states[name] = state
+	}
+	return states, nil
+}
+
+// OffsetsTopic is where brokers store committed offsets.
+const OffsetsTopic = "__consumer_offsets"
+
+// Cluster returns the brokers, the controller and the cluster id. Every metadata response
+// has them, so it names one topic to keep the response small.
+func (l *Lookup) Cluster(ctx context.Context) (*Metadata, error) {
+	return l.Metadata(ctx, OffsetsTopic)
+}

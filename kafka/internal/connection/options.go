@@ -1,0 +1,132 @@
+package connection
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/IBM/sarama"
+)
+
+// DefaultClientID is the client id when none is given.
+const DefaultClientID = "delay-scheduler"
+
+// DefaultMetadataRefresh is the refresh interval when none is given.
+const DefaultMetadataRefresh = 30 * time.Second
+
+// DefaultMaxDecompressedBatch is the decompression limit when none is given. Brokers limit only
+// the compressed size, and some codecs compress zeros ten thousand to one.
+const DefaultMaxDecompressedBatch = 256 << 20
+
+// defaultVersion is the protocol we speak when none is configured. Every request is
+// lowered to what the broker offers, so it also works with older brokers.
+var defaultVersion = sarama.V3_9_0_0
+
+const (
+	// DialTimeout bounds a connection attempt: a broker that is gone answers with a
+	// refusal at once, one behind a dropping firewall not at all.
+	DialTimeout = 5 * time.Second
+	// RequestTimeout bounds a request that the broker is not allowed to delay. Roles
+	// whose requests may rightly take longer (joining a group) raise it.
+	RequestTimeout = 10 * time.Second
+)
+
+// Dialer opens connections to brokers. Tests use it to stand between us and a broker.
+type Dialer interface {
+	Dial(network, address string) (net.Conn, error)
+}
+
+// Options mirrors kafka.Options, which documents the fields.
+type Options struct {
+	Brokers              []string
+	ClientID             string
+	Version              string
+	MetadataRefresh      time.Duration
+	Dialer               Dialer
+	Security             *Security
+	MaxDecompressedBatch int64
+}
+
+// Validate names everything that is wrong with the options.
+func (o Options) Validate() error {
+	var errs []error
+	if len(o.Brokers) == 0 {
+		errs = append(errs, errors.New("no broker address is given: set kafka.brokers"))
+	}
+	for _, addr := range o.Brokers {
+		if _, _, err := net.SplitHostPort(addr); err != nil {
+			errs = append(errs, fmt.Errorf("broker address %q is not host:port: check kafka.brokers", addr))
+		}
+	}
+	if o.MetadataRefresh < 0 {
+		errs = append(errs, fmt.Errorf("metadata refresh %v is negative: check kafka.metadata_refresh", o.MetadataRefresh))
+	}
+	if o.MaxDecompressedBatch < 0 {
+		errs = append(errs, fmt.Errorf("decompression limit %d is negative: check kafka.max_decompressed_batch", o.MaxDecompressedBatch))
+	}
+	if _, err := o.ProtocolVersion(); err != nil {
+		errs = append(errs, err)
+	}
+	if o.Security != nil && o.Security.err != nil {
+		errs = append(errs, o.Security.err)
+	}
+	return errors.Join(errs...)
+}
+
+// ProtocolVersion is the protocol version to speak.
+func (o Options) ProtocolVersion() (sarama.KafkaVersion, error) {
+	if o.Version == "" {
+		return defaultVersion, nil
+	}
+	text := o.Version
+	if strings.Count(text, ".") == 1 {
+		text += ".0"
+	}
+	v, err := sarama.ParseKafkaVersion(text)
+	if err != nil {
+		return defaultVersion, fmt.Errorf("protocol version %q is none that is known: check kafka.version", o.Version)
+	}
+	return v, nil
+}
+
+// RefreshInterval is the metadata refresh interval with its default.
+func (o Options) RefreshInterval() time.Duration {
+	return cmp.Or(o.MetadataRefresh, DefaultMetadataRefresh)
+}
+
+// Config makes a fresh client configuration for one role. Roles share nothing: closing
+// a client also drops its metrics from the registry, whoever else still uses them, and
+// what a role changes in its copy must not reach another. The caller has validated the
+// options and sets what its role needs on top.
+func (o Options) Config(role string) *sarama.Config {
+	c := sarama.NewConfig()
+	c.ClientID = cmp.Or(o.ClientID, DefaultClientID) + "-" + role
+	// An unknown version was refused by validate.
+	c.Version, _ = o.ProtocolVersion()
+	c.MetricRegistry = noMetrics{}
+
+	c.Net.DialTimeout = DialTimeout
+	c.Net.ReadTimeout = RequestTimeout
+	c.Net.WriteTimeout = RequestTimeout
+	if o.Dialer != nil {
+		c.Net.Proxy.Enable = true
+		c.Net.Proxy.Dialer = o.Dialer
+	}
+	if o.Security != nil {
+		o.Security.apply(c, o.Dialer)
+	}
+
+	c.Metadata.AllowAutoTopicCreation = false
+	c.Metadata.Full = false
+	c.Metadata.RefreshFrequency = o.RefreshInterval()
+	c.Metadata.Retry.Max = 3
+	c.Metadata.Retry.BackoffFunc = sarama.NewExponentialBackoff(100*time.Millisecond, 2*time.Second)
+
+	// Nothing may be committed or reset behind our back.
+	c.Consumer.Offsets.AutoCommit.Enable = false
+	c.Consumer.Offsets.Initial = sarama.OffsetOldest
+	return c
+}

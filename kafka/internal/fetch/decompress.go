@@ -1,0 +1,189 @@
+package fetch
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"sync"
+
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/s2"
+	"github.com/klauspost/compress/snappy/xerial"
+	"github.com/klauspost/compress/zstd"
+	"github.com/pierrec/lz4/v4"
+
+	"delay-scheduler/scheduler"
+)
+
+// Codecs, as a batch names them.
+const (
+	codecNone = iota
+	codecGZIP
+	codecSnappy
+	codecLZ4
+	codecZSTD
+)
+
+// singlePass is how much is decompressed into a growing buffer. A larger batch is measured
+// first, so that it takes no more than its size, and a batch over the limit is never held.
+const singlePass = 12 << 20
+
+// zstdWindow is the largest window that zstd's standard levels use.
+const zstdWindow = 128 << 20
+
+var (
+	gzipReaders = sync.Pool{New: func() any { return new(gzip.Reader) }}
+	lz4Readers  = sync.Pool{New: func() any { return lz4.NewReader(nil) }}
+	// One for all: DecodeAll may be called by many at a time and starts no goroutines.
+	zstdDecoder = sync.OnceValues(func() (*zstd.Decoder, error) {
+		return zstd.NewReader(nil, zstd.WithDecoderMaxMemory(singlePass), zstd.WithDecoderLowmem(true))
+	})
+)
+
+// decompress returns at most limit decompressed bytes. Uncompressed input is returned as it is.
+func decompress(codec int, packed []byte, limit int64) ([]byte, error) {
+	switch codec {
+	case codecNone:
+		return packed, nil
+	case codecGZIP:
+		r := gzipReaders.Get().(*gzip.Reader)
+		defer gzipReaders.Put(r)
+		return unpack("gzip", r, func() error { return r.Reset(bytes.NewReader(packed)) }, limit)
+	case codecSnappy:
+		return unpackSnappy(packed, limit)
+	case codecLZ4:
+		r := lz4Readers.Get().(*lz4.Reader)
+		defer lz4Readers.Put(r)
+		return unpack("lz4", r, func() error { r.Reset(bytes.NewReader(packed)); return nil }, limit)
+	case codecZSTD:
+		return unpackZstd(packed, limit)
+	default:
+		return nil, fmt.Errorf("codec %d is not known", codec)
+	}
+}
+
+func unpackZstd(packed []byte, limit int64) ([]byte, error) {
+	shared, err := zstdDecoder()
+	if err != nil {
+		return nil, fmt.Errorf("set up zstd: %w", err)
+	}
+	plain, err := shared.DecodeAll(packed, nil)
+	switch {
+	case err == nil && int64(len(plain)) <= limit:
+		return plain, nil
+	case err != nil && !zstdExceeded(err):
+		return nil, fmt.Errorf("unpack zstd: %w", err)
+	}
+	window := uint64(min(max(limit, zstdWindow), math.MaxUint32))
+	r, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
+		zstd.WithDecoderMaxWindow(window), zstd.WithDecoderMaxMemory(window))
+	if err != nil {
+		return nil, fmt.Errorf("set up zstd: %w", err)
+	}
+	defer r.Close()
+	plain, err = unpack("zstd", r, func() error { return r.Reset(bytes.NewReader(packed)) }, limit)
+	if zstdExceeded(err) {
+		err = fmt.Errorf("unpack zstd: %w", batchTooLarge(limit))
+	}
+	return plain, err
+}
+
+func zstdExceeded(err error) bool {
+	return errors.Is(err, zstd.ErrDecoderSizeExceeded) || errors.Is(err, zstd.ErrWindowSizeExceeded)
+}
+
+// unpack reads a decompressor to its end. rewind sets it to the start of its input.
+func unpack(codec string, r io.Reader, rewind func() error, limit int64) (plain []byte, err error) {
+	defer func() {
+		if err != nil {
+			plain, err = nil, fmt.Errorf("unpack %s: %w", codec, err)
+		}
+	}()
+	if err = rewind(); err != nil {
+		return nil, err
+	}
+	var head bytes.Buffer
+	most := min(singlePass, limit)
+	size, err := head.ReadFrom(io.LimitReader(r, most+1))
+	if err != nil || size <= most {
+		return head.Bytes(), err
+	}
+	rest, err := io.Copy(io.Discard, io.LimitReader(r, limit-size+1))
+	if err != nil {
+		return nil, err
+	}
+	if size += rest; size > limit {
+		return nil, batchTooLarge(limit)
+	}
+	if err = rewind(); err != nil {
+		return nil, err
+	}
+	plain = make([]byte, size)
+	_, err = io.ReadFull(r, plain)
+	return plain, err
+}
+
+// xerialMagic begins what is packed in blocks, as Java does it. A version of eight bytes
+// follows, and then each block with its length.
+var xerialMagic = []byte("\x82SNAPPY\x00")
+
+// unpackSnappy takes exactly the room that is needed: a page of each partition is unpacked
+// at a time, so what one takes in vain is taken by all.
+func unpackSnappy(packed []byte, limit int64) ([]byte, error) {
+	size, err := snappySize(packed)
+	if err == nil && int64(size) > limit {
+		err = batchTooLarge(limit)
+	}
+	var plain []byte
+	if err == nil {
+		plain, err = xerial.DecodeCapped(make([]byte, 0, size), packed)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("unpack snappy: %w", err)
+	}
+	return plain, nil
+}
+
+// snappySize is what something says that it unpacks to. What is no block is not counted,
+// and nothing may be unpacked before it is.
+func snappySize(packed []byte) (size int, err error) {
+	const versions, length = 8, 4
+	if !bytes.HasPrefix(packed, xerialMagic) {
+		return blockSize(packed)
+	}
+	rest := packed[min(len(xerialMagic)+versions, len(packed)):]
+	for len(rest) >= length {
+		n := int64(binary.BigEndian.Uint32(rest))
+		rest = rest[length:]
+		if n > int64(len(rest)) {
+			break
+		}
+		block, err := blockSize(rest[:n])
+		if err != nil {
+			return 0, err
+		}
+		size, rest = size+block, rest[n:]
+	}
+	return size, nil
+}
+
+// snappyMost bounds how much a byte of a block can unpack to: at the most three of them
+// repeat 64 bytes. A block that says more is damaged, and gets no memory for it.
+const snappyMost = 64
+
+func blockSize(block []byte) (int, error) {
+	n, err := s2.DecodedLen(block)
+	if err == nil && n > snappyMost*len(block) {
+		err = fmt.Errorf("a block of %d bytes says that it unpacks to %d", len(block), n)
+	}
+	return n, err
+}
+
+// batchTooLarge names the limit and how to raise it.
+func batchTooLarge(limit int64) error {
+	return fmt.Errorf("%w of %g MiB: raise kafka.max_decompressed_batch (MaxDecompressedBatch in Go) and restart",
+		scheduler.ErrBatchTooLarge, float64(limit)/(1<<20))
+}

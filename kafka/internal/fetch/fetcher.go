@@ -1,0 +1,151 @@
+package fetch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/IBM/sarama"
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+
+	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/offset"
+	"delay-scheduler/scheduler"
+)
+
+// Options mirrors kafka.FetchOptions, which documents the fields.
+type Options struct {
+	connection.Options
+	MaxWait        time.Duration
+	MaxBytes       int32
+	PartitionBytes int32
+	HangingAfter   time.Duration
+}
+
+func (o Options) withDefaults() Options {
+	o.MaxWait = cmp.Or(o.MaxWait, 500*time.Millisecond)
+	o.MaxBytes = cmp.Or(o.MaxBytes, 16<<20)
+	o.PartitionBytes = cmp.Or(o.PartitionBytes, 1<<20)
+	o.HangingAfter = cmp.Or(o.HangingAfter, DefaultHangingAfter)
+	return o
+}
+
+func (o Options) validate() error {
+	errs := []error{o.Options.Validate()}
+	if o.MaxWait < 0 || o.MaxWait > connection.RequestTimeout {
+		errs = append(errs, fmt.Errorf("fetch wait %v is outside 0 to %v", o.MaxWait, connection.RequestTimeout))
+	}
+	if o.PartitionBytes < 0 || o.MaxBytes < o.PartitionBytes {
+		errs = append(errs, fmt.Errorf("fetch size of a partition (%d) is negative or more than that of a request (%d)", o.PartitionBytes, o.MaxBytes))
+	}
+	return errors.Join(errs...)
+}
+
+// Fetcher reads partitions. Each has a goroutine that owns its position and its
+// troubles (stream); each broker has three that make the requests (node, poller); one
+// more asks who leads what (leaders). What is in memory at most: three responses for a
+// broker (fresh records, what lags, payloads read back), and for each partition one batch that its receiver has not taken yet.
+type Fetcher struct {
+	opts    Options
+	conf    *sarama.Config
+	log     *zap.Logger
+	metrics *fetchMetrics
+	leaders *leaders
+
+	// scope gives a context that ends with the fetcher.
+	scope func() (context.Context, context.CancelFunc)
+	stop  context.CancelFunc
+	work  sync.WaitGroup
+
+	sheets sheets // for pages
+
+	mu     sync.Mutex // guards what follows
+	closed bool
+	nodes  map[string]*nodeUse                 // by address
+	sizes  map[connection.TopicPartition]int64 // bytes of a record, as last seen by a recall
+}
+
+// nodeUse is a node with the number of streams that read from it.
+type nodeUse struct {
+	*node
+	users int
+	stop  context.CancelFunc
+}
+
+// New makes a fetcher; it connects when a partition is opened.
+func New(o Options, log *zap.Logger, reg prometheus.Registerer) (*Fetcher, error) {
+	o = o.withDefaults()
+	if err := o.validate(); err != nil {
+		return nil, fmt.Errorf("set up fetching: %w", err)
+	}
+	conf := o.Config("fetch")
+	ctx, cancel := context.WithCancel(context.Background())
+	f := &Fetcher{
+		opts: o, conf: conf, log: log.Named("fetch"), metrics: newFetchMetrics(reg),
+		leaders: newLeaders(connection.NewLookup(conf, o.Brokers)),
+		scope:   func() (context.Context, context.CancelFunc) { return context.WithCancel(ctx) },
+		stop:    cancel,
+		nodes:   make(map[string]*nodeUse),
+		sizes:   make(map[connection.TopicPartition]int64),
+	}
+	f.work.Go(func() { f.leaders.run(ctx) })
+	return f, nil
+}
+
+// Resume implements scheduler.Resumer.
+func (f *Fetcher) Resume(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position) scheduler.Stream {
+	ctx, cancel := f.scope()
+	s := newStream(f, topic, partition, from, cancel)
+	s.id, s.validation.reached = id, reached
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.closed {
+		f.work.Go(func() { s.run(ctx) })
+	}
+	return s
+}
+
+// Close ends all streams, cuts all connections and waits for the goroutines.
+func (f *Fetcher) Close() {
+	f.mu.Lock()
+	f.closed = true
+	f.mu.Unlock()
+	f.stop()
+	f.work.Wait()
+}
+
+// attach gives the node at an address, for a stream to use until it detaches.
+func (f *Fetcher) attach(addr string) *node {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	u := f.nodes[addr]
+	if u == nil {
+		ctx, cancel := f.scope()
+		u = &nodeUse{node: newNode(f.opts, f.conf, addr, f.metrics), stop: cancel}
+		f.nodes[addr] = u
+		f.log.Debug("reading from a broker", zap.String("broker", addr))
+		// A stream attaches from its own goroutine, so Close is still waiting.
+		f.work.Go(func() { u.quick.run(ctx) })
+		f.work.Go(func() { u.tail.run(ctx) })
+		f.work.Go(func() { u.past.run(ctx) })
+	}
+	u.users++
+	return u.node
+}
+
+// detach ends the use; a node without users is closed.
+func (f *Fetcher) detach(n *node) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	u := f.nodes[n.addr]
+	u.users--
+	if u.users == 0 {
+		u.stop()
+		f.log.Debug("nothing is read from a broker any more", zap.String("broker", n.addr))
+		delete(f.nodes, n.addr)
+	}
+}

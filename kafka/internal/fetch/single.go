@@ -1,0 +1,100 @@
+package fetch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/IBM/sarama"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/kafka/internal/connection"
+)
+
+// ExplainBytes is what is fetched to read one record; a larger batch comes whole.
+const ExplainBytes = 64 << 10
+
+// firstTries bounds how many fetches may pass markers and aborted records in search of
+// a record.
+const firstTries = 8
+
+// remoteTries is how often a single read from tiered storage may time out. The first one
+// also loads the segment's indexes.
+const remoteTries = 3
+
+// ErrNoRecord says that an offset holds no record that a reader would see.
+var ErrNoRecord = errors.New("there is no record")
+
+// RecordAt reads the committed record at an offset. limit bounds the decompressed batch.
+func (c *Conn) RecordAt(ctx context.Context, topic string, partition int32, offset, limit int64) (delay.Record, error) {
+	part, err := c.fetchPart(ctx, topic, partition, offset, sarama.ReadCommitted)
+	if err != nil {
+		return delay.Record{}, err
+	}
+	page := decodePage(topic, partition, offset, part.limited(limit), nil, 1)
+	if len(page.records) > 0 && page.records[0].Offset == offset {
+		return CopyRecords(page.records[:1])[0], nil
+	}
+	if page.next == offset && page.err != nil {
+		return delay.Record{}, page.err
+	}
+	return delay.Record{}, fmt.Errorf("%w: a transaction marker, an aborted record, or compacted away", ErrNoRecord)
+}
+
+// FirstRecord reads the first committed record at or after an offset, if there is one.
+func (c *Conn) FirstRecord(ctx context.Context, topic string, partition int32, from, limit int64) (delay.Record, bool, error) {
+	for range firstTries {
+		part, err := c.fetchPart(ctx, topic, partition, from, sarama.ReadCommitted)
+		if err != nil {
+			return delay.Record{}, false, err
+		}
+		page := decodePage(topic, partition, from, part.limited(limit), nil, 1) // of the first batch that has any
+		if len(page.records) > 0 {
+			return CopyRecords(page.records[:1])[0], true, nil
+		}
+		if page.next == from || page.next >= stableEnd(part) {
+			return delay.Record{}, false, page.err // nil at the end
+		}
+		from = page.next
+	}
+	return delay.Record{}, false, nil
+}
+
+var errNoBatch = errors.New("there is no batch")
+
+func (c *Conn) batchAt(ctx context.Context, topic string, partition int32, offset int64) (*batch, error) {
+	p, err := c.fetchPart(ctx, topic, partition, offset, sarama.ReadUncommitted)
+	if err != nil {
+		return nil, err
+	}
+	for rest := p.records; ; {
+		var b *batch
+		if b, rest, err = nextBatch(rest); b == nil {
+			return nil, cmp.Or(err, errNoBatch)
+		}
+		if b.last >= offset {
+			return b, nil
+		}
+	}
+}
+
+// fetchPart asks for what a partition has at an offset.
+func (c *Conn) fetchPart(ctx context.Context, topic string, partition int32, from int64, isolation sarama.IsolationLevel) (*part, error) {
+	for range remoteTries {
+		req := newFetchRequest(isolation, 0, ExplainBytes)
+		req.AddBlock(topic, partition, from, ExplainBytes, -1)
+		resp, err := c.fetch(ctx, connection.RequestTimeout, req)
+		if err != nil {
+			return nil, err
+		}
+		p := resp.part(topic, partition)
+		if p == nil {
+			return nil, sarama.ErrIncompleteResponse
+		}
+		if !withheld(p, from) {
+			return p, connection.CodeError(p.Err)
+		}
+	}
+	return nil, errWithheld
+}

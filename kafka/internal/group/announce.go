@@ -1,0 +1,76 @@
+package group
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+	"net/url"
+	"strings"
+)
+
+// A member announces key-value pairs to its group in the user data of its subscription,
+// where DescribeGroups shows them. The sticky assignor owns that field and rejects
+// trailing bytes, so the pairs are written as the name of one more previously assigned
+// topic, the first, with no partitions. A leader that knows no announcements ignores it.
+//
+// The name is announcePrefix, which no topic can begin with, and a URL query. Readers
+// ignore keys that they do not know.
+const announcePrefix = "delay-scheduler?"
+
+// noAssignment is sticky user data with no topics and generation -1.
+const noAssignment = "\x00\x00\x00\x00\xff\xff\xff\xff"
+
+// announcement is the encoded form of the pairs. Empty: there are none.
+type announcement string
+
+func newAnnouncement(pairs map[string]string) (announcement, error) {
+	if len(pairs) == 0 {
+		return "", nil
+	}
+	query := url.Values{}
+	for key, value := range pairs {
+		query.Set(key, value)
+	}
+	name := announcePrefix + query.Encode()
+	if len(name) > math.MaxInt16 {
+		return "", fmt.Errorf("the announcement takes %d bytes: shorten it to %d", len(name), math.MaxInt16)
+	}
+	return announcement(name), nil
+}
+
+// addTo returns the sticky assignor's user data with the announcement in it.
+func (a announcement) addTo(sticky []byte) []byte {
+	if a == "" {
+		return sticky
+	}
+	if len(sticky) < 4 {
+		sticky = []byte(noAssignment)
+	}
+	data := binary.BigEndian.AppendUint32(nil, binary.BigEndian.Uint32(sticky)+1)
+	data = binary.BigEndian.AppendUint16(data, uint16(len(a)))
+	data = append(data, a...)
+	data = binary.BigEndian.AppendUint32(data, 0)
+	return append(data, sticky[4:]...)
+}
+
+// ParseAnnouncement returns the pairs in a member's user data, or nil if it has none.
+func ParseAnnouncement(data []byte) map[string]string {
+	const header = 4 + 2 // number of topics, length of the first name
+	if len(data) < header {
+		return nil
+	}
+	end := header + int(binary.BigEndian.Uint16(data[4:]))
+	if end > len(data) {
+		return nil
+	}
+	text, ok := strings.CutPrefix(string(data[header:end]), announcePrefix)
+	query, err := url.ParseQuery(text)
+	if !ok || err != nil {
+		return nil
+	}
+	pairs := make(map[string]string, len(query))
+	for key := range query {
+		pairs[key] = query.Get(key)
+	}
+	return pairs
+}

@@ -1,0 +1,81 @@
+package group
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/scheduler"
+)
+
+func TestACommitThatWasStoredWithoutAnAnswerIsFoundStored(t *testing.T) {
+	t.Parallel()
+	b := testkafka.Fake(t)
+	_, s, topic := joinedMember(t, b, 1, shortLease)
+	// This code comes after the offsets are stored.
+	fault := b.Fault(kfake.Fault{Keys: []kmsg.Key{keyOffsetCommit}, Topic: topic, Err: kerr.RequestTimedOut, Count: -1})
+	// The first look may come to a coordinator that is not ready.
+	look := b.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetFetch}, Err: kerr.CoordinatorLoadInProgress, Group: topic, TopLevel: true})
+	require.NoError(t, commitOne(t, s, topic, 0, 5, "x"))
+	require.Greater(t, fault.Hits(), 1, "it should have been tried again")
+	require.Equal(t, 1, look.Hits())
+}
+
+// Who commits the same again wants to know whether the partition is still theirs.
+func TestAnOlderCommitOfTheSameIsNoProofOfALaterOne(t *testing.T) {
+	t.Parallel()
+	b := testkafka.Fake(t)
+	_, s, topic := joinedMember(t, b, 1, shortLease)
+	require.NoError(t, commitOne(t, s, topic, 0, 5, "x"))
+	b.Fault(kfake.Fault{Keys: []kmsg.Key{keyOffsetCommit}, Topic: topic, Err: kerr.NotCoordinator, Count: -1})
+	require.ErrorIs(t, commitOne(t, s, topic, 0, 5, "x"), scheduler.ErrUnavailable)
+}
+
+func TestTheCommitOfAFormerOwnerIsNoProofOfOurs(t *testing.T) {
+	t.Parallel()
+	b := testkafka.Fake(t)
+	former, s, topic := joinedMember(t, b, 1, shortLease)
+	require.NoError(t, commitOne(t, s, topic, 0, 5, "x"))
+	former.stop()
+	m := startMember(t, former.group.opts)
+	m.awaitClaims(1)
+	s, _ = m.generation()
+	b.Fault(kfake.Fault{Keys: []kmsg.Key{keyOffsetCommit}, Topic: topic, Err: kerr.NotCoordinator, Count: -1})
+	require.ErrorIs(t, commitOne(t, s, topic, 0, 5, "x"), scheduler.ErrUnavailable)
+}
+
+func TestAPartitionThatTheCoordinatorDoesNotKnowHoldsUpNoOther(t *testing.T) {
+	b := testkafka.Fake(t)
+	_, s, topic := joinedMember(t, b, 2)
+	fault := b.Fault(kfake.Fault{Keys: []kmsg.Key{keyOffsetCommit}, Topic: topic, Partitions: []int32{1}, Err: kerr.UnknownTopicOrPartition, Count: -1})
+	unknown := make(chan error, 2)
+	for o := range int64(2) {
+		s.Commit([]scheduler.Commit{{Topic: topic, Partition: 1, Offset: o, Done: func(err error) { unknown <- err }}})
+	}
+	require.NoError(t, fault.Wait(t.Context(), 1))
+	for o := range int64(20) {
+		require.NoError(t, commitOne(t, s, topic, 0, o, ""))
+	}
+	require.Empty(t, unknown, "the others have waited for it")
+	fault.Remove()
+	require.NoError(t, <-unknown)
+	require.NoError(t, <-unknown)
+	require.Equal(t, int64(1), testkafka.Committed(t, b, topic, topic)[1].Offset)
+}
+
+// The coordinator may have just started, and be the one that is asked whether the topic exists.
+// What is pending of a topic that is gone is given up.
+func TestATopicIsGoneOnlyIfTwoBrokersSaySo(t *testing.T) {
+	b := testkafka.Fake(t, kfake.NumBrokers(2))
+	_, s, topic := joinedMember(t, b, 1)
+	b.Fault(kfake.Fault{Keys: []kmsg.Key{keyOffsetCommit}, Topic: topic, Err: kerr.UnknownTopicOrPartition})
+	asked := b.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: topic, Err: kerr.UnknownTopicOrPartition, When: func(r kmsg.Request) bool {
+		return len(r.(*kmsg.MetadataRequest).Topics) == 1
+	}})
+	require.NoError(t, commitOne(t, s, topic, 0, 5, "x"))
+	require.Equal(t, 1, asked.Hits())
+}

@@ -1,0 +1,216 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/IBM/sarama"
+	"go.uber.org/zap"
+
+	"delay-scheduler/internal/wait"
+	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/offset"
+	"delay-scheduler/scheduler"
+)
+
+// otherGroupsTimeout bounds the search for other scheduler groups. All claims wait for it.
+const otherGroupsTimeout = 5 * time.Second
+
+// markOtherGroups sets OtherGroup on the claims that have no commit of this group and one
+// of another scheduler group.
+func (g *Group) markOtherGroups(ctx context.Context, claims []scheduler.Claim) {
+	if !g.opts.FindOtherGroups {
+		return
+	}
+	wanted, unshared := map[string][]int32{}, map[connection.TopicPartition]bool{}
+	var uncommitted []*scheduler.Claim
+	for i := range claims {
+		c := &claims[i]
+		switch at, candidate := (connection.TopicPartition{Topic: c.Topic, Partition: c.Partition}), c.Metadata == offset.Candidate; {
+		case candidate && g.unshared[at]:
+			// An empty partition stays a candidate, and must not slow every rebalance.
+			unshared[at] = true
+		case candidate || c.Committed < 0:
+			wanted[c.Topic] = append(wanted[c.Topic], c.Partition)
+			uncommitted = append(uncommitted, c)
+		}
+	}
+	others, err := g.otherGroups(ctx, wanted)
+	if err != nil && ctx.Err() == nil {
+		g.log.Warn("the search for other scheduler groups is incomplete: records that one of them delivered may be delivered again", zap.Error(err))
+	}
+	for _, c := range uncommitted {
+		if i := slices.IndexFunc(others, func(o SchedulerGroup) bool { return slices.Contains(o.Topics[c.Topic], c.Partition) }); i >= 0 {
+			c.OtherGroup = others[i].ID
+		} else if err == nil || errors.Is(err, connection.ErrForbidden) {
+			unshared[connection.TopicPartition{Topic: c.Topic, Partition: c.Partition}] = true
+		}
+	}
+	g.unshared = unshared
+}
+
+// otherGroups returns what all attempts found. It waits for coordinators that are loading
+// or moving, and tries three times after other errors.
+func (g *Group) otherGroups(ctx context.Context, partitions map[string][]int32) ([]SchedulerGroup, error) {
+	ctx, cancel := context.WithTimeout(ctx, otherGroupsTimeout)
+	defer cancel()
+	conf := g.opts.Config("admin")
+	var all []SchedulerGroup
+	for n := 1; ; n++ {
+		found, _, err := FindSchedulers(ctx, conf, g.client.lookup, g.opts.ID, partitions)
+		all = append(all, found...)
+		again := n < 3 || connection.CoordinatorLoading(err) || connection.CoordinatorMoved(err)
+		if err == nil || errors.Is(err, connection.ErrForbidden) || !again || !wait.Sleep(ctx, searchBackoff) {
+			return all, err
+		}
+	}
+}
+
+const (
+	// groupsPerFetch is how many groups share one OffsetFetch request (KIP-709).
+	groupsPerFetch = 100
+	// MaxNamedPartitions bounds the partitions named for each group. Above it, asking for
+	// all of a group's commits is cheaper: the answer has an entry for every name.
+	MaxNamedPartitions = 64
+	searchBackoff      = 100 * time.Millisecond
+)
+
+// SchedulerGroup is a consumer group with commits that a scheduler wrote.
+type SchedulerGroup struct {
+	ID string
+	// Topics maps the topics that it has claimed to the partitions that it may have
+	// delivered from. A topic that it has not adopted has none.
+	Topics map[string][]int32
+}
+
+// FindSchedulers implements kafka.Admin.SchedulerGroups.
+func FindSchedulers(ctx context.Context, conf *sarama.Config, l *connection.Lookup, own string, partitions map[string][]int32) (found []SchedulerGroup, searched int, err error) {
+	if len(partitions) == 0 {
+		return nil, 0, nil
+	}
+	m, err := l.Cluster(ctx)
+	if err != nil {
+		return nil, 0, fmt.Errorf("list groups: %w", err)
+	}
+	var searches []*groupSearch
+	var wg sync.WaitGroup
+	for _, id := range slices.Sorted(maps.Keys(m.Brokers)) {
+		s := &groupSearch{conn: connection.Conn{Config: conf, Addr: m.Brokers[id]}, own: own, partitions: partitions}
+		searches = append(searches, s)
+		wg.Go(func() { s.run(ctx) })
+	}
+	wg.Wait()
+	for _, s := range searches {
+		found, searched, err = append(found, s.found...), searched+s.searched, cmp.Or(err, s.err)
+	}
+	slices.SortFunc(found, func(a, b SchedulerGroup) int { return cmp.Compare(a.ID, b.ID) })
+	return found, searched, err
+}
+
+// groupSearch searches the groups that one broker coordinates, over one connection.
+type groupSearch struct {
+	conn       connection.Conn
+	own        string
+	partitions map[string][]int32
+
+	found    []SchedulerGroup
+	searched int
+	err      error // the first
+}
+
+func (s *groupSearch) run(ctx context.Context) {
+	defer s.conn.Close()
+	types, err := s.conn.ListGroups(ctx)
+	if err != nil {
+		s.err = err
+		return
+	}
+	// A group has no protocol type if a tool or MirrorMaker wrote its commits.
+	maps.DeleteFunc(types, func(id, kind string) bool { return id == s.own || kind != "consumer" && kind != "" })
+	groups := slices.Sorted(maps.Keys(types))
+	s.searched = len(groups)
+	for size := groupsPerFetch; len(groups) > 0; {
+		batch := groups[:min(size, len(groups))]
+		var unsupported sarama.PacketEncodingError
+		switch err := s.fetch(ctx, batch); {
+		case err == nil:
+			groups = groups[len(batch):]
+		case len(batch) > 1 && errors.As(err, &unsupported):
+			size = 1 // before Kafka 3.0
+		default:
+			s.err = fmt.Errorf("read the offsets of other groups: %w", err)
+			return
+		}
+	}
+}
+
+func (s *groupSearch) fetch(ctx context.Context, groups []string) error {
+	named, n := s.partitions, 0
+	for _, partitions := range named {
+		n += len(partitions)
+	}
+	if n > MaxNamedPartitions {
+		named = nil
+	}
+	req := sarama.NewOffsetFetchRequest(s.conn.Config.Version, groups[0], named)
+	req.Groups = nil
+	for _, id := range groups {
+		req.Groups = append(req.Groups, sarama.OffsetFetchRequestGroup{GroupId: id, Partitions: named})
+	}
+	var resp *sarama.OffsetFetchResponse
+	err := s.conn.Do(ctx, connection.LookupTimeout, connection.Call((*sarama.Broker).FetchOffset, req, &resp))
+	if err != nil {
+		return err
+	}
+	if resp.Version < 8 {
+		resp.Groups = []sarama.OffsetFetchResponseGroup{{GroupId: groups[0], Blocks: resp.Blocks, Err: resp.Err}}
+	}
+	if len(resp.Groups) != len(groups) {
+		return sarama.ErrIncompleteResponse
+	}
+	for i := range resp.Groups {
+		s.examine(&resp.Groups[i])
+	}
+	return nil
+}
+
+func (s *groupSearch) examine(g *sarama.OffsetFetchResponseGroup) {
+	if err := connection.CodeError(g.Err); err != nil && !errors.Is(err, sarama.ErrGroupIDNotFound) {
+		s.err = cmp.Or(s.err, fmt.Errorf("read the offsets of group %q: %w", g.GroupId, connection.WrapForbidden(err)))
+		return
+	}
+	topics := map[string][]int32{}
+	for topic, blocks := range g.Blocks {
+		var adopted []int32
+		candidate := false
+		for _, p := range s.partitions[topic] {
+			switch b := blocks[p]; {
+			case b == nil:
+			case b.Metadata == offset.Candidate:
+				candidate = true
+			case writtenByScheduler(b.Metadata):
+				adopted = append(adopted, p)
+			}
+		}
+		if candidate || len(adopted) > 0 {
+			topics[topic] = adopted
+		}
+	}
+	if len(topics) > 0 {
+		s.found = append(s.found, SchedulerGroup{ID: g.GroupId, Topics: topics})
+	}
+}
+
+// writtenByScheduler recognizes a scheduler's commit metadata. The Go consumer writes the
+// same format, but has no rules and so no fingerprint. A newer format is assumed to be a
+// scheduler's, since the other mistake would deliver records twice.
+func writtenByScheduler(metadata string) bool {
+	info, err := offset.Inspect(metadata)
+	return err == nil && info.Fingerprint != 0 || errors.Is(err, offset.ErrVersion)
+}

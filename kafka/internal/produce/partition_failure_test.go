@@ -1,0 +1,63 @@
+package produce
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/forward"
+	"delay-scheduler/internal/testkafka"
+)
+
+// What was never sent need not wait for a definite answer about what is before it: it would
+// fill the room that all partitions of the topic share.
+func TestWhatWaitsBehindADoubtIsGivenBack(t *testing.T) {
+	t.Parallel()
+	const n = 10 // one batch
+	c := testkafka.Fake(t, kfake.SeedTopics(1, "unsure"))
+	applied := c.Fault(kfake.Fault{Keys: []kmsg.Key{produceKey}, Err: kerr.RequestTimedOut})
+	refused := c.Fault(kfake.Fault{Keys: []kmsg.Key{produceKey}, Err: kerr.NotEnoughReplicas, Count: -1})
+	p, acks := testProducer(t, c, nil)
+	require.Nil(t, p.Resolve(t.Context(), "unsure"))
+	produceNumbered(p, "unsure", 0, n, 1)
+	ctx, cancel := context.WithTimeout(t.Context(), testkafka.Timeout)
+	defer cancel()
+	require.NoError(t, applied.Wait(ctx, 1))
+	require.NoError(t, refused.Wait(ctx, 1))
+	setPatience(p, 300*time.Millisecond)
+	produceNumbered(p, "unsure", n, 2*n, 1)
+	for _, a := range acks.wait(t, n) {
+		require.GreaterOrEqual(t, a.Tag.(numberedTag).number, n)
+		require.Equal(t, forward.Transient, a.Err.Class)
+		require.Equal(t, delay.Part{Index: 0, Of: 1}, a.Err.Part)
+		require.False(t, a.Uncertain)
+	}
+	setPatience(p, time.Minute)
+	refused.Remove()
+	require.Nil(t, p.ResolvePart(t.Context(), "unsure", 0))
+	produceNumbered(p, "unsure", n, 2*n, 1)
+	got := acks.wait(t, 3*n)
+	require.Equal(t, map[forward.Class]int{forward.Transient: n, 0: 2 * n}, classes(got))
+	requireTagsInOrder(t, got[n:], 2*n, 1)
+	requireOnce(t, testkafka.ReadExactly(t, c, "unsure", 2*n), 2*n)
+}
+
+func TestPartitionIsAskedForByItself(t *testing.T) {
+	v := targetView{name: "some", parts: []targetPartition{{leader: 1}, {leader: -1}}}
+	require.Nil(t, v.refusal())
+	require.Nil(t, v.refusalOf(0))
+	for _, none := range []int32{1, 2} {
+		refusal := v.refusalOf(none)
+		require.Equal(t, forward.Transient, refusal.Class)
+		require.ErrorContains(t, refusal, fmt.Sprint("some/", none))
+	}
+	v.forbidden = true
+	require.Equal(t, forward.NotAuthorized, v.refusalOf(0).Class)
+}

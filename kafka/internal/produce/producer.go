@@ -1,0 +1,203 @@
+package produce
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/IBM/sarama"
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/forward"
+	"delay-scheduler/kafka/internal/connection"
+)
+
+// Defaults of ProducerOptions.
+const (
+	// DefaultBatchBytes stays below the 1048588 bytes that a broker takes by default,
+	// with room for what the batch adds around its records.
+	DefaultBatchBytes = 900_000
+	// DefaultBatchRecords bounds the work that one refused record causes.
+	DefaultBatchRecords = 20_000
+	// DefaultProduceTimeout is how long a broker may wait for its replicas.
+	DefaultProduceTimeout = 10 * time.Second
+	// DefaultPatience is longer than a leader election and shorter than anybody wants
+	// to wait before hearing that a target is in trouble.
+	DefaultPatience = 3 * time.Second
+	// DefaultSlowAfter is far above what a healthy acknowledgement takes.
+	DefaultSlowAfter = 250 * time.Millisecond
+)
+
+// Options mirrors kafka.ProducerOptions, which documents the fields.
+type Options struct {
+	connection.Options
+	Compression     string
+	Linger          time.Duration
+	MaxBatchBytes   int
+	MaxBatchRecords int
+	RequestTimeout  time.Duration
+	Patience        time.Duration
+	SlowAfter       time.Duration
+}
+
+// withDefaults fills in what was left out.
+func (o Options) withDefaults() Options {
+	o.RequestTimeout = cmp.Or(o.RequestTimeout, DefaultProduceTimeout)
+	o.Patience = cmp.Or(o.Patience, DefaultPatience)
+	o.SlowAfter = cmp.Or(o.SlowAfter, DefaultSlowAfter)
+	o.MaxBatchBytes = cmp.Or(o.MaxBatchBytes, DefaultBatchBytes)
+	o.MaxBatchRecords = cmp.Or(o.MaxBatchRecords, DefaultBatchRecords)
+	return o
+}
+
+// validate names everything that is wrong with the options.
+func (o Options) validate() error {
+	errs := []error{o.Options.Validate()}
+	if _, ok := produceCodecs[o.Compression]; !ok {
+		errs = append(errs, fmt.Errorf("compression %q is none of none, gzip, snappy, lz4, zstd", o.Compression))
+	}
+	if o.MaxBatchBytes < 0 || o.MaxBatchRecords < 0 {
+		errs = append(errs, fmt.Errorf("batch limits of %d bytes and %d records are negative", o.MaxBatchBytes, o.MaxBatchRecords))
+	}
+	if durations := []time.Duration{o.Linger, o.RequestTimeout, o.Patience, o.SlowAfter}; slices.Min(durations) < 0 {
+		errs = append(errs, fmt.Errorf("a duration of the producer is negative: %v", slices.Min(durations)))
+	}
+	return errors.Join(errs...)
+}
+
+// produceCodecs are the compressions by name.
+var produceCodecs = map[string]sarama.CompressionCodec{
+	"":       sarama.CompressionNone,
+	"none":   sarama.CompressionNone,
+	"gzip":   sarama.CompressionGZIP,
+	"snappy": sarama.CompressionSnappy,
+	"lz4":    sarama.CompressionLZ4,
+	"zstd":   sarama.CompressionZSTD,
+}
+
+// Producer writes records with acknowledgement by all in-sync replicas, each exactly
+// once as far as the brokers can tell. See produce_loop.go for how it works.
+type Producer struct {
+	loop *produceLoop
+	once sync.Once // the first Close says that the end has begun
+}
+
+// New makes a producer and connects to nothing yet: a cluster that is down
+// when we start is trouble of the targets, not a reason to fail. The sink is called
+// from one goroutine of the producer.
+func New(o Options, sink forward.Sink, log *zap.Logger, reg prometheus.Registerer) (*Producer, error) {
+	p, err := newProducer(o, sink, log, reg)
+	if err == nil {
+		p.loop.start()
+	}
+	return p, err
+}
+
+// newProducer makes one that is not started.
+func newProducer(o Options, sink forward.Sink, log *zap.Logger, reg prometheus.Registerer) (*Producer, error) {
+	o = o.withDefaults()
+	if err := o.validate(); err != nil {
+		return nil, fmt.Errorf("make producer: %w", err)
+	}
+	return &Producer{loop: newProduceLoop(o, sink, log.Named("producer"), newProduceMetrics(reg))}, nil
+}
+
+// Produce implements forward.Producer.
+func (p *Producer) Produce(topic string, records []delay.Outgoing) {
+	if len(records) > 0 {
+		p.loop.inbox.add(topic, records, time.Now().UnixMilli())
+	}
+}
+
+// Resolve implements forward.Producer. It also ends the time in which records for a
+// topic that was in trouble come back at once: whoever asks has seen the trouble. And it
+// connects to the topic's leaders: whoever asks is going to send.
+func (p *Producer) Resolve(ctx context.Context, topic string) *forward.Error {
+	view, err := p.loop.locator.ask(ctx, topic)
+	if err != nil {
+		return &forward.Error{Class: forward.Transient, Err: fmt.Errorf("look up topic %s: %w", topic, err)}
+	}
+	// The view went into the inbox before we heard of it; this comes after it, and
+	// after everything that was produced before the question.
+	p.loop.inbox.post(func(now time.Time) {
+		p.loop.forgive(topic, now)
+		p.loop.greet(topic, now)
+	})
+	return view.refusal()
+}
+
+// ResolvePart implements forward.Producer.
+func (p *Producer) ResolvePart(ctx context.Context, topic string, partition int32) *forward.Error {
+	view, err := p.loop.locator.ask(ctx, topic)
+	if err != nil {
+		return &forward.Error{Class: forward.Transient, Err: fmt.Errorf("look up topic %s: %w", topic, err)}
+	}
+	if refusal := view.refusalOf(partition); refusal != nil {
+		return refusal
+	}
+	p.loop.inbox.post(func(now time.Time) {
+		if t := p.loop.topics[topic]; t != nil && int(partition) < len(t.parts) {
+			p.loop.forgivePart(t.parts[partition], now)
+		}
+	})
+	return nil
+}
+
+// Close takes nothing more and waits until everything is acknowledged or ctx ends. What
+// is then unanswered is reported as uncertain, what was never sent as refused. It may
+// be called more than once.
+func (p *Producer) Close(ctx context.Context) error {
+	l := p.loop
+	p.once.Do(func() { l.inbox.post(l.beginClose) })
+	select {
+	case <-l.ended:
+	case <-ctx.Done():
+		l.inbox.post(l.abandon)
+		<-l.ended
+	}
+	l.wg.Wait()
+	l.locator.brokers.close()
+	if n := l.abandoned; n > 0 {
+		return fmt.Errorf("close producer: %d records were not acknowledged: %w", n, context.Cause(ctx))
+	}
+	return nil
+}
+
+// Result mirrors kafka.Written.
+type Result struct {
+	Tag               any
+	Partition         int32
+	Offset, Timestamp int64
+	Err               error
+}
+
+// NewTracking returns a producer whose records carry a *Result as their tag. It fills in
+// the position and the timestamp before it acknowledges a record.
+func NewTracking(o Options, sink forward.Sink) (*Producer, error) {
+	p, err := newProducer(o, sink, zap.NewNop(), nil)
+	if err == nil {
+		p.loop.placed = placeWritten
+		p.loop.start()
+	}
+	return p, err
+}
+
+// placeWritten notes where a batch's records are.
+func placeWritten(b *produceBatch) {
+	for i := range b.records {
+		r := b.records[i].Tag.(*Result)
+		r.Partition, r.Timestamp = b.part.index, b.timestamp(i)
+		if b.offset != NoOffset {
+			r.Offset = b.offset + int64(i)
+		}
+		if b.appendedMS != 0 {
+			r.Timestamp = b.appendedMS
+		}
+	}
+}

@@ -1,0 +1,167 @@
+package produce
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/IBM/sarama"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"delay-scheduler/forward"
+	"delay-scheduler/internal/testkafka"
+)
+
+// A broker that was stopped in good order knows of each producer the last batch only.
+func TestWhatWasWrittenBeforeACleanStopIsNotWrittenAgain(t *testing.T) {
+	t.Parallel()
+	b := testkafka.Start(t, testkafka.WithBrokers(1), testkafka.WithProxy())
+	topic := testkafka.UniqueName(t)
+	b.CreateTopic(topic, 1, nil)
+	p, acks := provenProducer(t, b, topic, nil)
+	const n = provenRecords + 10*windowMost
+	b.Proxy(0).DropResponses()
+	produceNumbered(p, topic, provenRecords, n, 1)
+	awaitWindow(t, p, topic)
+	b.Terminate(0)
+	b.Proxy(0).Resume()
+	b.Restart(0)
+	got := acks.wait(t, n)
+	require.Equal(t, map[forward.Class]int{0: n}, classes(got))
+	requireTagsInOrder(t, got, n, 1)
+	requireOnce(t, testkafka.ReadExactly(t, b, topic, n), n)
+}
+
+// The same answer from a broker that has none of them.
+func TestWhatIsInDoubtAndUnknownToTheBrokerIsWrittenUnderAnotherIdentity(t *testing.T) {
+	const n = provenRecords + 10*windowMost
+	c := testkafka.Fake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "lost"))
+	p, acks := provenProducer(t, c, "lost", nil)
+	full := make(chan struct{})
+	c.ControlKey(produceKey, func(kmsg.Request) (kmsg.Response, error, bool) {
+		c.SleepControl(func() { <-full })
+		return nil, errors.New("cut by the test"), true
+	})
+	// Not all that is under way need have left when the connection is cut, so the number of
+	// refusals is chance.
+	refused := c.Fault(kfake.Fault{Keys: []kmsg.Key{produceKey}, Err: kerr.OutOfOrderSequenceNumber, Count: -1, When: func(r kmsg.Request) bool {
+		var b kmsg.RecordBatch
+		return b.ReadFrom(r.(*kmsg.ProduceRequest).Topics[0].Partitions[0].Records) == nil && b.ProducerEpoch == 0
+	}})
+	produceNumbered(p, "lost", provenRecords, n, 1)
+	awaitWindow(t, p, "lost")
+	close(full)
+	got := acks.wait(t, n)
+	require.Equal(t, map[forward.Class]int{0: n}, classes(got))
+	requireTagsInOrder(t, got, n, 1)
+	requireOnce(t, testkafka.ReadExactly(t, c, "lost", n), n)
+	require.Greater(t, refused.Hits(), 1, "one refusal says nothing of what follows")
+	require.Equal(t, 1, counter(t, p.loop.metrics.resequenced))
+}
+
+// passingOver is a loop that has written a record, has two more in doubt, and was told that
+// the first of them is out of order. next answers what is sent.
+func passingOver(t *testing.T) (l *produceLoop, next func(produceAnswer) *produceRequest, acks *ackLog) {
+	t.Helper()
+	l, c, acks := stillLoop(t, "t")
+	l.opts.MaxBatchRecords = 1
+	give(l, "t", 0, testTime)
+	l.answered(<-c.requests, taken("t", 100), testTime)
+	give(l, "t", 1, testTime)
+	give(l, "t", 2, testTime)
+	now := testTime.Add(behindAfter)
+	l.act(now)
+	require.Len(t, c.requests, 2)
+	next = func(a produceAnswer) *produceRequest {
+		require.NotEmpty(t, c.requests)
+		r := <-c.requests
+		l.answered(r, a, now)
+		now = now.Add(lastBackoff)
+		l.scan(now)
+		l.act(now)
+		return r
+	}
+	next(refusedWith(sarama.ErrRequestTimedOut))
+	next(refusedWith(sarama.ErrRequestTimedOut))
+	next(refusedWith(sarama.ErrOutOfOrderSequenceNumber))
+	return l, next, acks
+}
+
+// A new log that is empty refuses any number but 0, and takes any once somebody has written
+// to it. So a later batch that is taken there says nothing of those before it.
+func TestALaterBatchInAnotherLogDoesNotSpeakForTheOneBefore(t *testing.T) {
+	_, next, acks := passingOver(t)
+	next(taken("t", 1)) // the second one
+	require.Equal(t, []forward.Ack{{Tag: numberedTag{"t", 0}}, {Tag: numberedTag{"t", 2}}}, acks.all())
+	require.Zero(t, next(taken("t", 2)).parts[0].seq)
+	require.Equal(t, map[forward.Class]int{0: 3}, classes(acks.all()))
+}
+
+func TestWhatIsPassedOverIsUncertainWhenTheProducerIsClosed(t *testing.T) {
+	l, _, acks := passingOver(t)
+	l.abandon(testTime)
+	l.act(testTime.Add(time.Minute))
+	require.Len(t, acks.all(), 3)
+	for _, a := range acks.all()[1:] {
+		require.True(t, a.Uncertain)
+	}
+	l.pump(l.topics["t"].parts[0], testTime) // as an answer would that comes now
+}
+
+// refusedWith is the answer that the first partition of a topic gets a code.
+func refusedWith(code sarama.KError) produceAnswer {
+	a := taken("t", NoOffset)
+	a.resp.Blocks["t"][0].Err = code
+	return a
+}
+
+// A topic may refuse records that are older than a while. An outage may last longer than that,
+// and what was under way when it began is not to blame.
+func TestWhatWasHeldUpUntilItWasTooOldIsSentWithTheTimeOfNow(t *testing.T) {
+	l, c, acks := stillLoop(t, "t")
+	give(l, "t", 0, testTime)
+	l.answered(<-c.requests, refusedWith(sarama.ErrRequestTimedOut), testTime)
+	now := testTime.Add(time.Hour)
+	c.lastUse = now
+	again := func(code sarama.KError) (seq int32, ms int64) {
+		l.scan(now)
+		l.act(now)
+		require.Len(t, c.requests, 1)
+		r := <-c.requests
+		seq, ms = r.parts[0].seq, r.parts[0].batch.timestamp(0)
+		l.answered(r, refusedWith(code), now)
+		now = now.Add(lastBackoff)
+		return seq, ms
+	}
+	seq, ms := again(sarama.ErrInvalidTimestamp)
+	require.Equal(t, testTime.UnixMilli(), ms)
+	same, later := again(sarama.ErrInvalidTimestamp)
+	require.Equal(t, seq, same, "the broker would not know it again")
+	require.Equal(t, testTime.Add(time.Hour).UnixMilli(), later)
+	l.act(now)
+	require.Equal(t, map[forward.Class]int{forward.Rejected: 1}, classes(acks.all()), "it is sent once more only")
+}
+
+// Some brokers count the epochs of a producer for all partitions at once. What another
+// partition has in doubt would be refused under the old one, and written again under the new.
+func TestAnotherIdentityForOnePartitionLeavesTheDoubtsOfOthersAlone(t *testing.T) {
+	c := testkafka.Fake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "doubt", "forgotten"))
+	p, acks := testProducer(t, c, nil)
+	produceNumbered(p, "doubt", 0, 10, 1)
+	produceNumbered(p, "forgotten", 0, 10, 1)
+	acks.wait(t, 20)
+
+	unsure := c.Fault(kfake.Fault{Keys: []kmsg.Key{produceKey}, Topic: "doubt", Err: kerr.RequestTimedOut, Count: -1}) // and written
+	produceNumbered(p, "doubt", 10, 20, 1)
+	require.NoError(t, unsure.Wait(t.Context(), 1))
+	c.Fault(kfake.Fault{Keys: []kmsg.Key{produceKey}, Topic: "forgotten", Err: kerr.OutOfOrderSequenceNumber})
+	produceNumbered(p, "forgotten", 10, 20, 1)
+	acks.wait(t, 30)
+	unsure.Remove()
+	require.Equal(t, map[forward.Class]int{0: 40}, classes(acks.wait(t, 40)))
+	requireOnce(t, testkafka.ReadExactly(t, c, "doubt", 20), 20)
+	requireOnce(t, testkafka.ReadExactly(t, c, "forgotten", 20), 20)
+}

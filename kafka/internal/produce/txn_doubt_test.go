@@ -1,0 +1,63 @@
+package produce
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/testkafka"
+)
+
+// A coordinator that has written the commit down and then loses its replicas or its place
+// says so with a code, and the next coordinator commits. If somebody begins with the id before
+// we ask again, the refusal says nothing of our transaction.
+func TestACommitIsInDoubtAfterACodeThatMayComeAfterIt(t *testing.T) {
+	for _, code := range []*kerr.Error{kerr.CoordinatorNotAvailable, kerr.NotCoordinator, kerr.UnknownServerError, kerr.RequestTimedOut} {
+		for name, began := range map[string]time.Duration{"soon": 0, "after the timeout": -time.Hour} {
+			t.Run(code.Message+" "+name, func(t *testing.T) {
+				t.Parallel()
+				c := testkafka.Fake(t, kfake.SeedTopics(1, "out"))
+				x := steppedTransactor(t, c, "id", nil)
+				call := prepared(t, x, []delay.Outgoing{nth("out", 0)}, GroupOffsets{})[0]
+				_, err := x.end(t.Context(), true) // What the coordinator does before it gives the code.
+				require.NoError(t, err)
+				require.NoError(t, testTransactor(t, c, "id", nil).Own(t.Context()))
+				fault := c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.EndTxn}, Err: code, TopLevel: true})
+
+				x.state.since = x.state.since.Add(began)
+				x.state.ending = newTransactEnding([]*transactCall{call}, time.Now())
+				require.NoError(t, x.finish(t.Context()))
+				require.ErrorIs(t, <-call.done, ErrInDoubt)
+				require.Equal(t, 1, fault.Hits())
+				requireVisible(t, c, "out", 0)
+			})
+		}
+	}
+}
+
+// A batch that waits to be sent again may turn out to be written, while the broker wants no
+// requests for a while. Its partition is then still listed when the next transaction begins.
+func TestNothingIsWrittenToAPartitionThatIsInTheLastTransactionOnly(t *testing.T) {
+	l, c, _ := stillLoop(t, "t")
+	l.transaction = newProduceTransaction("id")
+	id := produceIdentity{id: 7, transactional: true, generation: 1}
+	l.begin(id, nil)
+	p := l.topics["t"].parts[0]
+	p.enlistedIn = l.transaction.number
+	c.node.throttledUntil = testTime.Add(time.Second)
+	give(l, "t", 0, testTime)
+	b := p.take() // written after all
+	require.NotNil(t, b)
+	l.settle(b, nil, false)
+
+	l.begin(id, nil)
+	give(l, "t", 1, testTime)
+	l.act(testTime.Add(time.Minute))
+	require.Empty(t, c.requests)
+	require.Len(t, l.transaction.enlist, 1)
+}

@@ -1,0 +1,157 @@
+package produce
+
+import (
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/forward"
+	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/kafka/internal/connection"
+)
+
+// hurtTransactions does something to the coordinators that passes by itself.
+func hurtTransactions(c *testkafka.FakeCluster, rng *rand.Rand) {
+	requests := []kmsg.Key{kmsg.FindCoordinator, kmsg.InitProducerID, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.EndTxn, kmsg.TxnOffsetCommit}
+	passing := []*kerr.Error{
+		kerr.ConcurrentTransactions, kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable,
+		kerr.NotCoordinator, kerr.RequestTimedOut, kerr.UnknownServerError,
+	}
+	if rng.IntN(4) == 0 {
+		c.RehashCoordinators()
+		return
+	}
+	c.Fault(kfake.Fault{Keys: []kmsg.Key{requests[rng.IntN(len(requests))]}, Err: passing[rng.IntN(len(passing))], Count: rng.IntN(3) + 1})
+}
+
+// callerRecords is more than a caller hands over: the numbers of one are below those of the next.
+const callerRecords = 1 << 20
+
+// Callers hand over their records one after the other, each to two topics and with its
+// offset, and again what comes back, while the cluster is hurt.
+func TestTransactionsAreWholeUnderRandomFaults(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
+	t.Parallel()
+	seed := *randomSeed
+	if seed == 0 {
+		seed = uint64(time.Now().UnixNano())
+	}
+	t.Logf("seed %d: to have it again, -kafka.seed=%[1]d", seed)
+	const callers, harms = 6, 100
+	rng := rand.New(rand.NewPCG(seed, 1))
+	topics := []string{"one", "two"}
+	c := testkafka.Fake(t, kfake.NumBrokers(3), kfake.SeedTopics(4, topics...), kfake.SeedTopics(callers, "in"))
+	x := testTransactor(t, c, "random", func(o *TransactorOptions) {
+		o.RequestTimeout, o.Patience, o.MaxBatchRecords = 300*time.Millisecond, 400*time.Millisecond, 5
+	})
+	over := make(chan struct{})
+	var work sync.WaitGroup
+	written, back := make([]int, callers), make([]int, callers)
+	for caller := range callers {
+		work.Go(func() { written[caller], back[caller] = handOver(t, x, caller, over) })
+	}
+	ticks := time.NewTicker(30 * time.Millisecond)
+	defer ticks.Stop()
+	for range harms {
+		<-ticks.C
+		if rng.IntN(3) == 0 {
+			hurt(t, c, rng, topics)
+		} else {
+			hurtTransactions(c, rng)
+		}
+	}
+	close(over)
+	work.Wait()
+	t.Logf("%v calls were committed in %d transactions, %v came back, %d transactions were aborted",
+		written, counter(t, x.metrics.committed), back, counter(t, x.metrics.aborted))
+	require.False(t, t.Failed())
+	for _, topic := range topics {
+		requireWhole(t, c, x, topic, written)
+	}
+	for caller, commit := range stored(t, c, "group", "in") {
+		require.EqualValues(t, written[caller], commit.Offset, "caller %d", caller)
+	}
+}
+
+// handOver makes the calls of one caller until it is over, and counts those that were
+// committed and those that came back.
+func handOver(t *testing.T, x *Transactor, caller int, over <-chan struct{}) (written, back int) {
+	for {
+		value := []byte(strconv.Itoa(caller*callerRecords + written))
+		records := []delay.Outgoing{{Topic: "one", Key: []byte(strconv.Itoa(caller)), Value: value}, {Topic: "two", Key: value, Value: value}}
+		offsets := GroupOffsets{Group: "group", Offsets: map[string]map[int32]connection.Committed{"in": {int32(caller): {Offset: int64(written + 1)}}}}
+		switch err := x.Transact(t.Context(), records, offsets); {
+		case err == nil:
+			written++
+		case isTransient(err):
+			back++
+			continue // Until it is known what became of it, also when it is over.
+		default:
+			t.Errorf("caller %d, record %d: %v", caller, written, err)
+			return written, back
+		}
+		select {
+		case <-over:
+			return written, back
+		default:
+		}
+	}
+}
+
+func isTransient(err error) bool {
+	var refused *forward.Error
+	return errors.As(err, &refused) && refused.Class == forward.Transient
+}
+
+// requireWhole checks that each record is visible once, and nothing else, and that those of
+// a caller are in order where they have the same key.
+func requireWhole(t *testing.T, c *testkafka.FakeCluster, x *Transactor, topic string, written []int) {
+	t.Helper()
+	// The last of each partition, so that whatever is visible comes before it. Some of the
+	// faults are still there, and the transactor puts up with them.
+	var last []delay.Outgoing
+	for key := 0; len(last) < 4; key++ {
+		r := delay.Outgoing{Topic: topic, Key: []byte(strconv.Itoa(key)), Value: []byte("last")}
+		if partitionOf(r.Key, 4) == int32(len(last)) {
+			last = append(last, r)
+		}
+	}
+	var err error
+	for err = x.Transact(t.Context(), last, GroupOffsets{}); err != nil && isTransient(err); {
+		err = x.Transact(t.Context(), last, GroupOffsets{})
+	}
+	require.NoError(t, err)
+
+	var want, got []int
+	for caller, n := range written {
+		for i := range n {
+			want = append(want, caller*callerRecords+i)
+		}
+	}
+	for _, r := range testkafka.ReadAll(t, c, topic, len(want)+len(last), 60*time.Second, kgo.FetchIsolationLevel(kgo.ReadCommitted())) {
+		if string(r.Value) != "last" {
+			i, err := strconv.Atoi(string(r.Value))
+			require.NoError(t, err)
+			got = append(got, i)
+		}
+	}
+	if topic == "one" { // By caller, so in the order of the calls.
+		slices.SortStableFunc(got, func(x, y int) int { return x/callerRecords - y/callerRecords })
+	} else {
+		slices.Sort(got)
+	}
+	require.Equal(t, want, got)
+}

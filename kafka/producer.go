@@ -1,0 +1,83 @@
+package kafka
+
+import (
+	"context"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/forward"
+	"delay-scheduler/kafka/internal/produce"
+)
+
+// Defaults of ProducerOptions.
+const (
+	DefaultBatchBytes     = produce.DefaultBatchBytes
+	DefaultBatchRecords   = produce.DefaultBatchRecords
+	DefaultProduceTimeout = produce.DefaultProduceTimeout
+	DefaultPatience       = produce.DefaultPatience
+	DefaultSlowAfter      = produce.DefaultSlowAfter
+)
+
+// ProducerOptions configure a Producer.
+type ProducerOptions struct {
+	Options
+	// Compression is none (the default), gzip, snappy, lz4 or zstd.
+	Compression string
+	// Linger is how long a small batch for an idle partition waits for more records.
+	Linger time.Duration
+	// MaxBatchBytes (default 900,000) and MaxBatchRecords (default 20,000) limit a batch. A
+	// larger record is sent alone, because the broker's limit applies after compression.
+	MaxBatchBytes   int
+	MaxBatchRecords int
+	// RequestTimeout is how long a broker may wait for its in-sync replicas. A connection
+	// without a response shortly after that is closed. Default: 10 s.
+	RequestTimeout time.Duration
+	// Patience is how long unwritten records are retried before they fail as transient. Records
+	// that may have been written are retried until the outcome is known. Default: 3 s.
+	Patience time.Duration
+	// SlowAfter is when a request counts as slow, and the batches behind it move to another
+	// connection. Default: 250 ms.
+	SlowAfter time.Duration
+}
+
+func (o ProducerOptions) forProducer() produce.Options {
+	return produce.Options{
+		Options: o.forConnection(), Compression: o.Compression, Linger: o.Linger,
+		MaxBatchBytes: o.MaxBatchBytes, MaxBatchRecords: o.MaxBatchRecords,
+		RequestTimeout: o.RequestTimeout, Patience: o.Patience, SlowAfter: o.SlowAfter,
+	}
+}
+
+// Producer is an idempotent producer with acks=all.
+type Producer produce.Producer
+
+var _ forward.Producer = (*Producer)(nil)
+
+// NewProducer succeeds even if the cluster is down. One goroutine of the producer calls the sink.
+func NewProducer(o ProducerOptions, sink forward.Sink, log *zap.Logger, reg prometheus.Registerer) (*Producer, error) {
+	p, err := produce.New(o.forProducer(), sink, log, reg)
+	return (*Producer)(p), err
+}
+
+// Produce implements forward.Producer.
+func (p *Producer) Produce(topic string, records []delay.Outgoing) {
+	(*produce.Producer)(p).Produce(topic, records)
+}
+
+// Resolve implements forward.Producer. It also connects to the topic's leaders, and makes
+// the producer accept records for the topic again after a failure.
+func (p *Producer) Resolve(ctx context.Context, topic string) *forward.Error {
+	return (*produce.Producer)(p).Resolve(ctx, topic)
+}
+
+// ResolvePart implements forward.Producer.
+func (p *Producer) ResolvePart(ctx context.Context, topic string, partition int32) *forward.Error {
+	return (*produce.Producer)(p).ResolvePart(ctx, topic, partition)
+}
+
+// Close rejects new records and waits until the others are acknowledged or ctx ends. Records
+// then in flight are reported as uncertain, unsent ones as failed. Close is idempotent.
+func (p *Producer) Close(ctx context.Context) error { return (*produce.Producer)(p).Close(ctx) }
