@@ -188,11 +188,24 @@ linters:
           deny:
             - pkg: delay-scheduler/internal/cli
               desc: "only cmd/scheduler imports the command line"
+        kafka-clients:
+          list-mode: lax
+          files:
+            - "**/kafka/internal/produce/*.go"
+            - "**/kafka/internal/fetch/*.go"
+            - "**/kafka/internal/group/*.go"
+            - "!$test"
+          allow:
+            - delay-scheduler/kafka/internal/connection$
+          deny:
+            - pkg: delay-scheduler/kafka
+              desc: "produce, fetch and group share only connection; package kafka combines them"
         sarama:
           list-mode: lax
           files:
             - "**/*.go"
             - "!**/kafka/*.go"
+            - "!**/kafka/internal/*/*.go"
             - "!**/internal/testkafka/**/*.go"
             # It compares us with a copy through the library's own producer.
             - "!**/bench/*.go"

@@ -45,8 +45,8 @@ TEST := -count=1 -vet=off -p $(PARALLEL) -run '$(RUN)' $(FLAGS)
 # Every build tag. A run with all of them and a run with none cover every file.
 TAGS := chaos,clients,compat,fault,long,soak
 
-# The packages that -short leaves something out of. The two slowest start first.
-SLOW = ./test/cases ./kafka $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}' ./... | while read -r dir; do \
+# The packages that -short leaves something out of. The slowest start first.
+SLOW = ./test/cases ./kafka/... $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}' ./... | while read -r dir; do \
 	if grep -qE 'testing\.Short|testkafka|testpostgres' "$$dir"/*_test.go; then $(GO) list "$$dir"; fi; done)
 
 .PHONY: help
