@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	// settlePause is between two tries of something that a cluster is not ready for yet.
-	settlePause = 100 * time.Millisecond
-	// settleTries bounds them: leaders of a new topic are elected within a second or two.
-	settleTries = 50
+	// adminBackoff is between two tries of something that a cluster is not ready for yet.
+	adminBackoff = 100 * time.Millisecond
+	// adminTries bounds them: leaders of a new topic are elected within a second or two.
+	adminTries = 50
 )
 
 var (
@@ -106,17 +106,17 @@ func (a *Admin) topic(ctx context.Context, name string) (connection.TopicMetadat
 	return t, m.Brokers, t.Err
 }
 
-// whenSettled tries again what fails only because a leader is just being elected.
-func whenSettled(ctx context.Context, try func() error) error {
+// retryElection tries again what fails only because a leader is just being elected.
+func retryElection(ctx context.Context, try func() error) error {
 	for n := 1; ; n++ {
 		err := try()
-		if err == nil || !isUnsettled(err) || n == settleTries || !wait.Sleep(ctx, settlePause) {
+		if err == nil || !isElection(err) || n == adminTries || !wait.Sleep(ctx, adminBackoff) {
 			return err
 		}
 	}
 }
 
-func isUnsettled(err error) bool {
+func isElection(err error) bool {
 	return errors.Is(err, connection.ErrNoLeader) || errors.Is(err, sarama.ErrLeaderNotAvailable) ||
 		errors.Is(err, sarama.ErrNotLeaderForPartition) || errors.Is(err, sarama.ErrNotController) ||
 		errors.Is(err, sarama.ErrOffsetNotAvailable)
@@ -144,7 +144,7 @@ func (a *Admin) withCoordinator(ctx context.Context, group string, try func(*con
 	for n := 1; ; n++ {
 		err := try(c)
 		again := connection.CoordinatorMoved(err) || connection.CoordinatorLoading(err) || errors.Is(err, sarama.ErrUnstableOffsetCommit)
-		if !again || n == settleTries || !wait.Sleep(ctx, settlePause) {
+		if !again || n == adminTries || !wait.Sleep(ctx, adminBackoff) {
 			return err
 		}
 	}

@@ -33,7 +33,7 @@ func (a *Admin) BoundsSince(ctx context.Context, since time.Time, topics ...stri
 	if err != nil {
 		return nil, nil, fmt.Errorf("look up topics: %w", err)
 	}
-	led := map[string][]connection.TopicPartition{}
+	byLeader := map[string][]connection.TopicPartition{}
 	for _, name := range topics {
 		t, ok := m.Topics[name]
 		switch {
@@ -47,15 +47,15 @@ func (a *Admin) BoundsSince(ctx context.Context, since time.Time, topics ...stri
 		all[name] = make(map[int32]Bounds, len(t.Partitions))
 		for p, pm := range t.Partitions {
 			if addr, ok := m.Brokers[pm.Leader]; ok {
-				led[addr] = append(led[addr], connection.TopicPartition{Topic: name, Partition: p})
+				byLeader[addr] = append(byLeader[addr], connection.TopicPartition{Topic: name, Partition: p})
 			} else {
 				why[name] = fmt.Errorf("partition %d: %w", p, connection.ErrNoLeader)
 			}
 		}
 	}
-	for addr, places := range led {
+	for addr, keys := range byLeader {
 		conn := connection.Conn{Config: a.conf, Addr: addr}
-		boundsAt(ctx, &conn, startAt(since), places, all, why)
+		boundsAt(ctx, &conn, startAt(since), keys, all, why)
 		conn.Close()
 	}
 	for name := range why {
@@ -74,7 +74,7 @@ func startAt(since time.Time) int64 {
 
 // boundsAt asks one leader. The ends come last, and the stable one before the other: what
 // is written meanwhile must not make the start greater than an end.
-func boundsAt(ctx context.Context, conn *connection.Conn, start int64, places []connection.TopicPartition, all map[string]map[int32]Bounds, why map[string]error) {
+func boundsAt(ctx context.Context, conn *connection.Conn, start int64, keys []connection.TopicPartition, all map[string]map[int32]Bounds, why map[string]error) {
 	for _, ask := range []struct {
 		at        int64
 		isolation sarama.IsolationLevel
@@ -90,12 +90,12 @@ func boundsAt(ctx context.Context, conn *connection.Conn, start int64, places []
 	} {
 		req := sarama.NewOffsetRequest(conn.Config.Version)
 		req.IsolationLevel = ask.isolation
-		for _, p := range places {
+		for _, p := range keys {
 			req.AddBlock(p.Topic, p.Partition, ask.at, 1)
 		}
 		var resp *sarama.OffsetResponse
 		err := conn.Do(ctx, connection.RequestTimeout, connection.Call((*sarama.Broker).GetAvailableOffsets, req, &resp))
-		for _, p := range places {
+		for _, p := range keys {
 			offset, perr := offsetAt(resp, err, p)
 			if perr != nil {
 				why[p.Topic] = fmt.Errorf("partition %d: %w", p.Partition, connection.WrapForbidden(perr))
@@ -126,7 +126,7 @@ func offsetAt(resp *sarama.OffsetResponse, err error, p connection.TopicPartitio
 // if there is none of that name.
 func (a *Admin) Bounds(ctx context.Context, topic string) (map[int32]Bounds, error) {
 	var all map[int32]Bounds
-	err := whenSettled(ctx, func() error {
+	err := retryElection(ctx, func() error {
 		t, brokers, err := a.topic(ctx, topic)
 		if err != nil {
 			return err
@@ -141,16 +141,16 @@ func (a *Admin) Bounds(ctx context.Context, topic string) (map[int32]Bounds, err
 }
 
 func (a *Admin) boundsOf(ctx context.Context, topic string, t connection.TopicMetadata, brokers map[int32]string) (map[int32]Bounds, error) {
-	led := make(map[string][]int32)
+	byLeader := make(map[string][]int32)
 	for p, pm := range t.Partitions {
 		addr, ok := brokers[pm.Leader]
 		if !ok {
 			return nil, fmt.Errorf("partition %d: %w", p, connection.ErrNoLeader)
 		}
-		led[addr] = append(led[addr], p)
+		byLeader[addr] = append(byLeader[addr], p)
 	}
 	all := make(map[int32]Bounds, len(t.Partitions))
-	for addr, partitions := range led {
+	for addr, partitions := range byLeader {
 		conn := connection.Conn{Config: a.conf, Addr: addr}
 		some, err := conn.ListBounds(ctx, topic, partitions...)
 		conn.Close()

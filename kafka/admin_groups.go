@@ -80,14 +80,14 @@ func describeGroup(ctx context.Context, c *connection.Coordinator) (GroupState, 
 	}
 	if state.State == "" || state.State == "Dead" {
 		// A group of the newer protocol looks like none to this request.
-		state.Next = isNextGroup(ctx, c)
+		state.Next = usesConsumerProtocol(ctx, c)
 	}
 	return state, nil
 }
 
-// isNextGroup asks for a group of the protocol of KIP-848. A broker that does not know
+// usesConsumerProtocol asks for a group of the protocol of KIP-848. A broker that does not know
 // the request has none.
-func isNextGroup(ctx context.Context, c *connection.Coordinator) bool {
+func usesConsumerProtocol(ctx context.Context, c *connection.Coordinator) bool {
 	req := sarama.NewConsumerGroupDescribeRequest(c.Config.Version)
 	req.GroupIDs = []string{c.Key}
 	var resp *sarama.ConsumerGroupDescribeResponse

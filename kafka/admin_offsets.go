@@ -20,22 +20,22 @@ type Committed struct {
 // that never was has stored nothing. The error is ErrUnknownTopic if one of the topics
 // does not exist.
 func (a *Admin) Committed(ctx context.Context, group string, topics ...string) (map[string]map[int32]Committed, error) {
-	var places []connection.TopicPartition
+	var keys []connection.TopicPartition
 	for _, name := range topics {
 		t, _, err := a.topic(ctx, name)
 		if err != nil {
 			return nil, fmt.Errorf("look up topic %s: %w", name, err)
 		}
 		for p := range t.Partitions {
-			places = append(places, connection.TopicPartition{Topic: name, Partition: p})
+			keys = append(keys, connection.TopicPartition{Topic: name, Partition: p})
 		}
 	}
-	found, err := a.committedAt(ctx, group, places)
+	found, err := a.committedAt(ctx, group, keys)
 	if err != nil {
 		return nil, fmt.Errorf("read the offsets of group %s: %w", group, err)
 	}
 	all := make(map[string]map[int32]Committed, len(topics))
-	for _, p := range places {
+	for _, p := range keys {
 		if all[p.Topic] == nil {
 			all[p.Topic] = make(map[int32]Committed)
 		}
@@ -49,9 +49,9 @@ func (a *Admin) Committed(ctx context.Context, group string, topics ...string) (
 }
 
 // committedAt waits until offsets that are pending in a transaction are stable.
-func (a *Admin) committedAt(ctx context.Context, group string, places []connection.TopicPartition) (found map[connection.TopicPartition]connection.Committed, err error) {
+func (a *Admin) committedAt(ctx context.Context, group string, keys []connection.TopicPartition) (found map[connection.TopicPartition]connection.Committed, err error) {
 	err = a.withCoordinator(ctx, group, func(c *connection.Coordinator) (err error) {
-		found, err = c.Offsets(ctx, places)
+		found, err = c.Offsets(ctx, keys)
 		return err
 	})
 	if errors.Is(err, sarama.ErrGroupIDNotFound) {
@@ -104,17 +104,17 @@ type Lag struct {
 // something. Partitions that it has no commit of are not counted: what it would read of
 // them is for its members to decide. The error is ErrForbidden if it is not ours to see.
 func (a *Admin) Lags(ctx context.Context, group string, topics map[string]map[int32]Bounds) (map[string]Lag, error) {
-	var places []connection.TopicPartition
+	var keys []connection.TopicPartition
 	for name, partitions := range topics {
 		for p := range partitions {
-			places = append(places, connection.TopicPartition{Topic: name, Partition: p})
+			keys = append(keys, connection.TopicPartition{Topic: name, Partition: p})
 		}
 	}
 	lags := map[string]Lag{}
-	if len(places) == 0 {
+	if len(keys) == 0 {
 		return lags, nil
 	}
-	found, err := a.committedAt(ctx, group, places)
+	found, err := a.committedAt(ctx, group, keys)
 	if err != nil {
 		return nil, fmt.Errorf("read the offsets of group %s: %w", group, connection.WrapForbidden(err))
 	}

@@ -19,7 +19,7 @@ func (a *Admin) FirstRecords(ctx context.Context, topic string, from map[int32]i
 	if err != nil {
 		return found, fmt.Errorf("look up topic %s: %w", topic, err)
 	}
-	led := make(map[string][]int32)
+	byLeader := make(map[string][]int32)
 	for p := range from {
 		state, known := t.Partitions[p]
 		addr, ok := brokers[state.Leader]
@@ -27,9 +27,9 @@ func (a *Admin) FirstRecords(ctx context.Context, topic string, from map[int32]i
 			err = cmp.Or(err, fmt.Errorf("read %s/%d: %w", topic, p, connection.ErrNoLeader))
 			continue
 		}
-		led[addr] = append(led[addr], p)
+		byLeader[addr] = append(byLeader[addr], p)
 	}
-	for addr, partitions := range led {
+	for addr, partitions := range byLeader {
 		conn := fetch.NewConn(a.conf, addr)
 		for _, p := range partitions {
 			rec, some, ferr := conn.FirstRecord(ctx, topic, p, from[p], a.batchLimit)
@@ -48,7 +48,7 @@ func (a *Admin) FirstRecords(ctx context.Context, topic string, from map[int32]i
 // log, or was a transaction marker, aborted, undecided, or compacted away.
 func (a *Admin) ReadRecord(ctx context.Context, topic string, partition int32, offset int64) (delay.Record, error) {
 	var record delay.Record
-	err := whenSettled(ctx, func() (err error) {
+	err := retryElection(ctx, func() (err error) {
 		record, err = a.readRecord(ctx, topic, partition, offset)
 		return err
 	})

@@ -15,16 +15,16 @@ import (
 )
 
 const (
-	// newestTime asks ListOffsets for the record with the greatest timestamp (KIP-734).
-	newestTime = -3
-	// newestTimeSince is the version of the request that knows it, of Kafka 3.0. It has the
+	// maxTimestamp asks ListOffsets for the record with the greatest timestamp (KIP-734).
+	maxTimestamp = -3
+	// maxTimestampVersion is the version of the request that knows it, of Kafka 3.0. It has the
 	// form of the one before, which is the last that the library knows. An older broker would
 	// take -3 for a time.
-	newestTimeSince = 7
+	maxTimestampVersion = 7
 )
 
-// errNoTimes says that the brokers do not know how to tell the time of the newest record.
-var errNoTimes = errors.New("the brokers do not tell when a group committed: they are older than Kafka 3.0, or of another kind")
+// errNoBrokerClock says that the brokers do not know how to tell the time of the newest record.
+var errNoBrokerClock = errors.New("the brokers do not tell when a group committed: they are older than Kafka 3.0, or of another kind")
 
 // Witness tells the brokers' time by that of the group's commits. It takes the right to
 // describe their topic.
@@ -60,7 +60,7 @@ func (w *Witness) stamped(ctx context.Context) (time.Time, error) {
 	t, brokers, err := w.admin.topic(ctx, connection.OffsetsTopic)
 	switch {
 	case errors.Is(err, ErrUnknownTopic):
-		return time.Time{}, errNoTimes
+		return time.Time{}, errNoBrokerClock
 	case err != nil:
 		return time.Time{}, err
 	case len(t.Partitions) == 0:
@@ -73,16 +73,16 @@ func (w *Witness) stamped(ctx context.Context) (time.Time, error) {
 	}
 	conn := connection.Conn{Config: w.admin.conf, Addr: addr}
 	defer conn.Close()
-	req := &sarama.OffsetRequest{Version: newestTimeSince}
-	req.AddBlock(connection.OffsetsTopic, partition, newestTime, 1)
+	req := &sarama.OffsetRequest{Version: maxTimestampVersion}
+	req.AddBlock(connection.OffsetsTopic, partition, maxTimestamp, 1)
 	var resp *sarama.OffsetResponse
 	if err := conn.Do(ctx, connection.RequestTimeout, connection.Call((*sarama.Broker).GetAvailableOffsets, req, &resp)); err != nil {
 		return time.Time{}, err
 	}
 	block := resp.GetBlock(connection.OffsetsTopic, partition)
 	switch {
-	case req.Version < newestTimeSince: // The library has lowered it to what the broker offers.
-		return time.Time{}, errNoTimes
+	case req.Version < maxTimestampVersion: // The library has lowered it to what the broker offers.
+		return time.Time{}, errNoBrokerClock
 	case block == nil:
 		return time.Time{}, sarama.ErrIncompleteResponse
 	case block.Err != sarama.ErrNoError:

@@ -37,5 +37,5 @@ func TestWitnessSaysThatOtherBrokersDoNotTell(t *testing.T) {
 	require.NoError(t, err)
 	defer w.Close()
 	_, err = w.Stamped(t.Context())
-	require.ErrorIs(t, err, errNoTimes)
+	require.ErrorIs(t, err, errNoBrokerClock)
 }

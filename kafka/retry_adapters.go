@@ -105,12 +105,12 @@ func (o retryOutlet) Send(rec delay.Outgoing, done func(error)) {
 func sendDone(acks []forward.Ack) {
 	for i := range acks {
 		done := acks[i].Tag.(func(error)) // Send has put it there
-		done(retryRefusal(acks[i].Err, acks[i].Uncertain))
+		done(produceError(acks[i].Err, acks[i].Uncertain))
 	}
 }
 
-// retryRefusal puts a producer's answer into the words of package retry.
-func retryRefusal(err *forward.Error, uncertain bool) error {
+// produceError puts a producer's answer into the words of package retry.
+func produceError(err *forward.Error, uncertain bool) error {
 	switch {
 	case uncertain && err == nil:
 		return retry.ErrUncertain
@@ -140,14 +140,14 @@ func (s *retrySession) Commit(commits []retry.Commit) {
 	for i, c := range commits {
 		all[i] = scheduler.Commit{
 			Topic: c.Topic, Partition: c.Partition, Offset: c.Offset, Metadata: c.Metadata, Epoch: c.Epoch,
-			Done: func(err error) { c.Done(commitRefusal(err)) },
+			Done: func(err error) { c.Done(commitError(err)) },
 		}
 	}
 	s.Session.Commit(all)
 }
 
-// commitRefusal puts the answer to a commit into the words of package retry.
-func commitRefusal(err error) error {
+// commitError puts the answer to a commit into the words of package retry.
+func commitError(err error) error {
 	for _, is := range [...]struct{ theirs, ours error }{
 		{scheduler.ErrFenced, retry.ErrFenced},
 		{scheduler.ErrGone, retry.ErrGone},

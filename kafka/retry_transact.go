@@ -46,7 +46,7 @@ func (t *retryTransactor) Transact(ctx context.Context, records []delay.Outgoing
 
 // transactError translates the result of a transaction to the errors of package retry.
 func transactError(ctx context.Context, err error) error {
-	var blamed *produce.RecordError
+	var rejected *produce.RecordError
 	var refused *forward.Error
 	switch {
 	case err == nil:
@@ -56,18 +56,18 @@ func transactError(ctx context.Context, err error) error {
 		return fmt.Errorf("%w: %w: %w", retry.ErrUncertain, retry.ErrFatal, err)
 	case errors.Is(err, ErrInDoubt):
 		return fmt.Errorf("%w: %w", retry.ErrUncertain, err)
-	case errors.As(err, &blamed):
-		return refusedRecords(blamed)
+	case errors.As(err, &rejected):
+		return recordError(rejected)
 	case errors.As(err, &refused):
-		return retryRefusal(refused, false)
+		return produceError(refused, false)
 	}
-	return commitRefusal(err)
+	return commitError(err)
 }
 
-func refusedRecords(e *produce.RecordError) *retry.RecordError {
-	refused := &retry.RecordError{Index: e.Index, Err: retryRefusal(e.Err, false)}
+func recordError(e *produce.RecordError) *retry.RecordError {
+	refused := &retry.RecordError{Index: e.Index, Err: produceError(e.Err, false)}
 	for _, other := range e.Others {
-		refused.Others = append(refused.Others, refusedRecords(other))
+		refused.Others = append(refused.Others, recordError(other))
 	}
 	return refused
 }

@@ -15,17 +15,17 @@ import (
 	"delay-scheduler/kafka/internal/produce"
 )
 
-// errNotPlaced says that a record is written, and that nobody can say where.
-var errNotPlaced = errors.New("it was written, but the broker does not say where")
+// errNoOffset says that a record is written, and that nobody can say where.
+var errNoOffset = errors.New("it was written, but the broker does not say where")
 
 const (
-	// writePatience is how long a tool tries what is certainly not written.
-	writePatience = 5 * time.Second
-	// writeEnd is how long after the last record answers are awaited.
-	writeEnd = 30 * time.Second
-	// writeBytes and writeMost bound what is not yet written or not yet taken.
-	writeBytes = 32 << 20
-	writeMost  = 10_000
+	// writeRetryTimeout is how long a tool tries what is certainly not written.
+	writeRetryTimeout = 5 * time.Second
+	// writeDrainTimeout is how long after the last record answers are awaited.
+	writeDrainTimeout = 30 * time.Second
+	// writeBytes and maxPendingWrites bound what is not yet written or not yet taken.
+	writeBytes       = 32 << 20
+	maxPendingWrites = 10_000
 )
 
 // Written is the end of one record. A nil Err says that all in-sync replicas have it.
@@ -44,9 +44,9 @@ type Written struct {
 type Writer struct {
 	topic    string
 	producer *produce.Producer
-	room     chan struct{}        // one for each record under way
-	ended    chan *produce.Result // capacity of room, so that the sink never blocks
-	over     chan struct{}        // closed when the producer has ended
+	slots    chan struct{}        // one for each record under way
+	acked    chan *produce.Result // capacity of room, so that the sink never blocks
+	stopped  chan struct{}        // closed when the producer has ended
 	results  chan Written
 
 	finish  sync.Once
@@ -63,12 +63,12 @@ func NewWriter(ctx context.Context, o Options, topic string, largest int) (*Writ
 	if err := topicExists(ctx, o.forConnection().Config("write"), o.Brokers, topic); err != nil {
 		return nil, err
 	}
-	room := min(max(writeBytes/(largest+produce.RecordOverhead), 1), writeMost)
+	room := min(max(writeBytes/(largest+produce.RecordOverhead), 1), maxPendingWrites)
 	w := &Writer{
-		topic: topic, room: make(chan struct{}, room), ended: make(chan *produce.Result, room),
-		over: make(chan struct{}), results: make(chan Written), closing: make(chan struct{}),
+		topic: topic, slots: make(chan struct{}, room), acked: make(chan *produce.Result, room),
+		stopped: make(chan struct{}), results: make(chan Written), closing: make(chan struct{}),
 	}
-	producer, err := produce.NewTracking(produce.Options{Options: o.forConnection(), Patience: writePatience}, w.sink)
+	producer, err := produce.NewTracking(produce.Options{Options: o.forConnection(), Patience: writeRetryTimeout}, w.sink)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +102,7 @@ func (w *Writer) Write(ctx context.Context, r delay.Outgoing) error {
 	default:
 	}
 	select {
-	case w.room <- struct{}{}:
+	case w.slots <- struct{}{}:
 	case <-w.closing:
 		return produce.ErrClosed
 	case <-ctx.Done():
@@ -124,18 +124,18 @@ func (w *Writer) sink(acks []forward.Ack) {
 		case a.Err != nil:
 			r.Err = fmt.Errorf("write to topic %s: %w", w.topic, a.Err)
 		case r.Offset == produce.NoOffset:
-			r.Err = fmt.Errorf("write to topic %s: %w", w.topic, errNotPlaced)
+			r.Err = fmt.Errorf("write to topic %s: %w", w.topic, errNoOffset)
 		}
-		w.ended <- r
+		w.acked <- r
 	}
 }
 
 // Finish says that nothing more will be written. It waits for nothing: the results end
 // after the last record's.
-func (w *Writer) Finish() { w.finish.Do(func() { go w.end(writeEnd) }) }
+func (w *Writer) Finish() { w.finish.Do(func() { go w.closeProducer(writeDrainTimeout) }) }
 
-// end closes the producer, whose sink is then silent.
-func (w *Writer) end(within time.Duration) {
+// closeProducer closes the producer, whose sink is then silent.
+func (w *Writer) closeProducer(within time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), within)
 	defer cancel()
 	stop := make(chan struct{})
@@ -148,7 +148,7 @@ func (w *Writer) end(within time.Duration) {
 		}
 	}()
 	_ = w.producer.Close(ctx) // What it did not get done is among the results.
-	close(w.over)
+	close(w.stopped)
 }
 
 // Results gives every record's end, and closes after Finish or Close.
@@ -169,21 +169,21 @@ func (w *Writer) collect() {
 	defer close(w.results)
 	for {
 		select {
-		case r := <-w.ended:
-			w.give(r)
-		case <-w.over:
-			for len(w.ended) > 0 {
-				w.give(<-w.ended)
+		case r := <-w.acked:
+			w.emit(r)
+		case <-w.stopped:
+			for len(w.acked) > 0 {
+				w.emit(<-w.acked)
 			}
 			return
 		}
 	}
 }
 
-func (w *Writer) give(r *produce.Result) {
+func (w *Writer) emit(r *produce.Result) {
 	select {
 	case w.results <- Written(*r):
 	case <-w.closing:
 	}
-	<-w.room
+	<-w.slots
 }

@@ -76,13 +76,13 @@ func TestAWriterThatIsClosedWaitsForNobody(t *testing.T) {
 	})
 	w, err := NewWriter(t.Context(), Options{Brokers: c.Addrs()}, "silent", writeBytes/3)
 	require.NoError(t, err)
-	for i := range cap(w.room) {
+	for i := range cap(w.slots) {
 		require.NoError(t, w.Write(t.Context(), delay.Outgoing{Tag: i}))
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
 	require.ErrorIs(t, w.Write(ctx, delay.Outgoing{}), context.DeadlineExceeded, "there is no room")
-	w.finish.Do(func() { go w.end(time.Hour) }) // Finish, with a timeout that cannot end the wait.
+	w.finish.Do(func() { go w.closeProducer(time.Hour) }) // Finish, with a timeout that cannot end the wait.
 	testkafka.RequireReturns(t, w.Close)
 	testkafka.RequireReturns(t, w.Close)
 	require.Error(t, w.Write(t.Context(), delay.Outgoing{}))

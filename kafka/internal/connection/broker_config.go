@@ -11,17 +11,17 @@ import (
 )
 
 const (
-	// commitsKept is the brokers' setting of how long, in minutes, they keep the commits of
+	// retentionKey is the brokers' setting of how long, in minutes, they keep the commits of
 	// a group that is not there.
-	commitsKept = "offsets.retention.minutes"
-	// commitsKeptDefault is its default.
-	commitsKeptDefault = 7 * 24 * time.Hour
-	// commitsKeptMost keeps what is set to "for ever" from overflowing.
-	commitsKeptMost = 100 * 365 * 24 * time.Hour
+	retentionKey = "offsets.retention.minutes"
+	// defaultRetention is its default.
+	defaultRetention = 7 * 24 * time.Hour
+	// maxRetention keeps what is set to "for ever" from overflowing.
+	maxRetention = 100 * 365 * 24 * time.Hour
 )
 
-// errNotTold says that a broker has no such setting, or does not show it.
-var errNotTold = errors.New("the broker does not tell")
+// errNotReported says that a broker has no such setting, or does not show it.
+var errNotReported = errors.New("the broker does not tell")
 
 // BrokerSetting reads a setting of whichever broker answers first. Only a broker itself
 // knows its settings, so each is asked for its own.
@@ -30,7 +30,7 @@ func (l *Lookup) BrokerSetting(ctx context.Context, name string) (string, error)
 	if err != nil {
 		return "", err
 	}
-	err = errNotTold
+	err = errNotReported
 	for id, addr := range m.Brokers {
 		var values map[string]string
 		if values, err = BrokerSettings(ctx, l.config, id, addr, name); err != nil {
@@ -39,7 +39,7 @@ func (l *Lookup) BrokerSetting(ctx context.Context, name string) (string, error)
 		if value, told := values[name]; told {
 			return value, nil
 		}
-		return "", errNotTold
+		return "", errNotReported
 	}
 	return "", err
 }
@@ -79,13 +79,13 @@ func ConfigRequest(conf *sarama.Config) *sarama.DescribeConfigsRequest {
 // OffsetsRetention is how long the brokers keep commits that nobody renews. Where that cannot be
 // read it is taken to be Kafka's default.
 func (l *Lookup) OffsetsRetention(ctx context.Context) (time.Duration, error) {
-	value, err := l.BrokerSetting(ctx, commitsKept)
+	value, err := l.BrokerSetting(ctx, retentionKey)
 	if err != nil {
-		return commitsKeptDefault, err
+		return defaultRetention, err
 	}
 	minutes, err := strconv.Atoi(value)
 	if err != nil || minutes <= 0 {
-		return commitsKeptDefault, fmt.Errorf("%s is %q", commitsKept, value)
+		return defaultRetention, fmt.Errorf("%s is %q", retentionKey, value)
 	}
-	return min(time.Duration(minutes), commitsKeptMost/time.Minute) * time.Minute, nil
+	return min(time.Duration(minutes), maxRetention/time.Minute) * time.Minute, nil
 }

@@ -23,11 +23,11 @@ func (c *Conn) Socket() net.Conn { return c.link.socket() }
 
 // Do makes one request; within bounds the answer, not the connecting. call returns
 // what the library returns: what the answer says stays with the caller.
-func (c *Conn) Do(ctx context.Context, within time.Duration, call func(*sarama.Broker) error) error {
+func (c *Conn) Do(ctx context.Context, timeout time.Duration, call func(*sarama.Broker) error) error {
 	if err := c.Open(ctx); err != nil {
 		return err
 	}
-	err := c.link.do(ctx, within, call)
+	err := c.link.do(ctx, timeout, call)
 	if err == nil {
 		return nil
 	}

@@ -23,11 +23,11 @@ type Coordinator struct {
 	link *Link      // nil: none
 	seen time.Time  // when refresh last found the same address
 
-	// giving guards what follows, so that cut need not wait for a connection attempt.
-	giving   sync.Mutex
-	active   *Link
-	patience time.Duration // of every link; 0: the configuration's
-	closed   bool
+	// activeMu guards what follows, so that cut need not wait for a connection attempt.
+	activeMu    sync.Mutex
+	active      *Link
+	readTimeout time.Duration // of every link; 0: the configuration's
+	closed      bool
 }
 
 // Connect gives the connection, made if there is none. The link may go bad at any time.
@@ -48,7 +48,7 @@ func (c *Coordinator) Connect(ctx context.Context) (*Link, error) {
 		c.addr = addr
 	}
 	link := NewLink(c.Config, c.addr)
-	if !c.use(link) {
+	if !c.activate(link) {
 		return nil, ErrAborted
 	}
 	stop := context.AfterFunc(ctx, link.Abort)
@@ -86,7 +86,7 @@ func (c *Coordinator) Refresh(ctx context.Context) error {
 		c.Lookup.Rotate()
 		return err
 	case addr == c.addr:
-		if time.Since(c.seen) < suspicious {
+		if time.Since(c.seen) < repeatedWithin {
 			// Asked again so soon, the broker there will have said that it is not the
 			// coordinator. Let somebody else answer next.
 			c.Lookup.Rotate()
@@ -99,9 +99,9 @@ func (c *Coordinator) Refresh(ctx context.Context) error {
 	return nil
 }
 
-// suspicious is how soon after another a question for the same thing means that the
+// repeatedWithin is how soon after another a question for the same thing means that the
 // answer was of no use.
-const suspicious = 3 * time.Second
+const repeatedWithin = 3 * time.Second
 
 // Invalidate is called after an answer or a failure which means that the group is, or may
 // be, coordinated by another broker.
@@ -111,18 +111,18 @@ func (c *Coordinator) Invalidate() {
 	c.forget()
 }
 
-func (c *Coordinator) use(link *Link) bool {
-	c.giving.Lock()
-	defer c.giving.Unlock()
+func (c *Coordinator) activate(link *Link) bool {
+	c.activeMu.Lock()
+	defer c.activeMu.Unlock()
 	c.active = link
-	link.patience.Store(int64(c.patience))
+	link.readTimeout.Store(int64(c.readTimeout))
 	return !c.closed
 }
 
 // Abort ends whatever is waiting for the coordinator at the moment.
 func (c *Coordinator) Abort() {
-	c.giving.Lock()
-	defer c.giving.Unlock()
+	c.activeMu.Lock()
+	defer c.activeMu.Unlock()
 	if c.active != nil {
 		c.active.Abort()
 	}
@@ -130,18 +130,18 @@ func (c *Coordinator) Abort() {
 
 // SetReadTimeout says how long the coordinator may take for an answer from now on.
 func (c *Coordinator) SetReadTimeout(d time.Duration) {
-	c.giving.Lock()
-	defer c.giving.Unlock()
-	c.patience = d
+	c.activeMu.Lock()
+	defer c.activeMu.Unlock()
+	c.readTimeout = d
 	if c.active != nil {
-		c.active.patience.Store(int64(d))
+		c.active.readTimeout.Store(int64(d))
 	}
 }
 
 // Addr is the address in use, "" if none is known.
 func (c *Coordinator) Addr() string {
-	c.giving.Lock()
-	defer c.giving.Unlock()
+	c.activeMu.Lock()
+	defer c.activeMu.Unlock()
 	if c.active == nil {
 		return ""
 	}
@@ -150,19 +150,19 @@ func (c *Coordinator) Addr() string {
 
 // LastResponse is when the broker in use last answered.
 func (c *Coordinator) LastResponse() time.Time {
-	c.giving.Lock()
-	defer c.giving.Unlock()
+	c.activeMu.Lock()
+	defer c.activeMu.Unlock()
 	if c.active == nil {
 		return time.Time{}
 	}
-	return time.Unix(0, c.active.heard.Load())
+	return time.Unix(0, c.active.lastRead.Load())
 }
 
 // Close ends the connection. Waits are ended by their contexts.
 func (c *Coordinator) Close() {
-	c.giving.Lock()
+	c.activeMu.Lock()
 	c.closed = true
-	c.giving.Unlock()
+	c.activeMu.Unlock()
 	c.Abort()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -171,12 +171,12 @@ func (c *Coordinator) Close() {
 
 // Do sends one request to the coordinator. reached says that the broker may have seen
 // the request: after an error its outcome is unknown.
-func (c *Coordinator) Do(ctx context.Context, within time.Duration, request func(*sarama.Broker) error) (reached bool, err error) {
+func (c *Coordinator) Do(ctx context.Context, timeout time.Duration, request func(*sarama.Broker) error) (reached bool, err error) {
 	link, err := c.Connect(ctx)
 	if err != nil {
 		return false, err
 	}
-	if err := link.do(ctx, within, request); err != nil {
+	if err := link.do(ctx, timeout, request); err != nil {
 		c.Invalidate()
 		return true, fmt.Errorf("coordinator %s: %w", link.Addr, Simplify(err))
 	}

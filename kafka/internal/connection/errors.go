@@ -68,9 +68,9 @@ func (fencedError) Unwrap() error { return sarama.ErrProducerFenced }
 // transportError is a network error in few words: without the ports and addresses
 // that would make every occurrence of the same trouble a new one.
 type transportError struct {
-	text  string
-	named bool // the text names the key of the configuration to look at
-	err   error
+	text    string
+	hasHint bool // the text names the key of the configuration to look at
+	err     error
 }
 
 // Error implements error.
@@ -129,7 +129,7 @@ func Unreachable(err error) error {
 	named := true
 	for _, cause := range errs {
 		var told *transportError
-		named = named && errors.As(cause, &told) && told.named
+		named = named && errors.As(cause, &told) && told.hasHint
 		if text := cause.Error(); !slices.Contains(causes, text) {
 			causes = append(causes, text)
 		}
@@ -138,5 +138,5 @@ func Unreachable(err error) error {
 	if !named {
 		text += ": check kafka.brokers"
 	}
-	return &transportError{text: text, named: true, err: err}
+	return &transportError{text: text, hasHint: true, err: err}
 }

@@ -29,14 +29,14 @@ type Link struct {
 	config sarama.Config
 	dialer Dialer
 	wrap   func(net.Conn) net.Conn // optional
-	life   context.Context         //nolint:containedctx // ends with the link, which also interrupts dialling
-	end    context.CancelFunc
+	ctx    context.Context         //nolint:containedctx // ends with the link, which also interrupts dialling
+	cancel context.CancelFunc
 
-	patience atomic.Int64 // ns; 0: the configured read timeout
-	heard    atomic.Int64 // Unix ns
-	written  atomic.Int64 // bytes
-	served   atomic.Bool  // a request was answered
-	broken   atomic.Bool
+	readTimeout atomic.Int64 // ns; 0: the configured read timeout
+	lastRead    atomic.Int64 // Unix ns
+	written     atomic.Int64 // bytes
+	served      atomic.Bool  // a request was answered
+	broken      atomic.Bool
 
 	mu   sync.Mutex // guards conn
 	conn net.Conn
@@ -45,7 +45,7 @@ type Link struct {
 func NewLink(config *sarama.Config, addr string) *Link {
 	l := &Link{Addr: addr, config: forConnection(config), Broker: sarama.NewBroker(addr)}
 	l.dialer = &net.Dialer{Timeout: config.Net.DialTimeout}
-	l.life, l.end = context.WithCancel(context.Background())
+	l.ctx, l.cancel = context.WithCancel(context.Background())
 	if config.Net.Proxy.Enable {
 		l.dialer = config.Net.Proxy.Dialer
 	}
@@ -54,15 +54,15 @@ func NewLink(config *sarama.Config, addr string) *Link {
 }
 
 // Open connects and introduces us, within a time. On an error the link is closed.
-func (l *Link) Open(within time.Duration) error {
-	expired := time.AfterFunc(within, l.Abort)
+func (l *Link) Open(timeout time.Duration) error {
+	expired := time.AfterFunc(timeout, l.Abort)
 	err := l.Broker.Open(&l.config)
 	if err == nil {
 		_, err = l.Broker.Connected()
 	}
 	switch {
 	case !expired.Stop():
-		err = fmt.Errorf("no answer within %v: %w", within, ErrAborted)
+		err = fmt.Errorf("no answer within %v: %w", timeout, ErrAborted)
 	case err == nil && !l.ok():
 		err = ErrAborted
 	}
@@ -75,8 +75,8 @@ func (l *Link) Open(within time.Duration) error {
 
 // do runs one request. request returns errors of the connection only; any of them
 // makes the link useless, and the caller closes it.
-func (l *Link) do(ctx context.Context, within time.Duration, request func(*sarama.Broker) error) error {
-	limit, cancel := context.WithTimeout(ctx, within)
+func (l *Link) do(ctx context.Context, timeout time.Duration, request func(*sarama.Broker) error) error {
+	limit, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	stop := context.AfterFunc(limit, l.Abort)
 	defer stop()
@@ -88,7 +88,7 @@ func (l *Link) do(ctx context.Context, within time.Duration, request func(*saram
 	case ctx.Err() != nil:
 		return fmt.Errorf("%w: %w", ErrAborted, context.Cause(ctx))
 	case limit.Err() != nil:
-		return fmt.Errorf("no answer within %v: %w", within, ErrAborted)
+		return fmt.Errorf("no answer within %v: %w", timeout, ErrAborted)
 	case !l.served.Load():
 		return explainFirst(l.dialer, err)
 	}
@@ -107,14 +107,14 @@ func (l *Link) Close() {
 
 // Dial implements Dialer.
 func (l *Link) Dial(network, address string) (net.Conn, error) {
-	conn, err := dialWith(l.life, l.dialer, network, address)
+	conn, err := dialWith(l.ctx, l.dialer, network, address)
 	if err != nil {
 		l.broken.Store(true)
 		return nil, err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.life.Err() != nil {
+	if l.ctx.Err() != nil {
 		_ = conn.Close()
 		return nil, ErrAborted
 	}
@@ -122,13 +122,13 @@ func (l *Link) Dial(network, address string) (net.Conn, error) {
 		conn = l.wrap(conn)
 	}
 	l.conn = conn
-	return &wireConn{Conn: conn, link: l}, nil
+	return &trackedConn{Conn: conn, link: l}, nil
 }
 
 // Abort closes the connection, or keeps it from being made.
 func (l *Link) Abort() {
 	l.broken.Store(true)
-	l.end()
+	l.cancel()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.conn != nil {
@@ -148,17 +148,17 @@ func (l *Link) socket() net.Conn {
 	return l.conn
 }
 
-// wireConn notes trouble and applies the patience.
-type wireConn struct {
+// trackedConn notes trouble and applies the patience.
+type trackedConn struct {
 	net.Conn
 	link *Link
 }
 
 // Read implements net.Conn.
-func (c *wireConn) Read(b []byte) (int, error) {
+func (c *trackedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if n > 0 {
-		c.link.heard.Store(time.Now().UnixNano())
+		c.link.lastRead.Store(time.Now().UnixNano())
 	}
 	if err != nil {
 		c.link.broken.Store(true)
@@ -167,7 +167,7 @@ func (c *wireConn) Read(b []byte) (int, error) {
 }
 
 // Write implements net.Conn.
-func (c *wireConn) Write(b []byte) (int, error) {
+func (c *trackedConn) Write(b []byte) (int, error) {
 	n, err := c.Conn.Write(b)
 	c.link.written.Add(int64(n))
 	if err != nil {
@@ -177,14 +177,14 @@ func (c *wireConn) Write(b []byte) (int, error) {
 }
 
 // Close implements net.Conn.
-func (c *wireConn) Close() error {
+func (c *trackedConn) Close() error {
 	c.link.broken.Store(true)
 	return c.Conn.Close()
 }
 
 // SetReadDeadline is called by the library before it waits for an answer.
-func (c *wireConn) SetReadDeadline(t time.Time) error {
-	if p := time.Duration(c.link.patience.Load()); p > 0 {
+func (c *trackedConn) SetReadDeadline(t time.Time) error {
+	if p := time.Duration(c.link.readTimeout.Load()); p > 0 {
 		if limit := time.Now().Add(p); t.IsZero() || limit.Before(t) {
 			t = limit
 		}

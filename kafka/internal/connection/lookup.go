@@ -28,9 +28,9 @@ type Lookup struct {
 	config *sarama.Config
 	// seeds are the configured addresses. They stay: they may be the only names that
 	// survive when every broker gets another address.
-	seeds []string
-	life  context.Context //nolint:containedctx // the lookup's own: close ends it, and with it a question under way
-	end   context.CancelFunc
+	seeds  []string
+	ctx    context.Context //nolint:containedctx // the lookup's own: close ends it, and with it a question under way
+	cancel context.CancelFunc
 
 	mu    sync.Mutex // one question at a time; guards addrs and link
 	addrs []string   // to try, best first
@@ -39,21 +39,21 @@ type Lookup struct {
 
 func NewLookup(config *sarama.Config, brokers []string) *Lookup {
 	l := &Lookup{config: config, seeds: brokers, addrs: slices.Clone(brokers)}
-	l.life, l.end = context.WithCancel(context.Background())
+	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
 }
 
 // Do puts the question to one broker after the other until one answers it.
-func (l *Lookup) Do(ctx context.Context, question func(*sarama.Broker) error) error {
+func (l *Lookup) Do(ctx context.Context, request func(*sarama.Broker) error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(l.life, cancel)()
+	defer context.AfterFunc(l.ctx, cancel)()
 	if l.link != nil {
 		// It may have been closed for idleness since, which says nothing of the broker: its
 		// address is tried again like the others.
-		if err := l.put(ctx, question); err == nil || refused(err) {
+		if err := l.send(ctx, request); err == nil || isFinal(err) {
 			return err
 		}
 	}
@@ -69,8 +69,8 @@ func (l *Lookup) Do(ctx context.Context, question func(*sarama.Broker) error) er
 			break
 		}
 		addr := l.link.Addr
-		err := l.put(ctx, question)
-		if err == nil || refused(err) {
+		err := l.send(ctx, request)
+		if err == nil || isFinal(err) {
 			return err
 		}
 		errs = append(errs, err)
@@ -91,15 +91,15 @@ func (r FinalError) Error() string { return r.Err.Error() }
 // Unwrap gives the broker's error.
 func (r FinalError) Unwrap() error { return r.Err }
 
-func refused(err error) bool {
+func isFinal(err error) bool {
 	var r FinalError
 	return errors.As(err, &r)
 }
 
-// put asks the broker at hand. One that fails is let go.
-func (l *Lookup) put(ctx context.Context, question func(*sarama.Broker) error) error {
-	err := l.link.do(ctx, LookupTimeout, question)
-	if err == nil || refused(err) {
+// send asks the broker at hand. One that fails is let go.
+func (l *Lookup) send(ctx context.Context, request func(*sarama.Broker) error) error {
+	err := l.link.do(ctx, LookupTimeout, request)
+	if err == nil || isFinal(err) {
 		return err
 	}
 	err = fmt.Errorf("broker %s: %w", l.link.Addr, Simplify(err))
@@ -113,7 +113,7 @@ func (l *Lookup) put(ctx context.Context, question func(*sarama.Broker) error) e
 func (l *Lookup) openAny(ctx context.Context, addrs []string) (first *Link, failed map[string]error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	results := make(chan opened)
+	results := make(chan openResult)
 	failed = map[string]error{}
 	next := time.NewTimer(0)
 	defer next.Stop()
@@ -144,13 +144,13 @@ func (l *Lookup) openAny(ctx context.Context, addrs []string) (first *Link, fail
 	}
 }
 
-// opened is how an attempt to connect went.
-type opened struct {
+// openResult is how an attempt to connect went.
+type openResult struct {
 	link *Link
 	err  error
 }
 
-func (l *Lookup) openOne(ctx context.Context, addr string, results chan<- opened) {
+func (l *Lookup) openOne(ctx context.Context, addr string, results chan<- openResult) {
 	link := NewLink(l.config, addr)
 	stop := context.AfterFunc(ctx, link.Abort)
 	err := link.Open(ConnectTimeout)
@@ -158,7 +158,7 @@ func (l *Lookup) openOne(ctx context.Context, addr string, results chan<- opened
 		link.Close()
 		err = ErrAborted
 	}
-	results <- opened{link, err}
+	results <- openResult{link, err}
 }
 
 func (l *Lookup) drop() {
@@ -175,9 +175,9 @@ func (l *Lookup) demote(addr string) {
 	}
 }
 
-// learn takes the brokers that an answer names for those that there are. It is for
+// setBrokers takes the brokers that an answer names for those that there are. It is for
 // questions, which hold the lock.
-func (l *Lookup) learn(brokers []*sarama.Broker) {
+func (l *Lookup) setBrokers(brokers []*sarama.Broker) {
 	now := make([]string, 0, len(brokers))
 	for _, b := range brokers {
 		now = append(now, b.Addr())
@@ -206,7 +206,7 @@ func (l *Lookup) Rotate() {
 
 // Close ends a question under way and all later ones.
 func (l *Lookup) Close() {
-	l.end()
+	l.cancel()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.drop()
@@ -232,13 +232,13 @@ func (l *Lookup) coordinator(ctx context.Context, kind sarama.CoordinatorType, n
 		return nil
 	})
 	if err != nil {
-		return "", fmt.Errorf("find the coordinator of %s %q: %w", coordinated[kind], name, err)
+		return "", fmt.Errorf("find the coordinator of %s %q: %w", keyKinds[kind], name, err)
 	}
 	return addr, nil
 }
 
-// coordinated is what a coordinator is for.
-var coordinated = map[sarama.CoordinatorType]string{
+// keyKinds is what a coordinator is for.
+var keyKinds = map[sarama.CoordinatorType]string{
 	sarama.CoordinatorGroup:       "group",
 	sarama.CoordinatorTransaction: "transactional id",
 }

@@ -52,7 +52,7 @@ func (l *Lookup) Metadata(ctx context.Context, topics ...string) (*Metadata, err
 		if len(resp.Brokers) == 0 {
 			return errors.New("the broker is starting and knows nothing yet")
 		}
-		l.learn(resp.Brokers)
+		l.setBrokers(resp.Brokers)
 		m = readMetadata(resp)
 		return nil
 	})

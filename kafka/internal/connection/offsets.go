@@ -24,9 +24,9 @@ type Committed struct {
 
 // Offsets reads what the group has committed, once. Offsets that a transaction has
 // pending are not there yet: sarama.ErrUnstableOffsetCommit.
-func (c *Coordinator) Offsets(ctx context.Context, places []TopicPartition) (map[TopicPartition]Committed, error) {
+func (c *Coordinator) Offsets(ctx context.Context, partitions []TopicPartition) (map[TopicPartition]Committed, error) {
 	wanted := make(map[string][]int32)
-	for _, p := range places {
+	for _, p := range partitions {
 		wanted[p.Topic] = append(wanted[p.Topic], p.Partition)
 	}
 	req := sarama.NewOffsetFetchRequest(c.Config.Version, c.Key, wanted)
@@ -41,8 +41,8 @@ func (c *Coordinator) Offsets(ctx context.Context, places []TopicPartition) (map
 		}
 		return nil, fmt.Errorf("read the group's offsets: %w", err)
 	}
-	found := make(map[TopicPartition]Committed, len(places))
-	for _, p := range places {
+	found := make(map[TopicPartition]Committed, len(partitions))
+	for _, p := range partitions {
 		block := resp.GetBlock(p.Topic, p.Partition)
 		if block == nil {
 			return nil, fmt.Errorf("read the offset of %s/%d: %w", p.Topic, p.Partition, sarama.ErrIncompleteResponse)
@@ -63,9 +63,9 @@ func (c *Coordinator) Offsets(ctx context.Context, places []TopicPartition) (map
 }
 
 // AwaitOffsets reads until it succeeds or ctx ends. failed is told of every failure.
-func (c *Coordinator) AwaitOffsets(ctx context.Context, places []TopicPartition, failed func(error)) (map[TopicPartition]Committed, error) {
+func (c *Coordinator) AwaitOffsets(ctx context.Context, partitions []TopicPartition, failed func(error)) (map[TopicPartition]Committed, error) {
 	for backoff := 50 * time.Millisecond; ; backoff = min(2*backoff, time.Second) {
-		found, err := c.Offsets(ctx, places)
+		found, err := c.Offsets(ctx, partitions)
 		if err == nil {
 			return found, nil
 		}

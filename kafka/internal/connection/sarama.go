@@ -40,18 +40,18 @@ func init() {
 	// The library has these in package variables only. They are set here, once, before
 	// any connection can exist.
 	sarama.MaxDecompressedBatchSize = DefaultMaxDecompressedBatch // only for formats before Kafka 0.11
-	sarama.Logger = log.New(&libraryLog, "", 0)
+	sarama.Logger = log.New(&saramaLog, "", 0)
 }
 
-// libraryLog is where the client library's log goes.
-var libraryLog librarySink
+// saramaLog is where the client library's log goes.
+var saramaLog logSink
 
-// librarySink can be given another logger while connections use it: a process may
+// logSink can be given another logger while connections use it: a process may
 // have more than one app in it, one after the other or at a time.
-type librarySink struct{ to atomic.Pointer[zap.Logger] }
+type logSink struct{ to atomic.Pointer[zap.Logger] }
 
 // Write implements io.Writer.
-func (s *librarySink) Write(line []byte) (int, error) {
+func (s *logSink) Write(line []byte) (int, error) {
 	if to := s.to.Load(); to != nil {
 		to.Debug(strings.TrimSpace(string(line)))
 	}
@@ -61,4 +61,4 @@ func (s *librarySink) Write(line []byte) (int, error) {
 // SetLogger sends what the client library says to a log, at debug level: whatever of it
 // matters we say ourselves, with the topic and partition it is about. The library has
 // one logger for the whole process, so the last call decides.
-func SetLogger(to *zap.Logger) { libraryLog.to.Store(to.Named("sarama")) }
+func SetLogger(to *zap.Logger) { saramaLog.to.Store(to.Named("sarama")) }

@@ -60,17 +60,17 @@ func NewSecurity(o SecurityOptions, log *zap.Logger) *Security {
 		errs = append(errs, fmt.Errorf("SASL mechanism %q is none that is known: check kafka.sasl.mechanism", o.Mechanism))
 	}
 	if o.TLS && o.CAFile != "" {
-		s.authorities, err = credential.OpenAuthorities(o.CAFile, reload(log, "kafka.tls.ca_file"))
-		errs = append(errs, named("kafka.tls.ca_file", err))
+		s.authorities, err = credential.OpenAuthorities(o.CAFile, logReload(log, "kafka.tls.ca_file"))
+		errs = append(errs, withKey("kafka.tls.ca_file", err))
 	}
 	if o.TLS && o.CertFile != "" {
-		s.pair, err = credential.OpenPair(o.CertFile, o.KeyFile, reload(log, "kafka.tls.cert_file"))
-		errs = append(errs, named("kafka.tls.cert_file", err))
+		s.pair, err = credential.OpenPair(o.CertFile, o.KeyFile, logReload(log, "kafka.tls.cert_file"))
+		errs = append(errs, withKey("kafka.tls.cert_file", err))
 	}
 	if s.mechanism != "" && s.password == nil {
 		var file *credential.File[string]
-		file, err = credential.OpenSecret(o.PasswordFile, reload(log, "kafka.sasl.password_file"))
-		if errs = append(errs, named("kafka.sasl.password_file", err)); err == nil {
+		file, err = credential.OpenSecret(o.PasswordFile, logReload(log, "kafka.sasl.password_file"))
+		if errs = append(errs, withKey("kafka.sasl.password_file", err)); err == nil {
 			s.password = file.Now
 		}
 	}
@@ -78,15 +78,15 @@ func NewSecurity(o SecurityOptions, log *zap.Logger) *Security {
 	return s
 }
 
-func named(key string, err error) error {
+func withKey(key string, err error) error {
 	if err == nil {
 		return nil
 	}
 	return fmt.Errorf("%s: %w", key, err)
 }
 
-// reload says what has become of a file that was good once.
-func reload(log *zap.Logger, key string) func(error) {
+// logReload says what has become of a file that was good once.
+func logReload(log *zap.Logger, key string) func(error) {
 	return func(err error) {
 		if err != nil {
 			log.Warn("a file cannot be used as it is now: what was read before stays in use", zap.String("key", key), zap.Error(err))

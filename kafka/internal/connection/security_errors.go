@@ -28,15 +28,15 @@ func (e *handshakeError) Unwrap() error { return e.err }
 func explainOpening(d Dialer, err error) error {
 	s := securityOf(d)
 	if text := explainLogin(s, err); text != "" {
-		return &transportError{text: text, named: true, err: err}
+		return &transportError{text: text, hasHint: true, err: err}
 	}
 	switch {
 	case s != nil && s.opts.TLS:
 		if text := s.explainTLS(err); text != "" {
-			return &transportError{text: text, named: true, err: err}
+			return &transportError{text: text, hasHint: true, err: err}
 		}
-	case hungUpOn(err):
-		return &transportError{text: "the broker closed the connection at once: if it speaks TLS at that port, set kafka.tls.enabled", named: true, err: err}
+	case closedByBroker(err):
+		return &transportError{text: "the broker closed the connection at once: if it speaks TLS at that port, set kafka.tls.enabled", hasHint: true, err: err}
 	}
 	return err
 }
@@ -44,15 +44,15 @@ func explainOpening(d Dialer, err error) error {
 // explainFirst is explainOpening for the first request of a connection: where a login is
 // wanted and there was none, that is what the broker hangs up on.
 func explainFirst(d Dialer, err error) error {
-	if s := securityOf(d); hungUpOn(err) && (s == nil || s.mechanism == "") {
-		return &transportError{text: "the broker closed the connection at the first request: if it wants a login at that port, set kafka.sasl.mechanism", named: true, err: err}
+	if s := securityOf(d); closedByBroker(err) && (s == nil || s.mechanism == "") {
+		return &transportError{text: "the broker closed the connection at the first request: if it wants a login at that port, set kafka.sasl.mechanism", hasHint: true, err: err}
 	}
 	return err
 }
 
-// hungUpOn says that the broker has ended the connection, or said something that is no
+// closedByBroker says that the broker has ended the connection, or said something that is no
 // answer, such as an alert of TLS.
-func hungUpOn(err error) bool {
+func closedByBroker(err error) bool {
 	var garbled sarama.PacketDecodingError
 	return errors.As(err, &garbled) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
 		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
@@ -91,7 +91,7 @@ func (s *Security) explainTLS(err error) string {
 	var header tls.RecordHeaderError
 	var remote *net.OpError
 	refused := errors.As(err, &remote) && remote.Op == "remote error"
-	switch closed := hungUpOn(err); {
+	switch closed := closedByBroker(err); {
 	case (refused || closed) && s.expired() != "":
 		return s.expired()
 	case refused && s.pair == nil:
@@ -122,9 +122,9 @@ func (s *Security) explainCertificate(err error) string {
 	case errors.As(err, &unknown):
 		return "no authority in kafka.tls.ca_file has signed the broker's certificate: check " + s.opts.CAFile
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && invalid.Cert.IsCA:
-		return fmt.Sprintf("the authority of the broker's certificate is good from %s to %s only: check kafka.tls.ca_file and the clock of this machine", day(invalid.Cert.NotBefore), day(invalid.Cert.NotAfter))
+		return fmt.Sprintf("the authority of the broker's certificate is good from %s to %s only: check kafka.tls.ca_file and the clock of this machine", formatTime(invalid.Cert.NotBefore), formatTime(invalid.Cert.NotAfter))
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return fmt.Sprintf("the broker's certificate is good from %s to %s only: renew it on the broker (kafka.tls.ca_file is not to blame), or check the clock of this machine", day(invalid.Cert.NotBefore), day(invalid.Cert.NotAfter))
+		return fmt.Sprintf("the broker's certificate is good from %s to %s only: renew it on the broker (kafka.tls.ca_file is not to blame), or check the clock of this machine", formatTime(invalid.Cert.NotBefore), formatTime(invalid.Cert.NotAfter))
 	case errors.As(err, &other):
 		return fmt.Sprintf("the broker's certificate cannot be accepted (%v): check kafka.tls.ca_file", other.Err)
 	}
@@ -140,10 +140,10 @@ func (s *Security) expired() string {
 	if leaf == nil || time.Now().Before(leaf.NotAfter) {
 		return ""
 	}
-	return fmt.Sprintf("our own certificate expired at %s: renew kafka.tls.cert_file (%s)", day(leaf.NotAfter), s.opts.CertFile)
+	return fmt.Sprintf("our own certificate expired at %s: renew kafka.tls.cert_file (%s)", formatTime(leaf.NotAfter), s.opts.CertFile)
 }
 
-func day(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 // namesOf lists what a certificate is good for: a few of the names, as they may be
 // anything.

@@ -16,10 +16,10 @@ const (
 	magicAt     = 16 // the same place as in the forms before
 	checksumAt  = 17
 	coveredFrom = 21 // by the checksum; attributes
-	batchHead   = 61
-	// leastRecord is the least that a record takes: a byte for its length, its attributes,
+	batchHeader = 61
+	// minRecordBytes is the least that a record takes: a byte for its length, its attributes,
 	// both its deltas, the lengths of its key and value, and the count of its headers.
-	leastRecord = 7
+	minRecordBytes = 7
 )
 
 // Attributes of a batch.
@@ -54,7 +54,7 @@ func nextBatch(raw []byte) (b *batch, rest []byte, err error) {
 	switch {
 	case raw[magicAt] > batchMagic:
 		return nil, nil, fmt.Errorf("%w: a batch of form %d, which is not known", errUndecodable, raw[magicAt])
-	case size < batchHead:
+	case size < batchHeader:
 		return nil, nil, fmt.Errorf("%w: a batch of %d bytes", errUndecodable, size)
 	case size > int64(len(raw)):
 		return nil, nil, nil
@@ -77,11 +77,11 @@ func (b *batch) records(limit int64) ([]byte, error) {
 	if want, is := binary.BigEndian.Uint32(b.raw[checksumAt:]), crc32.Checksum(b.raw[coveredFrom:], castagnoli); want != is {
 		return nil, fmt.Errorf("%w: the batch at offset %d has checksum %08x and should have %08x", errUndecodable, b.first, is, want)
 	}
-	plain, err := decompress(int(b.attributes&codecMask), b.raw[batchHead:], limit)
+	plain, err := decompress(int(b.attributes&codecMask), b.raw[batchHeader:], limit)
 	if err != nil {
 		return nil, fmt.Errorf("%w: the batch at offset %d: %w", errUndecodable, b.first, err)
 	}
-	if b.count < 0 || b.count > len(plain)/leastRecord {
+	if b.count < 0 || b.count > len(plain)/minRecordBytes {
 		return nil, fmt.Errorf("%w: the batch at offset %d has %d records in %d bytes", errUndecodable, b.first, b.count, len(plain))
 	}
 	return plain, nil
@@ -125,25 +125,25 @@ func (b *batch) isAbort() (bool, error) {
 
 // headerSlab is what headers are cut from, so that they cost few allocations.
 type headerSlab struct {
-	pieces [][]delay.Header // of slabHeaders each
-	begun  int              // how many of them are used, or in use
+	chunks [][]delay.Header // of slabHeaders each
+	used   int              // how many of them are used, or in use
 	left   []delay.Header   // of the last of those
 }
 
 // slabHeaders is how many headers are made at a time.
 const slabHeaders = 1024
 
-// cut gives n headers.
-func (s *headerSlab) cut(n int) []delay.Header {
+// alloc gives n headers.
+func (s *headerSlab) alloc(n int) []delay.Header {
 	if n > slabHeaders {
 		return make([]delay.Header, n)
 	}
 	if n > len(s.left) {
-		if s.begun == len(s.pieces) {
-			s.pieces = append(s.pieces, make([]delay.Header, slabHeaders))
+		if s.used == len(s.chunks) {
+			s.chunks = append(s.chunks, make([]delay.Header, slabHeaders))
 		}
-		s.left = s.pieces[s.begun]
-		s.begun++
+		s.left = s.chunks[s.used]
+		s.used++
 	}
 	cut := s.left[:n:n]
 	s.left = s.left[n:]
@@ -152,10 +152,10 @@ func (s *headerSlab) cut(n int) []delay.Header {
 
 // reset makes all that were cut available again.
 func (s *headerSlab) reset() {
-	for _, piece := range s.pieces[:s.begun] {
+	for _, piece := range s.chunks[:s.used] {
 		clear(piece)
 	}
-	s.begun, s.left = 0, nil
+	s.used, s.left = 0, nil
 }
 
 // fill reads the rest of a record.
@@ -168,7 +168,7 @@ func (r *rawRecord) fill(to *delay.Record, slab *headerSlab) bool {
 	if n == 0 {
 		return true
 	}
-	to.Headers = slab.cut(int(n))
+	to.Headers = slab.alloc(int(n))
 	for i := range to.Headers {
 		key := r.rest.varbytes()
 		if key == nil {

@@ -34,8 +34,8 @@ func newFetchRequest(isolation sarama.IsolationLevel, wait time.Duration, maxByt
 
 // withheld reports an empty answer for an offset below the end of the log. If the request
 // named one partition only, a remote read has timed out.
-func withheld(p *part, from int64) bool {
-	return errors.Is(p.Err, sarama.ErrNoError) && p.nothing() && from < stableEnd(p)
+func withheld(p *partitionData, from int64) bool {
+	return errors.Is(p.Err, sarama.ErrNoError) && p.empty() && from < stableEnd(p)
 }
 
 // Conn is a connection that leaves the records of fetch responses undecoded.
@@ -43,12 +43,12 @@ type Conn struct{ connection.Conn }
 
 // NewConn does not connect yet.
 func NewConn(config *sarama.Config, addr string) *Conn {
-	wrap := func(c net.Conn) net.Conn { return &tap{Conn: c} }
+	wrap := func(c net.Conn) net.Conn { return &interceptor{Conn: c} }
 	return &Conn{connection.Conn{Config: config, Addr: addr, Wrap: wrap}}
 }
 
 // fetch makes one fetch request.
-func (c *Conn) fetch(ctx context.Context, within time.Duration, req *sarama.FetchRequest) (*fetched, error) {
+func (c *Conn) fetch(ctx context.Context, within time.Duration, req *sarama.FetchRequest) (*response, error) {
 	var resp *sarama.FetchResponse
 	err := c.Do(ctx, within, func(b *sarama.Broker) (err error) {
 		resp, err = b.Fetch(req)
@@ -57,55 +57,55 @@ func (c *Conn) fetch(ctx context.Context, within time.Duration, req *sarama.Fetc
 	if err != nil {
 		return nil, err
 	}
-	return &fetched{FetchResponse: resp, kept: c.Socket().(*tap).take()}, nil
+	return &response{FetchResponse: resp, buffer: c.Socket().(*interceptor).take()}, nil
 }
 
-// fetched is the response to a fetch.
-type fetched struct {
+// response is the response to a fetch.
+type response struct {
 	*sarama.FetchResponse
-	kept *kept // nil: nothing
+	buffer *responseBuffer // nil: nothing
 }
 
-// part is what a response says of one partition.
-type part struct {
+// partitionData is what a response says of one partition.
+type partitionData struct {
 	*sarama.FetchResponseBlock
 	records []byte // as they came, in batches, the last of which may be cut off
-	kept    *kept
+	buffer  *responseBuffer
 	limit   int64 // Options.MaxDecompressedBatch
 }
 
-// limited sets the size to which one batch may decompress.
-func (p *part) limited(limit int64) *part {
+// withLimit sets the size to which one batch may decompress.
+func (p *partitionData) withLimit(limit int64) *partitionData {
 	p.limit = limit
 	return p
 }
 
 // release says that nobody uses the records any more, nor anything that aliases them.
-func (p *part) release() { p.kept.release() }
+func (p *partitionData) release() { p.buffer.release() }
 
-// part gives what is said of a partition, nil if nothing.
-func (f *fetched) part(topic string, partition int32) *part {
+// partition gives what is said of a partition, nil if nothing.
+func (f *response) partition(topic string, partition int32) *partitionData {
 	block := f.GetBlock(topic, partition)
 	if block == nil {
 		return nil
 	}
-	p := &part{FetchResponseBlock: block}
-	if f.kept != nil {
+	p := &partitionData{FetchResponseBlock: block}
+	if f.buffer != nil {
 		var ok bool
-		if p.records, ok = f.kept.records[connection.TopicPartition{Topic: topic, Partition: partition}]; ok {
-			p.kept = f.kept
+		if p.records, ok = f.buffer.records[connection.TopicPartition{Topic: topic, Partition: partition}]; ok {
+			p.buffer = f.buffer
 		}
 	}
 	return p
 }
 
-// nothing says that there are no records in it, not even a piece of one.
-func (p *part) nothing() bool {
+// empty says that there are no records in it, not even a piece of one.
+func (p *partitionData) empty() bool {
 	return len(p.records) == 0 && len(p.RecordsSet) == 0 && !p.Partial
 }
 
 // stableEnd is the last stable offset; brokers that know no transactions tell none.
-func stableEnd(p *part) int64 {
+func stableEnd(p *partitionData) int64 {
 	if p.LastStableOffset < 0 {
 		return p.HighWaterMarkOffset
 	}

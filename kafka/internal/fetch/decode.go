@@ -16,7 +16,7 @@ import (
 type page struct {
 	records []delay.Record
 	next    int64
-	passed  int   // records that were looked at, wanted or not
+	scanned int   // records that were looked at, wanted or not
 	epoch   int32 // of the leader that wrote the last batch that was passed; -1: there was none
 	// err is why what is at next cannot be decoded; what is before it can be used.
 	err error
@@ -24,25 +24,25 @@ type page struct {
 	more bool
 }
 
-// enough is how many bytes of records, unpacked, are decoded at a time, unless a single
+// pageLimit is how many bytes of records, unpacked, are decoded at a time, unless a single
 // batch has more; 0: all there are.
-type enough int
+type pageLimit int
 
-// wants says which offsets between two, both included, are wanted. It is asked with
+// offsetFilter says which offsets between two, both included, are wanted. It is asked with
 // offsets that ascend.
-type wants func(first, last int64) bool
+type offsetFilter func(first, last int64) bool
 
 // decodePage turns what a response says of a partition into records. The position
 // passes everything that was there, also what yields no record: transaction markers,
 // aborted batches, and the gaps that compaction leaves within a batch or before one,
 // or instead of one: it keeps the last batch of a producer, without records, to remember
 // its sequence. The records alias the response. wanted nil wants all.
-func decodePage(topic string, partition int32, from int64, p *part, wanted wants, most enough) page {
-	return decodeInto(new(sheet), topic, partition, from, p, wanted, most)
+func decodePage(topic string, partition int32, from int64, p *partitionData, wanted offsetFilter, maxBytes pageLimit) page {
+	return decodeInto(new(decodeBuffer), topic, partition, from, p, wanted, maxBytes)
 }
 
 // decodeInto does so in memory that was used before.
-func decodeInto(s *sheet, topic string, partition int32, from int64, p *part, wanted wants, most enough) page {
+func decodeInto(s *decodeBuffer, topic string, partition int32, from int64, p *partitionData, wanted offsetFilter, maxBytes pageLimit) page {
 	d := decoder{page: page{records: s.records, epoch: -1}, topic: topic, partition: partition, from: from, wanted: wanted, headers: &s.headers}
 	defer func() { s.records = d.records }()
 	d.aborted = slices.Clone(p.AbortedTransactions)
@@ -57,7 +57,7 @@ func decodeInto(s *sheet, topic string, partition int32, from int64, p *part, wa
 		d.messageSet(set.MsgSet)
 	}
 	for rest := p.records; d.err == nil; {
-		if d.more = most > 0 && d.unpacked >= int(most); d.more {
+		if d.more = maxBytes > 0 && d.decompressed >= int(maxBytes); d.more {
 			break
 		}
 		var b *batch
@@ -71,13 +71,13 @@ func decodeInto(s *sheet, topic string, partition int32, from int64, p *part, wa
 
 type decoder struct {
 	page
-	topic     string
-	partition int32
-	from      int64
-	wanted    wants
-	headers   *headerSlab
-	unpacked  int   // bytes
-	limit     int64 // bytes that one batch may unpack to
+	topic        string
+	partition    int32
+	from         int64
+	wanted       offsetFilter
+	headers      *headerSlab
+	decompressed int   // bytes
+	limit        int64 // bytes that one batch may unpack to
 
 	aborted  []*sarama.AbortedTransaction // not yet reached, by first offset
 	aborting map[int64]struct{}           // producers inside an aborted transaction
@@ -104,16 +104,16 @@ func (d *decoder) batch(b *batch) {
 		}
 	case b.last < d.from, aborting && b.is(transactional):
 	default:
-		err = d.take(b)
+		err = d.appendRecords(b)
 	}
 	if d.err = err; err == nil {
 		d.next, d.epoch = max(d.next, b.last+1), b.epoch
 	}
 }
 
-// take appends the records of a batch, all or none.
-func (d *decoder) take(b *batch) error {
-	d.passed += max(b.count, 0)
+// appendRecords appends the records of a batch, all or none.
+func (d *decoder) appendRecords(b *batch) error {
+	d.scanned += max(b.count, 0)
 	if d.wanted != nil && !d.wanted(max(b.first, d.from), b.last) {
 		return nil
 	}
@@ -121,7 +121,7 @@ func (d *decoder) take(b *batch) error {
 	if err != nil {
 		return err
 	}
-	d.unpacked += len(plain)
+	d.decompressed += len(plain)
 	if d.wanted == nil {
 		d.records = slices.Grow(d.records, b.count)
 	}
@@ -168,7 +168,7 @@ func (d *decoder) messageSet(set *sarama.MessageSet) {
 				}
 			}
 			d.next = max(d.next, offset+1)
-			d.passed++
+			d.scanned++
 			if offset < d.from || d.wanted != nil && !d.wanted(offset, offset) {
 				continue
 			}

@@ -54,8 +54,8 @@ func packed(codec int, plain []byte) []byte {
 }
 
 // partOf is what a response says that has these batches.
-func partOf(batches ...[]byte) *part {
-	return &part{FetchResponseBlock: &sarama.FetchResponseBlock{}, records: bytes.Join(batches, nil)}
+func partOf(batches ...[]byte) *partitionData {
+	return &partitionData{FetchResponseBlock: &sarama.FetchResponseBlock{}, records: bytes.Join(batches, nil)}
 }
 
 func TestDecodeTakesTheAppendTimeForTheWholeBatch(t *testing.T) {
@@ -64,7 +64,7 @@ func TestDecodeTakesTheAppendTimeForTheWholeBatch(t *testing.T) {
 		kmsg.Record{}, kmsg.Record{OffsetDelta: 1, TimestampDelta64: 40 * 86_400_000})
 	p := decodePage("a", 1, 5, partOf(b), nil, 0)
 	require.NoError(t, p.err)
-	require.Equal(t, page{next: 7, passed: 2, records: []delay.Record{
+	require.Equal(t, page{next: 7, scanned: 2, records: []delay.Record{
 		{Topic: "a", Partition: 1, Offset: 5, Timestamp: appended, AppendTime: true, Key: []byte{}, Value: []byte{}},
 		{Topic: "a", Partition: 1, Offset: 6, Timestamp: appended, AppendTime: true, Key: []byte{}, Value: []byte{}},
 	}}, emptied(p))
@@ -143,7 +143,7 @@ func TestDecodeReadsWhatIsWritten(t *testing.T) {
 		p = decodePage("a", 3, want[from].Offset, partOf(b), nil, 0)
 		require.Equal(t, want[from:], p.records)
 		odd := decodePage("a", 3, first, partOf(b), func(first, last int64) bool { return last > first || first%2 == 1 }, 0)
-		require.Equal(t, len(want), odd.passed)
+		require.Equal(t, len(want), odd.scanned)
 		for _, r := range odd.records {
 			require.Equal(t, int64(1), r.Offset%2)
 		}
@@ -245,8 +245,8 @@ func TestDecodeMessageSetsFromBeforeHeaders(t *testing.T) {
 			{Offset: 0, Msg: &sarama.Message{Version: 1, Value: []byte("c")}},
 		}}}},
 	}}
-	p := decodePage("a", 0, 4, &part{FetchResponseBlock: &sarama.FetchResponseBlock{RecordsSet: []*sarama.Records{{MsgSet: set}}}}, nil, 0)
-	require.Equal(t, page{next: 9, passed: 4, epoch: -1, records: []delay.Record{
+	p := decodePage("a", 0, 4, &partitionData{FetchResponseBlock: &sarama.FetchResponseBlock{RecordsSet: []*sarama.Records{{MsgSet: set}}}}, nil, 0)
+	require.Equal(t, page{next: 9, scanned: 4, epoch: -1, records: []delay.Record{
 		{Topic: "a", Offset: 5, Timestamp: at.UnixMilli(), Value: []byte("a")},
 		{Topic: "a", Offset: 7, Timestamp: at.UnixMilli() + 1000, Value: []byte("b")},
 		{Topic: "a", Offset: 8, Timestamp: at.UnixMilli(), AppendTime: true, Value: []byte("c")},
@@ -268,7 +268,7 @@ func FuzzDecode(f *testing.F) {
 	}
 	f.Add(written(kmsg.RecordBatch{Attributes: control | transactional}, kmsg.Record{Key: []byte{0, 0, 0, 0}}), int64(0), false)
 	f.Fuzz(func(t *testing.T, raw []byte, from int64, sum bool) {
-		if sum && len(raw) >= batchHead { // past the checksum
+		if sum && len(raw) >= batchHeader { // past the checksum
 			raw = encodeSum(bytes.Clone(raw))
 		}
 		p := decodePage("a", 0, from, partOf(raw), nil, 0)
@@ -294,15 +294,15 @@ func BenchmarkDecodePage(b *testing.B) {
 		})
 	}
 	p := partOf(written(kmsg.RecordBatch{LastOffsetDelta: n - 1}, records...))
-	for name, wanted := range map[string]wants{
+	for name, wanted := range map[string]offsetFilter{
 		"all":            nil,
 		"one in hundred": func(first, last int64) bool { return last > first || first%100 == 0 },
 	} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if p := decodePage("a", 0, 0, p, wanted, 0); p.passed != n || p.err != nil {
-					b.Fatal(p.passed, p.err)
+				if p := decodePage("a", 0, 0, p, wanted, 0); p.scanned != n || p.err != nil {
+					b.Fatal(p.scanned, p.err)
 				}
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/n, "ns/record")

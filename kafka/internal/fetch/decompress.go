@@ -44,33 +44,33 @@ var (
 )
 
 // decompress returns at most limit decompressed bytes. Uncompressed input is returned as it is.
-func decompress(codec int, packed []byte, limit int64) ([]byte, error) {
+func decompress(codec int, compressed []byte, limit int64) ([]byte, error) {
 	switch codec {
 	case codecNone:
-		return packed, nil
+		return compressed, nil
 	case codecGZIP:
 		r := gzipReaders.Get().(*gzip.Reader)
 		defer gzipReaders.Put(r)
-		return unpack("gzip", r, func() error { return r.Reset(bytes.NewReader(packed)) }, limit)
+		return decompressStream("gzip", r, func() error { return r.Reset(bytes.NewReader(compressed)) }, limit)
 	case codecSnappy:
-		return unpackSnappy(packed, limit)
+		return decompressSnappy(compressed, limit)
 	case codecLZ4:
 		r := lz4Readers.Get().(*lz4.Reader)
 		defer lz4Readers.Put(r)
-		return unpack("lz4", r, func() error { r.Reset(bytes.NewReader(packed)); return nil }, limit)
+		return decompressStream("lz4", r, func() error { r.Reset(bytes.NewReader(compressed)); return nil }, limit)
 	case codecZSTD:
-		return unpackZstd(packed, limit)
+		return decompressZstd(compressed, limit)
 	default:
 		return nil, fmt.Errorf("codec %d is not known", codec)
 	}
 }
 
-func unpackZstd(packed []byte, limit int64) ([]byte, error) {
+func decompressZstd(compressed []byte, limit int64) ([]byte, error) {
 	shared, err := zstdDecoder()
 	if err != nil {
 		return nil, fmt.Errorf("set up zstd: %w", err)
 	}
-	plain, err := shared.DecodeAll(packed, nil)
+	plain, err := shared.DecodeAll(compressed, nil)
 	switch {
 	case err == nil && int64(len(plain)) <= limit:
 		return plain, nil
@@ -84,7 +84,7 @@ func unpackZstd(packed []byte, limit int64) ([]byte, error) {
 		return nil, fmt.Errorf("set up zstd: %w", err)
 	}
 	defer r.Close()
-	plain, err = unpack("zstd", r, func() error { return r.Reset(bytes.NewReader(packed)) }, limit)
+	plain, err = decompressStream("zstd", r, func() error { return r.Reset(bytes.NewReader(compressed)) }, limit)
 	if zstdExceeded(err) {
 		err = fmt.Errorf("unpack zstd: %w", batchTooLarge(limit))
 	}
@@ -95,8 +95,8 @@ func zstdExceeded(err error) bool {
 	return errors.Is(err, zstd.ErrDecoderSizeExceeded) || errors.Is(err, zstd.ErrWindowSizeExceeded)
 }
 
-// unpack reads a decompressor to its end. rewind sets it to the start of its input.
-func unpack(codec string, r io.Reader, rewind func() error, limit int64) (plain []byte, err error) {
+// decompressStream reads a decompressor to its end. rewind sets it to the start of its input.
+func decompressStream(codec string, r io.Reader, rewind func() error, limit int64) (plain []byte, err error) {
 	defer func() {
 		if err != nil {
 			plain, err = nil, fmt.Errorf("unpack %s: %w", codec, err)
@@ -106,9 +106,9 @@ func unpack(codec string, r io.Reader, rewind func() error, limit int64) (plain 
 		return nil, err
 	}
 	var head bytes.Buffer
-	most := min(singlePass, limit)
-	size, err := head.ReadFrom(io.LimitReader(r, most+1))
-	if err != nil || size <= most {
+	maxBytes := min(singlePass, limit)
+	size, err := head.ReadFrom(io.LimitReader(r, maxBytes+1))
+	if err != nil || size <= maxBytes {
 		return head.Bytes(), err
 	}
 	rest, err := io.Copy(io.Discard, io.LimitReader(r, limit-size+1))
@@ -130,16 +130,16 @@ func unpack(codec string, r io.Reader, rewind func() error, limit int64) (plain 
 // follows, and then each block with its length.
 var xerialMagic = []byte("\x82SNAPPY\x00")
 
-// unpackSnappy takes exactly the room that is needed: a page of each partition is unpacked
+// decompressSnappy takes exactly the room that is needed: a page of each partition is unpacked
 // at a time, so what one takes in vain is taken by all.
-func unpackSnappy(packed []byte, limit int64) ([]byte, error) {
-	size, err := snappySize(packed)
+func decompressSnappy(compressed []byte, limit int64) ([]byte, error) {
+	size, err := snappySize(compressed)
 	if err == nil && int64(size) > limit {
 		err = batchTooLarge(limit)
 	}
 	var plain []byte
 	if err == nil {
-		plain, err = xerial.DecodeCapped(make([]byte, 0, size), packed)
+		plain, err = xerial.DecodeCapped(make([]byte, 0, size), compressed)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("unpack snappy: %w", err)
@@ -149,12 +149,12 @@ func unpackSnappy(packed []byte, limit int64) ([]byte, error) {
 
 // snappySize is what something says that it unpacks to. What is no block is not counted,
 // and nothing may be unpacked before it is.
-func snappySize(packed []byte) (size int, err error) {
+func snappySize(compressed []byte) (size int, err error) {
 	const versions, length = 8, 4
-	if !bytes.HasPrefix(packed, xerialMagic) {
-		return blockSize(packed)
+	if !bytes.HasPrefix(compressed, xerialMagic) {
+		return blockSize(compressed)
 	}
-	rest := packed[min(len(xerialMagic)+versions, len(packed)):]
+	rest := compressed[min(len(xerialMagic)+versions, len(compressed)):]
 	for len(rest) >= length {
 		n := int64(binary.BigEndian.Uint32(rest))
 		rest = rest[length:]
@@ -170,13 +170,13 @@ func snappySize(packed []byte) (size int, err error) {
 	return size, nil
 }
 
-// snappyMost bounds how much a byte of a block can unpack to: at the most three of them
+// maxSnappyRatio bounds how much a byte of a block can unpack to: at the most three of them
 // repeat 64 bytes. A block that says more is damaged, and gets no memory for it.
-const snappyMost = 64
+const maxSnappyRatio = 64
 
 func blockSize(block []byte) (int, error) {
 	n, err := s2.DecodedLen(block)
-	if err == nil && n > snappyMost*len(block) {
+	if err == nil && n > maxSnappyRatio*len(block) {
 		err = fmt.Errorf("a block of %d bytes says that it unpacks to %d", len(block), n)
 	}
 	return n, err

@@ -6,11 +6,11 @@ import "context"
 var (
 	StartFetcher = startFetcher
 	ReadN        = readN
-	RecallAll    = recallAll
+	RefetchAll   = refetchAll
 	ValuesOf     = valuesOf
 	Single       = single
 	AnyTopic     = anyTopic
-	QuietTime    = quietTime
+	ReportAfter  = reportAfter
 	BatchUntil   = batchUntil
 )
 

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// quietTime is how long a partition may fail before it is said: leaders move all
+	// reportAfter is how long a partition may fail before it is said: leaders move all
 	// the time, and then it takes a few tries.
-	quietTime = time.Second
+	reportAfter = time.Second
 	// The backoff of one partition; no other waits with it.
 	minFetchBackoff = 50 * time.Millisecond
 	maxFetchBackoff = 2 * time.Second
@@ -26,8 +26,8 @@ const (
 var (
 	// errRecreated says that the position is another log's. The group takes the new
 	// topic up; until then nothing may be read from it.
-	errRecreated = errors.New("the topic was deleted and made again; waiting for the group to take it up anew")
-	errSilent    = errors.New("no answer; is it gone?")
+	errRecreated    = errors.New("the topic was deleted and made again; waiting for the group to take it up anew")
+	errUnresponsive = errors.New("no answer; is it gone?")
 )
 
 // errBeyondEnd says that what was read before is not there any more, or not yet on a
@@ -36,48 +36,48 @@ func errBeyondEnd(at, end int64) error {
 	return fmt.Errorf("offset %d was read before and the log ends at %d", at, end)
 }
 
-// trouble is what keeps a partition from being read.
-type trouble struct {
-	since time.Time // zero: none
-	tries int
-	told  string // what the receiver was told; "": nothing
+// failure is what keeps a partition from being read.
+type failure struct {
+	since    time.Time // zero: none
+	tries    int
+	reported string // what the receiver was told; "": nothing
 }
 
 // begin notes when it began, unless it has already.
-func (t *trouble) begin(at time.Time) {
+func (t *failure) begin(at time.Time) {
 	if t.since.IsZero() {
 		t.since = at
 	}
 }
 
-// forgive ends trouble that nobody was told of.
-func (t *trouble) forgive() {
-	if t.told == "" {
+// clearUnreported ends trouble that nobody was told of.
+func (t *failure) clearUnreported() {
+	if t.reported == "" {
 		t.clear()
 	}
 }
 
 // clear ends it and says whether the receiver has to be told.
-func (t *trouble) clear() bool {
-	told := t.told != ""
-	*t = trouble{}
-	return told
+func (t *failure) clear() bool {
+	reported := t.reported != ""
+	*t = failure{}
+	return reported
 }
 
 // backoff is how long to wait before the next try.
-func (t *trouble) backoff() time.Duration {
+func (t *failure) backoff() time.Duration {
 	d := min(maxFetchBackoff, minFetchBackoff<<min(t.tries, 10))
 	t.tries++
 	return d/2 + rand.N(d/2)
 }
 
-// complain tells the receiver, once for each cause, when it has lasted.
-func (s *stream) complain(ctx context.Context, err error) {
-	s.trouble.begin(time.Now())
-	if ctx.Err() != nil || s.trouble.told == err.Error() || time.Since(s.trouble.since) < quietTime {
+// report tells the receiver, once for each cause, when it has lasted.
+func (s *stream) report(ctx context.Context, err error) {
+	s.failure.begin(time.Now())
+	if ctx.Err() != nil || s.failure.reported == err.Error() || time.Since(s.failure.since) < reportAfter {
 		return
 	}
-	s.trouble.told = err.Error()
+	s.failure.reported = err.Error()
 	s.deliver(ctx, scheduler.Batch{Err: err})
 }
 
@@ -87,14 +87,14 @@ func (s *stream) fail(ctx context.Context, err error) {
 		return
 	}
 	s.fetcher.metrics.failures.WithLabelValues(causeOf(err)).Inc()
-	s.complain(ctx, err)
-	wait.Sleep(ctx, s.trouble.backoff())
+	s.report(ctx, err)
+	wait.Sleep(ctx, s.failure.backoff())
 }
 
-// noResponse deals with a request that failed as a whole.
-func (s *stream) noResponse(ctx context.Context, err error) {
+// handleRequestError deals with a request that failed as a whole.
+func (s *stream) handleRequestError(ctx context.Context, err error) {
 	if errors.Is(err, scheduler.ErrBatchTooLarge) {
-		s.oversize(ctx, err)
+		s.handleOversize(ctx, err)
 		return
 	}
 	if errors.Is(err, errUndecodable) && s.poll != pollAlone {
@@ -102,68 +102,68 @@ func (s *stream) noResponse(ctx context.Context, err error) {
 		s.poll = pollAlone
 		return
 	}
-	s.leave()
+	s.detach()
 	s.fail(ctx, fmt.Errorf("read at offset %d: %w", s.next, err))
 }
 
-// refused deals with the broker's error for this partition.
-func (s *stream) refused(ctx context.Context, code sarama.KError) {
+// handlePartitionError deals with the broker's error for this partition.
+func (s *stream) handlePartitionError(ctx context.Context, code sarama.KError) {
 	switch code {
 	case sarama.ErrOffsetOutOfRange:
 		if s.validation.needed {
 			s.findTruncation(ctx)
 			return
 		}
-		s.outOfRange(ctx)
+		s.handleOutOfRange(ctx)
 	case sarama.ErrUnknownTopicOrPartition, sarama.ErrNotLeaderForPartition, sarama.ErrLeaderNotAvailable,
 		sarama.ErrReplicaNotAvailable, sarama.ErrKafkaStorageError, sarama.ErrFencedLeaderEpoch,
 		sarama.ErrUnknownLeaderEpoch, sarama.ErrOffsetNotAvailable:
 		// Metadata says what is really the matter, and where to go on.
-		s.leave()
+		s.detach()
 		s.fail(ctx, fmt.Errorf("read at offset %d: %w", s.next, code))
 	default:
 		s.fail(ctx, fmt.Errorf("read at offset %d: %w", s.next, code))
 	}
 }
 
-// outOfRange finds out on which side of the log the position is. Retention and
+// handleOutOfRange finds out on which side of the log the position is. Retention and
 // deletion of records move the start past it; a lost log, or one restored from an older
 // copy, ends before it.
-func (s *stream) outOfRange(ctx context.Context) {
+func (s *stream) handleOutOfRange(ctx context.Context) {
 	bounds, err := s.node.bounds(ctx, s.topic, s.partition)
 	switch {
 	case err != nil:
-		s.leave()
+		s.detach()
 		s.fail(ctx, fmt.Errorf("offset %d is out of range; ask for the log's bounds: %w", s.next, err))
-	case s.past != nil && s.next < bounds.Start:
-		s.passDeleted(ctx, bounds)
-	case s.past != nil:
+	case s.refetch != nil && s.next < bounds.Start:
+		s.skipDeleted(ctx, bounds)
+	case s.refetch != nil:
 		s.fail(ctx, fmt.Errorf("offset %d is out of range (log is %d to %d)", s.next, bounds.Start, bounds.End))
 	case s.next < bounds.Start:
 		lost := bounds.Start - s.next
 		if s.earliest {
 			lost = 0
 		}
-		s.move(ctx, bounds, bounds.Start, scheduler.Batch{Lost: lost})
+		s.resetPosition(ctx, bounds, bounds.Start, scheduler.Batch{Lost: lost})
 	case s.next > bounds.End:
 		s.findTruncation(ctx)
 	default:
-		s.leave()
+		s.detach()
 		s.fail(ctx, fmt.Errorf("offset %d is out of range (log is %d to %d)", s.next, bounds.Start, bounds.End))
 	}
 }
 
-// move goes on somewhere else and says so.
-func (s *stream) move(ctx context.Context, bounds connection.Bounds, to int64, b scheduler.Batch) {
+// resetPosition goes on somewhere else and says so.
+func (s *stream) resetPosition(ctx context.Context, bounds connection.Bounds, to int64, b scheduler.Batch) {
 	s.next, s.start, s.end = to, bounds.Start, bounds.Stable
 	s.beyond, s.earliest = false, false
 	s.poll = pollQuick
-	s.trouble.clear()
+	s.failure.clear()
 	s.deliver(ctx, b)
 }
 
-// fetchCauses are all that causeOf gives.
-var fetchCauses = []string{"connection", "leader", "missing", "refused", "undecodable"}
+// failureCauses are all that causeOf gives.
+var failureCauses = []string{"connection", "leader", "missing", "refused", "undecodable"}
 
 // causeOf sorts errors for the metric.
 func causeOf(err error) string {
@@ -181,13 +181,13 @@ func causeOf(err error) string {
 	return "connection"
 }
 
-// oversizePause is the wait before a batch over the decompression limit is fetched again. Each
+// oversizeBackoff is the wait before a batch over the decompression limit is fetched again. Each
 // attempt decompresses up to the limit, and can only succeed if the batch was deleted.
-const oversizePause = 30 * time.Second
+const oversizeBackoff = 30 * time.Second
 
-// oversize reports such a batch at once, since the error is not transient, and waits.
-func (s *stream) oversize(ctx context.Context, err error) {
-	s.trouble.since = time.Now().Add(-quietTime)
+// handleOversize reports such a batch at once, since the error is not transient, and waits.
+func (s *stream) handleOversize(ctx context.Context, err error) {
+	s.failure.since = time.Now().Add(-reportAfter)
 	s.fail(ctx, err)
-	wait.Sleep(ctx, oversizePause)
+	wait.Sleep(ctx, oversizeBackoff)
 }

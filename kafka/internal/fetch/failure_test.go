@@ -29,7 +29,7 @@ func TestFetchTroubleOfOnePartitionHoldsUpNoOther(t *testing.T) {
 			{name: "without a leader", trouble: func(topic string) func() {
 				return nodes.Leaderless(topic, 1)
 			}},
-			{name: "on a silent broker", is: errSilent, trouble: func(topic string) func() {
+			{name: "on a silent broker", is: errUnresponsive, trouble: func(topic string) func() {
 				node := nodes.Leader(topic, 1)
 				nodes.Freeze(node)
 				return func() { nodes.Thaw(node) }

@@ -53,27 +53,27 @@ type Fetcher struct {
 	opts    Options
 	conf    *sarama.Config
 	log     *zap.Logger
-	metrics *fetchMetrics
-	leaders *leaders
+	metrics *metrics
+	leaders *leaderCache
 
 	// scope gives a context that ends with the fetcher.
 	scope func() (context.Context, context.CancelFunc)
 	stop  context.CancelFunc
-	work  sync.WaitGroup
+	wg    sync.WaitGroup
 
-	sheets sheets // for pages
+	buffers decodePool // for pages
 
 	mu     sync.Mutex // guards what follows
 	closed bool
-	nodes  map[string]*nodeUse                 // by address
+	nodes  map[string]*nodeRef                 // by address
 	sizes  map[connection.TopicPartition]int64 // bytes of a record, as last seen by a recall
 }
 
-// nodeUse is a node with the number of streams that read from it.
-type nodeUse struct {
+// nodeRef is a node with the number of streams that read from it.
+type nodeRef struct {
 	*node
-	users int
-	stop  context.CancelFunc
+	refs int
+	stop context.CancelFunc
 }
 
 // New makes a fetcher; it connects when a partition is opened.
@@ -85,14 +85,14 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) (*Fetcher, error
 	conf := o.Config("fetch")
 	ctx, cancel := context.WithCancel(context.Background())
 	f := &Fetcher{
-		opts: o, conf: conf, log: log.Named("fetch"), metrics: newFetchMetrics(reg),
-		leaders: newLeaders(connection.NewLookup(conf, o.Brokers)),
+		opts: o, conf: conf, log: log.Named("fetch"), metrics: newMetrics(reg),
+		leaders: newLeaderCache(connection.NewLookup(conf, o.Brokers)),
 		scope:   func() (context.Context, context.CancelFunc) { return context.WithCancel(ctx) },
 		stop:    cancel,
-		nodes:   make(map[string]*nodeUse),
+		nodes:   make(map[string]*nodeRef),
 		sizes:   make(map[connection.TopicPartition]int64),
 	}
-	f.work.Go(func() { f.leaders.run(ctx) })
+	f.wg.Go(func() { f.leaders.run(ctx) })
 	return f, nil
 }
 
@@ -104,7 +104,7 @@ func (f *Fetcher) Resume(topic string, partition int32, id offset.TopicID, from 
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.closed {
-		f.work.Go(func() { s.run(ctx) })
+		f.wg.Go(func() { s.run(ctx) })
 	}
 	return s
 }
@@ -115,7 +115,7 @@ func (f *Fetcher) Close() {
 	f.closed = true
 	f.mu.Unlock()
 	f.stop()
-	f.work.Wait()
+	f.wg.Wait()
 }
 
 // attach gives the node at an address, for a stream to use until it detaches.
@@ -125,15 +125,15 @@ func (f *Fetcher) attach(addr string) *node {
 	u := f.nodes[addr]
 	if u == nil {
 		ctx, cancel := f.scope()
-		u = &nodeUse{node: newNode(f.opts, f.conf, addr, f.metrics), stop: cancel}
+		u = &nodeRef{node: newNode(f.opts, f.conf, addr, f.metrics), stop: cancel}
 		f.nodes[addr] = u
 		f.log.Debug("reading from a broker", zap.String("broker", addr))
 		// A stream attaches from its own goroutine, so Close is still waiting.
-		f.work.Go(func() { u.quick.run(ctx) })
-		f.work.Go(func() { u.tail.run(ctx) })
-		f.work.Go(func() { u.past.run(ctx) })
+		f.wg.Go(func() { u.quick.run(ctx) })
+		f.wg.Go(func() { u.tail.run(ctx) })
+		f.wg.Go(func() { u.refetch.run(ctx) })
 	}
-	u.users++
+	u.refs++
 	return u.node
 }
 
@@ -142,8 +142,8 @@ func (f *Fetcher) detach(n *node) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	u := f.nodes[n.addr]
-	u.users--
-	if u.users == 0 {
+	u.refs--
+	if u.refs == 0 {
 		u.stop()
 		f.log.Debug("nothing is read from a broker any more", zap.String("broker", n.addr))
 		delete(f.nodes, n.addr)

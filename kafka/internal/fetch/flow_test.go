@@ -67,18 +67,18 @@ func TestFetchReadsWhatArrivesBesideIdlePartitions(t *testing.T) {
 func TestLongPollStaysShortUntilAnAnsweredPartitionRejoins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := Options{MaxWait: time.Hour}
-		n := newNode(o, o.Config("test"), "", newFetchMetrics(nil))
-		quiet := &wish{topic: "t", partition: 0, poll: pollTail}
-		busy := &wish{topic: "t", partition: 1, poll: pollTail, reply: make(chan answer, 1)}
-		n.tail.answer([]*wish{busy}, &fetched{FetchResponse: &sarama.FetchResponse{}}, nil, time.Now())
+		n := newNode(o, o.Config("test"), "", newMetrics(nil))
+		quiet := &partitionRequest{topic: "t", partition: 0, poll: pollTail}
+		busy := &partitionRequest{topic: "t", partition: 1, poll: pollTail, reply: make(chan result, 1)}
+		n.tail.distribute([]*partitionRequest{busy}, &response{FetchResponse: &sarama.FetchResponse{}}, nil, time.Now())
 
-		n.ask(quiet)
+		n.enqueue(quiet)
 		wishes, wait := n.tail.next(t.Context())
-		require.Equal(t, []*wish{quiet}, wishes)
+		require.Equal(t, []*partitionRequest{quiet}, wishes)
 		require.Equal(t, shortWait, wait)
 
-		n.ask(quiet)
-		n.ask(busy)
+		n.enqueue(quiet)
+		n.enqueue(busy)
 		wishes, wait = n.tail.next(t.Context())
 		require.Len(t, wishes, 2)
 		require.Equal(t, o.MaxWait, wait)

@@ -13,9 +13,9 @@ import (
 // it is set otherwise.
 const DefaultHangingAfter = 30 * time.Second
 
-// hanging watches the last stable offset of one partition: what was written after a
+// openTxn watches the last stable offset of one partition: what was written after a
 // transaction that is still open cannot be read, however long that takes.
-type hanging struct {
+type openTxn struct {
 	at       int64     // where the transaction begins
 	since    time.Time // when it was first seen there; zero: none is open
 	known    bool      // it was asked whose it is
@@ -23,17 +23,17 @@ type hanging struct {
 }
 
 // observe takes what a fetch said of the log's end.
-func (h *hanging) observe(p *part, now time.Time) {
+func (h *openTxn) observe(p *partitionData, now time.Time) {
 	switch {
 	case p.LastStableOffset < 0 || p.LastStableOffset >= p.HighWaterMarkOffset:
-		*h = hanging{}
+		*h = openTxn{}
 	case h.since.IsZero() || h.at != p.LastStableOffset:
-		*h = hanging{at: p.LastStableOffset, since: now, producer: -1}
+		*h = openTxn{at: p.LastStableOffset, since: now, producer: -1}
 	}
 }
 
 // transaction is the one that hangs, nil if none does.
-func (h *hanging) transaction(after time.Duration, now time.Time) *scheduler.Transaction {
+func (h *openTxn) transaction(after time.Duration, now time.Time) *scheduler.Transaction {
 	if h.since.IsZero() || now.Sub(h.since) < after {
 		return nil
 	}
@@ -41,8 +41,8 @@ func (h *hanging) transaction(after time.Duration, now time.Time) *scheduler.Tra
 }
 
 // watchTransactions notes what a fetch said, and asks once whose transaction hangs.
-func (s *stream) watchTransactions(ctx context.Context, p *part) {
-	h := &s.hanging
+func (s *stream) watchTransactions(ctx context.Context, p *partitionData) {
+	h := &s.openTxn
 	h.observe(p, time.Now())
 	if h.known || h.transaction(s.fetcher.opts.HangingAfter, time.Now()) == nil {
 		return

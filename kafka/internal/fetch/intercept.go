@@ -15,52 +15,52 @@ import (
 const (
 	// fetchKey is the number of the fetch request in the protocol.
 	fetchKey = 1
-	// keptFrom and keptTo are the versions of its response whose records are kept from
+	// minInterceptVersion and maxInterceptVersion are the versions of its response whose records are kept from
 	// the client library: the first with batches, and the last before the lengths in it
 	// became varints.
-	keptFrom, keptTo = 4, 11
-	// frameHead is the length of a response and the number of its request.
-	frameHead = 8
+	minInterceptVersion, maxInterceptVersion = 4, 11
+	// frameHeader is the length of a response and the number of its request.
+	frameHeader = 8
 )
 
-// tap keeps the records of fetch responses from the client library, which would make
+// interceptor keeps the records of fetch responses from the client library, which would make
 // half a dozen objects of each one, whether it is wanted or not. The library gets the
 // response without them; the records stay as the bytes that they came in. It is good for
 // one fetch at a time on its connection, which is how a connection is used.
-type tap struct {
+type interceptor struct {
 	net.Conn
 
-	mu      sync.Mutex // guards what follows
-	awaited bool       // the next response is a fetch's
-	number  uint32     // of that request
-	version int16
-	rest    []byte // of the response, for the library
-	kept    *kept
-	spare   []byte // a body that was given back
+	mu            sync.Mutex // guards what follows
+	expecting     bool       // the next response is a fetch's
+	correlationID uint32     // of that request
+	version       int16
+	rest          []byte // of the response, for the library
+	buffer        *responseBuffer
+	spare         []byte // a body that was given back
 }
 
-// kept is what was kept of a response.
-type kept struct {
-	tap     *tap
+// responseBuffer is what was kept of a response.
+type responseBuffer struct {
+	owner   *interceptor
 	body    []byte
 	records map[connection.TopicPartition][]byte // aliases of the body
-	users   atomic.Int32                         // parts that are not released
+	refs    atomic.Int32                         // parts that are not released
 }
 
 // release says that a part's records are not used any more. When all have said so, the
 // next response is read into the same bytes; if one never does, the collector takes them.
-func (k *kept) release() {
-	if k != nil && k.users.Add(-1) == 0 {
-		k.tap.mu.Lock()
-		defer k.tap.mu.Unlock()
-		if cap(k.body) > cap(k.tap.spare) {
-			k.tap.spare = k.body
+func (k *responseBuffer) release() {
+	if k != nil && k.refs.Add(-1) == 0 {
+		k.owner.mu.Lock()
+		defer k.owner.mu.Unlock()
+		if cap(k.body) > cap(k.owner.spare) {
+			k.owner.spare = k.body
 		}
 	}
 }
 
 // body gives n bytes to read a response into.
-func (t *tap) body(n int64) []byte {
+func (t *interceptor) body(n int64) []byte {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if int64(cap(t.spare)) < n {
@@ -71,8 +71,8 @@ func (t *tap) body(n int64) []byte {
 	return b
 }
 
-// wrote looks at a request on its way out. The library writes each in one go.
-func (t *tap) wrote(request []byte) {
+// inspectRequest looks at a request on its way out. The library writes each in one go.
+func (t *interceptor) inspectRequest(request []byte) {
 	const head = 12
 	if len(request) < head || binary.BigEndian.Uint16(request[4:]) != fetchKey {
 		return
@@ -80,21 +80,21 @@ func (t *tap) wrote(request []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.version = int16(binary.BigEndian.Uint16(request[6:]))
-	t.number = binary.BigEndian.Uint32(request[8:])
-	t.awaited = t.version >= keptFrom && t.version <= keptTo
-	t.kept = nil
+	t.correlationID = binary.BigEndian.Uint32(request[8:])
+	t.expecting = t.version >= minInterceptVersion && t.version <= maxInterceptVersion
+	t.buffer = nil
 }
 
 // Write implements net.Conn.
-func (t *tap) Write(b []byte) (int, error) {
-	t.wrote(b)
+func (t *interceptor) Write(b []byte) (int, error) {
+	t.inspectRequest(b)
 	return t.Conn.Write(b)
 }
 
 // Read implements net.Conn.
-func (t *tap) Read(b []byte) (int, error) {
+func (t *interceptor) Read(b []byte) (int, error) {
 	t.mu.Lock()
-	awaited, version, number := t.awaited, t.version, t.number
+	awaited, version, correlationID := t.expecting, t.version, t.correlationID
 	n := copy(b, t.rest)
 	t.rest = t.rest[n:]
 	t.mu.Unlock()
@@ -104,59 +104,59 @@ func (t *tap) Read(b []byte) (int, error) {
 	if !awaited {
 		return t.Conn.Read(b)
 	}
-	response, kept, err := t.readFetch(t.Conn, version, number)
+	response, buffer, err := t.readFetch(t.Conn, version, correlationID)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.awaited = false
+	t.expecting = false
 	if err != nil {
 		return 0, err
 	}
 	n = copy(b, response)
-	t.rest, t.kept = response[n:], kept
+	t.rest, t.buffer = response[n:], buffer
 	return n, nil
 }
 
 // take gives what was kept of the last response.
-func (t *tap) take() *kept {
+func (t *interceptor) take() *responseBuffer {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	kept := t.kept
-	t.kept = nil
-	return kept
+	buffer := t.buffer
+	t.buffer = nil
+	return buffer
 }
 
 // readFetch reads one response and takes the records out of it. What it makes no sense
 // of it leaves to the library as it came, to say what is wrong with it.
-func (t *tap) readFetch(conn io.Reader, version int16, number uint32) (response []byte, k *kept, err error) {
-	head := make([]byte, frameHead)
+func (t *interceptor) readFetch(conn io.Reader, version int16, correlationID uint32) (response []byte, k *responseBuffer, err error) {
+	head := make([]byte, frameHeader)
 	if _, err := io.ReadFull(conn, head); err != nil {
 		return nil, nil, err
 	}
 	size := int64(int32(binary.BigEndian.Uint32(head))) - 4
-	if binary.BigEndian.Uint32(head[4:]) != number || size < 0 || size > int64(sarama.MaxResponseSize) {
+	if binary.BigEndian.Uint32(head[4:]) != correlationID || size < 0 || size > int64(sarama.MaxResponseSize) {
 		return head, nil, nil
 	}
 	body := t.body(size)
 	if _, err := io.ReadFull(conn, body); err != nil {
 		return nil, nil, err
 	}
-	k = &kept{tap: t, body: body, records: make(map[connection.TopicPartition][]byte)}
-	s := splitter{in: cursor{raw: body}, out: head, kept: k.records}
+	k = &responseBuffer{owner: t, body: body, records: make(map[connection.TopicPartition][]byte)}
+	s := splitter{in: cursor{raw: body}, out: head, records: k.records}
 	s.response(version)
 	if s.in.bad || len(s.in.raw) > s.in.at {
 		return append(head, body...), nil, nil
 	}
 	binary.BigEndian.PutUint32(s.out, uint32(len(s.out)-4))
-	k.users.Store(int32(len(k.records)))
+	k.refs.Store(int32(len(k.records)))
 	return s.out, k, nil
 }
 
 // splitter takes a response apart.
 type splitter struct {
-	in   cursor
-	out  []byte // what the library gets
-	from int    // what of in is not in out yet
-	kept map[connection.TopicPartition][]byte
+	in      cursor
+	out     []byte // what the library gets
+	from    int    // what of in is not in out yet
+	records map[connection.TopicPartition][]byte
 }
 
 // flush lets the library have all that was passed.
@@ -203,5 +203,5 @@ func (s *splitter) partition(topic string, version int16) {
 	s.flush()
 	s.out = append(s.out, 0, 0, 0, 0) // no records
 	s.in.at, s.from = end, end
-	s.kept[connection.TopicPartition{Topic: topic, Partition: index}] = records
+	s.records[connection.TopicPartition{Topic: topic, Partition: index}] = records
 }

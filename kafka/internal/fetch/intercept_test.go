@@ -27,54 +27,54 @@ func fetchFrame(version int16, number uint32, batches []byte) []byte {
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
-	body := resp.AppendTo(make([]byte, frameHead))
+	body := resp.AppendTo(make([]byte, frameHeader))
 	binary.BigEndian.PutUint32(body, uint32(len(body)-4))
 	binary.BigEndian.PutUint32(body[4:], number)
 	return body
 }
 
-func TestTapKeepsTheRecordsAndLeavesTheRest(t *testing.T) {
+func TestInterceptorKeepsTheRecordsAndLeavesTheRest(t *testing.T) {
 	batches := written(kmsg.RecordBatch{}, kmsg.Record{Value: []byte("v")})
-	for version := int16(keptFrom); version <= keptTo; version++ {
+	for version := int16(minInterceptVersion); version <= maxInterceptVersion; version++ {
 		in := bytes.NewReader(append(fetchFrame(version, 7, batches), "next"...))
-		rest, kept, err := new(tap).readFetch(in, version, 7)
+		rest, buffer, err := new(interceptor).readFetch(in, version, 7)
 		require.NoError(t, err)
 		require.Equal(t, fetchFrame(version, 7, []byte{}), rest, "version %d", version)
-		require.Equal(t, map[connection.TopicPartition][]byte{{Topic: "a", Partition: 0}: batches, {Topic: "a", Partition: 1}: batches, {Topic: "b", Partition: 0}: batches, {Topic: "b", Partition: 1}: batches}, kept.records)
+		require.Equal(t, map[connection.TopicPartition][]byte{{Topic: "a", Partition: 0}: batches, {Topic: "a", Partition: 1}: batches, {Topic: "b", Partition: 0}: batches, {Topic: "b", Partition: 1}: batches}, buffer.records)
 		require.Equal(t, 4, in.Len(), "what follows is not touched")
 	}
 }
 
-func TestTapLeavesToTheLibraryWhatItMakesNoSenseOf(t *testing.T) {
+func TestInterceptorLeavesToTheLibraryWhatItMakesNoSenseOf(t *testing.T) {
 	frame := fetchFrame(11, 7, oldMessage(0, "old"))
-	rest, kept, err := new(tap).readFetch(bytes.NewReader(frame), 11, 7)
+	rest, buffer, err := new(interceptor).readFetch(bytes.NewReader(frame), 11, 7)
 	require.NoError(t, err)
 	require.Equal(t, frame, rest, "messages from before there were batches")
-	require.Empty(t, kept.records)
+	require.Empty(t, buffer.records)
 
-	rest, kept, err = new(tap).readFetch(bytes.NewReader(frame), 11, 8)
+	rest, buffer, err = new(interceptor).readFetch(bytes.NewReader(frame), 11, 8)
 	require.NoError(t, err)
-	require.Equal(t, frame[:frameHead], rest, "another request's answer")
-	require.Nil(t, kept)
+	require.Equal(t, frame[:frameHeader], rest, "another request's answer")
+	require.Nil(t, buffer)
 
 	frame = append(fetchFrame(11, 7, nil), 0)
 	binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
-	rest, kept, err = new(tap).readFetch(bytes.NewReader(frame), 11, 7)
+	rest, buffer, err = new(interceptor).readFetch(bytes.NewReader(frame), 11, 7)
 	require.NoError(t, err)
 	require.Equal(t, frame, rest, "longer than it should be")
-	require.Nil(t, kept)
+	require.Nil(t, buffer)
 
-	_, _, err = new(tap).readFetch(bytes.NewReader(frame[:20]), 11, 7)
+	_, _, err = new(interceptor).readFetch(bytes.NewReader(frame[:20]), 11, 7)
 	require.Error(t, err)
 }
 
-func TestTapReadsIntoTheSameBytesOnceAllAreDoneWithThem(t *testing.T) {
+func TestInterceptorReadsIntoTheSameBytesOnceAllAreDoneWithThem(t *testing.T) {
 	frame := fetchFrame(11, 7, written(kmsg.RecordBatch{}, kmsg.Record{Value: []byte("v")}))
-	tap := new(tap)
-	read := func() *kept {
-		_, kept, err := tap.readFetch(bytes.NewReader(frame), 11, 7)
+	in := new(interceptor)
+	read := func() *responseBuffer {
+		_, buffer, err := in.readFetch(bytes.NewReader(frame), 11, 7)
 		require.NoError(t, err)
-		return kept
+		return buffer
 	}
 	first := read()
 	for range 3 {
@@ -87,21 +87,21 @@ func TestTapReadsIntoTheSameBytesOnceAllAreDoneWithThem(t *testing.T) {
 	require.NotSame(t, &first.body[0], &read().body[0], "it is in use again")
 }
 
-// FuzzTap gives it whatever for a response: what it lets through is never longer than
+// FuzzInterceptor gives it whatever for a response: what it lets through is never longer than
 // that, and whole.
-func FuzzTap(f *testing.F) {
+func FuzzInterceptor(f *testing.F) {
 	batches := written(kmsg.RecordBatch{}, kmsg.Record{Value: []byte("v")})
-	for version := int16(keptFrom); version <= keptTo; version++ {
-		f.Add(fetchFrame(version, 7, batches)[frameHead:], version)
+	for version := int16(minInterceptVersion); version <= maxInterceptVersion; version++ {
+		f.Add(fetchFrame(version, 7, batches)[frameHeader:], version)
 	}
 	f.Fuzz(func(t *testing.T, body []byte, version int16) {
 		frame := binary.BigEndian.AppendUint32(nil, uint32(len(body)+4))
 		frame = append(binary.BigEndian.AppendUint32(frame, 7), body...)
-		rest, kept, err := new(tap).readFetch(bytes.NewReader(frame), version, 7)
+		rest, buffer, err := new(interceptor).readFetch(bytes.NewReader(frame), version, 7)
 		require.NoError(t, err)
 		size := len(rest)
-		if kept != nil {
-			for _, records := range kept.records {
+		if buffer != nil {
+			for _, records := range buffer.records {
 				size += len(records)
 			}
 		}

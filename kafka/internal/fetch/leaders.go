@@ -16,27 +16,27 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// leaders knows which broker leads a partition. Whoever needs to know more recently
+// leaderCache knows which broker leads a partition. Whoever needs to know more recently
 // asks for that topic alone; questions that come while one is on its way go together
 // in the next, so five hundred partitions of a lost broker cost two requests. A topic
 // in trouble delays nobody: it is asked about once per question, never retried here.
-type leaders struct {
+type leaderCache struct {
 	lookup *connection.Lookup
 	wake   chan struct{}
 
 	mu      sync.Mutex // guards what follows
-	topics  map[string]topicAnswer
+	topics  map[string]leaderEntry
 	wanted  map[string]struct{}
 	changed chan struct{} // closed and replaced when answers came
 }
 
-// topicAnswer is the latest about one topic. asked is when the question was sent: the
+// leaderEntry is the latest about one topic. asked is when the question was sent: the
 // answer may be as old as that.
-type topicAnswer struct {
-	asked   time.Time
-	err     error // no broker could be asked
-	topic   connection.TopicMetadata
-	brokers map[int32]string
+type leaderEntry struct {
+	requestedAt time.Time
+	err         error // no broker could be asked
+	topic       connection.TopicMetadata
+	brokers     map[int32]string
 }
 
 // leader is where a partition is read.
@@ -47,15 +47,15 @@ type leader struct {
 	id    offset.TopicID // zero: the broker is too old to tell
 }
 
-func newLeaders(l *connection.Lookup) *leaders {
-	return &leaders{
+func newLeaderCache(l *connection.Lookup) *leaderCache {
+	return &leaderCache{
 		lookup: l, wake: make(chan struct{}, 1), changed: make(chan struct{}),
-		topics: make(map[string]topicAnswer), wanted: make(map[string]struct{}),
+		topics: make(map[string]leaderEntry), wanted: make(map[string]struct{}),
 	}
 }
 
 // run asks the questions until ctx ends.
-func (l *leaders) run(ctx context.Context) {
+func (l *leaderCache) run(ctx context.Context) {
 	stop := context.AfterFunc(ctx, l.lookup.Close)
 	defer func() {
 		if stop() {
@@ -65,14 +65,14 @@ func (l *leaders) run(ctx context.Context) {
 	for {
 		select {
 		case <-l.wake:
-			l.round(ctx)
+			l.refresh(ctx)
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-func (l *leaders) round(ctx context.Context) {
+func (l *leaderCache) refresh(ctx context.Context) {
 	l.mu.Lock()
 	names := slices.Collect(maps.Keys(l.wanted))
 	clear(l.wanted)
@@ -86,7 +86,7 @@ func (l *leaders) round(ctx context.Context) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, name := range names {
-		a := topicAnswer{asked: asked, err: err}
+		a := leaderEntry{requestedAt: asked, err: err}
 		if err == nil {
 			var known bool
 			a.brokers = m.Brokers
@@ -102,11 +102,11 @@ func (l *leaders) round(ctx context.Context) {
 
 // find answers from what was asked after a time, which may be zero for "anything", and
 // otherwise asks.
-func (l *leaders) find(ctx context.Context, topic string, partition int32, after time.Time) (leader, error) {
+func (l *leaderCache) find(ctx context.Context, topic string, partition int32, after time.Time) (leader, error) {
 	for {
 		l.mu.Lock()
 		a, known := l.topics[topic]
-		if known && a.asked.After(after) {
+		if known && a.requestedAt.After(after) {
 			l.mu.Unlock()
 			return a.leader(topic, partition)
 		}
@@ -122,7 +122,7 @@ func (l *leaders) find(ctx context.Context, topic string, partition int32, after
 	}
 }
 
-func (a topicAnswer) leader(topic string, partition int32) (leader, error) {
+func (a leaderEntry) leader(topic string, partition int32) (leader, error) {
 	if a.err != nil {
 		return leader{}, fmt.Errorf("ask who leads %s: %w", topic, a.err)
 	}

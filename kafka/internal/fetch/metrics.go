@@ -5,17 +5,17 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
-// fetchMetrics are the fetcher's. Without a registerer they count for nobody.
-type fetchMetrics struct {
-	requests *prometheus.CounterVec
-	records  prometheus.Counter
-	past     prometheus.Counter
-	failures *prometheus.CounterVec
+// metrics are the fetcher's. Without a registerer they count for nobody.
+type metrics struct {
+	requests  *prometheus.CounterVec
+	records   prometheus.Counter
+	refetched prometheus.Counter
+	failures  *prometheus.CounterVec
 }
 
-func newFetchMetrics(reg prometheus.Registerer) *fetchMetrics {
+func newMetrics(reg prometheus.Registerer) *metrics {
 	f := promauto.With(reg)
-	m := &fetchMetrics{
+	m := &metrics{
 		requests: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "delay_scheduler_fetch_requests_total",
 			Help: "Fetch requests, by whether they wait for records to arrive (tail), read what is there (quick), or payloads back (past).",
@@ -24,7 +24,7 @@ func newFetchMetrics(reg prometheus.Registerer) *fetchMetrics {
 			Name: "delay_scheduler_fetch_records_total",
 			Help: "Records read from sources.",
 		}),
-		past: f.NewCounter(prometheus.CounterOpts{
+		refetched: f.NewCounter(prometheus.CounterOpts{
 			Name: "delay_scheduler_recall_read_records_total",
 			Help: "Records read to get payloads back, those that were passed over included: divided by delay_scheduler_payloads_read_back_total, the read amplification.",
 		}),
@@ -37,7 +37,7 @@ func newFetchMetrics(reg prometheus.Registerer) *fetchMetrics {
 	for _, poll := range []string{"tail", "quick", "past"} {
 		m.requests.WithLabelValues(poll)
 	}
-	for _, cause := range fetchCauses {
+	for _, cause := range failureCauses {
 		m.failures.WithLabelValues(cause)
 	}
 	return m

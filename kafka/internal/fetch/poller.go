@@ -25,7 +25,7 @@ type poller struct {
 	name    string // a label of metrics
 	tail    bool
 	conn    *Conn
-	metrics *fetchMetrics
+	metrics *metrics
 	wake    chan struct{}
 	maxWait time.Duration
 	// shrink halves the limits that often. A response that does not arrive within the
@@ -33,12 +33,12 @@ type poller struct {
 	shrink int
 
 	// Guarded by the node's mu.
-	waiting []*wish
+	waiting []*partitionRequest
 	named   map[connection.TopicPartition]struct{} // what the last request was for
 	sent    time.Time                              // of the request under way; zero: none
 }
 
-func newPoller(n *node, name string, conf *sarama.Config, m *fetchMetrics) *poller {
+func newPoller(n *node, name string, conf *sarama.Config, m *metrics) *poller {
 	p := &poller{
 		node: n, name: name, tail: name == "tail", metrics: m, wake: make(chan struct{}, 1),
 		named: make(map[connection.TopicPartition]struct{}), conn: NewConn(conf, n.addr),
@@ -52,18 +52,18 @@ func newPoller(n *node, name string, conf *sarama.Config, m *fetchMetrics) *poll
 func (p *poller) run(ctx context.Context) {
 	defer p.conn.Close()
 	for {
-		wishes, wait := p.next(ctx)
-		if wishes == nil {
+		requests, wait := p.next(ctx)
+		if requests == nil {
 			return
 		}
-		resp, err := p.fetch(ctx, wishes, wait)
-		p.answer(wishes, resp, err, time.Now())
+		resp, err := p.fetch(ctx, requests, wait)
+		p.distribute(requests, resp, err, time.Now())
 	}
 }
 
 // next waits for wishes to fetch and says how long the broker may wait; nil when ctx
 // ended. A long poll lets partitions join that are in motion, for joinWait.
-func (p *poller) next(ctx context.Context) ([]*wish, time.Duration) {
+func (p *poller) next(ctx context.Context) ([]*partitionRequest, time.Duration) {
 	n := p.node
 	var held *time.Timer
 	due := false
@@ -73,18 +73,18 @@ func (p *poller) next(ctx context.Context) ([]*wish, time.Duration) {
 		now := time.Now()
 		p.sent = time.Time{}
 		if len(p.waiting) > 0 {
-			moving := 0
+			rejoining := 0
 			if p.tail {
-				moving = n.moving(now)
+				rejoining = n.countRejoining(now)
 			}
-			if moving == 0 || due {
+			if rejoining == 0 || due {
 				p.sent = now
-				wishes := p.take()
+				requests := p.take()
 				n.mu.Unlock()
-				if moving > 0 {
-					return wishes, min(shortWait, p.maxWait)
+				if rejoining > 0 {
+					return requests, min(shortWait, p.maxWait)
 				}
-				return wishes, p.maxWait
+				return requests, p.maxWait
 			}
 			if held == nil {
 				held = time.NewTimer(joinWait)
@@ -108,14 +108,14 @@ func (p *poller) next(ctx context.Context) ([]*wish, time.Duration) {
 // share of the response: brokers fill responses from the front, and the rest of a
 // longer list would go empty. A request names a partition once, so another stream of the
 // same one waits for the next request. The caller holds the node's mu.
-func (p *poller) take() []*wish {
+func (p *poller) take() []*partitionRequest {
 	clear(p.named)
 	room := int64(p.node.opts.MaxBytes)
 	if p.tail {
 		room = math.MaxInt64
 	}
 	alone := p.waiting[0].poll == pollAlone
-	var taken, left []*wish
+	var taken, left []*partitionRequest
 	for _, w := range p.waiting {
 		at := connection.TopicPartition{Topic: w.topic, Partition: w.partition}
 		_, named := p.named[at]
@@ -132,9 +132,9 @@ func (p *poller) take() []*wish {
 }
 
 // fetch makes one request for all wishes.
-func (p *poller) fetch(ctx context.Context, wishes []*wish, wait time.Duration) (*fetched, error) {
+func (p *poller) fetch(ctx context.Context, requests []*partitionRequest, wait time.Duration) (*response, error) {
 	req := newFetchRequest(sarama.ReadCommitted, wait, p.node.opts.MaxBytes>>p.shrink)
-	for _, w := range wishes {
+	for _, w := range requests {
 		// Leader epoch unknown: a broker that is not the leader says so anyhow, and an
 		// epoch remembered across the deletion of a topic would be refused for ever.
 		req.AddBlock(w.topic, w.partition, w.from, w.bytes>>p.shrink, -1)
@@ -155,21 +155,21 @@ func (p *poller) fetch(ctx context.Context, wishes []*wish, wait time.Duration) 
 	return resp, err
 }
 
-// answer hands each wish its part, or puts it back into the long poll if there is
+// distribute hands each wish its part, or puts it back into the long poll if there is
 // nothing to tell.
-func (p *poller) answer(wishes []*wish, resp *fetched, err error, now time.Time) {
+func (p *poller) distribute(requests []*partitionRequest, resp *response, err error, now time.Time) {
 	n := p.node
-	var done []*wish
-	var answers []answer
+	var done []*partitionRequest
+	var results []result
 	n.mu.Lock()
-	for _, w := range wishes {
-		if w.gone {
+	for _, w := range requests {
+		if w.cancelled {
 			continue
 		}
-		a := answer{err: err}
+		a := result{err: err}
 		if err == nil {
-			a.part = resp.part(w.topic, w.partition)
-			if p.quiet(w, a.part, resp, now) {
+			a.part = resp.partition(w.topic, w.partition)
+			if p.unchanged(w, a.part, resp, now) {
 				p.waiting = append(p.waiting, w)
 				continue
 			}
@@ -178,26 +178,26 @@ func (p *poller) answer(wishes []*wish, resp *fetched, err error, now time.Time)
 			} else if w.poll == pollAlone && withheld(a.part, w.from) {
 				a.err = errWithheld
 			}
-			if !w.past {
-				n.motion[w] = now
+			if !w.refetch {
+				n.rejoining[w] = now
 			}
 		}
-		done, answers = append(done, w), append(answers, a)
+		done, results = append(done, w), append(results, a)
 	}
 	n.mu.Unlock()
 	// Only now: the stream may ask again at once, and ask takes the lock.
 	for i, w := range done {
-		w.reply <- answers[i]
+		w.reply <- results[i]
 	}
 }
 
-// quiet says that a wish need not be answered.
-func (p *poller) quiet(w *wish, part *part, resp *fetched, now time.Time) bool {
+// unchanged says that a wish need not be answered.
+func (p *poller) unchanged(w *partitionRequest, part *partitionData, resp *response, now time.Time) bool {
 	if part == nil {
 		// A throttled response is empty.
 		return resp.ThrottleTime > 0
 	}
-	return p.tail && errors.Is(part.Err, sarama.ErrNoError) && part.nothing() &&
+	return p.tail && errors.Is(part.Err, sarama.ErrNoError) && part.empty() &&
 		stableEnd(part) == w.end && stableEnd(part) <= w.from && part.LogStartOffset == w.start &&
-		now.Sub(w.heard) < statusInterval
+		now.Sub(w.lastDelivery) < statusInterval
 }

@@ -23,8 +23,8 @@ var anyTopic offset.TopicID
 // single is the range of one offset.
 func single(o int64) scheduler.Range { return scheduler.Range{From: o, Below: o + 1} }
 
-// recallAll reads a recall to its end.
-func recallAll(t testing.TB, s scheduler.Stream) (all []scheduler.Batch, records []delay.Record) {
+// resendAll reads a recall to its end.
+func refetchAll(t testing.TB, s scheduler.Stream) (all []scheduler.Batch, records []delay.Record) {
 	t.Helper()
 	deadline := time.NewTimer(testkafka.Timeout)
 	defer deadline.Stop()
@@ -42,7 +42,7 @@ func recallAll(t testing.TB, s scheduler.Stream) (all []scheduler.Batch, records
 	}
 }
 
-func TestRecallReadsTheRangesAndNothingElse(t *testing.T) {
+func TestRefetchReadsTheRangesAndNothingElse(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)
 		b.CreateTopic(topic, 1, nil)
@@ -58,7 +58,7 @@ func TestRecallReadsTheRangesAndNothingElse(t *testing.T) {
 			{From: 500, Below: 900, Only: []int64{500, 610, 777, 899}},
 			single(999),
 		}
-		all, records := recallAll(t, f.Recall(topic, 0, anyTopic, ranges))
+		all, records := refetchAll(t, f.Recall(topic, 0, anyTopic, ranges))
 		var want []int64
 		for _, r := range ranges {
 			for o := r.From; o < r.Below; o++ {
@@ -79,7 +79,7 @@ func TestRecallReadsTheRangesAndNothingElse(t *testing.T) {
 	})
 }
 
-func TestRecallsOfOnePartitionDoNotGetEachOthersRecords(t *testing.T) {
+func TestRefetchesOfOnePartitionDoNotGetEachOthersRecords(t *testing.T) {
 	fake := testkafka.Fake(t, kfake.SeedTopics(1, "orders-dlq"))
 	w := testkafka.NewWriter(t, fake)
 	for i := range 40 {
@@ -91,17 +91,17 @@ func TestRecallsOfOnePartitionDoNotGetEachOthersRecords(t *testing.T) {
 		streams[i] = f.Recall("orders-dlq", 0, anyTopic, []scheduler.Range{single(int64(i))})
 	}
 	for i, s := range streams {
-		_, records := recallAll(t, s)
+		_, records := refetchAll(t, s)
 		require.Equal(t, []int64{int64(i)}, offsetsOf(records))
 		require.Equal(t, []string{strconv.Itoa(i)}, valuesOf(records))
 	}
 }
 
-func TestRecallFetchesExactlyWhatMustProveThatNothingIsThere(t *testing.T) {
+func TestRefetchFetchesExactlyWhatMustProveThatNothingIsThere(t *testing.T) {
 	fake := testkafka.Fake(t, kfake.SeedTopics(1, "orders-delay"))
 	testkafka.WriteBatch(t, fake, testkafka.Numbered("orders-delay", 0, 0, 100)...)
 	exact := func(o int64) scheduler.Range { return scheduler.Range{From: o, Below: o + 1, Exact: true} }
-	all, records := recallAll(t, startFetcher(t, fake).Recall("orders-delay", 0, anyTopic,
+	all, records := refetchAll(t, startFetcher(t, fake).Recall("orders-delay", 0, anyTopic,
 		[]scheduler.Range{single(3), exact(10), exact(11), {From: 20, Below: 30}, exact(40)}))
 	from := map[int64]bool{}
 	for _, b := range all {
@@ -111,7 +111,7 @@ func TestRecallFetchesExactlyWhatMustProveThatNothingIsThere(t *testing.T) {
 	require.Equal(t, []int64{3, 10, 11, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 40}, offsetsOf(records))
 }
 
-func TestRecallOfManySinglesTakesFromOneBatchWhatItHolds(t *testing.T) {
+func TestRefetchOfManySinglesTakesFromOneBatchWhatItHolds(t *testing.T) {
 	fake := testkafka.Fake(t, kfake.SeedTopics(1, "orders-delay"))
 	w := testkafka.NewWriter(t, fake)
 	w.Write(testkafka.Numbered("orders-delay", 0, 0, 20_000)...)
@@ -119,12 +119,12 @@ func TestRecallOfManySinglesTakesFromOneBatchWhatItHolds(t *testing.T) {
 	for o := int64(0); o < 20_000; o += 2 {
 		ranges = append(ranges, single(o))
 	}
-	all, records := recallAll(t, startFetcher(t, fake).Recall("orders-delay", 0, anyTopic, ranges))
+	all, records := refetchAll(t, startFetcher(t, fake).Recall("orders-delay", 0, anyTopic, ranges))
 	require.Len(t, records, 10_000)
 	require.Less(t, len(all), 1000)
 }
 
-func TestRecallReadsCompressedBatchesLargerThanWhatItAsksFor(t *testing.T) {
+func TestRefetchReadsCompressedBatchesLargerThanWhatItAsksFor(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)
 		b.CreateTopic(topic, 2, nil)
@@ -138,14 +138,14 @@ func TestRecallReadsCompressedBatchesLargerThanWhatItAsksFor(t *testing.T) {
 			f.Recall(topic, 0, anyTopic, []scheduler.Range{single(2999)}),
 			f.Recall(topic, 1, anyTopic, []scheduler.Range{single(1500), single(2998)}),
 		}
-		_, records := recallAll(t, streams[0])
+		_, records := refetchAll(t, streams[0])
 		require.Equal(t, []string{"2999"}, valuesOf(records))
-		_, records = recallAll(t, streams[1])
+		_, records = refetchAll(t, streams[1])
 		require.Equal(t, []string{"1500", "2998"}, valuesOf(records))
 	})
 }
 
-func TestRecallPassesTransactionMarkersAndAbortedRecords(t *testing.T) {
+func TestRefetchPassesTransactionMarkersAndAbortedRecords(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)
 		b.CreateTopic(topic, 1, nil)
@@ -159,19 +159,19 @@ func TestRecallPassesTransactionMarkersAndAbortedRecords(t *testing.T) {
 		w.Begin()
 		w.Write(2) // at 4
 		w.End(kgo.TryCommit)
-		all, records := recallAll(t, startFetcher(t, b).Recall(topic, 0, anyTopic, []scheduler.Range{{From: 0, Below: 6}}))
+		all, records := refetchAll(t, startFetcher(t, b).Recall(topic, 0, anyTopic, []scheduler.Range{{From: 0, Below: 6}}))
 		require.Equal(t, []int64{0, 4}, offsetsOf(records))
 		require.EqualValues(t, 6, all[len(all)-1].Next)
 	})
 }
 
-func TestRecallSaysWhatWasDeleted(t *testing.T) {
+func TestRefetchSaysWhatWasDeleted(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)
 		b.CreateTopic(topic, 1, nil)
 		testkafka.WriteBatch(t, b, testkafka.Numbered(topic, 0, 0, 10)...)
 		testkafka.DeleteRecords(t, b, topic, 6)
-		all, records := recallAll(t, startFetcher(t, b).Recall(topic, 0, anyTopic, []scheduler.Range{single(1), single(3), single(7)}))
+		all, records := refetchAll(t, startFetcher(t, b).Recall(topic, 0, anyTopic, []scheduler.Range{single(1), single(3), single(7)}))
 		require.EqualValues(t, 6, all[0].LogStart)
 		require.EqualValues(t, 1, all[0].From)
 		require.NotZero(t, all[0].Lost)
@@ -179,7 +179,7 @@ func TestRecallSaysWhatWasDeleted(t *testing.T) {
 	})
 }
 
-func TestRecallOfAnotherTopicOfThatNameGivesNothing(t *testing.T) {
+func TestRefetchOfAnotherTopicOfThatNameGivesNothing(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)
@@ -193,7 +193,7 @@ func TestRecallOfAnotherTopicOfThatNameGivesNothing(t *testing.T) {
 	})
 }
 
-func TestRecallBeyondTheEndIsTroubleAndNoProof(t *testing.T) {
+func TestRefetchBeyondTheEndIsTroubleAndNoProof(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)
@@ -208,7 +208,7 @@ func TestRecallBeyondTheEndIsTroubleAndNoProof(t *testing.T) {
 	})
 }
 
-func TestRecallFollowsTheLeaderAndOutlivesConnections(t *testing.T) {
+func TestRefetchFollowsTheLeaderAndOutlivesConnections(t *testing.T) {
 	t.Parallel()
 	fake := testkafka.Fake(t, kfake.NumBrokers(3), kfake.SeedTopics(1, "orders-delay"))
 	w := testkafka.NewWriter(t, fake)
@@ -230,7 +230,7 @@ func TestRecallFollowsTheLeaderAndOutlivesConnections(t *testing.T) {
 }
 
 // A recall waits for its receiver while fresh records are read over other connections.
-func TestRecallHoldsUpNoFreshRecord(t *testing.T) {
+func TestRefetchHoldsUpNoFreshRecord(t *testing.T) {
 	fake := testkafka.Fake(t, kfake.SeedTopics(1, "orders-delay"))
 	w := testkafka.NewWriter(t, fake)
 	w.Write(testkafka.Numbered("orders-delay", 0, 0, 1000)...)
@@ -243,7 +243,7 @@ func TestRecallHoldsUpNoFreshRecord(t *testing.T) {
 	}
 }
 
-func TestRecallClosedMidwayEndsWithoutSayingSo(t *testing.T) {
+func TestRefetchClosedMidwayEndsWithoutSayingSo(t *testing.T) {
 	fake := testkafka.Fake(t, kfake.SeedTopics(1, "orders-delay"))
 	testkafka.WriteBatch(t, fake, testkafka.Numbered("orders-delay", 0, 0, 10)...)
 	f := startFetcher(t, fake)
@@ -259,19 +259,19 @@ func TestRecallClosedMidwayEndsWithoutSayingSo(t *testing.T) {
 	}
 }
 
-func TestRecallPassesRangesByPages(t *testing.T) {
-	r := &recall{each: 100, ranges: []scheduler.Range{{From: 0, Below: 10}, single(20), {From: 30, Below: 31, Exact: true}, single(40)}}
-	require.EqualValues(t, 30, r.reach(1000), "an exact range is not served by what was asked for before it")
-	require.EqualValues(t, 25, r.reach(25))
-	r.pass(5)
+func TestRefetchPassesRangesByPages(t *testing.T) {
+	r := &refetch{recordBytes: 100, ranges: []scheduler.Range{{From: 0, Below: 10}, single(20), {From: 30, Below: 31, Exact: true}, single(40)}}
+	require.EqualValues(t, 30, r.usableEnd(1000), "an exact range is not served by what was asked for before it")
+	require.EqualValues(t, 25, r.usableEnd(25))
+	r.advance(5)
 	require.Equal(t, 0, r.at)
-	r.pass(15)
+	r.advance(15)
 	require.Equal(t, 1, r.at)
-	r.pass(30)
+	r.advance(30)
 	require.Equal(t, 2, r.at)
-	r.pass(1000)
-	require.True(t, r.over())
+	r.advance(1000)
+	require.True(t, r.done())
 	r.at = 0
-	require.Less(t, r.share(0, 1<<20), int32(8<<10))
-	require.EqualValues(t, 1<<20, (&recall{each: 100, ranges: []scheduler.Range{{From: 0, Below: 1 << 40}}}).share(0, 1<<20))
+	require.Less(t, r.fetchSize(0, 1<<20), int32(8<<10))
+	require.EqualValues(t, 1<<20, (&refetch{recordBytes: 100, ranges: []scheduler.Range{{From: 0, Below: 1 << 40}}}).fetchSize(0, 1<<20))
 }

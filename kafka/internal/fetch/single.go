@@ -28,11 +28,11 @@ var ErrNoRecord = errors.New("there is no record")
 
 // RecordAt reads the committed record at an offset. limit bounds the decompressed batch.
 func (c *Conn) RecordAt(ctx context.Context, topic string, partition int32, offset, limit int64) (delay.Record, error) {
-	part, err := c.fetchPart(ctx, topic, partition, offset, sarama.ReadCommitted)
+	part, err := c.fetchPartition(ctx, topic, partition, offset, sarama.ReadCommitted)
 	if err != nil {
 		return delay.Record{}, err
 	}
-	page := decodePage(topic, partition, offset, part.limited(limit), nil, 1)
+	page := decodePage(topic, partition, offset, part.withLimit(limit), nil, 1)
 	if len(page.records) > 0 && page.records[0].Offset == offset {
 		return CopyRecords(page.records[:1])[0], nil
 	}
@@ -45,11 +45,11 @@ func (c *Conn) RecordAt(ctx context.Context, topic string, partition int32, offs
 // FirstRecord reads the first committed record at or after an offset, if there is one.
 func (c *Conn) FirstRecord(ctx context.Context, topic string, partition int32, from, limit int64) (delay.Record, bool, error) {
 	for range firstTries {
-		part, err := c.fetchPart(ctx, topic, partition, from, sarama.ReadCommitted)
+		part, err := c.fetchPartition(ctx, topic, partition, from, sarama.ReadCommitted)
 		if err != nil {
 			return delay.Record{}, false, err
 		}
-		page := decodePage(topic, partition, from, part.limited(limit), nil, 1) // of the first batch that has any
+		page := decodePage(topic, partition, from, part.withLimit(limit), nil, 1) // of the first batch that has any
 		if len(page.records) > 0 {
 			return CopyRecords(page.records[:1])[0], true, nil
 		}
@@ -64,7 +64,7 @@ func (c *Conn) FirstRecord(ctx context.Context, topic string, partition int32, f
 var errNoBatch = errors.New("there is no batch")
 
 func (c *Conn) batchAt(ctx context.Context, topic string, partition int32, offset int64) (*batch, error) {
-	p, err := c.fetchPart(ctx, topic, partition, offset, sarama.ReadUncommitted)
+	p, err := c.fetchPartition(ctx, topic, partition, offset, sarama.ReadUncommitted)
 	if err != nil {
 		return nil, err
 	}
@@ -79,8 +79,8 @@ func (c *Conn) batchAt(ctx context.Context, topic string, partition int32, offse
 	}
 }
 
-// fetchPart asks for what a partition has at an offset.
-func (c *Conn) fetchPart(ctx context.Context, topic string, partition int32, from int64, isolation sarama.IsolationLevel) (*part, error) {
+// fetchPartition asks for what a partition has at an offset.
+func (c *Conn) fetchPartition(ctx context.Context, topic string, partition int32, from int64, isolation sarama.IsolationLevel) (*partitionData, error) {
 	for range remoteTries {
 		req := newFetchRequest(isolation, 0, ExplainBytes)
 		req.AddBlock(topic, partition, from, ExplainBytes, -1)
@@ -88,7 +88,7 @@ func (c *Conn) fetchPart(ctx context.Context, topic string, partition int32, fro
 		if err != nil {
 			return nil, err
 		}
-		p := resp.part(topic, partition)
+		p := resp.partition(topic, partition)
 		if p == nil {
 			return nil, sarama.ErrIncompleteResponse
 		}

@@ -21,9 +21,9 @@ const (
 	// again: it may have been deleted and made anew meanwhile, and then the position
 	// means nothing.
 	idleCheck = 5 * time.Second
-	// settleTime is how long a batch may wait for its receiver and keep the whole
+	// copyAfter is how long a batch may wait for its receiver and keep the whole
 	// response in memory that it came with; then it is copied out.
-	settleTime = 200 * time.Millisecond
+	copyAfter = 200 * time.Millisecond
 )
 
 // stream reads one partition. Its goroutine owns everything but out and cancel.
@@ -38,22 +38,22 @@ type stream struct {
 	earliest   bool  // it is not known yet: the log's start, wherever that is
 	start, end int64 // the log's bounds as last heard
 
-	node  *node // where the partition is read; nil: not known
-	wish  *wish
-	id    offset.TopicID // of the log that the position belongs to
-	found time.Time      // an answer about the leader must be from after this
+	node        *node // where the partition is read; nil: not known
+	request     *partitionRequest
+	id          offset.TopicID // of the log that the position belongs to
+	staleBefore time.Time      // an answer about the leader must be from after this
 
-	poll    poll
-	bytes   int32
-	heard   time.Time // when the receiver got the last batch
-	live    time.Time // when a fetch was last answered
-	trouble trouble
-	hanging hanging
-	beyond  bool // the last fetch was beyond the end of the log
+	poll         pollMode
+	bytes        int32
+	lastDelivery time.Time // when the receiver got the last batch
+	lastResponse time.Time // when a fetch was last answered
+	failure      failure
+	openTxn      openTxn
+	beyond       bool // the last fetch was beyond the end of the log
 
 	validation validation
 
-	past *recall // what is read again; nil: the stream reads on and on
+	refetch *refetch // what is read again; nil: the stream reads on and on
 }
 
 func newStream(f *Fetcher, topic string, partition int32, from int64, cancel context.CancelFunc) *stream {
@@ -73,14 +73,14 @@ func (s *stream) Close() { s.cancel() }
 
 func (s *stream) run(ctx context.Context) {
 	defer s.cancel()
-	defer s.leave()
+	defer s.detach()
 	for ctx.Err() == nil {
-		if s.past != nil && s.past.over() {
+		if s.refetch != nil && s.refetch.done() {
 			close(s.out)
 			return
 		}
-		if s.node != nil && time.Since(s.live) > idleCheck {
-			s.leave()
+		if s.node != nil && time.Since(s.lastResponse) > idleCheck {
+			s.detach()
 		}
 		if s.node == nil && !s.locate(ctx) {
 			continue
@@ -89,41 +89,41 @@ func (s *stream) run(ctx context.Context) {
 		if !ok {
 			continue
 		}
-		s.live = time.Now()
+		s.lastResponse = time.Now()
 		switch {
 		case a.err != nil:
-			s.noResponse(ctx, a.err)
+			s.handleRequestError(ctx, a.err)
 		case a.part.Err != sarama.ErrNoError:
-			s.refused(ctx, a.part.Err)
-		case s.past != nil:
-			s.takePast(ctx, a.part)
+			s.handlePartitionError(ctx, a.part.Err)
+		case s.refetch != nil:
+			s.handleRefetch(ctx, a.part)
 		default:
-			s.take(ctx, a.part)
+			s.handleData(ctx, a.part)
 		}
 	}
 }
 
 // locate finds the partition's broker.
 func (s *stream) locate(ctx context.Context) bool {
-	l, err := s.fetcher.leaders.find(ctx, s.topic, s.partition, s.found)
+	l, err := s.fetcher.leaders.find(ctx, s.topic, s.partition, s.staleBefore)
 	if err == nil && !l.id.Matches(s.id) {
 		err = errRecreated
 	}
 	if err != nil {
-		s.found = time.Now()
+		s.staleBefore = time.Now()
 		s.fail(ctx, err)
 		return false
 	}
 	s.id = cmp.Or(l.id, s.id)
-	s.enter(l)
+	s.attach(l)
 	return true
 }
 
-// enter begins to read from a broker.
-func (s *stream) enter(l leader) {
+// attach begins to read from a broker.
+func (s *stream) attach(l leader) {
 	s.node = s.fetcher.attach(l.addr)
-	s.wish = &wish{topic: s.topic, partition: s.partition, past: s.past != nil, reply: make(chan answer, 1)}
-	s.live = time.Now()
+	s.request = &partitionRequest{topic: s.topic, partition: s.partition, refetch: s.refetch != nil, reply: make(chan result, 1)}
+	s.lastResponse = time.Now()
 	s.validation.leader = l.epoch
 	s.validation.request()
 	if s.poll == pollTail {
@@ -131,28 +131,28 @@ func (s *stream) enter(l leader) {
 	}
 }
 
-// leave ends reading from a broker. Whatever the reason, what is known of the leader
+// detach ends reading from a broker. Whatever the reason, what is known of the leader
 // counts no more.
-func (s *stream) leave() {
+func (s *stream) detach() {
 	if s.node == nil {
 		return
 	}
-	s.node.forget(s.wish)
+	s.node.cancel(s.request)
 	s.fetcher.detach(s.node)
-	s.node, s.wish = nil, nil
-	s.found = time.Now()
+	s.node, s.request = nil, nil
+	s.staleBefore = time.Now()
 }
 
 // fetch asks for what follows the position and waits. A broker that is silent is
 // suspected of being gone: if the partition has another leader, that one is asked.
-func (s *stream) fetch(ctx context.Context) (answer, bool) {
-	w := s.wish
+func (s *stream) fetch(ctx context.Context) (result, bool) {
+	w := s.request
 	w.poll, w.from, w.bytes = s.poll, s.next, s.bytes
 	if s.validation.needed {
 		w.from = s.validation.reached.Next - 1
 	}
-	w.start, w.end, w.heard = s.start, s.end, s.heard
-	s.node.ask(w)
+	w.start, w.end, w.lastDelivery = s.start, s.end, s.lastDelivery
+	s.node.enqueue(w)
 	asked := time.Now()
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -160,76 +160,76 @@ func (s *stream) fetch(ctx context.Context) (answer, bool) {
 		select {
 		case a := <-w.reply:
 			if errors.Is(a.err, errWithheld) {
-				s.trouble.begin(asked) // The wait counts, or each tick would forgive the last failure.
+				s.failure.begin(asked) // The wait counts, or each tick would forgive the last failure.
 			}
 			return a, true
 		case <-ctx.Done():
-			return answer{}, false
+			return result{}, false
 		case now := <-tick.C:
-			if !s.node.silent(w, now) {
-				s.trouble.forgive()
-			} else if s.moved(ctx) {
-				return answer{}, false
+			if !s.node.unresponsive(w, now) {
+				s.failure.clearUnreported()
+			} else if s.leaderChanged(ctx) {
+				return result{}, false
 			}
 		}
 	}
 }
 
-// moved looks the leader up while its broker is silent, and says whether the wait is
+// leaderChanged looks the leader up while its broker is silent, and says whether the wait is
 // over.
-func (s *stream) moved(ctx context.Context) bool {
-	s.trouble.begin(time.Now().Add(-suspectAfter))
-	s.complain(ctx, fmt.Errorf("broker %s: %w", s.node.addr, errSilent))
-	l, err := s.fetcher.leaders.find(ctx, s.topic, s.partition, s.found)
-	s.found = time.Now()
+func (s *stream) leaderChanged(ctx context.Context) bool {
+	s.failure.begin(time.Now().Add(-unresponsiveAfter))
+	s.report(ctx, fmt.Errorf("broker %s: %w", s.node.addr, errUnresponsive))
+	l, err := s.fetcher.leaders.find(ctx, s.topic, s.partition, s.staleBefore)
+	s.staleBefore = time.Now()
 	if err != nil || l.addr == s.node.addr {
 		return false
 	}
-	s.leave()
+	s.detach()
 	return true
 }
 
-// take passes on what a fetch gave and decides how to ask next. What is packed is unpacked
+// handleData passes on what a fetch gave and decides how to ask next. What is packed is unpacked
 // piece by piece: all partitions may have a response at the same time, and unpacked one
 // may be many times as large.
-func (s *stream) take(ctx context.Context, part *part) {
+func (s *stream) handleData(ctx context.Context, part *partitionData) {
 	if !s.validate(ctx, part) {
 		part.release()
 		return
 	}
 	s.start, s.end = part.LogStartOffset, stableEnd(part)
 	s.beyond, s.earliest = false, false
-	l := lend(part)
-	defer l.end()
-	sheet := s.fetcher.sheets.take()
-	p := s.piece(sheet, part)
+	l := share(part)
+	defer l.release()
+	buf := s.fetcher.buffers.get()
+	p := s.decodeNext(buf, part)
 	s.watchTransactions(ctx, part)
 	switch {
 	case p.next == s.next && p.err != nil:
-		s.fetcher.sheets.put(sheet)
-		s.noResponse(ctx, p.err)
+		s.fetcher.buffers.put(buf)
+		s.handleRequestError(ctx, p.err)
 		return
 	case p.next == s.next && s.end > s.next:
-		s.fetcher.sheets.put(sheet)
-		s.empty(ctx, part)
+		s.fetcher.buffers.put(buf)
+		s.handleEmpty(ctx, part)
 		return
 	}
-	s.pass(ctx, p, l.page(&s.fetcher.sheets, sheet, p.records))
+	s.advance(ctx, p, l.batch(&s.fetcher.buffers, buf, p.records))
 	for p.more && ctx.Err() == nil {
-		sheet = s.fetcher.sheets.take()
-		if p = s.piece(sheet, part); p.next > s.next {
-			s.pass(ctx, p, l.page(&s.fetcher.sheets, sheet, p.records))
+		buf = s.fetcher.buffers.get()
+		if p = s.decodeNext(buf, part); p.next > s.next {
+			s.advance(ctx, p, l.batch(&s.fetcher.buffers, buf, p.records))
 		}
 	}
 }
 
-// piece decodes what follows the position.
-func (s *stream) piece(into *sheet, part *part) page {
-	return decodeInto(into, s.topic, s.partition, s.next, part.limited(s.fetcher.opts.MaxDecompressedBatch), nil, enough(s.fetcher.opts.PartitionBytes))
+// decodeNext decodes what follows the position.
+func (s *stream) decodeNext(into *decodeBuffer, part *partitionData) page {
+	return decodeInto(into, s.topic, s.partition, s.next, part.withLimit(s.fetcher.opts.MaxDecompressedBatch), nil, pageLimit(s.fetcher.opts.PartitionBytes))
 }
 
-// pass moves the position and passes on what was before it.
-func (s *stream) pass(ctx context.Context, p page, b scheduler.Batch) {
+// advance moves the position and passes on what was before it.
+func (s *stream) advance(ctx context.Context, p page, b scheduler.Batch) {
 	progress := p.next > s.next
 	if s.next = p.next; progress {
 		s.validation.advance(p.next, p.epoch)
@@ -240,18 +240,18 @@ func (s *stream) pass(ctx context.Context, p page, b scheduler.Batch) {
 		s.poll = pollQuick
 	}
 	s.fetcher.metrics.records.Add(float64(len(p.records)))
-	healed := s.trouble.clear()
-	if !progress && !healed && time.Since(s.heard) < statusInterval {
+	recovered := s.failure.clear()
+	if !progress && !recovered && time.Since(s.lastDelivery) < statusInterval {
 		b.Release()
 		return
 	}
 	s.deliver(ctx, b)
 }
 
-// empty deals with a response that has nothing although there is something: the
+// handleEmpty deals with a response that has nothing although there is something: the
 // response was full, or the next batch is larger than our share. A broker that is asked
 // for one partition only gives at least one batch; an older one has to be allowed more.
-func (s *stream) empty(ctx context.Context, part *part) {
+func (s *stream) handleEmpty(ctx context.Context, part *partitionData) {
 	switch {
 	case s.poll == pollTail:
 		s.poll = pollQuick
@@ -268,11 +268,11 @@ func (s *stream) empty(ctx context.Context, part *part) {
 // filled in.
 func (s *stream) deliver(ctx context.Context, b scheduler.Batch) {
 	b.Next, b.LogStart, b.LogEnd, b.Reached = s.next, s.start, s.end, s.validation.reached
-	b.Hanging = s.hanging.transaction(s.fetcher.opts.HangingAfter, time.Now())
-	timer := time.NewTimer(settleTime)
+	b.Hanging = s.openTxn.transaction(s.fetcher.opts.HangingAfter, time.Now())
+	timer := time.NewTimer(copyAfter)
 	defer timer.Stop()
 	if offer(ctx, s.out, b, timer.C) {
-		s.heard = time.Now()
+		s.lastDelivery = time.Now()
 	}
 }
 

@@ -104,7 +104,7 @@ func readTiered(t *testing.T, b testkafka.Broker) {
 			streams = append(streams, f.Recall(tieredTopic, p, fetch.AnyTopic, []scheduler.Range{fetch.Single(3), {From: 900, Below: 901, Exact: true}}))
 		}
 		for _, s := range streams {
-			_, got := fetch.RecallAll(t, s)
+			_, got := fetch.RefetchAll(t, s)
 			require.Equal(t, []string{"3", "900"}, fetch.ValuesOf(got))
 		}
 	})
@@ -149,7 +149,7 @@ func TestRemoteReadsThatTimeOutAreReportedAndRetried(t *testing.T) {
 			select {
 			case <-recovered:
 				ok.Store(true)
-			case <-time.After(fetch.QuietTime + fetch.QuietTime/10): // the broker's own limit, remote.request.max.wait.ms
+			case <-time.After(fetch.ReportAfter + fetch.ReportAfter/10): // the broker's own limit, remote.request.max.wait.ms
 			}
 		})
 		return ok.Load()

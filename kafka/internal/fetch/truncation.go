@@ -55,7 +55,7 @@ func (v *validation) meetsNewEpoch(records []byte) bool {
 }
 
 // validate says whether a response may be decoded. If not, the stream fetches again.
-func (s *stream) validate(ctx context.Context, p *part) bool {
+func (s *stream) validate(ctx context.Context, p *partitionData) bool {
 	v := &s.validation
 	if !v.needed {
 		if v.meetsNewEpoch(p.records) {
@@ -69,7 +69,7 @@ func (s *stream) validate(ctx context.Context, p *part) bool {
 	case err != nil || len(p.RecordsSet) > 0: // damaged, or a format without epochs
 		v.needed = false
 	case b == nil && stableEnd(p) >= v.reached.Next:
-		s.empty(ctx, p)
+		s.handleEmpty(ctx, p)
 	case b == nil || b.first < v.reached.Next && v.later(b.epoch):
 		s.findTruncation(ctx)
 	default:
@@ -94,14 +94,14 @@ func (s *stream) findTruncation(ctx context.Context) {
 	}
 	switch {
 	case err != nil:
-		s.leave()
+		s.detach()
 		s.fail(ctx, fmt.Errorf("check for log truncation below offset %d: %w", reached, err))
 	case cut == reached:
 		v.needed = false
 	case cut == end && !s.beyond:
 		// A new leader may not know its end yet, so a short log has to be seen twice.
 		s.beyond = true
-		s.leave()
+		s.detach()
 		s.fail(ctx, errBeyondEnd(reached-1, end))
 	default:
 		if cut == end && !v.later(v.leader) {
@@ -109,7 +109,7 @@ func (s *stream) findTruncation(ctx context.Context) {
 			cut, v.reached.Epoch = bounds.Stable, offset.Epoch{}
 		}
 		v.reached, v.needed = v.reached.Below(cut), false
-		s.move(ctx, bounds, cut, scheduler.Batch{Truncated: true})
+		s.resetPosition(ctx, bounds, cut, scheduler.Batch{Truncated: true})
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 
 // Records 5 to 7 were read and lost with the log's end, and there are others under their
 // offsets now.
-func TestLogThatWasCutAndHasGrownAgainIsReadFromWhereItWasCut(t *testing.T) {
+func TestTruncatedAndRegrownLogIsReadFromTheTruncationPoint(t *testing.T) {
 	b := testkafka.Fake(t, kfake.NumBrokers(2))
 	topic := testkafka.UniqueName(t)
 	b.CreateTopic(topic, 1, nil)
@@ -72,7 +72,7 @@ func TestResumeChecksTheLogAgainstWhatWasReached(t *testing.T) {
 	}
 }
 
-func TestAnElectionThatLosesNothingIsNoCut(t *testing.T) {
+func TestAnElectionThatLosesNothingIsNoTruncation(t *testing.T) {
 	b := testkafka.Fake(t, kfake.NumBrokers(2))
 	topic := testkafka.UniqueName(t)
 	b.CreateTopic(topic, 1, nil)

@@ -12,10 +12,10 @@ import (
 	"delay-scheduler/internal/testkafka"
 )
 
-func testClient(t testing.TB, b testkafka.Endpoint) *groupClient {
+func testClient(t testing.TB, b testkafka.Endpoint) *saramaClient {
 	t.Helper()
 	o := groupOptions(b, "g", "t")
-	c, err := newGroupClient(o.Options, o.groupConfig(), o.ID, func(error) {}, func() {})
+	c, err := newSaramaClient(o.Options, o.saramaConfig(), o.ID, func(error) {}, func() {})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
 	return c
@@ -80,7 +80,7 @@ func TestAnInterruptEndsTheSearchForTheCoordinator(t *testing.T) {
 	select {
 	case err := <-ended:
 		require.Error(t, err)
-	case <-time.After(coordinatorPatience - time.Second):
+	case <-time.After(findCoordinatorTimeout - time.Second):
 		require.FailNow(t, "the search should end")
 	}
 }

@@ -20,21 +20,21 @@ func (c *committer) store(batch []pendingCommit) {
 	s := batch[0].session
 	t := &commitAttempt{session: s, deadline: time.Now().Add(c.budget)}
 	start := time.Now()
-	for backoff := commitPause; ; backoff = min(2*backoff, commitPauseMost) {
+	for backoff := minCommitBackoff; ; backoff = min(2*backoff, maxCommitBackoff) {
 		batch = c.try(t, batch)
 		switch {
 		case len(batch) == 0:
 			c.metrics.commitSeconds.Observe(time.Since(start).Seconds())
 			return
 		case s.Lost():
-			settle(batch, scheduler.ErrFenced)
+			complete(batch, scheduler.ErrFenced)
 			return
 		case t.split:
 			t.split = false
 			continue
 		}
-		if time.Now().Add(backoff).After(t.deadline) || !wait.Sleep(c.life, backoff) {
-			c.conclude(t, batch)
+		if time.Now().Add(backoff).After(t.deadline) || !wait.Sleep(c.ctx, backoff) {
+			c.expire(t, batch)
 			return
 		}
 	}
@@ -45,8 +45,8 @@ type commitAttempt struct {
 	session  *Session
 	deadline time.Time
 	last     error
-	// doubtful says that something sent may have been stored without our knowing.
-	doubtful bool
+	// ambiguous says that something sent may have been stored without our knowing.
+	ambiguous bool
 	// split says that a request was too large; limit is how many commits one may hold.
 	split bool
 	limit int // 0: any number
@@ -64,7 +64,7 @@ func (c *committer) try(t *commitAttempt, batch []pendingCommit) (rest []pending
 		if !ok {
 			return append(rest, batch...)
 		}
-		rest = append(rest, c.read(t, batch[:n], resp)...)
+		rest = append(rest, c.handleResponse(t, batch[:n], resp)...)
 		batch = batch[n:]
 	}
 	return append(rest, batch...)
@@ -73,7 +73,7 @@ func (c *committer) try(t *commitAttempt, batch []pendingCommit) (rest []pending
 // send makes one request. Half the budget goes to one try at most: a broker that
 // takes requests and does not answer them may have been replaced.
 func (c *committer) send(t *commitAttempt, batch []pendingCommit) (*sarama.OffsetCommitResponse, bool) {
-	ctx, cancel := context.WithDeadline(c.life, t.deadline)
+	ctx, cancel := context.WithDeadline(c.ctx, t.deadline)
 	defer cancel()
 	var resp *sarama.OffsetCommitResponse
 	reached, err := c.coordinator.Do(ctx, c.budget/2, func(b *sarama.Broker) (err error) {
@@ -85,21 +85,21 @@ func (c *committer) send(t *commitAttempt, batch []pendingCommit) (*sarama.Offse
 		if t.last == nil || ctx.Err() == nil { // else it is we who hung up, and the broker's reason stands
 			t.last = err
 		}
-		t.doubtful = t.doubtful || reached
+		t.ambiguous = t.ambiguous || reached
 		return nil, false
 	}
 	return resp, true
 }
 
-// read settles what the answer settles and gives back the rest.
-func (c *committer) read(t *commitAttempt, batch []pendingCommit, resp *sarama.OffsetCommitResponse) (rest []pendingCommit) {
+// handleResponse settles what the answer settles and gives back the rest.
+func (c *committer) handleResponse(t *commitAttempt, batch []pendingCommit, resp *sarama.OffsetCommitResponse) (rest []pendingCommit) {
 	moved := false
 	var unknown []pendingCommit
 	for _, p := range batch {
 		v, code := commitOutcome(resp, p)
 		switch v {
 		case connection.CommitStored:
-			c.taken(p)
+			c.markStored(p)
 		case connection.CommitFenced:
 			if t.session.lost.CompareAndSwap(false, true) {
 				c.log.Info("the broker has ended the generation", zap.String("session", t.session.ID()), zap.Error(code))
@@ -119,7 +119,7 @@ func (c *committer) read(t *commitAttempt, batch []pendingCommit, resp *sarama.O
 		case connection.CommitDenied:
 			p.Done(fmt.Errorf("%w: %w", scheduler.ErrUnavailable, code))
 		case connection.CommitRetry:
-			t.last, t.doubtful = code, true
+			t.last, t.ambiguous = code, true
 			moved = moved || !connection.CoordinatorLoading(code)
 			rest = append(rest, p)
 		}
@@ -130,38 +130,40 @@ func (c *committer) read(t *commitAttempt, batch []pendingCommit, resp *sarama.O
 	if t.split {
 		c.shrink(batch)
 	}
-	c.readUnknown(unknown)
+	c.handleUnknownTopics(unknown)
 	return rest
 }
 
-// readUnknown takes the commits whose topics the coordinator does not know, when the others of
+// handleUnknownTopics takes the commits whose topics the coordinator does not know, when the others of
 // the answer have theirs.
-func (c *committer) readUnknown(batch []pendingCommit) {
-	gone := newGone(c)
+func (c *committer) handleUnknownTopics(batch []pendingCommit) {
+	gone := newDeletionCheck(c)
 	for _, p := range batch {
 		if gone.confirmed(p.Topic, p.TopicID) {
 			p.Done(fmt.Errorf("%w: %w", scheduler.ErrGone, sarama.ErrUnknownTopicOrPartition))
 		} else {
-			c.putOff(p, sarama.ErrUnknownTopicOrPartition)
+			c.postpone(p, sarama.ErrUnknownTopicOrPartition)
 		}
 	}
 }
 
-// goneCheck asks whether topics that the coordinator does not know are really gone: it
+// deletionCheck asks whether topics that the coordinator does not know are really gone: it
 // may not have heard yet of one that was just made, or know none because it has just started.
 // Two brokers have to say so, once for each answer.
-type goneCheck struct {
+type deletionCheck struct {
 	c     *committer
 	known map[string]bool // what was asked
 }
 
-func newGone(c *committer) *goneCheck { return &goneCheck{c: c, known: map[string]bool{}} }
+func newDeletionCheck(c *committer) *deletionCheck {
+	return &deletionCheck{c: c, known: map[string]bool{}}
+}
 
-func (g *goneCheck) confirmed(topic string, id offset.TopicID) bool {
+func (g *deletionCheck) confirmed(topic string, id offset.TopicID) bool {
 	if gone, ok := g.known[topic]; ok {
 		return gone
 	}
-	ctx, cancel := context.WithTimeout(g.c.life, g.c.budget/2)
+	ctx, cancel := context.WithTimeout(g.c.ctx, g.c.budget/2)
 	defer cancel()
 	lookup := g.c.coordinator.Lookup
 	isMissing := func() bool {
@@ -186,18 +188,18 @@ func (c *committer) shrink(batch []pendingCommit) {
 	c.requestSize = max(min(c.requestSize, size/2), 1)
 }
 
-// conclude ends a batch for which there is no time any more. What may have been
+// expire ends a batch for which there is no time any more. What may have been
 // stored is looked up; so are the answers of the rest of the queue that waited as
 // long: without it every one of them would have to find out for itself.
-func (c *committer) conclude(t *commitAttempt, batch []pendingCommit) {
+func (c *committer) expire(t *commitAttempt, batch []pendingCommit) {
 	err := fmt.Errorf("%w: %w", scheduler.ErrUnavailable, t.last)
 	c.log.Debug("commits could not be stored", zap.Int("partitions", len(batch)), zap.String("session", t.session.ID()), zap.Error(t.last))
-	if t.doubtful {
+	if t.ambiguous {
 		batch = c.confirm(t, batch)
 	}
-	settle(batch, err)
+	complete(batch, err)
 	overdue := time.Now().Add(-c.budget)
-	c.giveUp(func(p pendingCommit) bool { return p.since.Before(overdue) }, err)
+	c.failQueued(func(p pendingCommit) bool { return p.since.Before(overdue) }, err)
 }
 
 // committedState is a commit in short.
@@ -212,8 +214,8 @@ func newCommittedState(offset int64, metadata string) committedState {
 	return committedState{offset, maphash.String(commitSeed, metadata)}
 }
 
-// foundStates are the commits that a generation begins with, which may be former owners'.
-func foundStates(claims []scheduler.Claim) map[connection.TopicPartition]committedState {
+// initialStates are the commits that a generation begins with, which may be former owners'.
+func initialStates(claims []scheduler.Claim) map[connection.TopicPartition]committedState {
 	found := make(map[connection.TopicPartition]committedState, len(claims))
 	for _, c := range claims {
 		found[connection.TopicPartition{Topic: c.Topic, Partition: c.Partition}] = newCommittedState(c.Committed, c.Metadata)
@@ -221,15 +223,15 @@ func foundStates(claims []scheduler.Claim) map[connection.TopicPartition]committ
 	return found
 }
 
-// isOlder says whether the same as this commit was stored before it.
-func (c *committer) isOlder(p pendingCommit) bool {
+// storedBefore says whether the same as this commit was stored before it.
+func (c *committer) storedBefore(p pendingCommit) bool {
 	state := newCommittedState(p.Offset, p.Metadata)
-	return c.stored[p.place()] == state || p.session.found[p.place()] == state
+	return c.stored[p.key()] == state || p.session.initial[p.key()] == state
 }
 
-// taken settles a commit that is stored.
-func (c *committer) taken(p pendingCommit) {
-	c.stored[p.place()] = newCommittedState(p.Offset, p.Metadata)
+// markStored settles a commit that is stored.
+func (c *committer) markStored(p pendingCommit) {
+	c.stored[p.key()] = newCommittedState(p.Offset, p.Metadata)
 	p.Done(nil)
 }
 
@@ -237,23 +239,23 @@ func (c *committer) taken(p pendingCommit) {
 // that says the same as the one before proves nothing: it is made to hear that the partition
 // is still ours, and whoever is asked for offsets does not look at that.
 func (c *committer) confirm(t *commitAttempt, batch []pendingCommit) (rest []pendingCommit) {
-	places := make([]connection.TopicPartition, len(batch))
+	keys := make([]connection.TopicPartition, len(batch))
 	for i, p := range batch {
-		places[i] = p.place()
+		keys[i] = p.key()
 	}
-	ctx, cancel := context.WithTimeout(c.life, c.budget/2)
+	ctx, cancel := context.WithTimeout(c.ctx, c.budget/2)
 	defer cancel()
-	found, err := c.coordinator.Offsets(ctx, places)
+	found, err := c.coordinator.Offsets(ctx, keys)
 	for err != nil {
 		c.log.Debug("commits in doubt could not be looked up", zap.Error(err))
-		if t.session.Lost() || !wait.Sleep(ctx, commitPause) {
+		if t.session.Lost() || !wait.Sleep(ctx, minCommitBackoff) {
 			return batch
 		}
-		found, err = c.coordinator.Offsets(ctx, places)
+		found, err = c.coordinator.Offsets(ctx, keys)
 	}
 	for _, p := range batch {
-		if at, ok := found[p.place()]; ok && at.Offset == p.Offset && at.Metadata == p.Metadata && !c.isOlder(p) {
-			c.taken(p)
+		if at, ok := found[p.key()]; ok && at.Offset == p.Offset && at.Metadata == p.Metadata && !c.storedBefore(p) {
+			c.markStored(p)
 			continue
 		}
 		rest = append(rest, p)

@@ -18,10 +18,10 @@ const (
 	// commitLinger is how long the first commit waits for others: partitions commit at
 	// the same moment, and one request serves all of them.
 	commitLinger = 2 * time.Millisecond
-	// commitPause is the pause before a commit is tried again; it doubles up to
-	// commitPauseMost.
-	commitPause     = 50 * time.Millisecond
-	commitPauseMost = 500 * time.Millisecond
+	// minCommitBackoff is the pause before a commit is tried again; it doubles up to
+	// maxCommitBackoff.
+	minCommitBackoff = 50 * time.Millisecond
+	maxCommitBackoff = 500 * time.Millisecond
 	// commitRequestSize is the most that one request holds. Brokers write a request's
 	// offsets as one batch and refuse what exceeds their message size.
 	commitRequestSize = 256 << 10
@@ -37,15 +37,15 @@ type committer struct {
 	instance    *string // nil: dynamic membership
 	budget      time.Duration
 	log         *zap.Logger
-	metrics     *groupMetrics
+	metrics     *metrics
 
 	requestSize int // the goroutine's own, as is stored
 	stored      map[connection.TopicPartition]committedState
 
-	life context.Context //nolint:containedctx // the goroutine's own: close ends it
-	end  context.CancelFunc
-	wake chan struct{} // capacity 1
-	done chan struct{} // closed when the goroutine is over
+	ctx    context.Context //nolint:containedctx // the goroutine's own: close ends it
+	cancel context.CancelFunc
+	wake   chan struct{} // capacity 1
+	done   chan struct{} // closed when the goroutine is over
 
 	mu     sync.Mutex // guards what follows
 	queue  []pendingCommit
@@ -57,19 +57,19 @@ type committer struct {
 // pendingCommit is a commit with nothing known of it yet.
 type pendingCommit struct {
 	scheduler.Commit
-	session *Session
-	since   time.Time
-	wait    time.Duration // the latest pause of one that was put off
-	at      time.Time     // not before; see putOff
+	session   *Session
+	since     time.Time
+	backoff   time.Duration // the latest pause of one that was put off
+	notBefore time.Time     // not before; see postpone
 }
 
-func (p pendingCommit) place() connection.TopicPartition {
+func (p pendingCommit) key() connection.TopicPartition {
 	return connection.TopicPartition{Topic: p.Topic, Partition: p.Partition}
 }
 
 // start starts the goroutine; close ends it. The caller has filled in the rest.
 func (c *committer) start() {
-	c.life, c.end = context.WithCancel(context.Background())
+	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.requestSize, c.stored = commitRequestSize, make(map[connection.TopicPartition]committedState)
 	c.wake, c.done = make(chan struct{}, 1), make(chan struct{})
 	go c.run()
@@ -89,9 +89,9 @@ func (c *committer) enqueue(s *Session, commits []scheduler.Commit) {
 	c.mu.Unlock()
 	switch {
 	case lost:
-		settle(fresh, scheduler.ErrFenced)
+		complete(fresh, scheduler.ErrFenced)
 	case closed:
-		settle(fresh, errLeft)
+		complete(fresh, errLeft)
 	default:
 		c.signal()
 	}
@@ -107,17 +107,17 @@ func (c *committer) run() {
 	defer close(c.done)
 	for {
 		select {
-		case <-c.life.Done():
-			c.giveUp(everything, errLeft)
+		case <-c.ctx.Done():
+			c.failQueued(everything, errLeft)
 			return
 		case <-c.wake:
 		}
 		if c.len() < commitBatchFull {
-			wait.Sleep(c.life, commitLinger)
+			wait.Sleep(c.ctx, commitLinger)
 		}
 		for batch := c.next(); len(batch) > 0; batch = c.next() {
 			c.store(batch)
-			c.rest()
+			c.markIdle()
 		}
 	}
 }
@@ -134,8 +134,8 @@ func (c *committer) len() int {
 // next takes what one request may hold: commits of one session, each partition once.
 // What belongs to lost sessions ends on the way.
 func (c *committer) next() []pendingCommit {
-	c.giveUp(func(p pendingCommit) bool { return p.session.Lost() }, scheduler.ErrFenced)
-	if c.life.Err() != nil {
+	c.failQueued(func(p pendingCommit) bool { return p.session.Lost() }, scheduler.ErrFenced)
+	if c.ctx.Err() != nil {
 		return nil
 	}
 	c.mu.Lock()
@@ -146,13 +146,13 @@ func (c *committer) next() []pendingCommit {
 	var batch, rest []pendingCommit
 	size, seen, now := 0, map[connection.TopicPartition]bool{}, time.Now()
 	for _, p := range c.queue {
-		apart := len(batch) > 0 && (p.session != batch[0].session || size+commitSize(p) > c.requestSize)
-		if apart || seen[p.place()] || now.Before(p.at) {
-			seen[p.place()] = true // later ones of the partition stay behind it
+		separate := len(batch) > 0 && (p.session != batch[0].session || size+commitSize(p) > c.requestSize)
+		if separate || seen[p.key()] || now.Before(p.notBefore) {
+			seen[p.key()] = true // later ones of the partition stay behind it
 			rest = append(rest, p)
 			continue
 		}
-		seen[p.place()] = true
+		seen[p.key()] = true
 		size += commitSize(p)
 		batch = append(batch, p)
 	}
@@ -163,23 +163,23 @@ func (c *committer) next() []pendingCommit {
 	return batch
 }
 
-// putOff lets a commit wait whose trouble is its own, while others are stored. It keeps its
+// postpone lets a commit wait whose trouble is its own, while others are stored. It keeps its
 // place before the later ones of its partition.
-func (c *committer) putOff(p pendingCommit, code error) {
-	p.wait = min(max(2*p.wait, commitPause), commitPauseMost)
-	p.at = time.Now().Add(p.wait)
-	if p.at.Sub(p.since) > c.budget {
+func (c *committer) postpone(p pendingCommit, code error) {
+	p.backoff = min(max(2*p.backoff, minCommitBackoff), maxCommitBackoff)
+	p.notBefore = time.Now().Add(p.backoff)
+	if p.notBefore.Sub(p.since) > c.budget {
 		p.Done(fmt.Errorf("%w: %w", scheduler.ErrUnavailable, code))
 		return
 	}
 	c.mu.Lock()
 	c.queue = slices.Insert(c.queue, 0, p)
 	c.mu.Unlock()
-	time.AfterFunc(p.wait, c.signal)
+	time.AfterFunc(p.backoff, c.signal)
 }
 
-// rest marks that nothing is under way.
-func (c *committer) rest() {
+// markIdle marks that nothing is under way.
+func (c *committer) markIdle() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.busy = nil
@@ -189,8 +189,8 @@ func (c *committer) rest() {
 	}
 }
 
-// giveUp ends waiting commits without sending them.
-func (c *committer) giveUp(which func(pendingCommit) bool, err error) {
+// failQueued ends waiting commits without sending them.
+func (c *committer) failQueued(which func(pendingCommit) bool, err error) {
 	c.mu.Lock()
 	var over []pendingCommit
 	c.queue = slices.DeleteFunc(c.queue, func(p pendingCommit) bool {
@@ -201,12 +201,12 @@ func (c *committer) giveUp(which func(pendingCommit) bool, err error) {
 		return false
 	})
 	c.mu.Unlock()
-	settle(over, err)
+	complete(over, err)
 }
 
 func everything(pendingCommit) bool { return true }
 
-func settle(commits []pendingCommit, err error) {
+func complete(commits []pendingCommit, err error) {
 	for _, p := range commits {
 		p.Done(err)
 	}
@@ -217,7 +217,7 @@ func (c *committer) fence(s *Session) {
 	c.mu.Lock()
 	s.lost.Store(true)
 	c.mu.Unlock()
-	c.giveUp(func(p pendingCommit) bool { return p.session == s }, scheduler.ErrFenced)
+	c.failQueued(func(p pendingCommit) bool { return p.session == s }, scheduler.ErrFenced)
 }
 
 // retire ends a session and awaits what is under way, so that after it nothing is
@@ -236,8 +236,8 @@ func (c *committer) retire(ctx context.Context, s *Session) {
 	if idle == nil {
 		return
 	}
-	hurry := time.AfterFunc(retirePatience, c.coordinator.Abort)
-	defer hurry.Stop()
+	timeout := time.AfterFunc(retireTimeout, c.coordinator.Abort)
+	defer timeout.Stop()
 	select {
 	case <-idle:
 	case <-c.done:
@@ -245,18 +245,18 @@ func (c *committer) retire(ctx context.Context, s *Session) {
 	}
 }
 
-// retirePatience is how long an answer to the last commits of a session is awaited
+// retireTimeout is how long an answer to the last commits of a session is awaited
 // that is over.
-const retirePatience = 300 * time.Millisecond
+const retireTimeout = 300 * time.Millisecond
 
 // close ends the goroutine. Everything that waits gets its answer.
 func (c *committer) close() {
 	c.mu.Lock()
 	c.closed = true
 	c.mu.Unlock()
-	c.end()
+	c.cancel()
 	<-c.done
 	// A commit that came in between: the goroutine may have emptied the queue before.
-	c.giveUp(everything, errLeft)
+	c.failQueued(everything, errLeft)
 	c.coordinator.Close()
 }

@@ -232,7 +232,7 @@ func TestACommitThatIsNeverTakenEndsInTimeAndLaterOnesAreStored(t *testing.T) {
 	got := commitAll(t, s, scheduler.Commit{Topic: topic, Offset: 5}, scheduler.Commit{Topic: topic, Partition: 1, Offset: 5})
 	// A slow machine makes fewer attempts, never more than the backoff fits into the budget.
 	most := 0
-	for spent, wait := time.Duration(0), commitPause; spent <= m.group.opts.commitBudget(); spent, wait = spent+wait, min(2*wait, commitPauseMost) {
+	for spent, wait := time.Duration(0), minCommitBackoff; spent <= m.group.opts.commitBudget(); spent, wait = spent+wait, min(2*wait, maxCommitBackoff) {
 		most++
 	}
 	require.LessOrEqual(t, gathered(t, m.group.metrics.commitRequests), float64(most))
@@ -340,7 +340,7 @@ func TestADeletedTopicIsGoneAndTheOthersOfTheRequestAreStored(t *testing.T) {
 
 func TestABatchHoldsOneSessionAndEachPartitionOnce(t *testing.T) {
 	c := &committer{wake: make(chan struct{}, 1), requestSize: commitRequestSize}
-	c.life, c.end = t.Context(), func() {}
+	c.ctx, c.cancel = t.Context(), func() {}
 	one, two := &Session{committer: c}, &Session{committer: c}
 	var fenced []int64
 	add := func(s *Session, partition int32, offset int64) {

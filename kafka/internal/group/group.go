@@ -28,12 +28,12 @@ var (
 	errStopping      = errors.New("we are leaving the group")
 )
 
-// rejoinPause and rejoinPauseMost bound the pause after a failed attempt to join.
+// minRejoinBackoff and maxRejoinBackoff bound the pause after a failed attempt to join.
 const (
-	rejoinPause     = 100 * time.Millisecond
-	rejoinPauseMost = 2 * time.Second
-	// settledAfter is how long a session must have lasted for the pause to start again.
-	settledAfter = 5 * time.Second
+	minRejoinBackoff = 100 * time.Millisecond
+	maxRejoinBackoff = 2 * time.Second
+	// backoffResetAfter is how long a session must have lasted for the pause to start again.
+	backoffResetAfter = 5 * time.Second
 )
 
 // Group is our membership in the consumer group. It finds the topics, lets the
@@ -45,30 +45,30 @@ type Group struct {
 	opts      Options
 	handler   scheduler.Handler
 	log       *zap.Logger
-	metrics   *groupMetrics
-	client    *groupClient
+	metrics   *metrics
+	client    *saramaClient
 	committer *committer
-	status    statusBoard
+	status    statusTracker
 
-	// turn is held while the handler is driven, and guards what follows.
-	turn     sync.Mutex
-	current  *Session // whose claims the handler has; nil: none
-	active   bool     // between Assign and Release
-	quiet    bool     // quiesced, and not assigned anything since
-	stopping bool
+	// handlerMu is held while the handler is driven, and guards what follows.
+	handlerMu sync.Mutex
+	current   *Session // whose claims the handler has; nil: none
+	active    bool     // between Assign and Release
+	quiesced  bool     // quiesced, and not assigned anything since
+	stopping  bool
 
 	// What follows is Run's own, or of the library's calls that it waits for.
-	group      sarama.ConsumerGroup // nil: none yet, or after leaving
-	errorsDone chan struct{}
-	view       topicView // what the present attempt subscribed to
-	consumeEnd context.CancelCauseFunc
-	watchDone  chan struct{}
-	idling     bool        // no topic matches, and that was said
-	covered    bool        // checkCover has had its answer
-	hurry      *time.Timer // cuts the end of the last session short; nil: none
-	cause      error       // why the last session ended
-	began      time.Time
-	unshared   map[connection.TopicPartition]bool // uncommitted claims for which no other scheduler group was found
+	group           sarama.ConsumerGroup // nil: none yet, or after leaving
+	errorsDone      chan struct{}
+	subscribed      subscription // what the present attempt subscribed to
+	consumeEnd      context.CancelCauseFunc
+	watchDone       chan struct{}
+	idling          bool        // no topic matches, and that was said
+	coverageChecked bool        // checkCoverage has had its answer
+	leaveTimer      *time.Timer // cuts the end of the last session short; nil: none
+	cause           error       // why the last session ended
+	began           time.Time
+	unshared        map[connection.TopicPartition]bool // uncommitted claims for which no other scheduler group was found
 }
 
 // New makes a membership that has no connection yet. Run does the rest, once.
@@ -76,18 +76,18 @@ func New(o Options, h scheduler.Handler, log *zap.Logger, reg prometheus.Registe
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
-	g := &Group{opts: o, handler: h, log: log.Named("group").With(zap.String("group", o.ID)), metrics: newGroupMetrics(reg)}
+	g := &Group{opts: o, handler: h, log: log.Named("group").With(zap.String("group", o.ID)), metrics: newMetrics(reg)}
 	g.status.session = o.SessionTimeout
 	announced, err := newAnnouncement(o.Announce)
 	if err != nil {
 		return nil, fmt.Errorf("configure group %s: %w", o.ID, err)
 	}
-	client, err := newGroupClient(o.Options, o.groupConfig(), o.ID, g.trouble, g.moved)
+	client, err := newSaramaClient(o.Options, o.saramaConfig(), o.ID, g.reportBrokerError, g.onNewGeneration)
 	if err != nil {
 		return nil, fmt.Errorf("configure the group's client: %w", err)
 	}
 	g.client, client.strategy.announced = client, announced
-	g.status.heard = client.coordinator.LastResponse
+	g.status.lastResponse = client.coordinator.LastResponse
 	conf := o.Config("commit")
 	g.committer = &committer{
 		coordinator: &connection.Coordinator{Config: conf, Key: o.ID, Lookup: connection.NewLookup(conf, o.Brokers)},
@@ -122,55 +122,55 @@ func (g *Group) Run(ctx context.Context) error {
 
 // loop joins, and joins again whenever a generation is over.
 func (g *Group) loop(ctx context.Context) error {
-	pauseFor := rejoinPause
+	backoff := minRejoinBackoff
 	for ctx.Err() == nil {
 		view, err := g.awaitTopics(ctx)
 		if err != nil {
 			return nil //nolint:nilerr // ctx has ended, which is a planned stop
 		}
-		err = g.member(ctx, view)
+		err = g.runGeneration(ctx, view)
 		if fatal := g.fatal(err); fatal != nil {
 			return fatal
 		}
-		if !g.began.IsZero() && time.Since(g.began) > settledAfter {
-			pauseFor = rejoinPause
+		if !g.began.IsZero() && time.Since(g.began) > backoffResetAfter {
+			backoff = minRejoinBackoff
 		}
 		if err == nil || ctx.Err() != nil || errors.Is(err, errTopicsChanged) {
 			continue
 		}
-		g.failed(g.explain(err))
-		wait.Sleep(ctx, pauseFor/2+rand.N(pauseFor/2))
-		pauseFor = min(2*pauseFor, rejoinPauseMost)
+		g.reportJoinError(g.explain(err))
+		wait.Sleep(ctx, backoff/2+rand.N(backoff/2))
+		backoff = min(2*backoff, maxRejoinBackoff)
 	}
 	return nil
 }
 
-// member is one attempt to join and, if it succeeds, one generation. A generation that
+// runGeneration is one attempt to join and, if it succeeds, one generation. A generation that
 // ends because the group re-forms is no error.
-func (g *Group) member(ctx context.Context, view topicView) error {
+func (g *Group) runGeneration(ctx context.Context, view subscription) error {
 	if err := g.open(); err != nil {
 		return err
 	}
 	ctx, g.consumeEnd = context.WithCancelCause(ctx)
 	defer g.consumeEnd(nil)
-	g.view, g.cause, g.began = view, nil, time.Time{}
+	g.subscribed, g.cause, g.began = view, nil, time.Time{}
 	g.client.begin()
 	if g.isStopping() {
 		// The interrupt may have come before the attempt that it was to end.
 		return errStopping
 	}
-	attend, stop := context.WithCancel(ctx)
-	attended := make(chan struct{})
+	probing, stop := context.WithCancel(ctx)
+	probed := make(chan struct{})
 	go func() {
-		defer close(attended)
-		g.client.attend(attend, g.joiningAloud())
+		defer close(probed)
+		g.client.probeCoordinator(probing, g.logSlowJoin())
 	}()
-	err := g.group.Consume(ctx, slices.Sorted(maps.Keys(view)), (*groupHandler)(g))
+	err := g.group.Consume(ctx, slices.Sorted(maps.Keys(view)), (*saramaHandler)(g))
 	stop()
-	<-attended
-	if g.hurry != nil {
-		g.hurry.Stop()
-		g.hurry = nil
+	<-probed
+	if g.leaveTimer != nil {
+		g.leaveTimer.Stop()
+		g.leaveTimer = nil
 	}
 	if g.cause != nil {
 		// The library returns nil, or the next error, when a session was ended by one.
@@ -203,17 +203,17 @@ func (g *Group) explain(err error) error {
 	return connection.Simplify(err)
 }
 
-// failed notes why we are not in the group, and says so once.
-func (g *Group) failed(err error) {
-	if g.status.failed(err) {
+// reportJoinError notes why we are not in the group, and says so once.
+func (g *Group) reportJoinError(err error) {
+	if g.status.setJoinError(err) {
 		g.log.Warn("not in the group, trying again", zap.Error(err))
 	}
 }
 
-// trouble notes what is wrong with the brokers, nil when it is over, and says so when
+// reportBrokerError notes what is wrong with the brokers, nil when it is over, and says so when
 // it begins and ends.
-func (g *Group) trouble(err error) {
-	switch was := g.status.trouble(err); {
+func (g *Group) reportBrokerError(err error) {
+	switch was := g.status.setBrokerError(err); {
 	case was == nil && err != nil:
 		g.log.Warn("the group's brokers give trouble, trying again", zap.Error(err))
 	case was != nil && err == nil:
@@ -243,19 +243,19 @@ func (g *Group) open() error {
 
 // joining is true while a join may be waited for.
 func (g *Group) joining() bool {
-	g.turn.Lock()
-	defer g.turn.Unlock()
+	g.handlerMu.Lock()
+	defer g.handlerMu.Unlock()
 	return !g.active
 }
 
-// joiningAloud is joining, and says once that it takes long: after a crash the group waits
+// logSlowJoin is joining, and says once that it takes long: after a crash the group waits
 // for the dead member, and a process that is silent meanwhile seems to hang.
-func (g *Group) joiningAloud() func() bool {
-	told := false
+func (g *Group) logSlowJoin() func() bool {
+	logged := false
 	return func() bool {
 		joining := g.joining()
-		if joining && !told {
-			told = true
+		if joining && !logged {
+			logged = true
 			g.log.Info("still joining the group: after a crash that takes until the dead member's session is over", zap.Duration("session_timeout", g.opts.SessionTimeout))
 		}
 		return joining
@@ -263,8 +263,8 @@ func (g *Group) joiningAloud() func() bool {
 }
 
 func (g *Group) isStopping() bool {
-	g.turn.Lock()
-	defer g.turn.Unlock()
+	g.handlerMu.Lock()
+	defer g.handlerMu.Unlock()
 	return g.stopping
 }
 

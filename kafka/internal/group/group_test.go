@@ -170,13 +170,13 @@ func TestAJoinThatTakesLongIsToldOnce(t *testing.T) {
 	core, told := observer.New(zap.InfoLevel)
 	g := &Group{log: zap.New(core)}
 
-	joining := g.joiningAloud()
+	joining := g.logSlowJoin()
 	require.True(t, joining())
 	require.True(t, joining())
 	require.Equal(t, 1, told.Len())
 
 	g.active = true
-	require.False(t, g.joiningAloud()())
+	require.False(t, g.logSlowJoin()())
 	require.Equal(t, 1, told.Len())
 }
 

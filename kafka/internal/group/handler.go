@@ -15,16 +15,16 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// groupHandler is what the library drives. Its calls come one after the other, from
+// saramaHandler is what the library drives. Its calls come one after the other, from
 // the goroutine that Run waits in.
-type groupHandler Group
+type saramaHandler Group
 
 // Setup begins a generation.
-func (h *groupHandler) Setup(s sarama.ConsumerGroupSession) error {
+func (h *saramaHandler) Setup(s sarama.ConsumerGroupSession) error {
 	g := (*Group)(h)
 	g.client.joined()
-	g.turn.Lock()
-	defer g.turn.Unlock()
+	g.handlerMu.Lock()
+	defer g.handlerMu.Unlock()
 	ctx := s.Context()
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -35,9 +35,9 @@ func (h *groupHandler) Setup(s sarama.ConsumerGroupSession) error {
 	if err != nil {
 		return fmt.Errorf("set up the claims: %w", err)
 	}
-	next := &Session{committer: g.committer, Member: s.MemberID(), Generation: s.GenerationID(), found: foundStates(claims)}
+	next := &Session{committer: g.committer, Member: s.MemberID(), Generation: s.GenerationID(), initial: initialStates(claims)}
 	g.handler.Assign(next, claims)
-	g.current, g.active, g.quiet = next, true, false
+	g.current, g.active, g.quiesced = next, true, false
 	g.metrics.joined(len(claims))
 	g.status.joined(next, len(claims))
 	g.log.Info("joined the group", zap.String("member", next.Member), zap.Int32("generation", next.Generation), zap.Int("partitions", len(claims)))
@@ -46,12 +46,12 @@ func (h *groupHandler) Setup(s sarama.ConsumerGroupSession) error {
 	return nil
 }
 
-// moved ends what the handler does under the old generation as soon as we hear that it
+// onNewGeneration ends what the handler does under the old generation as soon as we hear that it
 // is over. Setup comes later by a round trip for every claim, and in that time the
 // new owners are at work already.
-func (g *Group) moved() {
-	g.turn.Lock()
-	defer g.turn.Unlock()
+func (g *Group) onNewGeneration() {
+	g.handlerMu.Lock()
+	defer g.handlerMu.Unlock()
 	if g.current != nil {
 		g.quiesce()
 	}
@@ -59,7 +59,7 @@ func (g *Group) moved() {
 
 // quiesce comes before every assignment. The caller holds the turn.
 func (g *Group) quiesce() {
-	if g.quiet {
+	if g.quiesced {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), g.opts.commitTime())
@@ -69,31 +69,31 @@ func (g *Group) quiesce() {
 		g.committer.retire(ctx, g.current)
 		g.current = nil
 	}
-	g.quiet = true
+	g.quiesced = true
 }
 
 // claims finds out what the group and the brokers know of the partitions.
 func (g *Group) claims(ctx context.Context, assigned map[string][]int32) ([]scheduler.Claim, error) {
-	var places []connection.TopicPartition
+	var keys []connection.TopicPartition
 	for topic, partitions := range assigned {
 		for _, p := range partitions {
-			places = append(places, connection.TopicPartition{Topic: topic, Partition: p})
+			keys = append(keys, connection.TopicPartition{Topic: topic, Partition: p})
 		}
 	}
-	if len(places) == 0 {
+	if len(keys) == 0 {
 		return nil, nil
 	}
 	states, err := g.awaitStates(ctx, slices.Collect(maps.Keys(assigned)))
 	if err != nil {
 		return nil, err
 	}
-	found, err := g.committer.coordinator.AwaitOffsets(ctx, places, g.failed)
+	found, err := g.committer.coordinator.AwaitOffsets(ctx, keys, g.reportJoinError)
 	if err != nil {
 		return nil, err
 	}
-	kept := g.keptFor(ctx, found)
-	claims := make([]scheduler.Claim, 0, len(places))
-	for _, p := range places {
+	kept := g.offsetsRetention(ctx, found)
+	claims := make([]scheduler.Claim, 0, len(keys))
+	for _, p := range keys {
 		state, ok := states[p.Topic]
 		if !ok || state.Err != nil {
 			g.log.Warn("assigned a partition of a topic that is not there", zap.String("topic", p.Topic), zap.Int32("partition", p.Partition), zap.Error(state.Err))
@@ -110,11 +110,11 @@ func (g *Group) claims(ctx context.Context, assigned map[string][]int32) ([]sche
 	return claims, nil
 }
 
-// keptTimeout bounds the question how long commits are kept; nobody's claims wait longer.
-const keptTimeout = 3 * time.Second
+// retentionTimeout bounds the question how long commits are kept; nobody's claims wait longer.
+const retentionTimeout = 3 * time.Second
 
 // OffsetsRetention asks only if a partition has no commit: that is when it matters.
-func (g *Group) keptFor(ctx context.Context, found map[connection.TopicPartition]connection.Committed) time.Duration {
+func (g *Group) offsetsRetention(ctx context.Context, found map[connection.TopicPartition]connection.Committed) time.Duration {
 	missing := false
 	for _, at := range found {
 		missing = missing || at.Offset < 0
@@ -122,7 +122,7 @@ func (g *Group) keptFor(ctx context.Context, found map[connection.TopicPartition
 	if !missing {
 		return 0
 	}
-	ctx, cancel := context.WithTimeout(ctx, keptTimeout)
+	ctx, cancel := context.WithTimeout(ctx, retentionTimeout)
 	defer cancel()
 	kept, err := g.client.lookup.OffsetsRetention(ctx)
 	if err != nil {
@@ -135,13 +135,13 @@ func (g *Group) keptFor(ctx context.Context, found map[connection.TopicPartition
 // there are asked for a few times more: the leader of the group has seen them, and
 // brokers hear of a new topic one after the other.
 func (g *Group) awaitStates(ctx context.Context, topics []string) (map[string]connection.TopicState, error) {
-	deadline := time.Now().Add(metadataPatience)
+	deadline := time.Now().Add(missingTopicGrace)
 	for backoff := 50 * time.Millisecond; ; backoff = min(2*backoff, time.Second) {
 		states, err := g.client.lookup.Topics(ctx, topics...)
 		missing := slices.ContainsFunc(topics, func(name string) bool { return states[name].Err != nil })
 		switch {
 		case err != nil:
-			g.failed(err)
+			g.reportJoinError(err)
 		case !missing || time.Now().After(deadline):
 			return states, nil
 		default:
@@ -154,17 +154,17 @@ func (g *Group) awaitStates(ctx context.Context, topics []string) (map[string]co
 }
 
 // Cleanup ends a generation. The library calls it also when Setup has failed.
-func (h *groupHandler) Cleanup(s sarama.ConsumerGroupSession) error {
+func (h *saramaHandler) Cleanup(s sarama.ConsumerGroupSession) error {
 	g := (*Group)(h)
 	g.cause = sessionCause(s.Context())
 	defer g.endWatch()
-	g.turn.Lock()
-	defer g.turn.Unlock()
+	g.handlerMu.Lock()
+	defer g.handlerMu.Unlock()
 	if !g.active {
 		return nil
 	}
 	g.active = false
-	if fencing(g.cause) {
+	if isFenced(g.cause) {
 		// The final commits would be refused one by one.
 		g.committer.fence(g.current)
 	}
@@ -174,7 +174,7 @@ func (h *groupHandler) Cleanup(s sarama.ConsumerGroupSession) error {
 	g.log.Info("generation is over", zap.String("session", g.current.ID()), zap.Duration("release", time.Since(start)), zap.NamedError("cause", g.cause))
 	if g.stopping {
 		// What is left is a farewell; a broker that does not answer may not hold it up.
-		g.hurry = time.AfterFunc(leavePatience, g.client.interrupt)
+		g.leaveTimer = time.AfterFunc(leaveTimeout, g.client.interrupt)
 	}
 	return nil
 }
@@ -189,7 +189,7 @@ func (g *Group) endWatch() {
 
 // ConsumeClaim is never called: no partition is readable through our client. Should
 // that change, a claim is paused and left alone.
-func (h *groupHandler) ConsumeClaim(_ sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
+func (h *saramaHandler) ConsumeClaim(_ sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
 	h.group.Pause(map[string][]int32{claim.Topic(): {claim.Partition()}})
 	for range claim.Messages() {
 		continue // dropped until the session ends

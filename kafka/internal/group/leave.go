@@ -9,16 +9,16 @@ import (
 	"go.uber.org/zap"
 )
 
-// leavePatience is how long a broker may take to hear that we leave. The group finds
+// leaveTimeout is how long a broker may take to hear that we leave. The group finds
 // out in any case when the session runs out.
-const leavePatience = 500 * time.Millisecond
+const leaveTimeout = 500 * time.Millisecond
 
 // interrupt prepares a stop. The library is deaf to its context while it waits for a
 // join, which may be a minute; then its connection is cut. While a generation lasts
 // nothing need be done: its context has ended, and Cleanup releases the claims.
 func (g *Group) interrupt() {
-	g.turn.Lock()
-	defer g.turn.Unlock()
+	g.handlerMu.Lock()
+	defer g.handlerMu.Unlock()
 	g.stopping = true
 	if g.active {
 		return
@@ -41,7 +41,7 @@ func (g *Group) leave() {
 		g.client.interrupt() // the library would look for the coordinator all the same
 	} else {
 		g.client.begin()
-		late := time.AfterFunc(leavePatience, g.client.interrupt)
+		late := time.AfterFunc(leaveTimeout, g.client.interrupt)
 		defer late.Stop()
 	}
 	err := g.group.Close()
@@ -67,8 +67,8 @@ func sessionCause(ctx context.Context) error {
 	return cause
 }
 
-// fencing says that the broker does not know the session any more.
-func fencing(cause error) bool {
+// isFenced says that the broker does not know the session any more.
+func isFenced(cause error) bool {
 	return errors.Is(cause, sarama.ErrUnknownMemberId) || errors.Is(cause, sarama.ErrIllegalGeneration) ||
 		errors.Is(cause, sarama.ErrFencedInstancedId)
 }

@@ -58,7 +58,7 @@ func (o Options) validate() error {
 	}
 	if errors.Join(errs...) == nil {
 		// The library knows which instance ids brokers take.
-		if err := o.groupConfig().Validate(); err != nil {
+		if err := o.saramaConfig().Validate(); err != nil {
 			errs = append(errs, fmt.Errorf("instance id %q: %w: check group.instance_id", o.InstanceID, err))
 		}
 	}
@@ -86,8 +86,8 @@ func (o Options) instance() *string {
 	return &o.InstanceID
 }
 
-// groupConfig is the configuration that the library's consumer group sees.
-func (o Options) groupConfig() *sarama.Config {
+// saramaConfig is the configuration that the library's consumer group sees.
+func (o Options) saramaConfig() *sarama.Config {
 	c := o.Config("group")
 	// A join is answered when the last member has joined.
 	c.Net.ReadTimeout = o.RebalanceTimeout + joinAllowance
@@ -101,7 +101,7 @@ func (o Options) groupConfig() *sarama.Config {
 	g.Rebalance.GroupStrategies = []sarama.BalanceStrategy{sarama.NewBalanceStrategySticky()}
 	g.InstanceId = o.InstanceID
 
-	// The client answers for metadata itself (groupClient), so the library's own checks
+	// The client answers for metadata itself (saramaClient), so the library's own checks
 	// of it would see nothing new, and a deleted topic would be a rebalance.
 	c.Metadata.RefreshFrequency = 0
 	c.Metadata.Retry.Max = coordinatorRetries

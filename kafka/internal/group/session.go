@@ -15,7 +15,7 @@ type Session struct {
 	committer  *committer
 	Member     string
 	Generation int32
-	found      map[connection.TopicPartition]committedState // what was stored when it began
+	initial    map[connection.TopicPartition]committedState // what was stored when it began
 	lost       atomic.Bool
 }
 

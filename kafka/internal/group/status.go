@@ -21,22 +21,22 @@ type Status struct {
 	Idle       bool
 }
 
-// statusBoard keeps the status for whoever asks.
-type statusBoard struct {
-	session time.Duration
-	heard   func() time.Time // when the coordinator last answered
+// statusTracker keeps the status for whoever asks.
+type statusTracker struct {
+	session      time.Duration
+	lastResponse func() time.Time // when the coordinator last answered
 
-	mu     sync.Mutex // guards what follows
-	now    Status     // without LastError
-	broker error      // why no broker can be talked to
-	group  error      // why we are not in the group
+	mu      sync.Mutex // guards what follows
+	current Status     // without LastError
+	broker  error      // why no broker can be talked to
+	group   error      // why we are not in the group
 }
 
-func (b *statusBoard) get() Status {
-	heard := b.heard()
+func (b *statusTracker) get() Status {
+	heard := b.lastResponse()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	s := b.now
+	s := b.current
 	if err := cmp.Or(b.group, b.broker); err != nil {
 		s.LastError, s.Idle = err.Error(), errors.Is(err, errNoTopic)
 	}
@@ -49,60 +49,60 @@ func (b *statusBoard) get() Status {
 	return s
 }
 
-// trouble keeps what is wrong with the brokers, nil when it is over, and gives what
+// setBrokerError keeps what is wrong with the brokers, nil when it is over, and gives what
 // was.
-func (b *statusBoard) trouble(err error) (was error) {
+func (b *statusTracker) setBrokerError(err error) (was error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	was, b.broker = b.broker, err
 	return was
 }
 
-// failed keeps why we are not in the group, until we are, and says whether that is new.
-func (b *statusBoard) failed(err error) bool {
+// setJoinError keeps why we are not in the group, until we are, and says whether that is new.
+func (b *statusTracker) setJoinError(err error) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	news := b.group == nil || b.group.Error() != err.Error()
+	isNew := b.group == nil || b.group.Error() != err.Error()
 	b.group = err
-	return news
+	return isNew
 }
 
-func (b *statusBoard) joined(s *Session, claims int) {
+func (b *statusTracker) joined(s *Session, claims int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.now = Status{Joined: true, Member: s.Member, Generation: s.Generation, Since: time.Now(), Claims: claims}
+	b.current = Status{Joined: true, Member: s.Member, Generation: s.Generation, Since: time.Now(), Claims: claims}
 	b.group, b.broker = nil, nil
 }
 
-func (b *statusBoard) released(cause error) {
+func (b *statusTracker) released(cause error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.now.Joined, b.now.Since, b.now.Claims = false, time.Now(), 0
+	b.current.Joined, b.current.Since, b.current.Claims = false, time.Now(), 0
 	b.group = cause
 }
 
-func (b *statusBoard) left(err error) {
+func (b *statusTracker) left(err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.now = Status{Since: time.Now()}
+	b.current = Status{Since: time.Now()}
 	if err != nil {
 		b.group = err
 	}
 }
 
-// groupMetrics are the membership's and the committer's.
-type groupMetrics struct {
+// metrics are the membership's and the committer's.
+type metrics struct {
 	generations    prometheus.Counter
 	claims         prometheus.Gauge
 	commitRequests prometheus.Counter
 	commitSeconds  prometheus.Histogram
 }
 
-// newGroupMetrics registers with reg, if there is one.
-func newGroupMetrics(reg prometheus.Registerer) *groupMetrics {
+// newMetrics registers with reg, if there is one.
+func newMetrics(reg prometheus.Registerer) *metrics {
 	const namespace = "delay_scheduler"
 	f := promauto.With(reg)
-	return &groupMetrics{
+	return &metrics{
 		generations: f.NewCounter(prometheus.CounterOpts{
 			Namespace: namespace, Name: "group_generations_total", Help: "Generations of the consumer group that were joined.",
 		}),
@@ -119,7 +119,7 @@ func newGroupMetrics(reg prometheus.Registerer) *groupMetrics {
 	}
 }
 
-func (m *groupMetrics) joined(claims int) {
+func (m *metrics) joined(claims int) {
 	m.generations.Inc()
 	m.claims.Set(float64(claims))
 }

@@ -20,23 +20,23 @@ import (
 // errNoTopic is reported while there is nothing to take part in.
 var errNoTopic = errors.New("no topic of the cluster matches the configured names and patterns: scheduler topics create makes them")
 
-// lookPause and lookPauseMost bound the pause after a failed look for topics.
+// minDiscoveryBackoff and maxDiscoveryBackoff bound the pause after a failed look for topics.
 const (
-	lookPause     = 200 * time.Millisecond
-	lookPauseMost = 2 * time.Second
+	minDiscoveryBackoff = 200 * time.Millisecond
+	maxDiscoveryBackoff = 2 * time.Second
 )
 
-// topicView is what there is to subscribe to.
-type topicView map[string]connection.TopicState
+// subscription is what there is to subscribe to.
+type subscription map[string]connection.TopicState
 
-// look reads which topics there are and keeps those that are sources. Internal topics
+// discover reads which topics there are and keeps those that are sources. Internal topics
 // never are.
-func (g *Group) look(ctx context.Context) (topicView, error) {
+func (g *Group) discover(ctx context.Context) (subscription, error) {
 	states, err := g.client.lookup.Topics(ctx)
 	if err != nil {
 		return nil, err
 	}
-	view := topicView{}
+	view := subscription{}
 	for name, state := range states {
 		if state.Err == nil && len(state.Partitions) > 0 && !strings.HasPrefix(name, "__") && g.opts.Match(name) {
 			view[name] = state
@@ -48,24 +48,24 @@ func (g *Group) look(ctx context.Context) (topicView, error) {
 // awaitTopics looks until there is a source. It looks before every join: so no member
 // takes a change for new that the group has dealt with already, and ends another
 // generation for it. The only error is that ctx has ended.
-func (g *Group) awaitTopics(ctx context.Context) (topicView, error) {
-	for backoff := lookPause; ; backoff = min(2*backoff, lookPauseMost) {
-		view, err := g.look(ctx)
+func (g *Group) awaitTopics(ctx context.Context) (subscription, error) {
+	for backoff := minDiscoveryBackoff; ; backoff = min(2*backoff, maxDiscoveryBackoff) {
+		view, err := g.discover(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return nil, context.Cause(ctx)
-		case err != nil && len(g.view) > 0:
+		case err != nil && len(g.subscribed) > 0:
 			// The group re-forms and waits for us. What is new can wait.
-			g.trouble(err)
-			return g.view, nil
+			g.reportBrokerError(err)
+			return g.subscribed, nil
 		case err != nil:
-			g.trouble(err)
+			g.reportBrokerError(err)
 		case len(view) > 0:
 			g.idling = false
 			return view, nil
 		default:
 			g.idle()
-			backoff = min(g.opts.RefreshInterval()/2, lookPauseMost)
+			backoff = min(g.opts.RefreshInterval()/2, maxDiscoveryBackoff)
 		}
 		if !wait.Sleep(ctx, backoff) {
 			return nil, context.Cause(ctx)
@@ -79,23 +79,23 @@ func (g *Group) idle() {
 	if !g.idling {
 		g.log.Warn("waiting", zap.Error(errNoTopic))
 	}
-	g.idling, g.view = true, nil
+	g.idling, g.subscribed = true, nil
 	g.leave()
-	_ = g.status.failed(errNoTopic)
+	_ = g.status.setJoinError(errNoTopic)
 }
 
-// topicBase is how much of a topic the present generation accounts for.
-type topicBase struct {
+// topicBaseline is how much of a topic the present generation accounts for.
+type topicBaseline struct {
 	id    offset.TopicID
 	count int
 }
 
 // baseline is what the generation that has just begun knows of the topics: what was
 // seen before joining, corrected by what was seen since.
-func (g *Group) baseline(assigned map[string][]int32, claims []scheduler.Claim) map[string]topicBase {
-	base := make(map[string]topicBase, len(g.view))
-	for name, state := range g.view {
-		base[name] = topicBase{id: state.ID, count: len(state.Partitions)}
+func (g *Group) baseline(assigned map[string][]int32, claims []scheduler.Claim) map[string]topicBaseline {
+	base := make(map[string]topicBaseline, len(g.subscribed))
+	for name, state := range g.subscribed {
+		base[name] = topicBaseline{id: state.ID, count: len(state.Partitions)}
 	}
 	claimed := make(map[string]offset.TopicID, len(assigned))
 	for _, c := range claims {
@@ -113,9 +113,9 @@ func (g *Group) baseline(assigned map[string][]int32, claims []scheduler.Claim) 
 	}
 	// As the leader we know how many partitions were shared out. It may be fewer than we
 	// had seen: the broker that was asked then lagged behind the one asked before.
-	dealt := g.client.shared()
+	planned := g.client.plannedCounts()
 	for name, b := range base {
-		if n, ok := dealt[name]; ok {
+		if n, ok := planned[name]; ok {
 			b.count = n
 			base[name] = b
 		}
@@ -126,7 +126,7 @@ func (g *Group) baseline(assigned map[string][]int32, claims []scheduler.Claim) 
 // changed says what is there that the generation does not account for. A topic that is
 // gone is no reason to disturb the others: its claims find out for themselves, and
 // the next join leaves it out.
-func changed(base map[string]topicBase, now topicView) string {
+func changed(base map[string]topicBaseline, now subscription) string {
 	for name, state := range now {
 		b, ok := base[name]
 		switch {
@@ -145,16 +145,16 @@ func changed(base map[string]topicBase, now topicView) string {
 
 // watch looks for new topics and partitions while the generation lasts, and ends it
 // when there are some: joining again with what is new makes the group share it out.
-func (g *Group) watch(ctx context.Context, base map[string]topicBase, done chan struct{}) {
+func (g *Group) watch(ctx context.Context, base map[string]topicBaseline, done chan struct{}) {
 	defer close(done)
-	if g.opts.InstanceID != "" && !g.covered && !g.checkCover(ctx, base) {
+	if g.opts.InstanceID != "" && !g.coverageChecked && !g.checkCoverage(ctx, base) {
 		g.log.Info("joining again: the group has not shared out every partition")
 		g.consumeEnd(errTopicsChanged)
 		return
 	}
 	every := max(g.opts.RefreshInterval()/2, 10*time.Millisecond)
 	for wait.Sleep(ctx, every*9/10+rand.N(every/10)) {
-		view, err := g.look(ctx)
+		view, err := g.discover(ctx)
 		if err != nil {
 			if ctx.Err() == nil {
 				g.log.Debug("topics could not be looked up", zap.Error(err))
@@ -169,16 +169,16 @@ func (g *Group) watch(ctx context.Context, base map[string]topicBase, done chan 
 	}
 }
 
-// checkCover is false if the group, at rest, has given a partition of ours to nobody. A
+// checkCoverage is false if the group, at rest, has given a partition of ours to nobody. A
 // static member that comes back gets what it had, without anybody looking at the
 // topics again: what was made meanwhile would stay unread until something else
 // changes. It is asked once, after the first join of the process.
-func (g *Group) checkCover(ctx context.Context, base map[string]topicBase) bool {
-	for backoff := joinBackoff; ; backoff = min(2*backoff, lookPauseMost) {
+func (g *Group) checkCoverage(ctx context.Context, base map[string]topicBaseline) bool {
+	for backoff := joinBackoff; ; backoff = min(2*backoff, maxDiscoveryBackoff) {
 		counts, settled, err := g.assigned(ctx)
 		switch {
 		case err == nil && settled:
-			g.covered = true
+			g.coverageChecked = true
 			for name, b := range base {
 				if counts[name] < b.count {
 					return false

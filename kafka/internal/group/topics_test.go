@@ -146,17 +146,17 @@ func TestWhatCountsAsAChangeOfTopics(t *testing.T) {
 		}
 		return s
 	}
-	base := map[string]topicBase{"a": {offset.TopicID{1}, 3}, "b": {offset.TopicID{2}, 1}}
+	base := map[string]topicBaseline{"a": {offset.TopicID{1}, 3}, "b": {offset.TopicID{2}, 1}}
 	for name, tc := range map[string]struct {
-		now  topicView
+		now  subscription
 		want string
 	}{
-		"the same":          {topicView{"a": state(1, 3), "b": state(2, 1)}, ""},
-		"a new topic":       {topicView{"a": state(1, 3), "b": state(2, 1), "c": state(3, 1)}, "topic c is new"},
-		"more partitions":   {topicView{"a": state(1, 4), "b": state(2, 1)}, "topic a has more partitions"},
-		"made again":        {topicView{"a": state(9, 3), "b": state(2, 1)}, "topic a was deleted and made again"},
-		"deleted":           {topicView{"a": state(1, 3)}, ""},
-		"seen incompletely": {topicView{"a": state(1, 2), "b": state(2, 1)}, ""},
+		"the same":          {subscription{"a": state(1, 3), "b": state(2, 1)}, ""},
+		"a new topic":       {subscription{"a": state(1, 3), "b": state(2, 1), "c": state(3, 1)}, "topic c is new"},
+		"more partitions":   {subscription{"a": state(1, 4), "b": state(2, 1)}, "topic a has more partitions"},
+		"made again":        {subscription{"a": state(9, 3), "b": state(2, 1)}, "topic a was deleted and made again"},
+		"deleted":           {subscription{"a": state(1, 3)}, ""},
+		"seen incompletely": {subscription{"a": state(1, 2), "b": state(2, 1)}, ""},
 	} {
 		t.Run(name, func(t *testing.T) { require.Equal(t, tc.want, changed(base, tc.now)) })
 	}
@@ -164,12 +164,12 @@ func TestWhatCountsAsAChangeOfTopics(t *testing.T) {
 
 func TestTheLeadersOwnCountIsWhatTheGenerationAccountsFor(t *testing.T) {
 	// The broker that was asked while sharing out lagged behind the one asked before.
-	g := &Group{client: &groupClient{dealt: map[string]int{"a": 2}}}
-	g.view = topicView{"a": {Partitions: []int32{0, 1, 2}}, "b": {Partitions: []int32{0}}}
+	g := &Group{client: &saramaClient{planned: map[string]int{"a": 2}}}
+	g.subscribed = subscription{"a": {Partitions: []int32{0, 1, 2}}, "b": {Partitions: []int32{0}}}
 	base := g.baseline(nil, nil)
 	require.Equal(t, 2, base["a"].count)
 	require.Equal(t, 1, base["b"].count)
-	require.NotEmpty(t, changed(base, g.view))
+	require.NotEmpty(t, changed(base, g.subscribed))
 }
 
 func TestGroupOptionsNameWhatIsWrong(t *testing.T) {

@@ -14,17 +14,17 @@ import (
 )
 
 const (
-	// askerTimeout bounds a question that any broker can answer from memory.
-	askerTimeout = 5 * time.Second
-	// askerHedge is when another broker is asked as well: one that hangs must not hold
+	// anyBrokerTimeout bounds a question that any broker can answer from memory.
+	anyBrokerTimeout = 5 * time.Second
+	// hedgeAfter is when another broker is asked as well: one that hangs must not hold
 	// up what all the others know.
-	askerHedge = 300 * time.Millisecond
-	// askerPair is for how long the same two brokers are asked in turn.
-	askerPair = 5 * time.Second
+	hedgeAfter = 300 * time.Millisecond
+	// alternateFor is for how long the same two brokers are asked in turn.
+	alternateFor = 5 * time.Second
 )
 
-// produceAsker puts questions to any broker that answers, on connections of its own.
-type produceAsker struct {
+// anyBroker puts questions to any broker that answers, on connections of its own.
+type anyBroker struct {
 	config *sarama.Config
 	seeds  []string
 
@@ -37,19 +37,19 @@ type produceAsker struct {
 	wg     sync.WaitGroup   // attempts
 }
 
-func newProduceAsker(config *sarama.Config, seeds []string) *produceAsker {
-	return &produceAsker{config: config, seeds: seeds}
+func newAnyBroker(config *sarama.Config, seeds []string) *anyBroker {
+	return &anyBroker{config: config, seeds: seeds}
 }
 
-// learn replaces the addresses that are asked before the seeds.
-func (a *produceAsker) learn(addrs []string) {
+// setBrokers replaces the addresses that are asked before the seeds.
+func (a *anyBroker) setBrokers(addrs []string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.known = addrs
 }
 
 // candidates are whom to ask, in order. The first may be connected already.
-func (a *produceAsker) candidates() []*connection.Link {
+func (a *anyBroker) candidates() []*connection.Link {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var links []*connection.Link
@@ -75,7 +75,7 @@ func (a *produceAsker) candidates() []*connection.Link {
 }
 
 // keep takes a connection that has answered for the next question.
-func (a *produceAsker) keep(l *connection.Link) {
+func (a *anyBroker) keep(l *connection.Link) {
 	a.mu.Lock()
 	old := a.idle
 	a.idle = l
@@ -85,10 +85,10 @@ func (a *produceAsker) keep(l *connection.Link) {
 	}
 }
 
-// another has the next question put to another broker than the one that answered last. That
+// rotate has the next question put to another broker than the one that answered last. That
 // one's connection is kept for a while: where topics are missing the two are asked in turn.
 // Then others have their say, because both may be cut off.
-func (a *produceAsker) another() {
+func (a *anyBroker) rotate() {
 	a.mu.Lock()
 	old, next := a.idle, a.spare
 	if old == nil {
@@ -101,7 +101,7 @@ func (a *produceAsker) another() {
 	a.last, a.idle, a.spare = old.Addr, next, old
 	var over []*connection.Link
 	switch {
-	case next != nil && (next.Addr == old.Addr || time.Since(a.paired) > askerPair):
+	case next != nil && (next.Addr == old.Addr || time.Since(a.paired) > alternateFor):
 		a.idle, a.spare, over = nil, nil, []*connection.Link{next, old}
 	case !slices.Contains(a.known, old.Addr): // It may be a seed, which is another name of a broker.
 		a.spare, over = nil, []*connection.Link{old}
@@ -113,7 +113,7 @@ func (a *produceAsker) another() {
 }
 
 // close ends everything. No question may be on its way.
-func (a *produceAsker) close() {
+func (a *anyBroker) close() {
 	a.wg.Wait()
 	a.keep(nil)
 	if a.spare != nil {
@@ -121,10 +121,10 @@ func (a *produceAsker) close() {
 	}
 }
 
-// askAny puts a question to one broker after the other, the next when the one before
+// requestAny puts a question to one broker after the other, the next when the one before
 // fails or takes long, until one answers.
-func askAny[T any](ctx context.Context, a *produceAsker, question func(*sarama.Broker) (T, error)) (T, error) {
-	ctx, cancel := context.WithTimeout(ctx, askerTimeout)
+func requestAny[T any](ctx context.Context, a *anyBroker, send func(*sarama.Broker) (T, error)) (T, error) {
+	ctx, cancel := context.WithTimeout(ctx, anyBrokerTimeout)
 	defer cancel()
 	type answer struct {
 		value T
@@ -132,7 +132,7 @@ func askAny[T any](ctx context.Context, a *produceAsker, question func(*sarama.B
 	}
 	links := a.candidates()
 	answers := make(chan answer, len(links))
-	hedge := time.NewTimer(askerHedge)
+	hedge := time.NewTimer(hedgeAfter)
 	defer hedge.Stop()
 	asked := 0
 	ask := func() {
@@ -141,9 +141,9 @@ func askAny[T any](ctx context.Context, a *produceAsker, question func(*sarama.B
 		}
 		link := links[asked]
 		asked++
-		hedge.Reset(askerHedge)
+		hedge.Reset(hedgeAfter)
 		a.wg.Go(func() {
-			value, err := askOne(ctx, a, link, question)
+			value, err := requestOne(ctx, a, link, send)
 			answers <- answer{value, err}
 		})
 	}
@@ -170,18 +170,18 @@ func askAny[T any](ctx context.Context, a *produceAsker, question func(*sarama.B
 	}
 }
 
-// askOne puts a question to one broker and keeps the connection if it answered.
-func askOne[T any](ctx context.Context, a *produceAsker, l *connection.Link, question func(*sarama.Broker) (T, error)) (T, error) {
+// requestOne puts a question to one broker and keeps the connection if it answered.
+func requestOne[T any](ctx context.Context, a *anyBroker, l *connection.Link, send func(*sarama.Broker) (T, error)) (T, error) {
 	var none T
 	stop := context.AfterFunc(ctx, l.Abort)
 	if connected, _ := l.Broker.Connected(); !connected {
-		if err := l.Open(askerTimeout); err != nil {
+		if err := l.Open(anyBrokerTimeout); err != nil {
 			stop()
 			l.Close()
 			return none, err
 		}
 	}
-	value, err := question(l.Broker)
+	value, err := send(l.Broker)
 	// If ctx has ended the connection is gone, whatever it has answered.
 	if !stop() || err != nil {
 		l.Close()

@@ -20,7 +20,7 @@ func TestQuestionThatEndsBeforeItIsAskedLeavesNoConnectionBehind(t *testing.T) {
 	fake := testkafka.Fake(t, kfake.NumBrokers(1))
 	p, _ := testProducer(t, fake, nil)
 	config := *p.loop.config
-	a := newProduceAsker(&config, fake.Addrs())
+	a := newAnyBroker(&config, fake.Addrs())
 	defer a.close()
 	metadata := func(b *sarama.Broker) (*sarama.MetadataResponse, error) {
 		return b.GetMetadata(&sarama.MetadataRequest{Version: 1})
@@ -28,11 +28,11 @@ func TestQuestionThatEndsBeforeItIsAskedLeavesNoConnectionBehind(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	for range 20 {
-		_, err := askAny(t.Context(), a, metadata)
+		_, err := requestAny(t.Context(), a, metadata)
 		require.NoError(t, err)
 		link := a.idle
 		require.NotNil(t, link)
-		_, err = askAny(ended, a, metadata)
+		_, err = requestAny(ended, a, metadata)
 		require.Error(t, err)
 		a.wg.Wait()
 		connected, _ := link.Broker.Connected()
@@ -57,24 +57,24 @@ func TestAskingTwoBrokersInTurnTakesTwoConnections(t *testing.T) {
 	fake := testkafka.Fake(t, kfake.NumBrokers(2))
 	p, _ := testProducer(t, fake, nil)
 	config := *p.loop.config
-	a := newProduceAsker(&config, fake.Addrs())
+	a := newAnyBroker(&config, fake.Addrs())
 	defer a.close()
-	a.learn(fake.Addrs())
+	a.setBrokers(fake.Addrs())
 	var asked []*sarama.Broker
 	for range 20 {
-		b, err := askAny(t.Context(), a, func(b *sarama.Broker) (*sarama.Broker, error) {
+		b, err := requestAny(t.Context(), a, func(b *sarama.Broker) (*sarama.Broker, error) {
 			_, err := b.GetMetadata(&sarama.MetadataRequest{Version: 1})
 			return b, err
 		})
 		require.NoError(t, err)
 		asked = append(asked, b)
-		a.another()
+		a.rotate()
 	}
 	require.NotEqual(t, asked[0].Addr(), asked[1].Addr())
 	for i, b := range asked[2:] {
 		require.True(t, asked[i] == b, "it is another connection")
 	}
-	a.paired = a.paired.Add(-askerPair)
-	a.another()
+	a.paired = a.paired.Add(-alternateFor)
+	a.rotate()
 	require.Nil(t, a.idle, "others have to have their say")
 }

@@ -14,18 +14,18 @@ import (
 )
 
 func TestEveryErrorHasOneVerdict(t *testing.T) {
-	written := verdict{fate: fateWritten}
-	unsure := verdict{fate: fateResend, class: forward.Transient, ambiguous: true, stale: true}
-	election := verdict{fate: fateResend, class: forward.Transient, stale: true}
-	busy := verdict{fate: fateResend, class: forward.Transient}
-	misfit := verdict{fate: fateRefused, class: forward.Transient}
-	forbidden := verdict{fate: fateRefused, class: forward.NotAuthorized}
-	renumber := verdict{fate: fateResequence, class: forward.Transient}
-	large := verdict{fate: fateSplit, class: forward.TooLarge}
-	bad := verdict{fate: fateSplit, class: forward.Rejected}
+	written := outcome{action: actionAck}
+	unsure := outcome{action: actionResend, class: forward.Transient, ambiguous: true, stale: true}
+	election := outcome{action: actionResend, class: forward.Transient, stale: true}
+	busy := outcome{action: actionResend, class: forward.Transient}
+	misfit := outcome{action: actionFail, class: forward.Transient}
+	forbidden := outcome{action: actionFail, class: forward.NotAuthorized}
+	renumber := outcome{action: actionResequence, class: forward.Transient}
+	large := outcome{action: actionSplit, class: forward.TooLarge}
+	bad := outcome{action: actionSplit, class: forward.Rejected}
 	for _, c := range []struct {
 		err  error
-		want verdict
+		want outcome
 	}{
 		{nil, written},
 		{sarama.ErrNoError, written},
@@ -38,15 +38,15 @@ func TestEveryErrorHasOneVerdict(t *testing.T) {
 		{fmt.Errorf("%w: no key", sarama.ErrInvalidRecord), bad},
 		{sarama.ErrInvalidTimestamp, bad},
 		{sarama.ErrPolicyViolation, busy},
-		{sarama.ErrInvalidMessage, verdict{fate: fateResend, class: forward.Rejected}},
+		{sarama.ErrInvalidMessage, outcome{action: actionResend, class: forward.Rejected}},
 		{sarama.ErrOutOfOrderSequenceNumber, renumber},
 		{sarama.ErrUnknownProducerID, renumber},
 		{sarama.ErrInvalidProducerEpoch, renumber},
 		{sarama.ErrProducerFenced, renumber},
 		{sarama.ErrInvalidTxnState, renumber},
 		{sarama.ErrInvalidProducerIDMapping, renumber},
-		{sarama.ErrUnknownTopicOrPartition, verdict{fate: fateResend, class: forward.UnknownTopic, ambiguous: true, stale: true}},
-		{sarama.ErrInvalidTopic, verdict{fate: fateRefused, class: forward.UnknownTopic}},
+		{sarama.ErrUnknownTopicOrPartition, outcome{action: actionResend, class: forward.UnknownTopic, ambiguous: true, stale: true}},
+		{sarama.ErrInvalidTopic, outcome{action: actionFail, class: forward.UnknownTopic}},
 		{sarama.ErrTopicAuthorizationFailed, forbidden},
 		{sarama.ErrClusterAuthorizationFailed, forbidden},
 		{sarama.ErrNotLeaderForPartition, unsure},
@@ -82,7 +82,7 @@ func TestEveryErrorHasOneVerdict(t *testing.T) {
 func TestNoVerdictRefusesWhatMayBeWritten(t *testing.T) {
 	for code := sarama.KError(-1); code < 200; code++ {
 		v := classify(code)
-		if v.fate == fateRefused || v.fate == fateSplit {
+		if v.action == actionFail || v.action == actionSplit {
 			require.False(t, v.ambiguous, "%v", code)
 			require.NotZero(t, v.class, "%v", code)
 		}
@@ -104,6 +104,6 @@ func TestAnAnswerWithoutAnOffsetWasNoAppend(t *testing.T) {
 		{sarama.ErrRequestTimedOut, block(-1), true},
 		{io.EOF, nil, true},
 	} {
-		require.Equal(t, c.ambiguous, classifyAnswer(c.err, c.block).ambiguous, "%v", c.err)
+		require.Equal(t, c.ambiguous, classifyResponse(c.err, c.block).ambiguous, "%v", c.err)
 	}
 }

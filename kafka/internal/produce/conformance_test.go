@@ -123,7 +123,7 @@ func everyByte(t *testing.T, b testkafka.Broker) {
 }
 
 func everyCompression(t *testing.T, b testkafka.Broker) {
-	for codec := range produceCodecs {
+	for codec := range codecs {
 		topic := testkafka.UniqueName(t)
 		b.CreateTopic(topic, 1, nil)
 		records := oddRecords()

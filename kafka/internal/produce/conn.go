@@ -12,45 +12,45 @@ import (
 	"delay-scheduler/kafka/internal/connection"
 )
 
-// pipeline is how many requests may be unanswered on a connection. The broker works on
+// maxInFlight is how many requests may be unanswered on a connection. The broker works on
 // one at a time; the others hide the way there and back.
-const pipeline = 5
+const maxInFlight = 5
 
-// produceConn is one connection for produce requests. Its goroutine connects, encodes
+// conn is one connection for produce requests. Its goroutine connects, encodes
 // and writes; the library's reads the answers. Everything else about it belongs to the
 // loop.
-type produceConn struct {
-	node     *produceNode
+type conn struct {
+	node     *node
 	link     *connection.Link
-	requests chan *produceRequest // capacity pipeline, so that the loop never blocks
-	quit     chan struct{}        // closed by the loop: no request will follow
+	requests chan *request // capacity pipeline, so that the loop never blocks
+	quit     chan struct{} // closed by the loop: no request will follow
 
-	up         bool
-	dead       bool
-	slow       bool              // for one request at a time, of what is slow
-	sent       []*produceRequest // unanswered, in order
-	lastAnswer time.Time
-	lastUse    time.Time
+	up           bool
+	dead         bool
+	slow         bool       // for one request at a time, of what is slow
+	sent         []*request // unanswered, in order
+	lastResponse time.Time
+	lastUse      time.Time
 }
 
-// produceRequest is one request and what is in it.
-type produceRequest struct {
-	conn   *produceConn
-	parts  []produceAttempt
+// request is one request and what is in it.
+type request struct {
+	conn   *conn
+	parts  []attempt
 	bytes  int
 	sentAt time.Time
 	state  atomic.Int32
 	alone  bool // nothing else is unanswered on the connection
-	// disbanded: its partitions were sent again, each by itself.
-	disbanded bool
+	// separated: its partitions were sent again, each by itself.
+	separated bool
 }
 
-// produceAttempt is one sending of a batch. Identity and sequence are copies, because
+// attempt is one sending of a batch. Identity and sequence are copies, because
 // the loop may renumber the batch while an earlier attempt is still being written.
-type produceAttempt struct {
-	batch *produceBatch
+type attempt struct {
+	batch *batch
 	try   int // of the batch's tries
-	id    produceIdentity
+	id    identity
 	seq   int32
 }
 
@@ -62,20 +62,20 @@ const (
 )
 
 // revoke takes back what has not been written yet.
-func (r *produceRequest) revoke() bool {
+func (r *request) revoke() bool {
 	return r.state.CompareAndSwap(requestWaiting, requestRevoked)
 }
 
-// produceAnswer is what came of a request.
-type produceAnswer struct {
+// response is what came of a request.
+type response struct {
 	resp    *sarama.ProduceResponse
 	err     error
 	written bool // bytes left us
 }
 
 // free says whether another request may be handed over.
-func (c *produceConn) free() bool {
-	limit := pipeline
+func (c *conn) free() bool {
+	limit := maxInFlight
 	if c.slow {
 		limit = 1
 	}
@@ -83,9 +83,9 @@ func (c *produceConn) free() bool {
 }
 
 // headSince is since when the connection owes us the next answer.
-func (c *produceConn) headSince() time.Time {
+func (c *conn) headSince() time.Time {
 	since := c.sent[0].sentAt
-	for _, t := range []time.Time{c.lastAnswer, c.node.throttledUntil} {
+	for _, t := range []time.Time{c.lastResponse, c.node.throttledUntil} {
 		if t.After(since) {
 			since = t
 		}
@@ -93,19 +93,19 @@ func (c *produceConn) headSince() time.Time {
 	return since
 }
 
-// forget removes a request that is answered or revoked.
-func (c *produceConn) forget(r *produceRequest) {
+// remove removes a request that is answered or revoked.
+func (c *conn) remove(r *request) {
 	if i := slices.Index(c.sent, r); i >= 0 {
 		c.sent = slices.Delete(c.sent, i, i+1)
 	}
 }
 
-// run is the connection's goroutine.
-func (l *produceLoop) run(c *produceConn) {
+// runConn is the connection's goroutine.
+func (l *eventLoop) runConn(c *conn) {
 	l.metrics.connections.Inc()
 	defer l.metrics.connections.Dec()
 	err := c.link.Open(l.handshake)
-	l.inbox.post(func(now time.Time) { l.opened(c, err, now) })
+	l.inbox.post(func(now time.Time) { l.handleOpen(c, err, now) })
 	for open := true; open; {
 		select {
 		case r := <-c.requests:
@@ -124,34 +124,34 @@ func (l *produceLoop) run(c *produceConn) {
 // transmit writes one request. The library has encoded it when AsyncProduce begins to
 // write, so nothing of the slab is needed after that, and it answers exactly once: by
 // the callback or by the error.
-func (l *produceLoop) transmit(c *produceConn, r *produceRequest) {
+func (l *eventLoop) transmit(c *conn, r *request) {
 	if !r.state.CompareAndSwap(requestWaiting, requestTaken) {
 		return
 	}
 	if r.alone && c.link.PeerClosed() {
-		l.answer(r, produceAnswer{err: io.EOF})
+		l.postResponse(r, response{err: io.EOF})
 		return
 	}
 	slab := recordSlabs.Get().(*recordSlab)
 	before := c.link.BytesWritten()
 	err := c.link.Broker.AsyncProduce(l.encode(r, slab), func(resp *sarama.ProduceResponse, err error) {
-		l.answer(r, produceAnswer{resp: resp, err: err, written: true})
+		l.postResponse(r, response{resp: resp, err: err, written: true})
 	})
 	slab.release()
 	if err != nil {
-		l.answer(r, produceAnswer{err: err, written: c.link.BytesWritten() != before})
+		l.postResponse(r, response{err: err, written: c.link.BytesWritten() != before})
 	}
 }
 
-func (l *produceLoop) answer(r *produceRequest, a produceAnswer) {
+func (l *eventLoop) postResponse(r *request, a response) {
 	if a.err != nil && !a.written {
 		a.err = fmt.Errorf("%w: %w", errNotSent, a.err)
 	}
-	l.inbox.post(func(now time.Time) { l.answered(r, a, now) })
+	l.inbox.post(func(now time.Time) { l.handleResponse(r, a, now) })
 }
 
 // encode makes the client's form of a request.
-func (l *produceLoop) encode(r *produceRequest, slab *recordSlab) *sarama.ProduceRequest {
+func (l *eventLoop) encode(r *request, slab *recordSlab) *sarama.ProduceRequest {
 	req := &sarama.ProduceRequest{
 		RequiredAcks: sarama.WaitForAll,
 		Timeout:      int32(l.opts.RequestTimeout / time.Millisecond),

@@ -19,8 +19,8 @@ const (
 	// and headers: its own length, attributes, deltas of timestamp and offset, number of
 	// headers.
 	RecordOverhead = 5 + 1 + 10 + 3 + 3
-	// lastTimestamp is the last millisecond that the library can express.
-	lastTimestamp = 1<<63/1_000_000 - 1
+	// maxTimestamp is the last millisecond that the library can express.
+	maxTimestamp = 1<<63/1_000_000 - 1
 )
 
 // recordSize is an upper bound of what a record takes in a batch.
@@ -68,7 +68,7 @@ func (s *recordSlab) release() {
 
 // build makes the client's form of a batch, the same each time. It only reads the
 // batch: another connection may be doing so at the same time.
-func (s *recordSlab) build(a *produceAttempt, codec sarama.CompressionCodec) *sarama.RecordBatch {
+func (s *recordSlab) build(a *attempt, codec sarama.CompressionCodec) *sarama.RecordBatch {
 	b := a.batch
 	first := b.timestamp(0)
 	latest := first
@@ -110,8 +110,8 @@ func (s *recordSlab) headersOf(out *delay.Outgoing) []*sarama.RecordHeader {
 }
 
 // timestamp is a record's own or the time of sending.
-func (b *produceBatch) timestamp(i int) int64 {
-	if ms := b.records[i].Timestamp; ms > 0 && ms <= lastTimestamp {
+func (b *batch) timestamp(i int) int64 {
+	if ms := b.records[i].Timestamp; ms > 0 && ms <= maxTimestamp {
 		return ms
 	}
 	return b.stampMS
@@ -132,7 +132,7 @@ var fallbackCodecs = [...]fallbackCodec{
 }
 
 // applyFallback overrides the configured compression if the batch has a fallback codec.
-func (b *produceBatch) applyFallback(out *sarama.RecordBatch) *sarama.RecordBatch {
+func (b *batch) applyFallback(out *sarama.RecordBatch) *sarama.RecordBatch {
 	if b.fallback > 0 {
 		c := fallbackCodecs[b.fallback-1]
 		out.Codec, out.CompressionLevel = c.codec, c.level
@@ -142,7 +142,7 @@ func (b *produceBatch) applyFallback(out *sarama.RecordBatch) *sarama.RecordBatc
 
 // fallbackError turns a broker's refusal of a fallback codec back into the size error.
 // As a configuration error it would block the partition for good.
-func (b *produceBatch) fallbackError(err error) error {
+func (b *batch) fallbackError(err error) error {
 	if b.fallback > 0 && (errors.Is(err, sarama.ErrUnsupportedCompressionType) || errors.Is(err, sarama.ErrUnsupportedForMessageFormat)) {
 		return fmt.Errorf("%w (and the broker does not accept %v)", sarama.ErrMessageSizeTooLarge, fallbackCodecs[b.fallback-1].codec)
 	}

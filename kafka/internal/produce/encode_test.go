@@ -49,8 +49,8 @@ func TestRecordSizeIsAnUpperBoundAndCloseToIt(t *testing.T) {
 }
 
 func TestBuildingABatchKeepsEveryByteAndAliasesThem(t *testing.T) {
-	p := &producePartition{topic: &produceTopic{limit: 1 << 20}}
-	b := newProduceBatch(p, testTime)
+	p := &partitionState{topic: &topicState{limit: 1 << 20}}
+	b := newBatch(p, testTime)
 	out := []delay.Outgoing{
 		{Key: nil, Value: nil, Timestamp: 1_000_500},
 		{Key: []byte{}, Value: []byte{}},
@@ -65,7 +65,7 @@ func TestBuildingABatchKeepsEveryByteAndAliasesThem(t *testing.T) {
 	b.stampMS = 2_000_000
 	slab := new(recordSlab)
 	slab.grow(len(out), b.headers)
-	a := produceAttempt{batch: b, id: produceIdentity{id: 7, epoch: 2, transactional: true}, seq: 41}
+	a := attempt{batch: b, id: identity{id: 7, epoch: 2, transactional: true}, seq: 41}
 	rb := slab.build(&a, 0)
 
 	require.Equal(t, int64(7), rb.ProducerID)
@@ -92,13 +92,13 @@ func TestBuildingABatchKeepsEveryByteAndAliasesThem(t *testing.T) {
 }
 
 func TestASlabIsReusedWithoutAllocating(t *testing.T) {
-	p := &producePartition{topic: &produceTopic{limit: 1 << 20}}
-	b := newProduceBatch(p, testTime)
+	p := &partitionState{topic: &topicState{limit: 1 << 20}}
+	b := newBatch(p, testTime)
 	r := delay.Outgoing{Key: []byte("k"), Value: bytes.Repeat([]byte("v"), 200), Headers: []delay.Header{{Key: []byte("h")}}}
 	for range 1000 {
 		b.add(&r, recordSize(&r), 0)
 	}
-	a := produceAttempt{batch: b}
+	a := attempt{batch: b}
 	slab := new(recordSlab)
 	allocs := testing.AllocsPerRun(100, func() {
 		slab.grow(len(b.records), b.headers)
@@ -117,9 +117,9 @@ func TestSequencesWrapToZero(t *testing.T) {
 }
 
 func TestABatchIsNumberedOnceAndGivesItsNumbersBack(t *testing.T) {
-	p := &producePartition{topic: &produceTopic{limit: 1 << 20}, next: math.MaxInt32 - 1}
-	first := produceIdentity{id: 1, generation: 1}
-	b := newProduceBatch(p, testTime)
+	p := &partitionState{topic: &topicState{limit: 1 << 20}, next: math.MaxInt32 - 1}
+	first := identity{id: 1, generation: 1}
+	b := newBatch(p, testTime)
 	for range 4 {
 		b.add(&delay.Outgoing{}, 10, 0)
 	}
@@ -127,22 +127,22 @@ func TestABatchIsNumberedOnceAndGivesItsNumbersBack(t *testing.T) {
 	require.Equal(t, first, b.id)
 	require.Equal(t, int32(math.MaxInt32-1), b.seq)
 	require.Equal(t, int32(2), p.next)
-	p.sequence(b, produceIdentity{id: 2, generation: 2})
+	p.sequence(b, identity{id: 2, generation: 2})
 	require.Equal(t, first, b.id, "a resend has the same number")
 	p.window = append(p.window, b)
-	new(produceLoop).unnumber(p)
+	new(eventLoop).rewindSequence(p)
 	require.Equal(t, int32(math.MaxInt32-1), p.next)
 	require.False(t, b.sequenced)
-	require.Equal(t, []*produceBatch{b}, p.queue)
+	require.Equal(t, []*batch{b}, p.queue)
 }
 
 func TestTheNextIdentityIsTheNextEpochUntilThereIsNone(t *testing.T) {
-	i := produceIdentity{id: 9, epoch: math.MaxInt16 - 1, generation: 3}
+	i := identity{id: 9, epoch: math.MaxInt16 - 1, generation: 3}
 	next, ok := i.next()
 	require.True(t, ok)
-	require.Equal(t, produceIdentity{id: 9, epoch: math.MaxInt16, generation: 4}, next)
+	require.Equal(t, identity{id: 9, epoch: math.MaxInt16, generation: 4}, next)
 	_, ok = next.next()
 	require.False(t, ok)
-	_, ok = produceIdentity{}.next()
+	_, ok = identity{}.next()
 	require.False(t, ok)
 }

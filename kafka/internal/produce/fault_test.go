@@ -319,7 +319,7 @@ func TestABatchWithCompanyEnoughDoesNotLinger(t *testing.T) {
 	require.Nil(t, p.Resolve(t.Context(), "company"))
 	r := outgoing("company", "k", 0)
 	p.Produce("company", []delay.Outgoing{r})
-	r.Value = make([]byte, companyBytes)
+	r.Value = make([]byte, lingerBytes)
 	p.Produce("company", []delay.Outgoing{r})
 	acks.wait(t, 2)
 }
@@ -376,8 +376,8 @@ func TestAForgottenTopicGoesOnUnderANewerIdentity(t *testing.T) {
 	produceNumbered(p, "busy", 0, 10, 1)
 	acks.wait(t, 20)
 	p.loop.inbox.post(func(now time.Time) {
-		p.loop.topics["idle"].used = now.Add(-2 * topicIdle)
-		p.loop.tidy(now)
+		p.loop.topics["idle"].usedAt = now.Add(-2 * topicIdle)
+		p.loop.cleanup(now)
 	})
 	produceNumbered(p, "idle", 10, 20, 1)
 	acks.wait(t, 30)

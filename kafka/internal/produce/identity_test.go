@@ -16,37 +16,37 @@ import (
 
 // stillLoop is the loop of a producer that was not started, with an identity, a topic of
 // one partition and a connection to its leader. What is sent stays in the connection.
-func stillLoop(t *testing.T, topic string) (*produceLoop, *produceConn, *ackLog) {
+func stillLoop(t *testing.T, topic string) (*eventLoop, *conn, *ackLog) {
 	t.Helper()
 	acks := newAckLog()
 	p, err := newProducer(Options{Options: connection.Options{Brokers: []string{"127.0.0.1:1"}}}, acks.sink, zaptest.NewLogger(t), nil)
 	require.NoError(t, err)
 	l := p.loop
 	t.Cleanup(l.stop)
-	l.identity, l.generation, l.identityAsked = produceIdentity{id: 7, generation: 1}, 1, true
-	l.learn(viewOf(topic, 1, 1), testTime)
+	l.identity, l.generation, l.identityRequested = identity{id: 7, generation: 1}, 1, true
+	l.handleMetadata(viewOf(topic, 1, 1), testTime)
 	n := l.nodes[1]
-	n.fast = &produceConn{
+	n.fast = &conn{
 		node: n, up: true, lastUse: testTime, link: connection.NewLink(l.config, n.addr),
-		requests: make(chan *produceRequest, pipeline), quit: make(chan struct{}),
+		requests: make(chan *request, maxInFlight), quit: make(chan struct{}),
 	}
 	return l, n.fast, acks
 }
 
 // viewOf is a topic with that id, all of whose partitions are led by node 1.
-func viewOf(topic string, id byte, partitions int) targetsView {
-	v := targetView{name: topic}
+func viewOf(topic string, id byte, partitions int) metadataUpdate {
+	v := topicMetadata{name: topic}
 	v.id[0] = id
 	for range partitions {
-		v.parts = append(v.parts, targetPartition{leader: 1})
+		v.parts = append(v.parts, partitionMetadata{leader: 1})
 	}
-	return targetsView{nodes: map[int32]string{1: "127.0.0.1:1"}, topics: []targetView{v}}
+	return metadataUpdate{nodes: map[int32]string{1: "127.0.0.1:1"}, topics: []topicMetadata{v}}
 }
 
 // give produces one record and lets the loop do what follows.
-func give(l *produceLoop, topic string, number int, now time.Time) {
+func give(l *eventLoop, topic string, number int, now time.Time) {
 	l.accept(topic, []delay.Outgoing{outgoing(topic, "k", number)}, now.UnixMilli(), now)
-	l.act(now)
+	l.flush(now)
 }
 
 // A batch that is sent without an identity would be one of the producer with the id 0,
@@ -57,16 +57,16 @@ func TestWhatWaitsForAConnectionWaitsAlsoForAnIdentityThatWasGivenUp(t *testing.
 	give(l, "t", 0, testTime)
 	require.True(t, l.topics["t"].parts[0].ready)
 
-	l.renew(false) // for another partition's sake
+	l.renewIdentity(false) // for another partition's sake
 	c.up = true
-	l.act(testTime)
+	l.flush(testTime)
 	require.Empty(t, c.requests)
 
-	l.identity, l.identityAsked = produceIdentity{id: 8, generation: 2}, false
+	l.identity, l.identityRequested = identity{id: 8, generation: 2}, false
 	l.scan(testTime)
-	l.act(testTime)
+	l.flush(testTime)
 	require.Len(t, c.requests, 1)
-	require.Equal(t, produceIdentity{id: 8, generation: 2}, (<-c.requests).parts[0].id)
+	require.Equal(t, identity{id: 8, generation: 2}, (<-c.requests).parts[0].id)
 }
 
 // A broker that lags behind still knows the old topic, so its answer and the next look as if
@@ -75,28 +75,28 @@ func TestWhatWaitsForAConnectionWaitsAlsoForAnIdentityThatWasGivenUp(t *testing.
 func TestNoNumberIsUsedTwiceWhenATopicIsMadeAgain(t *testing.T) {
 	l, c, acks := stillLoop(t, "t")
 	type number struct {
-		produceIdentity
+		identity
 		seq int32
 	}
 	used := make(map[number]int)
 	for i, id := range []byte{1, 2, 1, 2} {
-		l.learn(viewOf("t", id, 1), testTime)
+		l.handleMetadata(viewOf("t", id, 1), testTime)
 		give(l, "t", i, testTime)
 		require.Len(t, c.requests, 1)
 		r := <-c.requests
 		n := number{r.parts[0].id, r.parts[0].seq}
 		require.NotContains(t, used, n)
 		used[n] = i
-		l.answered(r, taken("t", int64(i)), testTime)
-		l.act(testTime)
+		l.handleResponse(r, taken("t", int64(i)), testTime)
+		l.flush(testTime)
 	}
 	require.Equal(t, map[forward.Class]int{0: 4}, classes(acks.all()))
 }
 
 // taken is the answer that a topic's first partition has a batch.
-func taken(topic string, offset int64) produceAnswer {
+func taken(topic string, offset int64) response {
 	block := &sarama.ProduceResponseBlock{Offset: offset}
-	return produceAnswer{resp: &sarama.ProduceResponse{Blocks: map[string]map[int32]*sarama.ProduceResponseBlock{topic: {0: block}}}}
+	return response{resp: &sarama.ProduceResponse{Blocks: map[string]map[int32]*sarama.ProduceResponseBlock{topic: {0: block}}}}
 }
 
 // Brokers that give no topic ids cannot say that a topic is another one; its leaders' epochs
@@ -106,10 +106,10 @@ func TestATopicWithoutAnIDThatWasMadeAgainHasLeaders(t *testing.T) {
 	before := viewOf("t", 0, 1)
 	before.topics[0].parts[0].epoch = 5
 	l.topics["t"].id = sarama.Uuid{}
-	l.learn(before, testTime)
+	l.handleMetadata(before, testTime)
 	again := viewOf("t", 0, 1)
 	again.nodes[2], again.topics[0].parts[0].leader = "127.0.0.1:2", 2
-	l.learn(again, testTime)
+	l.handleMetadata(again, testTime)
 	require.Equal(t, int32(2), l.topics["t"].parts[0].node.id)
 }
 
@@ -117,20 +117,20 @@ func TestATopicWithoutAnIDThatWasMadeAgainHasLeaders(t *testing.T) {
 // us take their logs for gone, and what may be in them for unwritten.
 func TestABrokerThatHasNotHeardOfNewPartitionsCostsNothing(t *testing.T) {
 	l, c, acks := stillLoop(t, "t")
-	l.learn(viewOf("t", 1, 2), testTime)
+	l.handleMetadata(viewOf("t", 1, 2), testTime)
 	key := 0
 	for partitionOf([]byte(strconv.Itoa(key)), 2) != 1 {
 		key++
 	}
 	l.accept("t", []delay.Outgoing{outgoing("t", strconv.Itoa(key), 0)}, 0, testTime)
-	l.act(testTime)
-	l.answered(<-c.requests, produceAnswer{err: sarama.ErrRequestTimedOut, written: true}, testTime)
+	l.flush(testTime)
+	l.handleResponse(<-c.requests, response{err: sarama.ErrRequestTimedOut, written: true}, testTime)
 	now := testTime
 	for range 5 {
 		now = now.Add(l.opts.Patience)
-		l.learn(viewOf("t", 1, 1), now)
+		l.handleMetadata(viewOf("t", 1, 1), now)
 		l.scan(now)
-		l.act(now)
+		l.flush(now)
 	}
 	require.Empty(t, acks.all())
 	require.Equal(t, 2, l.topics["t"].count, "keys would go elsewhere")

@@ -19,9 +19,9 @@ const inboxKeep = 1 << 16
 // could keep the loop from the processors until all of them had handed over everything.
 const yieldRecords = 512
 
-// produceInbox is how everybody else reaches the loop: records and events in one
+// inbox is how everybody else reaches the loop: records and events in one
 // order, so that "after this question" means the same to the loop as to who asked.
-type produceInbox struct {
+type inbox struct {
 	wake chan struct{} // capacity 1
 	sink forward.Sink  // for what comes after the end
 
@@ -43,16 +43,16 @@ type inboxItem struct {
 	ms    int64 // wall clock
 }
 
-func newProduceInbox(sink forward.Sink) *produceInbox {
-	return &produceInbox{wake: make(chan struct{}, 1), sink: sink}
+func newInbox(sink forward.Sink) *inbox {
+	return &inbox{wake: make(chan struct{}, 1), sink: sink}
 }
 
 // add copies the records: the caller goes on using its slice.
-func (in *produceInbox) add(topic string, records []delay.Outgoing, ms int64) {
+func (in *inbox) add(topic string, records []delay.Outgoing, ms int64) {
 	in.mu.Lock()
 	if in.closed {
 		in.mu.Unlock()
-		in.refuse(records)
+		in.reject(records)
 		return
 	}
 	in.items = append(in.items, inboxItem{topic: topic, n: len(records), ms: ms})
@@ -65,9 +65,9 @@ func (in *produceInbox) add(topic string, records []delay.Outgoing, ms int64) {
 	}
 }
 
-// refuse answers for a loop that has ended. The sink may need a lock that our caller
+// reject answers for a loop that has ended. The sink may need a lock that our caller
 // holds, so it is called from another goroutine.
-func (in *produceInbox) refuse(records []delay.Outgoing) {
+func (in *inbox) reject(records []delay.Outgoing) {
 	acks := make([]forward.Ack, 0, len(records))
 	for i := range records {
 		err := &forward.Error{Class: forward.Transient, Err: ErrClosed}
@@ -77,7 +77,7 @@ func (in *produceInbox) refuse(records []delay.Outgoing) {
 }
 
 // post adds an event.
-func (in *produceInbox) post(do func(now time.Time)) {
+func (in *inbox) post(do func(now time.Time)) {
 	in.mu.Lock()
 	if !in.closed {
 		in.items = append(in.items, inboxItem{do: do})
@@ -87,7 +87,7 @@ func (in *produceInbox) post(do func(now time.Time)) {
 }
 
 // take gives the loop all there is, until giveBack.
-func (in *produceInbox) take() ([]inboxItem, []delay.Outgoing) {
+func (in *inbox) take() ([]inboxItem, []delay.Outgoing) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	items := in.items
@@ -97,8 +97,8 @@ func (in *produceInbox) take() ([]inboxItem, []delay.Outgoing) {
 	return items, in.taken
 }
 
-// giveBack returns the memory that take gave.
-func (in *produceInbox) giveBack(items []inboxItem) {
+// recycle returns the memory that take gave.
+func (in *inbox) recycle(items []inboxItem) {
 	clear(items)
 	clear(in.taken)
 	in.mu.Lock()
@@ -110,13 +110,13 @@ func (in *produceInbox) giveBack(items []inboxItem) {
 }
 
 // close refuses what comes later and what has not been taken yet.
-func (in *produceInbox) close() {
+func (in *inbox) close() {
 	in.mu.Lock()
 	in.closed = true
 	records := in.records
 	in.items, in.records = nil, nil
 	in.mu.Unlock()
 	if len(records) > 0 {
-		in.refuse(records)
+		in.reject(records)
 	}
 }

@@ -239,27 +239,27 @@ func TestAProducerThatIsClosedAtOnceLeavesNothing(t *testing.T) {
 }
 
 func TestHealthEndsAfterAWhileOfQuickAnswersAndLaterAfterARelapse(t *testing.T) {
-	var h produceHealth
+	var h isolation
 	now := testTime
 	at := func(d time.Duration) time.Time { return now.Add(d) }
-	require.False(t, h.answered(true, now))
-	h.suspect(now)
+	require.False(t, h.observe(true, now))
+	h.start(now)
 	require.True(t, h.slow)
-	require.False(t, h.answered(true, at(100*time.Millisecond)))
-	require.False(t, h.answered(false, at(500*time.Millisecond)), "the run begins again")
-	require.False(t, h.answered(true, at(time.Second)))
-	require.False(t, h.answered(true, at(1900*time.Millisecond)))
-	require.True(t, h.answered(true, at(2*time.Second)))
+	require.False(t, h.observe(true, at(100*time.Millisecond)))
+	require.False(t, h.observe(false, at(500*time.Millisecond)), "the run begins again")
+	require.False(t, h.observe(true, at(time.Second)))
+	require.False(t, h.observe(true, at(1900*time.Millisecond)))
+	require.True(t, h.observe(true, at(2*time.Second)))
 	require.False(t, h.slow)
-	h.suspect(at(3 * time.Second))
-	require.Equal(t, 2*firstPenalty, h.penalty)
+	h.start(at(3 * time.Second))
+	require.Equal(t, 2*minPenalty, h.penalty)
 	h.slow, h.ended = false, at(3*time.Second)
-	h.suspect(at(3*time.Second + relapseWithin + 1))
-	require.Equal(t, firstPenalty, h.penalty)
+	h.start(at(3*time.Second + penaltyResetAfter + 1))
+	require.Equal(t, minPenalty, h.penalty)
 }
 
 func TestTheBaselineIsTheMedianOfTheLatest(t *testing.T) {
-	var b produceBaseline
+	var b latencyBaseline
 	require.Zero(t, b.median)
 	b.add(300 * time.Millisecond)
 	require.Equal(t, 300*time.Millisecond, b.median)
@@ -273,8 +273,8 @@ func TestTheBaselineIsTheMedianOfTheLatest(t *testing.T) {
 }
 
 func TestRetriesBackOff(t *testing.T) {
-	require.Equal(t, firstBackoff, retryAfter(0))
-	require.Equal(t, 2*firstBackoff, retryAfter(1))
-	require.Equal(t, lastBackoff, retryAfter(6))
-	require.Equal(t, lastBackoff, retryAfter(1_000_000))
+	require.Equal(t, minBackoff, retryAfter(0))
+	require.Equal(t, 2*minBackoff, retryAfter(1))
+	require.Equal(t, maxBackoff, retryAfter(6))
+	require.Equal(t, maxBackoff, retryAfter(1_000_000))
 }

@@ -16,29 +16,29 @@ import (
 
 // What hinders a record on our side.
 var (
-	ErrClosed       = errors.New("the producer is closed")
-	errNoIdentity   = errors.New("no producer id yet")
-	errNotConnected = errors.New("no connection to the leader yet")
-	errNotEnlisted  = errors.New("the partition is not in the transaction yet")
-	errUnanswered   = errors.New("not acknowledged when the producer was closed")
+	ErrClosed         = errors.New("the producer is closed")
+	errNoIdentity     = errors.New("no producer id yet")
+	errNotConnected   = errors.New("no connection to the leader yet")
+	errNotInTxn       = errors.New("the partition is not in the transaction yet")
+	errUnacknowledged = errors.New("not acknowledged when the producer was closed")
 )
 
 const (
-	// firstBackoff and lastBackoff bound the wait before a resend.
-	firstBackoff = 20 * time.Millisecond
-	lastBackoff  = time.Second
+	// minBackoff and maxBackoff bound the wait before a resend.
+	minBackoff = 20 * time.Millisecond
+	maxBackoff = time.Second
 	// readMargin is how much longer than the broker we wait: its answer that time is up
 	// has to reach us.
 	readMargin = 2 * time.Second
 	// scanEvery is how often hindered partitions are looked at.
 	scanEvery = 20 * time.Millisecond
-	// tidyEvery is how often idle connections and topics are looked at.
-	tidyEvery = time.Second
+	// cleanupEvery is how often idle connections and topics are looked at.
+	cleanupEvery = time.Second
 	// turnRecords is after how many records the loop looks after everything else.
 	turnRecords = 4096
 )
 
-// produceLoop is the producer's one owner of state: topics, partitions, batches, what
+// eventLoop is the producer's one owner of state: topics, partitions, batches, what
 // is in flight, what each broker owes us. Its goroutine never waits for a broker.
 // Others hand it records and events through the inbox, in one order: callers of the
 // Producer, the goroutines of connections (produce_conn.go), the locator.
@@ -46,41 +46,41 @@ const (
 // One record's way: inbox -> topic (metadata known?) -> partition -> open batch ->
 // pump (may it leave?) -> ready list of the leader -> window and request -> connection ->
 // answered -> acknowledged through the sink.
-type produceLoop struct {
+type eventLoop struct {
 	opts      Options
 	config    *sarama.Config
 	codec     sarama.CompressionCodec
 	handshake time.Duration // for connecting
 	sink      forward.Sink
-	placed    func(*produceBatch) // before the acknowledgement of what is written; may be nil
+	onWritten func(*batch) // before the acknowledgement of what is written; may be nil
 	log       *zap.Logger
-	metrics   *produceMetrics
-	inbox     *produceInbox
-	locator   *produceLocator
+	metrics   *metrics
+	inbox     *inbox
+	metadata  *metadataFetcher
 
-	life  context.Context //nolint:containedctx // of the goroutines that ask questions; stop ends it
+	ctx   context.Context //nolint:containedctx // of the goroutines that ask questions; stop ends it
 	stop  context.CancelFunc
 	wg    sync.WaitGroup
 	ended chan struct{} // closed after the last acknowledgement
 
-	topics map[string]*produceTopic
-	nodes  map[int32]*produceNode
+	topics map[string]*topicState
+	nodes  map[int32]*node
 
-	identity      produceIdentity
-	generation    uint64 // of the latest identity
-	identityAsked bool
-	identityErr   error
-	transaction   *produceTransaction // nil: we are idempotent and make none
+	identity          identity
+	generation        uint64 // of the latest identity
+	identityRequested bool
+	identityErr       error
+	transaction       *loopTxn // nil: we are idempotent and make none
 
-	touched   []*producePartition // got records since the last dispatch
-	lingering []lingerer          // oldest first
-	behind    []*producePartition // whose open batch waits for an answer
-	blocked   map[*producePartition]struct{}
-	waiting   map[*produceTopic]struct{} // for metadata
-	// nextBehind is when the first of behind has waited enough.
-	nextBehind time.Time
-	nextScan   time.Time
-	nextTidy   time.Time
+	dirty      []*partitionState // got records since the last dispatch
+	lingering  []lingeringBatch  // oldest first
+	coalescing []*partitionState // whose open batch waits for an answer
+	blocked    map[*partitionState]struct{}
+	waiting    map[*topicState]struct{} // for metadata
+	// nextCoalesce is when the first of behind has waited enough.
+	nextCoalesce time.Time
+	nextScan     time.Time
+	nextCleanup  time.Time
 
 	acks      []forward.Ack
 	pending   int // records taken and not acknowledged
@@ -90,40 +90,40 @@ type produceLoop struct {
 	finished  bool
 }
 
-func newProduceLoop(o Options, sink forward.Sink, log *zap.Logger, m *produceMetrics) *produceLoop {
+func newEventLoop(o Options, sink forward.Sink, log *zap.Logger, m *metrics) *eventLoop {
 	config := o.Config("produce")
-	config.Net.MaxOpenRequests = pipeline
+	config.Net.MaxOpenRequests = maxInFlight
 	config.Net.ReadTimeout = o.RequestTimeout + min(readMargin, o.RequestTimeout)
 	config.Net.WriteTimeout = config.Net.ReadTimeout
-	l := &produceLoop{
-		opts: o, config: config, codec: produceCodecs[o.Compression], sink: sink, log: log, metrics: m,
+	l := &eventLoop{
+		opts: o, config: config, codec: codecs[o.Compression], sink: sink, log: log, metrics: m,
 		handshake: min(connection.DialTimeout, config.Net.ReadTimeout*4/5),
-		inbox:     newProduceInbox(sink),
+		inbox:     newInbox(sink),
 		ended:     make(chan struct{}),
-		topics:    make(map[string]*produceTopic),
-		nodes:     make(map[int32]*produceNode),
-		blocked:   make(map[*producePartition]struct{}),
-		waiting:   make(map[*produceTopic]struct{}),
+		topics:    make(map[string]*topicState),
+		nodes:     make(map[int32]*node),
+		blocked:   make(map[*partitionState]struct{}),
+		waiting:   make(map[*topicState]struct{}),
 	}
-	l.life, l.stop = context.WithCancel(context.Background())
+	l.ctx, l.stop = context.WithCancel(context.Background())
 	asked := *config
-	asked.Net.ReadTimeout = askerTimeout + readMargin
-	l.locator = newProduceLocator(newProduceAsker(&asked, o.Brokers), config.Version, func(v targetsView) {
-		l.inbox.post(func(now time.Time) { l.learn(v, now) })
+	asked.Net.ReadTimeout = anyBrokerTimeout + readMargin
+	l.metadata = newMetadataFetcher(newAnyBroker(&asked, o.Brokers), config.Version, func(v metadataUpdate) {
+		l.inbox.post(func(now time.Time) { l.handleMetadata(v, now) })
 	})
 	return l
 }
 
-func (l *produceLoop) start() {
+func (l *eventLoop) start() {
 	if l.transaction == nil {
-		l.askIdentity()
+		l.requestIdentity()
 	}
-	l.wg.Go(func() { l.locator.run(l.life) })
-	l.wg.Go(l.loop)
+	l.wg.Go(func() { l.metadata.run(l.ctx) })
+	l.wg.Go(l.run)
 }
 
-// loop runs turns until everything is acknowledged after Close has begun.
-func (l *produceLoop) loop() {
+// run runs turns until everything is acknowledged after Close has begun.
+func (l *eventLoop) run() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for !l.finished {
@@ -134,11 +134,11 @@ func (l *produceLoop) loop() {
 		l.turn()
 		timer.Reset(l.untilNext(time.Now()))
 	}
-	l.end()
+	l.shutdown()
 }
 
 // turn does everything that is due.
-func (l *produceLoop) turn() {
+func (l *eventLoop) turn() {
 	now := time.Now()
 	items, records := l.inbox.take()
 	since := 0
@@ -152,48 +152,48 @@ func (l *produceLoop) turn() {
 			left = left[len(part):]
 			l.accept(item.topic, part, item.ms, now)
 			if since += len(part); since == turnRecords {
-				l.act(now)
+				l.flush(now)
 				since, now = 0, time.Now()
 			}
 		}
 		records = records[item.n:]
 	}
-	l.inbox.giveBack(items)
+	l.inbox.recycle(items)
 	for _, n := range l.nodes {
 		// Only now have all answers been seen that came before this turn.
-		l.watch(n, now)
+		l.checkOverdue(n, now)
 	}
-	l.act(now)
+	l.flush(now)
 	l.finished = l.closing && l.pending == 0
 }
 
-// act sends what may leave and tells what has ended.
-func (l *produceLoop) act(now time.Time) {
-	for _, p := range l.touched {
-		p.touched = false
-		l.pump(p, now)
+// flush sends what may leave and tells what has ended.
+func (l *eventLoop) flush(now time.Time) {
+	for _, p := range l.dirty {
+		p.dirty = false
+		l.schedule(p, now)
 	}
-	l.touched = l.touched[:0]
+	l.dirty = l.dirty[:0]
 	l.endLingering(now)
-	l.hurryBehind(now)
+	l.endCoalescing(now)
 	if !now.Before(l.nextScan) {
 		l.scan(now)
 	}
 	if l.transaction != nil {
-		l.transaction.ask()
+		l.transaction.flush()
 	}
 	for _, n := range l.nodes {
 		l.dispatch(n, now)
 	}
-	if !now.Before(l.nextTidy) {
-		l.tidy(now)
+	if !now.Before(l.nextCleanup) {
+		l.cleanup(now)
 	}
 	l.metrics.inFlight.Set(float64(l.bytes))
-	l.tell()
+	l.flushAcks()
 }
 
-// tell gives the acknowledgements to the sink.
-func (l *produceLoop) tell() {
+// flushAcks gives the acknowledgements to the sink.
+func (l *eventLoop) flushAcks() {
 	if len(l.acks) > 0 {
 		l.sink(l.acks)
 		clear(l.acks)
@@ -202,8 +202,8 @@ func (l *produceLoop) tell() {
 }
 
 // untilNext is how long nothing is due unless something comes in.
-func (l *produceLoop) untilNext(now time.Time) time.Duration {
-	next := l.nextTidy
+func (l *eventLoop) untilNext(now time.Time) time.Duration {
+	next := l.nextCleanup
 	sooner := func(t time.Time) {
 		if t.Before(next) {
 			next = t
@@ -212,14 +212,14 @@ func (l *produceLoop) untilNext(now time.Time) time.Duration {
 	if len(l.lingering) > 0 {
 		sooner(l.lingering[0].first.Add(l.opts.Linger))
 	}
-	if len(l.behind) > 0 {
-		sooner(l.nextBehind)
+	if len(l.coalescing) > 0 {
+		sooner(l.nextCoalesce)
 	}
 	if len(l.blocked) > 0 || len(l.waiting) > 0 {
 		sooner(l.nextScan)
 	}
 	for _, n := range l.nodes {
-		if t, ok := n.nextWatch(&l.opts); ok {
+		if t, ok := n.nextCheck(&l.opts); ok {
 			sooner(t)
 		}
 		if n.waiting() {
@@ -230,43 +230,43 @@ func (l *produceLoop) untilNext(now time.Time) time.Duration {
 }
 
 // beginClose takes nothing more and lets everything that waits for company leave.
-func (l *produceLoop) beginClose(now time.Time) {
+func (l *eventLoop) beginClose(now time.Time) {
 	l.closing = true
 	l.endLingering(now)
 }
 
 // abandon reports everything that has not ended.
-func (l *produceLoop) abandon(time.Time) {
+func (l *eventLoop) abandon(time.Time) {
 	l.closing = true
 	l.abandoned = l.pending
 	refused := &forward.Error{Class: forward.Transient, Err: ErrClosed}
-	unanswered := &forward.Error{Class: forward.Transient, Err: errUnanswered}
+	unanswered := &forward.Error{Class: forward.Transient, Err: errUnacknowledged}
 	for _, t := range l.topics {
-		l.refuseUnplaced(t, refused)
+		l.failUnassigned(t, refused)
 		for _, p := range t.parts {
-			for b := p.take(); b != nil; b = p.take() {
+			for b := p.pop(); b != nil; b = p.pop() {
 				switch {
 				case b.written:
-					l.settle(b, nil, false)
-				case b.refused != nil:
-					l.settle(b, b.refused, false)
-				case b.definite():
-					l.settle(b, refused, false)
+					l.complete(b, nil, false)
+				case b.rejected != nil:
+					l.complete(b, b.rejected, false)
+				case b.unwritten():
+					l.complete(b, refused, false)
 				default:
-					l.settle(b, unanswered, true)
+					l.complete(b, unanswered, true)
 				}
 			}
 		}
 	}
 }
 
-// end stops every goroutine. Closing is final: what comes later is refused.
-func (l *produceLoop) end() {
+// shutdown stops every goroutine. Closing is final: what comes later is refused.
+func (l *eventLoop) shutdown() {
 	l.inbox.close()
-	l.tell()
+	l.flushAcks()
 	for _, n := range l.nodes {
 		for _, c := range n.conns() {
-			l.drop(c)
+			l.closeConn(c)
 		}
 	}
 	l.metrics.inFlight.Set(0)
@@ -275,23 +275,23 @@ func (l *produceLoop) end() {
 }
 
 // ack notes the end of records.
-func (l *produceLoop) ack(records []delay.Outgoing, err *forward.Error, uncertain bool) {
+func (l *eventLoop) ack(records []delay.Outgoing, err *forward.Error, uncertain bool) {
 	for i := range records {
 		l.acks = append(l.acks, forward.Ack{Tag: records[i].Tag, Err: err, Uncertain: uncertain})
 	}
 	l.pending -= len(records)
 }
 
-// settle ends a batch.
-func (l *produceLoop) settle(b *produceBatch, err *forward.Error, uncertain bool) {
-	if err == nil && l.placed != nil {
-		l.placed(b)
+// complete ends a batch.
+func (l *eventLoop) complete(b *batch, err *forward.Error, uncertain bool) {
+	if err == nil && l.onWritten != nil {
+		l.onWritten(b)
 	}
 	l.ack(b.records, err, uncertain)
 	l.bytes -= b.bytes
 	if err == nil {
 		l.metrics.records.Add(float64(len(b.records)))
 	}
-	b.settled = true
+	b.completed = true
 	b.recycle()
 }

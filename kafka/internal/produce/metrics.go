@@ -5,16 +5,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
-// produceMetrics are what the producer counts. No label names a topic: targets are
+// metrics are what the producer counts. No label names a topic: targets are
 // chosen by whoever writes to a source.
-type produceMetrics struct {
+type metrics struct {
 	requests     prometheus.Counter
 	requestTime  prometheus.Histogram
 	batchBytes   prometheus.Histogram
 	records      prometheus.Counter
 	retries      prometheus.Counter
 	splits       prometheus.Counter
-	givenBack    prometheus.Counter
+	returned     prometheus.Counter
 	resequenced  prometheus.Counter
 	duplicates   prometheus.Counter
 	isolated     prometheus.Counter
@@ -23,7 +23,7 @@ type produceMetrics struct {
 	disconnected prometheus.Counter
 }
 
-func newProduceMetrics(reg prometheus.Registerer) *produceMetrics {
+func newMetrics(reg prometheus.Registerer) *metrics {
 	f := promauto.With(reg)
 	counter := func(name, help string) prometheus.Counter {
 		return f.NewCounter(prometheus.CounterOpts{Name: "delay_scheduler_produce_" + name, Help: help})
@@ -31,7 +31,7 @@ func newProduceMetrics(reg prometheus.Registerer) *produceMetrics {
 	gauge := func(name, help string) prometheus.Gauge {
 		return f.NewGauge(prometheus.GaugeOpts{Name: "delay_scheduler_produce_" + name, Help: help})
 	}
-	return &produceMetrics{
+	return &metrics{
 		requests: counter("requests_total", "Produce requests sent."),
 		requestTime: f.NewHistogram(prometheus.HistogramOpts{
 			Name:    "delay_scheduler_produce_request_seconds",
@@ -46,7 +46,7 @@ func newProduceMetrics(reg prometheus.Registerer) *produceMetrics {
 		records:      counter("records_total", "Records acknowledged by all in-sync replicas."),
 		retries:      counter("retries_total", "Batches sent again."),
 		splits:       counter("splits_total", "Batches divided because something in them was refused."),
-		givenBack:    counter("given_back_total", "Records that came back unsent because their target was in trouble."),
+		returned:     counter("given_back_total", "Records that came back unsent because their target was in trouble."),
 		resequenced:  counter("sequence_resets_total", "Batches sent again under a new producer identity, because the broker did not know the old one."),
 		duplicates:   counter("possible_duplicates_total", "Records sent again under a new producer identity although an earlier attempt may have been written."),
 		isolated:     counter("isolations_total", "Times that requests were moved to other connections because one was slow."),
@@ -56,20 +56,20 @@ func newProduceMetrics(reg prometheus.Registerer) *produceMetrics {
 	}
 }
 
-// transactMetrics are what a transactor counts.
-type transactMetrics struct {
+// txnMetrics are what a transactor counts.
+type txnMetrics struct {
 	committed prometheus.Counter
 	aborted   prometheus.Counter
 	seconds   prometheus.Histogram
 }
 
-func newTransactMetrics(reg prometheus.Registerer) *transactMetrics {
+func newTxnMetrics(reg prometheus.Registerer) *txnMetrics {
 	f := promauto.With(reg)
 	ended := f.NewCounterVec(prometheus.CounterOpts{
 		Name: "delay_scheduler_transactions_total",
 		Help: "Transactions by how they ended: committed or aborted.",
 	}, []string{"end"})
-	return &transactMetrics{
+	return &txnMetrics{
 		committed: ended.WithLabelValues("committed"),
 		aborted:   ended.WithLabelValues("aborted"),
 		seconds: f.NewHistogram(prometheus.HistogramOpts{

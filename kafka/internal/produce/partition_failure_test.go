@@ -50,14 +50,14 @@ func TestWhatWaitsBehindADoubtIsGivenBack(t *testing.T) {
 }
 
 func TestPartitionIsAskedForByItself(t *testing.T) {
-	v := targetView{name: "some", parts: []targetPartition{{leader: 1}, {leader: -1}}}
-	require.Nil(t, v.refusal())
-	require.Nil(t, v.refusalOf(0))
+	v := topicMetadata{name: "some", parts: []partitionMetadata{{leader: 1}, {leader: -1}}}
+	require.Nil(t, v.writeError())
+	require.Nil(t, v.partitionWriteError(0))
 	for _, none := range []int32{1, 2} {
-		refusal := v.refusalOf(none)
+		refusal := v.partitionWriteError(none)
 		require.Equal(t, forward.Transient, refusal.Class)
 		require.ErrorContains(t, refusal, fmt.Sprint("some/", none))
 	}
 	v.forbidden = true
-	require.Equal(t, forward.NotAuthorized, v.refusalOf(0).Class)
+	require.Equal(t, forward.NotAuthorized, v.partitionWriteError(0).Class)
 }

@@ -16,10 +16,10 @@ func TestKeysLandWhereAJavaProducerPutsThem(t *testing.T) {
 }
 
 // ledTopic makes a topic with leaders everywhere.
-func ledTopic(partitions int) *produceTopic {
-	t := &produceTopic{name: "t", count: partitions, limit: DefaultBatchBytes}
+func ledTopic(partitions int) *topicState {
+	t := &topicState{name: "t", count: partitions, limit: DefaultBatchBytes}
 	for i := range partitions {
-		t.parts = append(t.parts, &producePartition{topic: t, index: int32(i), node: &produceNode{}})
+		t.parts = append(t.parts, &partitionState{topic: t, index: int32(i), node: &node{}})
 	}
 	return t
 }
@@ -32,8 +32,8 @@ func TestRecordsWithoutAKeyStayTogetherUntilTheirBatchIsCut(t *testing.T) {
 		for range 5 {
 			require.Same(t, p, topic.keyless())
 		}
-		p.open = newProduceBatch(p, testTime)
-		p.cut()
+		p.open = newBatch(p, testTime)
+		p.closeBatch()
 		seen[p.index] = true
 	}
 	require.Len(t, seen, 12)
@@ -42,8 +42,8 @@ func TestRecordsWithoutAKeyStayTogetherUntilTheirBatchIsCut(t *testing.T) {
 func TestRecordsWithoutAKeyAvoidPartitionsInTrouble(t *testing.T) {
 	topic := ledTopic(4)
 	topic.parts[0].node = nil
-	topic.parts[1].trouble.since = testTime
-	topic.parts[2].health.slow = true
+	topic.parts[1].failure.since = testTime
+	topic.parts[2].isolation.slow = true
 	for range 50 {
 		topic.sticky = nil
 		require.Equal(t, int32(3), topic.keyless().index)
@@ -56,10 +56,10 @@ func TestRecordsWithoutAKeyAvoidPartitionsInTrouble(t *testing.T) {
 // What a partition refuses comes back at once, and would be sent there again at once.
 func TestRecordsWithoutAKeyRatherGoToASlowPartitionThanToOneThatRefusesThem(t *testing.T) {
 	topic := ledTopic(3)
-	topic.parts[0].health.slow, topic.parts[2].health.slow = true, true
+	topic.parts[0].isolation.slow, topic.parts[2].isolation.slow = true, true
 	for range 50 {
 		topic.sticky = topic.parts[1]
-		topic.parts[1].refused.err = &forward.Error{Class: forward.Transient, Err: connection.ErrNoLeader}
+		topic.parts[1].failFast.err = &forward.Error{Class: forward.Transient, Err: connection.ErrNoLeader}
 		require.NotSame(t, topic.parts[1], topic.keyless())
 	}
 }

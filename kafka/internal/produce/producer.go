@@ -59,7 +59,7 @@ func (o Options) withDefaults() Options {
 // validate names everything that is wrong with the options.
 func (o Options) validate() error {
 	errs := []error{o.Options.Validate()}
-	if _, ok := produceCodecs[o.Compression]; !ok {
+	if _, ok := codecs[o.Compression]; !ok {
 		errs = append(errs, fmt.Errorf("compression %q is none of none, gzip, snappy, lz4, zstd", o.Compression))
 	}
 	if o.MaxBatchBytes < 0 || o.MaxBatchRecords < 0 {
@@ -71,8 +71,8 @@ func (o Options) validate() error {
 	return errors.Join(errs...)
 }
 
-// produceCodecs are the compressions by name.
-var produceCodecs = map[string]sarama.CompressionCodec{
+// codecs are the compressions by name.
+var codecs = map[string]sarama.CompressionCodec{
 	"":       sarama.CompressionNone,
 	"none":   sarama.CompressionNone,
 	"gzip":   sarama.CompressionGZIP,
@@ -84,7 +84,7 @@ var produceCodecs = map[string]sarama.CompressionCodec{
 // Producer writes records with acknowledgement by all in-sync replicas, each exactly
 // once as far as the brokers can tell. See produce_loop.go for how it works.
 type Producer struct {
-	loop *produceLoop
+	loop *eventLoop
 	once sync.Once // the first Close says that the end has begun
 }
 
@@ -105,7 +105,7 @@ func newProducer(o Options, sink forward.Sink, log *zap.Logger, reg prometheus.R
 	if err := o.validate(); err != nil {
 		return nil, fmt.Errorf("make producer: %w", err)
 	}
-	return &Producer{loop: newProduceLoop(o, sink, log.Named("producer"), newProduceMetrics(reg))}, nil
+	return &Producer{loop: newEventLoop(o, sink, log.Named("producer"), newMetrics(reg))}, nil
 }
 
 // Produce implements forward.Producer.
@@ -119,31 +119,31 @@ func (p *Producer) Produce(topic string, records []delay.Outgoing) {
 // topic that was in trouble come back at once: whoever asks has seen the trouble. And it
 // connects to the topic's leaders: whoever asks is going to send.
 func (p *Producer) Resolve(ctx context.Context, topic string) *forward.Error {
-	view, err := p.loop.locator.ask(ctx, topic)
+	view, err := p.loop.metadata.await(ctx, topic)
 	if err != nil {
 		return &forward.Error{Class: forward.Transient, Err: fmt.Errorf("look up topic %s: %w", topic, err)}
 	}
 	// The view went into the inbox before we heard of it; this comes after it, and
 	// after everything that was produced before the question.
 	p.loop.inbox.post(func(now time.Time) {
-		p.loop.forgive(topic, now)
-		p.loop.greet(topic, now)
+		p.loop.resumeTopic(topic, now)
+		p.loop.preconnect(topic, now)
 	})
-	return view.refusal()
+	return view.writeError()
 }
 
 // ResolvePart implements forward.Producer.
 func (p *Producer) ResolvePart(ctx context.Context, topic string, partition int32) *forward.Error {
-	view, err := p.loop.locator.ask(ctx, topic)
+	view, err := p.loop.metadata.await(ctx, topic)
 	if err != nil {
 		return &forward.Error{Class: forward.Transient, Err: fmt.Errorf("look up topic %s: %w", topic, err)}
 	}
-	if refusal := view.refusalOf(partition); refusal != nil {
+	if refusal := view.partitionWriteError(partition); refusal != nil {
 		return refusal
 	}
 	p.loop.inbox.post(func(now time.Time) {
 		if t := p.loop.topics[topic]; t != nil && int(partition) < len(t.parts) {
-			p.loop.forgivePart(t.parts[partition], now)
+			p.loop.resumePartition(t.parts[partition], now)
 		}
 	})
 	return nil
@@ -162,7 +162,7 @@ func (p *Producer) Close(ctx context.Context) error {
 		<-l.ended
 	}
 	l.wg.Wait()
-	l.locator.brokers.close()
+	l.metadata.brokers.close()
 	if n := l.abandoned; n > 0 {
 		return fmt.Errorf("close producer: %d records were not acknowledged: %w", n, context.Cause(ctx))
 	}
@@ -182,14 +182,14 @@ type Result struct {
 func NewTracking(o Options, sink forward.Sink) (*Producer, error) {
 	p, err := newProducer(o, sink, zap.NewNop(), nil)
 	if err == nil {
-		p.loop.placed = placeWritten
+		p.loop.onWritten = fillResults
 		p.loop.start()
 	}
 	return p, err
 }
 
-// placeWritten notes where a batch's records are.
-func placeWritten(b *produceBatch) {
+// fillResults notes where a batch's records are.
+func fillResults(b *batch) {
 	for i := range b.records {
 		r := b.records[i].Tag.(*Result)
 		r.Partition, r.Timestamp = b.part.index, b.timestamp(i)

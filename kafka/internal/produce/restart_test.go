@@ -22,7 +22,7 @@ func TestWhatWasWrittenBeforeACleanStopIsNotWrittenAgain(t *testing.T) {
 	topic := testkafka.UniqueName(t)
 	b.CreateTopic(topic, 1, nil)
 	p, acks := provenProducer(t, b, topic, nil)
-	const n = provenRecords + 10*windowMost
+	const n = provenRecords + 10*maxWindow
 	b.Proxy(0).DropResponses()
 	produceNumbered(p, topic, provenRecords, n, 1)
 	awaitWindow(t, p, topic)
@@ -37,7 +37,7 @@ func TestWhatWasWrittenBeforeACleanStopIsNotWrittenAgain(t *testing.T) {
 
 // The same answer from a broker that has none of them.
 func TestWhatIsInDoubtAndUnknownToTheBrokerIsWrittenUnderAnotherIdentity(t *testing.T) {
-	const n = provenRecords + 10*windowMost
+	const n = provenRecords + 10*maxWindow
 	c := testkafka.Fake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "lost"))
 	p, acks := provenProducer(t, c, "lost", nil)
 	full := make(chan struct{})
@@ -64,24 +64,24 @@ func TestWhatIsInDoubtAndUnknownToTheBrokerIsWrittenUnderAnotherIdentity(t *test
 
 // passingOver is a loop that has written a record, has two more in doubt, and was told that
 // the first of them is out of order. next answers what is sent.
-func passingOver(t *testing.T) (l *produceLoop, next func(produceAnswer) *produceRequest, acks *ackLog) {
+func passingOver(t *testing.T) (l *eventLoop, next func(response) *request, acks *ackLog) {
 	t.Helper()
 	l, c, acks := stillLoop(t, "t")
 	l.opts.MaxBatchRecords = 1
 	give(l, "t", 0, testTime)
-	l.answered(<-c.requests, taken("t", 100), testTime)
+	l.handleResponse(<-c.requests, taken("t", 100), testTime)
 	give(l, "t", 1, testTime)
 	give(l, "t", 2, testTime)
-	now := testTime.Add(behindAfter)
-	l.act(now)
+	now := testTime.Add(maxCoalesce)
+	l.flush(now)
 	require.Len(t, c.requests, 2)
-	next = func(a produceAnswer) *produceRequest {
+	next = func(a response) *request {
 		require.NotEmpty(t, c.requests)
 		r := <-c.requests
-		l.answered(r, a, now)
-		now = now.Add(lastBackoff)
+		l.handleResponse(r, a, now)
+		now = now.Add(maxBackoff)
 		l.scan(now)
-		l.act(now)
+		l.flush(now)
 		return r
 	}
 	next(refusedWith(sarama.ErrRequestTimedOut))
@@ -103,16 +103,16 @@ func TestALaterBatchInAnotherLogDoesNotSpeakForTheOneBefore(t *testing.T) {
 func TestWhatIsPassedOverIsUncertainWhenTheProducerIsClosed(t *testing.T) {
 	l, _, acks := passingOver(t)
 	l.abandon(testTime)
-	l.act(testTime.Add(time.Minute))
+	l.flush(testTime.Add(time.Minute))
 	require.Len(t, acks.all(), 3)
 	for _, a := range acks.all()[1:] {
 		require.True(t, a.Uncertain)
 	}
-	l.pump(l.topics["t"].parts[0], testTime) // as an answer would that comes now
+	l.schedule(l.topics["t"].parts[0], testTime) // as an answer would that comes now
 }
 
 // refusedWith is the answer that the first partition of a topic gets a code.
-func refusedWith(code sarama.KError) produceAnswer {
+func refusedWith(code sarama.KError) response {
 	a := taken("t", NoOffset)
 	a.resp.Blocks["t"][0].Err = code
 	return a
@@ -123,17 +123,17 @@ func refusedWith(code sarama.KError) produceAnswer {
 func TestWhatWasHeldUpUntilItWasTooOldIsSentWithTheTimeOfNow(t *testing.T) {
 	l, c, acks := stillLoop(t, "t")
 	give(l, "t", 0, testTime)
-	l.answered(<-c.requests, refusedWith(sarama.ErrRequestTimedOut), testTime)
+	l.handleResponse(<-c.requests, refusedWith(sarama.ErrRequestTimedOut), testTime)
 	now := testTime.Add(time.Hour)
 	c.lastUse = now
 	again := func(code sarama.KError) (seq int32, ms int64) {
 		l.scan(now)
-		l.act(now)
+		l.flush(now)
 		require.Len(t, c.requests, 1)
 		r := <-c.requests
 		seq, ms = r.parts[0].seq, r.parts[0].batch.timestamp(0)
-		l.answered(r, refusedWith(code), now)
-		now = now.Add(lastBackoff)
+		l.handleResponse(r, refusedWith(code), now)
+		now = now.Add(maxBackoff)
 		return seq, ms
 	}
 	seq, ms := again(sarama.ErrInvalidTimestamp)
@@ -141,7 +141,7 @@ func TestWhatWasHeldUpUntilItWasTooOldIsSentWithTheTimeOfNow(t *testing.T) {
 	same, later := again(sarama.ErrInvalidTimestamp)
 	require.Equal(t, seq, same, "the broker would not know it again")
 	require.Equal(t, testTime.Add(time.Hour).UnixMilli(), later)
-	l.act(now)
+	l.flush(now)
 	require.Equal(t, map[forward.Class]int{forward.Rejected: 1}, classes(acks.all()), "it is sent once more only")
 }
 

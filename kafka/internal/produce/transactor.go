@@ -77,25 +77,25 @@ type GroupOffsets struct {
 // is asked for while one is under way goes into the next one together. What fails there
 // fails alone.
 type Transactor struct {
-	opts    TransactorOptions
-	log     *zap.Logger
-	metrics *transactMetrics
-	records *Producer
+	opts     TransactorOptions
+	log      *zap.Logger
+	metrics  *txnMetrics
+	producer *Producer
 
-	config *sarama.Config
-	lookup *connection.Lookup
-	own    *connection.Coordinator            // of the transactional id
-	groups map[string]*connection.Coordinator // whose offsets were stored; the goroutine's own
+	config      *sarama.Config
+	lookup      *connection.Lookup
+	coordinator *connection.Coordinator            // of the transactional id
+	groups      map[string]*connection.Coordinator // whose offsets were stored; the goroutine's own
 
-	state transactState // the goroutine's own
+	state txnState // the goroutine's own
 
-	life context.Context //nolint:containedctx // the goroutine's own: stop ends it
+	ctx  context.Context //nolint:containedctx // the goroutine's own: stop ends it
 	stop context.CancelCauseFunc
 	wake chan struct{} // capacity 1
-	over chan struct{} // closed when the goroutine is over
+	done chan struct{} // closed when the goroutine is over
 
 	mu     sync.Mutex // guards what follows
-	queue  []*transactCall
+	queue  []*txnCall
 	closed bool
 }
 
@@ -120,17 +120,17 @@ func newTransactor(o TransactorOptions, log *zap.Logger, reg prometheus.Register
 	if err != nil {
 		return nil, err
 	}
-	records.loop.placed = reportPositions
-	records.loop.transaction = newProduceTransaction(o.ID)
+	records.loop.onWritten = reportPositions
+	records.loop.transaction = newLoopTxn(o.ID)
 	t := &Transactor{
-		opts: o, log: log, metrics: newTransactMetrics(reg), records: records,
+		opts: o, log: log, metrics: newTxnMetrics(reg), producer: records,
 		config: o.Config("transact"), groups: make(map[string]*connection.Coordinator),
-		state: transactState{timeout: o.Timeout, id: noIdentity, stale: true},
-		wake:  make(chan struct{}, 1), over: make(chan struct{}),
+		state: txnState{timeout: o.Timeout, id: noIdentity, stale: true},
+		wake:  make(chan struct{}, 1), done: make(chan struct{}),
 	}
 	t.lookup = connection.NewLookup(t.config, o.Brokers)
-	t.own = &connection.Coordinator{Config: t.config, Kind: sarama.CoordinatorTransaction, Key: o.ID, Lookup: t.lookup}
-	t.life, t.stop = context.WithCancelCause(context.Background())
+	t.coordinator = &connection.Coordinator{Config: t.config, Kind: sarama.CoordinatorTransaction, Key: o.ID, Lookup: t.lookup}
+	t.ctx, t.stop = context.WithCancelCause(context.Background())
 	records.loop.start()
 	return t, nil
 }
@@ -150,7 +150,7 @@ func newTransactor(o TransactorOptions, log *zap.Logger, reg prometheus.Register
 // When ctx ends before the commit is asked for, the error is its cause, and nothing is
 // written; after that, as long as there is no answer, it is ErrInDoubt.
 func (t *Transactor) Transact(ctx context.Context, records []delay.Outgoing, offsets GroupOffsets) error {
-	c := newTransactCall(ctx, records, offsets)
+	c := newTxnCall(ctx, records, offsets)
 	switch {
 	case len(c.records)+len(c.offsets) == 0:
 		return nil
@@ -164,11 +164,11 @@ func (t *Transactor) Transact(ctx context.Context, records []delay.Outgoing, off
 // then on nobody else commits under it, so a group that only its owner writes to has stable
 // offsets. The errors are those of Transact.
 func (t *Transactor) Own(ctx context.Context) error {
-	return t.call(newTransactCall(ctx, nil, GroupOffsets{}))
+	return t.call(newTxnCall(ctx, nil, GroupOffsets{}))
 }
 
 // call hands a call over and waits for its answer.
-func (t *Transactor) call(c *transactCall) error {
+func (t *Transactor) call(c *txnCall) error {
 	if !t.enqueue(c) {
 		return &forward.Error{Class: forward.Transient, Err: ErrClosed}
 	}
@@ -192,13 +192,13 @@ func (t *Transactor) Close(ctx context.Context) error {
 	t.mu.Unlock()
 	connection.Signal(t.wake)
 	select {
-	case <-t.over:
+	case <-t.done:
 	case <-ctx.Done():
 		t.stop(ErrClosed)
-		<-t.over
+		<-t.done
 	}
-	err := t.records.Close(ctx)
-	t.own.Close()
+	err := t.producer.Close(ctx)
+	t.coordinator.Close()
 	for _, c := range t.groups {
 		c.Close()
 	}

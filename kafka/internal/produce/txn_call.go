@@ -14,9 +14,9 @@ import (
 	"delay-scheduler/kafka/internal/connection"
 )
 
-// transactMost is how many records the calls that share a transaction may have together.
+// maxTxnRecords is how many records the calls that share a transaction may have together.
 // One call may have more.
-const transactMost = 10_000
+const maxTxnRecords = 10_000
 
 // RecordError mirrors kafka.RecordError, which documents the fields.
 type RecordError struct {
@@ -31,56 +31,56 @@ func (e *RecordError) Error() string { return fmt.Sprintf("record %d: %v", e.Ind
 // Unwrap gives the refusal with its class.
 func (e *RecordError) Unwrap() error { return e.Err }
 
-// transactCall is one call of Transact.
-type transactCall struct {
+// txnCall is one call of Transact.
+type txnCall struct {
 	ctx     context.Context //nolint:containedctx // the caller's, who waits for the answer
 	records []delay.Outgoing
-	session transactSession
-	offsets []transactOffset
+	session membership
+	offsets []txnOffset
 	done    chan error // capacity 1
 	err     error      // what it has failed for by itself; the goroutine's own
 }
 
-// transactSession is a membership in a group.
-type transactSession struct {
+// membership is a membership in a group.
+type membership struct {
 	group, member, instance string
 	generation              int32
 }
 
-// transactOffset is what is to be stored for a partition.
-type transactOffset struct {
+// txnOffset is what is to be stored for a partition.
+type txnOffset struct {
 	connection.TopicPartition
 	connection.Committed
 }
 
-func newTransactCall(ctx context.Context, records []delay.Outgoing, o GroupOffsets) *transactCall {
-	c := &transactCall{
+func newTxnCall(ctx context.Context, records []delay.Outgoing, o GroupOffsets) *txnCall {
+	c := &txnCall{
 		ctx: ctx, records: records, done: make(chan error, 1),
-		session: transactSession{group: o.Group, member: o.Member, instance: o.Instance, generation: o.Generation},
+		session: membership{group: o.Group, member: o.Member, instance: o.Instance, generation: o.Generation},
 	}
 	if o.Member == "" {
 		c.session.generation = sarama.GroupGenerationUndefined
 	}
 	for topic, partitions := range o.Offsets {
 		for p, committed := range partitions {
-			c.offsets = append(c.offsets, transactOffset{connection.TopicPartition{Topic: topic, Partition: p}, committed})
+			c.offsets = append(c.offsets, txnOffset{connection.TopicPartition{Topic: topic, Partition: p}, committed})
 		}
 	}
 	return c
 }
 
-// answer tells the caller. Only the first answer is heard.
-func (c *transactCall) answer(err error) {
+// reply tells the caller. Only the first answer is heard.
+func (c *txnCall) reply(err error) {
 	select {
 	case c.done <- err:
 	default:
 	}
 }
 
-func (c *transactCall) failed() bool { return c.err != nil }
+func (c *txnCall) failed() bool { return c.err != nil }
 
-// blame notes that a record was refused.
-func (c *transactCall) blame(index int, err *forward.Error) {
+// rejectRecord notes that a record was refused.
+func (c *txnCall) rejectRecord(index int, err *forward.Error) {
 	refused := &RecordError{Index: index, Err: err}
 	if first, ok := errors.AsType[*RecordError](c.err); ok {
 		first.Others = append(first.Others, refused)
@@ -89,11 +89,11 @@ func (c *transactCall) blame(index int, err *forward.Error) {
 	c.err = refused
 }
 
-// left says that the caller's context has ended.
-func (c *transactCall) left() bool { return c.ctx.Err() != nil }
+// cancelled says that the caller's context has ended.
+func (c *txnCall) cancelled() bool { return c.ctx.Err() != nil }
 
 // enqueue is false when the transactor is closed.
-func (t *Transactor) enqueue(c *transactCall) bool {
+func (t *Transactor) enqueue(c *txnCall) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {
@@ -105,7 +105,7 @@ func (t *Transactor) enqueue(c *transactCall) bool {
 }
 
 // withdraw takes a call back, unless it is under way.
-func (t *Transactor) withdraw(c *transactCall) bool {
+func (t *Transactor) withdraw(c *txnCall) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	i := slices.Index(t.queue, c)
@@ -117,7 +117,7 @@ func (t *Transactor) withdraw(c *transactCall) bool {
 
 // take gives the calls of the next transaction, in order. A group's partition is in it
 // once: the later offset would stand also if the earlier call failed.
-func (t *Transactor) take() (calls []*transactCall, closed bool) {
+func (t *Transactor) take() (calls []*txnCall, closed bool) {
 	type offsetOf struct {
 		group string
 		connection.TopicPartition
@@ -128,8 +128,8 @@ func (t *Transactor) take() (calls []*transactCall, closed bool) {
 	n, records := 0, 0
 	for _, c := range t.queue {
 		records += len(c.records)
-		again := slices.ContainsFunc(c.offsets, func(o transactOffset) bool { return taken[offsetOf{c.session.group, o.TopicPartition}] })
-		if n > 0 && (again || records > transactMost) {
+		again := slices.ContainsFunc(c.offsets, func(o txnOffset) bool { return taken[offsetOf{c.session.group, o.TopicPartition}] })
+		if n > 0 && (again || records > maxTxnRecords) {
 			break
 		}
 		for _, o := range c.offsets {
@@ -144,27 +144,27 @@ func (t *Transactor) take() (calls []*transactCall, closed bool) {
 
 // delivery is what became of the records of a transaction.
 type delivery struct {
-	records []deliveredRecord
-	topics  map[string][]delay.Outgoing
-	left    atomic.Int64
-	done    chan struct{} // closed when none is left
+	records   []deliveredRecord
+	topics    map[string][]delay.Outgoing
+	remaining atomic.Int64
+	done      chan struct{} // closed when none is left
 }
 
 // deliveredRecord is the tag of a record on its way.
 type deliveredRecord struct {
 	delivery *delivery
-	call     *transactCall
+	call     *txnCall
 	index    int            // in the call
 	err      *forward.Error // written before left is counted down
 }
 
-func newDelivery(calls []*transactCall) *delivery {
+func newDelivery(calls []*txnCall) *delivery {
 	n := 0
 	for _, c := range calls {
 		n += len(c.records)
 	}
 	d := &delivery{records: make([]deliveredRecord, 0, n), topics: make(map[string][]delay.Outgoing), done: make(chan struct{})}
-	d.left.Store(int64(n))
+	d.remaining.Store(int64(n))
 	for _, c := range calls {
 		for i, r := range c.records {
 			d.records = append(d.records, deliveredRecord{delivery: d, call: c, index: i})
@@ -176,7 +176,7 @@ func newDelivery(calls []*transactCall) *delivery {
 }
 
 // reportPositions fills in the tags that ask where their records were written.
-func reportPositions(b *produceBatch) {
+func reportPositions(b *batch) {
 	for i := range b.records {
 		r := b.records[i].Tag.(*deliveredRecord)
 		at, ok := r.call.records[r.index].Tag.(*delay.Position)
@@ -195,15 +195,15 @@ func deliver(acks []forward.Ack) {
 	for i := range acks {
 		r := acks[i].Tag.(*deliveredRecord)
 		r.err = acks[i].Err
-		if r.delivery.left.Add(-1) == 0 {
+		if r.delivery.remaining.Add(-1) == 0 {
 			close(r.delivery.done)
 		}
 	}
 }
 
-// blame tells the calls which of their records were refused. The error is one that
+// reportErrors tells the calls which of their records were refused. The error is one that
 // concerns the transaction and no record.
-func (d *delivery) blame() error {
+func (d *delivery) reportErrors() error {
 	var broken error
 	for i := range d.records {
 		r := &d.records[i]
@@ -212,7 +212,7 @@ func (d *delivery) blame() error {
 		case r.err.Class == forward.Fatal:
 			broken = r.err.Err
 		default:
-			r.call.blame(r.index, r.err)
+			r.call.rejectRecord(r.index, r.err)
 		}
 	}
 	return broken

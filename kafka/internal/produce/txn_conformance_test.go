@@ -233,8 +233,8 @@ func shutOut(t *testing.T, b testkafka.Broker) {
 		require.NoError(t, next.Transact(t.Context(), []delay.Outgoing{nth(topics[1], i+1)}, upTo(topics[0], topics[0], int64(i))))
 	}
 
-	busy.state.ending = newTransactEnding(calls, time.Now())
-	require.NoError(t, busy.finish(t.Context()))
+	busy.state.committing = newPendingCommit(calls, time.Now())
+	require.NoError(t, busy.commit(t.Context()))
 	requireReplaced := func(err error) {
 		t.Helper()
 		var refused *forward.Error
@@ -261,8 +261,8 @@ func owned(t *testing.T, b testkafka.Broker) {
 		require.NoError(t, next.Own(t.Context()))
 	}
 	requireStored(t, b, topics[0], topics[0], -1)
-	dead.state.ending = newTransactEnding(calls, time.Now())
-	require.NoError(t, dead.finish(t.Context()))
+	dead.state.committing = newPendingCommit(calls, time.Now())
+	require.NoError(t, dead.commit(t.Context()))
 	require.ErrorIs(t, <-calls[0].done, ErrReplaced)
 	require.Zero(t, counter(t, next.metrics.committed)+counter(t, next.metrics.aborted))
 	require.NoError(t, next.Transact(t.Context(), []delay.Outgoing{nth(topics[1], 0)}, upTo(topics[0], topics[0], 1)))
@@ -276,14 +276,14 @@ func callerLeaves(t *testing.T, b testkafka.Broker) {
 	topics := transactTopics(t, b, "in", "out")
 	x := steppedTransactor(t, b, topics[0], nil)
 	ctx, leave := context.WithCancelCause(t.Context())
-	leaver := newTransactCall(ctx, []delay.Outgoing{nth(topics[1], 100)}, upTo(topics[0], topics[0], 9))
-	stays := newTransactCall(t.Context(), []delay.Outgoing{nth(topics[1], 0)}, GroupOffsets{})
-	require.NoError(t, x.prepare(t.Context(), []*transactCall{leaver, stays}))
+	leaver := newTxnCall(ctx, []delay.Outgoing{nth(topics[1], 100)}, upTo(topics[0], topics[0], 9))
+	stays := newTxnCall(t.Context(), []delay.Outgoing{nth(topics[1], 0)}, GroupOffsets{})
+	require.NoError(t, x.prepare(t.Context(), []*txnCall{leaver, stays}))
 	leave(errLeft4Test)
-	again := x.giveUp([]*transactCall{leaver, stays}, errLeft4Test)
-	require.Equal(t, []*transactCall{stays}, again)
+	again := x.abort([]*txnCall{leaver, stays}, errLeft4Test)
+	require.Equal(t, []*txnCall{stays}, again)
 	require.ErrorIs(t, <-leaver.done, errLeft4Test)
-	require.Empty(t, x.round(again))
+	require.Empty(t, x.runTxn(again))
 	require.NoError(t, <-stays.done)
 	// One that has left before its turn is not even begun with.
 	require.ErrorIs(t, x.Transact(ctx, []delay.Outgoing{nth(topics[1], 101)}, GroupOffsets{}), errLeft4Test)
@@ -314,10 +314,10 @@ func wrapInside(t *testing.T, b testkafka.Broker) {
 	topics := transactTopics(t, b, "other", "out")
 	x := testTransactor(t, b, topics[0], func(o *TransactorOptions) { o.MaxBatchRecords = 7 })
 	require.NoError(t, x.Transact(t.Context(), []delay.Outgoing{nth(topics[0], 0)}, GroupOffsets{}))
-	require.Nil(t, x.records.Resolve(t.Context(), topics[1]))
+	require.Nil(t, x.producer.Resolve(t.Context(), topics[1]))
 	// A broker takes any first sequence for a log that somebody else has written to.
 	testkafka.Produce(t, b, &kgo.Record{Topic: topics[1], Key: []byte("k"), Value: []byte("0")})
-	loop := x.records.loop
+	loop := x.producer.loop
 	loop.inbox.post(func(time.Time) { loop.topics[topics[1]].parts[0].next = math.MaxInt32 - n/2 })
 	var records []delay.Outgoing
 	all := []int{0}

@@ -24,14 +24,14 @@ func TestACommitIsInDoubtAfterACodeThatMayComeAfterIt(t *testing.T) {
 				c := testkafka.Fake(t, kfake.SeedTopics(1, "out"))
 				x := steppedTransactor(t, c, "id", nil)
 				call := prepared(t, x, []delay.Outgoing{nth("out", 0)}, GroupOffsets{})[0]
-				_, err := x.end(t.Context(), true) // What the coordinator does before it gives the code.
+				_, err := x.endTxn(t.Context(), true) // What the coordinator does before it gives the code.
 				require.NoError(t, err)
 				require.NoError(t, testTransactor(t, c, "id", nil).Own(t.Context()))
 				fault := c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.EndTxn}, Err: code, TopLevel: true})
 
 				x.state.since = x.state.since.Add(began)
-				x.state.ending = newTransactEnding([]*transactCall{call}, time.Now())
-				require.NoError(t, x.finish(t.Context()))
+				x.state.committing = newPendingCommit([]*txnCall{call}, time.Now())
+				require.NoError(t, x.commit(t.Context()))
 				require.ErrorIs(t, <-call.done, ErrInDoubt)
 				require.Equal(t, 1, fault.Hits())
 				requireVisible(t, c, "out", 0)
@@ -44,20 +44,20 @@ func TestACommitIsInDoubtAfterACodeThatMayComeAfterIt(t *testing.T) {
 // requests for a while. Its partition is then still listed when the next transaction begins.
 func TestNothingIsWrittenToAPartitionThatIsInTheLastTransactionOnly(t *testing.T) {
 	l, c, _ := stillLoop(t, "t")
-	l.transaction = newProduceTransaction("id")
-	id := produceIdentity{id: 7, transactional: true, generation: 1}
-	l.begin(id, nil)
+	l.transaction = newLoopTxn("id")
+	id := identity{id: 7, transactional: true, generation: 1}
+	l.beginTxn(id, nil)
 	p := l.topics["t"].parts[0]
-	p.enlistedIn = l.transaction.number
+	p.addedIn = l.transaction.number
 	c.node.throttledUntil = testTime.Add(time.Second)
 	give(l, "t", 0, testTime)
-	b := p.take() // written after all
+	b := p.pop() // written after all
 	require.NotNil(t, b)
-	l.settle(b, nil, false)
+	l.complete(b, nil, false)
 
-	l.begin(id, nil)
+	l.beginTxn(id, nil)
 	give(l, "t", 1, testTime)
-	l.act(testTime.Add(time.Minute))
+	l.flush(testTime.Add(time.Minute))
 	require.Empty(t, c.requests)
-	require.Len(t, l.transaction.enlist, 1)
+	require.Len(t, l.transaction.add, 1)
 }

@@ -60,9 +60,9 @@ func makeTransactor(t testing.TB, e testkafka.Endpoint, id string, change func(*
 }
 
 // prepared lets a stepped transactor do everything but the commit.
-func prepared(t testing.TB, x *Transactor, records []delay.Outgoing, offsets GroupOffsets) []*transactCall {
+func prepared(t testing.TB, x *Transactor, records []delay.Outgoing, offsets GroupOffsets) []*txnCall {
 	t.Helper()
-	calls := []*transactCall{newTransactCall(t.Context(), records, offsets)}
+	calls := []*txnCall{newTxnCall(t.Context(), records, offsets)}
 	require.NoError(t, x.prepare(t.Context(), calls))
 	require.NoError(t, calls[0].err)
 	return calls

@@ -26,14 +26,14 @@ func commitUnanswered(t *testing.T, b proxied) {
 	x := steppedTransactor(t, b, topics[0], nil)
 	waits := prepared(t, x, []delay.Outgoing{nth(topics[1], 0)}, upTo(topics[0], topics[0], 1))[0]
 	ctx, leave := context.WithCancel(t.Context())
-	leaver := newTransactCall(ctx, nil, GroupOffsets{})
+	leaver := newTxnCall(ctx, nil, GroupOffsets{})
 	for _, node := range b.NodeIDs() {
 		b.Proxy(node).DropResponses()
 	}
-	x.state.ending = newTransactEnding([]*transactCall{waits, leaver}, time.Now())
+	x.state.committing = newPendingCommit([]*txnCall{waits, leaver}, time.Now())
 	x.opts.Patience = time.Second
-	require.Error(t, x.finish(t.Context()))
-	require.NotNil(t, x.state.ending, "a missing answer was taken for one")
+	require.Error(t, x.commit(t.Context()))
+	require.NotNil(t, x.state.committing, "a missing answer was taken for one")
 	leave()
 	require.ErrorIs(t, <-leaver.done, ErrInDoubt)
 	require.Empty(t, waits.done)
@@ -42,10 +42,10 @@ func commitUnanswered(t *testing.T, b proxied) {
 		b.Proxy(node).Resume()
 	}
 	x.opts.Patience = time.Minute
-	require.NoError(t, x.finish(t.Context()))
+	require.NoError(t, x.commit(t.Context()))
 	require.NoError(t, <-waits.done)
-	next := newTransactCall(t.Context(), []delay.Outgoing{nth(topics[1], 1)}, upTo(topics[0], topics[0], 2))
-	require.Empty(t, x.round([]*transactCall{next}))
+	next := newTxnCall(t.Context(), []delay.Outgoing{nth(topics[1], 1)}, upTo(topics[0], topics[0], 2))
+	require.Empty(t, x.runTxn([]*txnCall{next}))
 	require.NoError(t, <-next.done)
 	requireVisible(t, b, topics[1], 0, 1)
 	requireStored(t, b, topics[0], topics[0], 2)
@@ -58,16 +58,16 @@ func tookTooLong(t *testing.T, b proxied) {
 	requireVisible(t, b, topics[1]) // Nobody reads on before the brokers have aborted it.
 
 	x.opts.Timeout = time.Minute // from the next one on
-	x.state.ending = newTransactEnding(late, time.Now())
-	require.NoError(t, x.finish(t.Context()))
+	x.state.committing = newPendingCommit(late, time.Now())
+	require.NoError(t, x.commit(t.Context()))
 	err := <-late[0].done
 	var refused *forward.Error
 	require.ErrorAs(t, err, &refused)
 	require.Equal(t, forward.Transient, refused.Class, err)
 	require.ErrorIs(t, err, errExpired)
 
-	next := newTransactCall(t.Context(), []delay.Outgoing{nth(topics[0], 0)}, upTo(topics[0], topics[0], 1))
-	require.Empty(t, x.round([]*transactCall{next}))
+	next := newTxnCall(t.Context(), []delay.Outgoing{nth(topics[0], 0)}, upTo(topics[0], topics[0], 1))
+	require.Empty(t, x.runTxn([]*txnCall{next}))
 	require.NoError(t, <-next.done)
 	requireStored(t, b, topics[0], topics[0], 1)
 	requireVisible(t, b, topics[0], 0)
@@ -78,17 +78,17 @@ func coordinatorDies(t *testing.T, c *testkafka.Cluster) {
 	x := steppedTransactor(t, c, topics[0], nil)
 	call := prepared(t, x, []delay.Outgoing{nth(topics[1], 0)}, upTo(topics[0], topics[0], 1))[0]
 	for _, node := range c.NodeIDs() {
-		if c.Proxy(node).Addr() == x.own.Addr() {
+		if c.Proxy(node).Addr() == x.coordinator.Addr() {
 			c.Kill(node)
 			defer c.Restart(node)
 			break
 		}
 	}
-	x.state.ending = newTransactEnding([]*transactCall{call}, time.Now())
-	require.Eventually(t, func() bool { return x.finish(t.Context()) == nil }, testkafka.Timeout, time.Millisecond)
+	x.state.committing = newPendingCommit([]*txnCall{call}, time.Now())
+	require.Eventually(t, func() bool { return x.commit(t.Context()) == nil }, testkafka.Timeout, time.Millisecond)
 	require.NoError(t, <-call.done)
-	next := newTransactCall(t.Context(), []delay.Outgoing{nth(topics[1], 1)}, upTo(topics[0], topics[0], 2))
-	require.Empty(t, x.round([]*transactCall{next}))
+	next := newTxnCall(t.Context(), []delay.Outgoing{nth(topics[1], 1)}, upTo(topics[0], topics[0], 2))
+	require.Empty(t, x.runTxn([]*txnCall{next}))
 	require.NoError(t, <-next.done)
 	requireVisible(t, c, topics[1], 0, 1)
 	requireStored(t, c, topics[0], topics[0], 2)

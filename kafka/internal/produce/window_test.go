@@ -41,7 +41,7 @@ func window(p *Producer, topic string, partition int) (flying, numbered int) {
 	seen := make(chan [2]int)
 	p.loop.inbox.post(func(time.Time) {
 		part := p.loop.topics[topic].parts[partition]
-		seen <- [2]int{part.flying(), len(part.window)}
+		seen <- [2]int{part.inFlight(), len(part.window)}
 	})
 	w := <-seen
 	return w[0], w[1]
@@ -52,8 +52,8 @@ func awaitWindow(t *testing.T, p *Producer, topic string) {
 	t.Helper()
 	require.Eventually(t, func() bool {
 		flying, numbered := window(p, topic, 0)
-		require.LessOrEqual(t, numbered, windowMost)
-		return flying == windowMost
+		require.LessOrEqual(t, numbered, maxWindow)
+		return flying == maxWindow
 	}, testkafka.Timeout, time.Millisecond, "never five batches under way")
 }
 
@@ -162,7 +162,7 @@ func TestABrokerThatForgotUsIsWrittenToUnderAnotherIdentity(t *testing.T) {
 // The connection is cut with five batches on it, of which some were written.
 func TestACutAmongSeveralBatchesCostsNothing(t *testing.T) {
 	const n = 400
-	for applied := range windowMost + 1 {
+	for applied := range maxWindow + 1 {
 		t.Run(fmt.Sprintf("after %d", applied), func(t *testing.T) {
 			c := testkafka.Fake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "cut"))
 			p, acks := provenProducer(t, c, "cut", nil)
@@ -178,10 +178,10 @@ func TestACutAmongSeveralBatchesCostsNothing(t *testing.T) {
 				return nil, errors.New("cut by the test"), true
 			})
 			produceNumbered(p, "cut", provenRecords, n, 1)
-			if applied < windowMost {
+			if applied < maxWindow {
 				<-cut
 			} else {
-				require.Eventually(t, func() bool { return requests.Load() == windowMost }, testkafka.Timeout, time.Millisecond)
+				require.Eventually(t, func() bool { return requests.Load() == maxWindow }, testkafka.Timeout, time.Millisecond)
 				c.Proxy(0).Drop()
 			}
 			c.Proxy(0).Resume()
@@ -217,18 +217,18 @@ func TestWhatIsUnderWayComesBackInOrderWithItsNumbers(t *testing.T) {
 // A follower whose request was lost may still be waiting in the broker when what is
 // before it is given back, and must not be written later.
 func TestWhatIsGivenBackBehindALostAnswerGetsAnotherIdentity(t *testing.T) {
-	p := &producePartition{topic: &produceTopic{name: "t", limit: 1 << 20}, id: produceIdentity{id: 1, generation: 1}, next: 7}
-	l := &produceLoop{identity: p.id, identityAsked: true}
+	p := &partitionState{topic: &topicState{name: "t", limit: 1 << 20}, id: identity{id: 1, generation: 1}, next: 7}
+	l := &eventLoop{identity: p.id, identityRequested: true}
 	for _, doubt := range []bool{false, true} {
-		b := newProduceBatch(p, testTime)
+		b := newBatch(p, testTime)
 		b.add(&delay.Outgoing{}, 10, 0)
 		b.ambiguous = doubt
 		p.window = append(p.window, b)
 		p.sequence(b, l.identity)
 	}
-	l.unnumber(p)
+	l.rewindSequence(p)
 	require.Len(t, p.queue, 2)
-	require.Equal(t, produceIdentity{}, p.id, "it waits for a new one")
+	require.Equal(t, identity{}, p.id, "it waits for a new one")
 	require.Zero(t, p.next)
 }
 

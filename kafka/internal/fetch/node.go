@@ -19,22 +19,22 @@ const (
 	// answered. A receiver that is not busy takes its batch within microseconds, and
 	// then the poll goes out with all of them.
 	joinWait = 2 * time.Millisecond
-	// motionTime is how long after an answer a partition counts as about to join. One
+	// rejoinWindow is how long after an answer a partition counts as about to join. One
 	// whose receiver is busy for longer must not keep everybody's polls short.
-	motionTime = 500 * time.Millisecond
+	rejoinWindow = 500 * time.Millisecond
 	// statusInterval is how often a partition without news is answered nevertheless.
 	statusInterval = 3 * time.Second
-	// suspectAfter is the silence, beyond what the broker may wait, after which it is
+	// unresponsiveAfter is the silence, beyond what the broker may wait, after which it is
 	// in trouble. A full response over a slow network must fit.
-	suspectAfter = 3 * time.Second
+	unresponsiveAfter = 3 * time.Second
 )
 
-// poll is how a partition wants to be fetched.
-type poll uint8
+// pollMode is how a partition wants to be fetched.
+type pollMode uint8
 
 const (
 	// pollQuick is answered at once: there should be something.
-	pollQuick poll = iota
+	pollQuick pollMode = iota
 	// pollAlone is quick in a request of its own: the broker then returns one batch of
 	// whatever size, and if the response cannot be decoded, it is clear whose fault it is.
 	pollAlone
@@ -42,26 +42,26 @@ const (
 	pollTail
 )
 
-// wish is one partition's place at a node: at most one fetch at a time is asked for and
+// partitionRequest is one partition's place at a node: at most one fetch at a time is asked for and
 // answered. The stream fills it before handing it over, and reads it after the answer.
-type wish struct {
+type partitionRequest struct {
 	topic     string
 	partition int32
-	poll      poll
-	past      bool // reads again what was read before
+	poll      pollMode
+	refetch   bool // reads again what was read before
 	from      int64
 	bytes     int32
 	// bounds, and heard when the stream last heard of them: a tail poll is answered
 	// when they change, or after statusInterval.
-	start, end int64
-	heard      time.Time
-	reply      chan answer // capacity 1: answering never blocks
-	gone       bool        // guarded by the node's mu: nobody wants the answer
+	start, end   int64
+	lastDelivery time.Time
+	reply        chan result // capacity 1: answering never blocks
+	cancelled    bool        // guarded by the node's mu: nobody wants the answer
 }
 
-// answer is what became of a wish.
-type answer struct {
-	part *part
+// result is what became of a wish.
+type result struct {
+	part *partitionData
 	err  error // no usable response
 }
 
@@ -71,69 +71,69 @@ type answer struct {
 // what is fresh. The third is opened for records whose payloads were given up, so that
 // neither of the others waits for those.
 type node struct {
-	addr  string
-	opts  Options
-	quick *poller
-	tail  *poller
-	past  *poller
-	aside chan *Conn // the one connection for questions, held by whoever asks
+	addr      string
+	opts      Options
+	quick     *poller
+	tail      *poller
+	refetch   *poller
+	queryConn chan *Conn // the one connection for questions, held by whoever asks
 
-	mu     sync.Mutex          // guards what follows and the pollers' waiting and sent
-	motion map[*wish]time.Time // answered lately and not back in the long poll
+	mu        sync.Mutex                      // guards what follows and the pollers' waiting and sent
+	rejoining map[*partitionRequest]time.Time // answered lately and not back in the long poll
 }
 
-func newNode(o Options, conf *sarama.Config, addr string, m *fetchMetrics) *node {
-	n := &node{addr: addr, opts: o, motion: make(map[*wish]time.Time), aside: make(chan *Conn, 1)}
-	n.aside <- NewConn(conf, addr)
+func newNode(o Options, conf *sarama.Config, addr string, m *metrics) *node {
+	n := &node{addr: addr, opts: o, rejoining: make(map[*partitionRequest]time.Time), queryConn: make(chan *Conn, 1)}
+	n.queryConn <- NewConn(conf, addr)
 	n.quick = newPoller(n, "quick", conf, m)
 	n.tail = newPoller(n, "tail", conf, m)
-	n.past = newPoller(n, "past", conf, m)
+	n.refetch = newPoller(n, "past", conf, m)
 	return n
 }
 
-func (n *node) pollerOf(w *wish) *poller {
+func (n *node) pollerOf(w *partitionRequest) *poller {
 	switch {
-	case w.past:
-		return n.past
+	case w.refetch:
+		return n.refetch
 	case w.poll == pollTail:
 		return n.tail
 	}
 	return n.quick
 }
 
-// ask queues a wish; its answer comes through its reply.
-func (n *node) ask(w *wish) {
+// enqueue queues a wish; its answer comes through its reply.
+func (n *node) enqueue(w *partitionRequest) {
 	p := n.pollerOf(w)
 	n.mu.Lock()
 	p.waiting = append(p.waiting, w)
 	switch p {
 	case n.tail:
-		delete(n.motion, w)
+		delete(n.rejoining, w)
 	case n.quick:
-		n.motion[w] = time.Now()
+		n.rejoining[w] = time.Now()
 	}
 	n.mu.Unlock()
 	connection.Signal(p.wake)
 }
 
-// forget withdraws a wish, also one that is under way.
-func (n *node) forget(w *wish) {
+// cancel withdraws a wish, also one that is under way.
+func (n *node) cancel(w *partitionRequest) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	w.gone = true
-	delete(n.motion, w)
-	for _, p := range []*poller{n.quick, n.tail, n.past} {
-		p.waiting = slices.DeleteFunc(p.waiting, func(o *wish) bool { return o == w })
+	w.cancelled = true
+	delete(n.rejoining, w)
+	for _, p := range []*poller{n.quick, n.tail, n.refetch} {
+		p.waiting = slices.DeleteFunc(p.waiting, func(o *partitionRequest) bool { return o == w })
 	}
 }
 
 // query runs a one-off request on a temporary connection, because the pollers' are busy.
 func query[T any](ctx context.Context, n *node, request func(*Conn) (T, error)) (result T, err error) {
 	select {
-	case conn := <-n.aside:
+	case conn := <-n.queryConn:
 		result, err = request(conn)
 		conn.Close()
-		n.aside <- conn
+		n.queryConn <- conn
 		return result, err
 	case <-ctx.Done():
 		return result, context.Cause(ctx)
@@ -150,21 +150,21 @@ func (n *node) batchAt(ctx context.Context, topic string, partition int32, offse
 	return query(ctx, n, func(c *Conn) (*batch, error) { return c.batchAt(ctx, topic, partition, offset) })
 }
 
-// silent says that the broker owes the answer that this wish waits for, or waits
+// unresponsive says that the broker owes the answer that this wish waits for, or waits
 // behind, for too long.
-func (n *node) silent(w *wish, now time.Time) bool {
+func (n *node) unresponsive(w *partitionRequest, now time.Time) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	p := n.pollerOf(w)
-	return !p.sent.IsZero() && now.Sub(p.sent) > p.maxWait+suspectAfter
+	return !p.sent.IsZero() && now.Sub(p.sent) > p.maxWait+unresponsiveAfter
 }
 
-// moving counts the partitions in motion. The caller holds mu.
-func (n *node) moving(now time.Time) int {
-	for w, at := range n.motion {
-		if now.Sub(at) > motionTime {
-			delete(n.motion, w)
+// countRejoining counts the partitions in motion. The caller holds mu.
+func (n *node) countRejoining(now time.Time) int {
+	for w, at := range n.rejoining {
+		if now.Sub(at) > rejoinWindow {
+			delete(n.rejoining, w)
 		}
 	}
-	return len(n.motion)
+	return len(n.rejoining)
 }

@@ -24,37 +24,37 @@ const (
 	slowIdle = 30 * time.Second
 )
 
-// produceNode is what the loop knows of a broker.
-type produceNode struct {
+// node is what the loop knows of a broker.
+type node struct {
 	id   int32
 	addr string
 
-	fast    *produceConn   // for everything that is well; nil: none yet
-	slow    []*produceConn // one request at a time each
-	retired []*produceConn // stuck; they get nothing more
+	fast    *conn   // for everything that is well; nil: none yet
+	slow    []*conn // one request at a time each
+	retired []*conn // stuck; they get nothing more
 
-	ready     []*producePartition // wait for fast
-	slowReady []*producePartition // wait for one of slow
+	ready     []*partitionState // wait for fast
+	slowReady []*partitionState // wait for one of slow
 
 	dialFailed int // in a row
 	dialErr    error
 	dialAt     time.Time // not before
-	// hindered is since when something waits and no connection is open; zero: not so.
-	hindered, slowHindered time.Time
+	// downSince is since when something waits and no connection is open; zero: not so.
+	downSince, slowDownSince time.Time
 
 	throttledUntil time.Time
-	sick           map[*produceTopic]*produceHealth
-	baseline       produceBaseline
+	slowTopics     map[*topicState]*isolation
+	baseline       latencyBaseline
 	lastFast       time.Time // last answer on fast
 	lastRetire     time.Time
-	watchAgain     time.Time
+	recheckAt      time.Time
 }
 
-// learnNode takes a broker's address.
-func (l *produceLoop) learnNode(id int32, addr string) {
+// updateNode takes a broker's address.
+func (l *eventLoop) updateNode(id int32, addr string) {
 	n := l.nodes[id]
 	if n == nil {
-		n = &produceNode{id: id, sick: make(map[*produceTopic]*produceHealth)}
+		n = &node{id: id, slowTopics: make(map[*topicState]*isolation)}
 		l.nodes[id] = n
 	}
 	if n.addr == addr {
@@ -62,12 +62,12 @@ func (l *produceLoop) learnNode(id int32, addr string) {
 	}
 	n.addr, n.dialAt = addr, time.Time{}
 	for _, c := range n.conns() {
-		l.drop(c)
+		l.closeConn(c)
 	}
 }
 
 // conns are all connections that are not given up.
-func (n *produceNode) conns() []*produceConn {
+func (n *node) conns() []*conn {
 	all := slices.Concat(n.slow, n.retired)
 	if n.fast != nil {
 		all = append(all, n.fast)
@@ -76,10 +76,10 @@ func (n *produceNode) conns() []*produceConn {
 }
 
 // waiting says whether something waits for a connection.
-func (n *produceNode) waiting() bool { return len(n.ready)+len(n.slowReady) > 0 }
+func (n *node) waiting() bool { return len(n.ready)+len(n.slowReady) > 0 }
 
 // enqueue lets a partition wait for a connection.
-func (n *produceNode) enqueue(p *producePartition) {
+func (n *node) enqueue(p *partitionState) {
 	p.ready = true
 	if n.isolated(p) {
 		n.slowReady = append(n.slowReady, p)
@@ -89,17 +89,17 @@ func (n *produceNode) enqueue(p *producePartition) {
 }
 
 // isolated says whether a partition has to keep away from the others.
-func (n *produceNode) isolated(p *producePartition) bool {
-	h := n.sick[p.topic]
-	return p.health.slow || h != nil && h.slow
+func (n *node) isolated(p *partitionState) bool {
+	h := n.slowTopics[p.topic]
+	return p.isolation.slow || h != nil && h.slow
 }
 
-// resort puts everything that waits into the right list, after something was found
+// requeue puts everything that waits into the right list, after something was found
 // slow or well.
-func (n *produceNode) resort() {
+func (n *node) requeue() {
 	all := slices.Concat(n.slowReady, n.ready)
 	n.ready, n.slowReady = nil, nil
-	seen := make(map[*producePartition]bool, len(all))
+	seen := make(map[*partitionState]bool, len(all))
 	for _, p := range all {
 		if p.ready && p.node == n && !seen[p] {
 			seen[p] = true
@@ -110,10 +110,10 @@ func (n *produceNode) resort() {
 
 // front is the first in a list that really waits for this node; those that went
 // elsewhere are left in the list until they are met here.
-func (n *produceNode) front(list *[]*producePartition) *producePartition {
+func (n *node) front(list *[]*partitionState) *partitionState {
 	for len(*list) > 0 {
 		p := (*list)[0]
-		if p.ready && p.node == n && p.candidate() != nil {
+		if p.ready && p.node == n && p.nextBatch() != nil {
 			return p
 		}
 		if p.node == n {
@@ -125,13 +125,13 @@ func (n *produceNode) front(list *[]*producePartition) *producePartition {
 	return nil
 }
 
-func popFront(list *[]*producePartition) {
+func popFront(list *[]*partitionState) {
 	(*list)[0] = nil
 	*list = (*list)[1:]
 }
 
 // dispatch hands over what the connections take.
-func (l *produceLoop) dispatch(n *produceNode, now time.Time) {
+func (l *eventLoop) dispatch(n *node, now time.Time) {
 	if now.Before(n.throttledUntil) {
 		return
 	}
@@ -145,10 +145,10 @@ func (l *produceLoop) dispatch(n *produceNode, now time.Time) {
 		if n.fast == nil || !n.fast.free() {
 			break
 		}
-		r := l.pack(n)
+		r := l.buildRequest(n)
 		l.send(n.fast, r, now)
 		for i := range r.parts {
-			l.pump(r.parts[i].batch.part, now) // its next batch may follow
+			l.schedule(r.parts[i].batch.part, now) // its next batch may follow
 		}
 	}
 	for n.front(&n.slowReady) != nil {
@@ -156,28 +156,28 @@ func (l *produceLoop) dispatch(n *produceNode, now time.Time) {
 		if c == nil {
 			break
 		}
-		l.send(c, l.packSlow(n), now)
+		l.send(c, l.buildSlowRequest(n), now)
 	}
-	n.noteHindrance(now)
+	n.updateDownSince(now)
 }
 
-// noteHindrance keeps since when there is no connection for what waits.
-func (n *produceNode) noteHindrance(now time.Time) {
-	note := func(since *time.Time, hindered bool) {
+// updateDownSince keeps since when there is no connection for what waits.
+func (n *node) updateDownSince(now time.Time) {
+	note := func(since *time.Time, down bool) {
 		switch {
-		case !hindered:
+		case !down:
 			*since = time.Time{}
 		case since.IsZero():
 			*since = now
 		}
 	}
-	isUp := func(c *produceConn) bool { return c.up }
-	note(&n.hindered, len(n.ready) > 0 && (n.fast == nil || !n.fast.up))
-	note(&n.slowHindered, len(n.slowReady) > 0 && !slices.ContainsFunc(n.slow, isUp))
+	isUp := func(c *conn) bool { return c.up }
+	note(&n.downSince, len(n.ready) > 0 && (n.fast == nil || !n.fast.up))
+	note(&n.slowDownSince, len(n.slowReady) > 0 && !slices.ContainsFunc(n.slow, isUp))
 }
 
 // freeSlow finds an idle connection for something slow, or begins to open one.
-func (l *produceLoop) freeSlow(n *produceNode, now time.Time) *produceConn {
+func (l *eventLoop) freeSlow(n *node, now time.Time) *conn {
 	opening := 0
 	for _, c := range n.slow {
 		if c.free() {
@@ -195,11 +195,11 @@ func (l *produceLoop) freeSlow(n *produceNode, now time.Time) *produceConn {
 	return nil
 }
 
-// pack takes from the ready list what one request holds.
-func (l *produceLoop) pack(n *produceNode) *produceRequest {
-	r := new(produceRequest)
+// buildRequest takes from the ready list what one request holds.
+func (l *eventLoop) buildRequest(n *node) *request {
+	r := new(request)
 	for p := n.front(&n.ready); p != nil; p = n.front(&n.ready) {
-		if len(r.parts) > 0 && r.bytes+p.candidate().bytes > requestBytes {
+		if len(r.parts) > 0 && r.bytes+p.nextBatch().bytes > requestBytes {
 			break
 		}
 		popFront(&n.ready)
@@ -208,14 +208,14 @@ func (l *produceLoop) pack(n *produceNode) *produceRequest {
 	return r
 }
 
-// packSlow takes one slow partition, or what waits of one slow topic.
-func (l *produceLoop) packSlow(n *produceNode) *produceRequest {
-	r := new(produceRequest)
+// buildSlowRequest takes one slow partition, or what waits of one slow topic.
+func (l *eventLoop) buildSlowRequest(n *node) *request {
+	r := new(request)
 	first := n.front(&n.slowReady)
 	rest := n.slowReady[:0]
 	for i, p := range n.slowReady {
-		joins := i == 0 || !first.health.slow && !p.health.slow && p.topic == first.topic &&
-			p.ready && p.node == n && p.candidate() != nil && r.bytes+p.candidate().bytes <= requestBytes
+		joins := i == 0 || !first.isolation.slow && !p.isolation.slow && p.topic == first.topic &&
+			p.ready && p.node == n && p.nextBatch() != nil && r.bytes+p.nextBatch().bytes <= requestBytes
 		if joins {
 			l.include(r, p)
 		} else {
@@ -228,20 +228,20 @@ func (l *produceLoop) packSlow(n *produceNode) *produceRequest {
 }
 
 // include puts a partition's next batch into a request.
-func (l *produceLoop) include(r *produceRequest, p *producePartition) {
+func (l *eventLoop) include(r *request, p *partitionState) {
 	p.ready = false
-	b := p.candidate()
-	p.advance(b, l.identity)
+	b := p.nextBatch()
+	p.startAttempt(b, l.identity)
 	if b.tries > 1 {
 		l.metrics.retries.Inc()
 	}
-	r.parts = append(r.parts, produceAttempt{batch: b, try: b.tries, id: b.id, seq: b.seq})
+	r.parts = append(r.parts, attempt{batch: b, try: b.tries, id: b.id, seq: b.seq})
 	r.bytes += b.bytes
 	l.metrics.batchBytes.Observe(float64(b.bytes))
 }
 
 // send hands a request to a connection that is free.
-func (l *produceLoop) send(c *produceConn, r *produceRequest, now time.Time) {
+func (l *eventLoop) send(c *conn, r *request, now time.Time) {
 	ms := now.UnixMilli()
 	for i := range r.parts {
 		b := r.parts[i].batch
@@ -249,7 +249,7 @@ func (l *produceLoop) send(c *produceConn, r *produceRequest, now time.Time) {
 			// The wall clock may have been set back since the record was handed to us.
 			b.stampMS = max(ms, b.floorMS)
 		}
-		b.part.via, b.part.sentAt, b.part.overdue = c, now, false
+		b.part.conn, b.part.sentAt, b.part.overdue = c, now, false
 	}
 	r.conn, r.sentAt, r.alone = c, now, len(c.sent) == 0
 	c.sent = append(c.sent, r)
@@ -259,26 +259,26 @@ func (l *produceLoop) send(c *produceConn, r *produceRequest, now time.Time) {
 }
 
 // connect begins to open a connection, unless the last attempt was too recent.
-func (l *produceLoop) connect(n *produceNode, slow bool, now time.Time) *produceConn {
+func (l *eventLoop) connect(n *node, slow bool, now time.Time) *conn {
 	if now.Before(n.dialAt) {
 		return nil
 	}
-	c := &produceConn{
+	c := &conn{
 		node: n, slow: slow, lastUse: now,
 		link:     connection.NewLink(l.config, n.addr),
-		requests: make(chan *produceRequest, pipeline),
+		requests: make(chan *request, maxInFlight),
 		quit:     make(chan struct{}),
 	}
-	l.wg.Go(func() { l.run(c) })
+	l.wg.Go(func() { l.runConn(c) })
 	return c
 }
 
-// opened hears from a connection's goroutine how connecting went.
-func (l *produceLoop) opened(c *produceConn, err error, now time.Time) {
+// handleOpen hears from a connection's goroutine how connecting went.
+func (l *eventLoop) handleOpen(c *conn, err error, now time.Time) {
 	switch {
 	case c.dead:
 	case err != nil:
-		l.lose(c, err, now)
+		l.handleConnError(c, err, now)
 	default:
 		c.up = true
 		c.lastUse = now
@@ -286,9 +286,9 @@ func (l *produceLoop) opened(c *produceConn, err error, now time.Time) {
 	}
 }
 
-// lose gives up a connection that failed. What is unanswered on it fails by itself:
+// handleConnError gives up a connection that failed. What is unanswered on it fails by itself:
 // the library reports each request.
-func (l *produceLoop) lose(c *produceConn, err error, now time.Time) {
+func (l *eventLoop) handleConnError(c *conn, err error, now time.Time) {
 	if c.dead {
 		return
 	}
@@ -307,17 +307,17 @@ func (l *produceLoop) lose(c *produceConn, err error, now time.Time) {
 	// The broker may be gone, and its partitions be led by others.
 	for _, r := range c.sent {
 		for i := range r.parts {
-			l.want(r.parts[i].batch.part.topic, now)
+			l.refreshMetadata(r.parts[i].batch.part.topic, now)
 		}
 	}
 	for _, p := range slices.Concat(n.ready, n.slowReady) {
-		l.want(p.topic, now)
+		l.refreshMetadata(p.topic, now)
 	}
-	l.drop(c)
+	l.closeConn(c)
 }
 
-// drop detaches a connection and lets its goroutine end. It waits for nothing.
-func (l *produceLoop) drop(c *produceConn) {
+// closeConn detaches a connection and lets its goroutine end. It waits for nothing.
+func (l *eventLoop) closeConn(c *conn) {
 	if c.dead {
 		return
 	}
@@ -328,7 +328,7 @@ func (l *produceLoop) drop(c *produceConn) {
 	if n.fast == c {
 		n.fast = nil
 	}
-	isIt := func(o *produceConn) bool { return o == c }
+	isIt := func(o *conn) bool { return o == c }
 	n.slow = slices.DeleteFunc(n.slow, isIt)
 	n.retired = slices.DeleteFunc(n.retired, isIt)
 }
