@@ -16,9 +16,8 @@ import (
 )
 
 const (
-	// adminBackoff is between two tries of something that a cluster is not ready for yet.
 	adminBackoff = 100 * time.Millisecond
-	// adminTries bounds them: leaders of a new topic are elected within a second or two.
+	// adminTries covers the leader election of a new topic, which takes a second or two.
 	adminTries = 50
 )
 
@@ -31,16 +30,14 @@ var (
 	ErrNoRecord = fetch.ErrNoRecord
 )
 
-// Admin answers the commands' questions about a cluster and makes and deletes topics.
-// Every request that is for a certain broker has a connection of its own, so its
-// methods may be called by several goroutines.
+// Admin inspects a cluster and manages topics and groups. It is safe for concurrent use.
 type Admin struct {
 	conf       *sarama.Config
 	lookup     *connection.Lookup
 	batchLimit int64 // Options.MaxDecompressedBatch
 }
 
-// NewAdmin connects to nothing yet.
+// NewAdmin does not connect yet.
 func NewAdmin(o Options) (*Admin, error) {
 	if err := o.forConnection().Validate(); err != nil {
 		return nil, err
@@ -49,25 +46,24 @@ func NewAdmin(o Options) (*Admin, error) {
 	return &Admin{conf: conf, lookup: connection.NewLookup(conf, o.Brokers), batchLimit: o.MaxDecompressedBatch}, nil
 }
 
-// Close ends what is going on.
+// Close closes the connection and cancels metadata requests in flight.
 func (a *Admin) Close() { a.lookup.Close() }
 
 // BrokerInfo is one broker of a cluster.
 type BrokerInfo struct {
 	ID   int32
 	Addr string
-	Err  error // why it cannot be connected to
+	Err  error // why connecting failed
 }
 
-// ClusterInfo is what a cluster says of itself.
+// ClusterInfo describes a cluster.
 type ClusterInfo struct {
 	ID         string
-	Controller int32 // with KRaft any broker that speaks for it
+	Controller int32 // with KRaft, any broker
 	Brokers    []BrokerInfo
 }
 
-// Cluster describes the cluster and tries to connect to every broker by the address
-// that the cluster gives for it, which need not be one that works from here.
+// Cluster describes the cluster and tries to connect to each broker's advertised address.
 func (a *Admin) Cluster(ctx context.Context) (ClusterInfo, error) {
 	m, err := a.lookup.Metadata(ctx)
 	if err != nil {
@@ -84,7 +80,7 @@ func (a *Admin) Cluster(ctx context.Context) (ClusterInfo, error) {
 	return info, nil
 }
 
-// ClusterID gives the cluster's id; empty: it has none.
+// ClusterID returns the cluster's id, which may be empty.
 func (a *Admin) ClusterID(ctx context.Context) (string, error) {
 	m, err := a.lookup.Cluster(ctx)
 	if err != nil {
@@ -93,7 +89,6 @@ func (a *Admin) ClusterID(ctx context.Context) (string, error) {
 	return m.ClusterID, nil
 }
 
-// topic looks one topic up.
 func (a *Admin) topic(ctx context.Context, name string) (connection.TopicMetadata, map[int32]string, error) {
 	m, err := a.lookup.Metadata(ctx, name)
 	if err != nil {
@@ -106,7 +101,7 @@ func (a *Admin) topic(ctx context.Context, name string) (connection.TopicMetadat
 	return t, m.Brokers, t.Err
 }
 
-// retryElection tries again what fails only because a leader is just being elected.
+// retryElection retries errors that a leader or controller election causes.
 func retryElection(ctx context.Context, try func() error) error {
 	for n := 1; ; n++ {
 		err := try()
@@ -122,7 +117,6 @@ func isElection(err error) bool {
 		errors.Is(err, sarama.ErrOffsetNotAvailable)
 }
 
-// atController makes a request to the cluster's controller.
 func (a *Admin) atController(ctx context.Context, call func(*sarama.Broker) error) error {
 	m, err := a.lookup.Cluster(ctx)
 	if err != nil {

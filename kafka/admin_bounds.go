@@ -14,16 +14,15 @@ import (
 // Bounds are a partition's log start offset, high watermark and last stable offset.
 type Bounds struct{ Start, End, Stable int64 }
 
-// AllBounds gives the bounds of all partitions of some topics, with three requests to each
-// broker however many topics there are. A topic of which one partition cannot be told is
-// left out, and why says the reason: a sum without it would be wrong. The topics have to
-// exist: a broker may make what it is asked for.
+// AllBounds returns the bounds of all partitions of the topics, with three requests per broker. If one
+// partition fails, its topic is left out and why has the error, because a partial sum would be wrong.
+// The topics must exist: a broker may auto-create them.
 func (a *Admin) AllBounds(ctx context.Context, topics ...string) (all map[string]map[int32]Bounds, why map[string]error, err error) {
 	return a.BoundsSince(ctx, time.Time{}, topics...)
 }
 
-// BoundsSince does the same with logs that begin with the first record whose timestamp is
-// not before a time; one that has none begins at its end.
+// BoundsSince is like AllBounds, but Start is the first offset with a timestamp at or after since, or
+// End if there is none.
 func (a *Admin) BoundsSince(ctx context.Context, since time.Time, topics ...string) (all map[string]map[int32]Bounds, why map[string]error, err error) {
 	all, why = map[string]map[int32]Bounds{}, map[string]error{}
 	if len(topics) == 0 {
@@ -64,7 +63,6 @@ func (a *Admin) BoundsSince(ctx context.Context, since time.Time, topics ...stri
 	return all, why, context.Cause(ctx)
 }
 
-// startAt is how a broker is asked for the first offset since a time.
 func startAt(since time.Time) int64 {
 	if since.IsZero() {
 		return sarama.OffsetOldest
@@ -72,8 +70,7 @@ func startAt(since time.Time) int64 {
 	return max(0, since.UnixMilli())
 }
 
-// boundsAt asks one leader. The ends come last, and the stable one before the other: what
-// is written meanwhile must not make the start greater than an end.
+// boundsAt queries one leader. The order keeps Start <= Stable <= End under concurrent writes.
 func boundsAt(ctx context.Context, conn *connection.Conn, start int64, keys []connection.TopicPartition, all map[string]map[int32]Bounds, why map[string]error) {
 	for _, ask := range []struct {
 		at        int64
@@ -83,7 +80,7 @@ func boundsAt(ctx context.Context, conn *connection.Conn, start int64, keys []co
 		{start, sarama.ReadUncommitted, func(b *Bounds, o int64) { b.Start = o }},
 		{sarama.OffsetNewest, sarama.ReadCommitted, func(b *Bounds, o int64) { b.Stable = o }},
 		{sarama.OffsetNewest, sarama.ReadUncommitted, func(b *Bounds, o int64) {
-			if b.End = o; b.Start < 0 { // nothing is as young
+			if b.End = o; b.Start < 0 { // no record is that recent
 				b.Start = o
 			}
 		}},
@@ -122,8 +119,7 @@ func offsetAt(resp *sarama.OffsetResponse, err error, p connection.TopicPartitio
 	return block.Offset, connection.CodeError(block.Err)
 }
 
-// Bounds gives the bounds of all partitions of a topic. The error is ErrUnknownTopic
-// if there is none of that name.
+// Bounds returns the bounds of all partitions of a topic, or ErrUnknownTopic.
 func (a *Admin) Bounds(ctx context.Context, topic string) (map[int32]Bounds, error) {
 	var all map[int32]Bounds
 	err := retryElection(ctx, func() error {

@@ -9,18 +9,17 @@ import (
 	"delay-scheduler/kafka/internal/connection"
 )
 
-// RequestOffer is a kind of request that we make, and what a broker offers of it.
+// RequestOffer compares the versions of one Kafka API that this client and a broker support.
 type RequestOffer struct {
 	Name string
-	// Need is the least version that does what we need, Speak the newest that we know.
+	// Need is the client's minimum version and Speak its maximum.
 	Need, Speak int16
 	Offered     bool
-	Least, Most int16 // that the broker takes
+	Least, Most int16 // the broker's range
 }
 
-// requestKinds are those that the service makes. What we need is of Kafka 2.8 or older:
-// leader epochs (Metadata 7), stable offsets (OffsetFetch 7), static members (JoinGroup 5
-// and the like), isolation levels. What we speak is what the library can encode.
+// requestKinds are the APIs in use. Kafka 2.8 has every minimum: leader epochs (Metadata 7), stable
+// offsets (OffsetFetch 7), static members (JoinGroup 5). The maximums are sarama's.
 var requestKinds = []struct {
 	key         int16
 	name        string
@@ -41,7 +40,7 @@ var requestKinds = []struct {
 	{22, "InitProducerId", 1, 4},
 }
 
-// Offers says what a broker offers of the requests that we make.
+// Offers returns a broker's supported versions of the APIs in use.
 func (a *Admin) Offers(ctx context.Context, addr string) ([]RequestOffer, error) {
 	conn := connection.Conn{Config: a.conf, Addr: addr}
 	defer conn.Close()
@@ -66,8 +65,7 @@ func (a *Admin) Offers(ctx context.Context, addr string) ([]RequestOffer, error)
 	return offers, nil
 }
 
-// BrokerConfigs reads settings of one broker; one that it does not know is left out. The
-// error is ErrForbidden if they are not ours to see.
+// BrokerConfigs reads settings of one broker and omits unknown ones. It may return ErrForbidden.
 func (a *Admin) BrokerConfigs(ctx context.Context, b BrokerInfo, names ...string) (map[string]string, error) {
 	values, err := connection.BrokerSettings(ctx, a.conf, b.ID, b.Addr, names...)
 	if err != nil {

@@ -117,7 +117,7 @@ func TestAdminReadsTheFirstRecordsFromOffsets(t *testing.T) {
 		if b.Real() {
 			// More than one fetch takes, so that the first one has nothing to give. The embedded
 			// broker tells of an aborted batch only together with its marker.
-			aborted.Value = make([]byte, 2*fetch.ExplainBytes)
+			aborted.Value = make([]byte, 2*fetch.SingleFetchBytes)
 		}
 		require.NoError(t, w.Client.ProduceSync(t.Context(), aborted).FirstErr())
 		w.End(kgo.TryAbort)

@@ -13,19 +13,17 @@ import (
 	"delay-scheduler/offset"
 )
 
-// Operations are what the cluster lets us do with something, by Kafka's names for them
-// (READ, WRITE, DESCRIBE_CONFIGS and so on). Nil: the broker does not say.
+// Operations are authorized ACL operations, such as READ. Nil means that the broker reports none.
 type Operations []string
 
-// operationNames are Kafka's, by the bit that stands for them.
+// operationNames is indexed by bit.
 var operationNames = map[int]string{
 	3: "READ", 4: "WRITE", 5: "CREATE", 6: "DELETE", 7: "ALTER", 8: "DESCRIBE",
 	9: "CLUSTER_ACTION", 10: "DESCRIBE_CONFIGS", 11: "ALTER_CONFIGS", 12: "IDEMPOTENT_WRITE",
 }
 
-// operations reads a bit field. The least number is Kafka's word for: not told; 0 is
-// what those say that do not know the question, since who may see a thing may do
-// something with it.
+// operations decodes a bit field. MinInt32 means "not reported". So does 0, from brokers without the
+// feature: a visible resource allows at least one operation.
 func operations(bits int32) Operations {
 	const untold = -1 << 31
 	if bits == untold || bits == 0 {
@@ -40,7 +38,7 @@ func operations(bits int32) Operations {
 	return ops
 }
 
-// TopicState is what the cluster says of one topic.
+// TopicState is the metadata of a topic.
 type TopicState struct {
 	ID         offset.TopicID
 	Partitions []PartitionState // by id
@@ -48,15 +46,14 @@ type TopicState struct {
 	Err        error // ErrUnknownTopic, or why it cannot be described
 }
 
-// PartitionState is one partition of it.
+// PartitionState is the metadata of a partition.
 type PartitionState struct {
 	ID               int32
 	Leader           int32 // -1: none
 	Replicas, InSync int
 }
 
-// DescribeTopics describes the named topics; each that does not exist, or is not ours
-// to see, has an error of its own.
+// DescribeTopics describes the named topics. A missing or forbidden topic has its own Err.
 func (a *Admin) DescribeTopics(ctx context.Context, names ...string) (map[string]TopicState, error) {
 	states := make(map[string]TopicState, len(names))
 	if len(names) == 0 {
@@ -99,7 +96,7 @@ func stateOf(t *sarama.TopicMetadata) TopicState {
 	return s
 }
 
-// ClusterOperations are what we may do with the cluster itself.
+// ClusterOperations returns the operations authorized on the cluster resource.
 func (a *Admin) ClusterOperations(ctx context.Context) (Operations, error) {
 	req := sarama.NewDescribeClusterRequest(a.conf.Version)
 	req.IncludeClusterAuthorizedOperations = true

@@ -13,12 +13,12 @@ import (
 	"delay-scheduler/kafka/internal/group"
 )
 
-// GroupState is what its coordinator says of a group.
+// GroupState describes a group.
 type GroupState struct {
-	State    string // Kafka's word for it; Dead or empty: there is no such group
-	Type     string // consumer, or what else uses the group protocol
-	Protocol string // how partitions are shared out
-	// Next says that the group has the protocol of KIP-848.
+	State    string // Dead or empty if the group does not exist
+	Type     string // protocol type, such as consumer
+	Protocol string // the assignor
+	// Next is true if the group uses the consumer protocol of KIP-848.
 	Next       bool
 	Members    []GroupMember
 	Operations Operations
@@ -79,14 +79,13 @@ func describeGroup(ctx context.Context, c *connection.Coordinator) (GroupState, 
 		state.Members = append(state.Members, member)
 	}
 	if state.State == "" || state.State == "Dead" {
-		// A group of the newer protocol looks like none to this request.
+		// DescribeGroups reports a KIP-848 group as nonexistent.
 		state.Next = usesConsumerProtocol(ctx, c)
 	}
 	return state, nil
 }
 
-// usesConsumerProtocol asks for a group of the protocol of KIP-848. A broker that does not know
-// the request has none.
+// usesConsumerProtocol is false on brokers without KIP-848.
 func usesConsumerProtocol(ctx context.Context, c *connection.Coordinator) bool {
 	req := sarama.NewConsumerGroupDescribeRequest(c.Config.Version)
 	req.GroupIDs = []string{c.Key}
@@ -95,7 +94,7 @@ func usesConsumerProtocol(ctx context.Context, c *connection.Coordinator) bool {
 	return err == nil && len(resp.Groups) == 1 && errors.Is(resp.Groups[0].ErrorCode, sarama.ErrNoError)
 }
 
-// Groups lists the consumer groups that we may see, by name.
+// Groups returns the sorted names of the groups that the caller may describe.
 func (a *Admin) Groups(ctx context.Context) ([]string, error) {
 	m, err := a.lookup.Cluster(ctx)
 	if err != nil {
@@ -119,9 +118,8 @@ func (a *Admin) Groups(ctx context.Context) ([]string, error) {
 // ErrNoInstance says that a group has no member of an instance id.
 var ErrNoInstance = errors.New("the group has no static member of that instance id")
 
-// RemoveInstance removes a static member from a group, which then shares out its
-// partitions at once instead of after the session timeout. The error is ErrNoInstance if
-// there is none.
+// RemoveInstance removes a static member, so that the group rebalances without waiting for the session
+// timeout. It returns ErrNoInstance if there is no such member.
 func (a *Admin) RemoveInstance(ctx context.Context, group, instance string) error {
 	req := &sarama.LeaveGroupRequest{
 		Version: 3, GroupId: group,

@@ -10,15 +10,14 @@ import (
 	"delay-scheduler/kafka/internal/connection"
 )
 
-// Committed is what a group has stored for a partition.
+// Committed is a group's committed offset for a partition.
 type Committed struct {
 	Offset   int64 // -1: nothing
 	Metadata string
 }
 
-// Committed reads what a group has stored for all partitions of some topics. A group
-// that never was has stored nothing. The error is ErrUnknownTopic if one of the topics
-// does not exist.
+// Committed reads a group's offsets for all partitions of the topics. An unknown group has no offsets;
+// an unknown topic gives ErrUnknownTopic.
 func (a *Admin) Committed(ctx context.Context, group string, topics ...string) (map[string]map[int32]Committed, error) {
 	var keys []connection.TopicPartition
 	for _, name := range topics {
@@ -60,8 +59,7 @@ func (a *Admin) committedAt(ctx context.Context, group string, keys []connection
 	return found, err
 }
 
-// Commit stores offsets for a group that has no members. A group that has some takes
-// commits from them alone.
+// Commit stores offsets for a group. Brokers reject it while the group has members.
 func (a *Admin) Commit(ctx context.Context, group string, commits map[string]map[int32]Committed) error {
 	req := &sarama.OffsetCommitRequest{Version: 7, ConsumerGroup: group, ConsumerGroupGeneration: sarama.GroupGenerationUndefined}
 	for topic, partitions := range commits {
@@ -96,13 +94,12 @@ func (a *Admin) Commit(ctx context.Context, group string, commits map[string]map
 // Lag is how far a group is behind the end of a topic.
 type Lag struct {
 	Offsets int64
-	// Next are the offsets that it reads next, of the partitions where it is behind.
+	// Next is the next offset to read, for each lagging partition.
 	Next map[int32]int64
 }
 
-// Lags says how far a group is behind the ends of topics, of those of which it has committed
-// something. Partitions that it has no commit of are not counted: what it would read of
-// them is for its members to decide. The error is ErrForbidden if it is not ours to see.
+// Lags returns a group's lag per topic. Partitions without a commit are skipped, because their start
+// depends on the members' reset policy. It may return ErrForbidden.
 func (a *Admin) Lags(ctx context.Context, group string, topics map[string]map[int32]Bounds) (map[string]Lag, error) {
 	var keys []connection.TopicPartition
 	for name, partitions := range topics {

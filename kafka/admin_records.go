@@ -10,9 +10,8 @@ import (
 	"delay-scheduler/kafka/internal/fetch"
 )
 
-// FirstRecords reads, for each partition of a topic, the first record at or after an
-// offset. A partition that has none is left out. What can be read is given also if
-// there is an error; that is the first of those that kept others from being read.
+// FirstRecords reads the first record at or after an offset of each partition, and omits partitions
+// without one. It returns partial results together with the first error.
 func (a *Admin) FirstRecords(ctx context.Context, topic string, from map[int32]int64) (map[int32]delay.Record, error) {
 	found := make(map[int32]delay.Record, len(from))
 	t, brokers, err := a.topic(ctx, topic)

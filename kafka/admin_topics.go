@@ -15,7 +15,7 @@ import (
 	"delay-scheduler/offset"
 )
 
-// ErrTopicExists says that a topic of that name is there already.
+// ErrTopicExists means that a topic of that name already exists.
 var ErrTopicExists = errors.New("the topic exists already")
 
 // metadataLimit is the broker's setting for how long commit metadata may be.
@@ -24,10 +24,10 @@ const metadataLimit = "offset.metadata.max.bytes"
 // TopicInfo is one topic of a cluster.
 type TopicInfo struct {
 	Name       string
-	ID         offset.TopicID // zero where the broker is too old for them
+	ID         offset.TopicID // zero on brokers without topic ids
 	Partitions int
 	Internal   bool
-	Err        error // the topic is there and we may not see it
+	Err        error // the topic exists but cannot be described
 }
 
 // Topics lists the topics by name.
@@ -109,12 +109,11 @@ func (a *Admin) DeleteTopic(ctx context.Context, name string) error {
 // ConfigValue is one setting of a topic.
 type ConfigValue struct {
 	Value string
-	// Own says that it was set for this topic, and not for all.
+	// Own is true for a topic-level override.
 	Own bool
 }
 
-// TopicConfigs gives all settings of some topics. The error is ErrUnknownTopic if one
-// of them does not exist.
+// TopicConfigs returns all settings of the topics, or ErrUnknownTopic if one is missing.
 func (a *Admin) TopicConfigs(ctx context.Context, topics ...string) (map[string]map[string]ConfigValue, error) {
 	req := connection.ConfigRequest(a.conf)
 	for _, name := range topics {
@@ -139,7 +138,7 @@ func (a *Admin) TopicConfigs(ctx context.Context, topics ...string) (map[string]
 	return all, nil
 }
 
-// MetadataLimit is how many characters of commit metadata the brokers take.
+// MetadataLimit returns the brokers' offset.metadata.max.bytes.
 func (a *Admin) MetadataLimit(ctx context.Context) (limit int, err error) {
 	value, err := a.lookup.BrokerSetting(ctx, metadataLimit)
 	if err == nil {

@@ -17,17 +17,15 @@ import (
 const (
 	// maxTimestamp asks ListOffsets for the record with the greatest timestamp (KIP-734).
 	maxTimestamp = -3
-	// maxTimestampVersion is the version of the request that knows it, of Kafka 3.0. It has the
-	// form of the one before, which is the last that the library knows. An older broker would
-	// take -3 for a time.
+	// maxTimestampVersion (Kafka 3.0) has the same encoding as version 6, sarama's newest. An older broker
+	// would read -3 as a timestamp.
 	maxTimestampVersion = 7
 )
 
-// errNoBrokerClock says that the brokers do not know how to tell the time of the newest record.
 var errNoBrokerClock = errors.New("the brokers do not tell when a group committed: they are older than Kafka 3.0, or of another kind")
 
-// Witness tells the brokers' time by that of the group's commits. It takes the right to
-// describe their topic.
+// Witness reads the broker clock: the coordinator timestamps each commit that it appends to
+// __consumer_offsets. It needs the Describe permission on that topic.
 type Witness struct {
 	admin *Admin
 	group string
@@ -35,7 +33,7 @@ type Witness struct {
 
 var _ scheduler.Witness = (*Witness)(nil)
 
-// NewWitness connects to nothing yet.
+// NewWitness does not connect yet.
 func NewWitness(o Options, group string) (*Witness, error) {
 	admin, err := NewAdmin(o)
 	if err != nil {
@@ -44,7 +42,7 @@ func NewWitness(o Options, group string) (*Witness, error) {
 	return &Witness{admin, group}, nil
 }
 
-// Close ends a question under way.
+// Close closes the connection.
 func (w *Witness) Close() { w.admin.Close() }
 
 // Stamped implements scheduler.Witness.
@@ -81,7 +79,7 @@ func (w *Witness) stamped(ctx context.Context) (time.Time, error) {
 	}
 	block := resp.GetBlock(connection.OffsetsTopic, partition)
 	switch {
-	case req.Version < maxTimestampVersion: // The library has lowered it to what the broker offers.
+	case req.Version < maxTimestampVersion: // sarama lowered it to the broker's maximum
 		return time.Time{}, errNoBrokerClock
 	case block == nil:
 		return time.Time{}, sarama.ErrIncompleteResponse
@@ -93,8 +91,7 @@ func (w *Witness) stamped(ctx context.Context) (time.Time, error) {
 	return time.UnixMilli(block.Timestamp), nil
 }
 
-// groupPartition is the partition of OffsetsTopic that has a group's: by the hash that Java
-// has for strings, which goes over UTF-16.
+// groupPartition maps a group to its partition of __consumer_offsets, by Java's String.hashCode.
 func groupPartition(group string, partitions int) int32 {
 	var hash int32
 	for _, unit := range utf16.Encode([]rune(group)) {

@@ -1,14 +1,17 @@
-// Package kafka is the adapter to the brokers and the only package that knows the
-// client library. It reads partitions, produces, commits, takes part in the group
-// and answers what the commands ask of a cluster; what it learns it says in the
-// words of the packages it serves (scheduler, forward, retry, delay).
+// Package kafka connects the scheduler and Go services to Kafka. Services need only
+// [NewRetryConsumer]. Outside tests and benchmarks, only this directory imports sarama.
 //
-// It never decides what an error means for a record, never keeps a record after
-// handing it over, and reads no clock but for timeouts and backoff: nothing here
-// knows when a record is due.
+// [Admin], [Witness], [Writer] and [RetryConsumer] are implemented here. The other types
+// forward to a package under internal, whose package comment explains the design:
 //
-// Concurrency: every type that starts goroutines ends them in its Close (or when the
-// context of its Run ends) and waits for them. Each role (fetch, group, commit,
-// produce, admin) has connections of its own, because a connection serves one request
-// at a time and a long poll would hold up a heartbeat.
+//	connection  Options, Security
+//	produce     Producer, Transactor
+//	fetch       Fetcher
+//	group       Group
+//
+// They are defined types rather than aliases, so that internal methods stay private and the
+// compatibility test can compare them. A new option needs a field in both packages.
+//
+// This package classifies errors, but never decides what happens to a record or when it is due.
+// Every type waits for its goroutines in Close, or before Run returns.
 package kafka

@@ -22,8 +22,7 @@ var (
 	_ scheduler.Handler = retryHandler{}
 )
 
-// retryLog reads for the consumer template. A handler may keep what it gets, so records
-// are copied out of the responses, a batch at a time, and those are used again.
+// retryLog copies records out of fetch responses, because a handler may keep them.
 type retryLog struct {
 	fetcher *Fetcher
 	wg      sync.WaitGroup
@@ -42,7 +41,7 @@ func (l *retryLog) Resume(topic string, partition int32, id offset.TopicID, from
 	return s
 }
 
-// close ends what is still read. All streams have been closed.
+// close expects all streams to be closed.
 func (l *retryLog) close() {
 	l.fetcher.Close()
 	l.wg.Wait()
@@ -92,7 +91,6 @@ func retryBatch(b *scheduler.Batch) retry.Batch {
 	return out
 }
 
-// retryOutlet writes failed records.
 type retryOutlet struct{ producer *Producer }
 
 // Send implements retry.Outlet.
@@ -101,7 +99,7 @@ func (o retryOutlet) Send(rec delay.Outgoing, done func(error)) {
 	o.producer.Produce(rec.Topic, []delay.Outgoing{rec})
 }
 
-// sendDone is the sink of that producer.
+// sendDone is the sink of retryOutlet's producer.
 func sendDone(acks []forward.Ack) {
 	for i := range acks {
 		done := acks[i].Tag.(func(error)) // Send has put it there
@@ -109,7 +107,7 @@ func sendDone(acks []forward.Ack) {
 	}
 }
 
-// produceError puts a producer's answer into the words of package retry.
+// produceError translates an acknowledgement to the errors of package retry.
 func produceError(err *forward.Error, uncertain bool) error {
 	switch {
 	case uncertain && err == nil:
@@ -131,7 +129,6 @@ func produceError(err *forward.Error, uncertain bool) error {
 	return err
 }
 
-// retrySession is a generation in the words of package retry.
 type retrySession struct{ scheduler.Session }
 
 // Commit implements retry.Session.
@@ -146,7 +143,7 @@ func (s *retrySession) Commit(commits []retry.Commit) {
 	s.Session.Commit(all)
 }
 
-// commitError puts the answer to a commit into the words of package retry.
+// commitError translates a commit result to the errors of package retry.
 func commitError(err error) error {
 	for _, is := range [...]struct{ theirs, ours error }{
 		{scheduler.ErrFenced, retry.ErrFenced},
@@ -160,7 +157,7 @@ func commitError(err error) error {
 	return err
 }
 
-// retryHandler lets a membership drive the template.
+// retryHandler connects a Group to the consumer.
 type retryHandler struct{ engine *retry.Consumer }
 
 // Quiesce implements scheduler.Handler.

@@ -20,31 +20,26 @@ const (
 	defaultSessionTimeout   = 10 * time.Second
 	defaultRebalanceTimeout = time.Minute
 	defaultRebalanceDrain   = 5 * time.Second
-	// retryLease is for how much of the session timeout a partition is ours for certain.
+	// retryLease is the fraction of the session timeout for which ownership is certain.
 	retryLease = 0.7
-	// retryCloseTime is how long the end may take once the group has been left.
+	// retryCloseTime bounds closing the producers after leaving the group.
 	retryCloseTime = 3 * time.Second
 )
 
-// RetryConsumerOptions say how a cluster is reached and how its records are handled. What
-// is needed: Brokers, Group and Topics.
+// RetryConsumerOptions configure a RetryConsumer. Brokers, Group and Topics are required.
 type RetryConsumerOptions struct {
 	Options
 	retry.ConsumerOptions
 
-	// InstanceID makes the membership static: a process that comes back within the
-	// session timeout gets its partitions back, and the others do not notice. Empty:
-	// dynamic. No two processes may have the same.
+	// InstanceID makes the membership static; see GroupOptions.InstanceID.
 	InstanceID string
-	// SessionTimeout is how long the group waits for a process that is silent. Handlers
-	// may take as long as they like: they have nothing to do with it. Zero: 10 s.
+	// SessionTimeout is how long the group waits for a heartbeat. It does not limit handlers. Default: 10 s.
 	SessionTimeout time.Duration
-	// RebalanceDrain is how long a rebalance waits for handlers that are running. One that
-	// takes longer goes on; if its partition goes to another process, the record is
-	// handled there once more. Zero: 5 s.
+	// RebalanceDrain is how long a rebalance waits for running handlers. A slower handler keeps running,
+	// and a new owner of its partition handles the record again. Default: 5 s.
 	RebalanceDrain time.Duration
-	// TransactionalID is for ExactlyOnce: an id of this process's own that stays the same
-	// when it starts again. Empty: made of the group and InstanceID, or of chance.
+	// TransactionalID is for ExactlyOnce. It must be unique to the process and stable across restarts.
+	// Default: the group id plus InstanceID, or plus a random suffix.
 	TransactionalID string
 	// HangingAfter is how long an open transaction may block a partition before Stalled
 	// reports it. Zero: DefaultHangingAfter.
@@ -62,9 +57,8 @@ func (o RetryConsumerOptions) group() GroupOptions {
 	}
 }
 
-// RetryConsumer is a service's consumer: it gives every record of its topics to a
-// handler, and what fails comes back later or ends as a dead letter. Package retry has
-// the decisions, this one the brokers.
+// RetryConsumer passes each record to a handler and sends failures to a retry or dead-letter topic. It
+// connects retry.Consumer to Kafka.
 type RetryConsumer struct {
 	opts       RetryConsumerOptions
 	log        *zap.Logger
@@ -76,8 +70,7 @@ type RetryConsumer struct {
 	topics     *retryTopics
 }
 
-// NewRetryConsumer makes a consumer that has no connection yet. Run does the rest, once.
-// A nil registerer gives no metrics.
+// NewRetryConsumer does not connect. Call Run once. A nil registerer disables metrics.
 func NewRetryConsumer(o RetryConsumerOptions, h retry.Handler, log *zap.Logger, reg prometheus.Registerer) (*RetryConsumer, error) {
 	if err := errors.Join(o.Validate(), o.forConnection().Validate()); err != nil {
 		return nil, fmt.Errorf("make a consumer: %w", err)
@@ -85,8 +78,7 @@ func NewRetryConsumer(o RetryConsumerOptions, h retry.Handler, log *zap.Logger, 
 	o.ConsumerOptions = o.WithDefaults()
 	o.ClientID = cmp.Or(o.ClientID, o.Group)
 	c := &RetryConsumer{opts: o, log: log.Named("consumer"), topics: newRetryTopics(o, log)}
-	// The metrics of what is below are those of the scheduler, whose panels would count
-	// every service in.
+	// The clients get no registerer: their metrics would show up on the scheduler's dashboards.
 	var err error
 	if c.producer, err = NewProducer(ProducerOptions{Options: o.Options}, sendDone, log, nil); err != nil {
 		return nil, err
@@ -124,8 +116,8 @@ func (c *RetryConsumer) wire(h retry.Handler, log *zap.Logger, reg prometheus.Re
 	return err
 }
 
-// Run consumes until ctx ends, then finishes what is in the handlers within StopTimeout,
-// commits and leaves the group. An error says that it had to end by itself.
+// Run consumes until ctx ends or a fatal error occurs. It then waits up to StopTimeout for running
+// handlers, commits and leaves the group.
 func (c *RetryConsumer) Run(ctx context.Context) error {
 	defer c.close()
 	member, leave := context.WithCancel(context.WithoutCancel(ctx))
@@ -158,7 +150,7 @@ func (c *RetryConsumer) Run(ctx context.Context) error {
 	return err
 }
 
-// close ends whatever was begun. Everything that could be awaited has been.
+// close also works on a partly constructed consumer.
 func (c *RetryConsumer) close() {
 	if c.engine != nil {
 		c.engine.Close()
@@ -178,7 +170,7 @@ func (c *RetryConsumer) close() {
 	c.topics.close()
 }
 
-// Ready is nil while the process has its place in the group, and else says what is wrong.
+// Ready returns nil while the consumer is in the group, and otherwise the reason.
 func (c *RetryConsumer) Ready() error {
 	switch s := c.group.Status(); {
 	case s.Joined:
@@ -189,8 +181,8 @@ func (c *RetryConsumer) Ready() error {
 	return errors.New("not in the group yet")
 }
 
-// Missing lists the topics that are not there and that the consumer reads or writes. It
-// works without them: what would go there waits, and what would come from there cannot.
+// Missing lists the input and output topics that do not exist. The consumer keeps running, and records
+// for a missing topic wait.
 func (c *RetryConsumer) Missing() []string { return c.topics.missing() }
 
 // Stalled lists the assigned partitions that cannot be read any further, for example behind a

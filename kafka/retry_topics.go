@@ -15,15 +15,14 @@ import (
 
 const firstTopicCheck = 200 * time.Millisecond
 
-// retryTopics looks whether the topics are there that a consumer reads and writes. The
-// consumer does without them, so somebody has to say that they are missing.
+// retryTopics reports missing topics, which the consumer otherwise tolerates silently.
 type retryTopics struct {
 	reads, writes []string
 	every         time.Duration
 	log           *zap.Logger
 	lookup        *connection.Lookup
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	absent map[string]bool
 }
 
@@ -42,12 +41,11 @@ func (t *retryTopics) missing() []string {
 	return slices.Sorted(maps.Keys(t.absent))
 }
 
-// watch looks until ctx ends.
 func (t *retryTopics) watch(ctx context.Context) {
 	for d := firstTopicCheck; wait.Sleep(ctx, d); d = t.every {
 		states, err := t.lookup.Topics(ctx, slices.Concat(t.reads, t.writes)...)
 		if err != nil {
-			continue // the group says so
+			continue // Group logs broker errors
 		}
 		for _, topic := range t.reads {
 			t.note(topic, states[topic].Err != nil, "a topic that is read does not exist: nothing comes from it until it does")
@@ -58,7 +56,7 @@ func (t *retryTopics) watch(ctx context.Context) {
 	}
 }
 
-// note says what has changed, once.
+// note logs each change once.
 func (t *retryTopics) note(topic string, absent bool, what string) {
 	t.mu.Lock()
 	was := t.absent[topic]

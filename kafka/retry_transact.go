@@ -23,9 +23,8 @@ type retryTransactor struct {
 
 var _ retry.Transactor = (*retryTransactor)(nil)
 
-// transactionalID is the one that was given, or one that no other process has. One by
-// chance is not ended by the next process: what it left open holds up the readers of its
-// topics until the brokers' timeout.
+// transactionalID falls back to a random id. The next process cannot abort that id's open transaction,
+// which then blocks consumers until it times out.
 func (o RetryConsumerOptions) transactionalID() string {
 	own := o.InstanceID
 	if own == "" {
@@ -36,7 +35,7 @@ func (o RetryConsumerOptions) transactionalID() string {
 
 // Transact implements retry.Transactor.
 func (t *retryTransactor) Transact(ctx context.Context, records []delay.Outgoing, s retry.Session, c retry.Commit) error {
-	of := s.(*retrySession).Session.(*group.Session) // there are no others
+	of := s.(*retrySession).Session.(*group.Session) // the only implementations
 	err := t.transactor.Transact(ctx, records, produce.GroupOffsets{
 		Group: t.group, Member: of.Member, Instance: t.instance, Generation: of.Generation,
 		Offsets: map[string]map[int32]connection.Committed{c.Topic: {c.Partition: {Offset: c.Offset, Metadata: c.Metadata, Epoch: c.Epoch}}},
@@ -52,7 +51,7 @@ func transactError(ctx context.Context, err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, ErrInDoubt) && ctx.Err() == nil:
-		// We did not leave: the transactor was shut out, and there will be no other one.
+		// Not cancelled, so the transactor was fenced.
 		return fmt.Errorf("%w: %w: %w", retry.ErrUncertain, retry.ErrFatal, err)
 	case errors.Is(err, ErrInDoubt):
 		return fmt.Errorf("%w: %w", retry.ErrUncertain, err)

@@ -15,20 +15,18 @@ import (
 	"delay-scheduler/kafka/internal/produce"
 )
 
-// errNoOffset says that a record is written, and that nobody can say where.
 var errNoOffset = errors.New("it was written, but the broker does not say where")
 
 const (
-	// writeRetryTimeout is how long a tool tries what is certainly not written.
 	writeRetryTimeout = 5 * time.Second
-	// writeDrainTimeout is how long after the last record answers are awaited.
+	// writeDrainTimeout is how long Finish allows for acknowledgements.
 	writeDrainTimeout = 30 * time.Second
-	// writeBytes and maxPendingWrites bound what is not yet written or not yet taken.
+	// writeBytes and maxPendingWrites bound the records whose result has not been received.
 	writeBytes       = 32 << 20
 	maxPendingWrites = 10_000
 )
 
-// Written is the end of one record. A nil Err says that all in-sync replicas have it.
+// Written is the result for one record. A nil Err means that all in-sync replicas have it.
 type Written struct {
 	Tag       any
 	Partition int32
@@ -37,15 +35,14 @@ type Written struct {
 	Err       error
 }
 
-// Writer writes the records of one topic and tells where each one is. It is for tools:
-// unlike Producer it bounds what is under way, and it gives up after a few seconds.
-//
-// One goroutine writes; another one takes the results until they end.
+// Writer produces to one topic and reports each record's offset. It is meant for tools: it bounds the
+// records in flight and gives up after a few seconds. One goroutine writes while another reads
+// Results.
 type Writer struct {
 	topic    string
 	producer *produce.Producer
-	slots    chan struct{}        // one for each record under way
-	acked    chan *produce.Result // capacity of room, so that the sink never blocks
+	slots    chan struct{}        // one for each record in flight
+	acked    chan *produce.Result // as large as slots, so the sink never blocks
 	stopped  chan struct{}        // closed when the producer has ended
 	results  chan Written
 
@@ -54,8 +51,7 @@ type Writer struct {
 	closing chan struct{}
 }
 
-// NewWriter makes sure that the topic exists and can be written to. Largest is the size
-// of the largest record to come.
+// NewWriter checks that the topic exists. largest is the size of the largest record to come.
 func NewWriter(ctx context.Context, o Options, topic string, largest int) (*Writer, error) {
 	if err := o.forConnection().Validate(); err != nil {
 		return nil, err
@@ -93,8 +89,8 @@ func topicExists(ctx context.Context, conf *sarama.Config, brokers []string, top
 	return nil
 }
 
-// Write queues a record, or waits until there is room for it. Topic is the writer's.
-// Nothing may be written after Finish or Close.
+// Write queues a record for the writer's topic, and blocks while the queue is full. It must not be
+// called after Finish or Close.
 func (w *Writer) Write(ctx context.Context, r delay.Outgoing) error {
 	select {
 	case <-w.closing:
@@ -114,7 +110,6 @@ func (w *Writer) Write(ctx context.Context, r delay.Outgoing) error {
 	return nil
 }
 
-// sink takes the producer's answers.
 func (w *Writer) sink(acks []forward.Ack) {
 	for _, a := range acks {
 		r := a.Tag.(*produce.Result)
@@ -130,11 +125,9 @@ func (w *Writer) sink(acks []forward.Ack) {
 	}
 }
 
-// Finish says that nothing more will be written. It waits for nothing: the results end
-// after the last record's.
+// Finish ends writing without blocking. Results closes after the last record's result.
 func (w *Writer) Finish() { w.finish.Do(func() { go w.closeProducer(writeDrainTimeout) }) }
 
-// closeProducer closes the producer, whose sink is then silent.
 func (w *Writer) closeProducer(within time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), within)
 	defer cancel()
@@ -147,24 +140,23 @@ func (w *Writer) closeProducer(within time.Duration) {
 		case <-stop:
 		}
 	}()
-	_ = w.producer.Close(ctx) // What it did not get done is among the results.
+	_ = w.producer.Close(ctx) // failures are in the results
 	close(w.stopped)
 }
 
-// Results gives every record's end, and closes after Finish or Close.
+// Results yields one result per record, and closes after Finish or Close.
 func (w *Writer) Results() <-chan Written { return w.results }
 
-// Close ends the writer at once, whether or not its results are still taken: what is
-// unanswered by then is in doubt. It may be called again, and after Finish.
+// Close stops at once. Unacknowledged records may or may not be written. Close is idempotent.
 func (w *Writer) Close() {
 	w.abandon.Do(func() { close(w.closing) })
 	w.Finish()
 	for range w.results {
-		continue // what is left is of no interest
+		continue // discard
 	}
 }
 
-// collect passes results on until the producer has ended and all are told.
+// collect forwards results until the producer has stopped.
 func (w *Writer) collect() {
 	defer close(w.results)
 	for {

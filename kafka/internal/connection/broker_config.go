@@ -11,20 +11,15 @@ import (
 )
 
 const (
-	// retentionKey is the brokers' setting of how long, in minutes, they keep the commits of
-	// a group that is not there.
-	retentionKey = "offsets.retention.minutes"
-	// defaultRetention is its default.
+	retentionKey     = "offsets.retention.minutes"
 	defaultRetention = 7 * 24 * time.Hour
-	// maxRetention keeps what is set to "for ever" from overflowing.
+	// maxRetention keeps a huge setting from overflowing.
 	maxRetention = 100 * 365 * 24 * time.Hour
 )
 
-// errNotReported says that a broker has no such setting, or does not show it.
 var errNotReported = errors.New("the broker does not tell")
 
-// BrokerSetting reads a setting of whichever broker answers first. Only a broker itself
-// knows its settings, so each is asked for its own.
+// BrokerSetting reads a setting from the first broker that responds.
 func (l *Lookup) BrokerSetting(ctx context.Context, name string) (string, error) {
 	m, err := l.Cluster(ctx)
 	if err != nil {
@@ -34,7 +29,7 @@ func (l *Lookup) BrokerSetting(ctx context.Context, name string) (string, error)
 	for id, addr := range m.Brokers {
 		var values map[string]string
 		if values, err = BrokerSettings(ctx, l.config, id, addr, name); err != nil {
-			continue // another broker will do
+			continue
 		}
 		if value, told := values[name]; told {
 			return value, nil
@@ -44,7 +39,7 @@ func (l *Lookup) BrokerSetting(ctx context.Context, name string) (string, error)
 	return "", err
 }
 
-// BrokerSettings reads settings of one broker; one that it does not know is left out.
+// BrokerSettings reads settings of one broker and omits unknown ones.
 func BrokerSettings(ctx context.Context, conf *sarama.Config, id int32, addr string, names ...string) (map[string]string, error) {
 	req := ConfigRequest(conf)
 	req.Resources = []*sarama.ConfigResource{{Type: sarama.BrokerResource, Name: strconv.Itoa(int(id)), ConfigNames: names}}
@@ -68,6 +63,7 @@ func BrokerSettings(ctx context.Context, conf *sarama.Config, id int32, addr str
 	return values, nil
 }
 
+// ConfigRequest returns an empty DescribeConfigs request.
 func ConfigRequest(conf *sarama.Config) *sarama.DescribeConfigsRequest {
 	req := &sarama.DescribeConfigsRequest{Version: 1}
 	if conf.Version.IsAtLeast(sarama.V2_0_0_0) {
@@ -76,8 +72,7 @@ func ConfigRequest(conf *sarama.Config) *sarama.DescribeConfigsRequest {
 	return req
 }
 
-// OffsetsRetention is how long the brokers keep commits that nobody renews. Where that cannot be
-// read it is taken to be Kafka's default.
+// OffsetsRetention returns how long brokers keep commits. With an error it returns Kafka's default.
 func (l *Lookup) OffsetsRetention(ctx context.Context) (time.Duration, error) {
 	value, err := l.BrokerSetting(ctx, retentionKey)
 	if err != nil {

@@ -9,20 +9,19 @@ import (
 	"github.com/IBM/sarama"
 )
 
-// Conn is a way to one broker that outlives its links: one is opened when a
-// request needs it and closed after any trouble. It is used by one goroutine.
+// Conn connects to one broker on demand and reconnects after a failure. One goroutine uses it.
 type Conn struct {
 	Config *sarama.Config
 	Addr   string
 	Wrap   func(net.Conn) net.Conn // optional; applied to each new socket
-	link   *Link                   // nil: none
+	link   *Link
 }
 
 // Socket returns the wrapped socket. It is valid after a successful request.
 func (c *Conn) Socket() net.Conn { return c.link.socket() }
 
-// Do makes one request; within bounds the answer, not the connecting. call returns
-// what the library returns: what the answer says stays with the caller.
+// Do sends one request; timeout excludes connecting. call returns sarama's error only, and leaves
+// error codes in the response to the caller.
 func (c *Conn) Do(ctx context.Context, timeout time.Duration, call func(*sarama.Broker) error) error {
 	if err := c.Open(ctx); err != nil {
 		return err
@@ -38,6 +37,7 @@ func (c *Conn) Do(ctx context.Context, timeout time.Duration, call func(*sarama.
 	return fmt.Errorf("broker %s: %w", c.Addr, Simplify(err))
 }
 
+// Open connects unless the connection is usable.
 func (c *Conn) Open(ctx context.Context) error {
 	if c.link != nil && c.link.ok() {
 		return nil
@@ -57,6 +57,7 @@ func (c *Conn) Open(ctx context.Context) error {
 	return nil
 }
 
+// Close disconnects. The next request reconnects.
 func (c *Conn) Close() {
 	if c.link != nil {
 		c.link.Close()

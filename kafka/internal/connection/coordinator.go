@@ -10,27 +10,27 @@ import (
 	"github.com/IBM/sarama"
 )
 
-// Coordinator is a connection to the broker that coordinates the group, or the
-// transactions of a producer. It is found when first needed and again after any trouble.
+// Coordinator is a connection to a group or transaction coordinator, which it looks up on first use
+// and after every failure.
 type Coordinator struct {
 	Config *sarama.Config
-	Kind   sarama.CoordinatorType // of a group, if not set
-	Key    string                 // or the transactional id
+	Kind   sarama.CoordinatorType // default: group
+	Key    string                 // group id or transactional id
 	Lookup *Lookup
 
-	mu   sync.Mutex // guards addr and link, and that one caller at a time connects
-	addr string     // "": not known
-	link *Link      // nil: none
-	seen time.Time  // when refresh last found the same address
+	mu   sync.Mutex // guards addr, link and seen; held while connecting
+	addr string
+	link *Link
+	seen time.Time // when Refresh last found the same address
 
-	// activeMu guards what follows, so that cut need not wait for a connection attempt.
+	// activeMu guards the fields below, so that Abort does not wait for a connection attempt.
 	activeMu    sync.Mutex
 	active      *Link
 	readTimeout time.Duration // of every link; 0: the configuration's
 	closed      bool
 }
 
-// Connect gives the connection, made if there is none. The link may go bad at any time.
+// Connect returns the open link or a new one. The link may fail at any time.
 func (c *Coordinator) Connect(ctx context.Context) (*Link, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -61,8 +61,7 @@ func (c *Coordinator) Connect(ctx context.Context) (*Link, error) {
 	return link, nil
 }
 
-// forget drops the connection and the address. Asking the same broker again might
-// give the same wrong answer.
+// forget also rotates the lookup, because the same broker might repeat a stale address.
 func (c *Coordinator) forget() {
 	c.drop()
 	c.addr = ""
@@ -87,8 +86,7 @@ func (c *Coordinator) Refresh(ctx context.Context) error {
 		return err
 	case addr == c.addr:
 		if time.Since(c.seen) < repeatedWithin {
-			// Asked again so soon, the broker there will have said that it is not the
-			// coordinator. Let somebody else answer next.
+			// A second refresh this soon means that the address was wrong.
 			c.Lookup.Rotate()
 		}
 		c.seen = time.Now()
@@ -99,12 +97,9 @@ func (c *Coordinator) Refresh(ctx context.Context) error {
 	return nil
 }
 
-// repeatedWithin is how soon after another a question for the same thing means that the
-// answer was of no use.
 const repeatedWithin = 3 * time.Second
 
-// Invalidate is called after an answer or a failure which means that the group is, or may
-// be, coordinated by another broker.
+// Invalidate forgets the coordinator after a sign that it may have moved.
 func (c *Coordinator) Invalidate() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -119,7 +114,7 @@ func (c *Coordinator) activate(link *Link) bool {
 	return !c.closed
 }
 
-// Abort ends whatever is waiting for the coordinator at the moment.
+// Abort fails the request or connection attempt in progress.
 func (c *Coordinator) Abort() {
 	c.activeMu.Lock()
 	defer c.activeMu.Unlock()
@@ -128,7 +123,7 @@ func (c *Coordinator) Abort() {
 	}
 }
 
-// SetReadTimeout says how long the coordinator may take for an answer from now on.
+// SetReadTimeout limits the wait for later responses. Zero restores the configured timeout.
 func (c *Coordinator) SetReadTimeout(d time.Duration) {
 	c.activeMu.Lock()
 	defer c.activeMu.Unlock()
@@ -169,8 +164,7 @@ func (c *Coordinator) Close() {
 	c.drop()
 }
 
-// Do sends one request to the coordinator. reached says that the broker may have seen
-// the request: after an error its outcome is unknown.
+// Do sends one request. If reached is true with an error, the request's outcome is unknown.
 func (c *Coordinator) Do(ctx context.Context, timeout time.Duration, request func(*sarama.Broker) error) (reached bool, err error) {
 	link, err := c.Connect(ctx)
 	if err != nil {
@@ -183,13 +177,11 @@ func (c *Coordinator) Do(ctx context.Context, timeout time.Duration, request fun
 	return true, nil
 }
 
-// CoordinatorMoved says that an answer came from a broker that is not, or not yet, the
-// group's coordinator.
+// CoordinatorMoved reports whether the responding broker is not the coordinator.
 func CoordinatorMoved(err error) bool {
 	return errors.Is(err, sarama.ErrNotCoordinatorForConsumer) ||
 		errors.Is(err, sarama.ErrConsumerCoordinatorNotAvailable)
 }
 
-// CoordinatorLoading says that the broker is the coordinator and is still reading the
-// group from its log.
+// CoordinatorLoading reports whether the coordinator is still loading its state.
 func CoordinatorLoading(err error) bool { return errors.Is(err, sarama.ErrOffsetsLoadInProgress) }

@@ -14,16 +14,16 @@ import (
 	"github.com/IBM/sarama"
 )
 
-// ErrUnknownTopic says that a topic does not exist.
+// ErrUnknownTopic is kafka.ErrUnknownTopic.
 var ErrUnknownTopic = errors.New("the topic does not exist")
 
-// ErrNoLeader says that the partition's brokers are gone or still choosing.
+// ErrNoLeader means that a partition is offline or electing a leader.
 var ErrNoLeader = errors.New("the partition has no leader")
 
-// ErrForbidden says that we are not allowed to do something.
+// ErrForbidden is kafka.ErrForbidden.
 var ErrForbidden = errors.New("the cluster does not allow it")
 
-// WrapForbidden gives a refusal for want of rights a name that others know.
+// WrapForbidden wraps authorization errors in ErrForbidden.
 func WrapForbidden(err error) error {
 	for _, code := range []sarama.KError{
 		sarama.ErrTopicAuthorizationFailed, sarama.ErrClusterAuthorizationFailed, sarama.ErrGroupAuthorizationFailed,
@@ -35,6 +35,7 @@ func WrapForbidden(err error) error {
 	return err
 }
 
+// ResourceError returns the error of a DescribeConfigs result.
 func ResourceError(r *sarama.ResourceResponse) error {
 	code := sarama.KError(r.ErrorCode)
 	if errors.Is(code, sarama.ErrUnknownTopicOrPartition) {
@@ -43,7 +44,7 @@ func ResourceError(r *sarama.ResourceResponse) error {
 	return WrapForbidden(CodeError(code))
 }
 
-// CodeError makes a broker's code an error, and its zero none.
+// CodeError converts an error code to an error, and ErrNoError to nil.
 func CodeError(code sarama.KError) error {
 	switch code {
 	case sarama.ErrNoError:
@@ -54,29 +55,24 @@ func CodeError(code sarama.KError) error {
 	return code
 }
 
-// fencedError is a code for which the library has no text.
+// fencedError supplies a text that sarama lacks.
 type fencedError struct{}
 
-// Error implements error.
 func (fencedError) Error() string {
 	return "kafka server: the producer's epoch is over: PRODUCER_FENCED"
 }
 
-// Unwrap gives the code.
 func (fencedError) Unwrap() error { return sarama.ErrProducerFenced }
 
-// transportError is a network error in few words: without the ports and addresses
-// that would make every occurrence of the same trouble a new one.
+// transportError omits ephemeral ports and addresses, so that repeats of a failure have equal text.
 type transportError struct {
 	text    string
-	hasHint bool // the text names the key of the configuration to look at
+	hasHint bool // the text names a configuration key
 	err     error
 }
 
-// Error implements error.
 func (e *transportError) Error() string { return e.text }
 
-// Unwrap gives the original.
 func (e *transportError) Unwrap() error { return e.err }
 
 // Simplify reduces a network error to its cause.
@@ -99,15 +95,14 @@ func Simplify(err error) error {
 	return err
 }
 
-// IsTimeout says that an answer did not come in time.
+// IsTimeout reports whether a request timed out or was aborted.
 func IsTimeout(err error) bool {
 	var netErr net.Error
 	return errors.Is(err, ErrAborted) || errors.Is(err, os.ErrDeadlineExceeded) ||
 		errors.Is(err, context.DeadlineExceeded) || errors.As(err, &netErr) && netErr.Timeout()
 }
 
-// IsTransport tells an error of the connection from one of what came over it, such
-// as an answer that cannot be decoded.
+// IsTransport tells a connection failure from a bad response.
 func IsTransport(err error) bool {
 	var netErr net.Error
 	var errno syscall.Errno
@@ -117,8 +112,7 @@ func IsTransport(err error) bool {
 		errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 }
 
-// Unreachable makes one line of the error of a question that no broker answered, and
-// says what to do about it.
+// Unreachable joins the distinct errors of all brokers into one line with a hint.
 func Unreachable(err error) error {
 	var several interface{ Unwrap() []error }
 	errs := []error{err}

@@ -15,14 +15,12 @@ import (
 // ConnectTimeout bounds an attempt to connect to one broker of several.
 const ConnectTimeout = 2 * time.Second
 
-// ErrAborted is what a request gets whose connection was closed by us.
+// ErrAborted means that this process closed the connection.
 var ErrAborted = errors.New("the connection was given up")
 
-// Link is one connection to one broker that can be given up at any moment. The
-// library's Broker holds its lock for a whole round trip, Close included, so a
-// request that is not answered (JoinGroup waits for a minute by design) could not be
-// interrupted otherwise; and after a timeout a Broker is of no use any more. So a link
-// is opened once, and after any trouble closed and replaced.
+// Link is a single-use connection that any goroutine can abort. sarama.Broker holds its lock while
+// dialling and for a whole round trip, so its Close cannot interrupt a request, and it is unusable
+// after a timeout. Link therefore dials for sarama and keeps the socket.
 type Link struct {
 	Addr   string
 	Broker *sarama.Broker
@@ -42,6 +40,7 @@ type Link struct {
 	conn net.Conn
 }
 
+// NewLink copies the configuration and does not connect yet.
 func NewLink(config *sarama.Config, addr string) *Link {
 	l := &Link{Addr: addr, config: forConnection(config), Broker: sarama.NewBroker(addr)}
 	l.dialer = &net.Dialer{Timeout: config.Net.DialTimeout}
@@ -53,7 +52,8 @@ func NewLink(config *sarama.Config, addr string) *Link {
 	return l
 }
 
-// Open connects and introduces us, within a time. On an error the link is closed.
+// Open connects and authenticates, or closes the link. timeout must be below the read timeout, because
+// sarama treats a handshake that times out as a success.
 func (l *Link) Open(timeout time.Duration) error {
 	expired := time.AfterFunc(timeout, l.Abort)
 	err := l.Broker.Open(&l.config)
@@ -73,8 +73,7 @@ func (l *Link) Open(timeout time.Duration) error {
 	return nil
 }
 
-// do runs one request. request returns errors of the connection only; any of them
-// makes the link useless, and the caller closes it.
+// do runs one request. After an error the caller must close the link.
 func (l *Link) do(ctx context.Context, timeout time.Duration, request func(*sarama.Broker) error) error {
 	limit, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -95,11 +94,10 @@ func (l *Link) do(ctx context.Context, timeout time.Duration, request func(*sara
 	return err
 }
 
-// ok is false once anything went wrong with the connection. It takes no lock of the
-// library, so it can be asked while a request is pending.
+// ok takes no sarama lock, so it may be called during a request.
 func (l *Link) ok() bool { return !l.broken.Load() }
 
-// Close gives up the connection. It does not wait for an answer.
+// Close does not wait for pending responses.
 func (l *Link) Close() {
 	l.Abort()
 	_ = l.Broker.Close() // only says that it is not connected
@@ -125,7 +123,7 @@ func (l *Link) Dial(network, address string) (net.Conn, error) {
 	return &trackedConn{Conn: conn, link: l}, nil
 }
 
-// Abort closes the connection, or keeps it from being made.
+// Abort closes the socket or cancels the dial, without blocking.
 func (l *Link) Abort() {
 	l.broken.Store(true)
 	l.cancel()
@@ -148,7 +146,7 @@ func (l *Link) socket() net.Conn {
 	return l.conn
 }
 
-// trackedConn notes trouble and applies the patience.
+// trackedConn records traffic and errors in its link.
 type trackedConn struct {
 	net.Conn
 	link *Link
@@ -182,7 +180,7 @@ func (c *trackedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// SetReadDeadline is called by the library before it waits for an answer.
+// SetReadDeadline applies the link's read timeout. sarama calls it before each response.
 func (c *trackedConn) SetReadDeadline(t time.Time) error {
 	if p := time.Duration(c.link.readTimeout.Load()); p > 0 {
 		if limit := time.Now().Add(p); t.IsZero() || limit.Before(t) {

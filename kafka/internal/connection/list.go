@@ -7,14 +7,12 @@ import (
 	"github.com/IBM/sarama"
 )
 
-// Bounds are a partition's offsets: the first there is, the end (the next one to be
-// written), and the stable end, up to which transactions are decided.
+// Bounds mirrors kafka.Bounds.
 type Bounds struct{ Start, End, Stable int64 }
 
-// ListBounds asks the leader of some partitions of a topic for their bounds.
+// ListBounds returns the bounds of partitions that this broker leads.
 func (c *Conn) ListBounds(ctx context.Context, topic string, partitions ...int32) (map[int32]Bounds, error) {
-	// The ends come last, and the stable one before the other: what is written meanwhile
-	// must not make the start greater than an end.
+	// The order keeps Start <= Stable <= End under concurrent writes.
 	start, err := c.listOffsets(ctx, topic, partitions, sarama.OffsetOldest, sarama.ReadUncommitted)
 	if err != nil {
 		return nil, err

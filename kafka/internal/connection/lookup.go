@@ -12,38 +12,33 @@ import (
 )
 
 const (
-	// LookupTimeout bounds what one broker may take for a question that any broker can
-	// answer from memory; after it the next one is asked.
+	// LookupTimeout bounds a request that any broker answers from memory.
 	LookupTimeout = 2 * time.Second
-	// hedgeAfter is how long one broker may take to introduce itself before the next is
-	// tried beside it.
+	// hedgeAfter is when a connection to the next broker is tried in parallel.
 	hedgeAfter = 250 * time.Millisecond
 )
 
-// Lookup asks whichever broker answers: who coordinates the group, which partitions
-// there are. It remembers the broker that answered last and goes on to the next
-// address when that one fails, so a broker that is gone, or takes connections and
-// never answers, costs a moment and nothing else.
+// Lookup sends requests that any broker can answer. It stays with a broker until that one fails.
 type Lookup struct {
 	config *sarama.Config
-	// seeds are the configured addresses. They stay: they may be the only names that
-	// survive when every broker gets another address.
+	// seeds are never forgotten: they may be the only valid names after all brokers change address.
 	seeds  []string
-	ctx    context.Context //nolint:containedctx // the lookup's own: close ends it, and with it a question under way
+	ctx    context.Context //nolint:containedctx // Close cancels it
 	cancel context.CancelFunc
 
-	mu    sync.Mutex // one question at a time; guards addrs and link
+	mu    sync.Mutex // guards addrs and link; held for a whole request
 	addrs []string   // to try, best first
 	link  *Link      // to the broker that answered last; nil: none
 }
 
+// NewLookup does not connect yet.
 func NewLookup(config *sarama.Config, brokers []string) *Lookup {
 	l := &Lookup{config: config, seeds: brokers, addrs: slices.Clone(brokers)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
 }
 
-// Do puts the question to one broker after the other until one answers it.
+// Do tries one broker after another until the request succeeds or returns a FinalError.
 func (l *Lookup) Do(ctx context.Context, request func(*sarama.Broker) error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -51,8 +46,7 @@ func (l *Lookup) Do(ctx context.Context, request func(*sarama.Broker) error) err
 	defer cancel()
 	defer context.AfterFunc(l.ctx, cancel)()
 	if l.link != nil {
-		// It may have been closed for idleness since, which says nothing of the broker: its
-		// address is tried again like the others.
+		// The broker may have closed an idle connection, so its address is tried again below.
 		if err := l.send(ctx, request); err == nil || isFinal(err) {
 			return err
 		}
@@ -83,12 +77,11 @@ func (l *Lookup) Do(ctx context.Context, request func(*sarama.Broker) error) err
 	return fmt.Errorf("no broker answers: %w", errors.Join(errs...))
 }
 
-// FinalError is an answer that another broker would give as well.
+// FinalError wraps an error that every broker would return.
 type FinalError struct{ Err error }
 
 func (r FinalError) Error() string { return r.Err.Error() }
 
-// Unwrap gives the broker's error.
 func (r FinalError) Unwrap() error { return r.Err }
 
 func isFinal(err error) bool {
@@ -96,7 +89,7 @@ func isFinal(err error) bool {
 	return errors.As(err, &r)
 }
 
-// send asks the broker at hand. One that fails is let go.
+// send uses the current link and drops it on failure.
 func (l *Lookup) send(ctx context.Context, request func(*sarama.Broker) error) error {
 	err := l.link.do(ctx, LookupTimeout, request)
 	if err == nil || isFinal(err) {
@@ -107,9 +100,8 @@ func (l *Lookup) send(ctx context.Context, request func(*sarama.Broker) error) e
 	return err
 }
 
-// openAny connects to the first broker that introduces itself. The next is tried when
-// one has failed, or takes its time: those that take connections and say nothing
-// would have to be waited for one after the other otherwise.
+// openAny returns the first link that opens. Attempts overlap, so the timeouts of unresponsive brokers
+// do not add up.
 func (l *Lookup) openAny(ctx context.Context, addrs []string) (first *Link, failed map[string]error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -144,7 +136,6 @@ func (l *Lookup) openAny(ctx context.Context, addrs []string) (first *Link, fail
 	}
 }
 
-// openResult is how an attempt to connect went.
 type openResult struct {
 	link *Link
 	err  error
@@ -168,15 +159,13 @@ func (l *Lookup) drop() {
 	}
 }
 
-// demote puts an address behind the others.
 func (l *Lookup) demote(addr string) {
 	if i := slices.Index(l.addrs, addr); i >= 0 {
 		l.addrs = append(slices.Delete(l.addrs, i, i+1), addr)
 	}
 }
 
-// setBrokers takes the brokers that an answer names for those that there are. It is for
-// questions, which hold the lock.
+// setBrokers replaces the known addresses. The caller holds mu.
 func (l *Lookup) setBrokers(brokers []*sarama.Broker) {
 	now := make([]string, 0, len(brokers))
 	for _, b := range brokers {
@@ -192,8 +181,7 @@ func (l *Lookup) setBrokers(brokers []*sarama.Broker) {
 	}
 }
 
-// Rotate makes the next question go to another broker. A broker that is cut off from
-// its cluster, or has just started, answers with what it knows.
+// Rotate switches to another broker. A partitioned or restarted broker serves stale metadata.
 func (l *Lookup) Rotate() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -204,7 +192,7 @@ func (l *Lookup) Rotate() {
 	}
 }
 
-// Close ends a question under way and all later ones.
+// Close fails the request in flight and all later ones.
 func (l *Lookup) Close() {
 	l.cancel()
 	l.mu.Lock()
@@ -212,7 +200,6 @@ func (l *Lookup) Close() {
 	l.drop()
 }
 
-// coordinator finds the broker that coordinates a group, or the transactions of an id.
 func (l *Lookup) coordinator(ctx context.Context, kind sarama.CoordinatorType, name string) (addr string, err error) {
 	req := &sarama.FindCoordinatorRequest{Version: 2, CoordinatorKey: name, CoordinatorType: kind}
 	if l.config.Version.IsAtLeast(sarama.V2_4_0_0) {
@@ -237,7 +224,6 @@ func (l *Lookup) coordinator(ctx context.Context, kind sarama.CoordinatorType, n
 	return addr, nil
 }
 
-// keyKinds is what a coordinator is for.
 var keyKinds = map[sarama.CoordinatorType]string{
 	sarama.CoordinatorGroup:       "group",
 	sarama.CoordinatorTransaction: "transactional id",

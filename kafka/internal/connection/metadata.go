@@ -12,7 +12,7 @@ import (
 	"delay-scheduler/offset"
 )
 
-// Metadata is what one broker said about the cluster.
+// Metadata is one broker's view of the cluster.
 type Metadata struct {
 	ClusterID  string
 	Controller int32
@@ -20,8 +20,7 @@ type Metadata struct {
 	Topics     map[string]TopicMetadata
 }
 
-// TopicMetadata is one topic's part of it. err is the topic's own (unknown,
-// unauthorised) and does not touch the other topics of the same answer.
+// TopicMetadata describes a topic. Err affects no other topic of the response.
 type TopicMetadata struct {
 	Err        error // nil or a sarama.KError
 	ID         offset.TopicID
@@ -29,7 +28,7 @@ type TopicMetadata struct {
 	Partitions map[int32]PartitionMetadata
 }
 
-// PartitionMetadata is one partition's part of it.
+// PartitionMetadata describes a partition.
 type PartitionMetadata struct {
 	err      error // nil or a sarama.KError
 	Leader   int32 // -1: none
@@ -38,10 +37,8 @@ type PartitionMetadata struct {
 	inSync   []int32
 }
 
-// Metadata asks about exactly the named topics, once, or about all if none is named.
-// Unlike the library's client it remembers no names and retries no topic: one that
-// does not exist, has no leader or is not ours to see costs nothing but its own
-// error. The error returned says that no broker could be asked.
+// Metadata requests the named topics, or all. Unlike sarama's client it caches no names and retries no
+// topic, so a bad topic delays no other. An error means that no broker responded.
 func (l *Lookup) Metadata(ctx context.Context, topics ...string) (*Metadata, error) {
 	var m *Metadata
 	err := l.Do(ctx, func(b *sarama.Broker) error {
@@ -96,13 +93,13 @@ func readTopic(t *sarama.TopicMetadata) TopicMetadata {
 	return tm
 }
 
-// TopicPartition is a partition.
+// TopicPartition identifies a partition.
 type TopicPartition struct {
 	Topic     string
 	Partition int32
 }
 
-// TopicState is what the group needs to know of a topic.
+// TopicState is a topic's id and partitions, without leaders.
 type TopicState struct {
 	ID         offset.TopicID
 	Partitions []int32 // ascending; also those without a leader
@@ -122,8 +119,7 @@ func (l *Lookup) Topics(ctx context.Context, names ...string) (map[string]TopicS
 	}
 	states := make(map[string]TopicState, len(m.Topics))
 	for name, t := range m.Topics {
-		// Of leaders, and of what is wrong with them, the group need not know: it shares
-		// out partitions that exist.
+		// A partition without a leader can still be assigned.
 		state := TopicState{ID: t.ID, Err: t.Err, Partitions: slices.Sorted(maps.Keys(t.Partitions))}
 		if errors.Is(t.Err, sarama.ErrLeaderNotAvailable) && len(state.Partitions) > 0 {
 			state.Err = nil

@@ -12,18 +12,18 @@ import (
 	"delay-scheduler/offset"
 )
 
-// OffsetsTimeout bounds one look at the group's offsets.
+// OffsetsTimeout bounds one OffsetFetch or DescribeGroups request.
 const OffsetsTimeout = 3 * time.Second
 
-// Committed is what the group has of a partition; offset -1: nothing.
+// Committed is a group's commit for a partition. Offset is -1 if there is none.
 type Committed struct {
 	Offset   int64
 	Metadata string
 	Epoch    offset.Epoch
 }
 
-// Offsets reads what the group has committed, once. Offsets that a transaction has
-// pending are not there yet: sarama.ErrUnstableOffsetCommit.
+// Offsets reads the group's commits once. Offsets that are pending in a transaction give
+// sarama.ErrUnstableOffsetCommit.
 func (c *Coordinator) Offsets(ctx context.Context, partitions []TopicPartition) (map[TopicPartition]Committed, error) {
 	wanted := make(map[string][]int32)
 	for _, p := range partitions {
@@ -62,7 +62,7 @@ func (c *Coordinator) Offsets(ctx context.Context, partitions []TopicPartition) 
 	return found, nil
 }
 
-// AwaitOffsets reads until it succeeds or ctx ends. failed is told of every failure.
+// AwaitOffsets retries Offsets until ctx ends, and passes failures to failed.
 func (c *Coordinator) AwaitOffsets(ctx context.Context, partitions []TopicPartition, failed func(error)) (map[TopicPartition]Committed, error) {
 	for backoff := 50 * time.Millisecond; ; backoff = min(2*backoff, time.Second) {
 		found, err := c.Offsets(ctx, partitions)
@@ -78,7 +78,7 @@ func (c *Coordinator) AwaitOffsets(ctx context.Context, partitions []TopicPartit
 	}
 }
 
-// CommitResult is what an answer means for one partition's commit.
+// CommitResult classifies the response to a plain or transactional offset commit.
 type CommitResult uint8
 
 // Results of a commit.
@@ -86,21 +86,20 @@ const (
 	CommitStored   CommitResult = iota
 	CommitFenced                // the generation is over
 	CommitGone                  // the topic was deleted
-	CommitTooLarge              // its metadata is
-	CommitSplit                 // the request is
+	CommitTooLarge              // the metadata is too large
+	CommitSplit                 // the request is too large
 	CommitRetry                 // try again; it may have been stored
-	CommitDenied                // it is not stored, and trying again is of no use
+	CommitDenied                // not stored and not retriable
 )
 
-// ClassifyCommit decides what a broker's code means for a commit.
+// ClassifyCommit maps an error code to a result.
 func ClassifyCommit(code sarama.KError) CommitResult {
 	switch code {
 	case sarama.ErrNoError:
 		return CommitStored
 	case sarama.ErrIllegalGeneration, sarama.ErrUnknownMemberId, sarama.ErrFencedInstancedId,
-		// Commits of the old generation are taken while a rebalance is prepared. This code
-		// is for members that have joined the next one already, which an eager member has
-		// only after it is done with the old.
+		// Brokers accept the old generation's commits while a rebalance is being prepared. This code means
+		// that the member has already joined the next one.
 		sarama.ErrRebalanceInProgress:
 		return CommitFenced
 	case sarama.ErrUnknownTopicOrPartition:
@@ -112,8 +111,7 @@ func ClassifyCommit(code sarama.KError) CommitResult {
 	case sarama.ErrTopicAuthorizationFailed, sarama.ErrGroupAuthorizationFailed, sarama.ErrInvalidGroupId:
 		return CommitDenied
 	default:
-		// Among them the coordinator's codes. A broker gives COORDINATOR_NOT_AVAILABLE also
-		// when it has appended the offsets and the replicas did not follow in time.
+		// COORDINATOR_NOT_AVAILABLE can also follow an append whose replication timed out.
 		return CommitRetry
 	}
 }

@@ -21,20 +21,17 @@ const DefaultMetadataRefresh = 30 * time.Second
 // the compressed size, and some codecs compress zeros ten thousand to one.
 const DefaultMaxDecompressedBatch = 256 << 20
 
-// defaultVersion is the protocol we speak when none is configured. Every request is
-// lowered to what the broker offers, so it also works with older brokers.
+// defaultVersion also works with older brokers: each request is lowered to the broker's maximum.
 var defaultVersion = sarama.V3_9_0_0
 
 const (
-	// DialTimeout bounds a connection attempt: a broker that is gone answers with a
-	// refusal at once, one behind a dropping firewall not at all.
+	// DialTimeout bounds a connection attempt, for example to a firewall that drops packets.
 	DialTimeout = 5 * time.Second
-	// RequestTimeout bounds a request that the broker is not allowed to delay. Roles
-	// whose requests may rightly take longer (joining a group) raise it.
+	// RequestTimeout bounds a request that the broker does not delay on purpose.
 	RequestTimeout = 10 * time.Second
 )
 
-// Dialer opens connections to brokers. Tests use it to stand between us and a broker.
+// Dialer mirrors kafka.Dialer.
 type Dialer interface {
 	Dial(network, address string) (net.Conn, error)
 }
@@ -50,7 +47,7 @@ type Options struct {
 	MaxDecompressedBatch int64
 }
 
-// Validate names everything that is wrong with the options.
+// Validate reports all invalid options.
 func (o Options) Validate() error {
 	var errs []error
 	if len(o.Brokers) == 0 {
@@ -76,7 +73,7 @@ func (o Options) Validate() error {
 	return errors.Join(errs...)
 }
 
-// ProtocolVersion is the protocol version to speak.
+// ProtocolVersion parses Version.
 func (o Options) ProtocolVersion() (sarama.KafkaVersion, error) {
 	if o.Version == "" {
 		return defaultVersion, nil
@@ -97,14 +94,11 @@ func (o Options) RefreshInterval() time.Duration {
 	return cmp.Or(o.MetadataRefresh, DefaultMetadataRefresh)
 }
 
-// Config makes a fresh client configuration for one role. Roles share nothing: closing
-// a client also drops its metrics from the registry, whoever else still uses them, and
-// what a role changes in its copy must not reach another. The caller has validated the
-// options and sets what its role needs on top.
+// Config returns a new sarama configuration that the role may change. The options must be valid.
 func (o Options) Config(role string) *sarama.Config {
 	c := sarama.NewConfig()
 	c.ClientID = cmp.Or(o.ClientID, DefaultClientID) + "-" + role
-	// An unknown version was refused by validate.
+	// Validate has rejected an unknown version.
 	c.Version, _ = o.ProtocolVersion()
 	c.MetricRegistry = noMetrics{}
 
@@ -125,7 +119,7 @@ func (o Options) Config(role string) *sarama.Config {
 	c.Metadata.Retry.Max = 3
 	c.Metadata.Retry.BackoffFunc = sarama.NewExponentialBackoff(100*time.Millisecond, 2*time.Second)
 
-	// Nothing may be committed or reset behind our back.
+	// sarama must not commit or skip offsets by itself.
 	c.Consumer.Offsets.AutoCommit.Enable = false
 	c.Consumer.Offsets.Initial = sarama.OffsetOldest
 	return c

@@ -4,5 +4,5 @@ package connection
 
 import "net"
 
-// hungUp cannot be told here; the answer that does not come will tell.
-func hungUp(net.Conn) bool { return false }
+// peerClosed cannot be detected on this platform.
+func peerClosed(net.Conn) bool { return false }

@@ -9,11 +9,8 @@ import (
 	"syscall"
 )
 
-// peerClosed says whether the other side has closed a connection on which nothing is
-// awaited. Without looking we would learn it only from the answer that does not come,
-// and then not know whether the request was taken.
-//
-// Over TLS a broker says goodbye before it closes, so anything that has come is the end.
+// peerClosed peeks at an idle socket. A request written to a closed one would have an unknown outcome.
+// Over TLS any pending data counts as closed, because it is the close_notify alert.
 func peerClosed(conn net.Conn) bool {
 	encrypted, isTLS := conn.(*tls.Conn)
 	if isTLS {

@@ -10,9 +10,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// noMetrics is a registry that keeps nothing: nobody reads what the library counts. It
-// would keep four metrics for every topic we write to, two of them with a sample of 1028
-// values, and look up a dozen for every request.
+// noMetrics disables sarama's metrics. They cost four series per topic, two with 1028 samples, and a
+// dozen lookups per request.
 type noMetrics struct{}
 
 var _ metrics.Registry = noMetrics{}
@@ -37,17 +36,14 @@ func (noMetrics) GetOrRegister(_ string, metric any) any {
 }
 
 func init() {
-	// The library has these in package variables only. They are set here, once, before
-	// any connection can exist.
+	// These are globals in sarama, so they are set before any connection exists.
 	sarama.MaxDecompressedBatchSize = DefaultMaxDecompressedBatch // only for formats before Kafka 0.11
 	sarama.Logger = log.New(&saramaLog, "", 0)
 }
 
-// saramaLog is where the client library's log goes.
 var saramaLog logSink
 
-// logSink can be given another logger while connections use it: a process may
-// have more than one app in it, one after the other or at a time.
+// logSink lets the logger change while in use, because a process may run several apps.
 type logSink struct{ to atomic.Pointer[zap.Logger] }
 
 // Write implements io.Writer.
@@ -58,7 +54,5 @@ func (s *logSink) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// SetLogger sends what the client library says to a log, at debug level: whatever of it
-// matters we say ourselves, with the topic and partition it is about. The library has
-// one logger for the whole process, so the last call decides.
+// SetLogger logs at debug level, because the clients report what matters with more context.
 func SetLogger(to *zap.Logger) { saramaLog.to.Store(to.Named("sarama")) }

@@ -12,15 +12,13 @@ var scramHashes = map[sarama.SASLMechanism]scram.HashGeneratorFcn{
 	sarama.SASLTypeSCRAMSHA512: scram.SHA512,
 }
 
-// scramClient is one login by SCRAM.
 type scramClient struct {
 	hash         scram.HashGeneratorFcn
 	password     func() string
 	conversation *scram.ClientConversation
 }
 
-// Begin implements sarama.SCRAMClient. The password is the one that is right now, not
-// the one of the configuration: the library logs in again when a session expires.
+// Begin reads the current password, because sarama reauthenticates when a session expires.
 func (c *scramClient) Begin(user, _, authzID string) error {
 	client, err := c.hash.NewClient(user, c.password(), authzID)
 	if err != nil {
@@ -42,12 +40,9 @@ func (c *scramClient) Step(challenge string) (string, error) {
 // Done implements sarama.SCRAMClient.
 func (c *scramClient) Done() bool { return c.conversation.Done() }
 
-// loginError is a login that we ended: the broker has not shown that it knows the
-// password.
+// loginError means that the broker failed to prove that it knows the password.
 type loginError struct{ err error }
 
-// Error implements error.
 func (e *loginError) Error() string { return fmt.Sprintf("log in by SCRAM: %v", e.err) }
 
-// Unwrap gives the original.
 func (e *loginError) Unwrap() error { return e.err }

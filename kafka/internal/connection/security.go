@@ -26,14 +26,14 @@ type SecurityOptions struct {
 	PasswordFile      string
 }
 
-// Security keeps what connections of all roles need of SecurityOptions.
+// Security holds the credentials that all connections share.
 type Security struct {
 	opts        SecurityOptions
-	mechanism   sarama.SASLMechanism // "": no login
+	mechanism   sarama.SASLMechanism // "": no SASL
 	authorities *credential.File[*x509.CertPool]
 	pair        *credential.File[*tls.Certificate]
 	password    func() string
-	err         error // what is wrong with the options; validate tells
+	err         error // reported by Options.Validate
 }
 
 var mechanisms = map[string]sarama.SASLMechanism{
@@ -43,10 +43,7 @@ var mechanisms = map[string]sarama.SASLMechanism{
 	"scram-sha-512": sarama.SASLTypeSCRAMSHA512,
 }
 
-// NewSecurity reads all files once. If one of them cannot be used later, the last good
-// one stays in use and the log says so, once. What is wrong with the options is told by
-// whatever is made with them. Nil, if nothing is asked for, is neither encrypted nor
-// logged in.
+// NewSecurity implements kafka.NewSecurity.
 func NewSecurity(o SecurityOptions, log *zap.Logger) *Security {
 	if !o.TLS && (o.Mechanism == "" || o.Mechanism == "none") {
 		return nil
@@ -85,7 +82,7 @@ func withKey(key string, err error) error {
 	return fmt.Errorf("%s: %w", key, err)
 }
 
-// logReload says what has become of a file that was good once.
+// logReload logs when a credential file becomes unusable or recovers.
 func logReload(log *zap.Logger, key string) func(error) {
 	return func(err error) {
 		if err != nil {
@@ -96,18 +93,14 @@ func logReload(log *zap.Logger, key string) func(error) {
 	}
 }
 
-// apply makes a role's configuration use it. It and NewLink are where
-// encryption and login are set, for every connection that there is.
-//
-// TLS is not left to the library: there a handshake that fails on the certificate counts
-// as a connection that was opened.
+// apply does TLS in the dialer, because sarama treats a failed certificate check as an open connection.
 func (s *Security) apply(c *sarama.Config, base Dialer) {
 	c.Net.Proxy.Enable = true
 	c.Net.Proxy.Dialer = &securedDialer{security: s, base: base}
 	s.login(c)
 }
 
-// login puts the credentials as they are now into a configuration.
+// login puts the current SASL credentials into a configuration.
 func (s *Security) login(c *sarama.Config) {
 	if s.mechanism == "" {
 		return
@@ -121,7 +114,7 @@ func (s *Security) login(c *sarama.Config) {
 	}
 }
 
-// config is how to encrypt a connection to a host, with the files as they are now.
+// config uses the current contents of the certificate files.
 func (s *Security) config(host string) *tls.Config {
 	c := &tls.Config{ServerName: s.opts.ServerName, MinVersion: tls.VersionTLS12}
 	if c.ServerName == "" {
@@ -131,20 +124,18 @@ func (s *Security) config(host string) *tls.Config {
 		c.RootCAs = s.authorities.Now()
 	}
 	if s.pair != nil {
-		// Given even if no authority that the broker names has signed it: its refusal says
-		// more than its complaint that there is none.
+		// Send it even if the broker lists another CA: the rejection is clearer than "no certificate".
 		pair := s.pair.Now()
 		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return pair, nil }
 	}
 	return c
 }
 
-// contextDialer is a Dialer that can be interrupted.
 type contextDialer interface {
 	DialContext(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// dialWith uses a dialer so that the end of ctx interrupts it, if it can be interrupted.
+// dialWith honours ctx if the dialer supports it.
 func dialWith(ctx context.Context, d Dialer, network, address string) (net.Conn, error) {
 	if c, ok := d.(contextDialer); ok {
 		return c.DialContext(ctx, network, address)
@@ -181,13 +172,13 @@ func (d *securedDialer) DialContext(ctx context.Context, network, address string
 	}
 	encrypted := tls.Client(conn, d.security.config(host))
 	if err := encrypted.HandshakeContext(ctx); err != nil {
-		_ = conn.Close() // What went wrong is known.
+		_ = conn.Close() // the handshake error matters more
 		return nil, &handshakeError{err}
 	}
 	return encrypted, nil
 }
 
-// securityOf is what a role's configuration was made with, nil if nothing.
+// securityOf returns nil for a dialer without TLS and SASL.
 func securityOf(d Dialer) *Security {
 	if secured, ok := d.(*securedDialer); ok {
 		return secured.security
@@ -195,8 +186,7 @@ func securityOf(d Dialer) *Security {
 	return nil
 }
 
-// forConnection copies a role's configuration for one connection, with the credentials
-// as they are now.
+// forConnection copies a role's configuration and refreshes its credentials.
 func forConnection(config *sarama.Config) sarama.Config {
 	c := *config
 	if !c.Net.Proxy.Enable {

@@ -13,18 +13,13 @@ import (
 	"github.com/IBM/sarama"
 )
 
-// handshakeError is a TLS handshake that failed before the broker was known.
 type handshakeError struct{ err error }
 
-// Error implements error.
 func (e *handshakeError) Error() string { return "TLS handshake: " + e.err.Error() }
 
-// Unwrap gives the original.
 func (e *handshakeError) Unwrap() error { return e.err }
 
-// explainOpening says why a connection could not be opened, with the key of the
-// configuration to look at, or gives the error back if it has nothing to do with
-// encryption and login. The text is the same for every occurrence of the same trouble.
+// explainOpening rewrites TLS and SASL failures to a stable text that names a configuration key.
 func explainOpening(d Dialer, err error) error {
 	s := securityOf(d)
 	if text := explainLogin(s, err); text != "" {
@@ -41,8 +36,7 @@ func explainOpening(d Dialer, err error) error {
 	return err
 }
 
-// explainFirst is explainOpening for the first request of a connection: where a login is
-// wanted and there was none, that is what the broker hangs up on.
+// explainFirst covers a SASL listener, which closes the connection at the first unauthenticated request.
 func explainFirst(d Dialer, err error) error {
 	if s := securityOf(d); closedByBroker(err) && (s == nil || s.mechanism == "") {
 		return &transportError{text: "the broker closed the connection at the first request: if it wants a login at that port, set kafka.sasl.mechanism", hasHint: true, err: err}
@@ -50,8 +44,7 @@ func explainFirst(d Dialer, err error) error {
 	return err
 }
 
-// closedByBroker says that the broker has ended the connection, or said something that is no
-// answer, such as an alert of TLS.
+// closedByBroker includes undecodable responses, such as a TLS alert on a plaintext connection.
 func closedByBroker(err error) bool {
 	var garbled sarama.PacketDecodingError
 	return errors.As(err, &garbled) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
@@ -75,7 +68,6 @@ func explainLogin(s *Security, err error) string {
 	return ""
 }
 
-// passwordKey is the key that the password comes from.
 func (s *Security) passwordKey() string {
 	if s.opts.Password == nil {
 		return "kafka.sasl.password_file"
@@ -108,7 +100,6 @@ func (s *Security) explainTLS(err error) string {
 	return ""
 }
 
-// explainCertificate is about the broker's certificate.
 func (s *Security) explainCertificate(err error) string {
 	var name x509.HostnameError
 	var unknown x509.UnknownAuthorityError
@@ -131,7 +122,7 @@ func (s *Security) explainCertificate(err error) string {
 	return ""
 }
 
-// expired says that our own certificate has expired; "" if it has not.
+// expired returns a message if the client certificate has expired.
 func (s *Security) expired() string {
 	if s.pair == nil {
 		return ""
@@ -145,8 +136,7 @@ func (s *Security) expired() string {
 
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
-// namesOf lists what a certificate is good for: a few of the names, as they may be
-// anything.
+// namesOf quotes and limits a certificate's names, which are untrusted.
 func namesOf(c *x509.Certificate) string {
 	const most = 5
 	names := append([]string(nil), c.DNSNames...)

@@ -8,17 +8,16 @@ import (
 	"delay-scheduler/delay"
 )
 
-// The form of a batch, which is also how a broker keeps it (KIP-98).
+// Layout of a record batch (KIP-98).
 const (
 	batchMagic  = 2
 	lengthAt    = 8 // bytes that follow it
 	epochAt     = 12
-	magicAt     = 16 // the same place as in the forms before
+	magicAt     = 16 // the same in older formats
 	checksumAt  = 17
 	coveredFrom = 21 // by the checksum; attributes
 	batchHeader = 61
-	// minRecordBytes is the least that a record takes: a byte for its length, its attributes,
-	// both its deltas, the lengths of its key and value, and the count of its headers.
+	// minRecordBytes is one byte each for length, attributes, two deltas, key, value and header count.
 	minRecordBytes = 7
 )
 
@@ -32,10 +31,10 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// batch is one batch of records as it came.
+// batch is an undecoded record batch.
 type batch struct {
-	raw         []byte // with its head
-	first, last int64  // offsets; what compaction left may be fewer
+	raw         []byte // including the header
+	first, last int64  // offsets; compaction may have removed some
 	epoch       int32  // of the leader that wrote it
 	attributes  uint16
 	firstTime   int64 // ms
@@ -44,8 +43,7 @@ type batch struct {
 	count       int // records
 }
 
-// nextBatch gives the first batch of raw and what follows it. It is nil at the end, or
-// where one is cut off or of an older form.
+// nextBatch splits off the first batch. It returns nil at the end, and for a partial or legacy batch.
 func nextBatch(raw []byte) (b *batch, rest []byte, err error) {
 	if len(raw) <= magicAt || raw[magicAt] < batchMagic {
 		return nil, nil, nil
@@ -72,7 +70,7 @@ func nextBatch(raw []byte) (b *batch, rest []byte, err error) {
 
 func (b *batch) is(attribute uint16) bool { return b.attributes&attribute != 0 }
 
-// records are the batch's records in their written form, unpacked to at most limit bytes.
+// records verifies the checksum and decompresses at most limit bytes.
 func (b *batch) records(limit int64) ([]byte, error) {
 	if want, is := binary.BigEndian.Uint32(b.raw[checksumAt:]), crc32.Checksum(b.raw[coveredFrom:], castagnoli); want != is {
 		return nil, fmt.Errorf("%w: the batch at offset %d has checksum %08x and should have %08x", errUndecodable, b.first, is, want)
@@ -87,19 +85,18 @@ func (b *batch) records(limit int64) ([]byte, error) {
 	return plain, nil
 }
 
-// malformed says that a record of the batch cannot be read.
 func (b *batch) malformed(n int) error {
 	return fmt.Errorf("%w: record %d of the batch at offset %d is cut off or malformed", errUndecodable, n, b.first)
 }
 
-// rawRecord is a record in its written form.
+// rawRecord is a record with only its offset and timestamp decoded.
 type rawRecord struct {
 	rest      cursor // key, value, headers
 	timeDelta int64
 	offset    int64
 }
 
-// nextRecord reads the head of a record, and passes it whole.
+// nextRecord decodes the start of a record and moves in past its end.
 func (b *batch) nextRecord(in *cursor) (r rawRecord, ok bool) {
 	r.rest = cursor{raw: in.varbytes()}
 	r.rest.skip(1) // attributes: none is defined
@@ -123,17 +120,15 @@ func (b *batch) isAbort() (bool, error) {
 	return len(key) >= 4 && binary.BigEndian.Uint16(key[2:]) == 0, nil
 }
 
-// headerSlab is what headers are cut from, so that they cost few allocations.
+// headerSlab allocates headers in reusable chunks.
 type headerSlab struct {
 	chunks [][]delay.Header // of slabHeaders each
-	used   int              // how many of them are used, or in use
-	left   []delay.Header   // of the last of those
+	used   int              // chunks in use
+	left   []delay.Header   // of the current chunk
 }
 
-// slabHeaders is how many headers are made at a time.
 const slabHeaders = 1024
 
-// alloc gives n headers.
 func (s *headerSlab) alloc(n int) []delay.Header {
 	if n > slabHeaders {
 		return make([]delay.Header, n)
@@ -150,7 +145,6 @@ func (s *headerSlab) alloc(n int) []delay.Header {
 	return cut
 }
 
-// reset makes all that were cut available again.
 func (s *headerSlab) reset() {
 	for _, piece := range s.chunks[:s.used] {
 		clear(piece)
@@ -158,7 +152,6 @@ func (s *headerSlab) reset() {
 	s.used, s.left = 0, nil
 }
 
-// fill reads the rest of a record.
 func (r *rawRecord) fill(to *delay.Record, slab *headerSlab) bool {
 	to.Key, to.Value = r.rest.varbytes(), r.rest.varbytes()
 	n := r.rest.varint()

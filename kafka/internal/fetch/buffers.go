@@ -8,18 +8,15 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// decodeBuffer is the memory that a page is decoded into: records and their headers, as much
-// again as the bytes that they alias.
+// decodeBuffer holds a page's record and header structs, which take as much memory as the payloads.
 type decodeBuffer struct {
 	records []delay.Record
 	headers headerSlab
 }
 
-// maxPooledRecords is the most that a sheet has room for when it is kept. Pages of very
-// small records have more.
+// maxPooledRecords keeps the large buffers of pages with tiny records out of the pool.
 const maxPooledRecords = 1 << 15
 
-// decodePool are those that are not in use. The collector takes what stays unused.
 type decodePool struct{ free sync.Pool }
 
 func (s *decodePool) get() *decodeBuffer {
@@ -29,8 +26,7 @@ func (s *decodePool) get() *decodeBuffer {
 	return new(decodeBuffer)
 }
 
-// put takes one back. It is emptied: what it aliases is somebody else's from now on, and
-// who uses it nevertheless is to find nothing rather than another record.
+// put clears the buffer, so that a use after release finds no record rather than a wrong one.
 func (s *decodePool) put(used *decodeBuffer) {
 	if cap(used.records) > maxPooledRecords {
 		return
@@ -41,29 +37,26 @@ func (s *decodePool) put(used *decodeBuffer) {
 	s.free.Put(used)
 }
 
-// sharedData is a part of a response that is passed on in one or more pages. When the stream
-// has passed on all of it and the receiver has given back every page, the next response
-// is read into the same bytes. A page that is never given back is the collector's.
+// sharedData counts references to a partition's response data: the stream's, and one per delivered
+// page. At zero the bytes can be reused. Unreleased pages are left to the garbage collector.
 type sharedData struct {
 	part *partitionData
 	refs atomic.Int32
 }
 
-// share begins one, with the stream as its user.
 func share(p *partitionData) *sharedData {
 	l := &sharedData{part: p}
 	l.refs.Store(1)
 	return l
 }
 
-// release says that one user is done.
 func (l *sharedData) release() {
 	if l.refs.Add(-1) == 0 {
 		l.part.release()
 	}
 }
 
-// batch gives the receiver a page of it.
+// batch wraps a page for the receiver. Its Release is idempotent.
 func (l *sharedData) batch(s *decodePool, used *decodeBuffer, records []delay.Record) scheduler.Batch {
 	l.refs.Add(1)
 	var once atomic.Bool

@@ -32,7 +32,7 @@ func newFetchRequest(isolation sarama.IsolationLevel, wait time.Duration, maxByt
 	}
 }
 
-// withheld reports an empty answer for an offset below the end of the log. If the request
+// withheld reports an empty response for an offset below the end of the log. If the request
 // named one partition only, a remote read has timed out.
 func withheld(p *partitionData, from int64) bool {
 	return errors.Is(p.Err, sarama.ErrNoError) && p.empty() && from < stableEnd(p)
@@ -47,7 +47,6 @@ func NewConn(config *sarama.Config, addr string) *Conn {
 	return &Conn{connection.Conn{Config: config, Addr: addr, Wrap: wrap}}
 }
 
-// fetch makes one fetch request.
 func (c *Conn) fetch(ctx context.Context, within time.Duration, req *sarama.FetchRequest) (*response, error) {
 	var resp *sarama.FetchResponse
 	err := c.Do(ctx, within, func(b *sarama.Broker) (err error) {
@@ -60,30 +59,28 @@ func (c *Conn) fetch(ctx context.Context, within time.Duration, req *sarama.Fetc
 	return &response{FetchResponse: resp, buffer: c.Socket().(*interceptor).take()}, nil
 }
 
-// response is the response to a fetch.
 type response struct {
 	*sarama.FetchResponse
-	buffer *responseBuffer // nil: nothing
+	buffer *responseBuffer // nil if nothing was intercepted
 }
 
-// partitionData is what a response says of one partition.
+// partitionData is one partition's part of a response.
 type partitionData struct {
 	*sarama.FetchResponseBlock
-	records []byte // as they came, in batches, the last of which may be cut off
+	records []byte // raw batches; the last may be partial
 	buffer  *responseBuffer
 	limit   int64 // Options.MaxDecompressedBatch
 }
 
-// withLimit sets the size to which one batch may decompress.
 func (p *partitionData) withLimit(limit int64) *partitionData {
 	p.limit = limit
 	return p
 }
 
-// release says that nobody uses the records any more, nor anything that aliases them.
+// release invalidates the records and everything that aliases them.
 func (p *partitionData) release() { p.buffer.release() }
 
-// partition gives what is said of a partition, nil if nothing.
+// partition returns nil if the response omits the partition.
 func (f *response) partition(topic string, partition int32) *partitionData {
 	block := f.GetBlock(topic, partition)
 	if block == nil {
@@ -99,12 +96,12 @@ func (f *response) partition(topic string, partition int32) *partitionData {
 	return p
 }
 
-// empty says that there are no records in it, not even a piece of one.
+// empty is false even for a partial batch.
 func (p *partitionData) empty() bool {
 	return len(p.records) == 0 && len(p.RecordsSet) == 0 && !p.Partial
 }
 
-// stableEnd is the last stable offset; brokers that know no transactions tell none.
+// stableEnd is the last stable offset, or the high watermark on brokers without transactions.
 func stableEnd(p *partitionData) int64 {
 	if p.LastStableOffset < 0 {
 		return p.HighWaterMarkOffset

@@ -2,9 +2,8 @@ package fetch
 
 import "encoding/binary"
 
-// cursor reads what a broker wrote. Once something does not fit it is bad, and gives
-// zeros from then on, so that whoever reads need only ask at the end. Nothing that it
-// gives is longer than what is there.
+// cursor reads the wire format. After a read out of bounds it sets bad and returns zeros, so callers
+// check once at the end.
 type cursor struct {
 	raw []byte
 	at  int
@@ -13,7 +12,7 @@ type cursor struct {
 
 func (c *cursor) left() int { return len(c.raw) - c.at }
 
-// take gives the next n bytes, which alias what is read from.
+// take returns the next n bytes without copying.
 func (c *cursor) take(n int) []byte {
 	if c.bad || n < 0 || n > c.left() {
 		c.bad = true
@@ -33,8 +32,7 @@ func (c *cursor) uint32() uint32 {
 	return 0
 }
 
-// length is a count that goes before so many bytes or elements, none of which is
-// smaller than a byte; null counts as none.
+// length reads a byte or element count, which cannot exceed the remaining bytes. Null is 0.
 func (c *cursor) length() int {
 	n := int(int32(c.uint32()))
 	if n > c.left() {
@@ -44,7 +42,7 @@ func (c *cursor) length() int {
 	return max(n, 0)
 }
 
-// text is a short string.
+// text reads a string with an int16 length.
 func (c *cursor) text() []byte {
 	if b := c.take(2); b != nil {
 		return c.take(int(int16(binary.BigEndian.Uint16(b))))
@@ -69,7 +67,7 @@ func (c *cursor) varint() int64 {
 	return v
 }
 
-// varbytes reads bytes with their length before them, nil if that is below zero.
+// varbytes reads length-prefixed bytes. A negative length means null.
 func (c *cursor) varbytes() []byte {
 	n := c.varint()
 	if n < 0 {

@@ -11,37 +11,32 @@ import (
 	"delay-scheduler/kafka/internal/connection"
 )
 
-// page is what a partition's part of a fetch response holds, decoded: the committed
-// records from the position asked for, and the position after all that was looked at.
+// page is a run of decoded, committed records and the offset to fetch next.
 type page struct {
 	records []delay.Record
 	next    int64
-	scanned int   // records that were looked at, wanted or not
-	epoch   int32 // of the leader that wrote the last batch that was passed; -1: there was none
-	// err is why what is at next cannot be decoded; what is before it can be used.
+	scanned int   // records seen, including filtered ones
+	epoch   int32 // leader epoch of the last batch, or -1
+	// err is why the batch at next cannot be decoded. The records before it are valid.
 	err error
-	// more says that it ends before the response does: there was enough.
+	// more is true if decoding stopped at the pageLimit.
 	more bool
 }
 
-// pageLimit is how many bytes of records, unpacked, are decoded at a time, unless a single
-// batch has more; 0: all there are.
+// pageLimit is the decompressed size after which no further batch is decoded. 0 means no limit.
 type pageLimit int
 
-// offsetFilter says which offsets between two, both included, are wanted. It is asked with
-// offsets that ascend.
+// offsetFilter reports whether any offset in [first, last] is wanted. Calls come in ascending order.
 type offsetFilter func(first, last int64) bool
 
-// decodePage turns what a response says of a partition into records. The position
-// passes everything that was there, also what yields no record: transaction markers,
-// aborted batches, and the gaps that compaction leaves within a batch or before one,
-// or instead of one: it keeps the last batch of a producer, without records, to remember
-// its sequence. The records alias the response. wanted nil wants all.
+// decodePage decodes records that alias the response; a nil filter selects all. The position also
+// passes transaction markers, aborted batches, compaction gaps, and the empty batches that compaction
+// keeps for a producer's sequence.
 func decodePage(topic string, partition int32, from int64, p *partitionData, wanted offsetFilter, maxBytes pageLimit) page {
 	return decodeInto(new(decodeBuffer), topic, partition, from, p, wanted, maxBytes)
 }
 
-// decodeInto does so in memory that was used before.
+// decodeInto is decodePage with a reused buffer.
 func decodeInto(s *decodeBuffer, topic string, partition int32, from int64, p *partitionData, wanted offsetFilter, maxBytes pageLimit) page {
 	d := decoder{page: page{records: s.records, epoch: -1}, topic: topic, partition: partition, from: from, wanted: wanted, headers: &s.headers}
 	defer func() { s.records = d.records }()
@@ -52,7 +47,7 @@ func decodeInto(s *decodeBuffer, topic string, partition int32, from int64, p *p
 	d.next, d.limit = from, cmp.Or(p.limit, connection.DefaultMaxDecompressedBatch)
 	for _, set := range p.RecordsSet {
 		if set.MsgSet == nil {
-			break // It comes again, by itself.
+			break // the next fetch starts with this batch
 		}
 		d.messageSet(set.MsgSet)
 	}
@@ -77,15 +72,13 @@ type decoder struct {
 	wanted       offsetFilter
 	headers      *headerSlab
 	decompressed int   // bytes
-	limit        int64 // bytes that one batch may unpack to
+	limit        int64 // decompressed bytes per batch
 
 	aborted  []*sarama.AbortedTransaction // not yet reached, by first offset
 	aborting map[int64]struct{}           // producers inside an aborted transaction
 }
 
-// batch takes a batch unless its transaction was aborted. The response lists each
-// aborted transaction by producer and first offset; it ends at that producer's next
-// abort marker.
+// batch skips aborted transactions, which run from a listed offset to that producer's abort marker.
 func (d *decoder) batch(b *batch) {
 	for len(d.aborted) > 0 && d.aborted[0].FirstOffset <= b.last {
 		if d.aborting == nil {
@@ -129,12 +122,11 @@ func (d *decoder) appendRecords(b *batch) error {
 	in := cursor{raw: plain}
 	for n := range b.count {
 		r, ok := b.nextRecord(&in)
-		// The broker gives whole batches.
+		// A batch may start before the fetch offset.
 		if ok && (r.offset < at || d.wanted != nil && !d.wanted(r.offset, r.offset)) {
 			continue
 		}
-		// The broker that stamps a batch stamps it as a whole, and leaves the producer's
-		// times in the records; they mean nothing any more.
+		// LogAppendTime is set on the batch; the records keep the producer's deltas.
 		rec := delay.Record{Topic: d.topic, Partition: d.partition, Offset: r.offset, Timestamp: b.maxTime, AppendTime: true}
 		if !b.is(appendTime) {
 			rec.Timestamp, rec.AppendTime = b.firstTime+r.timeDelta, false
@@ -149,8 +141,7 @@ func (d *decoder) appendRecords(b *batch) error {
 	return nil
 }
 
-// messageSet takes records of the format before Kafka 0.11, which some logs still
-// begin with. They have no headers and no transactions.
+// messageSet decodes the format before Kafka 0.11, which has no headers or transactions.
 func (d *decoder) messageSet(set *sarama.MessageSet) {
 	for _, outer := range set.Messages {
 		inner := outer.Messages()
@@ -160,8 +151,7 @@ func (d *decoder) messageSet(set *sarama.MessageSet) {
 		for _, m := range inner {
 			offset, appended, stamp := m.Offset, m.Msg.LogAppendTime, m.Msg.Timestamp
 			if m.Msg.Version >= 1 {
-				// Inside a compressed message offsets count from it, and its own offset is
-				// that of the last one.
+				// Inner offsets are relative, and the wrapper has the offset of the last one.
 				offset += outer.Offset - inner[len(inner)-1].Offset
 				if outer.Msg.LogAppendTime {
 					appended, stamp = true, outer.Msg.Timestamp
@@ -180,7 +170,6 @@ func (d *decoder) messageSet(set *sarama.MessageSet) {
 	}
 }
 
-// epochMillis is -1 for the library's "no time".
 func epochMillis(t time.Time) int64 {
 	if t.IsZero() {
 		return -1

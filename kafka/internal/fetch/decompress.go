@@ -18,7 +18,7 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// Codecs, as a batch names them.
+// Compression codes in a batch's attributes.
 const (
 	codecNone = iota
 	codecGZIP
@@ -37,7 +37,7 @@ const zstdWindow = 128 << 20
 var (
 	gzipReaders = sync.Pool{New: func() any { return new(gzip.Reader) }}
 	lz4Readers  = sync.Pool{New: func() any { return lz4.NewReader(nil) }}
-	// One for all: DecodeAll may be called by many at a time and starts no goroutines.
+	// Shared: DecodeAll is safe for concurrent use and starts no goroutines.
 	zstdDecoder = sync.OnceValues(func() (*zstd.Decoder, error) {
 		return zstd.NewReader(nil, zstd.WithDecoderMaxMemory(singlePass), zstd.WithDecoderLowmem(true))
 	})
@@ -126,12 +126,10 @@ func decompressStream(codec string, r io.Reader, rewind func() error, limit int6
 	return plain, err
 }
 
-// xerialMagic begins what is packed in blocks, as Java does it. A version of eight bytes
-// follows, and then each block with its length.
+// xerialMagic starts Java's snappy framing. Eight version bytes and length-prefixed blocks follow.
 var xerialMagic = []byte("\x82SNAPPY\x00")
 
-// decompressSnappy takes exactly the room that is needed: a page of each partition is unpacked
-// at a time, so what one takes in vain is taken by all.
+// decompressSnappy allocates the exact size, because any slack is multiplied by the partition count.
 func decompressSnappy(compressed []byte, limit int64) ([]byte, error) {
 	size, err := snappySize(compressed)
 	if err == nil && int64(size) > limit {
@@ -147,8 +145,7 @@ func decompressSnappy(compressed []byte, limit int64) ([]byte, error) {
 	return plain, nil
 }
 
-// snappySize is what something says that it unpacks to. What is no block is not counted,
-// and nothing may be unpacked before it is.
+// snappySize sums the declared sizes of all complete blocks.
 func snappySize(compressed []byte) (size int, err error) {
 	const versions, length = 8, 4
 	if !bytes.HasPrefix(compressed, xerialMagic) {
@@ -170,8 +167,7 @@ func snappySize(compressed []byte) (size int, err error) {
 	return size, nil
 }
 
-// maxSnappyRatio bounds how much a byte of a block can unpack to: at the most three of them
-// repeat 64 bytes. A block that says more is damaged, and gets no memory for it.
+// maxSnappyRatio rejects corrupt sizes before allocating: three bytes expand to at most 64.
 const maxSnappyRatio = 64
 
 func blockSize(block []byte) (int, error) {
@@ -182,7 +178,6 @@ func blockSize(block []byte) (int, error) {
 	return n, err
 }
 
-// batchTooLarge names the limit and how to raise it.
 func batchTooLarge(limit int64) error {
 	return fmt.Errorf("%w of %g MiB: raise kafka.max_decompressed_batch (MaxDecompressedBatch in Go) and restart",
 		scheduler.ErrBatchTooLarge, float64(limit)/(1<<20))

@@ -15,63 +15,56 @@ import (
 )
 
 const (
-	// reportAfter is how long a partition may fail before it is said: leaders move all
-	// the time, and then it takes a few tries.
-	reportAfter = time.Second
-	// The backoff of one partition; no other waits with it.
+	// reportAfter hides short failures, such as a leader change.
+	reportAfter     = time.Second
 	minFetchBackoff = 50 * time.Millisecond
 	maxFetchBackoff = 2 * time.Second
 )
 
 var (
-	// errRecreated says that the position is another log's. The group takes the new
-	// topic up; until then nothing may be read from it.
+	// errRecreated stops a stream whose position belongs to a deleted topic.
 	errRecreated    = errors.New("the topic was deleted and made again; waiting for the group to take it up anew")
 	errUnresponsive = errors.New("no answer; is it gone?")
 )
 
-// errBeyondEnd says that what was read before is not there any more, or not yet on a
-// leader that has just been elected.
+// errBeyondEnd is caused by truncation, or briefly by a new leader.
 func errBeyondEnd(at, end int64) error {
 	return fmt.Errorf("offset %d was read before and the log ends at %d", at, end)
 }
 
-// failure is what keeps a partition from being read.
+// failure tracks consecutive failed fetches of a stream.
 type failure struct {
 	since    time.Time // zero: none
 	tries    int
-	reported string // what the receiver was told; "": nothing
+	reported string // the last error sent to the receiver
 }
 
-// begin notes when it began, unless it has already.
 func (t *failure) begin(at time.Time) {
 	if t.since.IsZero() {
 		t.since = at
 	}
 }
 
-// clearUnreported ends trouble that nobody was told of.
 func (t *failure) clearUnreported() {
 	if t.reported == "" {
 		t.clear()
 	}
 }
 
-// clear ends it and says whether the receiver has to be told.
+// clear reports whether the receiver must learn of the recovery.
 func (t *failure) clear() bool {
 	reported := t.reported != ""
 	*t = failure{}
 	return reported
 }
 
-// backoff is how long to wait before the next try.
 func (t *failure) backoff() time.Duration {
 	d := min(maxFetchBackoff, minFetchBackoff<<min(t.tries, 10))
 	t.tries++
 	return d/2 + rand.N(d/2)
 }
 
-// report tells the receiver, once for each cause, when it has lasted.
+// report delivers each distinct error once, after reportAfter.
 func (s *stream) report(ctx context.Context, err error) {
 	s.failure.begin(time.Now())
 	if ctx.Err() != nil || s.failure.reported == err.Error() || time.Since(s.failure.since) < reportAfter {
@@ -81,7 +74,7 @@ func (s *stream) report(ctx context.Context, err error) {
 	s.deliver(ctx, scheduler.Batch{Err: err})
 }
 
-// fail notes a failed try and waits before the next.
+// fail counts and reports an error, then backs off.
 func (s *stream) fail(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
@@ -91,7 +84,6 @@ func (s *stream) fail(ctx context.Context, err error) {
 	wait.Sleep(ctx, s.failure.backoff())
 }
 
-// handleRequestError deals with a request that failed as a whole.
 func (s *stream) handleRequestError(ctx context.Context, err error) {
 	if errors.Is(err, scheduler.ErrBatchTooLarge) {
 		s.handleOversize(ctx, err)
@@ -106,7 +98,6 @@ func (s *stream) handleRequestError(ctx context.Context, err error) {
 	s.fail(ctx, fmt.Errorf("read at offset %d: %w", s.next, err))
 }
 
-// handlePartitionError deals with the broker's error for this partition.
 func (s *stream) handlePartitionError(ctx context.Context, code sarama.KError) {
 	switch code {
 	case sarama.ErrOffsetOutOfRange:
@@ -118,7 +109,7 @@ func (s *stream) handlePartitionError(ctx context.Context, code sarama.KError) {
 	case sarama.ErrUnknownTopicOrPartition, sarama.ErrNotLeaderForPartition, sarama.ErrLeaderNotAvailable,
 		sarama.ErrReplicaNotAvailable, sarama.ErrKafkaStorageError, sarama.ErrFencedLeaderEpoch,
 		sarama.ErrUnknownLeaderEpoch, sarama.ErrOffsetNotAvailable:
-		// Metadata says what is really the matter, and where to go on.
+		// Look the leader up again.
 		s.detach()
 		s.fail(ctx, fmt.Errorf("read at offset %d: %w", s.next, code))
 	default:
@@ -126,9 +117,7 @@ func (s *stream) handlePartitionError(ctx context.Context, code sarama.KError) {
 	}
 }
 
-// handleOutOfRange finds out on which side of the log the position is. Retention and
-// deletion of records move the start past it; a lost log, or one restored from an older
-// copy, ends before it.
+// handleOutOfRange tells deleted records (below the log start) from truncation (beyond its end).
 func (s *stream) handleOutOfRange(ctx context.Context) {
 	bounds, err := s.node.bounds(ctx, s.topic, s.partition)
 	switch {
@@ -153,7 +142,7 @@ func (s *stream) handleOutOfRange(ctx context.Context) {
 	}
 }
 
-// resetPosition goes on somewhere else and says so.
+// resetPosition jumps to an offset and delivers b to say why.
 func (s *stream) resetPosition(ctx context.Context, bounds connection.Bounds, to int64, b scheduler.Batch) {
 	s.next, s.start, s.end = to, bounds.Start, bounds.Stable
 	s.beyond, s.earliest = false, false
@@ -162,10 +151,8 @@ func (s *stream) resetPosition(ctx context.Context, bounds connection.Bounds, to
 	s.deliver(ctx, b)
 }
 
-// failureCauses are all that causeOf gives.
 var failureCauses = []string{"connection", "leader", "missing", "refused", "undecodable"}
 
-// causeOf sorts errors for the metric.
 func causeOf(err error) string {
 	var code sarama.KError
 	switch {

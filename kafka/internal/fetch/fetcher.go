@@ -45,10 +45,7 @@ func (o Options) validate() error {
 	return errors.Join(errs...)
 }
 
-// Fetcher reads partitions. Each has a goroutine that owns its position and its
-// troubles (stream); each broker has three that make the requests (node, poller); one
-// more asks who leads what (leaders). What is in memory at most: three responses for a
-// broker (fresh records, what lags, payloads read back), and for each partition one batch that its receiver has not taken yet.
+// Fetcher implements kafka.Fetcher.
 type Fetcher struct {
 	opts    Options
 	conf    *sarama.Config
@@ -56,17 +53,17 @@ type Fetcher struct {
 	metrics *metrics
 	leaders *leaderCache
 
-	// scope gives a context that ends with the fetcher.
+	// scope returns a context that ends with the fetcher.
 	scope func() (context.Context, context.CancelFunc)
 	stop  context.CancelFunc
 	wg    sync.WaitGroup
 
-	buffers decodePool // for pages
+	buffers decodePool
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	closed bool
 	nodes  map[string]*nodeRef                 // by address
-	sizes  map[connection.TopicPartition]int64 // bytes of a record, as last seen by a recall
+	sizes  map[connection.TopicPartition]int64 // average record size in the last refetch
 }
 
 // nodeRef is a node with the number of streams that read from it.
@@ -76,7 +73,7 @@ type nodeRef struct {
 	stop context.CancelFunc
 }
 
-// New makes a fetcher; it connects when a partition is opened.
+// New does not connect yet.
 func New(o Options, log *zap.Logger, reg prometheus.Registerer) (*Fetcher, error) {
 	o = o.withDefaults()
 	if err := o.validate(); err != nil {
@@ -109,7 +106,7 @@ func (f *Fetcher) Resume(topic string, partition int32, id offset.TopicID, from 
 	return s
 }
 
-// Close ends all streams, cuts all connections and waits for the goroutines.
+// Close ends all streams and connections and waits for their goroutines.
 func (f *Fetcher) Close() {
 	f.mu.Lock()
 	f.closed = true
@@ -118,7 +115,7 @@ func (f *Fetcher) Close() {
 	f.wg.Wait()
 }
 
-// attach gives the node at an address, for a stream to use until it detaches.
+// attach returns the node at an address and takes a reference to it.
 func (f *Fetcher) attach(addr string) *node {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -137,7 +134,7 @@ func (f *Fetcher) attach(addr string) *node {
 	return u.node
 }
 
-// detach ends the use; a node without users is closed.
+// detach drops a reference and closes the node with the last one.
 func (f *Fetcher) detach(n *node) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -7,22 +7,18 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// DefaultHangingAfter is for how long the last stable offset may stand still below the
-// log's end. An application that lives ends its transactions within seconds, and the
-// brokers those of one that does not after its transaction.timeout.ms, a minute unless
-// it is set otherwise.
+// DefaultHangingAfter lies between a healthy transaction's few seconds and the minute after which
+// brokers abort one by default (transaction.timeout.ms).
 const DefaultHangingAfter = 30 * time.Second
 
-// openTxn watches the last stable offset of one partition: what was written after a
-// transaction that is still open cannot be read, however long that takes.
+// openTxn tracks how long the last stable offset has been stuck. Later records cannot be read.
 type openTxn struct {
 	at       int64     // where the transaction begins
 	since    time.Time // when it was first seen there; zero: none is open
-	known    bool      // it was asked whose it is
-	producer int64     // -1: it could not be found out
+	known    bool      // the producer id was looked up
+	producer int64     // -1: unknown
 }
 
-// observe takes what a fetch said of the log's end.
 func (h *openTxn) observe(p *partitionData, now time.Time) {
 	switch {
 	case p.LastStableOffset < 0 || p.LastStableOffset >= p.HighWaterMarkOffset:
@@ -32,7 +28,7 @@ func (h *openTxn) observe(p *partitionData, now time.Time) {
 	}
 }
 
-// transaction is the one that hangs, nil if none does.
+// transaction returns the hanging transaction, or nil.
 func (h *openTxn) transaction(after time.Duration, now time.Time) *scheduler.Transaction {
 	if h.since.IsZero() || now.Sub(h.since) < after {
 		return nil
@@ -40,7 +36,7 @@ func (h *openTxn) transaction(after time.Duration, now time.Time) *scheduler.Tra
 	return &scheduler.Transaction{Offset: h.at, ProducerID: h.producer, Open: now.Sub(h.since)}
 }
 
-// watchTransactions notes what a fetch said, and asks once whose transaction hangs.
+// watchTransactions looks up the producer id of a hanging transaction once.
 func (s *stream) watchTransactions(ctx context.Context, p *partitionData) {
 	h := &s.openTxn
 	h.observe(p, time.Now())

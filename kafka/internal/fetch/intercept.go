@@ -13,42 +13,37 @@ import (
 )
 
 const (
-	// fetchKey is the number of the fetch request in the protocol.
+	// fetchKey is the API key of Fetch.
 	fetchKey = 1
-	// minInterceptVersion and maxInterceptVersion are the versions of its response whose records are kept from
-	// the client library: the first with batches, and the last before the lengths in it
-	// became varints.
+	// From the first Fetch version with record batches to the last without flexible encoding.
 	minInterceptVersion, maxInterceptVersion = 4, 11
-	// frameHeader is the length of a response and the number of its request.
+	// frameHeader is a response's length and correlation id.
 	frameHeader = 8
 )
 
-// interceptor keeps the records of fetch responses from the client library, which would make
-// half a dozen objects of each one, whether it is wanted or not. The library gets the
-// response without them; the records stay as the bytes that they came in. It is good for
-// one fetch at a time on its connection, which is how a connection is used.
+// interceptor removes the records from fetch responses before sarama reads them, because sarama
+// allocates about six objects per record. It supports one fetch at a time.
 type interceptor struct {
 	net.Conn
 
-	mu            sync.Mutex // guards what follows
+	mu            sync.Mutex // guards the fields below
 	expecting     bool       // the next response is a fetch's
 	correlationID uint32     // of that request
 	version       int16
-	rest          []byte // of the response, for the library
+	rest          []byte // stripped response that sarama has yet to read
 	buffer        *responseBuffer
-	spare         []byte // a body that was given back
+	spare         []byte // a released body, for reuse
 }
 
-// responseBuffer is what was kept of a response.
+// responseBuffer holds the raw records of one response.
 type responseBuffer struct {
 	owner   *interceptor
 	body    []byte
 	records map[connection.TopicPartition][]byte // aliases of the body
-	refs    atomic.Int32                         // parts that are not released
+	refs    atomic.Int32                         // unreleased partitions
 }
 
-// release says that a part's records are not used any more. When all have said so, the
-// next response is read into the same bytes; if one never does, the collector takes them.
+// release drops one partition's reference. The last one makes the body reusable.
 func (k *responseBuffer) release() {
 	if k != nil && k.refs.Add(-1) == 0 {
 		k.owner.mu.Lock()
@@ -59,7 +54,6 @@ func (k *responseBuffer) release() {
 	}
 }
 
-// body gives n bytes to read a response into.
 func (t *interceptor) body(n int64) []byte {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -71,7 +65,7 @@ func (t *interceptor) body(n int64) []byte {
 	return b
 }
 
-// inspectRequest looks at a request on its way out. The library writes each in one go.
+// inspectRequest relies on sarama writing each request in one call.
 func (t *interceptor) inspectRequest(request []byte) {
 	const head = 12
 	if len(request) < head || binary.BigEndian.Uint16(request[4:]) != fetchKey {
@@ -116,7 +110,6 @@ func (t *interceptor) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// take gives what was kept of the last response.
 func (t *interceptor) take() *responseBuffer {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -125,8 +118,7 @@ func (t *interceptor) take() *responseBuffer {
 	return buffer
 }
 
-// readFetch reads one response and takes the records out of it. What it makes no sense
-// of it leaves to the library as it came, to say what is wrong with it.
+// readFetch reads one response and strips its records. A malformed one is left for sarama to report.
 func (t *interceptor) readFetch(conn io.Reader, version int16, correlationID uint32) (response []byte, k *responseBuffer, err error) {
 	head := make([]byte, frameHeader)
 	if _, err := io.ReadFull(conn, head); err != nil {
@@ -151,15 +143,14 @@ func (t *interceptor) readFetch(conn io.Reader, version int16, correlationID uin
 	return s.out, k, nil
 }
 
-// splitter takes a response apart.
+// splitter separates the records from the rest of a response.
 type splitter struct {
 	in      cursor
-	out     []byte // what the library gets
-	from    int    // what of in is not in out yet
+	out     []byte // for sarama
+	from    int    // first byte of in not yet copied to out
 	records map[connection.TopicPartition][]byte
 }
 
-// flush lets the library have all that was passed.
 func (s *splitter) flush() {
 	s.out = append(s.out, s.in.raw[s.from:s.in.at]...)
 	s.from = s.in.at
@@ -195,7 +186,7 @@ func (s *splitter) partition(topic string, version int16) {
 	size := s.in.at
 	records := s.in.take(s.in.length())
 	if s.in.bad || len(records) > magicAt && records[magicAt] < batchMagic {
-		// Messages from before there were batches are the library's.
+		// sarama decodes legacy message sets.
 		return
 	}
 	end := s.in.at

@@ -16,35 +16,31 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// leaderCache knows which broker leads a partition. Whoever needs to know more recently
-// asks for that topic alone; questions that come while one is on its way go together
-// in the next, so five hundred partitions of a lost broker cost two requests. A topic
-// in trouble delays nobody: it is asked about once per question, never retried here.
+// leaderCache batches concurrent lookups, so 500 partitions of a lost broker cost two metadata
+// requests. It never retries, so a failing topic delays no other.
 type leaderCache struct {
 	lookup *connection.Lookup
 	wake   chan struct{}
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	topics  map[string]leaderEntry
 	wanted  map[string]struct{}
-	changed chan struct{} // closed and replaced when answers came
+	changed chan struct{} // closed and replaced after each response
 }
 
-// leaderEntry is the latest about one topic. asked is when the question was sent: the
-// answer may be as old as that.
+// leaderEntry is a topic's metadata, which may be as old as requestedAt.
 type leaderEntry struct {
 	requestedAt time.Time
-	err         error // no broker could be asked
+	err         error // no broker responded
 	topic       connection.TopicMetadata
 	brokers     map[int32]string
 }
 
-// leader is where a partition is read.
 type leader struct {
 	node  int32
 	epoch int32
 	addr  string
-	id    offset.TopicID // zero: the broker is too old to tell
+	id    offset.TopicID // zero on brokers without topic ids
 }
 
 func newLeaderCache(l *connection.Lookup) *leaderCache {
@@ -54,7 +50,6 @@ func newLeaderCache(l *connection.Lookup) *leaderCache {
 	}
 }
 
-// run asks the questions until ctx ends.
 func (l *leaderCache) run(ctx context.Context) {
 	stop := context.AfterFunc(ctx, l.lookup.Close)
 	defer func() {
@@ -100,8 +95,7 @@ func (l *leaderCache) refresh(ctx context.Context) {
 	l.changed = make(chan struct{})
 }
 
-// find answers from what was asked after a time, which may be zero for "anything", and
-// otherwise asks.
+// find returns the leader according to metadata requested after the given time.
 func (l *leaderCache) find(ctx context.Context, topic string, partition int32, after time.Time) (leader, error) {
 	for {
 		l.mu.Lock()

@@ -5,7 +5,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
-// metrics are the fetcher's. Without a registerer they count for nobody.
 type metrics struct {
 	requests  *prometheus.CounterVec
 	records   prometheus.Counter
@@ -33,7 +32,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			Help: "Failed attempts to read a partition, by cause (connection, leader, missing, refused, undecodable).",
 		}, []string{"cause"}),
 	}
-	// From zero: of a series that begins with its first failure, a rate never sees it.
+	// Start the series at zero, or rate() misses the first increment.
 	for _, poll := range []string{"tail", "quick", "past"} {
 		m.requests.WithLabelValues(poll)
 	}

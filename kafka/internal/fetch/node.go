@@ -12,74 +12,61 @@ import (
 )
 
 const (
-	// shortWait is the long poll's wait while some partition is about to join it: a
-	// record that arrives for that one meanwhile is read this much later at most.
+	// shortWait replaces MaxWait while a partition is about to rejoin the long poll, and bounds its delay.
 	shortWait = 25 * time.Millisecond
-	// joinWait is how long a long poll is held back for partitions that have just been
-	// answered. A receiver that is not busy takes its batch within microseconds, and
-	// then the poll goes out with all of them.
+	// joinWait holds a long poll back for rejoining partitions. An idle receiver needs microseconds.
 	joinWait = 2 * time.Millisecond
-	// rejoinWindow is how long after an answer a partition counts as about to join. One
-	// whose receiver is busy for longer must not keep everybody's polls short.
+	// rejoinWindow is how long a partition counts as rejoining, so a busy receiver cannot keep polls short.
 	rejoinWindow = 500 * time.Millisecond
-	// statusInterval is how often a partition without news is answered nevertheless.
+	// statusInterval is how often an idle stream delivers an empty batch.
 	statusInterval = 3 * time.Second
-	// unresponsiveAfter is the silence, beyond what the broker may wait, after which it is
-	// in trouble. A full response over a slow network must fit.
+	// unresponsiveAfter is added to the fetch wait. It must cover a full response on a slow network.
 	unresponsiveAfter = 3 * time.Second
 )
 
-// pollMode is how a partition wants to be fetched.
 type pollMode uint8
 
 const (
-	// pollQuick is answered at once: there should be something.
+	// pollQuick does not wait, because records are expected.
 	pollQuick pollMode = iota
-	// pollAlone is quick in a request of its own: the broker then returns one batch of
-	// whatever size, and if the response cannot be decoded, it is clear whose fault it is.
+	// pollAlone is pollQuick for one partition. The broker then returns a batch of any size, and a
+	// decoding error can be attributed.
 	pollAlone
 	// pollTail waits for records to arrive.
 	pollTail
 )
 
-// partitionRequest is one partition's place at a node: at most one fetch at a time is asked for and
-// answered. The stream fills it before handing it over, and reads it after the answer.
+// partitionRequest is a stream's one outstanding fetch. The node owns it from enqueue to the reply.
 type partitionRequest struct {
 	topic     string
 	partition int32
 	poll      pollMode
-	refetch   bool // reads again what was read before
+	refetch   bool
 	from      int64
 	bytes     int32
-	// bounds, and heard when the stream last heard of them: a tail poll is answered
-	// when they change, or after statusInterval.
+	// The known log bounds. A long poll replies when they change, or after statusInterval.
 	start, end   int64
 	lastDelivery time.Time
-	reply        chan result // capacity 1: answering never blocks
-	cancelled    bool        // guarded by the node's mu: nobody wants the answer
+	reply        chan result // capacity 1, so a reply never blocks
+	cancelled    bool        // guarded by the node's mu
 }
 
-// result is what became of a wish.
 type result struct {
 	part *partitionData
 	err  error // no usable response
 }
 
-// node reads from one broker, over up to three connections. One carries long polls, for all
-// partitions that are at their end. The other never waits: it is for partitions that
-// lag, so that they do not wait for the idle ones, and what is big does not hold up
-// what is fresh. The third is opened for records whose payloads were given up, so that
-// neither of the others waits for those.
+// node fetches from one broker. The package comment explains its three pollers.
 type node struct {
 	addr      string
 	opts      Options
 	quick     *poller
 	tail      *poller
 	refetch   *poller
-	queryConn chan *Conn // the one connection for questions, held by whoever asks
+	queryConn chan *Conn // holds the one connection for query
 
-	mu        sync.Mutex                      // guards what follows and the pollers' waiting and sent
-	rejoining map[*partitionRequest]time.Time // answered lately and not back in the long poll
+	mu        sync.Mutex                      // guards the fields below and the pollers' waiting and sent
+	rejoining map[*partitionRequest]time.Time // recently served and not yet back in the long poll
 }
 
 func newNode(o Options, conf *sarama.Config, addr string, m *metrics) *node {
@@ -101,7 +88,6 @@ func (n *node) pollerOf(w *partitionRequest) *poller {
 	return n.quick
 }
 
-// enqueue queues a wish; its answer comes through its reply.
 func (n *node) enqueue(w *partitionRequest) {
 	p := n.pollerOf(w)
 	n.mu.Lock()
@@ -116,7 +102,7 @@ func (n *node) enqueue(w *partitionRequest) {
 	connection.Signal(p.wake)
 }
 
-// cancel withdraws a wish, also one that is under way.
+// cancel withdraws a request, even one in flight.
 func (n *node) cancel(w *partitionRequest) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -150,8 +136,7 @@ func (n *node) batchAt(ctx context.Context, topic string, partition int32, offse
 	return query(ctx, n, func(c *Conn) (*batch, error) { return c.batchAt(ctx, topic, partition, offset) })
 }
 
-// unresponsive says that the broker owes the answer that this wish waits for, or waits
-// behind, for too long.
+// unresponsive reports whether the response that w waits for, or waits behind, is overdue.
 func (n *node) unresponsive(w *partitionRequest, now time.Time) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -159,7 +144,7 @@ func (n *node) unresponsive(w *partitionRequest, now time.Time) bool {
 	return !p.sent.IsZero() && now.Sub(p.sent) > p.maxWait+unresponsiveAfter
 }
 
-// countRejoining counts the partitions in motion. The caller holds mu.
+// countRejoining drops expired entries. The caller holds mu.
 func (n *node) countRejoining(now time.Time) int {
 	for w, at := range n.rejoining {
 		if now.Sub(at) > rejoinWindow {

@@ -15,27 +15,25 @@ import (
 // maxShrink keeps limits at 1/64 of what is configured, 16 KiB of 1 MiB.
 const maxShrink = 6
 
-// errUndecodable says that a response came and made no sense to the client library. A
-// partition's log may be damaged, and the response of all its neighbours with it.
+// errUndecodable can fail a whole response because of one partition's corrupt log.
 var errUndecodable = errors.New("the response cannot be decoded")
 
 // poller makes one request after the other over one connection.
 type poller struct {
 	node    *node
-	name    string // a label of metrics
+	name    string // metric label
 	tail    bool
 	conn    *Conn
 	metrics *metrics
 	wake    chan struct{}
 	maxWait time.Duration
-	// shrink halves the limits that often. A response that does not arrive within the
-	// timeout would not arrive the next time either.
+	// shrink is how often the size limits are halved: a response that timed out would do so again.
 	shrink int
 
 	// Guarded by the node's mu.
 	waiting []*partitionRequest
-	named   map[connection.TopicPartition]struct{} // what the last request was for
-	sent    time.Time                              // of the request under way; zero: none
+	named   map[connection.TopicPartition]struct{} // partitions of the last request
+	sent    time.Time                              // of the request in flight; zero: none
 }
 
 func newPoller(n *node, name string, conf *sarama.Config, m *metrics) *poller {
@@ -61,8 +59,7 @@ func (p *poller) run(ctx context.Context) {
 	}
 }
 
-// next waits for wishes to fetch and says how long the broker may wait; nil when ctx
-// ended. A long poll lets partitions join that are in motion, for joinWait.
+// next blocks for the partitions of the next fetch and its wait time. It returns nil when ctx ends.
 func (p *poller) next(ctx context.Context) ([]*partitionRequest, time.Duration) {
 	n := p.node
 	var held *time.Timer
@@ -103,11 +100,9 @@ func (p *poller) next(ctx context.Context) ([]*partitionRequest, time.Duration) 
 	}
 }
 
-// take picks the wishes of the next request: all for a long poll; for a quick one, in
-// the order they came, one that wants to be alone, or as many as can have their full
-// share of the response: brokers fill responses from the front, and the rest of a
-// longer list would go empty. A request names a partition once, so another stream of the
-// same one waits for the next request. The caller holds the node's mu.
+// take selects all waiting partitions for a long poll. Otherwise it selects, in order, one pollAlone
+// or as many as fit in MaxBytes, because brokers fill a response from the front. A second stream of
+// the same partition waits for the next fetch. The caller holds the node's mu.
 func (p *poller) take() []*partitionRequest {
 	clear(p.named)
 	room := int64(p.node.opts.MaxBytes)
@@ -131,12 +126,11 @@ func (p *poller) take() []*partitionRequest {
 	return taken
 }
 
-// fetch makes one request for all wishes.
 func (p *poller) fetch(ctx context.Context, requests []*partitionRequest, wait time.Duration) (*response, error) {
 	req := newFetchRequest(sarama.ReadCommitted, wait, p.node.opts.MaxBytes>>p.shrink)
 	for _, w := range requests {
-		// Leader epoch unknown: a broker that is not the leader says so anyhow, and an
-		// epoch remembered across the deletion of a topic would be refused for ever.
+		// No leader epoch: a non-leader rejects the fetch anyway, and the epoch of a deleted and recreated
+		// topic would be rejected forever.
 		req.AddBlock(w.topic, w.partition, w.from, w.bytes>>p.shrink, -1)
 		req.MaxBytes = max(req.MaxBytes, w.bytes>>p.shrink)
 	}
@@ -155,8 +149,7 @@ func (p *poller) fetch(ctx context.Context, requests []*partitionRequest, wait t
 	return resp, err
 }
 
-// distribute hands each wish its part, or puts it back into the long poll if there is
-// nothing to tell.
+// distribute replies to each stream, or requeues its request if nothing changed.
 func (p *poller) distribute(requests []*partitionRequest, resp *response, err error, now time.Time) {
 	n := p.node
 	var done []*partitionRequest
@@ -185,13 +178,12 @@ func (p *poller) distribute(requests []*partitionRequest, resp *response, err er
 		done, results = append(done, w), append(results, a)
 	}
 	n.mu.Unlock()
-	// Only now: the stream may ask again at once, and ask takes the lock.
+	// Reply without the lock, because the stream may call enqueue at once.
 	for i, w := range done {
 		w.reply <- results[i]
 	}
 }
 
-// unchanged says that a wish need not be answered.
 func (p *poller) unchanged(w *partitionRequest, part *partitionData, resp *response, now time.Time) bool {
 	if part == nil {
 		// A throttled response is empty.

@@ -10,25 +10,23 @@ import (
 )
 
 const (
-	// minFetchBytes is the least that is asked for. The broker gives a whole batch if it is
-	// the first of a response, however large.
+	// minFetchBytes is safe for any batch size: brokers always return the first batch whole.
 	minFetchBytes = 4 << 10
-	// initialRecordBytes is what a record is thought to take before any was seen.
+	// initialRecordBytes is the size estimate before any record was seen.
 	initialRecordBytes = 512
 	// refetchBytes is how much of one response is decompressed; the rest is fetched again.
 	refetchBytes = 32 << 20
 )
 
-// refetch is what a stream reads again.
+// refetch is a stream's progress through the offset ranges that it reads again.
 type refetch struct {
 	ranges      []scheduler.Range
 	at          int
-	recordBytes int64 // bytes of a record, an average
-	batchBytes  int64 // bytes of the first batch of the last page: no less is ever given
+	recordBytes int64 // moving average
+	batchBytes  int64 // first batch of the last page; brokers return no less
 }
 
-// Recall implements scheduler.Recaller. It shares the machinery of Open, with a
-// connection of its own.
+// Recall implements scheduler.Recaller.
 func (f *Fetcher) Recall(topic string, partition int32, id offset.TopicID, ranges []scheduler.Range) scheduler.Stream {
 	ctx, cancel := f.scope()
 	s := newStream(f, topic, partition, 0, cancel)
@@ -46,11 +44,9 @@ func (f *Fetcher) Recall(topic string, partition int32, id offset.TopicID, range
 	return s
 }
 
-// done says that nothing is left to read.
 func (r *refetch) done() bool { return r.at == len(r.ranges) }
 
-// advance leaves behind the ranges that end at or below an offset, but none that has to be
-// fetched exactly.
+// advance skips the ranges that end at or below next, but stops at an Exact range.
 func (r *refetch) advance(next int64) {
 	for r.at < len(r.ranges) && r.ranges[r.at].Below <= next {
 		r.at++
@@ -60,8 +56,7 @@ func (r *refetch) advance(next int64) {
 	}
 }
 
-// usableEnd is how far a page up to next serves: up to the next range that has to be fetched
-// exactly.
+// usableEnd limits a page to the next Exact range, which needs its own fetch.
 func (r *refetch) usableEnd(next int64) int64 {
 	for i := r.at + 1; i < len(r.ranges) && r.ranges[i].From < next; i++ {
 		if r.ranges[i].Exact {
@@ -71,8 +66,7 @@ func (r *refetch) usableEnd(next int64) int64 {
 	return next
 }
 
-// filter are the offsets within the ranges from here on, or those of them that are
-// listed.
+// filter selects the offsets of the remaining ranges, or their Only lists.
 func (r *refetch) filter() offsetFilter {
 	ranges, at := r.ranges[r.at:], 0
 	return func(first, last int64) bool {
@@ -89,12 +83,11 @@ func (r *refetch) filter() offsetFilter {
 		for at < len(only) && only[at] < first {
 			at++
 		}
-		// Beyond the last that is listed another range may begin.
+		// Another range may begin after the last listed offset.
 		return at < len(only) && only[at] <= last || ranges[0].Below <= last
 	}
 }
 
-// below are the records that lie below an offset.
 func below(records []delay.Record, offset int64) []delay.Record {
 	n := len(records)
 	for n > 0 && records[n-1].Offset >= offset {
@@ -103,14 +96,13 @@ func below(records []delay.Record, offset int64) []delay.Record {
 	return records[:n]
 }
 
-// fetchSize is how much to ask for, so that a short range does not cost a long response.
+// fetchSize keeps the response small for a short range.
 func (r *refetch) fetchSize(from int64, maxBytes int32) int32 {
 	span := (r.ranges[r.at].Below-from)*(r.recordBytes+r.recordBytes/4) + minFetchBytes/2
 	return int32(min(max(span, r.batchBytes, minFetchBytes), int64(maxBytes)))
 }
 
-// measure lets the sizes of the records of a page into the average. They are those that
-// travel: what a share is of.
+// measure updates the estimates with compressed sizes, which fetch limits apply to.
 func (r *refetch) measure(p *partitionData, records int) {
 	if records == 0 || len(p.records) == 0 {
 		return
@@ -121,7 +113,6 @@ func (r *refetch) measure(p *partitionData, records int) {
 	}
 }
 
-// seek moves to what is to be read next.
 func (s *stream) seek() {
 	r := s.refetch
 	if r.done() {
@@ -134,13 +125,11 @@ func (s *stream) seek() {
 	s.poll, s.bytes = pollQuick, r.fetchSize(s.next, s.fetcher.opts.PartitionBytes)
 }
 
-// handleRefetch passes on what a fetch gave of the ranges.
 func (s *stream) handleRefetch(ctx context.Context, part *partitionData) {
 	r := s.refetch
 	p := decodePage(s.topic, s.partition, s.next, part.withLimit(s.fetcher.opts.MaxDecompressedBatch), r.filter(), refetchBytes)
 	s.start, s.end, s.beyond = part.LogStartOffset, stableEnd(part), false
-	// Of what a pass reads most is not wanted: what is wanted is copied out, and the rest
-	// does not become garbage many times as large as what is kept.
+	// Most of the response is unwanted. Copying the rest out lets its buffer be reused.
 	p.records = CopyRecords(p.records)
 	s.fetcher.metrics.refetched.Add(float64(p.scanned))
 	r.measure(part, p.scanned)
@@ -166,7 +155,7 @@ func (s *stream) handleRefetch(ctx context.Context, part *partitionData) {
 	s.seek()
 }
 
-// skipDeleted passes over what lies below the start of the log.
+// skipDeleted reports and skips the ranges below the log start.
 func (s *stream) skipDeleted(ctx context.Context, bounds connection.Bounds) {
 	from := s.next
 	s.start, s.end, s.next = bounds.Start, bounds.Stable, bounds.Start
@@ -178,7 +167,6 @@ func (s *stream) skipDeleted(ctx context.Context, bounds connection.Bounds) {
 	s.seek()
 }
 
-// setRecordSize remembers how large the records of a partition are.
 func (f *Fetcher) setRecordSize(topic string, partition int32, bytes int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

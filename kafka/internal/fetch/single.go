@@ -12,18 +12,17 @@ import (
 	"delay-scheduler/kafka/internal/connection"
 )
 
-// ExplainBytes is what is fetched to read one record; a larger batch comes whole.
-const ExplainBytes = 64 << 10
+// SingleFetchBytes is the fetch size for one record. A larger batch still comes whole.
+const SingleFetchBytes = 64 << 10
 
-// firstTries bounds how many fetches may pass markers and aborted records in search of
-// a record.
+// firstTries bounds the fetches spent on skipping markers and aborted records.
 const firstTries = 8
 
 // remoteTries is how often a single read from tiered storage may time out. The first one
 // also loads the segment's indexes.
 const remoteTries = 3
 
-// ErrNoRecord says that an offset holds no record that a reader would see.
+// ErrNoRecord is kafka.ErrNoRecord.
 var ErrNoRecord = errors.New("there is no record")
 
 // RecordAt reads the committed record at an offset. limit bounds the decompressed batch.
@@ -79,11 +78,10 @@ func (c *Conn) batchAt(ctx context.Context, topic string, partition int32, offse
 	}
 }
 
-// fetchPartition asks for what a partition has at an offset.
 func (c *Conn) fetchPartition(ctx context.Context, topic string, partition int32, from int64, isolation sarama.IsolationLevel) (*partitionData, error) {
 	for range remoteTries {
-		req := newFetchRequest(isolation, 0, ExplainBytes)
-		req.AddBlock(topic, partition, from, ExplainBytes, -1)
+		req := newFetchRequest(isolation, 0, SingleFetchBytes)
+		req.AddBlock(topic, partition, from, SingleFetchBytes, -1)
 		resp, err := c.fetch(ctx, connection.RequestTimeout, req)
 		if err != nil {
 			return nil, err

@@ -14,15 +14,11 @@ import (
 )
 
 const (
-	// maxBatchBytes is as far as a partition's share grows for a batch that does not
-	// fit: the library refuses larger responses.
+	// maxBatchBytes caps the fetch size for a large batch, below sarama's response limit.
 	maxBatchBytes = 64 << 20
-	// idleCheck is how long a partition may go unread before its topic is looked up
-	// again: it may have been deleted and made anew meanwhile, and then the position
-	// means nothing.
+	// idleCheck is the idle time after which a stream checks that its topic was not recreated.
 	idleCheck = 5 * time.Second
-	// copyAfter is how long a batch may wait for its receiver and keep the whole
-	// response in memory that it came with; then it is copied out.
+	// copyAfter is how long an undelivered batch may pin its whole response before it is copied out.
 	copyAfter = 200 * time.Millisecond
 )
 
@@ -35,25 +31,25 @@ type stream struct {
 	cancel    context.CancelFunc
 
 	next       int64 // the position
-	earliest   bool  // it is not known yet: the log's start, wherever that is
-	start, end int64 // the log's bounds as last heard
+	earliest   bool  // start at the log start, which is not known yet
+	start, end int64 // last known log bounds
 
-	node        *node // where the partition is read; nil: not known
+	node        *node // the leader, or nil
 	request     *partitionRequest
 	id          offset.TopicID // of the log that the position belongs to
-	staleBefore time.Time      // an answer about the leader must be from after this
+	staleBefore time.Time      // older leader metadata is ignored
 
 	poll         pollMode
 	bytes        int32
-	lastDelivery time.Time // when the receiver got the last batch
-	lastResponse time.Time // when a fetch was last answered
+	lastDelivery time.Time
+	lastResponse time.Time
 	failure      failure
 	openTxn      openTxn
 	beyond       bool // the last fetch was beyond the end of the log
 
 	validation validation
 
-	refetch *refetch // what is read again; nil: the stream reads on and on
+	refetch *refetch // nil for a continuous stream
 }
 
 func newStream(f *Fetcher, topic string, partition int32, from int64, cancel context.CancelFunc) *stream {
@@ -103,7 +99,6 @@ func (s *stream) run(ctx context.Context) {
 	}
 }
 
-// locate finds the partition's broker.
 func (s *stream) locate(ctx context.Context) bool {
 	l, err := s.fetcher.leaders.find(ctx, s.topic, s.partition, s.staleBefore)
 	if err == nil && !l.id.Matches(s.id) {
@@ -119,7 +114,6 @@ func (s *stream) locate(ctx context.Context) bool {
 	return true
 }
 
-// attach begins to read from a broker.
 func (s *stream) attach(l leader) {
 	s.node = s.fetcher.attach(l.addr)
 	s.request = &partitionRequest{topic: s.topic, partition: s.partition, refetch: s.refetch != nil, reply: make(chan result, 1)}
@@ -131,8 +125,7 @@ func (s *stream) attach(l leader) {
 	}
 }
 
-// detach ends reading from a broker. Whatever the reason, what is known of the leader
-// counts no more.
+// detach leaves the broker and invalidates the cached leader.
 func (s *stream) detach() {
 	if s.node == nil {
 		return
@@ -143,8 +136,7 @@ func (s *stream) detach() {
 	s.staleBefore = time.Now()
 }
 
-// fetch asks for what follows the position and waits. A broker that is silent is
-// suspected of being gone: if the partition has another leader, that one is asked.
+// fetch waits for the next response. It gives up if the broker is unresponsive and the leader has changed.
 func (s *stream) fetch(ctx context.Context) (result, bool) {
 	w := s.request
 	w.poll, w.from, w.bytes = s.poll, s.next, s.bytes
@@ -160,7 +152,7 @@ func (s *stream) fetch(ctx context.Context) (result, bool) {
 		select {
 		case a := <-w.reply:
 			if errors.Is(a.err, errWithheld) {
-				s.failure.begin(asked) // The wait counts, or each tick would forgive the last failure.
+				s.failure.begin(asked) // or each tick would clear the previous failure
 			}
 			return a, true
 		case <-ctx.Done():
@@ -175,8 +167,7 @@ func (s *stream) fetch(ctx context.Context) (result, bool) {
 	}
 }
 
-// leaderChanged looks the leader up while its broker is silent, and says whether the wait is
-// over.
+// leaderChanged reports an unresponsive broker, and detaches if the partition has another leader.
 func (s *stream) leaderChanged(ctx context.Context) bool {
 	s.failure.begin(time.Now().Add(-unresponsiveAfter))
 	s.report(ctx, fmt.Errorf("broker %s: %w", s.node.addr, errUnresponsive))
@@ -189,9 +180,8 @@ func (s *stream) leaderChanged(ctx context.Context) bool {
 	return true
 }
 
-// handleData passes on what a fetch gave and decides how to ask next. What is packed is unpacked
-// piece by piece: all partitions may have a response at the same time, and unpacked one
-// may be many times as large.
+// handleData decompresses and delivers one page at a time. All partitions may hold a response at once,
+// and each may expand many times.
 func (s *stream) handleData(ctx context.Context, part *partitionData) {
 	if !s.validate(ctx, part) {
 		part.release()
@@ -223,12 +213,11 @@ func (s *stream) handleData(ctx context.Context, part *partitionData) {
 	}
 }
 
-// decodeNext decodes what follows the position.
 func (s *stream) decodeNext(into *decodeBuffer, part *partitionData) page {
 	return decodeInto(into, s.topic, s.partition, s.next, part.withLimit(s.fetcher.opts.MaxDecompressedBatch), nil, pageLimit(s.fetcher.opts.PartitionBytes))
 }
 
-// advance moves the position and passes on what was before it.
+// advance moves the position, chooses the next poll mode and delivers the batch.
 func (s *stream) advance(ctx context.Context, p page, b scheduler.Batch) {
 	progress := p.next > s.next
 	if s.next = p.next; progress {
@@ -248,9 +237,8 @@ func (s *stream) advance(ctx context.Context, p page, b scheduler.Batch) {
 	s.deliver(ctx, b)
 }
 
-// handleEmpty deals with a response that has nothing although there is something: the
-// response was full, or the next batch is larger than our share. A broker that is asked
-// for one partition only gives at least one batch; an older one has to be allowed more.
+// handleEmpty escalates when records exist but none came: the response was full or the batch is too
+// large. A fetch of one partition returns at least one batch; old brokers need a larger limit.
 func (s *stream) handleEmpty(ctx context.Context, part *partitionData) {
 	switch {
 	case s.poll == pollTail:
@@ -264,8 +252,7 @@ func (s *stream) handleEmpty(ctx context.Context, part *partitionData) {
 	}
 }
 
-// deliver hands a batch over and waits until it is taken. The position and bounds are
-// filled in.
+// deliver fills in the position and bounds, and blocks until the batch is received.
 func (s *stream) deliver(ctx context.Context, b scheduler.Batch) {
 	b.Next, b.LogStart, b.LogEnd, b.Reached = s.next, s.start, s.end, s.validation.reached
 	b.Hanging = s.openTxn.transaction(s.fetcher.opts.HangingAfter, time.Now())
@@ -276,7 +263,7 @@ func (s *stream) deliver(ctx context.Context, b scheduler.Batch) {
 	}
 }
 
-// offer sends a batch, copied out of its response if it is not taken by a time.
+// offer sends a batch, and copies it out of its response when waited fires.
 func offer(ctx context.Context, out chan<- scheduler.Batch, b scheduler.Batch, waited <-chan time.Time) bool {
 	for {
 		select {

@@ -8,12 +8,7 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// Truncation detection (KIP-320). After an unclean election, or a restart that lost the last
-// writes, new records reuse offsets that were already read, and no fetch error says so. They
-// have a later leader epoch, though. So a stream fetches the batch before its furthest position
-// again when it starts, reconnects or meets a new epoch, and compares epochs.
-
-// validation is a stream's state for that check.
+// validation is a stream's state for truncation detection; see the package comment.
 type validation struct {
 	reached offset.Position // the furthest position, of this stream or of the reader it resumes
 	needed  bool            // the next fetch asks for the batch before reached
@@ -32,12 +27,12 @@ func (v *validation) advance(next int64, epoch int32) {
 	}
 }
 
-// later says whether an epoch is known to follow that of the furthest position.
+// later reports whether an epoch is known to follow that of the furthest position.
 func (v *validation) later(epoch int32) bool {
 	return v.reached.Epoch.Known() && epoch > v.reached.Epoch.Number()
 }
 
-// meetsNewEpoch says whether an unchecked epoch begins at or before the furthest position.
+// meetsNewEpoch reports whether an unchecked epoch begins at or before the furthest position.
 func (v *validation) meetsNewEpoch(records []byte) bool {
 	for {
 		b, rest, _ := nextBatch(records) // The decoder reports damage.
@@ -54,7 +49,7 @@ func (v *validation) meetsNewEpoch(records []byte) bool {
 	}
 }
 
-// validate says whether a response may be decoded. If not, the stream fetches again.
+// validate reports whether a response may be decoded. If not, the stream fetches again.
 func (s *stream) validate(ctx context.Context, p *partitionData) bool {
 	v := &s.validation
 	if !v.needed {

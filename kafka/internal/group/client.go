@@ -15,30 +15,16 @@ import (
 )
 
 const (
-	// findCoordinatorTimeout is how long one look for the coordinator may take. The
-	// library asks again, as often as the configuration lets it.
+	// findCoordinatorTimeout bounds one lookup. sarama retries it.
 	findCoordinatorTimeout = 5 * time.Second
-	// missingTopicGrace is how long the answer to a join waits for topics that were
-	// there a moment ago and now seem gone.
+	// missingTopicGrace is how long a join waits for a known topic that is missing from the metadata.
 	missingTopicGrace = time.Second
-	// probeEvery is how often the coordinator is checked while it keeps us waiting.
+	// probeEvery is how often the coordinator is probed during a join.
 	probeEvery = 2 * time.Second
 )
 
-// saramaClient is the client that the library's consumer group sees. The group wants
-// to know of every topic, partition and leader before it joins, and gives up at the
-// first that is missing; we only want it to share out partitions. So this client
-// answers from what is known:
-//
-//   - a topic that does not exist has no partitions, and that is no error;
-//   - no partition is ever readable, so claims are held and never consumed: no look-up
-//     of offsets or leaders, no fetch, no goroutines but one that waits;
-//   - the coordinator is looked for with backoff, again and again, so that losing its
-//     connection, or its broker, does not end the session as long as the broker
-//     side keeps it.
-//
-// What it does not answer itself goes to a client of the library that holds no
-// metadata and no connection.
+// saramaClient is the client behind sarama's consumer group; the package comment says why. Methods
+// that it does not override go to a sarama client without metadata or connections.
 type saramaClient struct {
 	sarama.Client
 
@@ -46,19 +32,18 @@ type saramaClient struct {
 	lookup      *connection.Lookup
 	coordinator *connection.Coordinator
 	strategy    *strategy
-	// onError is told what goes wrong with brokers, and nil when it is over.
+	// onError receives broker errors, and nil on recovery.
 	onError func(error)
-	// onNewGeneration is called as soon as it is known that the group has another generation.
+	// onNewGeneration is called at the first sign of a new generation.
 	onNewGeneration func()
 
-	mu      sync.Mutex      // guards what follows
-	attempt context.Context //nolint:containedctx // the library's interface has no context; this one ends waits in it
+	mu      sync.Mutex      // guards the fields below
+	attempt context.Context //nolint:containedctx // sarama.Client has no contexts; this one cancels its waits
 	cancel  context.CancelFunc
 	known   map[string]connection.TopicState
-	planned map[string]int // partitions that we, as the group's leader, have shared out; nil: we are not
+	planned map[string]int // partitions per topic in our assignment plan; nil unless leader
 }
 
-// newSaramaClient makes a client that has no connection yet.
 func newSaramaClient(o connection.Options, config *sarama.Config, group string, onError func(error), moved func()) (*saramaClient, error) {
 	c := &saramaClient{config: config, onError: onError, onNewGeneration: moved, known: map[string]connection.TopicState{}}
 	c.strategy = &strategy{BalanceStrategy: sarama.NewBalanceStrategySticky(), client: c}
@@ -73,8 +58,7 @@ func newSaramaClient(o connection.Options, config *sarama.Config, group string, 
 	return c, nil
 }
 
-// begin opens a new attempt to join: waits are possible (again) until interrupt ends
-// them, and the coordinator may take as long as a rebalance takes.
+// begin starts a join attempt: it undoes interrupt and restores the long read timeout.
 func (c *saramaClient) begin() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -84,7 +68,7 @@ func (c *saramaClient) begin() {
 	c.coordinator.SetReadTimeout(0)
 }
 
-// interrupt ends everything that waits for a broker, also a JoinGroup.
+// interrupt cancels every wait for a broker, including JoinGroup.
 func (c *saramaClient) interrupt() {
 	c.mu.Lock()
 	c.cancel()
@@ -98,14 +82,14 @@ func (c *saramaClient) attemptContext() context.Context {
 	return c.attempt
 }
 
-// report passes on what goes wrong, unless it is our own doing.
+// report ignores errors caused by interrupt.
 func (c *saramaClient) report(err error) {
 	if err == nil || c.attemptContext().Err() == nil {
 		c.onError(err)
 	}
 }
 
-// Coordinator gives a connection to the group's coordinator that was good a moment ago.
+// Coordinator connects to the coordinator, with retries.
 func (c *saramaClient) Coordinator(string) (*sarama.Broker, error) {
 	ctx, cancel := context.WithTimeout(c.attemptContext(), findCoordinatorTimeout)
 	defer cancel()
@@ -122,7 +106,6 @@ func (c *saramaClient) Coordinator(string) (*sarama.Broker, error) {
 	}
 }
 
-// RefreshCoordinator looks the coordinator up again.
 func (c *saramaClient) RefreshCoordinator(string) error {
 	ctx, cancel := context.WithTimeout(c.attemptContext(), findCoordinatorTimeout)
 	defer cancel()
@@ -133,9 +116,8 @@ func (c *saramaClient) RefreshCoordinator(string) error {
 	return err
 }
 
-// RefreshMetadata reads which partitions the topics have. Only when no broker answers
-// and a topic has never been heard of it is an error: sharing out what is not known
-// would take everything from everybody.
+// RefreshMetadata fails only if no broker responds and a topic is not cached. Assigning with an
+// unknown topic would revoke all of its partitions.
 func (c *saramaClient) RefreshMetadata(topics ...string) error {
 	ctx, cancel := context.WithTimeout(c.attemptContext(), missingTopicGrace+2*connection.LookupTimeout)
 	defer cancel()
@@ -162,8 +144,7 @@ func (c *saramaClient) RefreshMetadata(topics ...string) error {
 	}
 }
 
-// update takes an answer. Unless forced it refuses one in which a topic that had
-// partitions has none.
+// update caches metadata. Unless forced, it rejects a response in which a known topic is missing.
 func (c *saramaClient) update(topics []string, states map[string]connection.TopicState, force bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -189,17 +170,15 @@ func (c *saramaClient) firstUnknown(topics []string) (string, bool) {
 	return "", false
 }
 
-// Partitions gives what is known to exist, with or without a leader.
+// Partitions includes partitions without a leader.
 func (c *saramaClient) Partitions(topic string) ([]int32, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.known[topic].Partitions), nil
 }
 
-// WritablePartitions is Partitions: leaders are not our concern.
 func (c *saramaClient) WritablePartitions(topic string) ([]int32, error) { return c.Partitions(topic) }
 
-// Topics are those that were asked for.
 func (c *saramaClient) Topics() ([]string, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -210,11 +189,9 @@ func (c *saramaClient) Topics() ([]string, error) {
 	return names, nil
 }
 
-// Config is the consumer group's.
 func (c *saramaClient) Config() *sarama.Config { return c.config }
 
-// PartitionNotReadable keeps the library from consuming what it claims: a claim then
-// waits until the session ends.
+// PartitionNotReadable keeps sarama from consuming: each claim waits until the session ends.
 func (c *saramaClient) PartitionNotReadable(string, int32) bool { return true }
 
 // GetOffset lets any start position be valid. Nothing is read from it.
@@ -225,12 +202,10 @@ func (c *saramaClient) GetOffset(_ string, _ int32, at int64) (int64, error) {
 	return 0, nil
 }
 
-// LeaderAndEpoch gives a broker that is never connected.
 func (c *saramaClient) LeaderAndEpoch(string, int32) (*sarama.Broker, int32, error) {
 	return unconnectedBroker, -1, nil
 }
 
-// Leader gives a broker that is never connected.
 func (c *saramaClient) Leader(string, int32) (*sarama.Broker, error) { return unconnectedBroker, nil }
 
 var unconnectedBroker = sarama.NewBroker("never.dialled:0")
@@ -243,9 +218,8 @@ func (c *saramaClient) Close() error {
 	return c.Client.Close()
 }
 
-// probeCoordinator checks, while ctx lasts and we wait for a join, that the coordinator is
-// alive: a JoinGroup may rightly be left unanswered for a minute, so a broker that has
-// died without a word would not be noticed otherwise.
+// probeCoordinator detects a coordinator that died without closing the connection. JoinGroup cannot,
+// because it may normally block for a minute.
 func (c *saramaClient) probeCoordinator(ctx context.Context, waiting func() bool) {
 	tick := time.NewTicker(probeEvery)
 	defer tick.Stop()
@@ -280,7 +254,7 @@ func (c *saramaClient) probeCoordinator(ctx context.Context, waiting func() bool
 	}
 }
 
-// strategy is the library's assignor, and tells the client how far a join has come.
+// strategy wraps sarama's assignor to observe the progress of a join.
 type strategy struct {
 	sarama.BalanceStrategy
 	client    *saramaClient
@@ -293,15 +267,14 @@ func (s *strategy) SubscriptionUserData([]string) ([]byte, error) {
 	return s.announced.addTo(s.assigned), nil
 }
 
-// Plan is asked of the group's leader only. No other member has its part before the
-// leader has dealt.
+// Plan runs on the leader only, before any member has its assignment.
 func (s *strategy) Plan(members map[string]sarama.ConsumerGroupMemberMetadata, topics map[string][]int32) (sarama.BalanceStrategyPlan, error) {
 	s.client.onNewGeneration()
 	s.client.setPlanned(topics)
 	return s.BalanceStrategy.Plan(members, topics)
 }
 
-// OnAssignment is called when a join is over: from here on every answer is due at once.
+// OnAssignment runs when the join is complete.
 func (s *strategy) OnAssignment(a *sarama.ConsumerGroupMemberAssignment, _ int32) {
 	s.assigned = slices.Clone(a.UserData)
 	s.client.onNewGeneration()
@@ -317,15 +290,13 @@ func (c *saramaClient) setPlanned(topics map[string][]int32) {
 	}
 }
 
-// plannedCounts is what we have shared out as the leader of the present generation; nil if
-// we are not.
 func (c *saramaClient) plannedCounts() map[string]int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.planned
 }
 
-// joined shortens the patience with the coordinator to what keeps the session alive.
+// joined shortens the read timeout, so that a heartbeat can be retried within the session.
 func (c *saramaClient) joined() {
 	c.coordinator.SetReadTimeout(c.config.Consumer.Group.Session.Timeout / 3)
 }

@@ -9,13 +9,12 @@ import (
 	"delay-scheduler/offset"
 )
 
-// commitSize is about what a commit takes in a request, and in the broker's log.
+// commitSize estimates a commit's size in a request and in the offsets topic.
 func commitSize(p pendingCommit) int {
 	const fixed = 4 + 8 + 4 + 2 + 2 // partition, offset, epoch, lengths
 	return fixed + len(p.Topic) + len(p.Metadata)
 }
 
-// request puts commits of one session into a request.
 func (c *committer) request(s *Session, batch []pendingCommit) *sarama.OffsetCommitRequest {
 	req := &sarama.OffsetCommitRequest{
 		Version:                 7, // with the instance id, and the last one that is not "flexible"
@@ -77,7 +76,7 @@ func (c *committer) splitByTopicID(b *sarama.Broker, batch []pendingCommit) (cur
 	return current, stale, nil
 }
 
-// commitOutcome finds a commit's answer. An answer without it says nothing.
+// commitOutcome treats a partition that is missing from the response as retriable.
 func commitOutcome(resp *sarama.OffsetCommitResponse, p pendingCommit) (connection.CommitResult, error) {
 	code, ok := resp.Errors[p.Topic][p.Partition]
 	if !ok {

@@ -15,7 +15,7 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// store sends a batch until every commit in it has its answer.
+// store retries a batch until every commit is complete.
 func (c *committer) store(batch []pendingCommit) {
 	s := batch[0].session
 	t := &commitAttempt{session: s, deadline: time.Now().Add(c.budget)}
@@ -40,20 +40,18 @@ func (c *committer) store(batch []pendingCommit) {
 	}
 }
 
-// commitAttempt is what is known while a batch is stored.
 type commitAttempt struct {
 	session  *Session
 	deadline time.Time
 	last     error
-	// ambiguous says that something sent may have been stored without our knowing.
+	// ambiguous is true if a failed request may have been stored.
 	ambiguous bool
 	// split says that a request was too large; limit is how many commits one may hold.
 	split bool
 	limit int // 0: any number
 }
 
-// try sends the batch once, in one request or in several smaller ones, settles what
-// was answered for good and gives back the rest.
+// try sends the batch once, split if necessary, and returns the commits to retry.
 func (c *committer) try(t *commitAttempt, batch []pendingCommit) (rest []pendingCommit) {
 	for len(batch) > 0 && !t.session.Lost() {
 		n := len(batch)
@@ -70,8 +68,7 @@ func (c *committer) try(t *commitAttempt, batch []pendingCommit) (rest []pending
 	return append(rest, batch...)
 }
 
-// send makes one request. Half the budget goes to one try at most: a broker that
-// takes requests and does not answer them may have been replaced.
+// send uses at most half the budget, because an unresponsive coordinator may have been replaced.
 func (c *committer) send(t *commitAttempt, batch []pendingCommit) (*sarama.OffsetCommitResponse, bool) {
 	ctx, cancel := context.WithDeadline(c.ctx, t.deadline)
 	defer cancel()
@@ -82,7 +79,7 @@ func (c *committer) send(t *commitAttempt, batch []pendingCommit) (*sarama.Offse
 	})
 	c.metrics.commitRequests.Inc()
 	if err != nil {
-		if t.last == nil || ctx.Err() == nil { // else it is we who hung up, and the broker's reason stands
+		if t.last == nil || ctx.Err() == nil { // prefer the broker's error to our own timeout
 			t.last = err
 		}
 		t.ambiguous = t.ambiguous || reached
@@ -91,7 +88,7 @@ func (c *committer) send(t *commitAttempt, batch []pendingCommit) (*sarama.Offse
 	return resp, true
 }
 
-// handleResponse settles what the answer settles and gives back the rest.
+// handleResponse completes the commits with a final result and returns the others.
 func (c *committer) handleResponse(t *commitAttempt, batch []pendingCommit, resp *sarama.OffsetCommitResponse) (rest []pendingCommit) {
 	moved := false
 	var unknown []pendingCommit
@@ -134,8 +131,7 @@ func (c *committer) handleResponse(t *commitAttempt, batch []pendingCommit, resp
 	return rest
 }
 
-// handleUnknownTopics takes the commits whose topics the coordinator does not know, when the others of
-// the answer have theirs.
+// handleUnknownTopics runs last, so that its lookups do not delay the other results.
 func (c *committer) handleUnknownTopics(batch []pendingCommit) {
 	gone := newDeletionCheck(c)
 	for _, p := range batch {
@@ -147,12 +143,11 @@ func (c *committer) handleUnknownTopics(batch []pendingCommit) {
 	}
 }
 
-// deletionCheck asks whether topics that the coordinator does not know are really gone: it
-// may not have heard yet of one that was just made, or know none because it has just started.
-// Two brokers have to say so, once for each answer.
+// deletionCheck has two brokers confirm that a topic is deleted, once per response. The coordinator
+// alone may not know a new topic yet, or may have just restarted.
 type deletionCheck struct {
 	c     *committer
-	known map[string]bool // what was asked
+	known map[string]bool // results by topic
 }
 
 func newDeletionCheck(c *committer) *deletionCheck {
@@ -179,7 +174,7 @@ func (g *deletionCheck) confirmed(topic string, id offset.TopicID) bool {
 	return gone
 }
 
-// shrink makes further requests smaller than one that was refused for its size.
+// shrink halves the size of later requests after one was too large.
 func (c *committer) shrink(batch []pendingCommit) {
 	size := 0
 	for _, p := range batch {
@@ -188,9 +183,8 @@ func (c *committer) shrink(batch []pendingCommit) {
 	c.requestSize = max(min(c.requestSize, size/2), 1)
 }
 
-// expire ends a batch for which there is no time any more. What may have been
-// stored is looked up; so are the answers of the rest of the queue that waited as
-// long: without it every one of them would have to find out for itself.
+// expire fails a batch whose budget is spent, except for commits found to be stored. Equally old
+// queued commits fail too, instead of each timing out in turn.
 func (c *committer) expire(t *commitAttempt, batch []pendingCommit) {
 	err := fmt.Errorf("%w: %w", scheduler.ErrUnavailable, t.last)
 	c.log.Debug("commits could not be stored", zap.Int("partitions", len(batch)), zap.String("session", t.session.ID()), zap.Error(t.last))
@@ -202,7 +196,7 @@ func (c *committer) expire(t *commitAttempt, batch []pendingCommit) {
 	c.failQueued(func(p pendingCommit) bool { return p.since.Before(overdue) }, err)
 }
 
-// committedState is a commit in short.
+// committedState is a digest of a commit.
 type committedState struct {
 	offset   int64
 	metadata uint64 // its hash
@@ -223,21 +217,19 @@ func initialStates(claims []scheduler.Claim) map[connection.TopicPartition]commi
 	return found
 }
 
-// storedBefore says whether the same as this commit was stored before it.
+// storedBefore reports whether an identical commit was already stored.
 func (c *committer) storedBefore(p pendingCommit) bool {
 	state := newCommittedState(p.Offset, p.Metadata)
 	return c.stored[p.key()] == state || p.session.initial[p.key()] == state
 }
 
-// markStored settles a commit that is stored.
 func (c *committer) markStored(p pendingCommit) {
 	c.stored[p.key()] = newCommittedState(p.Offset, p.Metadata)
 	p.Done(nil)
 }
 
-// confirm asks what is stored, settles the commits that are and gives back the rest. A commit
-// that says the same as the one before proves nothing: it is made to hear that the partition
-// is still ours, and whoever is asked for offsets does not look at that.
+// confirm resolves ambiguous commits with OffsetFetch and returns those not found. Finding a repeat of
+// an earlier commit proves nothing: it renews the lease, and OffsetFetch does not check ownership.
 func (c *committer) confirm(t *commitAttempt, batch []pendingCommit) (rest []pendingCommit) {
 	keys := make([]connection.TopicPartition, len(batch))
 	for i, p := range batch {

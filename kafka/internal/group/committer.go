@@ -15,22 +15,16 @@ import (
 )
 
 const (
-	// commitLinger is how long the first commit waits for others: partitions commit at
-	// the same moment, and one request serves all of them.
-	commitLinger = 2 * time.Millisecond
-	// minCommitBackoff is the pause before a commit is tried again; it doubles up to
-	// maxCommitBackoff.
+	// commitLinger lets partitions that commit at the same moment share a request.
+	commitLinger     = 2 * time.Millisecond
 	minCommitBackoff = 50 * time.Millisecond
 	maxCommitBackoff = 500 * time.Millisecond
-	// commitRequestSize is the most that one request holds. Brokers write a request's
-	// offsets as one batch and refuse what exceeds their message size.
+	// commitRequestSize stays below the broker's message size, because a request is appended as one batch.
 	commitRequestSize = 256 << 10
 )
 
-// committer stores offsets and metadata at the group coordinator, over a connection of
-// its own, so that neither heartbeats nor a join hold it up. One goroutine owns the
-// connection and sends one request at a time; so of one partition never two commits
-// are under way, and they are stored in the order in which they were given.
+// committer sends one OffsetCommit at a time from one goroutine, which keeps each partition's commits
+// in order.
 type committer struct {
 	coordinator *connection.Coordinator
 	group       string
@@ -39,35 +33,33 @@ type committer struct {
 	log         *zap.Logger
 	metrics     *metrics
 
-	requestSize int // the goroutine's own, as is stored
+	requestSize int // requestSize and stored belong to run
 	stored      map[connection.TopicPartition]committedState
 
-	ctx    context.Context //nolint:containedctx // the goroutine's own: close ends it
+	ctx    context.Context //nolint:containedctx // close cancels it
 	cancel context.CancelFunc
 	wake   chan struct{} // capacity 1
-	done   chan struct{} // closed when the goroutine is over
+	done   chan struct{} // closed when run returns
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	queue  []pendingCommit
 	closed bool
-	busy   *Session      // whose commits are under way
-	idle   chan struct{} // closed when they are over; nil: nobody waits
+	busy   *Session      // whose commits are in flight
+	idle   chan struct{} // closed when busy is cleared; nil if nobody waits
 }
 
-// pendingCommit is a commit with nothing known of it yet.
 type pendingCommit struct {
 	scheduler.Commit
 	session   *Session
 	since     time.Time
-	backoff   time.Duration // the latest pause of one that was put off
-	notBefore time.Time     // not before; see postpone
+	backoff   time.Duration // see postpone
+	notBefore time.Time
 }
 
 func (p pendingCommit) key() connection.TopicPartition {
 	return connection.TopicPartition{Topic: p.Topic, Partition: p.Partition}
 }
 
-// start starts the goroutine; close ends it. The caller has filled in the rest.
 func (c *committer) start() {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.requestSize, c.stored = commitRequestSize, make(map[connection.TopicPartition]committedState)
@@ -97,12 +89,10 @@ func (c *committer) enqueue(s *Session, commits []scheduler.Commit) {
 	}
 }
 
-// errLeft answers commits for which there is nobody any more.
 var errLeft = fmt.Errorf("%w: we have left the group", scheduler.ErrUnavailable)
 
 func (c *committer) signal() { connection.Signal(c.wake) }
 
-// run is the goroutine.
 func (c *committer) run() {
 	defer close(c.done)
 	for {
@@ -131,8 +121,7 @@ func (c *committer) len() int {
 	return len(c.queue)
 }
 
-// next takes what one request may hold: commits of one session, each partition once.
-// What belongs to lost sessions ends on the way.
+// next dequeues one request: one session, each partition once. Commits of lost sessions fail.
 func (c *committer) next() []pendingCommit {
 	c.failQueued(func(p pendingCommit) bool { return p.session.Lost() }, scheduler.ErrFenced)
 	if c.ctx.Err() != nil {
@@ -163,8 +152,7 @@ func (c *committer) next() []pendingCommit {
 	return batch
 }
 
-// postpone lets a commit wait whose trouble is its own, while others are stored. It keeps its
-// place before the later ones of its partition.
+// postpone backs off one commit without delaying other partitions or reordering its own.
 func (c *committer) postpone(p pendingCommit, code error) {
 	p.backoff = min(max(2*p.backoff, minCommitBackoff), maxCommitBackoff)
 	p.notBefore = time.Now().Add(p.backoff)
@@ -178,7 +166,6 @@ func (c *committer) postpone(p pendingCommit, code error) {
 	time.AfterFunc(p.backoff, c.signal)
 }
 
-// markIdle marks that nothing is under way.
 func (c *committer) markIdle() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -189,7 +176,6 @@ func (c *committer) markIdle() {
 	}
 }
 
-// failQueued ends waiting commits without sending them.
 func (c *committer) failQueued(which func(pendingCommit) bool, err error) {
 	c.mu.Lock()
 	var over []pendingCommit
@@ -212,7 +198,7 @@ func complete(commits []pendingCommit, err error) {
 	}
 }
 
-// fence ends a session: what waits under it, and comes later, is fenced.
+// fence fails a session's queued and future commits.
 func (c *committer) fence(s *Session) {
 	c.mu.Lock()
 	s.lost.Store(true)
@@ -220,8 +206,7 @@ func (c *committer) fence(s *Session) {
 	c.failQueued(func(p pendingCommit) bool { return p.session == s }, scheduler.ErrFenced)
 }
 
-// retire ends a session and awaits what is under way, so that after it nothing is
-// stored under that generation by us.
+// retire fences a session and waits for its request in flight, so that it stores nothing afterwards.
 func (c *committer) retire(ctx context.Context, s *Session) {
 	c.fence(s)
 	c.mu.Lock()
@@ -245,18 +230,17 @@ func (c *committer) retire(ctx context.Context, s *Session) {
 	}
 }
 
-// retireTimeout is how long an answer to the last commits of a session is awaited
-// that is over.
+// retireTimeout is when retire aborts the connection.
 const retireTimeout = 300 * time.Millisecond
 
-// close ends the goroutine. Everything that waits gets its answer.
+// close stops the goroutine and fails the queued commits.
 func (c *committer) close() {
 	c.mu.Lock()
 	c.closed = true
 	c.mu.Unlock()
 	c.cancel()
 	<-c.done
-	// A commit that came in between: the goroutine may have emptied the queue before.
+	// A commit may have arrived after run emptied the queue.
 	c.failQueued(everything, errLeft)
 	c.coordinator.Close()
 }

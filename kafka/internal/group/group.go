@@ -19,28 +19,22 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// ErrFencedInstance ends Run: another process has our group.instance_id.
+// ErrFencedInstance is kafka.ErrFencedInstance.
 var ErrFencedInstance = errors.New("another process uses the same group.instance_id")
 
-// What ends a session, besides the broker and the caller.
 var (
 	errTopicsChanged = errors.New("the topics have changed")
 	errStopping      = errors.New("we are leaving the group")
 )
 
-// minRejoinBackoff and maxRejoinBackoff bound the pause after a failed attempt to join.
 const (
 	minRejoinBackoff = 100 * time.Millisecond
 	maxRejoinBackoff = 2 * time.Second
-	// backoffResetAfter is how long a session must have lasted for the pause to start again.
+	// backoffResetAfter is how long a session must last to reset the backoff.
 	backoffResetAfter = 5 * time.Second
 )
 
-// Group is our membership in the consumer group. It finds the topics, lets the
-// group share out their partitions, and drives a handler with what comes of it:
-// Quiesce and Assign when a generation begins, Release when it ends. It reads no
-// records. One goroutine, Run's, holds the membership; the handler's methods are
-// called one at a time.
+// Group implements kafka.Group.
 type Group struct {
 	opts      Options
 	handler   scheduler.Handler
@@ -50,28 +44,28 @@ type Group struct {
 	committer *committer
 	status    statusTracker
 
-	// handlerMu is held while the handler is driven, and guards what follows.
+	// handlerMu serializes calls to the handler and guards the fields below.
 	handlerMu sync.Mutex
 	current   *Session // whose claims the handler has; nil: none
 	active    bool     // between Assign and Release
-	quiesced  bool     // quiesced, and not assigned anything since
+	quiesced  bool     // between Quiesce and Assign
 	stopping  bool
 
-	// What follows is Run's own, or of the library's calls that it waits for.
+	// The fields below belong to Run and the sarama callbacks that it waits for.
 	group           sarama.ConsumerGroup // nil: none yet, or after leaving
 	errorsDone      chan struct{}
 	subscribed      subscription // what the present attempt subscribed to
 	consumeEnd      context.CancelCauseFunc
 	watchDone       chan struct{}
-	idling          bool        // no topic matches, and that was said
-	coverageChecked bool        // checkCoverage has had its answer
-	leaveTimer      *time.Timer // cuts the end of the last session short; nil: none
+	idling          bool // no topic matches; already logged
+	coverageChecked bool
+	leaveTimer      *time.Timer // bounds the end of the last session
 	cause           error       // why the last session ended
 	began           time.Time
 	unshared        map[connection.TopicPartition]bool // uncommitted claims for which no other scheduler group was found
 }
 
-// New makes a membership that has no connection yet. Run does the rest, once.
+// New does not connect yet.
 func New(o Options, h scheduler.Handler, log *zap.Logger, reg prometheus.Registerer) (*Group, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
@@ -97,9 +91,7 @@ func New(o Options, h scheduler.Handler, log *zap.Logger, reg prometheus.Registe
 	return g, nil
 }
 
-// Run takes part in the group until ctx ends or taking part has become impossible.
-// Whatever the brokers do, it returns within the time that Release may take and about
-// a second after ctx has ended.
+// Run implements kafka.Group.Run.
 func (g *Group) Run(ctx context.Context) error {
 	g.committer.start()
 	ctx, cancel := context.WithCancel(ctx)
@@ -145,8 +137,7 @@ func (g *Group) loop(ctx context.Context) error {
 	return nil
 }
 
-// runGeneration is one attempt to join and, if it succeeds, one generation. A generation that
-// ends because the group re-forms is no error.
+// runGeneration joins once and stays for one generation. A rebalance is not an error.
 func (g *Group) runGeneration(ctx context.Context, view subscription) error {
 	if err := g.open(); err != nil {
 		return err
@@ -156,7 +147,7 @@ func (g *Group) runGeneration(ctx context.Context, view subscription) error {
 	g.subscribed, g.cause, g.began = view, nil, time.Time{}
 	g.client.begin()
 	if g.isStopping() {
-		// The interrupt may have come before the attempt that it was to end.
+		// interrupt may have run before begin.
 		return errStopping
 	}
 	probing, stop := context.WithCancel(ctx)
@@ -173,7 +164,7 @@ func (g *Group) runGeneration(ctx context.Context, view subscription) error {
 		g.leaveTimer = nil
 	}
 	if g.cause != nil {
-		// The library returns nil, or the next error, when a session was ended by one.
+		// sarama does not return the error that ended the session.
 		return g.cause
 	}
 	if errors.Is(err, sarama.ErrRebalanceInProgress) {
@@ -182,7 +173,7 @@ func (g *Group) runGeneration(ctx context.Context, view subscription) error {
 	return err
 }
 
-// fatal says what cannot be mended by joining again.
+// fatal returns an error if rejoining cannot help.
 func (g *Group) fatal(err error) error {
 	if errors.Is(err, sarama.ErrFencedInstancedId) {
 		return fmt.Errorf("%w %q: give every process of group %q its own: %w", ErrFencedInstance, g.opts.InstanceID, g.opts.ID, err)
@@ -190,7 +181,6 @@ func (g *Group) fatal(err error) error {
 	return nil
 }
 
-// explain adds what can be done about an error.
 func (g *Group) explain(err error) error {
 	switch {
 	case errors.Is(err, sarama.ErrInvalidSessionTimeout):
@@ -203,15 +193,14 @@ func (g *Group) explain(err error) error {
 	return connection.Simplify(err)
 }
 
-// reportJoinError notes why we are not in the group, and says so once.
+// reportJoinError logs each distinct error once.
 func (g *Group) reportJoinError(err error) {
 	if g.status.setJoinError(err) {
 		g.log.Warn("not in the group, trying again", zap.Error(err))
 	}
 }
 
-// reportBrokerError notes what is wrong with the brokers, nil when it is over, and says so when
-// it begins and ends.
+// reportBrokerError logs the start and the end (nil) of an outage.
 func (g *Group) reportBrokerError(err error) {
 	switch was := g.status.setBrokerError(err); {
 	case was == nil && err != nil:
@@ -221,7 +210,7 @@ func (g *Group) reportBrokerError(err error) {
 	}
 }
 
-// open makes the library's consumer group if there is none. It keeps our member id.
+// open creates sarama's consumer group if needed. Reusing it keeps the member id.
 func (g *Group) open() error {
 	if g.group != nil {
 		return nil
@@ -241,15 +230,13 @@ func (g *Group) open() error {
 	return nil
 }
 
-// joining is true while a join may be waited for.
 func (g *Group) joining() bool {
 	g.handlerMu.Lock()
 	defer g.handlerMu.Unlock()
 	return !g.active
 }
 
-// logSlowJoin is joining, and says once that it takes long: after a crash the group waits
-// for the dead member, and a process that is silent meanwhile seems to hang.
+// logSlowJoin wraps joining and logs once, so that waiting for a crashed member does not look like a hang.
 func (g *Group) logSlowJoin() func() bool {
 	logged := false
 	return func() bool {
@@ -268,5 +255,5 @@ func (g *Group) isStopping() bool {
 	return g.stopping
 }
 
-// Status says how the membership stands.
+// Status returns the current state of the membership.
 func (g *Group) Status() Status { return g.status.get() }

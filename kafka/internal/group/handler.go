@@ -15,8 +15,7 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// saramaHandler is what the library drives. Its calls come one after the other, from
-// the goroutine that Run waits in.
+// saramaHandler receives sarama's callbacks, one at a time, on Run's goroutine.
 type saramaHandler Group
 
 // Setup begins a generation.
@@ -46,9 +45,8 @@ func (h *saramaHandler) Setup(s sarama.ConsumerGroupSession) error {
 	return nil
 }
 
-// onNewGeneration ends what the handler does under the old generation as soon as we hear that it
-// is over. Setup comes later by a round trip for every claim, and in that time the
-// new owners are at work already.
+// onNewGeneration quiesces the handler early. Setup comes one round trip per claim later, when the new
+// owners are already sending.
 func (g *Group) onNewGeneration() {
 	g.handlerMu.Lock()
 	defer g.handlerMu.Unlock()
@@ -57,7 +55,7 @@ func (g *Group) onNewGeneration() {
 	}
 }
 
-// quiesce comes before every assignment. The caller holds the turn.
+// quiesce precedes every assignment. The caller holds handlerMu.
 func (g *Group) quiesce() {
 	if g.quiesced {
 		return
@@ -72,7 +70,7 @@ func (g *Group) quiesce() {
 	g.quiesced = true
 }
 
-// claims finds out what the group and the brokers know of the partitions.
+// claims reads the topic ids and committed offsets of the assigned partitions.
 func (g *Group) claims(ctx context.Context, assigned map[string][]int32) ([]scheduler.Claim, error) {
 	var keys []connection.TopicPartition
 	for topic, partitions := range assigned {
@@ -110,10 +108,10 @@ func (g *Group) claims(ctx context.Context, assigned map[string][]int32) ([]sche
 	return claims, nil
 }
 
-// retentionTimeout bounds the question how long commits are kept; nobody's claims wait longer.
+// retentionTimeout is short because all claims wait for it.
 const retentionTimeout = 3 * time.Second
 
-// OffsetsRetention asks only if a partition has no commit: that is when it matters.
+// offsetsRetention is only needed, and read, if a partition has no commit.
 func (g *Group) offsetsRetention(ctx context.Context, found map[connection.TopicPartition]connection.Committed) time.Duration {
 	missing := false
 	for _, at := range found {
@@ -131,9 +129,8 @@ func (g *Group) offsetsRetention(ctx context.Context, found map[connection.Topic
 	return kept
 }
 
-// awaitStates reads the topics' metadata until a broker answers. Topics that are not
-// there are asked for a few times more: the leader of the group has seen them, and
-// brokers hear of a new topic one after the other.
+// awaitStates retries until a broker responds. It also retries missing topics briefly: the group
+// leader has seen them, and metadata reaches brokers at different times.
 func (g *Group) awaitStates(ctx context.Context, topics []string) (map[string]connection.TopicState, error) {
 	deadline := time.Now().Add(missingTopicGrace)
 	for backoff := 50 * time.Millisecond; ; backoff = min(2*backoff, time.Second) {
@@ -153,7 +150,7 @@ func (g *Group) awaitStates(ctx context.Context, topics []string) (map[string]co
 	}
 }
 
-// Cleanup ends a generation. The library calls it also when Setup has failed.
+// Cleanup ends a generation. sarama calls it also when Setup has failed.
 func (h *saramaHandler) Cleanup(s sarama.ConsumerGroupSession) error {
 	g := (*Group)(h)
 	g.cause = sessionCause(s.Context())
@@ -165,7 +162,7 @@ func (h *saramaHandler) Cleanup(s sarama.ConsumerGroupSession) error {
 	}
 	g.active = false
 	if isFenced(g.cause) {
-		// The final commits would be refused one by one.
+		// The final commits would be rejected one by one.
 		g.committer.fence(g.current)
 	}
 	start := time.Now()
@@ -173,13 +170,13 @@ func (h *saramaHandler) Cleanup(s sarama.ConsumerGroupSession) error {
 	g.status.released(g.cause)
 	g.log.Info("generation is over", zap.String("session", g.current.ID()), zap.Duration("release", time.Since(start)), zap.NamedError("cause", g.cause))
 	if g.stopping {
-		// What is left is a farewell; a broker that does not answer may not hold it up.
+		// An unresponsive broker must not delay the shutdown.
 		g.leaveTimer = time.AfterFunc(leaveTimeout, g.client.interrupt)
 	}
 	return nil
 }
 
-// endWatch waits for the watch on the topics, which ends with the session's context.
+// endWatch waits for watch, which ends with the session's context.
 func (g *Group) endWatch() {
 	if g.watchDone != nil {
 		<-g.watchDone
@@ -187,8 +184,7 @@ func (g *Group) endWatch() {
 	}
 }
 
-// ConsumeClaim is never called: no partition is readable through our client. Should
-// that change, a claim is paused and left alone.
+// ConsumeClaim is never called, because no partition is readable. As a safeguard it pauses the claim.
 func (h *saramaHandler) ConsumeClaim(_ sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
 	h.group.Pause(map[string][]int32{claim.Topic(): {claim.Partition()}})
 	for range claim.Messages() {
@@ -197,7 +193,7 @@ func (h *saramaHandler) ConsumeClaim(_ sarama.ConsumerGroupSession, claim sarama
 	return nil
 }
 
-// release has the handler commit everything. The caller holds the turn.
+// release makes the handler drain and commit. The caller holds handlerMu.
 func (g *Group) release() {
 	ctx, cancel := context.WithTimeout(context.Background(), g.opts.drainTime())
 	defer cancel()

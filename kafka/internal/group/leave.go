@@ -9,13 +9,11 @@ import (
 	"go.uber.org/zap"
 )
 
-// leaveTimeout is how long a broker may take to hear that we leave. The group finds
-// out in any case when the session runs out.
+// leaveTimeout can be short, because the session timeout removes the member anyway.
 const leaveTimeout = 500 * time.Millisecond
 
-// interrupt prepares a stop. The library is deaf to its context while it waits for a
-// join, which may be a minute; then its connection is cut. While a generation lasts
-// nothing need be done: its context has ended, and Cleanup releases the claims.
+// interrupt begins the shutdown. sarama ignores its context during a join, so the connection is
+// aborted. In an active generation the cancelled context leads to Cleanup instead.
 func (g *Group) interrupt() {
 	g.handlerMu.Lock()
 	defer g.handlerMu.Unlock()
@@ -24,21 +22,19 @@ func (g *Group) interrupt() {
 		return
 	}
 	if g.current != nil {
-		// Released before, and not replaced since: the handler may have gone on working
-		// under the old generation.
+		// The handler may have kept working under the old generation since its last Release.
 		g.release()
 	}
 	g.client.interrupt()
 }
 
-// leave tells the group that we are gone, so that it need not wait for the session to
-// run out. A static member keeps its place and says nothing.
+// leave sends LeaveGroup, unless the member is static.
 func (g *Group) leave() {
 	if g.group == nil {
 		return
 	}
 	if g.opts.InstanceID != "" {
-		g.client.interrupt() // the library would look for the coordinator all the same
+		g.client.interrupt() // sarama would look for the coordinator all the same
 	} else {
 		g.client.begin()
 		late := time.AfterFunc(leaveTimeout, g.client.interrupt)
@@ -57,7 +53,7 @@ func (g *Group) leave() {
 	}
 }
 
-// sessionCause is why a session ended, nil if that is the ordinary course of things.
+// sessionCause returns why a session ended, or nil for a stop or rebalance.
 func sessionCause(ctx context.Context) error {
 	cause := context.Cause(ctx)
 	switch {
@@ -67,7 +63,6 @@ func sessionCause(ctx context.Context) error {
 	return cause
 }
 
-// isFenced says that the broker does not know the session any more.
 func isFenced(cause error) bool {
 	return errors.Is(cause, sarama.ErrUnknownMemberId) || errors.Is(cause, sarama.ErrIllegalGeneration) ||
 		errors.Is(cause, sarama.ErrFencedInstancedId)

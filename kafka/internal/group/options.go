@@ -11,18 +11,14 @@ import (
 )
 
 const (
-	// heartbeatEvery is how often the coordinator hears of us, and so within what time
-	// we learn that the group re-forms.
+	// heartbeatEvery also bounds how late a rebalance is noticed.
 	heartbeatEvery = time.Second
-	// coordinatorRetries bounds how often in a row a heartbeat may fail, each time after
-	// a look for the coordinator, before the session is given up. The broker ends it
-	// sooner if it is to end; until then there is nothing to gain by giving it up.
+	// coordinatorRetries bounds consecutive heartbeat failures. It is high because giving up before the
+	// broker expires the session gains nothing.
 	coordinatorRetries = 40
-	// joinRetries bounds the tries of one attempt to join.
-	joinRetries = 20
-	// joinBackoff is the pause between them.
-	joinBackoff = 250 * time.Millisecond
-	// joinAllowance is what an answer to a join may take beyond the rebalance timeout.
+	joinRetries        = 20
+	joinBackoff        = 250 * time.Millisecond
+	// joinAllowance is how long a JoinGroup may take beyond the rebalance timeout.
 	joinAllowance = 10 * time.Second
 )
 
@@ -57,7 +53,7 @@ func (o Options) validate() error {
 		errs = append(errs, errors.New("no rule for source topics is given"))
 	}
 	if errors.Join(errs...) == nil {
-		// The library knows which instance ids brokers take.
+		// sarama validates the instance id.
 		if err := o.saramaConfig().Validate(); err != nil {
 			errs = append(errs, fmt.Errorf("instance id %q: %w: check group.instance_id", o.InstanceID, err))
 		}
@@ -65,18 +61,15 @@ func (o Options) validate() error {
 	return errors.Join(errs...)
 }
 
-// drainTime is how long Release may await what is in flight. The last commits come on
-// top, and all of it never takes so long that the group takes us for dead.
+// drainTime bounds Release, and leaves time for the final commits within the rebalance timeout.
 func (o Options) drainTime() time.Duration { return min(o.RebalanceDrain, o.RebalanceTimeout/2) }
 
-// commitBudget is how long a commit is tried. Leases are renewed by commits, and last by the
-// shorter of the two timeouts.
+// commitBudget is how long a commit is retried. Commits renew leases, which follow the shorter timeout.
 func (o Options) commitBudget() time.Duration {
 	return min(o.SessionTimeout, o.RebalanceTimeout) / 3
 }
 
-// commitTime is how long the committer may take for one commit, a look at what became
-// of it included.
+// commitTime adds the time to resolve an ambiguous commit.
 func (o Options) commitTime() time.Duration { return o.commitBudget() * 3 / 2 }
 
 func (o Options) instance() *string {
@@ -86,7 +79,6 @@ func (o Options) instance() *string {
 	return &o.InstanceID
 }
 
-// saramaConfig is the configuration that the library's consumer group sees.
 func (o Options) saramaConfig() *sarama.Config {
 	c := o.Config("group")
 	// A join is answered when the last member has joined.
@@ -101,8 +93,7 @@ func (o Options) saramaConfig() *sarama.Config {
 	g.Rebalance.GroupStrategies = []sarama.BalanceStrategy{sarama.NewBalanceStrategySticky()}
 	g.InstanceId = o.InstanceID
 
-	// The client answers for metadata itself (saramaClient), so the library's own checks
-	// of it would see nothing new, and a deleted topic would be a rebalance.
+	// Disable sarama's metadata check: it would see only the cache, and rebalance for a deleted topic.
 	c.Metadata.RefreshFrequency = 0
 	c.Metadata.Retry.Max = coordinatorRetries
 	c.Metadata.Retry.Backoff = joinBackoff

@@ -76,7 +76,7 @@ const (
 	// groupsPerFetch is how many groups share one OffsetFetch request (KIP-709).
 	groupsPerFetch = 100
 	// MaxNamedPartitions bounds the partitions named for each group. Above it, asking for
-	// all of a group's commits is cheaper: the answer has an entry for every name.
+	// all of a group's commits is cheaper: the response has an entry for every name.
 	MaxNamedPartitions = 64
 	searchBackoff      = 100 * time.Millisecond
 )

@@ -9,7 +9,7 @@ import (
 )
 
 // Session is one generation of our membership as the scheduler knows it. It stays
-// good for commits until the broker refuses one, also after the library is done
+// good for commits until the broker refuses one, also after sarama is done
 // with it.
 type Session struct {
 	committer  *committer

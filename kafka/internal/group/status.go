@@ -21,14 +21,13 @@ type Status struct {
 	Idle       bool
 }
 
-// statusTracker keeps the status for whoever asks.
 type statusTracker struct {
 	session      time.Duration
 	lastResponse func() time.Time // when the coordinator last answered
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	current Status     // without LastError
-	broker  error      // why no broker can be talked to
+	broker  error      // why brokers are unreachable
 	group   error      // why we are not in the group
 }
 
@@ -49,8 +48,6 @@ func (b *statusTracker) get() Status {
 	return s
 }
 
-// setBrokerError keeps what is wrong with the brokers, nil when it is over, and gives what
-// was.
 func (b *statusTracker) setBrokerError(err error) (was error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -58,7 +55,7 @@ func (b *statusTracker) setBrokerError(err error) (was error) {
 	return was
 }
 
-// setJoinError keeps why we are not in the group, until we are, and says whether that is new.
+// setJoinError reports whether the error is new.
 func (b *statusTracker) setJoinError(err error) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -90,7 +87,6 @@ func (b *statusTracker) left(err error) {
 	}
 }
 
-// metrics are the membership's and the committer's.
 type metrics struct {
 	generations    prometheus.Counter
 	claims         prometheus.Gauge
@@ -98,7 +94,6 @@ type metrics struct {
 	commitSeconds  prometheus.Histogram
 }
 
-// newMetrics registers with reg, if there is one.
 func newMetrics(reg prometheus.Registerer) *metrics {
 	const namespace = "delay_scheduler"
 	f := promauto.With(reg)

@@ -17,20 +17,16 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// errNoTopic is reported while there is nothing to take part in.
 var errNoTopic = errors.New("no topic of the cluster matches the configured names and patterns: scheduler topics create makes them")
 
-// minDiscoveryBackoff and maxDiscoveryBackoff bound the pause after a failed look for topics.
 const (
 	minDiscoveryBackoff = 200 * time.Millisecond
 	maxDiscoveryBackoff = 2 * time.Second
 )
 
-// subscription is what there is to subscribe to.
 type subscription map[string]connection.TopicState
 
-// discover reads which topics there are and keeps those that are sources. Internal topics
-// never are.
+// discover lists the matching topics, except internal ones.
 func (g *Group) discover(ctx context.Context) (subscription, error) {
 	states, err := g.client.lookup.Topics(ctx)
 	if err != nil {
@@ -45,9 +41,8 @@ func (g *Group) discover(ctx context.Context) (subscription, error) {
 	return view, nil
 }
 
-// awaitTopics looks until there is a source. It looks before every join: so no member
-// takes a change for new that the group has dealt with already, and ends another
-// generation for it. The only error is that ctx has ended.
+// awaitTopics blocks until a topic matches or ctx ends. It runs before every join, so that a change
+// that the group has already handled causes no second rebalance.
 func (g *Group) awaitTopics(ctx context.Context) (subscription, error) {
 	for backoff := minDiscoveryBackoff; ; backoff = min(2*backoff, maxDiscoveryBackoff) {
 		view, err := g.discover(ctx)
@@ -55,7 +50,7 @@ func (g *Group) awaitTopics(ctx context.Context) (subscription, error) {
 		case ctx.Err() != nil:
 			return nil, context.Cause(ctx)
 		case err != nil && len(g.subscribed) > 0:
-			// The group re-forms and waits for us. What is new can wait.
+			// The group is waiting for this member, so join with the known topics.
 			g.reportBrokerError(err)
 			return g.subscribed, nil
 		case err != nil:
@@ -73,8 +68,7 @@ func (g *Group) awaitTopics(ctx context.Context) (subscription, error) {
 	}
 }
 
-// idle leaves the group while there is nothing to share: it would wait for us at every
-// join of another member.
+// idle leaves the group, which would otherwise wait for this member at every rebalance.
 func (g *Group) idle() {
 	if !g.idling {
 		g.log.Warn("waiting", zap.Error(errNoTopic))
@@ -84,14 +78,13 @@ func (g *Group) idle() {
 	_ = g.status.setJoinError(errNoTopic)
 }
 
-// topicBaseline is how much of a topic the present generation accounts for.
+// topicBaseline is a topic's id and partition count in the current generation.
 type topicBaseline struct {
 	id    offset.TopicID
 	count int
 }
 
-// baseline is what the generation that has just begun knows of the topics: what was
-// seen before joining, corrected by what was seen since.
+// baseline starts from the subscription and applies what the join revealed.
 func (g *Group) baseline(assigned map[string][]int32, claims []scheduler.Claim) map[string]topicBaseline {
 	base := make(map[string]topicBaseline, len(g.subscribed))
 	for name, state := range g.subscribed {
@@ -104,15 +97,14 @@ func (g *Group) baseline(assigned map[string][]int32, claims []scheduler.Claim) 
 	for name := range assigned {
 		id, ok := claimed[name]
 		if !ok {
-			delete(base, name) // not there when it was claimed: new when it is seen
+			delete(base, name) // missing now, so new if it appears
 			continue
 		}
 		b := base[name]
 		b.id = id
 		base[name] = b
 	}
-	// As the leader we know how many partitions were shared out. It may be fewer than we
-	// had seen: the broker that was asked then lagged behind the one asked before.
+	// The plan may cover fewer partitions than the subscription if a broker's metadata lagged.
 	planned := g.client.plannedCounts()
 	for name, b := range base {
 		if n, ok := planned[name]; ok {
@@ -123,9 +115,8 @@ func (g *Group) baseline(assigned map[string][]int32, claims []scheduler.Claim) 
 	return base
 }
 
-// changed says what is there that the generation does not account for. A topic that is
-// gone is no reason to disturb the others: its claims find out for themselves, and
-// the next join leaves it out.
+// changed returns a reason to rebalance, or "". A deleted topic is none: its streams report it, and
+// the next join omits it.
 func changed(base map[string]topicBaseline, now subscription) string {
 	for name, state := range now {
 		b, ok := base[name]
@@ -143,8 +134,7 @@ func changed(base map[string]topicBaseline, now subscription) string {
 	return ""
 }
 
-// watch looks for new topics and partitions while the generation lasts, and ends it
-// when there are some: joining again with what is new makes the group share it out.
+// watch ends the generation when topics or partitions are added.
 func (g *Group) watch(ctx context.Context, base map[string]topicBaseline, done chan struct{}) {
 	defer close(done)
 	if g.opts.InstanceID != "" && !g.coverageChecked && !g.checkCoverage(ctx, base) {
@@ -169,10 +159,9 @@ func (g *Group) watch(ctx context.Context, base map[string]topicBaseline, done c
 	}
 }
 
-// checkCoverage is false if the group, at rest, has given a partition of ours to nobody. A
-// static member that comes back gets what it had, without anybody looking at the
-// topics again: what was made meanwhile would stay unread until something else
-// changes. It is asked once, after the first join of the process.
+// checkCoverage is false if the stable group leaves a partition unassigned. A returning static member
+// gets its old assignment without a rebalance, which misses partitions created meanwhile. The check
+// runs once per process.
 func (g *Group) checkCoverage(ctx context.Context, base map[string]topicBaseline) bool {
 	for backoff := joinBackoff; ; backoff = min(2*backoff, maxDiscoveryBackoff) {
 		counts, settled, err := g.assigned(ctx)
@@ -198,8 +187,7 @@ func (g *Group) checkCoverage(ctx context.Context, base map[string]topicBaseline
 func (g *Group) assigned(ctx context.Context) (counts map[string]int, settled bool, err error) {
 	req := &sarama.DescribeGroupsRequest{Version: 4, Groups: []string{g.opts.ID}}
 	var resp *sarama.DescribeGroupsResponse
-	// The commits' connection is used, which must not be cut when the session ends: the
-	// last commits come then.
+	// This is the commit connection. It must outlive the session for the final commits.
 	if _, err := g.committer.coordinator.Do(context.WithoutCancel(ctx), time.Second, connection.Call((*sarama.Broker).DescribeGroups, req, &resp)); err != nil {
 		return nil, false, err
 	}

@@ -14,26 +14,26 @@ import (
 )
 
 const (
-	// anyBrokerTimeout bounds a question that any broker can answer from memory.
+	// anyBrokerTimeout bounds a request over all brokers.
 	anyBrokerTimeout = 5 * time.Second
-	// hedgeAfter is when another broker is asked as well: one that hangs must not hold
-	// up what all the others know.
+	// hedgeAfter is when the next broker is tried in parallel.
 	hedgeAfter = 300 * time.Millisecond
-	// alternateFor is for how long the same two brokers are asked in turn.
+	// alternateFor is how long rotate alternates between the same two brokers.
 	alternateFor = 5 * time.Second
 )
 
-// anyBroker puts questions to any broker that answers, on connections of its own.
+// anyBroker sends Metadata and InitProducerId. Unlike connection.Lookup, it runs requests concurrently
+// and hedges the whole request, so one hung broker delays no target.
 type anyBroker struct {
 	config *sarama.Config
 	seeds  []string
 
-	mu     sync.Mutex // guards what follows; held for no I/O
+	mu     sync.Mutex // guards the fields below; never held during I/O
 	known  []string   // addresses from the metadata
-	last   string     // the one to ask after all others; "": none
+	last   string     // address to try last
 	idle   *connection.Link
-	spare  *connection.Link // to the one before, see another
-	paired time.Time        // since when there is one
+	spare  *connection.Link // to the previous broker; see rotate
+	paired time.Time        // when spare was first set
 	wg     sync.WaitGroup   // attempts
 }
 
@@ -41,14 +41,13 @@ func newAnyBroker(config *sarama.Config, seeds []string) *anyBroker {
 	return &anyBroker{config: config, seeds: seeds}
 }
 
-// setBrokers replaces the addresses that are asked before the seeds.
 func (a *anyBroker) setBrokers(addrs []string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.known = addrs
 }
 
-// candidates are whom to ask, in order. The first may be connected already.
+// candidates returns the links to try, in order. The first may be open.
 func (a *anyBroker) candidates() []*connection.Link {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -74,7 +73,7 @@ func (a *anyBroker) candidates() []*connection.Link {
 	return links
 }
 
-// keep takes a connection that has answered for the next question.
+// keep stores a working link for the next request.
 func (a *anyBroker) keep(l *connection.Link) {
 	a.mu.Lock()
 	old := a.idle
@@ -85,9 +84,8 @@ func (a *anyBroker) keep(l *connection.Link) {
 	}
 }
 
-// rotate has the next question put to another broker than the one that answered last. That
-// one's connection is kept for a while: where topics are missing the two are asked in turn.
-// Then others have their say, because both may be cut off.
+// rotate switches to another broker. It keeps the old link, so that missing topics do not cost a
+// connection per request. After alternateFor it drops both, because both brokers may be stale.
 func (a *anyBroker) rotate() {
 	a.mu.Lock()
 	old, next := a.idle, a.spare
@@ -103,7 +101,7 @@ func (a *anyBroker) rotate() {
 	switch {
 	case next != nil && (next.Addr == old.Addr || time.Since(a.paired) > alternateFor):
 		a.idle, a.spare, over = nil, nil, []*connection.Link{next, old}
-	case !slices.Contains(a.known, old.Addr): // It may be a seed, which is another name of a broker.
+	case !slices.Contains(a.known, old.Addr): // a seed may be an alias of a known broker
 		a.spare, over = nil, []*connection.Link{old}
 	}
 	a.mu.Unlock()
@@ -112,7 +110,7 @@ func (a *anyBroker) rotate() {
 	}
 }
 
-// close ends everything. No question may be on its way.
+// close must not run during a request.
 func (a *anyBroker) close() {
 	a.wg.Wait()
 	a.keep(nil)
@@ -121,8 +119,7 @@ func (a *anyBroker) close() {
 	}
 }
 
-// requestAny puts a question to one broker after the other, the next when the one before
-// fails or takes long, until one answers.
+// requestAny tries the next broker when one fails or is slow, and returns the first success.
 func requestAny[T any](ctx context.Context, a *anyBroker, send func(*sarama.Broker) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, anyBrokerTimeout)
 	defer cancel()
@@ -147,8 +144,7 @@ func requestAny[T any](ctx context.Context, a *anyBroker, send func(*sarama.Brok
 			answers <- answer{value, err}
 		})
 	}
-	// The first is asked even if ctx has ended: its connection may be open, and whoever
-	// asks is who closes it.
+	// Start even if ctx has ended: the first link may be open, and requestOne closes it.
 	ask()
 	lastErr := connection.ErrAborted
 	for failed := 0; ; ask() {
@@ -170,7 +166,6 @@ func requestAny[T any](ctx context.Context, a *anyBroker, send func(*sarama.Brok
 	}
 }
 
-// requestOne puts a question to one broker and keeps the connection if it answered.
 func requestOne[T any](ctx context.Context, a *anyBroker, l *connection.Link, send func(*sarama.Broker) (T, error)) (T, error) {
 	var none T
 	stop := context.AfterFunc(ctx, l.Abort)
@@ -182,7 +177,7 @@ func requestOne[T any](ctx context.Context, a *anyBroker, l *connection.Link, se
 		}
 	}
 	value, err := send(l.Broker)
-	// If ctx has ended the connection is gone, whatever it has answered.
+	// If ctx has ended, the link was aborted.
 	if !stop() || err != nil {
 		l.Close()
 		return value, err

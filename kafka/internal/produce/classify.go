@@ -8,38 +8,34 @@ import (
 	"delay-scheduler/forward"
 )
 
-// action is what becomes of a batch after an answer.
+// action is what to do with a batch after a response.
 type action uint8
 
 const (
 	// actionAck: all in-sync replicas have it.
 	actionAck action = iota
-	// actionResend: the same batch is sent again with the same sequence.
+	// actionResend: retry with the same sequence.
 	actionResend
-	// actionResequence: the broker does not know our sequence; the batch is sent again
-	// under a new identity.
+	// actionResequence: the broker does not know the sequence; retry under a new identity.
 	actionResequence
-	// actionSplit: the batch holds something that is refused for good; it is divided
-	// until the record that is to blame stands alone.
+	// actionSplit: a record is rejected; split the batch to find it.
 	actionSplit
-	// actionFail: whatever we send there is refused until somebody acts.
+	// actionFail: nothing can be written until an operator acts.
 	actionFail
 )
 
-// outcome is what an answer to a produce or metadata request means.
+// outcome classifies a produce or metadata error.
 type outcome struct {
 	action action
-	// class is what the lane is told when the batch has to be given back.
+	// class is reported to the sink if the batch fails.
 	class forward.Class
-	// ambiguous says that the batch may nevertheless be in a log, or get there. It must
-	// then be sent until the answer is definite, and never be given back.
+	// ambiguous means that the batch may be written. It must be retried, never failed.
 	ambiguous bool
-	// stale says that what we know about the leaders is out of date.
+	// stale means that the metadata needs a refresh.
 	stale bool
 }
 
-// classify decides what an error means. It is the only place that does; what follows
-// from a class is decided in package forward.
+// classify is the only place that interprets produce errors. Package forward acts on the class.
 func classify(err error) outcome {
 	var code sarama.KError
 	if err == nil {
@@ -50,36 +46,30 @@ func classify(err error) outcome {
 	}
 	switch code {
 	case sarama.ErrNoError,
-		// The broker has this batch from an earlier attempt whose answer we did not get.
+		// An earlier attempt succeeded and its response was lost.
 		sarama.ErrDuplicateSequenceNumber:
 		return outcome{action: actionAck}
 	case sarama.ErrMessageSizeTooLarge, sarama.ErrMessageSetSizeTooLarge:
-		// Larger than the topic or a segment takes. Checked before the append.
+		// Over the topic's or the segment's limit. Checked before the append.
 		return outcome{action: actionSplit, class: forward.TooLarge}
 	case sarama.ErrInvalidRecord, sarama.ErrInvalidTimestamp:
-		// A compacted topic wants a key, a topic bounds timestamps: the record's fault.
-		// Checked before the append.
+		// No key on a compacted topic, or a timestamp out of range. Checked before the append.
 		return outcome{action: actionSplit, class: forward.Rejected}
 	case sarama.ErrInvalidMessage:
-		// A checksum that does not hold. The wire may be to blame, so the batch is sent
-		// again before the records are (see eventLoop.corrupt).
+		// A bad checksum may be the network's fault, so retry first (see corruptTries).
 		return outcome{action: actionResend, class: forward.Rejected}
 	case sarama.ErrOutOfOrderSequenceNumber, sarama.ErrUnknownProducerID, sarama.ErrInvalidProducerEpoch,
 		sarama.ErrProducerFenced, sarama.ErrInvalidTxnState, sarama.ErrInvalidProducerIDMapping:
-		// The broker lost or never had what it knew of us (expired, truncated, unclean
-		// election), or we gave a sequence back wrongly, or it takes the identity for
-		// somebody else's. Not appended now. Another identity puts that right, but for a
-		// transactional producer (see eventLoop.applyDeferred).
+		// Not appended: the broker's producer state is gone (expiry, truncation, unclean election) or
+		// disagrees with ours. A new identity fixes that, except in a transaction (see applyDeferred).
 		return outcome{action: actionResequence, class: forward.Transient}
 	default:
 		return classifyTargetError(code)
 	}
 }
 
-// classifyResponse decides what a broker's answer for a partition means. Beside the code it
-// looks at the offset of the append, which Kafka also gives when the append succeeded and
-// something went wrong after it. So a broker that does not lead and gives none has
-// refused the batch before it wrote anything. (A failing disk proves nothing.)
+// classifyResponse also uses the base offset, which Kafka sets even if an error follows the append. A
+// non-leader that returns none has written nothing. For a storage error that does not hold.
 func classifyResponse(err error, block *sarama.ProduceResponseBlock) outcome {
 	v := classify(err)
 	refusable := errors.Is(err, sarama.ErrNotLeaderForPartition) || errors.Is(err, sarama.ErrUnknownTopicOrPartition)
@@ -89,19 +79,17 @@ func classifyResponse(err error, block *sarama.ProduceResponseBlock) outcome {
 	return v
 }
 
-// NoOffset is what an answer says when nothing was appended.
+// NoOffset is the base offset of a response without an append.
 const NoOffset = -1
 
-// classifyTargetError covers what concerns the topic, the broker or our rights.
+// classifyTargetError covers topic, broker and authorization errors.
 func classifyTargetError(code sarama.KError) outcome {
 	switch code {
 	case sarama.ErrUnknownTopicOrPartition:
-		// Not (yet, or any more) there. A broker also says so of a partition that was
-		// taken from it while the batch waited for replicas, so the batch may be in the
-		// log. Only the metadata tells the two apart.
+		// Also returned if the partition was reassigned during replication, after the append.
 		return outcome{action: actionResend, class: forward.UnknownTopic, ambiguous: true, stale: true}
 	case sarama.ErrInvalidTopic:
-		// No topic can have this name, or it is the brokers' own.
+		// The name is illegal or internal.
 		return outcome{action: actionFail, class: forward.UnknownTopic}
 	case sarama.ErrTopicAuthorizationFailed, sarama.ErrClusterAuthorizationFailed,
 		sarama.ErrTransactionalIDAuthorizationFailed, sarama.ErrGroupAuthorizationFailed:
@@ -109,15 +97,13 @@ func classifyTargetError(code sarama.KError) outcome {
 		return outcome{action: actionFail, class: forward.NotAuthorized}
 	case sarama.ErrNotLeaderForPartition, sarama.ErrFencedLeaderEpoch, sarama.ErrUnknownLeaderEpoch,
 		sarama.ErrKafkaStorageError, sarama.ErrReplicaNotAvailable:
-		// Said at once by a broker that does not lead, but also by one that appended the
-		// batch and lost the partition or its disk while it waited for the replicas. The
-		// new leader may have the batch.
+		// The broker may have lost leadership or its disk after the append, and the new leader may have the batch.
 		return outcome{action: actionResend, class: forward.Transient, ambiguous: true, stale: true}
 	case sarama.ErrLeaderNotAvailable, sarama.ErrBrokerNotAvailable, sarama.ErrListenerNotFound:
-		// An election is going on: there is nobody who could have written.
+		// No leader, so no append.
 		return outcome{action: actionResend, class: forward.Transient, stale: true}
 	case sarama.ErrNotEnoughReplicas:
-		// Refused before the append. (After it: NOT_ENOUGH_REPLICAS_AFTER_APPEND.)
+		// Rejected before the append. (After it: NOT_ENOUGH_REPLICAS_AFTER_APPEND.)
 		return outcome{action: actionResend, class: forward.Transient}
 	case sarama.ErrPolicyViolation:
 		// Azure Event Hubs throttles with this code, so it says nothing about the record.
@@ -125,40 +111,36 @@ func classifyTargetError(code sarama.KError) outcome {
 	case sarama.ErrThrottlingQuotaExceeded, sarama.ErrOffsetsLoadInProgress,
 		sarama.ErrConsumerCoordinatorNotAvailable, sarama.ErrNotCoordinatorForConsumer,
 		sarama.ErrConcurrentTransactions:
-		// A coordinator that is busy or moving: answers to InitProducerID, nothing written.
+		// Responses to InitProducerId from a busy or moving coordinator.
 		return outcome{action: actionResend, class: forward.Transient}
 	case sarama.ErrSASLAuthenticationFailed, sarama.ErrUnsupportedSASLMechanism, sarama.ErrIllegalSASLState,
 		sarama.ErrUnsupportedVersion, sarama.ErrUnsupportedForMessageFormat, sarama.ErrInvalidRequiredAcks,
 		sarama.ErrUnsupportedCompressionType, sarama.ErrInvalidRequest:
-		// Our configuration and the cluster do not fit. No record is to blame, so nothing
-		// may be dead-lettered for it; it passes when an operator changes either.
+		// The configuration does not match the cluster. No record may be dead-lettered for that.
 		return outcome{action: actionFail, class: forward.Transient}
 	default:
-		// REQUEST_TIMED_OUT, NOT_ENOUGH_REPLICAS_AFTER_APPEND, NETWORK_EXCEPTION,
-		// UNKNOWN_SERVER_ERROR and whatever is invented later: the batch may be in the log.
+		// REQUEST_TIMED_OUT, NOT_ENOUGH_REPLICAS_AFTER_APPEND, unknown codes: the batch may be written.
 		return outcome{action: actionResend, class: forward.Transient, ambiguous: true, stale: true}
 	}
 }
 
-// classifyClient covers what our side of the connection says.
+// classifyClient covers errors without a Kafka error code.
 func classifyClient(err error) outcome {
 	var unencodable sarama.PacketEncodingError
 	switch {
 	case errors.As(err, &unencodable):
-		// The request cannot be put into bytes: it exceeds sarama.MaxRequestSize.
+		// The request exceeds sarama.MaxRequestSize.
 		return outcome{action: actionSplit, class: forward.TooLarge}
 	case errors.Is(err, sarama.ErrNotConnected), errors.Is(err, errNotSent):
 		// Nothing went out.
 		return outcome{action: actionResend, class: forward.Transient, stale: true}
 	default:
-		// EOF, timeout, an answer that cannot be read: the request may have arrived.
+		// EOF, timeout, a response that cannot be read: the request may have arrived.
 		return outcome{action: actionResend, class: forward.Transient, ambiguous: true, stale: true}
 	}
 }
 
-// isRetriable says that a coordinator may answer the same question otherwise in a moment: it is
-// being chosen, reads its log, is busy with the transaction before, or has not answered at
-// all. What is invented later counts as such.
+// isRetriable classifies a coordinator's error. Transport errors and unknown codes are retriable.
 func isRetriable(err error) bool {
 	var code sarama.KError
 	if !errors.As(err, &code) {
@@ -166,15 +148,15 @@ func isRetriable(err error) bool {
 	}
 	switch code {
 	case sarama.ErrNoError,
-		// The producer or its transaction is over.
+		// The producer is fenced or the transaction has ended.
 		sarama.ErrInvalidProducerEpoch, sarama.ErrProducerFenced, sarama.ErrInvalidProducerIDMapping,
 		sarama.ErrUnknownProducerID, sarama.ErrInvalidTxnState,
-		// The membership is.
+		// The group membership is stale.
 		sarama.ErrIllegalGeneration, sarama.ErrUnknownMemberId, sarama.ErrFencedInstancedId, sarama.ErrRebalanceInProgress,
-		// We may not.
+		// Not authorized.
 		sarama.ErrTopicAuthorizationFailed, sarama.ErrGroupAuthorizationFailed,
 		sarama.ErrClusterAuthorizationFailed, sarama.ErrTransactionalIDAuthorizationFailed,
-		// What we ask for cannot be had.
+		// The request is invalid.
 		sarama.ErrInvalidTransactionTimeout, sarama.ErrInvalidRequest, sarama.ErrUnsupportedVersion,
 		sarama.ErrInvalidGroupId, sarama.ErrOffsetMetadataTooLarge, sarama.ErrInvalidCommitOffsetSize:
 		return false
@@ -182,19 +164,17 @@ func isRetriable(err error) bool {
 	return true
 }
 
-// mayHaveSucceeded says that a coordinator may have done what it answers this to. It gives
-// COORDINATOR_NOT_AVAILABLE and NOT_COORDINATOR also when it has written a thing down and
-// then lost its replicas or its place; the next coordinator finds it and carries it out.
+// mayHaveSucceeded includes COORDINATOR_NOT_AVAILABLE and NOT_COORDINATOR: the coordinator may have
+// logged the request first, and its successor then completes it.
 func mayHaveSucceeded(err error) bool {
 	return isRetriable(err) && !errors.Is(err, sarama.ErrConcurrentTransactions) &&
 		!errors.Is(err, sarama.ErrOffsetsLoadInProgress) && !errors.Is(err, sarama.ErrThrottlingQuotaExceeded)
 }
 
-// isFenced says that a coordinator does not take an identity any more.
 func isFenced(err error) bool {
 	return errors.Is(err, sarama.ErrInvalidProducerEpoch) || errors.Is(err, sarama.ErrProducerFenced) ||
 		errors.Is(err, sarama.ErrInvalidProducerIDMapping) || errors.Is(err, sarama.ErrUnknownProducerID)
 }
 
-// errNotSent wraps what kept a request from leaving us.
+// errNotSent marks errors that occurred before any byte was written.
 var errNotSent = errors.New("not sent")

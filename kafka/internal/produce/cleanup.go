@@ -2,18 +2,17 @@ package produce
 
 import "time"
 
-// cleanup refreshes what is old and lets go of what is idle.
+// cleanup refreshes old metadata and drops idle topics and connections.
 func (l *eventLoop) cleanup(now time.Time) {
 	l.nextCleanup = now.Add(cleanupEvery)
 	for name, t := range l.topics {
 		switch {
-		// With a topic its sequences are forgotten, which takes another identity. Only a
-		// coordinator gives that to a transactional producer, and its topics are few.
+		// Eviction needs a new identity, which a transactional loop cannot get. It has few topics anyway.
 		case l.transaction == nil && t.idle() && now.Sub(t.usedAt) > topicIdle:
 			l.evict(name, t)
 		case t.count > 0 && now.Sub(t.usedAt) < topicIdle && now.Sub(t.refreshedAt) > l.opts.RefreshInterval():
 			l.refreshMetadata(t, now)
-			// A smaller limit may have been one record's doing, or have been raised.
+			// One large record may have lowered the limit, or the topic's limit was raised.
 			t.limit = min(2*t.limit, l.opts.MaxBatchBytes)
 		}
 	}
@@ -30,7 +29,6 @@ func (l *eventLoop) cleanup(now time.Time) {
 	}
 }
 
-// idle says that nothing is pending for the topic.
 func (t *topicState) idle() bool {
 	for _, p := range t.parts {
 		if p.busy() {
@@ -40,9 +38,8 @@ func (t *topicState) idle() bool {
 	return len(t.unassigned) == 0
 }
 
-// evict forgets a topic and with it its sequences. The brokers have not forgotten them,
-// so whatever begins from now on counts under a newer identity: another id, since the next epoch
-// would come to other partitions when they may have something in doubt (see inDoubt).
+// evict forgets a topic's sequences. Brokers remember them, so new partitions need a new identity. It
+// takes a new producer id, because an epoch bump could affect other partitions (see inDoubt).
 func (l *eventLoop) evict(name string, t *topicState) {
 	delete(l.topics, name)
 	delete(l.waiting, t)

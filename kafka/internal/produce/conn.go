@@ -12,28 +12,24 @@ import (
 	"delay-scheduler/kafka/internal/connection"
 )
 
-// maxInFlight is how many requests may be unanswered on a connection. The broker works on
-// one at a time; the others hide the way there and back.
+// maxInFlight is per connection. Brokers handle one request at a time; the others hide the round trip.
 const maxInFlight = 5
 
-// conn is one connection for produce requests. Its goroutine connects, encodes
-// and writes; the library's reads the answers. Everything else about it belongs to the
-// loop.
+// conn is a produce connection. runConn writes, sarama reads, and the loop owns the state.
 type conn struct {
 	node     *node
 	link     *connection.Link
-	requests chan *request // capacity pipeline, so that the loop never blocks
+	requests chan *request // capacity maxInFlight, so the loop never blocks
 	quit     chan struct{} // closed by the loop: no request will follow
 
 	up           bool
 	dead         bool
-	slow         bool       // for one request at a time, of what is slow
+	slow         bool       // for isolated partitions; one request at a time
 	sent         []*request // unanswered, in order
 	lastResponse time.Time
 	lastUse      time.Time
 }
 
-// request is one request and what is in it.
 type request struct {
 	conn   *conn
 	parts  []attempt
@@ -41,12 +37,12 @@ type request struct {
 	sentAt time.Time
 	state  atomic.Int32
 	alone  bool // nothing else is unanswered on the connection
-	// separated: its partitions were sent again, each by itself.
+	// separated: its partitions were resent individually.
 	separated bool
 }
 
-// attempt is one sending of a batch. Identity and sequence are copies, because
-// the loop may renumber the batch while an earlier attempt is still being written.
+// attempt is one send of a batch. It copies identity and sequence, because the loop may resequence the
+// batch while the attempt is being encoded.
 type attempt struct {
 	batch *batch
 	try   int // of the batch's tries
@@ -54,26 +50,23 @@ type attempt struct {
 	seq   int32
 }
 
-// States of a request. The sender takes it, or the loop takes it back, never both.
+// States of a request. Either runConn takes it or the loop revokes it.
 const (
 	requestWaiting int32 = iota
 	requestTaken
 	requestRevoked
 )
 
-// revoke takes back what has not been written yet.
 func (r *request) revoke() bool {
 	return r.state.CompareAndSwap(requestWaiting, requestRevoked)
 }
 
-// response is what came of a request.
 type response struct {
 	resp    *sarama.ProduceResponse
 	err     error
-	written bool // bytes left us
+	written bool // bytes reached the socket
 }
 
-// free says whether another request may be handed over.
 func (c *conn) free() bool {
 	limit := maxInFlight
 	if c.slow {
@@ -82,7 +75,7 @@ func (c *conn) free() bool {
 	return c.up && !c.dead && len(c.sent) < limit
 }
 
-// headSince is since when the connection owes us the next answer.
+// headSince is when the wait for the next response began.
 func (c *conn) headSince() time.Time {
 	since := c.sent[0].sentAt
 	for _, t := range []time.Time{c.lastResponse, c.node.throttledUntil} {
@@ -93,14 +86,12 @@ func (c *conn) headSince() time.Time {
 	return since
 }
 
-// remove removes a request that is answered or revoked.
 func (c *conn) remove(r *request) {
 	if i := slices.Index(c.sent, r); i >= 0 {
 		c.sent = slices.Delete(c.sent, i, i+1)
 	}
 }
 
-// runConn is the connection's goroutine.
 func (l *eventLoop) runConn(c *conn) {
 	l.metrics.connections.Inc()
 	defer l.metrics.connections.Dec()
@@ -115,15 +106,14 @@ func (l *eventLoop) runConn(c *conn) {
 		}
 	}
 	c.link.Close()
-	// The loop hands nothing over after closing quit, so this is all there can be.
+	// The loop sends nothing after closing quit.
 	for len(c.requests) > 0 {
 		l.transmit(c, <-c.requests)
 	}
 }
 
-// transmit writes one request. The library has encoded it when AsyncProduce begins to
-// write, so nothing of the slab is needed after that, and it answers exactly once: by
-// the callback or by the error.
+// transmit writes one request. AsyncProduce encodes before it returns, so the slab can be released. It
+// reports exactly once, by the callback or by its error.
 func (l *eventLoop) transmit(c *conn, r *request) {
 	if !r.state.CompareAndSwap(requestWaiting, requestTaken) {
 		return
@@ -150,7 +140,6 @@ func (l *eventLoop) postResponse(r *request, a response) {
 	l.inbox.post(func(now time.Time) { l.handleResponse(r, a, now) })
 }
 
-// encode makes the client's form of a request.
 func (l *eventLoop) encode(r *request, slab *recordSlab) *sarama.ProduceRequest {
 	req := &sarama.ProduceRequest{
 		RequiredAcks: sarama.WaitForAll,
@@ -173,8 +162,7 @@ func (l *eventLoop) encode(r *request, slab *recordSlab) *sarama.ProduceRequest 
 	return req
 }
 
-// produceVersion is the newest version of the request that the configured protocol
-// version allows; each broker may lower it.
+// produceVersion is the newest Produce version for the configured protocol. A broker may lower it.
 func produceVersion(v sarama.KafkaVersion) int16 {
 	switch {
 	case v.IsAtLeast(sarama.V2_8_0_0):

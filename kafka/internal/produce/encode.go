@@ -13,17 +13,14 @@ import (
 )
 
 const (
-	// batchOverhead is what a batch adds to its records.
 	batchOverhead = 61
-	// RecordOverhead is the most that a record adds apart from lengths of key, value
-	// and headers: its own length, attributes, deltas of timestamp and offset, number of
-	// headers.
+	// RecordOverhead bounds a record's length, attributes, two deltas and header count.
 	RecordOverhead = 5 + 1 + 10 + 3 + 3
-	// maxTimestamp is the last millisecond that the library can express.
+	// maxTimestamp is the last millisecond that sarama can express.
 	maxTimestamp = 1<<63/1_000_000 - 1
 )
 
-// recordSize is an upper bound of what a record takes in a batch.
+// recordSize is an upper bound of the encoded size.
 func recordSize(r *delay.Outgoing) int {
 	n := RecordOverhead + varBytes(r.Key) + varBytes(r.Value)
 	for i := range r.Headers {
@@ -37,8 +34,7 @@ func varBytes(b []byte) int {
 	return len(b) + (bits.Len(uint(len(b)))+7)/7 + 1
 }
 
-// recordSlab is the client's form of the records of one request. It is needed only
-// until the request is encoded.
+// recordSlab holds sarama's record structs until a request is encoded.
 type recordSlab struct {
 	records []sarama.Record
 	refs    []*sarama.Record
@@ -47,7 +43,7 @@ type recordSlab struct {
 
 var recordSlabs = sync.Pool{New: func() any { return new(recordSlab) }}
 
-// grow makes room. What was built before must not be in use.
+// grow invalidates batches built earlier.
 func (s *recordSlab) grow(records, headers int) {
 	if cap(s.records) < records {
 		s.records = make([]sarama.Record, 0, records)
@@ -58,7 +54,6 @@ func (s *recordSlab) grow(records, headers int) {
 	}
 }
 
-// release lets go of the records and gives the slab back.
 func (s *recordSlab) release() {
 	clear(s.records)
 	clear(s.headers)
@@ -66,8 +61,7 @@ func (s *recordSlab) release() {
 	recordSlabs.Put(s)
 }
 
-// build makes the client's form of a batch, the same each time. It only reads the
-// batch: another connection may be doing so at the same time.
+// build must not modify the batch, because another connection may be encoding it too.
 func (s *recordSlab) build(a *attempt, codec sarama.CompressionCodec) *sarama.RecordBatch {
 	b := a.batch
 	first := b.timestamp(0)

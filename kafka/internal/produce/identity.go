@@ -14,14 +14,11 @@ import (
 	"delay-scheduler/internal/wait"
 )
 
-// identity is what a broker knows us by. Sequences count per partition and
-// identity, so each partition keeps the identity it has begun with until the broker
-// does not know it any more; then it takes a newer one and counts from 0.
+// identity is a producer id and epoch. A partition keeps its identity until the broker loses the
+// sequence, then restarts at 0 under a newer one.
 //
-// A newer one is the same producer id with the next epoch if nothing is in doubt elsewhere. The
-// broker takes it from an idempotent producer without being asked. That is better than a new id:
-// an attempt under the old epoch that is still on its way is then refused, where under
-// an old id it would be written a second time.
+// An idempotent producer may bump its epoch locally. That is preferred if no batch is in doubt:
+// brokers then reject a delayed attempt of the old epoch, where an old id would write a duplicate.
 type identity struct {
 	id            int64
 	epoch         int16
@@ -30,7 +27,7 @@ type identity struct {
 	generation uint64
 }
 
-// next is the identity after this one; false if the broker has to make a new one.
+// next bumps the epoch, or returns false if a broker must issue the identity.
 func (i identity) next() (identity, bool) {
 	if i.generation == 0 || i.transactional || i.epoch == math.MaxInt16 {
 		return i, false
@@ -40,10 +37,8 @@ func (i identity) next() (identity, bool) {
 	return i, true
 }
 
-// resequence puts a partition whose sequence the broker does not know under a newer
-// identity, and numbers anew what is in its window. Nothing of that may be unanswered. If
-// the first of it may have been written by an earlier attempt, so may those that follow;
-// sending them again may duplicate them, which is counted.
+// resequence requeues the window under a newer identity. No attempt may be outstanding. If the first
+// batch is ambiguous, resending may write duplicates, which are counted.
 func (l *eventLoop) resequence(p *partitionState, err error) {
 	l.metrics.resequenced.Inc()
 	first := p.window[0]
@@ -61,7 +56,7 @@ func (l *eventLoop) resequence(p *partitionState, err error) {
 	l.resetIdentity(p, errors.Is(err, sarama.ErrOutOfOrderSequenceNumber) || errors.Is(err, sarama.ErrUnknownProducerID))
 }
 
-// resetIdentity lets a partition count from 0 under a newer identity. Its window is empty.
+// resetIdentity restarts a partition at sequence 0. Its window must be empty.
 func (l *eventLoop) resetIdentity(p *partitionState, ours bool) {
 	doubt := l.inDoubt()
 	if l.identity.generation <= p.id.generation || doubt && l.identity.id == p.id.id {
@@ -70,9 +65,8 @@ func (l *eventLoop) resetIdentity(p *partitionState, ours bool) {
 	p.id, p.next, p.established = l.identity, 0, false
 }
 
-// inDoubt says whether a partition has something numbered that may be in its log. There are
-// brokers that count a producer's epochs for all partitions at once. They would refuse it after
-// the next epoch has come to any partition, and it would be written a second time under that.
+// inDoubt reports whether any batch is ambiguous. Some brokers track one epoch for all partitions.
+// After a bump they would reject that batch's retry, and resequencing would duplicate it.
 func (l *eventLoop) inDoubt() bool {
 	for _, t := range l.topics {
 		for _, p := range t.parts {
@@ -84,8 +78,7 @@ func (l *eventLoop) inDoubt() bool {
 	return false
 }
 
-// renewIdentity replaces the current identity, by the next epoch if it may be ours: one that is taken
-// by somebody else cannot be followed.
+// renewIdentity bumps the epoch if ours is true, and otherwise requests a new producer id.
 func (l *eventLoop) renewIdentity(ours bool) {
 	if next, ok := l.identity.next(); ok && ours {
 		l.identity = next
@@ -96,7 +89,7 @@ func (l *eventLoop) renewIdentity(ours bool) {
 	l.requestIdentity()
 }
 
-// requestIdentity asks brokers for an identity until one gives it.
+// requestIdentity retries in the background until it succeeds.
 func (l *eventLoop) requestIdentity() {
 	if l.identityRequested {
 		return
@@ -113,8 +106,7 @@ func (l *eventLoop) requestIdentity() {
 	})
 }
 
-// initProducerID asks one broker. Any will do for an idempotent producer; a transactional
-// one gets its identity with each transaction (eventLoop.begin).
+// initProducerID may use any broker. A transactional loop gets its identity from beginTxn instead.
 func (l *eventLoop) initProducerID(b *sarama.Broker) (*sarama.InitProducerIDResponse, error) {
 	req := &sarama.InitProducerIDRequest{ProducerID: -1, ProducerEpoch: -1}
 	switch v := l.config.Version; {
@@ -147,9 +139,8 @@ func (l *eventLoop) handleIdentity(resp *sarama.InitProducerIDResponse, err erro
 	}
 }
 
-// awaitIdentity takes back what waits for a connection and has no identity any more. It was
-// let through while there was one; sent without, it would pass for a batch of the producer
-// with the id 0, and a broker that knows its number would take it for written.
+// awaitIdentity reschedules ready partitions that have lost their identity. They would be sent as
+// producer id 0, and a broker could acknowledge them as duplicates without writing them.
 func (l *eventLoop) awaitIdentity(n *node, now time.Time) {
 	for _, p := range slices.Concat(n.ready, n.slowReady) {
 		if p.ready && p.node == n && p.id.generation == 0 {
@@ -159,7 +150,6 @@ func (l *eventLoop) awaitIdentity(n *node, now time.Time) {
 	}
 }
 
-// identityError says why nothing can be numbered yet.
 func (l *eventLoop) identityError() (forward.Class, error) {
 	if l.identityErr == nil {
 		return forward.Transient, errNoIdentity

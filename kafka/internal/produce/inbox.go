@@ -13,26 +13,23 @@ import (
 // inboxKeep bounds the memory kept for the next turn: about 7 MiB.
 const inboxKeep = 1 << 16
 
-// yieldRecords is how many records may wait for the loop before those who hand over more
-// give way to it. The runtime lets a goroutine that is woken by a timer, or by another's
-// answer, run before those that have waited for longer, so in a burst a dozen callers
-// could keep the loop from the processors until all of them had handed over everything.
+// yieldRecords is the backlog at which callers yield to the loop. Go runs newly woken goroutines
+// first, so in a burst a dozen callers could starve the loop until they had queued everything.
 const yieldRecords = 512
 
-// inbox is how everybody else reaches the loop: records and events in one
-// order, so that "after this question" means the same to the loop as to who asked.
+// inbox carries records and events to the loop in a single order.
 type inbox struct {
 	wake chan struct{} // capacity 1
-	sink forward.Sink  // for what comes after the end
+	sink forward.Sink  // for records that arrive after close
 
-	mu      sync.Mutex // guards what follows; held for copying only
+	mu      sync.Mutex // guards the fields below; held for copying only
 	items   []inboxItem
 	records []delay.Outgoing
 	closed  bool
 
 	spareItems   []inboxItem
 	spareRecords []delay.Outgoing
-	taken        []delay.Outgoing // the loop has them until it gives them back
+	taken        []delay.Outgoing // held by the loop until recycle
 }
 
 // inboxItem is an event, or n records for a topic.
@@ -47,7 +44,7 @@ func newInbox(sink forward.Sink) *inbox {
 	return &inbox{wake: make(chan struct{}, 1), sink: sink}
 }
 
-// add copies the records: the caller goes on using its slice.
+// add copies the records, so the caller may reuse its slice.
 func (in *inbox) add(topic string, records []delay.Outgoing, ms int64) {
 	in.mu.Lock()
 	if in.closed {
@@ -65,8 +62,7 @@ func (in *inbox) add(topic string, records []delay.Outgoing, ms int64) {
 	}
 }
 
-// reject answers for a loop that has ended. The sink may need a lock that our caller
-// holds, so it is called from another goroutine.
+// reject calls the sink on a new goroutine, because the caller may hold a lock that the sink needs.
 func (in *inbox) reject(records []delay.Outgoing) {
 	acks := make([]forward.Ack, 0, len(records))
 	for i := range records {
@@ -76,7 +72,6 @@ func (in *inbox) reject(records []delay.Outgoing) {
 	go in.sink(acks)
 }
 
-// post adds an event.
 func (in *inbox) post(do func(now time.Time)) {
 	in.mu.Lock()
 	if !in.closed {
@@ -86,7 +81,7 @@ func (in *inbox) post(do func(now time.Time)) {
 	connection.Signal(in.wake)
 }
 
-// take gives the loop all there is, until giveBack.
+// take empties the inbox. The result is valid until recycle.
 func (in *inbox) take() ([]inboxItem, []delay.Outgoing) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -97,7 +92,6 @@ func (in *inbox) take() ([]inboxItem, []delay.Outgoing) {
 	return items, in.taken
 }
 
-// recycle returns the memory that take gave.
 func (in *inbox) recycle(items []inboxItem) {
 	clear(items)
 	clear(in.taken)
@@ -109,7 +103,7 @@ func (in *inbox) recycle(items []inboxItem) {
 	in.taken = nil
 }
 
-// close refuses what comes later and what has not been taken yet.
+// close rejects queued and future records.
 func (in *inbox) close() {
 	in.mu.Lock()
 	in.closed = true

@@ -7,40 +7,28 @@ import (
 	"go.uber.org/zap"
 )
 
-// A request is answered only when all of its partitions are done, and a broker works
-// on a connection's requests one after the other. So one partition whose replicas are
-// slow holds up whatever shares its request or stands behind it. We therefore watch for
-// the answer that is due next; when it is overdue, the connection is retired: it keeps
-// what is unanswered, everything is sent again on another connection (the brokers know
-// the sequences, so only one attempt counts), and the topics of the overdue request
-// travel on connections of their own until they have been quick for a while.
-
 const (
-	// slowestRate is how slowly a broker may take a request without being suspected.
+	// slowestRate returns large requests more time before they are overdue.
 	slowestRate = 10 << 20 // bytes a second
-	// retireEvery and maxRetired keep a broker that is slow as a whole from being
-	// showered with connections and resends.
+	// retireEvery and maxRetired limit connections and resends to a broker that is slow overall.
 	retireEvery = time.Second
 	maxRetired  = 2
-	// overdueFactor is how many times overdue a slow connection's request must be before
-	// the partitions in it are told apart, or it makes room for others that wait.
+	// overdueFactor multiplies the deadline of isolated and single-topic requests.
 	overdueFactor = 4
-	// minPenalty and maxPenalty are how long something must be quick to count as well:
-	// longer for what keeps falling back.
+	// The penalty is how long responses must be fast to end an isolation. It doubles on a repeat.
 	minPenalty = time.Second
 	maxPenalty = time.Minute
-	// fastIdle is when nothing else is sent any more.
-	fastIdle = 5 * time.Second
-	// penaltyResetAfter is when being slow again counts as falling back.
+	// fastIdle is when the shared connection counts as unused.
+	fastIdle          = 5 * time.Second
 	penaltyResetAfter = 5 * time.Minute
 )
 
-// isolation says whether something has to keep away from the others.
+// isolation tracks whether a topic or partition is kept off the shared connection.
 type isolation struct {
 	slow      bool
-	fastSince time.Time // first quick answer of the present run; zero: none
+	fastSince time.Time // start of the current run of fast responses
 	penalty   time.Duration
-	ended     time.Time // when it was last found well
+	ended     time.Time // end of the last isolation
 }
 
 // start begins or prolongs the isolation.
@@ -57,7 +45,7 @@ func (h *isolation) start(now time.Time) {
 	h.slow = true
 }
 
-// observe takes an answer and says whether it ends the isolation.
+// observe reports whether a response ends the isolation.
 func (h *isolation) observe(quick bool, now time.Time) bool {
 	switch {
 	case !h.slow:
@@ -72,8 +60,7 @@ func (h *isolation) observe(quick bool, now time.Time) bool {
 	return false
 }
 
-// latencyBaseline is what a broker usually needs for a request now: the way there and
-// back on a long line, or what a busy broker takes.
+// latencyBaseline is a broker's recent median response time.
 type latencyBaseline struct {
 	latest [15]time.Duration
 	n      int
@@ -89,14 +76,12 @@ func (b *latencyBaseline) add(d time.Duration) {
 	b.median = known[len(known)/2]
 }
 
-// overdueAfter is how long a request may take before it is suspected.
 func (n *node) overdueAfter(r *request, o *Options) time.Duration {
 	return o.SlowAfter + 2*n.baseline.median + time.Duration(r.bytes)*time.Second/slowestRate
 }
 
-// retireAfter is how long the connection for what is well may owe an answer. If all
-// that it carries is of one topic, it is more likely that the broker is busy than that
-// one partition is ill, and less is lost by waiting.
+// retireAfter is the deadline on the shared connection. It is longer for a single topic, where a busy
+// broker is the likelier cause and waiting costs less.
 func (n *node) retireAfter(o *Options) time.Duration {
 	after := n.overdueAfter(n.fast.sent[0], o)
 	if n.oneTopic() {
@@ -105,7 +90,6 @@ func (n *node) retireAfter(o *Options) time.Duration {
 	return after
 }
 
-// oneTopic says whether everything in flight and waiting for it is of the same topic.
 func (n *node) oneTopic() bool {
 	first := n.fast.sent[0].parts[0].batch.part.topic
 	for _, r := range n.fast.sent {
@@ -118,7 +102,7 @@ func (n *node) oneTopic() bool {
 	return !slices.ContainsFunc(n.ready, func(p *partitionState) bool { return p.topic != first })
 }
 
-// nextCheck is when watch has something to do.
+// nextCheck is when checkOverdue must run next.
 func (n *node) nextCheck(o *Options) (time.Time, bool) {
 	var next time.Time
 	consider := func(t time.Time) {
@@ -141,7 +125,6 @@ func (n *node) nextCheck(o *Options) (time.Time, bool) {
 	return next, !next.IsZero()
 }
 
-// checkOverdue looks for overdue answers.
 func (l *eventLoop) checkOverdue(n *node, now time.Time) {
 	if c := n.fast; c != nil && len(c.sent) > 0 && !now.Before(n.recheckAt) &&
 		now.Sub(c.headSince()) >= n.retireAfter(&l.opts) {
@@ -163,21 +146,20 @@ func (l *eventLoop) checkOverdue(n *node, now time.Time) {
 	}
 }
 
-// shared says that a slow topic's partitions still hold each other up.
+// shared reports whether several partitions still wait for this request.
 func (r *request) shared() bool { return len(r.parts) > 1 && !r.separated }
 
-// slowBlocksOthers says whether it helps anybody to do something about a slow connection's
-// request: its own partitions, or others that have no connection.
+// slowBlocksOthers reports whether an isolated request delays its other partitions, or partitions that
+// wait for a connection.
 func (n *node) slowBlocksOthers(c *conn) bool {
 	return len(c.sent) > 0 && (c.sent[0].shared() || len(n.slow) >= slowConnections && len(n.slowReady) > 0)
 }
 
-// mayRetire says whether retiring the connection helps anybody.
 func (n *node) mayRetire(now time.Time) bool {
 	return n.fastBlocksOthers() && len(n.retired) < maxRetired && now.Sub(n.lastRetire) >= retireEvery
 }
 
-// fastBlocksOthers says whether the overdue partition has company.
+// fastBlocksOthers reports whether a second partition waits for the shared connection.
 func (n *node) fastBlocksOthers() bool {
 	first := n.fast.sent[0].parts[0].batch.part
 	for _, r := range n.fast.sent {
@@ -190,7 +172,7 @@ func (n *node) fastBlocksOthers() bool {
 	return slices.ContainsFunc(n.ready, func(p *partitionState) bool { return p != first })
 }
 
-// retire takes everything off a connection whose next answer is overdue.
+// retire stops using an overdue connection and resends its batches elsewhere.
 func (l *eventLoop) retire(c *conn, now time.Time) {
 	n := c.node
 	n.lastRetire = now
@@ -216,13 +198,12 @@ func (l *eventLoop) retire(c *conn, now time.Time) {
 	}
 }
 
-// isolate isolates the topics of an overdue request, or if there is only one topic, its
-// partitions.
+// isolate marks the topics of an overdue request, or its partitions if there is only one topic.
 func (l *eventLoop) isolate(n *node, r *request, now time.Time) {
 	one := n.oneTopic()
 	for i := range r.parts {
 		p := r.parts[i].batch.part
-		// Their leader may be the one that is in trouble.
+		// The leader may have failed.
 		l.refreshMetadata(p.topic, now)
 		if one {
 			p.isolation.start(now)
@@ -235,7 +216,7 @@ func (l *eventLoop) isolate(n *node, r *request, now time.Time) {
 	}
 }
 
-// isolatePartitions tells the partitions of a slow topic apart.
+// isolatePartitions resends each partition of a slow topic separately.
 func (l *eventLoop) isolatePartitions(r *request, now time.Time) {
 	r.separated = true
 	for i := range r.parts {
@@ -245,8 +226,7 @@ func (l *eventLoop) isolatePartitions(r *request, now time.Time) {
 	r.conn.node.requeue()
 }
 
-// sendAgain queues the batches of a request for another attempt. Revoked: the first
-// one was not made.
+// sendAgain queues a request's batches for another attempt. A revoked request was never written.
 func (l *eventLoop) sendAgain(r *request, revoked bool, now time.Time) {
 	for i := range r.parts {
 		a := &r.parts[i]
@@ -260,10 +240,8 @@ func (l *eventLoop) sendAgain(r *request, revoked bool, now time.Time) {
 	}
 }
 
-// observeLatency takes what an answer says about the broker or about the health of what was in
-// the request. What comes late on a retired connection says nothing new. What is slow
-// while nothing else is sent disturbs nobody, and counts as quick: perhaps the broker has
-// become slow for all.
+// observeLatency updates the baseline or the isolations, and ignores retired connections. While the
+// shared connection is unused every response counts as fast, because the whole broker may be slow.
 func (l *eventLoop) observeLatency(r *request, took time.Duration, now time.Time) {
 	n := r.conn.node
 	if r.conn == n.fast {

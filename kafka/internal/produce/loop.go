@@ -14,7 +14,6 @@ import (
 	"delay-scheduler/kafka/internal/connection"
 )
 
-// What hinders a record on our side.
 var (
 	ErrClosed         = errors.New("the producer is closed")
 	errNoIdentity     = errors.New("no producer id yet")
@@ -24,41 +23,30 @@ var (
 )
 
 const (
-	// minBackoff and maxBackoff bound the wait before a resend.
 	minBackoff = 20 * time.Millisecond
 	maxBackoff = time.Second
-	// readMargin is how much longer than the broker we wait: its answer that time is up
-	// has to reach us.
-	readMargin = 2 * time.Second
-	// scanEvery is how often hindered partitions are looked at.
-	scanEvery = 20 * time.Millisecond
-	// cleanupEvery is how often idle connections and topics are looked at.
+	// readMargin lets the broker's own timeout response arrive before the read times out.
+	readMargin   = 2 * time.Second
+	scanEvery    = 20 * time.Millisecond
 	cleanupEvery = time.Second
-	// turnRecords is after how many records the loop looks after everything else.
+	// turnRecords is how many records the loop accepts between flushes.
 	turnRecords = 4096
 )
 
-// eventLoop is the producer's one owner of state: topics, partitions, batches, what
-// is in flight, what each broker owes us. Its goroutine never waits for a broker.
-// Others hand it records and events through the inbox, in one order: callers of the
-// Producer, the goroutines of connections (produce_conn.go), the locator.
-//
-// One record's way: inbox -> topic (metadata known?) -> partition -> open batch ->
-// pump (may it leave?) -> ready list of the leader -> window and request -> connection ->
-// answered -> acknowledged through the sink.
+// eventLoop owns all producer state. Its goroutine never waits for a broker.
 type eventLoop struct {
 	opts      Options
 	config    *sarama.Config
 	codec     sarama.CompressionCodec
 	handshake time.Duration // for connecting
 	sink      forward.Sink
-	onWritten func(*batch) // before the acknowledgement of what is written; may be nil
+	onWritten func(*batch) // optional; runs before the acknowledgement
 	log       *zap.Logger
 	metrics   *metrics
 	inbox     *inbox
 	metadata  *metadataFetcher
 
-	ctx   context.Context //nolint:containedctx // of the goroutines that ask questions; stop ends it
+	ctx   context.Context //nolint:containedctx // for background requests; stop cancels it
 	stop  context.CancelFunc
 	wg    sync.WaitGroup
 	ended chan struct{} // closed after the last acknowledgement
@@ -70,14 +58,14 @@ type eventLoop struct {
 	generation        uint64 // of the latest identity
 	identityRequested bool
 	identityErr       error
-	transaction       *loopTxn // nil: we are idempotent and make none
+	transaction       *loopTxn // nil unless transactional
 
 	dirty      []*partitionState // got records since the last dispatch
 	lingering  []lingeringBatch  // oldest first
-	coalescing []*partitionState // whose open batch waits for an answer
+	coalescing []*partitionState // whose open batch waits for a response
 	blocked    map[*partitionState]struct{}
 	waiting    map[*topicState]struct{} // for metadata
-	// nextCoalesce is when the first of behind has waited enough.
+	// nextCoalesce is the earliest deadline in coalescing.
 	nextCoalesce time.Time
 	nextScan     time.Time
 	nextCleanup  time.Time
@@ -122,7 +110,7 @@ func (l *eventLoop) start() {
 	l.wg.Go(l.run)
 }
 
-// run runs turns until everything is acknowledged after Close has begun.
+// run returns when Close has begun and every record is acknowledged.
 func (l *eventLoop) run() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -137,7 +125,6 @@ func (l *eventLoop) run() {
 	l.shutdown()
 }
 
-// turn does everything that is due.
 func (l *eventLoop) turn() {
 	now := time.Now()
 	items, records := l.inbox.take()
@@ -160,14 +147,14 @@ func (l *eventLoop) turn() {
 	}
 	l.inbox.recycle(items)
 	for _, n := range l.nodes {
-		// Only now have all answers been seen that came before this turn.
+		// Check after the inbox, which may hold the response.
 		l.checkOverdue(n, now)
 	}
 	l.flush(now)
 	l.finished = l.closing && l.pending == 0
 }
 
-// flush sends what may leave and tells what has ended.
+// flush sends the ready batches and delivers acknowledgements.
 func (l *eventLoop) flush(now time.Time) {
 	for _, p := range l.dirty {
 		p.dirty = false
@@ -192,7 +179,6 @@ func (l *eventLoop) flush(now time.Time) {
 	l.flushAcks()
 }
 
-// flushAcks gives the acknowledgements to the sink.
 func (l *eventLoop) flushAcks() {
 	if len(l.acks) > 0 {
 		l.sink(l.acks)
@@ -201,7 +187,7 @@ func (l *eventLoop) flushAcks() {
 	}
 }
 
-// untilNext is how long nothing is due unless something comes in.
+// untilNext is the time until the next deadline.
 func (l *eventLoop) untilNext(now time.Time) time.Duration {
 	next := l.nextCleanup
 	sooner := func(t time.Time) {
@@ -229,13 +215,13 @@ func (l *eventLoop) untilNext(now time.Time) time.Duration {
 	return max(next.Sub(now), 0)
 }
 
-// beginClose takes nothing more and lets everything that waits for company leave.
+// beginClose rejects new records and ends lingering.
 func (l *eventLoop) beginClose(now time.Time) {
 	l.closing = true
 	l.endLingering(now)
 }
 
-// abandon reports everything that has not ended.
+// abandon completes every pending record without waiting for responses.
 func (l *eventLoop) abandon(time.Time) {
 	l.closing = true
 	l.abandoned = l.pending
@@ -260,7 +246,6 @@ func (l *eventLoop) abandon(time.Time) {
 	}
 }
 
-// shutdown stops every goroutine. Closing is final: what comes later is refused.
 func (l *eventLoop) shutdown() {
 	l.inbox.close()
 	l.flushAcks()
@@ -274,7 +259,6 @@ func (l *eventLoop) shutdown() {
 	close(l.ended)
 }
 
-// ack notes the end of records.
 func (l *eventLoop) ack(records []delay.Outgoing, err *forward.Error, uncertain bool) {
 	for i := range records {
 		l.acks = append(l.acks, forward.Ack{Tag: records[i].Tag, Err: err, Uncertain: uncertain})
@@ -282,7 +266,6 @@ func (l *eventLoop) ack(records []delay.Outgoing, err *forward.Error, uncertain 
 	l.pending -= len(records)
 }
 
-// complete ends a batch.
 func (l *eventLoop) complete(b *batch, err *forward.Error, uncertain bool) {
 	if err == nil && l.onWritten != nil {
 		l.onWritten(b)

@@ -15,32 +15,28 @@ import (
 	"delay-scheduler/kafka/internal/connection"
 )
 
-// metadataInterval is the least time between two questions, so that a topic that is asked
-// for in a loop costs little.
+// metadataInterval rate-limits metadata requests.
 const metadataInterval = 10 * time.Millisecond
 
-// topicMetadata is what the metadata says of a topic.
 type topicMetadata struct {
 	name      string
-	err       error // why there is nothing else
+	err       error
 	id        sarama.Uuid
 	parts     []partitionMetadata // by number
-	forbidden bool                // we may not write there
+	forbidden bool                // no Write permission
 }
 
-// partitionMetadata is what the metadata says of a partition.
 type partitionMetadata struct {
 	leader int32 // -1: none
 	epoch  int32
 }
 
-// metadataUpdate is one answer.
 type metadataUpdate struct {
 	nodes  map[int32]string // addresses
 	topics []topicMetadata
 }
 
-// writeError says why nothing can be written to the topic; nil if something can.
+// writeError returns nil if at least one partition is writable.
 func (v *topicMetadata) writeError() *forward.Error {
 	switch {
 	case v.err != nil:
@@ -53,7 +49,6 @@ func (v *topicMetadata) writeError() *forward.Error {
 	return nil
 }
 
-// partitionWriteError says why nothing can be written to a partition.
 func (v *topicMetadata) partitionWriteError(partition int32) *forward.Error {
 	if r := v.writeError(); r != nil {
 		return r
@@ -64,17 +59,15 @@ func (v *topicMetadata) partitionWriteError(partition int32) *forward.Error {
 	return &forward.Error{Class: forward.Transient, Err: fmt.Errorf("partition %s/%d: %w", v.name, partition, sarama.ErrLeaderNotAvailable)}
 }
 
-// metadataFetcher asks for the metadata of topics, all that are wanted in one request. A
-// broker answers for each topic by itself and from memory, so no topic's trouble
-// delays another's answer.
+// metadataFetcher batches metadata requests. Brokers answer from memory, so a failing topic delays no other.
 type metadataFetcher struct {
 	brokers *anyBroker
 	version sarama.KafkaVersion
-	deliver func(metadataUpdate) // before those who wait hear
+	deliver func(metadataUpdate) // runs before the waiters are notified
 
 	wake chan struct{}
 	mu   sync.Mutex // guards wanted
-	// wanted are the topics of the next request, with those who wait for them.
+	// wanted maps the topics of the next request to their waiters.
 	wanted map[string][]chan topicMetadata
 }
 
@@ -85,12 +78,12 @@ func newMetadataFetcher(brokers *anyBroker, version sarama.KafkaVersion, deliver
 	}
 }
 
-// refresh asks for topics without waiting.
+// refresh does not block.
 func (l *metadataFetcher) refresh(topics ...string) {
 	l.enqueue(nil, topics...)
 }
 
-// await waits for a topic's metadata, as of now or later.
+// await returns metadata that was requested after the call.
 func (l *metadataFetcher) await(ctx context.Context, topic string) (topicMetadata, error) {
 	answer := make(chan topicMetadata, 1)
 	l.enqueue(answer, topic)
@@ -108,7 +101,7 @@ func (l *metadataFetcher) await(ctx context.Context, topic string) (topicMetadat
 func (l *metadataFetcher) enqueue(answer chan topicMetadata, topics ...string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.wanted == nil { // the end
+	if l.wanted == nil { // closed
 		if answer != nil {
 			close(answer)
 		}
@@ -124,7 +117,6 @@ func (l *metadataFetcher) enqueue(answer chan topicMetadata, topics ...string) {
 	connection.Signal(l.wake)
 }
 
-// run asks until ctx ends.
 func (l *metadataFetcher) run(ctx context.Context) {
 	defer l.close()
 	for ctx.Err() == nil {
@@ -138,7 +130,6 @@ func (l *metadataFetcher) run(ctx context.Context) {
 	}
 }
 
-// close releases whoever still waits.
 func (l *metadataFetcher) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -150,7 +141,6 @@ func (l *metadataFetcher) close() {
 	l.wanted = nil
 }
 
-// fetchWanted asks for all that is wanted and hands out the answers.
 func (l *metadataFetcher) fetchWanted(ctx context.Context) {
 	l.mu.Lock()
 	wanted := l.wanted
@@ -168,7 +158,7 @@ func (l *metadataFetcher) fetchWanted(ctx context.Context) {
 	}
 }
 
-// fetch asks for topics. Each gets an answer, if only the reason why there is none.
+// fetch returns an entry for every topic, with an error if necessary.
 func (l *metadataFetcher) fetch(ctx context.Context, topics []string) metadataUpdate {
 	resp, err := requestAny(ctx, l.brokers, func(b *sarama.Broker) (*sarama.MetadataResponse, error) {
 		req := sarama.NewMetadataRequest(l.version, topics)
@@ -191,7 +181,7 @@ func (l *metadataFetcher) fetch(ctx context.Context, topics []string) metadataUp
 			missing = missing || t.Err == sarama.ErrUnknownTopicOrPartition
 		}
 		if missing {
-			// A broker that has just started or is cut off says so of every topic.
+			// A restarted or partitioned broker may report every topic as unknown.
 			l.brokers.rotate()
 		}
 		err = sarama.ErrIncompleteResponse
@@ -204,7 +194,7 @@ func (l *metadataFetcher) fetch(ctx context.Context, topics []string) metadataUp
 	return view
 }
 
-// operations of the authorised operations' bit field.
+// Values of the authorized operations bit field.
 const (
 	writeOperation      = 1 << 4
 	operationsUnknown   = -1 << 31 // the broker did not look

@@ -5,8 +5,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
-// metrics are what the producer counts. No label names a topic: targets are
-// chosen by whoever writes to a source.
+// metrics have no topic label, because clients choose the targets.
 type metrics struct {
 	requests     prometheus.Counter
 	requestTime  prometheus.Histogram
@@ -56,7 +55,6 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	}
 }
 
-// txnMetrics are what a transactor counts.
 type txnMetrics struct {
 	committed prometheus.Counter
 	aborted   prometheus.Counter

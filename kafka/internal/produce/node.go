@@ -10,28 +10,24 @@ import (
 )
 
 const (
-	// requestBytes is where a request is full. Small enough that the next one is
-	// encoded while the broker works on this one, large enough that a request costs
-	// little beside its records.
+	// requestBytes is small enough to overlap encoding with the broker's work, and large enough to
+	// amortize the cost of a request.
 	requestBytes = 1 << 20
-	// slowConnections is how many connections a broker gets for slow partitions. Up to
-	// here each stands alone; beyond, they take turns.
+	// slowConnections is the limit per broker. Further isolated partitions take turns.
 	slowConnections = 8
-	// connIdle is how long an unused connection is kept. Brokers close theirs after ten
-	// minutes, and a request that meets that has to be sent twice.
+	// connIdle is below the brokers' ten-minute idle timeout, which would force a resend.
 	connIdle = 4 * time.Minute
-	// slowIdle is the same for the extra ones.
 	slowIdle = 30 * time.Second
 )
 
-// node is what the loop knows of a broker.
+// node is the loop's state for one broker.
 type node struct {
 	id   int32
 	addr string
 
-	fast    *conn   // for everything that is well; nil: none yet
+	fast    *conn   // shared by all healthy partitions; may be nil
 	slow    []*conn // one request at a time each
-	retired []*conn // stuck; they get nothing more
+	retired []*conn // overdue; they get no new requests
 
 	ready     []*partitionState // wait for fast
 	slowReady []*partitionState // wait for one of slow
@@ -39,18 +35,17 @@ type node struct {
 	dialFailed int // in a row
 	dialErr    error
 	dialAt     time.Time // not before
-	// downSince is since when something waits and no connection is open; zero: not so.
+	// When partitions began to wait without an open connection, or zero.
 	downSince, slowDownSince time.Time
 
 	throttledUntil time.Time
 	slowTopics     map[*topicState]*isolation
 	baseline       latencyBaseline
-	lastFast       time.Time // last answer on fast
+	lastFast       time.Time // last response on fast
 	lastRetire     time.Time
 	recheckAt      time.Time
 }
 
-// updateNode takes a broker's address.
 func (l *eventLoop) updateNode(id int32, addr string) {
 	n := l.nodes[id]
 	if n == nil {
@@ -66,7 +61,6 @@ func (l *eventLoop) updateNode(id int32, addr string) {
 	}
 }
 
-// conns are all connections that are not given up.
 func (n *node) conns() []*conn {
 	all := slices.Concat(n.slow, n.retired)
 	if n.fast != nil {
@@ -75,10 +69,8 @@ func (n *node) conns() []*conn {
 	return all
 }
 
-// waiting says whether something waits for a connection.
 func (n *node) waiting() bool { return len(n.ready)+len(n.slowReady) > 0 }
 
-// enqueue lets a partition wait for a connection.
 func (n *node) enqueue(p *partitionState) {
 	p.ready = true
 	if n.isolated(p) {
@@ -88,14 +80,12 @@ func (n *node) enqueue(p *partitionState) {
 	}
 }
 
-// isolated says whether a partition has to keep away from the others.
 func (n *node) isolated(p *partitionState) bool {
 	h := n.slowTopics[p.topic]
 	return p.isolation.slow || h != nil && h.slow
 }
 
-// requeue puts everything that waits into the right list, after something was found
-// slow or well.
+// requeue rebuilds the ready lists after an isolation starts or ends.
 func (n *node) requeue() {
 	all := slices.Concat(n.slowReady, n.ready)
 	n.ready, n.slowReady = nil, nil
@@ -108,8 +98,7 @@ func (n *node) requeue() {
 	}
 }
 
-// front is the first in a list that really waits for this node; those that went
-// elsewhere are left in the list until they are met here.
+// front returns the first ready partition, and lazily removes stale entries.
 func (n *node) front(list *[]*partitionState) *partitionState {
 	for len(*list) > 0 {
 		p := (*list)[0]
@@ -130,7 +119,7 @@ func popFront(list *[]*partitionState) {
 	*list = (*list)[1:]
 }
 
-// dispatch hands over what the connections take.
+// dispatch sends as many requests as the connections accept.
 func (l *eventLoop) dispatch(n *node, now time.Time) {
 	if now.Before(n.throttledUntil) {
 		return
@@ -161,7 +150,6 @@ func (l *eventLoop) dispatch(n *node, now time.Time) {
 	n.updateDownSince(now)
 }
 
-// updateDownSince keeps since when there is no connection for what waits.
 func (n *node) updateDownSince(now time.Time) {
 	note := func(since *time.Time, down bool) {
 		switch {
@@ -176,7 +164,7 @@ func (n *node) updateDownSince(now time.Time) {
 	note(&n.slowDownSince, len(n.slowReady) > 0 && !slices.ContainsFunc(n.slow, isUp))
 }
 
-// freeSlow finds an idle connection for something slow, or begins to open one.
+// freeSlow returns an idle isolation connection, or starts to open one and returns nil.
 func (l *eventLoop) freeSlow(n *node, now time.Time) *conn {
 	opening := 0
 	for _, c := range n.slow {
@@ -195,7 +183,6 @@ func (l *eventLoop) freeSlow(n *node, now time.Time) *conn {
 	return nil
 }
 
-// buildRequest takes from the ready list what one request holds.
 func (l *eventLoop) buildRequest(n *node) *request {
 	r := new(request)
 	for p := n.front(&n.ready); p != nil; p = n.front(&n.ready) {
@@ -208,7 +195,7 @@ func (l *eventLoop) buildRequest(n *node) *request {
 	return r
 }
 
-// buildSlowRequest takes one slow partition, or what waits of one slow topic.
+// buildSlowRequest takes one isolated partition, or the ready partitions of one isolated topic.
 func (l *eventLoop) buildSlowRequest(n *node) *request {
 	r := new(request)
 	first := n.front(&n.slowReady)
@@ -240,7 +227,6 @@ func (l *eventLoop) include(r *request, p *partitionState) {
 	l.metrics.batchBytes.Observe(float64(b.bytes))
 }
 
-// send hands a request to a connection that is free.
 func (l *eventLoop) send(c *conn, r *request, now time.Time) {
 	ms := now.UnixMilli()
 	for i := range r.parts {
@@ -273,7 +259,6 @@ func (l *eventLoop) connect(n *node, slow bool, now time.Time) *conn {
 	return c
 }
 
-// handleOpen hears from a connection's goroutine how connecting went.
 func (l *eventLoop) handleOpen(c *conn, err error, now time.Time) {
 	switch {
 	case c.dead:
@@ -286,8 +271,7 @@ func (l *eventLoop) handleOpen(c *conn, err error, now time.Time) {
 	}
 }
 
-// handleConnError gives up a connection that failed. What is unanswered on it fails by itself:
-// the library reports each request.
+// handleConnError closes a failed connection. sarama fails each of its requests separately.
 func (l *eventLoop) handleConnError(c *conn, err error, now time.Time) {
 	if c.dead {
 		return
@@ -316,7 +300,7 @@ func (l *eventLoop) handleConnError(c *conn, err error, now time.Time) {
 	l.closeConn(c)
 }
 
-// closeConn detaches a connection and lets its goroutine end. It waits for nothing.
+// closeConn does not block.
 func (l *eventLoop) closeConn(c *conn) {
 	if c.dead {
 		return

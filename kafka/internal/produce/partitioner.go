@@ -7,14 +7,13 @@ import (
 	"delay-scheduler/delay"
 )
 
-// partitionOf is where a Java producer puts a key.
+// partitionOf matches the Java client's default partitioner.
 func partitionOf(key []byte, partitions int) int32 {
 	return delay.KeyHash(key) % int32(partitions)
 }
 
-// keyless chooses the partition for records without a key: at random among those that
-// take records now, the same until its batch is cut. If none does, any that does not refuse
-// them at once.
+// keyless is a sticky partitioner: it keeps a random available partition until the batch closes. If
+// none is available, it prefers one that is not failing fast.
 func (t *topicState) keyless() *partitionState {
 	if p := t.sticky; p != nil && p.available() {
 		return p
@@ -30,7 +29,6 @@ func (t *topicState) keyless() *partitionState {
 	return t.sticky
 }
 
-// first is the first partition from start on of which that is true; nil: none.
 func (t *topicState) first(start int, is func(*partitionState) bool) *partitionState {
 	for i := range t.count {
 		if p := t.parts[(start+i)%t.count]; is(p) {
@@ -40,7 +38,6 @@ func (t *topicState) first(start int, is func(*partitionState) bool) *partitionS
 	return nil
 }
 
-// available says whether the partition takes records as far as we know.
 func (p *partitionState) available() bool {
 	return p.node != nil && p.node.downSince.IsZero() && p.failure.since.IsZero() &&
 		p.failFast.err == nil && !p.isolation.slow

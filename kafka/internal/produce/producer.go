@@ -18,17 +18,14 @@ import (
 	"delay-scheduler/kafka/internal/connection"
 )
 
-// Defaults of ProducerOptions.
+// Defaults of Options.
 const (
-	// DefaultBatchBytes stays below the 1048588 bytes that a broker takes by default,
-	// with room for what the batch adds around its records.
+	// DefaultBatchBytes leaves a margin below the brokers' default limit of 1048588 bytes.
 	DefaultBatchBytes = 900_000
-	// DefaultBatchRecords bounds the work that one refused record causes.
-	DefaultBatchRecords = 20_000
-	// DefaultProduceTimeout is how long a broker may wait for its replicas.
+	// DefaultBatchRecords bounds the work that one rejected record causes.
+	DefaultBatchRecords   = 20_000
 	DefaultProduceTimeout = 10 * time.Second
-	// DefaultPatience is longer than a leader election and shorter than anybody wants
-	// to wait before hearing that a target is in trouble.
+	// DefaultPatience outlasts a leader election and still reports a failing target promptly.
 	DefaultPatience = 3 * time.Second
 	// DefaultSlowAfter is far above what a healthy acknowledgement takes.
 	DefaultSlowAfter = 250 * time.Millisecond
@@ -46,7 +43,6 @@ type Options struct {
 	SlowAfter       time.Duration
 }
 
-// withDefaults fills in what was left out.
 func (o Options) withDefaults() Options {
 	o.RequestTimeout = cmp.Or(o.RequestTimeout, DefaultProduceTimeout)
 	o.Patience = cmp.Or(o.Patience, DefaultPatience)
@@ -56,7 +52,6 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// validate names everything that is wrong with the options.
 func (o Options) validate() error {
 	errs := []error{o.Options.Validate()}
 	if _, ok := codecs[o.Compression]; !ok {
@@ -71,7 +66,6 @@ func (o Options) validate() error {
 	return errors.Join(errs...)
 }
 
-// codecs are the compressions by name.
 var codecs = map[string]sarama.CompressionCodec{
 	"":       sarama.CompressionNone,
 	"none":   sarama.CompressionNone,
@@ -81,16 +75,13 @@ var codecs = map[string]sarama.CompressionCodec{
 	"zstd":   sarama.CompressionZSTD,
 }
 
-// Producer writes records with acknowledgement by all in-sync replicas, each exactly
-// once as far as the brokers can tell. See produce_loop.go for how it works.
+// Producer implements kafka.Producer.
 type Producer struct {
 	loop *eventLoop
-	once sync.Once // the first Close says that the end has begun
+	once sync.Once // for beginClose
 }
 
-// New makes a producer and connects to nothing yet: a cluster that is down
-// when we start is trouble of the targets, not a reason to fail. The sink is called
-// from one goroutine of the producer.
+// New starts a producer without waiting for a broker.
 func New(o Options, sink forward.Sink, log *zap.Logger, reg prometheus.Registerer) (*Producer, error) {
 	p, err := newProducer(o, sink, log, reg)
 	if err == nil {
@@ -99,7 +90,7 @@ func New(o Options, sink forward.Sink, log *zap.Logger, reg prometheus.Registere
 	return p, err
 }
 
-// newProducer makes one that is not started.
+// newProducer does not start the loop.
 func newProducer(o Options, sink forward.Sink, log *zap.Logger, reg prometheus.Registerer) (*Producer, error) {
 	o = o.withDefaults()
 	if err := o.validate(); err != nil {
@@ -115,16 +106,13 @@ func (p *Producer) Produce(topic string, records []delay.Outgoing) {
 	}
 }
 
-// Resolve implements forward.Producer. It also ends the time in which records for a
-// topic that was in trouble come back at once: whoever asks has seen the trouble. And it
-// connects to the topic's leaders: whoever asks is going to send.
+// Resolve ends fail-fast and preconnects, because its caller has seen the failure and will send.
 func (p *Producer) Resolve(ctx context.Context, topic string) *forward.Error {
 	view, err := p.loop.metadata.await(ctx, topic)
 	if err != nil {
 		return &forward.Error{Class: forward.Transient, Err: fmt.Errorf("look up topic %s: %w", topic, err)}
 	}
-	// The view went into the inbox before we heard of it; this comes after it, and
-	// after everything that was produced before the question.
+	// This event follows the metadata update and all records produced before the call.
 	p.loop.inbox.post(func(now time.Time) {
 		p.loop.resumeTopic(topic, now)
 		p.loop.preconnect(topic, now)
@@ -149,9 +137,7 @@ func (p *Producer) ResolvePart(ctx context.Context, topic string, partition int3
 	return nil
 }
 
-// Close takes nothing more and waits until everything is acknowledged or ctx ends. What
-// is then unanswered is reported as uncertain, what was never sent as refused. It may
-// be called more than once.
+// Close implements kafka.Producer.Close.
 func (p *Producer) Close(ctx context.Context) error {
 	l := p.loop
 	p.once.Do(func() { l.inbox.post(l.beginClose) })
@@ -188,7 +174,6 @@ func NewTracking(o Options, sink forward.Sink) (*Producer, error) {
 	return p, err
 }
 
-// fillResults notes where a batch's records are.
 func fillResults(b *batch) {
 	for i := range b.records {
 		r := b.records[i].Tag.(*Result)

@@ -11,14 +11,13 @@ import (
 	"delay-scheduler/forward"
 )
 
-// topicState is what the loop knows of a target.
+// topicState is the loop's state for one topic.
 type topicState struct {
 	name string
 	id   sarama.Uuid
 	// count is the number of partitions, 0 until the metadata is known.
 	count int
-	// parts are all partitions that ever were. They outlive a topic that goes away,
-	// because one that only seemed gone goes on with its sequences.
+	// parts never shrinks: a topic that only seemed deleted must continue its sequences.
 	parts  []*partitionState
 	absent absence
 	// unassigned are records that came before the metadata did.
@@ -28,30 +27,29 @@ type topicState struct {
 	lookupErr       *forward.Error
 
 	sticky *partitionState // where records without a key go
-	limit  int             // bytes of a batch, lowered when the topic refused larger ones
+	limit  int             // bytes of a batch, lowered when the topic rejected larger ones
 
 	failFast    failFast
-	requestedAt time.Time // last question for the metadata
-	refreshedAt time.Time // last answer
-	usedAt      time.Time // last record or question from the lane
+	requestedAt time.Time // last metadata request
+	refreshedAt time.Time // last metadata response
+	usedAt      time.Time // last record or Resolve
 }
 
-// absence counts the answers that say that a topic does not exist.
+// absence counts consecutive metadata responses without the topic.
 type absence struct {
 	since     time.Time
 	responses int
 	err       *forward.Error
 }
 
-// failFast makes records that arrive in the wake of a trouble come back at
-// once. Without it this could happen: the lane produces r9 while r1 to r8 are on their
-// way back to it; the trouble passes, r9 is written, and r1 to r8 only after it.
+// failFast rejects new records after a failure, to keep their order. Otherwise the lane could produce
+// r9 while r1 to r8 are being returned to it, and r9 would be written first.
 type failFast struct {
 	err   *forward.Error
 	until time.Time
 }
 
-// active says whether records come back; it lapses by itself for lanes that do not ask.
+// active also expires the state, for lanes that never call Resolve.
 func (r *failFast) active(now time.Time) bool {
 	if r.err != nil && now.After(r.until) {
 		r.err = nil
@@ -59,52 +57,50 @@ func (r *failFast) active(now time.Time) bool {
 	return r.err != nil
 }
 
-// partitionState is one partition's queue: first the window (produce_window.go), then
-// what has no number yet.
+// partitionState holds a partition's batches in send order: window, queue, open.
 type partitionState struct {
 	topic *topicState
 	index int32
 	node  *node // the leader; nil: none
 	epoch int32 // the leader's
 
-	window []*batch // numbered and not over, in order; at most maxWindow
+	window []*batch // sequenced and incomplete; at most maxWindow
 	queue  []*batch // to be sent before open
 	open   *batch   // takes more records
-	hint   int      // how many records the last one took
+	hint   int      // record count of the previous batch
 
-	id            identity        // under which next counts
+	id            identity        // that next belongs to
 	next          int32           // sequence of the next record
-	established   bool            // the broker knows us under id, see produce_window.go
-	establishedAt time.Time       // when it last showed
-	deferred      *deferredAction // of the first of window, not yet carried out
-	skipped       int             // batches at its head that are passed over, see probeNext
-	end           int64           // of what is written, as far as we know
-	conn          *conn           // on which what is under way is under way
+	established   bool            // the broker has producer state for id
+	establishedAt time.Time       // last success
+	deferred      *deferredAction // for window[0]
+	skipped       int             // leading batches that probeNext has skipped
+	end           int64           // offset after the last acknowledged batch
+	conn          *conn           // of the batches in flight
 	sentAt        time.Time       // when the latest batch left
-	coalescing    bool            // listed, because open waits for what is under way
-	overdue       bool            // that has taken so long that open leaves as it is
+	coalescing    bool            // listed in eventLoop.coalescing
+	overdue       bool            // maxCoalesce has passed
 
-	// wantedIn and addedIn are the latest transactions that it shall be in, and is in.
+	// The latest transactions for which AddPartitionsToTxn was requested and confirmed.
 	wantedIn, addedIn uint64
 
 	ready   bool // waits in a list of its node
 	readyAt time.Time
-	dirty   bool // has records since the last pump
+	dirty   bool // listed in eventLoop.dirty
 
 	failure   failure
 	failFast  failFast
-	isolation isolation // slow: travels alone
-	gone      bool      // its log does not exist any more
+	isolation isolation
+	gone      bool // its log does not exist any more
 }
 
-// failure is what keeps a partition from making progress.
 type failure struct {
-	since   time.Time // zero: no trouble
+	since   time.Time // zero if healthy
 	err     error
 	class   forward.Class
-	count   int       // answers in a row
-	retryAt time.Time // not before
-	logged  bool      // that it lasts
+	count   int // consecutive error responses
+	retryAt time.Time
+	logged  bool // by warnInDoubt
 }
 
 // batch is a run of records for one partition.
@@ -126,18 +122,17 @@ type batch struct {
 
 	attempts int  // unanswered
 	tries    int  // all attempts so far
-	inFlight bool // the latest of them counts and is unanswered
+	inFlight bool // the latest attempt is outstanding and no resend is due
 	written  bool // waits in the window for those before it
-	// offset and appendedMS are where and, on a topic with LogAppendTime, when it was
-	// written.
+	// offset and appendedMS (LogAppendTime only) come from the response.
 	offset     int64
 	appendedMS int64
-	corrupt    int  // answers that say so
+	corrupt    int  // CORRUPT_MESSAGE responses
 	ambiguous  bool // may be in a log
-	completed  bool // the lane has heard
-	lingering  bool // waits for company
+	completed  bool // reported to the sink
+	lingering  bool // waits for more records
 
-	// rejected is what the records get when their turn comes; they are never sent.
+	// rejected batches are never sent. They fail with this error, in order.
 	rejected *forward.Error
 }
 
@@ -152,8 +147,7 @@ func newBatch(p *partitionState, now time.Time) *batch {
 	return b
 }
 
-// recycle gives the batch's memory back. A batch with an unanswered attempt is left to
-// the garbage collector, because a connection may still be reading it.
+// recycle pools the batch, unless a connection may still be reading it.
 func (b *batch) recycle() {
 	if b.attempts > 0 {
 		return
@@ -170,11 +164,10 @@ func (b *batch) add(r *delay.Outgoing, size int, ms int64) {
 	b.floorMS = max(b.floorMS, ms)
 }
 
-// restampAfter is how old a time of sending is at least that is too old for a topic.
+// restampAfter is the minimum age at which the send time can explain INVALID_TIMESTAMP.
 const restampAfter = time.Second
 
-// restamp gives a batch whose timestamp is refused another time of sending, once, if it was
-// held up since the first. It is the same batch to the broker, which goes by its number.
+// restamp renews the send time of a delayed batch, once. Brokers deduplicate by sequence, so this is safe.
 func (b *batch) restamp(err error, now time.Time) bool {
 	ms := now.UnixMilli()
 	if b.restamped || !errors.Is(err, sarama.ErrInvalidTimestamp) || ms-b.stampMS < restampAfter.Milliseconds() {
@@ -184,16 +177,15 @@ func (b *batch) restamp(err error, now time.Time) bool {
 	return true
 }
 
-// unwritten says that the batch is certainly in no log and will not get there.
+// unwritten reports whether the batch is certain not to reach the log.
 func (b *batch) unwritten() bool { return !b.ambiguous && b.attempts == 0 }
 
-// full says that a record of this size would not join the open batch.
 func (p *partitionState) full(size int, o *Options) bool {
 	b := p.open
 	return b != nil && (b.bytes+size > p.topic.limit || len(b.records) >= o.MaxBatchRecords)
 }
 
-// closeBatch ends the open batch. The next record without a key goes elsewhere.
+// closeBatch also moves the sticky partitioner on.
 func (p *partitionState) closeBatch() {
 	if p.open == nil {
 		return

@@ -12,11 +12,9 @@ import (
 	"delay-scheduler/forward"
 )
 
-// corruptTries is how often a batch is sent whose checksum the broker says is wrong:
-// more often than the wire is to blame.
+// corruptTries is how many checksum errors rule out the network as the cause.
 const corruptTries = 3
 
-// handleResponse takes the end of a request: an answer or a failure.
 func (l *eventLoop) handleResponse(r *request, a response, now time.Time) {
 	c := r.conn
 	if len(c.sent) > 0 && c.sent[0] == r && a.err == nil {
@@ -41,7 +39,6 @@ func (l *eventLoop) handleResponse(r *request, a response, now time.Time) {
 	}
 }
 
-// block is the answer for one partition.
 func (a *response) block(p *partitionState) (*sarama.ProduceResponseBlock, error) {
 	if a.err != nil {
 		return nil, a.err
@@ -58,8 +55,7 @@ func (a *response) block(p *partitionState) (*sarama.ProduceResponseBlock, error
 	return block, block.Err
 }
 
-// handleAttempt takes the answer to one attempt. Any attempt may report success; only the
-// latest decides what to do about a failure.
+// handleAttempt accepts a success from any attempt, but a failure only from the latest.
 func (l *eventLoop) handleAttempt(at *attempt, err error, block *sarama.ProduceResponseBlock, now time.Time) {
 	b := at.batch
 	b.attempts--
@@ -81,7 +77,6 @@ func (l *eventLoop) handleAttempt(at *attempt, err error, block *sarama.ProduceR
 	l.applyDeferred(p, now)
 }
 
-// setPosition notes where a batch was written, as far as the answer says.
 func (b *batch) setPosition(block *sarama.ProduceResponseBlock) {
 	b.offset = NoOffset
 	if block == nil {
@@ -93,9 +88,8 @@ func (b *batch) setPosition(block *sarama.ProduceResponseBlock) {
 	}
 }
 
-// handleFailure takes the answer that counts. What is not the first of its window is sent again
-// whatever the answer: it may have failed because of what is before it, and if not, it
-// will fail again as the first.
+// handleFailure acts only on the head of the window. A later batch may have failed because of its
+// predecessor, so it is resent; a real error recurs when it is the head.
 func (l *eventLoop) handleFailure(p *partitionState, b *batch, s *deferredAction, now time.Time) {
 	p.established = false
 	p.resendFrom(b)
@@ -112,37 +106,36 @@ func (l *eventLoop) handleFailure(p *partitionState, b *batch, s *deferredAction
 		}
 	}
 	if s.action == actionResend {
-		p.skipped = 0 // Who answers next may know more, or nothing of us.
+		p.skipped = 0 // the next broker may have other producer state
 		if s.class == forward.Rejected {
-			s.class = forward.Transient // until it is certain that no wire is to blame
+			s.class = forward.Transient // until corruptTries is reached
 		}
 		l.resend(p, s.err, s.outcome, now)
 		return
 	}
 	switch {
 	case s.action == actionFail:
-		p.skipped = 0 // When we are let in again, all are asked for again.
+		p.skipped = 0 // probe the whole window again later
 	case p.skipped > 0:
-		s.action = actionResequence // It will never tell about those before it.
+		s.action = actionResequence // the skipped batches cannot be resolved
 	}
 	p.deferred = s
 }
 
-// handleSuccess takes a batch that all in-sync replicas have, and ends it when all before it
-// have ended.
+// handleSuccess completes a written batch once all earlier ones are complete.
 func (l *eventLoop) handleSuccess(p *partitionState, b *batch, now time.Time) {
 	b.inFlight, b.written = false, true
 	p.established, p.establishedAt = true, now
 	p.failure = failure{}
 	p.resolveSkipped(b)
 	for len(p.window) > 0 && p.window[0].written {
-		p.deferred = nil // if there was one, an earlier attempt has proved it wrong
+		p.deferred = nil // an earlier attempt succeeded after all
 		l.complete(p.pop(), nil, false)
 	}
 	l.schedule(p, now)
 }
 
-// resend sends the first of the window again after a wait.
+// resend retries the head of the window after a backoff.
 func (l *eventLoop) resend(p *partitionState, err error, v outcome, now time.Time) {
 	p.failure.record(err, v.class, now)
 	p.failure.retryAt = now.Add(retryAfter(p.failure.count))
@@ -153,11 +146,9 @@ func (l *eventLoop) resend(p *partitionState, err error, v outcome, now time.Tim
 	l.schedule(p, now)
 }
 
-// split divides the first of a window, which is refused for something in it, and sends the
-// parts. A single record ends here, unless it is too large and a fallback codec is left.
-// The numbers go back first: a refusal on these grounds comes before the append, and would
-// have come to any earlier attempt as well. So what follows is in no log either, and gets
-// other numbers.
+// split divides the rejected head of the window and queues the parts. A single record fails, unless it
+// is too large and a fallback codec is left. Rewinding is safe: these checks precede the append and
+// rejected earlier attempts too, so no later batch was written either.
 func (l *eventLoop) split(p *partitionState, b *batch, err *forward.Error, block *sarama.ProduceResponseBlock, now time.Time) {
 	l.rewindSequence(p)
 	p.pop()
@@ -170,7 +161,7 @@ func (l *eventLoop) split(p *partitionState, b *batch, err *forward.Error, block
 		return
 	}
 	if large && !single {
-		// The next batches for the topic need not learn it again.
+		// Spare later batches the same rejection.
 		p.topic.limit = max(min(p.topic.limit, b.bytes/2), minBatchLimit)
 	}
 	bad := badRecords(block, len(b.records))
@@ -192,7 +183,7 @@ func (l *eventLoop) split(p *partitionState, b *batch, err *forward.Error, block
 	l.schedule(p, now)
 }
 
-// badRecords are the records that the broker names as the reason, in order.
+// badRecords returns the sorted indexes of the records that the broker rejected.
 func badRecords(block *sarama.ProduceResponseBlock, n int) []int {
 	if block == nil {
 		return nil
@@ -207,8 +198,7 @@ func badRecords(block *sarama.ProduceResponseBlock, n int) []int {
 	return slices.Compact(bad)
 }
 
-// splitAround divides a batch into runs of good records and runs of refused ones. The
-// refused ones keep their place, because the lane hears in order.
+// splitAround makes runs of good and rejected records, so that acknowledgements stay in order.
 func (l *eventLoop) splitAround(b *batch, bad []int, err *forward.Error) []*batch {
 	var parts []*batch
 	from := 0
@@ -230,7 +220,6 @@ func (l *eventLoop) splitAround(b *batch, bad []int, err *forward.Error) []*batc
 	return parts
 }
 
-// subBatch makes a batch of a run of another's records.
 func (l *eventLoop) subBatch(b *batch, records []delay.Outgoing, refused *forward.Error) *batch {
 	n := newBatch(b.part, b.first)
 	n.stampMS, n.rejected = b.stampMS, refused
@@ -241,8 +230,7 @@ func (l *eventLoop) subBatch(b *batch, records []delay.Outgoing, refused *forwar
 	return n
 }
 
-// IsTransport says whether an error of AsyncProduce means that the connection is
-// of no use any more, and not that this request could not be made.
+// isTransport tells a broken connection from a request that could not be encoded.
 func (a *response) isTransport() bool {
 	return a.err != nil && !errors.As(a.err, new(sarama.PacketEncodingError)) && !errors.As(a.err, new(sarama.KError))
 }

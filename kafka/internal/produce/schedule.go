@@ -13,22 +13,18 @@ import (
 	"delay-scheduler/kafka/internal/connection"
 )
 
-// failFastFor is how long records come back at once after a trouble if nobody asks.
-// A lane hears of it within microseconds; this is for one that is held up.
+// failFastFor covers a delayed lane. Normally the lane sees a failure within microseconds.
 const failFastFor = time.Second
 
-// lingerBytes is when a batch has company enough to leave for an idle partition. At 10,000
-// records a second none comes near it within the linger.
+// lingerBytes ends lingering early. At 10,000 records a second no batch reaches it within the linger.
 const lingerBytes = 64 << 10
 
-// lingeringBatch is an open batch that waits for company. The batch may have left and been
-// used again since; its first record then came at another time.
+// lingeringBatch keeps first to detect that the batch was recycled.
 type lingeringBatch struct {
 	batch *batch
 	first time.Time
 }
 
-// markDirty notes that a partition has got records.
 func (l *eventLoop) markDirty(p *partitionState) {
 	if !p.dirty {
 		p.dirty = true
@@ -36,10 +32,9 @@ func (l *eventLoop) markDirty(p *partitionState) {
 	}
 }
 
-// schedule lets the partition's next batch leave, or notes what keeps it.
+// schedule puts a partition on its leader's ready list, or records what it waits for.
 func (l *eventLoop) schedule(p *partitionState, now time.Time) {
-	// Also if the partition is listed already: with these at its head it would find nothing
-	// to send when its turn comes, and nobody would look at it again.
+	// Even if ready: with a rejected batch at its head, it would leave the list and never return.
 	l.completeRejected(p)
 	if p.ready {
 		return
@@ -60,21 +55,21 @@ func (l *eventLoop) schedule(p *partitionState, now time.Time) {
 		}
 	default:
 		if class, err := l.blockedBy(p, b, now); err != nil {
-			if !inFlight { // else the answer will tell
+			if !inFlight { // otherwise the response reschedules it
 				l.block(p, err, class, now)
 			}
 			return
 		}
 		delete(l.blocked, p)
 		if p.failure.count == 0 {
-			p.failure = failure{} // what hindered it has passed
+			p.failure = failure{} // no longer blocked
 		}
 		p.readyAt = now
 		p.node.enqueue(p)
 	}
 }
 
-// completeRejected ends the records that are refused already, in their place.
+// completeRejected fails the rejected batches at the head of the queue.
 func (l *eventLoop) completeRejected(p *partitionState) {
 	for len(p.window) == 0 && len(p.queue) > 0 && p.queue[0].rejected != nil {
 		b := p.pop()
@@ -82,14 +77,12 @@ func (l *eventLoop) completeRejected(p *partitionState) {
 	}
 }
 
-// shouldLinger says whether an open batch should wait for company. One that has plenty need not:
-// so the first records of a burst leave at once, and those behind them make larger
-// batches while the first are answered.
+// shouldLinger is false for a large batch, so the start of a burst is sent at once.
 func (l *eventLoop) shouldLinger(b *batch, now time.Time) bool {
 	return !l.closing && b.bytes < lingerBytes && now.Sub(b.first) < l.opts.Linger
 }
 
-// coalesce notes that an open batch waits for what is under way.
+// coalesce lets the open batch grow while earlier ones are in flight.
 func (l *eventLoop) coalesce(p *partitionState) {
 	room := len(p.queue) == 0 && len(p.window) < maxWindow
 	if p.coalescing || p.open == nil || !room || p.deferred != nil || !p.mayPipeline() {
@@ -102,7 +95,7 @@ func (l *eventLoop) coalesce(p *partitionState) {
 	}
 }
 
-// openUntil is when the open batch leaves although others are under way.
+// openUntil is when coalescing ends.
 func (p *partitionState) openUntil(o *Options) time.Time {
 	until := p.sentAt.Add(maxCoalesce)
 	if t := p.open.first.Add(o.Linger); t.After(until) {
@@ -111,7 +104,6 @@ func (p *partitionState) openUntil(o *Options) time.Time {
 	return until
 }
 
-// endCoalescing lets the open batches leave that have waited too long.
 func (l *eventLoop) endCoalescing(now time.Time) {
 	if len(l.coalescing) == 0 || now.Before(l.nextCoalesce) {
 		return
@@ -128,7 +120,6 @@ func (l *eventLoop) endCoalescing(now time.Time) {
 	}
 }
 
-// endLingering lets those leave that had no company in time.
 func (l *eventLoop) endLingering(now time.Time) {
 	n := 0
 	for _, w := range l.lingering {
@@ -145,7 +136,7 @@ func (l *eventLoop) endLingering(now time.Time) {
 	l.lingering = slices.Delete(l.lingering, 0, n)
 }
 
-// blockedBy says why the batch cannot be handed to a connection.
+// blockedBy returns why the batch cannot be sent now.
 func (l *eventLoop) blockedBy(p *partitionState, b *batch, now time.Time) (forward.Class, error) {
 	switch {
 	case p.node == nil && p.topic.absent.err != nil:
@@ -163,7 +154,6 @@ func (l *eventLoop) blockedBy(p *partitionState, b *batch, now time.Time) (forwa
 	return 0, nil
 }
 
-// block notes that a partition has something to send and cannot.
 func (l *eventLoop) block(p *partitionState, err error, class forward.Class, now time.Time) {
 	l.blocked[p] = struct{}{}
 	p.failure.record(err, class, now)
@@ -172,7 +162,6 @@ func (l *eventLoop) block(p *partitionState, err error, class forward.Class, now
 	}
 }
 
-// record keeps when the trouble began and what it is now.
 func (t *failure) record(err error, class forward.Class, now time.Time) {
 	if t.since.IsZero() {
 		t.since = now
@@ -180,13 +169,11 @@ func (t *failure) record(err error, class forward.Class, now time.Time) {
 	t.err, t.class = err, class
 }
 
-// retryAfter is the wait after so many failures in a row.
 func retryAfter(failed int) time.Duration {
 	return min(minBackoff<<min(failed, 10), maxBackoff)
 }
 
-// scan looks after what is hindered: retries what is due, gives back what has been
-// hindered for too long.
+// scan retries blocked partitions and topics, and fails those blocked for longer than Patience.
 func (l *eventLoop) scan(now time.Time) {
 	l.nextScan = now.Add(scanEvery)
 	for p := range l.blocked {
@@ -203,8 +190,8 @@ func (l *eventLoop) scan(now time.Time) {
 	}
 }
 
-// expireUnconnected gives back what has waited too long for a connection, if none can be had since
-// from. What waits because there is much to send is in no trouble.
+// expireUnconnected times out partitions whose broker has had no connection since from. Waiting for a
+// busy connection is not a failure.
 func (l *eventLoop) expireUnconnected(n *node, waiting []*partitionState, from, now time.Time) {
 	if from.IsZero() {
 		return
@@ -231,8 +218,7 @@ func (l *eventLoop) expireUnconnected(n *node, waiting []*partitionState, from, 
 	}
 }
 
-// expireBlocked gives everything back that a partition holds, if it has been hindered for
-// longer than our patience.
+// expireBlocked times out a blocked partition, and reports whether all its batches failed.
 func (l *eventLoop) expireBlocked(p *partitionState, now time.Time) bool {
 	if p.failure.since.IsZero() || now.Sub(p.failure.since) < l.opts.Patience {
 		return false
@@ -246,7 +232,6 @@ func (l *eventLoop) expireBlocked(p *partitionState, now time.Time) bool {
 	return true
 }
 
-// warnInDoubt tells once that a partition waits for a definite answer.
 func (l *eventLoop) warnInDoubt(p *partitionState) {
 	if b := p.oldest(); b != nil && !p.failure.logged {
 		p.failure.logged = true
@@ -256,16 +241,15 @@ func (l *eventLoop) warnInDoubt(p *partitionState) {
 	}
 }
 
-// allUnwritten says that a partition has something to send and that none of it can be in a
-// log. What follows something that is in no log is in none either.
+// allUnwritten reports whether there are batches and none can be in the log. If the head is unwritten,
+// so are its successors.
 func (p *partitionState) allUnwritten() bool {
 	b := p.oldest()
 	isWritten := func(b *batch) bool { return b.written }
 	return b != nil && !p.awaitsResponse() && !slices.ContainsFunc(p.window, isWritten) && (b.unwritten() || p.gone)
 }
 
-// failAll returns all that a partition holds, in order, and its sequence numbers.
-// Nothing may be in flight.
+// failAll fails a partition's batches in order and rewinds its sequence. Nothing may be in flight.
 func (l *eventLoop) failAll(p *partitionState, err *forward.Error, now time.Time) {
 	n := 0
 	l.rewindSequence(p)
@@ -283,9 +267,8 @@ func (l *eventLoop) failAll(p *partitionState, err *forward.Error, now time.Time
 	l.startFailFast(p, n, err, now)
 }
 
-// failUnsent returns what was never sent and waits behind records that may be in the
-// log. Only those have to wait for a definite answer; the others would fill the room that
-// all partitions of the topic share.
+// failUnsent fails the never-sent batches behind ambiguous ones. They would otherwise fill the lane's
+// capacity, which all partitions of the topic share.
 func (l *eventLoop) failUnsent(p *partitionState, err *forward.Error, now time.Time) {
 	if l.transaction != nil {
 		return
@@ -306,7 +289,7 @@ func (l *eventLoop) failUnsent(p *partitionState, err *forward.Error, now time.T
 	}
 }
 
-// startFailFast notes that records are on their way back: what follows them comes back as well.
+// startFailFast follows the failure of n records.
 func (l *eventLoop) startFailFast(p *partitionState, n int, err *forward.Error, now time.Time) {
 	p.failFast = failFast{err: err, until: now.Add(failFastFor)}
 	if n > 0 {
@@ -316,7 +299,6 @@ func (l *eventLoop) startFailFast(p *partitionState, n int, err *forward.Error, 
 	}
 }
 
-// partitionError says what was being done.
 func partitionError(p *partitionState, class forward.Class, err error) *forward.Error {
 	return &forward.Error{
 		Class: class, Err: fmt.Errorf("produce to %s/%d: %w", p.topic.name, p.index, err),

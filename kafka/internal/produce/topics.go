@@ -12,20 +12,18 @@ import (
 )
 
 const (
-	// minRefreshInterval is the least time between two questions about a topic.
 	minRefreshInterval = 100 * time.Millisecond
-	// absentConfirm is how far apart two answers must be that a topic does not exist: a
-	// broker may hear of a new topic a moment later than the one that made it.
+	// absentConfirm separates the two responses that prove a topic missing, because metadata of a new
+	// topic reaches brokers at different times.
 	absentConfirm = 200 * time.Millisecond
-	// topicIdle is how long a topic is remembered that nobody uses.
+	// topicIdle is when an unused topic is evicted.
 	topicIdle = 30 * time.Minute
-	// minBatchLimit is the smallest size of a batch that refusals lead to.
+	// minBatchLimit is the floor for topicState.limit.
 	minBatchLimit = 16 << 10
-	// requestOverhead is what a request needs beside one record.
+	// requestOverhead is reserved in a request besides its largest record.
 	requestOverhead = 64 << 10
 )
 
-// topic finds or makes a topic.
 func (l *eventLoop) topic(name string, now time.Time) *topicState {
 	t := l.topics[name]
 	if t == nil {
@@ -35,7 +33,6 @@ func (l *eventLoop) topic(name string, now time.Time) *topicState {
 	return t
 }
 
-// accept takes records for a topic.
 func (l *eventLoop) accept(name string, records []delay.Outgoing, ms int64, now time.Time) {
 	l.pending += len(records)
 	if l.closing {
@@ -60,7 +57,6 @@ func (l *eventLoop) accept(name string, records []delay.Outgoing, ms int64, now 
 	}
 }
 
-// assignPartitions puts records into the queues of their partitions.
 func (l *eventLoop) assignPartitions(t *topicState, records []delay.Outgoing, ms int64, now time.Time) {
 	for i := range records {
 		r := &records[i]
@@ -81,7 +77,6 @@ func (l *eventLoop) assignPartitions(t *topicState, records []delay.Outgoing, ms
 	}
 }
 
-// appendRecord adds a record to the end of a partition's queue.
 func (l *eventLoop) appendRecord(p *partitionState, r *delay.Outgoing, size int, ms int64, now time.Time) {
 	impossible := size > int(sarama.MaxRequestSize)-requestOverhead
 	if impossible || p.full(size, &l.opts) {
@@ -100,7 +95,6 @@ func (l *eventLoop) appendRecord(p *partitionState, r *delay.Outgoing, size int,
 	}
 }
 
-// refreshMetadata asks for a topic's metadata, not too often.
 func (l *eventLoop) refreshMetadata(t *topicState, now time.Time) {
 	if now.Sub(t.requestedAt) >= minRefreshInterval {
 		t.requestedAt = now
@@ -108,7 +102,7 @@ func (l *eventLoop) refreshMetadata(t *topicState, now time.Time) {
 	}
 }
 
-// resumeTopic ends the time in which records for a topic come back at once.
+// resumeTopic ends fail-fast.
 func (l *eventLoop) resumeTopic(name string, now time.Time) {
 	t := l.topics[name]
 	if t == nil {
@@ -120,8 +114,7 @@ func (l *eventLoop) resumeTopic(name string, now time.Time) {
 	}
 }
 
-// resumePartition does so for one partition. What is in doubt there is tried again at once, and
-// what comes now is in trouble from now on.
+// resumePartition also retries ambiguous batches at once and restarts the timeout.
 func (l *eventLoop) resumePartition(p *partitionState, now time.Time) {
 	p.failFast.err = nil
 	if !p.failure.since.IsZero() {
@@ -130,8 +123,7 @@ func (l *eventLoop) resumePartition(p *partitionState, now time.Time) {
 	}
 }
 
-// preconnect begins to connect to a topic's leaders, so that its first records need not wait
-// for that.
+// preconnect spares a topic's first records the connection setup.
 func (l *eventLoop) preconnect(name string, now time.Time) {
 	t := l.topics[name]
 	if t == nil || l.closing {
@@ -144,7 +136,6 @@ func (l *eventLoop) preconnect(name string, now time.Time) {
 	}
 }
 
-// handleMetadata takes an answer about topics.
 func (l *eventLoop) handleMetadata(v metadataUpdate, now time.Time) {
 	for id, addr := range v.nodes {
 		l.updateNode(id, addr)
@@ -153,7 +144,7 @@ func (l *eventLoop) handleMetadata(v metadataUpdate, now time.Time) {
 		tv := &v.topics[i]
 		t := l.topics[tv.name]
 		if t == nil && tv.err != nil {
-			continue // somebody asked, and there is nothing to remember
+			continue // keep no state for a failed Resolve
 		}
 		if t == nil {
 			t = l.topic(tv.name, now)
@@ -178,9 +169,8 @@ func (l *eventLoop) handleTopic(t *topicState, v *topicMetadata, now time.Time) 
 	}
 }
 
-// handleAbsent counts the answers that the topic does not exist. The second, a moment
-// after the first, is believed. What may be in its log is given up only after our
-// patience: then there is no log that could hold it.
+// handleAbsent fails a topic once its absence is confirmed. Ambiguous batches fail only after
+// Patience, when no log is left that could hold them.
 func (l *eventLoop) handleAbsent(t *topicState, err *forward.Error, now time.Time) {
 	if t.absent.responses == 0 {
 		t.absent.since = now
@@ -199,7 +189,7 @@ func (l *eventLoop) handleAbsent(t *topicState, err *forward.Error, now time.Tim
 	l.failTopic(t, err, now)
 }
 
-// failTopic gives back what is certainly in no log of the topic.
+// failTopic fails the records that are certainly unwritten.
 func (l *eventLoop) failTopic(t *topicState, err *forward.Error, now time.Time) {
 	t.failFast = failFast{err: err, until: now.Add(failFastFor)}
 	l.failUnassigned(t, err)
@@ -226,7 +216,7 @@ func (l *eventLoop) assignWaiting(t *topicState, now time.Time) {
 	l.assignPartitions(t, records, t.unassignedMS, now)
 }
 
-// scanTopic asks again for a topic that waits for metadata, or ends the waiting.
+// scanTopic retries or times out a topic that waits for metadata.
 func (l *eventLoop) scanTopic(t *topicState, now time.Time) {
 	busy := len(t.unassigned) > 0 || t.absent.responses == 1
 	for _, p := range t.parts {
@@ -247,7 +237,6 @@ func (l *eventLoop) scanTopic(t *topicState, now time.Time) {
 	}
 }
 
-// updatePartitions takes a topic's partitions and leaders.
 func (l *eventLoop) updatePartitions(t *topicState, v *topicMetadata, now time.Time) {
 	recreated := t.id != v.id && t.id != sarama.Uuid{} && v.id != sarama.Uuid{}
 	if recreated {
@@ -255,7 +244,7 @@ func (l *eventLoop) updatePartitions(t *topicState, v *topicMetadata, now time.T
 	}
 	count := len(v.parts)
 	if v.id == t.id && v.id != (sarama.Uuid{}) {
-		count = max(count, t.count) // Who names fewer has not heard of the new ones.
+		count = max(count, t.count) // a lower count is stale
 	}
 	t.id, t.count, t.sticky = v.id, count, nil
 	for len(t.parts) < len(v.parts) {
@@ -273,8 +262,8 @@ func (l *eventLoop) updatePartitions(t *topicState, v *topicMetadata, now time.T
 		if i >= len(v.parts) {
 			continue
 		}
-		// An older epoch is old news, but from brokers that give no ids: there it may be that of
-		// another topic of the same name, and old news costs a refusal.
+		// Ignore an older epoch, unless the broker has no topic ids: then the topic may have been recreated,
+		// and a stale leader costs only a retry.
 		if pv := v.parts[i]; pv.epoch >= p.epoch || v.id == (sarama.Uuid{}) {
 			p.epoch = pv.epoch
 			l.setLeader(p, l.nodes[pv.leader], now)
@@ -282,14 +271,12 @@ func (l *eventLoop) updatePartitions(t *topicState, v *topicMetadata, now time.T
 	}
 }
 
-// resetLog notes that a partition has a new log, which knows nothing of us. The numbers go
-// on all the same: a broker that lags behind makes one new log look like several, and under
-// a number that a log has seen the next batch would pass for written. If the log wants to
-// begin with 0, the broker objects, and the partition takes another identity.
+// resetLog handles a recreated topic. The sequence continues: stale metadata can make one new log look
+// like several, and a reused sequence would be acknowledged without a write. If the broker requires 0,
+// its error leads to a new identity.
 func (p *partitionState) resetLog() { p.epoch, p.established, p.skipped = -1, false, 0 }
 
-// setLeader gives a partition another leader. What is unanswered by the old one is sent to
-// the new one at once: the old one may be dead for longer than the leader was missed.
+// setLeader resends batches in flight at once, because the old leader may never respond.
 func (l *eventLoop) setLeader(p *partitionState, n *node, now time.Time) {
 	if p.node == n {
 		return

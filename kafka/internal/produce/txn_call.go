@@ -14,8 +14,7 @@ import (
 	"delay-scheduler/kafka/internal/connection"
 )
 
-// maxTxnRecords is how many records the calls that share a transaction may have together.
-// One call may have more.
+// maxTxnRecords limits how many calls share a transaction. A single call may exceed it.
 const maxTxnRecords = 10_000
 
 // RecordError mirrors kafka.RecordError, which documents the fields.
@@ -25,29 +24,25 @@ type RecordError struct {
 	Others []*RecordError
 }
 
-// Error implements error.
 func (e *RecordError) Error() string { return fmt.Sprintf("record %d: %v", e.Index, e.Err) }
 
-// Unwrap gives the refusal with its class.
 func (e *RecordError) Unwrap() error { return e.Err }
 
 // txnCall is one call of Transact.
 type txnCall struct {
-	ctx     context.Context //nolint:containedctx // the caller's, who waits for the answer
+	ctx     context.Context //nolint:containedctx // the waiting caller's
 	records []delay.Outgoing
 	session membership
 	offsets []txnOffset
 	done    chan error // capacity 1
-	err     error      // what it has failed for by itself; the goroutine's own
+	err     error      // this call's own failure; owned by run
 }
 
-// membership is a membership in a group.
 type membership struct {
 	group, member, instance string
 	generation              int32
 }
 
-// txnOffset is what is to be stored for a partition.
 type txnOffset struct {
 	connection.TopicPartition
 	connection.Committed
@@ -69,7 +64,7 @@ func newTxnCall(ctx context.Context, records []delay.Outgoing, o GroupOffsets) *
 	return c
 }
 
-// reply tells the caller. Only the first answer is heard.
+// reply delivers only the first result.
 func (c *txnCall) reply(err error) {
 	select {
 	case c.done <- err:
@@ -79,7 +74,6 @@ func (c *txnCall) reply(err error) {
 
 func (c *txnCall) failed() bool { return c.err != nil }
 
-// rejectRecord notes that a record was refused.
 func (c *txnCall) rejectRecord(index int, err *forward.Error) {
 	refused := &RecordError{Index: index, Err: err}
 	if first, ok := errors.AsType[*RecordError](c.err); ok {
@@ -89,7 +83,6 @@ func (c *txnCall) rejectRecord(index int, err *forward.Error) {
 	c.err = refused
 }
 
-// cancelled says that the caller's context has ended.
 func (c *txnCall) cancelled() bool { return c.ctx.Err() != nil }
 
 // enqueue is false when the transactor is closed.
@@ -104,7 +97,7 @@ func (t *Transactor) enqueue(c *txnCall) bool {
 	return true
 }
 
-// withdraw takes a call back, unless it is under way.
+// withdraw removes a call that is still queued.
 func (t *Transactor) withdraw(c *txnCall) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -115,8 +108,8 @@ func (t *Transactor) withdraw(c *txnCall) bool {
 	return i >= 0
 }
 
-// take gives the calls of the next transaction, in order. A group's partition is in it
-// once: the later offset would stand also if the earlier call failed.
+// take dequeues the calls of the next transaction. Each group partition appears once, or a later
+// offset could be committed although the earlier call failed.
 func (t *Transactor) take() (calls []*txnCall, closed bool) {
 	type offsetOf struct {
 		group string
@@ -142,20 +135,20 @@ func (t *Transactor) take() (calls []*txnCall, closed bool) {
 	return calls, t.closed
 }
 
-// delivery is what became of the records of a transaction.
+// delivery collects the acknowledgements of a transaction's records.
 type delivery struct {
 	records   []deliveredRecord
 	topics    map[string][]delay.Outgoing
 	remaining atomic.Int64
-	done      chan struct{} // closed when none is left
+	done      chan struct{} // closed when remaining is 0
 }
 
-// deliveredRecord is the tag of a record on its way.
+// deliveredRecord is the tag of a record in flight.
 type deliveredRecord struct {
 	delivery *delivery
 	call     *txnCall
 	index    int            // in the call
-	err      *forward.Error // written before left is counted down
+	err      *forward.Error // set before remaining is decremented
 }
 
 func newDelivery(calls []*txnCall) *delivery {
@@ -201,8 +194,7 @@ func deliver(acks []forward.Ack) {
 	}
 }
 
-// reportErrors tells the calls which of their records were refused. The error is one that
-// concerns the transaction and no record.
+// reportErrors assigns record errors to their calls. It returns an error that affects the whole transaction.
 func (d *delivery) reportErrors() error {
 	var broken error
 	for i := range d.records {

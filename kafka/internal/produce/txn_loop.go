@@ -10,14 +10,11 @@ import (
 	"delay-scheduler/kafka/internal/connection"
 )
 
-// loopTxn is what the loop of a transactional producer knows of transactions.
-// A Transactor makes them; to the loop they are three events. begin lets records be written
-// to partitions that are enlisted, and discard ends what is not over when the transaction
-// is to be aborted. Batches, windows, resends and refusals are as without; only what
-// another identity would put right there cannot be put right inside a transaction.
+// loopTxn is the loop's transaction state. The Transactor drives it with beginTxn, handleAdded and
+// discardTxn.
 type loopTxn struct {
 	id     string
-	number uint64 // of the present one
+	number uint64 // of the current transaction
 	// wanted are the partitions with something to send that are not in the transaction.
 	wanted []*partitionState
 	add    chan []*partitionState // to the Transactor; capacity 1
@@ -27,21 +24,20 @@ func newLoopTxn(id string) *loopTxn {
 	return &loopTxn{id: id, add: make(chan []*partitionState, 1)}
 }
 
-// beginTxn starts a transaction. Nothing of the one before is left. Under a new identity all
-// partitions count from 0.
+// beginTxn expects no pending records. A new identity restarts all sequences at 0.
 func (l *eventLoop) beginTxn(id identity, topics map[string][]delay.Outgoing) {
 	x := l.transaction
 	x.number++
 	x.wanted = nil
 	select {
-	case <-x.add: // The one before had ended before it was asked for.
+	case <-x.add: // left over from the previous transaction
 	default:
 	}
 	renewed := id.generation != l.identity.generation
 	l.identity = id
 	for _, t := range l.topics {
 		for _, p := range t.parts {
-			p.ready = false // It was let through for the one before.
+			p.ready = false // it must be added to this transaction first
 			if renewed {
 				p.id, p.next, p.established = identity{}, 0, false
 			}
@@ -52,7 +48,6 @@ func (l *eventLoop) beginTxn(id identity, topics map[string][]delay.Outgoing) {
 	}
 }
 
-// want notes a partition that has to be enlisted.
 func (x *loopTxn) want(p *partitionState) {
 	if p.wantedIn != x.number {
 		p.wantedIn = x.number
@@ -60,7 +55,7 @@ func (x *loopTxn) want(p *partitionState) {
 	}
 }
 
-// flush hands over what is wanted, if the Transactor has taken what was wanted before.
+// flush passes the wanted partitions to the Transactor without blocking.
 func (x *loopTxn) flush() {
 	if len(x.wanted) == 0 {
 		return
@@ -72,7 +67,7 @@ func (x *loopTxn) flush() {
 	}
 }
 
-// handleAdded takes the coordinator's answer about partitions of the present transaction.
+// handleAdded applies an AddPartitionsToTxn response.
 func (l *eventLoop) handleAdded(parts []*partitionState, codes map[connection.TopicPartition]sarama.KError, now time.Time) {
 	for _, p := range parts {
 		switch code, answered := codes[connection.TopicPartition{Topic: p.topic.name, Partition: p.index}]; {
@@ -82,18 +77,16 @@ func (l *eventLoop) handleAdded(parts []*partitionState, codes map[connection.To
 		case code == sarama.ErrTopicAuthorizationFailed:
 			l.failAll(p, partitionError(p, forward.NotAuthorized, code), now)
 		default:
-			// The coordinator does not know the topic yet, or any more, or it has refused the
-			// whole request for another partition's sake. It is asked again with the next scan,
-			// unless the metadata says that there is no such topic.
+			// The topic is unknown, or another partition failed the request. The next scan retries, unless the
+			// metadata shows that the topic is missing.
 			p.wantedIn = 0
 			l.refreshMetadata(p.topic, now)
 		}
 	}
 }
 
-// discardTxn ends everything that is not over. It will not be read, written or not. The
-// connections on which it is unanswered end as well, so that nothing of it arrives late:
-// brokers before 3.6 would take it for the begin of a transaction that nobody ends.
+// discardTxn fails all pending records before an abort. It closes connections with requests in flight,
+// because a late write leaves a hanging transaction on brokers before 3.6.
 func (l *eventLoop) discardTxn(time.Time) {
 	for _, n := range l.nodes {
 		for _, c := range n.conns() {

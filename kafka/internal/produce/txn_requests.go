@@ -15,18 +15,15 @@ import (
 )
 
 const (
-	// minTxnBackoff is the first pause before a coordinator is asked again. It is short
-	// because the usual reason is that it still writes the end of the transaction before.
+	// minTxnBackoff is short because the coordinator is usually just finishing the previous transaction.
 	minTxnBackoff = 2 * time.Millisecond
 	maxTxnBackoff = 250 * time.Millisecond
 )
 
-// txnRequest is one request. It returns what the answer says, and errors of the
-// connection.
+// txnRequest returns the response's error code, or a transport error.
 type txnRequest func(*sarama.Broker) (sarama.KError, error)
 
-// send puts a question to a coordinator until it has an answer that stands, for as long as
-// we are patient. lost says that a request may have been carried out without our knowing.
+// send retries a request for up to Patience. ambiguous means that a failed attempt may have succeeded.
 func (t *Transactor) send(ctx context.Context, c *connection.Coordinator, send txnRequest) (ambiguous bool, err error) {
 	limit, cancel := context.WithTimeout(ctx, t.opts.Patience)
 	defer cancel()
@@ -55,7 +52,6 @@ func (t *Transactor) send(ctx context.Context, c *connection.Coordinator, send t
 	}
 }
 
-// txnVersion is the version of the requests to the transaction's coordinator.
 func (t *Transactor) txnVersion() int16 {
 	switch v := t.config.Version; {
 	case v.IsAtLeast(sarama.V2_8_0_0):
@@ -67,8 +63,8 @@ func (t *Transactor) txnVersion() int16 {
 	}
 }
 
-// renewIdentity asks for an identity. With the present one: so the coordinator can tell us from a
-// producer that was replaced. The first time it ends what our id has left open.
+// renewIdentity sends the current identity, so that the coordinator can reject a fenced producer. The
+// first call ends any transaction of the id's previous owner.
 func (t *Transactor) renewIdentity(ctx context.Context) error {
 	s := &t.state
 	req := &sarama.InitProducerIDRequest{
@@ -97,7 +93,6 @@ func (t *Transactor) renewIdentity(ctx context.Context) error {
 	return t.classified(err)
 }
 
-// endTxn commits or aborts.
 func (t *Transactor) endTxn(ctx context.Context, commit bool) (ambiguous bool, err error) {
 	req := &sarama.EndTxnRequest{
 		Version: t.txnVersion(), TransactionalID: t.opts.ID,
@@ -112,14 +107,13 @@ func (t *Transactor) endTxn(ctx context.Context, commit bool) (ambiguous bool, e
 	})
 }
 
-// markBegun notes when the coordinator's transaction began, once it has confirmed that.
+// markBegun records the start of a transaction that the coordinator has confirmed.
 func (s *txnState) markBegun(at time.Time) {
 	if s.since.IsZero() {
 		s.since = at.Round(0)
 	}
 }
 
-// addPartitions adds partitions to the transaction, so that the producer may write to them.
 func (t *Transactor) addPartitions(ctx context.Context, parts []*partitionState) error {
 	req := &sarama.AddPartitionsToTxnRequest{
 		Version: t.txnVersion(), TransactionalID: t.opts.ID,
@@ -165,7 +159,6 @@ func partitionCodes(answer map[string][]*sarama.PartitionError) map[connection.T
 	return codes
 }
 
-// sendOffsets puts the offsets of the calls into the transaction.
 func (t *Transactor) sendOffsets(ctx context.Context, calls []*txnCall) error {
 	sessions := make(map[membership][]*txnCall)
 	for _, c := range calls {
@@ -194,7 +187,7 @@ func (t *Transactor) sendOffsets(ctx context.Context, calls []*txnCall) error {
 	return nil
 }
 
-// addGroup says that offsets of a group will follow.
+// addGroup sends AddOffsetsToTxn.
 func (t *Transactor) addGroup(ctx context.Context, group string) error {
 	req := &sarama.AddOffsetsToTxnRequest{
 		Version: t.txnVersion(), TransactionalID: t.opts.ID,
@@ -210,8 +203,7 @@ func (t *Transactor) addGroup(ctx context.Context, group string) error {
 	return err
 }
 
-// sendMemberOffsets hands the offsets of one membership to the group's coordinator. What that
-// refuses is the calls' own trouble.
+// sendMemberOffsets sends TxnOffsetCommit. Rejected offsets fail only their own calls.
 func (t *Transactor) sendMemberOffsets(ctx context.Context, s membership, calls []*txnCall) error {
 	req := &sarama.TxnOffsetCommitRequest{
 		Version: 3, TransactionalID: t.opts.ID, GroupID: s.group,
@@ -251,8 +243,7 @@ func (t *Transactor) sendMemberOffsets(ctx context.Context, s membership, calls 
 	return nil
 }
 
-// worst is the code that decides what becomes of a request: one that stands, else one that
-// passes.
+// worst prefers a final error code to a retriable one.
 func worst(codes map[connection.TopicPartition]sarama.KError) sarama.KError {
 	found := sarama.ErrNoError
 	for _, code := range codes {
@@ -263,7 +254,6 @@ func worst(codes map[connection.TopicPartition]sarama.KError) sarama.KError {
 	return found
 }
 
-// group finds or makes the way to a group's coordinator.
 func (t *Transactor) group(name string) *connection.Coordinator {
 	c := t.groups[name]
 	if c == nil {
@@ -273,7 +263,7 @@ func (t *Transactor) group(name string) *connection.Coordinator {
 	return c
 }
 
-// offsetsError is why a call's offsets were not stored; nil, if others are to blame.
+// offsetsError returns nil if another call caused the failure.
 func (c *txnCall) offsetsError(codes map[connection.TopicPartition]sarama.KError, last error) error {
 	for _, o := range c.offsets {
 		switch code, answered := codes[o.TopicPartition]; {
@@ -305,19 +295,16 @@ func groupError(group string, err error) error {
 	return &forward.Error{Class: classify(err).class, Err: fmt.Errorf("store offsets of group %q: %w", group, err)}
 }
 
-// handleEndError takes an answer to the end of a transaction that stands, and decides what it
-// means for what comes next. It is the only place that does.
+// handleEndError updates the state after a failed EndTxn.
 func (t *Transactor) handleEndError(err error) error {
 	s := &t.state
 	switch {
 	case errors.Is(err, sarama.ErrInvalidTxnState), errors.Is(err, sarama.ErrInvalidProducerIDMapping), errors.Is(err, sarama.ErrUnknownProducerID):
-		// There is no such transaction, or after a long time no such id. If somebody else has
-		// begun with it since, renewing will tell.
+		// The transaction or the id no longer exists. renewIdentity detects a new owner.
 		s.markClosed()
 	case isFenced(err) && s.expired(time.Now()):
-		// The brokers end what takes too long by fencing its epoch, with the next one. Somebody
-		// who begins with the id while a transaction is open takes one more than that. So asking
-		// to go on from the next epoch is refused if we were replaced.
+		// A timeout bumps the epoch by one, and a takeover of an open transaction by two. So renewing from the
+		// next epoch succeeds only after a timeout.
 		s.id.epoch++
 		s.markClosed()
 		return t.classified(fmt.Errorf("%w: %w", errExpired, err))
@@ -327,12 +314,12 @@ func (t *Transactor) handleEndError(err error) error {
 	return t.classified(err)
 }
 
-// expired says that the brokers had a transaction of ours and may have ended it.
+// expired reports whether the brokers may have timed the transaction out.
 func (s *txnState) expired(now time.Time) bool {
 	return !s.since.IsZero() && now.Round(0).Sub(s.since) >= s.timeout
 }
 
-// fence ends the transactor's work for good.
+// fence fails the transactor permanently.
 func (t *Transactor) fence(err error) error {
 	s := &t.state
 	s.markClosed()

@@ -13,51 +13,45 @@ import (
 )
 
 const (
-	// identityIdle is after how long without a transaction the identity is renewed before
-	// the next one: brokers forget an id that is not used for a week, or sooner if told to.
+	// identityIdle is when an unused identity is renewed. Brokers expire it, by default after a week.
 	identityIdle = time.Hour
-	// recoveryBackoff is the pause between attempts to clear up when nobody waits for it.
+	// recoveryBackoff separates recovery attempts while no call waits.
 	recoveryBackoff = time.Second
-	// shutdownTimeout is how long a transaction is cleared up when the time for the end is over.
+	// shutdownTimeout bounds the last EndTxn after Close's context has ended.
 	shutdownTimeout = time.Second
 )
 
-// Why a transaction was not committed.
 var (
 	errTooSlow = errors.New("the transaction took too long")
 	errAborted = errors.New("the transaction was aborted")
 	errExpired = errors.New("the brokers have aborted the transaction because it took too long")
 )
 
-// noIdentity is what a producer says that had none before.
+// noIdentity is sent in the first InitProducerId.
 var noIdentity = identity{id: -1, epoch: -1, transactional: true}
 
-// txnState is what is left of the transactions so far. Whatever went wrong is noted
-// here and put right by ready, before the next transaction or while there is none.
+// txnState records what earlier transactions left behind. ensureReady recovers from it.
 type txnState struct {
 	timeout time.Duration // of the brokers
 	id      identity
-	used    time.Time // when id last served
-	// stale says that id has to be renewed before it is used again. After an abort too:
-	// what is still on its way under the old epoch is then refused.
+	used    time.Time // last use of id
+	// stale means that id must be renewed. Renewing after an abort fences delayed requests.
 	stale bool
-	// open says that the coordinator may have a transaction of ours. since is when that
-	// began by the wall clock, which goes on while the machine is suspended; zero as long
-	// as the coordinator has not confirmed it.
-	open  bool
-	since time.Time
-	// committing is the transaction whose commit was asked for and is not decided; nil: none.
+	// open means that the coordinator may have a transaction. since is its start, once confirmed, by the
+	// wall clock, which keeps running during a suspend.
+	open       bool
+	since      time.Time
 	committing *pendingCommit
-	// fenced is why nothing can be written any more; nil: it can.
+	// fenced is the permanent error, if any.
 	fenced error
 }
 
-// pendingCommit is a transaction whose commit was asked for.
+// pendingCommit is a transaction whose commit was requested and has no result yet.
 type pendingCommit struct {
 	calls     []*txnCall
-	unwatch   func() // ends the answers to those who leave
+	unwatch   func() // stops failOnCancel
 	began     time.Time
-	ambiguous bool // an answer was lost, so a refusal is none
+	ambiguous bool // a response was lost, so a later error proves nothing
 }
 
 func newPendingCommit(calls []*txnCall, began time.Time) *pendingCommit {
@@ -71,7 +65,7 @@ func (e *pendingCommit) reply(err error) {
 	}
 }
 
-// failOnCancel answers those whose context ends, or has ended, until stop is called.
+// failOnCancel replies to each call when its context ends, until stop is called.
 func failOnCancel(calls []*txnCall, err error) (stop func()) {
 	stops := make([]func() bool, len(calls))
 	for i, c := range calls {
@@ -84,13 +78,10 @@ func failOnCancel(calls []*txnCall, err error) (stop func()) {
 	}
 }
 
-// idle says that nothing is left open.
 func (s *txnState) idle() bool { return s.fenced != nil || !s.open && s.committing == nil }
 
-// markClosed notes that the coordinator has no transaction of ours. The identity is renewed.
 func (s *txnState) markClosed() { s.open, s.since, s.stale = false, time.Time{}, true }
 
-// run is the transactor's goroutine.
 func (t *Transactor) run() {
 	defer close(t.done)
 	logged := false
@@ -120,7 +111,6 @@ func (t *Transactor) run() {
 	t.shutdown()
 }
 
-// await waits for a call, the end, or a time.
 func (t *Transactor) await(at <-chan time.Time) {
 	select {
 	case <-t.wake:
@@ -129,11 +119,11 @@ func (t *Transactor) await(at <-chan time.Time) {
 	}
 }
 
-// shutdown ends what is open, if that can be done in a moment, and answers whoever waits.
+// shutdown tries briefly to end the open transaction, then fails the waiting calls.
 func (t *Transactor) shutdown() {
 	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
 	defer cancel()
-	_ = t.endPrevious(ctx) // What stays open is in the state.
+	_ = t.endPrevious(ctx) // Close reports a transaction left open
 	if e := t.state.committing; e != nil {
 		e.reply(fmt.Errorf("%w: %w", ErrInDoubt, ErrClosed))
 	}
@@ -144,7 +134,7 @@ func (t *Transactor) shutdown() {
 	}
 }
 
-// runTxn makes one transaction and gives back the calls that failed only because of others.
+// runTxn runs one transaction and returns the calls to retry because another call failed.
 func (t *Transactor) runTxn(calls []*txnCall) (again []*txnCall) {
 	began := time.Now()
 	ctx, release := t.txnContext(calls)
@@ -154,18 +144,18 @@ func (t *Transactor) runTxn(calls []*txnCall) (again []*txnCall) {
 		return t.abort(calls, err)
 	}
 	if !t.state.open {
-		// They only wanted the id to be ours (Own). There is nothing to commit.
+		// Only Own was called, so there is nothing to commit.
 		for _, c := range calls {
 			c.reply(nil)
 		}
 		return nil
 	}
 	t.state.committing = newPendingCommit(calls, began)
-	_ = t.commit(t.ctx) // Without an answer it is asked for again by ready.
+	_ = t.commit(t.ctx) // ensureReady retries it
 	return nil
 }
 
-// txnContext is a context that ends with any caller's, and before the brokers' patience does.
+// txnContext ends with any caller's context, and before the transaction timeout.
 func (t *Transactor) txnContext(calls []*txnCall) (ctx context.Context, release func()) {
 	ctx, cancel := context.WithTimeoutCause(t.ctx, t.opts.Timeout*3/4, errTooSlow)
 	stops := make([]func() bool, len(calls))
@@ -180,8 +170,7 @@ func (t *Transactor) txnContext(calls []*txnCall) (ctx context.Context, release 
 	}
 }
 
-// prepare does everything but the commit. Its error concerns the transaction; calls that
-// have failed by themselves know it.
+// prepare does everything but the commit. Errors of single calls go to txnCall.err.
 func (t *Transactor) prepare(ctx context.Context, calls []*txnCall) error {
 	if err := t.ensureReady(ctx); err != nil {
 		return err
@@ -194,7 +183,7 @@ func (t *Transactor) prepare(ctx context.Context, calls []*txnCall) error {
 	return t.sendOffsets(ctx, calls)
 }
 
-// produce writes the records of the calls. Afterwards none is on its way.
+// produce writes the calls' records. None is in flight when it returns.
 func (t *Transactor) produce(ctx context.Context, calls []*txnCall) error {
 	d := newDelivery(calls)
 	if len(d.records) == 0 {
@@ -223,16 +212,14 @@ func (t *Transactor) produce(ctx context.Context, calls []*txnCall) error {
 	}
 }
 
-// abort aborts a transaction and tells those who are to blame. The others are given back,
-// unless nobody is to blame: then all hear what it was. Whoever leaves does not wait for
-// the abort. It is certain that nothing of theirs will be committed: round looks for them
-// before it asks for that.
+// abort fails the calls that caused the abort and returns the others; if none did, all get err.
+// Cancelled calls return without waiting, which is safe because runTxn has not requested a commit.
 func (t *Transactor) abort(calls []*txnCall, err error) (again []*txnCall) {
 	t.metrics.aborted.Inc()
 	unwatch := failOnCancel(calls, errAborted)
 	if t.state.open {
 		if fatal := t.ensureReady(t.ctx); t.state.fenced != nil {
-			err = fatal // It was the reason, whatever it looked like.
+			err = fatal // fencing was the real cause
 		}
 	}
 	unwatch()
@@ -252,7 +239,7 @@ func (t *Transactor) abort(calls []*txnCall, err error) (again []*txnCall) {
 	return again
 }
 
-// classified gives an error a class, unless it has one. What is fatal has: see replaced.
+// classified returns an error a forward.Class unless it has one.
 func (t *Transactor) classified(err error) error {
 	if errors.As(err, new(*forward.Error)) {
 		return err
@@ -260,8 +247,7 @@ func (t *Transactor) classified(err error) error {
 	return &forward.Error{Class: classify(err).class, Err: fmt.Errorf("transaction of %q: %w", t.opts.ID, err)}
 }
 
-// ensureReady makes sure that a transaction can begin: the one before is over, and the identity
-// is good.
+// ensureReady ends the previous transaction and renews the identity if needed.
 func (t *Transactor) ensureReady(ctx context.Context) error {
 	if err := t.endPrevious(ctx); err != nil {
 		return err
@@ -272,8 +258,7 @@ func (t *Transactor) ensureReady(ctx context.Context) error {
 	return nil
 }
 
-// endPrevious ends the transaction before: a commit that was asked for is asked for again, and
-// what was not to be committed is aborted.
+// endPrevious repeats a requested commit, or else aborts an open transaction.
 func (t *Transactor) endPrevious(ctx context.Context) error {
 	s := &t.state
 	if s.committing != nil {
@@ -294,8 +279,7 @@ func (t *Transactor) endPrevious(ctx context.Context) error {
 	return nil
 }
 
-// commit asks for the commit. The error says that there is no answer yet; a missing answer
-// is never taken for a no.
+// commit returns an error only while the outcome is unknown. It never turns into an abort.
 func (t *Transactor) commit(ctx context.Context) error {
 	s := &t.state
 	e := s.committing
@@ -312,8 +296,7 @@ func (t *Transactor) commit(ctx context.Context) error {
 		t.metrics.seconds.Observe(time.Since(e.began).Seconds())
 		e.reply(nil)
 	case e.ambiguous:
-		// It may have been committed the first time, and somebody have begun with the id since.
-		// So we do not try to go on with it, as refused would.
+		// The first attempt may have committed before a takeover, so do not recover as handleEndError does.
 		_ = t.fence(err)
 		e.reply(fmt.Errorf("%w: %w", ErrInDoubt, err))
 	default:

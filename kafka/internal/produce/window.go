@@ -10,50 +10,23 @@ import (
 	"delay-scheduler/forward"
 )
 
-// Up to five batches of a partition are numbered and not over at a time: its window. A
-// broker takes them only in the order of their numbers, and that is what keeps the order
-// of the records:
-//
-//   - When a batch fails, all that follow it come back as well. They keep their numbers
-//     and leave again in order. That the broker then refuses the followers as out of
-//     order is a consequence and no loss of its memory; only the first of the window can
-//     tell that the broker does not know us (see probeNext for when it is in doubt).
-//   - Only the first of the window decides anything but to send again, and nothing is
-//     decided before everything else of the window is answered: see applyDeferred.
-//   - A batch that is written while one before it is in doubt stays in the window. The
-//     lane hears in order, and the broker knows the numbers of the last five batches
-//     only, so a sixth would make it forget the one in doubt.
-//   - A broker that knows nothing of us takes any first number. It would take the second
-//     batch for the first if the first failed, so the first travels alone until the
-//     partition is proven: after a change of identity, of leader or of log, after a
-//     failure, and after a pause.
-//
-// A transactional producer has the same window. What differs is what the first of it can
-// lead to: where the partition would have to take another identity, all of it is given
-// back, the transaction is aborted, and the numbers begin anew under the epoch that the
-// coordinator gives after that.
-
 const (
-	// maxWindow is how many batches of a producer a broker knows again for a partition.
+	// maxWindow is how many batches per producer and partition a broker can deduplicate.
 	maxWindow = 5
-	// maxCoalesce is when an open batch does not wait any longer for the answer to the one
-	// before it. Shorter makes many small batches on a busy broker, which works on one at
-	// a time anyway; longer adds the way there and back on a long line once more.
+	// maxCoalesce is how long an open batch waits for the previous response. Less sends many small batches
+	// to a busy broker; more adds a round trip on a high-latency network.
 	maxCoalesce = 25 * time.Millisecond
-	// establishedFor is for how long a broker is sure to know us without hearing from us. It
-	// forgets an idle producer after a day, but may be told to do so sooner.
+	// establishedFor is well below the expiry of idle producer state, by default a day.
 	establishedFor = time.Minute
 )
 
-// deferredAction is what becomes of the first of a window, and with it of all that
-// follow, as soon as nothing of the window is unanswered.
+// deferredAction is the head's failure, to be applied when the window has no outstanding attempt.
 type deferredAction struct {
 	outcome
 	err   error
 	block *sarama.ProduceResponseBlock
 }
 
-// inFlight counts the batches whose latest attempt is under way.
 func (p *partitionState) inFlight() int {
 	n := 0
 	for _, b := range p.window {
@@ -64,15 +37,14 @@ func (p *partitionState) inFlight() int {
 	return n
 }
 
-// awaitsResponse says whether any attempt is under way, also one that does not count.
+// awaitsResponse also counts superseded attempts.
 func (p *partitionState) awaitsResponse() bool {
 	return slices.ContainsFunc(p.window, func(b *batch) bool { return b.attempts > 0 })
 }
 
-// busy says whether the partition has anything.
 func (p *partitionState) busy() bool { return p.oldest() != nil }
 
-// oldest is the first batch that is not over, nil if there is none.
+// oldest returns the first incomplete batch, or nil.
 func (p *partitionState) oldest() *batch {
 	switch {
 	case len(p.window) > 0:
@@ -83,7 +55,7 @@ func (p *partitionState) oldest() *batch {
 	return p.open
 }
 
-// nextBatch is the batch to be sent next; nil if there is none or it is not its time.
+// nextBatch returns the batch that may be sent now, or nil.
 func (p *partitionState) nextBatch() *batch {
 	inFlight := p.inFlight()
 	if p.deferred != nil || inFlight > 0 && !p.mayPipeline() {
@@ -101,33 +73,31 @@ func (p *partitionState) nextBatch() *batch {
 			return p.queue[0]
 		}
 	case inFlight == 0 || p.overdue:
-		// A batch that is not full had better wait for the answer and grow meanwhile.
+		// Otherwise the open batch grows until the response arrives.
 		return p.open
 	}
 	return nil
 }
 
-// mayPipeline says whether a batch may leave while others are under way: behind them on
-// the same connection, and none if each request might have to wait for the one before.
+// mayPipeline allows a batch to follow others in flight, but only on the same shared connection.
 func (p *partitionState) mayPipeline() bool {
 	return p.established && p.node != nil && p.conn == p.node.fast && !p.node.isolated(p)
 }
 
-// resendFrom brings a batch back, and all that follow it. What is under way may still succeed.
+// resendFrom marks b and its successors for resending. Their outstanding attempts may still succeed.
 func (p *partitionState) resendFrom(b *batch) {
 	for _, f := range p.window[max(slices.Index(p.window, b), 0):] {
 		f.inFlight = false
 	}
 }
 
-// resendAll brings everything back.
 func (p *partitionState) resendAll() {
 	if len(p.window) > 0 {
 		p.resendFrom(p.window[0])
 	}
 }
 
-// startAttempt numbers a candidate, unless it has its number, and puts it under way.
+// startAttempt moves a new batch into the window and marks it in flight.
 func (p *partitionState) startAttempt(b *batch, current identity) {
 	if b == p.open {
 		p.closeBatch()
@@ -142,7 +112,6 @@ func (p *partitionState) startAttempt(b *batch, current identity) {
 	b.tries++
 }
 
-// sequence gives a batch its place in the partition's numbering, once.
 func (p *partitionState) sequence(b *batch, current identity) {
 	if b.sequenced {
 		return
@@ -154,14 +123,13 @@ func (p *partitionState) sequence(b *batch, current identity) {
 	p.next = nextSequence(p.next, len(b.records))
 }
 
-// nextSequence counts records; after 2^31-1 comes 0.
+// nextSequence wraps to 0 after 2^31-1.
 func nextSequence(first int32, n int) int32 {
 	return int32((int64(first) + int64(n)) & 0x7fffffff)
 }
 
-// requeueWindow moves all of the window to the front of the queue, without numbers. What is
-// written ends here: the broker cannot have taken it without what is before it, unless it
-// has lost that since, and then there is no order left to keep.
+// requeueWindow moves the window back to the queue, unsequenced. Written batches complete now: the
+// broker must have lost their predecessors, so there is no order left to keep.
 func (l *eventLoop) requeueWindow(p *partitionState) {
 	back := make([]*batch, 0, len(p.window))
 	for _, b := range p.window {
@@ -177,16 +145,13 @@ func (l *eventLoop) requeueWindow(p *partitionState) {
 	p.queue = slices.Insert(p.queue, 0, back...)
 }
 
-// rewindSequence takes back the numbers of the whole window, of which nothing may be
-// unanswered and the first is certainly in no log. So the others are in no log either.
-// But a request for one of them that was lost may still be waiting in the broker, which
-// would take it for the next as soon as the numbers came that far again. Another producer
-// id keeps it out: under the old one nothing will ever lead up to it. (The next epoch
-// would do as well, but there are brokers that count epochs for all partitions at once.)
+// rewindSequence releases the window's sequences. The head must be unwritten, which makes the rest
+// unwritten too, and no attempt may be outstanding. A lost request may still be queued in the broker,
+// which would accept it when the sequence gets there again. A new producer id prevents that. An epoch
+// bump would too, but see inDoubt.
 //
-// In a transaction the numbers lead up to it only if all that was before it is written, in
-// smaller batches: then it is the same batch, and known again. Otherwise the transaction is
-// aborted.
+// In a transaction the sequence gets there only if all earlier records were written in smaller
+// batches. Then the batch is the same and is deduplicated. Otherwise the transaction aborts.
 func (l *eventLoop) rewindSequence(p *partitionState) {
 	if len(p.window) == 0 {
 		return
@@ -203,8 +168,7 @@ func (l *eventLoop) rewindSequence(p *partitionState) {
 	}
 }
 
-// applyDeferred does what the first of a window has been sentenced to, once nothing of the
-// window is unanswered: until then what follows may not get other numbers.
+// applyDeferred waits for all outstanding attempts, because sequences must not change before that.
 func (l *eventLoop) applyDeferred(p *partitionState, now time.Time) {
 	s := p.deferred
 	if s == nil || p.awaitsResponse() {
@@ -230,11 +194,10 @@ func (l *eventLoop) applyDeferred(p *partitionState, now time.Time) {
 	}
 }
 
-// probeNext lets the next batch in doubt tell what became of those before it, and says
-// whether there is one. A broker that was stopped in good order knows the last batch of a
-// producer only, so it calls those before it out of order although it has them. But it takes
-// a number only after the one before: if it knows a later batch, or takes it now, all before
-// are written. Only if it takes none of them has it lost them.
+// probeNext resends the next ambiguous batch, if any, to learn the outcome of earlier ones. After a
+// clean restart a broker remembers only a producer's last batch, and rejects earlier ones as out of
+// order although it has them. If it accepts a later batch, all before it are written. They are lost
+// only if it accepts none.
 func (p *partitionState) probeNext(err error) bool {
 	next := p.skipped + 1
 	if !errors.Is(err, sarama.ErrOutOfOrderSequenceNumber) || !p.window[0].ambiguous || next >= len(p.window) {
@@ -242,17 +205,15 @@ func (p *partitionState) probeNext(err error) bool {
 	}
 	b := p.window[next]
 	if !b.ambiguous && !b.written {
-		return false // Nor is anything behind it.
+		return false // later batches are unwritten too
 	}
 	b.ambiguous, b.written = true, false // It may have been lost since.
 	p.skipped = next
 	return true
 }
 
-// resolveSkipped takes those that were passed over for written, because a later one is. There must
-// be room for them before it in the log. If there is not, it is another log, of a topic that
-// was made again: that refuses every number but 0 while it is empty, and takes any when
-// somebody has written to it.
+// resolveSkipped marks the skipped batches written if they fit in the log before b. If they do not,
+// the topic was recreated: its log rejects non-zero sequences only while it is empty.
 func (p *partitionState) resolveSkipped(b *batch) {
 	start := b.offset
 	for _, before := range p.window[:p.skipped] {

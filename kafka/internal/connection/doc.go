@@ -1,0 +1,16 @@
+// Package connection has what all Kafka clients here share: options, TLS and SASL, connections,
+// metadata, committed offsets and error helpers. It never handles records.
+//
+// It builds on sarama.Broker and avoids sarama.Client, which never forgets a topic name: after
+// a deletion every refresh retries that topic while other callers wait.
+//
+//	Link         one socket, which any goroutine can abort
+//	Conn         reconnects to one broker; for one goroutine
+//	Lookup       uses any broker that responds; safe for concurrent use
+//	Coordinator  follows a group or transaction coordinator; safe for concurrent use
+//
+// Each role (fetch, produce, group, commit, admin) has its own connections. A broker serves one
+// request at a time per connection, so a long poll would delay a heartbeat.
+//
+// Every new Link reads the credential files again, so rotation needs no watcher or signal.
+package connection

@@ -1,0 +1,26 @@
+// Package group keeps a consumer group membership and commits offsets. It never reads records.
+//
+// # Membership
+//
+// Run's goroutine discovers the matching topics, joins with the eager sticky assignor, and rejoins
+// when topics or partitions are added. In each generation it calls the handler in this order:
+//
+//	Quiesce  before offsets are fetched: stop sending and committing under the old generation
+//	Assign   with the claims, their committed offsets and a new Session
+//	Release  at the end: drain and commit
+//
+// sarama's consumer group runs the protocol. With its usual client, one missing topic or leader
+// fails the join. So saramaClient stands in:
+//
+//   - A missing topic has no partitions, which is not an error.
+//   - No partition is readable, so sarama holds the claims without fetching.
+//   - Coordinator lookups are retried, so a lost connection does not end the session.
+//
+// Members can announce key-value pairs (announce.go) and detect other scheduler groups (schedulers.go).
+//
+// # Commits
+//
+// The committer has its own goroutine and connection, so a join cannot delay it. Session.Commit
+// never blocks. Each request first checks the topic ids, because commits identify topics by name.
+// An ambiguous commit is retried, and then resolved with OffsetFetch before any other is sent.
+package group
