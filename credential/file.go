@@ -92,7 +92,7 @@ func readFile(path string) ([]byte, error) {
 		return nil, fmt.Errorf("read %s: %w", path, cause(err))
 	}
 	if len(content) > maxFile {
-		return nil, fmt.Errorf("read %s: it is larger than 4 MiB, which none of these files is", path)
+		return nil, fmt.Errorf("read %s: the file is larger than 4 MiB: check the path", path)
 	}
 	return content, nil
 }

@@ -53,7 +53,7 @@ func TestBrokenFileKeepsTheLastGoodValueAndIsReportedOnce(t *testing.T) {
 
 	require.Equal(t, []string{
 		"read " + path + ": it is empty",
-		"read " + path + ": it has more than one line: want nothing but the secret",
+		"read " + path + ": it has more than one line: the file must contain only the secret",
 		"read " + path + ": no such file or directory",
 		"over",
 	}, told)

@@ -65,7 +65,7 @@ func parseSecret(contents ...[]byte) (string, error) {
 	case len(text) == 0:
 		return "", errors.New("it is empty")
 	case bytes.ContainsAny(text, "\r\n\x00"):
-		return "", errors.New("it has more than one line: want nothing but the secret")
+		return "", errors.New("it has more than one line: the file must contain only the secret")
 	}
 	return string(text), nil
 }

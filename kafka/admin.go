@@ -84,7 +84,7 @@ func (a *Admin) Cluster(ctx context.Context) (ClusterInfo, error) {
 func (a *Admin) ClusterID(ctx context.Context) (string, error) {
 	m, err := a.lookup.Cluster(ctx)
 	if err != nil {
-		return "", fmt.Errorf("ask for the cluster's id: %w", err)
+		return "", fmt.Errorf("read the cluster id: %w", err)
 	}
 	return m.ClusterID, nil
 }

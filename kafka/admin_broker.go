@@ -50,7 +50,7 @@ func (a *Admin) Offers(ctx context.Context, addr string) ([]RequestOffer, error)
 		err = connection.CodeError(sarama.KError(resp.ErrorCode))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("ask broker %s what it offers: %w", addr, err)
+		return nil, fmt.Errorf("read the API versions of broker %s: %w", addr, err)
 	}
 	offers := make([]RequestOffer, 0, len(requestKinds))
 	for _, kind := range requestKinds {

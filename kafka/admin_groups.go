@@ -116,7 +116,7 @@ func (a *Admin) Groups(ctx context.Context) ([]string, error) {
 }
 
 // ErrNoInstance says that a group has no member of an instance id.
-var ErrNoInstance = errors.New("the group has no static member of that instance id")
+var ErrNoInstance = errors.New("the group has no static member with that instance id")
 
 // RemoveInstance removes a static member, so that the group rebalances without waiting for the session
 // timeout. It returns ErrNoInstance if there is no such member.

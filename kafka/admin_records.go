@@ -64,7 +64,7 @@ func (a *Admin) readRecord(ctx context.Context, topic string, partition int32, o
 	}
 	p, ok := t.Partitions[partition]
 	if !ok {
-		return delay.Record{}, fmt.Errorf("the topic has %d partitions, the first is 0", len(t.Partitions))
+		return delay.Record{}, fmt.Errorf("no such partition: the topic has %d partitions, numbered from 0", len(t.Partitions))
 	}
 	addr, ok := brokers[p.Leader]
 	if !ok {

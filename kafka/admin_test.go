@@ -120,7 +120,7 @@ func TestAdminReadsTheBrokersMetadataLimit(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		limit, err := startAdmin(t, b).MetadataLimit(t.Context())
 		if !b.Real() && err != nil {
-			require.ErrorContains(t, err, "does not tell")
+			require.ErrorContains(t, err, "does not report")
 			return
 		}
 		require.NoError(t, err)

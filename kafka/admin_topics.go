@@ -16,7 +16,7 @@ import (
 )
 
 // ErrTopicExists means that a topic of that name already exists.
-var ErrTopicExists = errors.New("the topic exists already")
+var ErrTopicExists = errors.New("the topic already exists")
 
 // metadataLimit is the broker's setting for how long commit metadata may be.
 const metadataLimit = "offset.metadata.max.bytes"

@@ -22,7 +22,7 @@ const (
 	maxTimestampVersion = 7
 )
 
-var errNoBrokerClock = errors.New("the brokers do not tell when a group committed: they are older than Kafka 3.0, or of another kind")
+var errNoBrokerClock = errors.New("the brokers do not report commit timestamps: this needs Apache Kafka 3.0 or later")
 
 // Witness reads the broker clock: the coordinator timestamps each commit that it appends to
 // __consumer_offsets. It needs the Describe permission on that topic.
@@ -49,7 +49,7 @@ func (w *Witness) Close() { w.admin.Close() }
 func (w *Witness) Stamped(ctx context.Context) (time.Time, error) {
 	at, err := w.stamped(ctx)
 	if err != nil {
-		return time.Time{}, fmt.Errorf("ask when group %s last committed: %w", w.group, connection.WrapForbidden(err))
+		return time.Time{}, fmt.Errorf("read the last commit time of group %s: %w", w.group, connection.WrapForbidden(err))
 	}
 	return at, nil
 }

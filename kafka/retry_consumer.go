@@ -73,7 +73,7 @@ type RetryConsumer struct {
 // NewRetryConsumer does not connect. Call Run once. A nil registerer disables metrics.
 func NewRetryConsumer(o RetryConsumerOptions, h retry.Handler, log *zap.Logger, reg prometheus.Registerer) (*RetryConsumer, error) {
 	if err := errors.Join(o.Validate(), o.forConnection().Validate()); err != nil {
-		return nil, fmt.Errorf("make a consumer: %w", err)
+		return nil, fmt.Errorf("create consumer: %w", err)
 	}
 	o.ConsumerOptions = o.WithDefaults()
 	o.ClientID = cmp.Or(o.ClientID, o.Group)
@@ -165,7 +165,7 @@ func (c *RetryConsumer) close() {
 		err = errors.Join(err, c.transactor.Close(ctx))
 	}
 	if err != nil {
-		c.log.Warn("failed records may have been handed over although they are not committed", zap.Error(err))
+		c.log.Warn("retries or dead letters may have been written for uncommitted offsets and may be repeated", zap.Error(err))
 	}
 	c.topics.close()
 }

@@ -48,10 +48,10 @@ func (t *retryTopics) watch(ctx context.Context) {
 			continue // Group logs broker errors
 		}
 		for _, topic := range t.reads {
-			t.note(topic, states[topic].Err != nil, "a topic that is read does not exist: nothing comes from it until it does")
+			t.note(topic, states[topic].Err != nil, "an input topic does not exist: it will be consumed once it is created")
 		}
 		for _, topic := range t.writes {
-			t.note(topic, states[topic].Err != nil, "a topic for failed records does not exist: they will wait for it")
+			t.note(topic, states[topic].Err != nil, "a retry or dead-letter topic does not exist: failed records wait until it is created")
 		}
 	}
 }
@@ -70,6 +70,6 @@ func (t *retryTopics) note(topic string, absent bool, what string) {
 	case absent && !was:
 		t.log.Warn(what, zap.String("missing", topic))
 	case was && !absent:
-		t.log.Info("the topic is there now", zap.String("topic", topic))
+		t.log.Info("the missing topic now exists", zap.String("topic", topic))
 	}
 }

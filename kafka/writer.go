@@ -15,7 +15,7 @@ import (
 	"delay-scheduler/kafka/internal/produce"
 )
 
-var errNoOffset = errors.New("it was written, but the broker does not say where")
+var errNoOffset = errors.New("the record was written, but the broker returned no offset")
 
 const (
 	writeRetryTimeout = 5 * time.Second

@@ -14,7 +14,7 @@ import (
 const Timeout = time.Minute
 
 // RequireReturns fails if call hangs. Tests set the timeout that call must not wait for to
-// more than patience, so that a slow machine cannot be mistaken for a wait.
+// more than Timeout, so that a slow machine cannot be mistaken for a wait.
 func RequireReturns(t testing.TB, call func()) {
 	t.Helper()
 	done := make(chan struct{})

@@ -17,7 +17,7 @@ const (
 	maxRetention = 100 * 365 * 24 * time.Hour
 )
 
-var errNotReported = errors.New("the broker does not tell")
+var errNotReported = errors.New("the broker does not report this setting")
 
 // BrokerSetting reads a setting from the first broker that responds.
 func (l *Lookup) BrokerSetting(ctx context.Context, name string) (string, error) {

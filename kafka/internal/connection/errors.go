@@ -21,7 +21,7 @@ var ErrUnknownTopic = errors.New("the topic does not exist")
 var ErrNoLeader = errors.New("the partition has no leader")
 
 // ErrForbidden is kafka.ErrForbidden.
-var ErrForbidden = errors.New("the cluster does not allow it")
+var ErrForbidden = errors.New("not authorized")
 
 // WrapForbidden wraps authorization errors in ErrForbidden.
 func WrapForbidden(err error) error {
@@ -59,7 +59,7 @@ func CodeError(code sarama.KError) error {
 type fencedError struct{}
 
 func (fencedError) Error() string {
-	return "kafka server: the producer's epoch is over: PRODUCER_FENCED"
+	return "kafka server: the producer was fenced by a newer epoch: PRODUCER_FENCED"
 }
 
 func (fencedError) Unwrap() error { return sarama.ErrProducerFenced }

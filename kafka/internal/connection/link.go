@@ -16,7 +16,7 @@ import (
 const ConnectTimeout = 2 * time.Second
 
 // ErrAborted means that this process closed the connection.
-var ErrAborted = errors.New("the connection was given up")
+var ErrAborted = errors.New("connection aborted")
 
 // Link is a single-use connection that any goroutine can abort. sarama.Broker holds its lock while
 // dialling and for a whole round trip, so its Close cannot interrupt a request, and it is unusable

@@ -47,7 +47,7 @@ func (l *Lookup) Metadata(ctx context.Context, topics ...string) (*Metadata, err
 			return err
 		}
 		if len(resp.Brokers) == 0 {
-			return errors.New("the broker is starting and knows nothing yet")
+			return errors.New("the broker is starting and has no metadata yet")
 		}
 		l.setBrokers(resp.Brokers)
 		m = readMetadata(resp)

@@ -84,7 +84,7 @@ func (o Options) ProtocolVersion() (sarama.KafkaVersion, error) {
 	}
 	v, err := sarama.ParseKafkaVersion(text)
 	if err != nil {
-		return defaultVersion, fmt.Errorf("protocol version %q is none that is known: check kafka.version", o.Version)
+		return defaultVersion, fmt.Errorf("unknown protocol version %q: check kafka.version", o.Version)
 	}
 	return v, nil
 }

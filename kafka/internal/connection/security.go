@@ -54,7 +54,7 @@ func NewSecurity(o SecurityOptions, log *zap.Logger) *Security {
 	var err error
 	var known bool
 	if s.mechanism, known = mechanisms[o.Mechanism]; !known {
-		errs = append(errs, fmt.Errorf("SASL mechanism %q is none that is known: check kafka.sasl.mechanism", o.Mechanism))
+		errs = append(errs, fmt.Errorf("unknown SASL mechanism %q: check kafka.sasl.mechanism", o.Mechanism))
 	}
 	if o.TLS && o.CAFile != "" {
 		s.authorities, err = credential.OpenAuthorities(o.CAFile, logReload(log, "kafka.tls.ca_file"))
@@ -86,10 +86,10 @@ func withKey(key string, err error) error {
 func logReload(log *zap.Logger, key string) func(error) {
 	return func(err error) {
 		if err != nil {
-			log.Warn("a file cannot be used as it is now: what was read before stays in use", zap.String("key", key), zap.Error(err))
+			log.Warn("cannot reload a credential file: using its previous contents", zap.String("key", key), zap.Error(err))
 			return
 		}
-		log.Info("the file can be used again", zap.String("key", key))
+		log.Info("the credential file is valid again", zap.String("key", key))
 	}
 }
 

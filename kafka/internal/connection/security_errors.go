@@ -31,7 +31,7 @@ func explainOpening(d Dialer, err error) error {
 			return &transportError{text: text, hasHint: true, err: err}
 		}
 	case closedByBroker(err):
-		return &transportError{text: "the broker closed the connection at once: if it speaks TLS at that port, set kafka.tls.enabled", hasHint: true, err: err}
+		return &transportError{text: "the broker closed the connection immediately: if the listener uses TLS, set kafka.tls.enabled", hasHint: true, err: err}
 	}
 	return err
 }
@@ -39,7 +39,7 @@ func explainOpening(d Dialer, err error) error {
 // explainFirst covers a SASL listener, which closes the connection at the first unauthenticated request.
 func explainFirst(d Dialer, err error) error {
 	if s := securityOf(d); closedByBroker(err) && (s == nil || s.mechanism == "") {
-		return &transportError{text: "the broker closed the connection at the first request: if it wants a login at that port, set kafka.sasl.mechanism", hasHint: true, err: err}
+		return &transportError{text: "the broker closed the connection at the first request: if the listener requires SASL, set kafka.sasl.mechanism", hasHint: true, err: err}
 	}
 	return err
 }
@@ -57,13 +57,13 @@ func explainLogin(s *Security, err error) string {
 	case s == nil || s.mechanism == "":
 		return ""
 	case errors.Is(err, sarama.ErrSASLAuthenticationFailed):
-		return fmt.Sprintf("the broker refuses the login of %q: check kafka.sasl.username and %s", s.opts.Username, s.passwordKey())
+		return fmt.Sprintf("SASL authentication failed for %q: check kafka.sasl.username and %s", s.opts.Username, s.passwordKey())
 	case errors.Is(err, sarama.ErrUnsupportedSASLMechanism):
-		return fmt.Sprintf("the broker does not take logins by %s at that port: check kafka.sasl.mechanism", s.opts.Mechanism)
+		return fmt.Sprintf("the listener does not support SASL mechanism %s: check kafka.sasl.mechanism", s.opts.Mechanism)
 	case errors.Is(err, sarama.ErrIllegalSASLState):
-		return "the broker takes no login at that port: set kafka.sasl.mechanism to none, or another port in kafka.brokers"
+		return "the listener does not use SASL: set kafka.sasl.mechanism to none, or another port in kafka.brokers"
 	case errors.As(err, &ours):
-		return fmt.Sprintf("the broker does not prove that it knows the password of %q: check kafka.sasl.username and %s", s.opts.Username, s.passwordKey())
+		return fmt.Sprintf("SCRAM verification of the broker failed for %q: check kafka.sasl.username and %s", s.opts.Username, s.passwordKey())
 	}
 	return ""
 }
@@ -87,15 +87,15 @@ func (s *Security) explainTLS(err error) string {
 	case (refused || closed) && s.expired() != "":
 		return s.expired()
 	case refused && s.pair == nil:
-		return fmt.Sprintf("the broker ended the TLS handshake (%v): if it wants a certificate of ours, set kafka.tls.cert_file and kafka.tls.key_file", remote.Err)
+		return fmt.Sprintf("the broker ended the TLS handshake (%v): if it requires a client certificate, set kafka.tls.cert_file and kafka.tls.key_file", remote.Err)
 	case refused:
-		return fmt.Sprintf("the broker refuses our certificate (%v): check kafka.tls.cert_file and kafka.tls.key_file", remote.Err)
+		return fmt.Sprintf("the broker rejected the client certificate (%v): check kafka.tls.cert_file and kafka.tls.key_file", remote.Err)
 	case errors.As(err, &header), closed && errors.As(err, &handshake):
-		return "the broker does not speak TLS at that port: check kafka.tls.enabled and the port in kafka.brokers"
+		return "the listener does not use TLS: check kafka.tls.enabled and the port in kafka.brokers"
 	case closed && s.pair == nil:
-		return "the broker closed the connection after the TLS handshake: if it wants a certificate of ours, set kafka.tls.cert_file and kafka.tls.key_file"
+		return "the broker closed the connection after the TLS handshake: if it requires a client certificate, set kafka.tls.cert_file and kafka.tls.key_file"
 	case closed:
-		return "the broker closed the connection after the TLS handshake: check whether it takes the certificate in kafka.tls.cert_file"
+		return "the broker closed the connection after the TLS handshake: check whether it trusts the certificate in kafka.tls.cert_file"
 	}
 	return ""
 }
@@ -107,15 +107,15 @@ func (s *Security) explainCertificate(err error) string {
 	var other *tls.CertificateVerificationError
 	switch {
 	case errors.As(err, &name):
-		return fmt.Sprintf("the broker's certificate is good for %s and not for %q: set kafka.tls.server_name, or reach the broker by such a name in kafka.brokers", namesOf(name.Certificate), name.Host)
+		return fmt.Sprintf("the broker's certificate is valid for %s, not for %q: set kafka.tls.server_name, or use one of those names in kafka.brokers", namesOf(name.Certificate), name.Host)
 	case errors.As(err, &unknown) && s.authorities == nil:
-		return "no authority that this system trusts has signed the broker's certificate: set kafka.tls.ca_file"
+		return "the broker's certificate is not signed by a CA that this system trusts: set kafka.tls.ca_file"
 	case errors.As(err, &unknown):
-		return "no authority in kafka.tls.ca_file has signed the broker's certificate: check " + s.opts.CAFile
+		return "the broker's certificate is not signed by a CA in kafka.tls.ca_file: check " + s.opts.CAFile
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && invalid.Cert.IsCA:
-		return fmt.Sprintf("the authority of the broker's certificate is good from %s to %s only: check kafka.tls.ca_file and the clock of this machine", formatTime(invalid.Cert.NotBefore), formatTime(invalid.Cert.NotAfter))
+		return fmt.Sprintf("the broker's CA certificate is valid only from %s to %s: check kafka.tls.ca_file and the clock of this machine", formatTime(invalid.Cert.NotBefore), formatTime(invalid.Cert.NotAfter))
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return fmt.Sprintf("the broker's certificate is good from %s to %s only: renew it on the broker (kafka.tls.ca_file is not to blame), or check the clock of this machine", formatTime(invalid.Cert.NotBefore), formatTime(invalid.Cert.NotAfter))
+		return fmt.Sprintf("the broker's certificate is valid only from %s to %s: renew it on the broker (kafka.tls.ca_file is not the cause), or check the clock of this machine", formatTime(invalid.Cert.NotBefore), formatTime(invalid.Cert.NotAfter))
 	case errors.As(err, &other):
 		return fmt.Sprintf("the broker's certificate cannot be accepted (%v): check kafka.tls.ca_file", other.Err)
 	}
@@ -131,7 +131,7 @@ func (s *Security) expired() string {
 	if leaf == nil || time.Now().Before(leaf.NotAfter) {
 		return ""
 	}
-	return fmt.Sprintf("our own certificate expired at %s: renew kafka.tls.cert_file (%s)", formatTime(leaf.NotAfter), s.opts.CertFile)
+	return fmt.Sprintf("the client certificate expired at %s: renew kafka.tls.cert_file (%s)", formatTime(leaf.NotAfter), s.opts.CertFile)
 }
 
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -83,13 +83,13 @@ func TestTroubleWithCertificatesNamesTheKeyToLookAt(t *testing.T) {
 		o     SecurityOptions
 		want  string
 	}{
-		"unknown authority": {greeted(t, stranger.Issue(t, "broker")), SecurityOptions{CAFile: ca}, "no authority in kafka.tls.ca_file has signed the broker's certificate: check " + ca},
+		"unknown authority": {greeted(t, stranger.Issue(t, "broker")), SecurityOptions{CAFile: ca}, "the broker's certificate is not signed by a CA in kafka.tls.ca_file: check " + ca},
 		"system's":          {greeted(t, good), SecurityOptions{}, "set kafka.tls.ca_file"},
-		"expired":           {greeted(t, authority.Issue(t, "broker", testkafka.Expired())), SecurityOptions{CAFile: ca}, "the broker's certificate is good from "},
-		"name":              {greeted(t, authority.Issue(t, "broker", testkafka.ValidFor("kafka.example"))), SecurityOptions{CAFile: ca}, `is good for ["kafka.example"] and not for "127.0.0.1": set kafka.tls.server_name`},
-		"server_name":       {greeted(t, good), SecurityOptions{CAFile: ca, ServerName: "other.example"}, `and not for "other.example": set kafka.tls.server_name`},
-		"plaintext port":    {hangUp, SecurityOptions{CAFile: ca}, "does not speak TLS at that port: check kafka.tls.enabled and the port in kafka.brokers"},
-		"ours expired":      {greeted(t, good), SecurityOptions{CAFile: ca, CertFile: oldCert, KeyFile: oldKey}, "our own certificate expired at "},
+		"expired":           {greeted(t, authority.Issue(t, "broker", testkafka.Expired())), SecurityOptions{CAFile: ca}, "the broker's certificate is valid only from "},
+		"name":              {greeted(t, authority.Issue(t, "broker", testkafka.ValidFor("kafka.example"))), SecurityOptions{CAFile: ca}, `is valid for ["kafka.example"], not for "127.0.0.1": set kafka.tls.server_name`},
+		"server_name":       {greeted(t, good), SecurityOptions{CAFile: ca, ServerName: "other.example"}, `, not for "other.example": set kafka.tls.server_name`},
+		"plaintext port":    {hangUp, SecurityOptions{CAFile: ca}, "does not use TLS: check kafka.tls.enabled and the port in kafka.brokers"},
+		"ours expired":      {greeted(t, good), SecurityOptions{CAFile: ca, CertFile: oldCert, KeyFile: oldKey}, "the client certificate expired at "},
 		"wants ours":        {greeted(t, good), SecurityOptions{CAFile: ca}, "set kafka.tls.cert_file and kafka.tls.key_file"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -103,7 +103,7 @@ func TestTroubleWithCertificatesNamesTheKeyToLookAt(t *testing.T) {
 	t.Run("TLS port without TLS", func(t *testing.T) {
 		addr := server(t, greeted(t, good))
 		config := Options{Brokers: []string{addr}}.Config("test")
-		require.ErrorContains(t, NewLink(config, addr).Open(5*time.Second), "if it speaks TLS at that port, set kafka.tls.enabled")
+		require.ErrorContains(t, NewLink(config, addr).Open(5*time.Second), "if the listener uses TLS, set kafka.tls.enabled")
 	})
 }
 

@@ -51,7 +51,7 @@ func nextBatch(raw []byte) (b *batch, rest []byte, err error) {
 	size := int64(int32(binary.BigEndian.Uint32(raw[lengthAt:]))) + lengthAt + 4
 	switch {
 	case raw[magicAt] > batchMagic:
-		return nil, nil, fmt.Errorf("%w: a batch of form %d, which is not known", errUndecodable, raw[magicAt])
+		return nil, nil, fmt.Errorf("%w: unknown record batch version %d", errUndecodable, raw[magicAt])
 	case size < batchHeader:
 		return nil, nil, fmt.Errorf("%w: a batch of %d bytes", errUndecodable, size)
 	case size > int64(len(raw)):
@@ -86,7 +86,7 @@ func (b *batch) records(limit int64) ([]byte, error) {
 }
 
 func (b *batch) malformed(n int) error {
-	return fmt.Errorf("%w: record %d of the batch at offset %d is cut off or malformed", errUndecodable, n, b.first)
+	return fmt.Errorf("%w: record %d of the batch at offset %d is truncated or malformed", errUndecodable, n, b.first)
 }
 
 // rawRecord is a record with only its offset and timestamp decoded.

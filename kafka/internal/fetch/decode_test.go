@@ -217,7 +217,7 @@ func TestDecodeTakesForSnappyTheRoomThatIsNeeded(t *testing.T) {
 		require.Error(t, err, "cut after %d bytes", cut)
 	}
 	_, err = decompress(codecSnappy, binary.AppendUvarint(nil, connection.DefaultMaxDecompressedBatch), connection.DefaultMaxDecompressedBatch)
-	require.ErrorContains(t, err, "says that it unpacks to 268435456")
+	require.ErrorContains(t, err, "declares a decompressed size of 268435456")
 }
 
 func TestDecodeStopsWhereThereIsEnough(t *testing.T) {

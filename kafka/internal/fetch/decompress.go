@@ -61,7 +61,7 @@ func decompress(codec int, compressed []byte, limit int64) ([]byte, error) {
 	case codecZSTD:
 		return decompressZstd(compressed, limit)
 	default:
-		return nil, fmt.Errorf("codec %d is not known", codec)
+		return nil, fmt.Errorf("unknown compression codec %d", codec)
 	}
 }
 
@@ -75,7 +75,7 @@ func decompressZstd(compressed []byte, limit int64) ([]byte, error) {
 	case err == nil && int64(len(plain)) <= limit:
 		return plain, nil
 	case err != nil && !zstdExceeded(err):
-		return nil, fmt.Errorf("unpack zstd: %w", err)
+		return nil, fmt.Errorf("decompress zstd: %w", err)
 	}
 	window := uint64(min(max(limit, zstdWindow), math.MaxUint32))
 	r, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
@@ -86,7 +86,7 @@ func decompressZstd(compressed []byte, limit int64) ([]byte, error) {
 	defer r.Close()
 	plain, err = decompressStream("zstd", r, func() error { return r.Reset(bytes.NewReader(compressed)) }, limit)
 	if zstdExceeded(err) {
-		err = fmt.Errorf("unpack zstd: %w", batchTooLarge(limit))
+		err = fmt.Errorf("decompress zstd: %w", batchTooLarge(limit))
 	}
 	return plain, err
 }
@@ -99,7 +99,7 @@ func zstdExceeded(err error) bool {
 func decompressStream(codec string, r io.Reader, rewind func() error, limit int64) (plain []byte, err error) {
 	defer func() {
 		if err != nil {
-			plain, err = nil, fmt.Errorf("unpack %s: %w", codec, err)
+			plain, err = nil, fmt.Errorf("decompress %s: %w", codec, err)
 		}
 	}()
 	if err = rewind(); err != nil {
@@ -140,7 +140,7 @@ func decompressSnappy(compressed []byte, limit int64) ([]byte, error) {
 		plain, err = xerial.DecodeCapped(make([]byte, 0, size), compressed)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("unpack snappy: %w", err)
+		return nil, fmt.Errorf("decompress snappy: %w", err)
 	}
 	return plain, nil
 }
@@ -173,7 +173,7 @@ const maxSnappyRatio = 64
 func blockSize(block []byte) (int, error) {
 	n, err := s2.DecodedLen(block)
 	if err == nil && n > maxSnappyRatio*len(block) {
-		err = fmt.Errorf("a block of %d bytes says that it unpacks to %d", len(block), n)
+		err = fmt.Errorf("a block of %d bytes declares a decompressed size of %d", len(block), n)
 	}
 	return n, err
 }

@@ -23,13 +23,13 @@ const (
 
 var (
 	// errRecreated stops a stream whose position belongs to a deleted topic.
-	errRecreated    = errors.New("the topic was deleted and made again; waiting for the group to take it up anew")
-	errUnresponsive = errors.New("no answer; is it gone?")
+	errRecreated    = errors.New("the topic was deleted and recreated; waiting for a rebalance")
+	errUnresponsive = errors.New("no answer to a fetch request")
 )
 
 // errBeyondEnd is caused by truncation, or briefly by a new leader.
 func errBeyondEnd(at, end int64) error {
-	return fmt.Errorf("offset %d was read before and the log ends at %d", at, end)
+	return fmt.Errorf("offset %d was read earlier, but the log now ends at %d", at, end)
 }
 
 // failure tracks consecutive failed fetches of a stream.
@@ -123,7 +123,7 @@ func (s *stream) handleOutOfRange(ctx context.Context) {
 	switch {
 	case err != nil:
 		s.detach()
-		s.fail(ctx, fmt.Errorf("offset %d is out of range; ask for the log's bounds: %w", s.next, err))
+		s.fail(ctx, fmt.Errorf("offset %d is out of range; list offsets: %w", s.next, err))
 	case s.refetch != nil && s.next < bounds.Start:
 		s.skipDeleted(ctx, bounds)
 	case s.refetch != nil:

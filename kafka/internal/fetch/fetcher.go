@@ -142,7 +142,7 @@ func (f *Fetcher) detach(n *node) {
 	u.refs--
 	if u.refs == 0 {
 		u.stop()
-		f.log.Debug("nothing is read from a broker any more", zap.String("broker", n.addr))
+		f.log.Debug("stopped reading from a broker", zap.String("broker", n.addr))
 		delete(f.nodes, n.addr)
 	}
 }

@@ -118,7 +118,7 @@ func (l *leaderCache) find(ctx context.Context, topic string, partition int32, a
 
 func (a leaderEntry) leader(topic string, partition int32) (leader, error) {
 	if a.err != nil {
-		return leader{}, fmt.Errorf("ask who leads %s: %w", topic, a.err)
+		return leader{}, fmt.Errorf("look up the leaders of topic %s: %w", topic, a.err)
 	}
 	if errors.Is(a.topic.Err, sarama.ErrUnknownTopicOrPartition) {
 		return leader{}, fmt.Errorf("topic %s: %w", topic, scheduler.ErrGone)

@@ -17,7 +17,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	m := &metrics{
 		requests: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "delay_scheduler_fetch_requests_total",
-			Help: "Fetch requests, by whether they wait for records to arrive (tail), read what is there (quick), or payloads back (past).",
+			Help: "Fetch requests by kind: long poll (tail), catching up (quick) or refetch of evicted payloads (past).",
 		}, []string{"poll"}),
 		records: f.NewCounter(prometheus.CounterOpts{
 			Name: "delay_scheduler_fetch_records_total",
@@ -25,7 +25,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		}),
 		refetched: f.NewCounter(prometheus.CounterOpts{
 			Name: "delay_scheduler_recall_read_records_total",
-			Help: "Records read to get payloads back, those that were passed over included: divided by delay_scheduler_payloads_read_back_total, the read amplification.",
+			Help: "Records scanned to refetch evicted payloads. Divide by delay_scheduler_payloads_read_back_total for the read amplification.",
 		}),
 		failures: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "delay_scheduler_fetch_failures_total",

@@ -135,7 +135,7 @@ func (c *saramaClient) RefreshMetadata(topics ...string) error {
 			c.report(err)
 			if time.Now().Add(backoff).After(deadline) || ctx.Err() != nil {
 				if name, ok := c.firstUnknown(topics); ok {
-					return fmt.Errorf("nothing is known of topic %q: %w", name, err)
+					return fmt.Errorf("no metadata for topic %q: %w", name, err)
 				}
 				return nil
 			}

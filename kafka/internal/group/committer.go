@@ -89,7 +89,7 @@ func (c *committer) enqueue(s *Session, commits []scheduler.Commit) {
 	}
 }
 
-var errLeft = fmt.Errorf("%w: we have left the group", scheduler.ErrUnavailable)
+var errLeft = fmt.Errorf("%w: this member has left the group", scheduler.ErrUnavailable)
 
 func (c *committer) signal() { connection.Signal(c.wake) }
 

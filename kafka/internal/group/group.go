@@ -24,7 +24,7 @@ var ErrFencedInstance = errors.New("another process uses the same group.instance
 
 var (
 	errTopicsChanged = errors.New("the topics have changed")
-	errStopping      = errors.New("we are leaving the group")
+	errStopping      = errors.New("leaving the group")
 )
 
 const (
@@ -184,11 +184,11 @@ func (g *Group) fatal(err error) error {
 func (g *Group) explain(err error) error {
 	switch {
 	case errors.Is(err, sarama.ErrInvalidSessionTimeout):
-		return fmt.Errorf("the broker does not take a session timeout of %v (group.min.session.timeout.ms to group.max.session.timeout.ms there): change group.session_timeout: %w", g.opts.SessionTimeout, err)
+		return fmt.Errorf("session timeout %v is outside the broker's group.min.session.timeout.ms to group.max.session.timeout.ms: change group.session_timeout: %w", g.opts.SessionTimeout, err)
 	case errors.Is(err, sarama.ErrInconsistentGroupProtocol):
-		return fmt.Errorf("group %q is in use by consumers of another kind: choose another group.id: %w", g.opts.ID, err)
+		return fmt.Errorf("group %q is in use by consumers with an incompatible protocol: choose another group.id: %w", g.opts.ID, err)
 	case errors.Is(err, sarama.ErrGroupAuthorizationFailed):
-		return fmt.Errorf("we may not read as group %q: allow it, or choose another group.id: %w", g.opts.ID, err)
+		return fmt.Errorf("not authorized to join group %q: grant Read on the group, or choose another group.id: %w", g.opts.ID, err)
 	}
 	return connection.Simplify(err)
 }
@@ -204,9 +204,9 @@ func (g *Group) reportJoinError(err error) {
 func (g *Group) reportBrokerError(err error) {
 	switch was := g.status.setBrokerError(err); {
 	case was == nil && err != nil:
-		g.log.Warn("the group's brokers give trouble, trying again", zap.Error(err))
+		g.log.Warn("group coordinator or metadata request failed, retrying", zap.Error(err))
 	case was != nil && err == nil:
-		g.log.Info("the group's brokers answer again")
+		g.log.Info("the group coordinator is reachable again")
 	}
 }
 
@@ -217,14 +217,14 @@ func (g *Group) open() error {
 	}
 	group, err := sarama.NewConsumerGroupFromClient(g.opts.ID, g.client)
 	if err != nil {
-		return fmt.Errorf("make the consumer group: %w", err)
+		return fmt.Errorf("create the consumer group: %w", err)
 	}
 	g.client.strategy.assigned = nil // a new member has no previous assignment
 	g.group, g.errorsDone = group, make(chan struct{})
 	go func(done chan struct{}) {
 		defer close(done)
 		for err := range group.Errors() {
-			g.log.Debug("from the client library", zap.Error(err))
+			g.log.Debug("sarama consumer group error", zap.Error(err))
 		}
 	}(g.errorsDone)
 	return nil
@@ -243,7 +243,7 @@ func (g *Group) logSlowJoin() func() bool {
 		joining := g.joining()
 		if joining && !logged {
 			logged = true
-			g.log.Info("still joining the group: after a crash that takes until the dead member's session is over", zap.Duration("session_timeout", g.opts.SessionTimeout))
+			g.log.Info("still joining the group: after a crash this lasts until the crashed member's session expires", zap.Duration("session_timeout", g.opts.SessionTimeout))
 		}
 		return joining
 	}

@@ -94,7 +94,7 @@ func (g *Group) claims(ctx context.Context, assigned map[string][]int32) ([]sche
 	for _, p := range keys {
 		state, ok := states[p.Topic]
 		if !ok || state.Err != nil {
-			g.log.Warn("assigned a partition of a topic that is not there", zap.String("topic", p.Topic), zap.Int32("partition", p.Partition), zap.Error(state.Err))
+			g.log.Warn("assigned a partition of a topic that does not exist", zap.String("topic", p.Topic), zap.Int32("partition", p.Partition), zap.Error(state.Err))
 			continue
 		}
 		at := found[p]
@@ -124,7 +124,7 @@ func (g *Group) offsetsRetention(ctx context.Context, found map[connection.Topic
 	defer cancel()
 	kept, err := g.client.lookup.OffsetsRetention(ctx)
 	if err != nil {
-		g.log.Info("how long commits are kept cannot be read: taking the default", zap.Duration("kept_for", kept), zap.Error(err))
+		g.log.Info("cannot read offsets.retention.minutes: assuming the default", zap.Duration("kept_for", kept), zap.Error(err))
 	}
 	return kept
 }
@@ -168,7 +168,7 @@ func (h *saramaHandler) Cleanup(s sarama.ConsumerGroupSession) error {
 	start := time.Now()
 	g.release()
 	g.status.released(g.cause)
-	g.log.Info("generation is over", zap.String("session", g.current.ID()), zap.Duration("release", time.Since(start)), zap.NamedError("cause", g.cause))
+	g.log.Info("generation ended", zap.String("session", g.current.ID()), zap.Duration("release", time.Since(start)), zap.NamedError("cause", g.cause))
 	if g.stopping {
 		// An unresponsive broker must not delay the shutdown.
 		g.leaveTimer = time.AfterFunc(leaveTimeout, g.client.interrupt)

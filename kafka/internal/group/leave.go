@@ -45,9 +45,9 @@ func (g *Group) leave() {
 	g.group = nil
 	switch {
 	case g.opts.InstanceID != "":
-		g.log.Info("stopped; the group keeps our place for the session timeout", zap.String("instance", g.opts.InstanceID))
+		g.log.Info("stopped; the static member keeps its partitions until the session timeout", zap.String("instance", g.opts.InstanceID))
 	case err != nil:
-		g.log.Warn("the group could not be told that we leave; it waits for the session timeout", zap.Error(err))
+		g.log.Warn("LeaveGroup failed: the group will rebalance after the session timeout", zap.Error(err))
 	default:
 		g.log.Info("left the group")
 	}

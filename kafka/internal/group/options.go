@@ -50,7 +50,7 @@ func (o Options) validate() error {
 		errs = append(errs, fmt.Errorf("rebalance drain %v is negative: check group.rebalance_drain", o.RebalanceDrain))
 	}
 	if o.Match == nil {
-		errs = append(errs, errors.New("no rule for source topics is given"))
+		errs = append(errs, errors.New("no topic filter is given: set GroupOptions.Match"))
 	}
 	if errors.Join(errs...) == nil {
 		// sarama validates the instance id.

@@ -17,7 +17,7 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-var errNoTopic = errors.New("no topic of the cluster matches the configured names and patterns: scheduler topics create makes them")
+var errNoTopic = errors.New("no topic of the cluster matches the configured names and patterns: create them with scheduler topics create")
 
 const (
 	minDiscoveryBackoff = 200 * time.Millisecond
@@ -71,7 +71,7 @@ func (g *Group) awaitTopics(ctx context.Context) (subscription, error) {
 // idle leaves the group, which would otherwise wait for this member at every rebalance.
 func (g *Group) idle() {
 	if !g.idling {
-		g.log.Warn("waiting", zap.Error(errNoTopic))
+		g.log.Warn("waiting for a matching topic", zap.Error(errNoTopic))
 	}
 	g.idling, g.subscribed = true, nil
 	g.leave()
@@ -126,7 +126,7 @@ func changed(base map[string]topicBaseline, now subscription) string {
 		case b.id == offset.TopicID{} && state.ID != b.id:
 			return fmt.Sprintf("topic %s has a topic id now", name)
 		case !b.id.Matches(state.ID):
-			return fmt.Sprintf("topic %s was deleted and made again", name)
+			return fmt.Sprintf("topic %s was deleted and recreated", name)
 		case len(state.Partitions) > b.count:
 			return fmt.Sprintf("topic %s has more partitions", name)
 		}
@@ -138,7 +138,7 @@ func changed(base map[string]topicBaseline, now subscription) string {
 func (g *Group) watch(ctx context.Context, base map[string]topicBaseline, done chan struct{}) {
 	defer close(done)
 	if g.opts.InstanceID != "" && !g.coverageChecked && !g.checkCoverage(ctx, base) {
-		g.log.Info("joining again: the group has not shared out every partition")
+		g.log.Info("joining again: some partitions are unassigned")
 		g.consumeEnd(errTopicsChanged)
 		return
 	}

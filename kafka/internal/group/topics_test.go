@@ -154,7 +154,7 @@ func TestWhatCountsAsAChangeOfTopics(t *testing.T) {
 		"the same":          {subscription{"a": state(1, 3), "b": state(2, 1)}, ""},
 		"a new topic":       {subscription{"a": state(1, 3), "b": state(2, 1), "c": state(3, 1)}, "topic c is new"},
 		"more partitions":   {subscription{"a": state(1, 4), "b": state(2, 1)}, "topic a has more partitions"},
-		"made again":        {subscription{"a": state(9, 3), "b": state(2, 1)}, "topic a was deleted and made again"},
+		"made again":        {subscription{"a": state(9, 3), "b": state(2, 1)}, "topic a was deleted and recreated"},
 		"deleted":           {subscription{"a": state(1, 3)}, ""},
 		"seen incompletely": {subscription{"a": state(1, 2), "b": state(2, 1)}, ""},
 	} {
@@ -182,7 +182,7 @@ func TestGroupOptionsNameWhatIsWrong(t *testing.T) {
 		"group.rebalance_drain":   func(o *Options) { o.RebalanceDrain = -1 },
 		"kafka.brokers":           func(o *Options) { o.Brokers = nil },
 		"group.instance_id":       func(o *Options) { o.InstanceID = "not valid!" },
-		"source topics":           func(o *Options) { o.Match = nil },
+		"topic filter":            func(o *Options) { o.Match = nil },
 	} {
 		t.Run(want, func(t *testing.T) {
 			o := good

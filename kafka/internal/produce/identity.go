@@ -42,7 +42,7 @@ func (i identity) next() (identity, bool) {
 func (l *eventLoop) resequence(p *partitionState, err error) {
 	l.metrics.resequenced.Inc()
 	first := p.window[0]
-	l.log.Info("a broker does not know our sequence, the partition goes on under another identity",
+	l.log.Info("the broker lost the producer's sequence: resending with a new producer id or epoch",
 		zap.String("topic", p.topic.name), zap.Int32("partition", p.index), zap.Int32("sequence", first.seq),
 		zap.Int16("epoch", first.id.epoch), zap.Bool("doubtful", first.ambiguous), zap.Error(err))
 	ambiguous := first.ambiguous

@@ -177,7 +177,7 @@ func (l *eventLoop) retire(c *conn, now time.Time) {
 	n := c.node
 	n.lastRetire = now
 	l.metrics.isolated.Inc()
-	l.log.Info("an acknowledgement is overdue, its topics get a connection of their own",
+	l.log.Info("slow produce response: moving its topics to separate connections",
 		zap.Int32("broker", n.id), zap.String("topic", c.sent[0].parts[0].batch.part.topic.name),
 		zap.Int("partitions", len(c.sent[0].parts)), zap.Duration("after", now.Sub(c.headSince())))
 	l.isolate(n, c.sent[0], now)

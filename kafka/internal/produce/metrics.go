@@ -34,7 +34,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		requests: counter("requests_total", "Produce requests sent."),
 		requestTime: f.NewHistogram(prometheus.HistogramOpts{
 			Name:    "delay_scheduler_produce_request_seconds",
-			Help:    "Time from handing a produce request to its connection until its answer.",
+			Help:    "Time from queueing a produce request on its connection to its response.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 2, 15), // 1 ms to 16 s
 		}),
 		batchBytes: f.NewHistogram(prometheus.HistogramOpts{
@@ -44,12 +44,12 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		}),
 		records:      counter("records_total", "Records acknowledged by all in-sync replicas."),
 		retries:      counter("retries_total", "Batches sent again."),
-		splits:       counter("splits_total", "Batches divided because something in them was refused."),
-		returned:     counter("given_back_total", "Records that came back unsent because their target was in trouble."),
+		splits:       counter("splits_total", "Batches split because the broker rejected a record or the batch size."),
+		returned:     counter("given_back_total", "Records returned unwritten because their target was failing."),
 		resequenced:  counter("sequence_resets_total", "Batches sent again under a new producer identity, because the broker did not know the old one."),
 		duplicates:   counter("possible_duplicates_total", "Records sent again under a new producer identity although an earlier attempt may have been written."),
 		isolated:     counter("isolations_total", "Times that requests were moved to other connections because one was slow."),
-		inFlight:     gauge("in_flight_bytes", "Bytes of the records that were taken and are not acknowledged."),
+		inFlight:     gauge("in_flight_bytes", "Bytes of records accepted by the producer and not yet acknowledged."),
 		connections:  gauge("connections", "Connections for produce requests."),
 		disconnected: counter("disconnects_total", "Connections for produce requests that broke."),
 	}
@@ -72,7 +72,7 @@ func newTxnMetrics(reg prometheus.Registerer) *txnMetrics {
 		aborted:   ended.WithLabelValues("aborted"),
 		seconds: f.NewHistogram(prometheus.HistogramOpts{
 			Name:    "delay_scheduler_transaction_seconds",
-			Help:    "Time from the begin of a transaction until its commit was confirmed.",
+			Help:    "Time from the start of a transaction until its commit was confirmed.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 2, 15), // 1 ms to 16 s
 		}),
 	}

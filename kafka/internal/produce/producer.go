@@ -55,7 +55,7 @@ func (o Options) withDefaults() Options {
 func (o Options) validate() error {
 	errs := []error{o.Options.Validate()}
 	if _, ok := codecs[o.Compression]; !ok {
-		errs = append(errs, fmt.Errorf("compression %q is none of none, gzip, snappy, lz4, zstd", o.Compression))
+		errs = append(errs, fmt.Errorf("unknown compression %q: use none, gzip, snappy, lz4 or zstd", o.Compression))
 	}
 	if o.MaxBatchBytes < 0 || o.MaxBatchRecords < 0 {
 		errs = append(errs, fmt.Errorf("batch limits of %d bytes and %d records are negative", o.MaxBatchBytes, o.MaxBatchRecords))
@@ -94,7 +94,7 @@ func New(o Options, sink forward.Sink, log *zap.Logger, reg prometheus.Registere
 func newProducer(o Options, sink forward.Sink, log *zap.Logger, reg prometheus.Registerer) (*Producer, error) {
 	o = o.withDefaults()
 	if err := o.validate(); err != nil {
-		return nil, fmt.Errorf("make producer: %w", err)
+		return nil, fmt.Errorf("create producer: %w", err)
 	}
 	return &Producer{loop: newEventLoop(o, sink, log.Named("producer"), newMetrics(reg))}, nil
 }

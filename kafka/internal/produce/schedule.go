@@ -235,7 +235,7 @@ func (l *eventLoop) expireBlocked(p *partitionState, now time.Time) bool {
 func (l *eventLoop) warnInDoubt(p *partitionState) {
 	if b := p.oldest(); b != nil && !p.failure.logged {
 		p.failure.logged = true
-		l.log.Warn("records may or may not have been written, and are sent until the broker says which",
+		l.log.Warn("produce outcome unknown: retrying the batch until the broker accepts or rejects it",
 			zap.String("topic", p.topic.name), zap.Int32("partition", p.index),
 			zap.Int("records", len(b.records)), zap.Error(p.failure.err))
 	}
@@ -294,7 +294,7 @@ func (l *eventLoop) startFailFast(p *partitionState, n int, err *forward.Error, 
 	p.failFast = failFast{err: err, until: now.Add(failFastFor)}
 	if n > 0 {
 		l.metrics.returned.Add(float64(n))
-		l.log.Info("records given back", zap.String("topic", p.topic.name), zap.Int32("partition", p.index),
+		l.log.Info("produce failed: records were not written", zap.String("topic", p.topic.name), zap.Int32("partition", p.index),
 			zap.Int("records", n), zap.Error(err.Err))
 	}
 }

@@ -204,7 +204,7 @@ func (l *eventLoop) failUnassigned(t *topicState, err *forward.Error) {
 	if n := len(t.unassigned); n > 0 {
 		l.ack(t.unassigned, err, false)
 		l.metrics.returned.Add(float64(n))
-		l.log.Info("records given back", zap.String("topic", t.name), zap.Int("records", n), zap.Error(err.Err))
+		l.log.Info("produce failed: records were not written", zap.String("topic", t.name), zap.Int("records", n), zap.Error(err.Err))
 	}
 	t.unassigned = nil
 }
@@ -240,7 +240,7 @@ func (l *eventLoop) scanTopic(t *topicState, now time.Time) {
 func (l *eventLoop) updatePartitions(t *topicState, v *topicMetadata, now time.Time) {
 	recreated := t.id != v.id && t.id != sarama.Uuid{} && v.id != sarama.Uuid{}
 	if recreated {
-		l.log.Info("topic is another one of the same name", zap.String("topic", t.name))
+		l.log.Info("topic was recreated", zap.String("topic", t.name))
 	}
 	count := len(v.parts)
 	if v.id == t.id && v.id != (sarama.Uuid{}) {

@@ -101,7 +101,7 @@ func NewTransactor(o TransactorOptions, log *zap.Logger, reg prometheus.Register
 func newTransactor(o TransactorOptions, log *zap.Logger, reg prometheus.Registerer) (*Transactor, error) {
 	o = o.withDefaults()
 	if err := o.validate(); err != nil {
-		return nil, fmt.Errorf("make transactor: %w", err)
+		return nil, fmt.Errorf("create transactor: %w", err)
 	}
 	log = log.Named("transactor")
 	records, err := newProducer(o.Options, deliver, log, nil)
@@ -130,7 +130,7 @@ func (t *Transactor) Transact(ctx context.Context, records []delay.Outgoing, off
 	case len(c.records)+len(c.offsets) == 0:
 		return nil
 	case len(c.offsets) > 0 && c.session.group == "":
-		return &forward.Error{Class: forward.Rejected, Err: errors.New("offsets are given and no group")}
+		return &forward.Error{Class: forward.Rejected, Err: errors.New("offsets have no group: set GroupOffsets.Group")}
 	}
 	return t.call(c)
 }

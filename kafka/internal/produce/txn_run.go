@@ -101,7 +101,7 @@ func (t *Transactor) run() {
 			err := t.ensureReady(t.ctx)
 			if err != nil && t.ctx.Err() == nil {
 				if !logged {
-					t.log.Warn("no transaction can begin", zap.String("transactional-id", t.opts.ID), zap.Error(err))
+					t.log.Warn("cannot start a transaction, retrying", zap.String("transactional-id", t.opts.ID), zap.Error(err))
 				}
 				t.await(time.After(recoveryBackoff))
 			}
