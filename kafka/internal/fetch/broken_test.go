@@ -189,6 +189,8 @@ func TestFetchDoesNotReadARecreatedTopic(t *testing.T) {
 		readN(t, s, 3)
 
 		b.DeleteTopic(topic)
+		// Fetch v11 names topics, so a stream misses a recreation between two fetches.
+		batchUntil(t, s, nil, func(b scheduler.Batch) bool { return errors.Is(b.Err, scheduler.ErrGone) })
 		b.CreateTopic(topic, 1, nil)
 		testkafka.WriteBatch(t, b, testkafka.Numbered(topic, 0, 100, 5)...)
 		batchUntil(t, s, nil, func(b scheduler.Batch) bool {

@@ -24,4 +24,7 @@
 // were already read. No fetch error says so, but they have a later leader epoch (KIP-320). A stream
 // therefore fetches the batch before its furthest position again when it starts, reconnects or meets
 // a new epoch. If that batch has a later epoch, a binary search finds the truncation point.
+//
+// Fetch v11 identifies topics by name, and a stream checks the topic id only when it looks up the
+// leader. It can miss a topic recreated between two fetches; the commit's topic id check catches that.
 package fetch
