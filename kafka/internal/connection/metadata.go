@@ -30,11 +30,8 @@ type TopicMetadata struct {
 
 // PartitionMetadata describes a partition.
 type PartitionMetadata struct {
-	err      error // nil or a sarama.KError
-	Leader   int32 // -1: none
-	Epoch    int32 // of the leader
-	replicas []int32
-	inSync   []int32
+	Leader int32 // -1: none
+	Epoch  int32 // of the leader
 }
 
 // Metadata requests the named topics, or all. Unlike sarama's client it caches no names and retries no
@@ -88,7 +85,7 @@ func readTopic(t *sarama.TopicMetadata) TopicMetadata {
 		Partitions: make(map[int32]PartitionMetadata, len(t.Partitions)),
 	}
 	for _, p := range t.Partitions {
-		tm.Partitions[p.ID] = PartitionMetadata{err: CodeError(p.Err), Leader: p.Leader, Epoch: p.LeaderEpoch, replicas: p.Replicas, inSync: p.Isr}
+		tm.Partitions[p.ID] = PartitionMetadata{Leader: p.Leader, Epoch: p.LeaderEpoch}
 	}
 	return tm
 }
