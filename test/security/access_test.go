@@ -180,7 +180,7 @@ func knowsLag(t *testing.T, b *testkafka.Cluster, l *least, c *config.Config) {
 	}
 	behind := stage(l.redelivery())
 	require.Nil(t, behind.Waiting)
-	require.Contains(t, behind.Unknown, "the cluster does not allow it")
+	require.Contains(t, behind.Unknown, "not authorized (")
 	rules, _, err := app.Access(t.Context(), c, app.AccessOptions{Topics: []string{l.name}, Groups: []string{redelivered}, Checks: true})
 	require.NoError(t, err)
 	for _, r := range rules {

@@ -51,19 +51,19 @@ func renewals(t *testing.T, b *testkafka.Cluster) {
 	p := w.run(c)
 	w.ask(5000) // Longer than a login is good for there.
 	w.arrived(1)
-	require.NotContains(t, p.log.String(), "give trouble", "logins are repeated in time")
+	require.NotContains(t, p.log.String(), "coordinator or metadata request failed", "logins are repeated in time")
 
 	// The broker has a new password and the file has not: that is what new connections meet.
 	b.SetPassword(rotating, changed)
 	b.Proxy(0).Drop()
-	p.unready(`the broker refuses the login of "rotating": check kafka.sasl.username and kafka.sasl.password_file`)
+	p.unready(`SASL authentication failed for "rotating": check kafka.sasl.username and kafka.sasl.password_file`)
 	w.file("password", changed+"\n")
 	p.ready()
 	w.delivers(2)
 
 	b.Authority().Issue(t, "second", testkafka.Expired()).Write(t, cert, key)
 	b.Proxy(0).Drop()
-	p.unready("our own certificate expired at ")
+	p.unready("the client certificate expired at ")
 	b.Authority().Issue(t, "third").Write(t, cert, key)
 	p.ready()
 	w.delivers(3)
@@ -75,7 +75,7 @@ func renewals(t *testing.T, b *testkafka.Cluster) {
 	require.Contains(t, p.log.String(), `"key":"kafka.tls.ca_file"`)
 	w.file("ca.pem", string(testkafka.NewAuthority(t).PEM()))
 	b.Proxy(0).Drop()
-	p.unready("no authority in kafka.tls.ca_file has signed the broker's certificate")
+	p.unready("the broker's certificate is not signed by a CA in kafka.tls.ca_file")
 	w.file("ca.pem", string(b.Authority().PEM()))
 	p.ready()
 	w.delivers(5)
@@ -88,7 +88,7 @@ func mended(t *testing.T, b *testkafka.Cluster) {
 		c.Kafka.SASL.Mechanism = mechanism
 		w.file("password", "Geheim-wrong")
 		p := w.run(c)
-		p.unready(`the broker refuses the login of "delayer": check kafka.sasl.username and kafka.sasl.password_file`)
+		p.unready(`SASL authentication failed for "delayer": check kafka.sasl.username and kafka.sasl.password_file`)
 		w.file("password", password)
 		p.ready()
 		p.end()
@@ -96,7 +96,7 @@ func mended(t *testing.T, b *testkafka.Cluster) {
 	c := w.settings(logins)
 	w.file("ca.pem", string(testkafka.NewAuthority(t).PEM()))
 	p := w.run(c)
-	p.unready("no authority in kafka.tls.ca_file has signed the broker's certificate")
+	p.unready("the broker's certificate is not signed by a CA in kafka.tls.ca_file")
 	w.file("ca.pem", string(b.Authority().PEM()))
 	w.delivers(1)
 }
@@ -108,18 +108,18 @@ func wrongPorts(t *testing.T, b *testkafka.Cluster) {
 		change   func(*config.Config)
 		why      string
 	}{
-		"expired certificate of the broker": {outdated, func(*config.Config) {}, "the broker's certificate is good from "},
-		"another name":                      {logins, func(c *config.Config) { c.Kafka.TLS.ServerName = "kafka.example" }, `and not for "kafka.example": set kafka.tls.server_name`},
-		"TLS to a plaintext port":           {plaintext, func(*config.Config) {}, "does not speak TLS at that port: check kafka.tls.enabled"},
-		"plaintext to a TLS port":           {logins, func(c *config.Config) { c.Kafka.TLS = config.KafkaTLS{} }, "if it speaks TLS at that port, set kafka.tls.enabled"},
+		"expired certificate of the broker": {outdated, func(*config.Config) {}, "the broker's certificate is valid only from "},
+		"another name":                      {logins, func(c *config.Config) { c.Kafka.TLS.ServerName = "kafka.example" }, `, not for "kafka.example": set kafka.tls.server_name`},
+		"TLS to a plaintext port":           {plaintext, func(*config.Config) {}, "does not use TLS: check kafka.tls.enabled"},
+		"plaintext to a TLS port":           {logins, func(c *config.Config) { c.Kafka.TLS = config.KafkaTLS{} }, "if the listener uses TLS, set kafka.tls.enabled"},
 		"no login where one is wanted": {unsafe, func(c *config.Config) {
 			c.Kafka.TLS, c.Kafka.SASL = config.KafkaTLS{}, config.SASL{Mechanism: "none"}
-		}, "if it wants a login at that port, set kafka.sasl.mechanism"},
-		"a login where none is taken": {plaintext, func(c *config.Config) { c.Kafka.TLS = config.KafkaTLS{} }, "takes no login at that port: set kafka.sasl.mechanism to none"},
+		}, "if the listener requires SASL, set kafka.sasl.mechanism"},
+		"a login where none is taken": {plaintext, func(c *config.Config) { c.Kafka.TLS = config.KafkaTLS{} }, "does not use SASL: set kafka.sasl.mechanism to none"},
 		"a mechanism that is not taken": {"", func(c *config.Config) {
 			c.Kafka.SASL.Mechanism = "plain"
 			c.Kafka.TLS.CertFile, c.Kafka.TLS.KeyFile = b.Authority().Issue(t, "me").Files(t)
-		}, "does not take logins by plain at that port: check kafka.sasl.mechanism"},
+		}, "does not support SASL mechanism plain: check kafka.sasl.mechanism"},
 		"no certificate where one is wanted": {mutual, func(c *config.Config) { c.Kafka.SASL = config.SASL{Mechanism: "none"} }, "kafka.tls.cert_file"},
 		"a certificate of a stranger": {mutual, func(c *config.Config) {
 			c.Kafka.SASL = config.SASL{Mechanism: "none"}
