@@ -28,11 +28,11 @@ func TestExamplesOfTheDocumentWorkAsPrinted(t *testing.T) {
 	s.ids = "20260308-1200-k3m9"
 	_, base := serve(t, s, Options{Admits: admits})
 	for _, e := range examples {
-		if strings.Contains(e[1], "$DESK/replays/") {
+		if strings.Contains(e[1], "$API/replays/") {
 			finish(t, s) // while the reader reads on
 		}
 		cmd := exec.Command("bash", "-eu", "-o", "pipefail", "-c", e[1])
-		cmd.Env = append(os.Environ(), "DESK="+base+Base, "TOKEN="+token)
+		cmd.Env = append(os.Environ(), "API="+base+Base, "TOKEN="+token)
 		var complaints strings.Builder
 		cmd.Stderr = &complaints
 		out, err := cmd.Output()

@@ -102,7 +102,7 @@ func (f *follower) alike(t *testing.T) *follower {
 }
 
 // vain is how commands say, to people and to programs, that they have found nothing.
-var vain = regexp.MustCompile(`(?i)there is no|nothing|\b0 (dead letters?|groups?)\b|"(total|selected)": ?0\b|"incidents": ?\[\]|\A(\[\]|[a-z_,]+)?\s*\z`)
+var vain = regexp.MustCompile(`(?i)there is no|nothing|\bno (open error groups|dead letters|replays)|\b0 (dead letters?|groups?)\b|"(total|selected)": ?0\b|"incidents": ?\[\]|\A(\[\]|[a-z_,]+)?\s*\z`)
 
 // try gives a command to whoever has no configuration but the environment, unless the command
 // names one, and says yes if it asks.
