@@ -84,7 +84,7 @@ func TestAFilterThatCannotBeMeantIsRefused(t *testing.T) {
 		`error group "012": want`:          {Groups: []deadletter.GroupID{"012"}},
 		`error group "ORDERS": want`:       {Groups: []deadletter.GroupID{"ORDERS"}},
 		`state "closed": want open`:        {States: []deadletter.State{"closed"}},
-		`topic, partition and offset`:      {Positions: []delay.Position{{}}},
+		`topic/partition/offset`:           {Positions: []delay.Position{{}}},
 		`an empty class or reason selects`: {Reasons: []string{""}},
 	} {
 		require.ErrorContains(t, f.Validate(), want)
