@@ -1,0 +1,2 @@
+// Package docs checks that links, cited pages and cited tests exist.
+package docs
