@@ -98,35 +98,35 @@ func (s *Stats) temporaryAnd(reason delay.Reason, least float64) string {
 
 func tooFewAttempts(s *Stats) string {
 	if part := s.temporaryAnd(delay.ReasonMaxRetryExceeded, 0.5); part != "" {
-		return part + " are temporary errors that ran out of attempts: add attempts or lengthen the backoff"
+		return part + " of them are temporary errors that ran out of attempts: add attempts or lengthen the backoff"
 	}
 	return ""
 }
 
 func wronglyPermanent(s *Stats) string {
 	if part := s.temporaryAnd(delay.ReasonNonRetryable, 0.2); part != "" {
-		return part + " are temporary errors that a consumer marked as permanent: make it retry them"
+		return part + " of them are temporary errors that a consumer took for permanent: have it retry them"
 	}
 	return ""
 }
 
 func unreadable(s *Stats) string {
 	if part := s.reasonShare(delay.ReasonDeserializeFailed); part >= 0.2 {
-		return percent(part) + " could not be deserialized: fix the consumer or producer, then replay a few first"
+		return percent(part) + " of them could not be deserialized: fix the consumer or producer, then replay a few first"
 	}
 	return ""
 }
 
 func refused(s *Stats) string {
 	if part := s.reasonShare(delay.ReasonUnknownTopic, delay.ReasonNotAuthorized, delay.ReasonTargetRefused); part >= 0.2 {
-		return percent(part) + " never reached a consumer: the target topic is missing or not allowed (see the detail in dlq show)"
+		return percent(part) + " of them never reached a consumer: the target topic is missing or not allowed (see the detail in dlq show)"
 	}
 	return ""
 }
 
 func malformed(s *Stats) string {
 	if part := s.reasonShare(delay.ReasonMalformedHeader, delay.ReasonDelayOutOfRange); part >= 0.2 {
-		return percent(part) + " have malformed or out-of-range headers: fix their producer"
+		return percent(part) + " of them have malformed or out-of-range headers: fix their producer"
 	}
 	return ""
 }
@@ -134,7 +134,7 @@ func malformed(s *Stats) string {
 func oneCause(s *Stats) string {
 	for _, t := range s.Classes {
 		if part := float64(t.Count) / float64(s.Total); part >= 0.8 && t.Name != "" && len(s.Classes) > 1 {
-			return percent(part) + " have the same error class, " + t.Name + ": start with it"
+			return percent(part) + " of them have one error class, " + t.Name + ": begin there"
 		}
 	}
 	return ""
@@ -143,7 +143,7 @@ func oneCause(s *Stats) string {
 func oneHour(s *Stats) string {
 	for _, t := range s.Hours {
 		if part := float64(t.Count) / float64(s.Total); part >= 0.8 && len(s.Hours) > 1 {
-			return percent(part) + " were dead-lettered in the hour from " + t.Name + ": check for an outage or a deployment"
+			return percent(part) + " of them were dead-lettered in the hour from " + t.Name + ": check for an outage or a deployment"
 		}
 	}
 	return ""

@@ -58,12 +58,12 @@ func TestStatsAreJudged(t *testing.T) {
 		"temporary errors, all out of attempts": {
 			deadletter.Stats{Total: 100, Classes: tallies("TimeoutException", 50, "ConnectException", 40, "NullPointerException", 10), Reasons: tallies("MAX_RETRY_EXCEEDED", 100)},
 			0.9,
-			[]string{"90 % are temporary errors that ran out of attempts: add attempts or lengthen the backoff"},
+			[]string{"90 % of them are temporary errors that ran out of attempts: add attempts or lengthen the backoff"},
 		},
 		"most of them": {
 			deadletter.Stats{Total: 100, Classes: tallies("TimeoutException", 70, "X", 30), Reasons: tallies("MAX_RETRY_EXCEEDED", 90, "NON_RETRYABLE", 10)},
 			0.7,
-			[]string{"at least 60 % are temporary errors that ran out of attempts: add attempts or lengthen the backoff"},
+			[]string{"at least 60 % of them are temporary errors that ran out of attempts: add attempts or lengthen the backoff"},
 		},
 		"too few that must be both": {
 			deadletter.Stats{Total: 100, Classes: tallies("TimeoutException", 70, "X", 30), Reasons: tallies("MAX_RETRY_EXCEEDED", 70, "NON_RETRYABLE", 30)},
@@ -72,32 +72,32 @@ func TestStatsAreJudged(t *testing.T) {
 		"given up at once": {
 			deadletter.Stats{Total: 10, Classes: tallies("TimeoutException", 6, "X", 4), Reasons: tallies("NON_RETRYABLE", 10)},
 			0.6,
-			[]string{"60 % are temporary errors that a consumer marked as permanent: make it retry them"},
+			[]string{"60 % of them are temporary errors that a consumer took for permanent: have it retry them"},
 		},
 		"by messages that a store knows": {
 			deadletter.Stats{Total: 10, Temporary: 1, Classes: tallies("HTTPError", 10), Reasons: tallies("MAX_RETRY_EXCEEDED", 10)},
 			1,
-			[]string{"100 % are temporary errors that ran out of attempts: add attempts or lengthen the backoff"},
+			[]string{"100 % of them are temporary errors that ran out of attempts: add attempts or lengthen the backoff"},
 		},
 		"unreadable": {
 			deadletter.Stats{Total: 10, Classes: tallies("A", 5, "B", 5), Reasons: tallies("DESERIALIZE_FAILED", 2, "NON_RETRYABLE", 8)},
 			0,
-			[]string{"20 % could not be deserialized: fix the consumer or producer, then replay a few first"},
+			[]string{"20 % of them could not be deserialized: fix the consumer or producer, then replay a few first"},
 		},
 		"refused": {
 			deadletter.Stats{Total: 10, Classes: tallies("", 10), Reasons: tallies("UNKNOWN_TOPIC", 5, "NOT_AUTHORIZED", 5)},
 			0,
-			[]string{"100 % never reached a consumer: the target topic is missing or not allowed (see the detail in dlq show)"},
+			[]string{"100 % of them never reached a consumer: the target topic is missing or not allowed (see the detail in dlq show)"},
 		},
 		"malformed": {
 			deadletter.Stats{Total: 10, Reasons: tallies("MALFORMED_HEADER", 10)},
 			0,
-			[]string{"100 % have malformed or out-of-range headers: fix their producer"},
+			[]string{"100 % of them have malformed or out-of-range headers: fix their producer"},
 		},
 		"one class in one hour": {
 			deadletter.Stats{Total: 1000, Classes: tallies("X", 999, "Y", 1), Hours: tallies("2026-12-17T09:00:00Z", 1, "2026-12-17T10:00:00Z", 999)},
 			0,
-			[]string{"99 % have the same error class, X: start with it", "99 % were dead-lettered in the hour from 2026-12-17T10:00:00Z: check for an outage or a deployment"},
+			[]string{"99 % of them have one error class, X: begin there", "99 % of them were dead-lettered in the hour from 2026-12-17T10:00:00Z: check for an outage or a deployment"},
 		},
 		"too few to say anything": {
 			deadletter.Stats{Total: 9, Classes: tallies("TimeoutException", 9), Reasons: tallies("MAX_RETRY_EXCEEDED", 9)}, 1, nil,
