@@ -22,8 +22,11 @@ func TestEveryOptionReachesItsInternalPackage(t *testing.T) {
 func requireCopied[From, To any](t *testing.T, convert func(From) To) {
 	t.Helper()
 	samples := []any{
-		7, true, []string{"a"}, &net.Dialer{}, &Security{}, func(string) bool { return true },
-		map[string]string{"a": "b"}, map[string]map[int32]Committed{"a": {}},
+		7, true,
+		[]string{"a"},
+		&net.Dialer{}, &Security{}, func(string) bool { return true },
+		map[string]string{"a": "b"},
+		map[string]map[int32]Committed{"a": {}},
 	}
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[From]()) {
 		if field.Anonymous {

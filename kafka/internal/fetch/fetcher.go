@@ -35,7 +35,7 @@ func (o Options) withDefaults() Options {
 }
 
 func (o Options) validate() error {
-	errs := []error{o.Options.Validate()}
+	errs := []error{o.Validate()}
 	if o.MaxWait < 0 || o.MaxWait > connection.RequestTimeout {
 		errs = append(errs, fmt.Errorf("fetch wait %v is outside 0 to %v", o.MaxWait, connection.RequestTimeout))
 	}

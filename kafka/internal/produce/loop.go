@@ -15,6 +15,7 @@ import (
 )
 
 var (
+	// ErrClosed fails records that arrive after Close.
 	ErrClosed         = errors.New("the producer is closed")
 	errNoIdentity     = errors.New("no producer id yet")
 	errNotConnected   = errors.New("no connection to the leader yet")

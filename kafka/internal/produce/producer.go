@@ -53,7 +53,7 @@ func (o Options) withDefaults() Options {
 }
 
 func (o Options) validate() error {
-	errs := []error{o.Options.Validate()}
+	errs := []error{o.Validate()}
 	if _, ok := codecs[o.Compression]; !ok {
 		errs = append(errs, fmt.Errorf("unknown compression %q: use none, gzip, snappy, lz4 or zstd", o.Compression))
 	}
