@@ -56,7 +56,7 @@ func (r *run) refusals(ctx context.Context) error {
 }
 
 func reason(headers []delay.Header) string {
-return fmt.Sprintf("%s: %s", delay.Find(headers, delay.HeaderDLQReason), delay.Find(headers, delay.HeaderDLQDetail))
+	return fmt.Sprintf("%s: %s", delay.Find(headers, delay.HeaderDLQReason), delay.Find(headers, delay.HeaderDLQDetail))
 }
 
 // copy reads the source and writes it to another topic: what Kafka and our producer do

@@ -64,4 +64,3 @@ func numbers(partitions []int32) string {
 	}
 	return some(names)
 }
-
