@@ -31,7 +31,7 @@ type App struct {
 	auth     *httpserver.Auth
 	dlq      *dlqservice.Service
 	parts    atomic.Pointer[parts] // nil until the scheduler runs
-	closers  lifecycle.Closers
+	closers  *lifecycle.Closers    // a pointer keeps App comparable, as released
 
 	dlqOnly       bool // no scheduler runs
 	skipPreflight bool // for dev and bench, whose topics are not meant for production
@@ -58,6 +58,7 @@ func (a *App) open() (*App, error) {
 	if a.server, err = httpserver.Listen(&a.config.HTTP, a.routes(), a.log); err != nil {
 		return nil, err
 	}
+	a.closers = &lifecycle.Closers{}
 	a.closers.Add("http", a.server.Stop) // closed last, so that a drain can be observed
 	return a, nil
 }
@@ -86,7 +87,7 @@ func (a *App) Run(ctx, hurry context.Context) error {
 
 // runScheduler runs the scheduler, its monitors and, if enabled, the DLQ service.
 func (a *App) runScheduler(ctx, hurry context.Context) error {
-	p, err := newParts(a.config, &a.closers, a.log, a.registry)
+	p, err := newParts(a.config, a.closers, a.log, a.registry)
 	if err != nil {
 		return err
 	}
