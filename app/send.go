@@ -119,15 +119,10 @@ func Send(ctx context.Context, c *config.Config, o SendOptions) (SendResult, err
 	go func() { wrote <- s.write(ctx, w) }()
 	err = s.follow(ctx, w)
 	cancel()
-	err = errors.Join(err, ignoreCancelled(<-wrote))
-	return s.result(), err
-}
-
-func ignoreCancelled(err error) error {
-	if errors.Is(err, context.Canceled) {
-		return nil
+	if writeErr := <-wrote; !errors.Is(writeErr, context.Canceled) {
+		err = errors.Join(err, writeErr)
 	}
-	return err
+	return s.result(), err
 }
 
 // sender is one Send. All but the goroutines of write and of the readers happens in
