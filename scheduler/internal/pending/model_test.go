@@ -173,7 +173,7 @@ func TestStoreCompletesEachRecordOnceAndInOrderUnderFaults(t *testing.T) {
 			require.Positive(t, float64(m.evictions))
 			last := map[string]int64{}
 			for _, at := range m.order {
-				group := fmt.Sprint(m.requests[at].Target, m.requests[at].Due, m.records[at].Key)
+				group := fmt.Sprint(m.requests[at].Target, m.requests[at].Due, m.records[at].Key[0])
 				if m.completed[at] == Lost || ordered && at < last[group] {
 					t.Fatalf("offset %d was lost or sent after %d", at, last[group])
 				}
