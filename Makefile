@@ -70,11 +70,11 @@ image: ## Build the image IMAGE:VERSION (nothing is pulled)
 		-t $(IMAGE):$(VERSION) -t $(IMAGE):latest .
 
 .PHONY: demo
-demo: build ## Show the main job in 20 seconds: delays, a kill in the middle, nothing lost
+demo: build ## Delay records, kill the scheduler halfway and count what arrives (20 seconds)
 	@$(BIN)/scheduler demo
 
 .PHONY: demo-retry
-demo-retry: build ## Show retries in 20 seconds: payments that fail, come back, die, are replayed, and are charged once
+demo-retry: build ## Fail, retry, dead-letter and replay payments (20 seconds)
 	@$(BIN)/scheduler demo retry
 
 .PHONY: test
@@ -128,7 +128,7 @@ test-clients: ## Run the examples of the documents as printed: kcat, Python, Jav
 	$(GO) test -tags clients -count=1 -timeout 10m -run '$(RUN)' $(FLAGS) ./test/clients
 
 .PHONY: test-api
-test-api: ## Ask the API of dead letters whatever its description allows, under a minute (Schemathesis)
+test-api: ## Test the dead-letter API against its OpenAPI file (Schemathesis)
 	test/api/install.sh
 	$(GO) test -tags clients -count=1 -timeout 3m -run TestWhateverIsAsked $(FLAGS) ./deadletter/api
 
@@ -138,15 +138,15 @@ test-postgres: ## Run the incident store on a real PostgreSQL (TEST_POSTGRES_URL
 	TEST_POSTGRES=required $(GO) test -count=1 -timeout 10m -run '$(RUN)' $(FLAGS) ./deadletter/store
 
 .PHONY: golden
-golden: ## Make records that failed in other frameworks anew, for the tests of delay
+golden: ## Regenerate the golden failure records of other frameworks
 	$(GO) test -tags clients -count=1 -timeout 20m -run '$(RUN)' $(FLAGS) ./test/dialects
 
 .PHONY: vuln
-vuln: ## Look for known vulnerabilities in what is built (asks the network)
+vuln: ## Look for known vulnerabilities in what is built (needs the network)
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@$(GOVULNCHECK_VERSION) ./...
 
 .PHONY: test-long
-test-long: $(TOOLS)/broker ## Run the cases unscaled as well (an hour)
+test-long: $(TOOLS)/broker ## Run the failure cases with their real durations (an hour)
 	$(TOOLS)/broker -- $(GO) test -tags long -timeout 2h -p 1 -run '$(RUN)' $(FLAGS) $(PKG)
 
 .PHONY: chaos
@@ -155,7 +155,7 @@ chaos: build $(TOOLS)/broker ## Kill consumers and schedulers 30 times each on A
 	$(TOOLS)/broker -- $(SHELL) -c '$(GO) run ./test/checker -bin $(BIN)/scheduler -brokers $$TEST_KAFKA_BROKERS -n 300000 -delay 90s -kill 30'
 
 .PHONY: soak
-soak: ## Run a mixed load with kills and outages and judge memory and deliveries (SOAK_MINUTES=20)
+soak: ## Run a mixed load with kills and outages and check memory and deliveries (SOAK_MINUTES=20)
 	$(GO) test -tags soak -count=1 -v -timeout $$(( $${SOAK_MINUTES:-20} + 10 ))m $(FLAGS) ./test/soak
 
 .PHONY: fuzz
@@ -166,7 +166,7 @@ fuzz: ## Run every fuzz target for FUZZTIME
 	done
 
 .PHONY: bench
-bench: ## Measure against must and aim on Apache Kafka, half an hour, write docs/benchmarks.md (BENCH=-quick)
+bench: ## Benchmark on Apache Kafka and write docs/benchmarks.md (half an hour, or BENCH=-quick)
 	$(GO) run ./bench -write docs/benchmarks.md $(BENCH)
 
 .PHONY: bench-micro
@@ -175,7 +175,7 @@ bench-micro: ## Run the benchmarks beside the code
 
 # .golangci.yml has the tags that add files; the second run is for those that replace files.
 .PHONY: lint
-lint: $(GOLANGCI) ## Check style and the import arrows, and that go.mod and formatting are in order
+lint: $(GOLANGCI) ## Check style, import rules, formatting and go.mod
 	$(GOLANGCI) run --allow-parallel-runners ./...
 	$(GOLANGCI) run --allow-parallel-runners --build-tags $(TAGS) ./scheduler ./test/cases
 	@for module in $(MODULES); do (set -x; cd $$module && $(abspath $(GOLANGCI)) run --allow-parallel-runners ./... && $(GO) mod tidy -diff); done
@@ -193,7 +193,7 @@ fmt: $(GOLANGCI) ## Format all files
 	$(GOLANGCI) fmt ./...
 
 .PHONY: generate
-generate: ## Write the files that are made from others (docs/configuration.md)
+generate: ## Generate docs/configuration.md
 	$(GO) generate ./...
 
 .PHONY: clean
