@@ -101,20 +101,20 @@ func (a *Admin) topic(ctx context.Context, name string) (connection.TopicMetadat
 	return t, m.Brokers, t.Err
 }
 
-// retryElection retries errors that a leader or controller election causes.
-func retryElection(ctx context.Context, try func() error) error {
+// retryTransient retries errors that end with an election or with replication.
+func retryTransient(ctx context.Context, try func() error) error {
 	for n := 1; ; n++ {
 		err := try()
-		if err == nil || !isElection(err) || n == adminTries || !wait.Sleep(ctx, adminBackoff) {
+		if err == nil || !isTransient(err) || n == adminTries || !wait.Sleep(ctx, adminBackoff) {
 			return err
 		}
 	}
 }
 
-func isElection(err error) bool {
+func isTransient(err error) bool {
 	return errors.Is(err, connection.ErrNoLeader) || errors.Is(err, sarama.ErrLeaderNotAvailable) ||
 		errors.Is(err, sarama.ErrNotLeaderForPartition) || errors.Is(err, sarama.ErrNotController) ||
-		errors.Is(err, sarama.ErrOffsetNotAvailable)
+		errors.Is(err, sarama.ErrOffsetNotAvailable) || errors.Is(err, errNoCommitVisible)
 }
 
 func (a *Admin) atController(ctx context.Context, call func(*sarama.Broker) error) error {

@@ -122,7 +122,7 @@ func offsetAt(resp *sarama.OffsetResponse, err error, p connection.TopicPartitio
 // Bounds returns the bounds of all partitions of a topic, or ErrUnknownTopic.
 func (a *Admin) Bounds(ctx context.Context, topic string) (map[int32]Bounds, error) {
 	var all map[int32]Bounds
-	err := retryElection(ctx, func() error {
+	err := retryTransient(ctx, func() error {
 		t, brokers, err := a.topic(ctx, topic)
 		if err != nil {
 			return err

@@ -47,7 +47,7 @@ func (a *Admin) FirstRecords(ctx context.Context, topic string, from map[int32]i
 // log, or was a transaction marker, aborted, undecided, or compacted away.
 func (a *Admin) ReadRecord(ctx context.Context, topic string, partition int32, offset int64) (delay.Record, error) {
 	var record delay.Record
-	err := retryElection(ctx, func() (err error) {
+	err := retryTransient(ctx, func() (err error) {
 		record, err = a.readRecord(ctx, topic, partition, offset)
 		return err
 	})

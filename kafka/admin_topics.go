@@ -52,7 +52,7 @@ func (a *Admin) CreateTopic(ctx context.Context, name string, partitions int32, 
 		detail.ConfigEntries[k] = &v
 	}
 	req := sarama.NewCreateTopicsRequest(a.conf.Version, map[string]*sarama.TopicDetail{name: detail}, connection.RequestTimeout, false)
-	err := retryElection(ctx, func() error {
+	err := retryTransient(ctx, func() error {
 		var resp *sarama.CreateTopicsResponse
 		err := a.atController(ctx, connection.Call((*sarama.Broker).CreateTopics, req, &resp))
 		if err != nil {
@@ -85,7 +85,7 @@ func (a *Admin) CreateTopic(ctx context.Context, name string, partitions int32, 
 // DeleteTopic deletes a topic. The error is ErrUnknownTopic if there is none.
 func (a *Admin) DeleteTopic(ctx context.Context, name string) error {
 	req := sarama.NewDeleteTopicsRequest(a.conf.Version, []string{name}, connection.RequestTimeout)
-	err := retryElection(ctx, func() error {
+	err := retryTransient(ctx, func() error {
 		var resp *sarama.DeleteTopicsResponse
 		err := a.atController(ctx, connection.Call((*sarama.Broker).DeleteTopics, req, &resp))
 		if err != nil {
@@ -159,7 +159,7 @@ func (a *Admin) AlterTopic(ctx context.Context, name string, configs map[string]
 	req := &sarama.IncrementalAlterConfigsRequest{Resources: []*sarama.IncrementalAlterConfigsResource{
 		{Type: sarama.TopicResource, Name: name, ConfigEntries: entries},
 	}}
-	err := retryElection(ctx, func() error {
+	err := retryTransient(ctx, func() error {
 		var resp *sarama.IncrementalAlterConfigsResponse
 		err := a.atController(ctx, connection.Call((*sarama.Broker).IncrementalAlterConfigs, req, &resp))
 		switch {

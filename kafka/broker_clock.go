@@ -22,7 +22,11 @@ const (
 	maxTimestampVersion = 7
 )
 
-var errNoBrokerClock = errors.New("the brokers do not report commit timestamps: this needs Apache Kafka 3.0 or later")
+var (
+	errNoBrokerClock = errors.New("the brokers do not report commit timestamps: this needs Apache Kafka 3.0 or later")
+	// Kafka returns no timestamp, not an older one, while the latest record is above the high watermark.
+	errNoCommitVisible = errors.New("there is no commit yet, or the latest one is not replicated")
+)
 
 // Witness reads the broker clock: the coordinator timestamps each commit that it appends to
 // __consumer_offsets. It needs the Describe permission on that topic.
@@ -47,7 +51,11 @@ func (w *Witness) Close() { w.admin.Close() }
 
 // Stamped implements scheduler.Witness.
 func (w *Witness) Stamped(ctx context.Context) (time.Time, error) {
-	at, err := w.stamped(ctx)
+	var at time.Time
+	err := retryTransient(ctx, func() (err error) {
+		at, err = w.stamped(ctx)
+		return err
+	})
 	if err != nil {
 		return time.Time{}, fmt.Errorf("read the last commit time of group %s: %w", w.group, connection.WrapForbidden(err))
 	}
@@ -86,7 +94,7 @@ func (w *Witness) stamped(ctx context.Context) (time.Time, error) {
 	case block.Err != sarama.ErrNoError:
 		return time.Time{}, connection.CodeError(block.Err)
 	case block.Timestamp < 0:
-		return time.Time{}, errors.New("there is no commit yet")
+		return time.Time{}, errNoCommitVisible
 	}
 	return time.UnixMilli(block.Timestamp), nil
 }

@@ -6,8 +6,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/kafka/internal/connection"
 )
 
 func TestWitnessTellsWhenTheGroupLastCommittedByTheBrokersClock(t *testing.T) {
@@ -29,6 +33,35 @@ func TestWitnessTellsWhenTheGroupLastCommittedByTheBrokersClock(t *testing.T) {
 			after := time.Now() // Others may have committed since, and have the same partition.
 			require.False(t, at.Before(before) || at.After(after), "%v, committed and asked between %v and %v", at, before, after)
 		}
+	}
+}
+
+func TestWitnessAsksAgainWhileTheLatestCommitIsUnavailable(t *testing.T) {
+	const committedAt = 1_700_000_000_000
+	for name, code := range map[string]int16{"above the high watermark": 0, "leader moved": kerr.NotLeaderForPartition.Code} {
+		t.Run(name, func(t *testing.T) {
+			fake := testkafka.Fake(t, kfake.SeedTopics(1, connection.OffsetsTopic))
+			asked := 0
+			fake.ControlKey(int16(kmsg.ListOffsets), func(req kmsg.Request) (kmsg.Response, error, bool) {
+				fake.KeepControl()
+				p := kmsg.NewListOffsetsResponseTopicPartition()
+				if asked++; asked <= 2 {
+					p.ErrorCode = code
+				} else {
+					p.Offset, p.Timestamp = 7, committedAt
+				}
+				resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
+				resp.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: connection.OffsetsTopic, Partitions: []kmsg.ListOffsetsResponseTopicPartition{p}}}
+				return resp, nil, true
+			})
+			w, err := NewWitness(Options{Brokers: fake.Addrs()}, "g")
+			require.NoError(t, err)
+			defer w.Close()
+
+			at, err := w.Stamped(t.Context())
+			require.NoError(t, err)
+			require.Equal(t, time.UnixMilli(committedAt), at)
+		})
 	}
 }
 
