@@ -170,7 +170,8 @@ func newSilence(open Opener) *cobra.Command {
 		Use:   "silence GROUP... (--for 4h | --until TIME | --off)",
 		Short: "Silence the alerts of error groups temporarily",
 		Long: `Silence the alerts of error groups temporarily. Their dead letters are still counted and listed.
-After the silence ends, the next dead letter raises an alert.`,
+Suppressed alerts are not sent later. After the silence ends, a group alerts again only if a new
+dead letter reopens it or it reaches dead_letters.alerts.rate.`,
 		Example: `  scheduler dlq silence 3f2a91c0 --for 4h --note "provider is back at six"
   scheduler dlq silence 3f2a91c0 --until 06:00 -c scheduler.yaml
   scheduler dlq silence 3f2a91c0 --off`,
