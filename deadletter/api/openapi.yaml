@@ -59,6 +59,7 @@ paths:
           schema: {type: string}
         - name: most
           in: query
+          description: The page size.
           schema: {type: integer, minimum: 1, maximum: 1000, default: 100}
         - {$ref: "#/components/parameters/states"}
         - {$ref: "#/components/parameters/topics"}
@@ -179,6 +180,7 @@ paths:
       parameters:
         - name: most
           in: query
+          description: The maximum number of replays.
           schema: {type: integer, minimum: 1, maximum: 1000, default: 100}
       responses:
         "200":

@@ -1,5 +1,5 @@
 # Replays dead letters every night (docs/runbook.md). It needs the store of desk.yaml. The
-# scheduler's image has no shell, so build one that includes your filter program:
+# scheduler's image has no shell, so build one that includes your --precheck program:
 #
 #   FROM alpine:3.22
 #   COPY --from=registry.example.com/delay-scheduler:VERSION /usr/local/bin/scheduler /usr/local/bin/

@@ -3,6 +3,7 @@
 groups:
   - name: delay-scheduler
     rules:
+      # A standalone DLQ service exports this metric too. If you run one, select the schedulers' job.
       - alert: DelaySchedulerAbsent
         expr: absent(delay_scheduler_ready)
         for: 5m
