@@ -20,7 +20,8 @@ import (
 type Endpoint interface{ Addrs() []string }
 
 // Broker is what tests need of a broker. Its methods fail the test when they cannot do
-// what they say, and return when it can be seen in the metadata of every node.
+// what they say, and return when it can be seen in the metadata of every node and the
+// leaders serve new partitions.
 type Broker interface {
 	Endpoint
 	// CreateTopic makes a topic, replicated on every node.

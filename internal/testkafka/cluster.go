@@ -64,6 +64,7 @@ func (c *Cluster) CreateTopic(name string, partitions int, configs map[string]st
 	c.t.Helper()
 	c.ask(func(ctx context.Context, a *admin) error { return a.createTopic(ctx, name, partitions, configs) })
 	c.deleteAfterwards(name)
+	c.awaitLeaders(name)
 }
 
 // CreateTopicOn places partition i on the nodes replicas[i], the leader first.
@@ -71,6 +72,12 @@ func (c *Cluster) CreateTopicOn(name string, replicas [][]int32, configs map[str
 	c.t.Helper()
 	c.ask(func(ctx context.Context, a *admin) error { return a.createTopicOn(ctx, name, replicas, configs) })
 	c.deleteAfterwards(name)
+	c.awaitLeaders(name)
+}
+
+func (c *Cluster) awaitLeaders(name string) {
+	c.t.Helper()
+	c.ask(func(ctx context.Context, a *admin) error { return a.awaitLeaders(ctx, name) })
 }
 
 // deleteAfterwards keeps a broker that many tests share from collecting open files.
@@ -100,6 +107,7 @@ func (c *Cluster) DeleteTopic(name string) {
 func (c *Cluster) AddPartitions(name string, total int) {
 	c.t.Helper()
 	c.ask(func(ctx context.Context, a *admin) error { return a.addPartitions(ctx, name, total) })
+	c.awaitLeaders(name)
 }
 
 // Leader is the node that leads the partition, -1 when none does.

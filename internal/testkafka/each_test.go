@@ -35,6 +35,25 @@ func TestTopicsAreMadeGrownAndDeleted(t *testing.T) {
 	})
 }
 
+func TestNewPartitionsAreServedAtOnce(t *testing.T) {
+	const partitions = 30 // A broker needs longer to create their logs than a client to ask.
+	b, topic := Need(t), UniqueName(t)
+	client := Client(t, b)
+	requireServed := func(partitions int32) {
+		t.Helper()
+		ids := make([]int32, partitions)
+		for i := range ids {
+			ids[i] = int32(i)
+		}
+		require.NoError(t, serves(t.Context(), client.SeedBrokers()[0], topic, ids))
+	}
+
+	b.CreateTopic(topic, partitions, nil)
+	requireServed(partitions)
+	b.AddPartitions(topic, 2*partitions)
+	requireServed(2 * partitions)
+}
+
 func TestRecordsComeBackByteForByte(t *testing.T) {
 	Each(t, func(t *testing.T, b Broker) {
 		topic := UniqueName(t)
