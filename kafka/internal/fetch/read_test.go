@@ -15,7 +15,7 @@ import (
 func TestFetchReadsKeysValuesAndHeadersByteForByte(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)
-		b.CreateTopic(topic, 1, nil)
+		b.CreateTopic(topic, 1, map[string]string{"retention.ms": "-1"}) // The timestamps are years old.
 		at := time.UnixMilli(1_700_000_000_123)
 		testkafka.WriteBatch(t, b,
 			&kgo.Record{Topic: topic, Timestamp: at},
