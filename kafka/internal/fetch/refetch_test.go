@@ -159,6 +159,7 @@ func TestRefetchPassesTransactionMarkersAndAbortedRecords(t *testing.T) {
 		w.Begin()
 		w.Write(2) // at 4
 		w.End(kgo.TryCommit)
+		readCommitted(t, b, topic, "2") // A real broker writes the last marker after its answer.
 		all, records := refetchAll(t, startFetcher(t, b).Recall(topic, 0, anyTopic, []scheduler.Range{{From: 0, Below: 6}}))
 		require.Equal(t, []int64{0, 4}, offsetsOf(records))
 		require.EqualValues(t, 6, all[len(all)-1].Next)
