@@ -115,6 +115,14 @@ func (m *member) stop() {
 	<-m.done
 }
 
+// status waits for a handler call that is under way: the group updates its status only after
+// Assign has returned, which may be after a test has seen the claims.
+func (m *member) status() Status {
+	m.group.handlerMu.Lock()
+	defer m.group.handlerMu.Unlock()
+	return m.group.Status()
+}
+
 func (m *member) awaitClaims(want int) {
 	m.t.Helper()
 	require.Eventually(m.t, func() bool { return len(m.held()) == want }, testkafka.Timeout, 5*time.Millisecond,

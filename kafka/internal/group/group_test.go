@@ -75,7 +75,7 @@ func TestAStaticMemberThatComesBackKeepsItsPartitionsAndGeneration(t *testing.T)
 		first, other := startMember(t, a), startMember(t, z)
 		awaitOwners(t, 4, first, other)
 		before, assigns := other.generation()
-		had, generation := first.held(), first.group.Status().Generation
+		had, generation := first.held(), first.status().Generation
 
 		first.stop()
 		require.NoError(t, first.err)
@@ -84,7 +84,7 @@ func TestAStaticMemberThatComesBackKeepsItsPartitionsAndGeneration(t *testing.T)
 		require.Equal(t, had, back.held())
 		if b.Real() {
 			// The embedded broker compares what the members subscribed with, too.
-			require.Equal(t, generation, back.group.Status().Generation)
+			require.Equal(t, generation, back.status().Generation)
 			now, n := other.generation()
 			require.Equal(t, assigns, n, "the other member should not notice")
 			require.Same(t, before, now)
@@ -156,7 +156,7 @@ func TestTheStatusTellsWhatTheMembershipIsDoing(t *testing.T) {
 	require.False(t, m.group.Status().Joined)
 	b.CreateTopic(topic, 3, nil)
 	m.awaitClaims(3)
-	s := m.group.Status()
+	s := m.status()
 	require.True(t, s.Joined)
 	require.Equal(t, 3, s.Claims)
 	require.Empty(t, s.LastError)

@@ -42,7 +42,7 @@ func TestADeletedTopicDisturbsNobody(t *testing.T) {
 
 		second := startMember(t, o)
 		awaitOwners(t, 2, m, second)
-		require.Empty(t, m.group.Status().LastError)
+		require.Empty(t, m.status().LastError)
 	})
 }
 
