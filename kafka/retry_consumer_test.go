@@ -77,15 +77,18 @@ func (s *service) values() int {
 	return len(s.calls)
 }
 
+// shortSession is for tests that cut a consumer off until its lease has ended.
+const shortSession = 6 * time.Second
+
 // serviceOptions have a group that is the test's own, in few letters: it is a part of the names
-// of topics.
+// of topics. The session outlasts a stall of the machine, which would otherwise repeat records.
 func serviceOptions(t testing.TB, b testkafka.Endpoint, topic string) RetryConsumerOptions {
 	t.Helper()
 	unique := testkafka.UniqueName(t)
 	return RetryConsumerOptions{
 		Options:         Options{Brokers: b.Addrs(), MetadataRefresh: 400 * time.Millisecond},
 		ConsumerOptions: retry.ConsumerOptions{Group: "billing-" + unique[len(unique)-8:], Topics: []string{topic}, QuickPause: 10 * time.Millisecond},
-		SessionTimeout:  6 * time.Second, RebalanceDrain: 2 * time.Second,
+		SessionTimeout:  30 * time.Second, RebalanceDrain: 2 * time.Second,
 	}
 }
 
@@ -231,7 +234,7 @@ func TestAProcessThatIsCutOffLeavesItsRecordsToItsSuccessor(t *testing.T) {
 		o := serviceOptions(t, b, topic)
 		network := &testkafka.FrozenDialer{}
 		cut := o
-		cut.Dialer = network
+		cut.Dialer, cut.SessionTimeout = network, shortSession
 		slow := func(context.Context, *delay.Record) error {
 			<-time.After(20 * time.Millisecond)
 			return nil

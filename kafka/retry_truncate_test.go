@@ -53,7 +53,7 @@ func TestRetryConsumerHandlesNewRecordsOfATruncatedLog(t *testing.T) {
 		testkafka.Produce(t, cluster, values(topic, 0, 50)...)
 		testkafka.Produce(t, cluster, values(topic, 50, 100)...)
 		c.o = serviceOptions(t, cluster, topic)
-		c.o.Dialer, c.o.StopTimeout = &dialer, time.Second
+		c.o.Dialer, c.o.StopTimeout, c.o.SessionTimeout = &dialer, time.Second, shortSession
 		c.s = startService(t, c.o, func(_ context.Context, rec *delay.Record) error {
 			if rec.Offset < int64(c.pending) {
 				return errors.New("stays pending, since there is no retry topic")
