@@ -166,9 +166,13 @@ func TestARetryConsumerHandsOverAndCommitsInOneTransaction(t *testing.T) {
 		require.Len(t, testkafka.ReadAll(t, b, topic+"-retry", 20, testkafka.Timeout, kgo.FetchIsolationLevel(kgo.ReadCommitted())), 20)
 		b.CreateTopic(topic+"-dlq", 1, nil)
 		require.Len(t, testkafka.ReadAll(t, b, topic+"-dlq", 1, testkafka.Timeout, kgo.FetchIsolationLevel(kgo.ReadCommitted())), 1)
+		require.Eventually(t, func() bool { return s.values() == 200 }, testkafka.Timeout, 10*time.Millisecond)
 		s.stop()
-		committed := testkafka.Committed(t, b, o.Group, topic)
-		require.Equal(t, int64(200), committed[0].Offset+committed[1].Offset)
+		// The offsets of the last transaction show with their own marker, which may follow that of its records.
+		require.Eventually(t, func() bool {
+			committed := testkafka.Committed(t, b, o.Group, topic)
+			return committed[0].Offset+committed[1].Offset == 200
+		}, testkafka.Timeout, 20*time.Millisecond, "the commits should cover all 200 records")
 	})
 }
 
