@@ -139,6 +139,19 @@ func TestDeskAloneReadsDeadLettersAndSchedulesNothing(t *testing.T) {
 	require.Empty(t, testkafka.Committed(t, b, c.Group.ID, "a-delay"))
 }
 
+func TestOnlyASchedulerExportsTheMetricOfTheAbsentAlert(t *testing.T) {
+	const metric = "delay_scheduler_budget_limit_bytes"
+	b := testkafka.Fake(t)
+	scheduler, dlq := run(t, settings(t, b.Addrs()...)), runDesk(t, deskSettingsFor(t, b.Addrs()...))
+	require.Eventually(t, func() bool { return strings.Contains(metricsOf(t, scheduler), metric) }, patience, 20*time.Millisecond, "even without a source")
+	dlq.awaitReady()
+	require.NotContains(t, metricsOf(t, dlq), metric)
+	for _, r := range []*running{scheduler, dlq} {
+		r.stop()
+		require.NoError(t, r.ended())
+	}
+}
+
 func TestProcessWithoutADeskSaysSo(t *testing.T) {
 	r := run(t, settings(t, testkafka.Fake(t).Addrs()...))
 	var refusal struct{ Message string }

@@ -3,14 +3,14 @@
 groups:
   - name: delay-scheduler
     rules:
-      # A standalone DLQ service exports this metric too. If you run one, select the schedulers' job.
+      # Not delay_scheduler_ready: a standalone DLQ service exports that too.
       - alert: DelaySchedulerAbsent
-        expr: absent(delay_scheduler_ready)
+        expr: absent(delay_scheduler_budget_limit_bytes)
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: No scheduler is being scraped
-          description: No process has reported for 5 minutes. If none is running, pending records wait in Kafka until their retention expires.
+          description: No scheduler has reported for 5 minutes. If none is running, pending records wait in Kafka until their retention expires.
           runbook_url: docs/alerts.md#delayschedulerabsent
 
       - alert: DelaySchedulerNotReady

@@ -6,6 +6,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'delay_scheduler_ready{job="ds",instance="a"}', values: '1x60'}
+      - {series: 'delay_scheduler_budget_limit_bytes{job="ds",instance="a"}', values: '1000x60'}
       - {series: 'delay_scheduler_oldest_overdue_seconds{job="ds",instance="a",topic="orders-delay",partition="0"}', values: '0x60'}
       - {series: 'delay_scheduler_completed_above_watermark{job="ds",instance="a",topic="orders-delay",partition="0"}', values: '0+1000x60'}
       - {series: 'delay_scheduler_pending_records{job="ds",instance="a",topic="orders-delay",partition="0"}', values: '1x60'}
@@ -16,9 +17,10 @@ tests:
         eval_time: 50m
         exp_samples: [{labels: '{}', value: 0}]
 
-  - name: no scheduler is scraped
+  - name: a standalone DLQ service is scraped, and no scheduler
     interval: 1m
-    input_series: []
+    input_series:
+      - {series: 'delay_scheduler_ready{job="dlq",instance="b"}', values: '1x60'}
     alert_rule_test:
       - alertname: DelaySchedulerAbsent
         eval_time: 4m
@@ -29,7 +31,7 @@ tests:
           - exp_labels: {severity: critical}
             exp_annotations:
               summary: No scheduler is being scraped
-              description: No process has reported for 5 minutes. If none is running, pending records wait in Kafka until their retention expires.
+              description: No scheduler has reported for 5 minutes. If none is running, pending records wait in Kafka until their retention expires.
               runbook_url: docs/alerts.md#delayschedulerabsent
 
   - name: not ready, and back
@@ -99,7 +101,7 @@ tests:
   - name: dead letters, by reason, and quiet again
     interval: 1m
     input_series:
-      - {series: 'delay_scheduler_ready{job="ds",instance="a"}', values: '1x45'}
+      - {series: 'delay_scheduler_budget_limit_bytes{job="ds",instance="a"}', values: '1000x45'}
       - {series: 'delay_scheduler_dead_letters_total{job="ds",instance="a",reason="LOOP"}', values: '0x5 15x40'}
       - {series: 'delay_scheduler_dead_letters_total{job="ds",instance="a",reason="UNKNOWN_TOPIC"}', values: '7x45'}
     promql_expr_test:
@@ -113,7 +115,7 @@ tests:
   - name: the provider fails and recovers
     interval: 1m
     input_series:
-      - {series: 'delay_scheduler_ready{job="ds",instance="a"}', values: '1x60'}
+      - {series: 'delay_scheduler_budget_limit_bytes{job="ds",instance="a"}', values: '1000x60'}
       - {series: 'delay_scheduler_stage_end_offset{job="ds",instance="a",business="orders",stage="business",topic="orders"}', values: '1000+100x60'}
       - {series: 'delay_scheduler_stage_end_offset{job="ds",instance="a",business="orders",stage="redelivery",topic="orders-billing-redelivery"}', values: '0+1x10 10+100x10 1010+1x40'}
       # Two processes, each with its own partitions.
@@ -143,7 +145,7 @@ tests:
   - name: neither a restart nor a quiet topic looks like a failing provider
     interval: 1m
     input_series:
-      - {series: 'delay_scheduler_ready{job="ds",instance="a"}', values: '1x60'}
+      - {series: 'delay_scheduler_budget_limit_bytes{job="ds",instance="a"}', values: '1000x60'}
       - {series: 'delay_scheduler_stage_end_offset{job="ds",instance="a",business="orders",stage="business",topic="orders"}', values: '1000+100x60'}
       - {series: 'delay_scheduler_retries_total{job="ds",instance="a",business="orders",topic="orders-retry",attempt="1"}', values: '0x10 5000x50'}
       - {series: 'delay_scheduler_stage_end_offset{job="ds",instance="a",business="rare",stage="business",topic="rare"}', values: '1+1x60'}
@@ -156,7 +158,7 @@ tests:
   - name: exhausted retries alert once per source
     interval: 1m
     input_series:
-      - {series: 'delay_scheduler_ready{job="ds",instance="a"}', values: '1x60'}
+      - {series: 'delay_scheduler_budget_limit_bytes{job="ds",instance="a"}', values: '1000x60'}
       - {series: 'delay_scheduler_given_up_records_total{job="ds",instance="a",business="orders",topic="orders-retry",why="exhausted"}', values: '0x5 3x55'}
       - {series: 'delay_scheduler_given_up_records_total{job="ds",instance="a",business="orders",topic="orders-retry",why="permanent"}', values: '0x60'}
       - {series: 'delay_scheduler_dead_letters_total{job="ds",instance="a",reason="MAX_RETRY_EXCEEDED"}', values: '0x5 3x55'}
@@ -172,7 +174,7 @@ tests:
   - name: dead letters that consumers write
     interval: 1m
     input_series:
-      - {series: 'delay_scheduler_ready{job="ds",instance="a"}', values: '1x60'}
+      - {series: 'delay_scheduler_budget_limit_bytes{job="ds",instance="a"}', values: '1000x60'}
       - {series: 'delay_scheduler_given_up_records_total{job="ds",instance="a",business="orders",topic="orders-retry",why="exhausted"}', values: '3x60'}
       - {series: 'delay_scheduler_stage_end_offset{job="ds",instance="a",business="orders",stage="dlq",topic="orders-dlq"}', values: '7x5 8x55'}
     promql_expr_test:
@@ -186,7 +188,7 @@ tests:
   - name: a retry that is too old
     interval: 1m
     input_series:
-      - {series: 'delay_scheduler_ready{job="ds",instance="a"}', values: '1x60'}
+      - {series: 'delay_scheduler_budget_limit_bytes{job="ds",instance="a"}', values: '1000x60'}
       - {series: 'delay_scheduler_oldest_retry_seconds{job="ds",instance="a",topic="orders-retry",partition="0"}', values: '14000+60x60'}
       - {series: 'delay_scheduler_oldest_retry_seconds{job="ds",instance="a",topic="orders-retry",partition="1"}', values: '60x60'}
     promql_expr_test:
@@ -200,7 +202,7 @@ tests:
   - name: deleted pending records count as lost
     interval: 1m
     input_series:
-      - {series: 'delay_scheduler_ready{job="ds",instance="a"}', values: '1x60'}
+      - {series: 'delay_scheduler_budget_limit_bytes{job="ds",instance="a"}', values: '1000x60'}
       - {series: 'delay_scheduler_gone_records_total{job="ds",instance="a"}', values: '0x5 1x60'}
     promql_expr_test:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
@@ -211,6 +213,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'delay_scheduler_ready{job="ds",instance="a"}', values: '1x60'}
+      - {series: 'delay_scheduler_budget_limit_bytes{job="ds",instance="a"}', values: '1000x60'}
       - {series: 'delay_scheduler_lost_offsets_total{job="ds",instance="a"}', values: '0x5 1x60'}
       - {series: 'delay_scheduler_truncated_logs_total{job="ds",instance="a"}', values: '0x5 1x60'}
       - {series: 'delay_scheduler_in_doubt_records_total{job="ds",instance="a"}', values: '0x5 4x60'}
@@ -248,7 +251,7 @@ tests:
   - name: unread and unhandled dead letters
     interval: 1m
     input_series:
-      - {series: 'delay_scheduler_ready{job="ds",instance="a"}', values: '1x60'}
+      - {series: 'delay_scheduler_budget_limit_bytes{job="ds",instance="a"}', values: '1000x60'}
       - {series: 'delay_scheduler_oldest_open_incident_seconds{job="ds",instance="a"}', values: '86000+60x60'}
       - {series: 'delay_scheduler_oldest_open_incident_seconds{job="ds",instance="b"}', values: '86000+60x60'}
       - {series: 'delay_scheduler_incidents_total{job="ds",instance="a",topic="orders-dlq",reason="NON_RETRYABLE",class="A"}', values: '0+60x60'}
