@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"delay-scheduler/internal/wait"
 )
 
 const (
@@ -79,8 +81,8 @@ func (a *admin) whenCounted(ctx context.Context, create func() error) error {
 		if !errors.Is(err, kerr.InvalidReplicaAssignment) && !errors.Is(err, kerr.InvalidReplicationFactor) {
 			return err
 		}
-		if late := pause(ctx); late != nil {
-			return fmt.Errorf("%w: %w", late, err)
+		if !wait.Sleep(ctx, pollPause) {
+			return fmt.Errorf("%w: %w", ctx.Err(), err)
 		}
 	}
 }
@@ -176,8 +178,8 @@ func (a *admin) agree(ctx context.Context, objection func(kmsg.Requestor) error)
 		if problem == nil {
 			return nil
 		}
-		if err := pause(ctx); err != nil {
-			return fmt.Errorf("%w: %w", err, problem)
+		if !wait.Sleep(ctx, pollPause) {
+			return fmt.Errorf("%w: %w", ctx.Err(), problem)
 		}
 	}
 }
@@ -268,15 +270,6 @@ func findCoordinator(ctx context.Context, node kmsg.Requestor, group string) (in
 		id, code = c.NodeID, c.ErrorCode
 	}
 	return id, kerr.ErrorForCode(code)
-}
-
-func pause(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(pollPause):
-		return nil
-	}
 }
 
 func pointers(configs map[string]string) map[string]*string {

@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"delay-scheduler/internal/wait"
 )
 
 // offsetsTopic is where a real broker keeps committed offsets. The leader of a group's
@@ -103,8 +105,8 @@ func (a *admin) awaitReplicas(ctx context.Context, topic string, partition int32
 		if err == nil && slices.Equal(topics[topic].Partitions[partition].Replicas, replicas) {
 			return nil
 		}
-		if err := pause(ctx); err != nil {
-			return fmt.Errorf("wait for the replicas of %s/%d: %w", topic, partition, err)
+		if !wait.Sleep(ctx, pollPause) {
+			return fmt.Errorf("wait for the replicas of %s/%d: %w", topic, partition, ctx.Err())
 		}
 	}
 }

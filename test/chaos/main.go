@@ -19,6 +19,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/wait"
 	"delay-scheduler/kafka"
 	"delay-scheduler/retry"
 )
@@ -68,9 +69,7 @@ func (w *worker) run(ctx context.Context, file string, o kafka.RetryConsumerOpti
 }
 
 func (w *worker) handle(ctx context.Context, o order, rec *delay.Record) error {
-	select {
-	case <-time.After(w.takes):
-	case <-ctx.Done():
+	if !wait.Sleep(ctx, w.takes) {
 		return ctx.Err()
 	}
 	attempt, err := strconv.Atoi(header(rec, delay.HeaderRetryAttempt, "0"))

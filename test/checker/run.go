@@ -15,6 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"delay-scheduler/internal/wait"
 )
 
 const (
@@ -233,9 +235,7 @@ func (r *run) disturb(ctx context.Context) error {
 	order := r.rnd.Perm(total)
 	began := time.Now()
 	for i, at := range moments {
-		select {
-		case <-time.After(time.Until(began.Add(at))):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, time.Until(began.Add(at))) {
 			return ctx.Err()
 		}
 		p := r.procs[r.rnd.IntN(len(r.procs))]
