@@ -111,7 +111,7 @@ linters:
             - delay-scheduler/offset$
             - delay-scheduler/scheduler$
             - delay-scheduler/deadletter/internal/mask$
-        # What is around the desk knows the desk, and one thing outside of it.
+        # The subpackages of deadletter import it, the data packages and their own libraries.
         deadletter-store:
           list-mode: strict
           files:

@@ -1,7 +1,7 @@
 # The image of the scheduler: one static binary and nothing else. `make image` builds the
 # binary (bin/image/scheduler) and then this; nothing is pulled from a registry. The CA
 # certificates and time zones that scratch lacks are in the binary. It runs with a read-only
-# root, and needs no capability. Only a desk for dead letters without PostgreSQL writes a file.
+# root, and needs no capability. Only a DLQ service with the SQLite store writes a file.
 FROM scratch
 
 ARG VERSION=dev
