@@ -202,8 +202,11 @@ func (x *process) Send(rec delay.Outgoing, done func(error)) {
 	x.mu.Lock()
 	slow, frozen := x.slow, x.frozen
 	x.mu.Unlock()
-	<-time.After(frozen)
-	time.AfterFunc(slow, func() {
+	// No timer of zero: see wait.Reset.
+	if frozen > 0 {
+		<-time.After(frozen)
+	}
+	answer := func() {
 		x.mu.Lock()
 		err := errCut
 		if !x.dead {
@@ -211,7 +214,12 @@ func (x *process) Send(rec delay.Outgoing, done func(error)) {
 		}
 		x.mu.Unlock()
 		done(err)
-	})
+	}
+	if slow > 0 {
+		time.AfterFunc(slow, answer)
+	} else {
+		go answer()
+	}
 }
 
 func (x *process) takeLocked(rec delay.Outgoing) error {

@@ -146,7 +146,7 @@ func chaos(t *testing.T, k *cluster, o ConsumerOptions, r *rand.Rand) {
 		case 3:
 			return Permanent(errDown)
 		case 4:
-			<-time.After(time.Duration(draw(5000)) * time.Millisecond) // deaf to its context
+			<-time.After(time.Duration(1+draw(5000)) * time.Millisecond) // deaf to its context
 		case 5:
 			panic("at random")
 		}

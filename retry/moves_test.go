@@ -77,12 +77,12 @@ func moves(t *testing.T, k *cluster, o ConsumerOptions, r *rand.Rand) {
 			return Permanent(errDown)
 		case 3, 4:
 			select {
-			case <-time.After(time.Duration(draw(3000)) * time.Millisecond):
+			case <-time.After(time.Duration(1+draw(3000)) * time.Millisecond):
 			case <-ctx.Done():
 				return ctx.Err()
 			}
 		case 5:
-			<-time.After(time.Duration(draw(3000)) * time.Millisecond)
+			<-time.After(time.Duration(1+draw(3000)) * time.Millisecond)
 		}
 		return nil
 	}
@@ -110,7 +110,7 @@ func moves(t *testing.T, k *cluster, o ConsumerOptions, r *rand.Rand) {
 				stopped := make(chan struct{})
 				stops.Go(func() {
 					defer close(stopped)
-					<-time.After(time.Duration(draw(1000)) * time.Millisecond)
+					<-time.After(time.Duration(1+draw(1000)) * time.Millisecond)
 					s.c.Drain(context.Background())
 				})
 				k.rebalance(members, time.Duration(draw(2000))*time.Millisecond, partitions, draw)
@@ -172,7 +172,7 @@ func orderly(t *testing.T, k *cluster, o ConsumerOptions, r *rand.Rand) {
 		calls[itoa(int(rec.Partition))+"/"+itoa(int(rec.Offset))]++
 		mu.Unlock()
 		if draw(10) == 0 {
-			<-time.After(time.Duration(draw(600)) * time.Millisecond) // else those that have released go on
+			<-time.After(time.Duration(1+draw(600)) * time.Millisecond) // else those that have released go on
 		}
 		if draw(10) == 0 {
 			return errDown
@@ -194,7 +194,7 @@ func orderly(t *testing.T, k *cluster, o ConsumerOptions, r *rand.Rand) {
 			stopped := make(chan struct{})
 			go func() {
 				defer close(stopped)
-				<-time.After(time.Duration(draw(3000)) * time.Millisecond)
+				<-time.After(time.Duration(1+draw(3000)) * time.Millisecond)
 				s.c.Drain(context.Background())
 			}()
 			k.rebalance(members, 5*time.Second, partitions, draw)

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/wait"
 	"delay-scheduler/offset"
 )
 
@@ -123,17 +124,16 @@ func (p *partition) run() {
 	timer := time.NewTimer(longestTimer)
 	defer timer.Stop()
 	for {
-		wait := p.turn()
+		idle := p.turn()
 		if p.finished {
 			break
 		}
-		timer.Reset(wait)
 		select {
 		case b := <-p.wanted():
 			p.now = time.Now()
 			p.accept(b)
 		case <-p.box.wake:
-		case <-timer.C:
+		case <-wait.Reset(timer, idle):
 		}
 	}
 	p.close()

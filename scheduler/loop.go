@@ -4,19 +4,12 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"delay-scheduler/internal/wait"
 )
 
 // maxSleep bounds the wait between turns, and so the cost of a clock step or a missed signal.
 const maxSleep = time.Second
-
-// atOnce is the timer of a loop that has more to do. Arming one with zero costs more,
-// and under the race detector two expired timers of one synctest bubble can crash the
-// runtime (seen with Go 1.26).
-var atOnce = func() <-chan time.Time {
-	now := make(chan time.Time)
-	close(now)
-	return now
-}()
 
 func (p *partition) run() {
 	defer close(p.quit)
@@ -26,11 +19,7 @@ func (p *partition) run() {
 	p.reader.open(p.intake.start.from)
 	p.log.Info("partition claimed", zap.Int64("committed", p.claim.Committed), zap.Bool("completed_set", p.store.Offsets().Restoring()))
 	for {
-		wake := atOnce
-		if wait := p.turn(); wait > 0 {
-			timer.Reset(wait)
-			wake = timer.C
-		}
+		wake := wait.Reset(timer, p.turn())
 		batches := p.reader.batches()
 		if p.drains.active(forTruncation) {
 			batches = nil

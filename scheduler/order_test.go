@@ -60,7 +60,7 @@ func TestEqualDueOrderSurvivesFailingPartitionsAndShortMemory(t *testing.T) {
 				r := rand.New(rand.NewPCG(seed, 2))
 				w.topic.keys, w.limit, w.out.ordered = 10, small<<r.IntN(3), true
 				w.topic.recall.wait = time.Duration(r.IntN(100)) * time.Millisecond
-				w.out.ack = time.Duration(r.IntN(1500)) * time.Millisecond
+				w.out.ack = time.Duration(1+r.IntN(1500)) * time.Millisecond
 				begin, instants := time.Now().Add(5*time.Second), 1+r.IntN(10)
 				write := func(n int) {
 					for range n {

@@ -1,4 +1,4 @@
-// Package wait has the one sleep that a context can end.
+// Package wait has the sleep that a context can end, and the timer reset of event loops.
 package wait
 
 import (
@@ -16,4 +16,21 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	case <-ctx.Done():
 		return false
 	}
+}
+
+var expired = func() <-chan time.Time {
+	c := make(chan time.Time)
+	close(c)
+	return c
+}()
+
+// Reset returns a channel that is ready after d. It does not arm t unless d is positive: that
+// costs more, and under the race detector two expired timers of one synctest bubble can crash
+// the runtime (seen with Go 1.26).
+func Reset(t *time.Timer, d time.Duration) <-chan time.Time {
+	if d <= 0 {
+		return expired
+	}
+	t.Reset(d)
+	return t.C
 }

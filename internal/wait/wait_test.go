@@ -23,3 +23,13 @@ func TestSleepEndsWithTheDurationOrTheContext(t *testing.T) {
 		require.Equal(t, 3*time.Second, time.Since(start))
 	})
 }
+
+func TestResetArmsTheTimerOnlyToWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start, timer := time.Now(), time.NewTimer(time.Hour)
+		<-wait.Reset(timer, time.Second)
+		<-wait.Reset(timer, 0)
+		require.Equal(t, time.Second, time.Since(start))
+		require.NotEqual(t, timer.C, wait.Reset(timer, 0))
+	})
+}
