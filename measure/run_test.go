@@ -128,9 +128,9 @@ func (s *toy) forward(ctx context.Context, sender *Sender, r *delay.Record) erro
 
 // small is a run of a second or two with a toy. What comes late is waited for, as long as it
 // takes on a busy machine.
-func small(b testkafka.Broker, s *toy) Options {
+func small(t *testing.T, b testkafka.Broker, s *toy) Options {
 	s.cluster = kafka.Options{Brokers: b.Addrs()}
-	s.topics = NewTopics("measured", "-delay", 2, time.Now())
+	s.topics = NewTopics(testkafka.UniqueName(t), "-delay", 2, time.Now()) // Parallel tests can start in one millisecond.
 	return Options{
 		Cluster: s.cluster, Topics: s.topics, Partitions: 2, Replication: -1,
 		Count: 300, Rate: 1000, Delays: Fixed(400 * time.Millisecond), ValueBytes: 100,
@@ -160,7 +160,7 @@ func requireNoTopicsOf(t *testing.T, o Options) {
 func TestRunMeasuresAndLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
-		o := small(b, &toy{})
+		o := small(t, b, &toy{})
 		var phases []string
 		o.Progress = func(p Progress) {
 			if len(phases) == 0 || phases[len(phases)-1] != p.Phase {
@@ -207,7 +207,7 @@ func TestEveryBrokenPromiseIsFound(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			o := small(b, c.toy)
+			o := small(t, b, c.toy)
 			o.Patience = 10 * time.Second // what is lost is waited for in vain
 			r, err := Run(t.Context(), t.Context(), o)
 			require.NoError(t, err)
@@ -229,7 +229,7 @@ func TestWhatComesLateIsNotTakenForLostSinceAnotherCameTwice(t *testing.T) {
 			return 0
 		},
 	}
-	o := small(testkafka.Fake(t), s)
+	o := small(t, testkafka.Fake(t), s)
 
 	r, err := Run(t.Context(), t.Context(), o)
 
@@ -239,7 +239,7 @@ func TestWhatComesLateIsNotTakenForLostSinceAnotherCameTwice(t *testing.T) {
 
 func TestRunWithoutASchedulerSaysSoAndLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
-	o := small(testkafka.Fake(t), &toy{})
+	o := small(t, testkafka.Fake(t), &toy{})
 	o.Start, o.Appear = nil, 300*time.Millisecond
 
 	_, err := Run(t.Context(), t.Context(), o)
@@ -250,7 +250,7 @@ func TestRunWithoutASchedulerSaysSoAndLeavesNothingBehind(t *testing.T) {
 
 func TestInterruptedRunLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
-	o := small(testkafka.Fake(t), &toy{})
+	o := small(t, testkafka.Fake(t), &toy{})
 	o.Delays = Fixed(time.Hour)
 	ctx, cancel := context.WithCancel(t.Context())
 	o.Progress = func(p Progress) {
@@ -267,7 +267,7 @@ func TestInterruptedRunLeavesNothingBehind(t *testing.T) {
 }
 
 func TestWhoIsInAHurryHearsWhatIsLeft(t *testing.T) {
-	o := small(testkafka.Fake(t), &toy{})
+	o := small(t, testkafka.Fake(t), &toy{})
 	o.Start = func(context.Context) (func() error, error) { return nil, errors.New("no scheduler today") }
 	hurry, skip := context.WithCancel(t.Context())
 	skip()
@@ -283,7 +283,7 @@ func TestWhoIsInAHurryHearsWhatIsLeft(t *testing.T) {
 
 func TestTopicThatWasThereBeforeIsNotRemoved(t *testing.T) {
 	b := testkafka.Fake(t)
-	o := small(b, &toy{})
+	o := small(t, b, &toy{})
 	b.CreateTopic(o.Topics.Targets[1], 1, nil)
 
 	_, err := Run(t.Context(), t.Context(), o)
@@ -299,7 +299,7 @@ func TestTopicThatWasThereBeforeIsNotRemoved(t *testing.T) {
 }
 
 func TestRunAsFastAsItGoesEndsWithItsTime(t *testing.T) {
-	o := small(testkafka.Fake(t), &toy{})
+	o := small(t, testkafka.Fake(t), &toy{})
 	o.Rate, o.Count, o.Duration = 0, 0, 200*time.Millisecond
 	p := pacer{run: &run{Options: o}}
 	n, over := p.next(100 * time.Millisecond)
