@@ -30,7 +30,7 @@ func (m Message) DeadLetter(r *Rules, o Origin, topic string, ref Refusal, now i
 		h := p.header()
 		past.add(&h)
 		if !isVerdict(h.Key) {
-			headers = append(headers, h)
+			headers = append(headers, onDeadLetter(h))
 		}
 	}
 	// Rewriting the origin headers would hide their conflict from a replay.
@@ -80,7 +80,7 @@ func (m Message) Pointer(o Origin, topic string, ref Refusal, now int64) Outgoin
 			continue
 		}
 		room -= size
-		headers = append(headers, h)
+		headers = append(headers, onDeadLetter(h))
 	}
 	what := "; too large for the dead-letter topic (" + strconv.Itoa(len(p.value)) + " bytes of value), it is at "
 	headers = appendVerdict(headers, ref.Reason, withPosition(ref.Detail, what, o), now)

@@ -217,7 +217,7 @@ func isRequest(key []byte) bool {
 	case HeaderTargetTopic, HeaderDelayMS, HeaderNextRetryTime, HeaderDeliverAt:
 		return true
 	}
-	return false
+	return isLifecycle(key)
 }
 
 // isFailure says whether a header is written anew by each failure. The scheduler's own

@@ -10,6 +10,7 @@ import (
 //	flags      1 byte
 //	numbers    varints: timestamp (zigzag), attempt, hops, length of the key, length
 //	           of the value, number of headers
+//	expires    if flagged: varint
 //	refusal    if flagged: reason and detail, each with its length before it
 //	key, value
 //	headers    each: length of the key, key, length of the value plus 1 or 0 for
@@ -25,6 +26,8 @@ const (
 	flagFromRules // of the refusal
 	flagWatched   // somebody has said whether the attempt counts
 	flagExcused   // it does not
+	flagNamed
+	flagExpires
 )
 
 // Pack copies a record, what it asks for, and why it is refused if it is. A nil
@@ -44,6 +47,12 @@ func Pack(rec *Record, req *Request, ref *Refusal) Message {
 	if rec.Value != nil {
 		flags |= flagValue
 	}
+	if req.Named {
+		flags |= flagNamed
+	}
+	if req.Expires > 0 {
+		flags |= flagExpires
+	}
 	if ref != nil {
 		flags |= flagRefusal
 		if ref.FromRules {
@@ -59,6 +68,9 @@ func Pack(rec *Record, req *Request, ref *Refusal) Message {
 	b = binary.AppendUvarint(b, uint64(len(rec.Key)))
 	b = binary.AppendUvarint(b, uint64(len(rec.Value)))
 	b = binary.AppendUvarint(b, uint64(len(rec.Headers)))
+	if flags&flagExpires != 0 {
+		b = binary.AppendUvarint(b, uint64(req.Expires))
+	}
 	if flags&flagRefusal != 0 {
 		b = append(binary.AppendUvarint(b, uint64(len(reason))), reason...)
 		b = append(binary.AppendUvarint(b, uint64(len(detail))), detail...)
@@ -84,6 +96,9 @@ func packedSize(rec *Record, req *Request, flags byte, reason, detail string) in
 	n := 1 + varintSize(zigzag) +
 		varintSize(uint64(uint32(req.Attempt))) + varintSize(uint64(uint32(req.Hops))) +
 		blobSize(len(rec.Key)) + blobSize(len(rec.Value)) + varintSize(uint64(len(rec.Headers)))
+	if flags&flagExpires != 0 {
+		n += varintSize(uint64(req.Expires))
+	}
 	if flags&flagRefusal != 0 {
 		n += blobSize(len(reason)) + blobSize(len(detail))
 	}
@@ -107,6 +122,7 @@ func varintSize(v uint64) int { return (bits.Len64(v|1) + 6) / 7 }
 type parts struct {
 	flags          byte
 	timestamp      int64
+	expires        int64
 	attempt, hops  int32
 	headers        int
 	reason, detail []byte
@@ -129,6 +145,9 @@ func (m Message) parts() parts {
 	p.hops = int32(r.uvarint())
 	key, value := r.uvarint(), r.uvarint()
 	p.headers = int(r.uvarint())
+	if p.flags&flagExpires != 0 {
+		p.expires = int64(r.uvarint())
+	}
 	if p.flags&flagRefusal != 0 {
 		p.reason, p.detail = r.take(r.uvarint()), r.take(r.uvarint())
 	}
@@ -216,6 +235,9 @@ func (m Message) Excuse(yes bool) {
 		m[0] |= flagExcused
 	}
 }
+
+// Named says whether a later record can cancel or replace this one by name.
+func (m Message) Named() bool { return len(m) > 0 && m[0]&flagNamed != 0 }
 
 // Refused says whether the message carries a refusal.
 func (m Message) Refused() bool { return len(m) > 0 && m[0]&flagRefusal != 0 }

@@ -120,7 +120,7 @@ func consumed(key []byte, r *Rules) bool {
 	case headerSpringDue:
 		return r.Retry // where it was read; left over, it would be a new request
 	}
-	return false
+	return isLifecycle(key)
 }
 
 // forwardMark is what Forward writes into the headers. The values stand one behind

@@ -89,6 +89,10 @@ type Request struct {
 	// it belongs. It is not refused at once, because commits identify a record by Due and Target,
 	// and versions that forward it must read them the same way.
 	Conflict *Refusal
+	// Named says that the record's effect is Replaces. It is set for a refused record too.
+	Named bool
+	// Expires is delay-expires-at, in epoch ms; 0: none.
+	Expires int64
 }
 
 // Parser reads the records of one partition. It is not for concurrent use.
@@ -119,30 +123,43 @@ func NewParser(topic string, r *Rules) *Parser {
 // configuration would overlook come first: only then is it certain that a refusal
 // without FromRules is one under every configuration.
 func (p *Parser) Parse(rec *Record) (Request, *Refusal) {
-	var q Request
 	var f fields
 	f.collect(rec.Headers)
+	if f.lifecycle == (lifecycleFields{}) {
+		return p.parse(rec, &f)
+	}
+	named, expires, ref := f.lifecycle.read(rec)
+	if ref != nil {
+		return Request{Named: named}, ref
+	}
+	q, ref := p.parse(rec, &f)
+	q.Named, q.Expires = named, expires
+	return q, ref
+}
+
+func (p *Parser) parse(rec *Record, f *fields) (Request, *Refusal) {
+	var q Request
 	if rec.Timestamp < 0 {
 		return Request{}, malformed("the record has no timestamp")
 	}
-	times, ref := readTimes(&f)
+	times, ref := readTimes(f)
 	if ref != nil {
 		return Request{}, ref
 	}
 	if p.rules.Retry {
 		p.past.read(rec.Headers)
 		f.past = &p.past
-		if ref := p.readRetry(rec, &f, &q); ref != nil {
+		if ref := p.readRetry(rec, f, &q); ref != nil {
 			return Request{}, ref
 		}
 	}
-	if ref := p.readBase(rec, &f, &times, &q); ref != nil {
+	if ref := p.readBase(rec, f, &times, &q); ref != nil {
 		return Request{}, ref
 	}
-	if ref := p.readDue(&f, &times, &q); ref != nil {
+	if ref := p.readDue(f, &times, &q); ref != nil {
 		return Request{}, ref
 	}
-	if ref := p.readTarget(&f, &q); ref != nil {
+	if ref := p.readTarget(f, &q); ref != nil {
 		return Request{}, ref
 	}
 	if f.target == nil {
@@ -175,6 +192,7 @@ type fields struct {
 	target, delay, next, deliver, origin *Header
 	hops, count, attempt, firstFailure   *Header
 	group, originalTopic                 *Header
+	lifecycle                            lifecycleFields
 	ours                                 bool     // some header of a request or of a failure
 	past                                 *history // nil: the source knows no retries
 }
@@ -212,6 +230,7 @@ func (f *fields) collect(headers []Header) {
 		case HeaderLastErrorClass, HeaderLastErrorMsg, HeaderErrorStack, HeaderInitialOffset,
 			HeaderOriginalPartition, HeaderOriginalOffset, HeaderPreviousTopic:
 		default:
+			f.lifecycle.take(h)
 			continue
 		}
 		f.ours = true
@@ -343,7 +362,7 @@ func (r *Rules) MeantForUs(headers []Header) bool {
 		switch string(headers[i].Key) {
 		case headerSpringAttempts, headerSmallRyeCount:
 			return false
-		case HeaderTargetTopic, HeaderDelayMS, HeaderNextRetryTime, HeaderDeliverAt,
+		case HeaderTargetTopic, HeaderDelayMS, HeaderNextRetryTime, HeaderDeliverAt, HeaderDelayName, HeaderDelayCancel,
 			HeaderRetryCount, HeaderFirstFailureTime, HeaderLastErrorClass, HeaderLastErrorMsg, HeaderErrorStack, HeaderTargetGroup,
 			HeaderInitialOffset, HeaderOriginalTopic, HeaderOriginalPartition, HeaderOriginalOffset, HeaderPreviousTopic:
 			ours = true

@@ -23,12 +23,13 @@ const (
 	ReasonNotAuthorized     Reason = "NOT_AUTHORIZED"
 	ReasonRecordTooLarge    Reason = "RECORD_TOO_LARGE"
 	ReasonLoop              Reason = "LOOP"
+	ReasonExpired           Reason = "EXPIRED"
 )
 
 var reasons = [...]Reason{
 	ReasonMaxRetryExceeded, ReasonNonRetryable, ReasonDeserializeFailed,
 	ReasonMalformedHeader, ReasonDelayOutOfRange, ReasonTargetRefused,
-	ReasonUnknownTopic, ReasonNotAuthorized, ReasonRecordTooLarge, ReasonLoop,
+	ReasonUnknownTopic, ReasonNotAuthorized, ReasonRecordTooLarge, ReasonLoop, ReasonExpired,
 }
 
 // Reasons lists every reason, so that a metric can have its labels from the start.

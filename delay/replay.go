@@ -84,10 +84,10 @@ func (r *Replay) keeps(key []byte, h *history) bool {
 		return r.Retry || h.unsent(r.To)
 	case HeaderDelayMS, HeaderNextRetryTime, HeaderDeliverAt:
 		return !r.Retry && h.unsent(r.To)
-	case HeaderDelayID, HeaderDelayDue, HeaderDelayHops:
+	case HeaderDelayID, HeaderDelayDue, HeaderDelayHops, HeaderDLQName, HeaderDLQCancel, HeaderDLQExpiresAt, HeaderDLQControl:
 		return false
 	}
-	return true
+	return !isLifecycle(key)
 }
 
 // unsent says whether a record goes back to a topic where the scheduler refused it before it

@@ -15,6 +15,8 @@ type Rules struct {
 	OriginTime bool
 	// MaxDelay bounds how far the due time may be ahead of the base time.
 	MaxDelay time.Duration
+	// MaxLateness is how long after its due time a record expires; 0: never.
+	MaxLateness time.Duration
 	// Allow and Deny are globs of target names: the source's own where it has any,
 	// else the global ones. An empty Allow allows all.
 	Allow, Deny []string

@@ -1,0 +1,153 @@
+package delay
+
+import "strconv"
+
+// The headers that name, cancel and expire a record. None is ever forwarded or replayed: a name
+// that came back would replace a newer record.
+const (
+	HeaderDelayName      = "delay-name"
+	HeaderDelayCancel    = "delay-cancel"
+	HeaderDelayExpiresAt = "delay-expires-at"
+	HeaderDelayControl   = "delay-control"
+)
+
+// What those headers are called on a dead letter.
+const (
+	HeaderDLQName      = "dlq-name"
+	HeaderDLQCancel    = "dlq-cancel"
+	HeaderDLQExpiresAt = "dlq-expires-at"
+	HeaderDLQControl   = "dlq-control"
+)
+
+// MaxName is the length limit of a name, in bytes.
+const MaxName = 256
+
+// EffectKind says what a record does to the pending records before it in its partition.
+type EffectKind uint8
+
+// The kinds of effect.
+const (
+	// NoEffect is also that of a record whose name or cancel is malformed.
+	NoEffect EffectKind = iota
+	// Replaces ends the pending record with the same name, even if this record is refused.
+	Replaces
+	// Cancels does the same, and the record is neither forwarded nor dead-lettered.
+	Cancels
+	// Controls marks a control record. It counts only if ReadControl accepts it and it is For its
+	// partition. Otherwise it is refused like any other record.
+	Controls
+)
+
+// Effect depends only on a record's key and headers, never on the configuration. Every reader
+// of a log therefore derives the same cancellations.
+type Effect struct {
+	Kind EffectKind
+	Name []byte // aliases the record
+	// Extended says that the record has one of the headers that the first release ignores.
+	Extended bool
+}
+
+// EffectOf returns a record's effect. Call it before Parser.Parse, which refuses cancels and
+// control records because they have no target.
+func EffectOf(rec *Record) Effect {
+	var f lifecycleFields
+	for i := range rec.Headers {
+		f.take(&rec.Headers[i])
+	}
+	e, _ := f.effect(rec)
+	return e
+}
+
+// lifecycleFields are the last headers of each name; nil: none.
+type lifecycleFields struct{ name, cancel, expires, control *Header }
+
+func (f *lifecycleFields) take(h *Header) {
+	switch string(h.Key) {
+	case HeaderDelayName:
+		f.name = h
+	case HeaderDelayCancel:
+		f.cancel = h
+	case HeaderDelayExpiresAt:
+		f.expires = h
+	case HeaderDelayControl:
+		f.control = h
+	}
+}
+
+// effect also returns why a name or a cancel has none.
+func (f *lifecycleFields) effect(rec *Record) (e Effect, problem string) {
+	e.Extended = *f != lifecycleFields{}
+	h, kind := f.name, Replaces
+	if h == nil {
+		h, kind = f.cancel, Cancels
+	}
+	switch {
+	case h == nil && f.control != nil:
+		e.Kind = Controls
+	case h == nil:
+	case f.control != nil:
+		return e, "the record has both " + string(h.Key) + " and " + HeaderDelayControl + ": remove " + HeaderDelayControl
+	case f.name != nil && f.cancel != nil:
+		return e, "the record has both " + HeaderDelayName + " and " + HeaderDelayCancel + ": use one; " + HeaderDelayName + " alone replaces"
+	case len(h.Value) == 0:
+		return e, string(h.Key) + " is empty: use a name of 1 to " + strconv.Itoa(MaxName) + " bytes"
+	case len(h.Value) > MaxName:
+		return e, string(h.Key) + " has " + strconv.Itoa(len(h.Value)) + " bytes: use a name of 1 to " + strconv.Itoa(MaxName) + " bytes"
+	case rec.Key == nil:
+		return e, string(h.Key) + " needs a record key: give a record and its cancel the same key, so that they share a partition"
+	default:
+		e.Kind, e.Name = kind, h.Value
+	}
+	return e, ""
+}
+
+// read returns whether the record is named and when it expires. Its refusals are FromRules, because
+// the first release accepts such records (see offset.Tracker.MarkExtended).
+func (f *lifecycleFields) read(rec *Record) (named bool, expires int64, ref *Refusal) {
+	e, problem := f.effect(rec)
+	named = e.Kind == Replaces
+	switch {
+	case problem != "":
+		return false, 0, malformedHere(problem)
+	case e.Kind == Cancels:
+		return false, 0, malformedHere("a record with " + HeaderDelayCancel + " is never forwarded")
+	case e.Kind == Controls:
+		return false, 0, malformedHere(whyControlIsRefused(rec))
+	case f.expires == nil:
+		return named, 0, nil
+	}
+	expires, kind, ref := readTime(HeaderDelayExpiresAt, f.expires.Value)
+	switch {
+	case ref != nil:
+		return named, 0, malformedHere(ref.Detail)
+	case kind == overflow:
+		return named, 0, outOfRange(HeaderDelayExpiresAt + " " + show(f.expires.Value) + " is beyond 2^63-1")
+	}
+	return named, expires, nil
+}
+
+// isLifecycle reports whether a header names, cancels or expires a record.
+func isLifecycle(key []byte) bool { return deadLetterKey(key) != "" }
+
+// deadLetterKey returns such a header's name on a dead letter, and "" for other headers.
+func deadLetterKey(key []byte) string {
+	switch string(key) {
+	case HeaderDelayName:
+		return HeaderDLQName
+	case HeaderDelayCancel:
+		return HeaderDLQCancel
+	case HeaderDelayExpiresAt:
+		return HeaderDLQExpiresAt
+	case HeaderDelayControl:
+		return HeaderDLQControl
+	}
+	return ""
+}
+
+// onDeadLetter renames a header that would have an effect if the dead letter were copied to a source.
+func onDeadLetter(h Header) Header {
+	if key := deadLetterKey(h.Key); key != "" {
+		h.Key = []byte(key)
+	}
+	return h
+}

@@ -1,0 +1,41 @@
+package delay
+
+import (
+	"math"
+	"time"
+)
+
+// Deadline returns the last time at which a record may be sent, in epoch ms: the earlier of its
+// delay-expires-at (0: none) and its due time plus MaxLateness. math.MaxInt64 means never.
+func (r *Rules) Deadline(due, expires int64) int64 {
+	deadline := int64(math.MaxInt64)
+	if ms := ceilMilliseconds(r.MaxLateness); ms > 0 && due < deadline-ms {
+		deadline = due + ms
+	}
+	if expires > 0 {
+		deadline = min(deadline, expires)
+	}
+	return deadline
+}
+
+// Expires returns the record's delay-expires-at in epoch ms, or 0.
+func (m Message) Expires() int64 {
+	if len(m) == 0 || m[0]&flagExpires == 0 {
+		return 0
+	}
+	return m.parts().expires
+}
+
+// Expired returns a copy of a message that is past its Deadline, refused as EXPIRED.
+func (m Message) Expired(r *Rules, due int64) Message {
+	p := m.parts()
+	detail := "not sent within max_lateness " + r.MaxLateness.String() + " of its due time " + utc(due)
+	if p.expires == r.Deadline(due, p.expires) {
+		detail = "not sent before " + HeaderDelayExpiresAt + " " + utc(p.expires)
+	}
+	rec := Record{Timestamp: p.timestamp, Key: p.key, Value: p.value, Headers: m.Headers(nil)}
+	req := Request{Attempt: p.attempt, Hops: p.hops, Named: m.Named(), Expires: p.expires}
+	return Pack(&rec, &req, &Refusal{Reason: ReasonExpired, Detail: detail})
+}
+
+func utc(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z") }
