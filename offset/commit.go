@@ -10,6 +10,9 @@ type Encoded struct {
 	// sent again after a restart. Offsets that do not exist are counted with them, and so
 	// is what is still to be read again and may be pending: at the most so many.
 	Dropped int64
+	// Crowded says that more lanes lag than can have a horizon. The records of the others are
+	// listed one by one.
+	Crowded bool
 }
 
 // Encode writes what is done above the watermark in at most limit characters, which is
@@ -17,12 +20,13 @@ type Encoded struct {
 // offsets or the latest completions, whichever are fewer. Metadata is empty if not even
 // its header fits.
 func (t *Tracker) Encode(limit int) Encoded {
-	s := t.set(t.done)
-	metadata, cut := s.encode(limit)
-	e := Encoded{Offset: t.low, Metadata: metadata, Dropped: t.beyond(cut)}
+	t.ownLanes = t.format.lanes(limit)
+	metadata, cut := t.format.restrict(t.set(t.done)).encode(limit)
+	e, crowded := Encoded{Offset: t.low, Metadata: metadata, Dropped: t.beyond(cut)}, t.crowded
 	if e.Dropped > 0 && cut < t.next {
 		e = t.encodeEarlier(limit, e)
 	}
+	e.Crowded = crowded
 	return e
 }
 
@@ -53,7 +57,7 @@ func (t *Tracker) encodeEarlier(limit int, other Encoded) Encoded {
 	best := other
 	fits := func(i int) bool {
 		d := t.left.at(n - 1 - i)
-		metadata, cut := t.set(d.popped).encode(limit)
+		metadata, cut := t.format.restrict(t.set(d.popped)).encode(limit)
 		if t.beyond(cut) > 0 {
 			return false
 		}

@@ -71,7 +71,7 @@ func parse(metadata string) (*Set, []layout, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	r := reader{rest: body}
+	r := reader{rest: body, mostLanes: maxLanes}
 	s := &Set{}
 	copy(s.TopicID[:], r.bytes(len(s.TopicID)))
 	s.Fingerprint = r.uint64()
@@ -85,6 +85,10 @@ func parse(metadata string) (*Set, []layout, error) {
 	if n > maxSegments {
 		r.fail()
 		n = 0
+	}
+	if Version(metadata) == 2 {
+		r.mostLanes = len(body)
+		r.controls(s)
 	}
 	var (
 		layouts []layout
@@ -114,13 +118,13 @@ func unwrap(metadata string) ([]byte, error) {
 	if metadata == "" {
 		return nil, ErrNone
 	}
-	text, ok := strings.CutPrefix(metadata, prefix)
-	if !ok {
+	if Version(metadata) == 0 {
 		if v, found := otherVersion(metadata); found {
 			return nil, fmt.Errorf("%w: %s", ErrVersion, v)
 		}
 		return nil, ErrForeign
 	}
+	text := metadata[len(prefix):]
 	if len(text) > maxMetadata {
 		return nil, fmt.Errorf("%w: %d characters", ErrDamaged, len(metadata))
 	}
@@ -151,8 +155,9 @@ func otherVersion(metadata string) (string, bool) {
 // reader reads a set. After the first thing that is wrong it is bad, and everything that
 // it returns is zero.
 type reader struct {
-	rest []byte
-	bad  bool
+	rest      []byte
+	bad       bool
+	mostLanes int // in one segment
 }
 
 func (r *reader) fail() {
@@ -265,7 +270,7 @@ func (r *reader) segment(offset, due int64, lay *layout) segment {
 }
 
 func (r *reader) lanes(due, offset int64) []laneHorizon {
-	n := r.count(maxLanes-1) + 1
+	n := r.count(r.mostLanes-1) + 1
 	var lanes []laneHorizon
 	for range n {
 		id := r.uint64()

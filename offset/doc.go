@@ -12,10 +12,12 @@
 // A Hold keeps a part of the records back until a person has decided about them; it is
 // written with the set.
 //
+// A cancelled record is not recorded at all: whoever reads it again also reads its cancel.
+//
 // It never reads a clock, never talks to Kafka, and starts no goroutine. A Tracker
 // belongs to the goroutine that owns the partition; there are no locks. A Set is
 // immutable and may be shared.
 //
-// What it guarantees: a record that was not completed is never said to be done, and the
-// watermark never passes it, whatever was dropped for lack of room.
+// What it guarantees: a record that was neither completed nor cancelled is never said to be
+// done, and the watermark never passes it, whatever was dropped for lack of room.
 package offset

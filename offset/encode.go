@@ -11,7 +11,12 @@ import (
 // The written form: prefix, then base64url of
 //
 //	topic id 16, fingerprint 8, nonce 8, offset uvarint, number of segments (16 more if
-//	there is a hold) uvarint, the hold, the segments, CRC-32C 4
+//	there is a hold) uvarint, the hold, in ds2 the controls, the segments, CRC-32C 4
+//
+// and the controls:
+//
+//	floor uvarint, number of receipts uvarint, and each: the control record's offset
+//	uvarint, length uvarint, its outcomes
 //
 // and a hold:
 //
@@ -31,6 +36,7 @@ import (
 // agree on the length.
 const (
 	prefix      = "ds1."
+	prefix2     = "ds2." // the controls, and any number of lanes
 	headerBytes = 16 + 8 + 8
 	sumBytes    = 4
 	leastBytes  = headerBytes + 1 + 1 + sumBytes
@@ -65,6 +71,7 @@ type segmentPlan struct {
 type setPlan struct {
 	set      *Set
 	segments []segmentPlan // ascending by from
+	controls []byte        // nil: the set is written as ds1
 	most     int           // bytes
 	cut      int64         // nothing from here on is written
 }
@@ -72,6 +79,9 @@ type setPlan struct {
 // newSetPlan plans to write what fits into a number of bytes.
 func newSetPlan(s *Set, most int) setPlan {
 	p := setPlan{set: s, most: most, cut: math.MaxInt64}
+	if s.needsDS2() {
+		p.controls = s.appendControls(nil, most/receiptsDivisor)
+	}
 	segments := s.segments
 	slices.SortStableFunc(segments, func(a, b segment) int {
 		return Key{a.from, a.to}.Compare(Key{b.from, b.to})
@@ -119,7 +129,7 @@ func (p *setPlan) fit() {
 // size is not less than the number of bytes written for a cut, and does not shrink as the
 // cut grows.
 func (p *setPlan) size(cut int64) int64 {
-	n := headerBytes + varintLen(uint64(p.set.Offset)) + 1 + sumBytes
+	n := headerBytes + varintLen(uint64(p.set.Offset)) + 1 + int64(len(p.controls)) + sumBytes
 	if p.set.Hold != nil {
 		n += holdBytes
 	}
@@ -153,6 +163,7 @@ func (p *setPlan) append(dst []byte) []byte {
 	} else {
 		dst = binary.AppendUvarint(dst, uint64(n))
 	}
+	dst = append(dst, p.controls...)
 	var due int64
 	for i := range p.segments[:n] {
 		dst = p.segments[i].append(dst, s.Offset, due, p.cut)
@@ -249,6 +260,9 @@ func (s *Set) encode(limit int) (string, int64) {
 		if b = p.append(b[:0]); len(b) > most {
 			return "", s.Offset // the header itself is too long
 		}
+	}
+	if p.controls != nil {
+		return prefix2 + encoding.EncodeToString(b), p.cut
 	}
 	return prefix + encoding.EncodeToString(b), p.cut
 }

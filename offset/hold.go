@@ -93,11 +93,15 @@ func (t *Tracker) Keep(offset int64) {
 	}
 	t.read = true
 	t.pending.add(offset)
+	t.kept.add(offset)
 	if t.pending.len() == 1 {
 		t.low = offset
 	}
 	t.Advance(offset + 1)
 }
+
+// Kept counts the pending records that were given to Keep.
+func (t *Tracker) Kept() int { return t.kept.len() }
 
 // holdLanes adds, while nothing is decided, that nothing of the held lane is done.
 func (t *Tracker) holdLanes(lanes []laneHorizon) []laneHorizon {

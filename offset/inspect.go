@@ -17,6 +17,7 @@ type Info struct {
 	Fingerprint uint64
 	Segments    []SegmentInfo
 	Hold        *Hold // nil if nothing is kept back
+	Floor       int64 // see Set.Floor
 	Characters  int
 	Bytes       int // before base64
 }
@@ -53,7 +54,7 @@ func Inspect(metadata string) (Info, error) {
 		return Info{}, err
 	}
 	info := Info{
-		Version: 1, TopicID: s.TopicID, Offset: s.Offset, Nonce: s.Nonce, Fingerprint: s.Fingerprint, Hold: s.Hold,
+		Version: Version(metadata), TopicID: s.TopicID, Offset: s.Offset, Nonce: s.Nonce, Fingerprint: s.Fingerprint, Hold: s.Hold, Floor: s.Floor,
 		Characters: len(metadata), Bytes: encoding.DecodedLen(len(metadata) - len(prefix)),
 	}
 	for i := range s.segments {

@@ -30,9 +30,11 @@ func (t *Tracker) lagging(horizon Key) ([]laneGain, int) {
 			gains = append(gains, laneGain{l, gain})
 		}
 	}
-	if len(gains) >= maxLanes {
+	lagging := len(gains)
+	if lagging >= maxLanes {
 		gains = t.most(gains)
 	}
+	t.crowded = len(gains) < lagging
 	for _, g := range gains {
 		exceptions -= g.gain
 	}
@@ -45,7 +47,7 @@ func (t *Tracker) most(gains []laneGain) []laneGain {
 	slices.SortFunc(gains, func(a, b laneGain) int {
 		return cmp.Or(cmp.Compare(b.gain, a.gain), cmp.Compare(a.lane.id, b.lane.id))
 	})
-	lanes, parts := maxLanes-1, maxParts // One is left for the held ones.
+	lanes, parts := t.ownLanes-1, maxParts // One is left for the held ones.
 	return slices.DeleteFunc(gains, func(g laneGain) bool {
 		left := &lanes
 		if g.lane.part != nil {
@@ -97,6 +99,9 @@ func (t *Tracker) current(horizon Key) segment {
 			offsets = l.keys.appendOffsets(offsets, seg.horizon)
 		}
 	}
+	if t.cancels.any { // A cancelled record stays open until it is discarded.
+		offsets = slices.DeleteFunc(offsets, func(offset int64) bool { return !t.pending.has(offset) })
+	}
 	seg.pending = t.sorter.spans(offsets)
 	offsets = t.early.offsets(offsets[:0], t.low)
 	seg.done = t.sorter.spans(offsets)
@@ -135,6 +140,7 @@ func (t *Tracker) Memory() *Set {
 // set is what is known to be done above the watermark, up to a horizon.
 func (t *Tracker) set(horizon Key) *Set {
 	s := &Set{TopicID: t.id, Offset: t.low, Fingerprint: t.rules, Nonce: t.nonce, Hold: t.Hold()}
+	s.Floor, s.receipts = t.cancels.floor, t.cancels.receipts
 	cur := t.current(horizon)
 	if cur.from < cur.to && (cur.horizon != noKey || len(cur.done) > 0) {
 		s.segments = append(s.segments, cur)

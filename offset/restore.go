@@ -14,9 +14,13 @@ func (t *Tracker) Restore(primary *Set, also ...*Set) {
 	if t.read || len(t.old) > 0 {
 		return
 	}
-	for _, s := range append([]*Set{primary}, also...) {
-		if s == nil || !s.TopicID.Matches(t.id) {
-			continue
+	sets := slices.DeleteFunc(append([]*Set{primary}, also...), func(s *Set) bool { return s == nil || !s.TopicID.Matches(t.id) })
+	if slices.ContainsFunc(sets, func(s *Set) bool { return s.Fingerprint == t.rules^extendedMark }) {
+		t.MarkExtended()
+	}
+	for _, s := range sets {
+		if s.Floor > t.cancels.floor {
+			t.cancels.floor, t.cancels.receipts = s.Floor, s.receipts
 		}
 		for _, seg := range s.segments {
 			seg.stale = seg.stale || uint32(s.Fingerprint) != uint32(t.rules)
@@ -39,6 +43,22 @@ func (t *Tracker) Restore(primary *Set, also ...*Set) {
 		for _, p := range t.old[i].parts {
 			t.open.pin(t.Part(p.lane, p.part))
 		}
+	}
+}
+
+// extendedMark changes the half of a fingerprint that stands for refusals.
+const extendedMark = 0x6473326e << 32
+
+// MarkExtended must precede the Read of a refused record that has a header which the first
+// release ignores. That release may have had the record pending under its due time, so its horizons
+// must not call it done. The mark is a change of rules that later commits keep.
+func (t *Tracker) MarkExtended() {
+	if t.extended {
+		return
+	}
+	t.extended, t.rules = true, t.rules^extendedMark
+	for i := range t.old {
+		t.old[i].lenient = true
 	}
 }
 

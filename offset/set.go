@@ -4,7 +4,7 @@ import "slices"
 
 const (
 	maxSegments = 8  // a restart in the middle of a restore adds one
-	maxLanes    = 16 // horizons of their own in one segment
+	maxLanes    = 16 // horizons of their own in one segment of ds1
 )
 
 // span is the offsets from <= o < to.
@@ -41,7 +41,11 @@ type Set struct {
 	Nonce       uint64
 	// Hold is what is kept back; nil if nothing is.
 	Hold *Hold
+	// Floor is the offset after the last control record. If it is above Offset, a rebuild may
+	// send nothing before it has read that far.
+	Floor int64
 
+	receipts []Receipt
 	segments []segment
 }
 
@@ -128,7 +132,8 @@ func (s *segment) greatest() Key {
 func (s *Set) Below(end int64) *Set {
 	cut := *s
 	cut.segments = nil
-	cut.Hold = s.Hold.below(end)
+	cut.Hold, cut.Floor = s.Hold.below(end), min(s.Floor, end)
+	cut.receipts = slices.DeleteFunc(slices.Clone(s.receipts), func(r Receipt) bool { return r.Control >= end })
 	for _, seg := range s.segments {
 		if seg.to = min(seg.to, end); seg.from < seg.to {
 			cut.segments = append(cut.segments, seg)

@@ -37,7 +37,14 @@ type Tracker struct {
 	done  Key
 	early earlySet
 	hold  *Hold
+	kept  pendingSet // the pending records that the hold keeps
 	left  departures
+
+	cancels  cancels
+	extended bool // see MarkExtended
+	format   Format
+	ownLanes int  // how many lanes may have a horizon of their own
+	crowded  bool // more of them lagged when that was last looked at
 
 	old    []segment // what a former owner wrote about offsets not read again yet
 	sorter sorter
@@ -50,7 +57,7 @@ func New(o Options) *Tracker {
 		id: o.TopicID, rules: o.Fingerprint, nonce: o.Nonce, start: start,
 		low: start, next: start,
 		popped: noKey, done: noKey,
-		left: departures{every: departuresEvery},
+		left: departures{every: departuresEvery}, ownLanes: maxLanes,
 	}
 }
 
@@ -165,6 +172,11 @@ func (t *Tracker) Complete(offset, due int64, lane uint64) {
 		// read with. Whatever it is, pending is the safe side.
 		return
 	}
+	t.raiseLow(offset)
+}
+
+// raiseLow moves the watermark past an offset that is no longer pending.
+func (t *Tracker) raiseLow(offset int64) {
 	if offset == t.low {
 		t.low = t.next
 		if t.pending.len() > 0 {

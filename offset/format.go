@@ -1,0 +1,67 @@
+package offset
+
+import (
+	"slices"
+	"strings"
+)
+
+// Format says what Encode may write. Whatever it is, a set that needs nothing of ds2 is written as ds1.
+type Format uint8
+
+// The formats.
+const (
+	// DS1 can be read by every release. It leaves out the floor and the receipts.
+	DS1 Format = iota
+	// DS2 has the floor and the receipts.
+	DS2
+	// DS2AllLanes also gives as many lanes a horizon as the metadata's size allows.
+	DS2AllLanes
+)
+
+// charactersPerLane is twice what a lane's horizon usually takes, so half is left for exceptions.
+const charactersPerLane = 42
+
+// SetFormat sets the format of the next commits. The default is DS1.
+func (t *Tracker) SetFormat(f Format) { t.format = f }
+
+// Version returns the format version that metadata claims to have, or 0 if it is none of ours.
+func Version(metadata string) int {
+	switch {
+	case strings.HasPrefix(metadata, prefix):
+		return 1
+	case strings.HasPrefix(metadata, prefix2):
+		return 2
+	}
+	return 0
+}
+
+func (f Format) lanes(limit int) int {
+	if f == DS2AllLanes {
+		return max(maxLanes, limit/charactersPerLane)
+	}
+	return maxLanes
+}
+
+// restrict removes from a new set what the format cannot express.
+func (f Format) restrict(s *Set) *Set {
+	if f != DS1 {
+		return s
+	}
+	s.Floor, s.receipts = 0, nil
+	for i := range s.segments {
+		// It was restored from ds2. The earliest horizon calls nothing done that is pending.
+		if seg := &s.segments[i]; seg.hasManyLanes() {
+			for _, l := range seg.lanes {
+				seg.horizon = earlier(seg.horizon, l.done)
+			}
+			seg.lanes = nil
+		}
+	}
+	return s
+}
+
+func (s *segment) hasManyLanes() bool { return len(s.lanes) > maxLanes }
+
+func (s *Set) needsDS2() bool {
+	return s.Floor > s.Offset || len(s.receipts) > 0 || slices.ContainsFunc(s.segments, func(seg segment) bool { return seg.hasManyLanes() })
+}
