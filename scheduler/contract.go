@@ -83,6 +83,14 @@ type Resumer interface {
 	Resume(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position) Stream
 }
 
+// Watermarker is a Log that can ask for a partition's high watermark. Named records are sent only
+// from such a Log.
+type Watermarker interface {
+	// HighWatermark returns the offset after the last replicated record, whether or not its
+	// transaction has ended. The request is sent to the leader after the call began.
+	HighWatermark(ctx context.Context, topic string, partition int32, id offset.TopicID) (int64, error)
+}
+
 // Range is a run of offsets: From up to and without Below.
 type Range struct {
 	From, Below int64
@@ -188,6 +196,11 @@ type Port interface {
 	Close()
 }
 
+// InFlightLister is a Port that can name the records that InFlight counts.
+type InFlightLister interface {
+	EachInFlight(func(offset int64))
+}
+
 // Outlet opens ports.
 type Outlet interface {
 	Open(topic string, partition int32, rules *delay.Rules) Port
@@ -210,6 +223,23 @@ type Guard interface {
 	// Failed reports a retry that failed again, and how long ago. A trial is a probe that any process
 	// sent while the breaker was open.
 	Failed(target string, trial bool, ago, now time.Duration)
+}
+
+// Limit is what currently restricts a target. The zero value is nothing.
+type Limit struct {
+	Paused bool
+	Rate   float64 // records a second that this process may send; 0: any number
+}
+
+// Limiter pauses targets and caps their rates. All partitions share it concurrently, and no method
+// may block. Dead letters do not pass through it.
+type Limiter interface {
+	// Take returns how many of n due records may be sent now, and counts them as sent. The others
+	// are offered again: every 50 ms under a rate, and at least every second under a pause.
+	// now is on the boot clock.
+	Take(target string, n int, now time.Duration) (may int, limit Limit)
+	// GiveBack refunds records that were not sent after all.
+	GiveBack(target string, n int)
 }
 
 // Witness reads the brokers' clock. It is called only after a clock jump, and never by a loop.

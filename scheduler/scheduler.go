@@ -30,6 +30,9 @@ type Options struct {
 	// Retention returns a topic's retention.ms, or 0 if it is unlimited or unknown. Every loop
 	// calls it a few times a second, so it must not block. It may be nil.
 	Retention func(topic string) time.Duration
+	// Upgraded reports whether every member of the group reads commit metadata ds2, and whether that
+	// is known yet. Every commit calls it, so it must not block. Nil means that they all do.
+	Upgraded func() (all, known bool)
 }
 
 func (o Options) validate() error {
@@ -59,6 +62,7 @@ type Parts struct {
 	Budget   *bucket.Budget
 	Clock    *Clock
 	Witness  Witness // nil: the brokers cannot be asked for their time
+	Limiter  Limiter // nil: no target is paused or limited
 }
 
 type topicPartition struct {

@@ -49,7 +49,9 @@ type PartitionStatus struct {
 	LastError string `json:"last_error,omitempty"`
 	// KeptBack counts, by target, the due records that wait for an open circuit breaker or a slow start
 	// (retry.outage).
-	KeptBack     map[string]int `json:"kept_back,omitempty"`
+	KeptBack map[string]int `json:"kept_back,omitempty"`
+	// Limited counts, by target, the due records that wait for a pause or a rate limit. They are not Overdue.
+	Limited      map[string]int `json:"limited,omitempty"`
 	retries      bool           // it is a retry source
 	stalled      bool
 	lostRecords  bool
