@@ -39,7 +39,7 @@ Exit codes: 0 success, 1 failure, 2 invalid flags, arguments or configuration.`,
 	root.SetIn(stdin)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
-	root.AddCommand(newRun(version), newDev(version), newDemo(), newSend(), newExplain(), newStages(), newOffsets(), newLeave(),
+	root.AddCommand(newRun(version), newDev(version), newDemo(), newSend(), newExplain(), newPending(), newTargets(), newStages(), newOffsets(), newLeave(),
 		dlq.New(version, app.OpenDesk), newCheck(), newTopics(), newBench(version), newHealth(), newConfig(), newVersion(version))
 	addBuiltins(root)
 	return root
