@@ -15,6 +15,7 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"syscall"
 )
 
 // Ports come from below the range that the kernel gives to outgoing connections (from 32768
@@ -52,12 +53,25 @@ func Free() (string, error) {
 		if err != nil {
 			continue // Somebody's who does not know of the blocks, or in use since we gave it away.
 		}
-		if err := listener.Close(); err != nil {
+		if err := Release(listener); err != nil {
 			return "", fmt.Errorf("look for a free port: %w", err)
 		}
 		return address(port), nil
 	}
 	return "", fmt.Errorf("look for a free port: all from %d to %d are in use", own.base+1, own.base+inBlock-1)
+}
+
+// Release closes a listener whose port will be used again. Close alone is not enough: a child
+// that another goroutine is starting holds a copy of every socket until its exec, and the copy
+// keeps listening. On Linux a shutdown stops all copies; elsewhere it fails and changes nothing.
+func Release(listener net.Listener) error {
+	if conn, ok := listener.(syscall.Conn); ok {
+		if raw, err := conn.SyscallConn(); err == nil {
+			// Control fails only on a closed listener, which Close reports.
+			_ = raw.Control(func(fd uintptr) { _ = syscall.Shutdown(int(fd), syscall.SHUT_RDWR) })
+		}
+	}
+	return listener.Close()
 }
 
 // claim takes a block by listening on its first port: the kernel gives that to one process,

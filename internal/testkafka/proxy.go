@@ -106,7 +106,7 @@ func (p *Proxy) Refuse() {
 		return
 	}
 	p.refusing = true
-	_ = p.listener.Close() // There is nothing to be done about it.
+	_ = port.Release(p.listener) // There is nothing to be done about it.
 	p.closeLinks(func(*link) bool { return true })
 }
 
@@ -136,7 +136,7 @@ func (p *Proxy) Close() {
 	p.mu.Lock()
 	if !p.closed {
 		p.closed = true
-		_ = p.listener.Close() // Refuse may have done it.
+		_ = port.Release(p.listener) // Refuse may have done it.
 		p.closeLinks(func(*link) bool { return true })
 	}
 	p.mu.Unlock()
@@ -160,7 +160,7 @@ func (p *Proxy) accept(listener net.Listener) {
 			return
 		}
 		if err != nil {
-			time.Sleep(time.Millisecond) // A client that was gone already, or no file descriptors.
+			time.Sleep(time.Millisecond) // A client that was gone already, no file descriptors, or port.Release under way.
 			continue
 		}
 		l := &link{proxy: p, client: client, ended: make(chan struct{})}
