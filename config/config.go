@@ -16,8 +16,8 @@ type Config struct {
 	// and internal topics (__*) are never sources. The list can be set only in the file, where
 	// it replaces both default sources, *-delay and *-retry.
 	Sources []Source `mapstructure:"sources"`
-	// Targets restricts the topics that records may be sent to. A source can override allow and
-	// deny.
+	// Targets restricts the topics that records may be sent to, and how fast. A source can
+	// override allow and deny.
 	Targets Targets `mapstructure:"targets"`
 	// Memory limits the memory used by pending records.
 	Memory Memory `mapstructure:"memory"`
@@ -122,6 +122,11 @@ type Source struct {
 	// Long delays keep more records pending and so need more memory.
 	// Default: 90d.
 	MaxDelay time.Duration `mapstructure:"max_delay" range:"1s..36500d"`
+	// MaxLateness is how long after its due time a record may still be sent. After that it is
+	// dead-lettered with the reason EXPIRED. Time spent waiting for a pause or a rate limit
+	// counts. Empty means no limit (docs/pending.md).
+	// Default: empty.
+	MaxLateness time.Duration `mapstructure:"max_lateness" range:"1s..36500d" optional:"true"`
 	// DeadLetterTopic receives this source's dead letters and must exist. Empty means the source
 	// topic's name with its suffix replaced by -dlq.
 	// Default: empty.
@@ -228,6 +233,16 @@ type Targets struct {
 	// dead-lettered with the reason LOOP.
 	// Default: 10.
 	MaxHops int `mapstructure:"max_hops" range:"1..1000"`
+	// StateTopic is the compacted topic that stores paused targets. Members also use it to share
+	// rate limits. It is never a source or a target, and each group needs its own. Empty means
+	// __GROUP-targets, where GROUP is group.id. If it is set, a process that is denied access
+	// sends nothing. If it is empty, such a process assumes that no target is paused.
+	// Default: empty.
+	StateTopic string `mapstructure:"state_topic"`
+	// Limits caps the records a second for each target, over all sources and members. The first
+	// matching entry applies. Dead letters are not limited. The list can be set only in the file
+	// (docs/pending.md).
+	Limits []TargetLimit `mapstructure:"limits"`
 }
 
 // Memory limits the memory used by pending records.
@@ -290,6 +305,11 @@ type Commit struct {
 	// can read that setting.
 	// Default: 4096.
 	MetadataLimit int `mapstructure:"metadata_limit" range:"256..32767"`
+	// Format selects the format of commit metadata. With auto, a partition uses ds2 once it needs
+	// it and every member can read it. Set ds1 before a rollback to a release that reads only ds1
+	// (docs/operations.md). Cancelling by position needs ds2.
+	// Default: auto.
+	Format string `mapstructure:"format" oneof:"auto ds1" optional:"true"`
 }
 
 // Clock configures the response to clock skew and clock jumps.

@@ -47,7 +47,7 @@ func (d *decoder) list(v any, to reflect.Value, f field, path string) {
 			d.problems.add(path, fmt.Sprint(v), "a list of objects can be set in the file only")
 			return
 		}
-		d.sources(items, to, path)
+		d.objects(items, to, path)
 		return
 	}
 	if !ok {
@@ -70,15 +70,15 @@ func (d *decoder) list(v any, to reflect.Value, f field, path string) {
 	to.Set(list)
 }
 
-func (d *decoder) sources(items []any, to reflect.Value, path string) {
-	list := make([]Source, len(items))
+func (d *decoder) objects(items []any, to reflect.Value, path string) {
+	to.SetZero()
 	for i, item := range items {
-		list[i] = defaultSource()
+		object := defaultObject(to.Type().Elem())
 		if m, ok := item.(map[string]any); ok {
-			d.section(m, reflect.ValueOf(&list[i]).Elem(), path+"["+strconv.Itoa(i)+"]")
+			d.section(m, object, indexed(path, i))
 		}
+		to.Set(reflect.Append(to, object))
 	}
-	to.Set(reflect.ValueOf(list))
 }
 
 // scalar parses one value. If it cannot, the default stays.

@@ -2,6 +2,7 @@ package config
 
 import (
 	"math"
+	"reflect"
 	"time"
 )
 
@@ -31,7 +32,7 @@ func Default() *Config {
 			Timestamp: "now", GiveUpAfter: 10 * time.Minute, MaxLanes: 1000,
 			Compression: "none", Linger: 5 * time.Millisecond,
 		},
-		Commit:      Commit{Interval: time.Second, MetadataLimit: 4096},
+		Commit:      Commit{Interval: time.Second, MetadataLimit: 4096, Format: "auto"},
 		Clock:       Clock{MaxSkew: time.Minute, OnJump: "hold"},
 		DeadLetters: defaultDeadLetters(),
 		HTTP:        HTTP{Listen: "127.0.0.1:8080"},
@@ -51,6 +52,15 @@ func Default() *Config {
 // defaultSource is what an entry of sources starts from.
 func defaultSource() Source {
 	return Source{Base: "timestamp", MaxDelay: 90 * day}
+}
+
+// defaultObject is what an entry of a list of objects starts from.
+func defaultObject(t reflect.Type) reflect.Value {
+	v := reflect.New(t).Elem()
+	if t == reflect.TypeFor[Source]() {
+		v.Set(reflect.ValueOf(defaultSource()))
+	}
+	return v
 }
 
 // defaultRetry is what a retry block starts from.

@@ -1,7 +1,7 @@
 # Every key, with its description and default value. Omitted keys use the default,
 # so keep only the keys that you change. kafka.brokers alone is enough.
-# Durations: ms, s, m, h, d. Sizes: bytes, KiB, MiB, GiB. All keys except sources can also be set
-# in the environment: SCHEDULER_KAFKA_BROKERS=a:9092,b:9092.
+# Durations: ms, s, m, h, d. Sizes: bytes, KiB, MiB, GiB. All keys except sources and targets.limits
+# can also be set in the environment: SCHEDULER_KAFKA_BROKERS=a:9092,b:9092.
 
 # kafka configures the connection to the cluster.
 kafka:
@@ -111,6 +111,11 @@ sources:
     # Long delays keep more records pending and so need more memory.
     # Range: 1s to 36500d.
     max_delay: 90d
+    # max_lateness is how long after its due time a record may still be sent. After that it is
+    # dead-lettered with the reason EXPIRED. Time spent waiting for a pause or a rate limit
+    # counts. Empty means no limit (docs/pending.md).
+    # Range: 1s to 36500d.
+    max_lateness: ""
     # dead_letter_topic receives this source's dead letters and must exist. Empty means the source
     # topic's name with its suffix replaced by -dlq.
     dead_letter_topic: ""
@@ -126,6 +131,7 @@ sources:
       allow: []
       deny: []
     max_delay: 90d
+    max_lateness: ""
     dead_letter_topic: ""
     dialect: ""
     # retry makes this a retry source, even when it is empty ({}). Its policy schedules records
@@ -187,8 +193,8 @@ sources:
         # Range: 0s to 1d.
         catch_up: 30m
 
-# targets restricts the topics that records may be sent to. A source can override allow and
-# deny.
+# targets restricts the topics that records may be sent to, and how fast. A source can
+# override allow and deny.
 targets:
   # allow lists permitted topic names or patterns. Anyone who can write to a source can reach
   # these topics through the scheduler.
@@ -202,6 +208,15 @@ targets:
   # dead-lettered with the reason LOOP.
   # Range: 1 to 1000.
   max_hops: 10
+  # state_topic is the compacted topic that stores paused targets. Members also use it to share
+  # rate limits. It is never a source or a target, and each group needs its own. Empty means
+  # __GROUP-targets, where GROUP is group.id. If it is set, a process that is denied access
+  # sends nothing. If it is empty, such a process assumes that no target is paused.
+  state_topic: ""
+  # limits caps the records a second for each target, over all sources and members. The first
+  # matching entry applies. Dead letters are not limited. The list can be set only in the file
+  # (docs/pending.md).
+  limits: []
 
 # memory limits the memory used by pending records.
 memory:
@@ -260,6 +275,11 @@ commit:
   # can read that setting.
   # Range: 256 to 32767.
   metadata_limit: 4096
+  # format selects the format of commit metadata. With auto, a partition uses ds2 once it needs
+  # it and every member can read it. Set ds1 before a rollback to a release that reads only ds1
+  # (docs/operations.md). Cancelling by position needs ds2.
+  # One of: auto, ds1.
+  format: auto
 
 # clock configures the response to clock skew and clock jumps.
 clock:

@@ -75,8 +75,8 @@ func (c comments) defaultYAML() string {
 	told := map[string]bool{}
 	w.WriteString("# Every key, with its description and default value. Omitted keys use the default,\n" +
 		"# so keep only the keys that you change. kafka.brokers alone is enough.\n" +
-		"# Durations: ms, s, m, h, d. Sizes: bytes, KiB, MiB, GiB. All keys except sources can also be set\n" +
-		"# in the environment: SCHEDULER_KAFKA_BROKERS=a:9092,b:9092.\n\n")
+		"# Durations: ms, s, m, h, d. Sizes: bytes, KiB, MiB, GiB. All keys except sources and targets.limits\n" +
+		"# can also be set in the environment: SCHEDULER_KAFKA_BROKERS=a:9092,b:9092.\n\n")
 	w.comment = func(section reflect.Type, f field) string {
 		key := section.Name() + "." + f.name
 		if told[key] {
@@ -142,8 +142,7 @@ func (c comments) docSection(b *strings.Builder, section reflect.Type, f field, 
 			return
 		}
 		path += "[]"
-		v = reflect.New(t).Elem()
-		v.Set(reflect.ValueOf(defaultSource()))
+		v = defaultObject(t)
 	}
 	if v.Kind() == reflect.Pointer {
 		r := defaultRetry()
@@ -167,6 +166,10 @@ func (c comments) docSection(b *strings.Builder, section reflect.Type, f field, 
 func (c comments) docKey(b *strings.Builder, section reflect.Type, f field, v reflect.Value, path string) {
 	text, _ := c.text(section, f)
 	fmt.Fprintf(b, "### %s\n\n%s\n\n", path, markdown(text))
+	if f.limits != "" && !f.optional && v.Kind() == reflect.Int && !withinLimits(v, f) {
+		fmt.Fprintf(b, "Value: %s. Required.\n\n", takes(f))
+		return
+	}
 	fmt.Fprintf(b, "Value: %s. Default: `%s`", takes(f), written(v, f))
 	if !strings.Contains(path, "[]") {
 		fmt.Fprintf(b, ". Environment: `%s`", envName(path))
@@ -229,7 +232,7 @@ func TestEveryKeyIsDescribedWithItsRealDefault(t *testing.T) {
 	source := defaultSource()
 	retry := defaultRetry()
 	retry.MaxAttempts = retry.Attempts()
-	sections := []reflect.Value{valueOf(Default()), reflect.ValueOf(source), reflect.ValueOf(source.Targets), reflect.ValueOf(retry)}
+	sections := []reflect.Value{valueOf(Default()), reflect.ValueOf(source), reflect.ValueOf(source.Targets), reflect.ValueOf(retry), reflect.ValueOf(TargetLimit{})}
 	for len(sections) > 0 {
 		v := sections[0]
 		sections = sections[1:]

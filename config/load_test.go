@@ -80,7 +80,7 @@ sources:
 targets: {allow: [orders], deny: ["secret*"], allow_sources: true, max_hops: 3}
 memory: {budget: 2GiB, max_in_flight: 67108864}
 forward: {timestamp: source, give_up_after: 1m, max_lanes: 5, compression: lz4, linger: 0s}
-commit: {interval: 250ms, metadata_limit: 8192}
+commit: {interval: 250ms, metadata_limit: 8192, format: ds1}
 clock: {max_skew: 10s, on_jump: send}
 http: {listen: ":9999", pprof: true}
 log: {level: debug, format: console}
@@ -101,7 +101,7 @@ shutdown: {drain_timeout: 3s}
 	require.Equal(t, Targets{Allow: []string{"orders"}, Deny: []string{"secret*"}, AllowSources: true, MaxHops: 3}, c.Targets)
 	require.Equal(t, Memory{Budget: 2 * gib, MaxInFlight: 64 * mib}, c.Memory)
 	require.Equal(t, Forward{Timestamp: "source", GiveUpAfter: time.Minute, MaxLanes: 5, Compression: "lz4"}, c.Forward)
-	require.Equal(t, Commit{Interval: 250 * time.Millisecond, MetadataLimit: 8192}, c.Commit)
+	require.Equal(t, Commit{Interval: 250 * time.Millisecond, MetadataLimit: 8192, Format: "ds1"}, c.Commit)
 	require.Equal(t, Clock{MaxSkew: 10 * time.Second, OnJump: "send"}, c.Clock)
 	require.Equal(t, HTTP{Listen: ":9999", PProf: true}, c.HTTP)
 	require.Equal(t, Log{Level: "debug", Format: "console"}, c.Log)
@@ -129,11 +129,11 @@ func TestEveryKeyOutsideListsCanBeSetByEnvironment(t *testing.T) {
 	for path, value := range map[string]string{
 		"kafka.brokers": "a:1, b:2,", "kafka.client_id": "x", "kafka.version": "4.0", "kafka.metadata_refresh": "9s", "kafka.max_decompressed_batch": "1GiB",
 		"group.id": "x", "group.instance_id": "x", "group.session_timeout": "9s", "group.rebalance_timeout": "20s", "group.rebalance_drain": "1s",
-		"targets.allow": "a*,b", "targets.deny": "c", "targets.allow_sources": "true", "targets.max_hops": "2",
+		"targets.allow": "a*,b", "targets.deny": "c", "targets.allow_sources": "true", "targets.max_hops": "2", "targets.state_topic": "x",
 		"memory.budget": "1GiB", "memory.max_in_flight": "1MiB",
 		"forward.timestamp": "source", "forward.keep_scheduling_headers": "false", "forward.give_up_after": "1d",
 		"forward.max_lanes": "9", "forward.compression": "zstd", "forward.linger": "1ms",
-		"commit.interval": "2s", "commit.metadata_limit": "1000", "clock.max_skew": "2s", "clock.on_jump": "send",
+		"commit.interval": "2s", "commit.metadata_limit": "1000", "commit.format": "ds1", "clock.max_skew": "2s", "clock.on_jump": "send",
 		"dead_letters.enabled": "true", "dead_letters.topics": "a-dlq,b", "dead_letters.store": "postgres://db/x", "dead_letters.data_dir": "/x",
 		"dead_letters.retention": "7d", "dead_letters.replay_limit": "1", "dead_letters.mask": "authorization,*card*",
 		"dead_letters.alerts.webhook": "https://chat/x", "dead_letters.alerts.secret": "x", "dead_letters.alerts.rate": "100", "dead_letters.alerts.repeat": "1h",
@@ -153,7 +153,7 @@ func TestEveryKeyOutsideListsCanBeSetByEnvironment(t *testing.T) {
 			}
 		})
 	}
-	require.Len(t, settable(configType, ""), 60, "43 keys above, sources, 12 in the test of secured settings, and 4 in that of the desk's")
+	require.Len(t, settable(configType, ""), 63, "45 keys above, sources, targets.limits, 12 in the test of secured settings, and 4 in that of the desk's")
 }
 
 func TestASecretOfTheEnvironmentReplacesTheFilesOfTheConfiguration(t *testing.T) {

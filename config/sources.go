@@ -14,9 +14,9 @@ const (
 )
 
 // SourceFor gives the source that a topic belongs to: the first one with a matching
-// pattern. Dead-letter topics and internal ones belong to none.
+// pattern. Dead-letter topics, internal ones and the state topic belong to none.
 func (c *Config) SourceFor(topic string) (*Source, bool) {
-	if strings.HasPrefix(topic, internalPrefix) || c.isDeadLetterTopic(topic) {
+	if strings.HasPrefix(topic, internalPrefix) || c.isDeadLetterTopic(topic) || topic == c.Targets.StateTopic {
 		return nil, false
 	}
 	for i := range c.Sources {
@@ -51,12 +51,15 @@ func (c *Config) isDeadLetterTopic(topic string) bool {
 	return false
 }
 
-// TargetsOf gives the rules for a source's targets: its own where it has any.
+// TargetsOf gives the rules for a source's targets: its own where it has any. They never
+// permit the state topic.
 func (c *Config) TargetsOf(s *Source) TargetRules {
+	rules := TargetRules{Allow: c.Targets.Allow, Deny: c.Targets.Deny}
 	if len(s.Targets.Allow) > 0 || len(s.Targets.Deny) > 0 {
-		return s.Targets
+		rules = s.Targets
 	}
-	return TargetRules{Allow: c.Targets.Allow, Deny: c.Targets.Deny}
+	rules.Deny = append(slices.Clip(rules.Deny), c.deniedStateTopic()...)
+	return rules
 }
 
 // Warnings names what is legal and most likely not meant.
@@ -68,18 +71,19 @@ func (c *Config) Warnings() []string {
 	}
 	w = append(w, c.insecure()...)
 	w = append(w, c.unread()...)
-	return append(w, c.shadowed()...)
+	w = append(w, shadowed("sources", len(c.Sources), func(i int) []string { return c.Sources[i].Topics })...)
+	return append(w, shadowed("targets.limits", len(c.Targets.Limits), func(i int) []string { return c.Targets.Limits[i].Topics })...)
 }
 
 // shadowed finds patterns that can never decide because an earlier one takes all that
 // they match.
-func (c *Config) shadowed() []string {
+func shadowed(list string, n int, topics func(int) []string) []string {
 	type seen struct{ path, pattern string }
 	var earlier []seen
 	var w []string
-	for i := range c.Sources {
-		for j, pattern := range c.Sources[i].Topics {
-			path := fmt.Sprintf("sources[%d].topics[%d]", i, j)
+	for i := range n {
+		for j, pattern := range topics(i) {
+			path := fmt.Sprintf("%s[%d].topics[%d]", list, i, j)
 			for _, e := range earlier {
 				if covers(e.pattern, pattern) {
 					w = append(w, fmt.Sprintf("%s (%s) has no effect: the first match wins, and %s (%s) already matches those topics", path, pattern, e.path, e.pattern))

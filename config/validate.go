@@ -23,11 +23,7 @@ func (c *Config) check() problems {
 	c.checkSecurity(&p)
 	c.checkGroup(&p)
 	c.checkSources(&p)
-	p.checkGlobs("targets.allow", c.Targets.Allow)
-	p.checkGlobs("targets.deny", c.Targets.Deny)
-	if len(c.Targets.Allow) == 0 {
-		p.add("targets.allow", "[]", `want at least one pattern, ["*"] for all`)
-	}
+	c.checkTargets(&p)
 	if c.Memory.Budget < leastBudget {
 		p.add("memory.budget", c.Memory.Budget.String(), fmt.Sprintf("want at least %v to hold the payloads of records that are due together", Bytes(leastBudget)))
 	}

@@ -185,6 +185,8 @@ type Member struct {
 type Subscription struct {
 	Topics []string
 	Rules  map[string]string // as Settings.Rules; empty: it announces none
+	// Upgraded says that it reads commit metadata ds2 and obeys cancels, expiry, pauses and limits.
+	Upgraded bool
 }
 
 // GroupSearch is the result of a search for other scheduler groups on the sources.

@@ -16,6 +16,22 @@ func JudgeGroups(f Facts) []Finding {
 	return sorted(j.findings)
 }
 
+// MembersKnown reports whether the announcements of all members could be read.
+func (g Group) MembersKnown() bool {
+	return g.Err == "" && !slices.ContainsFunc(g.Members, func(m Member) bool { return m.Subscription == nil })
+}
+
+// OldMembers names the members that are known not to be upgraded, in order.
+func (g Group) OldMembers() (names []string) {
+	for _, m := range g.Members {
+		if m.Subscription != nil && !m.Subscription.Upgraded {
+			names = append(names, m.name())
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
 // memberRules compares the rules that the members announced.
 func (j *judge) memberRules() {
 	if len(j.Settings.Rules) == 0 {

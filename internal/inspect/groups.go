@@ -13,14 +13,17 @@ import (
 
 // Group describes a consumer group.
 func Group(ctx context.Context, admin *kafka.Admin, id string) preflight.Group {
-	state, err := admin.DescribeGroup(ctx, id)
+	return groupOf(admin.DescribeGroup(ctx, id))
+}
+
+func groupOf(state kafka.GroupState, err error) preflight.Group {
 	group := preflight.Group{Err: ErrText(err), State: state.State, Type: state.Type, Protocol: state.Protocol, Next: state.Next}
 	group.Forbidden = errors.Is(err, kafka.ErrForbidden)
 	group.Rights = rights(state.Operations, err)
 	for _, m := range state.Members {
 		member := preflight.Member{ID: m.ID, ClientID: m.ClientID, InstanceID: m.InstanceID, Host: m.Host}
 		if s := m.Subscription; s != nil {
-			member.Subscription = &preflight.Subscription{Topics: s.Topics, Rules: setup.AnnouncedRules(s.Announced)}
+			member.Subscription = &preflight.Subscription{Topics: s.Topics, Rules: setup.AnnouncedRules(s.Announced), Upgraded: setup.Upgraded(s.Announced)}
 		}
 		group.Members = append(group.Members, member)
 	}

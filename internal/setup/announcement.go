@@ -14,8 +14,15 @@ import (
 // Other keys are free for capabilities.
 const rulePrefix = "rule."
 
-// Announcement is what a member tells its group: a digest of each setting that decides
-// whether, when, where or in what form a record is delivered.
+// capabilityKey marks a member that reads commit metadata ds2 and obeys cancels, expiry, pauses
+// and limits.
+const capabilityKey = "can.ds2"
+
+// Upgraded reports whether an announcement has that capability.
+func Upgraded(pairs map[string]string) bool { return pairs[capabilityKey] != "" }
+
+// Announcement is what a member tells its group: its capability, and a digest of each setting that
+// decides whether, when, where or in what form a record is delivered.
 //
 // Members of different versions compare these digests. Never change how one is computed;
 // announce a new setting under a new key.
@@ -25,6 +32,12 @@ func Announcement(c *config.Config) map[string]string {
 	set := func(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
 	add("targets.allow_sources", c.Targets.AllowSources)
 	add("targets.max_hops", c.Targets.MaxHops)
+	add("targets.state_topic", c.StateTopic())
+	var limits []any
+	for _, limit := range c.Targets.Limits {
+		limits = append(limits, set(limit.Topics), limit.Rate)
+	}
+	add("targets.limits", limits)
 	add("forward.timestamp", c.Forward.Timestamp)
 	add("forward.keep_scheduling_headers", c.Forward.KeepSchedulingHeaders)
 	add("forward.give_up_after", c.Forward.GiveUpAfter)
@@ -36,6 +49,7 @@ func Announcement(c *config.Config) map[string]string {
 		add("sources[].delay", s.Delay)
 		add("sources[].base", s.Base)
 		add("sources[].max_delay", s.MaxDelay)
+		add("sources[].max_lateness", s.MaxLateness)
 		add("sources[].dead_letter_topic", s.DeadLetterTopic)
 		add("sources[].dialect", s.Dialect)
 		var policy []any
@@ -44,7 +58,7 @@ func Announcement(c *config.Config) map[string]string {
 		}
 		add("sources[].retry", policy)
 	}
-	pairs := make(map[string]string, len(values))
+	pairs := map[string]string{capabilityKey: "1"}
 	for key, list := range values {
 		// A value that all sources share counts once, so that adding a source does not make
 		// every key differ.

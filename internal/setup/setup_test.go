@@ -50,16 +50,32 @@ func TestAnnouncementChangesOnlyInTheChangedRule(t *testing.T) {
 	before := announce(func(*config.Config) {})
 	require.Equal(t, "chf63w6dq3jo", before["targets.allow"], "running members compare this digest")
 	for changed, change := range map[string]func(*config.Config){
-		"nothing":             func(c *config.Config) { c.Targets.Allow, c.Memory.Budget = []string{"b", "a"}, 1 },
-		"targets.allow":       func(c *config.Config) { c.Targets.Allow = []string{"a"} },
-		"targets.deny":        func(c *config.Config) { c.Targets.Deny = []string{"a"} },
-		"sources":             func(c *config.Config) { c.Sources[0].Topics = []string{"a-delay"} },
-		"sources[].max_delay": func(c *config.Config) { c.Sources[1].MaxDelay = time.Hour },
-		"sources[].retry":     func(c *config.Config) { c.Sources[1].Retry.MaxAttempts = 77 },
-		"forward.timestamp":   func(c *config.Config) { c.Forward.Timestamp = "source" },
+		"nothing":                func(c *config.Config) { c.Targets.Allow, c.Memory.Budget = []string{"b", "a"}, 1 },
+		"targets.allow":          func(c *config.Config) { c.Targets.Allow = []string{"a"} },
+		"targets.deny":           func(c *config.Config) { c.Targets.Deny = []string{"a"} },
+		"sources":                func(c *config.Config) { c.Sources[0].Topics = []string{"a-delay"} },
+		"sources[].max_delay":    func(c *config.Config) { c.Sources[1].MaxDelay = time.Hour },
+		"sources[].retry":        func(c *config.Config) { c.Sources[1].Retry.MaxAttempts = 77 },
+		"sources[].max_lateness": func(c *config.Config) { c.Sources[0].MaxLateness = time.Hour },
+		"targets.limits":         func(c *config.Config) { c.Targets.Limits = []config.TargetLimit{{Topics: []string{"a"}, Rate: 5}} },
+		"targets.state_topic":    func(c *config.Config) { c.Targets.StateTopic = "__pauses" },
+		"forward.timestamp":      func(c *config.Config) { c.Forward.Timestamp = "source" },
 	} {
 		for key, digest := range announce(change) {
 			require.Equal(t, key == changed, digest != before[key], "%s after changing %s", key, changed)
 		}
 	}
+}
+
+func TestExpiryAndLimitsLeaveTheFingerprintAlone(t *testing.T) {
+	of := func(c *config.Config) scheduler.Source {
+		all, err := NewSources(c)
+		require.NoError(t, err)
+		return all.Of("a-delay")
+	}
+	c := config.Default()
+	c.Sources[0].MaxLateness, c.Commit.Format = time.Minute, "ds1"
+	c.Targets.Limits = []config.TargetLimit{{Topics: []string{"*"}, Rate: 5}}
+	require.Equal(t, time.Minute, of(c).Rules.MaxLateness)
+	require.Equal(t, of(config.Default()).Fingerprint, of(c).Fingerprint)
 }

@@ -67,7 +67,7 @@ func (s *Sources) rules(src *config.Source) *delay.Rules {
 	dialect, _ := delay.DialectNamed(src.Dialect) // validated by config
 	return &delay.Rules{
 		Delay: src.Delay, HasDelay: src.Delay > 0, OriginTime: src.Base == "origin-time", MaxDelay: src.MaxDelay,
-		Allow: targets.Allow, Deny: targets.Deny,
+		MaxLateness: src.MaxLateness, Allow: targets.Allow, Deny: targets.Deny,
 		AllowSources: s.config.Targets.AllowSources, MaxHops: s.config.Targets.MaxHops,
 		IsSource: s.IsSource, Retry: src.Retry != nil, AcceptBare: src.Retry != nil && src.Retry.AcceptBare,
 		DeadLetterTopic: src.DeadLetterTopic, KeepSchedulingHeaders: s.config.Forward.KeepSchedulingHeaders,

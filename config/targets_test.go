@@ -1,0 +1,59 @@
+package config
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/delay"
+)
+
+func TestFirstMatchingLimitApplies(t *testing.T) {
+	c, err := build("f", []byte(`targets: {limits: [{topics: [sms], rate: 5}, {topics: ["s*", sms], rate: 70}]}`), nil)
+	require.NoError(t, err)
+	require.Equal(t, []TargetLimit{{[]string{"sms"}, 5}, {[]string{"s*", "sms"}, 70}}, c.Targets.Limits)
+	for target, want := range map[string]int{"sms": 0, "shop": 1, "orders": -1} {
+		require.Equal(t, want, c.Targets.LimitFor(target), target)
+	}
+	require.Contains(t, strings.Join(c.Warnings(), "\n"), "targets.limits[1].topics[1] (sms) has no effect")
+	shown, err := build("f", []byte(c.Show()), nil)
+	require.NoError(t, err)
+	require.Equal(t, c.Targets, shown.Targets)
+}
+
+func TestBadTargetSettingsNameTheirKey(t *testing.T) {
+	for text, key := range map[string]string{
+		`targets: {limits: [{topics: [a]}]}`:               "targets.limits[0].rate",
+		`targets: {limits: [{topics: [a], rate: 5/s}]}`:    "targets.limits[0].rate",
+		`targets: {limits: [{rate: 5}]}`:                   "targets.limits[0].topics",
+		`targets: {limits: [{topics: ["a b"], rate: 5}]}`:  "targets.limits[0].topics[0]",
+		`targets: {state_topic: "a b"}`:                    "targets.state_topic",
+		`targets: {state_topic: a-dlq}`:                    "targets.state_topic",
+		`sources: [{topics: [a], targets: {limits: [1]}}]`: "sources[0].targets.limits",
+		`sources: [{topics: [a], max_lateness: 0s}]`:       "sources[0].max_lateness",
+		`commit: {format: ds2}`:                            "commit.format",
+	} {
+		_, err := build("f", []byte(text), nil)
+		require.ErrorContains(t, err, key, text)
+	}
+}
+
+func TestStateTopicIsNeverASourceOrATarget(t *testing.T) {
+	seen := map[string]bool{}
+	for _, names := range [][2]string{{"g", ""}, {"a b", ""}, {"a/b", ""}, {strings.Repeat("g", 255), ""}, {"g", "team.pauses"}} {
+		c := Default()
+		c.Group.ID, c.Targets.StateTopic = names[0], names[1]
+		c.Sources[0].Topics, c.Sources[1].Targets.Allow = []string{"*"}, []string{"*"}
+		name := c.StateTopic()
+		require.True(t, delay.ValidTopic(name), name)
+		require.False(t, seen[name], name)
+		seen[name] = true
+		_, source := c.SourceFor(name)
+		require.False(t, source, name)
+		for i := range c.Sources {
+			rules := c.TargetsOf(&c.Sources[i])
+			require.NotEmpty(t, (&delay.Rules{Allow: rules.Allow, Deny: rules.Deny}).Refuses(name), name)
+		}
+	}
+}
