@@ -226,6 +226,18 @@ func (p *Port) Ready() <-chan struct{} { return p.ready }
 // InFlight counts the entries taken and not yet reported.
 func (p *Port) InFlight() int { return p.inFlight }
 
+// EachInFlight reports the offsets of those entries.
+func (p *Port) EachInFlight(report func(offset int64)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for s := p.first; s != nil; s = s.next {
+		report(s.entry.Offset)
+	}
+	for _, s := range p.results {
+		report(s.entry.Offset)
+	}
+}
+
 // Held counts those of InFlight that wait here for their dead-letter topic. They are
 // not under way, so they must not keep others from being sent.
 func (p *Port) Held() int { return int(p.held.Load()) }

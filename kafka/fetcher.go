@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"context"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -40,9 +41,10 @@ func (o FetchOptions) forFetcher() fetch.Options {
 type Fetcher fetch.Fetcher
 
 var (
-	_ scheduler.Log      = (*Fetcher)(nil)
-	_ scheduler.Resumer  = (*Fetcher)(nil)
-	_ scheduler.Recaller = (*Fetcher)(nil)
+	_ scheduler.Log         = (*Fetcher)(nil)
+	_ scheduler.Resumer     = (*Fetcher)(nil)
+	_ scheduler.Recaller    = (*Fetcher)(nil)
+	_ scheduler.Watermarker = (*Fetcher)(nil)
 )
 
 // NewFetcher returns a fetcher, which connects when a partition is opened.
@@ -70,6 +72,11 @@ func (f *Fetcher) Resume(topic string, partition int32, id offset.TopicID, from 
 // Recall implements scheduler.Recaller: it refetches offset ranges on a separate connection.
 func (f *Fetcher) Recall(topic string, partition int32, id offset.TopicID, ranges []scheduler.Range) scheduler.Stream {
 	return (*fetch.Fetcher)(f).Recall(topic, partition, id, ranges)
+}
+
+// HighWatermark implements scheduler.Watermarker. Concurrent calls share one request per broker.
+func (f *Fetcher) HighWatermark(ctx context.Context, topic string, partition int32, id offset.TopicID) (int64, error) {
+	return (*fetch.Fetcher)(f).HighWatermark(ctx, topic, partition, id)
 }
 
 // Close ends all streams and connections and waits for their goroutines.

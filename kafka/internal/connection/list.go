@@ -45,16 +45,23 @@ func (c *Conn) listOffsets(ctx context.Context, topic string, partitions []int32
 	}
 	offsets := make(map[int32]int64, len(partitions))
 	for _, p := range partitions {
-		block := resp.GetBlock(topic, p)
-		if block == nil {
-			return nil, sarama.ErrIncompleteResponse
-		}
-		if err := CodeError(block.Err); err != nil {
+		if offsets[p], err = ListedOffset(resp, nil, TopicPartition{topic, p}); err != nil {
 			return nil, fmt.Errorf("list offsets of %s/%d: %w", topic, p, err)
 		}
-		offsets[p] = block.Offset
 	}
 	return offsets, nil
+}
+
+// ListedOffset returns one partition's part of the result of a ListOffsets request.
+func ListedOffset(resp *sarama.OffsetResponse, err error, p TopicPartition) (int64, error) {
+	if err != nil {
+		return 0, err
+	}
+	block := resp.GetBlock(p.Topic, p.Partition)
+	if block == nil {
+		return 0, sarama.ErrIncompleteResponse
+	}
+	return block.Offset, CodeError(block.Err)
 }
 
 // ListGroups returns the protocol type of each group that one broker coordinates.

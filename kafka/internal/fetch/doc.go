@@ -12,6 +12,8 @@
 //	quick    immediate fetches for partitions that lag
 //	refetch  offset ranges whose payloads the scheduler evicted (metric label "past")
 //
+// A fourth connection, opened when first needed, requests high watermarks for the read barrier.
+//
 // # Memory
 //
 // The interceptor takes the raw records out of a response before sarama decodes it. The stream

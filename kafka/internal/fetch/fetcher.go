@@ -129,6 +129,7 @@ func (f *Fetcher) attach(addr string) *node {
 		f.wg.Go(func() { u.quick.run(ctx) })
 		f.wg.Go(func() { u.tail.run(ctx) })
 		f.wg.Go(func() { u.refetch.run(ctx) })
+		f.wg.Go(func() { u.watermarks.run(ctx) })
 	}
 	u.refs++
 	return u.node

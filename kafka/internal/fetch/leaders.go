@@ -95,6 +95,13 @@ func (l *leaderCache) refresh(ctx context.Context) {
 	l.changed = make(chan struct{})
 }
 
+// invalidate makes the next find request a topic's metadata.
+func (l *leaderCache) invalidate(topic string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.topics, topic)
+}
+
 // find returns the leader according to metadata requested after the given time.
 func (l *leaderCache) find(ctx context.Context, topic string, partition int32, after time.Time) (leader, error) {
 	for {

@@ -58,12 +58,13 @@ type result struct {
 
 // node fetches from one broker. The package comment explains its three pollers.
 type node struct {
-	addr      string
-	opts      Options
-	quick     *poller
-	tail      *poller
-	refetch   *poller
-	queryConn chan *Conn // holds the one connection for query
+	addr       string
+	opts       Options
+	quick      *poller
+	tail       *poller
+	refetch    *poller
+	watermarks *watermarkPoller
+	queryConn  chan *Conn // holds the one connection for query
 
 	mu        sync.Mutex                      // guards the fields below and the pollers' waiting and sent
 	rejoining map[*partitionRequest]time.Time // recently served and not yet back in the long poll
@@ -75,6 +76,7 @@ func newNode(o Options, conf *sarama.Config, addr string, m *metrics) *node {
 	n.quick = newPoller(n, "quick", conf, m)
 	n.tail = newPoller(n, "tail", conf, m)
 	n.refetch = newPoller(n, "past", conf, m)
+	n.watermarks = newWatermarkPoller(conf, addr)
 	return n
 }
 

@@ -1,0 +1,112 @@
+package fetch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/IBM/sarama"
+
+	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/offset"
+)
+
+var errClosed = errors.New("the fetcher is closed")
+
+// HighWatermark implements scheduler.Watermarker. After a failure the next call looks up the leader again.
+func (f *Fetcher) HighWatermark(ctx context.Context, topic string, partition int32, id offset.TopicID) (int64, error) {
+	f.mu.Lock()
+	closed := f.closed
+	if !closed {
+		f.wg.Add(1) // Close must wait, because attach may start goroutines.
+		defer f.wg.Done()
+	}
+	f.mu.Unlock()
+	if closed {
+		return 0, errClosed
+	}
+	scope, cancel := f.scope()
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	high, err := f.askLeader(scope, connection.TopicPartition{Topic: topic, Partition: partition}, id)
+	if err != nil {
+		f.leaders.invalidate(topic)
+		if ctx.Err() != nil {
+			err = context.Cause(ctx)
+		}
+		return 0, fmt.Errorf("request the high watermark of %s/%d: %w", topic, partition, err)
+	}
+	return high, nil
+}
+
+func (f *Fetcher) askLeader(ctx context.Context, at connection.TopicPartition, id offset.TopicID) (int64, error) {
+	l, err := f.leaders.find(ctx, at.Topic, at.Partition, time.Time{})
+	if err != nil {
+		return 0, err
+	}
+	if !l.id.Matches(id) {
+		return 0, errRecreated
+	}
+	n := f.attach(l.addr)
+	defer f.detach(n)
+	round := n.watermarks.join(at)
+	select {
+	case <-round.done:
+		return connection.ListedOffset(round.response, round.err, at)
+	case <-ctx.Done():
+		return 0, context.Cause(ctx)
+	}
+}
+
+// watermarkPoller sends one ListOffsets request at a time, for all partitions that have asked since the last.
+type watermarkPoller struct {
+	conn *connection.Conn
+	wake chan struct{}
+
+	mu   sync.Mutex
+	next *watermarkRound // not sent yet; nil: nobody has asked
+}
+
+// watermarkRound is one request. Its result is valid once done is closed.
+type watermarkRound struct {
+	request  *sarama.OffsetRequest
+	done     chan struct{}
+	response *sarama.OffsetResponse
+	err      error
+}
+
+func newWatermarkPoller(conf *sarama.Config, addr string) *watermarkPoller {
+	return &watermarkPoller{conn: &connection.Conn{Config: conf, Addr: addr}, wake: make(chan struct{}, 1)}
+}
+
+// join adds a partition to the next request. One that is in flight may have been answered too early.
+func (p *watermarkPoller) join(at connection.TopicPartition) *watermarkRound {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.next == nil {
+		p.next = &watermarkRound{request: sarama.NewOffsetRequest(p.conn.Config.Version), done: make(chan struct{})}
+		p.next.request.IsolationLevel = sarama.ReadUncommitted
+		connection.Signal(p.wake)
+	}
+	p.next.request.AddBlock(at.Topic, at.Partition, sarama.OffsetNewest, 1)
+	return p.next
+}
+
+func (p *watermarkPoller) run(ctx context.Context) {
+	defer p.conn.Close()
+	for {
+		select {
+		case <-p.wake:
+		case <-ctx.Done():
+			return
+		}
+		p.mu.Lock()
+		r := p.next
+		p.next = nil
+		p.mu.Unlock()
+		r.err = p.conn.Do(ctx, connection.RequestTimeout, connection.Call((*sarama.Broker).GetAvailableOffsets, r.request, &r.response))
+		close(r.done)
+	}
+}
