@@ -95,14 +95,16 @@ func (t *Tracker) Discard(offset, due int64, lane uint64) {
 // Floor returns the offset after the last control record, including those of restored sets.
 func (t *Tracker) Floor() int64 { return t.cancels.floor }
 
-// RaiseFloor records that a control record was applied.
-func (t *Tracker) RaiseFloor(control int64) { t.cancels.floor = max(t.cancels.floor, control+1) }
+// LowerFloor says that the log ends below the floor: a truncation has removed the control record.
+func (t *Tracker) LowerFloor(end int64) {
+	t.cancels.floor, t.cancels.receipts = min(t.cancels.floor, end), nil
+}
 
 // AddReceipt puts a receipt into the next commits, and raises the floor.
 func (t *Tracker) AddReceipt(r Receipt) {
 	kept := t.cancels.receipts[max(len(t.cancels.receipts)-maxReceipts+1, 0):]
 	t.cancels.receipts = append(slices.Clip(kept), r)
-	t.RaiseFloor(r.Control)
+	t.cancels.floor = max(t.cancels.floor, r.Control+1)
 }
 
 // DropReceipts lets commits return to ds1 once the watermark has passed the floor.

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -36,6 +37,7 @@ type committer struct {
 	*scope
 
 	interval, silence time.Duration
+	upgraded          func() (all, known bool)
 
 	session  Session
 	fenced   bool // the session has ended
@@ -45,6 +47,7 @@ type committer struct {
 	jumpedAt time.Duration
 
 	dirty          bool // there is progress since the last commit was sent
+	urgent         bool // somebody waits to see it
 	inFlight       bool // one commit at a time
 	sent, accepted sentCommit
 	results        chan commitResult
@@ -55,6 +58,7 @@ type committer struct {
 
 	limit       int   // of the metadata's length
 	dropped     int64 // completions that did not fit into the last commit
+	crowded     bool  // see offset.Encoded
 	maxInFlight int   // records of one lane
 }
 
@@ -78,7 +82,7 @@ type commitResult struct {
 func newCommitter(sc *scope, o Options, onLease func(time.Duration)) *committer {
 	_, _, jumps := sc.clock.read()
 	return &committer{
-		scope: sc, interval: o.CommitInterval, silence: min(o.SessionTimeout, o.RebalanceTimeout), onLease: onLease,
+		scope: sc, interval: o.CommitInterval, silence: min(o.SessionTimeout, o.RebalanceTimeout), onLease: onLease, upgraded: o.Upgraded,
 		jumps: jumps, results: make(chan commitResult, 1), limit: o.MetadataLimit, maxInFlight: inFlightCeiling,
 	}
 }
@@ -107,6 +111,8 @@ func (c *committer) observeJumps(jumps int, boot time.Duration) {
 
 func (c *committer) markDirty() { c.dirty = true }
 
+func (c *committer) markUrgent() { c.dirty, c.urgent = true, true }
+
 func (c *committer) idle() bool { return !c.dirty && !c.inFlight }
 
 // saved reports whether all progress was committed under the current session.
@@ -126,7 +132,7 @@ func (c *committer) due(mode commitMode, boot time.Duration) bool {
 	}
 	at := c.sent.at + c.silence/3
 	switch {
-	case c.sent.at < c.jumpedAt, c.dirty && mode != commitPeriodic:
+	case c.sent.at < c.jumpedAt, c.dirty && (c.urgent || mode != commitPeriodic):
 		at = boot
 	case c.dirty, c.clock.unconfirmed(): // The brokers' time is read from commits.
 		at = c.sent.at + c.interval
@@ -140,10 +146,29 @@ func (c *committer) due(mode commitMode, boot time.Duration) bool {
 	return boot >= at
 }
 
+// format returns what a commit may be written in. ds2 would make an old member send records
+// again and forget holds. While the members are unknown, the partition keeps its format.
+func (c *committer) format(limited bool) offset.Format {
+	all, known := true, true
+	if c.upgraded != nil {
+		all, known = c.upgraded()
+	}
+	if !known {
+		all = offset.Version(cmp.Or(c.sent.metadata, c.claim.Metadata)) == 2
+	}
+	switch {
+	case !all:
+		return offset.DS1
+	case limited: // Until a limit is used, a group can be rolled back at any time.
+		return offset.DS2AllLanes
+	}
+	return offset.DS2
+}
+
 // commit sends a commit. Its result arrives on results and must be passed to finish.
 func (c *committer) commit(enc offset.Encoded, epoch offset.Epoch, boot time.Duration) {
 	c.metrics.dropped.Add(float64(max(enc.Dropped-c.dropped, 0)))
-	c.dropped = enc.Dropped
+	c.dropped, c.crowded, c.urgent = enc.Dropped, enc.Crowded, false
 	// The completed set lists records in flight one by one. A burst with slow acknowledgements
 	// would outgrow the metadata, and what does not fit is sent again after a crash.
 	switch size := len(enc.Metadata); {
@@ -196,6 +221,7 @@ func (c *committer) finish(r commitResult) error {
 func (c *committer) describe(st *PartitionStatus, boot time.Duration) {
 	st.Session, st.Committed = c.session.ID(), c.claim.Committed
 	st.CommitBytes, st.CommitDropped, st.commitErrors = len(c.sent.metadata), c.dropped, c.failures
+	st.CommitCrowded = c.crowded
 	st.leaseOver = boot >= max(c.lease, c.jumpedAt+jumpGrace)
 	if c.accepted.session != nil {
 		st.Committed, st.CommitAge = c.accepted.offset, boot-c.accepted.at

@@ -36,11 +36,13 @@ const (
 	TroubleGoneRecords   = "gone_records"
 	TroublePayload       = "payload_late"
 	TroubleBatchTooLarge = "batch_too_large"
+	TroubleBarrier       = "read_barrier"
+	TroubleLanes         = "lagging_lanes"
 )
 
 // TroubleReasons lists all reasons, so that a metric can show those that are absent.
 func TroubleReasons() []string {
-	return []string{TroubleBudget, TroubleFetch, TroubleCommit, TroubleLease, TroubleGone, TroubleStuck, TroubleJump, TroubleBehind, TroubleHeld, TroubleForeign, TroubleHanging, TroubleGoneRecords, TroublePayload, TroubleBatchTooLarge}
+	return []string{TroubleBudget, TroubleFetch, TroubleCommit, TroubleLease, TroubleGone, TroubleStuck, TroubleJump, TroubleBehind, TroubleHeld, TroubleForeign, TroubleHanging, TroubleGoneRecords, TroublePayload, TroubleBatchTooLarge, TroubleBarrier, TroubleLanes}
 }
 
 // Troubles lists what is wrong at the moment.
@@ -83,6 +85,13 @@ func (st *PartitionStatus) troubles(subject string) []Trouble {
 	}
 	if h := st.hanging; h != nil {
 		out = append(out, Trouble{TroubleHanging, subject, h.describe()})
+	}
+	if st.barrier != "" {
+		out = append(out, Trouble{TroubleBarrier, subject, st.barrier})
+	}
+	if st.CommitCrowded && st.CommitDropped > 0 {
+		out = append(out, Trouble{TroubleLanes, subject, fmt.Sprintf("more targets are paused, limited or failing than the commit metadata can describe: a crash would repeat up to %d records; "+
+			"resume or repair targets, or raise commit.metadata_limit and the broker's offset.metadata.max.bytes", st.CommitDropped)})
 	}
 	if st.lostRecords {
 		out = append(out, Trouble{TroubleGoneRecords, subject, fmt.Sprintf("%d pending records are not in the log any more and cannot be sent: retention, truncation or deletion (the log starts at %d)", st.Gone, st.LogStart)})

@@ -2,6 +2,8 @@ package scheduler
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"slices"
 	"strconv"
 	"sync"
@@ -23,6 +25,11 @@ type fakeTopic struct {
 	keys    int64   // how many there are; 0: one
 	recall  recallFaults
 	cuts    []int64 // where each leader epoch ended
+	// openAt, if not 0, is where an open transaction begins.
+	openAt       int64
+	fetchTime    time.Duration // that each batch with records takes
+	watermarkErr error
+	watermarks   int // requests
 }
 
 func newFakeTopic() *fakeTopic { return &fakeTopic{changed: make(chan struct{})} }
@@ -45,6 +52,18 @@ func (f fakeLogs) Recall(topic string, partition int32, id offset.TopicID, range
 	return f[topic].Recall(topic, partition, id, ranges)
 }
 
+// HighWatermark implements Watermarker.
+func (f fakeLogs) HighWatermark(_ context.Context, topic string, _ int32, _ offset.TopicID) (int64, error) {
+	t := f[topic]
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.watermarks++
+	return t.end, t.watermarkErr
+}
+
+// change edits the topic, also for open streams.
+func (f *fakeTopic) change(edit func()) { f.set(func(*recallFaults) { edit() }) }
+
 // add appends a record that asks for a delay; its timestamp is now.
 func (f *fakeTopic) add(target string, wait time.Duration) int64 {
 	return f.put(header("target-topic", target), header("delay-ms", strconv.FormatInt(wait.Milliseconds(), 10)))
@@ -61,13 +80,18 @@ func (f *fakeTopic) put(headers ...delay.Header) int64 {
 }
 
 func (f *fakeTopic) putAt(timestamp int64, headers ...delay.Header) int64 {
+	return f.putEdited(timestamp, func(r *delay.Record) { r.Headers = headers })
+}
+
+func (f *fakeTopic) putEdited(timestamp int64, edit func(*delay.Record)) int64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	o := f.end
 	f.records = append(f.records, delay.Record{
 		Topic: "a-delay", Offset: o, Timestamp: timestamp, AppendTime: true,
-		Key: f.key(o), Value: []byte("v" + strconv.FormatInt(o, 10)), Headers: headers,
+		Key: f.key(o), Value: []byte("v" + strconv.FormatInt(o, 10)),
 	})
+	edit(&f.records[len(f.records)-1])
 	f.end++
 	close(f.changed)
 	f.changed = make(chan struct{})
@@ -110,7 +134,9 @@ func (f *fakeTopic) from(o int64) (recs []delay.Record, end int64, cuts []int64,
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	i, _ := slices.BinarySearchFunc(f.records, o, func(r delay.Record, o int64) int { return int(r.Offset - o) })
-	return slices.Clone(f.records[i:min(i+500, len(f.records))]), f.end, f.cuts, f.changed
+	end = cmp.Or(f.openAt, f.end)
+	recs = slices.DeleteFunc(slices.Clone(f.records[i:min(i+500, len(f.records))]), func(r delay.Record) bool { return r.Offset >= end })
+	return recs, end, f.cuts, f.changed
 }
 
 func header(k, v string) delay.Header { return delay.Header{Key: []byte(k), Value: []byte(v)} }
@@ -141,7 +167,7 @@ type fakeStream struct {
 
 func (s *fakeStream) feed(f *fakeTopic, next int64, reached offset.Position) {
 	f.mu.Lock()
-	start, end := f.start, f.end
+	start, end, fetchTime := f.start, f.end, f.fetchTime
 	f.mu.Unlock()
 	if next < start { // Nothing can be read there, so the first news is where the log begins.
 		s.batches <- Batch{Next: start, LogStart: start, LogEnd: end, Reached: reached}
@@ -166,6 +192,13 @@ func (s *fakeStream) feed(f *fakeTopic, next int64, reached offset.Position) {
 			continue
 		}
 		if next < end {
+			if fetchTime > 0 {
+				select {
+				case <-time.After(fetchTime):
+				case <-s.quit:
+					return
+				}
+			}
 			recs, release := lent(recs)
 			b := Batch{Records: recs, Release: release, Next: end, LogEnd: end}
 			if len(recs) == 500 {

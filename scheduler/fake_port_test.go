@@ -93,7 +93,28 @@ type result struct {
 }
 
 func (p *fakePort) Send(target string, entries []bucket.Entry) int {
+	if entries[0].Message.Refused() && p.out.isRefusing("dlq") { // The real port diverts them.
+		return p.take("condemned", entries, delay.Condemned)
+	}
 	return p.take(target, entries, delay.Sent)
+}
+
+func (o *fakeOut) isRefusing(target string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.refuse[target]
+}
+
+// EachInFlight implements InFlightLister.
+func (p *fakePort) EachInFlight(report func(int64)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for at := range p.flying {
+		report(at)
+	}
+	for _, r := range p.ended {
+		report(r.e.Offset)
+	}
 }
 
 // Apart implements Port.
@@ -146,6 +167,7 @@ func (p *fakePort) take(target string, entries []bucket.Entry, o delay.Outcome) 
 		return 0
 	case p.out.refuse[target]: // a picky one's dead letters
 		outcome = delay.Condemned
+	case outcome == delay.Condemned:
 	default:
 		for _, e := range entries {
 			p.out.sent = append(p.out.sent, sent{e.Offset, e.Due, target, p.out.clock.wall()})

@@ -10,6 +10,7 @@ var (
 	faultEarly      int64 // ms that records leave early
 	faultCommit     = os.Getenv("SCHEDULER_FAULT") == "commit-before-ack"
 	faultForget     = os.Getenv("SCHEDULER_FAULT") == "ignore-completed-set"
+	faultNoBarrier  = os.Getenv("SCHEDULER_FAULT") == "no-barrier"
 	faultDropHeader = os.Getenv("SCHEDULER_FAULT") == "drop-header"
 )
 

@@ -8,5 +8,6 @@ const (
 	faultEarly      int64 = 0
 	faultCommit           = false
 	faultForget           = false
+	faultNoBarrier        = false
 	faultDropHeader       = false
 )

@@ -14,14 +14,14 @@ import (
 type intake struct {
 	*scope
 
-	reader   *reader
-	advanced func() // reports progress that needs a commit
+	reader    *reader
+	canceller *canceller
+	advanced  func() // reports progress that needs a commit
 
 	start     start
-	started   bool  // a batch was read, so the position is known
-	sawRecord bool  // so it is decided whether the partition starts with a hold
-	held      int64 // records under the hold
-	warned    bool  // of a timestamp in the future
+	started   bool // a batch was read, so the position is known
+	sawRecord bool // so it is decided whether the partition starts with a hold
+	warned    bool // of a timestamp in the future
 
 	candidate candidate
 	rebuild   rebuild
@@ -29,9 +29,9 @@ type intake struct {
 	risk      retentionRisk
 }
 
-func newIntake(sc *scope, start start, r *reader, load *rebuildLoad, advanced func()) *intake {
+func newIntake(sc *scope, start start, r *reader, c *canceller, load *rebuildLoad, advanced func()) *intake {
 	return &intake{
-		scope: sc, reader: r, advanced: advanced, start: start,
+		scope: sc, reader: r, canceller: c, advanced: advanced, start: start,
 		candidate: candidate{undecided: sc.source.Candidate && sc.claim.Committed < 0 && !start.copied, from: -1},
 		rebuild:   newRebuild(sc, load),
 		retries:   newRetries(sc.metrics, sc.claim.Topic, sc.source),
@@ -40,7 +40,7 @@ func newIntake(sc *scope, start start, r *reader, load *rebuildLoad, advanced fu
 
 // reset prepares for reading into a new store.
 func (in *intake) reset() {
-	in.started, in.sawRecord, in.held = true, true, 0
+	in.started, in.sawRecord, in.canceller.repeating = true, true, true
 	in.risk.reset()
 	in.rebuild.release()
 	in.rebuild = newRebuild(in.scope, in.rebuild.load)
@@ -104,7 +104,9 @@ func (in *intake) endBatch(offsets *offset.Tracker, boot time.Duration) (rebuilt
 		if n > 0 && b.Next >= b.LogEnd && b.Records[n-1].AppendTime {
 			in.clock.observeBroker(time.UnixMilli(b.Records[n-1].Timestamp), anyAge)
 		}
-		rebuilt = in.rebuild.advance(offsets, n, boot)
+		if rebuilt = in.rebuild.advance(offsets, n, boot); rebuilt {
+			in.canceller.repeating = false
+		}
 	}
 	in.liftEmptyHold(offsets)
 	in.retries.tell(b.Records)
@@ -114,7 +116,19 @@ func (in *intake) endBatch(offsets *offset.Tracker, boot time.Duration) (rebuilt
 }
 
 func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot time.Duration) {
+	// First, so that neither a hold, the completed set nor other rules revive a cancelled record.
+	effect := delay.EffectOf(rec)
+	if effect.Kind != delay.NoEffect {
+		in.advanced()
+		if in.canceller.apply(store, rec, effect) {
+			store.Offsets().Advance(rec.Offset + 1)
+			return
+		}
+	}
 	req, ref := in.source.Judge(in.parser, rec)
+	if ref != nil && effect.Extended {
+		store.Offsets().MarkExtended()
+	}
 	if n := len(rec.Headers); faultDropHeader && n > 0 {
 		rec.Headers = rec.Headers[:n-1]
 	}
@@ -126,7 +140,6 @@ func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot t
 	switch {
 	case fate == offset.Kept:
 		store.Offsets().Keep(rec.Offset)
-		in.held++
 		return
 	case fate == offset.Dropped:
 		store.Offsets().Advance(rec.Offset + 1)

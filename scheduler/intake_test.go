@@ -14,7 +14,7 @@ func TestIntakeTakesALargeBatchInChunksAndReleasesItLast(t *testing.T) {
 	sc, released := newScope(), 0
 	store := newStore(sc, func(*pending.Lane) {})
 	r := &reader{scope: sc, cursor: cursor{stream: &fakeStream{batches: make(chan Batch)}}}
-	in := newIntake(sc, start{from: -1}, r, &rebuildLoad{budget: bucket.NewBudget(64 << 20)}, func() {})
+	in := newIntake(sc, start{from: -1}, r, newCanceller(sc, nil, nil), &rebuildLoad{budget: bucket.NewBudget(64 << 20)}, func() {})
 	require.False(t, in.accept(store, &Batch{Records: recordsDueAt2s(n), Next: n, LogEnd: n, Release: func() { released++ }}))
 
 	require.False(t, in.advance(store, sc.clock.Now(), 0))

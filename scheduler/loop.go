@@ -20,9 +20,9 @@ func (p *partition) run() {
 	p.log.Info("partition claimed", zap.Int64("committed", p.claim.Committed), zap.Bool("completed_set", p.store.Offsets().Restoring()))
 	for {
 		wake := wait.Reset(timer, p.turn())
-		batches := p.reader.batches()
+		batches, scanned := p.reader.batches(), p.barrier.scan.batches()
 		if p.drains.active(forTruncation) {
-			batches = nil
+			batches, scanned = nil, nil
 		}
 		select {
 		case c := <-p.commands:
@@ -31,9 +31,13 @@ func (p *partition) run() {
 			}
 			c(p)
 		case b := <-batches:
-			if truncated := p.intake.accept(p.store, &b); truncated {
-				p.logTruncated(b)
+			p.accept(b)
+		case b := <-scanned:
+			if truncated := p.barrier.scan.accept(b, p.reader); truncated {
+				p.accept(b)
 			}
+		case w := <-p.barrier.answers:
+			p.barrier.accept(p.store, w)
 		case b, open := <-p.refetcher.batches():
 			p.refetcher.accept(p.store, b, open)
 		case r := <-p.committer.results:
@@ -41,6 +45,12 @@ func (p *partition) run() {
 		case <-p.port.Ready():
 		case <-wake:
 		}
+	}
+}
+
+func (p *partition) accept(b Batch) {
+	if truncated := p.intake.accept(p.store, &b); truncated {
+		p.logTruncated(b)
 	}
 }
 
@@ -64,14 +74,18 @@ func (p *partition) turn() time.Duration {
 		p.refetcher.expect(boot - p.intake.rebuild.began) // A pass may read the same range.
 		p.status.nextAt = boot
 	}
+	p.barrier.scan.apply(p.store, p.canceller)
+	p.barrier.advance(p.store, p.reader, wall.UnixMilli())
 	moreDue := p.maySend(boot) && p.sendDue(wall.UnixMilli(), boot)
+	barrierAt := p.barrier.ask(p.reader.stalled, boot)
+	p.store.Sweep(p.refetcher.stream != nil)
 	if p.reader.active() && p.phase != gone {
 		p.refetcher.plan(p.store, boot)
 	}
 	p.store.ChargeIndex()
 	p.advancePhase(boot)
 	if p.committer.due(p.commitMode(), boot) {
-		p.committer.commit(p.intake.progress(p.store, p.committer.limit), p.reader.reached.Epoch, boot)
+		p.commit(boot)
 	}
 	if p.status.due(boot) {
 		if p.phase == running {
@@ -80,10 +94,10 @@ func (p *partition) turn() time.Duration {
 		p.status.latest.Store(p.describe(wall.UnixMilli(), boot))
 	}
 
-	if moreDue || p.reader.busy || p.refetcher.runnable() {
+	if moreDue || p.reader.busy || p.barrier.scan.busy || p.refetcher.runnable() {
 		return 0
 	}
-	wakeAt := min(boot+maxSleep, p.refetcher.wakeAt(p.store, boot), p.committer.wakeAt, p.drains.wakeAt(), p.lingerAt(), p.status.wakeAt)
+	wakeAt := min(boot+maxSleep, barrierAt, p.refetcher.wakeAt(p.store, boot), p.committer.wakeAt, p.drains.wakeAt(), p.lingerAt(), p.status.wakeAt)
 	return p.store.Idle(wall, wakeAt-boot)
 }
 
@@ -103,6 +117,12 @@ func (p *partition) sendDue(now int64, boot time.Duration) bool {
 	more := p.store.Pop(now + faultEarly)
 	p.sender.send(p.store, sendLimits{inFlight: p.committer.maxInFlight, oneChunk: p.phase == lingering}, now, boot)
 	return more && p.phase == running
+}
+
+func (p *partition) commit(boot time.Duration) {
+	p.canceller.expireReceipts(p.store.Offsets(), boot)
+	p.store.Offsets().SetFormat(p.committer.format(p.sender.limits.used()))
+	p.committer.commit(p.intake.progress(p.store, p.committer.limit), p.reader.reached.Epoch, boot)
 }
 
 func (p *partition) commitMode() commitMode {

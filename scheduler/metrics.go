@@ -17,13 +17,20 @@ type metrics struct {
 	evicted, refetched, gone, passes                   prometheus.Counter
 	rebuild                                            prometheus.Histogram
 	retries, givenUp                                   *prometheus.CounterVec
+	cancelled, unmatched, lateCancels                  *prometheus.CounterVec
 }
 
 func newMetrics(s *Scheduler, reg prometheus.Registerer) *metrics {
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Namespace: namespace, Name: name, Help: help})
 	}
+	byTopic := func(name, help string, labels ...string) *prometheus.CounterVec {
+		return prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: namespace, Name: name, Help: help}, append([]string{"topic"}, labels...))
+	}
 	m := &metrics{
+		cancelled:       byTopic("cancelled_records_total", "Pending records cancelled by name, by a replacement or by position.", "by"),
+		unmatched:       byTopic("unmatched_cancels_total", "Cancels that found no pending record with their name in their partition."),
+		lateCancels:     byTopic("late_cancels_total", "Records that were cancelled while in flight, and were delivered."),
 		inDoubt:         counter("in_doubt_records_total", "Sends that were unanswered when their partition was released; they may be sent again."),
 		skipped:         counter("skipped_as_done_records_total", "Records skipped as already completed when a partition was rebuilt."),
 		lost:            counter("lost_offsets_total", "Offsets deleted from a source before they were read."),
@@ -51,7 +58,8 @@ func newMetrics(s *Scheduler, reg prometheus.Registerer) *metrics {
 	}
 	if reg != nil {
 		reg.MustRegister(m.inDoubt, m.skipped, m.lost, m.truncated, m.future, m.stalls, m.dropped,
-			m.commitErrors, m.metadataRefused, m.rebalances, m.evicted, m.refetched, m.gone, m.passes, m.rebuild, m.retries, m.givenUp, newGauges(s))
+			m.commitErrors, m.metadataRefused, m.rebalances, m.evicted, m.refetched, m.gone, m.passes, m.rebuild, m.retries, m.givenUp,
+			m.cancelled, m.unmatched, m.lateCancels, newGauges(s))
 	}
 	return m
 }
@@ -62,6 +70,7 @@ type gauges struct {
 	pending, bytes, nextDue, overdue, watermark, above, pos *prometheus.Desc
 	oldest, logEnd, setBytes, used, limit                   *prometheus.Desc
 	far, late, horizon, rebuilt, indexBytes, failing, kept  *prometheus.Desc
+	limited, barrier, names                                 *prometheus.Desc
 }
 
 func newGauges(s *Scheduler) *gauges {
@@ -89,6 +98,9 @@ func newGauges(s *Scheduler) *gauges {
 		rebuilt:    per("rebuild_share", "How much of what the log held at the claim has been read, 0 to 1; 1 when it is over."),
 		failing:    per("oldest_retry_seconds", "Time since the earliest first failure of the pending retries; 0 when there is none."),
 		kept:       per("kept_back_records", "Due records that wait for an open circuit breaker or a slow start."),
+		limited:    per("limited_records", "Due records that wait for a pause or a rate limit."),
+		barrier:    per("read_barrier_wait_seconds", "How long due records have waited for the partition to be read to its high watermark."),
+		names:      per("name_index_bytes", "Bytes of memory.budget used by the names of pending records."),
 		indexBytes: one("budget_index_bytes", "Bytes of memory.budget used by indexes and completed sets."),
 		used:       one("budget_used_bytes", "Bytes of memory.budget in use."),
 		limit:      one("budget_limit_bytes", "memory.budget."),
@@ -97,7 +109,7 @@ func newGauges(s *Scheduler) *gauges {
 
 // Describe implements prometheus.Collector.
 func (g *gauges) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{g.pending, g.bytes, g.nextDue, g.overdue, g.oldest, g.watermark, g.above, g.pos, g.logEnd, g.setBytes, g.far, g.late, g.horizon, g.rebuilt, g.failing, g.kept, g.indexBytes, g.used, g.limit} {
+	for _, d := range []*prometheus.Desc{g.pending, g.bytes, g.nextDue, g.overdue, g.oldest, g.watermark, g.above, g.pos, g.logEnd, g.setBytes, g.far, g.late, g.horizon, g.rebuilt, g.failing, g.kept, g.limited, g.barrier, g.names, g.indexBytes, g.used, g.limit} {
 		ch <- d
 	}
 }
@@ -127,13 +139,19 @@ func (g *gauges) Collect(ch chan<- prometheus.Metric) {
 		if st.retries {
 			gauge(g.failing, st.failingFor(now).Seconds(), l...)
 		}
-		kept := 0
-		for _, n := range st.KeptBack {
-			kept += n
-		}
-		gauge(g.kept, float64(kept), l...)
+		gauge(g.kept, sum(st.KeptBack), l...)
+		gauge(g.limited, sum(st.Limited), l...)
+		gauge(g.barrier, st.BarrierWait.Seconds(), l...)
+		gauge(g.names, float64(st.NameBytes), l...)
 	}
 	gauge(g.indexBytes, float64(g.s.indexBytes.Load()))
 	gauge(g.used, float64(g.s.parts.Budget.Used()))
 	gauge(g.limit, float64(g.s.parts.Budget.Limit()))
+}
+
+func sum(byTarget map[string]int) (total float64) {
+	for _, n := range byTarget {
+		total += float64(n)
+	}
+	return total
 }

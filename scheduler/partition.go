@@ -32,6 +32,8 @@ type partition struct {
 	store     *pending.Store // replaced by reset, so the parts get it as an argument
 	reader    *reader
 	intake    *intake
+	canceller *canceller
+	barrier   *barrier
 	refetcher *refetcher
 	sender    *sender
 	committer *committer
@@ -63,14 +65,16 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 		scope: sc, s: s, port: port,
 		reader:    &reader{scope: sc, from: s.parts.Log},
 		refetcher: &refetcher{scope: sc, from: s.parts.Recaller},
-		sender:    newSender(sc, port),
+		barrier:   newBarrier(sc, s.requestWatermark(c)),
 		committer: newCommitter(sc, s.opts, port.SetLease),
 		drains:    drains{port: port, log: sc.log},
 		losses:    losses{scope: sc},
 		commands:  make(chan command, 4),
 		quit:      make(chan struct{}),
 	}
-	p.intake = newIntake(sc, start, p.reader, &s.rebuilds, p.committer.markDirty)
+	p.sender = newSender(sc, port, p.barrier, s.parts.Limiter)
+	p.canceller = newCanceller(sc, port, p.committer.markUrgent)
+	p.intake = newIntake(sc, start, p.reader, p.canceller, &s.rebuilds, p.committer.markDirty)
 	p.store = pending.New(pending.Config{
 		Budget: s.parts.Budget, IndexBytes: &s.indexBytes, DLQ: src.Rules.DeadLetter(c.Topic),
 		NewLane: p.sender.configure, Completed: p.completed, Evictions: s.metrics.evicted, Log: sc.log,
@@ -84,8 +88,12 @@ func (p *partition) newTracker(start int64) *offset.Tracker {
 
 func (p *partition) completed(e bucket.Entry, target string, why pending.Reason) {
 	p.committer.markDirty()
-	if why == pending.Lost {
+	switch why {
+	case pending.Lost:
 		p.losses.addRecord(e, target)
+	case pending.DeliveredCancelled:
+		p.canceller.late.Inc()
+	case pending.Delivered, pending.DeadLettered:
 	}
 }
 
@@ -106,6 +114,7 @@ func (p *partition) close() {
 	p.sender.abandon(p.store)
 	p.port.Close()
 	p.reader.close()
+	p.barrier.reset()
 	p.refetcher.endPass(p.store)
 	p.intake.rebuild.release()
 	p.store.Close()

@@ -70,6 +70,7 @@ func (p *partition) release(r drainReason, done func()) {
 	if r == forStop {
 		p.stopping = true
 		p.reader.close()
+		p.barrier.reset()
 	} else if !p.stopping && p.store.Offsets().Pending() > 0 {
 		// A recreated topic causes a rebalance. The commit finds that out before the partition moves.
 		p.committer.markDirty()

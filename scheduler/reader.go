@@ -29,6 +29,13 @@ func (c *cursor) batches() <-chan Batch {
 
 func (c *cursor) beginBatch(b Batch) { c.batch, c.unread, c.busy = b, b.Records, true }
 
+// take returns the next records of the batch.
+func (c *cursor) take() (records []delay.Record) {
+	n := min(len(c.unread), readChunk)
+	records, c.unread = c.unread[:n], c.unread[n:]
+	return records
+}
+
 func (c *cursor) endBatch() { *c = cursor{stream: c.stream} }
 
 func (c *cursor) close() {
@@ -55,11 +62,14 @@ type reader struct {
 // open starts a stream that first checks the log against reached. -1 is the log's start.
 func (r *reader) open(at int64) {
 	r.close()
+	r.stream = r.resume(at, r.reached)
+}
+
+func (r *reader) resume(at int64, reached offset.Position) Stream {
 	if log, ok := r.from.(Resumer); ok {
-		r.stream = log.Resume(r.claim.Topic, r.claim.Partition, r.claim.TopicID, at, r.reached)
-	} else {
-		r.stream = r.from.Open(r.claim.Topic, r.claim.Partition, at)
+		return log.Resume(r.claim.Topic, r.claim.Partition, r.claim.TopicID, at, reached)
 	}
+	return r.from.Open(r.claim.Topic, r.claim.Partition, at)
 }
 
 func (r *reader) close() {
@@ -78,13 +88,6 @@ func (r *reader) stall() {
 func (r *reader) active() bool { return r.stream != nil || r.stalled }
 
 func (r *reader) setReached(p offset.Position) { r.reached = p }
-
-// take returns the next records of the batch.
-func (r *reader) take() (records []delay.Record) {
-	n := min(len(r.unread), readChunk)
-	records, r.unread = r.unread[:n], r.unread[n:]
-	return records
-}
 
 // observe records and logs what a batch says about the log.
 func (r *reader) observe(b *Batch, position int64) {

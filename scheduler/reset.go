@@ -13,6 +13,7 @@ import (
 func (p *partition) reset(done *offset.Set, from int64) {
 	p.sender.abandon(p.store)
 	p.reader.close()
+	p.barrier.reset()
 	p.refetcher.reset(p.store)
 	offsets := p.newTracker(from)
 	offsets.Restore(done)
@@ -93,7 +94,7 @@ func (p *partition) decide(d offset.Decision) bool {
 	if !d.About(hold) || p.phase != running || p.drains.active(forDecision) {
 		return false
 	}
-	p.log.Info("applying the decision about the held records", zap.Int64("held", p.intake.held), zap.Int64("below", d.Below), zap.Int64("since_ms", d.Since))
+	p.log.Info("applying the decision about the held records", zap.Int("held", p.store.Offsets().Kept()), zap.Int64("below", d.Below), zap.Int64("since_ms", d.Since))
 	p.drains.begin(forDecision, p.clock.Boot()+drainTimeout, func() {
 		done, from := p.store.Offsets().Snapshot(), p.store.Offsets().Low()
 		if hold.Due == offset.Everything {

@@ -13,13 +13,33 @@ import (
 // lingerChunk is how many records of a lane are sent between commits under an old generation.
 const lingerChunk = 128
 
-// sender passes ready records through admission to the port, and outcomes back to the store.
+// sender passes ready records through the read barrier, expiry and admission to the port, and outcomes back to the store.
 type sender struct {
 	*scope
 
 	port    Port
+	barrier *barrier
+	limits  *limits // nil: no target is ever paused or limited
 	givenUp givenUp
+
+	dlqRefusedAt time.Duration // boot time since which the DLQ has accepted no expired record, or never
 }
+
+// limits adapts a Limiter to admission.Limiter.
+type limits struct {
+	Limiter
+
+	seen bool
+}
+
+func (l *limits) Take(target string, n int, boot time.Duration) (admitted int, paused bool, rate float64) {
+	admitted, limit := l.Limiter.Take(target, n, boot)
+	l.seen = l.seen || limit != Limit{}
+	return admitted, limit.Paused, limit.Rate
+}
+
+// used reports whether a target of this partition has been paused or limited.
+func (l *limits) used() bool { return l != nil && l.seen }
 
 // sendLimits apply to each lane.
 type sendLimits struct {
@@ -27,8 +47,12 @@ type sendLimits struct {
 	oneChunk bool // send at most lingerChunk records
 }
 
-func newSender(sc *scope, port Port) *sender {
-	return &sender{scope: sc, port: port, givenUp: newGivenUp(sc.metrics, sc.claim.Topic, sc.source)}
+func newSender(sc *scope, port Port, b *barrier, limiter Limiter) *sender {
+	s := &sender{scope: sc, port: port, barrier: b, givenUp: newGivenUp(sc.metrics, sc.claim.Topic, sc.source), dlqRefusedAt: never}
+	if limiter != nil {
+		s.limits = &limits{Limiter: limiter}
+	}
+	return s
 }
 
 // configure chooses the admission of a new lane.
@@ -36,6 +60,10 @@ func (s *sender) configure(l *pending.Lane) {
 	if s.source.Guard != nil && !l.DLQ {
 		outage := admission.NewOutage(s.source.Guard, l.Target, s.source.CatchUp)
 		l.Admission, l.Excuser = outage, outage
+	}
+	if s.limits != nil && !l.DLQ {
+		l.Limit = admission.NewLimit(s.limits, l.Target, l.Admission)
+		l.Admission = l.Limit
 	}
 }
 
@@ -52,24 +80,42 @@ func (s *sender) send(store *pending.Store, limits sendLimits, now int64, boot t
 			if len(batch) == 0 {
 				continue
 			}
-			if batch = admit(l, batch, now, boot); len(batch) == 0 {
-				return
-			}
-			n := s.offer(l, batch)
-			if faultCommit {
-				for _, e := range batch[:n] {
-					store.Offsets().Complete(e.Offset, e.Due, offset.LaneOf(l.Target))
-				}
-			}
-			l.Sent(n, boot)
-			if n < len(batch) && l.Admission != nil {
-				l.Admission.Refund(len(batch) - n)
-			}
-			if n < len(batch) || limits.oneChunk {
+			if !s.sendFirst(store, l, batch, now, boot) || limits.oneChunk {
 				return
 			}
 		}
 	})
+}
+
+// sendFirst sends the first records of a batch, and reports whether the lane may go on.
+func (s *sender) sendFirst(store *pending.Store, l *pending.Lane, batch []bucket.Entry, now int64, boot time.Duration) bool {
+	// The barrier comes first: a cancelled record must not be dead-lettered either.
+	if batch = s.barrier.cut(store, batch); len(batch) == 0 {
+		if s.barrier.waited(boot) >= barrierSlow {
+			l.Sent(0, boot)
+		}
+		return false
+	}
+	batch, expired := s.cutAtExpiry(store, l, batch, now)
+	if expired {
+		n := s.offerExpired(store, l, batch, boot)
+		l.Sent(n, boot)
+		return n == len(batch)
+	}
+	if batch = admit(l, batch, now, boot); len(batch) == 0 {
+		return false
+	}
+	n := s.offer(l, batch)
+	if faultCommit {
+		for _, e := range batch[:n] {
+			store.Offsets().Complete(e.Offset, e.Due, offset.LaneOf(l.Target))
+		}
+	}
+	l.Sent(n, boot)
+	if n < len(batch) && l.Admission != nil {
+		l.Admission.Refund(len(batch) - n)
+	}
+	return n == len(batch)
 }
 
 // admit returns the part of a batch that may be sent now. An excuse is written into the record,
@@ -104,7 +150,7 @@ func (s *sender) collect(store *pending.Store) {
 	s.port.Drain(func(e bucket.Entry, o delay.Outcome) {
 		switch o {
 		case delay.Returned, delay.Condemned:
-			if a := store.Lane(e.Lane).Admission; a != nil {
+			if a := store.Lane(e.Lane).Admission; a != nil && !e.Message.Refused() { // Expired ones were not admitted.
 				a.Refund(1)
 			}
 		case delay.InDoubt:

@@ -33,7 +33,8 @@ func (p *partition) describe(now int64, boot time.Duration) *PartitionStatus {
 		Pending: offsets.Pending(), InFlight: p.port.InFlight(), LogStart: p.store.LogStart(),
 		Watermark: offsets.Low(), Position: offsets.Next(), CompletedAbove: offsets.Above(),
 		Bytes: stats.Bytes, IndexBytes: stats.IndexBytes, Far: stats.Far, PayloadHorizon: stats.PayloadHorizon,
-		NextDue: stats.NextDue, Overdue: stats.Overdue, OldestOverdue: stats.OldestOverdue, KeptBack: stats.Limited,
+		NextDue: stats.NextDue, Overdue: stats.Overdue, OldestOverdue: stats.OldestOverdue, KeptBack: stats.KeptBack,
+		Limited: stats.Limited, NameBytes: stats.NameBytes,
 		AwaitingPayload: p.store.Refetching(), payloadLate: stats.OldestRefetching <= now-overdueGrace,
 		ReadBack: p.refetcher.restored, payloadErr: p.refetcher.err,
 		Gone: p.losses.records, lostRecords: p.losses.records > 0 && boot-p.losses.last < lossReportedFor,
@@ -47,11 +48,12 @@ func (p *partition) describe(now int64, boot time.Duration) *PartitionStatus {
 		st.Overdue++ // Overdue records in the index cannot be counted, so one stands for all.
 	}
 	if h := offsets.Hold(); h != nil && !h.Decided {
-		st.Held = &Held{Records: in.held, From: h.From, Below: h.Below, Due: h.Due}
+		st.Held = &Held{Records: int64(offsets.Kept()), From: h.From, Below: h.Below, Due: h.Due}
 	}
 	p.committer.describe(st, boot)
 	st.leaseOver = st.leaseOver && p.phase == running
 	p.reader.describe(st)
+	p.barrier.describe(st, boot)
 	in.candidate.describe(st)
 	in.retries.show(st, now)
 	var retention time.Duration

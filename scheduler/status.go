@@ -28,15 +28,16 @@ type PartitionStatus struct {
 	// PayloadHorizon is the due time, in epoch ms, before which pending records have their
 	// payload in memory or under way; 0: all have.
 	PayloadHorizon  int64         `json:"payload_horizon_ms"`
-	AwaitingPayload int           `json:"awaiting_payload"` // due, and not refetched yet
-	IndexBytes      int64         `json:"index_bytes"`      // of Bytes, what is not payload
-	ReadBack        int64         `json:"read_back"`        // payloads refetched since the claim
-	Amplification   float64       `json:"amplification"`    // records read for each of them
-	Gone            int64         `json:"gone"`             // pending records that the log no longer held
-	Committed       int64         `json:"committed"`        // -1: nothing yet
-	CommitBytes     int           `json:"commit_bytes"`     // of the completed set
-	CommitDropped   int64         `json:"commit_dropped"`   // completions that did not fit
-	CommitAge       time.Duration `json:"commit_age_ns"`    // since the last accepted commit
+	AwaitingPayload int           `json:"awaiting_payload"`         // due, and not refetched yet
+	IndexBytes      int64         `json:"index_bytes"`              // of Bytes, what is not payload
+	ReadBack        int64         `json:"read_back"`                // payloads refetched since the claim
+	Amplification   float64       `json:"amplification"`            // records read for each of them
+	Gone            int64         `json:"gone"`                     // pending records that the log no longer held
+	Committed       int64         `json:"committed"`                // -1: nothing yet
+	CommitBytes     int           `json:"commit_bytes"`             // of the completed set
+	CommitDropped   int64         `json:"commit_dropped"`           // completions that did not fit
+	CommitCrowded   bool          `json:"commit_crowded,omitempty"` // more targets lag than can have a horizon
+	CommitAge       time.Duration `json:"commit_age_ns"`            // since the last accepted commit
 	CommitError     string        `json:"commit_error,omitempty"`
 	Held            *Held         `json:"held,omitempty"`
 	// AtRisk is an upper bound of the pending records that are due after retention.ms lets
@@ -51,8 +52,12 @@ type PartitionStatus struct {
 	// (retry.outage).
 	KeptBack map[string]int `json:"kept_back,omitempty"`
 	// Limited counts, by target, the due records that wait for a pause or a rate limit. They are not Overdue.
-	Limited      map[string]int `json:"limited,omitempty"`
-	retries      bool           // it is a retry source
+	Limited map[string]int `json:"limited,omitempty"`
+	// BarrierWait is how long due records have waited for the read barrier.
+	BarrierWait  time.Duration `json:"barrier_wait_ns,omitempty"`
+	NameBytes    int64         `json:"name_bytes,omitempty"` // of IndexBytes, the name index
+	barrier      string        // why that wait is long
+	retries      bool          // it is a retry source
 	stalled      bool
 	lostRecords  bool
 	payloadLate  bool

@@ -31,12 +31,15 @@ type workbench struct {
 	// source has what the topic's source is beside its rules.
 	source Source
 	// candidate: only a pattern matches the topic.
-	candidate bool
-	policy    Policy // of a retry source
-	attempts  int
-	rebalance time.Duration // the group's timeout; 0: a minute
-	reg       *prometheus.Registry
-	s         *Scheduler
+	candidate     bool
+	policy        Policy // of a retry source
+	attempts      int
+	rebalance     time.Duration // the group's timeout; 0: a minute
+	limiter       Limiter
+	upgraded      func() (all, known bool)
+	metadataLimit int // 0: 4096
+	reg           *prometheus.Registry
+	s             *Scheduler
 }
 
 // inBubble runs a test under fake time.
@@ -62,7 +65,7 @@ func (w *workbench) start() {
 	var err error
 	w.reg = prometheus.NewRegistry()
 	w.s, err = New(Options{
-		CommitInterval: time.Second, MetadataLimit: 4096, SessionTimeout: 10 * time.Second,
+		CommitInterval: time.Second, MetadataLimit: cmp.Or(w.metadataLimit, 4096), Upgraded: w.upgraded, SessionTimeout: 10 * time.Second,
 		RebalanceTimeout: cmp.Or(w.rebalance, time.Minute),
 		Source: func(string) Source {
 			src := w.source
@@ -71,7 +74,7 @@ func (w *workbench) start() {
 		},
 	}, Parts{
 		Log: w.logs(), Recaller: w.logs(), Outlet: w.out, Budget: bucket.NewBudget(w.limit),
-		Clock: NewClock(w.clock.wall, w.clock.boot, time.Minute, w.jump), Witness: w.witness,
+		Clock: NewClock(w.clock.wall, w.clock.boot, time.Minute, w.jump), Witness: w.witness, Limiter: w.limiter,
 	}, zap.NewNop(), w.reg)
 	require.NoError(w.t, err)
 	w.s.Quiesce(w.t.Context())

@@ -48,4 +48,6 @@ type Offer struct {
 	Waiting  int            // all due records of the lane that are not in flight
 	Refusing bool           // the forwarder has accepted nothing for a while
 	Now      int64          // epoch ms
+	// WithheldAt is when a pause or a rate limit last made records wait, in epoch ms.
+	WithheldAt int64
 }

@@ -31,7 +31,8 @@ func (a *Outage) Admit(o Offer, boot time.Duration) int {
 		a.ramp, n = slowStart{}, 1
 	} else {
 		// Not the first record: a producer may name any due time in the past.
-		overdue := time.Duration(o.Now-o.Records[min(minBacklog, n)-1].Due) * time.Millisecond
+		// Waiting for a pause or a rate limit is no outage, and must excuse no attempt.
+		overdue := time.Duration(o.Now-max(o.Records[min(minBacklog, n)-1].Due, o.WithheldAt)) * time.Millisecond
 		n = min(n, a.ramp.allow(o.Waiting, overdue, a.catchUp, boot))
 	}
 	if n == 0 {

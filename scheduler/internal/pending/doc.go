@@ -10,7 +10,9 @@
 //	in flight     the caller    between Lane.Sent and Store.Finish
 //	awaiting DLQ  dlqQueue      rejected by its target while the DLQ accepts nothing
 //
-// Store.complete is the only way out. Only the type memory charges the budget.
+// A record ends in Store.complete or Store.Cancel. A cancelled record is no longer pending, but
+// its entry stays in its state until Store.Sweep or its lane discards it. Only the type memory
+// charges the budget.
 //
 // # Order
 //

@@ -79,6 +79,22 @@ func (s *keyQueue) push(k bucket.Key) {
 	s.runs = append(s.runs, &keyRun{first: k, last: k, n: 1})
 }
 
+func (s *keyQueue) deleteFunc(del func(bucket.Key) bool) {
+	runs := s.runs
+	s.runs, s.n = nil, 0
+	for _, r := range runs {
+		kept := new(keyRun)
+		for r.n > 0 {
+			if k := r.pop(); !del(k) {
+				kept.push(k)
+			}
+		}
+		if s.n += kept.n; kept.n > 0 {
+			s.runs = append(s.runs, kept)
+		}
+	}
+}
+
 // compact merges runs that are within a factor of two in length.
 func (s *keyQueue) compact() {
 	slices.SortFunc(s.runs, func(a, b *keyRun) int { return cmp.Compare(b.n, a.n) })

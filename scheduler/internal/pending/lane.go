@@ -19,6 +19,7 @@ type Lane struct {
 	laneName
 
 	Admission admission.Admission // nil: unlimited
+	Limit     *admission.Limit    // the part of Admission that pauses and caps the rate; may be nil
 	Excuser   admission.Excuser   // nil: attempts always count
 
 	id       uint32

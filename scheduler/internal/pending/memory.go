@@ -67,6 +67,9 @@ func (m *memory) release(e *bucket.Entry) int64 {
 	return cost
 }
 
+// resize charges the difference when a payload is replaced. The new one exists, so it cannot fail.
+func (m *memory) resize(from, to int) { m.account.Force(bucket.Cost(to) - bucket.Cost(from)) }
+
 // overdraw charges an overdue payload beyond the budget, within the overdraft. One record that
 // can be sent at once may have any size: a record larger than the budget must be delivered too.
 func (m *memory) overdraw(bytes, offset int64, sendable bool) bool {

@@ -54,8 +54,8 @@ func (s *Store) YieldMemory() {
 // ChargeIndex charges the store's structures at their current size. Call it once a turn.
 func (s *Store) ChargeIndex() {
 	var size int64
-	if s.offsets.Pending() > 0 {
-		size = s.index.Bytes() + s.offsets.Bytes() + s.due.bytes() + s.awaitingDLQ.bytes()
+	if s.offsets.Pending() > 0 || s.entries > 0 {
+		size = s.index.Bytes() + s.names.bytes() + s.offsets.Bytes() + s.due.bytes() + s.awaitingDLQ.bytes()
 	}
 	s.mem.resizeIndex(size, func(bytes int64) { s.evict(bytes, s.now) })
 }

@@ -66,6 +66,14 @@ func (q *readyQueue) drop(n int) {
 	}
 }
 
+func (q *readyQueue) deleteFunc(del func(bucket.Entry) bool) {
+	q.front = slices.DeleteFunc(q.front, del)
+	q.rest = q.rest[:q.head+len(slices.DeleteFunc(q.rest[q.head:], del))]
+	if q.head == len(q.rest) {
+		q.rest, q.head = nil, 0
+	}
+}
+
 // truncate keeps the longest prefix within both limits. It reports each record to a callback.
 func (q *readyQueue) truncate(records int, bytes int64, stays func(offset int64), removed func(*bucket.Entry)) {
 	cut := func(entries []bucket.Entry) (kept int) {

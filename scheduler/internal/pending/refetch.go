@@ -86,14 +86,14 @@ func (s *Store) Prefetch(dst []bucket.Wanted, lead time.Duration) ([]bucket.Want
 	return dst, result
 }
 
-// skipsPrefetch leaves out deleted records and those that will wait behind evicted ones.
+// skipsPrefetch leaves out cancelled and deleted records, and those that will wait behind evicted ones.
 func (s *Store) skipsPrefetch(w bucket.Wanted) bool {
 	l := s.Lane(w.Lane)
 	if n := l.evicted.keys.Len(); n > 0 && l.slow(s.due.boot) || n > s.due.capacity {
 		l.evicted.skippedBelow = max(l.evicted.skippedBelow, w.Due+1)
 		return true
 	}
-	return w.Offset < s.logStart
+	return w.Offset < s.logStart || s.cancelled(w.Offset)
 }
 
 // Restore gives a record its refetched payload. If the store Awaits it, only w.Offset is used.
@@ -101,6 +101,8 @@ func (s *Store) Restore(w bucket.Wanted, rec *delay.Record, req *delay.Request, 
 	r, awaited := s.due.refetching.missing[w.Offset]
 	if awaited {
 		w.Due, w.Lane = r.due, r.lane
+	} else if !s.offsets.IsPending(w.Offset) { // It was cancelled, and its lane may be gone.
+		return Skipped
 	}
 	l := s.Lane(w.Lane)
 	switch {
@@ -155,7 +157,7 @@ func (s *Store) Deleted(offset int64) {
 	if r, ok := s.due.refetching.missing[offset]; ok {
 		s.due.resolve(s.Lane(r.lane), offset, nil)
 		s.complete(r.entry(offset), Lost)
-	} else if offset >= s.logStart {
+	} else if offset >= s.logStart && s.offsets.IsPending(offset) {
 		s.deleted[offset] = struct{}{}
 	}
 }

@@ -29,10 +29,16 @@ func (s *Store) EachLane(send func(*Lane)) {
 	})
 }
 
-// Next returns up to n of a lane's first ready records. It moves those for failing partitions
-// of the target to isolated lanes, so it may return none. Keys are hashed only in that case.
+// Next returns up to n of a lane's first ready records. It discards cancelled ones and moves those
+// for failing partitions of the target to isolated lanes, so it may return none.
 func (s *Store) Next(l *Lane, n int, failing func(target string) []delay.Part) []bucket.Entry {
 	next := l.ready.peek(n)
+	if s.discardNext(l, next) {
+		if l.Ready() == 0 { // Or a lane that was refused would refetch one cancelled probe a second.
+			l.refusedSince, l.probedAt = 0, 0
+		}
+		return nil
+	}
 	if l.DLQ || l.Isolated() {
 		return next
 	}

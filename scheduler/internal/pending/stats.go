@@ -16,13 +16,16 @@ const (
 // Stats describes a store. Times are due times in epoch ms, and 0 means none.
 type Stats struct {
 	Bytes, IndexBytes int64
+	NameBytes         int64 // part of IndexBytes
 	Lanes, Far        int
 	NextDue           int64 // in the index
 	PayloadHorizon    int64 // of the first far record
 	Overdue           int   // popped and not in flight
 	OldestOverdue     int64
-	OldestRefetching  int64          // math.MaxInt64: none
-	Limited           map[string]int // records that wait for admission, by target
+	OldestRefetching  int64 // math.MaxInt64: none
+	// Due records by target. Limited ones wait for a pause or a rate limit and are not overdue.
+	// KeptBack ones wait for another admission.
+	Limited, KeptBack map[string]int
 }
 
 func (st *Stats) addOverdue(n int, due int64) {
@@ -32,14 +35,25 @@ func (st *Stats) addOverdue(n int, due int64) {
 	}
 }
 
+func addWaiting(byTarget map[string]int, l *Lane) map[string]int {
+	if byTarget == nil {
+		byTarget = map[string]int{}
+	}
+	byTarget[l.Target] += l.Waiting()
+	return byTarget
+}
+
 // Stats returns the current figures.
 func (s *Store) Stats() Stats {
-	st := Stats{Bytes: s.mem.account.Used(), IndexBytes: s.mem.index, Lanes: len(s.due.lanes.byName), Far: s.index.Far()}
+	st := Stats{Bytes: s.mem.account.Used(), IndexBytes: s.mem.index, NameBytes: s.names.bytes(), Lanes: len(s.due.lanes.byName), Far: s.index.Far()}
 	if edge := s.index.Edge(); edge != bucket.Endless {
 		st.PayloadHorizon = edge.Due
 	}
 	st.OldestRefetching = math.MaxInt64
 	for at, tied := range s.due.refetching.ties {
+		if s.Lane(at.lane).Limit.Withholding() {
+			continue
+		}
 		st.OldestRefetching = min(st.OldestRefetching, at.due)
 		st.addOverdue(len(tied), st.OldestRefetching)
 	}
@@ -49,11 +63,12 @@ func (s *Store) Stats() Stats {
 		}
 	}
 	for _, l := range s.due.active {
+		if l.Limit.Withholding() {
+			st.Limited = addWaiting(st.Limited, l)
+			continue
+		}
 		if l.state() != admission.Unlimited {
-			if st.Limited == nil {
-				st.Limited = map[string]int{}
-			}
-			st.Limited[l.Target] += l.Waiting()
+			st.KeptBack = addWaiting(st.KeptBack, l)
 		}
 		if first := l.ready.peek(1); len(first) > 0 {
 			st.addOverdue(l.queued(), first[0].Due)

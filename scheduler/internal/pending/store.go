@@ -27,7 +27,8 @@ type Reason uint8
 const (
 	Delivered Reason = iota
 	DeadLettered
-	Lost // the log no longer has its payload
+	Lost               // the log no longer has its payload
+	DeliveredCancelled // it was cancelled while in flight
 )
 
 // Config is what a Store keeps across a Reset. All fields are required.
@@ -51,6 +52,12 @@ type Store struct {
 	index       *bucket.Index
 	due         backlog
 	awaitingDLQ dlqQueue
+	names       nameIndex
+
+	entries  int  // in any state, including those of cancelled records
+	unswept  int  // cancellations since the last sweep
+	unpurged int  // records that ended since the names were last purged
+	expiry   bool // a record had delay-expires-at
 
 	now      int64         // epoch ms
 	nextPop  time.Duration // boot time; applies to a large backlog
@@ -112,6 +119,8 @@ func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, d
 		return false
 	}
 	l.pending++
+	s.entries++
+	s.expiry = s.expiry || req.Expires > 0
 	l.soonest = min(l.soonest, due)
 	e := bucket.Entry{Due: due, Offset: rec.Offset, Lane: l.id}
 	if s.index.Near(e.Key()) {
@@ -130,6 +139,15 @@ func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, d
 	}
 	s.index.Add(e)
 	return true
+}
+
+// HasExpiry reports whether a pending record may have delay-expires-at.
+func (s *Store) HasExpiry() bool { return s.expiry }
+
+// SetMessage replaces the payload of an entry from Next.
+func (s *Store) SetMessage(e *bucket.Entry, m delay.Message) {
+	s.mem.resize(len(e.Message), len(m))
+	e.Message = m
 }
 
 // Pop moves a chunk of the records that are due by until to their lanes, and requests the
@@ -158,7 +176,9 @@ func (s *Store) popChunk(until int64, limit int) int {
 	for _, e := range s.popped {
 		l := s.Lane(e.Lane)
 		s.offsets.Due(e.Offset, l.trackedDue(e.Due), l.hash)
-		l.due++
+		if l.due++; s.discardDue(e) {
+			continue
+		}
 		if l.Admission != nil {
 			l.Admission.Arrived(time.Duration(s.now-e.Due) * time.Millisecond)
 		}
@@ -203,6 +223,12 @@ func (s *Store) Requeue() { s.due.requeue() }
 
 // complete ends a due record that is in no queue.
 func (s *Store) complete(e bucket.Entry, why Reason) {
+	if why == Lost && s.discardDue(e) {
+		return
+	}
+	if why == Delivered && s.cancelled(e.Offset) {
+		why = DeliveredCancelled
+	}
 	l := s.Lane(e.Lane)
 	s.offsets.Complete(e.Offset, l.trackedDue(e.Due), l.hash)
 	for _, other := range s.due.lanes.isolated {
@@ -212,8 +238,15 @@ func (s *Store) complete(e bucket.Entry, why Reason) {
 		}
 	}
 	s.mem.release(&e)
-	l.pending--
 	l.due--
-	s.due.lanes.removeIfEmpty(l)
+	s.unpurged++
+	s.remove(l)
 	s.cfg.Completed(e, l.Target, why)
+}
+
+// remove counts an entry of a lane as gone.
+func (s *Store) remove(l *Lane) {
+	s.entries--
+	l.pending--
+	s.due.lanes.removeIfEmpty(l)
 }

@@ -1,0 +1,201 @@
+package scheduler
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"delay-scheduler/bucket"
+	"delay-scheduler/scheduler/internal/pending"
+)
+
+const (
+	barrierBackoff = 100 * time.Millisecond // after a failed request
+	barrierRefresh = time.Second            // between requests while the last answer is not reached
+	barrierSlow    = 250 * time.Millisecond // after which blocked lanes give up their memory first
+	barrierGrace   = 2 * time.Second        // after which the wait is a degraded reason
+	noTime         = -1                     // before every due time
+)
+
+var errNoWatermarks = errors.New("the log does not implement scheduler.Watermarker")
+
+// barrier is the read barrier. It lets a named record go only after the partition was read up to
+// a high watermark that was requested at or after its due time. Every cancel that Kafka had
+// acknowledged by then is applied. It also blocks all records until the commit's floor is read.
+//
+// One request is outstanding at a time, and serves all records that were due when it was sent.
+type barrier struct {
+	*scope
+
+	request func(answers chan<- watermark, w watermark) // returns at once
+	answers chan watermark
+	asking  bool
+	askedAt time.Duration // boot time
+	err     error
+
+	target  watermark // valid while waiting
+	waiting bool
+	cleared int64 // named records due by then may be sent, in epoch ms
+	turn    readState
+	scan    scan
+
+	blocked      int64         // the greatest offset that the last turn blocked; -1: none
+	blockedSince time.Duration // boot time; never: nothing is blocked
+}
+
+// readState is what was known at the beginning of a turn.
+type readState struct {
+	at                       int64 // epoch ms
+	position, scanned, floor int64 // offsets
+}
+
+// watermark is a request for the high watermark, and its answer.
+type watermark struct {
+	readState // before the request was sent
+
+	offset int64
+	err    error
+}
+
+func newBarrier(sc *scope, request func(chan<- watermark, watermark)) *barrier {
+	b := &barrier{scope: sc, request: request}
+	b.reset()
+	return b
+}
+
+// reset forgets all that was read, and any outstanding request.
+func (b *barrier) reset() {
+	b.scan.reset(0)
+	*b = barrier{
+		scope: b.scope, request: b.request, answers: make(chan watermark, 1), askedAt: -barrierRefresh,
+		cleared: noTime, scan: b.scan, blocked: -1, blockedSince: never,
+	}
+}
+
+// requestWatermark asks on another goroutine. The channel has room for the answer.
+func (s *Scheduler) requestWatermark(c Claim) func(chan<- watermark, watermark) {
+	log, ok := s.parts.Log.(Watermarker)
+	return func(answers chan<- watermark, w watermark) {
+		s.wg.Go(func() {
+			if w.err = errNoWatermarks; ok {
+				ctx, cancel := context.WithTimeout(s.ctx, barrierGrace)
+				defer cancel()
+				w.offset, w.err = log.HighWatermark(ctx, c.Topic, c.Partition, c.TopicID)
+			}
+			answers <- w
+		})
+	}
+}
+
+// accept takes an answer.
+func (b *barrier) accept(store *pending.Store, w watermark) {
+	if b.asking, b.err = false, w.err; w.err != nil {
+		return
+	}
+	if w.offset < w.scanned {
+		b.scan.reset(0) // The log may have been truncated under it.
+	}
+	if w.offset < w.position {
+		// A former leader has answered, or the log was truncated. Reading on finds out which.
+		w.offset = w.position + 1
+	} else if w.offset < w.floor {
+		store.Offsets().LowerFloor(w.offset)
+	}
+	// A later, higher answer would move the target away under constant traffic.
+	if !b.waiting || w.offset <= b.target.offset {
+		b.target, b.waiting = w, true
+	}
+}
+
+// advance takes the reading position into account. It precedes a turn's sends.
+func (b *barrier) advance(store *pending.Store, r *reader, now int64) {
+	b.turn = readState{at: now, position: store.Offsets().Next(), scanned: b.scan.next, floor: store.Offsets().Floor()}
+	// After the clock has stepped back, those times lie ahead again.
+	b.cleared, b.scan.cleared, b.target.at = min(b.cleared, now), min(b.scan.cleared, now), min(b.target.at, now)
+	uncovered := b.blocked >= b.scan.below
+	b.blocked = -1
+	switch s := &b.scan; {
+	case !b.waiting:
+		return
+	case b.turn.position >= b.target.offset:
+		b.cleared = b.target.at
+	case s.next >= b.target.offset && (s.stream != nil || !uncovered):
+		s.cleared = b.target.at
+	default:
+		if r.stalled && s.stream == nil {
+			s.open(r, b.turn.position, uncovered)
+		}
+		return
+	}
+	b.scan.close()
+	b.waiting, b.blockedSince = false, never
+}
+
+// cut returns the records before the first one that must wait. Skipping that one instead would
+// let the completed set's horizon pass it.
+func (b *barrier) cut(store *pending.Store, batch []bucket.Entry) []bucket.Entry {
+	if !store.HasNames() && b.turn.position >= b.turn.floor || faultNoBarrier {
+		return batch
+	}
+	for i := range batch {
+		e := &batch[i]
+		read, cleared := b.turn.position, b.cleared
+		if e.Offset < b.scan.below {
+			read, cleared = max(read, b.scan.next), max(cleared, b.scan.cleared)
+		}
+		if read < b.turn.floor || e.Due > cleared && e.Message.Named() {
+			if e.Due <= b.turn.at { // Otherwise the clock has stepped back, and no answer would clear it.
+				b.blocked = max(b.blocked, e.Offset)
+			}
+			return batch[:i]
+		}
+	}
+	return batch
+}
+
+// ask requests the high watermark if that is needed, and returns when to call it again. It follows
+// a turn's sends. A stalled partition asks too, because the cancels that follow may free its memory.
+func (b *barrier) ask(stalled bool, boot time.Duration) (wakeAt time.Duration) {
+	if b.blockedSince = min(b.blockedSince, boot); b.blocked < 0 {
+		b.blockedSince = never
+	}
+	at := b.askedAt + barrierRefresh
+	switch {
+	case b.asking, b.blocked < 0 && !stalled:
+		return never
+	case b.blocked < 0, b.waiting:
+	case b.err != nil:
+		at = b.askedAt + barrierBackoff
+	default:
+		at = boot
+	}
+	if boot < at {
+		return at
+	}
+	b.asking, b.askedAt = true, boot
+	b.request(b.answers, watermark{readState: b.turn})
+	return never
+}
+
+// waited returns how long records have been blocked without any being cleared.
+func (b *barrier) waited(boot time.Duration) time.Duration { return boot - min(b.blockedSince, boot) }
+
+func (b *barrier) describe(st *PartitionStatus, boot time.Duration) {
+	if st.BarrierWait = b.waited(boot); st.BarrierWait < barrierGrace {
+		return
+	}
+	read := max(b.turn.position, b.scan.next)
+	why := fmt.Sprintf("it is read up to offset %d of %d", read, b.target.offset)
+	switch {
+	case b.err != nil:
+		why = "its high watermark is unknown: " + b.err.Error()
+	case !b.waiting:
+		why = "its leader has not told the high watermark"
+	case b.scan.err != nil:
+		why += ": " + b.scan.err.Error()
+	case read >= max(st.LogEnd, b.scan.logEnd) && st.fetchErr == nil:
+		why += ": an open transaction blocks the rest"
+	}
+	st.barrier = fmt.Sprintf("due records have waited %v for cancels that the partition may hold: %s", st.BarrierWait.Round(time.Second), why)
+}

@@ -1,0 +1,46 @@
+package scheduler
+
+import (
+	"time"
+
+	"delay-scheduler/bucket"
+	"delay-scheduler/scheduler/internal/pending"
+)
+
+// dlqTimeout is how long expired records may block their lane while the DLQ accepts none.
+const dlqTimeout = time.Second
+
+// cutAtExpiry returns the first records of a batch that are all expired, or all not. A record
+// expires only here, before a send, so one that is in flight or in doubt never does.
+func (s *sender) cutAtExpiry(store *pending.Store, l *pending.Lane, batch []bucket.Entry, now int64) (_ []bucket.Entry, expired bool) {
+	rules := s.source.Rules
+	if l.DLQ || rules.MaxLateness == 0 && !store.HasExpiry() {
+		return batch, false
+	}
+	for i := range batch {
+		past := now > rules.Deadline(batch[i].Due, batch[i].Message.Expires())
+		if i > 0 && past != expired {
+			return batch[:i], expired
+		}
+		expired = past
+	}
+	return batch, expired
+}
+
+// offerExpired sends records to the DLQ from their own lane, by which the completed set knows them.
+func (s *sender) offerExpired(store *pending.Store, l *pending.Lane, batch []bucket.Entry, boot time.Duration) (accepted int) {
+	for i := range batch {
+		if e := &batch[i]; !e.Message.Refused() {
+			store.SetMessage(e, e.Message.Expired(s.source.Rules, e.Due))
+		}
+	}
+	if n := s.port.SendDeadLetters(batch); n > 0 {
+		s.dlqRefusedAt = never
+		return n
+	}
+	if s.dlqRefusedAt = min(s.dlqRefusedAt, boot); boot-s.dlqRefusedAt < dlqTimeout {
+		return 0
+	}
+	// The port sets refused records aside until the DLQ recovers, so that the lane can go on.
+	return s.port.Send(l.Target, batch)
+}

@@ -1,0 +1,88 @@
+package admission
+
+import "time"
+
+// Limiter pauses targets and caps their rates, for all partitions together.
+type Limiter interface {
+	// Take admits up to n records. rate is in records a second; 0: unlimited.
+	Take(target string, n int, boot time.Duration) (admitted int, paused bool, rate float64)
+	GiveBack(target string, n int)
+}
+
+// Limit applies a target's pause and rate limit, and then another Admission.
+type Limit struct {
+	limiter Limiter
+	target  string
+	next    Admission // nil: none
+
+	state      State // of the pause and the rate alone
+	rate       float64
+	withheldAt int64 // epoch ms of the last offer that only this limit cut short
+}
+
+// NewLimit returns the admission for one lane. next may be nil.
+func NewLimit(l Limiter, target string, next Admission) *Limit {
+	return &Limit{limiter: l, target: target, next: next}
+}
+
+// Admit implements Admission.
+func (a *Limit) Admit(o Offer, boot time.Duration) int {
+	offered := len(o.Records)
+	allowed, paused, rate := a.limiter.Take(a.target, offered, boot)
+	switch a.rate = rate; {
+	case paused:
+		a.state = Blocked
+	case allowed < offered, rate > 0 && a.state != Unlimited && o.Waiting > offered:
+		a.state = Paced
+	default:
+		a.state = Unlimited
+	}
+	n := allowed
+	if a.next != nil && allowed > 0 {
+		o.Records, o.WithheldAt = o.Records[:allowed], a.withheldAt
+		if n = a.next.Admit(o, boot); n < allowed {
+			a.limiter.GiveBack(a.target, allowed-n)
+		}
+	}
+	if n == allowed && allowed < offered {
+		a.withheldAt = o.Now
+	}
+	return n
+}
+
+// Withholding reports whether the lane's records wait for the pause or the rate.
+func (a *Limit) Withholding() bool { return a != nil && a.state != Unlimited }
+
+// Refund implements Admission.
+func (a *Limit) Refund(n int) {
+	a.limiter.GiveBack(a.target, n)
+	if a.next != nil {
+		a.next.Refund(n)
+	}
+}
+
+// Arrived implements Admission.
+func (a *Limit) Arrived(overdue time.Duration) {
+	if a.next != nil {
+		a.next.Arrived(overdue)
+	}
+}
+
+// State implements Admission.
+func (a *Limit) State() State {
+	if a.next == nil {
+		return a.state
+	}
+	return max(a.state, a.next.State())
+}
+
+// Prefetch implements Admission.
+func (a *Limit) Prefetch(boot time.Duration) int {
+	if a.state == Unlimited && a.next != nil {
+		return a.next.Prefetch(boot)
+	}
+	return int(min(a.rate*readAhead.Seconds(), maxPrefetch)) + minBacklog
+}
+
+// maxPrefetch keeps any rate within an int.
+const maxPrefetch = 1 << 20

@@ -1,0 +1,147 @@
+package pending
+
+import (
+	"slices"
+
+	"delay-scheduler/bucket"
+)
+
+// A sweep visits every record, so it waits until one in sweepDivisor is cancelled. A full store
+// waits only for one in sweepDivisorFull.
+const (
+	sweepDivisor     = 4
+	sweepDivisorFull = 64
+)
+
+// Name gives a name to the record that is about to be read at an offset, whether or not it will be
+// pending. It cancels the pending record that had the name, and reports whether there was one.
+func (s *Store) Name(name []byte, offset int64) (replaced bool) {
+	return s.Cancel(s.names.swap(name, offset, s.offsets.IsPending))
+}
+
+// CancelName cancels the pending record that has a name, if there is one below an offset.
+func (s *Store) CancelName(name []byte, below int64) bool {
+	offset := s.names.get(name)
+	return offset < below && s.Cancel(offset)
+}
+
+// Cancel ends a pending or held record, and reports whether there was one. The watermark moves at
+// once. The entry stays where it is until it is swept or reached, because finding it would need
+// a second index. A record in flight is cancelled only if it comes back.
+func (s *Store) Cancel(offset int64) bool {
+	if offset == noOffset || !s.offsets.Cancel(offset) {
+		return false
+	}
+	s.unswept++
+	s.unpurged++
+	return true
+}
+
+// HasNames reports whether a pending record may be named.
+func (s *Store) HasNames() bool { return s.names.entries > 0 }
+
+// hasCancelled reports whether any entry belongs to a cancelled record.
+func (s *Store) hasCancelled() bool { return s.entries > s.offsets.Pending()-s.offsets.Kept() }
+
+func (s *Store) cancelled(offset int64) bool { return s.hasCancelled() && !s.offsets.IsPending(offset) }
+
+// discard removes the entry of a cancelled record, whose memory the caller refunds.
+func (s *Store) discard(l *Lane, k bucket.Key) {
+	s.offsets.Discard(k.Offset, l.trackedDue(k.Due), l.hash)
+	delete(s.deleted, k.Offset)
+	s.remove(l)
+}
+
+// discardDue discards a due entry, if its record is cancelled.
+func (s *Store) discardDue(e bucket.Entry) bool {
+	if !s.cancelled(e.Offset) {
+		return false
+	}
+	l := s.Lane(e.Lane)
+	l.due--
+	s.mem.release(&e)
+	s.discard(l, e.Key())
+	return true
+}
+
+// discardNext discards the cancelled ones among a lane's next records, and reports whether there were any.
+func (s *Store) discardNext(l *Lane, next []bucket.Entry) bool {
+	if !s.hasCancelled() {
+		return false
+	}
+	n := 0
+	for i, e := range slices.Backward(next) {
+		if s.discardDue(e) {
+			n++
+		} else {
+			next[i+n] = e
+		}
+	}
+	l.ready.drop(n)
+	return n > 0
+}
+
+// Sweep frees the memory of cancelled records and of names that are no longer in use, once there
+// is enough to pay for the search. Call it once a turn. Sweeping the index would make a running pass
+// miss the records that it prefetches, so it waits for the pass to end.
+func (s *Store) Sweep(passRunning bool) {
+	divisor := sweepDivisor
+	if s.Full() {
+		divisor = sweepDivisorFull
+	}
+	if !passRunning && s.unswept*divisor >= s.entries && s.unswept > 0 {
+		s.unswept = 0
+		s.sweepIndex()
+		s.sweepLanes()
+	}
+	switch {
+	case s.names.shards == nil:
+		s.unpurged = 0
+	case s.offsets.Pending() == 0:
+		s.names = nameIndex{}
+	case s.names.purging == 0 && s.unpurged*divisor > s.names.entries+nameShards:
+		s.unpurged = 0
+		s.names.beginPurge()
+	}
+	s.names.purge(s.offsets.IsPending)
+}
+
+func (s *Store) sweepIndex() {
+	if !s.hasCancelled() {
+		return
+	}
+	s.mem.refund(s.index.Sweep(func(e bucket.Entry) bool {
+		cancelled := s.cancelled(e.Offset)
+		if cancelled {
+			s.discard(s.Lane(e.Lane), e.Key())
+		}
+		return cancelled
+	}))
+}
+
+// sweepLanes matters for a paused or failing target, whose due records may wait for any time.
+func (s *Store) sweepLanes() {
+	if !s.hasCancelled() {
+		return
+	}
+	s.due.requeue()
+	for _, l := range s.due.active {
+		l.ready.deleteFunc(s.discardDue)
+		l.evicted.tail = slices.DeleteFunc(l.evicted.tail, s.discardDue)
+		l.evicted.keys.deleteFunc(func(k bucket.Key) bool {
+			cancelled := s.cancelled(k.Offset)
+			if cancelled {
+				l.due--
+				s.discard(l, k)
+			}
+			return cancelled
+		})
+	}
+	s.awaitingDLQ.keys = slices.DeleteFunc(s.awaitingDLQ.keys, func(k dlqKey) bool {
+		cancelled := s.cancelled(k.offset)
+		if cancelled {
+			s.discard(s.Lane(k.lane), bucket.Key{Due: k.due, Offset: k.offset})
+		}
+		return cancelled
+	})
+}
