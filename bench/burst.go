@@ -24,6 +24,12 @@ type burstRun struct {
 // would be measured is reading as well.
 var errNotPending = errors.New("not all records were pending before the due time")
 
+// burstKind is how a burst differs from the plain one.
+type burstKind struct {
+	ca    string // the file of an authority's certificate: connect over TLS
+	named bool
+}
+
 // burst sends all records at one instant, and copies the same log in turns.
 func (b *bench) burst(ctx context.Context) error {
 	var runs []burstRun
@@ -58,7 +64,7 @@ func (b *bench) burstOnce(ctx context.Context, name string, lead time.Duration) 
 	}
 	defer remove()
 	source, target := topics[0], topics[1]
-	if err := b.forwardBurst(ctx, &r, name, "", source, target, lead); err != nil {
+	if err := b.forwardBurst(ctx, &r, name, burstKind{}, source, target, lead); err != nil {
 		return r, err
 	}
 	n := b.o.records
@@ -74,10 +80,50 @@ func (b *bench) burstOnce(ctx context.Context, name string, lead time.Duration) 
 	return r, nil
 }
 
+// burstPairs sends plain bursts and bursts of another kind in turns.
+func (b *bench) burstPairs(ctx context.Context, name string, kind burstKind) (plain, other []burstRun, err error) {
+	for n := range b.o.few() {
+		first, err := b.burstAlone(ctx, n, "plain", burstKind{})
+		if err != nil {
+			return nil, nil, err
+		}
+		second, err := b.burstAlone(ctx, n, name, kind)
+		if err != nil {
+			return nil, nil, err
+		}
+		plain, other = append(plain, first), append(other, second)
+	}
+	return plain, other, nil
+}
+
+// burstAlone is one burst without copies.
+func (b *bench) burstAlone(ctx context.Context, n int, name string, kind burstKind) (r burstRun, err error) {
+	b.say("%s %d of %d", name, n+1, b.o.few())
+	for lead, try := b.o.lead, 1; ; lead, try = 2*lead, try+1 {
+		r, err = b.passOnce(ctx, fmt.Sprintf("%s-%d", name, n+1), kind, lead)
+		if !errors.Is(err, errNotPending) || try == burstTries {
+			break
+		}
+	}
+	if err == nil {
+		b.say("  forwarded in %v, %.0f/s, %.2f us of CPU each", r.burst.took.Round(time.Millisecond), r.burst.rate(b.o.records), r.burst.perCPU(b.o.records))
+	}
+	return r, err
+}
+
+func (b *bench) passOnce(ctx context.Context, name string, kind burstKind, lead time.Duration) (r burstRun, err error) {
+	topics, remove, err := b.cluster.createAll(ctx, "delay", "target")
+	if err != nil {
+		return r, err
+	}
+	defer remove()
+	return r, b.forwardBurst(ctx, &r, name, kind, topics[0], topics[1], lead)
+}
+
 // forwardBurst runs the product, which has ended when it returns: the copies have the
-// machine for themselves. With an authority's certificate it connects over TLS.
-func (b *bench) forwardBurst(ctx context.Context, r *burstRun, name, ca, source, target string, lead time.Duration) (err error) {
-	p, err := b.startOver(ctx, source, ca)
+// machine for themselves.
+func (b *bench) forwardBurst(ctx context.Context, r *burstRun, name string, kind burstKind, source, target string, lead time.Duration) (err error) {
+	p, err := b.startOver(ctx, source, kind.ca)
 	if err != nil {
 		return err
 	}
@@ -87,10 +133,10 @@ func (b *bench) forwardBurst(ctx context.Context, r *burstRun, name, ca, source,
 		}
 	}()
 	instant := time.Now().Add(lead).Truncate(time.Millisecond)
-	if _, err := b.load(ctx, source, b.o.records, recipe{target: target, due: instant.UnixMilli}); err != nil {
+	if _, err := b.load(ctx, source, b.o.records, recipe{target: target, due: instant.UnixMilli, named: kind.named}); err != nil {
 		return err
 	}
-	if err := b.allPending(ctx, p, instant); err != nil {
+	if err := b.allPending(ctx, p, b.o.records, instant); err != nil {
 		return err
 	}
 	b.say("  all pending %v before the due time", time.Until(instant).Round(10*time.Millisecond))
@@ -114,11 +160,11 @@ func (b *bench) forwardBurst(ctx context.Context, r *burstRun, name, ca, source,
 	return nil
 }
 
-// allPending waits until the process holds every record, at the latest at the instant.
-func (b *bench) allPending(ctx context.Context, p *process, instant time.Time) error {
+// allPending waits until the process holds n records, at the latest at the instant.
+func (b *bench) allPending(ctx context.Context, p *process, n int, instant time.Time) error {
 	ready, cancel := context.WithDeadlineCause(ctx, instant.Add(-2*lookEvery), errNotPending)
 	defer cancel()
-	return p.await(ready, "the records to be pending", func(s status) bool { return s.pending() == b.o.records })
+	return p.await(ready, "the records to be pending", func(s status) bool { return s.pending() == n })
 }
 
 // fire waits until nothing is pending any more, and gives the CPU time that it took.
@@ -176,10 +222,11 @@ func (b *bench) reportBurst(runs []burstRun) {
 		Text: fmt.Sprintf("%.2f us (copies: ours %.2f, sarama %.2f)", cpu(burst), cpu(own), cpu(library)),
 		Note: "CPU time of the process per record. A copy reads and writes; the burst only writes, because its records are already in memory.",
 	})
-	b.report.exactly("burst: early", sum(per(runs, func(r burstRun) int64 { return int64(r.early) })),
-		"Records appended before their due time, over all runs.")
-	b.report.exactly("burst: lost or duplicated", sum(per(runs, func(r burstRun) int64 { return int64(r.missing) })),
-		"The difference between records written and records delivered.")
+	b.reportBurstCounts("burst", runs)
+}
+
+func (b *bench) reportBurstCounts(name string, runs []burstRun) {
+	b.report.counts(name, sum(per(runs, func(r burstRun) int64 { return int64(r.early) })), sum(per(runs, func(r burstRun) int64 { return int64(r.missing) })))
 }
 
 // reportBurstLate reports how late the first and nearly the last were.

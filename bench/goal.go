@@ -71,6 +71,14 @@ var (
 	goalTemplate   = goal{must: 2, unit: " us"}
 	goalReplay     = goal{must: 0.7, atLeast: true}
 	goalScan       = goal{must: 0.7, atLeast: true}
+
+	goalNamedBurst  = goal{must: 0.7, aim: 0.9, atLeast: true}
+	goalNamedLate   = goal{must: 25, aim: 5, unit: " ms"}
+	goalNamedRecord = goal{must: 64, aim: 32, unit: " B"}
+	goalMetadata    = goal{must: 1024, unit: " B"}
+	goalFind        = goal{must: 1.3, aim: 0.2}
+	goalLimit       = goal{must: 10, aim: 2, unit: " %"}
+	goalPaused      = goal{must: 2, aim: 1}
 )
 
 // unbound says why absolute figures do not bind; empty: they do.

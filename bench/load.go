@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -37,6 +38,8 @@ type recipe struct {
 	due    func() int64 // epoch ms of the next one
 	// size is the length of a value, by the record's number. Nil: valueBytes.
 	size func(number int) int
+	// named adds the key as delay-name. It is not forwarded, so the target gets the same bytes.
+	named bool
 }
 
 func (r recipe) valueBytes(number int) int {
@@ -46,9 +49,16 @@ func (r recipe) valueBytes(number int) int {
 	return r.size(number)
 }
 
+func (r recipe) headers() int {
+	if r.named {
+		return 4
+	}
+	return 3
+}
+
 // make makes records number from, from+1, ... They share two allocations.
 func (r recipe) make(from, n int) []delay.Outgoing {
-	records, headers := make([]delay.Outgoing, n), make([]delay.Header, 0, 3*n)
+	records, headers := make([]delay.Outgoing, n), make([]delay.Header, 0, r.headers()*n)
 	room := n * (keyBytes + traceBytes + dueDigits)
 	for i := range n {
 		room += r.valueBytes(from + i)
@@ -62,21 +72,27 @@ func (r recipe) make(from, n int) []delay.Outgoing {
 	target := []byte(r.target)
 	for i := range records {
 		number := from + i
-		key := cut(func(b []byte) []byte { return fmt.Appendf(b, "key-%010d", number) })
+		key := cut(func(b []byte) []byte { return appendKey(b, number) })
 		due := cut(func(b []byte) []byte { return strconv.AppendInt(b, r.due(), 10) })
 		value := cut(func(b []byte) []byte {
 			b = append(b, due...)
 			return measure.Noise(b, uint64(number), r.valueBytes(number)-len(due))
 		})
 		trace := cut(func(b []byte) []byte { return measure.Noise(b, ^uint64(number), traceBytes) })
+		first := len(headers)
 		headers = append(headers,
 			delay.Header{Key: []byte("trace-id"), Value: trace},
 			delay.Header{Key: []byte(delay.HeaderTargetTopic), Value: target},
 			delay.Header{Key: []byte(delay.HeaderDeliverAt), Value: due})
-		records[i] = delay.Outgoing{Key: key, Value: value, Headers: headers[3*i : 3*i+3 : 3*i+3]}
+		if r.named {
+			headers = append(headers, delay.Header{Key: []byte(delay.HeaderDelayName), Value: key})
+		}
+		records[i] = delay.Outgoing{Key: key, Value: value, Headers: slices.Clip(headers[first:])}
 	}
 	return records
 }
+
+func appendKey(b []byte, number int) []byte { return fmt.Appendf(b, "key-%010d", number) }
 
 // newSender is the product's own producer with nothing in front of it.
 func newSender(c *cluster) (*measure.Sender, error) {

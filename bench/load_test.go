@@ -63,3 +63,14 @@ func TestRecordOfSomebodyElseHasNoDueTime(t *testing.T) {
 		require.ErrorContains(t, err, "x/0 at offset 7 was not written by this run")
 	}
 }
+
+func TestNamedRecordIsForwardedLikeAnUnnamedOne(t *testing.T) {
+	forwarded := func(named bool) delay.Outgoing {
+		record := asRead(recipe{target: "orders", due: func() int64 { return 1_700_000_012_345 }, named: named}.make(0, 2)[1])
+		rules := &delay.Rules{MaxDelay: time.Hour}
+		request, refusal := delay.NewParser("x-delay", rules).Parse(record)
+		require.Nil(t, refusal)
+		return delay.Pack(record, &request, nil).Forward(rules, delay.Origin{Topic: "x-delay", Due: request.Due}, "orders", nil)
+	}
+	require.Equal(t, forwarded(false), forwarded(true))
+}

@@ -46,6 +46,13 @@ var measurements = []struct {
 	{"template", (*bench).template},
 	{"replay", (*bench).replay},
 	{"scan", (*bench).scanned},
+	{"named-burst", (*bench).namedBurst},
+	{"named-steady", (*bench).namedSteady},
+	{"named-memory", (*bench).namedMemory},
+	{"cancel", (*bench).cancelled},
+	{"find", (*bench).find},
+	{"limit", (*bench).limited},
+	{"pause", (*bench).paused},
 }
 
 func measurementNames() []string {
@@ -92,16 +99,29 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return 0
 }
 
-// output prints the report, and writes it when all was measured.
+// output prints the report and writes the page. A run with -only changes only the rows that it
+// measured; any other run replaces the page, and therefore has to be whole.
 func output(r *report, o options, stdout io.Writer, whole bool) error {
 	printed := r.table
 	if o.jsonOut {
 		printed = r.json
 	}
-	if err := printed(stdout); err != nil || o.write == "" || !whole || o.partial() {
+	if err := printed(stdout); err != nil || o.write == "" || o.quick {
 		return err
 	}
-	if err := os.WriteFile(o.write, []byte(r.markdown()), 0o644); err != nil {
+	page := r.markdown()
+	if len(o.only) > 0 {
+		old, err := os.ReadFile(o.write)
+		if err == nil {
+			page, err = r.update(string(old))
+		}
+		if err != nil {
+			return fmt.Errorf("update %s, which a run without -only writes: %w", o.write, err)
+		}
+	} else if !whole {
+		return nil
+	}
+	if err := os.WriteFile(o.write, []byte(page), 0o644); err != nil {
 		return fmt.Errorf("write the report: %w", err)
 	}
 	return nil

@@ -40,7 +40,7 @@ func TestQuickRunIsSmallExceptWhereItIsToldOtherwise(t *testing.T) {
 	require.Equal(t, []int{20_000, 123_456, 10_000}, []int{o.records, o.far, o.large})
 	require.Equal(t, []int{1, 1}, []int{o.cheap(), o.long()})
 	require.Less(t, o.mostDelay+o.length+o.span+o.settle+o.idle+o.probe, 30*time.Second)
-	require.True(t, o.partial())
+	require.Equal(t, 2*time.Second, o.window)
 }
 
 func TestListsAreSplitAtCommas(t *testing.T) {
@@ -54,11 +54,11 @@ func TestListsAreSplitAtCommas(t *testing.T) {
 func TestEveryMistakeInTheFlagsIsNamed(t *testing.T) {
 	var stderr bytes.Buffer
 
-	code := run(t.Context(), []string{"-only", "burst,bust", "-n", "0", "-far", "3", "-runs", "-1", "-least-delay", "2m", "more"}, io.Discard, &stderr)
+	code := run(t.Context(), []string{"-only", "burst,bust", "-n", "0", "-far", "3", "-runs", "-1", "-window", "0", "-least-delay", "2m", "more"}, io.Discard, &stderr)
 
 	require.Equal(t, exitFailed, code)
 	require.Contains(t, stderr.String(), `unknown measurement "bust": choose from burst, producer, steady, fast, retry, memory, restart`)
-	for _, want := range []string{"-n, -large", "-far has to be at least 10", "-runs is -1", "-least-delay is 2m0s and -most-delay 1m0s"} {
+	for _, want := range []string{"-n, -large", "-far has to be at least 10", "-runs is -1", "-window at least 1s", "-least-delay is 2m0s and -most-delay 1m0s"} {
 		require.Contains(t, stderr.String(), want)
 	}
 	require.Contains(t, stderr.String(), `unexpected argument "more"`)

@@ -13,6 +13,9 @@ import (
 	"delay-scheduler/internal/testkafka"
 )
 
+// leastLoadRate is how many records a second are assumed to be written and read before they are due.
+const leastLoadRate = 100_000
+
 // options are one run's.
 type options struct {
 	brokers               []string
@@ -20,11 +23,12 @@ type options struct {
 	records, far, large   int
 	runs                  int
 	rate, fastRate        int
-	retryRate             int
+	retryRate, limitRate  int
 	length, lead          time.Duration
 	leastDelay, mostDelay time.Duration
 	span, farLead         time.Duration
 	probe, settle, idle   time.Duration
+	window                time.Duration
 	only                  []string
 	write                 string
 	profile               string
@@ -49,9 +53,6 @@ func (o *options) few() int { return min(o.cheap(), 3) }
 // long is how often one is made that takes longer.
 func (o *options) long() int { return max(o.runs, 1) }
 
-// partial says that the report has not all that docs/benchmarks.md is to have.
-func (o *options) partial() bool { return o.quick || len(o.only) > 0 }
-
 func parse(args []string, stderr io.Writer) (options, error) {
 	o := options{args: args}
 	var brokers, only string
@@ -59,13 +60,15 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	f.SetOutput(stderr)
 	f.StringVar(&brokers, "brokers", os.Getenv(testkafka.EnvBrokers), "bootstrap brokers, comma separated (default: start an Apache Kafka broker)")
 	f.StringVar(&o.bin, "bin", "", "scheduler binary (default: build it)")
-	f.IntVar(&o.records, "n", 1_000_000, "record count for burst, producer, memory, restart, replay and scan")
-	f.IntVar(&o.far, "far", 10_000_000, "record count for scattered")
-	f.IntVar(&o.large, "large", 5_000_000, "record count for budget")
+	f.IntVar(&o.records, "n", 1_000_000, "record count for burst, producer, memory, restart, replay, scan, named-burst, cancel and find")
+	f.IntVar(&o.far, "far", 10_000_000, "record count for scattered, and the larger one for find")
+	f.IntVar(&o.large, "large", 5_000_000, "record count for budget, named-memory and pause")
 	f.IntVar(&o.runs, "runs", 0, "runs per measurement (default: 5 for short ones, 1 for long ones)")
-	f.IntVar(&o.rate, "rate", 10_000, "records per second for steady")
+	f.IntVar(&o.rate, "rate", 10_000, "records per second for steady, named-steady and pause")
 	f.IntVar(&o.fastRate, "fast-rate", 50_000, "records per second for fast")
 	f.IntVar(&o.retryRate, "retry-rate", 10_000, "failures per second for retry")
+	f.IntVar(&o.limitRate, "limit-rate", 2000, "rate limit for limit, in records per second")
+	f.DurationVar(&o.window, "window", 10*time.Second, "time over which limit measures a rate; named-steady, cancel and pause last a multiple of it")
 	f.DurationVar(&o.length, "for", time.Minute, "how long steady, fast and retry send")
 	f.DurationVar(&o.leastDelay, "least-delay", time.Second, "minimum random delay")
 	f.DurationVar(&o.mostDelay, "most-delay", time.Minute, "maximum random delay")
@@ -74,7 +77,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	f.DurationVar(&o.farLead, "scattered-lead", 0, "time to produce the records of scattered before the first is due (default: derived from -far)")
 	f.StringVar(&only, "only", "", "measurements to run, comma separated: "+strings.Join(measurementNames(), ", ")+" (default: all)")
 	f.BoolVar(&o.quick, "quick", false, "smoke test with small counts: only early, lost or duplicate records fail it")
-	f.StringVar(&o.write, "write", "", "write the report to this file (docs/benchmarks.md); ignored with -quick or -only")
+	f.StringVar(&o.write, "write", "", "write the report to this file (docs/benchmarks.md); with -only, replace just those rows; ignored with -quick")
 	f.StringVar(&o.profile, "profile", "", "directory for CPU and heap profiles of the scheduler")
 	f.BoolVar(&o.jsonOut, "json", false, "print the report as JSON instead of a table")
 	if err := f.Parse(args); err != nil {
@@ -102,6 +105,7 @@ func (o *options) fill(given map[string]bool) {
 			"fast-rate":      func() { o.fastRate = 5000 },
 			"retry-rate":     func() { o.retryRate = 1000 },
 			"for":            func() { o.length = 3 * time.Second },
+			"window":         func() { o.window = 2 * time.Second },
 			"most-delay":     func() { o.mostDelay = 3 * time.Second },
 			"scattered-span": func() { o.span = 10 * time.Second },
 		} {
@@ -111,8 +115,8 @@ func (o *options) fill(given map[string]bool) {
 		}
 	}
 	if o.lead == 0 {
-		// Where 100,000 a second cannot be written and read, the round is made again with more.
-		o.lead = 5*time.Second + time.Duration(o.records)*time.Second/100_000
+		// A burst that is not ready by then is made again with more.
+		o.lead = 5*time.Second + time.Duration(o.records)*time.Second/leastLoadRate
 	}
 	if o.farLead == 0 {
 		// Written, read, read again after each kill, and as often plainly beside it.
@@ -140,6 +144,9 @@ func (o *options) validate(rest []string) error {
 	}
 	if o.far < 10 || o.span < time.Second {
 		errs = append(errs, errors.New("-far has to be at least 10, -scattered-span at least 1s"))
+	}
+	if o.limitRate < 1 || o.window < time.Second {
+		errs = append(errs, errors.New("-limit-rate has to be at least 1, -window at least 1s"))
 	}
 	if o.runs < 0 {
 		errs = append(errs, fmt.Errorf("-runs is %d, must not be negative", o.runs))

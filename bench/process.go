@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -37,11 +40,14 @@ const (
 type process struct {
 	bin, dir string
 	name     string // of its group, files
+	member   int    // its number in the group
 	brokers  []string
 	ca       string // of the brokers' certificates; "": no TLS
 	source   string
 	retry    string // the policy of a retry source, as YAML; "": none
 	budget   string // memory.budget
+	limits   string // targets.limits, as YAML; "": none
+	backlog  int    // records that are meant to stay pending
 	listen   string
 	child    *testproc.Process
 }
@@ -67,8 +73,7 @@ func (b *bench) startOver(ctx context.Context, source, ca string) (*process, err
 
 // begin starts a process and waits until it has all partitions.
 func (b *bench) begin(ctx context.Context, p *process) (*process, error) {
-	p.bin, p.dir, p.name = b.o.bin, b.dir, p.source
-	if err := p.start(ctx); err != nil {
+	if err := b.place(p).start(ctx); err != nil {
 		return nil, err
 	}
 	if err := p.ready(ctx); err != nil {
@@ -78,12 +83,22 @@ func (b *bench) begin(ctx context.Context, p *process) (*process, error) {
 	return p, nil
 }
 
-func (p *process) start(ctx context.Context) error {
-	var err error
+// place gives a process its binary, its directory and its group.
+func (b *bench) place(p *process) *process {
+	p.bin, p.dir, p.name = b.o.bin, b.dir, p.source
+	return p
+}
+
+// configure writes its configuration file, with a free port.
+func (p *process) configure() (err error) {
 	if p.listen, err = port.Free(); err != nil {
 		return err
 	}
-	if err := writeConfig(p); err != nil {
+	return writeConfig(p)
+}
+
+func (p *process) start(ctx context.Context) error {
+	if err := p.configure(); err != nil {
 		return err
 	}
 	// The deadline covers only the start; the caller ends the process.
@@ -95,7 +110,9 @@ func (p *process) start(ctx context.Context) error {
 	return nil
 }
 
-func (p *process) file(kind string) string { return filepath.Join(p.dir, p.name+"."+kind) }
+func (p *process) file(kind string) string {
+	return filepath.Join(p.dir, fmt.Sprintf("%s-%d.%s", p.name, p.member, kind))
+}
 
 // writeConfig leaves the defaults where they matter; what is set is the budget, and
 // what lets several run on one machine.
@@ -109,7 +126,7 @@ func writeConfig(p *process) error {
   tls: {enabled: %t, ca_file: %q}
 group:
   id: %s
-  instance_id: %s-0
+  instance_id: %s-%d
 sources:
   - topics: [%q]%s
 memory:
@@ -117,7 +134,10 @@ memory:
 http:
   listen: %q
   pprof: true
-`, strings.Join(p.brokers, `", "`), p.ca != "", p.ca, p.name, p.name, p.source, policy, p.budget, p.listen)
+`, strings.Join(p.brokers, `", "`), p.ca != "", p.ca, p.name, p.name, p.member, p.source, policy, p.budget, p.listen)
+	if p.limits != "" {
+		text += "targets:\n  limits: " + p.limits + "\n"
+	}
 	if err := os.WriteFile(p.file("yaml"), []byte(text), 0o600); err != nil {
 		return fmt.Errorf("configure the scheduler: %w", err)
 	}
@@ -150,6 +170,8 @@ type status struct {
 		Bytes   int64  `json:"bytes"`
 		Index   int64  `json:"index_bytes"` // of these
 		Fetch   string `json:"fetch"`
+		// Limited counts, by target, the due records that wait for a pause or a rate limit.
+		Limited map[string]int `json:"limited"`
 	} `json:"partitions"`
 }
 
@@ -173,6 +195,14 @@ func (s *status) far() (n int) {
 func (s *status) payload() (n int64) {
 	for i := range s.Partitions {
 		n += s.Partitions[i].Bytes - s.Partitions[i].Index
+	}
+	return n
+}
+
+// limited is how many due records wait for a target's pause or rate limit.
+func (s *status) limited(target string) (n int) {
+	for i := range s.Partitions {
+		n += s.Partitions[i].Limited[target]
 	}
 	return n
 }
@@ -231,6 +261,37 @@ func (p *process) get(ctx context.Context, path string) (io.ReadCloser, error) {
 		return nil, fmt.Errorf("get %s: %s", path, resp.Status)
 	}
 	return resp.Body, nil
+}
+
+// number returns the value of the line with a prefix, on a page such as /metrics.
+func (p *process) number(ctx context.Context, path, prefix string) (float64, error) {
+	body, err := p.get(ctx, path)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = body.Close() }() // It was only read.
+	page, err := io.ReadAll(body)
+	if err != nil {
+		return 0, fmt.Errorf("get %s: %w", path, err)
+	}
+	for line := range strings.Lines(string(page)) {
+		if value, ok := strings.CutPrefix(line, prefix); ok {
+			return strconv.ParseFloat(strings.TrimSpace(value), 64)
+		}
+	}
+	return 0, fmt.Errorf("get %s: no line begins with %q", path, prefix)
+}
+
+// command runs a subcommand with the process's configuration file and returns its output.
+func (p *process) command(ctx context.Context, args ...string) ([]byte, error) {
+	cmd := exec.CommandContext(ctx, p.bin, slices.Concat(args, []string{"-c", p.file("yaml")})...)
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("scheduler %s: %w: %s", strings.Join(args, " "), err, &stderr)
+	}
+	return out, nil
 }
 
 // profile begins to write a profile of the process, where one is asked for, and gives

@@ -15,7 +15,7 @@ import (
 func TestStatusOfTheProductIsUnderstood(t *testing.T) {
 	written := app.Status{
 		Health: app.Health{Ready: true}, Budget: app.BudgetStatus{UsedBytes: 4640},
-		Partitions: []scheduler.PartitionStatus{{Pending: 4}, {Partition: 1, Pending: 6}},
+		Partitions: []scheduler.PartitionStatus{{Pending: 4}, {Partition: 1, Pending: 6, Limited: map[string]int{"a": 2, "b": 3}}},
 	}
 	text, err := json.Marshal(written)
 	require.NoError(t, err)
@@ -27,6 +27,7 @@ func TestStatusOfTheProductIsUnderstood(t *testing.T) {
 	require.Equal(t, int64(4640), s.Budget.Used)
 	require.Len(t, s.Partitions, 2)
 	require.Equal(t, 10, s.pending())
+	require.Equal(t, 3, s.limited("b"))
 }
 
 func TestConfigurationIsValidAndSaysWhatTheReportSays(t *testing.T) {

@@ -85,6 +85,12 @@ func (r *report) exactly(name string, n int64, note string) {
 	r.add(figure{Name: name, Value: float64(n), Text: fmt.Sprint(n), Must: "0", Held: new(n == 0), Always: true, Note: note})
 }
 
+// counts adds the two counts that every delivery is checked by.
+func (r *report) counts(name string, early, missing int64) {
+	r.exactly(name+": early", early, "Records appended before their due time, over all runs.")
+	r.exactly(name+": lost or duplicated", missing, "The difference between records written and records delivered.")
+}
+
 // missed says whether a must was missed that binds.
 func (r *report) missed() bool {
 	for i := range r.Figures {
@@ -136,7 +142,10 @@ func (r *report) table(w io.Writer) error {
 // binding says which figures bind.
 func (r *report) binding() string {
 	m := r.Machine
-	beside := fmt.Sprintf("Plain copy: %.0f/s. Idle probe: p50 %d ms, p99 %d ms.", m.CopyRate, m.IdleP50, m.IdleP99)
+	beside := fmt.Sprintf("Idle probe: p50 %d ms, p99 %d ms.", m.IdleP50, m.IdleP99)
+	if m.CopyRate > 0 {
+		beside = fmt.Sprintf("Plain copy: %.0f/s. %s", m.CopyRate, beside)
+	}
 	switch {
 	case r.Quick:
 		return beside + " A quick run fails only on lost, early or duplicated records."

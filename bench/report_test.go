@@ -115,10 +115,12 @@ func TestReportIsWrittenOnlyWhenAllWasMeasured(t *testing.T) {
 	require.NoError(t, output(example(), o, io.Discard, false))
 	require.NoFileExists(t, o.write)
 
-	for _, partial := range []options{{write: o.write, quick: true}, {write: o.write, only: []string{"burst"}}} {
-		require.NoError(t, output(example(), partial, io.Discard, true))
-		require.NoFileExists(t, o.write, "%+v", partial)
-	}
+	require.NoError(t, output(example(), options{write: o.write, quick: true}, io.Discard, true))
+	require.NoFileExists(t, o.write)
+
+	err := output(example(), options{write: o.write, only: []string{"burst"}}, io.Discard, true)
+	require.ErrorContains(t, err, "a run without -only writes")
+	require.NoFileExists(t, o.write)
 
 	require.NoError(t, output(example(), o, io.Discard, true))
 	text, err := os.ReadFile(o.write)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"strconv"
 	"sync"
@@ -17,10 +18,14 @@ import (
 // beat is how often a steady sender sends: as often as a timer is good for.
 const beat = 10 * time.Millisecond
 
+// briefDelays is the range of the delays of brief traffic.
+const briefDelays = 4 * time.Second
+
 // pacing is a steady rate with random delays.
 type pacing struct {
-	name string
-	rate int // records a second
+	name  string
+	rate  int // records a second
+	named bool
 }
 
 // steadyRun is one run at a steady rate.
@@ -32,7 +37,7 @@ type steadyRun struct {
 
 // steady sends at a rate that is no trouble, and looks at how late each record is.
 func (b *bench) steady(ctx context.Context) error {
-	runs, err := b.steadyRuns(ctx, pacing{"steady", b.o.rate})
+	runs, err := b.steadyRuns(ctx, pacing{name: "steady", rate: b.o.rate})
 	if err == nil {
 		b.reportSteady(runs)
 	}
@@ -41,7 +46,7 @@ func (b *bench) steady(ctx context.Context) error {
 
 // fast does the same at a rate that is some.
 func (b *bench) fast(ctx context.Context) error {
-	runs, err := b.steadyRuns(ctx, pacing{"fast", b.o.fastRate})
+	runs, err := b.steadyRuns(ctx, pacing{name: "fast", rate: b.o.fastRate})
 	if err == nil {
 		b.reportFast(runs)
 	}
@@ -79,16 +84,26 @@ func (b *bench) steadyOnce(ctx context.Context, at pacing, name string) (r stead
 	}
 	defer func() { err = errors.Join(err, p.stop()) }()
 
-	due := func() int64 { // each record has a delay of its own
-		return time.Now().Add(b.o.leastDelay + rand.N(b.o.mostDelay-b.o.leastDelay+1)).UnixMilli()
-	}
-	sent, err := b.through(ctx, p, name, at.rate, recipe{target: target, due: due}.make, &r)
+	sent, err := b.through(ctx, p, name, at.rate, recipe{target: target, due: b.randomDue, named: at.named}.make, &r)
 	if err != nil {
 		return r, err
 	}
 	late, err := b.cluster.latenessOf(ctx, target)
 	r.judge(late, sent)
 	return r, err
+}
+
+// randomDue gives each record a delay of its own.
+func (b *bench) randomDue() int64 {
+	return time.Now().Add(b.o.leastDelay + rand.N(b.o.mostDelay-b.o.leastDelay+1)).UnixMilli()
+}
+
+// brief returns a bench whose steady traffic lasts that long and has short delays, so that it
+// reaches its rate soon and ends soon.
+func (b *bench) brief(length time.Duration) *bench {
+	c := *b
+	c.o.length, c.o.mostDelay = length, min(b.o.mostDelay, b.o.leastDelay+briefDelays)
+	return &c
 }
 
 // judge takes over what was found in the target.
@@ -113,7 +128,7 @@ func (b *bench) through(ctx context.Context, p *process, name string, rate int, 
 	if !wait.Sleep(ctx, b.o.mostDelay) {
 		return sent, context.Cause(ctx)
 	}
-	return sent, p.await(gone, "the records to be forwarded", func(s status) bool { return len(s.Partitions) == partitions && s.pending() == 0 })
+	return sent, p.await(gone, "the records to be forwarded", func(s status) bool { return len(s.Partitions) == partitions && s.pending() == p.backlog })
 }
 
 // pace sends at a rate.
@@ -149,6 +164,11 @@ type lateness struct {
 
 // latenessOf reads a target topic.
 func (c *cluster) latenessOf(ctx context.Context, target string) (lateness, error) {
+	return c.latenessWithin(ctx, target, math.MinInt64, math.MaxInt64)
+}
+
+// latenessWithin counts only the records due from one time to before another, in epoch ms.
+func (c *cluster) latenessWithin(ctx context.Context, target string, from, below int64) (lateness, error) {
 	var mu sync.Mutex
 	l := lateness{Histogram: measure.NewHistogram()}
 	_, err := c.scan(ctx, target, func(_ int32, records []delay.Record) error {
@@ -158,6 +178,9 @@ func (c *cluster) latenessOf(ctx context.Context, target string) (lateness, erro
 			due, err := dueOf(&records[i])
 			if err != nil {
 				return err
+			}
+			if due < from || due >= below {
+				continue
 			}
 			ms := records[i].Timestamp - due
 			if ms < 0 {
@@ -241,8 +264,9 @@ func (b *bench) reportFast(runs []steadyRun) {
 func (b *bench) reportWorst(name string, runs []steadyRun) {
 	worst := percentile(per(runs, func(r steadyRun) int64 { return r.late.Max }), 100)
 	b.report.add(figure{Name: name + ": max lateness", Value: float64(worst), Unit: "ms", Text: fmt.Sprintf("%d ms", worst), Note: "The highest lateness in any run."})
-	b.report.exactly(name+": early", sum(per(runs, func(r steadyRun) int64 { return int64(r.early) })),
-		"Records appended before their due time, over all runs.")
-	b.report.exactly(name+": lost or duplicated", sum(per(runs, func(r steadyRun) int64 { return int64(r.missing) })),
-		"The difference between records written and records delivered.")
+	b.reportSteadyCounts(name, runs)
+}
+
+func (b *bench) reportSteadyCounts(name string, runs []steadyRun) {
+	b.report.counts(name, sum(per(runs, func(r steadyRun) int64 { return int64(r.early) })), sum(per(runs, func(r steadyRun) int64 { return int64(r.missing) })))
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"time"
 )
 
 // secure is the second listener of a broker that was started for the run.
@@ -26,52 +25,14 @@ func (b *bench) encrypted(ctx context.Context) error {
 	// What warmed the broker up was not encrypted: its first burst over TLS takes twice the
 	// time of the next.
 	b.say("tls: warm-up of the broker")
-	if _, err := b.passOnce(ctx, "tls-warm", ca, b.o.lead); err != nil && !errors.Is(err, errNotPending) {
+	if _, err := b.passOnce(ctx, "tls-warm", burstKind{ca: ca}, b.o.lead); err != nil && !errors.Is(err, errNotPending) {
 		return err
 	}
-	var plain, over []burstRun
-	for n := range b.o.few() {
-		for _, authority := range []string{"", ca} {
-			r, err := b.encryptedOnce(ctx, n, authority)
-			if err != nil {
-				return err
-			}
-			if authority == "" {
-				plain = append(plain, r)
-			} else {
-				over = append(over, r)
-			}
-		}
-	}
-	b.reportEncrypted(plain, over)
-	return nil
-}
-
-func (b *bench) encryptedOnce(ctx context.Context, n int, ca string) (r burstRun, err error) {
-	name := "plain"
-	if ca != "" {
-		name = "tls"
-	}
-	b.say("%s %d of %d", name, n+1, b.o.few())
-	for lead, try := b.o.lead, 1; ; lead, try = 2*lead, try+1 {
-		r, err = b.passOnce(ctx, fmt.Sprintf("%s-%d", name, n+1), ca, lead)
-		if !errors.Is(err, errNotPending) || try == burstTries {
-			break
-		}
-	}
+	plain, over, err := b.burstPairs(ctx, "tls", burstKind{ca: ca})
 	if err == nil {
-		b.say("  forwarded in %v, %.0f/s, %.2f us of CPU each", r.burst.took.Round(time.Millisecond), r.burst.rate(b.o.records), r.burst.perCPU(b.o.records))
+		b.reportEncrypted(plain, over)
 	}
-	return r, err
-}
-
-func (b *bench) passOnce(ctx context.Context, name, ca string, lead time.Duration) (r burstRun, err error) {
-	topics, remove, err := b.cluster.createAll(ctx, "delay", "target")
-	if err != nil {
-		return r, err
-	}
-	defer remove()
-	return r, b.forwardBurst(ctx, &r, name, ca, topics[0], topics[1], lead)
+	return err
 }
 
 func (b *bench) reportEncrypted(plain, over []burstRun) {
