@@ -109,11 +109,14 @@ func setTarget(ctx context.Context, p *process, target string, actions ...string
 	return nil
 }
 
+// stateTopic is the default of targets.state_topic.
+func (p *process) stateTopic() string { return "__" + p.name + "-targets" }
+
 // removeState deletes the state topic of a process's group, also when ctx has ended.
 func (b *bench) removeState(ctx context.Context, p *process) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), adminWait)
 	defer cancel()
-	_ = b.cluster.admin.DeleteTopic(ctx, p.name+"-state") // What is left behind is seen by its name.
+	_ = b.cluster.admin.DeleteTopic(ctx, p.stateTopic()) // What is left behind is seen by its name.
 }
 
 func (b *bench) reportPaused(without, with []pausedRun) {

@@ -32,13 +32,16 @@ func TestStatusOfTheProductIsUnderstood(t *testing.T) {
 
 func TestConfigurationIsValidAndSaysWhatTheReportSays(t *testing.T) {
 	p := process{dir: t.TempDir(), name: "bench-1-delay", source: "bench-1-delay", brokers: []string{"a:1", "b:2"}, budget: budget, listen: "127.0.0.1:1"}
+	p.member, p.limits = 2, `[{topics: ["*-limited"], rate: 50}]`
 	require.NoError(t, writeConfig(&p))
 
 	c, err := config.Load(p.file("yaml"), nil)
 
 	require.NoError(t, err)
 	require.Equal(t, []string{"a:1", "b:2"}, c.Kafka.Brokers)
-	require.Equal(t, "bench-1-delay-0", c.Group.InstanceID)
+	require.Equal(t, "bench-1-delay-2", c.Group.InstanceID)
+	require.Equal(t, []config.TargetLimit{{Topics: []string{"*-limited"}, Rate: 50}}, c.Targets.Limits)
+	require.Equal(t, c.StateTopic(), p.stateTopic())
 	require.Equal(t, []string{"bench-1-delay"}, c.Sources[0].Topics)
 	require.Equal(t, int64(1<<30), int64(c.Memory.Budget))
 	require.Equal(t, linger, c.Forward.Linger, "the copies are set up like the product")
