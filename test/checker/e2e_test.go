@@ -60,6 +60,21 @@ func TestNothingIsTwiceAfterStops(t *testing.T) {
 	require.Zero(t, v.Allowed+v.Forbidden)
 }
 
+func TestNothingCancelledInTimeIsDeliveredThroughKillsAndStops(t *testing.T) {
+	t.Parallel()
+	v := checked(t, testkafka.Need(t), testproc.Scheduler(t), "-n", "10000", "-rate", "2500", "-delay", "6s", "-named", "0.7", "-cancel", "0.7", "-kill", "2", "-term", "1")
+	require.True(t, v.Kept(), v)
+	require.Positive(t, v.Cancelled)
+}
+
+// The run that catches the fault no-barrier, on a build without it.
+func TestCancelsBehindAnOpenTransactionWinAndAbortedOnesDoNot(t *testing.T) {
+	t.Parallel()
+	v := checked(t, testkafka.Need(t), testproc.Scheduler(t), "-n", "3000", "-delay", "10s", "-procs", "1", "-parts", "2", "-named", "1", "-cancel", "0.9", "-transaction", "1s")
+	require.True(t, v.Kept(), v)
+	require.Positive(t, v.Cancelled)
+}
+
 // The checker itself is proven by builds that do what it has to catch.
 func TestDeliberateFaultsAreCaught(t *testing.T) {
 	t.Parallel()
@@ -73,6 +88,8 @@ func TestDeliberateFaultsAreCaught(t *testing.T) {
 		"commit-before-ack":    {"2", []string{"-kill", "6", "-delay", "15s", "-grace", "8s", "-commit-interval", "100ms", "-config", `forward:\n  linger: 1s`}, func(v Verdict) int { return v.Lost }},
 		"ignore-completed-set": {"3", []string{"-term", "2", "-pin"}, func(v Verdict) int { return v.Forbidden }},
 		"drop-header":          {"4", nil, func(v Verdict) int { return v.Changed }},
+		// The transaction hides the cancels until every victim has been sent.
+		"no-barrier": {"5", []string{"-named", "1", "-cancel", "0.9", "-delay", "10s", "-transaction", "2m"}, func(v Verdict) int { return v.Revived }},
 	}
 	for name, f := range faults {
 		t.Run(name, func(t *testing.T) {

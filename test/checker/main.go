@@ -1,15 +1,17 @@
 // Command checker drives scheduler processes on a real broker and judges from outside
 // whether they kept the promise: nothing lost, nothing early, nothing changed, nothing
-// twice except what a SIGKILL allows.
+// twice except what a SIGKILL allows, and nothing that was cancelled in time.
 //
 // It knows the product only as BIN run -c FILE, its configuration keys and the message
 // protocol, reads and writes with a client of its own, and judges by the broker's
-// append times. It is proven by builds with deliberate faults (see e2e_test.go).
+// append times and its own times of acknowledgement. It is proven by builds with
+// deliberate faults (see e2e_test.go).
 package main
 
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -35,6 +37,8 @@ type options struct {
 	resident              int    // MiB that a process may have; 0: not judged
 	used                  string // a counter that has to have counted
 	pin                   bool
+	named, cancelled      float64 // shares
+	transaction           time.Duration
 }
 
 func parse(args []string) (options, error) {
@@ -42,7 +46,10 @@ func parse(args []string) (options, error) {
 	f := flag.NewFlagSet("checker", flag.ContinueOnError)
 	f.StringVar(&o.bin, "bin", "bin/scheduler", "scheduler binary")
 	f.StringVar(&o.brokers, "brokers", "127.0.0.1:9092", "bootstrap brokers, comma separated")
-	f.IntVar(&o.records, "n", 20000, "records")
+	f.IntVar(&o.records, "n", 20000, "records, without cancels and replacements")
+	f.Float64Var(&o.named, "named", 0, "share of the records that have a delay-name, 0 to 1")
+	f.Float64Var(&o.cancelled, "cancel", 0, "share of the named records that are cancelled or replaced, 0 to 1")
+	f.DurationVar(&o.transaction, "transaction", 0, "write the cancels behind an open transaction, and abort it this long after the last one")
 	f.IntVar(&o.size, "size", 200, "value bytes")
 	f.IntVar(&o.partitions, "parts", 12, "partitions of the delay topic")
 	f.IntVar(&o.targets, "targets", 4, "target topics")
@@ -66,7 +73,19 @@ func parse(args []string) (options, error) {
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
-	return o, nil
+	var err error
+	switch {
+	case !(o.named >= 0 && o.named <= 1 && o.cancelled >= 0 && o.cancelled <= 1):
+		err = fmt.Errorf("-named is %v and -cancel is %v: use shares from 0 to 1", o.named, o.cancelled)
+	case o.named == 0 && (o.cancelled > 0 || o.transaction > 0):
+		err = errors.New("-cancel and -transaction need named records: set -named")
+	case o.transaction > 0 && o.rate > 0:
+		err = errors.New("-transaction needs all records written before the first cancel: remove -rate")
+	}
+	if err != nil {
+		fmt.Fprintln(f.Output(), "checker:", err)
+	}
+	return o, err
 }
 
 func main() {

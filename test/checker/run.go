@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -111,7 +110,12 @@ func (r *run) weigh(v *Verdict) {
 
 func (r *run) carryOut(ctx context.Context) (Verdict, error) {
 	produced := make(chan error, 1)
-	go func() { produced <- r.produce(ctx) }()
+	var acked []int64
+	go func() {
+		var err error
+		acked, err = r.produce(ctx)
+		produced <- err
+	}()
 	r.awaitDelivery(ctx)
 	if err := r.disturb(ctx); err != nil {
 		return Verdict{}, err
@@ -125,17 +129,65 @@ func (r *run) carryOut(ctx context.Context) (Verdict, error) {
 	if err := <-produced; err != nil {
 		return Verdict{}, fmt.Errorf("produce: %w", err)
 	}
-	want, err := r.readSource(ctx)
+	want, err := r.readSource(ctx, acked)
 	if err != nil {
 		return Verdict{}, err
 	}
-	got, err := r.readTargets(ctx, want)
+	last := int64(0)
+	for _, w := range want {
+		last = max(last, w.due)
+	}
+	deadline := time.UnixMilli(last).Add(r.o.grace)
+	got, err := r.readTargets(ctx, want, deadline)
 	if err != nil {
 		return Verdict{}, err
 	}
 	v := judge(want, got, rules{kills: r.kills, window: r.o.commitInterval + time.Second, slack: slack, murmur: javaPartition, partitions: targetPartitions})
 	v.Seed, v.Exits = r.o.seed, r.exits
-	return v, nil
+	return v, errors.Join(r.judgeCommits(ctx, &v, deadline), r.judgeDeadLetters(ctx, &v))
+}
+
+// judgeCommits waits for the commits to reach the end of the source: a cancelled record must
+// not hold them back.
+func (r *run) judgeCommits(ctx context.Context, v *Verdict, deadline time.Time) error {
+	if r.o.named == 0 || r.o.pin {
+		return nil
+	}
+	adm := kadm.NewClient(r.client)
+	ends, err := adm.ListEndOffsets(ctx, r.source())
+	if err = errors.Join(err, ends.Error()); err != nil {
+		return fmt.Errorf("list the offsets of %s: %w", r.source(), err)
+	}
+	for partition, end := range ends[r.source()] {
+		for end.Offset > 0 {
+			commits, err := adm.FetchOffsets(ctx, "check-"+r.id)
+			if err != nil {
+				return fmt.Errorf("fetch the commits: %w", err)
+			}
+			commit, _ := commits.Lookup(r.source(), partition)
+			if commit.At >= end.Offset {
+				break
+			}
+			if time.Now().After(deadline) || !wait.Sleep(ctx, 200*time.Millisecond) {
+				v.fault(&v.Unfinished, "partition %d is committed at %d of %d", partition, commit.At, end.Offset)
+				break
+			}
+		}
+	}
+	return nil
+}
+
+// judgeDeadLetters allows none: every record that the checker writes is valid.
+func (r *run) judgeDeadLetters(ctx context.Context, v *Verdict) error {
+	ends, err := kadm.NewClient(r.client).ListEndOffsets(ctx, r.deadLetters())
+	if err = errors.Join(err, ends.Error()); err != nil {
+		return fmt.Errorf("list the offsets of %s: %w", r.deadLetters(), err)
+	}
+	end, _ := ends.Lookup(r.deadLetters(), 0)
+	for range end.Offset {
+		v.fault(&v.DeadLetters, "%s is not empty", r.deadLetters())
+	}
+	return nil
 }
 
 func (r *run) createTopics(ctx context.Context) error {
@@ -152,64 +204,6 @@ func (r *run) createTopics(ctx context.Context) error {
 	return errors.Join(create(r.o.partitions, r.source()), create(targetPartitions, r.targets()...), create(1, r.deadLetters()))
 }
 
-// produce writes the records. What is expected of them is read back from the topic,
-// so nothing is kept here.
-func (r *run) produce(ctx context.Context) error {
-	if r.o.pin {
-		pin := &kgo.Record{Topic: r.source(), Headers: []kgo.RecordHeader{
-			{Key: "target-topic", Value: []byte(r.target(0))}, {Key: "delay-ms", Value: []byte("86400000")},
-		}}
-		if err := r.client.ProduceSync(ctx, pin).FirstErr(); err != nil {
-			return err
-		}
-	}
-	rnd := rand.New(rand.NewPCG(r.o.seed, 2))
-	began := time.Now()
-	var wg sync.WaitGroup
-	var mu sync.Mutex
-	var errs []error
-	for i := range r.o.records {
-		if r.o.rate > 0 {
-			time.Sleep(time.Until(began.Add(time.Duration(i) * time.Second / time.Duration(r.o.rate))))
-		}
-		wg.Add(1)
-		r.client.Produce(ctx, r.record(rnd, i), func(_ *kgo.Record, err error) {
-			defer wg.Done()
-			if err != nil {
-				mu.Lock()
-				errs = append(errs, err)
-				mu.Unlock()
-			}
-		})
-	}
-	wg.Wait()
-	return errors.Join(errs...)
-}
-
-// record n has a value of odd bytes, duplicate and binary headers, and sometimes no
-// key or an empty one.
-func (r *run) record(rnd *rand.Rand, n int) *kgo.Record {
-	v := fmt.Appendf(make([]byte, 0, r.o.size), "%s %d ", r.id, n)
-	for len(v) < r.o.size {
-		v = append(v, byte(len(v)*7+n))
-	}
-	rec := &kgo.Record{Topic: r.source(), Value: v, Key: fmt.Appendf(nil, "key-%d", n%5000), Headers: []kgo.RecordHeader{
-		{Key: "trace", Value: []byte{0, 1, 255, 10}},
-		{Key: "target-topic", Value: []byte(r.target(n % r.o.targets))},
-		{Key: "trace", Value: []byte("second")},
-		{Key: "delay-ms", Value: strconv.AppendInt(nil, rnd.Int64N(r.o.delay.Milliseconds()+1), 10)},
-		{Key: "empty", Value: []byte{}},
-		{Key: "null"},
-	}}
-	switch n % 97 {
-	case 13:
-		rec.Key = nil
-	case 14:
-		rec.Key = []byte{}
-	}
-	return rec
-}
-
 // awaitDelivery waits for the first record on a target. On a slow broker every kill might
 // otherwise come before anything was sent.
 func (r *run) awaitDelivery(ctx context.Context) {
@@ -223,10 +217,7 @@ func (r *run) awaitDelivery(ctx context.Context) {
 // disturb kills and stops processes at random moments and starts them again.
 func (r *run) disturb(ctx context.Context) error {
 	total := r.o.kills + r.o.terms
-	span := r.o.delay
-	if r.o.rate > 0 {
-		span += time.Duration(r.o.records) * time.Second / time.Duration(r.o.rate)
-	}
+	span := r.o.span()
 	var moments []time.Duration
 	for range total {
 		moments = append(moments, time.Duration(r.rnd.Int64N(int64(span)*9/10))+span/20)
@@ -260,8 +251,8 @@ func (r *run) disturb(ctx context.Context) error {
 }
 
 // readSource reads back what was asked for, with the broker's append times.
-func (r *run) readSource(ctx context.Context) (map[int]asked, error) {
-	want := make(map[int]asked, r.o.records)
+func (r *run) readSource(ctx context.Context, acked []int64) (map[int]asked, error) {
+	want := make(map[int]asked, len(acked))
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
 	err := r.consume(ctx, []string{r.source()}, func(rec *kgo.Record) {
@@ -270,32 +261,42 @@ func (r *run) readSource(ctx context.Context) (map[int]asked, error) {
 			return
 		}
 		delay, _ := strconv.ParseInt(value(rec, "delay-ms"), 10, 64)
-		want[n] = asked{partition: rec.Partition, offset: rec.Offset, due: rec.Timestamp.UnixMilli() + delay, target: value(rec, "target-topic"), record: rec}
-	}, func() bool { return len(want) == r.o.records })
+		want[n] = asked{partition: rec.Partition, offset: rec.Offset, due: rec.Timestamp.UnixMilli() + delay, target: value(rec, "target-topic"), record: rec, acked: acked[n]}
+	}, func() bool { return len(want) == len(acked) })
 	if err != nil {
-		return nil, fmt.Errorf("read back %s: %d of %d records: %w", r.source(), len(want), r.o.records, err)
+		return nil, fmt.Errorf("read back %s: %d of %d records: %w", r.source(), len(want), len(acked), err)
 	}
+	link(want)
 	return want, nil
 }
 
-// readTargets reads until everything has arrived and nothing has for a while, or
-// until the grace after the last due time is over.
-func (r *run) readTargets(ctx context.Context, want map[int]asked) (map[int][]arrived, error) {
-	last := int64(0)
+// readTargets reads until the deadline, or until all that must arrive has, every cancelled
+// record has been due, and nothing has arrived for a while.
+func (r *run) readTargets(ctx context.Context, want map[int]asked, deadline time.Time) (map[int][]arrived, error) {
+	missing, lastCancelled := 0, int64(0)
 	for _, w := range want {
-		last = max(last, w.due)
+		if w.duty() == deliver {
+			missing++
+		} else {
+			lastCancelled = max(lastCancelled, w.due)
+		}
 	}
-	ctx, cancel := context.WithDeadline(ctx, time.UnixMilli(last).Add(r.o.grace))
+	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	got := make(map[int][]arrived, len(want))
+	got := make(map[int][]arrived, missing)
 	quiet := time.Now()
 	err := r.consume(ctx, r.targets(), func(rec *kgo.Record) {
 		quiet = time.Now()
-		if n, ok := r.number(rec); ok {
-			got[n] = append(got[n], arrived{rec.Topic, rec.Partition, rec.Offset, rec.Timestamp.UnixMilli(), rec})
+		n, ok := r.number(rec)
+		if !ok {
+			return
 		}
+		if len(got[n]) == 0 && want[n].duty() == deliver {
+			missing--
+		}
+		got[n] = append(got[n], arrived{rec.Topic, rec.Partition, rec.Offset, rec.Timestamp.UnixMilli(), rec})
 	}, func() bool {
-		return len(got) == len(want) && time.Since(quiet) > 4*time.Second
+		return missing == 0 && min(time.Since(quiet), time.Since(time.UnixMilli(lastCancelled))) > 4*time.Second
 	})
 	if err != nil && !errors.Is(err, context.DeadlineExceeded) {
 		return nil, fmt.Errorf("read the targets: %w", err)

@@ -16,6 +16,8 @@ type asked struct {
 	due       int64 // epoch ms, from the broker's append time
 	target    string
 	record    *kgo.Record
+	acked     int64  // epoch ms, by the checker's clock
+	endedBy   *asked // its cancel or replacement; see link
 }
 
 // arrived is one copy in a target.
@@ -55,6 +57,16 @@ type Verdict struct {
 	Exits      int   `json:"bad_exits"` // processes that did not end well after SIGTERM
 	Seed       uint64
 
+	Named         int `json:"named"`                  // including replacements
+	Cancelled     int `json:"cancelled_in_time"`      // or replaced
+	CloseCalls    int `json:"cancelled_just_in_time"` // those within closeCall of the due time
+	Revived       int `json:"cancelled_in_time_but_delivered"`
+	CancelledLate int `json:"cancelled_late"`
+	TooLate       int `json:"cancelled_late_and_delivered"`
+	Leaked        int `json:"leaked"` // a name or a cancel reached a target
+	DeadLetters   int `json:"dead_letters"`
+	Unfinished    int `json:"unfinished_partitions"` // their commit never reached the end of the log
+
 	ResidentMiB int     `json:"resident_mib"` // the most that a process had
 	Fat         int     `json:"too_much_resident"`
 	Used        float64 `json:"used"`   // what the counter of -used came to
@@ -65,12 +77,18 @@ type Verdict struct {
 
 // Kept says whether the promise was kept.
 func (v Verdict) Kept() bool {
-	return v.Lost+v.Early+v.Changed+v.Misplaced+v.Disordered+v.Forbidden+v.OtherID+v.Exits+v.Fat+v.Unused == 0
+	return v.Lost+v.Early+v.Changed+v.Misplaced+v.Disordered+v.Forbidden+v.OtherID+v.Exits+v.Fat+v.Unused+
+		v.Revived+v.Leaked+v.DeadLetters+v.Unfinished == 0
 }
 
 func (v Verdict) String() string {
-	return fmt.Sprintf("seed=%d records=%d lost=%d early=%d changed=%d misplaced=%d disordered=%d dup_allowed=%d dup_forbidden=%d dup_other_id=%d bad_exits=%d late p50=%dms p99=%dms max=%dms resident=%dMiB used=%.0f %s",
-		v.Seed, v.Records, v.Lost, v.Early, v.Changed, v.Misplaced, v.Disordered, v.Allowed, v.Forbidden, v.OtherID, v.Exits, v.P50MS, v.P99MS, v.MaxMS, v.ResidentMiB, v.Used, v.Example)
+	var cancels string
+	if v.Named > 0 {
+		cancels = fmt.Sprintf("named=%d delivered=%d cancelled=%d close_calls=%d revived=%d cancelled_late=%d too_late=%d leaked=%d unfinished=%d ",
+			v.Named, v.Delivered, v.Cancelled, v.CloseCalls, v.Revived, v.CancelledLate, v.TooLate, v.Leaked, v.Unfinished)
+	}
+	return fmt.Sprintf("seed=%d records=%d lost=%d early=%d changed=%d misplaced=%d disordered=%d dup_allowed=%d dup_forbidden=%d dup_other_id=%d dead_letters=%d bad_exits=%d late p50=%dms p99=%dms max=%dms resident=%dMiB used=%.0f %s",
+		v.Seed, v.Records, v.Lost, v.Early, v.Changed, v.Misplaced, v.Disordered, v.Allowed, v.Forbidden, v.OtherID, v.DeadLetters, v.Exits, v.P50MS, v.P99MS, v.MaxMS, v.ResidentMiB, v.Used, cancels+v.Example)
 }
 
 func (v *Verdict) fault(n *int, format string, args ...any) {
@@ -87,8 +105,14 @@ func judge(want map[int]asked, got map[int][]arrived, r rules) Verdict {
 	var late []int64
 	for n, w := range want {
 		copies := got[n]
+		if has(w.record, nameHeader) {
+			v.Named++
+		}
+		v.ended(n, w, copies)
 		if len(copies) == 0 {
-			v.fault(&v.Lost, "record %d (%d/%d, due %d) never arrived", n, w.partition, w.offset, w.due)
+			if w.duty() == deliver {
+				v.fault(&v.Lost, "record %d (%d/%d, due %d) never arrived", n, w.partition, w.offset, w.due)
+			}
 			continue
 		}
 		v.Delivered++
@@ -112,6 +136,9 @@ func (v *Verdict) one(n int, w asked, c arrived, r rules) {
 	if c.at < w.due {
 		v.EarliestMS = max(v.EarliestMS, w.due-c.at)
 		v.fault(&v.Early, "record %d was appended %d ms early", n, w.due-c.at)
+	}
+	if has(c.record, nameHeader) || has(c.record, cancelHeader) {
+		v.fault(&v.Leaked, "record %d arrived with its %s or %s", n, nameHeader, cancelHeader)
 	}
 	if why := differs(w, c); why != "" {
 		v.fault(&v.Changed, "record %d: %s", n, why)
@@ -192,7 +219,7 @@ func expected(w asked) []kgo.RecordHeader {
 	var out []kgo.RecordHeader
 	for _, h := range w.record.Headers {
 		switch h.Key {
-		case "target-topic", "delay-ms", "next-retry-time", "deliver-at", "delay-id", "delay-due":
+		case "target-topic", "delay-ms", "next-retry-time", "deliver-at", "delay-id", "delay-due", nameHeader, cancelHeader:
 		default:
 			out = append(out, h)
 		}

@@ -1,0 +1,96 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+const (
+	// closeCall is how near the due time a cancel has to be to race with the send.
+	closeCall = 100 * time.Millisecond
+	// replacedOneIn cancellations is a replacement, which may be cancelled in turn.
+	replacedOneIn = 3
+)
+
+// write is one record to produce.
+type write struct {
+	number int
+	first  int           // number of the first record of its chain, which gives the key and the name
+	at     time.Duration // after the start
+	delay  time.Duration
+	named  bool
+	cancel bool
+}
+
+// span is the time from the start within which every record is due.
+func (o options) span() time.Duration { return o.start(o.records) + o.delay }
+
+// start is when the first record of chain n is written.
+func (o options) start(n int) time.Duration {
+	if o.rate == 0 {
+		return 0
+	}
+	return time.Duration(n) * time.Second / time.Duration(o.rate)
+}
+
+// plan returns what a run writes, in order. It depends only on the options.
+func plan(o options) []write {
+	delays, rnd := rand.New(rand.NewPCG(o.seed, 2)), rand.New(rand.NewPCG(o.seed, 3))
+	writes := make([]write, o.records)
+	for n := range writes {
+		writes[n] = write{number: n, first: n, at: o.start(n), delay: upTo(delays, o.delay), named: rnd.Float64() < o.named}
+	}
+	for i := 0; i < len(writes); i++ { // also visits the replacements that it appends
+		victim := writes[i]
+		if !victim.named || rnd.Float64() >= o.cancelled {
+			continue
+		}
+		w := write{number: len(writes), first: victim.first, at: victim.at + cancelAfter(rnd, victim.delay), cancel: true}
+		if rnd.IntN(replacedOneIn) == 0 {
+			w.cancel, w.named, w.delay = false, true, upTo(rnd, min(o.delay, max(o.span()-w.at, 0)))
+		}
+		writes = append(writes, w)
+	}
+	slices.SortStableFunc(writes, func(a, b write) int { return cmp.Compare(a.at, b.at) })
+	return writes
+}
+
+// cancelAfter puts a tenth of the cancels just before the due time, a twentieth just after it,
+// and the others anywhere before it.
+func cancelAfter(rnd *rand.Rand, delay time.Duration) time.Duration {
+	switch rnd.IntN(20) {
+	case 0, 1:
+		return max(delay-upTo(rnd, closeCall), 0)
+	case 2:
+		return delay + upTo(rnd, closeCall)
+	}
+	return upTo(rnd, delay)
+}
+
+func upTo(rnd *rand.Rand, most time.Duration) time.Duration {
+	return time.Duration(rnd.Int64N(most.Milliseconds()+1)) * time.Millisecond
+}
+
+// key is sometimes empty, and sometimes null unless the record needs one.
+func (w write) key() []byte {
+	switch {
+	case w.first%97 == 13 && !w.named && !w.cancel:
+		return nil
+	case w.first%97 == 14:
+		return []byte{}
+	}
+	return fmt.Appendf(nil, "key-%d", w.first%5000)
+}
+
+// name is shared by two chains if they are in different partitions, where they must not affect each other.
+func (w write) name(partitions int) []byte {
+	n := w.first
+	other := write{first: n &^ 1, named: true}
+	if javaPartition(w.key(), int32(partitions)) != javaPartition(other.key(), int32(partitions)) {
+		n = other.first
+	}
+	return fmt.Appendf(nil, "name-%d", n)
+}

@@ -1,0 +1,122 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"delay-scheduler/internal/wait"
+)
+
+// produce writes the plan and returns when each record was acknowledged, in epoch ms by its
+// number. All else that is expected of the records is read back from the topic.
+func (r *run) produce(ctx context.Context) (acked []int64, err error) {
+	if r.o.pin {
+		pin := &kgo.Record{Topic: r.source(), Headers: []kgo.RecordHeader{
+			{Key: "target-topic", Value: []byte(r.target(0))}, {Key: "delay-ms", Value: []byte("86400000")},
+		}}
+		if err := r.client.ProduceSync(ctx, pin).FirstErr(); err != nil {
+			return nil, err
+		}
+	}
+	writes := plan(r.o)
+	acked = make([]int64, len(writes))
+	began := time.Now()
+	if r.o.transaction == 0 {
+		return acked, r.write(ctx, began, writes, acked)
+	}
+	// Without a rate, the first record of every chain precedes all cancels.
+	first, rest := writes[:r.o.records], writes[r.o.records:]
+	if err := r.write(ctx, began, first, acked); err != nil {
+		return nil, err
+	}
+	return acked, r.behindTransaction(ctx, first, func() error { return r.write(ctx, began, rest, acked) })
+}
+
+// write produces each record at its time and waits for all acknowledgements.
+func (r *run) write(ctx context.Context, began time.Time, writes []write, acked []int64) error {
+	var wg sync.WaitGroup
+	errs := make([]error, len(writes))
+	for i, w := range writes {
+		if d := time.Until(began.Add(w.at)); d > 0 {
+			wait.Sleep(ctx, d) // If ctx has ended, Produce fails.
+		}
+		wg.Add(1)
+		r.client.Produce(ctx, r.record(w), func(_ *kgo.Record, err error) {
+			defer wg.Done()
+			acked[w.number], errs[i] = time.Now().UnixMilli(), err
+		})
+	}
+	wg.Wait()
+	return errors.Join(errs...)
+}
+
+// behindTransaction calls produce while a transaction is open, so Kafka acknowledges records that
+// no scheduler can read yet. The transaction cancels every named record of victims and is aborted.
+func (r *run) behindTransaction(ctx context.Context, victims []write, produce func() error) error {
+	client, err := kgo.NewClient(kgo.SeedBrokers(r.seeds()...), kgo.TransactionalID("check-"+r.id), kgo.TransactionTimeout(15*time.Minute))
+	if err != nil {
+		return fmt.Errorf("connect for a transaction: %w", err)
+	}
+	defer client.Close()
+	var cancels []*kgo.Record
+	for _, w := range victims {
+		if w.named {
+			cancels = append(cancels, r.record(write{number: w.number, first: w.first, cancel: true}))
+		}
+	}
+	if err := client.BeginTransaction(); err != nil {
+		return fmt.Errorf("begin a transaction: %w", err)
+	}
+	if err := client.ProduceSync(ctx, cancels...).FirstErr(); err != nil {
+		return fmt.Errorf("produce in a transaction: %w", err)
+	}
+	if err := produce(); err != nil {
+		return err
+	}
+	// A scheduler that has sent all that it can read needs no more time to go wrong.
+	open, cancel := context.WithTimeout(ctx, r.o.transaction)
+	defer cancel()
+	sent := 0
+	err = r.consume(open, r.targets(), func(*kgo.Record) { sent++ }, func() bool { return sent >= len(victims) })
+	if err != nil && !errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("read the targets: %w", err)
+	}
+	if err := client.EndTransaction(ctx, kgo.TryAbort); err != nil {
+		return fmt.Errorf("abort the transaction: %w", err)
+	}
+	return nil
+}
+
+// record has a value of odd bytes, and duplicate and binary headers.
+func (r *run) record(w write) *kgo.Record {
+	v := fmt.Appendf(make([]byte, 0, r.o.size), "%s %d ", r.id, w.number)
+	for len(v) < r.o.size && !w.cancel {
+		v = append(v, byte(len(v)*7+w.number))
+	}
+	rec := &kgo.Record{Topic: r.source(), Value: v, Key: w.key()}
+	switch {
+	case w.named:
+		rec.Headers = []kgo.RecordHeader{{Key: nameHeader, Value: w.name(r.o.partitions)}}
+	case w.cancel:
+		rec.Headers = []kgo.RecordHeader{{Key: cancelHeader, Value: w.name(r.o.partitions)}}
+		// A cancel needs no other header. Half have them anyway, and still must not be forwarded.
+		if w.number%2 == 0 {
+			return rec
+		}
+	}
+	rec.Headers = append(rec.Headers, []kgo.RecordHeader{
+		{Key: "trace", Value: []byte{0, 1, 255, 10}},
+		{Key: "target-topic", Value: []byte(r.target(w.number % r.o.targets))},
+		{Key: "trace", Value: []byte("second")},
+		{Key: "delay-ms", Value: strconv.AppendInt(nil, w.delay.Milliseconds(), 10)},
+		{Key: "empty", Value: []byte{}},
+		{Key: "null"},
+	}...)
+	return rec
+}
