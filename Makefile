@@ -150,8 +150,8 @@ test-long: $(TOOLS)/broker ## Run the failure cases with their real durations (a
 	$(TOOLS)/broker -- $(GO) test -tags long -timeout 2h -p 1 -run '$(RUN)' $(FLAGS) $(PKG)
 
 .PHONY: chaos
-chaos: build $(TOOLS)/broker ## Kill consumers and schedulers 30 times each on Apache Kafka, with failures and delays (4 minutes)
-	$(TOOLS)/broker -- $(GO) test -tags chaos -count=1 -v -timeout 30m -run ^TestChaos $(FLAGS) ./test/cases
+chaos: build $(TOOLS)/broker ## Kill consumers and schedulers on Apache Kafka, with failures, delays and cancels (7 minutes)
+	$(TOOLS)/broker -- $(GO) test -tags chaos -count=1 -v -timeout 30m -p 1 -run ^TestChaos $(FLAGS) ./test/cases ./test/checker
 	$(TOOLS)/broker -- $(SHELL) -c '$(GO) run ./test/checker -bin $(BIN)/scheduler -brokers $$TEST_KAFKA_BROKERS -n 300000 -delay 90s -kill 30'
 
 .PHONY: soak

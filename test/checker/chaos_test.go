@@ -1,0 +1,38 @@
+package main
+
+import (
+	"flag"
+	"math/rand/v2"
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+var chaosSeed = flag.Uint64("chaos.seed", 0, "seed of the records, the cancels and the kills; 0: a random one")
+
+// cancelsThroughKills names every record, cancels or replaces 90% of them, and kills one of two
+// processes 20 times.
+func cancelsThroughKills(t *testing.T, records int, args ...string) {
+	t.Helper()
+	seed := *chaosSeed
+	if seed == 0 {
+		seed = rand.Uint64()
+	}
+	t.Logf("-chaos.seed %d", seed)
+	v := largeRun(t, append(args, "-seed", strconv.FormatUint(seed, 10), "-n", strconv.Itoa(records),
+		"-named", "1", "-cancel", "0.9", "-procs", "2", "-kill", "20")...)
+	require.True(t, v.Kept(), v)
+	require.Greater(t, v.Cancelled, records/2, "too few cancels were in time to prove anything")
+	require.Positive(t, v.CloseCalls)
+}
+
+func TestChaosOfKillsDeliversNothingCancelledInTime(t *testing.T) {
+	cancelsThroughKills(t, 200_000, "-rate", "10000", "-delay", "30s")
+}
+
+// The names overflow the smallest budget, so reading stalls with the cancels still unread.
+func TestChaosOfKillsDeliversNothingCancelledInTimeWhileReadingStalls(t *testing.T) {
+	cancelsThroughKills(t, 400_000, "-size", "50", "-delay", "50s",
+		"-config", `memory:\n  budget: 8MiB\n  max_in_flight: 4MiB`, "-used", "delay_scheduler_budget_stalls_total")
+}
