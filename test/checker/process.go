@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -64,12 +65,17 @@ func (p *process) config() string {
 	return b.String()
 }
 
-// end signals the process and waits for it; ok is false when it did not end well
-// after a SIGTERM.
+// end signals the process and waits for it; ok is false when it had ended by itself,
+// or did not end well after a SIGTERM.
 func (p *process) end(sig syscall.Signal) (ok bool) {
 	p.seen.look(p)
+	running := p.child.Running()
 	err := p.child.Stop(sig, stopWait)
-	return sig == syscall.SIGKILL || err == nil
+	if sig != syscall.SIGKILL {
+		return running && err == nil
+	}
+	var exit *exec.ExitError
+	return running && errors.As(err, &exit) && !exit.Exited()
 }
 
 // readyWait is how long a process may take to join the group.

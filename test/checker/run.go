@@ -143,7 +143,10 @@ func (r *run) carryOut(ctx context.Context) (Verdict, error) {
 		return Verdict{}, err
 	}
 	v := judge(want, got, rules{kills: r.kills, window: r.o.commitInterval + time.Second, slack: slack, murmur: javaPartition, partitions: targetPartitions})
-	v.Seed, v.Exits = r.o.seed, r.exits
+	v.Seed = r.o.seed
+	for range r.exits {
+		v.fault(&v.Exits, "a process crashed or did not end well, see %s", r.o.dir)
+	}
 	return v, errors.Join(r.judgeCommits(ctx, &v, deadline), r.judgeDeadLetters(ctx, &v))
 }
 

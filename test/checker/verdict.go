@@ -54,7 +54,7 @@ type Verdict struct {
 	P50MS      int64 `json:"late_p50_ms"`
 	P99MS      int64 `json:"late_p99_ms"`
 	MaxMS      int64 `json:"late_max_ms"`
-	Exits      int   `json:"bad_exits"` // processes that did not end well after SIGTERM
+	Exits      int   `json:"bad_exits"` // processes that crashed, or did not end well after SIGTERM
 	Seed       uint64
 
 	Named         int `json:"named"`                  // including replacements
