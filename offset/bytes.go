@@ -21,7 +21,7 @@ const (
 // asking costs a step for each lane and each set that is being restored.
 func (t *Tracker) Bytes() int64 {
 	sum := t.pending.bytes() + t.kept.bytes() + t.open.bytes() + t.early.bytes()
-	sum += int64(cap(t.left.ring))*departureBytes + int64(cap(t.sorter.offsets)+cap(t.sorter.other))*8
+	sum += int64(cap(t.left.ring))*departureBytes + int64(cap(t.sorter.offsets)+cap(t.sorter.other)+cap(t.refusals))*8
 	for i := range t.old {
 		sum += segmentBytes + int64(len(t.old[i].pending)+len(t.old[i].done))*spanBytes
 	}

@@ -1,6 +1,9 @@
 package offset
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // Everything is the due time up to which a Hold keeps whatever there is.
 const Everything int64 = math.MaxInt64
@@ -98,6 +101,27 @@ func (t *Tracker) Keep(offset int64) {
 		t.low = offset
 	}
 	t.Advance(offset + 1)
+}
+
+// MarkHeldRefusal must precede the Keep or Read of a record under the hold that the rules refuse.
+// It is held by its timestamp, but other rules give it a due time that may be outside the hold.
+// Commits therefore list it while it is pending, and horizons written under other rules ignore it.
+func (t *Tracker) MarkHeldRefusal(offset int64) {
+	if offset >= t.next {
+		t.refusals = append(t.refusals, offset)
+	}
+}
+
+// withRefusals adds the pending ones of those records to a list of exceptions.
+func (t *Tracker) withRefusals(offsets []int64) []int64 {
+	t.refusals = slices.DeleteFunc(t.refusals, func(offset int64) bool { return !t.pending.has(offset) })
+	if len(t.refusals) == 0 {
+		t.refusals = nil
+		return offsets
+	}
+	offsets = append(offsets, t.refusals...)
+	slices.Sort(offsets)
+	return slices.Compact(offsets)
 }
 
 // Kept counts the pending records that were given to Keep.

@@ -264,7 +264,7 @@ func says(s *Set, offset int64, v verdict, key int32, rules uint64) bool {
 	}
 	for _, seg := range s.segments {
 		seg.stale = seg.stale || s.Fingerprint != rules
-		if seg.isDone(Key{v.due, offset}, v.lane, key, v.fromRules) {
+		if seg.isDone(Key{v.due, offset}, v.lane, key, v.fromRules && seg.rulesDiffer(v.due == Refused)) {
 			return true
 		}
 	}

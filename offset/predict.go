@@ -102,6 +102,7 @@ func (t *Tracker) current(horizon Key) segment {
 	if t.cancels.any { // A cancelled record stays open until it is discarded.
 		offsets = slices.DeleteFunc(offsets, func(offset int64) bool { return !t.pending.has(offset) })
 	}
+	offsets = t.withRefusals(offsets)
 	seg.pending = t.sorter.spans(offsets)
 	offsets = t.early.offsets(offsets[:0], t.low)
 	seg.done = t.sorter.spans(offsets)

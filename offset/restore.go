@@ -63,13 +63,14 @@ func (t *Tracker) MarkExtended() {
 }
 
 func (t *Tracker) wasDone(k Key, lane uint64, key int32, fromRules bool) bool {
+	refused := k.Due == Refused || len(t.refusals) > 0 && t.refusals[len(t.refusals)-1] == k.Offset
 	for i := range t.old {
 		seg := &t.old[i]
 		if seg.from > k.Offset {
 			break
 		}
 		seg.trim(k.Offset)
-		if seg.isDone(k, lane, key, fromRules) {
+		if seg.isDone(k, lane, key, fromRules && seg.rulesDiffer(refused)) {
 			return true
 		}
 	}

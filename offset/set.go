@@ -79,8 +79,9 @@ func (s *segment) bound(lane uint64) Key {
 	return s.horizon
 }
 
-// isDone judges a record. The lists must not begin far before it: see trim.
-func (s *segment) isDone(k Key, lane uint64, key int32, fromRules bool) bool {
+// isDone judges a record. The lists must not begin far before it: see trim. changed says that
+// the segment's writer may have had the record under another key.
+func (s *segment) isDone(k Key, lane uint64, key int32, changed bool) bool {
 	switch {
 	case k.Offset < s.from || k.Offset >= s.to:
 		return false
@@ -88,12 +89,14 @@ func (s *segment) isDone(k Key, lane uint64, key int32, fromRules bool) bool {
 		return true
 	case covers(s.pending, k.Offset):
 		return false
-	case (s.stale || s.lenient && k.Due == Refused) && fromRules:
-		// Refused records leave at once, so a horizon would call done what was pending then.
+	case changed: // A horizon would call done what was pending then.
 		return false
 	}
 	return !s.boundOf(lane, key).less(k)
 }
+
+// rulesDiffer reports whether the segment's rules may judge a record otherwise than ours.
+func (s *segment) rulesDiffer(refused bool) bool { return s.stale || s.lenient && refused }
 
 func covers(spans []span, offset int64) bool {
 	for _, sp := range spans {

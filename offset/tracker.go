@@ -38,7 +38,9 @@ type Tracker struct {
 	early earlySet
 	hold  *Hold
 	kept  pendingSet // the pending records that the hold keeps
-	left  departures
+	// refusals are the ascending offsets given to MarkHeldRefusal. Some may not be pending.
+	refusals []int64
+	left     departures
 
 	cancels  cancels
 	extended bool // see MarkExtended

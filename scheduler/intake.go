@@ -137,6 +137,9 @@ func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot t
 		due = rec.Timestamp
 	}
 	fate := store.Offsets().Hold().Fate(rec.Offset, due)
+	if ref != nil && ref.FromRules && (fate == offset.Kept || fate == offset.Released) {
+		store.Offsets().MarkHeldRefusal(rec.Offset)
+	}
 	switch {
 	case fate == offset.Kept:
 		store.Offsets().Keep(rec.Offset)
