@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/delay"
 	"delay-scheduler/offset"
 )
 
@@ -263,4 +264,54 @@ func TestDecisionDoesNotHideATruncation(t *testing.T) {
 			require.Equal(t, 1, sent["b"], "the held record")
 		})
 	}
+}
+
+func TestChangeOfRulesUnderAHoldLosesNothing(t *testing.T) {
+	// A refused record is held by its timestamp, and an accepted one by its due time.
+	for name, tt := range map[string]struct {
+		before, after, wait time.Duration
+		decideFirst         bool
+		target              string
+	}{
+		"tighter": {time.Hour, time.Minute, 30 * time.Minute, true, "dlq"},
+		"looser":  {time.Minute, time.Hour, 3 * time.Minute, false, "a"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, w *workbench) {
+				w.group.keptFor, w.rules.MaxDelay = time.Second, tt.before
+				w.topic.addOld("a", 2*time.Minute, time.Second)
+				changed := w.topic.addOld("a", 2*time.Minute, tt.wait)
+				w.start()
+				w.after(2 * time.Minute)
+				if tt.decideFirst {
+					require.True(t, w.decide(0))
+				}
+				w.topic.add("a", time.Second)
+				w.after(5 * time.Second)
+				w.crash()
+				w.rules.MaxDelay, w.source.Fingerprint = tt.after, 1<<32
+				w.start()
+				w.after(time.Hour)
+				require.Contains(t, w.sentTo(tt.target), changed)
+			})
+		})
+	}
+}
+
+func TestFailingPartitionOfOneTargetRepeatsNoReleasedRecordOfAnother(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *workbench) {
+		w.group.keptFor, w.topic.keys = time.Second, 7
+		for i := range 400 {
+			w.topic.addOld([]string{"a", "b"}[i%2], time.Hour, time.Second)
+		}
+		w.apart(delay.Part{Index: 0, Of: 2})
+		w.start()
+		w.after(time.Second)
+		require.True(t, w.decide(0))
+		w.after(5 * time.Second)
+		w.restart(false)
+		w.allWell()
+		w.after(time.Minute)
+		w.once(400)
+	})
 }

@@ -233,7 +233,8 @@ func (s *Store) complete(e bucket.Entry, why Reason) {
 	s.offsets.Complete(e.Offset, l.trackedDue(e.Due), l.hash)
 	for _, other := range s.due.lanes.isolated {
 		// Earlier records may still wait in an isolated lane for the same target partition.
-		if why != Lost && other != l && other.isPartOf(l) && other.Part.Takes(delay.KeyHash(e.Message.Key())) {
+		// Released records of all targets share one lane in the completed set.
+		if why != Lost && other != l && (other.isPartOf(l) || other.released && l.released) && other.Part.Takes(delay.KeyHash(e.Message.Key())) {
 			s.offsets.Overtaken(e.Offset, l.trackedDue(e.Due), other.hash)
 		}
 	}
