@@ -139,7 +139,9 @@ func (c *comparison) step() {
 		c.advance(int64(c.choose(2 * c.spread)))
 	case k < 65:
 		c.pop(c.choose(200))
-	case k < 73:
+	case k < 68:
+		c.sweep()
+	case k < 75:
 		c.giveUp()
 	case k < 84:
 		c.fetch()
@@ -181,6 +183,28 @@ func (c *comparison) add(e Entry) {
 	if kept != want || near != want {
 		c.t.Fatalf("%+v: kept %v, near %v, and in the model %v", e, kept, near, want)
 	}
+}
+
+// sweep removes some records. Those of a second that is being drained may stay.
+func (c *comparison) sweep() {
+	every, visited := int64(1+c.choose(5)), map[Key]bool{}
+	freed := c.x.Sweep(func(e Entry) bool {
+		visited[e.Key()] = true
+		return e.Offset%every == 0
+	})
+	c.m = slices.DeleteFunc(c.m, func(p pending) bool {
+		number, _ := split(p.Due)
+		if !visited[p.key()] && (p.far || c.x.runs[number] == nil) {
+			c.t.Fatalf("%+v was not visited", p.key())
+		}
+		dropped := visited[p.key()] && p.Offset%every == 0
+		if dropped && !p.far {
+			freed -= Cost(len(p.Message))
+		}
+		return dropped
+	})
+	require.Zero(c.t, freed)
+	c.spill = c.draw
 }
 
 // giveUp spills.

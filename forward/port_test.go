@@ -223,3 +223,23 @@ func TestMetricsCountWhatHappens(t *testing.T) {
 		}, names)
 	})
 }
+
+func TestRecordsAreListedAsInFlightUntilTheyAreDrained(t *testing.T) {
+	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
+		p := w.f.Open("a-delay", 0, &delay.Rules{})
+		defer p.Close()
+		listed := func() (offsets []int64) {
+			p.EachInFlight(func(offset int64) { offsets = append(offsets, offset) })
+			return offsets
+		}
+		p.SetLease(w.boot() + time.Minute)
+		p.Expect("orders")
+		pass(time.Second)
+		require.Equal(t, 2, p.Send("orders", entries(4, 2, 5)))
+		require.ElementsMatch(t, []int64{4, 5}, listed())
+		pass(time.Second)
+		require.ElementsMatch(t, []int64{4, 5}, listed())
+		p.Drain(func(bucket.Entry, delay.Outcome) {})
+		require.Empty(t, listed())
+	})
+}

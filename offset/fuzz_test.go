@@ -26,7 +26,7 @@ func body(tb testing.TB, metadata string) []byte {
 //
 //  1. Decode, Inspect and Restore never panic and always end.
 //  2. What is accepted is bounded by its length and well formed: at most eight segments
-//     with sixteen lanes and 48 partitions each, spans ascending within their segment, lanes ascending.
+//     with sixteen lanes (in ds1) and 48 partitions each, spans ascending within their segment, lanes ascending.
 //  3. What is accepted says the same after it is written and read again.
 //  4. A tracker that restores it stays consistent, and no record beyond its last segment
 //     is done.
@@ -39,15 +39,19 @@ func FuzzDecode(f *testing.F) {
 		m, _ := s.encode(1 << 20)
 		f.Add([]byte(m))
 		f.Add(body(f, m))
+		s.Floor, s.receipts = s.Offset+9, []Receipt{NewReceipt(s.Offset+8, []Outcome{Cancelled, InFlight})}
+		m, _ = s.encode(1 << 20)
+		f.Add(body(f, m))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		for _, m := range []string{string(data), seal(data)} {
+		for _, m := range []string{string(data), seal(data), prefix2 + seal(data)[len(prefix):]} {
 			_, inspectErr := Inspect(m)
 			s, _, err := parse(m)
 			require.Equal(t, err, inspectErr)
 			if err != nil {
 				continue
 			}
+			require.True(t, Version(m) == 2 || !s.needsDS2())
 			requireWellFormed(t, s, len(m))
 			requireSameWritten(t, s)
 			requireRestorable(t, s)
@@ -62,7 +66,7 @@ func requireWellFormed(t *testing.T, s *Set, size int) {
 	for _, seg := range s.segments {
 		require.True(t, seg.from >= from && seg.from < seg.to && seg.to <= maxOffset)
 		from = seg.from
-		require.LessOrEqual(t, len(seg.lanes), maxLanes)
+		require.LessOrEqual(t, len(seg.lanes), size)
 		require.LessOrEqual(t, len(seg.parts), maxParts)
 		for i := 1; i < len(seg.lanes); i++ {
 			require.Less(t, seg.lanes[i-1].id, seg.lanes[i].id)
@@ -86,6 +90,9 @@ func requireSameWritten(t *testing.T, s *Set) {
 	require.Equal(t, int64(math.MaxInt64), cut)
 	again, err := Decode(m, s.TopicID, s.Offset)
 	require.NoError(t, err)
+	if !s.needsDS2() { // A floor below the watermark says nothing.
+		again.Floor = s.Floor
+	}
 	require.Equal(t, s, again)
 }
 

@@ -1,0 +1,51 @@
+package pending
+
+import (
+	"math/rand/v2"
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestNameIndexFindsThePendingRecordOfEachName(t *testing.T) {
+	for seed := range uint64(4) {
+		r := rand.New(rand.NewPCG(seed, 3))
+		var x nameIndex
+		last, live := map[string]int64{}, map[int64]bool{}
+		pending := func(offset int64) bool { return live[offset] }
+		first := int64(seed) * (1<<32 - 10_000)
+		for offset := first; offset < first+40_000; offset++ {
+			name := strconv.Itoa(r.IntN(10_000))
+			want, known := last[name]
+			got := x.get([]byte(name))
+			if r.IntN(3) > 0 {
+				got, last[name], live[offset] = x.swap([]byte(name), offset, pending), offset, true
+			}
+			if valid := known && live[want]; valid && got != want || !valid && live[got] {
+				t.Fatalf("seed %d: name %s has offset %d, want %d", seed, name, got, want)
+			}
+			if known && (last[name] != want || r.IntN(2) == 0) {
+				delete(live, want)
+			}
+			if r.IntN(5000) == 0 {
+				x.beginPurge()
+			}
+			x.purge(pending)
+		}
+		for x.beginPurge(); x.purging > 0; {
+			x.purge(pending)
+		}
+		require.Equal(t, len(live), x.entries)
+	}
+}
+
+func TestNameIndexTakesAboutThirtyBytesAName(t *testing.T) {
+	var x nameIndex
+	for offset := range int64(300_000) {
+		x.swap(strconv.AppendInt(nil, offset, 10), offset, func(int64) bool { return true })
+		if offset > 50_000 && x.bytes() > 32*offset {
+			t.Fatalf("%d names take %d bytes", offset, x.bytes())
+		}
+	}
+}

@@ -1,0 +1,272 @@
+package scheduler
+
+import (
+	"flag"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/offset"
+)
+
+var seeds = flag.Uint64("seeds", 12, "runs of the lifecycle model test")
+
+const notEver = math.MaxInt64
+
+// modelRecord is what the producers know of a record. Times are in epoch ms.
+type modelRecord struct {
+	target       string
+	due, expires int64
+	tooLong      bool  // for the tighter rules
+	cancelledAt  int64 // when its cancel, replacement or control record was appended
+	byNameAt     int64 // the same, without control records
+	confirmedAt  int64 // when a receipt called it cancelled
+}
+
+// lifecycleModel drives the real loop and codec, and judges what was sent from the log alone.
+type lifecycleModel struct {
+	*workbench
+
+	r        *rand.Rand
+	limits   *fakeLimiter
+	graceful bool // nothing happens that allows a duplicate
+	records  map[int64]*modelRecord
+	names    map[string]*modelRecord
+	controls map[int64][]int64 // without a receipt so far
+	starts   []int64           // of processes
+	crashes  []int64
+	forgot   int64 // the last loss of the commit or change of rules
+}
+
+func sorted(offsets []int64) []int64 { return slices.Sorted(slices.Values(offsets)) }
+
+func (m *lifecycleModel) now() int64 { return time.Now().UnixMilli() }
+
+func (m *lifecycleModel) millis(below int) time.Duration {
+	return time.Duration(m.r.IntN(below)) * time.Millisecond
+}
+
+func (m *lifecycleModel) endName(name string) {
+	if rec := m.names[name]; rec != nil {
+		rec.cancelledAt, rec.byNameAt = min(rec.cancelledAt, m.now()), m.now()
+	}
+	delete(m.names, name)
+}
+
+func (m *lifecycleModel) produce(n, names int) {
+	for range n {
+		name, kind := strconv.Itoa(m.r.IntN(names)), m.r.IntN(100)
+		if kind < 25 {
+			m.topic.cancel(name)
+			m.endName(name)
+			continue
+		}
+		wait := m.millis([]int{500, 5000, 30_000}[m.r.IntN(3)])
+		rec := &modelRecord{
+			target: []string{"a", "a", "b", "picky"}[m.r.IntN(4)], due: m.now() + wait.Milliseconds(), tooLong: wait > 20*time.Second,
+			expires: notEver, cancelledAt: notEver, byNameAt: notEver, confirmedAt: notEver,
+		}
+		headers := delayHeaders(rec.target, wait)
+		if m.r.IntN(10) == 0 {
+			rec.expires = rec.due + m.r.Int64N(5000)
+			headers = append(headers, header("delay-expires-at", strconv.FormatInt(rec.expires, 10)))
+		}
+		if kind < 80 {
+			headers = append(headers, header("delay-name", name))
+			m.endName(name)
+			m.names[name] = rec
+		}
+		m.records[m.topic.put(headers...)] = rec
+	}
+}
+
+func (m *lifecycleModel) cancelByPosition() {
+	var offsets []int64
+	for at := max(m.topic.end-2000, 0); at < m.topic.end; at++ {
+		if rec := m.records[at]; rec != nil && m.r.IntN(20) == 0 {
+			offsets, rec.cancelledAt = append(offsets, at), min(rec.cancelledAt, m.now())
+		}
+	}
+	if len(offsets) > 0 {
+		m.controls[m.control(offsets...)] = offsets
+	}
+}
+
+func (m *lifecycleModel) readReceipts() {
+	for control, offsets := range m.controls {
+		for i, outcome := range m.receipt(control, len(offsets)) {
+			if rec := m.records[offsets[i]]; outcome == offset.Cancelled {
+				rec.confirmedAt = min(rec.confirmedAt, m.now())
+			}
+			delete(m.controls, control)
+		}
+	}
+}
+
+// down stops the process, and produces until the next one starts.
+func (m *lifecycleModel) down(crash bool, meanwhile func()) {
+	if !crash {
+		<-m.stopping(time.Minute)
+	} else {
+		m.crashes = append(m.crashes, m.now())
+	}
+	m.crash()
+	meanwhile()
+	m.produce(m.r.IntN(1500), 2000)
+	m.after(time.Millisecond + m.millis(8000))
+	m.starts = append(m.starts, m.now())
+	m.start()
+}
+
+func (m *lifecycleModel) changeRules() {
+	rules := *m.rules
+	rules.MaxDelay = map[bool]time.Duration{true: 20 * time.Second, false: time.Hour}[rules.MaxDelay > time.Minute]
+	m.rules, m.source.Fingerprint, m.forgot = &rules, uint64(rules.MaxDelay/time.Second)<<32, m.now()
+}
+
+// loseCommit makes the next owner hold the overdue records. The floor is lost with the commit.
+func (m *lifecycleModel) loseCommit() {
+	m.group.mu.Lock()
+	defer m.group.mu.Unlock()
+	m.group.offset, m.group.metadata, m.group.keptFor, m.forgot = -1, "", time.Millisecond, m.now()
+	clear(m.controls)
+	for _, rec := range m.records {
+		rec.confirmedAt = notEver
+	}
+}
+
+func (m *lifecycleModel) acceptHold() {
+	if all := m.s.Partitions(); len(all) == 1 && all[0].Held != nil {
+		m.decide(0)
+	}
+}
+
+func (m *lifecycleModel) disturb() {
+	switch event := m.r.IntN(40); {
+	case event < 2:
+		m.down(false, func() {})
+	case event < 5:
+		m.reform(m.millis(3000), true)
+	case event < 9:
+		m.cancelByPosition()
+	case event < 13:
+		m.limits.set("b", []Limit{{}, {}, {Paused: true}, {Rate: 100}}[m.r.IntN(4)])
+	case event < 17:
+		m.trouble(m.r)
+	case event < 21:
+		m.allWell()
+	case event < 25:
+		open := m.r.IntN(3) == 0
+		m.topic.change(func() {
+			if !open {
+				m.topic.openAt = 0
+			} else if m.topic.openAt == 0 {
+				m.topic.openAt = m.topic.end
+			}
+		})
+	case m.graceful:
+	case event < 29:
+		m.down(true, func() {})
+	case event < 30:
+		m.down(true, m.changeRules)
+	case event < 31:
+		m.down(true, m.loseCommit)
+	case event < 33:
+		m.reform(time.Minute, false)
+		m.produce(200, 2000)
+		m.after(m.millis(3000))
+		m.regain()
+	case event < 37:
+		m.acceptHold()
+	}
+}
+
+// mayRepeat reports whether the promise allows a record that was sent at a time to be sent again.
+func (m *lifecycleModel) mayRepeat(at int64) bool {
+	window := (2*time.Second + m.out.ack).Milliseconds()
+	return at <= m.forgot || slices.ContainsFunc(m.crashes, func(crash int64) bool { return at <= crash && crash <= at+window })
+}
+
+func (m *lifecycleModel) verify() {
+	t, last := m.t, map[int64]int64{}
+	for _, s := range m.out.all() {
+		rec, at := m.records[s.offset], s.at.UnixMilli()
+		if rec == nil {
+			t.Fatalf("offset %d is a cancel or a control record, and went to %s", s.offset, s.target)
+		}
+		started := m.starts[max(len(slices.DeleteFunc(slices.Clone(m.starts), func(start int64) bool { return start > at }))-1, 0)]
+		previous, repeated := last[s.offset]
+		refused := s.target == "dlq" && rec.tooLong // It has no due time then.
+		var fault string
+		switch {
+		case at > rec.confirmedAt:
+			fault = "was sent after its cancellation was confirmed"
+		case rec.byNameAt < rec.due && !refused, rec.byNameAt < started && at >= started:
+			fault = "was cancelled in time"
+		case at < rec.due && !refused:
+			fault = "was sent early"
+		case s.target != "dlq" && at > rec.expires:
+			fault = "had expired"
+		case s.target == "dlq" && rec.target != "picky" && !rec.tooLong && at <= rec.expires:
+			fault = "was dead-lettered without a reason"
+		case repeated && !m.mayRepeat(previous):
+			fault = fmt.Sprint("was already sent at ", previous)
+		}
+		if last[s.offset] = at; fault != "" {
+			t.Fatalf("offset %d went to %s at %d, but %s: %+v", s.offset, s.target, at, fault, *rec)
+		}
+	}
+	cancelled := 0
+	for at, rec := range m.records {
+		if _, sent := last[at]; !sent && rec.cancelledAt == notEver {
+			t.Fatalf("offset %d is lost: %+v", at, *rec)
+		} else if !sent {
+			cancelled++
+		}
+	}
+	require.Positive(t, cancelled)
+}
+
+func TestCancelsHoldThroughCrashesRebalancesHoldsAndRuleChanges(t *testing.T) {
+	for seed := range *seeds {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			inBubble(t, func(t *testing.T, w *workbench) {
+				r := rand.New(rand.NewPCG(seed, 20))
+				m := &lifecycleModel{
+					workbench: w, r: r, limits: w.limits(), graceful: seed%3 == 0,
+					records: map[int64]*modelRecord{}, names: map[string]*modelRecord{}, controls: map[int64][]int64{},
+				}
+				w.in2003()
+				w.topic.keys, w.limit = 20, []int64{small / 2, small, 2 * small, 64 << 20}[r.IntN(4)]
+				w.topic.fetchTime, w.topic.recall.wait, w.out.ack = m.millis(300), m.millis(100), time.Millisecond+m.millis(300)
+				m.starts = append(m.starts, m.now())
+				w.start()
+				for range 80 {
+					m.produce(r.IntN(200), 2000)
+					m.disturb()
+					w.after(time.Millisecond + m.millis(1000))
+					m.readReceipts()
+				}
+				w.allWell()
+				m.limits.set("b", Limit{})
+				w.topic.change(func() { w.topic.openAt = 0 })
+				for minutes := 0; minutes < 2 || w.status().Committed < w.topic.end; minutes++ {
+					require.Less(t, minutes, 120, "no progress: %+v", w.status())
+					m.acceptHold()
+					w.after(time.Minute)
+				}
+				m.verify()
+				w.after(2 * receiptsKeptFor)
+				require.Equal(t, 1, w.commitVersion())
+				require.Zero(t, w.s.parts.Budget.Used())
+				w.nothingLeft()
+			})
+		})
+	}
+}
