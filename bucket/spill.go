@@ -61,7 +61,7 @@ func (s *second) cut(need int64, least place) (from place, ok bool) {
 	if total == 0 {
 		return least, false
 	}
-	if s.len() < cutFrom {
+	if s.len() < cutFrom || need >= total {
 		return least, true
 	}
 	need = max(need, total/cutLeast)

@@ -185,3 +185,14 @@ func TestAFarBurstIsDrawnInPieces(t *testing.T) {
 	require.Equal(t, int64(n), next)
 	require.Less(t, x.Bytes(), full/20)
 }
+
+func TestSpillOfEverythingTakesALargeSecondWhole(t *testing.T) {
+	for _, need := range []int64{math.MaxInt64, math.MaxInt64/2 + 1<<20} {
+		x := New()
+		for offset := range int64(2 * cutFrom) {
+			x.Add(Entry{Due: 5500 + offset, Offset: offset, Message: payload(offset)})
+		}
+		_, n := x.Spill(need, 0)
+		require.Equal(t, 2*cutFrom, n)
+	}
+}
