@@ -447,3 +447,52 @@ func TestNoNewFormatIsWrittenWhileAnOldMemberMayBePresent(t *testing.T) {
 		}
 	})
 }
+
+func TestAcceptedHoldRevivesNoCancelledRecord(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *workbench) {
+		w.group.keptFor, w.topic.fetchTime = time.Minute, time.Second
+		first := w.topic.add("b", time.Second)
+		w.topic.addNamed("paid", "a", time.Second)
+		for range 1000 {
+			w.topic.cancel("nothing")
+		}
+		w.topic.cancel("paid")
+		w.after(time.Hour)
+		w.start()
+		w.after(5 * time.Second)
+		fresh := w.topic.addNamed("fresh", "a", time.Second)
+		w.after(5 * time.Second)
+		require.True(t, w.decide(0)) // The partition is read again, so the earlier barrier says nothing.
+		w.after(time.Minute)
+		require.Equal(t, []int64{fresh, first}, w.offsets())
+	})
+}
+
+func TestFloorThatATruncationRemovedBlocksNothing(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *workbench) {
+		pin := w.topic.add("a", time.Minute)
+		control := w.control(w.topic.add("a", time.Hour))
+		w.start()
+		w.after(time.Second)
+		w.crash()
+		w.topic.truncate(control)
+		w.start()
+		w.after(2 * time.Minute)
+		require.Equal(t, []int64{pin}, w.offsets())
+	})
+}
+
+func TestTruncationUnderAStalledPartitionIsDetected(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *workbench) {
+		w.limit = small
+		for i := range 20_000 {
+			w.topic.addNamed(strconv.Itoa(i), "a", time.Minute)
+		}
+		w.start()
+		w.after(10 * time.Second)
+		require.True(t, w.troubled(TroubleBudget))
+		w.topic.truncate(100)
+		w.after(2 * time.Minute)
+		w.once(100)
+	})
+}

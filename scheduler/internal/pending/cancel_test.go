@@ -1,0 +1,35 @@
+package pending
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestCancelDoesNotReachALaterRecordOfItsName(t *testing.T) {
+	m := newModel(t, 1<<20)
+	m.add("a", 1000, 10)
+	m.Name([]byte("n"), 1)
+	m.add("a", 1000, 10)
+	require.False(t, m.CancelName([]byte("n"), 1))
+	require.True(t, m.CancelName([]byte("n"), 2))
+}
+
+func TestPayloadOfARecordCancelledDuringItsPrefetchIsNoMismatchAndNoLoss(t *testing.T) {
+	m := newModel(t, 1<<20)
+	m.KeepPayloadsUntil(0)
+	m.add("a", 1000, 10)
+	m.add("a", 1000, 10)
+	wanted, _ := m.Prefetch(nil, time.Minute)
+	require.Len(t, wanted, 2)
+	require.True(t, m.Cancel(0) && m.Cancel(1))
+	m.Pop(1000)
+
+	require.Equal(t, Skipped, m.Restore(wanted[0], &m.records[0], &m.requests[0], nil))
+	m.Deleted(1)
+	m.EndPass()
+	m.finish()
+	require.Empty(t, m.deleted)
+	require.Empty(t, m.completed)
+}
