@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"delay-scheduler/internal/inspect"
 	"delay-scheduler/internal/safejson"
 	"delay-scheduler/internal/setup"
+	"delay-scheduler/offset"
 )
 
 // ErrNoSource says that no source of the configuration matches a topic.
@@ -35,7 +37,23 @@ type Explanation struct {
 	DelayID    string     `json:"delay_id"`
 	Refused    *Refused   `json:"refused,omitempty"`
 	Notes      []string   `json:"notes,omitempty"`
+	// Effect is what the record does to the pending records before it in its partition. A cancel
+	// and a control record have no due time and are not refused.
+	Effect  string  `json:"effect,omitempty"`
+	Name    string  `json:"name,omitempty"`            // of the record that is replaced or cancelled
+	Cancels []int64 `json:"cancels_offsets,omitempty"` // of a control record
+	// Expires is the last time at which the record may be sent.
+	Expires     *time.Time `json:"expires,omitempty"`
+	ExpiresMS   int64      `json:"expires_ms,omitempty"`
+	ExpiresFrom string     `json:"expires_from,omitempty"`
 }
+
+// The values of Explanation.Effect.
+const (
+	EffectReplace = "replace"
+	EffectCancel  = "cancel"
+	EffectControl = "control"
+)
 
 // Refused says why a record goes to the dead-letter topic.
 type Refused struct {
@@ -44,10 +62,23 @@ type Refused struct {
 }
 
 // Explain says what the configuration makes of a record. A negative offset stands for
-// one that is not written yet.
+// one that is not written yet. It does not check a control record's topic id; ExplainAt does.
 func Explain(c *config.Config, rec *delay.Record) (Explanation, error) {
 	x, err := newExplainer(c)
 	if err != nil {
+		return Explanation{}, err
+	}
+	return x.explain(rec)
+}
+
+// ExplainAt explains a record of the configured cluster; place is topic/partition/offset.
+func ExplainAt(ctx context.Context, c *config.Config, place string) (Explanation, error) {
+	x, err := newExplainer(c)
+	if err != nil {
+		return Explanation{}, err
+	}
+	var rec *delay.Record
+	if rec, x.topicID, err = readRecord(ctx, c, place); err != nil {
 		return Explanation{}, err
 	}
 	return x.explain(rec)
@@ -58,6 +89,7 @@ type explainer struct {
 	config  *config.Config
 	sources *setup.Sources
 	parsers map[string]*delay.Parser
+	topicID offset.TopicID // zero: unknown
 }
 
 func newExplainer(c *config.Config) (*explainer, error) {
@@ -78,6 +110,9 @@ func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
 	name := fmt.Sprintf("%s (%s)", inspect.SourcePath(c, src), strings.Join(src.Topics, ", "))
 	e := Explanation{Topic: rec.Topic, Source: name, DeadLetter: rules.Rules.DeadLetter(rec.Topic)}
 	e.place(rec)
+	if e.effect(rec, x.topicID); e.Effect == EffectCancel || e.Effect == EffectControl {
+		return e, nil
+	}
 	req, ref := rules.Judge(x.parser(rec.Topic, rules.Rules), rec)
 	if ref == nil && req.Conflict != nil {
 		ref, e.Due, e.DueMS = req.Conflict, new(safejson.Time(req.Due)), req.Due
@@ -90,6 +125,7 @@ func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
 	e.Base, e.Due, e.DueMS = &base, &due, req.Due
 	e.BaseFrom = baseFrom(src, rec)
 	e.Target, e.Attempt, e.Hops = req.Target, req.Attempt, req.Hops
+	e.expiry(rules.Rules, rec, &req)
 	if req.Excused > 0 {
 		e.Notes = append(e.Notes, fmt.Sprintf("%d of the attempts before this one do not count, because the target had an outage", req.Excused))
 	}
@@ -97,6 +133,43 @@ func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
 		e.Notes = append(e.Notes, "retry jitter depends on the record's partition and offset, which are not known yet: the due time may differ slightly")
 	}
 	return e, nil
+}
+
+// effect fills in what the record does to others. A malformed name, cancel or control record has
+// no effect, and the parser says why.
+func (e *Explanation) effect(rec *delay.Record, topicID offset.TopicID) {
+	switch effect := delay.EffectOf(rec); effect.Kind {
+	case delay.Replaces:
+		e.Effect, e.Name = EffectReplace, string(effect.Name)
+	case delay.Cancels:
+		e.Effect, e.Name = EffectCancel, string(effect.Name)
+	case delay.Controls:
+		if control, err := delay.ReadControl(rec); err == nil && control.For(topicID.String()) {
+			e.Effect, e.Cancels = EffectControl, control.Offsets
+		}
+	case delay.NoEffect:
+	}
+}
+
+// expiry fills in the deadline, and the refusal if no scheduler could meet it.
+func (e *Explanation) expiry(rules *delay.Rules, rec *delay.Record, req *delay.Request) {
+	deadline := rules.Deadline(req.Due, req.Expires)
+	if deadline == math.MaxInt64 {
+		return
+	}
+	e.Expires, e.ExpiresMS = new(safejson.Time(deadline)), deadline
+	e.ExpiresFrom = "max_lateness " + rules.MaxLateness.String() + " after the due time"
+	if deadline == req.Expires {
+		e.ExpiresFrom = "the header " + delay.HeaderDelayExpiresAt
+	}
+	earliest := req.Due
+	if rec.AppendTime || rec.Offset < 0 { // a producer's timestamp may be in the future
+		earliest = max(earliest, rec.Timestamp)
+	}
+	if earliest > deadline {
+		ref := delay.Pack(rec, req, nil).Expired(rules, req.Due).Refusal()
+		e.Refused = &Refused{Reason: string(ref.Reason), Detail: ref.Detail}
+	}
 }
 
 func (x *explainer) parser(topic string, r *delay.Rules) *delay.Parser {
@@ -112,21 +185,27 @@ var ErrPlace = errors.New("want TOPIC/PARTITION/OFFSET, such as orders-delay/0/4
 // ReadRecord reads one record of the configured cluster; place is
 // topic/partition/offset.
 func ReadRecord(ctx context.Context, c *config.Config, place string) (*delay.Record, error) {
+	rec, _, err := readRecord(ctx, c, place)
+	return rec, err
+}
+
+func readRecord(ctx context.Context, c *config.Config, place string) (_ *delay.Record, id offset.TopicID, _ error) {
 	at, err := parsePosition(strings.Split(place, "/"))
 	if err != nil {
-		return nil, fmt.Errorf("%q: %w", place, err)
+		return nil, id, fmt.Errorf("%q: %w", place, err)
 	}
 	admin, err := setup.Admin(c)
 	if err != nil {
-		return nil, err
+		return nil, id, err
 	}
 	defer admin.Close()
 	// All topics, so that a broker that makes what is named does not make this one.
-	if _, err := inspect.SourceTopics(ctx, admin, c, []string{at.topic}); err != nil {
-		return nil, err
+	topics, err := inspect.SourceTopics(ctx, admin, c, []string{at.topic})
+	if err != nil {
+		return nil, id, err
 	}
 	rec, err := admin.ReadRecord(ctx, at.topic, at.partition, at.offset)
-	return &rec, err
+	return &rec, topics[0].ID, err
 }
 
 // place fills in where the record is.
@@ -135,8 +214,7 @@ func (e *Explanation) place(rec *delay.Record) {
 		e.DelayID = fmt.Sprintf("%s/<partition>/<offset>/%d", rec.Topic, rec.Timestamp)
 		return
 	}
-	partition, offset := rec.Partition, rec.Offset
-	e.Partition, e.Offset = &partition, &offset
+	e.Partition, e.Offset = new(rec.Partition), new(rec.Offset)
 	e.DelayID = delay.Identity(rec.Topic, rec.Partition, rec.Offset, rec.Timestamp)
 }
 

@@ -23,6 +23,7 @@ const explainTimeout = 15 * time.Second
 // explainFlags describes a hypothetical record.
 type explainFlags struct {
 	topic, timestamp, output string
+	key                      string
 	appendTime               bool
 	headers                  headerFlags
 }
@@ -36,30 +37,31 @@ func newExplain() *cobra.Command {
 record in Kafka, or describe one with flags. The command applies the same rules as the service, so
 give it the service's configuration.
 
+It also shows what the record cancels or replaces, and when it expires. It reads only that record;
+"scheduler pending show" tells whether a later record has cancelled it.
+
 The exit code is 1 if the record is refused or its topic is not a source.`,
 		Example: `  scheduler explain orders-delay/0/42
   scheduler explain -c scheduler.yaml --brokers kafka-1:9092 orders-delay 0 42
   scheduler explain --topic orders-delay --header target-topic=orders --header delay-ms=30000
+  scheduler explain --topic orders-delay --key order-1 --header delay-cancel=close-order-1
   scheduler explain --topic orders-retry --header retry-count=3 --timestamp 2026-01-02T15:04:05Z -o json`,
 		Args: command.Args(cobra.MaximumNArgs(3)),
 	}
 	s := command.ClusterFlags(c)
 	c.Flags().StringVar(&f.topic, "topic", "", "topic of the described record")
 	c.Flags().StringVar(&f.timestamp, "timestamp", "", "timestamp of the described record, RFC 3339 or epoch ms (default: now)")
+	c.Flags().StringVar(&f.key, "key", "", "key of the described record (default: null)")
 	c.Flags().BoolVar(&f.appendTime, "append-time", false, "assume that the topic uses LogAppendTime")
 	f.headers.add(c)
 	command.OutputFlag(c, &f.output)
 	c.RunE = s.RunE(func(cfg *config.Config, args []string) (err error) {
-		var rec *delay.Record
+		var e app.Explanation
 		if len(args) > 0 {
-			rec, err = f.read(c, cfg, args)
+			e, err = f.read(c, cfg, args)
 		} else {
-			rec, err = f.describe(time.Now())
+			e, err = f.describe(c, cfg, time.Now())
 		}
-		if err != nil {
-			return err
-		}
-		e, err := app.Explain(cfg, rec)
 		if err != nil {
 			return err
 		}
@@ -74,38 +76,42 @@ The exit code is 1 if the record is refused or its topic is not a source.`,
 	return c
 }
 
-// read gets the record that the arguments name.
-func (f *explainFlags) read(c *cobra.Command, cfg *config.Config, args []string) (*delay.Record, error) {
-	for _, name := range []string{"topic", "timestamp", "append-time", "header", "header-binary"} {
+// read explains the record that the arguments name.
+func (f *explainFlags) read(c *cobra.Command, cfg *config.Config, args []string) (e app.Explanation, err error) {
+	for _, name := range []string{"topic", "key", "timestamp", "append-time", "header", "header-binary"} {
 		if c.Flags().Changed(name) {
-			return nil, command.Usagef("--%s cannot be combined with a record position (%s)", name, strings.Join(args, " "))
+			return e, command.Usagef("--%s cannot be combined with a record position (%s)", name, strings.Join(args, " "))
 		}
 	}
 	ctx, cancel := command.Context(c, explainTimeout)
 	defer cancel()
-	rec, err := app.ReadRecord(ctx, cfg, strings.Join(args, "/"))
+	e, err = app.ExplainAt(ctx, cfg, strings.Join(args, "/"))
 	if errors.Is(err, app.ErrPlace) {
-		return nil, command.Usage(err)
+		return e, command.Usage(err)
 	}
-	return rec, err
+	return e, err
 }
 
-// describe makes the record that the flags describe.
-func (f *explainFlags) describe(now time.Time) (*delay.Record, error) {
+// describe explains the record that the flags describe.
+func (f *explainFlags) describe(c *cobra.Command, cfg *config.Config, now time.Time) (e app.Explanation, err error) {
 	if f.topic == "" {
-		return nil, command.Usagef("name a record, as in explain orders-delay/0/42, or describe one with --topic and --header")
+		return e, command.Usagef("name a record, as in explain orders-delay/0/42, or describe one with --topic and --header")
 	}
 	headers, err := f.headers.parse()
 	if err != nil {
-		return nil, command.Usage(err)
+		return e, command.Usage(err)
 	}
 	at := now
 	if f.timestamp != "" {
 		if at, err = command.ParseTime(f.timestamp, now); err != nil {
-			return nil, command.Usagef("--timestamp %w", err)
+			return e, command.Usagef("--timestamp %w", err)
 		}
 	}
-	return &delay.Record{Topic: f.topic, Partition: 0, Offset: -1, Timestamp: at.UnixMilli(), AppendTime: f.appendTime, Headers: headers}, nil
+	rec := &delay.Record{Topic: f.topic, Partition: 0, Offset: -1, Timestamp: at.UnixMilli(), AppendTime: f.appendTime, Headers: headers}
+	if c.Flags().Changed("key") {
+		rec.Key = []byte(f.key)
+	}
+	return app.Explain(cfg, rec)
 }
 
 func printExplanation(w io.Writer, e app.Explanation, output string, now time.Time) error {
@@ -114,7 +120,14 @@ func printExplanation(w io.Writer, e app.Explanation, output string, now time.Ti
 	}
 	var rows []string
 	row := func(name, value string) { rows = append(rows, fmt.Sprintf("%-13s %s", name, value)) }
-	if e.Refused != nil {
+	switch {
+	case e.Effect == app.EffectCancel:
+		row("cancels", `the pending record named "`+e.Name+`" in the same partition, if there is one`)
+		row("goes to", "no topic: a cancel is never forwarded or dead-lettered")
+	case e.Effect == app.EffectControl:
+		row("cancels", "the pending records of this partition at "+offsetList(e.Cancels))
+		row("goes to", "no topic: a control record is never forwarded or dead-lettered")
+	case e.Refused != nil:
 		row("refused", e.Refused.Reason)
 		row("because", e.Refused.Detail)
 		when := "once"
@@ -122,7 +135,7 @@ func printExplanation(w io.Writer, e app.Explanation, output string, now time.Ti
 			when = terminal.Timestamp(*e.Due)
 		}
 		row("goes to", e.DeadLetter+" at "+when)
-	} else {
+	default:
 		row("due", fmt.Sprintf("%s, %s", terminal.Timestamp(*e.Due), terminal.Relative(e.Due.Sub(now))))
 		row("base", fmt.Sprintf("%s, %s", terminal.Timestamp(*e.Base), e.BaseFrom))
 		row("target", e.Target)
@@ -134,10 +147,33 @@ func printExplanation(w io.Writer, e app.Explanation, output string, now time.Ti
 		}
 		row("dead letters", e.DeadLetter)
 	}
+	if e.Expires != nil {
+		row("expires", fmt.Sprintf("%s, %s, from %s", terminal.Timestamp(*e.Expires), terminal.Relative(e.Expires.Sub(now)), e.ExpiresFrom))
+	}
+	if e.Effect == app.EffectReplace {
+		row("name", e.Name)
+		row("replaces", "the pending record with that name in the same partition, if there is one")
+	}
 	row("delay-id", e.DelayID)
 	row("decided by", e.Source)
 	for _, n := range e.Notes {
 		row("note", n)
 	}
 	return terminal.Lines(w, rows...)
+}
+
+// offsetList prints the first maxListed offsets.
+func offsetList(offsets []int64) string {
+	var words []string
+	for _, o := range offsets[:min(len(offsets), maxListed)] {
+		words = append(words, strconv.FormatInt(o, 10))
+	}
+	switch list := strings.Join(words, ", "); {
+	case len(offsets) == 1:
+		return "offset " + list
+	case len(offsets) > maxListed:
+		return fmt.Sprintf("offsets %s and %d more (see -o json)", list, len(offsets)-maxListed)
+	default:
+		return "offsets " + list
+	}
 }
