@@ -47,6 +47,8 @@ type Sent struct {
 	Written   time.Time `json:"written"` // the record's timestamp
 	Due       time.Time `json:"due,omitzero"`
 	Arrival   *Arrival  `json:"arrival,omitempty"`
+	// CancelledBy is set if the record did not come out and a later one has its name.
+	CancelledBy *CancelledBy `json:"cancelled_by,omitempty"`
 }
 
 // Arrival is where and when a record came out.
@@ -67,6 +69,7 @@ type SendResult struct {
 	Failed       int           `json:"failed"`
 	Arrived      int           `json:"arrived"`
 	DeadLettered int           `json:"dead_lettered"`
+	Cancelled    int           `json:"cancelled"` // or replaced, while Send waited
 	Missing      int           `json:"missing"`
 	Early        int           `json:"early"`
 	Duplicates   int           `json:"duplicates"`
@@ -79,7 +82,7 @@ type SendResult struct {
 }
 
 // Done says whether everything that was asked for has happened.
-func (r SendResult) Done() bool { return r.Failed == 0 && r.Missing == 0 && r.DeadLettered == 0 }
+func (r SendResult) Done() bool { return r.Failed+r.Missing+r.DeadLettered+r.Cancelled == 0 }
 
 const (
 	// sendKept is how many records are listed that nobody waits for.
@@ -146,6 +149,7 @@ type sender struct {
 	order     []*Sent
 	unclaimed map[int32]*unclaimed // by partition of the source
 	counts    SendResult
+	unsure    int // of counts.Cancelled, those that may still come out
 	lates     []time.Duration
 }
 
@@ -258,10 +262,12 @@ func (s *sender) finished(now time.Time) bool {
 	if !s.over || !s.o.Wait {
 		return s.over
 	}
-	return s.pending() == 0 || now.After(s.lastDue.Add(s.o.Timeout))
+	return s.pending()+s.unsure == 0 || now.After(s.lastDue.Add(s.o.Timeout))
 }
 
-func (s *sender) pending() int { return s.written - s.counts.Arrived - s.counts.DeadLettered }
+func (s *sender) pending() int {
+	return s.written - s.counts.Arrived - s.counts.DeadLettered - s.counts.Cancelled
+}
 
 // wrote takes the end of one record.
 func (s *sender) wrote(r kafka.Written) {
@@ -317,10 +323,15 @@ func (s *sender) claim(sent *Sent, d delivery) {
 	if d.id != "" && d.id != sent.ID {
 		return // of a topic that had the same name
 	}
+	if d.cancelledBy != nil {
+		s.cancel(sent, d.cancelledBy)
+		return
+	}
 	if sent.Arrival != nil {
 		s.counts.Duplicates++
 		return
 	}
+	s.uncancel(sent)
 	if !d.due.IsZero() {
 		sent.Due = d.due // as the scheduler understood it
 	}

@@ -32,6 +32,8 @@ type delivery struct {
 	id      string   // its delay-id; a dead letter has none
 	due     time.Time
 	arrival Arrival
+	// cancelledBy, if set, says that the record was cancelled instead.
+	cancelledBy *CancelledBy
 }
 
 // unclaimed are records from one source partition that came out before we heard that
@@ -65,7 +67,8 @@ func (u *unclaimed) written(offset int64) []delivery {
 // outletEvery is how often a topic is looked for that does not exist yet.
 const outletEvery = 500 * time.Millisecond
 
-// watchOutlets begins to read the topics where records may come out, from their ends.
+// watchOutlets begins to read the topics where records may come out, from their ends,
+// and the source if the records can be cancelled by name.
 // What stop waits for has ended when it returns.
 func (s *sender) watchOutlets(ctx context.Context, c *config.Config) (stop func(), err error) {
 	admin, err := setup.Admin(c)
@@ -96,7 +99,18 @@ func (s *sender) watchOutlets(ctx context.Context, c *config.Config) (stop func(
 			continue
 		}
 		for p, b := range bounds {
-			readers.Go(func() { s.read(ctx, fetcher.Open(topic, p, b.End)) })
+			readers.Go(func() { s.read(ctx, fetcher.Open(topic, p, b.End), recognise) })
+		}
+	}
+	if effect := delay.EffectOf(s.record(0, -1, 0)); effect.Kind == delay.Replaces {
+		bounds, err := admin.Bounds(ctx, s.o.Topic)
+		if err != nil {
+			stop()
+			return nil, err
+		}
+		for p, b := range bounds {
+			watch := &nameWatch{name: effect.Name, pending: -1}
+			readers.Go(func() { s.read(ctx, fetcher.Open(s.o.Topic, p, b.End), watch.recognise) })
 		}
 	}
 	return stop, nil
@@ -113,14 +127,14 @@ func (s *sender) awaitOutlet(ctx context.Context, admin *kafka.Admin, fetcher *k
 			continue
 		}
 		for p := range bounds {
-			readers.Go(func() { s.read(ctx, fetcher.Open(topic, p, 0)) })
+			readers.Go(func() { s.read(ctx, fetcher.Open(topic, p, 0), recognise) })
 		}
 		return
 	}
 }
 
 // read passes on what a partition gets.
-func (s *sender) read(ctx context.Context, stream scheduler.Stream) {
+func (s *sender) read(ctx context.Context, stream scheduler.Stream, match func(*delay.Record, time.Time) (delivery, bool)) {
 	defer stream.Close()
 	for {
 		select {
@@ -132,7 +146,7 @@ func (s *sender) read(ctx context.Context, stream scheduler.Stream) {
 				s.complain(ctx, b.Err)
 			}
 			for i := range b.Records {
-				d, ok := recognise(&b.Records[i], now)
+				d, ok := match(&b.Records[i], now)
 				if !ok {
 					continue
 				}

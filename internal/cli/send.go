@@ -28,6 +28,7 @@ type sendFlags struct {
 	count                    int
 	rate                     float64
 	timeout                  time.Duration
+	lifecycle                lifecycleFlags
 }
 
 func newSend() *cobra.Command {
@@ -39,13 +40,21 @@ func newSend() *cobra.Command {
 A *-retry topic needs none of them: its retry policy applies. The value comes unchanged from the
 argument, --file or standard input.
 
+--name names the record, and replaces the pending record with that name. --cancel writes a record
+that only cancels it. Both need the same --key as that record, which is hashed as Java does. If its
+producer uses another partitioner, use "scheduler pending cancel", which finds the partition.
+
 --wait watches the target and dead-letter topics and reports when each record arrived and how late.
 Arrival is the append time if the target uses LogAppendTime, otherwise the local time of reading.
-Records are matched by delay-id; no extra header is added.
+Records are matched by delay-id; no extra header is added. For a named record, --wait also watches
+the source for a cancel or a replacement.
 
-The exit code is 1 if a record was not written or, with --wait, was dead-lettered or timed out.`,
+The exit code is 1 if a record was not written or, with --wait, was not delivered.`,
 		Example: `  scheduler send --topic orders-delay --target orders --delay 30s --key order-1 hello
   scheduler send --topic orders-delay --target orders --at 18:00:00 --file order.json
+  scheduler send --topic orders-delay --target orders --delay 30m --key order-1 --name close-order-1 close
+  scheduler send --topic orders-delay --key order-1 --cancel close-order-1
+  scheduler send --topic codes-delay --target codes --delay 1m --expires-in 10m 123456
   scheduler send --topic orders-delay --target orders --delay 5s --count 1000 --rate 200 --wait hello
   scheduler send --topic orders-delay --target orders --header-binary delay-ms=00000000000007d0 --wait hello
   echo -n hello | scheduler send -c scheduler.yaml --topic orders-retry --header retry-count=2`,
@@ -71,6 +80,7 @@ func (f *sendFlags) add(c *cobra.Command) {
 	fs.StringVar(&f.at, "at", "", "due time: RFC 3339, epoch ms or a time of day such as 15:04:05 (header deliver-at)")
 	fs.StringVar(&f.key, "key", "", "record key (default: null)")
 	fs.BoolVar(&f.nullValue, "null-value", false, "send a null value (a tombstone)")
+	f.lifecycle.add(c)
 	f.headers.add(c)
 	fs.IntVar(&f.count, "count", 1, "number of copies to write")
 	fs.Float64Var(&f.rate, "rate", 0, "records per second; 0 is unlimited")
@@ -95,24 +105,36 @@ func (f *sendFlags) options(c *cobra.Command, cfg *config.Config, args []string,
 	case f.timeout < 0:
 		return o, fmt.Errorf("--timeout is %v, must not be negative", f.timeout)
 	}
-	headers, err := f.allHeaders(now)
+	headers, due, err := f.allHeaders(now)
 	if err != nil {
-		return o, err
-	}
-	if err := f.requireHeaders(cfg, headers); err != nil {
 		return o, err
 	}
 	o.Record.Headers = headers
 	if c.Flags().Changed("key") {
 		o.Record.Key = []byte(f.key)
 	}
+	if err := f.lifecycle.addName(c, &o); err != nil {
+		return o, err
+	}
+	if o.Wait && effectOf(o).Kind == delay.Cancels {
+		return o, errWaitForCancel
+	}
+	if c.Flags().Changed("cancel") {
+		return o, checkCancel(c, args)
+	}
+	if err := f.requireHeaders(cfg, headers); err != nil {
+		return o, err
+	}
+	if err := f.lifecycle.addExpiry(c, cfg, &o, due, now); err != nil {
+		return o, err
+	}
 	o.Record.Value, err = f.value(c, args)
 	return o, err
 }
 
-// allHeaders returns the headers for --target, --delay and --at, then the explicit ones.
-func (f *sendFlags) allHeaders(now time.Time) ([]delay.Header, error) {
-	var headers []delay.Header
+// allHeaders returns the headers for --target, --delay and --at, then the explicit ones. due is
+// the time that --delay or --at asks for, or zero.
+func (f *sendFlags) allHeaders(now time.Time) (headers []delay.Header, due time.Time, err error) {
 	add := func(name, value string) {
 		headers = append(headers, delay.Header{Key: []byte(name), Value: []byte(value)})
 	}
@@ -121,27 +143,30 @@ func (f *sendFlags) allHeaders(now time.Time) ([]delay.Header, error) {
 	}
 	switch {
 	case f.delay != "" && f.at != "":
-		return nil, errors.New("--delay and --at cannot be combined")
+		return nil, due, errors.New("--delay and --at cannot be combined")
 	case f.delay != "":
 		ms, err := command.ParseDelay(f.delay)
 		if err != nil {
-			return nil, fmt.Errorf("--delay %w", err)
+			return nil, due, fmt.Errorf("--delay %w", err)
 		}
 		add(delay.HeaderDelayMS, strconv.FormatInt(ms, 10))
+		due = time.UnixMilli(now.UnixMilli() + ms)
 	case f.at != "":
-		at, err := command.ParseTime(f.at, now)
-		if err != nil {
-			return nil, fmt.Errorf("--at %w", err)
+		if due, err = command.ParseTime(f.at, now); err != nil {
+			return nil, due, fmt.Errorf("--at %w", err)
 		}
-		add(delay.HeaderDeliverAt, strconv.FormatInt(at.UnixMilli(), 10))
+		add(delay.HeaderDeliverAt, strconv.FormatInt(due.UnixMilli(), 10))
 	}
 	given, err := f.headers.parse()
-	return append(headers, given...), err
+	return append(headers, given...), due, err
 }
 
 // requireHeaders rejects missing scheduling headers. Invalid values pass, because the
 // user may want to see the record refused.
 func (f *sendFlags) requireHeaders(cfg *config.Config, headers []delay.Header) error {
+	if hasHeader(headers, delay.HeaderDelayCancel) {
+		return nil
+	}
 	source, known := cfg.SourceFor(f.topic)
 	retries := known && source.Retry != nil
 	if !retries && !hasHeader(headers, delay.HeaderTargetTopic) {
@@ -245,15 +270,18 @@ func runSend(c *cobra.Command, cfg *config.Config, o app.SendOptions, output str
 
 // warnIfRefused only warns, because the service may run with another configuration.
 func warnIfRefused(w io.Writer, cfg *config.Config, o app.SendOptions) {
-	e, err := app.Explain(cfg, &delay.Record{
-		Topic: o.Topic, Offset: -1, Timestamp: time.Now().UnixMilli(), Key: o.Record.Key, Value: o.Record.Value, Headers: o.Record.Headers,
-	})
+	e, err := app.Explain(cfg, unwritten(o, time.Now()))
 	switch {
 	case err != nil:
 		fmt.Fprintln(w, "warning:", err)
 	case e.Refused != nil:
 		fmt.Fprintf(w, "warning: this will be refused: %s: %s\n", e.Refused.Reason, e.Refused.Detail)
 	}
+}
+
+// unwritten is the record that o would write at a time.
+func unwritten(o app.SendOptions, at time.Time) *delay.Record {
+	return &delay.Record{Topic: o.Topic, Offset: -1, Timestamp: at.UnixMilli(), Key: o.Record.Key, Value: o.Record.Value, Headers: o.Record.Headers}
 }
 
 func showSend(p *terminal.Progress, at app.SendProgress, wait bool, now time.Time) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"delay-scheduler/app"
+	"delay-scheduler/delay"
 	"delay-scheduler/internal/cli/terminal"
 )
 
@@ -18,6 +19,9 @@ func printSend(w io.Writer, r app.SendResult, o app.SendOptions, output string) 
 	switch {
 	case output == "json":
 		return app.EncodeJSON(w, r)
+	case effectOf(o).Kind == delay.Cancels && r.Written == 1:
+		return terminal.Lines(w, "cancel written to "+positionOf(r.Records[0]),
+			`It cancels the record named "`+string(effectOf(o).Name)+`" if that is pending in the same partition.`)
 	case !o.Wait:
 		return printWritten(w, r)
 	}
@@ -34,11 +38,14 @@ func printSend(w io.Writer, r app.SendResult, o app.SendOptions, output string) 
 			return err
 		}
 	}
+	if r.Cancelled > 0 && r.Written > 1 {
+		fmt.Fprintf(w, "\n%d were cancelled or replaced by a later record with the same name.\n", r.Cancelled)
+	}
 	if r.Missing > 0 {
 		fmt.Fprintf(w, "\n%d did not arrive in %s or the dead-letter topic within %v of the due time.\n", r.Missing, r.Target, o.Timeout)
 		fmt.Fprintln(w, `Check that a scheduler is running ("scheduler health") and reads the topic ("scheduler offsets show").`)
 		if r.Trouble != "" {
-			fmt.Fprintln(w, "The target could not be read:", terminal.Escape(r.Trouble))
+			fmt.Fprintln(w, "A topic could not be read:", terminal.Escape(r.Trouble))
 		}
 	}
 	return nil
@@ -60,6 +67,13 @@ func printWritten(w io.Writer, r app.SendResult) error {
 func arrivalRows(records []app.Sent) (rows [][]string) {
 	for _, s := range records {
 		row := []string{positionOf(s), dueCell(s.Due), "-", "-", "-"}
+		switch by := s.CancelledBy; {
+		case by == nil:
+		case by.Effect == app.EffectReplace:
+			row[4] = "replaced by " + by.Position
+		default:
+			row[4] = "cancelled by " + by.Position
+		}
 		if a := s.Arrival; a != nil {
 			row[2] = terminal.Timestamp(a.At)
 			row[4] = fmt.Sprintf("%s/%d/%d", a.Topic, a.Partition, a.Offset)

@@ -1,0 +1,64 @@
+package app
+
+import (
+	"bytes"
+	"fmt"
+	"time"
+
+	"delay-scheduler/delay"
+)
+
+// CancelledBy is the later record that cancelled or replaced a named one.
+type CancelledBy struct {
+	Effect   string    `json:"effect"`   // EffectCancel or EffectReplace
+	Position string    `json:"position"` // topic/partition/offset
+	Seen     time.Time `json:"seen"`     // when Send read it
+}
+
+// nameWatch follows one name through one source partition.
+type nameWatch struct {
+	name    []byte
+	pending int64 // offset of the record that has the name; -1: none
+}
+
+// recognise reports the record that rec cancels or replaces.
+func (w *nameWatch) recognise(rec *delay.Record, now time.Time) (delivery, bool) {
+	effect := delay.EffectOf(rec)
+	if !bytes.Equal(effect.Name, w.name) {
+		return delivery{}, false
+	}
+	d := delivery{
+		from:        position{rec.Topic, rec.Partition, w.pending},
+		cancelledBy: &CancelledBy{Effect: EffectCancel, Position: fmt.Sprintf("%s/%d/%d", rec.Topic, rec.Partition, rec.Offset), Seen: now},
+	}
+	w.pending = -1
+	if effect.Kind == delay.Replaces {
+		d.cancelledBy.Effect, w.pending = EffectReplace, rec.Offset
+	}
+	return d, d.from.offset >= 0
+}
+
+// cancel counts a record as cancelled. Only a cancel before the due time is sure to win; after a
+// later one, the wait goes on until the record comes out or the timeout ends.
+func (s *sender) cancel(sent *Sent, by *CancelledBy) {
+	if sent.Arrival != nil || sent.CancelledBy != nil {
+		return
+	}
+	sent.CancelledBy = by
+	s.counts.Cancelled++
+	if !by.Seen.Before(sent.Due) {
+		s.unsure++
+	}
+}
+
+// uncancel takes that back for a record that came out.
+func (s *sender) uncancel(sent *Sent) {
+	if sent.CancelledBy == nil {
+		return
+	}
+	if !sent.CancelledBy.Seen.Before(sent.Due) {
+		s.unsure--
+	}
+	sent.CancelledBy = nil
+	s.counts.Cancelled--
+}
