@@ -114,3 +114,18 @@ func requireStageMetrics(t *testing.T, r *running, base string) {
 	}
 	require.NotContains(t, got, "delay_scheduler_stage_waiting_records redelivery")
 }
+
+func TestACancelDoesNotHideTheLastErrorOfAStage(t *testing.T) {
+	b := testkafka.Fake(t)
+	base, c := troubled(t, b)
+	for p := range int32(2) {
+		testkafka.ProduceTo(t, b, &kgo.Record{
+			Topic: base + "-retry", Partition: p, Key: []byte("k"), Headers: []kgo.RecordHeader{{Key: "delay-cancel", Value: []byte("n")}},
+		})
+	}
+
+	all, err := Stages(t.Context(), c, StagesOptions{Topics: []string{base}, Read: 1000})
+
+	require.NoError(t, err)
+	require.Equal(t, "Timeout: no answer", all[2].LastError)
+}

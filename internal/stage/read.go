@@ -18,6 +18,9 @@ import (
 // maxGroups bounds how many groups are asked for their offsets.
 const maxGroups = 200
 
+// newestTries bounds the requests that search a topic backwards for its newest error.
+const newestTries = 8
+
 // ErrNotFound means that a topic belongs to no business topic with a source.
 var ErrNotFound = errors.New("no delay or retry topic found")
 
@@ -131,8 +134,8 @@ func newestError(ctx context.Context, admin *kafka.Admin, topic string, bounds m
 			left[p] = b.Stable
 		}
 	}
-	// The last offset may be a transaction marker, so try the one before it too.
-	for range 2 {
+	// The last offsets may be transaction markers, cancels or control records.
+	for range newestTries {
 		for p := range left {
 			if left[p]--; left[p] < bounds[p].Start {
 				delete(left, p)
@@ -146,6 +149,9 @@ func newestError(ctx context.Context, admin *kafka.Admin, topic string, bounds m
 			return "", err
 		}
 		for p, rec := range records {
+			if kind := delay.EffectOf(&rec).Kind; kind == delay.Cancels || kind == delay.Controls {
+				continue
+			}
 			delete(left, p)
 			if rec.Timestamp >= newest.Timestamp {
 				newest = rec
