@@ -20,8 +20,11 @@ type Options struct {
 	Records  int           // how many are sent
 	MaxDelay time.Duration // delays are between 0 and this
 	KillAt   time.Duration // after the start of sending
-	Out      io.Writer
-	Live     bool // Out is a terminal: redraw one line instead of adding lines
+	// Cancels and Replacements are how many of the records are named and then cancelled or
+	// replaced: half before the kill, half while the scheduler is down.
+	Cancels, Replacements int
+	Out                   io.Writer
+	Live                  bool // Out is a terminal: redraw one line instead of adding lines
 }
 
 // Times of the demonstration.
@@ -36,6 +39,9 @@ const (
 
 // Run carries the demonstration out. The result is valid when err is nil.
 func Run(ctx context.Context, o Options) (Result, error) {
+	if o.Cancels < 0 || o.Replacements < 0 || o.named() > o.Records {
+		return Result{}, fmt.Errorf("cannot cancel %d and replace %d of %d records", o.Cancels, o.Replacements, o.Records)
+	}
 	topics := []devbroker.Topic{{Name: source, Partitions: 4}, {Name: deadLetters, Partitions: 1}}
 	scene, err := newScene(o.Binary, func(string) string { return "" }, append(topics, targets...)...)
 	if err != nil {
@@ -44,6 +50,7 @@ func Run(ctx context.Context, o Options) (Result, error) {
 	s := &show{
 		o: o, view: view{out: o.Out, live: o.Live, every: lineEvery}, tally: newTally(), child: scene.child,
 		asked: make(chan asked), arrivals: make(chan arrival), ready: make(chan struct{}), produced: make(chan struct{}),
+		killed: make(chan struct{}), endings: make(chan endings),
 	}
 	res, err := s.run(ctx, scene.broker.Addr())
 	return res, scene.close(ctx, o.Out, err, res.Kept())
@@ -59,6 +66,8 @@ type show struct {
 	arrivals chan arrival
 	ready    chan struct{} // closed when the first record of all has come through
 	produced chan struct{}
+	killed   chan struct{} // closed when the scheduler is dead
+	endings  chan endings
 
 	state    string
 	down     []span
@@ -78,7 +87,10 @@ func (s *show) run(ctx context.Context, brokers string) (Result, error) {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		defer close(s.produced)
-		return produce(ctx, brokers, s.o.Records, s.o.MaxDelay, s.ready, s.asked)
+		if err := produce(ctx, brokers, &s.o, s.ready, s.asked); err != nil {
+			return err
+		}
+		return s.endNamed(ctx, brokers)
 	})
 	g.Go(func() error { return read(ctx, brokers, targets, s.arrived) })
 	err := s.awaitReady(ctx)
@@ -134,6 +146,9 @@ func (s *show) watch(ctx context.Context) error {
 			if a.due.After(s.last) {
 				s.last = a.due
 			}
+		case e := <-s.endings:
+			s.tally.end(e)
+			s.view.say("cancelled %d records by name and replaced %d (scheduler %s)", len(e.cancelled), len(e.replaced), s.state)
 		case <-s.produced:
 			s.produced, s.sendDone = nil, true
 		case a := <-s.arrivals:
@@ -146,6 +161,7 @@ func (s *show) watch(ctx context.Context) error {
 			s.child.kill()
 			s.view.say("SIGKILL: killed the scheduler with %d records pending", s.pending())
 			s.state = "dead"
+			close(s.killed)
 			restart = time.After(downFor)
 		case <-restart:
 			if err := s.start(); err != nil {
@@ -182,7 +198,7 @@ func (s *show) draw() {
 		len(s.tally.due), s.pending(), len(s.tally.first), s.tally.worst.Milliseconds(), s.state)
 }
 
-func (s *show) pending() int { return len(s.tally.due) - len(s.tally.first) }
+func (s *show) pending() int { return s.tally.missing() }
 
 // recovered ends the outage with the first arrival after the restart.
 func (s *show) recovered() {

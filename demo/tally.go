@@ -19,12 +19,41 @@ type arrival struct {
 type tally struct {
 	due    map[int]time.Time
 	first  map[int]arrival
+	ended  map[int]ending
 	copies int
 	early  int
 	worst  time.Duration // lateness, outside the time that no scheduler was running
 }
 
-func newTally() *tally { return &tally{due: map[int]time.Time{}, first: map[int]arrival{}} }
+// ending is how and when Kafka acknowledged that a record is no longer wanted.
+type ending struct {
+	replaced bool
+	at       time.Time
+}
+
+func newTally() *tally {
+	return &tally{due: map[int]time.Time{}, first: map[int]arrival{}, ended: map[int]ending{}}
+}
+
+func (t *tally) end(e endings) {
+	for _, id := range e.cancelled {
+		t.ended[id] = ending{at: e.at}
+	}
+	for _, id := range e.replaced {
+		t.ended[id] = ending{replaced: true, at: e.at}
+	}
+}
+
+// missing counts the records that have not arrived and are still wanted.
+func (t *tally) missing() (n int) {
+	for id := range t.due {
+		_, arrived := t.first[id]
+		if _, ended := t.ended[id]; !arrived && !ended {
+			n++
+		}
+	}
+	return n
+}
 
 func (t *tally) sent(id int, due time.Time) { t.due[id] = due }
 
@@ -65,14 +94,29 @@ type Result struct {
 	// not part of the percentiles.
 	Outage     int           `json:"due_during_outage"`
 	OutageLate time.Duration `json:"outage_max_late_ns"`
+	// Cancelled and Replaced are the records that did not arrive for that reason. Unwanted are
+	// those that arrived although they were cancelled or replaced before their due time.
+	Cancelled int `json:"cancelled"`
+	Replaced  int `json:"replaced"`
+	Unwanted  int `json:"cancelled_but_delivered"`
 }
 
 // Kept says whether the promise was kept.
-func (r Result) Kept() bool { return r.Sent > 0 && r.Lost == 0 && r.Early == 0 }
+func (r Result) Kept() bool { return r.Sent > 0 && r.Lost == 0 && r.Early == 0 && r.Unwanted == 0 }
 
 func (t *tally) result(down []span) Result {
 	r := Result{Sent: len(t.due), Delivered: len(t.first), Early: t.early, Duplicates: t.copies}
-	r.Lost = r.Sent - r.Delivered
+	r.Lost = t.missing()
+	for id, e := range t.ended {
+		switch _, arrived := t.first[id]; {
+		case !arrived && e.replaced:
+			r.Replaced++
+		case !arrived:
+			r.Cancelled++
+		case e.at.Before(t.due[id]):
+			r.Unwanted++
+		}
+	}
 	var late []time.Duration
 	for id, a := range t.first {
 		d := a.arrived.Sub(t.due[id])

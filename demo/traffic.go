@@ -29,9 +29,10 @@ type asked struct {
 // first is the record that shows that the scheduler is there; it is not counted.
 const first = -1
 
-// produce writes one record without a delay and, once ready, n with delays of 0 to
-// most. It reports each as it is written.
-func produce(ctx context.Context, brokers string, n int, most time.Duration, ready <-chan struct{}, each chan<- asked) (err error) {
+// produce writes one record without a delay and, once ready, o.Records with delays of 0 to
+// o.MaxDelay. It reports each as it is written.
+func produce(ctx context.Context, brokers string, o *Options, ready <-chan struct{}, each chan<- asked) (err error) {
+	n := o.Records
 	w, err := newWriter(brokers, n+1)
 	if err != nil {
 		return err
@@ -46,14 +47,19 @@ func produce(ctx context.Context, brokers string, n int, most time.Duration, rea
 	pace := time.NewTicker(sendingTakes / time.Duration(n))
 	defer pace.Stop()
 	for id := range n {
-		wait := time.Duration(rand.Int64N(most.Milliseconds()+1)) * time.Millisecond
+		wait := time.Duration(rand.Int64N(o.MaxDelay.Milliseconds()+1)) * time.Millisecond
 		now := time.Now().Truncate(time.Millisecond)
+		r := record(id, now, wait)
+		if id < o.named() {
+			wait = o.MaxDelay // still pending at the kill
+			r = withName(record(id, now, wait), id)
+		}
 		select {
 		case each <- asked{id, now.Add(wait)}:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		w.producer.Produce(source, []delay.Outgoing{record(id, now, wait)})
+		w.producer.Produce(source, []delay.Outgoing{r})
 		select {
 		case <-pace.C:
 		case <-ctx.Done():
@@ -63,9 +69,11 @@ func produce(ctx context.Context, brokers string, n int, most time.Duration, rea
 	return nil
 }
 
+func keyOf(id int) []byte { return fmt.Appendf(nil, "order-%d", id) }
+
 func record(id int, now time.Time, wait time.Duration) delay.Outgoing {
 	return delay.Outgoing{
-		Topic: source, Key: fmt.Appendf(nil, "order-%d", id), Value: strconv.AppendInt(nil, int64(id), 10), Timestamp: now.UnixMilli(), Tag: id,
+		Topic: source, Key: keyOf(id), Value: strconv.AppendInt(nil, int64(id), 10), Timestamp: now.UnixMilli(), Tag: id,
 		Headers: []delay.Header{
 			{Key: []byte(delay.HeaderTargetTopic), Value: []byte(targets[(id+1)%len(targets)].Name)},
 			{Key: []byte(delay.HeaderDelayMS), Value: strconv.AppendInt(nil, wait.Milliseconds(), 10)},

@@ -18,9 +18,11 @@ import (
 
 // Parameters of the delay demo, which takes about 20 seconds.
 const (
-	demoRecords  = 300
-	demoMaxDelay = 12 * time.Second
-	demoKillAt   = 5 * time.Second
+	demoRecords      = 300
+	demoMaxDelay     = 12 * time.Second
+	demoKillAt       = 5 * time.Second
+	demoCancels      = 50
+	demoReplacements = 10
 )
 
 func newDemo() *cobra.Command {
@@ -30,7 +32,8 @@ func newDemo() *cobra.Command {
 		Short: "Run a 20-second demo of delayed delivery across a crash",
 		Long: `Run a 20-second demo that needs no cluster or configuration. It starts an embedded broker and a
 scheduler process, sends 300 records with delays of 0 to 12 s, and kills and restarts the scheduler
-after 5 s. The exit code is 0 only if no record was lost or early.`,
+after 5 s. It cancels 50 of the records and replaces 10, half of them while the scheduler is down.
+The exit code is 0 only if no record was lost or early, and no cancelled or replaced one arrived.`,
 		Example: "  scheduler demo\n  scheduler demo -o json",
 		Args:    command.Args(cobra.NoArgs),
 		RunE:    func(c *cobra.Command, _ []string) error { return runDemo(c, output, printDemo, delayDemo) },
@@ -43,6 +46,7 @@ after 5 s. The exit code is 0 only if no record was lost or early.`,
 func delayDemo(ctx context.Context, binary string, view io.Writer) (demo.Result, error) {
 	return demo.Run(ctx, demo.Options{
 		Binary: binary, Records: demoRecords, MaxDelay: demoMaxDelay, KillAt: demoKillAt,
+		Cancels: demoCancels, Replacements: demoReplacements,
 		Out: view, Live: terminal.IsTerminal(view),
 	})
 }
@@ -75,16 +79,20 @@ func runDemo[R interface{ Kept() bool }](
 
 func printDemo(w io.Writer, r demo.Result) error {
 	fmt.Fprintln(w)
-	head := []string{"SENT", "DELIVERED", "LOST", "EARLY", "DUPLICATES", "P50 LATE", "P99 LATE", "MAX LATE"}
+	head := []string{"SENT", "DELIVERED", "CANCELLED", "REPLACED", "LOST", "EARLY", "DUPLICATES", "P50 LATE", "P99 LATE", "MAX LATE"}
 	row := []string{
-		strconv.Itoa(r.Sent), strconv.Itoa(r.Delivered), strconv.Itoa(r.Lost), strconv.Itoa(r.Early), strconv.Itoa(r.Duplicates),
+		strconv.Itoa(r.Sent), strconv.Itoa(r.Delivered), strconv.Itoa(r.Cancelled), strconv.Itoa(r.Replaced),
+		strconv.Itoa(r.Lost), strconv.Itoa(r.Early), strconv.Itoa(r.Duplicates),
 		milliseconds(r.P50), milliseconds(r.P99), milliseconds(r.Max),
 	}
 	if err := terminal.Table(w, head, [][]string{row}); err != nil {
 		return err
 	}
-	verdict := "Nothing was lost, and nothing was early."
-	if !r.Kept() {
+	verdict := "Nothing was lost, nothing was early, and no cancelled or replaced record arrived."
+	switch {
+	case r.Unwanted > 0:
+		verdict = fmt.Sprintf("FAILED: %d cancelled or replaced records arrived.", r.Unwanted)
+	case !r.Kept():
 		verdict = "FAILED: records were lost or delivered early."
 	}
 	fmt.Fprintf(w, "\n%s\n", verdict)

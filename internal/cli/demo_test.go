@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"io"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -23,12 +24,13 @@ func TestNothingIsLostInADemonstration(t *testing.T) {
 	defer cancel()
 	var view output
 
-	r, err := demo.Run(ctx, demo.Options{Binary: binary, Records: 60, MaxDelay: 4 * time.Second, KillAt: 2 * time.Second, Out: &view})
+	r, err := demo.Run(ctx, demo.Options{Binary: binary, Records: 60, Cancels: 8, Replacements: 2, MaxDelay: 4 * time.Second, KillAt: 2 * time.Second, Out: &view})
 
 	require.NoError(t, err, view.String())
 	require.True(t, r.Kept(), "%+v %s", r, view.String())
-	require.Equal(t, 60, r.Sent)
-	require.Equal(t, 60, r.Delivered)
+	require.Equal(t, 62, r.Sent)
+	require.Equal(t, 62, r.Delivered+r.Cancelled+r.Replaced) // on a slow machine a cancel may be too late
+	require.Equal(t, 2, strings.Count(view.String(), "cancelled 4 records by name and replaced 1"))
 	require.Contains(t, view.String(), "SIGKILL")
 	require.Contains(t, view.String(), "restarted")
 	require.NotContains(t, view.String(), "\x1b", "no terminal")
