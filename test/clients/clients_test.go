@@ -4,13 +4,19 @@ package clients
 
 import (
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"delay-scheduler/config"
+	"delay-scheduler/internal/testkafka"
 )
 
 // delay is what all examples ask for, in ms, and late what a busy machine may add.
@@ -68,6 +74,7 @@ func (w world) examples(t *testing.T) {
 		said[o.name] = o.output
 	}
 	t.Run("records arrive as they were sent", func(t *testing.T) { w.checkExamples(t, target) })
+	t.Run("named records are cancelled", func(t *testing.T) { w.checkCancels(t, target) })
 	t.Run("nothing is refused", func(t *testing.T) { require.Empty(t, dead.all()) })
 	t.Run("keys land where a Java producer puts them", w.checkKeys)
 	t.Run("gaps are those of the document", func(t *testing.T) { w.checkGaps(t, said["Gaps.java"]) })
@@ -102,6 +109,35 @@ func (w world) checkExamples(t *testing.T, target *reader) {
 	require.Empty(t, missing)
 }
 
+// cancelled are the keys of the records that the examples name and cancel, one for each language.
+var cancelled = []string{"order-6", "order-7", "order-8", "order-9", "order-10"}
+
+// checkCancels waits until the commits cover the whole delay topic. A named record is due in 30
+// minutes, so its partition's commit can pass it only if it was cancelled.
+func (w world) checkCancels(t *testing.T, target *reader) {
+	names, cancels, ends := map[string]string{}, map[string]string{}, map[int32]int64{}
+	for _, r := range w.source(t) {
+		ends[r.Partition] = r.Offset + 1
+		if name := value(r.Record, "delay-name"); name != nil {
+			require.Equal(t, "1800000", string(value(r.Record, "delay-ms")))
+			names[string(r.Key)] = string(name)
+		}
+		if name := value(r.Record, "delay-cancel"); name != nil {
+			cancels[string(r.Key)] = string(name)
+		}
+	}
+	require.ElementsMatch(t, cancelled, slices.Collect(maps.Keys(names)))
+	require.Equal(t, names, cancels)
+	for partition, end := range ends {
+		require.Eventually(t, func() bool {
+			return testkafka.Committed(t, w, config.Default().Group.ID, "orders-delay")[partition].Offset == end
+		}, patience, 100*time.Millisecond, "a record of partition %d is still pending", partition)
+	}
+	for _, r := range target.all() {
+		require.NotContains(t, cancelled, string(r.Key))
+	}
+}
+
 // checkTime compares the due time with what was asked for, and the arrival with the due time.
 func (w world) checkTime(t *testing.T, name string, r arrival, was *kgo.Record, due string) {
 	want := was.Timestamp.UnixMilli() + delay
@@ -120,14 +156,22 @@ func (w world) checkTime(t *testing.T, name string, r arrival, was *kgo.Record, 
 	require.Less(t, arrived, want+late, "late: %s", name)
 }
 
-// asked are the records of the examples' delay topic, by the delay-id that they must get.
-func (w world) asked(t *testing.T) map[string]*kgo.Record {
-	n := 0
+// source reads the examples' delay topic.
+func (w world) source(t *testing.T) []arrival {
+	n := 2 * len(cancelled)
 	for _, records := range wanted {
 		n += len(records)
 	}
+	return w.read(t, "orders-delay").exactly(n, patience)
+}
+
+// asked are the records that must arrive, by the delay-id that they must get.
+func (w world) asked(t *testing.T) map[string]*kgo.Record {
 	asked := make(map[string]*kgo.Record)
-	for _, r := range w.read(t, "orders-delay").exactly(n, patience) {
+	for _, r := range w.source(t) {
+		if slices.Contains(cancelled, string(r.Key)) {
+			continue
+		}
 		asked[fmt.Sprintf("%s/%d/%d/%d", r.Topic, r.Partition, r.Offset, r.Timestamp.UnixMilli())] = r.Record
 	}
 	return asked
