@@ -215,7 +215,7 @@ linters:
         below-app:
           list-mode: lax
           files:
-            - "**/internal/{dlqservice,httpserver,inspect,lifecycle,monitor,safejson,setup,stage}/*.go"
+            - "**/internal/{dlqservice,httpserver,inspect,lifecycle,monitor,safejson,setup,stage,targets,targets/state}/*.go"
           deny:
             - pkg: delay-scheduler/app
               desc: "app wires these packages; they never import it"

@@ -92,13 +92,15 @@ func (a *App) runScheduler(ctx, hurry context.Context) error {
 		return err
 	}
 	a.parts.Store(p)
-	a.health.attach(p.ready, troubles(p.scheduler.Troubles), troubles(p.forwarder.Degraded), troubles(p.monitors.Troubles), troubles(a.dlq.Troubles))
+	a.health.attach(p.ready, troubles(p.scheduler.Troubles), troubles(p.forwarder.Degraded), troubles(p.monitors.Troubles),
+		troubles(p.targets.Troubles), troubles(a.dlq.Troubles))
 	a.health.set("running")
 	var background sync.WaitGroup
 	defer background.Wait()
 	ctx, cancel := context.WithCancel(ctx) // The membership may fail before ctx ends.
 	defer cancel()
 	background.Go(func() { a.health.watch(ctx) })
+	background.Go(func() { p.targets.Run(ctx) })
 	background.Go(func() { p.monitors.Run(ctx, a.skipPreflight) })
 	if a.config.DeadLetters.Enabled {
 		background.Go(func() { a.dlq.Supervise(ctx, hurry) })

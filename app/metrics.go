@@ -8,6 +8,7 @@ import (
 	"delay-scheduler/deadletter"
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/monitor"
+	"delay-scheduler/internal/targets"
 	"delay-scheduler/scheduler"
 )
 
@@ -40,7 +41,7 @@ func (g *healthGauges) Collect(ch chan<- prometheus.Metric) {
 		ready = 1
 	}
 	ch <- prometheus.MustNewConstMetric(g.ready, prometheus.GaugeValue, ready)
-	counts := map[string]float64{}
+	counts := map[string]float64{targets.ReasonState: 0}
 	for _, reason := range slices.Concat(scheduler.TroubleReasons(), forward.TroubleReasons(), deadletter.TroubleReasons(), monitor.TroubleReasons()) {
 		counts[reason] = 0
 	}

@@ -15,6 +15,7 @@ import (
 	"delay-scheduler/internal/lifecycle"
 	"delay-scheduler/internal/monitor"
 	"delay-scheduler/internal/setup"
+	"delay-scheduler/internal/targets"
 	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 )
@@ -27,6 +28,7 @@ type parts struct {
 	scheduler *scheduler.Scheduler
 	group     *kafka.Group
 	monitors  *monitor.Set
+	targets   *targets.Member
 	joined    atomic.Bool // it has been a member at least once
 }
 
@@ -68,13 +70,22 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 	if p.sources, err = setup.NewSources(c); err != nil {
 		return nil, err
 	}
+	admin, err := kafka.NewAdmin(cluster)
+	if err != nil {
+		return nil, err
+	}
+	closers.AddFunc("state topic", admin.Close)
 	retention := monitor.NewRetentionCache()
+	members := monitor.NewMembers(c, func() kafka.Status { return p.group.Status() })
+	p.targets = targets.NewMember(c, cluster, admin, members, log)
+	reg.MustRegister(p.targets)
 	p.scheduler, err = scheduler.New(scheduler.Options{
 		CommitInterval: c.Commit.Interval, MetadataLimit: c.Commit.MetadataLimit,
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout,
-		Source: p.sources.Of, Retention: retention.Of,
+		Source: p.sources.Of, Retention: retention.Of, Upgraded: members.Upgraded,
 	}, scheduler.Parts{
 		Log: fetcher, Recaller: fetcher, Outlet: outlet{p.forwarder}, Budget: p.budget, Clock: clock, Witness: brokerClock,
+		Limiter: p.targets.Limiter,
 	}, log, reg)
 	if err != nil {
 		return nil, err
@@ -90,7 +101,7 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 		return nil, err
 	}
 	p.monitors = monitor.New(monitor.Options{
-		Config: c, Sources: p.sources, Retention: retention,
+		Config: c, Sources: p.sources, Retention: retention, Members: members, AnyPaused: func() bool { return len(p.targets.Pauses()) > 0 },
 		Scheduler: p.scheduler, Membership: p.group.Status, DecisionGroup: DecisionGroup(c),
 	}, log, reg)
 	return p, nil
@@ -111,15 +122,15 @@ func (o outlet) Open(topic string, partition int32, rules *delay.Rules) schedule
 	return o.f.Open(topic, partition, rules)
 }
 
-// ready reports whether the scheduler is a member of its group, and if not, why.
+// ready reports whether the scheduler is a member of its group and knows the pauses, and if not, why.
 func (p *parts) ready() (bool, string) {
 	st := p.group.Status()
 	if st.Joined {
 		p.joined.Store(true)
-		return true, ""
+		return p.targets.Ready()
 	}
 	if p.joined.Load() && st.LastError == "" && time.Since(st.Since) < lifecycle.RejoinGrace {
-		return true, ""
+		return p.targets.Ready()
 	}
 	if st.LastError != "" {
 		return false, "not a member of the group: " + st.LastError

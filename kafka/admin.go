@@ -98,7 +98,7 @@ func (a *Admin) topic(ctx context.Context, name string) (connection.TopicMetadat
 	if !ok || errors.Is(t.Err, sarama.ErrUnknownTopicOrPartition) {
 		return connection.TopicMetadata{}, nil, ErrUnknownTopic
 	}
-	return t, m.Brokers, t.Err
+	return t, m.Brokers, connection.WrapForbidden(t.Err)
 }
 
 // retryTransient retries errors that end with an election or with replication.

@@ -27,6 +27,7 @@ type Facts struct {
 
 	Topics      map[string]bool // the names of all visible topics
 	OtherGroups *GroupSearch    // nil: there was no search
+	State       *StateTopic     // nil: it is neither configured nor visible
 }
 
 // Settings are what the configuration says.
@@ -45,6 +46,23 @@ type Settings struct {
 	// Rules are digests of the settings that members must agree on, by configuration key.
 	// Empty: members are not compared.
 	Rules map[string]string
+	// Features are those that an old member ignores and that are configured or seen in use.
+	Features []string
+}
+
+// The features that an old member ignores.
+const (
+	FeatureHeaders  = "records that name, cancel or expire"
+	FeatureLateness = "sources[].max_lateness"
+	FeatureLimits   = "targets.limits"
+	FeaturePause    = "a paused target"
+)
+
+// Use adds a feature, once.
+func (s *Settings) Use(feature string) {
+	if !slices.Contains(s.Features, feature) {
+		s.Features = append(s.Features, feature)
+	}
 }
 
 // Rights are the operations that the cluster lets us do with something, by Kafka's
@@ -150,6 +168,10 @@ type Pending struct {
 	Group string
 	// Nowhere says that there is no such topic, or none that we may see.
 	Nowhere bool
+	// Extended says that it has a header that old members ignore.
+	Extended bool
+	// Cancels says that it is a cancel or a control record, which has no target and is not refused.
+	Cancels bool
 }
 
 // DeadLetter is a topic that refused records go to.

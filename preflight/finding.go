@@ -60,6 +60,8 @@ const (
 	IDHeld             = "held_records"
 	IDMirror           = "mirrored_topic"
 	IDTopicIDs         = "topic_ids"
+	IDState            = "state_topic"
+	IDPaused           = "paused_target"
 	IDMemory           = "memory"
 )
 

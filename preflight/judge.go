@@ -25,6 +25,7 @@ func Judge(f Facts) []Finding {
 	}
 	j.deadLetters()
 	j.targets()
+	j.stateTopic()
 	j.offsets()
 	j.access()
 	j.allowed()

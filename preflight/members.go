@@ -25,7 +25,7 @@ func (g Group) MembersKnown() bool {
 func (g Group) OldMembers() (names []string) {
 	for _, m := range g.Members {
 		if m.Subscription != nil && !m.Subscription.Upgraded {
-			names = append(names, m.name())
+			names = append(names, m.Name())
 		}
 	}
 	slices.Sort(names)
@@ -39,26 +39,20 @@ func (j *judge) memberRules() {
 	}
 	group := j.Settings.Group
 	var announced []Member
-	var silent []string
 	for _, m := range j.Group.Members {
 		switch {
 		case m.Subscription == nil:
 			j.add(IDRules, Unknown, group, "the members' rules cannot be read in state "+j.Group.State, "check again when the group is stable")
 			return
-		case len(m.Subscription.Rules) == 0:
-			silent = append(silent, m.name())
-		default:
+		case len(m.Subscription.Rules) > 0:
 			announced = append(announced, m)
 		}
 	}
-	if len(silent) > 0 {
-		slices.Sort(silent)
-		j.add(IDOldMembers, Unknown, group, "the rules of an older scheduler or another program cannot be compared: "+some(silent), "upgrade every member")
-	}
+	j.oldMembers()
 	if len(announced) == 0 {
 		return
 	}
-	slices.SortFunc(announced, func(a, b Member) int { return strings.Compare(a.name(), b.name()) })
+	slices.SortFunc(announced, func(a, b Member) int { return strings.Compare(a.Name(), b.Name()) })
 	const fix = "give all members the same configuration, or give each service its own group.id and sources"
 	mismatch, topic := firstMismatch(announced)
 	switch local := differingRules(j.Settings.Rules, announced[0].Subscription.Rules); {
@@ -73,6 +67,19 @@ func (j *judge) memberRules() {
 	}
 }
 
+func (j *judge) oldMembers() {
+	old := j.Group.OldMembers()
+	if len(old) == 0 {
+		return
+	}
+	const harm = "sends cancelled records, dead-letters cancels, and ignores expiry, pauses and limits"
+	if used := j.Settings.Features; len(used) > 0 {
+		j.add(IDOldMembers, Fail, j.Settings.Group, fmt.Sprintf("an older scheduler %s (in use: %s): %s", harm, strings.Join(used, "; "), some(old)), "upgrade or stop every old member")
+		return
+	}
+	j.add(IDOldMembers, Unknown, j.Settings.Group, "the rules of an older scheduler or another program cannot be compared: "+some(old), "upgrade every member: an older scheduler "+harm)
+}
+
 // firstMismatch describes two members with different rules. It prefers a pair that shares
 // a topic, and then returns that topic too.
 func firstMismatch(members []Member) (mismatch, topic string) {
@@ -82,7 +89,7 @@ func firstMismatch(members []Member) (mismatch, topic string) {
 			if len(keys) == 0 {
 				continue
 			}
-			mismatch = fmt.Sprintf("members %s and %s differ in %s", a.name(), b.name(), some(keys))
+			mismatch = fmt.Sprintf("members %s and %s differ in %s", a.Name(), b.Name(), some(keys))
 			for _, topic := range a.Subscription.Topics {
 				if slices.Contains(b.Subscription.Topics, topic) {
 					return mismatch, topic
@@ -104,7 +111,8 @@ func differingRules(a, b map[string]string) (keys []string) {
 	return keys
 }
 
-func (m Member) name() string {
+// Name identifies the member to an operator.
+func (m Member) Name() string {
 	return fmt.Sprintf("%q at %s", cmp.Or(m.InstanceID, m.ID), m.Host)
 }
 

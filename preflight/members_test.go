@@ -7,7 +7,7 @@ import (
 )
 
 func member(id, topic string, rules map[string]string) Member {
-	return Member{ID: id, ClientID: "delay-scheduler-group", Host: "/host", Subscription: &Subscription{Topics: []string{topic}, Rules: rules}}
+	return Member{ID: id, ClientID: "delay-scheduler-group", Host: "/host", Subscription: &Subscription{Topics: []string{topic}, Rules: rules, Upgraded: rules != nil}}
 }
 
 func TestMembersRulesAreCompared(t *testing.T) {

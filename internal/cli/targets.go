@@ -1,11 +1,207 @@
 package cli
 
 import (
-	"github.com/spf13/cobra"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
 
+	"github.com/spf13/cobra"
+	"go.uber.org/zap"
+
+	"delay-scheduler/app"
+	"delay-scheduler/config"
 	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/terminal"
+	"delay-scheduler/internal/targets"
 )
 
+// targetsTimeout limits a command, apart from its waits for the members.
+const targetsTimeout = time.Minute
+
 func newTargets() *cobra.Command {
-	return command.Group(&cobra.Command{Use: "targets"})
+	c := command.Group(&cobra.Command{
+		Use:   "targets",
+		Short: "List, pause and resume the topics that records are sent to",
+		Example: `  scheduler targets list -c scheduler.yaml
+  scheduler targets pause orders -c scheduler.yaml --reason "database migration"
+  scheduler targets resume orders -c scheduler.yaml`,
+	})
+	c.AddCommand(newTargetsList(), newTargetsPause(), newTargetsResume())
+	return c
+}
+
+func newTargetsList() *cobra.Command {
+	var output string
+	c := &cobra.Command{
+		Use:   "list",
+		Short: "Show the targets with their pauses and rate limits",
+		Long: `Show the paused targets, the topics that match targets.limits and the business topics of the
+sources. Pauses are read from Kafka, and rate limits from this command's configuration. No scheduler
+needs to be running.`,
+		Example: `  scheduler targets list -c scheduler.yaml
+  scheduler targets list -c scheduler.yaml -o json`,
+		Args: command.Args(cobra.NoArgs),
+	}
+	s := command.ClusterFlags(c, command.GroupFlag)
+	command.OutputFlag(c, &output)
+	c.RunE = s.RunE(func(cfg *config.Config, _ []string) error {
+		service, err := targets.NewService(cfg, zap.NewNop())
+		if err != nil {
+			return err
+		}
+		defer service.Close()
+		ctx, cancel := command.Context(c, targetsTimeout)
+		defer cancel()
+		list, err := service.List(ctx)
+		if err != nil {
+			return err
+		}
+		printTargetWarnings(c.ErrOrStderr(), list.Warnings)
+		if output == "json" {
+			return app.EncodeJSON(c.OutOrStdout(), list)
+		}
+		return printTargets(c.OutOrStdout(), list)
+	})
+	return c
+}
+
+func printTargets(w io.Writer, list targets.List) error {
+	if len(list.Targets) == 0 {
+		_, err := fmt.Fprintln(w, "no target is paused or limited, and no source has a business topic")
+		return err
+	}
+	var rows [][]string
+	for _, t := range list.Targets {
+		state, rate, since, by, reason := "active", "-", "-", "-", "-"
+		if p := t.Pause; p != nil {
+			state, since, by, reason = "paused", terminal.Timestamp(p.Since), cmp.Or(p.By, by), cmp.Or(p.Reason, reason)
+		} else if len(list.Warnings) > 0 {
+			state = "unknown"
+		}
+		if !t.Exists {
+			state += " (no such topic)"
+		}
+		if t.Rate > 0 {
+			rate = terminal.Rate(float64(t.Rate))
+		}
+		rows = append(rows, []string{t.Name, state, rate, since, by, reason})
+	}
+	return terminal.WrappedTable(w, []string{"TARGET", "STATE", "RATE", "SINCE", "BY", "REASON"}, rows)
+}
+
+func newTargetsPause() *cobra.Command {
+	var r targets.Request
+	c := &cobra.Command{
+		Use:   "pause TARGET",
+		Short: "Stop sending to a target until it is resumed",
+		Long: `Stop every member from sending to a target. Its records wait in their sources, where they can still
+expire or be deleted by retention. Records that are already in flight are delivered.
+
+The pause is stored in the state topic (targets.state_topic), which the first pause creates. It
+survives restarts and never expires. The command refuses if the group has an old member.
+
+The exit code is 1 if a member does not confirm the pause within --wait. It stays stored.`,
+		Example: `  scheduler targets pause orders -c scheduler.yaml
+  scheduler targets pause orders -c scheduler.yaml --reason "database migration" -o json`,
+	}
+	c.Flags().StringVar(&r.Reason, "reason", "", "why the target is paused, shown by targets list")
+	return targetChange(c, &r, (*targets.Service).Pause)
+}
+
+func newTargetsResume() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "resume TARGET",
+		Short: "Send to a paused target again",
+		Long: `End a pause. The records that became due meanwhile are sent at once, unless targets.limits caps the
+target's rate.
+
+The exit code is 1 if a member does not confirm the change within --wait. It stays stored.`,
+		Example: `  scheduler targets resume orders -c scheduler.yaml`,
+	}
+	return targetChange(c, &targets.Request{}, (*targets.Service).Resume)
+}
+
+// targetChange completes the pause or resume command.
+func targetChange(c *cobra.Command, r *targets.Request, do func(*targets.Service, context.Context, targets.Request) (targets.Change, error)) *cobra.Command {
+	var output string
+	c.Args = command.Args(cobra.ExactArgs(1))
+	s := command.ClusterFlags(c, command.GroupFlag)
+	c.Flags().DurationVar(&r.Wait, "wait", targets.DefaultWait, "how long members have to confirm the change")
+	command.OutputFlag(c, &output)
+	c.RunE = s.RunE(func(cfg *config.Config, args []string) error {
+		if r.Wait <= 0 || r.Wait > time.Hour {
+			return command.Usagef("--wait is %s, must be above 0 and at most 1h", r.Wait)
+		}
+		service, err := targets.NewService(cfg, zap.NewNop()) // the members log the change
+		if err != nil {
+			return err
+		}
+		defer service.Close()
+		ctx, cancel := command.Context(c, targetsTimeout+2*r.Wait)
+		defer cancel()
+		r.Target, r.By = args[0], targetsOperator()
+		change, err := do(service, ctx, *r)
+		if errors.Is(err, targets.ErrInvalid) {
+			return command.Usage(err)
+		}
+		if err != nil {
+			return err
+		}
+		printTargetWarnings(c.ErrOrStderr(), change.Warnings)
+		if output == "json" {
+			err = app.EncodeJSON(c.OutOrStdout(), change)
+		} else {
+			_, err = fmt.Fprintln(c.OutOrStdout(), terminal.EscapeLines(describeTargetChange(change, cfg.StateTopic())))
+		}
+		if err == nil && !change.InEffect {
+			return command.ErrReported
+		}
+		return err
+	})
+	return c
+}
+
+// targetsOperator names who runs the command.
+func targetsOperator() string {
+	return cmp.Or(os.Getenv("SCHEDULER_OPERATOR"), os.Getenv("USER"), os.Getenv("USERNAME"))
+}
+
+func describeTargetChange(c targets.Change, stateTopic string) string {
+	t := c.Target
+	if !c.InEffect {
+		text := "the change to " + t.Name + " is stored, but not confirmed"
+		if len(c.Unconfirmed) > 0 {
+			text += " by " + strings.Join(c.Unconfirmed, ", ") + "\nmembers need READ and WRITE on " + stateTopic + " (scheduler topics acls --pause)"
+		}
+		return text + "\nrepeat the command to check again"
+	}
+	var text string
+	switch {
+	case t.Paused && c.Changed:
+		text = t.Name + " is paused"
+	case t.Paused:
+		text = t.Name + " has been paused since " + terminal.Timestamp(t.Pause.Since)
+	case c.Changed:
+		text = t.Name + " is resumed"
+	default:
+		return t.Name + " is not paused"
+	}
+	switch {
+	case c.Confirmed == 0:
+		return text + ": no member is running, and any that starts will obey"
+	case t.Paused:
+		return text + ": confirmed by " + terminal.Count(c.Confirmed, "member") + "; records already in flight may still arrive"
+	}
+	return text + ": confirmed by " + terminal.Count(c.Confirmed, "member")
+}
+
+func printTargetWarnings(w io.Writer, warnings []string) {
+	for _, warning := range warnings {
+		fmt.Fprintln(w, "warning:", terminal.Escape(warning))
+	}
 }

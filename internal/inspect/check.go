@@ -56,7 +56,13 @@ func Settings(c *config.Config) preflight.Settings {
 	if len(c.Sources) == 0 {
 		s.Allow = c.Targets.Allow
 	}
+	if len(c.Targets.Limits) > 0 {
+		s.Use(preflight.FeatureLimits)
+	}
 	for i := range c.Sources {
+		if c.Sources[i].MaxLateness > 0 {
+			s.Use(preflight.FeatureLateness)
+		}
 		rules := c.TargetsOf(&c.Sources[i])
 		allow := rules.Allow
 		if len(allow) == 0 {
@@ -111,6 +117,9 @@ func (g *gatherer) gather(ctx context.Context) error {
 	g.facts.Group = Group(ctx, g.admin, g.config.Group.ID)
 	// Before the slow steps, which would make the newest record look older than it is.
 	g.facts.Now = time.Now()
+	if err := g.stateTopic(ctx); err != nil {
+		return err
+	}
 	if g.full {
 		g.otherGroups(ctx)
 		if err := g.scanPending(ctx); err != nil {

@@ -25,31 +25,54 @@ const (
 	searchPausePerGroup = 50 * time.Millisecond
 )
 
-// groupMonitor reports members with different rules and other scheduler groups on the
+// groupMonitor reports old members, members with different rules and other scheduler groups on the
 // claimed partitions. It polls, because a static member restarts without a rebalance.
 type groupMonitor struct {
 	config     *config.Config
 	partitions func() []scheduler.PartitionStatus
+	anyPaused  func() bool
 	log        *zap.Logger
 	grace      time.Duration
 
-	// Owned by run.
+	// Owned by watch.
 	mismatchSince time.Time // zero: the members agree
 	oldMembers    string    // the finding that was last logged
 
-	mu               sync.Mutex // guards what follows
-	mismatch, others []scheduler.Trouble
+	mu                    sync.Mutex // guards what follows
+	mismatch, old, others []scheduler.Trouble
 }
 
-func newGroupMonitor(c *config.Config, partitions func() []scheduler.PartitionStatus, log *zap.Logger) *groupMonitor {
-	return &groupMonitor{config: c, partitions: partitions, log: log.Named("group"), grace: min(mismatchGrace, max(c.Kafka.MetadataRefresh, time.Second))}
+func newGroupMonitor(c *config.Config, partitions func() []scheduler.PartitionStatus, anyPaused func() bool, log *zap.Logger) *groupMonitor {
+	return &groupMonitor{
+		config: c, partitions: partitions, anyPaused: anyPaused, log: log.Named("group"),
+		grace: min(mismatchGrace, max(c.Kafka.MetadataRefresh, time.Second)),
+	}
 }
 
-func (m *groupMonitor) run(ctx context.Context, admin *kafka.Admin) {
+// watch judges every description of the group that members requests.
+func (m *groupMonitor) watch(ctx context.Context, admin *kafka.Admin, members *Members) {
+	members.run(ctx, m.grace/3, func(ctx context.Context) preflight.Group {
+		limited, cancel := context.WithTimeout(ctx, checkTimeout)
+		defer cancel()
+		group := inspect.Group(limited, admin, m.config.Group.ID)
+		m.observeMembers(group)
+		return group
+	})
+}
+
+// settings adds the features that this process sees in use.
+func (m *groupMonitor) settings() preflight.Settings {
+	s := inspect.Settings(m.config)
+	if m.anyPaused() {
+		s.Use(preflight.FeaturePause)
+	}
+	return s
+}
+
+func (m *groupMonitor) search(ctx context.Context, admin *kafka.Admin) {
 	var nextSearch time.Time
 	for wait.Sleep(ctx, m.grace/3) {
 		limited, cancel := context.WithTimeout(ctx, checkTimeout)
-		m.observeMembers(inspect.Group(limited, admin, m.config.Group.ID))
 		if !time.Now().Before(nextSearch) {
 			// A running scheduler commits all its partitions, so one of each topic finds it.
 			sample := map[string][]int32{}
@@ -70,9 +93,11 @@ func (m *groupMonitor) observeMembers(group preflight.Group) {
 	if group.Err != "" {
 		return
 	}
-	var mismatch []scheduler.Trouble
-	for _, f := range preflight.JudgeGroups(preflight.Facts{Settings: inspect.Settings(m.config), Group: group}) {
+	var mismatch, old []scheduler.Trouble
+	for _, f := range preflight.JudgeGroups(preflight.Facts{Settings: m.settings(), Group: group}) {
 		switch {
+		case f.ID == preflight.IDOldMembers && f.Severity == preflight.Fail:
+			old = append(old, scheduler.Trouble{Reason: reasonOldMember, Subject: f.Subject, Detail: f.Found + ": " + f.Do})
 		case f.ID == preflight.IDOldMembers && f.Found != m.oldMembers:
 			m.oldMembers = f.Found
 			m.log.Info(f.Found)
@@ -82,6 +107,9 @@ func (m *groupMonitor) observeMembers(group preflight.Group) {
 			mismatch = append(mismatch, scheduler.Trouble{Reason: reasonRules, Subject: f.Subject, Detail: f.Found + ": " + f.Do})
 		}
 	}
+	m.mu.Lock()
+	m.old = old // without a grace period: the harm is immediate
+	m.mu.Unlock()
 	switch {
 	case mismatch == nil:
 		m.mismatchSince = time.Time{}
@@ -116,5 +144,5 @@ func (m *groupMonitor) observeOthers(search *preflight.GroupSearch) {
 func (m *groupMonitor) troubles() []scheduler.Trouble {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.Concat(m.mismatch, m.others)
+	return slices.Concat(m.mismatch, m.old, m.others)
 }

@@ -10,6 +10,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/wait"
 	"delay-scheduler/preflight"
+	"delay-scheduler/scheduler"
 )
 
 func TestOnlyALastingMismatchDegrades(t *testing.T) {
@@ -21,7 +22,7 @@ func TestOnlyALastingMismatchDegrades(t *testing.T) {
 	}
 	rebalancing := preflight.Group{Members: []preflight.Member{{}}}
 	synctest.Test(t, func(t *testing.T) {
-		m := newGroupMonitor(config.Default(), nil, zap.NewNop())
+		m := newGroupMonitor(config.Default(), func() []scheduler.PartitionStatus { return nil }, func() bool { return false }, zap.NewNop())
 		for i, step := range []struct {
 			group    preflight.Group
 			troubles int

@@ -27,11 +27,12 @@ const (
 	reasonRules      = "rules_mismatch"
 	reasonOtherGroup = "other_group"
 	reasonOutage     = "outage"
+	reasonOldMember  = "old_member"
 )
 
 // TroubleReasons lists the degraded reasons that the monitors report.
 func TroubleReasons() []string {
-	return []string{reasonPreflight, reasonRetention, reasonRules, reasonOtherGroup, reasonOutage}
+	return []string{reasonPreflight, reasonRetention, reasonRules, reasonOtherGroup, reasonOutage, reasonOldMember}
 }
 
 // Scheduler is the monitored scheduler.
@@ -47,6 +48,8 @@ type Options struct {
 	Retention     *RetentionCache
 	Scheduler     Scheduler
 	Membership    func() kafka.Status
+	Members       *Members
+	AnyPaused     func() bool
 	DecisionGroup string
 }
 
@@ -75,7 +78,7 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) *Set {
 			},
 		},
 		retention: &retentionMonitor{sources: o.Sources, partitions: partitions, retention: o.Retention.Of, log: log.Named("retention")},
-		group:     newGroupMonitor(c, partitions, log),
+		group:     newGroupMonitor(c, partitions, o.AnyPaused, log),
 		Stages:    stage.NewMonitor(c, o.Sources, partitions, log),
 	}
 	reg.MustRegister(s.preflight, s.retention, s.Stages)
@@ -98,7 +101,8 @@ func (s *Set) Run(ctx context.Context, skipPreflight bool) {
 		})
 	}
 	start(s.retention.run)
-	start(s.group.run)
+	start(s.group.search)
+	start(func(ctx context.Context, a *kafka.Admin) { s.group.watch(ctx, a, s.o.Members) })
 	start(s.Stages.Run)
 	start(decisionMonitor{s.o.DecisionGroup, s.o.Scheduler, s.log}.run)
 	start(func(ctx context.Context, a *kafka.Admin) { s.o.Retention.run(ctx, a, s.o.Config, s.retention.log) })

@@ -98,7 +98,7 @@ func (m *preflightMonitor) current() []preflight.Finding {
 // troubles are the failures, except those that retentionMonitor and groupMonitor report.
 func (m *preflightMonitor) troubles() (out []scheduler.Trouble) {
 	for _, f := range m.current() {
-		if f.Severity != preflight.Fail || f.ID == preflight.IDPending || f.ID == preflight.IDRules {
+		if f.Severity != preflight.Fail || f.ID == preflight.IDPending || f.ID == preflight.IDRules || f.ID == preflight.IDOldMembers {
 			continue
 		}
 		detail := f.ID + ": " + f.Found

@@ -75,6 +75,14 @@ func (s *Sources) rules(src *config.Source) *delay.Rules {
 	}
 }
 
+// Rules returns the rules of all sources, in no order.
+func (s *Sources) Rules() (all []*delay.Rules) {
+	for _, source := range s.byConfig {
+		all = append(all, source.Rules)
+	}
+	return all
+}
+
 // IsSource reports whether the scheduler reads a topic.
 func (s *Sources) IsSource(topic string) bool {
 	_, ok := s.config.SourceFor(topic)

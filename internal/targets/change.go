@@ -1,0 +1,176 @@
+package targets
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/inspect"
+	"delay-scheduler/internal/targets/state"
+	"delay-scheduler/kafka"
+	"delay-scheduler/preflight"
+)
+
+var (
+	// ErrInvalid means that a request is wrong in itself. Nothing was changed.
+	ErrInvalid = errors.New("invalid request")
+	// ErrOldMembers means that a member would ignore a pause. Nothing was changed.
+	ErrOldMembers = errors.New("the group has old members, which ignore pauses")
+)
+
+// DefaultWait covers a rebalance after a crash, with the default session timeout.
+const DefaultWait = 20 * time.Second
+
+// Request asks to pause or resume a target.
+type Request struct {
+	Target string
+	Reason string // stored with a pause
+	By     string // who asks, for the log
+	// Wait is how long members have to confirm the change; 0 means DefaultWait.
+	Wait time.Duration
+}
+
+// Change is the result of a pause or resume that is stored in Kafka.
+type Change struct {
+	Target  Target `json:"target"`
+	Changed bool   `json:"changed"` // false if the target was in that state already
+	// InEffect says that every member has confirmed the change, or that none is running. Records
+	// that were in flight may still arrive.
+	InEffect    bool     `json:"in_effect"`
+	Confirmed   int      `json:"confirmed"`             // members
+	Unconfirmed []string `json:"unconfirmed,omitempty"` // the other members
+	Warnings    []string `json:"warnings,omitempty"`
+}
+
+// Pause stops all members from sending to a target, until Resume. It creates the state topic if
+// needed. Pausing again keeps the time of the first pause.
+func (s *Service) Pause(ctx context.Context, r Request) (Change, error) {
+	if err := r.validate(); err != nil {
+		return Change{}, err
+	}
+	limited, cancel := context.WithTimeout(ctx, r.Wait)
+	old, err := inspect.OldMembers(limited, s.topic.Admin, s.config.Group.ID)
+	cancel()
+	if err == nil && len(old) > 0 {
+		err = fmt.Errorf("%w: upgrade or stop %s", ErrOldMembers, strings.Join(old, ", "))
+	}
+	if err == nil {
+		err = s.prepareTopic(ctx)
+	}
+	if err != nil {
+		return Change{}, fmt.Errorf("pause %s: %w", r.Target, err)
+	}
+	c, err := s.change(ctx, r, &state.Pause{Since: time.Now().UTC().Truncate(time.Millisecond), Reason: r.Reason, By: r.By})
+	if err != nil {
+		return c, fmt.Errorf("pause %s: %w", r.Target, err)
+	}
+	if !c.Target.Exists {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("there is no topic %s, or access to it is denied: check the name", r.Target))
+	} else if !s.permitted(r.Target) {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("no source may send to %s, so the pause has no effect: name the topic that records are delivered to", r.Target))
+	}
+	return c, nil
+}
+
+// Resume ends a pause.
+func (s *Service) Resume(ctx context.Context, r Request) (Change, error) {
+	if err := r.validate(); err != nil {
+		return Change{}, err
+	}
+	c, err := s.change(ctx, r, nil)
+	if err != nil {
+		return c, fmt.Errorf("resume %s: %w", r.Target, err)
+	}
+	return c, nil
+}
+
+func (r *Request) validate() error {
+	if r.Wait <= 0 {
+		r.Wait = DefaultWait
+	}
+	if !delay.ValidTopic(r.Target) {
+		return fmt.Errorf("%w: the target %q is not a topic name: name one topic, with at most 249 letters, digits, dots, _ and -", ErrInvalid, r.Target)
+	}
+	for _, text := range [][2]string{{"reason", r.Reason}, {"operator name", r.By}} {
+		if len(text[1]) > state.MaxText || !utf8.ValidString(text[1]) {
+			return fmt.Errorf("%w: the %s must be UTF-8 text of at most %d bytes", ErrInvalid, text[0], state.MaxText)
+		}
+	}
+	return nil
+}
+
+// prepareTopic creates the state topic, or checks that it would keep a pause.
+func (s *Service) prepareTopic(ctx context.Context) error {
+	admin, name := s.topic.Admin, s.topic.Name
+	switch _, err := s.topic.Bounds(ctx); {
+	case err == nil:
+		settings, _ := inspect.TopicConfigs(ctx, admin, []string{name}) // needs an ACL that is optional
+		if policy, known := settings[name]["cleanup.policy"]; known && policy != "compact" {
+			return fmt.Errorf("the state topic %s has cleanup.policy=%s, so the pause would expire: set cleanup.policy=compact", name, policy)
+		}
+		return nil
+	case !errors.Is(err, kafka.ErrUnknownTopic):
+		return err
+	}
+	cluster, err := admin.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	plan := preflight.PlanStateTopic(name, len(cluster.Brokers), nil)
+	switch err := admin.CreateTopic(ctx, name, plan.Partitions, plan.Replication, plan.Configs); {
+	case err == nil:
+		s.log.Info("state topic created", zap.String("topic", name))
+	case !errors.Is(err, kafka.ErrTopicExists):
+		return fmt.Errorf("%w (scheduler topics create --pause creates it with other credentials)", err)
+	}
+	return nil
+}
+
+// change writes a pause, or with nil a resume. It writes even if the state is the same, so that
+// repeating a command asks the members to confirm again.
+func (s *Service) change(ctx context.Context, r Request, pause *state.Pause) (Change, error) {
+	exists, err := s.topics(ctx)
+	if err != nil {
+		return Change{}, err
+	}
+	reader, err := s.topic.Open(ctx)
+	if pause == nil && errors.Is(err, kafka.ErrUnknownTopic) {
+		return Change{Target: s.target(r.Target, exists[r.Target], nil), InEffect: true}, nil
+	}
+	if err != nil {
+		return Change{}, err
+	}
+	defer reader.Close()
+	pauses := state.Pauses{}
+	if err := reader.Load(ctx, func(e state.Entry) { pauses.Apply(e) }); err != nil {
+		return Change{}, err
+	}
+	before, was := pauses[r.Target]
+	if was && pause != nil {
+		pause.Since = before.Since
+		if pause.Reason == "" {
+			*pause = before
+		}
+	}
+	entry := state.Entry{Target: r.Target, Pause: pause}
+	writer := state.Writer{Topic: s.topic}
+	defer writer.Close()
+	log := s.log.With(zap.String("target", r.Target), zap.Bool("paused", pause != nil), zap.String("by", r.By), zap.String("reason", r.Reason))
+	if entry.Offset, err = writer.Write(ctx, entry); err != nil {
+		log.Warn("target change not acknowledged") // it may have been stored, so the log needs a line
+		return Change{}, err
+	}
+	log.Info("target change stored", zap.Int64("offset", entry.Offset))
+	pauses.Apply(entry)
+	c := Change{Target: s.target(r.Target, exists[r.Target], pauses), Changed: was != (pause != nil)}
+	limited, cancel := context.WithTimeout(ctx, r.Wait)
+	defer cancel()
+	s.confirm(limited, reader, entry, &c)
+	return c, nil
+}

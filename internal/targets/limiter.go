@@ -1,0 +1,197 @@
+package targets
+
+import (
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"delay-scheduler/config"
+	"delay-scheduler/internal/targets/state"
+	"delay-scheduler/scheduler"
+)
+
+const (
+	reportInterval = 200 * time.Millisecond
+	// reportLife is how long a dead member keeps its share. It outlasts a few slow writes.
+	reportLife = 1500 * time.Millisecond
+	// idleAfter is when a full bucket is forgotten.
+	idleAfter = 5 * time.Second
+	// maxBuckets bounds memory, since producers choose the target names. Further targets share one
+	// bucket for each limit.
+	maxBuckets = state.MaxDemands
+	// maxReports is far above any group's size.
+	maxReports = 256
+)
+
+// Limiter implements scheduler.Limiter. It lets nothing pass until it has been told the pauses.
+type Limiter struct {
+	targets *config.Targets
+	members func() int // of the group; 0: unknown
+	pauses  atomic.Pointer[state.Pauses]
+	wake    chan struct{} // signalled when there is something new to report
+
+	mu       sync.Mutex // guards what follows
+	buckets  map[string]*bucket
+	overflow []bucket // by limit
+	self     string   // the member id in this process's reports
+	reports  map[string]received
+	version  uint64 // of reports
+	reported time.Duration
+	scratch  []float64
+}
+
+// received is a member's latest report.
+type received struct {
+	demand map[string]float64
+	at     time.Duration
+}
+
+func newLimiter(targets *config.Targets, members func() int) *Limiter {
+	l := &Limiter{
+		targets: targets, members: members, wake: make(chan struct{}, 1), version: 1,
+		buckets: map[string]*bucket{}, overflow: make([]bucket, len(targets.Limits)), reports: map[string]received{},
+	}
+	for i := range l.overflow {
+		l.overflow[i].limit = i
+	}
+	return l
+}
+
+// Take implements scheduler.Limiter. It takes no lock for a target without a limit.
+func (l *Limiter) Take(target string, n int, now time.Duration) (int, scheduler.Limit) {
+	pauses := l.pauses.Load()
+	if pauses == nil {
+		return 0, scheduler.Limit{Paused: true}
+	}
+	if _, paused := (*pauses)[target]; paused {
+		return 0, scheduler.Limit{Paused: true}
+	}
+	limit := l.targets.LimitFor(target)
+	if limit < 0 {
+		return n, scheduler.Limit{}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	b := l.buckets[target]
+	switch {
+	case b != nil:
+		l.update(b, target, now)
+	case len(l.buckets) < maxBuckets:
+		b = &bucket{limit: limit, filled: now}
+		l.update(b, target, now)
+		b.tokens, l.buckets[target] = b.capacity(), b
+		l.signal()
+	default:
+		b = &l.overflow[limit]
+		l.update(b, "", now)
+	}
+	if b.share == 0 { // the group's size is not known yet, and a Rate of 0 would mean no limit
+		b.denied, b.taken = true, now
+		return 0, scheduler.Limit{Rate: float64(l.targets.Limits[limit].Rate)}
+	}
+	return b.take(n, now), scheduler.Limit{Rate: b.share}
+}
+
+// GiveBack implements scheduler.Limiter.
+func (l *Limiter) GiveBack(target string, n int) {
+	limit := l.targets.LimitFor(target)
+	if limit < 0 {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	b := l.buckets[target]
+	if b == nil {
+		b = &l.overflow[limit]
+	}
+	b.giveBack(n)
+}
+
+func (l *Limiter) signal() {
+	select {
+	case l.wake <- struct{}{}:
+	default:
+	}
+}
+
+// update recomputes a bucket's share if a report has arrived or may have expired.
+func (l *Limiter) update(b *bucket, target string, now time.Duration) {
+	if b.version == l.version && b.share > 0 && now-b.computed < reportInterval {
+		return
+	}
+	b.refill(now)
+	b.share, b.version, b.computed = l.share(target, float64(l.targets.Limits[b.limit].Rate), now), l.version, now
+}
+
+// share goes by this member's own report as it came back from the topic, which is what the other
+// members go by too.
+func (l *Limiter) share(target string, rate float64, now time.Duration) float64 {
+	others, own, reported := l.scratch[:0], 0.0, false
+	for member, r := range l.reports {
+		switch demand, ok := r.demand[target]; {
+		case !ok || now-r.at > reportLife:
+		case member == l.self:
+			own, reported = demand, true
+		default:
+			others = append(others, demand)
+		}
+	}
+	l.scratch = others
+	fair := fairShare(rate, others)
+	switch members := l.members(); {
+	case reported && own == state.Backlog:
+		return fair
+	case reported:
+		return min(fair, max(headroom*own, rate/float64(len(others)+1)))
+	case members > 0:
+		return min(fair, rate/float64(members))
+	}
+	return 0
+}
+
+// receive stores a report that was read from the topic.
+func (l *Limiter) receive(r *state.Report, now time.Duration) {
+	if len(l.targets.Limits) == 0 {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(l.reports, func(member string, old received) bool { return member == r.Member || now-old.at > reportLife })
+	if len(r.Demand) > 0 && len(l.reports) < maxReports {
+		l.reports[r.Member] = received{r.Demand, now}
+	}
+	l.version++
+}
+
+// demand ends a report interval and forgets idle targets. Active says whether any are left.
+func (l *Limiter) demand(self string, now time.Duration) (demand map[string]float64, active bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	// After an idle time, the records were sent just now.
+	interval := min(max(now-l.reported, reportInterval), 2*reportInterval)
+	l.self, l.reported = self, now
+	demand = map[string]float64{}
+	for target, b := range l.buckets {
+		l.update(b, target, now)
+		if d := b.demand(interval, now); d != 0 {
+			demand[target] = d
+		} else if now-b.taken > idleAfter && b.tokens >= b.capacity() {
+			delete(l.buckets, target)
+		}
+	}
+	return demand, len(l.buckets) > 0
+}
+
+// shares sums, for each limit, the shares of the targets that this process is sending to.
+func (l *Limiter) shares(now time.Duration) []float64 {
+	sums := make([]float64, len(l.targets.Limits))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, b := range l.buckets {
+		if now-b.taken < reportLife {
+			sums[b.limit] += b.share
+		}
+	}
+	return sums
+}

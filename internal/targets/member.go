@@ -1,0 +1,196 @@
+package targets
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/config"
+	"delay-scheduler/internal/targets/state"
+	"delay-scheduler/internal/wait"
+	"delay-scheduler/kafka"
+	"delay-scheduler/scheduler"
+)
+
+// ReasonState is the degraded reason for a state topic that cannot be read.
+const ReasonState = "target_state"
+
+const (
+	// pollInterval is how often a member looks for a missing topic, and retries after a failure.
+	pollInterval = time.Second
+	// firstLoadRetry is shorter, because nothing is sent until the first load.
+	firstLoadRetry = 100 * time.Millisecond
+	// deletedAfter keeps one broker's stale metadata from resuming every target.
+	deletedAfter = 10 * time.Second
+	// loadTimeout bounds a load that an open transaction would block for ever.
+	loadTimeout = time.Minute
+)
+
+// Group is what a Member needs to know of its consumer group. No method may block.
+type Group interface {
+	MemberID() string // empty before the first join
+	Size() int        // 0: unknown
+}
+
+// Member follows the state topic for one scheduler process, and reports to it.
+type Member struct {
+	Limiter *Limiter
+
+	config *config.Config
+	topic  state.Topic
+	group  Group
+	log    *zap.Logger
+
+	// Owned by follow.
+	exists  bool      // the topic was seen, and is not known to be deleted
+	missing time.Time // since when it has been missing after that
+
+	mu       sync.Mutex // guards what follows
+	reading  bool       // the topic is loaded and followed
+	applied  int64      // the offset after the last pause or resume
+	failure  error      // why the pauses may be out of date
+	degraded bool       // failure concerns a topic that exists or is required
+	fallback bool       // limited records are being sent without reports
+}
+
+// NewMember does not connect yet. The admin client must stay open until Run has returned.
+func NewMember(c *config.Config, cluster kafka.Options, admin *kafka.Admin, group Group, log *zap.Logger) *Member {
+	log = log.Named("targets")
+	return &Member{
+		Limiter: newLimiter(&c.Targets, group.Size), config: c, group: group, log: log,
+		topic: state.Topic{Name: c.StateTopic(), Cluster: cluster, Admin: admin, Log: log},
+	}
+}
+
+// Run works until ctx ends.
+func (m *Member) Run(ctx context.Context) {
+	var reporting sync.WaitGroup
+	defer reporting.Wait()
+	reporting.Go(func() { m.report(ctx) })
+	for {
+		err := m.follow(ctx)
+		if ctx.Err() != nil || !wait.Sleep(ctx, m.interrupted(err)) {
+			return
+		}
+	}
+}
+
+// follow loads the topic and applies new records until it fails. Every attempt starts from the
+// beginning, because compaction may have removed a resume in the meantime.
+func (m *Member) follow(ctx context.Context) error {
+	reader, err := m.topic.Open(ctx)
+	if err != nil {
+		return err
+	}
+	defer reader.Close()
+	m.exists, m.missing = true, time.Time{}
+	pauses, applied, loaded := state.Pauses{}, int64(0), false
+	apply := func(e state.Entry) {
+		switch {
+		case pauses.Apply(e):
+			applied = e.Offset + 1
+		case loaded || time.Since(time.UnixMilli(e.Timestamp)) < reportLife:
+			m.Limiter.receive(e.Report, kafka.BootTime())
+		}
+	}
+	limited, cancel := context.WithTimeout(ctx, loadTimeout)
+	err = reader.Load(limited, apply)
+	cancel()
+	for published := int64(-1); err == nil; err = reader.Next(ctx, apply) {
+		if loaded = true; applied != published {
+			published = applied
+			m.publish(maps.Clone(pauses), applied, true)
+		}
+	}
+	return err
+}
+
+// interrupted decides what an error of follow means, and returns when to try again.
+func (m *Member) interrupted(err error) (retry time.Duration) {
+	missing, required := errors.Is(err, kafka.ErrUnknownTopic), m.config.Targets.StateTopic != ""
+	if missing && m.exists {
+		if m.missing.IsZero() {
+			m.missing = time.Now()
+		}
+		m.exists = time.Since(m.missing) < deletedAfter
+	}
+	switch {
+	case missing && !m.exists:
+		m.publish(state.Pauses{}, 0, false)
+		return pollInterval
+	case errors.Is(err, state.ErrHidden) && !m.exists && !required:
+		m.publish(state.Pauses{}, 0, false)
+		return max(pollInterval, m.config.Kafka.MetadataRefresh) // brokers log every denial
+	}
+	m.exists = m.exists || errors.Is(err, state.ErrLayout)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.reading, m.failure, m.degraded = false, err, m.exists || required
+	if m.Limiter.pauses.Load() == nil && !m.degraded {
+		return firstLoadRetry
+	}
+	return pollInterval
+}
+
+// publish makes the pauses take effect, and only then lets a report confirm them.
+func (m *Member) publish(pauses state.Pauses, applied int64, reading bool) {
+	var before state.Pauses
+	if p := m.Limiter.pauses.Swap(&pauses); p != nil {
+		before = *p
+	}
+	for target, p := range pauses {
+		if _, was := before[target]; !was {
+			m.log.Info("target paused", zap.String("target", target), zap.Time("since", p.Since), zap.String("by", p.By), zap.String("reason", p.Reason))
+		}
+	}
+	for target := range before {
+		if _, is := pauses[target]; !is {
+			m.log.Info("target resumed", zap.String("target", target), zap.Bool("state_topic_deleted", !reading))
+		}
+	}
+	m.mu.Lock()
+	m.reading, m.applied, m.failure, m.degraded = reading, applied, nil, false
+	m.mu.Unlock()
+	if reading {
+		m.Limiter.signal()
+	}
+}
+
+// Pauses returns the paused targets as last read. The caller must not change them.
+func (m *Member) Pauses() state.Pauses {
+	if p := m.Limiter.pauses.Load(); p != nil {
+		return *p
+	}
+	return nil
+}
+
+// Ready reports whether the pauses are known, and if not, why. Until then nothing is sent.
+func (m *Member) Ready() (bool, string) {
+	if m.Limiter.pauses.Load() != nil {
+		return true, ""
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.failure != nil {
+		return false, "the paused targets are unknown, so nothing is sent: " + m.failure.Error()
+	}
+	return false, "reading the paused targets"
+}
+
+// Troubles lists why the process is degraded.
+func (m *Member) Troubles() []scheduler.Trouble {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.degraded {
+		return nil
+	}
+	effect := "the last known pauses stay in force"
+	if m.Limiter.pauses.Load() == nil {
+		effect = "nothing is sent until it can be read"
+	}
+	return []scheduler.Trouble{{Reason: ReasonState, Subject: m.topic.Name, Detail: m.failure.Error() + "; " + effect + " (scheduler check names the fix)"}}
+}

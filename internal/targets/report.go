@@ -1,0 +1,88 @@
+package targets
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/internal/targets/state"
+	"delay-scheduler/internal/wait"
+	"delay-scheduler/kafka"
+)
+
+var errNotReading = errors.New("the topic is missing or cannot be read")
+
+// reporter writes a member's reports. It is silent while the member has no demand and nothing to
+// confirm.
+type reporter struct {
+	*Member
+	writer  state.Writer
+	last    state.Report // the last one that was written
+	failing bool
+	retryAt time.Time
+}
+
+func (m *Member) report(ctx context.Context) {
+	r := reporter{Member: m, writer: state.Writer{Topic: m.topic}}
+	defer r.writer.Close()
+	// The member id changes without a signal, and the new one must confirm the pauses too.
+	idle := time.NewTicker(pollInterval)
+	defer idle.Stop()
+	for ctx.Err() == nil {
+		if began := time.Now(); r.turn(ctx) {
+			wait.Sleep(ctx, max(reportInterval-time.Since(began), time.Millisecond))
+			continue
+		}
+		select {
+		case <-m.Limiter.wake:
+		case <-idle.C:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// turn writes a report if one is needed, and says whether limited targets are in use.
+func (r *reporter) turn(ctx context.Context) (active bool) {
+	r.mu.Lock()
+	reading := r.reading
+	next := state.Report{Member: r.group.MemberID(), Applied: r.applied}
+	r.mu.Unlock()
+	next.Demand, active = r.Limiter.demand(next.Member, kafka.BootTime())
+	if !reading {
+		r.last = state.Report{} // the topic may be another one when it is back
+	}
+	confirm := reading && next.Applied > 0 && (next.Applied != r.last.Applied || next.Member != r.last.Member)
+	switch {
+	case next.Member == "" || !confirm && len(next.Demand)+len(r.last.Demand) == 0:
+	case !reading:
+		r.note(errNotReading)
+	case time.Now().After(r.retryAt):
+		_, err := r.writer.Write(ctx, state.Entry{Report: &next})
+		if err == nil {
+			r.last = next
+		} else {
+			r.retryAt = time.Now().Add(idleAfter)
+		}
+		if ctx.Err() == nil {
+			r.note(err)
+		}
+	}
+	r.mu.Lock()
+	r.fallback = r.failing && active
+	r.mu.Unlock()
+	return active
+}
+
+// note logs when reporting starts to fail and when it recovers.
+func (r *reporter) note(err error) {
+	switch {
+	case err != nil && !r.failing:
+		r.log.Warn("cannot report to the state topic: each rate limit is divided by the number of members, and this member cannot confirm pauses (scheduler check names the fix)",
+			zap.String("topic", r.topic.Name), zap.Error(err))
+	case err == nil && r.failing:
+		r.log.Info("reporting to the state topic again", zap.String("topic", r.topic.Name))
+	}
+	r.failing = err != nil
+}

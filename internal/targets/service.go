@@ -1,0 +1,118 @@
+package targets
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/config"
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/setup"
+	"delay-scheduler/internal/targets/state"
+	"delay-scheduler/kafka"
+)
+
+// Service lists, pauses and resumes targets. It needs no running scheduler and is safe for
+// concurrent use.
+type Service struct {
+	config  *config.Config
+	sources *setup.Sources
+	topic   state.Topic
+	log     *zap.Logger
+}
+
+// NewService does not connect yet. It logs every change.
+func NewService(c *config.Config, log *zap.Logger) (*Service, error) {
+	sources, err := setup.NewSources(c)
+	if err != nil {
+		return nil, err
+	}
+	cluster := setup.Cluster(c, log)
+	admin, err := kafka.NewAdmin(cluster)
+	if err != nil {
+		return nil, err
+	}
+	log = log.Named("targets")
+	return &Service{config: c, sources: sources, log: log, topic: state.Topic{Name: c.StateTopic(), Cluster: cluster, Admin: admin, Log: log}}, nil
+}
+
+// Close closes the connections.
+func (s *Service) Close() { s.topic.Admin.Close() }
+
+// Target is the state of one target.
+type Target struct {
+	Name   string       `json:"name"`
+	Exists bool         `json:"exists"` // the topic exists and may be described
+	Paused bool         `json:"paused"`
+	Pause  *state.Pause `json:"pause,omitempty"`
+	Rate   int          `json:"rate,omitempty"` // records a second for the whole group; 0: no limit
+}
+
+// List is the known targets, by name.
+type List struct {
+	StateTopic string   `json:"state_topic"`
+	Targets    []Target `json:"targets"`
+	Warnings   []string `json:"warnings,omitempty"`
+}
+
+// List returns the paused targets, the topics with a limit and the business topics of the sources.
+// Producers may name others.
+func (s *Service) List(ctx context.Context) (List, error) {
+	list := List{StateTopic: s.topic.Name, Targets: []Target{}}
+	exists, err := s.topics(ctx)
+	if err != nil {
+		return list, err
+	}
+	pauses, err := s.topic.Pauses(ctx)
+	switch {
+	case errors.Is(err, state.ErrHidden) && s.config.Targets.StateTopic == "":
+		list.Warnings = append(list.Warnings, "pauses are not shown: "+err.Error())
+	case err != nil && !errors.Is(err, kafka.ErrUnknownTopic):
+		return list, err
+	}
+	names := slices.Collect(maps.Keys(pauses))
+	for name := range exists {
+		if s.sources.IsSource(name) {
+			if business := s.sources.Of(name).Rules.Business(name); exists[business] && s.permitted(business) {
+				names = append(names, business)
+			}
+		}
+		if s.config.Targets.LimitFor(name) >= 0 && s.permitted(name) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		list.Targets = append(list.Targets, s.target(name, exists[name], pauses))
+	}
+	return list, nil
+}
+
+func (s *Service) target(name string, exists bool, pauses state.Pauses) Target {
+	t := Target{Name: name, Exists: exists}
+	if p, ok := pauses[name]; ok {
+		t.Paused, t.Pause = true, &p
+	}
+	if i := s.config.Targets.LimitFor(name); i >= 0 {
+		t.Rate = s.config.Targets.Limits[i].Rate
+	}
+	return t
+}
+
+// topics lists all topics, since a broker may create one that it is asked about by name.
+func (s *Service) topics(ctx context.Context) (map[string]bool, error) {
+	topics, err := s.topic.Admin.Topics(ctx)
+	exists := map[string]bool{}
+	for _, t := range topics {
+		exists[t.Name] = true
+	}
+	return exists, err
+}
+
+// permitted reports whether any source may send to a topic.
+func (s *Service) permitted(target string) bool {
+	return slices.ContainsFunc(s.sources.Rules(), func(r *delay.Rules) bool { return r.Refuses(target) == "" })
+}

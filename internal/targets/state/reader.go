@@ -1,0 +1,119 @@
+package state
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/kafka"
+	"delay-scheduler/scheduler"
+)
+
+// ErrHidden means that the topic may not be described, so it may or may not exist.
+var ErrHidden = errors.New("DESCRIBE is not allowed: grant READ and WRITE on it (scheduler topics acls --pause)")
+
+// ErrLayout means that the topic has several partitions, so its records have no order.
+var ErrLayout = errors.New("delete it, and create it again with one (scheduler topics create --pause)")
+
+// Topic is a state topic and the means to reach it.
+type Topic struct {
+	Name    string
+	Cluster kafka.Options
+	Admin   *kafka.Admin
+	Log     *zap.Logger // for bad records
+}
+
+// Reader follows the topic from its start. One goroutine uses it.
+type Reader struct {
+	topic   Topic
+	fetcher *kafka.Fetcher
+	stream  scheduler.Stream
+	end     int64 // of the log when the reader was opened
+	// Position is the offset after the last record read.
+	Position int64
+}
+
+// Bounds checks the topic's layout. The error wraps kafka.ErrUnknownTopic or ErrHidden if the
+// topic is missing or may be.
+func (t Topic) Bounds(ctx context.Context) (kafka.Bounds, error) {
+	bounds, err := t.Admin.Bounds(ctx, t.Name)
+	switch {
+	case errors.Is(err, kafka.ErrForbidden):
+		err = fmt.Errorf("read the state topic %s: %w", t.Name, ErrHidden)
+	case err == nil && len(bounds) != 1:
+		err = fmt.Errorf("the state topic %s has %d partitions: %w", t.Name, len(bounds), ErrLayout)
+	}
+	return bounds[0], err
+}
+
+// Open starts reading at the log start. Its errors are those of Bounds.
+func (t Topic) Open(ctx context.Context) (*Reader, error) {
+	bounds, err := t.Bounds(ctx)
+	if err != nil {
+		return nil, err
+	}
+	fetcher, err := kafka.NewFetcher(kafka.FetchOptions{Options: t.Cluster}, zap.NewNop(), nil)
+	if err != nil {
+		return nil, err
+	}
+	return &Reader{topic: t, fetcher: fetcher, stream: fetcher.Open(t.Name, 0, bounds.Start), end: bounds.End}, nil
+}
+
+// Pauses reads the whole topic. Its errors include those of Bounds.
+func (t Topic) Pauses(ctx context.Context) (Pauses, error) {
+	r, err := t.Open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	pauses := Pauses{}
+	return pauses, r.Load(ctx, func(e Entry) { pauses.Apply(e) })
+}
+
+// Load reads up to where the log ended when the reader was opened. It fetches at least once, which
+// proves that the topic may be read.
+func (r *Reader) Load(ctx context.Context, each func(Entry)) error {
+	for {
+		if err := r.Next(ctx, each); err != nil || r.Position >= r.end {
+			return err
+		}
+	}
+}
+
+// Next waits for one batch, which may be empty. After an error the reader may have missed records,
+// so what it read must be loaded again.
+func (r *Reader) Next(ctx context.Context, each func(Entry)) error {
+	var b scheduler.Batch
+	select {
+	case b = <-r.stream.Batches():
+	case <-ctx.Done():
+		b.Err = context.Cause(ctx)
+	}
+	defer b.GiveBack()
+	if b.Err == nil && (b.Truncated || b.Lost > 0) {
+		b.Err = errors.New("records were truncated or deleted")
+	}
+	if b.Err != nil {
+		return fmt.Errorf("read the state topic %s: %w", r.topic.Name, b.Err)
+	}
+	logged := false // once a batch, so that a topic full of other records does not flood the log
+	for i := range b.Records {
+		switch e, err := Parse(&b.Records[i]); {
+		case err == nil:
+			each(e)
+		case !logged:
+			logged = true
+			r.topic.Log.Warn("ignoring a bad record in the state topic", zap.String("topic", r.topic.Name), zap.Int64("offset", e.Offset), zap.Error(err))
+		}
+	}
+	r.Position = b.Next
+	return nil
+}
+
+// Close ends the reader's connections.
+func (r *Reader) Close() {
+	r.stream.Close()
+	r.fetcher.Close()
+}

@@ -1,0 +1,159 @@
+// Package state reads and writes a group's state topic, which is compacted and has one partition.
+// It holds a record for each paused target, and the reports with which members confirm pauses and
+// share rate limits. The package keeps no state between calls.
+package state
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"delay-scheduler/delay"
+)
+
+const (
+	// version is in every value. Fields may be added without changing it.
+	version = 1
+	// pausePrefix and the target are the key of a pause. A null value resumes the target.
+	pausePrefix = "pause/"
+	// reportKey is the key of all reports. Only the newest ones matter, and with one key compaction
+	// leaves nothing behind of members that have gone.
+	reportKey = "report"
+
+	// MaxText limits a pause's reason and author, in bytes.
+	MaxText = 500
+	// MaxDemands limits the targets of one report.
+	MaxDemands = 1024
+	// maxValue is above the largest valid report.
+	maxValue = 512 << 10
+	// maxMillis is the end of the year 9999, beyond which JSON has no time.
+	maxMillis = 253402300799999
+)
+
+// Backlog is the demand of a member that would use any rate.
+const Backlog = -1
+
+// Pause describes why a target is paused.
+type Pause struct {
+	Since  time.Time `json:"since"`
+	Reason string    `json:"reason,omitempty"`
+	By     string    `json:"by,omitempty"`
+}
+
+// Report is what a member tells the others.
+type Report struct {
+	Member string `json:"member"` // its id in the consumer group
+	// Applied is the offset below which it obeys every pause and resume.
+	Applied int64 `json:"applied"`
+	// Demand is the records a second that it sends to each limited target, or Backlog.
+	Demand map[string]float64 `json:"demand,omitempty"`
+}
+
+// Entry is a parsed record: a report, a pause, or with neither a resume.
+type Entry struct {
+	Offset    int64
+	Timestamp int64 // epoch ms
+	Report    *Report
+	Target    string
+	Pause     *Pause
+}
+
+// Pauses holds the paused targets.
+type Pauses map[string]Pause
+
+// Apply applies an entry, and reports whether it is a pause or a resume.
+func (p Pauses) Apply(e Entry) bool {
+	switch {
+	case e.Report != nil:
+		return false
+	case e.Pause != nil:
+		p[e.Target] = *e.Pause
+	default:
+		delete(p, e.Target)
+	}
+	return true
+}
+
+type pauseValue struct {
+	Version int    `json:"v"`
+	Since   int64  `json:"since_ms"`
+	Reason  string `json:"reason,omitempty"`
+	By      string `json:"by,omitempty"`
+}
+
+type reportValue struct {
+	Version int `json:"v"`
+	Report
+}
+
+// Record encodes an entry.
+func (e Entry) Record() delay.Outgoing {
+	r := delay.Outgoing{Key: []byte(pausePrefix + e.Target)}
+	switch { // strings and finite numbers cannot fail to encode
+	case e.Report != nil:
+		r.Key = []byte(reportKey)
+		r.Value, _ = json.Marshal(reportValue{version, *e.Report})
+	case e.Pause != nil:
+		r.Value, _ = json.Marshal(pauseValue{version, e.Pause.Since.UnixMilli(), e.Pause.Reason, e.Pause.By})
+	}
+	return r
+}
+
+// Parse decodes a record. The entry does not alias it.
+func Parse(rec *delay.Record) (e Entry, err error) {
+	e = Entry{Offset: rec.Offset, Timestamp: rec.Timestamp}
+	target, pause := strings.CutPrefix(string(rec.Key), pausePrefix)
+	switch {
+	case len(rec.Value) > maxValue:
+		err = fmt.Errorf("the value has %d bytes, and the limit is %d", len(rec.Value), maxValue)
+	case string(rec.Key) == reportKey:
+		e.Report, err = parseReport(rec.Value)
+	case !pause || !delay.ValidTopic(target):
+		err = errors.New("the key is neither " + pausePrefix + "TOPIC nor " + reportKey)
+	case rec.Value == nil:
+		e.Target = target
+	default:
+		e.Target = target
+		e.Pause, err = parsePause(rec.Value)
+	}
+	return e, err
+}
+
+func parsePause(value []byte) (*Pause, error) {
+	var v pauseValue
+	if err := decode(value, &v, &v.Version); err != nil {
+		return nil, err
+	}
+	if v.Since < 0 || v.Since > maxMillis || len(v.Reason) > MaxText || len(v.By) > MaxText {
+		return nil, errors.New("the pause's time or text is out of range")
+	}
+	return &Pause{Since: time.UnixMilli(v.Since).UTC(), Reason: v.Reason, By: v.By}, nil
+}
+
+func parseReport(value []byte) (*Report, error) {
+	var v reportValue
+	if err := decode(value, &v, &v.Version); err != nil {
+		return nil, err
+	}
+	if v.Member == "" || len(v.Member) > MaxText || len(v.Demand) > MaxDemands {
+		return nil, errors.New("the report has no valid member id, or too many targets")
+	}
+	for target, demand := range v.Demand {
+		if !delay.ValidTopic(target) || demand < 0 && demand != Backlog {
+			return nil, errors.New("the report has an invalid target or demand")
+		}
+	}
+	return &v.Report, nil
+}
+
+func decode(value []byte, into any, found *int) error {
+	if json.Unmarshal(value, into) != nil {
+		return errors.New("the value is not the expected JSON object")
+	}
+	if *found != version {
+		return fmt.Errorf("the format version is %d, and this scheduler reads %d", *found, version)
+	}
+	return nil
+}

@@ -1,0 +1,94 @@
+package preflight
+
+import (
+	"fmt"
+	"time"
+)
+
+// StateTopic is the topic that stores pauses and the members' reports.
+type StateTopic struct {
+	Topic
+	Hidden   bool   // it may not be described, so it may or may not exist
+	Required bool   // targets.state_topic names it
+	Limits   bool   // targets.limits has entries
+	ReadErr  string // why its records cannot be read
+	Paused   []PausedTarget
+}
+
+// PausedTarget is a target that an operator has paused.
+type PausedTarget struct {
+	Name, Reason string
+	Since        time.Time
+}
+
+const (
+	stateReplication = 3
+	// stateSegment lets compaction remove the members' reports soon: it skips the active segment.
+	stateSegment = 10 * time.Minute
+	keySegment   = "segment.ms"
+
+	grantState = "grant READ and WRITE on it (scheduler topics acls --pause)"
+	evenSplit  = "each member sends at most its equal part of a rate limit, even if the others are idle"
+)
+
+// PlanStateTopic plans the state topic of a cluster with that many brokers. Existing is nil if the
+// topic is missing.
+func PlanStateTopic(name string, brokers int, existing *ExistingTopic) PlannedTopic {
+	p := planner{TopicRequest{Partitions: 1, Replication: int16(min(max(brokers, 1), stateReplication))}}
+	configs := map[string]string{keyCleanup: "compact", keySegment: millis(stateSegment)}
+	if existing != nil {
+		p.Existing = map[string]ExistingTopic{name: *existing}
+		delete(configs, keySegment) // some clusters have a higher minimum, which is harmless
+	}
+	t := p.topic(name, "target state", configs)
+	for i := range t.Drift {
+		if t.Drift[i].Setting == "partitions" {
+			t.Drift[i].Do = "delete the topic and create it again"
+		}
+	}
+	return t
+}
+
+// stateTopic says nothing to users of neither pauses nor limits.
+func (j *judge) stateTopic() {
+	s := j.State
+	switch {
+	case s == nil:
+	case s.Hidden && s.Required:
+		j.add(IDState, Fail, s.Name, "access to the state topic is denied: a process that starts sends nothing", grantState)
+	case s.Hidden && s.Limits:
+		j.add(IDState, Warn, s.Name, "access to the state topic is denied: pauses are ignored, and "+evenSplit, grantState)
+	case s.Missing && s.Limits:
+		j.add(IDState, Warn, s.Name, "the state topic does not exist: "+evenSplit, "create it (scheduler topics create)")
+	case s.Missing && s.Required:
+		j.add(IDState, Pass, s.Name, "the state topic does not exist yet: the first pause creates it", "")
+	case !s.Hidden && !s.Missing:
+		j.existingState(s)
+	}
+}
+
+func (j *judge) existingState(s *StateTopic) {
+	const blocked = ": a process that starts sends nothing, and running ones miss new pauses"
+	switch policy := s.Configs[keyCleanup]; {
+	case len(s.Partitions) > 1:
+		j.add(IDState, Fail, s.Name, fmt.Sprintf("the state topic has %d partitions instead of one", len(s.Partitions))+blocked, "delete it, and create it again (scheduler topics create --pause)")
+	case s.ReadErr != "":
+		j.add(IDState, Fail, s.Name, "the state topic cannot be read ("+s.ReadErr+")"+blocked, "make sure that it has a leader, and "+grantState)
+	case s.Configs != nil && policy != "compact":
+		j.add(IDState, Fail, s.Name, fmt.Sprintf("%s is %s: retention would end pauses", keyCleanup, orUnset(policy)), alter(s.Name, keyCleanup, "compact"))
+	case s.Rights.Known && !s.Rights.Has(opWrite):
+		j.add(IDState, Warn, s.Name, "WRITE is not allowed: members cannot confirm pauses, and "+evenSplit, grantState)
+	case s.Configs == nil:
+		j.add(IDState, Unknown, s.Name, "the state topic is readable, but its "+keyCleanup+" is unknown: "+s.ConfigsErr, "grant DESCRIBE_CONFIGS on the topic, or make sure that it is compact")
+	default:
+		j.add(IDState, Pass, s.Name, "the state topic is compacted, has one partition and is readable", "")
+	}
+	j.replication(&s.Topic)
+	for _, p := range s.Paused {
+		found := "the target has been paused since " + stamp(p.Since)
+		if p.Reason != "" {
+			found += fmt.Sprintf(" (%q)", p.Reason)
+		}
+		j.add(IDPaused, Warn, p.Name, found+": its records wait in their sources", "resume it before retention deletes them (scheduler targets resume "+p.Name+")")
+	}
+}
