@@ -20,6 +20,9 @@ type AccessOptions struct {
 	Ladder []Rung   // of further retry topics
 	Old    bool     // the brokers are older than 3.0
 	Checks bool     // with the rights that check needs to know everything
+	Pause  bool     // with the state topic, even if the configuration does not use it
+	// Operator asks for the rights of the pending and targets commands instead of the service's.
+	Operator bool
 }
 
 // Access gives the least rights that the service needs, and remarks on them. A cluster
@@ -29,6 +32,10 @@ func Access(ctx context.Context, c *config.Config, o AccessOptions) ([]preflight
 	if c.DeadLetters.Enabled {
 		a.request.Desk, a.request.Replays = setup.DLQGroup(c), setup.ReplayGroup(c)
 	}
+	if o.Pause || o.Operator || c.UsesStateTopic() {
+		a.request.State = c.StateTopic()
+	}
+	a.operator = o.Operator
 	var err error
 	if a.made, err = setup.NewSources(c); err != nil {
 		return nil, nil, err
@@ -44,14 +51,18 @@ func Access(ctx context.Context, c *config.Config, o AccessOptions) ([]preflight
 			return nil, nil, err
 		}
 	}
+	if o.Operator {
+		return preflight.OperatorAccess(a.request), a.notes, nil
+	}
 	return preflight.Access(a.request), a.notes, nil
 }
 
 type accessList struct {
-	config  *config.Config
-	made    *setup.Sources
-	request preflight.AccessRequest
-	notes   []string
+	config   *config.Config
+	made     *setup.Sources
+	request  preflight.AccessRequest
+	notes    []string
+	operator bool
 }
 
 // named adds one business topic, or one source.
@@ -91,13 +102,17 @@ func (a *accessList) source(name string) {
 }
 
 func (a *accessList) target(pattern string) {
+	operation := "Write"
+	if a.operator {
+		operation = "Describe"
+	}
 	res, ok := preflight.TopicResource(pattern)
 	if !ok {
-		a.notes = append(a.notes, fmt.Sprintf("targets.allow has %s, which no ACL can express: grant Write on the topics that it matches, one by one", pattern))
+		a.notes = append(a.notes, fmt.Sprintf("targets.allow has %s, which no ACL can express: grant %s on the topics that it matches, one by one", pattern, operation))
 		return
 	}
 	if res.Name == "*" {
-		a.notes = append(a.notes, "targets.allow has *, so Write is granted on every topic: list the targets there, or name the business topics with --topic")
+		a.notes = append(a.notes, "targets.allow has *, so "+operation+" is granted on every topic: list the targets there, or name the business topics with --topic")
 	}
 	a.request.Targets = append(a.request.Targets, res)
 }

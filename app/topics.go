@@ -25,6 +25,8 @@ type TopicsOptions struct {
 	Groups      []string      // consumer groups that have retries of their own
 	Ladder      []Rung        // of further retry topics
 	MaxDelay    time.Duration // 0: the source's max_delay
+	// Pause plans the state topic even if it is missing and the configuration does not use it.
+	Pause bool
 }
 
 // Rung is one topic of a ladder: orders.retry.30s has the name 30s, and that delay.
@@ -50,7 +52,7 @@ func PlanTopics(ctx context.Context, c *config.Config, o TopicsOptions) (preflig
 		return preflight.TopicPlan{}, err
 	}
 	defer admin.Close()
-	if err := existing(ctx, admin, &request); err != nil {
+	if err := existing(ctx, admin, &request, c.StateTopic(), o.Pause || c.UsesStateTopic()); err != nil {
 		return preflight.TopicPlan{}, err
 	}
 	plan, err := preflight.PlanTopics(request)
@@ -58,6 +60,13 @@ func PlanTopics(ctx context.Context, c *config.Config, o TopicsOptions) (preflig
 		return plan, fmt.Errorf("%w: %w", ErrTopics, err)
 	}
 	plan.Notes = append(notes, plan.Notes...)
+	var state *preflight.ExistingTopic
+	if e, ok := request.Existing[c.StateTopic()]; ok {
+		state = &e
+	}
+	if state != nil || o.Pause || c.UsesStateTopic() {
+		plan.Topics = append(plan.Topics, preflight.PlanStateTopic(c.StateTopic(), request.Brokers, state))
+	}
 	return plan, nil
 }
 
@@ -151,9 +160,9 @@ func refusedReturns(made *setup.Sources, r preflight.TopicRequest) (notes []stri
 	return notes
 }
 
-// existing adds what is there.
-func existing(ctx context.Context, admin *kafka.Admin, r *preflight.TopicRequest) error {
-	names := slices.Concat([]string{r.Topic, r.Delay, r.Retry}, r.Ladder, r.DeadLetters)
+// existing adds what is there. Access to the state topic is needed only if it is wanted.
+func existing(ctx context.Context, admin *kafka.Admin, r *preflight.TopicRequest, stateTopic string, wanted bool) error {
+	names := slices.Concat([]string{r.Topic, r.Delay, r.Retry, stateTopic}, r.Ladder, r.DeadLetters)
 	for _, back := range r.Redelivery {
 		names = append(names, back.Topic)
 	}
@@ -182,7 +191,7 @@ func existing(ctx context.Context, admin *kafka.Admin, r *preflight.TopicRequest
 	r.Existing = map[string]preflight.ExistingTopic{}
 	for name, state := range states {
 		switch {
-		case errors.Is(state.Err, kafka.ErrUnknownTopic):
+		case errors.Is(state.Err, kafka.ErrUnknownTopic), state.Err != nil && name == stateTopic && !wanted:
 			continue
 		case state.Err != nil:
 			return fmt.Errorf("describe topic %s: %w", name, state.Err)

@@ -163,15 +163,11 @@ type Pending struct {
 	Offset    int64
 	Timestamp time.Time
 	Due       time.Time // zero: it has none, or it is not known
-	Target    string    // where it goes; empty: it is refused
+	Target    string    // where it goes; empty: it is refused, or it is a cancel
 	// Group is the one consumer group that it is for; empty: for all that read the target.
 	Group string
 	// Nowhere says that there is no such topic, or none that we may see.
 	Nowhere bool
-	// Extended says that it has a header that old members ignore.
-	Extended bool
-	// Cancels says that it is a cancel or a control record, which has no target and is not refused.
-	Cancels bool
 }
 
 // DeadLetter is a topic that refused records go to.

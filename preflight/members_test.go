@@ -45,3 +45,16 @@ func TestSearchForOtherGroupsPassesOnlyIfItIsComplete(t *testing.T) {
 	f.OtherGroups.Err, f.Cluster.Operations = "", nil
 	require.Equal(t, Unknown, only(t, Judge(f), IDOtherGroup, "groups").Severity)
 }
+
+func TestOldMemberFailsOnlyIfAFeatureIsInUse(t *testing.T) {
+	rules := map[string]string{"targets.allow": "1"}
+	old := member("old", "x", rules)
+	old.Subscription.Upgraded = false
+	f := sound()
+	f.Settings.Rules, f.Group.Members = rules, []Member{member("new", "x", rules), old}
+	require.Equal(t, Unknown, only(t, Judge(f), IDOldMembers, "g").Severity)
+	f.Settings.Use(FeatureLimits)
+	got := only(t, Judge(f), IDOldMembers, "g")
+	require.Equal(t, Fail, got.Severity)
+	require.Contains(t, got.Found, `(in use: targets.limits): "old" at /host`)
+}

@@ -57,6 +57,8 @@ type AccessRequest struct {
 	Desk, Replays string
 	// OtherGroups adds the rights to list all groups and read their commits.
 	OtherGroups bool
+	// State is the state topic. Empty: the group uses neither pauses nor limits.
+	State string
 }
 
 // AccessRule is one right that has to be granted.
@@ -81,6 +83,11 @@ func Access(r AccessRequest) []AccessRule {
 	for _, d := range r.DeadLetters {
 		add(d, "Write", "refused records are written")
 	}
+	if r.State != "" {
+		const why = "members read pauses, confirm them and share rate limits"
+		add(Resource{"topic", r.State, literal}, "Read", why)
+		add(Resource{"topic", r.State, literal}, "Write", why)
+	}
 	if r.Desk != "" {
 		add(Resource{"group", r.Desk, literal}, "Read", "the DLQ service reads dead letters")
 		for _, d := range r.DeadLetters {
@@ -104,6 +111,9 @@ func Access(r AccessRequest) []AccessRule {
 				add(d, "DescribeConfigs", "check reads settings")
 			}
 		}
+		if r.State != "" {
+			add(Resource{"topic", r.State, literal}, "DescribeConfigs", "check reads settings")
+		}
 		add(Resource{"cluster", "kafka-cluster", literal}, "DescribeConfigs", "check reads the brokers' settings")
 		add(Resource{"topic", "__consumer_offsets", literal}, "Describe", "the broker clock is read after a local clock jump")
 		for _, group := range r.Consumers {
@@ -121,6 +131,29 @@ func Access(r AccessRequest) []AccessRule {
 		add(Resource{"group", "*", literal}, "Describe", why)
 	}
 	return rules
+}
+
+// OperatorAccess gives the least rights for the pending and targets commands.
+func OperatorAccess(r AccessRequest) []AccessRule {
+	var rules []AccessRule
+	add := func(res Resource, operation, why string) { rules = append(rules, AccessRule{res, operation, why}) }
+	add(Resource{"group", r.Group, literal}, "Describe", "pending and targets read the commits and list the members")
+	for _, s := range r.Sources {
+		add(s, "Read", "pending reads the sources")
+	}
+	for _, s := range r.Sources {
+		add(s, "Write", "pending cancel, reschedule and release append to the sources")
+	}
+	for _, t := range r.Targets {
+		add(t, "Describe", "targets checks that a target exists")
+	}
+	for _, operation := range []string{"Read", "Write", "Create", "DescribeConfigs"} {
+		add(Resource{"topic", r.State, literal}, operation, "targets pause creates and checks the state topic, and stores pauses in it")
+	}
+	if r.Old {
+		add(Resource{"cluster", "kafka-cluster", literal}, "IdempotentWrite", "idempotent sends, for brokers older than 3.0")
+	}
+	return least(rules)
 }
 
 // least leaves out what another rule grants already.

@@ -25,9 +25,10 @@ func newCheck() *cobra.Command {
 		Use:   "check",
 		Short: "Check the configuration against the cluster and suggest fixes",
 		Long: `Check the configuration against the cluster and this machine: broker features, topic settings,
-retention, dead-letter topics, ACLs, the group members' rules, other scheduler groups, the clock and
-memory. The service runs the same checks at startup. Nothing is changed. If retention.ms is below
-max_delay, the command reads all pending records, for up to half of --timeout.
+retention, dead-letter topics, ACLs, paused targets, the group members' rules and versions, other
+scheduler groups, the clock and memory. The service runs the same checks at startup. Nothing is
+changed. If retention.ms endangers records or the group has an old member, the command reads all
+pending records, for up to half of --timeout.
 
   fail     the scheduler will not work, or records will be lost
   warn     the scheduler will work, but there is a risk

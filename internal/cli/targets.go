@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/user"
 	"strings"
 	"time"
 
@@ -28,7 +29,7 @@ func newTargets() *cobra.Command {
 		Use:   "targets",
 		Short: "List, pause and resume the topics that records are sent to",
 		Example: `  scheduler targets list -c scheduler.yaml
-  scheduler targets pause orders -c scheduler.yaml --reason "database migration"
+  scheduler targets pause orders -c scheduler.yaml --reason migration
   scheduler targets resume orders -c scheduler.yaml`,
 	})
 	c.AddCommand(newTargetsList(), newTargetsPause(), newTargetsResume())
@@ -107,7 +108,7 @@ survives restarts and never expires. The command refuses if the group has an old
 
 The exit code is 1 if a member does not confirm the pause within --wait. It stays stored.`,
 		Example: `  scheduler targets pause orders -c scheduler.yaml
-  scheduler targets pause orders -c scheduler.yaml --reason "database migration" -o json`,
+  scheduler targets pause orders -c scheduler.yaml --reason migration -o json`,
 	}
 	c.Flags().StringVar(&r.Reason, "reason", "", "why the target is paused, shown by targets list")
 	return targetChange(c, &r, (*targets.Service).Pause)
@@ -168,7 +169,11 @@ func targetChange(c *cobra.Command, r *targets.Request, do func(*targets.Service
 
 // targetsOperator names who runs the command.
 func targetsOperator() string {
-	return cmp.Or(os.Getenv("SCHEDULER_OPERATOR"), os.Getenv("USER"), os.Getenv("USERNAME"))
+	name := os.Getenv("SCHEDULER_OPERATOR")
+	if u, err := user.Current(); name == "" && err == nil {
+		name = u.Username
+	}
+	return name
 }
 
 func describeTargetChange(c targets.Change, stateTopic string) string {

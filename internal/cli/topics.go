@@ -44,6 +44,7 @@ type topicsFlags struct {
 	partitions              int32
 	replication             int16
 	retries                 retryTopicFlags
+	pause                   bool
 }
 
 func (f *topicsFlags) add(c *cobra.Command) {
@@ -53,6 +54,7 @@ func (f *topicsFlags) add(c *cobra.Command) {
 	c.Flags().Int16Var(&f.replication, "replication", 0, "replication factor (default: same as the business topic)")
 	f.retries.add(c)
 	c.Flags().StringVar(&f.maxDelay, "max-delay", "", "longest delay that retention must cover, such as 7d (default: the sources' max_delay)")
+	c.Flags().BoolVar(&f.pause, "pause", false, "include the state topic, which stores paused targets (implied by targets.limits and targets.state_topic)")
 	command.OutputFlag(c, &f.output)
 }
 
@@ -64,7 +66,7 @@ func (f *topicsFlags) plan(ctx context.Context) (*config.Config, preflight.Topic
 	if err != nil {
 		return nil, preflight.TopicPlan{}, err
 	}
-	o := app.TopicsOptions{Topic: f.topic, Partitions: f.partitions, Replication: f.replication, Groups: f.retries.groups}
+	o := app.TopicsOptions{Topic: f.topic, Partitions: f.partitions, Replication: f.replication, Groups: f.retries.groups, Pause: f.pause}
 	if f.topic == "" {
 		return nil, preflight.TopicPlan{}, command.Usagef("name the business topic with --topic")
 	}

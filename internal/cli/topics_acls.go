@@ -25,9 +25,13 @@ func newTopicsACLs() *cobra.Command {
 		Short: "Print the minimum ACLs as kafka-acls.sh commands",
 		Long: `Print the minimum ACLs that the scheduler needs, as kafka-acls.sh commands for an administrator to
 run. Without --topic they cover all configured sources and targets.allow. The cluster is contacted
-only to expand patterns that an ACL cannot express, such as *-delay. Nothing is changed.`,
+only to expand patterns that an ACL cannot express, such as *-delay. Nothing is changed.
+
+Add --pause if you will pause targets: a scheduler without access to the state topic ignores pauses.
+--operator prints the ACLs for a user of "pending" and "targets" instead.`,
 		Example: `  scheduler topics acls -c scheduler.yaml --principal User:scheduler --topic orders
   scheduler topics acls -c scheduler.yaml --principal User:scheduler --topic orders --group billing --checks
+  scheduler topics acls -c scheduler.yaml --principal User:oncall --topic orders --operator
   scheduler topics acls -c scheduler.yaml --principal User:CN=scheduler -o json`,
 		Args: command.Args(cobra.NoArgs),
 	}
@@ -37,12 +41,17 @@ only to expand patterns that an ACL cannot express, such as *-delay. Nothing is 
 	c.Flags().StringArrayVar(&o.Topics, "topic", nil, "business topic or source topic (repeatable; default: all sources)")
 	retries.add(c)
 	c.Flags().BoolVar(&o.Checks, "checks", false, "include the ACLs for check, stages, offsets accept and the retention margin")
+	c.Flags().BoolVar(&o.Pause, "pause", false, "include the state topic, which stores paused targets (implied by targets.limits and targets.state_topic)")
+	c.Flags().BoolVar(&o.Operator, "operator", false, "print the ACLs for the pending and targets commands instead of the scheduler's")
 	c.Flags().BoolVar(&o.Old, "before-3.0", false, "include IdempotentWrite on the cluster, for brokers older than 3.0")
 	command.OutputFlag(c, &output)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		kind, name, _ := strings.Cut(principal, ":")
 		if kind == "" || name == "" {
 			return command.Usagef("--principal is %q, must be a type and a name, such as User:scheduler", principal)
+		}
+		if o.Operator && o.Checks {
+			return command.Usagef("--checks applies to the scheduler's ACLs: run the command once with it and once with --operator")
 		}
 		cfg, err := s.Load()
 		if err != nil {

@@ -123,7 +123,11 @@ func (g *gatherer) progress(ctx context.Context, s *preflight.Source) error {
 	}
 	records, err := g.admin.FirstRecords(ctx, s.Name, oldest)
 	for _, p := range slices.Sorted(maps.Keys(records)) {
-		pending := Pending(records[p], g.sources)
+		rec := records[p]
+		if delay.EffectOf(&rec).Extended {
+			g.facts.Settings.Use(preflight.FeatureHeaders)
+		}
+		pending := Pending(rec, g.sources)
 		pending.Nowhere = pending.Target != "" && !g.facts.Topics[pending.Target]
 		s.Pending = append(s.Pending, pending)
 	}

@@ -66,6 +66,9 @@ func (m *groupMonitor) settings() preflight.Settings {
 	if m.anyPaused() {
 		s.Use(preflight.FeaturePause)
 	}
+	if slices.ContainsFunc(m.partitions(), func(st scheduler.PartitionStatus) bool { return st.NameBytes > 0 }) {
+		s.Use(preflight.FeatureHeaders)
+	}
 	return s
 }
 

@@ -50,7 +50,10 @@ func runSet(t *testing.T, s *fakeScheduler) (*Set, *kafka.Admin) {
 	admin, err := setup.Admin(c)
 	require.NoError(t, err)
 	t.Cleanup(admin.Close)
-	set := New(Options{Config: c, Sources: sources, Retention: NewRetentionCache(), Scheduler: s, DecisionGroup: "decisions"}, zap.NewNop(), prometheus.NewRegistry())
+	set := New(Options{
+		Config: c, Sources: sources, Retention: NewRetentionCache(), Scheduler: s, DecisionGroup: "decisions",
+		Members: NewMembers(c, func() kafka.Status { return kafka.Status{} }), AnyPaused: func() bool { return false },
+	}, zap.NewNop(), prometheus.NewRegistry())
 	t.Cleanup(start(t, func(ctx context.Context) { set.Run(ctx, true) }))
 	return set, admin
 }

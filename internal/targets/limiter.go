@@ -62,7 +62,8 @@ func newLimiter(targets *config.Targets, members func() int) *Limiter {
 func (l *Limiter) Take(target string, n int, now time.Duration) (int, scheduler.Limit) {
 	pauses := l.pauses.Load()
 	if pauses == nil {
-		return 0, scheduler.Limit{Paused: true}
+		// Not Paused, which would delay the next offer and switch the partition's commits to ds2.
+		return 0, scheduler.Limit{}
 	}
 	if _, paused := (*pauses)[target]; paused {
 		return 0, scheduler.Limit{Paused: true}

@@ -1,0 +1,50 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/targets"
+	"delay-scheduler/internal/testcli"
+)
+
+func TestTargetsArePausedWithNoSchedulerRunning(t *testing.T) {
+	t.Parallel()
+	file := testcli.File(t, "s.yaml", "kafka: {brokers: ["+broker(t, "orders", "orders-delay", "sms", "other")+"]}\ntargets: {limits: [{topics: [\"s*\"], rate: 50}]}")
+	run := func(args ...string) testcli.Result {
+		return scheduler(t, append(append([]string{"targets"}, args...), "-c", file)...)
+	}
+	require.Contains(t, testcli.RequireOK(t, run("resume", "orders")).Stdout, "orders is not paused")
+	require.Contains(t, testcli.RequireOK(t, run("pause", "orders", "--reason", testcli.ControlText)).Stdout, "orders is paused: no member is running")
+	require.Contains(t, testcli.RequireOK(t, run("pause", "orders")).Stdout, "has been paused since")
+	require.Contains(t, testcli.RequireOK(t, run("pause", "ordres")).Stderr, "there is no topic ordres")
+	require.Contains(t, testcli.RequireOK(t, run("pause", "orders-delay")).Stderr, "no source may send to orders-delay")
+	testcli.RequirePrintable(t, testcli.RequireOK(t, run("list")).Stdout)
+	for _, name := range []string{"ordres", "orders-delay"} {
+		require.True(t, testcli.Parse[targets.Change](t, run("resume", name, "-o", "json")).Changed)
+	}
+	list := testcli.Parse[targets.List](t, run("list", "-o", "json")).Targets
+	require.Equal(t, []targets.Target{{Name: "orders", Exists: true, Paused: true, Pause: list[0].Pause}, {Name: "sms", Exists: true, Rate: 50}}, list)
+	require.Equal(t, testcli.ControlText, list[0].Pause.Reason)
+
+	for _, args := range [][]string{{"pause"}, {"pause", "orders*"}, {"resume", ""}, {"pause", "a", "--wait", "0s"}, {"pause", "a", "--reason", strings.Repeat("x", 501)}} {
+		require.Equal(t, command.ExitUsage, run(args...).Code, args)
+	}
+}
+
+func TestACLsCoverTheStateTopicOnlyIfItIsUsed(t *testing.T) {
+	t.Parallel()
+	acls := func(flags ...string) string {
+		return testcli.RequireOK(t, scheduler(t, append([]string{"topics", "acls", "--principal", "User:u", "--topic", "orders"}, flags...)...)).Stdout
+	}
+	require.NotContains(t, acls(), "__delay-scheduler-targets")
+	require.Contains(t, acls("--pause"), "Read --topic __delay-scheduler-targets")
+	operator := acls("--operator")
+	for _, rule := range []string{"Describe --group delay-scheduler", "Write --topic orders-delay", "Create --topic __delay-scheduler-targets"} {
+		require.Contains(t, operator, rule)
+	}
+	require.NotContains(t, operator, "Write --topic orders ")
+}

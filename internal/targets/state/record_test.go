@@ -1,0 +1,66 @@
+package state
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/delay"
+)
+
+func parse(key, value []byte) (Entry, error) { return Parse(&delay.Record{Key: key, Value: value}) }
+
+func TestVersionOneStaysReadable(t *testing.T) {
+	for _, c := range []struct {
+		key   string
+		value []byte
+		entry Entry
+	}{
+		{"pause/a", []byte(`{"v":1,"since_ms":5,"reason":"r","by":"b"}`), Entry{Target: "a", Pause: &Pause{time.UnixMilli(5).UTC(), "r", "b"}}},
+		{"pause/a", nil, Entry{Target: "a"}},
+		{"report", []byte(`{"v":1,"member":"m","applied":7,"demand":{"a":-1,"b":2.5}}`), Entry{Report: &Report{"m", 7, map[string]float64{"a": Backlog, "b": 2.5}}}},
+	} {
+		got, err := parse([]byte(c.key), c.value)
+		require.NoError(t, err)
+		require.Equal(t, c.entry, got)
+		require.Equal(t, delay.Outgoing{Key: []byte(c.key), Value: c.value}, c.entry.Record())
+	}
+}
+
+var badRecords = [][2]string{
+	{"", `{"v":1}`},
+	{"pause/a b", `{"v":1}`},
+	{"pause/a", ``},
+	{"pause/a", `null`},
+	{"pause/a", `{"v":2}`},
+	{"pause/a", `{"v":1,"since_ms":9000000000000000}`},
+	{"report", `{"v":1}`},
+	{"report", `{"v":1,"member":"m","demand":{"a":-2}}`},
+}
+
+func TestBadRecordsAreRefused(t *testing.T) {
+	for _, r := range badRecords {
+		_, err := parse([]byte(r[0]), []byte(r[1]))
+		require.Error(t, err, r)
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	for _, r := range badRecords {
+		f.Add([]byte(r[0]), []byte(r[1]))
+	}
+	f.Add([]byte("pause/a"), []byte(`{"v":1,"since_ms":5,"reason":"r","later":true}`))
+	f.Add([]byte("report"), []byte(`{"v":1,"member":"m","applied":7,"demand":{"a":-1}}`))
+	f.Fuzz(func(t *testing.T, key, value []byte) {
+		e, err := parse(key, value)
+		if err != nil {
+			return
+		}
+		written := e.Record()
+		again, err := parse(written.Key, written.Value)
+		require.NoError(t, err)
+		require.Equal(t, key, written.Key)
+		require.Equal(t, written, again.Record())
+	})
+}
