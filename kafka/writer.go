@@ -91,7 +91,10 @@ func topicExists(ctx context.Context, conf *sarama.Config, brokers []string, top
 
 // Write queues a record for the writer's topic, and blocks while the queue is full. It must not be
 // called after Finish or Close.
-func (w *Writer) Write(ctx context.Context, r delay.Outgoing) error {
+func (w *Writer) Write(ctx context.Context, r delay.Outgoing) error { return w.WriteTo(ctx, -1, r) }
+
+// WriteTo is Write to a given partition. A negative one leaves the choice to the key.
+func (w *Writer) WriteTo(ctx context.Context, partition int32, r delay.Outgoing) error {
 	select {
 	case <-w.closing:
 		return produce.ErrClosed
@@ -105,7 +108,7 @@ func (w *Writer) Write(ctx context.Context, r delay.Outgoing) error {
 		return context.Cause(ctx)
 	}
 	r.Topic = w.topic
-	r.Tag = &produce.Result{Tag: r.Tag, Partition: -1, Offset: produce.NoOffset}
+	r.Tag = &produce.Result{Tag: r.Tag, Partition: max(partition, -1), Offset: produce.NoOffset}
 	w.producer.Produce(w.topic, []delay.Outgoing{r})
 	return nil
 }

@@ -12,6 +12,16 @@ func partitionOf(key []byte, partitions int) int32 {
 	return delay.KeyHash(key) % int32(partitions)
 }
 
+// requestedPartition returns the partition that a tracked record asks for, or -1.
+func (l *eventLoop) requestedPartition(r *delay.Outgoing) int {
+	if l.onWritten != nil {
+		if result, ok := r.Tag.(*Result); ok {
+			return int(result.Partition)
+		}
+	}
+	return -1
+}
+
 // keyless is a sticky partitioner: it keeps a random available partition until the batch closes. If
 // none is available, it prefers one that is not failing fast.
 func (t *topicState) keyless() *partitionState {

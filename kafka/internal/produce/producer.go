@@ -164,7 +164,8 @@ type Result struct {
 }
 
 // NewTracking returns a producer whose records carry a *Result as their tag. It fills in
-// the position and the timestamp before it acknowledges a record.
+// the position and the timestamp before it acknowledges a record. A record whose Result has a
+// partition of 0 or more is written to that partition.
 func NewTracking(o Options, sink forward.Sink) (*Producer, error) {
 	p, err := newProducer(o, sink, zap.NewNop(), nil)
 	if err == nil {
