@@ -45,12 +45,19 @@ func Exhibited(i Incident, rec *delay.Record, mask []string) Exhibit {
 	group := i.Group // Keep the stored id: masking may compute another.
 	m.Apply(&i)
 	i.Group = group
-	key, value, headers := display.Record(m.rules(), rec)
-	e := Exhibit{Incident: i, Key: shownOf(key), Value: shownOf(value), Headers: make([]Shown, len(headers))}
-	for n, h := range headers {
-		e.Headers[n] = shownOf(h)
-	}
+	e := Exhibit{Incident: i}
+	e.Key, e.Value, e.Headers = m.Show(rec)
 	return e
+}
+
+// Show formats any record as Exhibited does.
+func (m *Mask) Show(rec *delay.Record) (key, value Shown, headers []Shown) {
+	k, v, fields := display.Record(m.rules(), rec)
+	headers = make([]Shown, len(fields))
+	for n, h := range fields {
+		headers[n] = shownOf(h)
+	}
+	return shownOf(k), shownOf(v), headers
 }
 
 func shownOf(f display.Field) Shown {

@@ -112,7 +112,7 @@ func (d *backendFlags) exportCSV(ctx context.Context, w io.Writer, backend deadl
 			count()
 		}
 		defer func() { head = nil }()
-		return printCSV(w, head, rowsOf(page.Incidents, incidentCells))
+		return terminal.CSV(w, head, rowsOf(page.Incidents, incidentCells))
 	})
 }
 

@@ -68,7 +68,7 @@ KEYS counts distinct record keys.
 			case "json":
 				return app.EncodeJSON(c.OutOrStdout(), nonNil(groups))
 			case "csv":
-				return printCSV(c.OutOrStdout(), groupHead, rowsOf(groups, groupCells))
+				return terminal.CSV(c.OutOrStdout(), groupHead, rowsOf(groups, groupCells))
 			}
 			if len(groups) == 0 {
 				return d.printNoMatch(c.OutOrStdout(), "No open error groups", &f, states != nil && !d.o.Scan)

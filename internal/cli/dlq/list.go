@@ -62,7 +62,7 @@ its state, its key (<null> if it has none), the number of failed attempts (TRIES
 			case "json":
 				return app.EncodeJSON(c.OutOrStdout(), l)
 			case "csv":
-				return printCSV(c.OutOrStdout(), incidentHead, rowsOf(l.Incidents, incidentCells))
+				return terminal.CSV(c.OutOrStdout(), incidentHead, rowsOf(l.Incidents, incidentCells))
 			}
 			if len(l.Incidents) == 0 {
 				return d.printNoMatch(c.OutOrStdout(), "No dead letters", &f, false)

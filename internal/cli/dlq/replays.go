@@ -12,6 +12,7 @@ import (
 	"delay-scheduler/app"
 	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/detail"
 	"delay-scheduler/internal/cli/terminal"
 )
 
@@ -46,7 +47,7 @@ skipped, remaining (LEFT) and dead-lettered again (DIED AGAIN). Replay history n
 			case output == "json":
 				return app.EncodeJSON(c.OutOrStdout(), nonNil(all))
 			case output == "csv":
-				return printCSV(c.OutOrStdout(), replayHead, rowsOf(all, replayCells))
+				return terminal.CSV(c.OutOrStdout(), replayHead, rowsOf(all, replayCells))
 			case len(all) == 0:
 				_, err := fmt.Fprintln(c.OutOrStdout(), "No replays yet.")
 				return err
@@ -65,7 +66,7 @@ var replayHead = []string{
 func replayCells(r *deadletter.Replay) []string {
 	n := func(i int64) string { return strconv.FormatInt(i, 10) }
 	return []string{
-		r.ID, string(r.State), timeCell(r.Began), timeCell(r.Ended), r.Request.By, describeFilter(&r.Request.Filter), targetText(r.Request.To),
+		r.ID, string(r.State), terminal.CSVTime(r.Began), terminal.CSVTime(r.Ended), r.Request.By, describeFilter(&r.Request.Filter), targetText(r.Request.To),
 		n(r.Selected), n(r.Sent), n(r.Skipped), n(r.Left), n(r.DiedAgain), r.Request.Note, r.Why, strconv.FormatBool(r.DiedAgainUnknown),
 	}
 }
@@ -151,7 +152,7 @@ func (d *backendFlags) printReplay(ctx context.Context, w io.Writer, backend dea
 	if r.DiedAgainUnknown {
 		quiet = "cannot tell: later dead letters cannot be matched by replay headers or position, so the replay limit does not cover them"
 	}
-	printFields(w, [][2]string{
+	detail.Fields(w, [][2]string{
 		{"replay", r.ID},
 		{"state", string(r.State)},
 		{"because", r.Why},

@@ -5,9 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"math"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +14,7 @@ import (
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/detail"
 	"delay-scheduler/internal/cli/terminal"
 )
 
@@ -80,45 +79,12 @@ func (d *backendFlags) printAfterShow(w io.Writer, e *deadletter.Exhibit) error 
 }
 
 func printDetail(w io.Writer, e *deadletter.Exhibit, now time.Time) error {
-	printFields(w, incidentFields(&e.Incident, now))
+	detail.Fields(w, incidentFields(&e.Incident, now))
 	if e.Gone != "" {
 		_, err := fmt.Fprintf(w, "\nThe record itself cannot be shown: %s\n", terminal.Escape(e.Gone))
 		return err
 	}
-	fmt.Fprintf(w, "%-13s %s\n", "key", formatInline(&e.Key))
-	printHeaders(w, e.Headers)
-	fmt.Fprintf(w, "\nvalue, %s\n", describeValue(&e.Value))
-	_, err := io.WriteString(w, formatBlock(&e.Value, "  "))
-	return err
-}
-
-// printFields prints names and values, omitting empty values.
-func printFields(w io.Writer, fields [][2]string) {
-	for _, f := range fields {
-		if f[1] != "" {
-			fmt.Fprintf(w, "%-13s %s\n", f[0], terminal.Escape(f[1]))
-		}
-	}
-}
-
-func printHeaders(w io.Writer, headers []deadletter.Shown) {
-	if len(headers) == 0 {
-		return
-	}
-	const limit = 30 // a longer name does not widen the column
-	width := 0
-	for i := range headers {
-		width = max(width, min(len([]rune(terminal.Escape(headers[i].Name))), limit))
-	}
-	fmt.Fprintln(w, "\nheaders")
-	for i := range headers {
-		h := &headers[i]
-		if strings.Contains(strings.TrimSpace(h.Text), "\n") { // a stack trace
-			fmt.Fprintf(w, "  %s\n%s", terminal.Escape(h.Name), formatBlock(h, "    "))
-			continue
-		}
-		fmt.Fprintf(w, "  %-*s  %s\n", width, terminal.Escape(h.Name), formatInline(h))
-	}
+	return detail.Record(w, &e.Key, &e.Value, e.Headers)
 }
 
 func incidentFields(i *deadletter.Incident, now time.Time) [][2]string {
@@ -163,52 +129,4 @@ func incidentFields(i *deadletter.Incident, now time.Time) [][2]string {
 		{"replayed", replays},
 		{"replay", i.Replay},
 	}
-}
-
-// formatInline formats a value on one line.
-func formatInline(s *deadletter.Shown) string {
-	switch {
-	case s.Masked && s.Text == "":
-		return "<masked>"
-	case s.Form == deadletter.FormNull:
-		return "<null>"
-	case s.Size == 0:
-		return "<empty>"
-	case s.Form == deadletter.FormHex:
-		return "0x" + terminal.Escape(s.Text)
-	}
-	if s.Cut {
-		return terminal.Escape(s.Text) + fmt.Sprintf("... (%d bytes)", s.Size)
-	}
-	return terminal.Escape(s.Text)
-}
-
-// formatBlock formats a value as indented lines.
-func formatBlock(s *deadletter.Shown, indent string) string {
-	if s.Form == deadletter.FormNull || s.Size == 0 || s.Text == "" {
-		return indent + formatInline(s) + "\n"
-	}
-	var b strings.Builder
-	for line := range strings.Lines(s.Text) {
-		line = strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", "    ")
-		b.WriteString(indent + terminal.EscapeN(line, math.MaxInt) + "\n")
-	}
-	if s.Cut {
-		b.WriteString(indent + "...\n")
-	}
-	return b.String()
-}
-
-func describeValue(s *deadletter.Shown) string {
-	text := terminal.Count(s.Size, "byte")
-	if s.Form != deadletter.FormNull && s.Size > 0 {
-		text += " of " + string(s.Form)
-	}
-	if s.Cut {
-		text += ", truncated"
-	}
-	if s.Masked && s.Text != "" {
-		text += ", partly masked"
-	}
-	return text
 }

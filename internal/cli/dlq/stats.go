@@ -51,7 +51,7 @@ out patterns, such as mostly temporary failures that longer retries would have c
 			case output == "json":
 				return app.EncodeJSON(c.OutOrStdout(), stats)
 			case output == "csv":
-				return printCSV(c.OutOrStdout(), []string{"by", "name", "count"}, statsRows(&stats))
+				return terminal.CSV(c.OutOrStdout(), []string{"by", "name", "count"}, statsRows(&stats))
 			case stats.Total == 0:
 				return d.printNoMatch(c.OutOrStdout(), "No dead letters", &f, false)
 			}
