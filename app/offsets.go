@@ -89,9 +89,6 @@ func (p *PartitionOffsets) Estimate() (n int64, exact, known bool) {
 	return c.Pending + int64(rest*float64(p.Lag-c.Read)), false, true
 }
 
-// offsetsParallel bounds how many partitions are read at a time.
-const offsetsParallel = 8
-
 // Offsets decodes what the group has committed of its sources.
 func Offsets(ctx context.Context, c *config.Config, o OffsetsOptions) ([]PartitionOffsets, error) {
 	admin, err := setup.Admin(c)

@@ -91,7 +91,7 @@ func printOffsets(w io.Writer, cfg *config.Config, all []app.PartitionOffsets, n
 	fmt.Fprintf(w, `
 LAG is log end minus committed offset, as in a Kafka UI. PENDING counts waiting records and those
 sent since the last commit (every %v). DONE ABOVE counts delivered records above the committed
-offset: those due up to HORIZON, apart from the exceptions.
+offset: those due up to HORIZON, apart from the exceptions. It includes cancels and cancelled records.
 `, cfg.Commit.Interval)
 	if len(notes) > 0 {
 		fmt.Fprintln(w)

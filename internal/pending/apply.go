@@ -1,0 +1,272 @@
+package pending
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/safejson"
+	"delay-scheduler/kafka"
+)
+
+// Outcome is what a change did to one record.
+type Outcome string
+
+// The outcomes.
+const (
+	Cancelled    Outcome = "cancelled"
+	Rescheduled  Outcome = "rescheduled"
+	WouldChange  Outcome = "would_change" // in a dry run
+	AlreadySent  Outcome = "already_sent" // delivered or dead-lettered
+	NotFound     Outcome = "not_found"    // something else ended it, or it does not exist
+	NotConfirmed Outcome = "not_confirmed"
+	Refused      Outcome = "refused" // it stays pending as it was
+)
+
+// Succeeded reports whether the record has become what was asked for.
+func (o Outcome) Succeeded() bool { return o == Cancelled || o == Rescheduled || o == WouldChange }
+
+// Result is the outcome for one record. If a filter matches nothing, there is one without a position.
+type Result struct {
+	Position delay.Position `json:"position,omitzero"`
+	Outcome  Outcome        `json:"outcome"`
+	Detail   string         `json:"detail,omitempty"`
+	Due      time.Time      `json:"due,omitzero"` // before the change
+	Target   string         `json:"target,omitempty"`
+	NewDue   time.Time      `json:"new_due,omitzero"`
+	// Written is the cancel, control record or replacement that was appended.
+	Written delay.Position `json:"written,omitzero"`
+}
+
+// Summary counts the results of a change.
+type Summary struct {
+	Action   Action            `json:"action"`
+	DryRun   bool              `json:"dry_run"`
+	Matched  int64             `json:"matched"`
+	Outcomes map[Outcome]int64 `json:"outcomes"`
+	// Untouched counts matches without a result: the change stopped early, or Kafka deleted them.
+	Untouched int64 `json:"untouched"`
+	Complete  bool  `json:"complete"` // everything that was asked for happened
+}
+
+// Apply carries out a plan and passes each result to report, one call at a time. The summary is
+// valid even with an error. If ctx ends, Apply still finishes the batches that it has begun to write.
+func (s *Service) Apply(ctx context.Context, plan *Plan, report func(Result), tell Progress) (Summary, error) {
+	c := &plan.change
+	sum := Summary{Action: c.Action, DryRun: c.DryRun, Matched: plan.Matched, Outcomes: map[Outcome]int64{}, Untouched: plan.Matched, Complete: true}
+	var mu sync.Mutex // guards sum and report
+	record := func(r Result, matched bool) {
+		mu.Lock()
+		defer mu.Unlock()
+		sum.Outcomes[r.Outcome]++
+		sum.Untouched -= one(matched)
+		sum.Complete = sum.Complete && r.Outcome.Succeeded()
+		report(r)
+	}
+	log := s.changeLog(c).With(zap.Int64("matched", plan.Matched))
+	log.Info("changing pending records")
+	if len(plan.scans) == 0 {
+		record(Result{Outcome: NotFound, Detail: "no pending record matches: it was sent, cancelled or never written"}, false)
+	}
+	err := s.apply(ctx, plan, record, tell)
+	sum.Complete = sum.Complete && err == nil && sum.Untouched == 0
+	log.Info("changed pending records", zap.Any("outcomes", sum.Outcomes), zap.Int64("untouched", sum.Untouched), zap.Bool("complete", sum.Complete))
+	return sum, err
+}
+
+func (s *Service) apply(ctx context.Context, plan *Plan, record func(Result, bool), tell Progress) error {
+	if err := s.refuseOldMembers(ctx, plan.change.Timeout); err != nil {
+		return err
+	}
+	members, err := s.members(ctx)
+	if err != nil {
+		return err
+	}
+	scans := make([]*scan, len(plan.scans))
+	for i, sc := range plan.scans {
+		scans[i] = &sc
+	}
+	return s.withLog(func(log Log) error {
+		return runAll(ctx, log, scans, s.capacity, tell, func(ctx context.Context, sc *scan) error {
+			c := &changer{Service: s, Change: &plan.change, p: sc.p, reader: log, listed: sc.offsets, record: record, answering: members > 0}
+			defer c.close()
+			return sc.run(ctx, func(w *window) error { return c.change(ctx, w) })
+		})
+	})
+}
+
+// changeLog describes a change. Keys and names are masked as in a listing.
+func (s *Service) changeLog(c *Change) *zap.Logger {
+	if c.DryRun {
+		return zap.NewNop()
+	}
+	f := &c.Filter
+	fields := []zap.Field{zap.String("action", string(c.Action)), zap.String("by", c.By), zap.Bool("all", c.All)}
+	if n := len(c.Positions); n > 0 {
+		fields = append(fields, zap.Int("positions", n), zap.Stringers("first_positions", c.Positions[:min(n, sampleSize)]))
+	}
+	for name, topics := range map[string][]string{"sources": f.Sources, "targets": f.Targets} {
+		if len(topics) > 0 {
+			fields = append(fields, zap.Strings(name, topics))
+		}
+	}
+	for name, t := range map[string]time.Time{"due_from": f.DueFrom, "due_before": f.DueBefore, "new_due": c.Due} {
+		if !t.IsZero() {
+			fields = append(fields, zap.Time(name, t))
+		}
+	}
+	var r Record
+	if s.identify(&r, f.Key, f.Name); r.Key != nil {
+		fields = append(fields, zap.String("key", *r.Key))
+	}
+	if r.Name != "" {
+		fields = append(fields, zap.String("name", r.Name))
+	}
+	return s.log.With(fields...)
+}
+
+// changer changes the records of one partition, a batch at a time.
+type changer struct {
+	*Service
+	*Change
+
+	p      *Partition
+	reader Log
+	listed []int64 // the offsets that were asked for; nil with a filter
+	record func(r Result, matched bool)
+
+	w         *window
+	writer    writer // nil until the first write
+	answering bool   // a scheduler is running, and has answered every control record so far
+}
+
+func (c *changer) close() {
+	if c.writer != nil {
+		c.writer.Close()
+	}
+}
+
+func (c *changer) change(ctx context.Context, w *window) error {
+	c.w = w
+	todo := w.entries
+	if c.listed == nil {
+		w.endings = map[int64]ending{}
+	} else {
+		todo = c.pendingOfListed()
+	}
+	for len(todo) > 0 {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		batch := todo[:min(len(todo), delay.MaxControlOffsets)]
+		n, err := len(batch), error(nil)
+		if c.Action == Cancel {
+			err = c.cancel(ctx, batch)
+		} else {
+			n, err = c.reschedule(ctx, batch)
+		}
+		if err != nil {
+			return err
+		}
+		todo = todo[n:]
+	}
+	return nil
+}
+
+// pendingOfListed reports the listed offsets that are not pending, and returns the others.
+func (c *changer) pendingOfListed() (todo []entry) {
+	now := time.Now()
+	for _, at := range c.listed {
+		st, e := c.statusOf(c.w, at, now), c.w.find(at)
+		r := Result{Position: c.p.position(at), Outcome: NotFound, Detail: st.detail}
+		switch {
+		case st.state == StatePending, st.state == StateHeld:
+			todo = append(todo, *e)
+			continue
+		case st.inDoubt && c.Action == Cancel && st.state != StateReplaced:
+			r.Outcome = NotConfirmed
+		case st.state == StateDone && !e.is(dropped):
+			r.Outcome = AlreadySent
+		}
+		c.record(r, false)
+	}
+	return todo
+}
+
+func (c *changer) result(e entry, o Outcome, detail string) Result {
+	return Result{Position: c.p.position(e.offset), Outcome: o, Detail: detail, Due: safejson.Time(e.due), Target: c.w.targets[e.target]}
+}
+
+func (c *changer) report(e entry, o Outcome, detail string) { c.record(c.result(e, o, detail), true) }
+
+// catchUp applies the records that were appended since the scan, up to the last stable offset.
+func (c *changer) catchUp(ctx context.Context) error {
+	bounds, err := c.admin.Bounds(ctx, c.p.topic)
+	if err != nil {
+		return err
+	}
+	return c.follow(ctx, bounds[c.p.number].Stable, nil)
+}
+
+// follow applies the log up to end to the window, and passes records with an effect to observe.
+func (c *changer) follow(ctx context.Context, end int64, observe func(*delay.Record, delay.Effect)) (err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, c.Timeout, fmt.Errorf("no record within %v: a transaction may be open", c.Timeout))
+	defer cancel()
+	c.w.next, err = c.p.read(ctx, c.reader, c.w.next, end, func(records []delay.Record, _ int64) bool {
+		for i := range records {
+			effect := delay.EffectOf(&records[i])
+			if c.w.apply(&records[i], effect); observe != nil && effect.Kind != delay.NoEffect {
+				observe(&records[i], effect)
+			}
+		}
+		return true
+	})
+	return err
+}
+
+// reportIfEnded reports a record that another one has cancelled or replaced since the scan.
+func (c *changer) reportIfEnded(e entry) bool {
+	by, isEnded := c.w.endings[e.offset]
+	if isEnded {
+		c.report(e, NotFound, c.endedMeanwhile(by))
+	}
+	return isEnded
+}
+
+func (c *changer) endedMeanwhile(by ending) string {
+	if by.kind == delay.Replaces {
+		return fmt.Sprintf("it was replaced by %s in the meantime", c.p.position(by.offset))
+	}
+	return fmt.Sprintf("it was cancelled by %s in the meantime", c.p.position(by.offset))
+}
+
+// connect creates the writer, so that a write does not have to wait for it.
+func (c *changer) connect(ctx context.Context) (err error) {
+	if c.writer == nil && !c.DryRun {
+		c.writer, err = c.newWriter(ctx, c.p.topic)
+	}
+	return err
+}
+
+// write waits for the results even if ctx ends, because they decide the outcomes.
+func (c *changer) write(ctx context.Context, records ...delay.Outgoing) []kafka.Written {
+	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), c.Timeout, fmt.Errorf("no answer within %v", c.Timeout))
+	defer cancel()
+	return c.writer.write(ctx, c.p.number, records)
+}
+
+func (c *changer) controlRecord(offsets []int64) delay.Outgoing {
+	return (&delay.Control{Topic: c.p.topic, TopicID: c.p.id.String(), Partition: c.p.number, Offsets: offsets}).Record()
+}
+
+func offsetsOf(entries []entry) []int64 {
+	offsets := make([]int64, len(entries))
+	for i, e := range entries {
+		offsets[i] = e.offset
+	}
+	return offsets
+}

@@ -1,0 +1,60 @@
+package pending
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"delay-scheduler/delay"
+)
+
+// Filter selects pending records. Fields are combined with AND, and the values of one field with OR.
+type Filter struct {
+	Sources []string // topics; * and ? are wildcards
+	Targets []string // the same. The target of an invalid record is its dead-letter topic
+	Key     []byte   // nil: any
+	Name    []byte   // nil: any
+	// DueFrom is inclusive and DueBefore exclusive. Zero: no limit.
+	DueFrom, DueBefore time.Time
+	// KeyPartitionOnly reads only the partition that the Java client's partitioner chooses for Key. It
+	// misses records from other partitioners, and those written before partitions were added.
+	KeyPartitionOnly bool
+}
+
+func (f *Filter) validate() error {
+	switch {
+	case slices.Contains(f.Sources, ""), slices.Contains(f.Targets, ""):
+		return invalidf("a source or target is empty: give a topic name or a pattern")
+	case f.Name != nil && (len(f.Name) == 0 || len(f.Name) > delay.MaxName):
+		return invalidf("the name has %d bytes: a name has 1 to %d", len(f.Name), delay.MaxName)
+	case f.KeyPartitionOnly && f.Key == nil:
+		return invalidf("reading only the key's partition needs a key")
+	case !f.DueFrom.IsZero() && !f.DueBefore.IsZero() && !f.DueFrom.Before(f.DueBefore):
+		return invalidf("the due range from %s to %s is empty: its start must be before its end", utc(f.DueFrom), utc(f.DueBefore))
+	}
+	return nil
+}
+
+func (f *Filter) isEmpty() bool { return len(f.Sources) == 0 && f.Name == nil && !f.describesRecord() }
+
+// describesRecord reports whether a record that replaces a match may fail to match.
+func (f *Filter) describesRecord() bool {
+	return len(f.Targets) > 0 || f.Key != nil || !f.DueFrom.IsZero() || !f.DueBefore.IsZero()
+}
+
+func (f *Filter) hasKey(key []byte) bool {
+	return f.Key == nil || key != nil && bytes.Equal(key, f.Key)
+}
+
+func (f *Filter) hasName(name []byte) bool { return f.Name == nil || bytes.Equal(name, f.Name) }
+
+func (f *Filter) hasRequest(due int64, target string) bool {
+	return (f.DueFrom.IsZero() || due >= f.DueFrom.UnixMilli()) && (f.DueBefore.IsZero() || due < f.DueBefore.UnixMilli()) &&
+		matchesAny(f.Targets, target)
+}
+
+func matchesAny(globs []string, topic string) bool {
+	return len(globs) == 0 || slices.ContainsFunc(globs, func(glob string) bool { return delay.MatchGlob(glob, topic) })
+}
+
+func utc(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }

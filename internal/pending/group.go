@@ -1,0 +1,206 @@
+package pending
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/inspect"
+	"delay-scheduler/internal/safejson"
+	"delay-scheduler/internal/setup"
+	"delay-scheduler/kafka"
+	"delay-scheduler/offset"
+)
+
+const (
+	parallel      = 8 // partitions that are read at a time
+	progressEvery = 100 * time.Millisecond
+	maxNotes      = 20
+)
+
+// Progress hears, on the caller's goroutine, how many offsets were read. The total grows with each
+// further pass. A Progress may be nil.
+type Progress func(read, total int64)
+
+type progress struct{ read, total atomic.Int64 }
+
+// Basis says what an answer rests on. Records that were sent after the last commit look pending.
+// Kafka does not report a commit's time: a running member commits every CommitIntervalMS, and
+// without one CompleteUpTo is the best estimate.
+type Basis struct {
+	Group            string    `json:"group"`
+	At               time.Time `json:"at"` // when the commits were read
+	Members          int       `json:"members"`
+	CommitIntervalMS int64     `json:"commit_interval_ms"`
+	// CompleteUpTo is the latest horizon in the commits.
+	CompleteUpTo time.Time `json:"complete_up_to,omitzero"`
+	Notes        []string  `json:"notes,omitempty"`
+}
+
+// snapshot is the state of the selected partitions, in order of topic and number.
+type snapshot struct {
+	partitions []*Partition
+	basis      Basis
+}
+
+// snapshot reads the commits and bounds of the partitions that a filter selects.
+func (s *Service) snapshot(ctx context.Context, f *Filter) (*snapshot, error) {
+	if err := f.validate(); err != nil {
+		return nil, err
+	}
+	topics, err := s.sourceTopics(ctx, f.Sources)
+	if err != nil {
+		return nil, err
+	}
+	group, now := s.config.Group.ID, time.Now()
+	snap := &snapshot{basis: Basis{Group: group, At: now.Truncate(time.Millisecond), CommitIntervalMS: s.config.Commit.Interval.Milliseconds()}}
+	if len(topics) == 0 {
+		snap.basis.Notes = []string{"no topic matches a configured source"}
+		return snap, nil
+	}
+	committed, err := s.admin.Committed(ctx, group, inspect.TopicNames(topics)...)
+	if err != nil {
+		return nil, err
+	}
+	if snap.basis.Members, err = s.members(ctx); err != nil {
+		return nil, err
+	}
+	for _, t := range topics {
+		bounds, err := s.admin.Bounds(ctx, t.Name)
+		if err != nil {
+			return nil, err
+		}
+		for _, n := range slices.Sorted(maps.Keys(bounds)) {
+			if f.KeyPartitionOnly && n != delay.KeyHash(f.Key)%int32(len(bounds)) {
+				continue
+			}
+			commit, found := committed[t.Name][n]
+			if !found {
+				commit.Offset = -1
+			}
+			snap.partitions = append(snap.partitions, NewPartition(s.sources.Of(t.Name), t, n, bounds[n], commit, now))
+			snap.basis.observe(commit)
+		}
+	}
+	return snap, nil
+}
+
+func (s *Service) members(ctx context.Context) (int, error) {
+	state, err := s.admin.DescribeGroup(ctx, s.config.Group.ID)
+	return len(state.Members), err
+}
+
+func (s *Service) sourceTopics(ctx context.Context, globs []string) ([]kafka.TopicInfo, error) {
+	topics, err := inspect.SourceTopics(ctx, s.admin, s.config, nil)
+	if err != nil {
+		return nil, err
+	}
+	for _, glob := range globs {
+		if !slices.ContainsFunc(topics, func(t kafka.TopicInfo) bool { return delay.MatchGlob(glob, t.Name) }) {
+			return nil, invalidf("no source topic matches %q: it must exist and be listed under sources in the configuration", glob)
+		}
+	}
+	topics = slices.DeleteFunc(topics, func(t kafka.TopicInfo) bool { return !matchesAny(globs, t.Name) })
+	slices.SortFunc(topics, func(a, b kafka.TopicInfo) int { return cmp.Compare(a.Name, b.Name) })
+	return topics, nil
+}
+
+func (b *Basis) observe(commit kafka.Committed) {
+	info, _ := offset.Inspect(commit.Metadata) // other metadata has no segments
+	for _, s := range info.Segments {
+		if h := s.Horizon; h != nil && h.Due > 0 && safejson.Time(h.Due).After(b.CompleteUpTo) {
+			b.CompleteUpTo = safejson.Time(h.Due)
+		}
+	}
+}
+
+// describe returns the basis with its notes. Call it after the scans, which add to them.
+func (snap *snapshot) describe() Basis {
+	var notes []string
+	affected := map[string][]*Partition{}
+	add := func(p *Partition, note string) {
+		if affected[note] = append(affected[note], p); len(affected[note]) == 1 {
+			notes = append(notes, note)
+		}
+	}
+	for _, p := range snap.partitions {
+		if p.note != "" && p.first() < p.end {
+			add(p, p.note)
+		}
+		if p.bounds.Stable < p.bounds.End {
+			add(p, "a transaction is open: records and cancels behind it are not included")
+		}
+	}
+	b := snap.basis
+	for _, note := range notes[:min(len(notes), maxNotes)] {
+		where := affected[note][0].String()
+		if n := len(affected[note]) - 1; n > 0 {
+			where += fmt.Sprintf(" and %d more", n)
+		}
+		b.Notes = append(b.Notes, where+": "+note)
+	}
+	return b
+}
+
+// scans returns one scan for each partition.
+func (snap *snapshot) scans(f *Filter) []*scan {
+	all := make([]*scan, len(snap.partitions))
+	for i, p := range snap.partitions {
+		all[i] = &scan{p: p, filter: f, from: p.first()}
+	}
+	return all
+}
+
+// withLog lends a fetcher. Each call has its own, because a fetcher reads a partition only once at a time.
+func (s *Service) withLog(use func(Log) error) error {
+	fetcher, err := setup.Fetcher(s.config)
+	if err != nil {
+		return err
+	}
+	defer fetcher.Close()
+	return use(fetcher)
+}
+
+// runAll calls run for some scans at a time, and stops at the first error. The scans that run
+// together share the capacity in proportion to their lengths.
+func runAll(ctx context.Context, log Log, scans []*scan, capacity int, tell Progress, run func(context.Context, *scan) error) error {
+	var state progress
+	lengths := make([]int64, len(scans))
+	for i, s := range scans {
+		lengths[i] = max(s.p.end-s.from, 0)
+		state.total.Add(lengths[i])
+	}
+	longest := 1.0
+	for _, n := range slices.Sorted(slices.Values(lengths))[max(len(scans)-parallel, 0):] {
+		longest += float64(n)
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallel)
+	finished := make(chan error, 1)
+	go func() {
+		for i, s := range scans {
+			s.log, s.progress, s.capacity = log, &state, int(float64(capacity)*float64(lengths[i])/longest)+1
+			g.Go(func() error { return run(ctx, s) })
+		}
+		finished <- g.Wait()
+	}()
+	tick := time.NewTicker(progressEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case err := <-finished:
+			return err
+		case <-tick.C:
+			if tell != nil {
+				tell(state.read.Load(), state.total.Load())
+			}
+		}
+	}
+}

@@ -1,0 +1,96 @@
+package pending
+
+import (
+	"delay-scheduler/delay"
+	"delay-scheduler/offset"
+)
+
+// trackerReads is how many records one tracker is asked about. It remembers each of them, so
+// replacing it bounds the memory.
+const trackerReads = 1 << 16
+
+// judge says what the commit and the rules make of each record, as the scheduler's intake does. It
+// knows nothing of later records. Offsets must ascend between calls of rewind.
+type judge struct {
+	p      *Partition
+	parser *delay.Parser
+
+	tracker  *offset.Tracker
+	reads    int
+	reached  int64 // the commit says nothing from here on
+	extended bool
+}
+
+func newJudge(p *Partition) *judge {
+	j := &judge{p: p, parser: delay.NewParser(p.topic, p.source.Rules)}
+	if p.set != nil {
+		j.reached = p.set.Reached()
+	}
+	return j
+}
+
+func (j *judge) rewind() { j.tracker = nil }
+
+// entry returns a record's entry, and its target if it has one.
+func (j *judge) entry(rec *delay.Record, effect delay.Effect) (e entry, target string) {
+	e = entry{offset: rec.Offset, due: rec.Timestamp, since: rec.Timestamp}
+	switch {
+	case effect.Kind == delay.Cancels:
+		e.flags = isCancel
+		return e, ""
+	case effect.Kind == delay.Controls && j.p.control(rec) != nil:
+		e.flags = isControl
+		return e, ""
+	case effect.Kind == delay.Replaces:
+		e.flags = named
+	}
+	req, ref := j.p.source.Judge(j.parser, rec)
+	if req.FirstFailure > 0 {
+		e.since = min(e.since, req.FirstFailure)
+	}
+	due, fromRules := req.Due, req.FromRules
+	if ref == nil {
+		e.due, target = req.Due, req.Target
+	} else {
+		e.flags |= refused
+		target, due, fromRules = j.p.source.Rules.DeadLetter(rec.Topic), offset.Refused, ref.FromRules
+	}
+	if fromRules && j.p.hasOtherRules() {
+		e.flags |= otherRules
+	}
+	j.extended = j.extended || ref != nil && effect.Extended
+	lane, heldRefusal := offset.LaneOf(target), false
+	switch j.p.hold.Fate(rec.Offset, e.due) {
+	case offset.Kept:
+		e.flags |= held
+		return e, target
+	case offset.Dropped:
+		e.flags |= dropped
+		return e, target
+	case offset.Released:
+		lane, due, heldRefusal = offset.HeldLane, e.due, ref != nil && fromRules
+	case offset.Free:
+	}
+	if j.isDone(rec, due, lane, fromRules, heldRefusal) {
+		e.flags |= done
+	}
+	return e, target
+}
+
+func (j *judge) isDone(rec *delay.Record, due int64, lane uint64, fromRules, heldRefusal bool) bool {
+	if rec.Offset < j.p.from || rec.Offset >= j.reached {
+		return rec.Offset < j.p.from
+	}
+	if j.reads++; j.tracker == nil || j.reads%trackerReads == 0 {
+		j.tracker = offset.New(offset.Options{TopicID: j.p.id, Start: rec.Offset, Fingerprint: j.p.source.Fingerprint})
+		j.tracker.Restore(j.p.set)
+	}
+	if j.extended {
+		j.tracker.MarkExtended()
+	}
+	if heldRefusal {
+		j.tracker.MarkHeldRefusal(rec.Offset)
+	}
+	_, isDone := j.tracker.ReadKeyed(rec.Offset, due, lane, delay.KeyHash(rec.Key), fromRules)
+	return isDone
+}

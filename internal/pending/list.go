@@ -1,0 +1,199 @@
+package pending
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"delay-scheduler/delay"
+)
+
+// The limits of a page.
+const (
+	DefaultLimit = 50
+	MaxLimit     = 100_000
+)
+
+// Query asks for one page of pending records.
+type Query struct {
+	Filter
+	Limit  int    // 0: DefaultLimit
+	Cursor string // Listing.Next of the page before
+}
+
+// Listing is a page of records in order of due time and position.
+type Listing struct {
+	Records []Record `json:"records"`
+	// Next is the cursor of the next page; empty: this is the last. It stays valid as records come and go.
+	Next  string `json:"next,omitempty"`
+	Basis Basis  `json:"basis"`
+}
+
+// List returns the pending and held records that are due first.
+func (s *Service) List(ctx context.Context, q Query, tell Progress) (*Listing, error) {
+	if q.Limit < 0 || q.Limit > MaxLimit {
+		return nil, invalidf("the limit is %d, must be 1 to %d", q.Limit, MaxLimit)
+	}
+	if _, err := parseCursor(q.Cursor); err != nil {
+		return nil, err
+	}
+	snap, err := s.snapshot(ctx, &q.Filter)
+	if err != nil {
+		return nil, err
+	}
+	var l *Listing
+	err = s.withLog(func(log Log) (err error) {
+		l, err = s.list(ctx, log, snap, q, tell)
+		return err
+	})
+	return l, err
+}
+
+func (s *Service) list(ctx context.Context, log Log, snap *snapshot, q Query, tell Progress) (*Listing, error) {
+	after, err := parseCursor(q.Cursor)
+	if err != nil {
+		return nil, err
+	}
+	limit := cmp.Or(q.Limit, DefaultLimit)
+	first, scans := newSoonest(limit+1), snap.scans(&q.Filter)
+	for _, sc := range scans {
+		sc.wants = func(e entry, _ string) bool {
+			return e.due <= first.latest.Load() && (after == nil || after.compare(rank{e.due, sc.p.position(e.offset)}) < 0)
+		}
+	}
+	err = runAll(ctx, log, scans, s.capacity, tell, func(ctx context.Context, sc *scan) error {
+		return sc.run(ctx, func(w *window) error {
+			first.add(w)
+			return nil
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	l, page := &Listing{Basis: snap.describe()}, first.matches
+	if len(page) > limit {
+		page = page[:limit]
+		l.Next = page[limit-1].rank().cursor()
+	}
+	l.Records, err = s.records(ctx, log, page)
+	return l, err
+}
+
+// records fetches the keys and names of matches. It leaves out what Kafka has deleted since the scan.
+func (s *Service) records(ctx context.Context, log Log, matches []match) ([]Record, error) {
+	indexes := map[*Partition]map[int64]int{}
+	for i, m := range matches {
+		if indexes[m.p] == nil {
+			indexes[m.p] = map[int64]int{}
+		}
+		indexes[m.p][m.offset] = i
+	}
+	all := make([]Record, len(matches))
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallel)
+	for p, index := range indexes {
+		g.Go(func() error {
+			parser := delay.NewParser(p.topic, p.source.Rules)
+			return p.fetch(ctx, log, slices.Sorted(maps.Keys(index)), func(rec *delay.Record) bool {
+				i := index[rec.Offset]
+				all[i] = s.describe(matches[i], parser, rec)
+				return true
+			})
+		})
+	}
+	if err := g.Wait(); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(all, func(r Record) bool { return r.Position.IsZero() }), nil
+}
+
+// match is an entry outside its window.
+type match struct {
+	entry
+
+	p  *Partition
+	to string // the target
+}
+
+func (w *window) match(e entry) match { return match{e, w.p, w.targets[e.target]} }
+
+func (m match) rank() rank { return rank{m.due, m.p.position(m.offset)} }
+
+// rank is a record's place in a listing.
+type rank struct {
+	due int64
+	at  delay.Position
+}
+
+func (r rank) compare(o rank) int {
+	if r.due != o.due {
+		return cmp.Compare(r.due, o.due)
+	}
+	return cmp.Or(cmp.Compare(r.at.Topic, o.at.Topic), cmp.Compare(r.at.Partition, o.at.Partition), cmp.Compare(r.at.Offset, o.at.Offset))
+}
+
+func (r rank) cursor() string {
+	return base64.RawURLEncoding.EncodeToString([]byte(strconv.FormatInt(r.due, 10) + "/" + r.at.String()))
+}
+
+// parseCursor returns nil for the first page.
+func parseCursor(cursor string) (*rank, error) {
+	if cursor == "" {
+		return nil, nil
+	}
+	text, _ := base64.RawURLEncoding.DecodeString(cursor) // the round trip below finds every error
+	due, position, _ := strings.Cut(string(text), "/")
+	var r rank
+	r.due, _ = strconv.ParseInt(due, 10, 64)
+	r.at, _ = delay.ParsePosition(position)
+	if r.at.IsZero() || r.at.Offset < 0 || r.cursor() != cursor {
+		return nil, invalidf("the cursor %.80q is not valid: use the one that the previous page returned", cursor)
+	}
+	return &r, nil
+}
+
+// soonest keeps the first pending records of all windows that it is given.
+type soonest struct {
+	size   int
+	latest atomic.Int64 // a record that is due after it is not among them
+
+	mu      sync.Mutex // guards matches
+	matches []match    // in order between calls of add
+}
+
+func newSoonest(size int) *soonest {
+	s := &soonest{size: size}
+	s.latest.Store(math.MaxInt64)
+	return s
+}
+
+func (s *soonest) add(w *window) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, e := range w.entries {
+		if e.is(notPending) || e.due > s.latest.Load() {
+			continue
+		}
+		if s.matches = append(s.matches, w.match(e)); len(s.matches) >= 2*s.size {
+			s.trim()
+		}
+	}
+	s.trim()
+}
+
+func (s *soonest) trim() {
+	slices.SortFunc(s.matches, func(a, b match) int { return a.rank().compare(b.rank()) })
+	if len(s.matches) >= s.size {
+		s.matches = s.matches[:s.size]
+		s.latest.Store(s.matches[s.size-1].due)
+	}
+}

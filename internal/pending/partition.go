@@ -1,0 +1,111 @@
+package pending
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/inspect"
+	"delay-scheduler/kafka"
+	"delay-scheduler/offset"
+	"delay-scheduler/scheduler"
+)
+
+// foreignAfter is after how many records without its headers the scheduler ignores a partition.
+const foreignAfter = 1000
+
+// Partition is a source partition's commit and log bounds at one moment. Every read of the same
+// Partition gives the same answer.
+type Partition struct {
+	topic  string
+	id     offset.TopicID
+	number int32
+	source scheduler.Source
+	bounds kafka.Bounds
+
+	from, end int64        // what a restarted scheduler reads
+	set       *offset.Set  // nil: nothing above from is known to be done
+	hold      *offset.Hold // nil: none
+	candidate bool         // it is scheduled only if a record has our headers; see examine
+	foreign   bool         // none has
+	note      string       // why the commit says less than usual
+}
+
+// NewPartition interprets a commit as the scheduler does. Fetch the commit before the bounds.
+func NewPartition(source scheduler.Source, t kafka.TopicInfo, number int32, b kafka.Bounds, commit kafka.Committed, now time.Time) *Partition {
+	p := &Partition{topic: t.Name, id: t.ID, number: number, source: source, bounds: b, from: max(b.Start, commit.Offset), end: b.Stable}
+	if from, copied := offset.Copied(commit.Metadata, t.ID, commit.Offset); copied {
+		p.from = max(b.Start, from)
+		p.hold = &offset.Hold{From: p.from, Below: p.end, Due: now.UnixMilli()}
+		p.note = "the commit was copied by a mirror, or its topic was recreated: overdue records will be held"
+		return p
+	}
+	if commit.Offset < 0 || commit.Metadata == offset.Candidate {
+		p.candidate, p.note = source.Candidate, "the group has no commit: nothing is known to be done"
+		return p
+	}
+	set, err := offset.Decode(commit.Metadata, t.ID, commit.Offset)
+	if err != nil {
+		p.note = inspect.MetadataProblem(err)
+		return p
+	}
+	p.set, p.hold = set, set.Hold
+	if p.hasOtherRules() {
+		p.note = "the scheduler has another delay, base or retry policy than this configuration: due times and states may be wrong; use its configuration file"
+	}
+	return p
+}
+
+// hasOtherRules reports whether the commit's writer derived other due times from its configuration.
+func (p *Partition) hasOtherRules() bool {
+	return p.set != nil && uint32(p.set.Fingerprint) != uint32(p.source.Fingerprint)
+}
+
+// holdsEverything reports a hold whose records the owner does not read before it is decided.
+func (p *Partition) holdsEverything() bool {
+	return p.hold != nil && !p.hold.Decided && p.hold.Due == offset.Everything
+}
+
+// first returns the lowest offset that can be pending or held.
+func (p *Partition) first() int64 {
+	if p.holdsEverything() {
+		return min(p.from, max(p.hold.From, p.bounds.Start))
+	}
+	return p.from
+}
+
+func (p *Partition) position(at int64) delay.Position {
+	return delay.Position{Topic: p.topic, Partition: p.number, Offset: at}
+}
+
+func (p *Partition) String() string { return fmt.Sprintf("%s/%d", p.topic, p.number) }
+
+// control returns the offsets that a record with the effect Controls cancels. Nil: it is invalid.
+func (p *Partition) control(rec *delay.Record) []int64 {
+	if c, err := delay.ReadControl(rec); err == nil && c.For(p.id.String()) {
+		return c.Offsets
+	}
+	return nil
+}
+
+// examine decides whether a topic that only a pattern matches is ours.
+func (p *Partition) examine(ctx context.Context, log Log) error {
+	if !p.candidate {
+		return nil
+	}
+	ours, skipped := false, 0
+	_, err := p.read(ctx, log, p.from, p.end, func(records []delay.Record, _ int64) bool {
+		ours = slices.ContainsFunc(records, func(r delay.Record) bool { return p.source.Rules.MeantForUs(r.Headers) })
+		skipped += len(records)
+		return !ours && skipped < foreignAfter
+	})
+	if err != nil {
+		return err
+	}
+	if p.candidate, p.foreign = false, !ours; p.foreign && skipped > 0 {
+		p.note = "not scheduled: only a pattern matches the topic, and its first records have no scheduling headers"
+	}
+	return nil
+}

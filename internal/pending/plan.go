@@ -1,0 +1,163 @@
+package pending
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/inspect"
+)
+
+const (
+	// DefaultTimeout outlasts a leader election and several commit intervals.
+	DefaultTimeout = 30 * time.Second
+	// MaxPositions is the most positions in one change. A filter has no limit.
+	MaxPositions = 100_000
+	sampleSize   = 10
+)
+
+// ErrOldMembers says that the group has members that would ignore a change.
+var ErrOldMembers = errors.New("the group has members that ignore cancels and replacements")
+
+// Action is a kind of change.
+type Action string
+
+// The actions. Reschedule and Release need named records.
+const (
+	Cancel     Action = "cancel"
+	Reschedule Action = "reschedule"
+	Release    Action = "release" // reschedule to now
+)
+
+// Change selects records by exactly one of Positions, Filter and All.
+type Change struct {
+	Action    Action
+	Positions []delay.Position
+	Filter    Filter
+	All       bool
+	Due       time.Time // for Reschedule
+	DryRun    bool      // write nothing
+	// Timeout limits each write, and each wait for the scheduler. Default: DefaultTimeout.
+	Timeout time.Duration
+	By      string // who asks, for the log
+}
+
+func (c *Change) validate(now time.Time) error {
+	switch ways := one(len(c.Positions) > 0) + one(!c.Filter.isEmpty()) + one(c.All); {
+	case !slices.Contains([]Action{Cancel, Reschedule, Release}, c.Action):
+		return invalidf("the action %.40q is unknown: use cancel, reschedule or release", c.Action)
+	case ways == 0:
+		return invalidf("no record is selected: give positions, a name or another filter, or ask for all records explicitly")
+	case ways > 1:
+		return invalidf("positions, a filter and all records exclude each other: use one")
+	case len(c.Positions) > MaxPositions:
+		return invalidf("%d positions are more than %d: use a filter", len(c.Positions), MaxPositions)
+	case c.Timeout < 0:
+		return invalidf("the timeout is %v, must be positive", c.Timeout)
+	case (c.Action == Reschedule) == c.Due.IsZero():
+		return invalidf("reschedule needs a due time, and only reschedule takes one")
+	case c.Action == Reschedule && c.Due.Before(now.Add(-releaseAfter)):
+		return invalidf("the due time %s is in the past: use release to send records now", utc(c.Due))
+	}
+	return c.Filter.validate()
+}
+
+// Plan is the set of records that a change applies to. Records written later are never part of it.
+type Plan struct {
+	Matched int64    `json:"matched"` // pending records
+	Unnamed int64    `json:"unnamed"` // of these
+	Sample  []Record `json:"sample"`  // those that are due first
+	Basis   Basis    `json:"basis"`
+
+	change Change
+	scans  []scan // to find the same records again
+}
+
+// Plan counts the records that a change applies to. It writes nothing.
+func (s *Service) Plan(ctx context.Context, c Change, tell Progress) (*Plan, error) {
+	if err := c.validate(time.Now()); err != nil {
+		return nil, err
+	}
+	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
+	plan := &Plan{change: c}
+	snap, scans, err := s.selection(ctx, &plan.change)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.refuseOldMembers(ctx, c.Timeout); err != nil {
+		return nil, err
+	}
+	first := newSoonest(sampleSize)
+	err = s.withLog(func(log Log) error {
+		var mu sync.Mutex // guards plan
+		err := runAll(ctx, log, scans, s.capacity, tell, func(ctx context.Context, sc *scan) error {
+			again := scan{p: sc.p, filter: sc.filter, from: -1, offsets: sc.offsets}
+			if sc.offsets != nil {
+				again.from = sc.from
+			}
+			err := sc.run(ctx, func(w *window) error {
+				if again.from < 0 && len(w.entries) > 0 {
+					again.from = w.entries[0].offset
+				}
+				if !w.p.foreign {
+					first.add(w)
+					mu.Lock()
+					defer mu.Unlock()
+					plan.count(w)
+				}
+				return nil
+			})
+			if again.from >= 0 {
+				mu.Lock()
+				defer mu.Unlock()
+				plan.scans = append(plan.scans, again)
+			}
+			return err
+		})
+		if err == nil {
+			plan.Sample, err = s.records(ctx, log, first.matches)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	plan.Basis = snap.describe()
+	return plan, nil
+}
+
+func (s *Service) selection(ctx context.Context, c *Change) (*snapshot, []*scan, error) {
+	if len(c.Positions) > 0 {
+		return s.locate(ctx, c.Positions)
+	}
+	snap, err := s.snapshot(ctx, &c.Filter)
+	if err != nil {
+		return nil, nil, err
+	}
+	return snap, snap.scans(&c.Filter), nil
+}
+
+func (p *Plan) count(w *window) {
+	for _, e := range w.entries {
+		if !e.is(notPending) {
+			p.Matched++
+			p.Unnamed += one(!e.is(named))
+		}
+	}
+}
+
+func (s *Service) refuseOldMembers(ctx context.Context, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout) // It waits for a rebalance.
+	defer cancel()
+	old, err := inspect.OldMembers(ctx, s.admin, s.config.Group.ID)
+	if err == nil && len(old) > 0 {
+		err = fmt.Errorf("%w: upgrade %s first", ErrOldMembers, strings.Join(old, ", "))
+	}
+	return err
+}

@@ -1,0 +1,63 @@
+package pending
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/safejson"
+)
+
+// replacement returns a copy of a record with another due time. It drops the headers that would win
+// over deliver-at or contradict it. Its timestamp is new, so that retention counts from now.
+func replacement(rec *delay.Record, due int64, now time.Time) delay.Outgoing {
+	headers := slices.DeleteFunc(slices.Clone(rec.Headers), func(h delay.Header) bool {
+		key := string(h.Key)
+		return key == delay.HeaderNextRetryTime || key == delay.HeaderDeliverAt || key == delay.HeaderDelayMS
+	})
+	headers = append(headers, delay.Header{Key: []byte(delay.HeaderDeliverAt), Value: strconv.AppendInt(nil, due, 10)})
+	return delay.Outgoing{Topic: rec.Topic, Key: rec.Key, Value: rec.Value, Headers: headers, Timestamp: now.UnixMilli()}
+}
+
+// whyInvalid says why the scheduler would dead-letter a replacement; empty: it would not.
+func (c *changer) whyInvalid(parser *delay.Parser, original *delay.Record, out *delay.Outgoing) string {
+	timestamps := []int64{out.Timestamp}
+	if skew := c.config.Clock.MaxSkew.Milliseconds(); original.AppendTime { // The broker's clock decides.
+		timestamps = []int64{out.Timestamp - skew, out.Timestamp + skew}
+	}
+	for _, timestamp := range timestamps {
+		rec := *original
+		rec.Timestamp, rec.Headers = timestamp, out.Headers
+		req, ref := c.p.source.Judge(parser, &rec)
+		if ref == nil {
+			ref = req.Conflict
+		}
+		if ref != nil {
+			return "the replacement would be dead-lettered: " + ref.Detail
+		}
+		if req.Expires > 0 && req.Due >= req.Expires {
+			return fmt.Sprintf("the record expires at %s (%s): choose an earlier time", utc(safejson.Time(req.Expires)), delay.HeaderDelayExpiresAt)
+		}
+	}
+	return ""
+}
+
+// whyFixed says why a record cannot be replaced without risking a second delivery; empty: it can.
+func (c *changer) whyFixed(e entry, now time.Time) string {
+	switch {
+	case !e.is(named):
+		return "the record has no " + delay.HeaderDelayName + " header, so it cannot be replaced: cancel it and send a new one"
+	case e.is(held):
+		return "the record is held: send or drop it with scheduler offsets accept"
+	case e.is(refused):
+		return "the record is invalid and goes to the DLQ"
+	case e.is(otherRules):
+		return "the scheduler derives its due time from another configuration: use that file"
+	case !c.notDue(e, now.Add(writeAllowance)):
+		return fmt.Sprintf("the record is due within %v (clock.max_skew plus %v), so it could be delivered twice: cancel it and send a new one",
+			c.config.Clock.MaxSkew+writeAllowance, writeAllowance)
+	}
+	return ""
+}

@@ -1,0 +1,276 @@
+package pending
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/safejson"
+)
+
+const (
+	// writeAllowance is the time that a write may take before the record it ends could be due.
+	writeAllowance = 5 * time.Second
+	// releaseAfter is the least delay of a replacement. It leaves time to withdraw it.
+	releaseAfter = 3 * time.Second
+	batchBytes   = 4 << 20
+	maxRepairs   = 5 // rounds; each follows a producer's write within milliseconds of ours
+)
+
+// move follows one name while its record is replaced.
+//
+// The replacement is a single append, so a crash loses nothing. But Kafka has no conditional append:
+// a producer may cancel or replace the record just before ours lands, and ours would undo that. So
+// the log is read up to our record afterwards. A cancel is repaired by cancelling our record, and a
+// replacement by appending the producer's record again.
+type move struct {
+	result Result
+	out    delay.Outgoing
+	name   string
+	ends   entry // what out is meant to replace
+	due    int64 // of out
+
+	ours       int64   // the offset of out
+	before     *ending // the last record that changed the name between ends and ours
+	superseded bool    // a later record has ended ours, so nothing is left to repair
+}
+
+// reschedule replaces records from the start of a batch, and returns how many it dealt with.
+func (c *changer) reschedule(ctx context.Context, batch []entry) (int, error) {
+	records, n, err := c.load(ctx, batch)
+	if err != nil {
+		return 0, err
+	}
+	if err := c.connect(ctx); err != nil {
+		return 0, err
+	}
+	if err := c.catchUp(ctx); err != nil {
+		return 0, err
+	}
+	now, parser := time.Now(), delay.NewParser(c.p.topic, c.p.source.Rules)
+	due := max(c.Due.UnixMilli(), now.Add(releaseAfter).UnixMilli())
+	var moves []*move
+	for _, e := range batch[:n] {
+		if m := c.prepare(e, records[e.offset], parser, due, now); m != nil {
+			moves = append(moves, m)
+		}
+	}
+	if !c.DryRun {
+		err = c.replace(context.WithoutCancel(ctx), moves)
+	}
+	for _, m := range moves {
+		c.record(m.result, true)
+	}
+	return n, err
+}
+
+// load fetches the named records of the first n entries, where n is limited by batchBytes.
+func (c *changer) load(ctx context.Context, batch []entry) (records map[int64]*delay.Record, n int, err error) {
+	records, n = map[int64]*delay.Record{}, len(batch)
+	wanted := slices.DeleteFunc(slices.Clone(batch), func(e entry) bool { return !e.is(named) })
+	size := 0
+	err = c.p.fetch(ctx, c.reader, offsetsOf(wanted), func(rec *delay.Record) bool {
+		records[rec.Offset] = clone(rec)
+		size += len(rec.Key) + len(rec.Value)
+		for _, h := range rec.Headers {
+			size += len(h.Key) + len(h.Value)
+		}
+		if size >= batchBytes {
+			n = slices.IndexFunc(batch, func(e entry) bool { return e.offset == rec.Offset }) + 1
+		}
+		return size < batchBytes
+	})
+	return records, n, err
+}
+
+// prepare returns nil after reporting a record that cannot be replaced.
+func (c *changer) prepare(e entry, rec *delay.Record, parser *delay.Parser, due int64, now time.Time) *move {
+	if c.reportIfEnded(e) {
+		return nil
+	}
+	if why := c.whyFixed(e, now); why != "" {
+		c.report(e, Refused, why)
+		return nil
+	}
+	if rec == nil {
+		c.report(e, NotFound, deletedDetail)
+		return nil
+	}
+	m := &move{result: c.result(e, Rescheduled, ""), out: replacement(rec, due, now), name: string(delay.EffectOf(rec).Name), ends: e, due: due}
+	if why := c.whyInvalid(parser, rec, &m.out); why != "" {
+		c.report(e, Refused, why)
+		return nil
+	}
+	if m.result.NewDue = safejson.Time(due); c.DryRun {
+		m.result.Outcome = WouldChange
+	}
+	return m
+}
+
+// replace writes the moves, repairs what they undid, and sets their results.
+func (c *changer) replace(ctx context.Context, moves []*move) (failure error) {
+	for round := 0; len(moves) > 0; round++ {
+		written, err := c.writeMoves(ctx, moves)
+		failure = cmp.Or(failure, err)
+		if err := c.verify(ctx, written); err != nil {
+			doubt(written, "the replacement is written, but it may have undone a producer's cancel or replacement: "+err.Error())
+			return cmp.Or(failure, err)
+		}
+		var cancelled, replaced []*move
+		for _, m := range written {
+			if m.before == nil {
+				continue
+			}
+			m.result.Outcome, m.result.Detail, m.result.NewDue = NotFound, c.endedMeanwhile(*m.before), time.Time{}
+			switch {
+			case m.superseded:
+				c.doubtIfDue(m)
+			case m.before.kind == delay.Replaces:
+				replaced = append(replaced, m)
+			default:
+				cancelled = append(cancelled, m)
+			}
+		}
+		failure = cmp.Or(failure, c.withdraw(ctx, cancelled))
+		if round == maxRepairs {
+			doubt(replaced, "a producer keeps replacing the record, and an older version of it is now pending: send the latest again")
+			break
+		}
+		moves, err = c.restore(ctx, replaced)
+		failure = cmp.Or(failure, err)
+	}
+	return failure
+}
+
+// writeMoves returns the moves that were acknowledged, in offset order.
+func (c *changer) writeMoves(ctx context.Context, moves []*move) (written []*move, failure error) {
+	records := make([]delay.Outgoing, len(moves))
+	for i, m := range moves {
+		records[i] = m.out
+	}
+	results := c.write(ctx, records...)
+	acked := time.Now()
+	for i, m := range moves {
+		if err := results[i].Err; err != nil {
+			doubt(moves[i:i+1], err.Error())
+			failure = cmp.Or(failure, err)
+			continue
+		}
+		m.ours, m.before, m.result.Written = results[i].Offset, nil, c.p.position(results[i].Offset)
+		if written = append(written, m); !c.notDue(m.ends, acked) {
+			doubt(moves[i:i+1], fmt.Sprintf("%s may have been sent before %s replaced it, so both may be delivered", c.p.position(m.ends.offset), m.result.Written))
+		}
+	}
+	slices.SortFunc(written, func(a, b *move) int { return cmp.Compare(a.ours, b.ours) })
+	return written, failure
+}
+
+// verify reads the log up to the last move, and notes what others did to each name.
+func (c *changer) verify(ctx context.Context, moves []*move) error {
+	if len(moves) == 0 {
+		return nil
+	}
+	byName := map[string]*move{}
+	for _, m := range moves {
+		byName[m.name] = m
+	}
+	return c.follow(ctx, moves[len(moves)-1].ours+1, func(rec *delay.Record, effect delay.Effect) {
+		if m := byName[string(effect.Name)]; m != nil {
+			m.observe(rec.Offset, effect.Kind)
+		}
+		if effect.Kind != delay.Controls {
+			return
+		}
+		offsets := c.p.control(rec)
+		for _, m := range moves {
+			if _, hit := slices.BinarySearch(offsets, m.holder(rec.Offset)); hit {
+				m.observe(rec.Offset, delay.Controls)
+			}
+		}
+	})
+}
+
+// holder returns the offset of the record that has the name when the log reaches at.
+func (m *move) holder(at int64) int64 {
+	switch {
+	case at > m.ours:
+		return m.ours
+	case m.before != nil:
+		return m.before.offset
+	}
+	return m.ends.offset
+}
+
+func (m *move) observe(at int64, kind delay.EffectKind) {
+	if at < m.ours {
+		m.before = &ending{offset: at, kind: kind}
+	}
+	m.superseded = m.superseded || at > m.ours
+}
+
+// withdraw cancels replacements of records that were cancelled just before them.
+func (c *changer) withdraw(ctx context.Context, moves []*move) error {
+	if len(moves) == 0 {
+		return nil
+	}
+	offsets := make([]int64, len(moves))
+	for i, m := range moves {
+		offsets[i] = m.ours
+	}
+	if err := c.write(ctx, c.controlRecord(offsets))[0].Err; err != nil {
+		doubt(moves, "the replacement has undone a producer's cancel, so cancel it by position: "+err.Error())
+		return err
+	}
+	for _, m := range moves {
+		c.doubtIfDue(m)
+	}
+	return nil
+}
+
+// doubtIfDue is for a replacement that should not have been written and has ended.
+func (c *changer) doubtIfDue(m *move) {
+	m.result.Detail += ", and the replacement was withdrawn"
+	if !c.notDue(entry{due: m.due}, time.Now()) {
+		m.result.Outcome = NotConfirmed
+		m.result.Detail += ", but it may have been sent first"
+	}
+}
+
+// restore turns moves that replaced a producer's newer record into moves that append it again.
+func (c *changer) restore(ctx context.Context, moves []*move) (next []*move, err error) {
+	slices.SortFunc(moves, func(a, b *move) int { return cmp.Compare(a.before.offset, b.before.offset) })
+	offsets := make([]int64, len(moves))
+	for i, m := range moves {
+		offsets[i] = m.before.offset
+	}
+	doubt(moves, "the replacement has undone a producer's newer record: send that again")
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	now, j := time.Now(), newJudge(c.p)
+	err = c.p.fetch(ctx, c.reader, offsets, func(rec *delay.Record) bool {
+		i, _ := slices.BinarySearch(offsets, rec.Offset)
+		m := moves[i]
+		newer, _ := j.entry(rec, delay.EffectOf(rec))
+		m.result.Outcome, m.result.Detail = NotFound, c.endedMeanwhile(*m.before)+", and that record was written again with its own due time"
+		if !c.notDue(newer, now) {
+			m.result.Outcome = NotConfirmed
+			m.result.Detail += ": it was nearly due, so it may be delivered twice"
+		}
+		m.ends, m.due = entry{offset: m.ours, due: m.due}, newer.due
+		if m.out = replacement(clone(rec), newer.due, now); newer.is(refused) { // It must still reach the DLQ.
+			m.out.Headers, m.out.Timestamp = clone(rec).Headers, rec.Timestamp
+		}
+		next = append(next, m)
+		return true
+	})
+	return next, err
+}
+
+func doubt(moves []*move, why string) {
+	for _, m := range moves {
+		m.result.Outcome, m.result.Detail = NotConfirmed, why
+	}
+}

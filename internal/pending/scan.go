@@ -1,0 +1,133 @@
+package pending
+
+import (
+	"context"
+	"math"
+
+	"delay-scheduler/delay"
+)
+
+// scan finds the pending records of one partition that match a filter.
+//
+// Whether a record is pending depends on all later records. So each pass fills a window with as many
+// matches as fit, and applies the rest of the log to it. The next pass starts at the first match
+// that did not fit. Most scans need one pass.
+type scan struct {
+	log      Log
+	p        *Partition
+	filter   *Filter
+	from     int64
+	capacity int
+	progress *progress
+
+	// offsets, if not nil, replaces the filter. These records are kept whatever their state. Ascending.
+	offsets []int64
+	// wants, if not nil, narrows the filter. It may become stricter during the scan.
+	wants func(e entry, target string) bool
+	// partial visits the unfinished window if the context ends.
+	partial bool
+
+	judge *judge
+	// The first pass finds the last records with an effect, so that later passes can stop there.
+	surveyed              bool
+	lastControl, lastName int64
+}
+
+// run visits each window, in offset order. Without s.offsets, all its entries are pending.
+func (s *scan) run(ctx context.Context, visit func(*window) error) error {
+	if err := s.p.examine(ctx, s.log); err != nil {
+		return err
+	}
+	if s.p.foreign && s.offsets == nil {
+		return nil
+	}
+	s.judge = newJudge(s.p)
+	for from := s.from; ; {
+		w, err := s.pass(ctx, from)
+		if err != nil && !(s.partial && ctx.Err() != nil) {
+			return err
+		}
+		if err := visit(w); err != nil {
+			return err
+		}
+		if from = w.upTo; err != nil || from >= s.p.end {
+			return err
+		}
+		s.progress.total.Add(s.p.end - from)
+	}
+}
+
+func (s *scan) pass(ctx context.Context, from int64) (*window, error) {
+	w := newWindow(s.p)
+	w.upTo, w.next = math.MaxInt64, s.p.end
+	if s.offsets != nil {
+		w.endings = map[int64]ending{}
+	}
+	s.judge.rewind()
+	counted := from
+	reached, err := s.p.read(ctx, s.log, from, s.p.end, func(records []delay.Record, next int64) bool {
+		for i := range records {
+			s.take(w, &records[i])
+		}
+		s.progress.read.Add(next - counted)
+		counted = next
+		return !s.isFinal(w, next)
+	})
+	if err == nil {
+		s.progress.total.Add(min(reached-s.p.end, 0))
+		reached = max(reached, s.p.end)
+	}
+	w.upTo = min(w.upTo, reached)
+	w.compact()
+	s.surveyed = true
+	return w, err
+}
+
+func (s *scan) take(w *window, rec *delay.Record) {
+	full := rec.Offset >= w.upTo
+	selected := !full && s.selects(rec)
+	if !selected && !full && w.live == 0 {
+		return
+	}
+	effect := delay.EffectOf(rec)
+	w.apply(rec, effect)
+	switch effect.Kind {
+	case delay.Controls:
+		s.lastControl = max(s.lastControl, rec.Offset)
+	case delay.Replaces, delay.Cancels:
+		s.lastName = max(s.lastName, rec.Offset)
+	case delay.NoEffect:
+	}
+	if !selected || !s.filter.hasName(effect.Name) {
+		return
+	}
+	e, target := s.judge.entry(rec, effect)
+	switch {
+	case s.offsets != nil:
+		w.add(e, target, effect.Name)
+	case s.wants != nil && !s.wants(e, target), e.is(notPending), !s.filter.hasRequest(e.due, target):
+	case w.makeRoom(s.capacity):
+		w.add(e, target, effect.Name)
+	default:
+		w.upTo = rec.Offset
+	}
+}
+
+// selects applies what needs no parsing.
+func (s *scan) selects(rec *delay.Record) bool {
+	if s.offsets == nil {
+		return s.filter.hasKey(rec.Key)
+	}
+	for len(s.offsets) > 0 && s.offsets[0] < rec.Offset {
+		s.offsets = s.offsets[1:]
+	}
+	return len(s.offsets) > 0 && s.offsets[0] == rec.Offset
+}
+
+// isFinal reports whether no record from next on can change the window.
+func (s *scan) isFinal(w *window, next int64) bool {
+	if s.offsets != nil {
+		return w.live == 0 && (len(s.offsets) == 0 || next > s.offsets[len(s.offsets)-1])
+	}
+	return s.surveyed && next > w.upTo && (w.live == 0 || next > s.lastControl && (len(w.names) == 0 || next > s.lastName))
+}

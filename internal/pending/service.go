@@ -1,0 +1,78 @@
+// Package pending finds, cancels and reschedules the pending records of a scheduler group.
+//
+// It works from Kafka alone, so it needs no running scheduler: it reads the group's commits, and
+// then each log as a restarted scheduler would. A change is a record appended to the log.
+//
+// A Service has no state beyond its connection and is safe for concurrent use. Each call reads
+// several partitions at a time, and one goroutine owns all that belongs to a partition.
+package pending
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/config"
+	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/setup"
+	"delay-scheduler/kafka"
+)
+
+// DefaultCapacity needs about 100 MB if every record is named.
+const DefaultCapacity = 1 << 20
+
+// Options configure a Service.
+type Options struct {
+	// Capacity is how many matching records one call keeps in memory. If more match, the call reads
+	// the log several times. Default: DefaultCapacity.
+	Capacity int
+	// Log gets a line before and after every change. Nil discards them.
+	Log *zap.Logger
+}
+
+// Service answers for the group and the sources of one configuration.
+type Service struct {
+	config   *config.Config
+	sources  *setup.Sources
+	admin    *kafka.Admin
+	mask     *deadletter.Mask
+	capacity int
+	log      *zap.Logger
+
+	newWriter func(ctx context.Context, topic string) (writer, error)
+}
+
+// New returns a service, which connects at its first call.
+func New(c *config.Config, o Options) (*Service, error) {
+	sources, err := setup.NewSources(c)
+	if err != nil {
+		return nil, err
+	}
+	admin, err := setup.Admin(c)
+	if err != nil {
+		return nil, err
+	}
+	return &Service{
+		config: c, sources: sources, admin: admin, mask: deadletter.NewMask(c.DeadLetters.Mask),
+		capacity: cmp.Or(o.Capacity, DefaultCapacity), log: cmp.Or(o.Log, zap.NewNop()),
+		newWriter: func(ctx context.Context, topic string) (writer, error) { return newKafkaWriter(ctx, c, topic) },
+	}, nil
+}
+
+// Close closes the service's connections.
+func (s *Service) Close() { s.admin.Close() }
+
+// InvalidError reports a request that is wrong in itself. Nothing was changed.
+type InvalidError struct{ Reason string }
+
+func (e *InvalidError) Error() string { return e.Reason }
+
+func invalidf(format string, args ...any) error { return &InvalidError{fmt.Sprintf(format, args...)} }
+
+// notDue reports whether no scheduler can have found a record due at a local time.
+func (s *Service) notDue(e entry, at time.Time) bool {
+	return !e.is(refused|otherRules) && at.Add(s.config.Clock.MaxSkew).UnixMilli() < e.due
+}

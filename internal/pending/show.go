@@ -1,0 +1,189 @@
+package pending
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"delay-scheduler/deadletter"
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/safejson"
+	"delay-scheduler/offset"
+)
+
+// appendMargin is how long before a due time a cancel must have been appended to have certainly won.
+// It allows for replication, and for a scheduler whose clock is ahead of the broker's.
+const appendMargin = 5 * time.Second
+
+// ErrNoRecord says that no committed record has a position.
+var ErrNoRecord = errors.New("there is no record")
+
+// Detail is one record with its state and its masked content.
+type Detail struct {
+	Record
+
+	// EndedBy is the first later record that cancels or replaces this one.
+	EndedBy delay.Position `json:"ended_by,omitzero"`
+	Detail  string         `json:"detail,omitempty"` // explains the state
+	Content *Content       `json:"content,omitempty"`
+	Basis   Basis          `json:"basis"`
+}
+
+// Content is a record as the DLQ commands show it, with dead_letters.mask applied.
+type Content struct {
+	Key     deadletter.Shown   `json:"key"`
+	Value   deadletter.Shown   `json:"value"`
+	Headers []deadletter.Shown `json:"headers"`
+}
+
+// Show returns the record at a position, in any state.
+func (s *Service) Show(ctx context.Context, at delay.Position, tell Progress) (*Detail, error) {
+	snap, scans, err := s.locate(ctx, []delay.Position{at})
+	if err != nil {
+		return nil, err
+	}
+	var d *Detail
+	err = s.withLog(func(log Log) error {
+		return runAll(ctx, log, scans, s.capacity, tell, func(ctx context.Context, sc *scan) error {
+			return sc.run(ctx, func(w *window) (err error) {
+				d, err = s.detail(ctx, log, w, at.Offset)
+				return err
+			})
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	d.Basis = snap.describe()
+	return d, nil
+}
+
+func (s *Service) detail(ctx context.Context, log Log, w *window, at int64) (*Detail, error) {
+	p, status := w.p, s.statusOf(w, at, time.Now())
+	if status.state == "" {
+		return nil, fmt.Errorf("%w at %s: %s", ErrNoRecord, p.position(at), status.detail)
+	}
+	d := &Detail{Record: Record{Position: p.position(at), State: StateDeleted}, Detail: deletedDetail}
+	if status.state == StateDeleted {
+		return d, nil
+	}
+	return d, p.fetch(ctx, log, []int64{at}, func(rec *delay.Record) bool {
+		d.Record = s.describe(w.match(*w.find(at)), delay.NewParser(p.topic, p.source.Rules), rec)
+		d.State, d.EndedBy, d.Detail, d.Content = status.state, status.endedBy, status.detail, &Content{}
+		d.Content.Key, d.Content.Value, d.Content.Headers = s.mask.Show(rec)
+		return false
+	})
+}
+
+// locate returns a scan for each partition that the positions name.
+func (s *Service) locate(ctx context.Context, positions []delay.Position) (*snapshot, []*scan, error) {
+	wanted, topics := map[delay.Position][]int64{}, map[string]bool{}
+	for _, at := range positions {
+		if !delay.ValidTopic(at.Topic) || at.Partition < 0 || at.Offset < 0 {
+			return nil, nil, invalidf("%q: %v", at, delay.ErrPosition)
+		}
+		partition := delay.Position{Topic: at.Topic, Partition: at.Partition}
+		wanted[partition], topics[at.Topic] = append(wanted[partition], at.Offset), true
+	}
+	snap, err := s.snapshot(ctx, &Filter{Sources: slices.Sorted(maps.Keys(topics))})
+	if err != nil {
+		return nil, nil, err
+	}
+	snap.partitions = slices.DeleteFunc(snap.partitions, func(p *Partition) bool { return wanted[p.position(0)] == nil })
+	scans := snap.scans(&Filter{})
+	for _, sc := range scans {
+		sc.offsets = slices.Compact(slices.Sorted(slices.Values(wanted[sc.p.position(0)])))
+		sc.from = max(sc.offsets[0], sc.p.bounds.Start)
+		delete(wanted, sc.p.position(0))
+	}
+	for at := range wanted {
+		return nil, nil, invalidf("topic %s has no partition %d", at.Topic, at.Partition)
+	}
+	return snap, scans, nil
+}
+
+const deletedDetail = "Kafka has deleted the record, so its outcome is not known"
+
+type status struct {
+	state   State // empty: there is no record
+	endedBy delay.Position
+	detail  string
+	inDoubt bool // it has ended, and may have been sent or still be sent
+}
+
+// statusOf needs a window that keeps endings.
+func (s *Service) statusOf(w *window, at int64, now time.Time) status {
+	p, e := w.p, w.find(at)
+	switch {
+	case at < p.bounds.Start:
+		return status{state: StateDeleted, detail: deletedDetail}
+	case at >= p.bounds.End:
+		return status{detail: fmt.Sprintf("the log ends before offset %d", p.bounds.End)}
+	case at >= p.end:
+		return status{detail: "the offset is in or behind an open transaction"}
+	case e == nil:
+		return status{detail: "the offset is a transaction marker, or its record was aborted or compacted"}
+	case p.foreign:
+		return status{state: StateIgnored, detail: p.note}
+	case e.is(isCancel):
+		return status{state: StateCancel, detail: "it cancels the pending record with its name, and is never forwarded"}
+	case e.is(isControl):
+		return status{state: StateControl, detail: "it cancels the offsets in its value, and is never forwarded"}
+	case e.is(dropped):
+		return status{state: StateDone, detail: "it was held, and dropped with scheduler offsets accept"}
+	case e.is(ended):
+		return s.statusOfEnded(p, *e, w.endings[at], now)
+	case e.is(done):
+		return status{state: StateDone, detail: "it was delivered or dead-lettered"}
+	case e.is(held):
+		return status{state: StateHeld, detail: "it may have been delivered before: send or drop it with scheduler offsets accept"}
+	}
+	return status{state: StatePending}
+}
+
+// statusOfEnded decides whether a cancel or replacement came in time. The commit does not say: below
+// the watermark or a horizon, a cancelled record looks like a sent one.
+func (s *Service) statusOfEnded(p *Partition, e entry, by ending, now time.Time) status {
+	st := status{state: StateCancelled, endedBy: p.position(by.offset)}
+	if by.kind == delay.Replaces {
+		st.state = StateReplaced
+	}
+	st.detail = fmt.Sprintf("it was %s by %s", st.state, st.endedBy)
+	// Only a named record waits until the log is read to its end.
+	unread := !e.is(named|held) && !covers(p.set, by.offset)
+	switch {
+	case unread && !e.is(done):
+		st.inDoubt = true
+		st.detail += ", which no commit confirms yet: it is still sent if it is due before a scheduler reads that record"
+	case e.is(held), s.notDue(e, now), e.is(named) && by.appendTime && !e.is(refused|otherRules) && by.timestamp < e.due-appendMargin.Milliseconds():
+	case p.receiptSaysCancelled(by):
+	case !e.is(done):
+		st.inDoubt = true
+		st.detail += ", unless it was sent between the last commit and the reading of that record"
+	default:
+		clock := "producer's"
+		if by.appendTime {
+			clock = "broker's"
+		}
+		st.detail = fmt.Sprintf("it is no longer pending: either %s, which has the %s timestamp %s, or it was sent before that record was read",
+			st.detail, clock, utc(safejson.Time(by.timestamp)))
+		st.state, st.inDoubt = StateUnknown, true
+	}
+	return st
+}
+
+func (p *Partition) receiptSaysCancelled(by ending) bool {
+	if p.set == nil {
+		return false
+	}
+	r, found := p.set.Receipt(by.offset)
+	return found && r.Outcome(by.index) == offset.Cancelled
+}
+
+// covers reports whether a control record's effect survives a crash.
+func covers(set *offset.Set, control int64) bool {
+	return set != nil && max(set.Floor, set.Offset) > control
+}

@@ -1,0 +1,172 @@
+package pending
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"delay-scheduler/internal/safejson"
+)
+
+const (
+	maxTargets = 1000 // producers choose the targets, so their number needs a limit
+	steps      = 48
+	day        = 24 * time.Hour
+	maxStep    = 365 * day
+)
+
+// defaultEdges are the histogram's bucket limits, counted from now.
+var defaultEdges = []time.Duration{
+	0, time.Minute, 5 * time.Minute, 15 * time.Minute, 30 * time.Minute, time.Hour, 3 * time.Hour,
+	6 * time.Hour, 12 * time.Hour, day, 3 * day, 7 * day, 30 * day,
+}
+
+// StatsQuery asks for the counts of pending records.
+type StatsQuery struct {
+	Filter
+	// Step is the width of 48 equal buckets that start at DueFrom, or now. With 0 the buckets widen
+	// from a minute to weeks.
+	Step time.Duration
+}
+
+// Stats counts pending records. Held ones are included in every count.
+type Stats struct {
+	Pending int64     `json:"pending"`
+	Held    int64     `json:"held"`
+	Named   int64     `json:"named"`
+	Overdue int64     `json:"overdue"`
+	NextDue time.Time `json:"next_due,omitzero"`
+	LastDue time.Time `json:"last_due,omitzero"`
+
+	Sources []TopicCount `json:"sources"` // largest first
+	Targets []TopicCount `json:"targets"`
+	// OtherTargets counts the records for targets beyond the first 1000 that were found.
+	OtherTargets int64    `json:"other_targets,omitempty"`
+	Histogram    []Bucket `json:"histogram"`
+	Basis        Basis    `json:"basis"`
+}
+
+// TopicCount is the number of pending records of a source, or for a target.
+type TopicCount struct {
+	Topic string `json:"topic"`
+	Count int64  `json:"count"`
+}
+
+// Bucket counts the records with From <= due < Before. The first has no From, the last no Before.
+type Bucket struct {
+	From   time.Time `json:"from,omitzero"`
+	Before time.Time `json:"before,omitzero"`
+	Count  int64     `json:"count"`
+}
+
+// Stats counts pending records by source, target and due time.
+func (s *Service) Stats(ctx context.Context, q StatsQuery, tell Progress) (*Stats, error) {
+	if q.Step != 0 && (q.Step < time.Second || q.Step > maxStep) {
+		return nil, invalidf("the step is %v, must be from 1s to 365 days", q.Step)
+	}
+	snap, err := s.snapshot(ctx, &q.Filter)
+	if err != nil {
+		return nil, err
+	}
+	var stats *Stats
+	err = s.withLog(func(log Log) (err error) {
+		stats, err = s.stats(ctx, log, snap, q, tell)
+		return err
+	})
+	return stats, err
+}
+
+func (s *Service) stats(ctx context.Context, log Log, snap *snapshot, q StatsQuery, tell Progress) (*Stats, error) {
+	t := newTally(q, snap.basis.At)
+	err := runAll(ctx, log, snap.scans(&q.Filter), s.capacity, tell, func(ctx context.Context, sc *scan) error {
+		return sc.run(ctx, t.add)
+	})
+	if err != nil {
+		return nil, err
+	}
+	stats := &t.stats
+	stats.Sources, stats.Targets, stats.Basis = largestFirst(t.sources), largestFirst(t.targets), snap.describe()
+	if stats.Pending > 0 {
+		stats.NextDue, stats.LastDue = safejson.Time(t.next), safejson.Time(t.last)
+	}
+	return stats, nil
+}
+
+type tally struct {
+	now   int64
+	edges []int64
+
+	mu               sync.Mutex // guards the fields below
+	stats            Stats
+	next, last       int64
+	sources, targets map[string]int64
+}
+
+func newTally(q StatsQuery, now time.Time) *tally {
+	t := &tally{now: now.UnixMilli(), sources: map[string]int64{}, targets: map[string]int64{}}
+	if q.Step == 0 {
+		for _, d := range defaultEdges {
+			t.edges = append(t.edges, now.Add(d).UnixMilli())
+		}
+	} else {
+		start := q.DueFrom
+		if start.IsZero() {
+			start = now.Truncate(q.Step)
+		}
+		for i := range int64(steps + 1) {
+			t.edges = append(t.edges, start.UnixMilli()+i*q.Step.Milliseconds())
+		}
+	}
+	t.stats.Histogram = make([]Bucket, len(t.edges)+1)
+	for i, edge := range t.edges {
+		t.stats.Histogram[i].Before, t.stats.Histogram[i+1].From = safejson.Time(edge), safejson.Time(edge)
+	}
+	return t
+}
+
+func (t *tally) add(w *window) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	byTarget := make([]int64, len(w.targets))
+	for _, e := range w.entries {
+		if t.stats.Pending++; t.stats.Pending == 1 {
+			t.next, t.last = e.due, e.due
+		}
+		t.next, t.last = min(t.next, e.due), max(t.last, e.due)
+		byTarget[e.target]++
+		i, onEdge := slices.BinarySearch(t.edges, e.due)
+		t.stats.Histogram[i+int(one(onEdge))].Count++
+		t.stats.Held += one(e.is(held))
+		t.stats.Named += one(e.is(named))
+		t.stats.Overdue += one(e.due < t.now)
+	}
+	t.sources[w.p.topic] += int64(len(w.entries))
+	for id, n := range byTarget {
+		if _, known := t.targets[w.targets[id]]; known || n > 0 && len(t.targets) < maxTargets {
+			t.targets[w.targets[id]] += n
+		} else {
+			t.stats.OtherTargets += n
+		}
+	}
+	return nil
+}
+
+func one(b bool) int64 {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+func largestFirst(counts map[string]int64) []TopicCount {
+	all := []TopicCount{}
+	for topic, n := range counts {
+		if n > 0 {
+			all = append(all, TopicCount{topic, n})
+		}
+	}
+	slices.SortFunc(all, func(a, b TopicCount) int { return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Topic, b.Topic)) })
+	return all
+}

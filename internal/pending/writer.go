@@ -1,0 +1,59 @@
+package pending
+
+import (
+	"context"
+	"fmt"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/config"
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/setup"
+	"delay-scheduler/kafka"
+)
+
+// typicalRecord makes a kafka.Writer queue a whole batch. The caller bounds the batch's bytes.
+const typicalRecord = 8 << 10
+
+// writer appends to one topic with acks=all.
+type writer interface {
+	// write returns one result for each record.
+	write(ctx context.Context, partition int32, records []delay.Outgoing) []kafka.Written
+	Close()
+}
+
+type kafkaWriter struct{ *kafka.Writer }
+
+func newKafkaWriter(ctx context.Context, c *config.Config, topic string) (writer, error) {
+	w, err := kafka.NewWriter(ctx, setup.Cluster(c, zap.NewNop()), topic, typicalRecord)
+	if err != nil {
+		return nil, err
+	}
+	return kafkaWriter{w}, nil
+}
+
+func (w kafkaWriter) write(ctx context.Context, partition int32, records []delay.Outgoing) []kafka.Written {
+	results := make([]kafka.Written, len(records))
+	open := map[*kafka.Written]bool{} // the tags; a late result of an earlier call is not among them
+	for i, r := range records {
+		r.Tag = &results[i]
+		if results[i].Err = w.WriteTo(ctx, partition, r); results[i].Err == nil {
+			open[&results[i]] = true
+		}
+	}
+	for len(open) > 0 {
+		select {
+		case r := <-w.Results():
+			if result := r.Tag.(*kafka.Written); open[result] {
+				*result = r
+				delete(open, result)
+			}
+		case <-ctx.Done():
+			for result := range open {
+				result.Err = fmt.Errorf("write to %s/%d: it may or may not have been written: %w", records[0].Topic, partition, context.Cause(ctx))
+			}
+			return results
+		}
+	}
+	return results
+}
