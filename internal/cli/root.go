@@ -11,6 +11,7 @@ import (
 	"delay-scheduler/app"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/dlq"
+	"delay-scheduler/internal/cli/pending"
 )
 
 // Run executes a command line and returns its exit code.
@@ -39,7 +40,7 @@ Exit codes: 0 success, 1 failure, 2 invalid flags, arguments or configuration.`,
 	root.SetIn(stdin)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
-	root.AddCommand(newRun(version), newDev(version), newDemo(), newSend(), newExplain(), newPending(), newTargets(), newStages(), newOffsets(), newLeave(),
+	root.AddCommand(newRun(version), newDev(version), newDemo(), newSend(), newExplain(), pending.New(), newTargets(), newStages(), newOffsets(), newLeave(),
 		dlq.New(version, app.OpenDesk), newCheck(), newTopics(), newBench(version), newHealth(), newConfig(), newVersion(version))
 	addBuiltins(root)
 	return root

@@ -1,0 +1,178 @@
+package pending
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/terminal"
+	"delay-scheduler/internal/pending"
+)
+
+const changeHelp = `Select records by position, by filter or with --all. The command shows their number and asks before it
+writes to the source topics. It exits with 1 unless every record was changed.
+
+` + filterHelp
+
+const replaceHelp = `The command appends a copy with a new deliver-at header, which replaces the record and gets a new
+delay-id. It refuses a record without delay-name, a held one, and one that is due within
+clock.max_skew plus 5s, which could be delivered twice.`
+
+func newCancel() *cobra.Command {
+	return newChange(pending.Cancel, nil, &cobra.Command{
+		Use:   "cancel [TOPIC/PARTITION/OFFSET...]",
+		Short: "Cancel pending records",
+		Long: `Cancel pending records, and report for each: cancelled, already_sent, not_found or not_confirmed.
+
+A named record that is due after more than clock.max_skew is cancelled even if no scheduler is
+running. For any other record, a running scheduler must confirm the cancel. A cancel that is not
+confirmed stays in the log, and takes effect if a scheduler reads it before it sends the record.
+
+` + changeHelp,
+		Example: `  scheduler pending cancel -c scheduler.yaml --name close-order-42
+  scheduler pending cancel -c scheduler.yaml orders-delay/0/42 orders-delay/3/7 --yes
+  scheduler pending cancel -c scheduler.yaml --target newsletter --due-before 1d --dry-run`,
+	})
+}
+
+func newRelease() *cobra.Command {
+	return newChange(pending.Release, nil, &cobra.Command{
+		Use:     "release [TOPIC/PARTITION/OFFSET...]",
+		Short:   "Send named pending records now",
+		Long:    "Make named pending records due in 3 seconds.\n\n" + replaceHelp + "\n\n" + changeHelp,
+		Example: "  scheduler pending release -c scheduler.yaml --name close-order-42",
+	})
+}
+
+func newReschedule() *cobra.Command {
+	var at, after string
+	c := &cobra.Command{
+		Use:   "reschedule [TOPIC/PARTITION/OFFSET...]",
+		Short: "Change the due time of named pending records",
+		Long:  "Change the due time of named pending records.\n\n" + replaceHelp + "\n\n" + changeHelp,
+		Example: `  scheduler pending reschedule -c scheduler.yaml --name close-order-42 --delay 2h
+  scheduler pending reschedule -c scheduler.yaml --target newsletter --at 09:00 --dry-run`,
+	}
+	c.Flags().StringVar(&at, "at", "", "new due time: RFC 3339, epoch milliseconds or a time of day")
+	c.Flags().StringVar(&after, "delay", "", "new due time as a duration from now, such as 30m or 7d")
+	return newChange(pending.Reschedule, func(now time.Time) (time.Time, error) { return parseDue(at, after, now) }, c)
+}
+
+func parseDue(at, after string, now time.Time) (time.Time, error) {
+	if (at == "") == (after == "") {
+		return time.Time{}, command.Usagef("give the new due time with either --at or --delay")
+	}
+	if at != "" {
+		due, err := command.ParseTime(at, now)
+		if err != nil {
+			return due, command.Usagef("--at %w", err)
+		}
+		return due, nil
+	}
+	ms, err := command.ParseDelay(after)
+	if err != nil {
+		return time.Time{}, command.Usagef("--delay %w", err)
+	}
+	return time.UnixMilli(now.UnixMilli() + 1 + ms), nil // rounded up: never early
+}
+
+// newChange completes a command that changes records. due is nil unless the action takes a due time.
+func newChange(action pending.Action, due func(now time.Time) (time.Time, error), c *cobra.Command) *cobra.Command {
+	var (
+		change = pending.Change{Action: action}
+		yes    bool
+		output string
+	)
+	filter := addFilter(c)
+	c.Flags().BoolVar(&change.All, "all", false, "select every pending record of every source")
+	c.Flags().BoolVar(&change.DryRun, "dry-run", false, "show what would change, and write nothing")
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	c.Flags().DurationVar(&change.Timeout, "timeout", pending.DefaultTimeout, "time limit for each write and each confirmation")
+	command.OutputFlag(c, &output, "csv")
+	withSession(c, func(s *session, args []string) (err error) {
+		now := time.Now()
+		if change.Filter, err = filter.parse(now); err != nil {
+			return err
+		}
+		for _, arg := range args {
+			at, err := parsePosition(arg)
+			if err != nil {
+				return err
+			}
+			change.Positions = append(change.Positions, at)
+		}
+		if due != nil {
+			if change.Due, err = due(now); err != nil {
+				return err
+			}
+		}
+		return s.change(change, yes, output)
+	})
+	return c
+}
+
+func (s *session) change(change pending.Change, yes bool, output string) error {
+	plan, err := call(s, func(ctx context.Context, tell pending.Progress) (*pending.Plan, error) {
+		return s.Plan(ctx, change, tell)
+	})
+	if err != nil {
+		return err
+	}
+	messages := s.c.OutOrStdout()
+	if output != "table" {
+		messages = s.c.ErrOrStderr()
+	}
+	if err := printPlan(messages, plan); err != nil {
+		return err
+	}
+	changeable := plan.Matched
+	if change.Action != pending.Cancel {
+		changeable -= plan.Unnamed
+	}
+	if changeable > 0 && !yes && !change.DryRun {
+		if err := command.Confirm(s.c, question(&change, changeable)); err != nil {
+			return err
+		}
+	}
+	results := newResults(s.c.OutOrStdout(), output)
+	sum, err := call(s, func(ctx context.Context, _ pending.Progress) (pending.Summary, error) {
+		return s.Apply(ctx, plan, results.add, func(_, _ int64) {
+			n := results.count.Load()
+			s.progress.Show("%s %d of %d records", terminal.Bar(n, plan.Matched), n, plan.Matched)
+		})
+	})
+	if err := results.finish(&sum, messages); err != nil {
+		return err
+	}
+	if err == nil && !sum.Complete {
+		return command.ErrReported
+	}
+	return err
+}
+
+func printPlan(w io.Writer, plan *pending.Plan) error {
+	if len(plan.Sample) > 0 {
+		if err := printRecords(w, plan.Sample, plan.Basis.At); err != nil {
+			return err
+		}
+		if more := plan.Matched - int64(len(plan.Sample)); more > 0 {
+			fmt.Fprintf(w, "and %d more\n", more)
+		}
+		fmt.Fprintln(w)
+	}
+	return terminal.Lines(w, plan.Basis.Notes...)
+}
+
+func question(change *pending.Change, n int64) string {
+	action := string(change.Action)
+	text := strings.ToUpper(action[:1]) + action[1:] + " " + terminal.Count(int(n), "pending record")
+	if change.Action == pending.Reschedule {
+		text += " to " + when(change.Due, time.Now())
+	}
+	return text + "?"
+}

@@ -1,0 +1,136 @@
+package pending
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/terminal"
+	"delay-scheduler/internal/pending"
+	"delay-scheduler/internal/safejson"
+)
+
+// maxCell keeps one long key from widening the whole table.
+const maxCell = 40
+
+func newList() *cobra.Command {
+	var (
+		q      pending.Query
+		output string
+	)
+	c := &cobra.Command{
+		Use:   "list",
+		Short: "List pending records, soonest first",
+		Long: `List pending and held records, soonest first. The command reads each source partition from its
+committed offset to its end. Nothing is changed.
+
+` + filterHelp,
+		Example: `  scheduler pending list -c scheduler.yaml
+  scheduler pending list --brokers kafka-1:9092 --key order-42
+  scheduler pending list --target orders --due-before 1h --limit 1000 -o csv`,
+		Args: command.Args(cobra.NoArgs),
+	}
+	filter := addFilter(c)
+	c.Flags().IntVar(&q.Limit, "limit", pending.DefaultLimit, "records per page")
+	c.Flags().StringVar(&q.Cursor, "cursor", "", "continue after the page that printed this cursor")
+	command.OutputFlag(c, &output, "csv")
+	withSession(c, func(s *session, _ []string) (err error) {
+		if q.Limit < 1 {
+			return command.Usagef("--limit is %d, must be 1 to %d", q.Limit, pending.MaxLimit)
+		}
+		if q.Filter, err = filter.parse(time.Now()); err != nil {
+			return err
+		}
+		l, err := call(s, func(ctx context.Context, tell pending.Progress) (*pending.Listing, error) {
+			return s.List(ctx, q, tell)
+		})
+		if err != nil {
+			return err
+		}
+		return printListing(c, l, output)
+	})
+	return c
+}
+
+func printListing(c *cobra.Command, l *pending.Listing, output string) (err error) {
+	w := c.OutOrStdout()
+	switch {
+	case output == "json":
+		return safejson.Encode(w, l)
+	case output == "csv":
+		err = printRecordsCSV(w, l.Records)
+		w = c.ErrOrStderr()
+	case len(l.Records) == 0:
+		_, err = fmt.Fprintln(w, "no pending record matches")
+	default:
+		err = printRecords(w, l.Records, l.Basis.At)
+	}
+	if err != nil {
+		return err
+	}
+	if l.Next != "" {
+		fmt.Fprintf(w, "\nThere are more: repeat the command with --cursor %s\n", l.Next)
+	}
+	if output == "csv" {
+		return terminal.Lines(w, l.Basis.Notes...)
+	}
+	return printBasis(w, &l.Basis)
+}
+
+func printRecords(w io.Writer, records []pending.Record, now time.Time) error {
+	rows := make([][]string, len(records))
+	for i := range records {
+		r := &records[i]
+		state, key, name := string(r.State), "<null>", "-"
+		if r.Refused != "" {
+			state += ", " + r.Refused
+		}
+		if r.Key != nil {
+			key = cell(*r.Key, r.KeyEncoding)
+		}
+		if r.Name != "" {
+			name = cell(r.Name, r.NameEncoding)
+		}
+		rows[i] = []string{r.Position.String(), terminal.Timestamp(r.Due), terminal.Relative(r.Due.Sub(now)), state, r.Target, key, name}
+	}
+	return terminal.Table(w, []string{"POSITION", "DUE", "WHEN", "STATE", "TARGET", "KEY", "NAME"}, rows)
+}
+
+func cell(text string, e pending.Encoding) string {
+	return terminal.Truncate(decorate(text, e), maxCell)
+}
+
+func decorate(text string, e pending.Encoding) string {
+	switch {
+	case e == pending.EncodingMasked:
+		return "<masked>"
+	case e == pending.EncodingHex:
+		return "0x" + text
+	case text == "":
+		return "<empty>"
+	}
+	return text
+}
+
+func printRecordsCSV(w io.Writer, records []pending.Record) error {
+	rows := make([][]string, len(records))
+	for i := range records {
+		r := &records[i]
+		key, encoding := "", "null"
+		if r.Key != nil {
+			key, encoding = *r.Key, string(r.KeyEncoding)
+		}
+		rows[i] = []string{
+			r.Position.String(), string(r.State), terminal.CSVTime(r.Due), r.Target, key, encoding, strconv.FormatBool(r.KeyTruncated), r.Name, string(r.NameEncoding),
+			r.Refused, terminal.CSVTime(r.Timestamp), terminal.CSVTime(r.Expires), strconv.Itoa(int(r.Attempt)), strconv.Itoa(r.Size),
+		}
+	}
+	return terminal.CSV(w, []string{
+		"position", "state", "due", "target", "key", "key_encoding", "key_truncated", "name", "name_encoding", "refused", "timestamp", "expires", "attempt", "size",
+	}, rows)
+}

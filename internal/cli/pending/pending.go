@@ -1,0 +1,110 @@
+// Package pending implements the scheduler pending commands. They parse flags, call package
+// internal/pending and print the result.
+package pending
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/terminal"
+	"delay-scheduler/internal/pending"
+)
+
+var errInterrupted = errors.New("interrupted")
+
+// New returns the pending command.
+func New() *cobra.Command {
+	c := command.Group(&cobra.Command{
+		Use:   "pending",
+		Short: "Find, cancel and reschedule pending records",
+		Long: `Find, cancel and reschedule pending records. The commands read the group's commits and the source
+topics, so they cover the whole group and need no running scheduler. Use the scheduler's
+configuration file: it decides the sources and some due times.`,
+		Example: `  scheduler pending list -c scheduler.yaml --key order-42
+  scheduler pending cancel -c scheduler.yaml --name close-order-42`,
+	})
+	c.AddCommand(newList(), newShow(), newStats(), newCancel(), newReschedule(), newRelease())
+	return c
+}
+
+// session is one command's use of the service.
+type session struct {
+	*pending.Service
+
+	c        *cobra.Command
+	progress *terminal.Progress
+}
+
+// withSession adds the connection flags, and makes run the command's body.
+func withSession(c *cobra.Command, run func(s *session, args []string) error) {
+	flags := command.ClusterFlags(c, command.GroupFlag)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		cfg, err := flags.Load()
+		if err != nil {
+			return err
+		}
+		service, err := pending.New(cfg, pending.Options{})
+		if err != nil {
+			return err
+		}
+		defer service.Close()
+		err = run(&session{Service: service, c: c, progress: terminal.NewProgress(c.ErrOrStderr())}, args)
+		if _, invalid := errors.AsType[*pending.InvalidError](err); invalid {
+			return command.Usagef("%w (see %s --help)", err, c.CommandPath())
+		}
+		return err
+	}
+}
+
+// call runs one request with a progress line. Signals are caught only meanwhile, so that Ctrl-C
+// also ends a question.
+func call[T any](s *session, request func(context.Context, pending.Progress) (T, error)) (T, error) {
+	ctx, _, release := command.Signals(s.c.Context())
+	defer release()
+	defer s.progress.Clear()
+	v, err := request(ctx, func(read, total int64) {
+		s.progress.Show("%s %d of %d offsets read", terminal.Bar(read, total), read, total)
+	})
+	if err != nil && ctx.Err() != nil {
+		err = errInterrupted
+	}
+	return v, err
+}
+
+func parsePosition(text string) (delay.Position, error) {
+	at, err := delay.ParsePosition(text)
+	if err != nil || at.Offset < 0 {
+		return at, command.Usagef("%.300q is not a position: use topic/partition/offset, such as orders-delay/0/42", text)
+	}
+	return at, nil
+}
+
+// printBasis says how current an answer is.
+func printBasis(w io.Writer, b *pending.Basis) error {
+	age := fmt.Sprintf("Group %s is running and commits every %v. Records sent since its last commit are still shown as pending.",
+		b.Group, time.Duration(b.CommitIntervalMS)*time.Millisecond)
+	if b.Members == 0 {
+		age = fmt.Sprintf("Group %s has no running scheduler.", b.Group)
+		if !b.CompleteUpTo.IsZero() {
+			age += fmt.Sprintf(" The latest record that its commits cover was due %s.", terminal.Relative(b.CompleteUpTo.Sub(b.At)))
+		}
+		age += " After a crash, records sent since the last commit are still shown as pending."
+	}
+	fmt.Fprintf(w, "\n%s\n", terminal.Wrap(age, terminal.TextWidth(w)))
+	return terminal.Lines(w, b.Notes...)
+}
+
+// when formats a time and its distance from now. It is empty for the zero time.
+func when(t, now time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return terminal.Timestamp(t) + ", " + terminal.Relative(t.Sub(now))
+}

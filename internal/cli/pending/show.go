@@ -1,0 +1,84 @@
+package pending
+
+import (
+	"context"
+	"io"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/detail"
+	"delay-scheduler/internal/pending"
+	"delay-scheduler/internal/safejson"
+)
+
+func newShow() *cobra.Command {
+	var output string
+	c := &cobra.Command{
+		Use:   "show TOPIC/PARTITION/OFFSET",
+		Short: "Show a source record and what has become of it",
+		Long: `Show a source record and its state. Headers and JSON fields that match dead_letters.mask are masked.
+
+  pending, held         it waits for its due time, or for scheduler offsets accept
+  done                  it was delivered or dead-lettered
+  cancelled, replaced   by the later record that is named
+  unknown               it has a later cancel or replacement, and may have been sent first
+  cancel, control       it cancels other records
+  ignored               the scheduler does not read its topic
+  deleted               it is no longer in the log`,
+		Example: "  scheduler pending show orders-delay/0/42 -c scheduler.yaml",
+		Args:    command.Args(cobra.ExactArgs(1)),
+	}
+	command.OutputFlag(c, &output)
+	withSession(c, func(s *session, args []string) error {
+		at, err := parsePosition(args[0])
+		if err != nil {
+			return err
+		}
+		d, err := call(s, func(ctx context.Context, tell pending.Progress) (*pending.Detail, error) {
+			return s.Show(ctx, at, tell)
+		})
+		if err != nil {
+			return err
+		}
+		if output == "json" {
+			return safejson.Encode(c.OutOrStdout(), d)
+		}
+		return printDetail(c.OutOrStdout(), d)
+	})
+	return c
+}
+
+func printDetail(w io.Writer, d *pending.Detail) error {
+	state, name, attempt, now := string(d.State), "", "", d.Basis.At
+	if d.Detail != "" {
+		state += ": " + d.Detail
+	}
+	if d.Name != "" {
+		name = decorate(d.Name, d.NameEncoding)
+	}
+	if d.Attempt > 0 {
+		attempt = strconv.Itoa(int(d.Attempt))
+	}
+	detail.Fields(w, [][2]string{
+		{"record", d.Position.String()},
+		{"state", state},
+		{"timestamp", when(d.Timestamp, now)},
+		{"due", when(d.Due, now)},
+		{"expires", when(d.Expires, now)},
+		{"target", d.Target},
+		{"invalid", d.Refused},
+		{"attempt", attempt},
+		{"name", name},
+	})
+	if c := d.Content; c != nil {
+		if err := detail.Record(w, &c.Key, &c.Value, c.Headers); err != nil {
+			return err
+		}
+	}
+	if d.State != pending.StatePending {
+		return nil
+	}
+	return printBasis(w, &d.Basis)
+}
