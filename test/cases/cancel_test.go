@@ -222,9 +222,8 @@ func TestF58ReplayedDeadLetterDoesNotReplaceANewerRecord(t *testing.T) {
 	a.dlq(&replay, "replay", a.topic("dlq"), "--scan", "--again", "--yes")
 
 	require.Equal(t, "old", string(a.arrived("a", 1, patience)[0].Value))
-	require.Len(t, a.all("delay"), 3, "the replay did not pass the source")
-	a.produce(a.cancelOf("n"))
-	a.passed(4)
+	require.Equal(t, "old", string(a.arrived("delay", 3, patience)[2].Value), "the replay did not pass the source")
+	a.passed(a.produce(a.cancelOf("n"))[0].Offset + 1)
 	p.awaitMetric("cancelled_records_total", `by="name",`, 1)
 	p.awaitMetric("cancelled_records_total", `by="replacement",`, 0)
 }
