@@ -115,17 +115,24 @@ func requireStageMetrics(t *testing.T, r *running, base string) {
 	require.NotContains(t, got, "delay_scheduler_stage_waiting_records redelivery")
 }
 
-func TestACancelDoesNotHideTheLastErrorOfAStage(t *testing.T) {
+func TestCancelsNeitherWaitNorHideTheLastErrorOfAStage(t *testing.T) {
 	b := testkafka.Fake(t)
 	base, c := troubled(t, b)
+	header := func(key, value string) kgo.RecordHeader { return kgo.RecordHeader{Key: key, Value: []byte(value)} }
+	for _, h := range []kgo.RecordHeader{header("delay-name", "n"), header("delay-name", "n"), header("delay-name", "m"), header("delay-cancel", "m")} {
+		testkafka.ProduceTo(t, b, &kgo.Record{
+			Topic: base + "-delay", Key: []byte("k"), Headers: []kgo.RecordHeader{header("target-topic", base), header("delay-ms", "3600000"), h},
+		})
+	}
 	for p := range int32(2) {
 		testkafka.ProduceTo(t, b, &kgo.Record{
-			Topic: base + "-retry", Partition: p, Key: []byte("k"), Headers: []kgo.RecordHeader{{Key: "delay-cancel", Value: []byte("n")}},
+			Topic: base + "-retry", Partition: p, Key: []byte("k"), Headers: []kgo.RecordHeader{header("delay-cancel", "n")},
 		})
 	}
 
 	all, err := Stages(t.Context(), c, StagesOptions{Topics: []string{base}, Read: 1000})
 
 	require.NoError(t, err)
+	require.EqualValues(t, 1, *all[1].Waiting)
 	require.Equal(t, "Timeout: no answer", all[2].LastError)
 }
