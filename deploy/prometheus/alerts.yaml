@@ -40,6 +40,30 @@ groups:
           description: Lateness runs from due time to acknowledgement. It is expected to be high after downtime.
           runbook_url: docs/alerts.md#delayschedulerlate
 
+      # These records do not count as overdue. Set "for" above your longest pause or limited burst.
+      - alert: DelaySchedulerLimitedTooLong
+        expr: sum by (job, topic) (max_over_time(delay_scheduler_limited_records[5m])) > 0
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "Due records of {{ $labels.topic }} have been waiting for a pause or rate limit for 6 hours"
+          description: A pause was forgotten, or the rate is too low. Run scheduler targets list.
+          runbook_url: docs/alerts.md#delayschedulerlimitedtoolong
+
+      # With a wrong partitioner and two partitions, half of the cancels miss; with more partitions, more do.
+      - alert: DelaySchedulerCancelsUnmatched
+        expr: >-
+          sum by (job, topic) (increase(delay_scheduler_unmatched_cancels_total[15m]))
+          / (sum by (job, topic) (increase(delay_scheduler_unmatched_cancels_total[15m]))
+          + sum by (job, topic) (increase(delay_scheduler_cancelled_records_total{by="name"}[15m]))) > 0.3
+          and sum by (job, topic) (increase(delay_scheduler_unmatched_cancels_total[15m])) > 10
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the cancels in {{ $labels.topic }} find no pending record"
+          description: The records that they were meant for may be delivered. Check that both use the same key and partitioner.
+          runbook_url: docs/alerts.md#delayschedulercancelsunmatched
+
       - alert: DelaySchedulerHeld
         expr: sum by (job, instance, reason) (delay_scheduler_degraded{reason=~"producer|lease|stuck|topic_deleted|clock_jump|dead_letter_topic|held|hanging_transaction|batch_too_large|retention"}) > 0
         for: 2m

@@ -112,6 +112,42 @@ tests:
         eval_time: 40m
         exp_samples: [{labels: '{}', value: 0}]
 
+  - name: most cancels miss in one source, some in another, and a few in a quiet one
+    interval: 1m
+    input_series:
+      - {series: 'delay_scheduler_unmatched_cancels_total{job="ds",instance="a",topic="orders-delay"}', values: '0+30x60'}
+      - {series: 'delay_scheduler_cancelled_records_total{job="ds",instance="b",topic="orders-delay",by="name"}', values: '0+10x60'}
+      - {series: 'delay_scheduler_cancelled_records_total{job="ds",instance="b",topic="orders-delay",by="replacement"}', values: '0+500x60'}
+      - {series: 'delay_scheduler_unmatched_cancels_total{job="ds",instance="a",topic="mails-delay"}', values: '0+10x60'}
+      - {series: 'delay_scheduler_cancelled_records_total{job="ds",instance="a",topic="mails-delay",by="name"}', values: '0+90x60'}
+      - {series: 'delay_scheduler_unmatched_cancels_total{job="ds",instance="a",topic="quiet-delay"}', values: '0+0.5x60'}
+      - {series: 'delay_scheduler_cancelled_records_total{job="ds",instance="a",topic="quiet-delay",by="name"}', values: '0x60'}
+    alert_rule_test:
+      - alertname: DelaySchedulerCancelsUnmatched
+        eval_time: 25m
+        exp_alerts: []
+      - alertname: DelaySchedulerCancelsUnmatched
+        eval_time: 55m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ds, topic: orders-delay}
+            exp_annotations:
+              summary: 75% of the cancels in orders-delay find no pending record
+              description: The records that they were meant for may be delivered. Check that both use the same key and partitioner.
+              runbook_url: docs/alerts.md#delayschedulercancelsunmatched
+
+  - name: a forgotten pause alerts although the process restarts, and a limited burst does not
+    interval: 1m
+    input_series:
+      - {series: 'delay_scheduler_limited_records{job="ds",instance="a",topic="orders-delay",partition="0"}', values: '9x180 0x1 9x220'}
+      - {series: 'delay_scheduler_limited_records{job="ds",instance="a",topic="mails-delay",partition="0"}', values: '1000-5x200 0x200'}
+    promql_expr_test:
+      - expr: 'count(ALERTS{alertname="DelaySchedulerLimitedTooLong",alertstate="firing"}) or vector(0)'
+        eval_time: 5h
+        exp_samples: [{labels: '{}', value: 0}]
+      - expr: 'count by (topic) (ALERTS{alertname="DelaySchedulerLimitedTooLong"} and ALERTS{alertstate="firing"})'
+        eval_time: 370m
+        exp_samples: [{labels: '{topic="orders-delay"}', value: 1}]
+
   - name: the provider fails and recovers
     interval: 1m
     input_series:

@@ -66,11 +66,21 @@ func scrape(dir string) (families map[string]*dto.MetricFamily, err error) {
 	if out, err := send.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("send a record: %w: %s", err, out)
 	}
+	// A pause and a limit have series only while they exist.
+	limits := filepath.Join(dir, "limits.yaml")
+	if err := os.WriteFile(limits, []byte("targets: {limits: [{topics: [orders], rate: 100}]}\n"), 0o600); err != nil {
+		return nil, err
+	}
+	pause := exec.CommandContext(ctx, program, "targets", "pause", "orders", "--brokers", broker)
+	pause.Env = append(os.Environ(), "SCHEDULER_GROUP_ID=scraped")
+	if out, err := pause.CombinedOutput(); err != nil {
+		return nil, fmt.Errorf("pause a target: %w: %s", err, out)
+	}
 	env := []string{
 		"SCHEDULER_KAFKA_BROKERS=" + broker, "SCHEDULER_GROUP_ID=scraped", "SCHEDULER_HTTP_LISTEN=127.0.0.1:0",
 		"SCHEDULER_DEAD_LETTERS_ENABLED=true", "SCHEDULER_DEAD_LETTERS_DATA_DIR=" + filepath.Join(dir, "incidents"),
 	}
-	address, stop, err := start(ctx, dir, env, `"http":"([^"]+)"`, "run")
+	address, stop, err := start(ctx, dir, env, `"http":"([^"]+)"`, "run", "-c", limits)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +105,7 @@ func start(ctx context.Context, dir string, env []string, line string, args ...s
 }
 
 // whole are the metrics that are there last.
-var whole = []string{"delay_scheduler_watermark_offset", "delay_scheduler_preflight_findings", "delay_scheduler_retention_margin_seconds", "delay_scheduler_stage_end_offset", "delay_scheduler_open_incident_groups", "delay_scheduler_unread_dead_letters"}
+var whole = []string{"delay_scheduler_watermark_offset", "delay_scheduler_preflight_findings", "delay_scheduler_retention_margin_seconds", "delay_scheduler_stage_end_offset", "delay_scheduler_open_incident_groups", "delay_scheduler_unread_dead_letters", "delay_scheduler_target_paused"}
 
 func await(ctx context.Context, url string) (map[string]*dto.MetricFamily, error) {
 	tick := time.NewTicker(100 * time.Millisecond)
