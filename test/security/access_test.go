@@ -67,6 +67,8 @@ func access(t *testing.T, r preflight.AccessRule) testkafka.Access {
 		a.Operation = kadm.OpRead
 	case "Write":
 		a.Operation = kadm.OpWrite
+	case "Create":
+		a.Operation = kadm.OpCreate
 	case "Describe":
 		a.Operation = kadm.OpDescribe
 	case "DescribeConfigs":

@@ -30,6 +30,7 @@ func TestSecuredCluster(t *testing.T) {
 	t.Run("the steps of the security page deliver a record", func(t *testing.T) { followsThePage(t, b) })
 	t.Run("a measurement needs what the page says", func(t *testing.T) { measures(t, b) })
 	t.Run("a missing permission is said and can be granted", func(t *testing.T) { permissions(t, b) })
+	t.Run("a pause is confirmed only with access to the state topic", func(t *testing.T) { pauseAccess(t, b) })
 }
 
 func deliversByMutualTLS(t *testing.T, b *testkafka.Cluster) {
