@@ -73,7 +73,7 @@ func FuzzReadControl(f *testing.F) {
 	f.Add("\x1b", "\xff")
 	f.Fuzz(func(t *testing.T, operation, value string) {
 		rec := control(operation, value)
-		refuse(t, retryRules(), rec)
+		require.Equal(t, delay.ReasonMalformedHeader, refuse(t, retryRules(), rec).Reason)
 		c, err := delay.ReadControl(rec)
 		if err != nil {
 			require.Nil(t, c)
