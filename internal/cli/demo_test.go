@@ -139,17 +139,20 @@ func TestTheTableOfPaymentsSaysWhatBecameOfThem(t *testing.T) {
 
 func TestTheDemonstrationsTableSaysWhatThereIsToSay(t *testing.T) {
 	t.Parallel()
-	good := demo.Result{Sent: 300, Delivered: 300, Duplicates: 2, P50: 5 * time.Millisecond, P99: 12 * time.Millisecond, Max: 20 * time.Millisecond, Outage: 40, OutageLate: 1100 * time.Millisecond}
+	good := demo.Result{Sent: 310, Delivered: 250, Cancelled: 50, Replaced: 10, Duplicates: 2, P50: 5 * time.Millisecond, P99: 12 * time.Millisecond, Max: 20 * time.Millisecond, Outage: 40, OutageLate: 1100 * time.Millisecond}
 	bad := demo.Result{Sent: 300, Delivered: 299, Lost: 1}
 	var b bytes.Buffer
 
 	require.NoError(t, printDemo(&b, good))
-	for _, want := range []string{"300   300        0     0      2           5 ms      12 ms     20 ms", "Nothing was lost", "40 records fell due", "1.1s late", "2 records were duplicated"} {
+	for _, want := range []string{"310   250        50         10        0     0      2           5 ms      12 ms     20 ms", "Nothing was lost", "40 records fell due", "1.1s late", "2 records were duplicated"} {
 		require.Contains(t, b.String(), want)
 	}
 	b.Reset()
 	require.NoError(t, printDemo(&b, bad))
 	require.Contains(t, b.String(), "FAILED")
+	b.Reset()
+	require.NoError(t, printDemo(&b, demo.Result{Sent: 300, Delivered: 300, Unwanted: 3}))
+	require.Contains(t, b.String(), "FAILED: 3 cancelled or replaced records arrived")
 	b.Reset()
 	require.NoError(t, app.EncodeJSON(&b, good))
 	var again demo.Result
