@@ -94,6 +94,9 @@ func (s *Service) apply(ctx context.Context, plan *Plan, record func(Result, boo
 		return runAll(ctx, log, scans, s.capacity, tell, func(ctx context.Context, sc *scan) error {
 			c := &changer{Service: s, Change: &plan.change, p: sc.p, reader: log, listed: sc.offsets, record: record, answering: members > 0}
 			defer c.close()
+			if c.Action == Reschedule {
+				c.retention = s.retention(ctx, sc.p.topic)
+			}
 			return sc.run(ctx, func(w *window) error { return c.change(ctx, w) })
 		})
 	})
@@ -141,6 +144,7 @@ type changer struct {
 
 	w         *window
 	writer    writer // nil until the first write
+	retention int64  // of the topic, in ms; 0: unlimited or unknown
 	answering bool   // a scheduler is running, and has answered every control record so far
 }
 

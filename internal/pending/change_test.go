@@ -125,6 +125,16 @@ func TestRescheduleKeepsTheRecordAndRefusesWhatWouldBeLostOrRepeated(t *testing.
 	})
 }
 
+func TestRescheduleRefusesADueTimeBeyondRetention(t *testing.T) {
+	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
+		f := newFixture(t, b, map[string]string{"retention.ms": "7200000"})
+		f.produce(f.delayed("a", "a", time.Hour))
+
+		require.Equal(t, map[int64]Outcome{0: Refused}, f.outcomes(Change{Action: Reschedule, All: true, Due: time.Now().Add(3 * time.Hour)}))
+		require.Equal(t, map[int64]Outcome{0: Rescheduled}, f.outcomes(Change{Action: Reschedule, All: true, Due: time.Now().Add(90 * time.Minute)}))
+	})
+}
+
 func TestRescheduleRepairsWhatAProducerWroteJustBeforeIt(t *testing.T) {
 	for name, tc := range map[string]struct {
 		rivals func(*fixture) []*kgo.Record

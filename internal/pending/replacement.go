@@ -1,6 +1,7 @@
 package pending
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -21,7 +22,15 @@ func replacement(rec *delay.Record, due int64, now time.Time) delay.Outgoing {
 	return delay.Outgoing{Topic: rec.Topic, Key: rec.Key, Value: rec.Value, Headers: headers, Timestamp: now.UnixMilli()}
 }
 
-// whyInvalid says why the scheduler would dead-letter a replacement; empty: it would not.
+// retention returns a topic's retention.ms. It is 0 if the setting may not be read, which scheduler
+// check reports.
+func (s *Service) retention(ctx context.Context, topic string) int64 {
+	configs, _ := s.admin.TopicConfigs(ctx, topic)
+	ms, _ := strconv.ParseInt(configs[topic]["retention.ms"].Value, 10, 64)
+	return max(ms, 0)
+}
+
+// whyInvalid says why a replacement would not be delivered; empty: it would.
 func (c *changer) whyInvalid(parser *delay.Parser, original *delay.Record, out *delay.Outgoing) string {
 	timestamps := []int64{out.Timestamp}
 	if skew := c.config.Clock.MaxSkew.Milliseconds(); original.AppendTime { // The broker's clock decides.
@@ -36,6 +45,9 @@ func (c *changer) whyInvalid(parser *delay.Parser, original *delay.Record, out *
 		}
 		if ref != nil {
 			return "the replacement would be dead-lettered: " + ref.Detail
+		}
+		if c.retention > 0 && req.Due-timestamp >= c.retention {
+			return fmt.Sprintf("Kafka may delete the record before it is due: choose an earlier time, or raise retention.ms (%d) of %s", c.retention, c.p.topic)
 		}
 		if req.Expires > 0 && req.Due >= req.Expires {
 			return fmt.Sprintf("the record expires at %s (%s): choose an earlier time", utc(safejson.Time(req.Expires)), delay.HeaderDelayExpiresAt)

@@ -21,7 +21,7 @@ import (
 	"delay-scheduler/kafka"
 )
 
-// DefaultCapacity needs about 100 MB if every record is named.
+// DefaultCapacity adds about 200 MB to the process if every record is named.
 const DefaultCapacity = 1 << 20
 
 // Options configure a Service.
