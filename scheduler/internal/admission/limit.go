@@ -44,7 +44,7 @@ func (a *Limit) Admit(o Offer, boot time.Duration) int {
 			a.limiter.GiveBack(a.target, allowed-n)
 		}
 	}
-	if n == allowed && allowed < offered {
+	if n == allowed && allowed < offered && (paused || rate > 0) {
 		a.withheldAt = o.Now
 	}
 	return n
