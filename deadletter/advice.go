@@ -57,7 +57,7 @@ func (s *Stats) Judge() {
 	if s.Total < minForAdvice {
 		return
 	}
-	for _, rule := range [...]func(*Stats) string{tooFewAttempts, wronglyPermanent, unreadable, refused, malformed, oneCause, oneHour} {
+	for _, rule := range [...]func(*Stats) string{tooFewAttempts, wronglyPermanent, unreadable, refused, malformed, expired, oneCause, oneHour} {
 		if advice := rule(s); advice != "" {
 			s.Advice = append(s.Advice, advice)
 		}
@@ -127,6 +127,13 @@ func refused(s *Stats) string {
 func malformed(s *Stats) string {
 	if part := s.reasonShare(delay.ReasonMalformedHeader, delay.ReasonDelayOutOfRange); part >= 0.2 {
 		return percent(part) + " of them have malformed or out-of-range headers: fix their producer"
+	}
+	return ""
+}
+
+func expired(s *Stats) string {
+	if part := s.reasonShare(delay.ReasonExpired); part >= 0.2 {
+		return percent(part) + " of them expired before they were sent: a replay would deliver them late, so discard them unless that is wanted"
 	}
 	return ""
 }

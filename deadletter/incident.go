@@ -125,7 +125,7 @@ func (i *Incident) Cause() string {
 func refusedByScheduler(r delay.Reason) bool {
 	switch r {
 	case delay.ReasonMalformedHeader, delay.ReasonDelayOutOfRange, delay.ReasonTargetRefused, delay.ReasonUnknownTopic,
-		delay.ReasonNotAuthorized, delay.ReasonRecordTooLarge, delay.ReasonLoop:
+		delay.ReasonNotAuthorized, delay.ReasonRecordTooLarge, delay.ReasonLoop, delay.ReasonExpired:
 		return true
 	}
 	return false

@@ -129,6 +129,16 @@ func (f *lifecycleFields) read(rec *Record) (named bool, expires int64, ref *Ref
 // isLifecycle reports whether a header names, cancels or expires a record.
 func isLifecycle(key []byte) bool { return deadLetterKey(key) != "" }
 
+// isCommand reports whether a header marks a dead letter that was a cancel or a control record.
+// The first release does not rename them.
+func isCommand(key []byte) bool {
+	switch string(key) {
+	case HeaderDLQCancel, HeaderDLQControl, HeaderDelayCancel, HeaderDelayControl:
+		return true
+	}
+	return false
+}
+
 // deadLetterKey returns such a header's name on a dead letter, and "" for other headers.
 func deadLetterKey(key []byte) string {
 	switch string(key) {

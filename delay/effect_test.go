@@ -80,6 +80,17 @@ func TestARefusedRecordStillReplaces(t *testing.T) {
 	}
 }
 
+// commandHeaders mark a cancel or a control record. The first release dead-letters them unrenamed.
+var commandHeaders = []string{delay.HeaderDLQCancel, delay.HeaderDLQControl, delay.HeaderDelayCancel, delay.HeaderDelayControl}
+
+func TestDeadLetteredCancelIsNotReplayedAsARecord(t *testing.T) {
+	for _, h := range commandHeaders {
+		rec := &delay.Record{Topic: "a-dlq", Value: []byte("v"), Headers: headers(h, "", delay.HeaderTargetTopic, "a", delay.HeaderDelayMS, "1")}
+		_, err := delay.Replay{To: "a-delay"}.Make(rec)
+		require.ErrorIs(t, err, delay.ErrNoRecord, h)
+	}
+}
+
 func TestLifecycleHeadersNeverLeaveTheScheduler(t *testing.T) {
 	rec := keyed("mine", "1")
 	for _, h := range lifecycleHeaders {
@@ -90,6 +101,7 @@ func TestLifecycleHeadersNeverLeaveTheScheduler(t *testing.T) {
 	keeping.KeepSchedulingHeaders = true
 	o, ref := delay.Origin{Topic: rec.Topic, Partition: rec.Partition, Offset: rec.Offset}, delay.Refusal{Reason: delay.ReasonExpired, Detail: "why"}
 	replay := func(r delay.Replay, hs []delay.Header) delay.Outgoing {
+		hs = slices.DeleteFunc(slices.Clone(hs), func(h delay.Header) bool { return slices.Contains(commandHeaders, string(h.Key)) })
 		out, err := r.Make(&delay.Record{Topic: "a-dlq", Key: rec.Key, Value: rec.Value, Headers: hs})
 		require.NoError(t, err)
 		return out

@@ -44,6 +44,9 @@ func (r Replay) Make(rec *Record) (Outgoing, error) {
 	}
 	headers := make([]Header, 0, len(rec.Headers)+replayHeaders)
 	for _, header := range rec.Headers {
+		if isCommand(header.Key) { // Without that header it would be delivered.
+			return Outgoing{}, fmt.Errorf("%w: it is a rejected cancel (%s); cancel the record again", ErrNoRecord, header.Key)
+		}
 		if r.keeps(header.Key, &h) {
 			headers = append(headers, header)
 		}
@@ -84,7 +87,7 @@ func (r *Replay) keeps(key []byte, h *history) bool {
 		return r.Retry || h.unsent(r.To)
 	case HeaderDelayMS, HeaderNextRetryTime, HeaderDeliverAt:
 		return !r.Retry && h.unsent(r.To)
-	case HeaderDelayID, HeaderDelayDue, HeaderDelayHops, HeaderDLQName, HeaderDLQCancel, HeaderDLQExpiresAt, HeaderDLQControl:
+	case HeaderDelayID, HeaderDelayDue, HeaderDelayHops, HeaderDLQName, HeaderDLQExpiresAt:
 		return false
 	}
 	return !isLifecycle(key)
