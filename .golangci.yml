@@ -143,6 +143,7 @@ linters:
             - delay-scheduler/delay$
             - delay-scheduler/offset$
             - delay-scheduler/deadletter$
+            - delay-scheduler/internal/httpapi$
         measure:
           list-mode: strict
           files:
@@ -215,7 +216,7 @@ linters:
         below-app:
           list-mode: lax
           files:
-            - "**/internal/{dlqservice,httpserver,inspect,lifecycle,monitor,safejson,setup,stage,targets,targets/state}/*.go"
+            - "**/internal/{dlqservice,httpapi,httpserver,inspect,lifecycle,monitor,pendingapi,safejson,setup,stage,targets,targets/state}/*.go"
           deny:
             - pkg: delay-scheduler/app
               desc: "app wires these packages; they never import it"

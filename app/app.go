@@ -12,9 +12,11 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
+	"delay-scheduler/deadletter/api"
 	"delay-scheduler/internal/dlqservice"
 	"delay-scheduler/internal/httpserver"
 	"delay-scheduler/internal/lifecycle"
+	"delay-scheduler/internal/pendingapi"
 	"delay-scheduler/internal/setup"
 	"delay-scheduler/kafka"
 )
@@ -30,6 +32,7 @@ type App struct {
 	server   *httpserver.Server
 	auth     *httpserver.Auth
 	dlq      *dlqservice.Service
+	pending  *pendingapi.Server
 	parts    atomic.Pointer[parts] // nil until the scheduler runs
 	closers  *lifecycle.Closers    // a pointer keeps App comparable, as released
 
@@ -55,11 +58,13 @@ func (a *App) open() (*App, error) {
 		return nil, err
 	}
 	a.dlq = dlqservice.New(a.config, a.auth.Verifier(), a.log)
+	a.pending = pendingapi.New(a.config, pendingapi.Options{Admits: a.auth.Verifier(), OpenAPI: api.OpenAPI()}, a.log)
 	if a.server, err = httpserver.Listen(&a.config.HTTP, a.routes(), a.log); err != nil {
 		return nil, err
 	}
 	a.closers = &lifecycle.Closers{}
 	a.closers.Add("http", a.server.Stop) // closed last, so that a drain can be observed
+	a.closers.Add("pending API", a.pending.Close)
 	return a, nil
 }
 
@@ -78,6 +83,7 @@ func (a *App) Run(ctx, hurry context.Context) error {
 		work, memory = a.runDLQ, setup.DLQMemoryNeed
 	}
 	setup.LimitMemory(memory, a.log)
+	defer context.AfterFunc(ctx, a.pending.Stop)() // early, so that a change can finish its batch during the drain
 	err := work(ctx, hurry)
 	a.health.set("stopping")
 	err = errors.Join(err, a.closers.Close(hurry, a.log))

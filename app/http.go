@@ -9,6 +9,7 @@ import (
 
 	"delay-scheduler/deadletter/api"
 	"delay-scheduler/internal/dlqservice"
+	"delay-scheduler/internal/pendingapi"
 	"delay-scheduler/internal/safejson"
 )
 
@@ -20,6 +21,10 @@ func (a *App) routes() http.Handler {
 	mux.HandleFunc("GET /v1/status", a.status)
 	mux.HandleFunc(dlqservice.Path, a.deadLetters)
 	mux.HandleFunc(dlqservice.Path+"/", a.deadLetters)
+	for _, path := range pendingapi.Paths() {
+		mux.Handle(path, a.pending)
+		mux.Handle(path+"/", a.pending)
+	}
 	mux.Handle("GET /metrics", promhttp.HandlerFor(prometheus.Gatherers{a.registry, a.dlq}, promhttp.HandlerOpts{Registry: prometheus.NewRegistry()}))
 	if a.config.HTTP.PProf {
 		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
@@ -27,7 +32,7 @@ func (a *App) routes() http.Handler {
 		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 		mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
 	}
-	return a.auth.Wrap(mux, dlqservice.Path, "/livez", "/readyz")
+	return a.auth.Wrap(mux, append(pendingapi.Paths(), dlqservice.Path), "/livez", "/readyz")
 }
 
 // readyz is 503 only when the process as a whole cannot work; with ?strict=1 also

@@ -17,6 +17,7 @@ import (
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/httpapi"
 )
 
 // ClientOptions say how a server is reached.
@@ -219,10 +220,10 @@ func (c *client) refused(answer *http.Response, body []byte) error {
 	if json.Unmarshal(body, &p) == nil && p.Code != "" && p.Message != "" {
 		return &p
 	}
-	p = Problem{Code: internal, Message: fmt.Sprintf("%s answers %s", c.base, answer.Status)}
+	p = Problem{Code: httpapi.Internal, Message: fmt.Sprintf("%s answers %s", c.base, answer.Status)}
 	switch answer.StatusCode {
 	case http.StatusUnauthorized:
-		p.Code, p.Message = "token", errToken.Error()
+		p.Code, p.Message = "token", httpapi.ErrToken.Error()
 	case http.StatusNotFound:
 		p.Code = "path"
 		p.Message += ": is that a scheduler with dead_letters.enabled?"

@@ -28,6 +28,9 @@ func TestExamplesOfTheDocumentWorkAsPrinted(t *testing.T) {
 	s.ids = "20260308-1200-k3m9"
 	_, base := serve(t, s, Options{Admits: admits})
 	for _, e := range examples {
+		if strings.Contains(e[1], "$V1/") {
+			continue // internal/pendingapi runs these
+		}
 		if strings.Contains(e[1], "$API/replays/") {
 			finish(t, s) // while the reader reads on
 		}

@@ -1,10 +1,12 @@
 openapi: 3.0.3
 info:
-  title: Dead letters
+  title: Delay Scheduler
   version: "1"
   description: >-
     Inspect, replay and close dead letters. An incident is a dead letter's metadata, without its payload.
+    Find, cancel and reschedule pending records. Pause and resume targets.
     Times are RFC 3339. A position is topic/partition/offset.
+# Paths with their own servers entry are below /v1, and need no DLQ service.
 servers:
   - url: /v1/dead-letters
 # If the server has a token, every request needs it. Without one the API is read-only.
@@ -16,6 +18,7 @@ paths:
     get:
       operationId: describe
       summary: This document
+      description: Every process also serves it at /v1/openapi.yaml.
       responses:
         "200":
           description: OpenAPI 3.0
@@ -225,6 +228,153 @@ paths:
           description: The stopped or resumed replay
           content: {application/json: {schema: {$ref: "#/components/schemas/Replay"}}}
         default: {$ref: "#/components/responses/Problem"}
+  /pending:
+    servers: &v1 [{url: /v1}]
+    get:
+      operationId: listPending
+      summary: List pending and held records, soonest first
+      parameters:
+        - name: after
+          in: query
+          description: The cursor from the previous page's next field.
+          schema: {type: string}
+        - name: most
+          in: query
+          description: The page size.
+          schema: {type: integer, minimum: 1, maximum: 1000, default: 100}
+        - {$ref: "#/components/parameters/sources"}
+        - {$ref: "#/components/parameters/targets"}
+        - {$ref: "#/components/parameters/pending_key"}
+        - {$ref: "#/components/parameters/key_hex"}
+        - {$ref: "#/components/parameters/name"}
+        - {$ref: "#/components/parameters/due_from"}
+        - {$ref: "#/components/parameters/due_before"}
+        - {$ref: "#/components/parameters/key_partition_only"}
+      responses:
+        "200":
+          description: One page of records
+          content: {application/json: {schema: {$ref: "#/components/schemas/PendingListing"}}}
+        default: {$ref: "#/components/responses/Problem"}
+  /pending/stats:
+    servers: *v1
+    get:
+      operationId: pendingStats
+      summary: Count pending records by source, target and due time
+      parameters:
+        - name: step
+          in: query
+          description: The width of 48 equal buckets, from 1s to 365d. By default the buckets widen from a minute to weeks.
+          schema: {$ref: "#/components/schemas/Duration"}
+        - {$ref: "#/components/parameters/sources"}
+        - {$ref: "#/components/parameters/targets"}
+        - {$ref: "#/components/parameters/pending_key"}
+        - {$ref: "#/components/parameters/key_hex"}
+        - {$ref: "#/components/parameters/name"}
+        - {$ref: "#/components/parameters/due_from"}
+        - {$ref: "#/components/parameters/due_before"}
+        - {$ref: "#/components/parameters/key_partition_only"}
+      responses:
+        "200":
+          description: The counts
+          content: {application/json: {schema: {$ref: "#/components/schemas/PendingStats"}}}
+        default: {$ref: "#/components/responses/Problem"}
+  /pending/{topic}/{partition}/{offset}:
+    servers: *v1
+    parameters:
+      - {name: topic, in: path, required: true, example: orders-delay, schema: {$ref: "#/components/schemas/Topic"}}
+      - {name: partition, in: path, required: true, example: 0, schema: {type: integer, minimum: 0, maximum: 2147483647}}
+      - {name: offset, in: path, required: true, example: 1, schema: {type: integer, format: int64, minimum: 0}}
+    get:
+      operationId: showPending
+      summary: Get a source record in any state, with its masked key, value and headers
+      responses:
+        "200":
+          description: The record
+          content: {application/json: {schema: {$ref: "#/components/schemas/PendingDetail"}}}
+        default: {$ref: "#/components/responses/Problem"}
+  /pending/cancel:
+    servers: *v1
+    post:
+      operationId: cancelPending
+      summary: Cancel pending records
+      security: [{token: []}]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/PendingChange"}}}
+      responses:
+        "200":
+          description: The outcomes. Check complete, because a change that failed for some records also has this status.
+          content: {application/json: {schema: {$ref: "#/components/schemas/ChangeReport"}}}
+        default: {$ref: "#/components/responses/Problem"}
+  /pending/reschedule:
+    servers: *v1
+    post:
+      operationId: reschedulePending
+      summary: Change the due time of named pending records
+      security: [{token: []}]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/Reschedule"}}}
+      responses:
+        "200":
+          description: The outcomes. Check complete, because a change that failed for some records also has this status.
+          content: {application/json: {schema: {$ref: "#/components/schemas/ChangeReport"}}}
+        default: {$ref: "#/components/responses/Problem"}
+  /pending/release:
+    servers: *v1
+    post:
+      operationId: releasePending
+      summary: Make named pending records due in 3 seconds
+      security: [{token: []}]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/PendingChange"}}}
+      responses:
+        "200":
+          description: The outcomes. Check complete, because a change that failed for some records also has this status.
+          content: {application/json: {schema: {$ref: "#/components/schemas/ChangeReport"}}}
+        default: {$ref: "#/components/responses/Problem"}
+  /targets:
+    servers: *v1
+    get:
+      operationId: listTargets
+      summary: List paused targets, targets with a rate limit, and the business topics of the sources
+      responses:
+        "200":
+          description: The targets, by name
+          content: {application/json: {schema: {$ref: "#/components/schemas/TargetList"}}}
+        default: {$ref: "#/components/responses/Problem"}
+  /targets/{topic}/pause:
+    servers: *v1
+    parameters: &target
+      - {name: topic, in: path, required: true, example: orders, schema: {$ref: "#/components/schemas/Topic"}}
+    post:
+      operationId: pauseTarget
+      summary: Stop every member from sending to a target
+      security: [{token: []}]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/PauseRequest"}}}
+      responses:
+        "200":
+          description: The stored change, or a preview for a dry run. Check in_effect.
+          content: {application/json: {schema: {oneOf: [{$ref: "#/components/schemas/TargetChange"}, {$ref: "#/components/schemas/TargetPreview"}]}}}
+        default: {$ref: "#/components/responses/Problem"}
+  /targets/{topic}/resume:
+    servers: *v1
+    parameters: *target
+    post:
+      operationId: resumeTarget
+      summary: End a pause
+      security: [{token: []}]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/ResumeRequest"}}}
+      responses:
+        "200":
+          description: The stored change, or a preview for a dry run. Check in_effect.
+          content: {application/json: {schema: {oneOf: [{$ref: "#/components/schemas/TargetChange"}, {$ref: "#/components/schemas/TargetPreview"}]}}}
+        default: {$ref: "#/components/responses/Problem"}
 components:
   securitySchemes:
     token: {type: http, scheme: bearer, description: http.token of the server}
@@ -232,7 +382,7 @@ components:
     Problem:
       description: The request failed
       headers:
-        Retry-After: {description: Seconds to wait; sent with 503, schema: {type: integer}}
+        Retry-After: {description: Seconds to wait; sent with 429 and 503, schema: {type: integer}}
       content: {application/json: {schema: {$ref: "#/components/schemas/Problem"}}}
   # Each parameter is the Filter field of the same name.
   # Parameters are combined with AND; repeated values with OR.
@@ -251,6 +401,15 @@ components:
     positions: {name: positions, in: query, schema: {type: array, items: {$ref: "#/components/schemas/Place"}}}
     replay: {name: replay, in: query, description: "A replay id: matches the dead letters that it selected", schema: {type: string}}
     died_again: {name: died_again, in: query, description: "A replay id: matches new dead letters of records that it sent", schema: {type: string}}
+    # These are the fields of PendingFilter. Off loopback, key, key_hex and name need a token.
+    sources: {name: sources, in: query, description: Source topics, schema: {$ref: "#/components/schemas/Patterns"}}
+    targets: {name: targets, in: query, description: Target topics, schema: {$ref: "#/components/schemas/Patterns"}}
+    pending_key: {name: key, in: query, description: The exact record key, schema: {type: string}}
+    key_hex: {name: key_hex, in: query, description: The exact record key in hexadecimal, schema: {$ref: "#/components/schemas/Hex"}}
+    name: {name: name, in: query, description: The exact value of delay-name, schema: {type: string, minLength: 1, maxLength: 256}}
+    due_from: {name: due_from, in: query, description: Due at or after this time, schema: {$ref: "#/components/schemas/Due"}}
+    due_before: {name: due_before, in: query, description: Due before this time, schema: {$ref: "#/components/schemas/Due"}}
+    key_partition_only: {name: key_partition_only, in: query, description: "Read only the key's murmur2 partition. Faster, but misses records from other partitioners", schema: {type: boolean}}
   schemas:
     Topic: {type: string, pattern: "^[a-zA-Z0-9_-][a-zA-Z0-9._-]*$", maxLength: 249}
     Position: {type: string, pattern: "^[a-zA-Z0-9._-]+/[0-9]+/[0-9]+$", example: orders-dlq/0/42}
@@ -268,7 +427,7 @@ components:
       properties:
         code:
           type: string
-          enum: [token, no_token, host, path, method, too_large, content_type, ambiguous, unknown, running, no_store, unavailable, replaced, brokers, slow, request, internal]
+          enum: [token, no_token, host, path, method, too_large, content_type, ambiguous, unknown, running, no_store, unavailable, replaced, brokers, slow, request, internal, busy, old_members]
         message: {type: string, description: The error and its fix}
         problems: {type: array, items: {type: string}, description: "The individual errors, if there are several"}
     Group:
@@ -483,3 +642,254 @@ components:
         died_again: {type: integer, format: int64}
         died_again_unknown: {type: boolean, description: "True if died_again is a lower bound: later dead letters can be neither matched nor ruled out"}
         error: {$ref: "#/components/schemas/Problem"}
+    Patterns: {type: array, minItems: 1, maxItems: 100, items: {$ref: "#/components/schemas/Pattern"}}
+    Hex: {type: string, pattern: "^([0-9a-fA-F]{2})*$"}
+    Duration: {type: string, pattern: "^(\\+?[0-9]+d|[+-]?0|[+-]?([0-9.]+(h|m|s|ms|us|µs|μs|ns))+)$", example: 30s}
+    Due: {type: string, minLength: 1, description: "RFC 3339, now, or a duration from now such as 30m, -1h or 7d", example: 30m}
+    Operator: {type: string, minLength: 1, maxLength: 500, description: "The operator's name, which is logged"}
+    Encoding:
+      type: string
+      description: "Absent for text. masked: dead_letters.mask hides it. withheld: the request came off loopback and the server has no token."
+      enum: [hex, masked, withheld]
+    PendingState:
+      type: string
+      description: "A listing has only pending and held. done: delivered or dead-lettered. unknown: done, cancelled or replaced."
+      enum: [pending, held, done, cancelled, replaced, unknown, cancel, control, ignored, deleted]
+    Outcome: {type: string, enum: [cancelled, rescheduled, would_change, already_sent, not_found, not_confirmed, refused]}
+    Basis:
+      type: object
+      description: "The commits behind an answer. Records that were sent after the last commit look pending."
+      additionalProperties: false
+      required: [group, at, members, commit_interval_ms]
+      properties:
+        group: {type: string}
+        at: {type: string, format: date-time, description: "When the commits were read"}
+        members: {type: integer}
+        commit_interval_ms: {type: integer, format: int64}
+        complete_up_to: {type: string, format: date-time, description: "The latest horizon in the commits"}
+        notes: {type: array, items: {type: string}}
+    PendingRecord:
+      type: object
+      additionalProperties: false
+      required: [position, state, size, key]
+      properties:
+        position: {$ref: "#/components/schemas/Position"}
+        state: {$ref: "#/components/schemas/PendingState"}
+        due: {type: string, format: date-time}
+        target: {type: string}
+        refused: {type: string, description: "The reason, if the record is invalid. Then target is its dead-letter topic and due its timestamp"}
+        timestamp: {type: string, format: date-time}
+        expires: {type: string, format: date-time, description: "If it is not sent by then, it is dead-lettered as EXPIRED"}
+        attempt: {type: integer}
+        size: {type: integer, description: "Bytes of the value"}
+        key: {type: string, nullable: true}
+        key_encoding: {$ref: "#/components/schemas/Encoding"}
+        key_truncated: {type: boolean, description: "The key has more than 512 bytes"}
+        name: {type: string}
+        name_encoding: {$ref: "#/components/schemas/Encoding"}
+    PendingListing:
+      type: object
+      additionalProperties: false
+      required: [records, basis]
+      properties:
+        records: {type: array, items: {$ref: "#/components/schemas/PendingRecord"}}
+        next: {type: string, description: "Pass it as after to get the next page. Absent on the last page"}
+        basis: {$ref: "#/components/schemas/Basis"}
+    PendingDetail:
+      type: object
+      description: "A PendingRecord with more fields. ended_by is the record that cancelled or replaced it."
+      additionalProperties: false
+      required: [position, state, size, key, basis]
+      properties:
+        position: {$ref: "#/components/schemas/Position"}
+        state: {$ref: "#/components/schemas/PendingState"}
+        due: {type: string, format: date-time}
+        target: {type: string}
+        refused: {type: string, description: "The reason, if the record is invalid. Then target is its dead-letter topic and due its timestamp"}
+        timestamp: {type: string, format: date-time}
+        expires: {type: string, format: date-time, description: "If it is not sent by then, it is dead-lettered as EXPIRED"}
+        attempt: {type: integer}
+        size: {type: integer, description: "Bytes of the value"}
+        key: {type: string, nullable: true}
+        key_encoding: {$ref: "#/components/schemas/Encoding"}
+        key_truncated: {type: boolean, description: "The key has more than 512 bytes"}
+        name: {type: string}
+        name_encoding: {$ref: "#/components/schemas/Encoding"}
+        ended_by: {$ref: "#/components/schemas/Position"}
+        detail: {type: string, description: "Explains the state"}
+        content: {$ref: "#/components/schemas/Content"}
+        basis: {$ref: "#/components/schemas/Basis"}
+    Content:
+      type: object
+      description: "Absent if the record is deleted or its key is withheld."
+      additionalProperties: false
+      required: [key, value, headers]
+      properties:
+        key: {$ref: "#/components/schemas/Shown"}
+        value: {$ref: "#/components/schemas/Shown"}
+        headers: {type: array, items: {$ref: "#/components/schemas/Shown"}}
+    PendingStats:
+      type: object
+      additionalProperties: false
+      required: [pending, held, named, overdue, sources, targets, histogram, basis]
+      properties:
+        pending: {type: integer, format: int64, description: "Includes held records"}
+        held: {type: integer, format: int64}
+        named: {type: integer, format: int64}
+        overdue: {type: integer, format: int64}
+        next_due: {type: string, format: date-time}
+        last_due: {type: string, format: date-time}
+        sources: {type: array, items: {$ref: "#/components/schemas/TopicCount"}}
+        targets: {type: array, items: {$ref: "#/components/schemas/TopicCount"}}
+        other_targets: {type: integer, format: int64, description: "Records for targets beyond the first 1000"}
+        histogram: {type: array, items: {$ref: "#/components/schemas/Bucket"}}
+        basis: {$ref: "#/components/schemas/Basis"}
+    TopicCount:
+      type: object
+      additionalProperties: false
+      required: [topic, count]
+      properties:
+        topic: {type: string}
+        count: {type: integer, format: int64}
+    Bucket:
+      type: object
+      additionalProperties: false
+      required: [count]
+      properties:
+        from: {type: string, format: date-time, description: "Absent in the first bucket"}
+        before: {type: string, format: date-time, description: "Absent in the last bucket"}
+        count: {type: integer, format: int64}
+    PendingFilter:
+      type: object
+      description: "Fields are combined with AND; list values with OR. An empty filter is refused."
+      additionalProperties: false
+      properties:
+        sources: {$ref: "#/components/schemas/Patterns"}
+        targets: {$ref: "#/components/schemas/Patterns"}
+        key: {type: string}
+        key_hex: {$ref: "#/components/schemas/Hex"}
+        name: {type: string, minLength: 1, maxLength: 256}
+        due_from: {type: string, format: date-time}
+        due_before: {type: string, format: date-time}
+        key_partition_only: {type: boolean}
+    PendingChange:
+      type: object
+      description: "Set exactly one of positions, filter and all. timeout limits each write and each confirmation: 1s to 5m, default 30s."
+      additionalProperties: false
+      required: [by]
+      properties:
+        by: {$ref: "#/components/schemas/Operator"}
+        dry_run: {type: boolean, description: "Write nothing"}
+        positions: {type: array, minItems: 1, maxItems: 100000, items: {$ref: "#/components/schemas/Position"}}
+        filter: {$ref: "#/components/schemas/PendingFilter"}
+        all: {type: boolean, description: "Select every pending record of every source"}
+        timeout: {$ref: "#/components/schemas/Duration"}
+    Reschedule:
+      type: object
+      description: "A PendingChange with either due, or a delay from now."
+      additionalProperties: false
+      required: [by]
+      properties:
+        by: {$ref: "#/components/schemas/Operator"}
+        dry_run: {type: boolean, description: "Write nothing"}
+        positions: {type: array, minItems: 1, maxItems: 100000, items: {$ref: "#/components/schemas/Position"}}
+        filter: {$ref: "#/components/schemas/PendingFilter"}
+        all: {type: boolean, description: "Select every pending record of every source"}
+        timeout: {$ref: "#/components/schemas/Duration"}
+        due: {type: string, format: date-time}
+        delay: {$ref: "#/components/schemas/Duration"}
+    ChangeReport:
+      type: object
+      description: "error says why the change stopped early."
+      additionalProperties: false
+      required: [action, dry_run, matched, outcomes, untouched, complete, unnamed, sample, results, omitted, basis]
+      properties:
+        action: {type: string, enum: [cancel, reschedule, release]}
+        dry_run: {type: boolean}
+        matched: {type: integer, format: int64, description: "Pending records that were selected"}
+        outcomes: {type: object, additionalProperties: {type: integer, format: int64}, description: The number of results by Outcome}
+        untouched: {type: integer, format: int64, description: "Matches without a result: the change stopped early, or Kafka deleted them"}
+        complete: {type: boolean, description: "Everything that was asked for happened"}
+        unnamed: {type: integer, format: int64, description: "Matches without a name, which can only be cancelled"}
+        sample: {type: array, items: {$ref: "#/components/schemas/PendingRecord"}, description: "The 10 matches that were due first, before the change"}
+        results: {type: array, items: {$ref: "#/components/schemas/Result"}, description: "At most 1000, failures first"}
+        omitted: {type: integer, format: int64, description: "Results that are counted and not listed"}
+        basis: {$ref: "#/components/schemas/Basis"}
+        error: {$ref: "#/components/schemas/Problem"}
+    Result:
+      type: object
+      description: "written is the record that the change appended. If a filter matches nothing, there is one result without a position."
+      additionalProperties: false
+      required: [outcome]
+      properties:
+        position: {$ref: "#/components/schemas/Position"}
+        outcome: {$ref: "#/components/schemas/Outcome"}
+        detail: {type: string}
+        due: {type: string, format: date-time, description: "Before the change"}
+        target: {type: string}
+        new_due: {type: string, format: date-time}
+        written: {$ref: "#/components/schemas/Position"}
+    TargetList:
+      type: object
+      additionalProperties: false
+      required: [state_topic, targets]
+      properties:
+        state_topic: {type: string}
+        targets: {type: array, items: {$ref: "#/components/schemas/TargetState"}}
+        warnings: {type: array, items: {type: string}}
+    TargetState:
+      type: object
+      additionalProperties: false
+      required: [name, exists, paused]
+      properties:
+        name: {type: string}
+        exists: {type: boolean, description: "The topic exists and may be described"}
+        paused: {type: boolean}
+        pause: {$ref: "#/components/schemas/Pause"}
+        rate: {type: integer, description: "The limit in records per second for the whole group"}
+    Pause:
+      type: object
+      additionalProperties: false
+      required: [since]
+      properties:
+        since: {type: string, format: date-time}
+        reason: {type: string}
+        by: {type: string}
+    PauseRequest:
+      type: object
+      description: "wait is how long members have to confirm: 1s to 5m, default 20s."
+      additionalProperties: false
+      required: [by]
+      properties:
+        by: {$ref: "#/components/schemas/Operator"}
+        dry_run: {type: boolean, description: "Write nothing"}
+        wait: {$ref: "#/components/schemas/Duration"}
+        reason: {type: string, maxLength: 500}
+    ResumeRequest:
+      type: object
+      description: "wait is how long members have to confirm: 1s to 5m, default 20s."
+      additionalProperties: false
+      required: [by]
+      properties:
+        by: {$ref: "#/components/schemas/Operator"}
+        dry_run: {type: boolean, description: "Write nothing"}
+        wait: {$ref: "#/components/schemas/Duration"}
+    TargetChange:
+      type: object
+      additionalProperties: false
+      required: [target, changed, in_effect, confirmed]
+      properties:
+        target: {$ref: "#/components/schemas/TargetState"}
+        changed: {type: boolean, description: "False if the target was already in that state"}
+        in_effect: {type: boolean, description: "Every member has confirmed, or none is running. Records in flight may still arrive"}
+        confirmed: {type: integer, description: "Members"}
+        unconfirmed: {type: array, items: {type: string}, description: "The other members"}
+        warnings: {type: array, items: {type: string}}
+    TargetPreview:
+      type: object
+      additionalProperties: false
+      required: [dry_run, would_change]
+      properties:
+        dry_run: {type: boolean}
+        would_change: {type: boolean}
+        warnings: {type: array, items: {type: string}}

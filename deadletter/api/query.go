@@ -4,14 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/httpapi"
 )
 
 // field is a field of a filter in the query of a URL, under the name that it has in JSON.
@@ -63,7 +61,7 @@ func text(name string, of func(*deadletter.Filter) *string) field {
 	return field{
 		name: name,
 		read: func(f *deadletter.Filter, values []string, _ time.Time) (err error) {
-			*of(f), err = one(values)
+			*of(f), err = httpapi.One(values)
 			return err
 		},
 		write: func(f *deadletter.Filter) []string {
@@ -79,7 +77,7 @@ func moment(name string, of func(*deadletter.Filter) *time.Time) field {
 	return field{
 		name: name,
 		read: func(f *deadletter.Filter, values []string, now time.Time) error {
-			s, err := one(values)
+			s, err := httpapi.One(values)
 			if err != nil {
 				return err
 			}
@@ -97,7 +95,7 @@ func moment(name string, of func(*deadletter.Filter) *time.Time) field {
 
 // readKey tells an empty key from none.
 func readKey(f *deadletter.Filter, values []string, _ time.Time) error {
-	key, err := one(values)
+	key, err := httpapi.One(values)
 	f.Key = &key
 	return err
 }
@@ -129,119 +127,25 @@ func writePositions(f *deadletter.Filter) (values []string) {
 	return values
 }
 
-var errTwice = errors.New("must not be given more than once")
-
-func one(values []string) (string, error) {
-	if len(values) != 1 {
-		return "", errTwice
-	}
-	return values[0], nil
-}
-
-// question is the query of a URL. It collects all that is wrong with it.
-type question struct {
-	values url.Values
-	wrong  []error
-}
-
-func ask(raw string) *question {
-	values, err := url.ParseQuery(raw)
-	q := &question{values: values}
-	if err != nil {
-		q.wrong = append(q.wrong, fmt.Errorf("parse the query string: %w", err))
-	}
-	return q
-}
-
-// take gives a parameter and strikes it off.
-func (q *question) take(name string) (values []string, there bool) {
-	values, there = q.values[name]
-	delete(q.values, name)
-	return values, there
-}
-
-// complain notes an error, each of its lines with the parameter that it is about.
-func (q *question) complain(name string, err error) {
-	if err == nil {
-		return
-	}
-	for line := range strings.SplitSeq(err.Error(), "\n") {
-		q.wrong = append(q.wrong, fmt.Errorf("%s: %s", name, line))
-	}
-}
-
-func (q *question) filter(now time.Time) (f deadletter.Filter) {
+func filterOf(q *httpapi.Query, now time.Time) (f deadletter.Filter) {
 	for _, field := range fields {
-		if values, there := q.take(field.name); there {
-			q.complain(field.name, field.read(&f, values, now))
+		if values, there := q.Take(field.name); there {
+			q.Complain(field.name, field.read(&f, values, now))
 		}
 	}
-	if err := check(&f); err != nil {
-		q.wrong = append(q.wrong, err)
-	}
+	q.Add(check(&f))
 	return f
 }
-
-var errText = errors.New("must be valid UTF-8 without NUL characters")
-
-// plain says whether a text is one for every database.
-func plain(s string) bool { return utf8.ValidString(s) && !strings.ContainsRune(s, 0) }
 
 // check says all that is wrong with a filter. Only a key may be any bytes.
 func check(f *deadletter.Filter) error {
 	var wrong []error
 	for _, field := range fields {
-		if field.name != "key" && !plain(strings.Join(field.write(f), "")) {
-			wrong = append(wrong, fmt.Errorf("%s: %w", field.name, errText))
+		if field.name != "key" && !httpapi.IsText(strings.Join(field.write(f), "")) {
+			wrong = append(wrong, fmt.Errorf("%s: %w", field.name, httpapi.ErrText))
 		}
 	}
 	return errors.Join(append(wrong, f.Validate())...)
-}
-
-func (q *question) text(name string) string {
-	values, there := q.take(name)
-	if !there {
-		return ""
-	}
-	s, err := one(values)
-	if !plain(s) {
-		err = errText
-	}
-	q.complain(name, err)
-	return s
-}
-
-// number gives 0 for what is not there.
-func (q *question) number(name string, most int) int {
-	values, there := q.take(name)
-	if !there {
-		return 0
-	}
-	s, err := one(values)
-	n, nerr := strconv.Atoi(s)
-	switch {
-	case err != nil:
-		q.complain(name, err)
-	case nerr != nil || n < 1 || n > most:
-		q.complain(name, fmt.Errorf("is %q, must be a number from 1 to %d", s, most))
-	}
-	return n
-}
-
-// end says what was wrong, with the parameters that nobody has asked for.
-func (q *question) end() error {
-	var unknown []string
-	for name := range q.values {
-		unknown = append(unknown, name)
-	}
-	slices.Sort(unknown)
-	for _, name := range unknown {
-		q.wrong = append(q.wrong, fmt.Errorf("%q: unknown parameter", name))
-	}
-	if len(q.wrong) == 0 {
-		return nil
-	}
-	return mistake{errors.Join(q.wrong...)}
 }
 
 // queryOf is how a client writes a filter.

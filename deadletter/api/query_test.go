@@ -10,6 +10,7 @@ import (
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/httpapi"
 )
 
 // Whatever a client is asked for is what the server is asked for.
@@ -36,9 +37,9 @@ func TestAFilterIsTheSameBehindAURL(t *testing.T) {
 		if check(&f) != nil {
 			return // a text with a character 0
 		}
-		q := ask(queryOf(&f).Encode())
-		got := q.filter(noon)
-		require.NoError(t, q.end())
+		q := httpapi.ParseQuery(queryOf(&f).Encode())
+		got := filterOf(q, noon)
+		require.NoError(t, q.End())
 		require.Equal(t, f.Key, got.Key)
 		require.True(t, f.Since.Equal(got.Since) && f.Until.Equal(got.Until))
 		f.Since, f.Until, got.Since, got.Until = time.Time{}, time.Time{}, time.Time{}, time.Time{}

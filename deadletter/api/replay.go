@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/httpapi"
 )
 
 // Account is a replay as the server tells of it: with what went wrong, if it was this
@@ -57,7 +58,7 @@ func (s *Server) startReplay(r *http.Request) (any, error) {
 
 // request reads what is to be replayed.
 func (s *Server) request(r *http.Request) (q deadletter.Request, err error) {
-	if err := read(r, &q, "filter", "by"); err != nil {
+	if err := httpapi.ReadBody(r, &q, "filter", "by"); err != nil {
 		return q, err
 	}
 	var wrong []error
@@ -77,9 +78,9 @@ func (s *Server) request(r *http.Request) (q deadletter.Request, err error) {
 }
 
 func (s *Server) listReplays(r *http.Request) (any, error) {
-	q := ask(r.URL.RawQuery)
-	n := q.number("most", MostListed)
-	if err := q.end(); err != nil {
+	q := httpapi.ParseQuery(r.URL.RawQuery)
+	n := q.Number("most", MostListed)
+	if err := q.End(); err != nil {
 		return nil, err
 	}
 	if n == 0 {
@@ -90,7 +91,7 @@ func (s *Server) listReplays(r *http.Request) (any, error) {
 }
 
 func (s *Server) showReplay(r *http.Request) (any, error) {
-	if err := ask(r.URL.RawQuery).end(); err != nil {
+	if err := httpapi.NoQuery(r); err != nil {
 		return nil, err
 	}
 	return s.replays.account(r.Context(), r.PathValue("id"))
@@ -98,7 +99,7 @@ func (s *Server) showReplay(r *http.Request) (any, error) {
 
 func (s *Server) steerReplay(r *http.Request) (any, error) {
 	var do Steering
-	if err := read(r, &do, "action"); err != nil {
+	if err := httpapi.ReadBody(r, &do, "action"); err != nil {
 		return nil, err
 	}
 	id := r.PathValue("id")

@@ -1,56 +1,35 @@
 package api
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"time"
 
 	"delay-scheduler/deadletter"
-	"delay-scheduler/delay"
+	"delay-scheduler/internal/httpapi"
 )
 
-// route is what is done for one method at one path.
-type route struct {
-	method, path string
-	answer       func(*http.Request) (any, error)
-	changes      bool // so it needs a token
-	patient      bool // lasts as long as the client waits
-}
-
-// status is that of a success.
-func (r *route) status() int {
-	if r.path == "/silences" {
-		return http.StatusNoContent
-	}
-	return http.StatusOK
-}
-
-func (s *Server) routes() []route {
-	return []route{
-		{method: "GET", path: "/openapi.yaml", answer: func(*http.Request) (any, error) { return document(description), nil }},
-		{method: "GET", path: "/groups", answer: s.groups},
-		{method: "GET", path: "/incidents", answer: s.list},
-		{method: "GET", path: "/incidents/{topic}/{partition}/{offset}", answer: s.get},
-		{method: "GET", path: "/incidents/{topic}/{partition}/{offset}/record", answer: s.show},
-		{method: "GET", path: "/count", answer: s.count},
-		{method: "GET", path: "/stats", answer: s.stats},
-		{method: "POST", path: "/changes", answer: s.change, changes: true},
-		{method: "POST", path: "/silences", answer: s.silence, changes: true},
-		{method: "POST", path: "/plan", answer: s.plan},
-		{method: "GET", path: "/replays", answer: s.listReplays},
-		{method: "POST", path: "/replays", answer: s.startReplay, changes: true, patient: true},
-		{method: "GET", path: "/replays/{id}", answer: s.showReplay},
-		{method: "POST", path: "/replays/{id}", answer: s.steerReplay, changes: true, patient: true},
+func (s *Server) routes() []httpapi.Route {
+	limit := s.options.Timeout
+	return []httpapi.Route{
+		{Method: "GET", Path: "/openapi.yaml", Answer: func(*http.Request) (any, error) { return httpapi.YAML(description), nil }},
+		{Method: "GET", Path: "/groups", Answer: s.groups, Timeout: limit},
+		{Method: "GET", Path: "/incidents", Answer: s.list, Timeout: limit},
+		{Method: "GET", Path: "/incidents/{topic}/{partition}/{offset}", Answer: s.get, Timeout: limit},
+		{Method: "GET", Path: "/incidents/{topic}/{partition}/{offset}/record", Answer: s.show, Timeout: limit},
+		{Method: "GET", Path: "/count", Answer: s.count, Timeout: limit},
+		{Method: "GET", Path: "/stats", Answer: s.stats, Timeout: limit},
+		{Method: "POST", Path: "/changes", Answer: s.change, Changes: true, Timeout: limit},
+		{Method: "POST", Path: "/silences", Answer: s.silence, Changes: true, Status: http.StatusNoContent, Timeout: limit},
+		{Method: "POST", Path: "/plan", Answer: s.plan, Timeout: limit},
+		{Method: "GET", Path: "/replays", Answer: s.listReplays, Timeout: limit},
+		{Method: "POST", Path: "/replays", Answer: s.startReplay, Changes: true},
+		{Method: "GET", Path: "/replays/{id}", Answer: s.showReplay, Timeout: limit},
+		{Method: "POST", Path: "/replays/{id}", Answer: s.steerReplay, Changes: true},
 	}
 }
-
-// document is an answer that is no JSON.
-type document []byte
 
 // MostListed is how many incidents or replays there are on a page at most.
 const MostListed = 1000
@@ -69,20 +48,20 @@ type Silence struct {
 }
 
 func (s *Server) groups(r *http.Request) (any, error) {
-	q := ask(r.URL.RawQuery)
+	q := httpapi.ParseQuery(r.URL.RawQuery)
 	// The states are those of groups here: a filter's would be ignored.
-	values, _ := q.take("states")
+	values, _ := q.Take("states")
 	var states []deadletter.GroupState
 	for _, v := range values {
 		states = append(states, deadletter.GroupState(v))
 		switch deadletter.GroupState(v) {
 		case deadletter.GroupOpen, deadletter.GroupAcknowledged, deadletter.GroupResolved:
 		default:
-			q.complain("states", fmt.Errorf("is %q, must be open, acknowledged or resolved", v))
+			q.Complain("states", fmt.Errorf("is %q, must be open, acknowledged or resolved", v))
 		}
 	}
-	f := q.filter(s.options.Now())
-	if err := q.end(); err != nil {
+	f := filterOf(q, s.options.Now())
+	if err := q.End(); err != nil {
 		return nil, err
 	}
 	groups, err := s.desk.Groups(r.Context(), f, states)
@@ -90,10 +69,10 @@ func (s *Server) groups(r *http.Request) (any, error) {
 }
 
 func (s *Server) list(r *http.Request) (any, error) {
-	q := ask(r.URL.RawQuery)
-	o := deadletter.Order{After: q.text("after"), Most: q.number("most", MostListed)}
-	f := q.filter(s.options.Now())
-	if err := q.end(); err != nil {
+	q := httpapi.ParseQuery(r.URL.RawQuery)
+	o := deadletter.Order{After: q.Text("after"), Most: q.Number("most", MostListed)}
+	f := filterOf(q, s.options.Now())
+	if err := q.End(); err != nil {
 		return nil, err
 	}
 	listing, err := s.desk.List(r.Context(), f, o)
@@ -102,7 +81,7 @@ func (s *Server) list(r *http.Request) (any, error) {
 }
 
 func (s *Server) get(r *http.Request) (any, error) {
-	p, err := position(r)
+	p, err := httpapi.Position(r)
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +89,7 @@ func (s *Server) get(r *http.Request) (any, error) {
 }
 
 func (s *Server) show(r *http.Request) (any, error) {
-	p, err := position(r)
+	p, err := httpapi.Position(r)
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +121,7 @@ func (s *Server) stats(r *http.Request) (any, error) {
 
 func (s *Server) change(r *http.Request) (any, error) {
 	var c deadletter.Change
-	if err := read(r, &c, "action", "filter", "by"); err != nil {
+	if err := httpapi.ReadBody(r, &c, "action", "filter", "by"); err != nil {
 		return nil, err
 	}
 	switch c.Action {
@@ -158,7 +137,7 @@ func (s *Server) change(r *http.Request) (any, error) {
 
 func (s *Server) silence(r *http.Request) (any, error) {
 	var q Silence
-	if err := read(r, &q, "groups", "by"); err != nil {
+	if err := httpapi.ReadBody(r, &q, "groups", "by"); err != nil {
 		return nil, err
 	}
 	err := signed(q.By, q.Note)
@@ -174,65 +153,9 @@ func (s *Server) silence(r *http.Request) (any, error) {
 
 // onlyFilter reads a query that has nothing else.
 func (s *Server) onlyFilter(r *http.Request) (deadletter.Filter, error) {
-	q := ask(r.URL.RawQuery)
-	f := q.filter(s.options.Now())
-	return f, q.end()
-}
-
-func position(r *http.Request) (delay.Position, error) {
-	p, err := delay.ParsePosition(r.PathValue("topic") + "/" + r.PathValue("partition") + "/" + r.PathValue("offset"))
-	if err == nil {
-		err = ask(r.URL.RawQuery).end()
-	}
-	if err != nil {
-		return p, mistake{err}
-	}
-	return p, nil
-}
-
-// read takes a body apart. What is misspelt or forgotten is refused: no filter would mean
-// everything, and whoever means that writes {}.
-func read(r *http.Request, into any, required ...string) error {
-	body, err := io.ReadAll(r.Body)
-	if err != nil {
-		return mistake{fmt.Errorf("the body: %w", err)}
-	}
-	d := json.NewDecoder(bytes.NewReader(body))
-	d.DisallowUnknownFields()
-	if err = d.Decode(into); err == nil {
-		if _, more := d.Token(); !errors.Is(more, io.EOF) {
-			err = errors.New("unexpected data after the JSON object")
-		}
-	}
-	if err != nil {
-		return mistake{fmt.Errorf("the body: %s", strings.TrimPrefix(err.Error(), "json: "))}
-	}
-	var there map[string]json.RawMessage
-	_ = json.Unmarshal(body, &there) // it went well just before
-	var wrong []error
-	for _, name := range required {
-		if there[name] == nil {
-			wrong = append(wrong, fmt.Errorf("%s: is missing", name))
-		}
-	}
-	if hasNull(body) {
-		wrong = append(wrong, errors.New("the body: null is not allowed: omit the field instead"))
-	}
-	if len(wrong) > 0 {
-		return mistake{errors.Join(wrong...)}
-	}
-	return ask(r.URL.RawQuery).end()
-}
-
-// hasNull says whether there is a null in a text that is JSON.
-func hasNull(text []byte) bool {
-	d := json.NewDecoder(bytes.NewReader(text))
-	for {
-		t, err := d.Token()
-		if t == nil || err != nil {
-			return err == nil
-		}
-	}
+	q := httpapi.ParseQuery(r.URL.RawQuery)
+	f := filterOf(q, s.options.Now())
+	return f, q.End()
 }
 
 // signed checks what is kept of whoever changes something.
@@ -241,8 +164,8 @@ func signed(by, note string) error {
 	if strings.TrimSpace(by) == "" {
 		wrong = append(wrong, errors.New("by: is empty, must name the operator"))
 	}
-	if !plain(by + note) {
-		wrong = append(wrong, fmt.Errorf("by or note: %w", errText))
+	if !httpapi.IsText(by + note) {
+		wrong = append(wrong, fmt.Errorf("by or note: %w", httpapi.ErrText))
 	}
 	return errors.Join(wrong...)
 }

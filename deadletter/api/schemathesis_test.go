@@ -4,6 +4,7 @@ package api
 
 import (
 	"context"
+	"net/http"
 	"net/http/httptest"
 	"os/exec"
 	"path/filepath"
@@ -11,7 +12,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap"
+
+	"delay-scheduler/config"
+	"delay-scheduler/internal/pendingapi"
+	"delay-scheduler/internal/testkafka"
 )
 
 // The description is asked for, and then all that it allows, and much that it does not.
@@ -19,7 +25,10 @@ func TestWhateverIsAskedIsAnsweredAsDescribed(t *testing.T) {
 	program, err := filepath.Abs("../../.cache/schemathesis/bin/st")
 	require.NoError(t, err)
 	server := New(stored(t), Options{Admits: admits}, zap.NewNop())
-	web := httptest.NewServer(server)
+	mux := http.NewServeMux()
+	mux.Handle(Base+"/", server)
+	mux.Handle("/", withPendingRecords(t))
+	web := httptest.NewServer(mux)
 	defer web.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -30,4 +39,18 @@ func TestWhateverIsAskedIsAnsweredAsDescribed(t *testing.T) {
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "run make test-api, which installs it\n%s", out)
 	require.NoError(t, server.Close(t.Context()))
+}
+
+// withPendingRecords serves the rest of the file, on the embedded broker.
+func withPendingRecords(t *testing.T) http.Handler {
+	b, c := testkafka.Fake(t), config.Default()
+	c.Kafka.Brokers = b.Addrs()
+	b.CreateTopic("orders", 1, nil)
+	b.CreateTopic("orders-delay", 1, nil)
+	for _, name := range []string{"a", "b", "c"} {
+		testkafka.Produce(t, b, &kgo.Record{Topic: "orders-delay", Key: []byte(name), Headers: []kgo.RecordHeader{
+			{Key: "target-topic", Value: []byte("orders")}, {Key: "delay-ms", Value: []byte("3600000")}, {Key: "delay-name", Value: []byte(name)},
+		}})
+	}
+	return pendingapi.New(c, pendingapi.Options{Admits: admits}, zap.NewNop())
 }

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/httpapi"
 )
 
 func TestWhatIsRefusedSaysWhy(t *testing.T) {
@@ -55,7 +56,7 @@ func TestWhatIsRefusedSaysWhy(t *testing.T) {
 		{"POST /plan", `{"filter": {}, "by": "anna", "max": -1, "rate": -1}`, 400, "request", "max: is -1"},
 		{"POST /plan", `{"filter": {}, "by": "anna", "to": {"retry": true, "delay": "soon"}}`, 400, "request", "soon"},
 		{"POST /plan", `{"filter":` + strings.Repeat(`{"a":`, 20_000), 400, "request", "the body"},
-		{"POST /plan", `{"filter": {"text": "` + strings.Repeat("x", most) + `"}, "by": "anna"}`, 413, "too_large", "1 MiB"},
+		{"POST /plan", `{"filter": {"text": "` + strings.Repeat("x", httpapi.MaxBody) + `"}, "by": "anna"}`, 413, "too_large", "1 MiB"},
 		{"POST /replays", `{"filter": {}, "by": " "}`, 400, "request", "must name the operator"},
 		{"POST /replays", `{"filter": {}, "by": "anna", "precheck": "rm -rf /"}`, 400, "request", "does not run commands"},
 		{"POST /replays/r9", `{"action": "stop"}`, 404, "unknown", "r9"},

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
-	"delay-scheduler/deadletter/api"
+	"delay-scheduler/internal/httpapi"
 	"delay-scheduler/internal/safejson"
 	"delay-scheduler/internal/setup"
 )
@@ -49,14 +49,14 @@ func (a *Auth) Verifier() func(*http.Request) bool {
 }
 
 // Wrap requires the token on all but the public paths, so a new route is protected by default.
-// Under apiPath the error is JSON.
-func (a *Auth) Wrap(next http.Handler, apiPath string, public ...string) http.Handler {
+// Under apiPaths the error is JSON.
+func (a *Auth) Wrap(next http.Handler, apiPaths []string, public ...string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !slices.Contains(public, r.URL.Path) && !a.Allows(r) {
 			w.Header().Set("WWW-Authenticate", "Bearer")
-			const why = "the token is missing or wrong: send it as Authorization: Bearer TOKEN (see http.token_file)"
-			if strings.HasPrefix(r.URL.Path, apiPath) {
-				safejson.Respond(w, http.StatusUnauthorized, api.Problem{Code: "token", Message: why})
+			why := httpapi.ErrToken.Error()
+			if slices.ContainsFunc(apiPaths, func(p string) bool { return strings.HasPrefix(r.URL.Path, p) }) {
+				safejson.Respond(w, http.StatusUnauthorized, httpapi.Problem{Code: "token", Message: why})
 				return
 			}
 			http.Error(w, why, http.StatusUnauthorized)

@@ -14,7 +14,7 @@ import (
 func TestTokenIsRequiredExceptOnPublicPaths(t *testing.T) {
 	auth, err := NewAuth(&config.HTTP{Token: "secret"}, zap.NewNop())
 	require.NoError(t, err)
-	handler := auth.Wrap(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), "/api", "/livez")
+	handler := auth.Wrap(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), []string{"/api"}, "/livez")
 	get := func(path, authorization string) *httptest.ResponseRecorder {
 		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, path, nil)
 		r.Header.Set("Authorization", authorization)

@@ -1,0 +1,109 @@
+package httpapi
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+)
+
+// ErrText describes a string for which IsText is false.
+var ErrText = errors.New("must be valid UTF-8 without NUL characters")
+
+// IsText reports whether every database can store a string.
+func IsText(s string) bool { return utf8.ValidString(s) && !strings.ContainsRune(s, 0) }
+
+// One returns the value of a parameter that must not be repeated.
+func One(values []string) (string, error) {
+	if len(values) != 1 {
+		return "", errors.New("must not be given more than once")
+	}
+	return values[0], nil
+}
+
+// Query is a URL's query. It collects all errors until End.
+type Query struct {
+	values url.Values
+	wrong  []error
+}
+
+// ParseQuery parses a raw query.
+func ParseQuery(raw string) *Query {
+	values, err := url.ParseQuery(raw)
+	q := &Query{values: values}
+	if err != nil {
+		q.Add(fmt.Errorf("parse the query string: %w", err))
+	}
+	return q
+}
+
+// Take removes a parameter and returns its values.
+func (q *Query) Take(name string) (values []string, there bool) {
+	values, there = q.values[name]
+	delete(q.values, name)
+	return values, there
+}
+
+// Add records an error, unless it is nil.
+func (q *Query) Add(err error) { q.wrong = append(q.wrong, err) }
+
+// Complain records an error, with the parameter's name before each line.
+func (q *Query) Complain(name string, err error) {
+	if err == nil {
+		return
+	}
+	for line := range strings.SplitSeq(err.Error(), "\n") {
+		q.Add(fmt.Errorf("%s: %s", name, line))
+	}
+}
+
+// Optional takes a parameter that may hold any bytes. It returns nil if it is absent or repeated.
+func (q *Query) Optional(name string) *string {
+	values, there := q.Take(name)
+	if !there {
+		return nil
+	}
+	s, err := One(values)
+	if err != nil {
+		q.Complain(name, err)
+		return nil
+	}
+	return &s
+}
+
+// Text takes a text parameter. It returns "" if it is absent.
+func (q *Query) Text(name string) string {
+	s := q.Optional(name)
+	if s == nil {
+		return ""
+	}
+	if !IsText(*s) {
+		q.Complain(name, ErrText)
+	}
+	return *s
+}
+
+// Number takes a number from 1 to most. It returns 0 if it is absent.
+func (q *Query) Number(name string, most int) int {
+	s := q.Optional(name)
+	if s == nil {
+		return 0
+	}
+	n, err := strconv.Atoi(*s)
+	if err != nil || n < 1 || n > most {
+		q.Complain(name, fmt.Errorf("is %q, must be a number from 1 to %d", *s, most))
+	}
+	return n
+}
+
+// End returns the recorded errors, and one for each parameter that was not taken.
+func (q *Query) End() error {
+	for _, name := range slices.Sorted(maps.Keys(q.values)) {
+		q.Add(fmt.Errorf("%q: unknown parameter", name))
+	}
+	return Invalid(errors.Join(q.wrong...))
+}

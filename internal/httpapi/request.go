@@ -1,0 +1,69 @@
+package httpapi
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"delay-scheduler/delay"
+)
+
+// NoQuery refuses a request that has query parameters.
+func NoQuery(r *http.Request) error { return ParseQuery(r.URL.RawQuery).End() }
+
+// Position reads the path values topic, partition and offset of a request without a query.
+func Position(r *http.Request) (delay.Position, error) {
+	p, err := delay.ParsePosition(r.PathValue("topic") + "/" + r.PathValue("partition") + "/" + r.PathValue("offset"))
+	if err != nil {
+		return p, Invalid(err)
+	}
+	return p, NoQuery(r)
+}
+
+// ReadBody decodes the JSON body of a request without a query. It refuses unknown, null and missing
+// fields, because ignoring one could widen a filter.
+func ReadBody(r *http.Request, into any, required ...string) error {
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		return Invalid(fmt.Errorf("the body: %w", err))
+	}
+	d := json.NewDecoder(bytes.NewReader(body))
+	d.DisallowUnknownFields()
+	if err = d.Decode(into); err == nil {
+		if _, more := d.Token(); !errors.Is(more, io.EOF) {
+			err = errors.New("unexpected data after the JSON object")
+		}
+	}
+	if err != nil {
+		return Invalid(fmt.Errorf("the body: %s", strings.TrimPrefix(err.Error(), "json: ")))
+	}
+	var there map[string]json.RawMessage
+	_ = json.Unmarshal(body, &there) // it was decoded above
+	var wrong []error
+	for _, name := range required {
+		if there[name] == nil {
+			wrong = append(wrong, fmt.Errorf("%s: is missing", name))
+		}
+	}
+	if hasNull(body) {
+		wrong = append(wrong, errors.New("the body: null is not allowed: omit the field instead"))
+	}
+	if len(wrong) > 0 {
+		return Invalid(errors.Join(wrong...))
+	}
+	return NoQuery(r)
+}
+
+func hasNull(text []byte) bool {
+	d := json.NewDecoder(bytes.NewReader(text))
+	for {
+		t, err := d.Token()
+		if t == nil || err != nil {
+			return err == nil
+		}
+	}
+}

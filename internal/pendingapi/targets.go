@@ -1,0 +1,98 @@
+package pendingapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/httpapi"
+	"delay-scheduler/internal/targets"
+	"delay-scheduler/internal/targets/state"
+)
+
+type resumeRequest struct {
+	operator
+
+	Wait *string `json:"wait,omitempty"`
+}
+
+type pauseRequest struct {
+	resumeRequest
+
+	Reason string `json:"reason,omitempty"`
+}
+
+// targetPreview is the response to a dry run.
+type targetPreview struct {
+	DryRun      bool     `json:"dry_run"`
+	WouldChange bool     `json:"would_change"`
+	Warnings    []string `json:"warnings,omitempty"`
+}
+
+func (s *Server) openTargets(log *zap.Logger) (*targets.Service, error) {
+	return targets.NewService(s.config, log)
+}
+
+func (s *Server) listTargets(r *http.Request) (any, error) {
+	if err := httpapi.NoQuery(r); err != nil {
+		return nil, err
+	}
+	return call(s, r, &s.targetReads, s.log, s.openTargets, func(ctx context.Context, service *targets.Service) (any, error) {
+		return service.List(ctx)
+	})
+}
+
+func (s *Server) pause(r *http.Request) (any, error) {
+	var body pauseRequest
+	if err := httpapi.ReadBody(r, &body, "by"); err != nil {
+		return nil, err
+	}
+	return s.changeTarget(r, &body, true)
+}
+
+func (s *Server) resume(r *http.Request) (any, error) {
+	var body pauseRequest
+	if err := httpapi.ReadBody(r, &body.resumeRequest, "by"); err != nil {
+		return nil, err
+	}
+	return s.changeTarget(r, &body, false)
+}
+
+// parse also checks what the service does, because a dry run does not reach those checks.
+func (b *pauseRequest) parse(target string) (targets.Request, error) {
+	wait, err := parseWait("wait", b.Wait)
+	wrong := []error{b.validate(), err}
+	if !delay.ValidTopic(target) {
+		wrong = append(wrong, fmt.Errorf("the target %.60q is not a topic name: name one topic", target))
+	}
+	if len(b.Reason) > state.MaxText {
+		wrong = append(wrong, fmt.Errorf("reason: has %d bytes, must have at most %d", len(b.Reason), state.MaxText))
+	}
+	return targets.Request{Target: target, Reason: b.Reason, By: b.By, Wait: cmp.Or(wait, targets.DefaultWait)}, httpapi.Invalid(errors.Join(wrong...))
+}
+
+func (s *Server) changeTarget(r *http.Request, body *pauseRequest, pause bool) (any, error) {
+	request, err := body.parse(r.PathValue("topic"))
+	if err != nil {
+		return nil, err
+	}
+	return call(s, r, &s.targetChanges, s.changeLog(r, &body.operator), s.openTargets, func(ctx context.Context, service *targets.Service) (any, error) {
+		ctx, cancel := context.WithTimeout(ctx, targetsTimeout+2*request.Wait) // as on the command line
+		defer cancel()
+		switch {
+		case body.DryRun:
+			list, err := service.List(ctx)
+			paused := slices.ContainsFunc(list.Targets, func(t targets.Target) bool { return t.Name == request.Target && t.Paused })
+			return targetPreview{DryRun: true, WouldChange: paused != pause, Warnings: list.Warnings}, err
+		case pause:
+			return service.Pause(ctx, request)
+		}
+		return service.Resume(ctx, request)
+	})
+}
