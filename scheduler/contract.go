@@ -235,7 +235,7 @@ type Limit struct {
 // may block. Dead letters do not pass through it.
 type Limiter interface {
 	// Take returns how many of n due records may be sent now, and counts them as sent. The others
-	// are offered again: every 50 ms under a rate, and at least every second under a pause.
+	// are offered again: at least every second under a pause, and otherwise every 50 ms.
 	// now is on the boot clock.
 	Take(target string, n int, now time.Duration) (may int, limit Limit)
 	// GiveBack refunds records that were not sent after all.

@@ -92,7 +92,11 @@ func (b *backlog) add(l *Lane, e bucket.Entry) {
 }
 
 func (b *backlog) addWithoutPayload(l *Lane, e bucket.Entry) {
-	switch q := &l.evicted; {
+	q := &l.evicted
+	if len(q.tail) > 0 && l.state() == admission.Blocked { // Its backlog may have any size, and keys are far smaller.
+		b.evictTail(l, len(q.tail))
+	}
+	switch {
 	case len(q.tail) > 0:
 		q.tail = append(q.tail, e)
 	case q.busy() || e.Due < q.skippedBelow || b.postponesRefetch(l):
