@@ -36,7 +36,8 @@ type PartitionOffsets struct {
 	Problem   string `json:"problem"` // why nothing is known of what is done above; empty: it is known
 
 	MetadataCharacters int        `json:"metadata_characters"`
-	Known              int64      `json:"known_below"` // of offsets from here on the commit says nothing
+	MetadataVersion    int        `json:"metadata_version,omitempty"` // 1 for ds1
+	Known              int64      `json:"known_below"`                // of offsets from here on the commit says nothing
 	Horizon            *time.Time `json:"horizon,omitempty"`
 	HorizonOffset      int64      `json:"horizon_offset,omitempty"`
 	Lanes              []LaneMark `json:"lanes,omitempty"`
@@ -157,6 +158,7 @@ func decodeCommit(t kafka.TopicInfo, partition int32, b kafka.Bounds, commit kaf
 }
 
 func (p *PartitionOffsets) describe(info offset.Info) {
+	p.MetadataVersion = info.Version
 	if h := info.Hold; h != nil {
 		held := newHeldPartition(p.Topic, p.Partition, h)
 		p.Held = &held

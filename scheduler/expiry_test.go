@@ -45,6 +45,7 @@ func TestRecordsThatAreTooLateAfterAnOutageAreDeadLettered(t *testing.T) {
 		require.Contains(t, details[byRule], "max_lateness 1h0m0s")
 		require.Contains(t, details[byHeader], "delay-expires-at 2002-12-31T01:59:59.999Z")
 		w.once(4)
+		require.True(t, w.status().Lifecycle)
 	})
 }
 

@@ -21,6 +21,7 @@ type intake struct {
 	start     start
 	started   bool // a batch was read, so the position is known
 	sawRecord bool // so it is decided whether the partition starts with a hold
+	lifecycle bool // a record had a header that an old member would ignore
 	warned    bool // of a timestamp in the future
 
 	candidate candidate
@@ -118,6 +119,7 @@ func (in *intake) endBatch(offsets *offset.Tracker, boot time.Duration) (rebuilt
 func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot time.Duration) {
 	// First, so that neither a hold, the completed set nor other rules revive a cancelled record.
 	effect := delay.EffectOf(rec)
+	in.lifecycle = in.lifecycle || effect.Extended
 	if effect.Kind != delay.NoEffect {
 		in.advanced()
 		if in.canceller.apply(store, rec, effect) {

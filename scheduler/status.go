@@ -54,10 +54,12 @@ type PartitionStatus struct {
 	// Limited counts, by target, the due records that wait for a pause or a rate limit. They are not Overdue.
 	Limited map[string]int `json:"limited,omitempty"`
 	// BarrierWait is how long due records have waited for the read barrier.
-	BarrierWait  time.Duration `json:"barrier_wait_ns,omitempty"`
-	NameBytes    int64         `json:"name_bytes,omitempty"` // of IndexBytes, the name index
-	barrier      string        // why that wait is long
-	retries      bool          // it is a retry source
+	BarrierWait time.Duration `json:"barrier_wait_ns,omitempty"`
+	NameBytes   int64         `json:"name_bytes,omitempty"` // of IndexBytes, the name index
+	// Lifecycle says that a record had delay-name, delay-cancel, delay-expires-at or delay-control.
+	Lifecycle    bool   `json:"lifecycle,omitempty"`
+	barrier      string // why that wait is long
+	retries      bool   // it is a retry source
 	stalled      bool
 	lostRecords  bool
 	payloadLate  bool

@@ -126,6 +126,9 @@ func offsetsRow(p *app.PartitionOffsets, now time.Time) []string {
 
 func metadataCell(p *app.PartitionOffsets) string {
 	cell := fmt.Sprintf("%d characters", p.MetadataCharacters)
+	if p.MetadataVersion > 1 { // It must be gone before a rollback.
+		cell += fmt.Sprintf(" (ds%d)", p.MetadataVersion)
+	}
 	if n := p.PendingExceptions + p.DoneExceptions; n > 0 {
 		cell += fmt.Sprintf(", %d exceptions", n)
 	}

@@ -66,7 +66,7 @@ func (m *groupMonitor) settings() preflight.Settings {
 	if m.anyPaused() {
 		s.Use(preflight.FeaturePause)
 	}
-	if slices.ContainsFunc(m.partitions(), func(st scheduler.PartitionStatus) bool { return st.NameBytes > 0 }) {
+	if slices.ContainsFunc(m.partitions(), func(st scheduler.PartitionStatus) bool { return st.Lifecycle }) {
 		s.Use(preflight.FeatureHeaders)
 	}
 	return s
