@@ -1,0 +1,93 @@
+//go:build compat
+
+package compat
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/offset"
+)
+
+// cancelAt appends a control record for a record that has been produced.
+func (d *deployment) cancelAt(victim *kgo.Record) {
+	d.t.Helper()
+	topics, err := testkafka.Admin(d.t, d.broker).ListTopics(d.t.Context(), victim.Topic)
+	require.NoError(d.t, err)
+	control := delay.Control{
+		Topic: victim.Topic, TopicID: offset.TopicID(topics[victim.Topic].ID).String(),
+		Partition: victim.Partition, Offsets: []int64{victim.Offset},
+	}
+	out := control.Record()
+	d.produce(d.record("-delay", int(victim.Partition), string(out.Value), string(out.Headers[0].Key), string(out.Headers[0].Value)))
+}
+
+// pendingIn writes a record to each partition that is not due during the test.
+func (d *deployment) pendingIn(partitions int) []*kgo.Record {
+	d.t.Helper()
+	var records []*kgo.Record
+	for p := range partitions {
+		records = append(records, d.delayed(p, "pending", time.Hour))
+	}
+	return testkafka.ProduceTo(d.t, d.broker, records...)
+}
+
+// The first member leads the group, so either version has to pass on what the other reads.
+func TestNoDS2IsWrittenWhileTheReleaseIsInTheGroup(t *testing.T) {
+	bothWays(t, func(t *testing.T, from, to version) {
+		const partitions = 4
+		d := deploy(t, partitions, "")
+		d.pendingIn(partitions) // pins each commit at 0
+		members := map[version]*server{from: d.start(from, "run")}
+		members[to] = d.start(to, "run")
+		await(t, "both members have delay partitions", true, func() bool {
+			a, b := members[from].pending(), members[to].pending()
+			return a > 0 && b > 0 && a+b == partitions
+		})
+		for _, victim := range d.pendingIn(partitions) {
+			d.cancelAt(victim)
+		}
+		want := d.wave("mixed", partitions)
+		d.requireDelivered(d.name, want)
+		require.Equal(t, map[string]int{"ds1": partitions}, d.formats())
+		members[release].requireMetadataAccepted()
+
+		members[release].stop()
+		await(t, "every partition is committed as ds2", partitions, func() int {
+			for _, victim := range d.pendingIn(partitions) {
+				d.cancelAt(victim)
+			}
+			return d.formats()["ds2"]
+		})
+		members[current].stop()
+		d.requireDelivered(d.name, want)
+	})
+}
+
+func TestCommitFormatDS1PreparesARollback(t *testing.T) {
+	t.Parallel()
+	d := deploy(t, 1, "")
+	d.pendingIn(1) // pins the commit at 0
+	s := d.start(current, "run")
+	want := d.wave("before", 1)
+	d.requireDelivered(d.name, want)
+	d.cancelAt(d.pendingIn(1)[0])
+	await(t, "commits in ds2", 1, func() int { return d.formats()["ds2"] })
+	s.stop()
+
+	// Nothing is produced: an idle partition has to be committed again too.
+	s = d.start(current, "run", "--set", "commit.format=ds1")
+	await(t, "commits in ds1", 1, func() int { return d.formats()["ds1"] })
+	s.stop()
+
+	s = d.start(release, "run")
+	want = append(want, d.wave("after", 1)...)
+	d.requireDelivered(d.name, want)
+	s.requireMetadataAccepted()
+	s.stop()
+}
