@@ -65,7 +65,7 @@ func TestOldMemberDegradesOnceNamesAreUsed(t *testing.T) {
 	m := newGroupMonitor(config.Default(), func() []scheduler.PartitionStatus { return parts }, func() bool { return false }, zap.NewNop())
 	m.observeMembers(*groupWith(true, false))
 	require.Empty(t, m.troubles())
-	parts[0].NameBytes = 1
+	parts[0].Lifecycle = true
 	m.observeMembers(*groupWith(true, false))
 	require.Equal(t, reasonOldMember, m.troubles()[0].Reason)
 	m.observeMembers(*groupWith(true, true))
