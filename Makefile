@@ -128,7 +128,7 @@ test-clients: ## Run the examples of the documents as printed: kcat, Python, Jav
 	$(GO) test -tags clients -count=1 -timeout 10m -run '$(RUN)' $(FLAGS) ./test/clients
 
 .PHONY: test-api
-test-api: ## Test the dead-letter API against its OpenAPI file (Schemathesis)
+test-api: ## Test the HTTP API against its OpenAPI file (Schemathesis)
 	test/api/install.sh
 	$(GO) test -tags clients -count=1 -timeout 3m -run TestWhateverIsAsked $(FLAGS) ./deadletter/api
 

@@ -91,7 +91,7 @@ func (s *Service) apply(ctx context.Context, plan *Plan, record func(Result, boo
 		scans[i] = &sc
 	}
 	return s.withLog(func(log Log) error {
-		return runAll(ctx, log, scans, s.capacity, tell, func(ctx context.Context, sc *scan) error {
+		return runAll(ctx, log, scans, s.capacity, s.parallel, tell, func(ctx context.Context, sc *scan) error {
 			c := &changer{Service: s, Change: &plan.change, p: sc.p, reader: log, listed: sc.offsets, record: record, answering: members > 0}
 			defer c.close()
 			if c.Action == Reschedule {

@@ -35,7 +35,7 @@ func CountAll(ctx context.Context, log Log, counts map[*Partition]*Count, limit 
 		}
 		scans = append(scans, s)
 	}
-	_ = runAll(ctx, log, scans, DefaultCapacity, tell, func(ctx context.Context, s *scan) error { // errors are in the counts
+	_ = runAll(ctx, log, scans, DefaultCapacity, defaultParallel, tell, func(ctx context.Context, s *scan) error { // errors are in the counts
 		c, reached := counts[s.p], s.from
 		err := s.run(ctx, func(w *window) error {
 			reached = w.upTo

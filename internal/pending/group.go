@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	parallel      = 8 // partitions that are read at a time
-	progressEvery = 100 * time.Millisecond
-	maxNotes      = 20
+	defaultParallel = 8
+	progressEvery   = 100 * time.Millisecond
+	maxNotes        = 20
 )
 
 // Progress hears, on the caller's goroutine, how many offsets were read. The total grows with each
@@ -170,7 +170,7 @@ func (s *Service) withLog(use func(Log) error) error {
 
 // runAll calls run for some scans at a time, and stops at the first error. The scans that run
 // together share the capacity in proportion to their lengths.
-func runAll(ctx context.Context, log Log, scans []*scan, capacity int, tell Progress, run func(context.Context, *scan) error) error {
+func runAll(ctx context.Context, log Log, scans []*scan, capacity, parallel int, tell Progress, run func(context.Context, *scan) error) error {
 	var state progress
 	lengths := make([]int64, len(scans))
 	for i, s := range scans {

@@ -70,7 +70,7 @@ func (s *Service) list(ctx context.Context, log Log, snap *snapshot, q Query, te
 			return e.due <= first.latest.Load() && (after == nil || after.compare(rank{e.due, sc.p.position(e.offset)}) < 0)
 		}
 	}
-	err = runAll(ctx, log, scans, s.capacity, tell, func(ctx context.Context, sc *scan) error {
+	err = runAll(ctx, log, scans, s.capacity, s.parallel, tell, func(ctx context.Context, sc *scan) error {
 		return sc.run(ctx, func(w *window) error {
 			first.add(w)
 			return nil
@@ -99,7 +99,7 @@ func (s *Service) records(ctx context.Context, log Log, matches []match) ([]Reco
 	}
 	all := make([]Record, len(matches))
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(parallel)
+	g.SetLimit(s.parallel)
 	for p, index := range indexes {
 		g.Go(func() error {
 			parser := delay.NewParser(p.topic, p.source.Rules)

@@ -204,7 +204,7 @@ func TestScanAgreesWithAPlainModelAtAnyCapacity(t *testing.T) {
 			want = append(want, slices.DeleteFunc(all, func(t *truth) bool { return !matches(t) })...)
 		}
 		slices.SortStableFunc(want, func(a, b *truth) int { return cmp.Compare(a.due, b.due) })
-		s := &Service{capacity: 1 << r.IntN(10)}
+		s := &Service{capacity: 1 << r.IntN(10), parallel: defaultParallel}
 
 		var got []*truth
 		for q := (Query{Filter: filter, Limit: 5 + r.IntN(60)}); ; {
@@ -268,7 +268,7 @@ func TestStatsBoundTheTargetsAndPutEachRecordInItsBucket(t *testing.T) {
 	p, log := uniform(2500, false)
 	q := StatsQuery{Filter: Filter{DueFrom: time.UnixMilli(modelBase)}, Step: time.Second}
 
-	stats, err := (&Service{capacity: DefaultCapacity}).stats(t.Context(), log, &snapshot{partitions: []*Partition{p}}, q, nil)
+	stats, err := (&Service{capacity: DefaultCapacity, parallel: defaultParallel}).stats(t.Context(), log, &snapshot{partitions: []*Partition{p}}, q, nil)
 
 	require.NoError(t, err)
 	require.Len(t, stats.Targets, maxTargets)
@@ -284,7 +284,7 @@ func TestAnInterruptedScanGivesNoAnswer(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 
-	_, err := (&Service{capacity: 100}).list(ctx, log, &snapshot{partitions: []*Partition{p}}, Query{}, func(_, _ int64) { cancel() })
+	_, err := (&Service{capacity: 100, parallel: defaultParallel}).list(ctx, log, &snapshot{partitions: []*Partition{p}}, Query{}, func(_, _ int64) { cancel() })
 
 	require.ErrorIs(t, err, context.Canceled)
 }

@@ -96,7 +96,7 @@ func (s *Service) Plan(ctx context.Context, c Change, tell Progress) (*Plan, err
 	first := newSoonest(sampleSize)
 	err = s.withLog(func(log Log) error {
 		var mu sync.Mutex // guards plan
-		err := runAll(ctx, log, scans, s.capacity, tell, func(ctx context.Context, sc *scan) error {
+		err := runAll(ctx, log, scans, s.capacity, s.parallel, tell, func(ctx context.Context, sc *scan) error {
 			again := scan{p: sc.p, filter: sc.filter, from: -1, offsets: sc.offsets}
 			if sc.offsets != nil {
 				again.from = sc.from

@@ -29,6 +29,8 @@ type Options struct {
 	// Capacity is how many matching records one call keeps in memory. If more match, the call reads
 	// the log several times. Default: DefaultCapacity.
 	Capacity int
+	// Parallel is how many partitions one call reads at a time. Each needs its own fetch buffers. Default: 8.
+	Parallel int
 	// Log gets a line before and after every change. Nil discards them.
 	Log *zap.Logger
 }
@@ -40,6 +42,7 @@ type Service struct {
 	admin    *kafka.Admin
 	mask     *deadletter.Mask
 	capacity int
+	parallel int
 	log      *zap.Logger
 
 	newWriter func(ctx context.Context, topic string) (writer, error)
@@ -57,7 +60,7 @@ func New(c *config.Config, o Options) (*Service, error) {
 	}
 	return &Service{
 		config: c, sources: sources, admin: admin, mask: deadletter.NewMask(c.DeadLetters.Mask),
-		capacity: cmp.Or(o.Capacity, DefaultCapacity), log: cmp.Or(o.Log, zap.NewNop()),
+		capacity: cmp.Or(o.Capacity, DefaultCapacity), parallel: cmp.Or(o.Parallel, defaultParallel), log: cmp.Or(o.Log, zap.NewNop()),
 		newWriter: func(ctx context.Context, topic string) (writer, error) { return newKafkaWriter(ctx, c, topic) },
 	}, nil
 }

@@ -47,7 +47,7 @@ func (s *Service) Show(ctx context.Context, at delay.Position, tell Progress) (*
 	}
 	var d *Detail
 	err = s.withLog(func(log Log) error {
-		return runAll(ctx, log, scans, s.capacity, tell, func(ctx context.Context, sc *scan) error {
+		return runAll(ctx, log, scans, s.capacity, s.parallel, tell, func(ctx context.Context, sc *scan) error {
 			return sc.run(ctx, func(w *window) (err error) {
 				d, err = s.detail(ctx, log, w, at.Offset)
 				return err

@@ -80,7 +80,7 @@ func (s *Service) Stats(ctx context.Context, q StatsQuery, tell Progress) (*Stat
 
 func (s *Service) stats(ctx context.Context, log Log, snap *snapshot, q StatsQuery, tell Progress) (*Stats, error) {
 	t := newTally(q, snap.basis.At)
-	err := runAll(ctx, log, snap.scans(&q.Filter), s.capacity, tell, func(ctx context.Context, sc *scan) error {
+	err := runAll(ctx, log, snap.scans(&q.Filter), s.capacity, s.parallel, tell, func(ctx context.Context, sc *scan) error {
 		return sc.run(ctx, t.add)
 	})
 	if err != nil {

@@ -29,8 +29,9 @@ const base = "/v1"
 func Paths() []string { return []string{base + "/pending", base + "/targets", base + "/openapi.yaml"} }
 
 const (
-	// scanCapacity is an eighth of the command line's, because a scan shares the scheduler's memory.
+	// A scan shares the scheduler's memory and processors, so it gets less than on the command line.
 	scanCapacity  = pending.DefaultCapacity / 8
+	scanParallel  = 2
 	clientTimeout = 30 * time.Second
 	// The timeouts free a slot whose client waits forever. Scans of millions of records take minutes.
 	readTimeout    = 5 * time.Minute
@@ -101,7 +102,7 @@ func New(c *config.Config, o Options, log *zap.Logger) *Server {
 	s := &Server{
 		config: c, options: o, log: log.Named("api"),
 		openPending: func(log *zap.Logger) (pendingService, error) {
-			return pending.New(c, pending.Options{Capacity: scanCapacity, Log: log})
+			return pending.New(c, pending.Options{Capacity: scanCapacity, Parallel: scanParallel, Log: log})
 		},
 		scans: slots{kind: "scans", limit: 1}, changes: slots{kind: "changes of pending records", limit: 1},
 		targetReads: slots{kind: "target listings", limit: 2}, targetChanges: slots{kind: "pauses and resumes", limit: 2},
