@@ -93,7 +93,7 @@ func boundsAt(ctx context.Context, conn *connection.Conn, start int64, keys []co
 		var resp *sarama.OffsetResponse
 		err := conn.Do(ctx, connection.RequestTimeout, connection.Call((*sarama.Broker).GetAvailableOffsets, req, &resp))
 		for _, p := range keys {
-			offset, perr := offsetAt(resp, err, p)
+			offset, perr := connection.ListedOffset(resp, err, p)
 			if perr != nil {
 				why[p.Topic] = fmt.Errorf("partition %d: %w", p.Partition, connection.WrapForbidden(perr))
 				continue
@@ -106,17 +106,6 @@ func boundsAt(ctx context.Context, conn *connection.Conn, start int64, keys []co
 			return // that broker does not answer
 		}
 	}
-}
-
-func offsetAt(resp *sarama.OffsetResponse, err error, p connection.TopicPartition) (int64, error) {
-	if err != nil {
-		return 0, err
-	}
-	block := resp.GetBlock(p.Topic, p.Partition)
-	if block == nil {
-		return 0, sarama.ErrIncompleteResponse
-	}
-	return block.Offset, connection.CodeError(block.Err)
 }
 
 // Bounds returns the bounds of all partitions of a topic, or ErrUnknownTopic.
