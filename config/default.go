@@ -18,20 +18,14 @@ const (
 // Default is the configuration of an empty file.
 func Default() *Config {
 	c := &Config{
-		Kafka: Kafka{
-			Brokers: []string{"localhost:9092"}, ClientID: "delay-scheduler", MetadataRefresh: 30 * time.Second,
-			MaxDecompressedBatch: 256 * mib, SASL: SASL{Mechanism: "none"},
-		},
+		Kafka: defaultKafka(),
 		Group: Group{
 			ID: "delay-scheduler", SessionTimeout: 10 * time.Second,
 			RebalanceTimeout: time.Minute, RebalanceDrain: 5 * time.Second,
 		},
-		Targets: Targets{Allow: []string{"*"}, MaxHops: 10},
-		Memory:  Memory{Budget: 256 * mib, MaxInFlight: 32 * mib},
-		Forward: Forward{
-			Timestamp: "now", GiveUpAfter: 10 * time.Minute, MaxLanes: 1000,
-			Compression: "none", Linger: 5 * time.Millisecond,
-		},
+		Targets:     Targets{Allow: []string{"*"}, MaxHops: 10},
+		Memory:      Memory{Budget: 256 * mib, MaxInFlight: 32 * mib},
+		Forward:     defaultForward(),
 		Commit:      Commit{Interval: time.Second, MetadataLimit: 4096, Format: "auto"},
 		Clock:       Clock{MaxSkew: time.Minute, OnJump: "hold"},
 		DeadLetters: defaultDeadLetters(),
@@ -51,7 +45,7 @@ func Default() *Config {
 
 // defaultSource is what an entry of sources starts from.
 func defaultSource() Source {
-	return Source{Base: "timestamp", MaxDelay: 90 * day}
+	return Source{Base: "timestamp", Integers: "big-endian", MaxDelay: 90 * day}
 }
 
 // defaultObject is what an entry of a list of objects starts from.

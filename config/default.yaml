@@ -98,6 +98,11 @@ sources:
     # header.
     # One of: timestamp, origin-time.
     base: timestamp
+    # integers selects how a number in a header is read if it is not text: as 4 or 8 bytes,
+    # big-endian (Java, Go) or little-endian (.NET's BitConverter). With text, such a header is
+    # malformed. Text is accepted with every choice (docs/protocol.md).
+    # One of: big-endian, little-endian, text.
+    integers: big-endian
     # targets replaces both global lists for this source, unless both lists here are empty. The
     # rules also apply to derived targets, such as a redelivery topic.
     targets:
@@ -127,6 +132,7 @@ sources:
   - topics: ["*-retry"]
     delay: ""
     base: timestamp
+    integers: big-endian
     targets:
       allow: []
       deny: []

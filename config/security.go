@@ -1,8 +1,6 @@
 package config
 
 import (
-	"fmt"
-	"net"
 	"strings"
 
 	"delay-scheduler/credential"
@@ -46,17 +44,6 @@ type SASL struct {
 	// rotation needs no restart.
 	// Default: empty.
 	PasswordFile string `mapstructure:"password_file"`
-}
-
-// HTTPTLS enables HTTPS when both files are set.
-type HTTPTLS struct {
-	// CertFile is the PEM server certificate chain. It and key_file are reread for every
-	// connection, so renewal needs no restart.
-	// Default: empty.
-	CertFile string `mapstructure:"cert_file"`
-	// KeyFile is the unencrypted PEM private key for cert_file.
-	// Default: empty.
-	KeyFile string `mapstructure:"key_file"`
 }
 
 func (c *Config) checkSecurity(p *problems) {
@@ -149,30 +136,5 @@ func (c *Config) insecure() []string {
 	if c.Kafka.SASL.Mechanism == "plain" && !c.Kafka.TLS.Enabled {
 		w = append(w, "kafka.sasl.mechanism is plain without kafka.tls.enabled: the password can be read on the network")
 	}
-	if c.HTTP.Loopback() {
-		return w
-	}
-	switch {
-	case !c.HTTP.Guarded():
-		w = append(w, fmt.Sprintf("http.listen (%s) can be reached from other machines, and without http.token_file anyone can read status and metrics", c.HTTP.Listen))
-	case !c.HTTP.TLS.Enabled():
-		w = append(w, fmt.Sprintf("http.listen (%s) can be reached from other machines, and without http.tls the token can be read on the network", c.HTTP.Listen))
-	}
-	return w
-}
-
-// Enabled says whether HTTP is encrypted.
-func (t HTTPTLS) Enabled() bool { return t.CertFile != "" }
-
-// Guarded says whether a token is asked for.
-func (h HTTP) Guarded() bool { return h.Token != "" || h.TokenFile != "" }
-
-// Loopback says whether only this machine can reach the address.
-func (h HTTP) Loopback() bool {
-	host, _, err := net.SplitHostPort(h.Listen)
-	if err != nil {
-		return false
-	}
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
+	return append(w, c.exposed()...)
 }

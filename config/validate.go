@@ -4,10 +4,8 @@ import (
 	"fmt"
 	"net"
 	"reflect"
-	"regexp"
 	"strconv"
 	"strings"
-	"time"
 
 	"delay-scheduler/delay"
 )
@@ -41,39 +39,6 @@ func (c *Config) check() problems {
 // leastBudget is a few of the largest records that a broker takes by default, beside an
 // index.
 const leastBudget = 8 << 20
-
-var (
-	clientIDPattern = regexp.MustCompile(`^[A-Za-z0-9._-]{1,200}$`)
-	versionPattern  = regexp.MustCompile(`^([0-9]{1,4})\.([0-9]{1,4})(\.[0-9]{1,4})?$`)
-)
-
-func (c *Config) checkKafka(p *problems) {
-	if len(c.Kafka.Brokers) == 0 {
-		p.add("kafka.brokers", "[]", "want at least one address, such as localhost:9092")
-	}
-	for i, b := range c.Kafka.Brokers {
-		if !validAddress(b, false) {
-			p.add(indexed("kafka.brokers", i), b, "want host:port, such as localhost:9092")
-		}
-	}
-	if !clientIDPattern.MatchString(c.Kafka.ClientID) {
-		p.add("kafka.client_id", c.Kafka.ClientID, "want 1 to 200 letters, digits, dots, underscores or hyphens")
-	}
-	if v := c.Kafka.Version; v != "" && !knownVersion(v) {
-		p.add("kafka.version", v, "want Kafka version 2.8 or later, such as 3.9, or an empty value")
-	}
-}
-
-// knownVersion is false for what cannot serve: topic ids came with 2.8.
-func knownVersion(v string) bool {
-	m := versionPattern.FindStringSubmatch(v)
-	if m == nil {
-		return false
-	}
-	major, _ := strconv.Atoi(m[1])
-	minor, _ := strconv.Atoi(m[2])
-	return major > 2 || major == 2 && minor >= 8
-}
 
 // validAddress takes host:port. To listen, the host may be missing and the port 0.
 func validAddress(s string, listen bool) bool {
@@ -114,92 +79,6 @@ func (c *Config) checkCommit(p *problems) {
 	if c.Commit.Interval > least/3 {
 		p.add("commit.interval", formatDuration(c.Commit.Interval),
 			fmt.Sprintf("want at most a third of %s (%s)", name, formatDuration(least)))
-	}
-}
-
-func (c *Config) checkSources(p *problems) {
-	if len(c.Sources) == 0 {
-		p.add("sources", "[]", "want at least one source")
-	}
-	for i := range c.Sources {
-		c.checkSource(p, &c.Sources[i], indexed("sources", i))
-	}
-	if i := c.retrySource(); i >= 0 && c.Forward.KeepSchedulingHeaders {
-		p.add("forward.keep_scheduling_headers", "true",
-			fmt.Sprintf("want false, since sources[%d] is a retry source, where left-over headers would count as new requests", i))
-	}
-}
-
-func (c *Config) retrySource() int {
-	for i := range c.Sources {
-		if c.Sources[i].Retry != nil {
-			return i
-		}
-	}
-	return -1
-}
-
-func (c *Config) checkSource(p *problems, s *Source, path string) {
-	if len(s.Topics) == 0 {
-		p.add(path+".topics", "[]", "want at least one name or pattern")
-	}
-	p.checkGlobs(path+".topics", s.Topics)
-	for i, pattern := range s.Topics {
-		switch {
-		case strings.HasSuffix(pattern, deadLetterSuffix):
-			p.add(indexed(path+".topics", i), pattern, "a dead-letter topic (*-dlq) is never a source")
-		case strings.HasPrefix(pattern, internalPrefix):
-			p.add(indexed(path+".topics", i), pattern, "an internal topic (__*) is never a source")
-		}
-	}
-	p.checkGlobs(path+".targets.allow", s.Targets.Allow)
-	p.checkGlobs(path+".targets.deny", s.Targets.Deny)
-	p.atMostMaxDelay(path+".delay", s.Delay, s)
-	c.checkDeadLetterTopic(p, s.DeadLetterTopic, path+".dead_letter_topic")
-	if s.Retry != nil {
-		checkRetry(p, s, path+".retry")
-	}
-}
-
-func (c *Config) checkDeadLetterTopic(p *problems, topic, path string) {
-	if topic == "" {
-		return
-	}
-	if !delay.ValidTopic(topic) || strings.HasPrefix(topic, internalPrefix) {
-		p.add(path, topic, "want a legal topic name that does not begin with __, or an empty value")
-		return
-	}
-	for i := range c.Sources {
-		for j, pattern := range c.Sources[i].Topics {
-			if !strings.HasSuffix(topic, deadLetterSuffix) && delay.MatchGlob(pattern, topic) {
-				p.add(path, topic, fmt.Sprintf("want a topic that is not a source, but sources[%d].topics[%d] (%s) matches it", i, j, pattern))
-				return
-			}
-		}
-	}
-}
-
-func checkRetry(p *problems, s *Source, path string) {
-	r := s.Retry
-	for i, step := range r.Steps {
-		p.atMostMaxDelay(indexed(path+".steps", i), step, s)
-	}
-	if len(r.Steps) > 0 {
-		if s.Delay > 0 {
-			p.add(path+".steps", format(reflect.ValueOf(r.Steps)), "the source's delay already sets the retry interval: remove steps or delay")
-		}
-		return // the rest of the intervals is not used
-	}
-	p.atMostMaxDelay(path+".initial", r.Initial, s)
-	p.atMostMaxDelay(path+".max_interval", r.MaxInterval, s)
-	if r.MaxInterval > 0 && r.MaxInterval < r.Initial {
-		p.add(path+".max_interval", formatDuration(r.MaxInterval), "want at least initial ("+formatDuration(r.Initial)+"), or 0s for no cap")
-	}
-}
-
-func (p *problems) atMostMaxDelay(path string, d time.Duration, s *Source) {
-	if d > s.MaxDelay {
-		p.add(path, formatDuration(d), "want at most the source's max_delay ("+formatDuration(s.MaxDelay)+")")
 	}
 }
 

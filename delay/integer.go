@@ -125,3 +125,24 @@ func unreadableWhy(v []byte) string {
 }
 
 func decimal(n int64) string { return strconv.FormatInt(n, 10) }
+
+// Integers is how a source's headers hold numbers that are not text.
+type Integers uint8
+
+// The encodings of numbers.
+const (
+	BigEndian Integers = iota
+	LittleEndian
+	TextOnly
+)
+
+// IntegersNamed returns the encoding with this name in the configuration, or BigEndian.
+func IntegersNamed(name string) Integers {
+	switch name {
+	case "little-endian":
+		return LittleEndian
+	case "text":
+		return TextOnly
+	}
+	return BigEndian
+}

@@ -13,6 +13,8 @@ type Rules struct {
 	HasDelay bool
 	// OriginTime takes the base time from the header origin-time.
 	OriginTime bool
+	// Integers is how numbers that are not text are read.
+	Integers Integers
 	// MaxDelay bounds how far the due time may be ahead of the base time.
 	MaxDelay time.Duration
 	// MaxLateness is how long after its due time a record expires; 0: never.

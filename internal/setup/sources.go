@@ -71,7 +71,7 @@ func (s *Sources) rules(src *config.Source) *delay.Rules {
 		AllowSources: s.config.Targets.AllowSources, MaxHops: s.config.Targets.MaxHops,
 		IsSource: s.IsSource, Retry: src.Retry != nil, AcceptBare: src.Retry != nil && src.Retry.AcceptBare,
 		DeadLetterTopic: src.DeadLetterTopic, KeepSchedulingHeaders: s.config.Forward.KeepSchedulingHeaders,
-		Dialect: dialect, SourceTimestamp: s.config.Forward.Timestamp == "source",
+		Dialect: dialect, Integers: delay.IntegersNamed(src.Integers), SourceTimestamp: s.config.Forward.Timestamp == "source",
 	}
 }
 

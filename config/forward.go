@@ -1,0 +1,41 @@
+package config
+
+import (
+	"time"
+)
+
+// Forward configures how due records are produced.
+type Forward struct {
+	// Timestamp selects a forwarded record's timestamp: the time of sending (now) or that of the
+	// source record (source). With source, the delay counts against the target's retention.
+	// Default: now.
+	Timestamp string `mapstructure:"timestamp" oneof:"now source"`
+	// KeepSchedulingHeaders keeps target-topic, delay-ms, next-retry-time and deliver-at on
+	// forwarded records. It cannot be combined with a retry source, which would read them as a
+	// new request.
+	// Default: false.
+	KeepSchedulingHeaders bool `mapstructure:"keep_scheduling_headers"`
+	// GiveUpAfter is how long a target may be missing or deny access before its records are
+	// dead-lettered. A lower value exposes a mistyped name sooner. A higher value leaves time to
+	// create the topic or grant access.
+	// Default: 10m.
+	GiveUpAfter time.Duration `mapstructure:"give_up_after" range:"0s..365d"`
+	// MaxLanes limits the number of lanes, the send queues for target topics. Records for
+	// further targets wait until a lane is idle. Each lane uses a few kilobytes.
+	// Default: 1000.
+	MaxLanes int `mapstructure:"max_lanes" range:"1..100000"`
+	// Compression is the codec for batches sent to targets.
+	// Default: none.
+	Compression string `mapstructure:"compression" oneof:"none lz4 snappy gzip zstd"`
+	// Linger is how long a batch waits for more records, and so the most latency it adds. A
+	// higher value makes larger batches, which reduces load on the scheduler and the brokers.
+	// Default: 5ms.
+	Linger time.Duration `mapstructure:"linger" range:"0s..1s"`
+}
+
+func defaultForward() Forward {
+	return Forward{
+		Timestamp: "now", GiveUpAfter: 10 * time.Minute, MaxLanes: 1000,
+		Compression: "none", Linger: 5 * time.Millisecond,
+	}
+}

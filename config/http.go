@@ -1,0 +1,68 @@
+package config
+
+import (
+	"fmt"
+	"net"
+)
+
+// HTTP configures the server for health, metrics and status.
+type HTTP struct {
+	// Listen is the server's address, as host:port. Port 0 picks a free port. To serve other
+	// machines, use 0.0.0.0:8080 and set a token.
+	// Default: 127.0.0.1:8080.
+	Listen string `mapstructure:"listen"`
+	// TLS enables HTTPS when a certificate is set.
+	TLS HTTPTLS `mapstructure:"tls"`
+	// Token is required as "Authorization: Bearer TOKEN" on all routes except /livez and
+	// /readyz. To callers without it, /readyz shows only readiness, its reason and the number of
+	// degraded parts. Prefer token_file. Empty disables authentication.
+	// Default: empty.
+	Token Secret `mapstructure:"token"`
+	// TokenFile is a file containing the token. It is reread for every request, so rotation
+	// needs no restart.
+	// Default: empty.
+	TokenFile string `mapstructure:"token_file"`
+	// PProf serves Go profiles under /debug/pprof. Profiles reveal what is in memory, so leave
+	// it off if untrusted clients can reach the address.
+	// Default: false.
+	PProf bool `mapstructure:"pprof"`
+}
+
+// HTTPTLS enables HTTPS when both files are set.
+type HTTPTLS struct {
+	// CertFile is the PEM server certificate chain. It and key_file are reread for every
+	// connection, so renewal needs no restart.
+	// Default: empty.
+	CertFile string `mapstructure:"cert_file"`
+	// KeyFile is the unencrypted PEM private key for cert_file.
+	// Default: empty.
+	KeyFile string `mapstructure:"key_file"`
+}
+
+// Enabled says whether HTTP is encrypted.
+func (t HTTPTLS) Enabled() bool { return t.CertFile != "" }
+
+// Guarded says whether a token is asked for.
+func (h HTTP) Guarded() bool { return h.Token != "" || h.TokenFile != "" }
+
+// Loopback says whether only this machine can reach the address.
+func (h HTTP) Loopback() bool {
+	host, _, err := net.SplitHostPort(h.Listen)
+	if err != nil {
+		return false
+	}
+	ip := net.ParseIP(host)
+	return host == "localhost" || ip != nil && ip.IsLoopback()
+}
+
+// exposed warns of what the HTTP server gives to other machines.
+func (c *Config) exposed() []string {
+	switch {
+	case c.HTTP.Loopback():
+	case !c.HTTP.Guarded():
+		return []string{fmt.Sprintf("http.listen (%s) can be reached from other machines, and without http.token_file anyone can read status and metrics", c.HTTP.Listen)}
+	case !c.HTTP.TLS.Enabled():
+		return []string{fmt.Sprintf("http.listen (%s) can be reached from other machines, and without http.tls the token can be read on the network", c.HTTP.Listen)}
+	}
+	return nil
+}

@@ -1,0 +1,77 @@
+package config
+
+import (
+	"regexp"
+	"strconv"
+	"time"
+)
+
+// Kafka configures the connection to the cluster.
+type Kafka struct {
+	// Brokers lists the bootstrap brokers as host:port. One is enough. List two or three so that
+	// the process can start while one is down.
+	// Default: [localhost:9092].
+	Brokers []string `mapstructure:"brokers"`
+	// ClientID identifies the process in broker logs and quotas. Each connection role (group,
+	// fetch, produce) appends a suffix.
+	// Default: delay-scheduler.
+	ClientID string `mapstructure:"client_id"`
+	// Version is the Kafka protocol version, 2.8 or later. Empty means 3.9. It rarely needs
+	// setting, because each request is downgraded to what the broker supports.
+	// Default: empty.
+	Version string `mapstructure:"version"`
+	// MetadataRefresh is the interval between checks for new topics and partitions. Finding one
+	// triggers a rebalance, at most once per refresh.
+	// Default: 30s.
+	MetadataRefresh time.Duration `mapstructure:"metadata_refresh" range:"1s..1h"`
+	// MaxDecompressedBatch limits the decompressed size of one record batch. A larger batch
+	// stops its partition, with the degraded reason batch_too_large. Nothing is skipped: raise
+	// the limit and restart before retention deletes the batch. Each partition that reads a
+	// large batch can use twice the batch's size on top of memory.budget.
+	// Default: 256MiB.
+	MaxDecompressedBatch Bytes `mapstructure:"max_decompressed_batch" range:"1MiB..1TiB"`
+	// TLS encrypts the connections to brokers.
+	TLS KafkaTLS `mapstructure:"tls"`
+	// SASL configures authentication to the brokers.
+	SASL SASL `mapstructure:"sasl"`
+}
+
+func defaultKafka() Kafka {
+	return Kafka{
+		Brokers: []string{"localhost:9092"}, ClientID: "delay-scheduler", MetadataRefresh: 30 * time.Second,
+		MaxDecompressedBatch: 256 * mib, SASL: SASL{Mechanism: "none"},
+	}
+}
+
+var (
+	clientIDPattern = regexp.MustCompile(`^[A-Za-z0-9._-]{1,200}$`)
+	versionPattern  = regexp.MustCompile(`^([0-9]{1,4})\.([0-9]{1,4})(\.[0-9]{1,4})?$`)
+)
+
+func (c *Config) checkKafka(p *problems) {
+	if len(c.Kafka.Brokers) == 0 {
+		p.add("kafka.brokers", "[]", "want at least one address, such as localhost:9092")
+	}
+	for i, b := range c.Kafka.Brokers {
+		if !validAddress(b, false) {
+			p.add(indexed("kafka.brokers", i), b, "want host:port, such as localhost:9092")
+		}
+	}
+	if !clientIDPattern.MatchString(c.Kafka.ClientID) {
+		p.add("kafka.client_id", c.Kafka.ClientID, "want 1 to 200 letters, digits, dots, underscores or hyphens")
+	}
+	if v := c.Kafka.Version; v != "" && !knownVersion(v) {
+		p.add("kafka.version", v, "want Kafka version 2.8 or later, such as 3.9, or an empty value")
+	}
+}
+
+// knownVersion is false for what cannot serve: topic ids came with 2.8.
+func knownVersion(v string) bool {
+	m := versionPattern.FindStringSubmatch(v)
+	if m == nil {
+		return false
+	}
+	major, _ := strconv.Atoi(m[1])
+	minor, _ := strconv.Atoi(m[2])
+	return major > 2 || major == 2 && minor >= 8
+}
