@@ -10,7 +10,10 @@ import (
 )
 
 // decoder puts values, as they were written, into a Config that holds the defaults.
-type decoder struct{ problems problems }
+type decoder struct {
+	problems, warnings problems
+	expansions         []expansion
+}
 
 // section puts the keys of a map into a struct. Unknown keys were reported before.
 func (d *decoder) section(values map[string]any, to reflect.Value, path string) {
@@ -35,7 +38,9 @@ func (d *decoder) value(v any, to reflect.Value, f field, path string) {
 	case to.Kind() == reflect.Slice:
 		d.list(v, to, f, path)
 	default:
-		d.scalar(fmt.Sprint(v), to, f, path)
+		if s, ok := d.expand(fmt.Sprint(v), path, to.Type() == secretType); ok {
+			d.scalar(s, to, f, path)
+		}
 	}
 }
 
@@ -51,23 +56,38 @@ func (d *decoder) list(v any, to reflect.Value, f field, path string) {
 		return
 	}
 	if !ok {
-		for item := range strings.SplitSeq(fmt.Sprint(v), ",") {
-			if item = strings.TrimSpace(item); item != "" {
-				items = append(items, item)
-			}
-		}
-	}
-	if len(items) == 0 {
-		to.SetZero() // nil, as where nothing is said: there is no difference
+		d.commaList(fmt.Sprint(v), to, f, path)
 		return
 	}
-	list := reflect.MakeSlice(to.Type(), len(items), len(items))
+	to.SetZero() // an empty list is nil, like one that is not set
 	for i, item := range items {
+		to.Set(reflect.Append(to, reflect.Zero(to.Type().Elem())))
 		if item != nil { // nil was reported
-			d.scalar(fmt.Sprint(item), list.Index(i), f, path+"["+strconv.Itoa(i)+"]")
+			d.value(item, to.Index(i), f, indexed(path, i))
 		}
 	}
-	to.Set(list)
+}
+
+// commaList expands before it splits, so that one variable can hold the whole list.
+func (d *decoder) commaList(s string, to reflect.Value, f field, path string) {
+	s, ok := d.expand(s, path, to.Type().Elem() == secretType)
+	if !ok {
+		return
+	}
+	to.SetZero()
+	for i, item := range splitCommas(s) {
+		to.Set(reflect.Append(to, reflect.Zero(to.Type().Elem())))
+		d.scalar(item, to.Index(i), f, indexed(path, i))
+	}
+}
+
+func splitCommas(s string) (items []string) {
+	for item := range strings.SplitSeq(s, ",") {
+		if item = strings.TrimSpace(item); item != "" {
+			items = append(items, item)
+		}
+	}
+	return items
 }
 
 func (d *decoder) objects(items []any, to reflect.Value, path string) {

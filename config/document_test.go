@@ -106,6 +106,7 @@ func TestAFileFullOfMistakesIsNotReportedWhole(t *testing.T) {
 func FuzzLoad(f *testing.F) {
 	f.Add(DefaultYAML())
 	f.Add("kafka: &a [*a]")
+	f.Add("group: {id: '$$${A}${B:-$}{C}${D:-$${E}}'}")
 	f.Add("sources: [{topics: [a], retry: {steps: [1s, -1s, 1e9h], jitter: .nan, multiplier: .inf}}]")
 	f.Add("memory: {budget: 99999999999999999999MiB, max_in_flight: -1}\nhttp: {listen: \"[::1\"}")
 	f.Add("sources: [{topics: [\"***\", \"\"], delay: 0, dead_letter_topic: a}, {topics: ~}]")
@@ -119,6 +120,6 @@ func FuzzLoad(f *testing.F) {
 		c.Warnings()
 		again, err := build("fuzz.yaml", []byte(c.Show()), nil)
 		require.NoError(t, err, c.Show())
-		require.Equal(t, c, again)
+		require.Equal(t, c.Show(), again.Show()) // secrets and warnings are not shown
 	})
 }

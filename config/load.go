@@ -48,7 +48,10 @@ func build(path string, text []byte, overrides map[string]string) (*Config, erro
 			found = append(found, e)
 		}
 	}
-	for _, e := range found {
+	for _, x := range d.expansions {
+		x.conceal(found)
+	}
+	for _, e := range slices.Concat(found, d.warnings) {
 		if e.Where == "" {
 			e.Where = whereSet(e.Path, doc, overrides)
 		}
@@ -57,6 +60,9 @@ func build(path string, text []byte, overrides map[string]string) (*Config, erro
 		return nil, found.err()
 	}
 	c.warnings = unknownEnvironment(os.Environ())
+	for _, w := range d.warnings {
+		c.warnings = append(c.warnings, w.Error())
+	}
 	return c, nil
 }
 

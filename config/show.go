@@ -96,7 +96,7 @@ func scalar(v reflect.Value, f field) string {
 	}
 	s := format(v)
 	if v.Kind() == reflect.String && (!plain.MatchString(s) || meaning.MatchString(s)) {
-		return strconv.Quote(s)
+		return strconv.Quote(escapeReferences(s))
 	}
 	return s
 }

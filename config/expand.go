@@ -1,0 +1,80 @@
+package config
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+)
+
+var (
+	// reference matches ${NAME}, ${env:NAME} (as Kafka's config providers write it) and
+	// ${NAME:-default}, and the second $ that makes one of them literal.
+	reference = regexp.MustCompile(`(\$?)\$\{(?:env:)?([A-Za-z_][A-Za-z0-9_]*)(:-[^{}]*)?\}`)
+	// braced also matches the forms that are not supported, such as ${NAME:?message}.
+	braced = regexp.MustCompile(`\$\{[^{}]*\}`)
+)
+
+// expand replaces references to environment variables in one parsed value. A variable's content
+// is neither parsed as YAML nor expanded again. False means that a problem was reported.
+func (d *decoder) expand(s, path string, secret bool) (string, bool) {
+	if name, ok := strings.CutPrefix(s, "$"); ok && os.Getenv(name) != "" {
+		d.warnings.add(path, "", "$NAME is taken literally: write ${NAME} to use the environment variable")
+	}
+	// A generated password can contain anything, so only a whole secret is a reference.
+	if secret && reference.FindString(s) != s {
+		if braced.MatchString(s) {
+			d.warnings.add(path, "", "${...} is taken literally: in a secret, only a whole value of the form ${NAME} is expanded")
+		}
+		return s, true
+	}
+	if braced.MatchString(reference.ReplaceAllString(s, "")) {
+		d.warnings.add(path, "", "${...} is taken literally: only ${NAME} and ${NAME:-default} are expanded")
+	}
+	before := len(d.problems)
+	expanded := reference.ReplaceAllStringFunc(s, func(ref string) string {
+		m := reference.FindStringSubmatch(ref)
+		escaped, name, fallback := m[1] != "", m[2], m[3]
+		if escaped {
+			return ref[1:]
+		}
+		value, set := os.LookupEnv(name)
+		switch {
+		case value != "":
+			return value
+		case fallback != "":
+			return fallback[len(":-"):]
+		case set: // an empty http.token would turn authentication off
+			d.problems.add(path, "", fmt.Sprintf("environment variable %[1]s is empty: give it a value, or write ${%[1]s:-} to allow an empty one", name))
+		default:
+			d.problems.add(path, "", fmt.Sprintf("environment variable %[1]s is not set: set it, or write $${%[1]s} for the literal text", name))
+		}
+		return ""
+	})
+	if expanded != s && !secret {
+		d.expansions = append(d.expansions, expansion{path: path, written: s, expanded: expanded})
+	}
+	return expanded, len(d.problems) == before
+}
+
+// expansion is a value before and after its references were replaced.
+type expansion struct{ path, written, expanded string }
+
+// conceal puts the value as it was written into the problems about it. The variable may hold
+// a secret, as in password_file: ${PASSWORD}.
+func (x expansion) conceal(found problems) {
+	for _, e := range found {
+		if e.Path != x.path && !strings.HasPrefix(e.Path, x.path+"[") || e.Value == "" {
+			continue
+		}
+		e.Value = x.written
+		if strings.HasSuffix(x.path, "_file") { // these quote the error of the file system
+			e.Want = strings.ReplaceAll(e.Want, x.expanded, x.written)
+		}
+	}
+}
+
+// escapeReferences returns the text that expands to s.
+func escapeReferences(s string) string {
+	return reference.ReplaceAllStringFunc(s, func(ref string) string { return "$" + ref })
+}
