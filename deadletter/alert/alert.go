@@ -30,7 +30,7 @@ const (
 // Alert is what there is to say of one group.
 type Alert struct {
 	Kind Kind `json:"kind"`
-	// Text says it in a line.
+	// Text says it in a line, escaped for a chat. The fields of Group are not escaped.
 	Text string `json:"text"`
 	// Minute is how many incidents the group has got within the last minute, where that is
 	// watched (Options.Rate).
@@ -60,7 +60,7 @@ type Alerter struct {
 	paces  paces
 }
 
-// New refuses a template that makes no JSON. A nil registerer counts for nobody.
+// New refuses an unknown format and a template that makes no JSON. A nil registerer counts for nobody.
 func New(o Options, log *zap.Logger, reg prometheus.Registerer) (*Alerter, error) {
 	o = o.withDefaults()
 	hook, err := newWebhook(o)

@@ -15,8 +15,12 @@ type Options struct {
 	URL func() string
 	// Secret gives what messages are signed with. Nil or empty: they are not.
 	Secret func() string
-	// Template is what is posted, as a text/template over a Message. It has to make JSON; the
-	// function json writes any value as such. Empty: the message itself.
+	// Format is json, slack, teams or pagerduty. Empty: json, which posts the Message or Template.
+	Format string
+	// RoutingKey gives the integration key that the format pagerduty needs.
+	RoutingKey func() string
+	// Template is what is posted, as a text/template over a Message. It has to make JSON.
+	// docs/webhook-formats.md lists its functions. Empty: the message itself.
 	Template string
 	// Rate is how many new incidents within a minute alert of a group that is known already.
 	// 0: none do.

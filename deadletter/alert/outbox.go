@@ -20,33 +20,40 @@ func (a *Alerter) post(ctx context.Context) {
 		if len(alerts) == 0 {
 			continue
 		}
-		outcome := outcomeLogged
-		if a.webhook != nil {
-			outcome = a.deliver(ctx, alerts)
+		if a.webhook == nil {
+			a.metrics.count(outcomeLogged, len(alerts))
+			continue
 		}
-		a.metrics.count(outcome, len(alerts))
+		a.deliver(ctx, alerts)
 	}
 }
 
-// deliver makes a message of alerts and tries until it is taken or refused, or is not
-// worth it any more.
-func (a *Alerter) deliver(ctx context.Context, alerts []Alert) (outcome string) {
-	m := newMessage(a.opts.Source, alerts, time.Now())
-	outcome, err := a.send(ctx, &m)
-	if err != nil {
-		a.log.Error("webhook delivery failed, giving up", zap.Int("groups", len(alerts)), zap.String("id", m.ID), zap.Error(err))
-	}
-	return outcome
-}
-
-func (a *Alerter) send(ctx context.Context, m *Message) (outcome string, err error) {
-	body, err := fill(a.webhook.form, m)
-	if err != nil {
-		return outcomeRefused, err
-	}
+// deliver makes a message of alerts and sends its requests in turn. They share Options.GiveUp.
+func (a *Alerter) deliver(ctx context.Context, alerts []Alert) {
 	began := time.Now()
+	m := newMessage(a.opts.Source, alerts, began)
+	requests, err := a.webhook.format(&m)
+	if err != nil {
+		a.finish(request{id: m.ID, groups: len(alerts)}, outcomeRefused, err)
+		return
+	}
+	for _, r := range requests {
+		outcome, err := a.send(ctx, r, began)
+		a.finish(r, outcome, err)
+	}
+}
+
+func (a *Alerter) finish(r request, outcome string, err error) {
+	if err != nil {
+		a.log.Error("webhook delivery failed, giving up", zap.Int("groups", r.groups), zap.String("id", r.id), zap.Error(err))
+	}
+	a.metrics.count(outcome, r.groups)
+}
+
+// send tries a request until it is accepted or refused, or its time is up.
+func (a *Alerter) send(ctx context.Context, r request, began time.Time) (outcome string, err error) {
 	for tries := 0; ; tries++ {
-		result := a.webhook.post(ctx, m.ID, body)
+		result := a.webhook.post(ctx, r.id, r.body)
 		wait := result.pause(tries)
 		switch {
 		case result.err == nil:
@@ -54,7 +61,7 @@ func (a *Alerter) send(ctx context.Context, m *Message) (outcome string, err err
 		case !result.again:
 			return outcomeRefused, result.err
 		case tries == 0:
-			a.log.Warn("webhook delivery failed, retrying", zap.String("id", m.ID), zap.Error(result.err))
+			a.log.Warn("webhook delivery failed, retrying", zap.String("id", r.id), zap.Error(result.err))
 		}
 		if time.Since(began)+wait > a.opts.GiveUp || !a.pause(ctx, wait) {
 			return outcomeFailed, result.err

@@ -14,7 +14,6 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"text/template"
 	"time"
 )
 
@@ -39,17 +38,17 @@ const (
 // webhook posts messages.
 type webhook struct {
 	url, secret func() string
-	form        *template.Template
+	format      format
 	client      *http.Client
 }
 
 // newWebhook gives nil if there is none; its template is tried all the same.
 func newWebhook(o Options) (*webhook, error) {
-	form, err := parseForm(o.Template)
+	format, err := newFormat(o)
 	if err != nil || o.URL == nil {
 		return nil, err
 	}
-	w := &webhook{url: o.URL, secret: o.Secret, form: form, client: &http.Client{Transport: o.Transport}}
+	w := &webhook{url: o.URL, secret: o.Secret, format: format, client: &http.Client{Transport: o.Transport}}
 	if w.client.Transport == nil {
 		w.client.Transport = &http.Transport{Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, IdleConnTimeout: time.Minute}
 	}

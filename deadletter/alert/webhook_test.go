@@ -179,7 +179,7 @@ func TestTemplateMakesTheBody(t *testing.T) {
 		}
 		require.NoError(t, json.Unmarshal(b.got()[0].body, &got))
 		require.Equal(t, []string{"a", "b"}, got.Groups)
-		require.Contains(t, got.Text, n.Group.Pattern)
+		require.Contains(t, got.Text, `unexpected "<text>" at line 3`)
 	})
 }
 

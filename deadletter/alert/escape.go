@@ -1,0 +1,103 @@
+package alert
+
+import (
+	"regexp"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// The reason, class and pattern of an error group come from records, so any producer can choose them.
+
+// active matches the character that makes a chat service see a link or a mention. Other dots stay,
+// because topics and classes have them.
+var active = []*regexp.Regexp{
+	regexp.MustCompile(`()(:)(//)`),
+	regexp.MustCompile(`(?i)(www)(\.)(\pL|\pN)`),
+	regexp.MustCompile(`()(\.)(\pL{2,}(?::\d+)?/)`),
+	regexp.MustCompile(`()(@)(\pL|\pN)`),
+}
+
+// markup matches a Markdown link and an Adaptive Card's date function.
+var markup = regexp.MustCompile(`\]\(|\{\{+`)
+
+// defang returns one printable line whose links and mentions are inactive, as in
+// https[:]//example[.]com/ and [@]here.
+func defang(s string) string {
+	s = strings.Map(func(c rune) rune {
+		switch {
+		case unicode.IsSpace(c):
+			return ' '
+		case !unicode.IsPrint(c):
+			return utf8.RuneError
+		}
+		return c
+	}, s)
+	for _, re := range active {
+		// Matches can overlap, as in www.www.example.
+		for re.MatchString(s) {
+			s = re.ReplaceAllString(s, "${1}[${2}]${3}")
+		}
+	}
+	return markup.ReplaceAllStringFunc(s, func(m string) string { return strings.Join(strings.Split(m, ""), " ") })
+}
+
+var (
+	bracketed   = regexp.MustCompile(`<[^<>]*>?`)
+	placeholder = regexp.MustCompile(`^<[A-Za-z]+>$`)
+	guillemets  = strings.NewReplacer("<", "‹", ">", "›")
+)
+
+// escapePlain is for an unknown receiver, which may be Slack or may show entities as they are. It
+// keeps the placeholders of patterns, such as <n>, which no service acts on.
+func escapePlain(s string) string {
+	return bracketed.ReplaceAllStringFunc(defang(s), func(m string) string {
+		if placeholder.MatchString(m) {
+			return m
+		}
+		return guillemets.Replace(m)
+	})
+}
+
+var slackEntities = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
+
+// escapeSlack does not escape *, _ and `, because Slack has no escape for them. They are
+// literal in a plain_text object.
+func escapeSlack(s string) string { return slackEntities.Replace(defang(s)) }
+
+var markdownSyntax = regexp.MustCompile("[\\\\`*_~\\[\\]<>&#|]|^ *(?:[-+]|\\d+[.)])")
+
+func escapeMarkdown(s string) string {
+	return markdownSyntax.ReplaceAllStringFunc(escapePlain(s), func(m string) string {
+		return m[:len(m)-1] + `\` + m[len(m)-1:]
+	})
+}
+
+const ellipsis = "…"
+
+// fit escapes as much of s as fits in limit bytes. It truncates before it escapes, so it splits
+// neither a rune nor an escape sequence. A limit in bytes also meets the same limit in characters.
+func fit(s string, limit int, escape func(string) string) string {
+	if len(s) <= limit {
+		if out := escape(s); len(out) <= limit {
+			return out
+		}
+	}
+	if limit < len(ellipsis) {
+		return ""
+	}
+	// No escape makes more than this of one byte, so a step never removes more than it must.
+	const growth = len("&amp;")
+	for n := min(len(s)-1, limit); ; {
+		for n > 0 && !utf8.RuneStart(s[n]) {
+			n--
+		}
+		out := escape(s[:n]) + ellipsis
+		if len(out) <= limit {
+			return out
+		}
+		n = max(0, n-max(1, (len(out)-limit)/growth))
+	}
+}
+
+func truncate(limit int, s string) string { return fit(s, limit, func(s string) string { return s }) }

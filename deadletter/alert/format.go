@@ -1,0 +1,140 @@
+package alert
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// request is one POST to the webhook.
+type request struct {
+	id     string
+	body   []byte
+	groups int // how many alerts share its outcome
+}
+
+// format turns a message into requests.
+type format func(*Message) ([]request, error)
+
+const (
+	// Slack documents 50 blocks of 3,000 characters, but rejects blocks of about 13,000 in total.
+	slackBodyLimit = 12_000
+	// Teams accepts 28 KB, and may count two bytes for each character.
+	teamsBodyLimit = 14_000
+	// nameLimit bounds a source or a class. With a group id, it fits PagerDuty's dedup_key of 255.
+	nameLimit = 200
+)
+
+func newFormat(o Options) (format, error) {
+	name := cmp.Or(o.Format, "json")
+	if name != "json" && o.Template != "" {
+		return nil, fmt.Errorf("the alert format %q cannot be combined with a template: remove one", name)
+	}
+	switch name {
+	case "json":
+		form, err := parseTemplate(o.Template)
+		return single(func(m *Message) ([]byte, error) { return fill(form, m) }), err
+	case "slack":
+		return single(within(slackBodyLimit, slackBody)), nil
+	case "teams":
+		return single(within(teamsBodyLimit, teamsBody)), nil
+	case "pagerduty":
+		if o.URL != nil && o.RoutingKey == nil {
+			return nil, errors.New(`the alert format "pagerduty" needs a routing key`)
+		}
+		return func(m *Message) ([]request, error) { return pagerDutyEvents(m, o.RoutingKey()) }, nil
+	}
+	return nil, fmt.Errorf("unknown alert format %q: use json, slack, teams or pagerduty", name)
+}
+
+// single posts a whole message in one request.
+func single(encode func(*Message) ([]byte, error)) format {
+	return func(m *Message) ([]request, error) {
+		body, err := encode(m)
+		return []request{{m.ID, body, len(m.Alerts) + m.More}}, err
+	}
+}
+
+type object = map[string]any
+
+// within moves the smallest groups to More until the body fits. One alert always fits.
+func within(limit int, build func(*Message) object) func(*Message) ([]byte, error) {
+	return func(whole *Message) ([]byte, error) {
+		for m := *whole; ; m.Alerts, m.More = m.Alerts[:len(m.Alerts)-1], m.More+1 {
+			body, err := json.Marshal(build(&m))
+			if err != nil || len(body) <= limit || len(m.Alerts) == 1 {
+				return body, err
+			}
+		}
+	}
+}
+
+// slackBody uses plain_text objects, in which Slack applies no formatting.
+func slackBody(m *Message) object {
+	text := func(s string) object { return object{"type": "plain_text", "text": s, "emoji": false} }
+	var blocks []object
+	for _, line := range m.lines(escapeSlack) {
+		blocks = append(blocks, object{"type": "section", "text": text(line)})
+	}
+	if m.Source != "" {
+		blocks = append(blocks, object{"type": "context", "elements": []object{text(fit(m.Source, nameLimit, escapeSlack))}})
+	}
+	// Notifications show only the top-level text.
+	return object{
+		"text": m.Alerts[0].title(escapeSlack), "blocks": blocks,
+		"mrkdwn": false, "unfurl_links": false, "unfurl_media": false,
+	}
+}
+
+// teamsBody is an Adaptive Card. Unlike a TextBlock, a TextRun is not read as Markdown.
+func teamsBody(m *Message) object {
+	text := func(s string, subtle bool) object {
+		return object{"type": "RichTextBlock", "inlines": []object{{"type": "TextRun", "text": s, "isSubtle": subtle}}}
+	}
+	var blocks []object
+	for _, line := range m.lines(escapePlain) {
+		blocks = append(blocks, text(line, false))
+	}
+	if m.Source != "" {
+		blocks = append(blocks, text(fit(m.Source, nameLimit, escapePlain), true))
+	}
+	return object{"type": "message", "attachments": []object{{
+		"contentType": "application/vnd.microsoft.card.adaptive",
+		"content": object{
+			"$schema": "http://adaptivecards.io/schemas/adaptive-card.json", "type": "AdaptiveCard", "version": "1.2",
+			"msteams": object{"width": "Full"}, "body": blocks,
+		},
+	}}}
+}
+
+// pagerDutyEvents makes an Events API v2 event for each error group, so that each is deduplicated
+// and resolved separately, and one for those in More. The text is escaped because PagerDuty passes
+// it on to chat services.
+func pagerDutyEvents(m *Message, routingKey string) ([]request, error) {
+	source := fit(cmp.Or(m.Source, "delay-scheduler"), nameLimit, escapePlain)
+	var requests []request
+	for i, line := range m.lines(escapePlain) {
+		payload := object{"summary": line, "source": source, "severity": "error", "timestamp": m.Time.Format(time.RFC3339)}
+		key, groups := m.ID, m.More
+		if i < len(m.Alerts) {
+			a, g := &m.Alerts[i], &m.Alerts[i].Group
+			key, groups = string(g.ID), 1
+			payload["component"] = fit(g.Topic, topicLimit, escapePlain)
+			payload["class"] = fit(cmp.Or(g.Class, g.Reason), nameLimit, escapePlain)
+			payload["custom_details"] = object{
+				"kind": a.Kind, "group": g.ID, "open": g.Open,
+				"reason": fit(g.Reason, nameLimit, escapePlain), "pattern": fit(g.Pattern, lineLimit, escapePlain),
+			}
+		} else {
+			payload["summary"] = fmt.Sprintf("dead letters: %d more error groups have alerts (dlq groups)", m.More)
+		}
+		body, err := json.Marshal(object{"routing_key": routingKey, "event_action": "trigger", "dedup_key": source + "/" + key, "payload": payload})
+		if err != nil {
+			return nil, err
+		}
+		requests = append(requests, request{fmt.Sprintf("%s-%d", m.ID, i+1), body, groups})
+	}
+	return requests, nil
+}
