@@ -14,6 +14,17 @@ type Alerts struct {
 	// WebhookFile is a file containing the webhook URL.
 	// Default: empty.
 	WebhookFile string `mapstructure:"webhook_file"`
+	// Format selects the request body: the service's own JSON, a Slack message, a Teams card or
+	// PagerDuty events (docs/webhook-formats.md).
+	// Default: json.
+	Format string `mapstructure:"format" oneof:"json slack teams pagerduty" optional:"true"`
+	// RoutingKey is the integration key of a PagerDuty service, for the format pagerduty. Prefer
+	// routing_key_file.
+	// Default: empty.
+	RoutingKey Secret `mapstructure:"routing_key"`
+	// RoutingKeyFile is a file containing the routing key.
+	// Default: empty.
+	RoutingKeyFile string `mapstructure:"routing_key_file"`
 	// Secret is the HMAC-SHA256 key that signs webhook requests, so that the receiver can verify
 	// the sender. Prefer secret_file. Empty means unsigned.
 	// Default: empty.
@@ -21,7 +32,7 @@ type Alerts struct {
 	// SecretFile is a file containing the signing key.
 	// Default: empty.
 	SecretFile string `mapstructure:"secret_file"`
-	// TemplateFile is a Go text/template file that replaces the default JSON request body.
+	// TemplateFile is a Go text/template file that replaces the body of the format json.
 	// Default: empty.
 	TemplateFile string `mapstructure:"template_file"`
 	// Rate is the number of incidents per minute at which a known error group alerts again. With
@@ -34,16 +45,33 @@ type Alerts struct {
 }
 
 func defaultAlerts() Alerts {
-	return Alerts{Repeat: 4 * time.Hour}
+	return Alerts{Format: "json", Repeat: 4 * time.Hour}
 }
 
 func (a *Alerts) check(p *problems) {
 	p.checkSecret("dead_letters.alerts.webhook", a.Webhook, a.WebhookFile)
 	p.checkURL("dead_letters.alerts.webhook", a.Webhook, a.WebhookFile, "https://host/path", "https", "http")
 	p.checkSecret("dead_letters.alerts.secret", a.Secret, a.SecretFile)
+	p.checkSecret("dead_letters.alerts.routing_key", a.RoutingKey, a.RoutingKeyFile)
+	a.checkFormat(p)
 	if a.TemplateFile != "" {
 		if _, err := os.Stat(a.TemplateFile); err != nil {
 			p.add("dead_letters.alerts.template_file", a.TemplateFile, "want a readable file: "+err.Error())
 		}
+	}
+}
+
+func (a *Alerts) checkFormat(p *problems) {
+	const path = "dead_letters.alerts.format"
+	webhook, key := a.Webhook != "" || a.WebhookFile != "", a.RoutingKey != "" || a.RoutingKeyFile != ""
+	switch {
+	case a.TemplateFile != "" && a.Format != "json" && a.Format != "":
+		p.add(path, a.Format, "want one of this format and dead_letters.alerts.template_file, not both")
+	case key && a.Format != "pagerduty":
+		p.add(path, a.Format, "want pagerduty, the only format that uses dead_letters.alerts.routing_key")
+	case key && !webhook:
+		p.add("dead_letters.alerts.webhook", "", "want the URL of PagerDuty's Events API, such as https://events.pagerduty.com/v2/enqueue")
+	case webhook && !key && a.Format == "pagerduty":
+		p.add("dead_letters.alerts.routing_key_file", "", "want a file with the integration key, since dead_letters.alerts.format is pagerduty (or dead_letters.alerts.routing_key)")
 	}
 }

@@ -337,12 +337,21 @@ dead_letters:
     webhook: ""
     # webhook_file is a file containing the webhook URL.
     webhook_file: ""
+    # format selects the request body: the service's own JSON, a Slack message, a Teams card or
+    # PagerDuty events (docs/webhook-formats.md).
+    # One of: json, slack, teams, pagerduty.
+    format: json
+    # routing_key is the integration key of a PagerDuty service, for the format pagerduty. Prefer
+    # routing_key_file.
+    routing_key: ""
+    # routing_key_file is a file containing the routing key.
+    routing_key_file: ""
     # secret is the HMAC-SHA256 key that signs webhook requests, so that the receiver can verify
     # the sender. Prefer secret_file. Empty means unsigned.
     secret: ""
     # secret_file is a file containing the signing key.
     secret_file: ""
-    # template_file is a Go text/template file that replaces the default JSON request body.
+    # template_file is a Go text/template file that replaces the body of the format json.
     template_file: ""
     # rate is the number of incidents per minute at which a known error group alerts again. With
     # 0, only new and reopened groups alert.
