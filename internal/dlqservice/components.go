@@ -125,12 +125,15 @@ func clusterID(admin *kafka.Admin) func(ctx context.Context) (string, error) {
 
 func newAlerter(c *config.Config, log *zap.Logger, reg prometheus.Registerer) (*alert.Alerter, error) {
 	a := &c.DeadLetters.Alerts
-	o := alert.Options{Source: c.Group.ID, Rate: a.Rate, Repeat: a.Repeat}
+	o := alert.Options{Source: c.Group.ID, Format: a.Format, Rate: a.Rate, Repeat: a.Repeat}
 	var err error
 	if o.URL, err = setup.Secret("dead_letters.alerts.webhook", a.Webhook, a.WebhookFile, log); err != nil {
 		return nil, err
 	}
 	if o.Secret, err = setup.Secret("dead_letters.alerts.secret", a.Secret, a.SecretFile, log); err != nil {
+		return nil, err
+	}
+	if o.RoutingKey, err = setup.Secret("dead_letters.alerts.routing_key", a.RoutingKey, a.RoutingKeyFile, log); err != nil {
 		return nil, err
 	}
 	if a.TemplateFile != "" {
