@@ -153,7 +153,7 @@ func TestEveryKeyOutsideListsCanBeSetByEnvironment(t *testing.T) {
 			}
 		})
 	}
-	require.Len(t, settable(configType, ""), 63, "45 keys above, sources, targets.limits, 12 in the test of secured settings, and 4 in that of the desk's")
+	require.Len(t, settable(configType, ""), 66, "45 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
 }
 
 func TestASecretOfTheEnvironmentReplacesTheFilesOfTheConfiguration(t *testing.T) {
