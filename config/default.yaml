@@ -266,6 +266,17 @@ forward:
   # higher value makes larger batches, which reduces load on the scheduler and the brokers.
   # Range: 0s to 1s.
   linger: 5ms
+  # request_timeout is how long a broker may take to acknowledge a produce request. A request
+  # without a response is sent again, and the broker deduplicates it. It applies to forwarded
+  # records, dead letters, replays and commands that produce. Azure Event Hubs needs more than 20s.
+  # Range: 1s to 5m.
+  request_timeout: 10s
+  # max_request_size limits a whole produce request, after compression, wherever request_timeout
+  # applies. A record that does not fit even when compressed is dead-lettered as
+  # RECORD_TOO_LARGE, without its payload. An empty value leaves the limit to the brokers.
+  # Azure Event Hubs needs less than 1046528.
+  # Range: 64KiB to 100MiB.
+  max_request_size: ""
 
 # commit configures how progress is stored in the consumer group.
 commit:

@@ -31,11 +31,22 @@ type Forward struct {
 	// higher value makes larger batches, which reduces load on the scheduler and the brokers.
 	// Default: 5ms.
 	Linger time.Duration `mapstructure:"linger" range:"0s..1s"`
+	// RequestTimeout is how long a broker may take to acknowledge a produce request. A request
+	// without a response is sent again, and the broker deduplicates it. It applies to forwarded
+	// records, dead letters, replays and commands that produce. Azure Event Hubs needs more than 20s.
+	// Default: 10s.
+	RequestTimeout time.Duration `mapstructure:"request_timeout" range:"1s..5m"`
+	// MaxRequestSize limits a whole produce request, after compression, wherever request_timeout
+	// applies. A record that does not fit even when compressed is dead-lettered as
+	// RECORD_TOO_LARGE, without its payload. An empty value leaves the limit to the brokers.
+	// Azure Event Hubs needs less than 1046528.
+	// Default: none.
+	MaxRequestSize Bytes `mapstructure:"max_request_size" range:"64KiB..100MiB" optional:"true"`
 }
 
 func defaultForward() Forward {
 	return Forward{
 		Timestamp: "now", GiveUpAfter: 10 * time.Minute, MaxLanes: 1000,
-		Compression: "none", Linger: 5 * time.Millisecond,
+		Compression: "none", Linger: 5 * time.Millisecond, RequestTimeout: 10 * time.Second,
 	}
 }

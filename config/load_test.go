@@ -133,6 +133,7 @@ func TestEveryKeyOutsideListsCanBeSetByEnvironment(t *testing.T) {
 		"memory.budget": "1GiB", "memory.max_in_flight": "1MiB",
 		"forward.timestamp": "source", "forward.keep_scheduling_headers": "false", "forward.give_up_after": "1d",
 		"forward.max_lanes": "9", "forward.compression": "zstd", "forward.linger": "1ms",
+		"forward.request_timeout": "30s", "forward.max_request_size": "1000000",
 		"commit.interval": "2s", "commit.metadata_limit": "1000", "commit.format": "ds1", "clock.max_skew": "2s", "clock.on_jump": "send",
 		"dead_letters.enabled": "true", "dead_letters.topics": "a-dlq,b", "dead_letters.store": "postgres://db/x", "dead_letters.data_dir": "/x",
 		"dead_letters.retention": "7d", "dead_letters.replay_limit": "1", "dead_letters.mask": "authorization,*card*",

@@ -33,12 +33,18 @@ type Options struct {
 	// MaxDecompressedBatch limits the decompressed bytes of one fetched batch. Reading of a
 	// partition stops at a larger one. Default: 256 MiB.
 	MaxDecompressedBatch int64
+	// ProduceTimeout is the RequestTimeout of every producer that sets none. Default: 10 s.
+	ProduceTimeout time.Duration
+	// MaxRequestBytes limits a produce request, after compression. A record that does not fit
+	// fails as forward.TooLarge. It is at least 64 KiB. Default: no limit.
+	MaxRequestBytes int
 }
 
 func (o Options) forConnection() connection.Options {
 	return connection.Options{
 		Brokers: o.Brokers, ClientID: o.ClientID, Version: o.Version, MetadataRefresh: o.MetadataRefresh,
 		Dialer: o.Dialer, Security: (*connection.Security)(o.Security), MaxDecompressedBatch: o.MaxDecompressedBatch,
+		ProduceTimeout: o.ProduceTimeout, MaxRequestBytes: o.MaxRequestBytes,
 	}
 }
 

@@ -33,7 +33,7 @@ type ProducerOptions struct {
 	MaxBatchBytes   int
 	MaxBatchRecords int
 	// RequestTimeout is how long a broker may wait for its in-sync replicas. A connection
-	// without a response shortly after that is closed. Default: 10 s.
+	// without a response shortly after that is closed. Default: Options.ProduceTimeout.
 	RequestTimeout time.Duration
 	// Patience is how long unwritten records are retried before they fail as transient. Records
 	// that may have been written are retried until the outcome is known. Default: 3 s.

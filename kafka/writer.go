@@ -19,7 +19,7 @@ var errNoOffset = errors.New("the record was written, but the broker returned no
 
 const (
 	writeRetryTimeout = 5 * time.Second
-	// writeDrainTimeout is how long Finish allows for acknowledgements.
+	// writeDrainTimeout is the least time that Finish allows for acknowledgements.
 	writeDrainTimeout = 30 * time.Second
 	// writeBytes and maxPendingWrites bound the records whose result has not been received.
 	writeBytes       = 32 << 20
@@ -40,6 +40,7 @@ type Written struct {
 // Results.
 type Writer struct {
 	topic    string
+	drain    time.Duration // long enough for a request to time out and be sent again
 	producer *produce.Producer
 	slots    chan struct{}        // one for each record in flight
 	acked    chan *produce.Result // as large as slots, so the sink never blocks
@@ -63,6 +64,7 @@ func NewWriter(ctx context.Context, o Options, topic string, largest int) (*Writ
 	w := &Writer{
 		topic: topic, slots: make(chan struct{}, room), acked: make(chan *produce.Result, room),
 		stopped: make(chan struct{}), results: make(chan Written), closing: make(chan struct{}),
+		drain: max(writeDrainTimeout, 2*o.ProduceTimeout),
 	}
 	producer, err := produce.NewTracking(produce.Options{Options: o.forConnection(), Patience: writeRetryTimeout}, w.sink)
 	if err != nil {
@@ -129,7 +131,7 @@ func (w *Writer) sink(acks []forward.Ack) {
 }
 
 // Finish ends writing without blocking. Results closes after the last record's result.
-func (w *Writer) Finish() { w.finish.Do(func() { go w.closeProducer(writeDrainTimeout) }) }
+func (w *Writer) Finish() { w.finish.Do(func() { go w.closeProducer(w.drain) }) }
 
 func (w *Writer) closeProducer(within time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), within)

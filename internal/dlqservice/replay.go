@@ -46,7 +46,11 @@ type replayProducers struct {
 
 // Open implements deadletter.Outlets.
 func (o replayProducers) Open(topic string) (deadletter.Outlet, error) {
-	x, err := kafka.NewTransactor(kafka.TransactorOptions{ProducerOptions: o.options, ID: o.name + "." + topic}, o.log, nil)
+	x, err := kafka.NewTransactor(kafka.TransactorOptions{
+		ProducerOptions: o.options, ID: o.name + "." + topic,
+		// A transaction must outlast one slow request.
+		Timeout: max(kafka.DefaultTransactionTimeout, 2*o.options.ProduceTimeout),
+	}, o.log, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -23,6 +23,7 @@ func Cluster(c *config.Config, log *zap.Logger) kafka.Options {
 		Brokers: c.Kafka.Brokers, ClientID: c.Kafka.ClientID, Version: c.Kafka.Version,
 		MetadataRefresh: c.Kafka.MetadataRefresh, Security: kafka.NewSecurity(security, log),
 		MaxDecompressedBatch: int64(c.Kafka.MaxDecompressedBatch),
+		ProduceTimeout:       c.Forward.RequestTimeout, MaxRequestBytes: int(c.Forward.MaxRequestSize),
 	}
 }
 

@@ -45,6 +45,8 @@ type Options struct {
 	Dialer               Dialer
 	Security             *Security
 	MaxDecompressedBatch int64
+	ProduceTimeout       time.Duration
+	MaxRequestBytes      int
 }
 
 // Validate reports all invalid options.

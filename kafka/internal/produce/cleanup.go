@@ -2,6 +2,10 @@ package produce
 
 import "time"
 
+// leaderCheckAfter is when an unanswered request makes the loop look for a new leader. A failover
+// must not wait for a long request timeout.
+const leaderCheckAfter = 5 * time.Second
+
 // cleanup refreshes old metadata and drops idle topics and connections.
 func (l *eventLoop) cleanup(now time.Time) {
 	l.nextCleanup = now.Add(cleanupEvery)
@@ -13,7 +17,7 @@ func (l *eventLoop) cleanup(now time.Time) {
 		case t.count > 0 && now.Sub(t.usedAt) < topicIdle && now.Sub(t.refreshedAt) > l.opts.RefreshInterval():
 			l.refreshMetadata(t, now)
 			// One large record may have lowered the limit, or the topic's limit was raised.
-			t.limit = min(2*t.limit, l.opts.MaxBatchBytes)
+			t.limit = min(2*t.limit, l.batchLimit())
 		}
 	}
 	for _, n := range l.nodes {
@@ -24,6 +28,11 @@ func (l *eventLoop) cleanup(now time.Time) {
 			}
 			if c.up && len(c.sent) == 0 && now.Sub(c.lastUse) > limit {
 				l.closeConn(c)
+			}
+			if len(c.sent) > 0 && now.Sub(c.headSince()) > leaderCheckAfter {
+				for _, a := range c.sent[0].parts {
+					l.refreshMetadata(a.batch.part.topic, now)
+				}
 			}
 		}
 	}

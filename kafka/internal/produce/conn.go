@@ -19,6 +19,7 @@ const maxInFlight = 5
 type conn struct {
 	node     *node
 	link     *connection.Link
+	socket   *socket
 	requests chan *request // capacity maxInFlight, so the loop never blocks
 	quit     chan struct{} // closed by the loop: no request will follow
 

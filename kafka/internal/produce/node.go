@@ -10,9 +10,6 @@ import (
 )
 
 const (
-	// requestBytes is small enough to overlap encoding with the broker's work, and large enough to
-	// amortize the cost of a request.
-	requestBytes = 1 << 20
 	// slowConnections is the limit per broker. Further isolated partitions take turns.
 	slowConnections = 8
 	// connIdle is below the brokers' ten-minute idle timeout, which would force a resend.
@@ -184,9 +181,9 @@ func (l *eventLoop) freeSlow(n *node, now time.Time) *conn {
 }
 
 func (l *eventLoop) buildRequest(n *node) *request {
-	r := new(request)
+	r, room := new(request), l.requestRoom()
 	for p := n.front(&n.ready); p != nil; p = n.front(&n.ready) {
-		if len(r.parts) > 0 && r.bytes+p.nextBatch().bytes > requestBytes {
+		if len(r.parts) > 0 && r.bytes+p.nextBatch().requestShare() > room {
 			break
 		}
 		popFront(&n.ready)
@@ -197,12 +194,12 @@ func (l *eventLoop) buildRequest(n *node) *request {
 
 // buildSlowRequest takes one isolated partition, or the ready partitions of one isolated topic.
 func (l *eventLoop) buildSlowRequest(n *node) *request {
-	r := new(request)
+	r, room := new(request), l.requestRoom()
 	first := n.front(&n.slowReady)
 	rest := n.slowReady[:0]
 	for i, p := range n.slowReady {
 		joins := i == 0 || !first.isolation.slow && !p.isolation.slow && p.topic == first.topic &&
-			p.ready && p.node == n && p.nextBatch() != nil && r.bytes+p.nextBatch().bytes <= requestBytes
+			p.ready && p.node == n && p.nextBatch() != nil && r.bytes+p.nextBatch().requestShare() <= room
 		if joins {
 			l.include(r, p)
 		} else {
@@ -223,7 +220,7 @@ func (l *eventLoop) include(r *request, p *partitionState) {
 		l.metrics.retries.Inc()
 	}
 	r.parts = append(r.parts, attempt{batch: b, try: b.tries, id: b.id, seq: b.seq})
-	r.bytes += b.bytes
+	r.bytes += b.requestShare()
 	l.metrics.batchBytes.Observe(float64(b.bytes))
 }
 
@@ -252,9 +249,11 @@ func (l *eventLoop) connect(n *node, slow bool, now time.Time) *conn {
 	c := &conn{
 		node: n, slow: slow, lastUse: now,
 		link:     connection.NewLink(l.config, n.addr),
+		socket:   &socket{maxRequest: l.opts.MaxRequestBytes},
 		requests: make(chan *request, maxInFlight),
 		quit:     make(chan struct{}),
 	}
+	c.link.Intercept(c.socket.attach)
 	l.wg.Go(func() { l.runConn(c) })
 	return c
 }

@@ -44,7 +44,7 @@ type Options struct {
 }
 
 func (o Options) withDefaults() Options {
-	o.RequestTimeout = cmp.Or(o.RequestTimeout, DefaultProduceTimeout)
+	o.RequestTimeout = cmp.Or(o.RequestTimeout, o.ProduceTimeout, DefaultProduceTimeout)
 	o.Patience = cmp.Or(o.Patience, DefaultPatience)
 	o.SlowAfter = cmp.Or(o.SlowAfter, DefaultSlowAfter)
 	o.MaxBatchBytes = cmp.Or(o.MaxBatchBytes, DefaultBatchBytes)
@@ -59,6 +59,9 @@ func (o Options) validate() error {
 	}
 	if o.MaxBatchBytes < 0 || o.MaxBatchRecords < 0 {
 		errs = append(errs, fmt.Errorf("batch limits of %d bytes and %d records are negative", o.MaxBatchBytes, o.MaxBatchRecords))
+	}
+	if o.MaxRequestBytes != 0 && o.MaxRequestBytes < minRequestLimit {
+		errs = append(errs, fmt.Errorf("request limit of %d bytes is below %d: check forward.max_request_size", o.MaxRequestBytes, minRequestLimit))
 	}
 	if durations := []time.Duration{o.Linger, o.RequestTimeout, o.Patience, o.SlowAfter}; slices.Min(durations) < 0 {
 		errs = append(errs, fmt.Errorf("a duration of the producer is negative: %v", slices.Min(durations)))

@@ -27,7 +27,7 @@ const (
 func (l *eventLoop) topic(name string, now time.Time) *topicState {
 	t := l.topics[name]
 	if t == nil {
-		t = &topicState{name: name, limit: l.opts.MaxBatchBytes, usedAt: now}
+		t = &topicState{name: name, limit: l.batchLimit(), usedAt: now}
 		l.topics[name] = t
 	}
 	return t
