@@ -273,10 +273,10 @@ forward:
   request_timeout: 10s
   # max_request_size limits a whole produce request, after compression, wherever request_timeout
   # applies. A record that does not fit even when compressed is dead-lettered as
-  # RECORD_TOO_LARGE, without its payload. An empty value leaves the limit to the brokers.
-  # Azure Event Hubs needs less than 1046528.
-  # Range: 64KiB to 100MiB.
-  max_request_size: ""
+  # RECORD_TOO_LARGE, without its payload. 0 leaves the limit to the brokers; otherwise the
+  # minimum is 64KiB. Azure Event Hubs needs less than 1046528.
+  # Range: 0 to 100MiB.
+  max_request_size: 0
 
 # commit configures how progress is stored in the consumer group.
 commit:

@@ -35,18 +35,27 @@ type Forward struct {
 	// without a response is sent again, and the broker deduplicates it. It applies to forwarded
 	// records, dead letters, replays and commands that produce. Azure Event Hubs needs more than 20s.
 	// Default: 10s.
-	RequestTimeout time.Duration `mapstructure:"request_timeout" range:"1s..5m"`
+	RequestTimeout time.Duration `mapstructure:"request_timeout" range:"1s..5m" optional:"true"`
 	// MaxRequestSize limits a whole produce request, after compression, wherever request_timeout
 	// applies. A record that does not fit even when compressed is dead-lettered as
-	// RECORD_TOO_LARGE, without its payload. An empty value leaves the limit to the brokers.
-	// Azure Event Hubs needs less than 1046528.
-	// Default: none.
-	MaxRequestSize Bytes `mapstructure:"max_request_size" range:"64KiB..100MiB" optional:"true"`
+	// RECORD_TOO_LARGE, without its payload. 0 leaves the limit to the brokers; otherwise the
+	// minimum is 64KiB. Azure Event Hubs needs less than 1046528.
+	// Default: 0.
+	MaxRequestSize Bytes `mapstructure:"max_request_size" range:"0..100MiB"`
 }
 
 func defaultForward() Forward {
 	return Forward{
 		Timestamp: "now", GiveUpAfter: 10 * time.Minute, MaxLanes: 1000,
 		Compression: "none", Linger: 5 * time.Millisecond, RequestTimeout: 10 * time.Second,
+	}
+}
+
+// minRequestSize is the producer's: a request must hold a batch, or a dead letter without its payload.
+const minRequestSize Bytes = 64 << 10
+
+func (c *Config) checkForward(p *problems) {
+	if size := c.Forward.MaxRequestSize; size > 0 && size < minRequestSize {
+		p.add("forward.max_request_size", size.String(), "want at least "+minRequestSize.String()+", or 0 for no limit")
 	}
 }

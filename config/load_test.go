@@ -100,7 +100,7 @@ shutdown: {drain_timeout: 3s}
 	}, c.Sources)
 	require.Equal(t, Targets{Allow: []string{"orders"}, Deny: []string{"secret*"}, AllowSources: true, MaxHops: 3}, c.Targets)
 	require.Equal(t, Memory{Budget: 2 * gib, MaxInFlight: 64 * mib}, c.Memory)
-	require.Equal(t, Forward{Timestamp: "source", GiveUpAfter: time.Minute, MaxLanes: 5, Compression: "lz4"}, c.Forward)
+	require.Equal(t, Forward{Timestamp: "source", GiveUpAfter: time.Minute, MaxLanes: 5, Compression: "lz4", RequestTimeout: 10 * time.Second}, c.Forward)
 	require.Equal(t, Commit{Interval: 250 * time.Millisecond, MetadataLimit: 8192, Format: "ds1"}, c.Commit)
 	require.Equal(t, Clock{MaxSkew: 10 * time.Second, OnJump: "send"}, c.Clock)
 	require.Equal(t, HTTP{Listen: ":9999", PProf: true}, c.HTTP)
@@ -154,7 +154,7 @@ func TestEveryKeyOutsideListsCanBeSetByEnvironment(t *testing.T) {
 			}
 		})
 	}
-	require.Len(t, settable(configType, ""), 66, "45 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
+	require.Len(t, settable(configType, ""), 68, "47 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
 }
 
 func TestASecretOfTheEnvironmentReplacesTheFilesOfTheConfiguration(t *testing.T) {

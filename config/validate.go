@@ -28,6 +28,7 @@ func (c *Config) check() problems {
 	if c.Memory.MaxInFlight > c.Memory.Budget {
 		p.add("memory.max_in_flight", c.Memory.MaxInFlight.String(), fmt.Sprintf("want at most memory.budget (%v)", c.Memory.Budget))
 	}
+	c.checkForward(&p)
 	c.checkCommit(&p)
 	c.checkDeadLetters(&p)
 	if !validAddress(c.HTTP.Listen, true) {

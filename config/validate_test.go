@@ -63,6 +63,7 @@ func TestEveryRuleNamesPathValueAndWhatWouldBeRight(t *testing.T) {
 		"forward: {timestamp: later}":                                       `forward.timestamp is "later" (scheduler.yaml:1): want now or source`,
 		"forward: {compression: zip}":                                       `forward.compression is "zip" (scheduler.yaml:1): want none, lz4, snappy, gzip or zstd`,
 		"forward: {linger: 2s}":                                             `forward.linger is "2s" (scheduler.yaml:1): want 0s to 1s`,
+		"forward: {max_request_size: 1000}":                                 `forward.max_request_size is "1000" (scheduler.yaml:1): want at least 64KiB, or 0 for no limit`,
 		"forward: {max_lanes: 0}":                                           `forward.max_lanes is "0" (scheduler.yaml:1): want 1 to 100000`,
 		"forward: {give_up_after: ever}":                                    `forward.give_up_after is "ever" (scheduler.yaml:1): want a duration with a unit, such as 500ms, 30s, 5m, 1h or 90d`,
 		"forward:\n  keep_scheduling_headers: true":                         `forward.keep_scheduling_headers is "true" (scheduler.yaml:2): want false, since sources[1] is a retry source, where left-over headers would count as new requests`,

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/delay"
@@ -119,7 +120,7 @@ func TestLongTimeoutDoesNotDelayFollowingANewLeader(t *testing.T) {
 		t.Skip("waits for a response to be overdue")
 	}
 	t.Parallel()
-	c := testkafka.Fake(t)
+	c := testkafka.Fake(t, kfake.NumBrokers(2))
 	c.CreateTopic("a", 1, nil)
 	arrived, gate := make(chan struct{}), make(chan struct{})
 	defer close(gate)
