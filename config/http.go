@@ -55,14 +55,32 @@ func (h HTTP) Loopback() bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
+// Unprotected says what other machines can read because no token is set. It returns "" on
+// loopback or with a token.
+func (c *Config) Unprotected() string {
+	if c.HTTP.Loopback() || c.HTTP.Guarded() {
+		return ""
+	}
+	// /v1/pending withholds keys, names, headers and payloads from such clients by itself.
+	rest := "status, metrics and the targets and due times of pending records"
+	if c.HTTP.PProf {
+		rest = "Go profiles (/debug/pprof), " + rest
+	}
+	const letters = "the payloads, keys, headers and error messages of dead letters (/v1/dead-letters)"
+	if c.DeadLetters.Enabled {
+		return letters + ", as well as " + rest
+	}
+	return rest + `; "scheduler dlq run" also serves ` + letters
+}
+
 // exposed warns of what the HTTP server gives to other machines.
 func (c *Config) exposed() []string {
-	switch {
-	case c.HTTP.Loopback():
-	case !c.HTTP.Guarded():
-		return []string{fmt.Sprintf("http.listen (%s) can be reached from other machines, and without http.token_file anyone can read status and metrics", c.HTTP.Listen)}
-	case !c.HTTP.TLS.Enabled():
-		return []string{fmt.Sprintf("http.listen (%s) can be reached from other machines, and without http.tls the token can be read on the network", c.HTTP.Listen)}
+	reachable := fmt.Sprintf("http.listen (%s) can be reached from other machines", c.HTTP.Listen)
+	if what := c.Unprotected(); what != "" {
+		return []string{reachable + ", and without http.token_file anyone can read " + what}
+	}
+	if !c.HTTP.Loopback() && !c.HTTP.TLS.Enabled() {
+		return []string{reachable + ", and without http.tls the token can be read on the network"}
 	}
 	return nil
 }

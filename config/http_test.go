@@ -1,0 +1,22 @@
+package config
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestWarningNamesWhatIsServedWithoutAToken(t *testing.T) {
+	const payloads = "the payloads, keys, headers and error messages of dead letters"
+	for text, want := range map[string]string{
+		"http: {listen: ':8080'}":                                  "pending records; \"scheduler dlq run\" also serves " + payloads,
+		"{http: {listen: ':8080'}, dead_letters: {enabled: true}}": "anyone can read " + payloads,
+		"http: {listen: ':8080', pprof: true}":                     "anyone can read Go profiles",
+	} {
+		warnings := load(t, text).Warnings()
+		require.Len(t, warnings, 1)
+		require.Contains(t, warnings[0], want)
+	}
+	require.Empty(t, load(t, "{http: {pprof: true}, dead_letters: {enabled: true}}").Unprotected())
+	require.Empty(t, load(t, "{http: {listen: ':8080', token: x}, dead_letters: {enabled: true}}").Unprotected())
+}
