@@ -60,6 +60,7 @@ scheduler, give it a different http.listen address.`,
 	}
 	s := command.ConfigFlags(c)
 	c.RunE = s.RunE(func(cfg *config.Config, _ []string) error {
+		cfg.DeadLetters.Enabled = true // so that the warnings are those of a DLQ service
 		return command.Serve(c, cfg, version, app.NewDesk)
 	})
 	return c
