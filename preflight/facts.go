@@ -41,6 +41,8 @@ type Settings struct {
 	Budget         int64    // memory.budget, bytes
 	MaxInFlight    int64    // memory.max_in_flight, bytes
 	MemoryNeed     int64    // what the process may take with these, bytes
+	// Unprotected is what other machines can read at Listen without a token. Empty: nothing.
+	Listen, Unprotected string
 	// Joined says that this process is a member of the group itself.
 	Joined bool
 	// Rules are digests of the settings that members must agree on, by configuration key.

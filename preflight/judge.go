@@ -10,6 +10,7 @@ import (
 // Judge gives everything that can be said of the facts, the worst first.
 func Judge(f Facts) []Finding {
 	j := &judge{Facts: f}
+	j.http()
 	if f.Unreachable != "" {
 		j.add(IDBrokers, Fail, "kafka.brokers", "no broker answers: "+f.Unreachable, "check kafka.brokers, the network, and that the brokers are up")
 		j.memory()

@@ -36,6 +36,9 @@ func (g *gatherer) check(ctx context.Context, joined bool) ([]preflight.Finding,
 	g.admin = admin
 	g.facts.Settings = Settings(g.config)
 	g.facts.Settings.Joined = joined
+	if g.full { // a running process has logged it with the other configuration warnings
+		g.facts.Settings.Listen, g.facts.Settings.Unprotected = g.config.HTTP.Listen, g.config.Unprotected()
+	}
 	g.facts.Machine = thisMachine()
 	if err := g.gather(ctx); err != nil {
 		if cause := context.Cause(ctx); cause != nil {
