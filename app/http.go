@@ -32,7 +32,11 @@ func (a *App) routes() http.Handler {
 		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 		mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
 	}
-	return a.auth.Wrap(mux, append(pendingapi.Paths(), dlqservice.Path), "/livez", "/readyz")
+	public := []string{"/livez", "/readyz"}
+	if a.config.HTTP.PublicMetrics {
+		public = append(public, "/metrics")
+	}
+	return a.auth.Wrap(mux, append(pendingapi.Paths(), dlqservice.Path), public...)
 }
 
 // readyz is 503 only when the process as a whole cannot work; with ?strict=1 also

@@ -391,6 +391,9 @@ http:
   # token_file is a file containing the token. It is reread for every request, so rotation
   # needs no restart.
   token_file: ""
+  # public_metrics serves /metrics without the token, for a Prometheus that cannot send one.
+  # Metrics have topic names, error classes and counts, but no keys or payloads.
+  public_metrics: false
   # pprof serves Go profiles under /debug/pprof. Profiles reveal what is in memory, so leave
   # it off if untrusted clients can reach the address.
   pprof: false

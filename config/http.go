@@ -22,6 +22,10 @@ type HTTP struct {
 	// needs no restart.
 	// Default: empty.
 	TokenFile string `mapstructure:"token_file"`
+	// PublicMetrics serves /metrics without the token, for a Prometheus that cannot send one.
+	// Metrics have topic names, error classes and counts, but no keys or payloads.
+	// Default: false.
+	PublicMetrics bool `mapstructure:"public_metrics"`
 	// PProf serves Go profiles under /debug/pprof. Profiles reveal what is in memory, so leave
 	// it off if untrusted clients can reach the address.
 	// Default: false.

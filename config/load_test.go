@@ -138,7 +138,7 @@ func TestEveryKeyOutsideListsCanBeSetByEnvironment(t *testing.T) {
 		"dead_letters.enabled": "true", "dead_letters.topics": "a-dlq,b", "dead_letters.store": "postgres://db/x", "dead_letters.data_dir": "/x",
 		"dead_letters.retention": "7d", "dead_letters.replay_limit": "1", "dead_letters.mask": "authorization,*card*",
 		"dead_letters.alerts.webhook": "https://chat/x", "dead_letters.alerts.secret": "x", "dead_letters.alerts.rate": "100", "dead_letters.alerts.repeat": "1h",
-		"http.listen": "localhost:1", "http.token": "x", "http.pprof": "true", "log.level": "warn", "log.format": "console", "shutdown.drain_timeout": "1s",
+		"http.listen": "localhost:1", "http.token": "x", "http.pprof": "true", "http.public_metrics": "true", "log.level": "warn", "log.format": "console", "shutdown.drain_timeout": "1s",
 	} {
 		t.Run(path, func(t *testing.T) {
 			t.Setenv(envName(path), value)
@@ -154,7 +154,7 @@ func TestEveryKeyOutsideListsCanBeSetByEnvironment(t *testing.T) {
 			}
 		})
 	}
-	require.Len(t, settable(configType, ""), 68, "47 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
+	require.Len(t, settable(configType, ""), 69, "48 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
 }
 
 func TestASecretOfTheEnvironmentReplacesTheFilesOfTheConfiguration(t *testing.T) {
