@@ -1,3 +1,5 @@
+# Generated from deploy/helm by manifests.sh. Edit a copy, or change the chart.
+#
 # Standalone schedulers as dynamic group members (docs/operations.md#membership). Replicas beyond
 # the number of source partitions are idle.
 apiVersion: apps/v1
@@ -26,9 +28,10 @@ spec:
       # Must exceed shutdown.drain_timeout plus 10 s.
       terminationGracePeriodSeconds: 45
       securityContext:
+        fsGroup: 65532
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
         seccompProfile:
           type: RuntimeDefault
       topologySpreadConstraints:
@@ -40,32 +43,37 @@ spec:
               app.kubernetes.io/name: delay-scheduler
       containers:
         - name: scheduler
-          image: registry.example.com/delay-scheduler:VERSION
+          image: "registry.example.com/delay-scheduler:VERSION"
           args: [run, -c, /etc/delay-scheduler/scheduler.yaml]
+          env:
+            - {name: SCHEDULER_HTTP_TOKEN_FILE, value: /run/secrets/http/token}
+            - {name: SCHEDULER_HTTP_PUBLIC_METRICS, value: "true"}
           ports:
             - {name: http, containerPort: 8080}
-          # Liveness ignores the brokers. A restart would not fix them, and forces a re-read of all
-          # pending records.
+          # The probes need no token. Liveness ignores the brokers, because a restart would not fix them.
           startupProbe:
-            httpGet: {path: /livez, port: http}
+            httpGet: {path: /livez, port: http, scheme: HTTP}
             periodSeconds: 1
             failureThreshold: 60
           livenessProbe:
-            httpGet: {path: /livez, port: http}
+            httpGet: {path: /livez, port: http, scheme: HTTP}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           # A pod is ready once it has joined the group, which paces rolling updates. A degraded pod
           # stays ready.
           readinessProbe:
-            httpGet: {path: /readyz, port: http}
+            httpGet: {path: /readyz, port: http, scheme: HTTP}
             periodSeconds: 5
             timeoutSeconds: 5
+          # Sized for memory.budget as in docs/memory.md. Do not set GOMEMLIMIT: the process computes
+          # its own. Set no CPU limit, because throttling makes records late.
           resources:
-            requests: {cpu: 100m, memory: 512Mi}
-            # Sized for memory.budget as in docs/memory.md. Do not set GOMEMLIMIT: the process
-            # computes its own. No CPU limit, because throttling makes records late.
-            limits: {memory: 512Mi}
+            limits:
+              memory: 512Mi
+            requests:
+              cpu: 100m
+              memory: 512Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -73,7 +81,12 @@ spec:
               drop: [ALL]
           volumeMounts:
             - {name: config, mountPath: /etc/delay-scheduler, readOnly: true}
+            - {name: secret-http, mountPath: /run/secrets/http, readOnly: true}
       volumes:
         - name: config
           configMap:
             name: delay-scheduler
+        - name: secret-http
+          secret:
+            secretName: "delay-scheduler-token"
+            defaultMode: 0440

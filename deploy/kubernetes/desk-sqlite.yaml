@@ -1,3 +1,5 @@
+# Generated from deploy/helm by manifests.sh. Edit a copy, or change the chart.
+#
 # The DLQ service as one pod, with SQLite on a volume. Use desk.yaml instead for scheduled replays,
 # or to replay from outside this pod.
 #
@@ -20,45 +22,53 @@ spec:
       labels:
         app.kubernetes.io/name: delay-scheduler-desk
       annotations:
-        prometheus.io/scrape: "true"
-        prometheus.io/port: "8080"
         prometheus.io/path: /metrics
+        prometheus.io/port: "8080"
+        prometheus.io/scheme: http
+        prometheus.io/scrape: "true"
     spec:
       automountServiceAccountToken: false
+      # Must exceed shutdown.drain_timeout plus 10 s.
       terminationGracePeriodSeconds: 45
       securityContext:
+        fsGroup: 65532
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532 # the volume is writable to that group
         seccompProfile:
           type: RuntimeDefault
       containers:
         - name: scheduler
-          image: registry.example.com/delay-scheduler:VERSION
+          image: "registry.example.com/delay-scheduler:VERSION"
           args: [dlq, run, -c, /etc/delay-scheduler/scheduler.yaml]
           env:
             - {name: SCHEDULER_DEAD_LETTERS_DATA_DIR, value: /var/lib/delay-scheduler}
+            - {name: SCHEDULER_HTTP_TOKEN_FILE, value: /run/secrets/http/token}
+            - {name: SCHEDULER_HTTP_PUBLIC_METRICS, value: "true"}
           ports:
             - {name: http, containerPort: 8080}
+          # The probes need no token. Liveness ignores the brokers, because a restart would not fix them.
           startupProbe:
-            httpGet: {path: /livez, port: http}
+            httpGet: {path: /livez, port: http, scheme: HTTP}
             periodSeconds: 1
             failureThreshold: 60
           livenessProbe:
-            httpGet: {path: /livez, port: http}
+            httpGet: {path: /livez, port: http, scheme: HTTP}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           # Fails while the store or the brokers are unavailable.
           readinessProbe:
-            httpGet: {path: /readyz, port: http}
+            httpGet: {path: /readyz, port: http, scheme: HTTP}
             periodSeconds: 5
             timeoutSeconds: 5
+          # The service needs 176 MiB. The rest is for commands run with kubectl exec.
           resources:
-            requests: {cpu: 50m, memory: 384Mi}
-            # The service needs 176 MiB. The rest is for commands run with kubectl exec.
-            limits: {memory: 384Mi}
+            limits:
+              memory: 384Mi
+            requests:
+              cpu: 50m
+              memory: 384Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -66,11 +76,16 @@ spec:
               drop: [ALL]
           volumeMounts:
             - {name: config, mountPath: /etc/delay-scheduler, readOnly: true}
+            - {name: secret-http, mountPath: /run/secrets/http, readOnly: true}
             - {name: incidents, mountPath: /var/lib/delay-scheduler}
       volumes:
         - name: config
           configMap:
             name: delay-scheduler
+        - name: secret-http
+          secret:
+            secretName: "delay-scheduler-token"
+            defaultMode: 0440
   volumeClaimTemplates:
     - metadata:
         name: incidents
@@ -78,5 +93,5 @@ spec:
         # Use block storage: SQLite's locks are unreliable on network file systems.
         accessModes: [ReadWriteOncePod]
         resources:
-          # About 2 million incidents at 0.5 kB each.
-          requests: {storage: 1Gi}
+          # An incident uses about 0.5 kB.
+          requests: {storage: "1Gi"}

@@ -1,3 +1,5 @@
+# Generated from deploy/helm by manifests.sh. Edit a copy, or change the chart.
+#
 # Scales the Deployment on index memory. Consumer lag and overdue records are poor signals
 # (docs/operations.md#autoscaling).
 #

@@ -1,3 +1,5 @@
+# Generated from deploy/helm by manifests.sh. Edit a copy, or change the chart.
+#
 # Ingress: Prometheus. Egress: brokers, DNS, and PostgreSQL for the DLQ service. Adjust the
 # namespaces and ports, and add your webhook. Kubelet probes come from the node and need no rule.
 apiVersion: networking.k8s.io/v1
@@ -13,29 +15,35 @@ spec:
   policyTypes: [Ingress, Egress]
   ingress:
     - from:
-        - namespaceSelector:
-            matchLabels:
-              kubernetes.io/metadata.name: monitoring
+      - namespaceSelector:
+          matchLabels:
+            kubernetes.io/metadata.name: monitoring
       ports:
-        - {protocol: TCP, port: http}
+      - port: http
+        protocol: TCP
   egress:
-    - to:
-        - namespaceSelector:
-            matchLabels:
-              kubernetes.io/metadata.name: kafka
-      ports:
-        - {protocol: TCP, port: 9092}
-        - {protocol: TCP, port: 9093} # TLS, on most clusters
-    - to:
-        - namespaceSelector:
-            matchLabels:
-              kubernetes.io/metadata.name: postgres
-      ports:
-        - {protocol: TCP, port: 5432}
-    - to:
-        - namespaceSelector:
-            matchLabels:
-              kubernetes.io/metadata.name: kube-system
-      ports:
-        - {protocol: UDP, port: 53}
-        - {protocol: TCP, port: 53}
+    - ports:
+      - port: 9092
+        protocol: TCP
+      - port: 9093
+        protocol: TCP
+      to:
+      - namespaceSelector:
+          matchLabels:
+            kubernetes.io/metadata.name: kafka
+    - ports:
+      - port: 5432
+        protocol: TCP
+      to:
+      - namespaceSelector:
+          matchLabels:
+            kubernetes.io/metadata.name: postgres
+    - ports:
+      - port: 53
+        protocol: UDP
+      - port: 53
+        protocol: TCP
+      to:
+      - namespaceSelector:
+          matchLabels:
+            kubernetes.io/metadata.name: kube-system

@@ -1,3 +1,5 @@
+# Generated from deploy/helm by manifests.sh. Edit a copy, or change the chart.
+#
 # Evict one pod at a time, because each eviction causes a rebalance.
 apiVersion: policy/v1
 kind: PodDisruptionBudget

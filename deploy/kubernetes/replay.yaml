@@ -1,4 +1,6 @@
-# Replays dead letters every night (docs/runbook.md). It needs the store of desk.yaml. The
+# Generated from deploy/helm by manifests.sh. Edit a copy, or change the chart.
+#
+# Replays dead letters on a schedule (docs/runbook.md). It needs the store of desk.yaml. The
 # scheduler's image has no shell, so build one that includes your --precheck program:
 #
 #   FROM alpine:3.22
@@ -23,26 +25,29 @@ spec:
           labels:
             app.kubernetes.io/name: delay-scheduler-replay
         spec:
-          restartPolicy: Never
           automountServiceAccountToken: false
+          restartPolicy: Never
           securityContext:
+            fsGroup: 65532
+            runAsGroup: 65532
             runAsNonRoot: true
             runAsUser: 65532
-            runAsGroup: 65532
-            fsGroup: 65532
             seccompProfile:
               type: RuntimeDefault
           containers:
             - name: scheduler
-              image: registry.example.com/orders-replay:VERSION
+              image: "registry.example.com/orders-replay:VERSION"
               command: [scheduler]
-              args: [dlq, replay, orders-dlq, -c, /etc/delay-scheduler/scheduler.yaml, --precheck, worth-it, --max, "500", --note, nightly, --yes]
+              args: ["dlq","replay","orders-dlq","--precheck","worth-it","--max","500","--note","nightly","-c","/etc/delay-scheduler/scheduler.yaml","--yes"]
               env:
                 - {name: SCHEDULER_DEAD_LETTERS_STORE_FILE, value: /run/secrets/incidents/url}
                 - {name: SCHEDULER_OPERATOR, value: cron}
               resources:
-                requests: {cpu: 50m, memory: 256Mi}
-                limits: {memory: 256Mi}
+                limits:
+                  memory: 256Mi
+                requests:
+                  cpu: 50m
+                  memory: 256Mi
               securityContext:
                 allowPrivilegeEscalation: false
                 readOnlyRootFilesystem: true
@@ -50,12 +55,12 @@ spec:
                   drop: [ALL]
               volumeMounts:
                 - {name: config, mountPath: /etc/delay-scheduler, readOnly: true}
-                - {name: incidents, mountPath: /run/secrets/incidents, readOnly: true}
+                - {name: secret-incidents, mountPath: /run/secrets/incidents, readOnly: true}
           volumes:
             - name: config
               configMap:
                 name: delay-scheduler
-            - name: incidents
+            - name: secret-incidents
               secret:
-                secretName: delay-scheduler-incidents
+                secretName: "delay-scheduler-incidents"
                 defaultMode: 0440

@@ -1,6 +1,7 @@
+# Generated from deploy/helm by manifests.sh. Edit a copy, or change the chart.
+#
 # Used for scraping /metrics and as the StatefulSet's governing service. It is headless because
-# metrics are per pod. The port has no authentication by default; networkpolicy.yaml restricts
-# access.
+# metrics are per pod.
 apiVersion: v1
 kind: Service
 metadata:
@@ -11,6 +12,7 @@ metadata:
     prometheus.io/scrape: "true"
     prometheus.io/port: "8080"
     prometheus.io/path: /metrics
+    prometheus.io/scheme: http
 spec:
   clusterIP: None
   # Keep scraping pods that are not ready.

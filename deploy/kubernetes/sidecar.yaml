@@ -2,6 +2,8 @@
 # Always. It starts before the service and stops after it, so it also reads records written during
 # shutdown. All pods of the service share one group, which no other service may use. The members are
 # dynamic, because pod names change.
+#
+#   kubectl create secret generic orders-delay-scheduler-token --from-literal=token="$(openssl rand -hex 32)"
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -29,6 +31,8 @@ spec:
           env:
             # Containers of a pod share their ports, and 8080 is often the service's.
             - {name: SCHEDULER_HTTP_LISTEN, value: "0.0.0.0:8089"}
+            - {name: SCHEDULER_HTTP_TOKEN_FILE, value: /run/secrets/http/token}
+            - {name: SCHEDULER_HTTP_PUBLIC_METRICS, value: "true"}
           ports:
             - {name: scheduler-http, containerPort: 8089}
           # The service starts once this probe succeeds. The probe does not depend on the brokers.
@@ -60,6 +64,7 @@ spec:
               drop: [ALL]
           volumeMounts:
             - {name: config, mountPath: /etc/delay-scheduler, readOnly: true}
+            - {name: scheduler-token, mountPath: /run/secrets/http, readOnly: true}
       containers:
         # Replace this with your service.
         - name: orders
@@ -75,3 +80,6 @@ spec:
         - name: config
           configMap:
             name: orders-delay-scheduler # sidecar-configmap.yaml
+        - name: scheduler-token
+          secret:
+            secretName: orders-delay-scheduler-token

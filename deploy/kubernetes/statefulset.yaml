@@ -1,3 +1,5 @@
+# Generated from deploy/helm by manifests.sh. Edit a copy, or change the chart.
+#
 # Standalone schedulers as static group members, which restart without a rebalance
 # (docs/operations.md#membership). The partitions of a removed pod stay unread for
 # group.session_timeout, so run this after scaling down:
@@ -26,16 +28,26 @@ spec:
       # Must exceed shutdown.drain_timeout plus 10 s.
       terminationGracePeriodSeconds: 45
       securityContext:
+        fsGroup: 65532
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
         seccompProfile:
           type: RuntimeDefault
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: delay-scheduler
       containers:
         - name: scheduler
-          image: registry.example.com/delay-scheduler:VERSION
+          image: "registry.example.com/delay-scheduler:VERSION"
           args: [run, -c, /etc/delay-scheduler/scheduler.yaml]
           env:
+            - {name: SCHEDULER_HTTP_TOKEN_FILE, value: /run/secrets/http/token}
+            - {name: SCHEDULER_HTTP_PUBLIC_METRICS, value: "true"}
             - name: SCHEDULER_GROUP_INSTANCE_ID
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
@@ -44,28 +56,30 @@ spec:
             - {name: SCHEDULER_GROUP_SESSION_TIMEOUT, value: 2m}
           ports:
             - {name: http, containerPort: 8080}
-          # Liveness ignores the brokers. A restart would not fix them, and forces a re-read of all
-          # pending records.
+          # The probes need no token. Liveness ignores the brokers, because a restart would not fix them.
           startupProbe:
-            httpGet: {path: /livez, port: http}
+            httpGet: {path: /livez, port: http, scheme: HTTP}
             periodSeconds: 1
             failureThreshold: 60
           livenessProbe:
-            httpGet: {path: /livez, port: http}
+            httpGet: {path: /livez, port: http, scheme: HTTP}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           # A pod is ready once it has joined the group, which paces rolling updates. A degraded pod
           # stays ready.
           readinessProbe:
-            httpGet: {path: /readyz, port: http}
+            httpGet: {path: /readyz, port: http, scheme: HTTP}
             periodSeconds: 5
             timeoutSeconds: 5
+          # Sized for memory.budget as in docs/memory.md. Do not set GOMEMLIMIT: the process computes
+          # its own. Set no CPU limit, because throttling makes records late.
           resources:
-            requests: {cpu: 100m, memory: 512Mi}
-            # Sized for memory.budget as in docs/memory.md. Do not set GOMEMLIMIT: the process
-            # computes its own. No CPU limit, because throttling makes records late.
-            limits: {memory: 512Mi}
+            limits:
+              memory: 512Mi
+            requests:
+              cpu: 100m
+              memory: 512Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -73,7 +87,12 @@ spec:
               drop: [ALL]
           volumeMounts:
             - {name: config, mountPath: /etc/delay-scheduler, readOnly: true}
+            - {name: secret-http, mountPath: /run/secrets/http, readOnly: true}
       volumes:
         - name: config
           configMap:
             name: delay-scheduler
+        - name: secret-http
+          secret:
+            secretName: "delay-scheduler-token"
+            defaultMode: 0440

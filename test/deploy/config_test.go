@@ -1,6 +1,9 @@
 package deploy
 
 import (
+	"crypto/x509"
+	"encoding/pem"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -28,7 +31,11 @@ type effective struct {
 		Budget      string
 		MaxInFlight string `json:"max_in_flight"`
 	}
-	HTTP        struct{ Listen string }
+	HTTP struct {
+		Listen        string
+		TokenFile     string `json:"token_file"`
+		PublicMetrics bool   `json:"public_metrics"`
+	}
 	DeadLetters struct {
 		Enabled bool
 		DataDir string `json:"data_dir"`
@@ -38,17 +45,62 @@ type effective struct {
 	}
 }
 
+// secretFile matches the path of a mounted secret.
+var secretFile = regexp.MustCompile(`/run/secrets/[\w./-]+`)
+
+// secretText is the content of every secret that is no certificate or URL.
+const secretText = "not-a-real-secret"
+
+// install writes a configuration and the secrets that it names into a temporary directory.
+func install(t *testing.T, text string, env []string) (path string, localEnv []string) {
+	t.Helper()
+	dir := t.TempDir()
+	local := func(mounted string) string {
+		content := secretText
+		switch filepath.Base(mounted) {
+		case "url":
+			content = "postgres://user:password@127.0.0.1:1/incidents"
+		case "webhook":
+			content = "https://127.0.0.1:1/hook"
+		case "ca.crt", "tls.crt", "tls.key":
+			content = keyPair(t)[filepath.Ext(mounted)]
+		}
+		path := filepath.Join(dir, mounted)
+		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
+		require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
+		return path
+	}
+	for _, e := range env {
+		localEnv = append(localEnv, secretFile.ReplaceAllStringFunc(e, local))
+	}
+	path = filepath.Join(dir, "scheduler.yaml")
+	require.NoError(t, os.WriteFile(path, []byte(secretFile.ReplaceAllStringFunc(text, local)), 0o600))
+	return path, localEnv
+}
+
+// keyPair returns the certificate and key of httptest as PEM, by file extension.
+func keyPair(t *testing.T) map[string]string {
+	t.Helper()
+	server := httptest.NewTLSServer(nil)
+	defer server.Close()
+	pair := server.TLS.Certificates[0]
+	key, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
+	require.NoError(t, err)
+	return map[string]string{
+		".crt": string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: pair.Certificate[0]})),
+		".key": string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})),
+	}
+}
+
 // load gives what the program makes of a file and an environment. A mistake or a warning
 // fails the test.
 func load(t *testing.T, text string, env []string) effective {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "scheduler.yaml")
-	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+	path, env := install(t, text, env)
 	_, warnings := said(t, env, "config", "validate", "-c", path)
 	for line := range strings.Lines(warnings) {
-		// Token and certificate are secrets of whoever deploys; who reaches the port is for
-		// the network policy to say.
-		require.Contains(t, line, "http.token_file", "a warning of scheduler config validate")
+		// The certificate is left to whoever deploys. TestEveryServerHasATokenFromASecret checks the token.
+		require.Regexp(t, `http\.(tls|token_file)`, line, "a warning of scheduler config validate")
 	}
 	var e effective
 	require.NoError(t, yaml.Unmarshal([]byte(scheduler(t, env, "config", "show", "-c", path)), &e))

@@ -1,9 +1,7 @@
 package deploy
 
 import (
-	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -13,26 +11,13 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// deskEnv is the environment of a container that uses the incident store. Its secret is a
-// file here.
-func deskEnv(t *testing.T, c corev1.Container) []string {
-	t.Helper()
-	url := filepath.Join(t.TempDir(), "url")
-	require.NoError(t, os.WriteFile(url, []byte("postgres://user:password@host/incidents"), 0o600))
-	env := environment(t, c)
-	for i := range env {
-		env[i] = strings.Replace(env[i], "/run/secrets/incidents/url", url, 1)
-	}
-	return env
-}
-
 func TestDeskFitsTheConfiguration(t *testing.T) {
 	s := all(t)
 	for name, template := range map[string]corev1.PodTemplateSpec{"desk": s.desk.Spec.Template, "desk with SQLite": s.deskSQLite.Spec.Template} {
 		t.Run(name, func(t *testing.T) {
 			pod := template.Spec
 			c, _ := schedulerOf(t, pod)
-			e := load(t, s.config.Data["scheduler.yaml"], deskEnv(t, c))
+			e := load(t, s.config.Data["scheduler.yaml"], environment(t, c))
 			require.Equal(t, []string{"dlq", "run", "-c", "/etc/delay-scheduler/scheduler.yaml"}, c.Args)
 			require.Greater(t, time.Duration(*pod.TerminationGracePeriodSeconds)*time.Second, e.drain(t)+leaving)
 			require.Equal(t, e.port(t), c.Ports[0].ContainerPort)

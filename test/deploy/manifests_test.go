@@ -28,16 +28,26 @@ const manifests = "deploy/kubernetes"
 func decode[T any](t *testing.T, name, kind string) *T {
 	t.Helper()
 	text := []byte(file(t, filepath.Join(manifests, name)))
+	require.Equal(t, kind, kindOf(t, text), name)
+	into := new(T)
+	decodeInto(t, text, into)
+	return into
+}
+
+func kindOf(t *testing.T, text []byte) string {
+	t.Helper()
 	var is metav1.TypeMeta
 	require.NoError(t, yaml.Unmarshal(text, &is))
-	require.Equal(t, kind, is.APIVersion+" "+is.Kind, name)
-	into := new(T)
+	return is.APIVersion + " " + is.Kind
+}
+
+func decodeInto(t *testing.T, text []byte, into any) {
+	t.Helper()
 	converted, err := yaml.YAMLToJSONStrict(text)
-	require.NoError(t, err, name)
+	require.NoError(t, err, "%s", text)
 	strict, err := kjson.UnmarshalStrict(converted, into)
-	require.NoError(t, err, name)
-	require.Empty(t, strict, name)
-	return into
+	require.NoError(t, err, "%s", text)
+	require.Empty(t, strict, "%s", text)
 }
 
 // set is everything in the directory.
@@ -53,6 +63,7 @@ type set struct {
 	autoscaling   *autoscalingv2.HorizontalPodAutoscaler
 	desk          *appsv1.Deployment
 	deskSQLite    *appsv1.StatefulSet
+	deskService   *corev1.Service
 	replay        *batchv1.CronJob
 }
 
@@ -70,6 +81,7 @@ func all(t *testing.T) set {
 		autoscaling:   decode[autoscalingv2.HorizontalPodAutoscaler](t, "hpa.yaml", "autoscaling/v2 HorizontalPodAutoscaler"),
 		desk:          decode[appsv1.Deployment](t, "desk.yaml", "apps/v1 Deployment"),
 		deskSQLite:    decode[appsv1.StatefulSet](t, "desk-sqlite.yaml", "apps/v1 StatefulSet"),
+		deskService:   decode[corev1.Service](t, "desk-service.yaml", "v1 Service"),
 		replay:        decode[batchv1.CronJob](t, "replay.yaml", "batch/v1 CronJob"),
 	}
 }
@@ -81,7 +93,7 @@ func TestEveryManifestIsDecodedStrictly(t *testing.T) {
 	known := map[string]bool{
 		"configmap.yaml": true, "deployment.yaml": true, "sidecar.yaml": true, "statefulset.yaml": true, "service.yaml": true,
 		"poddisruptionbudget.yaml": true, "networkpolicy.yaml": true, "hpa.yaml": true, "README.md": true,
-		"desk.yaml": true, "desk-sqlite.yaml": true, "replay.yaml": true, "sidecar-configmap.yaml": true,
+		"desk.yaml": true, "desk-service.yaml": true, "desk-sqlite.yaml": true, "replay.yaml": true, "sidecar-configmap.yaml": true,
 	}
 	for _, e := range entries {
 		require.True(t, known[e.Name()], "%s is not tested", e.Name())
@@ -163,11 +175,7 @@ func TestSidecarHasItsOwnGroupAndSources(t *testing.T) {
 func requireMounted(t *testing.T, config *corev1.ConfigMap, pod corev1.PodSpec, c corev1.Container) {
 	t.Helper()
 	require.Equal(t, []string{"run", "-c", "/etc/delay-scheduler/scheduler.yaml"}, c.Args)
-	require.Len(t, c.VolumeMounts, 1)
-	require.Equal(t, "/etc/delay-scheduler", c.VolumeMounts[0].MountPath)
-	require.Len(t, pod.Volumes, 1)
-	require.Equal(t, c.VolumeMounts[0].Name, pod.Volumes[0].Name)
-	require.Equal(t, config.Name, pod.Volumes[0].ConfigMap.Name)
+	require.Equal(t, config.Name, volumeOf(t, pod, mountsOf(c)["/etc/delay-scheduler"]).ConfigMap.Name)
 }
 
 func TestPodsAreHardened(t *testing.T) {
@@ -253,6 +261,8 @@ func TestSelectorsChooseTheSchedulersPods(t *testing.T) {
 		require.Equal(t, c.Ports[0].Name, s.service.Spec.Ports[0].TargetPort.StrVal)
 		require.Equal(t, c.Ports[0].Name, s.network.Spec.Ingress[0].Ports[0].Port.StrVal)
 	}
+	require.Equal(t, s.desk.Spec.Template.Labels, s.deskService.Spec.Selector)
+	require.Equal(t, s.deskService.Name, s.deskSQLite.Spec.ServiceName)
 	require.Equal(t, "None", s.service.Spec.ClusterIP)
 	require.Equal(t, s.deployment.Name, s.autoscaling.Spec.ScaleTargetRef.Name)
 	require.Equal(t, "Deployment", s.autoscaling.Spec.ScaleTargetRef.Kind, "a static member that is scaled away leaves its partitions unread")

@@ -1,0 +1,13 @@
+# The values of the plain manifests in deploy/kubernetes.
+config:
+  targets:
+    allow: [orders, orders-*-redelivery]
+# A checksum would not follow edits of configmap.yaml.
+restartOnConfigChange: false
+token: {existingSecret: delay-scheduler-token}
+networkPolicy: {enabled: true}
+dlq: {enabled: true, postgresSecret: delay-scheduler-incidents}
+replay:
+  enabled: true
+  image: registry.example.com/orders-replay:VERSION
+  args: [orders-dlq, --precheck, worth-it, --max, "500", --note, nightly]

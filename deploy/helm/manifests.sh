@@ -1,0 +1,23 @@
+#!/usr/bin/env bash
+# Generates the plain manifests from the chart, into deploy/kubernetes or the given directory.
+set -euo pipefail
+chart=$(dirname "$0")
+out=${1:-$chart/../kubernetes}
+helm=$("$chart/../../test/deploy/helm.sh")
+
+# render FILE [FLAG...]
+render() {
+	local file=$1 text
+	shift
+	# Helm's versions differ in the empty lines around a document.
+	text=$("$helm" template delay-scheduler "$chart" -f "$chart/manifests-values.yaml" --show-only "templates/$file" "$@" |
+		grep -v -e '^---$' -e '^# Source: ' -e '^$')
+	printf '# Generated from deploy/helm by manifests.sh. Edit a copy, or change the chart.\n#\n%s\n' "$text" >"$out/$file"
+}
+
+for name in configmap service deployment poddisruptionbudget networkpolicy desk desk-service replay; do
+	render "$name.yaml"
+done
+render statefulset.yaml --set kind=StatefulSet
+render hpa.yaml --set autoscaling.enabled=true
+render desk-sqlite.yaml --set dlq.postgresSecret= --set replay.enabled=false

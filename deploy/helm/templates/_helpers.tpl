@@ -1,0 +1,79 @@
+{{/* 45 characters leave room for "-replay" in a CronJob's name, which has at most 52. */}}
+{{- define "delay-scheduler.name" -}}
+{{- $name := .Release.Name -}}
+{{- if not (contains "delay-scheduler" $name) }}{{ $name = printf "%s-delay-scheduler" $name }}{{ end -}}
+{{- .Values.fullnameOverride | default $name | trunc 45 | trimSuffix "-" -}}
+{{- end }}
+
+{{/* The label that selects a workload's pods. It takes the workload's name. */}}
+{{- define "delay-scheduler.label" -}}
+app.kubernetes.io/name: {{ toYaml . }}
+{{- end }}
+
+{{/* It takes the object's name. */}}
+{{- define "delay-scheduler.metadata" -}}
+metadata:
+  name: {{ toYaml . }}
+  labels:
+    {{ include "delay-scheduler.label" . }}
+{{- end }}
+
+{{- define "delay-scheduler.tokenSecret" -}}
+{{ .Values.token.existingSecret | default (printf "%s-token" (include "delay-scheduler.name" .)) }}
+{{- end }}
+
+{{- define "delay-scheduler.serviceAccount" -}}
+{{ .Values.serviceAccount.name | default (ternary (include "delay-scheduler.name" .) "" .Values.serviceAccount.create) }}
+{{- end }}
+
+{{/* Returns a key of scheduler.yaml, or nothing. It takes the root and the key's dotted path. */}}
+{{- define "delay-scheduler.setting" -}}
+{{- $path := index . 1 -}}
+{{- $config := (first .).Values.config | default dict -}}
+{{- $value := $config -}}
+{{- range splitList "." $path }}{{ $value = ternary $value dict (kindIs "map" $value) }}{{ $value = get $value . }}{{ end -}}
+{{- $value | default (get $config $path) | default "" -}}
+{{- end }}
+
+{{- define "delay-scheduler.scheme" -}}
+{{ if include "delay-scheduler.setting" (list . "http.tls.cert_file") }}https{{ else }}http{{ end }}
+{{- end }}
+
+{{- define "delay-scheduler.scrapeAnnotations" -}}
+{{- if .Values.metrics.public -}}
+prometheus.io/scrape: "true"
+prometheus.io/port: "8080"
+prometheus.io/path: /metrics
+prometheus.io/scheme: {{ include "delay-scheduler.scheme" . }}
+{{- end -}}
+{{- end }}
+
+{{/* Rejects values that Kubernetes would accept and that would not work. */}}
+{{- define "delay-scheduler.validate" -}}
+{{- $v := .Values -}}
+{{- range $key, $fix := dict
+  "group.instance_id" "all pods would share it and fence each other: set kind to StatefulSet instead"
+  "http.listen" "the pods listen on 0.0.0.0:8080: remove it"
+  "http.token" "the token comes from a Secret: set token.existingSecret instead"
+  "http.token_file" "the token comes from a Secret: set token.existingSecret instead"
+  "http.public_metrics" "the annotations depend on it: set metrics.public instead"
+  "dead_letters.store" "the URL comes from a Secret: set dlq.postgresSecret instead"
+  "dead_letters.store_file" "the URL comes from a Secret: set dlq.postgresSecret instead" -}}
+{{- if include "delay-scheduler.setting" (list $ $key) }}{{ fail (printf "config.%s is set, but %s" $key $fix) }}{{ end -}}
+{{- end -}}
+{{- if and $v.autoscaling.enabled (ne $v.kind "Deployment") -}}
+{{- fail "autoscaling.enabled needs kind Deployment: the partitions of a removed static member stay unread" -}}
+{{- end -}}
+{{- if not $v.dlq.postgresSecret -}}
+{{- if include "delay-scheduler.setting" (list . "dead_letters.enabled") -}}
+{{- fail "config.dead_letters.enabled needs dlq.postgresSecret, because the schedulers have no volume: for SQLite, set dlq.enabled instead" -}}
+{{- else if $v.replay.enabled -}}
+{{- fail "replay.enabled needs dlq.postgresSecret: the job cannot reach another pod's SQLite file" -}}
+{{- else if gt (int $v.dlq.replicas) 1 -}}
+{{- fail "dlq.replicas above 1 needs dlq.postgresSecret: each replica would have its own SQLite store" -}}
+{{- end -}}
+{{- end -}}
+{{- if and $v.replay.enabled (not $v.replay.args) -}}
+{{- fail "replay.args is empty: name the dead-letter topic, as in [orders-dlq, --max, \"500\"]" -}}
+{{- end -}}
+{{- end }}

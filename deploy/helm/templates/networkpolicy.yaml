@@ -1,0 +1,17 @@
+{{- if .Values.networkPolicy.enabled -}}
+{{- $name := include "delay-scheduler.name" . -}}
+# Ingress: Prometheus. Egress: brokers, DNS, and PostgreSQL for the DLQ service. Adjust the
+# namespaces and ports, and add your webhook. Kubelet probes come from the node and need no rule.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+{{ include "delay-scheduler.metadata" $name }}
+spec:
+  podSelector:
+    matchExpressions:
+      - {key: app.kubernetes.io/name, operator: In, values: [{{ toYaml $name }}, {{ $name }}-desk, {{ $name }}-replay]}
+  policyTypes: [Ingress, Egress]
+  ingress:
+    {{- toYaml .Values.networkPolicy.ingress | nindent 4 }}
+  egress:
+    {{- toYaml .Values.networkPolicy.egress | nindent 4 }}
+{{- end }}

@@ -1,0 +1,142 @@
+# No image is published. Build one and push it to your registry (docs/install.md).
+image:
+  repository: registry.example.com/delay-scheduler
+  tag: VERSION
+  pullPolicy: ""
+imagePullSecrets: []
+
+# The name of the objects. Empty: the release's name, followed by -delay-scheduler unless it has that.
+fullnameOverride: ""
+
+# The contents of scheduler.yaml (docs/configuration.md), shared by all pods. It is stored in a
+# ConfigMap, so put passwords in `secrets` and refer to their files.
+config:
+  kafka:
+    brokers: [kafka-bootstrap.kafka.svc:9092]
+  group:
+    # All processes that share the work have the same id.
+    id: delay-scheduler
+  memory:
+    # Raise `resources` along with these (docs/memory.md).
+    budget: 256MiB
+    max_in_flight: 32MiB
+  shutdown:
+    drain_timeout: 20s
+# The pods read the configuration only at startup.
+restartOnConfigChange: true
+
+# Existing Secrets to mount in all pods. {kafka: my-user} puts the keys of the Secret my-user in
+# /run/secrets/kafka.
+secrets: {}
+
+token:
+  # A Secret whose key "token" is the HTTP API's bearer token. Empty: the chart generates one and
+  # keeps it across upgrades. Set it with Argo CD or "helm template", which would get a new token
+  # at each run.
+  existingSecret: ""
+
+metrics:
+  # Serves /metrics without the token, and adds the prometheus.io annotations.
+  public: true
+  # For the Prometheus Operator. It sends the token.
+  podMonitor:
+    enabled: false
+    labels: {}
+    # Needed if config.http.tls is set.
+    tlsConfig: {}
+
+# Deployment: dynamic group members. StatefulSet: static members, which restart without a rebalance.
+kind: Deployment
+replicas: 2
+# Sized for config.memory. Do not set GOMEMLIMIT: the process computes its own. No CPU limit,
+# because throttling makes records late.
+resources:
+  requests: {cpu: 100m, memory: 512Mi}
+  limits: {memory: 512Mi}
+# Must exceed config.shutdown.drain_timeout plus 10 s for leaving the group.
+terminationGracePeriodSeconds: 45
+
+# Needs a Deployment, and the prometheus-adapter rule in templates/hpa.yaml.
+autoscaling:
+  enabled: false
+  minReplicas: 2
+  # At most the number of source partitions.
+  maxReplicas: 6
+  # The index's share of config.memory.budget.
+  targetPercent: 40
+
+podDisruptionBudget:
+  enabled: true
+
+# The DLQ service, as a separate workload (docs/dlq-service.md).
+dlq:
+  enabled: false
+  # A Secret whose key "url" is a PostgreSQL URL. Empty: one pod, with SQLite on a volume.
+  postgresSecret: ""
+  # More than one needs PostgreSQL.
+  replicas: 1
+  # The service needs 176 MiB. The rest is for commands run with kubectl exec.
+  resources:
+    requests: {cpu: 50m, memory: 384Mi}
+    limits: {memory: 384Mi}
+  # SQLite's volume. Use block storage: SQLite's locks are unreliable on network file systems.
+  volume:
+    storageClassName: ""
+    accessMode: ReadWriteOncePod
+    # About 2 million incidents at 0.5 kB each.
+    size: 1Gi
+
+# A CronJob that runs "scheduler dlq replay ARGS --yes". It needs dlq.postgresSecret.
+replay:
+  enabled: false
+  schedule: "0 5 * * *"
+  # Such as [orders-dlq, --max, "500"].
+  args: []
+  # An image that also has your --precheck program. Empty: the scheduler's image.
+  image: ""
+  resources:
+    requests: {cpu: 50m, memory: 256Mi}
+    limits: {memory: 256Mi}
+
+# Adjust the namespaces and ports, and add your webhook, token issuer and API clients.
+networkPolicy:
+  enabled: false
+  ingress:
+    - from:
+        - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
+      ports: [{protocol: TCP, port: http}]
+  egress:
+    - to:
+        - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: kafka}}
+      ports: [{protocol: TCP, port: 9092}, {protocol: TCP, port: 9093}]
+    - to:
+        - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: postgres}}
+      ports: [{protocol: TCP, port: 5432}]
+    - to:
+        - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: kube-system}}
+      ports: [{protocol: UDP, port: 53}, {protocol: TCP, port: 53}]
+
+# The pods never call the Kubernetes API. They need an account only for a cloud identity.
+serviceAccount:
+  create: false
+  # Empty: the name of the objects if create is true, or else the namespace's default account.
+  name: ""
+  annotations: {}
+
+# The rest applies to all pods, in Kubernetes' own syntax.
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+podAnnotations: {}
+podLabels: {}
+nodeSelector: {}
+tolerations: []
+affinity: {}
+priorityClassName: ""
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  # Lets the user read Secrets and write SQLite's volume.
+  fsGroup: 65532
+  seccompProfile: {type: RuntimeDefault}
