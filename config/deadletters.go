@@ -22,12 +22,13 @@ type DeadLetters struct {
 	// Default: ["*-dlq"].
 	Topics []string `mapstructure:"topics"`
 	// Store is the URL of a PostgreSQL database for incidents, such as
-	// postgres://user:password@db/incidents. Any number of processes can share it. Prefer
-	// store_file, because the URL contains a password. Empty means a SQLite file in data_dir,
-	// which only processes on one machine can share.
+	// postgres://user:password@db/incidents. Any number of processes can share it, also
+	// through PgBouncer. Prefer store_file, because the URL contains a password. Empty means a
+	// SQLite file in data_dir, which only processes on one machine can share.
 	// Default: empty.
 	Store Secret `mapstructure:"store"`
-	// StoreFile is a file containing the store URL.
+	// StoreFile is a file containing the store URL. It is read again for each new connection, so
+	// the password can be rotated without a restart.
 	// Default: empty.
 	StoreFile string `mapstructure:"store_file"`
 	// DataDir is the directory for dead-letters.db, and is created if missing. Use a local disk:
@@ -44,7 +45,8 @@ type DeadLetters struct {
 	// Default: 3.
 	ReplayLimit int `mapstructure:"replay_limit" range:"1..1000"`
 	// Mask lists names or patterns of headers and JSON fields whose values are hidden in output,
-	// such as [authorization, "*card*"]. Replayed records keep the real values.
+	// such as [authorization, "*card*"]. With a mask, a record value that is not a JSON object or
+	// array is withheld entirely (docs/dlq-service.md#masking). Replays keep the real bytes.
 	// Default: none.
 	Mask []string `mapstructure:"mask"`
 	// Alerts configures notifications. They are sent per error group, not per record.

@@ -320,11 +320,12 @@ dead_letters:
   # frameworks (docs/dialects.md). Sources and internal topics never match.
   topics: ["*-dlq"]
   # store is the URL of a PostgreSQL database for incidents, such as
-  # postgres://user:password@db/incidents. Any number of processes can share it. Prefer
-  # store_file, because the URL contains a password. Empty means a SQLite file in data_dir,
-  # which only processes on one machine can share.
+  # postgres://user:password@db/incidents. Any number of processes can share it, also
+  # through PgBouncer. Prefer store_file, because the URL contains a password. Empty means a
+  # SQLite file in data_dir, which only processes on one machine can share.
   store: ""
-  # store_file is a file containing the store URL.
+  # store_file is a file containing the store URL. It is read again for each new connection, so
+  # the password can be rotated without a restart.
   store_file: ""
   # data_dir is the directory for dead-letters.db, and is created if missing. Use a local disk:
   # locks are unreliable on network file systems. An incident uses about 0.5 KB.
@@ -339,7 +340,8 @@ dead_letters:
   # Range: 1 to 1000.
   replay_limit: 3
   # mask lists names or patterns of headers and JSON fields whose values are hidden in output,
-  # such as [authorization, "*card*"]. Replayed records keep the real values.
+  # such as [authorization, "*card*"]. With a mask, a record value that is not a JSON object or
+  # array is withheld entirely (docs/dlq-service.md#masking). Replays keep the real bytes.
   mask: []
   # alerts configures notifications. They are sent per error group, not per record.
   alerts:

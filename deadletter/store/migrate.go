@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"database/sql"
 	"embed"
 	"errors"
 	"fmt"
@@ -57,7 +58,7 @@ func (s *Store) migrate(ctx context.Context) error {
 	}
 }
 
-// versions refuses to note a step twice.
+// versions refuses to note a step twice, and reads only in transactions.
 type versions struct{ database.Store }
 
 // CreateVersionTable implements database.Store.
@@ -67,4 +68,38 @@ func (v versions) CreateVersionTable(ctx context.Context, db database.DBTxConn) 
 	}
 	_, err := db.ExecContext(ctx, "create unique index version_once on version (version_id)")
 	return err
+}
+
+// GetMigration implements database.Store.
+func (v versions) GetMigration(ctx context.Context, db database.DBTxConn, version int64) (*database.GetMigrationResult, error) {
+	return inTransaction(ctx, db, func(tx database.DBTxConn) (*database.GetMigrationResult, error) {
+		return v.Store.GetMigration(ctx, tx, version)
+	})
+}
+
+// GetLatestVersion implements database.Store.
+func (v versions) GetLatestVersion(ctx context.Context, db database.DBTxConn) (int64, error) {
+	return inTransaction(ctx, db, func(tx database.DBTxConn) (int64, error) { return v.Store.GetLatestVersion(ctx, tx) })
+}
+
+// ListMigrations implements database.Store.
+func (v versions) ListMigrations(ctx context.Context, db database.DBTxConn) ([]*database.ListMigrationsResult, error) {
+	return inTransaction(ctx, db, func(tx database.DBTxConn) ([]*database.ListMigrationsResult, error) {
+		return v.Store.ListMigrations(ctx, tx)
+	})
+}
+
+// inTransaction wraps a read that goose would send on a bare connection. Behind a pooler, only a
+// transaction has the search path.
+func inTransaction[T any](ctx context.Context, db database.DBTxConn, read func(database.DBTxConn) (T, error)) (none T, err error) {
+	conn, bare := db.(*sql.Conn)
+	if !bare {
+		return read(db)
+	}
+	tx, err := conn.BeginTx(ctx, &sql.TxOptions{ReadOnly: true})
+	if err != nil {
+		return none, err
+	}
+	defer func() { _ = tx.Rollback() }() // Nothing was written.
+	return read(tx)
 }

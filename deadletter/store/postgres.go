@@ -13,51 +13,34 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/stdlib"
 	"github.com/pressly/goose/v3/database"
+	"go.uber.org/zap"
 
 	"delay-scheduler/deadletter"
 )
 
-// schemaName is where our tables are, unless the address has a search_path: the database
-// may be one that others use as well.
-const schemaName = "dead_letters"
-
-// postgres is the engine of a server.
+// postgres is the engine of a server. It keeps no state in a session (locks, settings, named
+// statements, LISTEN), so it works behind a pooler in transaction mode.
 type postgres struct {
-	config   *pgx.ConnConfig
+	pool     *connector
 	schema   string
 	patience time.Duration
 }
 
-var errAddress = errors.New("the address of the incident store must be postgres://user:password@host:port/database, with special characters percent-encoded (%40 for @)")
-
-func newPostgres(o Options) (*postgres, error) {
-	config, err := pgx.ParseConfig(o.URL)
+func newPostgres(o Options, log *zap.Logger) (*postgres, error) {
+	a, err := parseAddress(o.URL)
 	if err != nil {
-		// Its text may have the password in it.
-		return nil, errAddress
+		return nil, err
 	}
-	p := &postgres{config: config, schema: schemaName, patience: o.Patience}
-	if path := config.RuntimeParams["search_path"]; path != "" {
-		first, _, _ := strings.Cut(path, ",")
-		p.schema = strings.Trim(first, ` "`)
-	} else {
-		config.RuntimeParams["search_path"] = schemaName
-	}
-	if config.RuntimeParams["application_name"] == "" {
-		config.RuntimeParams["application_name"] = "delay-scheduler"
-	}
-	if config.ConnectTimeout == 0 {
-		config.ConnectTimeout = 10 * time.Second
-	}
-	return p, nil
+	first, _, _ := strings.Cut(a.searchPath, ",")
+	return &postgres{pool: &connector{currentURL: o.CurrentURL, log: log, good: a}, schema: strings.Trim(first, ` "`), patience: o.Patience}, nil
 }
 
 func (p *postgres) open(ctx context.Context) (*sql.DB, error) {
-	db := stdlib.OpenDB(*p.config)
+	db := sql.OpenDB(p.pool)
 	db.SetMaxOpenConns(4)
 	db.SetConnMaxIdleTime(5 * time.Minute)
+	db.SetConnMaxLifetime(30 * time.Minute) // Busy connections must pick up a rotated URL too.
 	if err := p.makeSchema(ctx, db); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
@@ -171,7 +154,7 @@ var passing = []string{
 }
 
 func (p *postgres) explain(err error) error {
-	place := fmt.Sprintf("PostgreSQL at %s:%d, database %s", p.config.Host, p.config.Port, p.config.Database)
+	place := p.pool.address()
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
 		for _, code := range passing {
 			if strings.HasPrefix(e.Code, code) {

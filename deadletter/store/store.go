@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -19,6 +18,10 @@ type Options struct {
 	// URL is the path of an SQLite file, which is made with its directory if there is none,
 	// or the address of a PostgreSQL database: postgres://user@host/name.
 	URL string
+	// CurrentURL, if not nil, is asked before each new connection to PostgreSQL, so that credentials
+	// can be rotated. A URL that does not connect, or names another database or schema, is logged
+	// and the last good one is used.
+	CurrentURL func() string
 	// Now is the clock; nil: time.Now.
 	Now func() time.Time
 	// Patience is how long a database may be locked by others; 0: 30 s.
@@ -70,8 +73,8 @@ func Open(ctx context.Context, o Options, log *zap.Logger) (*Store, error) {
 	}
 	s := &Store{now: o.Now, log: log.Named("store"), turn: make(chan struct{}, 1)}
 	var err error
-	if strings.HasPrefix(o.URL, "postgres://") || strings.HasPrefix(o.URL, "postgresql://") {
-		s.engine, err = newPostgres(o)
+	if isPostgres(o.URL) {
+		s.engine, err = newPostgres(o, s.log)
 	} else {
 		s.engine, err = newSQLite(o)
 	}

@@ -74,8 +74,8 @@ func newComponents(ctx context.Context, c *config.Config, verify func(*http.Requ
 	p.api = api.New(desk, api.Options{Admits: verify, Encode: safejson.Encode}, log)
 	p.closers.Add("replays", p.api.Close)
 	p.assigner = &assigner{config: c, admin: clients.admin, reader: p.reader, store: incidents, history: history, log: log.Named("deadletter")}
-	if _, isFile, err := storeURL(c); isFile || err != nil {
-		return p, err
+	if sqlitePath(c) != "" {
+		return p, nil
 	}
 	p.assigner.group, err = kafka.NewGroup(kafka.GroupOptions{
 		// A dynamic member: positions are in the store, so a rebalance costs nothing.

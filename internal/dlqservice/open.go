@@ -18,15 +18,12 @@ import (
 
 // OpenStore opens the configured incident store for a command. It creates no SQLite file.
 func OpenStore(ctx context.Context, c *config.Config, log *zap.Logger) (deadletter.Desk, error) {
-	url, isFile, err := storeURL(c)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := os.Stat(url); isFile && errors.Is(err, os.ErrNotExist) {
-		if abs, err := filepath.Abs(url); err == nil {
-			url = abs // The usual cause is a wrong working directory.
+	path := sqlitePath(c)
+	if _, err := os.Stat(path); path != "" && errors.Is(err, os.ErrNotExist) {
+		if abs, err := filepath.Abs(path); err == nil {
+			path = abs // The usual cause is a wrong working directory.
 		}
-		return nil, fmt.Errorf("there is no incident store at %s (dead_letters.data_dir): create it with scheduler dlq run, or read the topics directly with --scan", url)
+		return nil, fmt.Errorf("there is no incident store at %s (dead_letters.data_dir): create it with scheduler dlq run, or read the topics directly with --scan", path)
 	}
 	_, desk, err := openDesk(ctx, c, true, log)
 	return desk, err
@@ -86,28 +83,25 @@ func deskOptions(c *config.Config, local bool) deadletter.DeskOptions {
 // storeFile is the SQLite file in dead_letters.data_dir.
 const storeFile = "dead-letters.db"
 
-// storeURL returns the URL of the configured store, or the path of its SQLite file.
-func storeURL(c *config.Config) (url string, isFile bool, err error) {
-	d := &c.DeadLetters
-	secret, err := setup.Secret("dead_letters.store", d.Store, d.StoreFile, zap.NewNop())
-	switch {
-	case err != nil:
-		return "", false, err
-	case secret != nil:
-		return secret(), false, nil
+// sqlitePath returns the store's SQLite file, or "" if the store is PostgreSQL.
+func sqlitePath(c *config.Config) string {
+	if d := &c.DeadLetters; d.Store == "" && d.StoreFile == "" {
+		return filepath.Join(d.DataDir, storeFile)
 	}
-	return filepath.Join(d.DataDir, storeFile), true, nil
+	return ""
 }
 
 func openStore(ctx context.Context, c *config.Config, log *zap.Logger) (*store.Store, error) {
-	url, isFile, err := storeURL(c)
+	d := &c.DeadLetters
+	if path := sqlitePath(c); path != "" {
+		if err := os.MkdirAll(d.DataDir, 0o700); err != nil {
+			return nil, fmt.Errorf("create the directory of the incident store (dead_letters.data_dir): %w", err)
+		}
+		return store.Open(ctx, store.Options{URL: path}, log)
+	}
+	url, err := setup.Secret("dead_letters.store", d.Store, d.StoreFile, log)
 	if err != nil {
 		return nil, err
 	}
-	if isFile {
-		if err := os.MkdirAll(c.DeadLetters.DataDir, 0o700); err != nil {
-			return nil, fmt.Errorf("create the directory of the incident store (dead_letters.data_dir): %w", err)
-		}
-	}
-	return store.Open(ctx, store.Options{URL: url}, log)
+	return store.Open(ctx, store.Options{URL: url(), CurrentURL: url}, log)
 }

@@ -130,3 +130,21 @@ func appendLine(path, line string) error {
 	}
 	return file.Close()
 }
+
+// Own starts a server for one test, which may change its roles. Without one the test is skipped.
+func Own(t testing.TB) *Server {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("needs PostgreSQL: run make test-integration")
+	}
+	server, err := Launch()
+	if err != nil {
+		missing(t, err)
+	}
+	t.Cleanup(func() {
+		if err := server.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return server
+}

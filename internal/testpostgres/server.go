@@ -120,28 +120,28 @@ func (s *Server) startAt(port int) error {
 		return err
 	}
 	s.process = process
-	if err := s.ready(port); err != nil {
+	if err := ready(process, address(port), s.dir+"/output"); err != nil {
 		return errors.Join(err, s.Stop())
 	}
 	s.port = port
 	return nil
 }
 
-// ready waits until it answers.
-func (s *Server) ready(port int) error {
+// ready waits until a server answers at url. outputFile explains why it has ended.
+func ready(process *testproc.Process, url, outputFile string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	for {
-		conn, err := pgx.Connect(ctx, address(port))
+		conn, err := pgx.Connect(ctx, url)
 		if err == nil {
 			return conn.Close(ctx)
 		}
 		select {
-		case <-s.process.Done():
-			output, _ := os.ReadFile(s.dir + "/output")
-			return fmt.Errorf("PostgreSQL has ended: %s", output)
+		case <-process.Done():
+			output, _ := os.ReadFile(outputFile)
+			return fmt.Errorf("the server has ended: %s", output)
 		case <-ctx.Done():
-			return fmt.Errorf("PostgreSQL does not answer: %w", err)
+			return fmt.Errorf("the server does not answer: %w", err)
 		case <-time.After(20 * time.Millisecond):
 		}
 	}

@@ -1,0 +1,189 @@
+package store
+
+import (
+	"context"
+	"database/sql/driver"
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/stdlib"
+	"go.uber.org/zap"
+)
+
+// schemaName is where our tables are, unless the address has a search_path: the database
+// may be one that others use as well.
+const schemaName = "dead_letters"
+
+var (
+	errAddress       = errors.New("the address of the incident store must be postgres://user:password@host:port/database, with special characters percent-encoded (%40 for @)")
+	errOtherDatabase = errors.New("it names another database or search_path: restart the service to use that")
+)
+
+func isPostgres(url string) bool {
+	return strings.HasPrefix(url, "postgres://") || strings.HasPrefix(url, "postgresql://")
+}
+
+// address is a parsed PostgreSQL URL. It is immutable.
+type address struct {
+	url        string
+	config     *pgx.ConnConfig
+	searchPath string
+}
+
+func parseAddress(text string) (*address, error) {
+	config, err := pgx.ParseConfig(text)
+	if err != nil || !isPostgres(text) {
+		return nil, errAddress // The cause may quote the password.
+	}
+	a := &address{url: text, config: config, searchPath: schemaName}
+	if path := config.RuntimeParams["search_path"]; path != "" {
+		a.searchPath = path
+	}
+	// PgBouncer refuses this startup parameter.
+	delete(config.RuntimeParams, "search_path")
+	// A named statement stays on one server connection, which a pooler shares among its clients.
+	if !strings.Contains(text, "default_query_exec_mode=") {
+		config.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
+	}
+	if config.RuntimeParams["application_name"] == "" {
+		config.RuntimeParams["application_name"] = "delay-scheduler"
+	}
+	if config.ConnectTimeout == 0 {
+		config.ConnectTimeout = 10 * time.Second
+	}
+	return a, nil
+}
+
+// String has no password.
+func (a *address) String() string {
+	return fmt.Sprintf("PostgreSQL at %s:%d, database %s", a.config.Host, a.config.Port, a.config.Database)
+}
+
+// connector opens the connections of a pool. It follows a changing URL, and falls back to the
+// last one that worked.
+type connector struct {
+	currentURL func() string // nil: the URL never changes
+	log        *zap.Logger
+
+	mu       sync.Mutex // guards what follows
+	good     *address   // the first address, or the last that connected
+	rejected string     // the URL of the last warning
+}
+
+func (c *connector) address() *address {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.good
+}
+
+// Driver implements driver.Connector.
+func (c *connector) Driver() driver.Driver { return stdlib.GetDefaultDriver() }
+
+// Connect implements driver.Connector.
+func (c *connector) Connect(ctx context.Context) (driver.Conn, error) {
+	good := c.address()
+	if c.currentURL != nil {
+		if text := c.currentURL(); text != good.url {
+			conn, err := c.rotate(ctx, good, text)
+			if err == nil || ctx.Err() != nil {
+				return conn, err
+			}
+			c.reject(text, err)
+		}
+	}
+	return c.connect(ctx, good)
+}
+
+// rotate connects to a changed URL and adopts it. Its error quotes nothing of the URL: in a
+// mistyped one, any part may be the password.
+func (c *connector) rotate(ctx context.Context, good *address, text string) (driver.Conn, error) {
+	next, err := parseAddress(text)
+	if _, invalid := url.Parse(text); err != nil || invalid != nil {
+		return nil, errAddress
+	}
+	if next.config.Database != good.config.Database || next.searchPath != good.searchPath {
+		return nil, errOtherDatabase
+	}
+	conn, err := c.connect(ctx, next)
+	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return nil, refusal
+	}
+	if err != nil {
+		return nil, errors.New("cannot connect: check its host, port and TLS settings")
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.good.url != text {
+		c.good, c.rejected = next, ""
+		c.log.Info("using the changed address of the incident store", zap.Stringer("store", next))
+	}
+	return conn, nil
+}
+
+// reject warns once for each URL.
+func (c *connector) reject(text string, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.rejected != text {
+		c.rejected = text
+		c.log.Warn("cannot use the changed address of the incident store: keeping the previous one", zap.Error(err))
+	}
+}
+
+func (c *connector) connect(ctx context.Context, a *address) (driver.Conn, error) {
+	opened, err := stdlib.GetConnector(*a.config).Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	conn := &connection{Conn: opened.(*stdlib.Conn), to: a, pool: c}
+	// PgBouncer accepts a login while its server is down, and queues the first statement.
+	ctx, cancel := context.WithTimeout(ctx, a.config.ConnectTimeout)
+	defer cancel()
+	// A pooler makes up the process id of the handshake. If it is real, the session is ours alone.
+	session := conn.Conn.Conn()
+	set, err := session.Exec(ctx, "select set_config('search_path', $1, false) where pg_backend_pid() = $2::bigint",
+		a.searchPath, int64(session.PgConn().PID()))
+	if err != nil {
+		_ = conn.Close() // The first error says more.
+		return nil, err
+	}
+	conn.pooled = set.RowsAffected() == 0
+	return conn, nil
+}
+
+// connection finds the store's tables in every transaction. Statements outside a transaction must
+// name no table, because a pooler may send them to any server connection.
+type connection struct {
+	*stdlib.Conn
+	to     *address
+	pool   *connector
+	pooled bool // through a pooler such as PgBouncer
+}
+
+// BeginTx implements driver.ConnBeginTx.
+func (c *connection) BeginTx(ctx context.Context, o driver.TxOptions) (driver.Tx, error) {
+	tx, err := c.Conn.BeginTx(ctx, o)
+	if err != nil || !c.pooled {
+		return tx, err
+	}
+	if _, err := c.Conn.Conn().Exec(ctx, "select set_config('search_path', $1, true)", c.to.searchPath); err != nil {
+		_ = tx.Rollback() // The first error says more.
+		return nil, err
+	}
+	return tx, nil
+}
+
+// ResetSession implements driver.SessionResetter. It retires connections to a replaced address,
+// so that the pool never writes to two servers.
+func (c *connection) ResetSession(ctx context.Context) error {
+	if c.to.url != c.pool.address().url {
+		return driver.ErrBadConn
+	}
+	return c.Conn.ResetSession(ctx)
+}
