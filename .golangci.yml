@@ -167,6 +167,7 @@ linters:
             - $gostd
             - delay-scheduler/delay$
             - delay-scheduler/credential$
+            - delay-scheduler/internal/notation$
             - github.com/spf13/viper
             - github.com/spf13/pflag
             - go.yaml.in/yaml

@@ -7,12 +7,16 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"delay-scheduler/internal/notation"
 )
 
 // decoder puts values, as they were written, into a Config that holds the defaults.
 type decoder struct {
 	problems, warnings problems
 	expansions         []expansion
+	given              map[string]bool // paths of the single values that were set
+	ignoreBare         bool            // read a bare retry: as absent
 }
 
 // section puts the keys of a map into a struct. Unknown keys were reported before.
@@ -25,6 +29,13 @@ func (d *decoder) section(values map[string]any, to reflect.Value, path string) 
 }
 
 func (d *decoder) value(v any, to reflect.Value, f field, path string) {
+	if _, bare := v.(bareSection); bare {
+		if d.ignoreBare {
+			d.warnings.add(path, "", "the key has no value and is ignored, because the default retry policy conflicts with other settings: remove it, or write retry: {} to see the conflict")
+			return
+		}
+		d.warnings.add(path, "", "the key has no value and makes this a retry source with the default policy, although earlier releases ignored it: write retry: {} to confirm, or remove it")
+	}
 	if to.Kind() == reflect.Pointer {
 		r := defaultRetry() // the only section that may be absent
 		to.Set(reflect.ValueOf(&r))
@@ -38,6 +49,7 @@ func (d *decoder) value(v any, to reflect.Value, f field, path string) {
 	case to.Kind() == reflect.Slice:
 		d.list(v, to, f, path)
 	default:
+		d.given[path] = true
 		if s, ok := d.expand(fmt.Sprint(v), path, to.Type() == secretType); ok {
 			d.scalar(s, to, f, path)
 		}
@@ -74,11 +86,21 @@ func (d *decoder) commaList(s string, to reflect.Value, f field, path string) {
 	if !ok {
 		return
 	}
+	items := splitCommas(s)
+	if inner, ok := bracketed(strings.TrimSpace(s)); ok { // written as in the file
+		items = splitCommas(strings.NewReplacer(`"`, "", "'", "").Replace(inner))
+	}
 	to.SetZero()
-	for i, item := range splitCommas(s) {
+	for i, item := range items {
 		to.Set(reflect.Append(to, reflect.Zero(to.Type().Elem())))
 		d.scalar(item, to.Index(i), f, indexed(path, i))
 	}
+}
+
+func bracketed(s string) (inner string, ok bool) {
+	s, opens := strings.CutPrefix(s, "[")
+	s, closes := strings.CutSuffix(s, "]")
+	return s, opens && closes
 }
 
 func splitCommas(s string) (items []string) {
@@ -109,11 +131,11 @@ func (d *decoder) scalar(s string, to reflect.Value, f field, path string) {
 	case durationType:
 		v, err = optionalDuration(s, f)
 	case bytesType:
-		v, err = parseBytes(s)
+		v, err = notation.Size(s)
 	case secretType:
 		v = Secret(s)
 	default:
-		v, err = parseBasic(s, to.Kind())
+		v, err = parseBasic(s, to.Kind(), f)
 	}
 	if err != nil {
 		// A secret is never among these: any text is one.
@@ -129,33 +151,31 @@ func optionalDuration(s string, f field) (time.Duration, error) {
 	if f.optional && s == "" {
 		return 0, nil
 	}
-	d, err := parseDuration(s)
+	d, err := notation.Duration(s)
 	if err == nil && f.optional && d == 0 {
 		return 0, fmt.Errorf("%s, or an empty value", wantRange(f))
 	}
 	return d, err
 }
 
-func parseBasic(s string, kind reflect.Kind) (any, error) {
+func parseBasic(s string, kind reflect.Kind, f field) (any, error) {
 	switch kind {
 	case reflect.Bool:
-		v, err := strconv.ParseBool(s)
-		if err != nil {
-			return nil, errors.New("true or false")
+		switch strings.ToLower(strings.TrimSpace(s)) {
+		case "true", "t", "1", "yes", "y", "on":
+			return true, nil
+		case "false", "f", "0", "no", "n", "off":
+			return false, nil
 		}
-		return v, nil
+		return nil, errors.New("true or false")
 	case reflect.Int:
-		v, err := strconv.Atoi(s)
-		if err != nil {
-			return nil, errors.New("a whole number")
-		}
-		return v, nil
+		return notation.Whole(s)
 	case reflect.Float64:
-		v, err := strconv.ParseFloat(s, 64)
+		v, err := strconv.ParseFloat(strings.TrimSpace(s), 64)
 		if err != nil {
 			return nil, errors.New("a number")
 		}
 		return v, nil
 	}
-	return s, nil
+	return notation.Choice(s, strings.Fields(f.oneOf)...), nil
 }

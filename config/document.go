@@ -20,43 +20,94 @@ const maxNodes = 100_000
 // configuration.
 const maxProblems = 100
 
+// wholeFile is the path of a problem that belongs to no key.
+const wholeFile = "the file"
+
+const nullTag = "!!null"
+
 // document is a file that has been read: its values as they were written, and where.
 type document struct {
 	file     string
-	values   map[string]any // maps, lists and strings
+	values   map[string]any // maps, lists, strings and bareSection
 	lines    map[string]int
+	written  map[string]bool // paths of the keys, whether nested or dotted
 	problems problems
-	nodes    int
+	warnings problems
+	// lookalikes are errors if the configuration has others, else warnings.
+	lookalikes problems
+	nodes      int
 }
+
+// bareSection is the value of a key whose presence has a meaning, if nothing follows its colon.
+type bareSection struct{}
 
 // parseDocument reads YAML. What it returns holds known keys only, each with a value
 // of the right shape; all others are among its problems. An error says that the text
 // is no YAML at all.
 func parseDocument(file string, text []byte) (*document, error) {
-	d := &document{file: file, values: map[string]any{}, lines: map[string]int{}}
-	dec := yaml.NewDecoder(bytes.NewReader(text))
-	var root yaml.Node
-	err := dec.Decode(&root)
-	if errors.Is(err, io.EOF) {
-		return d, nil // nothing but comments
-	}
-	if err == nil {
-		if err = dec.Decode(new(yaml.Node)); err == nil {
-			err = errors.New("found more than one YAML document, want one")
-		} else if errors.Is(err, io.EOF) {
-			err = nil
-		}
-	}
+	d := &document{file: file, values: map[string]any{}, lines: map[string]int{}, written: map[string]bool{}}
+	root, err := parseYAML(text)
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", file, err)
+		return nil, d.syntaxError(err, text)
 	}
-	if v, ok := d.section(root.Content[0], configType, ""); ok {
-		d.values = v
+	if root != nil {
+		d.section(root, configType, "", d.values)
 	}
 	if d.nodes > maxNodes {
 		return nil, fmt.Errorf("read %s: the YAML expands to more than %d values", file, maxNodes)
 	}
+	d.lookalikes = d.located(lookalikes(codeLines(text)))
+	if file != "" && !setsAnything(d.values) {
+		d.warnings = append(d.warnings, &FieldError{Path: wholeFile, Where: file, Want: "it is empty or sets no key, so the defaults apply"})
+	}
 	return d, nil
+}
+
+// parseYAML returns the only document that has content, or nil. Templates often leave an empty one
+// after a trailing ---.
+func parseYAML(text []byte) (root *yaml.Node, err error) {
+	dec := yaml.NewDecoder(bytes.NewReader(text))
+	for {
+		var doc yaml.Node
+		switch err := dec.Decode(&doc); {
+		case errors.Is(err, io.EOF):
+			return root, nil
+		case err != nil:
+			return nil, err
+		case doc.Content[0].Tag == nullTag:
+		case root != nil:
+			return nil, errors.New("found more than one YAML document, want one")
+		default:
+			root = doc.Content[0]
+		}
+	}
+}
+
+// syntaxError prefers a mistake with a line and a fix to the parser's message.
+func (d *document) syntaxError(err error, text []byte) error {
+	if found := d.located(syntaxMistakes(codeLines(text))); len(found) > 0 {
+		return found.err()
+	}
+	if strings.Contains(err.Error(), "unknown anchor") { // it quotes the value, which may be a secret
+		err = errors.New("YAML reads an unquoted * as an alias: put the value in quotes")
+	}
+	return fmt.Errorf("read %s: %w", d.file, err)
+}
+
+func (d *document) located(mistakes []mistake) (p problems) {
+	for _, m := range mistakes {
+		p = append(p, &FieldError{Path: wholeFile, Where: d.file + ":" + strconv.Itoa(m.line), Want: m.text})
+	}
+	return p
+}
+
+func setsAnything(values map[string]any) bool {
+	for _, v := range values {
+		if section, ok := v.(map[string]any); !ok || setsAnything(section) {
+			return true
+		}
+	}
+	return false
 }
 
 // resolve follows an alias, notes the line, and says whether there is a value.
@@ -66,20 +117,19 @@ func (d *document) resolve(n *yaml.Node, path string) (*yaml.Node, bool) {
 	if n.Kind == yaml.AliasNode {
 		n = n.Alias
 	}
-	return n, n != nil && n.Tag != "!!null" && d.nodes <= maxNodes
+	return n, n != nil && n.Tag != nullTag && d.nodes <= maxNodes
 }
 
 // value reads a node as the type of its key asks for. False: there is nothing, or
 // what there is has been reported.
 func (d *document) value(n *yaml.Node, t reflect.Type, path string) (any, bool) {
-	if s, ok := structOf(t); ok {
-		v, ok := d.section(n, s, path)
-		return v, ok
-	}
 	if s, ok := objectsOf(t); ok {
 		return d.list(n, path, "a list of objects, each beginning with -", func(item *yaml.Node, p string) (any, bool) {
-			v, ok := d.section(item, s, p)
-			return v, ok
+			values := map[string]any{}
+			if !d.section(item, s, p, values) {
+				return nil, false
+			}
+			return values, true
 		})
 	}
 	if t.Kind() == reflect.Slice && n.Kind != yaml.ScalarNode {
@@ -88,40 +138,82 @@ func (d *document) value(n *yaml.Node, t reflect.Type, path string) (any, bool) 
 	return d.scalar(n, path)
 }
 
-// section reads a mapping.
-func (d *document) section(n *yaml.Node, t reflect.Type, path string) (map[string]any, bool) {
+// section adds the keys of a mapping to values. False: there is no mapping.
+func (d *document) section(n *yaml.Node, t reflect.Type, path string, values map[string]any) bool {
 	n, ok := d.resolve(n, path)
 	if !ok {
-		return nil, false
+		return false
 	}
 	if n.Kind != yaml.MappingNode {
 		value := n.Value
-		if holdsSecret(t) {
-			value = "" // it may be one that stands a level too high
+		if path == "" || holdsSecret(t) || namesSecret(value) {
+			value = "" // it may be one that stands a level too high, or the wrong file
 		}
 		d.report(path, value, "want a mapping of keys to values")
-		return nil, false
+		return false
 	}
-	values := map[string]any{}
-	seen := map[string]bool{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		key, node := n.Content[i].Value, n.Content[i+1]
-		p := joinPath(path, key)
-		switch f, known := fieldNamed(t, key); {
-		case !known:
-			d.lines[p] = n.Content[i].Line
+		key := n.Content[i]
+		p := joinPath(path, key.Value)
+		switch end := strings.IndexAny(key.Value, ":="); {
+		case end >= 0: // the rest is the value, which may be a secret
+			p = joinPath(path, key.Value[:end])
+			d.lines[p] = key.Line
+			d.report(p, "", "want a colon and a space after the key")
+		case !isKey(t, key.Value):
+			d.lines[p] = key.Line
 			d.unknown(p)
-		case seen[key]:
-			d.lines[p] = n.Content[i].Line
+		case d.written[p]:
+			d.lines[p] = key.Line
 			d.report(p, "", "duplicate key")
 		default:
-			if v, ok := d.value(node, f.typ, p); ok {
-				values[key] = v
-			}
+			d.written[p] = true
+			d.key(key.Value, n.Content[i+1], t, path, values)
 		}
-		seen[key] = true
 	}
-	return values, true
+	return true
+}
+
+// isKey reports whether a section has a key, which may be dotted, such as tls.enabled.
+func isKey(t reflect.Type, key string) bool {
+	name, rest, dotted := strings.Cut(key, ".")
+	f, known := fieldNamed(t, name)
+	if !known || !dotted {
+		return known
+	}
+	s, section := structOf(f.typ)
+	return section && isKey(s, rest)
+}
+
+// key adds one known key to values. Dotted and nested keys of one section end up in the same map.
+func (d *document) key(key string, n *yaml.Node, t reflect.Type, path string, values map[string]any) {
+	name, rest, dotted := strings.Cut(key, ".")
+	f, _ := fieldNamed(t, name)
+	path = joinPath(path, name)
+	s, section := structOf(f.typ)
+	if !section {
+		if v, ok := d.value(n, f.typ, path); ok {
+			values[name] = v
+		}
+		return
+	}
+	inner, exists := values[name].(map[string]any)
+	if !exists {
+		inner = map[string]any{}
+	}
+	switch {
+	case dotted:
+		if _, ok := d.lines[path]; !ok {
+			d.lines[path] = n.Line
+		}
+		if d.key(rest, n, s, path, inner); len(inner) > 0 {
+			values[name] = inner
+		}
+	case d.section(n, s, path, inner):
+		values[name] = inner
+	case f.typ.Kind() == reflect.Pointer && !exists && n.Tag == nullTag && n.Value == "":
+		values[name] = bareSection{} // an explicit null or ~ still means absent
+	}
 }
 
 // list reads a sequence.
@@ -154,6 +246,10 @@ func (d *document) emptyItem(path string) {
 }
 
 func (d *document) scalar(n *yaml.Node, path string) (any, bool) {
+	// token: !x7 and token: &x7 both set an empty token.
+	if n.Value == "" && n.Anchor != "" && n.Tag == nullTag || strings.HasPrefix(n.Tag, "!") && !strings.HasPrefix(n.Tag, "!!") {
+		d.warnings.add(path, "", "YAML drops a word that begins with ! or &: put the value in quotes")
+	}
 	n, ok := d.resolve(n, path)
 	if !ok {
 		return nil, false
@@ -176,7 +272,7 @@ func (d *document) report(path, value, want string) {
 		return
 	}
 	if path == "" {
-		path = "the file"
+		path = wholeFile
 		d.lines[path] = 1
 	}
 	d.problems.add(path, value, want)

@@ -10,12 +10,12 @@ import (
 func TestSyntaxErrorsNameTheLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"kafka:\n  brokers: [a:1\n":              "read scheduler.yaml: yaml: ",
-		"kafka:\n\tbrokers: a\n":                 "line 2",
+		"kafka:\n\tbrokers: a\n":                 "scheduler.yaml:2",
 		"group: {}\n---\ngroup: {}\n":            "read scheduler.yaml: found more than one YAML document, want one",
-		"group: *nowhere\n":                      "unknown anchor",
+		"group: *nowhere\n":                      "scheduler.yaml:1",
 		"kafka: {client_id: \"\x00\"}":           "control characters are not allowed",
 		"- a\n- b\n":                             "the file (scheduler.yaml:1): want a mapping of keys to values",
-		"just words":                             `the file is "just words" (scheduler.yaml:1): want a mapping of keys to values`,
+		"just words":                             `the file (scheduler.yaml:1): want a mapping of keys to values`,
 		"kafka: {brokers: [a:1]}\n  group: {}\n": "line ",
 	} {
 		require.Contains(t, strings.Join(refused(t, text, nil), "\n"), want, text)

@@ -126,6 +126,19 @@ func holdsSecret(t reflect.Type) bool {
 	return slices.ContainsFunc(fieldsOf(t), func(f field) bool { return f.typ == secretType })
 }
 
+// namesSecret reports whether text contains the name of a key that is a secret.
+func namesSecret(text string) bool {
+	return slices.ContainsFunc(settable(configType, ""), func(path string) bool {
+		_, name := splitPath(path)
+		return strings.Contains(text, name) && mayBeSecret(path)
+	})
+}
+
+// IsSecret reports whether the value of a key, such as http.token, must not be printed.
+func IsSecret(path string) bool {
+	return slices.Contains(settable(configType, ""), path) && mayBeSecret(path)
+}
+
 func unknownKey(path string) string {
 	return "unknown key, the nearest known one is " + nearest(path)
 }

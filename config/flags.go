@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"maps"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -25,29 +24,38 @@ func AddFlags(fs *pflag.FlagSet) func() (map[string]string, error) {
 	for _, f := range flagged {
 		fs.String(f.flag, "", f.usage+" ("+f.path+")")
 	}
-	set := fs.StringArray("set", nil, "set a configuration key, as path=value; may be repeated")
-	return func() (map[string]string, error) { return overrides(fs, *set) }
+	set := AddSetFlag(fs)
+	return func() (map[string]string, error) {
+		given, err := set()
+		if err != nil {
+			return nil, err
+		}
+		for _, f := range flagged {
+			if flag := fs.Lookup(f.flag); flag.Changed {
+				given[f.path] = flag.Value.String()
+			}
+		}
+		return given, nil
+	}
 }
 
-func overrides(fs *pflag.FlagSet, set []string) (map[string]string, error) {
+// AddSetFlag is AddFlags with --set alone.
+func AddSetFlag(fs *pflag.FlagSet) func() (map[string]string, error) {
+	set := fs.StringArray("set", nil, "set a configuration key, as path=value; may be repeated")
+	return func() (map[string]string, error) { return overrides(*set) }
+}
+
+func overrides(set []string) (map[string]string, error) {
 	given := map[string]string{}
 	for _, s := range set {
 		path, value, ok := strings.Cut(s, "=")
 		if !ok || path == "" {
+			if end := strings.IndexAny(s, ": "); end >= 0 {
+				s = s[:end+1] + "..." // the rest may be a secret
+			}
 			return nil, fmt.Errorf("--set is %q, must be path=value, such as forward.linger=20ms", s)
 		}
 		given[path] = value
 	}
-	own := map[string]string{}
-	for _, f := range flagged {
-		if fs.Changed(f.flag) {
-			value, err := fs.GetString(f.flag)
-			if err != nil {
-				return nil, fmt.Errorf("read --%s: %w", f.flag, err)
-			}
-			own[f.path] = value
-		}
-	}
-	maps.Copy(given, own)
 	return given, nil
 }

@@ -38,11 +38,39 @@ func build(path string, text []byte, overrides map[string]string) (*Config, erro
 	if err != nil {
 		return nil, err
 	}
+	d := &decoder{}
+	c, found := d.decode(values, slices.Concat(doc.problems, unknownOverrides(overrides)))
+	if len(found) > 0 && len(doc.problems) == 0 {
+		// Earlier releases ignored a bare retry:. A file that loaded then must still load.
+		earlier := &decoder{ignoreBare: true}
+		if old, wrong := earlier.decode(values, unknownOverrides(overrides)); len(wrong) == 0 {
+			d, c, found = earlier, old, nil
+		}
+	}
+	warnings := slices.Concat(doc.warnings, d.warnings)
+	for _, e := range slices.Concat(found, warnings) {
+		if e.Where == "" {
+			e.Where = whereSet(e.Path, doc, overrides)
+		}
+	}
+	if len(found) > 0 {
+		return nil, found.explain(doc.lookalikes).err()
+	}
+	c.warnings = unknownEnvironment(os.Environ())
+	for _, w := range slices.Concat(warnings, doc.lookalikes) {
+		c.warnings = append(c.warnings, w.Error())
+	}
+	return c, nil
+}
+
+// decode builds and checks a configuration. It returns the known problems and the new ones.
+func (d *decoder) decode(values map[string]any, known problems) (*Config, problems) {
 	c := Default()
-	var d decoder
+	d.given = map[string]bool{}
 	d.section(values, valueOf(c), "")
 	c.fill()
-	found := slices.Concat(doc.problems, unknownOverrides(overrides), d.problems)
+	found := slices.Concat(known, d.problems)
+	c.Kafka.readBrokers(&found, d.given["kafka.tls.enabled"])
 	for _, e := range c.check() {
 		if !found.concern(e.Path) {
 			found = append(found, e)
@@ -51,20 +79,28 @@ func build(path string, text []byte, overrides map[string]string) (*Config, erro
 	for _, x := range d.expansions {
 		x.conceal(found)
 	}
-	for _, e := range slices.Concat(found, d.warnings) {
-		if e.Where == "" {
-			e.Where = whereSet(e.Path, doc, overrides)
-		}
-	}
-	if len(found) > 0 {
-		return nil, found.err()
-	}
-	c.warnings = unknownEnvironment(os.Environ())
-	for _, w := range d.warnings {
-		c.warnings = append(c.warnings, w.Error())
-	}
-	return c, nil
+	return c, found
 }
+
+// explain names lookalike characters as the cause of problems. One in the file replaces the other
+// problems of its line.
+func (p problems) explain(lookalikes problems) problems {
+	all := slices.Clone(lookalikes)
+	for _, e := range p {
+		if slices.ContainsFunc(lookalikes, func(l *FieldError) bool { return l.Where == e.Where }) {
+			continue
+		}
+		if text := lookalike(e.Value); text != "" {
+			e.Want += "; " + text
+		}
+		all = append(all, e)
+	}
+	return all
+}
+
+// LoadWarnings returns the part of Warnings that is about how the settings were written, such as
+// an empty file. These matter to every command, not only to the service.
+func (c *Config) LoadWarnings() []string { return slices.Clone(c.warnings) }
 
 func readFile(path string) ([]byte, error) {
 	info, err := os.Stat(path)
@@ -150,7 +186,11 @@ func unknownOverrides(overrides map[string]string) problems {
 			if mayBeSecret(nearest(path)) {
 				value = "" // it was most likely meant to be one
 			}
-			p.add(path, value, unknownKey(path))
+			want := unknownKey(path)
+			if list, _, item := strings.Cut(path, "["); item && slices.Contains(known, list) {
+				want = "a flag cannot set one item of a list: set " + list + " in the file"
+			}
+			p.add(path, value, want)
 			p[len(p)-1].Where = "flag"
 		}
 	}

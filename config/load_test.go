@@ -43,7 +43,11 @@ func TestNothingAtAllIsTheDefault(t *testing.T) {
 	require.Equal(t, Default(), c)
 	require.NoError(t, c.Validate())
 	for _, text := range []string{"", "\n# nothing\n", "---\n", "{}", "kafka:\ngroup: ~\nsources: null\n"} {
-		require.Equal(t, Default(), load(t, text), text)
+		c := load(t, text)
+		require.Len(t, c.Warnings(), 1, text)
+		require.Contains(t, c.Warnings()[0], "scheduler.yaml): it is empty or sets no key")
+		c.warnings = nil
+		require.Equal(t, Default(), c, text)
 	}
 }
 

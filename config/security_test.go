@@ -129,7 +129,7 @@ func TestASecretIsHiddenFromEverythingThatPrints(t *testing.T) {
 func TestWhatGivesSomethingAwayIsWarnedOf(t *testing.T) {
 	f := newFiles(t)
 	for text, want := range map[string][]string{
-		"": nil,
+		"log: {level: info}": nil,
 		"kafka: {sasl: {mechanism: plain, username: a, password_file: PASSWORD}}":                       {"kafka.sasl.mechanism is plain without kafka.tls.enabled"},
 		"kafka: {tls: {enabled: true}, sasl: {mechanism: plain, username: a, password_file: PASSWORD}}": nil,
 		"kafka: {sasl: {mechanism: scram-sha-256, username: a, password_file: PASSWORD}}":               nil,

@@ -1,10 +1,8 @@
 package config
 
 import (
-	"errors"
 	"fmt"
 	"io"
-	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -28,58 +26,7 @@ var byteUnits = []struct {
 	bytes int64
 }{{"TiB", gib * kib}, {"GiB", gib}, {"MiB", mib}, {"KiB", kib}}
 
-var errBytes = errors.New("a size in bytes or with KiB, MiB or GiB, such as 256MiB")
-
-// parseBytes reads what String writes.
-func parseBytes(s string) (Bytes, error) {
-	number, unit := s, int64(1)
-	for _, u := range byteUnits {
-		if n, ok := strings.CutSuffix(s, u.name); ok {
-			number, unit = strings.TrimSpace(n), u.bytes
-			break
-		}
-	}
-	n, err := strconv.ParseInt(number, 10, 64)
-	if err != nil || n > math.MaxInt64/unit || n < math.MinInt64/unit {
-		return 0, errBytes
-	}
-	return Bytes(n * unit), nil
-}
-
-var errDuration = errors.New("a duration with a unit, such as 500ms, 30s, 5m, 1h or 90d")
-
-// parseDuration reads Go's durations and, at the beginning, d for 24 h.
-func parseDuration(s string) (time.Duration, error) {
-	days, rest, ok := strings.Cut(s, "d")
-	if !ok {
-		d, err := time.ParseDuration(s)
-		if err != nil {
-			return 0, errDuration
-		}
-		return d, nil
-	}
-	n, err := strconv.ParseInt(days, 10, 64)
-	if err != nil || n > math.MaxInt64/int64(day) || n < math.MinInt64/int64(day) {
-		return 0, errDuration
-	}
-	d := time.Duration(n) * day
-	if rest == "" {
-		return d, nil
-	}
-	more, err := time.ParseDuration(rest)
-	if err != nil || more < 0 || rest[0] == '+' || rest[0] == '-' {
-		return 0, errDuration
-	}
-	if strings.HasPrefix(days, "-") {
-		more = -more
-	}
-	if sum := d + more; (sum > d) == (more > 0) {
-		return sum, nil
-	}
-	return 0, errDuration
-}
-
-// formatDuration writes what parseDuration reads, without parts that are zero.
+// formatDuration writes what notation.Duration reads, without parts that are zero.
 func formatDuration(d time.Duration) string {
 	if d >= day && d%day == 0 {
 		return strconv.FormatInt(int64(d/day), 10) + "d"

@@ -1,0 +1,136 @@
+package config
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"regexp"
+	"strings"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// mistake is a typing error in the file. Its text never quotes the line, which may hold a secret.
+type mistake struct {
+	line int
+	text string
+}
+
+var (
+	// inert matches quoted text and comments, where any character is legal.
+	inert     = regexp.MustCompile(`(^|[\s\[{,:])("(?:[^"\\]|\\.)*"|'(?:[^']|'')*')|(^|\s)#.*`)
+	tabIndent = regexp.MustCompile(`^[ -]*\t\s*\S`)
+	anchor    = regexp.MustCompile(`&([\w-]+)`)
+	// indicator matches a value whose first character has a meaning in YAML.
+	indicator = regexp.MustCompile("(?:^\\s*|-\\s+|:\\s+|[\\[{,]\\s*)([*@%`])([^\\s,\\]}]*)")
+	// flowReference matches ${ inside [...] or {...}, where a brace ends the value.
+	flowReference = regexp.MustCompile(`(?:^|\s)[\[{].*\$\{`)
+)
+
+// codeLines returns the lines of a file without quoted text and comments.
+func codeLines(text []byte) []string {
+	all := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimPrefix(fromUTF16(text), "\ufeff"))
+	lines := strings.Split(all, "\n")
+	for i, line := range lines {
+		if utf8.ValidString(line) {
+			lines[i] = inert.ReplaceAllString(line, "$1")
+		}
+	}
+	return lines
+}
+
+// fromUTF16 decodes what Windows PowerShell's > writes. It returns other text unchanged.
+func fromUTF16(text []byte) string {
+	var order binary.ByteOrder
+	switch {
+	case bytes.HasPrefix(text, []byte{0xff, 0xfe}):
+		order = binary.LittleEndian
+	case bytes.HasPrefix(text, []byte{0xfe, 0xff}):
+		order = binary.BigEndian
+	default:
+		return string(text)
+	}
+	units := make([]uint16, len(text)/2)
+	for i := range units {
+		units[i] = order.Uint16(text[2*i:])
+	}
+	return string(utf16.Decode(units))
+}
+
+// syntaxMistakes finds the usual causes of a YAML error. The parser gives no line for some of
+// them, and no fix for any.
+func syntaxMistakes(lines []string) (found []mistake) {
+	anchors := map[string]bool{}
+	for i, line := range lines {
+		for _, m := range anchor.FindAllStringSubmatch(line, -1) {
+			anchors[m[1]] = true
+		}
+		if text := syntaxMistake(line, anchors); text != "" && len(found) < maxProblems {
+			found = append(found, mistake{i + 1, text})
+		}
+	}
+	return found
+}
+
+func syntaxMistake(line string, anchors map[string]bool) string {
+	if !utf8.ValidString(line) {
+		return "the line is not UTF-8: save the file as UTF-8"
+	}
+	if text := lookalike(line); text != "" {
+		return text
+	}
+	if tabIndent.MatchString(line) {
+		return "the line is indented with a tab: use spaces"
+	}
+	for _, m := range indicator.FindAllStringSubmatch(line, -1) {
+		switch {
+		case m[1] != "*" && !strings.HasPrefix(line, "%YAML"):
+			return "a value that begins with a symbol needs quotes: put it in single quotes"
+		case m[1] == "*" && !anchors[m[2]]:
+			return `YAML reads an unquoted * as an alias: put the value in quotes, as in "*-delay"`
+		}
+	}
+	if flowReference.MatchString(line) {
+		return `${NAME} needs quotes inside [...] or {...}: write "${NAME}"`
+	}
+	return ""
+}
+
+// lookalikes finds characters that YAML accepts as text, but that were meant as syntax.
+func lookalikes(lines []string) (found []mistake) {
+	for i, line := range lines {
+		if text := lookalike(line); text != "" && len(found) < maxProblems {
+			found = append(found, mistake{i + 1, text})
+		}
+	}
+	return found
+}
+
+// lookalike describes the first character that a word processor, web page or chat may have put in
+// place of an ASCII one. It returns "" if there is none.
+func lookalike(s string) string {
+	for _, c := range s {
+		var what, fix string
+		switch {
+		case c < utf8.RuneSelf:
+			continue
+		case c == '\u00a0' || c == '\u202f':
+			what, fix = "a non-breaking space", "replace it with a plain space"
+		case unicode.IsSpace(c):
+			what, fix = "a Unicode space", "replace it with a plain space"
+		case unicode.Is(unicode.Cf, c):
+			what, fix = "an invisible character", "delete it"
+		case unicode.Is(unicode.Quotation_Mark, c):
+			what, fix = "a typographic quote", `replace it with " or '`
+		case unicode.Is(unicode.Dash, c):
+			what, fix = "a typographic dash", "replace it with -"
+		case c == '：' || c == '，':
+			what, fix = "full-width punctuation", "replace it with : or ,"
+		default:
+			continue
+		}
+		return fmt.Sprintf("found %s (%U): %s", what, c, fix)
+	}
+	return ""
+}

@@ -1,0 +1,98 @@
+package notation
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"regexp"
+	"strings"
+	"time"
+)
+
+var (
+	errDuration = errors.New("a duration with a unit, such as 500ms, 30s, 5m, 1h or 90d")
+	errCalendar = errors.New("a duration in weeks or smaller units, such as 30d, because months and years vary in length (five minutes are 5m or PT5M)")
+	errCapitalM = errors.New("m for minutes or d for days, such as 5m or 30d, because M can mean minutes or months")
+	errTooLong  = errors.New("a duration of less than 292 years")
+)
+
+const decimal = `(?:[0-9]+\.?[0-9]*|\.[0-9]+)`
+
+var (
+	term = regexp.MustCompile(`^(` + decimal + `) *(\pL*) *`)
+	iso  = regexp.MustCompile(`^(?i)P((?:` + decimal + `[YMWD])*)(?:T((?:` + decimal + `[HMS])+))?$`)
+)
+
+// unitNames maps other spellings to Go's units, d and w. Months and years map to y.
+var unitNames = map[string]string{
+	"msec": "ms", "millis": "ms", "millisecond": "ms", "milliseconds": "ms",
+	"sec": "s", "secs": "s", "second": "s", "seconds": "s",
+	"min": "m", "mins": "m", "minute": "m", "minutes": "m",
+	"hr": "h", "hrs": "h", "hour": "h", "hours": "h",
+	"day": "d", "days": "d", "week": "w", "weeks": "w",
+	"mo": "y", "month": "y", "months": "y", "yr": "y", "year": "y", "years": "y",
+}
+
+// Duration parses Go's syntax with d (24 hours) and w (7 days), unit names such as "5 minutes",
+// and ISO 8601 such as P1DT2H.
+func Duration(s string) (time.Duration, error) {
+	s = strings.TrimSpace(s)
+	if d, err := time.ParseDuration(s); err == nil {
+		return d, nil
+	}
+	rest, negative := strings.CutPrefix(s, "-")
+	if !negative {
+		rest = strings.TrimPrefix(rest, "+")
+	}
+	if m := iso.FindStringSubmatch(rest); m != nil {
+		if strings.ContainsAny(m[1], "Mm") {
+			return 0, errCalendar
+		}
+		rest = strings.ToLower(m[1] + m[2])
+	}
+	var sum time.Duration
+	for first := true; first || rest != ""; first = false {
+		m := term.FindStringSubmatch(rest)
+		if m == nil || m[2] == "" && m[0] != rest { // only a final 0 needs no unit
+			return 0, errDuration
+		}
+		d, err := termDuration(m[1], m[2])
+		if err != nil {
+			return 0, err
+		}
+		if d > math.MaxInt64-sum {
+			return 0, errTooLong
+		}
+		sum, rest = sum+d, rest[len(m[0]):]
+	}
+	if negative {
+		return -sum, nil
+	}
+	return sum, nil
+}
+
+func termDuration(number, unit string) (time.Duration, error) {
+	if unit == "M" {
+		return 0, errCapitalM
+	}
+	unit = strings.ToLower(unit)
+	factor := time.Duration(1)
+	switch unit = cmp.Or(unitNames[unit], unit); unit {
+	case "y":
+		return 0, errCalendar
+	case "w":
+		unit, factor = "h", 7*24
+	case "d":
+		unit, factor = "h", 24
+	}
+	d, err := time.ParseDuration(number + unit)
+	if err != nil {
+		if _, err := time.ParseDuration("1" + unit); err != nil {
+			return 0, errDuration
+		}
+	}
+	if err != nil || d > math.MaxInt64/factor {
+		return 0, errTooLong
+	}
+	return d * factor, nil
+}

@@ -1,0 +1,124 @@
+package notation
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Time is a date, a time of day or both, with or without a zone.
+type Time struct {
+	wall              time.Time // the digits, as if in UTC
+	hasDate, hasClock bool
+	zone              *time.Location // nil: local
+}
+
+// Occurrence selects the day of a time without a date.
+type Occurrence int
+
+// The occurrences, as a step in days.
+const (
+	Next Occurrence = 1  // the first after now
+	Last Occurrence = -1 // the most recent
+)
+
+var timePattern = regexp.MustCompile(`^(\d{4}-\d\d-\d\d)?(?:(?:^|[Tt]| +)(\d\d?:\d\d)(:\d\d(?:[.,]\d+)?)?)? *(\S*)$`)
+
+// ReadTime parses RFC 3339 and its shorter forms, such as 2026-12-24, "2026-12-24 10:00" and
+// "10:00 Europe/Berlin". It rejects 01/02/2026 and zones such as IST, which have several meanings.
+func ReadTime(s string) (t Time, ok bool) {
+	m := timePattern.FindStringSubmatch(strings.TrimSpace(s))
+	if m == nil {
+		return t, false
+	}
+	date, clock, seconds, zone := m[1], m[2], m[3], m[4]
+	t.hasDate, t.hasClock = date != "", clock != ""
+	wall, err := time.Parse(time.DateTime, cmp.Or(date, "2000-01-01")+" "+cmp.Or(clock, "00:00")+cmp.Or(seconds, ":00"))
+	if err != nil || !t.hasDate && !t.hasClock {
+		return t, false
+	}
+	t.wall = wall
+	if zone == "" {
+		return t, true
+	}
+	t.zone = readZone(zone, t.hasClock)
+	return t, t.zone != nil
+}
+
+// readZone takes an offset only after a time of day: 2026-12-24-10:00 does not mean Hawaii.
+func readZone(s string, afterClock bool) *time.Location {
+	if slices.Contains([]string{"Z", "UTC", "GMT"}, strings.ToUpper(s)) {
+		return time.UTC
+	}
+	for _, layout := range []string{"-07:00", "-0700", "-07"} {
+		if t, err := time.Parse(layout, s); err == nil && afterClock {
+			_, offset := t.Zone()
+			return time.FixedZone("", offset)
+		}
+	}
+	if zone, err := time.LoadLocation(s); err == nil && strings.Contains(s, "/") {
+		return zone
+	}
+	return nil
+}
+
+// Local reports whether t has no zone.
+func (t Time) Local() bool { return t.zone == nil }
+
+// HasDate reports whether t has a date.
+func (t Time) HasDate() bool { return t.hasDate }
+
+// HasClock reports whether t has a time of day.
+func (t Time) HasClock() bool { return t.hasClock }
+
+// Resolve returns the instant that t means. now gives the local zone and the current day. It is an
+// error if daylight saving skips or repeats the time.
+func (t Time) Resolve(now time.Time, which Occurrence) (time.Time, error) {
+	zone, wall := cmp.Or(t.zone, now.Location()), t.wall
+	if !t.hasDate {
+		y, m, d := now.In(zone).Date()
+		wall = time.Date(y, m, d, wall.Hour(), wall.Minute(), wall.Second(), wall.Nanosecond(), time.UTC)
+		if early, late := readings(wall, zone); which == Next && !late.After(now) || which == Last && early.After(now) {
+			wall = wall.AddDate(0, 0, int(which))
+		}
+	}
+	early, late := readings(wall, zone)
+	switch exists := shows(early, wall); {
+	case early.Equal(late), exists && !t.hasClock:
+		return early, nil
+	case !t.hasClock: // a day whose midnight is skipped begins when the clocks change
+		return late, nil
+	case exists:
+		return time.Time{}, fmt.Errorf("a time with an offset, because daylight saving repeats it: write %s or %s", early.Format(time.RFC3339), late.Format(time.RFC3339))
+	}
+	return time.Time{}, fmt.Errorf("a time that exists, but daylight saving skips it: write %s or %s", early.Format(time.RFC3339), late.Format(time.RFC3339))
+}
+
+// readings interprets wall with the zone's offsets of the day before and the day after. The results
+// are equal unless a change of the clocks skips or repeats wall.
+func readings(wall time.Time, zone *time.Location) (early, late time.Time) {
+	read := func(days int) time.Time {
+		_, offset := wall.AddDate(0, 0, days).In(zone).Zone()
+		return wall.Add(-time.Duration(offset) * time.Second).In(zone)
+	}
+	early, late = read(-1), read(1)
+	if late.Before(early) {
+		early, late = late, early
+	}
+	switch earlyOK, lateOK := shows(early, wall), shows(late, wall); {
+	case earlyOK && !lateOK:
+		return early, early
+	case lateOK && !earlyOK:
+		return late, late
+	}
+	return early, late
+}
+
+// shows reports whether a clock in t's zone shows wall at t.
+func shows(t, wall time.Time) bool {
+	_, offset := t.Zone()
+	return t.Add(time.Duration(offset) * time.Second).Equal(wall)
+}
