@@ -57,7 +57,7 @@ func (f *benchFlags) validateChart() error {
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 		return fmt.Errorf("--chart is %q, but %s is not a directory", f.chart, dir)
 	}
-	return nil
+	return command.CheckFileFormat("chart", f.chart, "svg")
 }
 
 var errDelays = errors.New("must be 30s, fixed:30s, uniform:1s..1m, exponential:10s, bimodal:1s,1m,0.9 or instant:30s")

@@ -50,7 +50,7 @@ are valid but probably unintended give a warning and exit code 0. No broker is c
 			name = "the configuration without a file"
 		}
 		for _, w := range cfg.Warnings() {
-			fmt.Fprintln(c.ErrOrStderr(), "warning:", w)
+			command.Warn(c, w)
 		}
 		_, err := fmt.Fprintf(c.OutOrStdout(), "%s is valid\n", name)
 		return err
@@ -70,6 +70,9 @@ redacted, so the output cannot replace the file.`,
 	}
 	s := command.ConfigFlags(c)
 	c.RunE = s.RunE(func(cfg *config.Config, _ []string) error {
+		for _, w := range cfg.LoadWarnings() {
+			command.Warn(c, w)
+		}
 		_, err := fmt.Fprint(c.OutOrStdout(), cfg.Show())
 		return err
 	})

@@ -42,6 +42,7 @@ topic (orders-dlq) and a target (orders). Other topics are created on first use.
 	c.Flags().StringVar(&o.HTTP, "http", "127.0.0.1:8080", "listen address for health, metrics and status; port 0 picks a free port")
 	c.Flags().StringArrayVar(&o.Topics, "topic", nil, "additional topic to create (repeatable)")
 	c.Flags().StringVar(&logLevel, "log-level", "warn", "debug, info, warn or error")
+	command.Choices(c, "log-level", "debug", "info", "warn", "error")
 	return c
 }
 

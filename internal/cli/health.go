@@ -17,7 +17,7 @@ import (
 func newHealth() *cobra.Command {
 	var (
 		q         app.HealthQuery
-		file      string
+		settings  *command.Config
 		tokenFile string
 		output    string
 		strict    bool
@@ -41,7 +41,7 @@ Without the token, the response does not list the degraded parts.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(c.Context(), timeout)
 			defer cancel()
-			q, err := completeQuery(q, file, tokenFile)
+			q, err := completeQuery(q, settings, tokenFile)
 			if err != nil {
 				return command.Usage(err)
 			}
@@ -61,7 +61,7 @@ Without the token, the response does not list the degraded parts.`,
 			return nil
 		},
 	}
-	c.Flags().StringVarP(&file, "config", "c", "", "the scheduler's configuration file")
+	settings = command.KeyFlags(c)
 	c.Flags().StringVar(&q.URL, "url", "", "scheduler URL (default: http.listen)")
 	c.Flags().StringVar(&q.CAFile, "ca-file", "", "CA certificates in PEM format (default: the system's)")
 	c.Flags().StringVar(&q.ServerName, "server-name", "", "name to verify in the server certificate (default: the host of --url)")
@@ -73,8 +73,8 @@ Without the token, the response does not list the degraded parts.`,
 }
 
 // completeQuery fills in unset flags from the configuration.
-func completeQuery(q app.HealthQuery, file, tokenFile string) (app.HealthQuery, error) {
-	cfg, err := command.LoadConfig(file, nil)
+func completeQuery(q app.HealthQuery, settings *command.Config, tokenFile string) (app.HealthQuery, error) {
+	cfg, err := settings.Load()
 	if err != nil {
 		return q, err
 	}

@@ -23,7 +23,7 @@ import (
 type sendFlags struct {
 	topic, target, delay, at string
 	key, file, output        string
-	nullValue, wait          bool
+	nullValue, wait, force   bool
 	headers                  headerFlags
 	count                    int
 	rate                     float64
@@ -37,7 +37,7 @@ func newSend() *cobra.Command {
 		Use:   "send --topic TOPIC --target TOPIC (--delay 30s | --at TIME) [VALUE]",
 		Short: "Produce a delayed record and optionally wait for its delivery",
 		Long: `Produce a record with the headers target-topic and either delay-ms (--delay) or deliver-at (--at).
-A *-retry topic needs none of them: its retry policy applies. The value comes unchanged from the
+A retry topic needs none of them: its retry policy applies. The value comes unchanged from the
 argument, --file or standard input.
 
 --name names the record, and replaces the pending record with that name. --cancel writes a record
@@ -48,6 +48,10 @@ producer uses another partitioner, use "scheduler pending cancel", which finds t
 Arrival is the append time if the target uses LogAppendTime, otherwise the local time of reading.
 Records are matched by delay-id; no extra header is added. For a named record, --wait also watches
 the source for a cancel or a replacement.
+
+A record that the configuration would dead-letter is not written, and the exit code is 2. Pass the
+scheduler's file with -c, or --force to write the record anyway. With --wait it is written too, and
+the running scheduler's answer is reported.
 
 The exit code is 1 if a record was not written or, with --wait, was not delivered.`,
 		Example: `  scheduler send --topic orders-delay --target orders --delay 30s --key order-1 hello
@@ -67,6 +71,9 @@ The exit code is 1 if a record was not written or, with --wait, was not delivere
 		if err != nil {
 			return command.Usage(err)
 		}
+		if err := f.checkOutcome(c, cfg, s.File, o, time.Now()); err != nil {
+			return command.Usage(err)
+		}
 		return runSend(c, cfg, o, f.output)
 	})
 	return c
@@ -77,7 +84,7 @@ func (f *sendFlags) add(c *cobra.Command) {
 	fs.StringVar(&f.topic, "topic", "", "source topic to write to")
 	fs.StringVar(&f.target, "target", "", "topic to deliver the record to (header target-topic)")
 	fs.StringVar(&f.delay, "delay", "", "delay, such as 500ms, 30s, 1h or 90d (header delay-ms)")
-	fs.StringVar(&f.at, "at", "", "due time: RFC 3339, epoch ms or a time of day such as 15:04:05 (header deliver-at)")
+	command.TimeVar(c, &f.at, "at", "due time: "+command.TimeFormats+" (header deliver-at)")
 	fs.StringVar(&f.key, "key", "", "record key (default: null)")
 	fs.BoolVar(&f.nullValue, "null-value", false, "send a null value (a tombstone)")
 	f.lifecycle.add(c)
@@ -85,6 +92,7 @@ func (f *sendFlags) add(c *cobra.Command) {
 	fs.IntVar(&f.count, "count", 1, "number of copies to write")
 	fs.Float64Var(&f.rate, "rate", 0, "records per second; 0 is unlimited")
 	fs.BoolVar(&f.wait, "wait", false, "wait for delivery and report lateness")
+	fs.BoolVar(&f.force, "force", false, "write the record even if the configuration would dead-letter or ignore it")
 	fs.DurationVar(&f.timeout, "timeout", 30*time.Second, "with --wait: how long to wait after a record's due time")
 	fs.StringVar(&f.file, "file", "", "read the value from this file")
 	command.OutputFlag(c, &f.output)
@@ -161,22 +169,25 @@ func (f *sendFlags) allHeaders(now time.Time) (headers []delay.Header, due time.
 	return append(headers, given...), due, err
 }
 
-// requireHeaders rejects missing scheduling headers. Invalid values pass, because the
-// user may want to see the record refused.
+// requireHeaders names the flags of missing scheduling headers. checkOutcome judges their values.
 func (f *sendFlags) requireHeaders(cfg *config.Config, headers []delay.Header) error {
 	if hasHeader(headers, delay.HeaderDelayCancel) {
 		return nil
 	}
 	source, known := cfg.SourceFor(f.topic)
 	retries := known && source.Retry != nil
+	hint := ""
+	if !known {
+		hint = "; if the source's configuration sets that, pass the scheduler's file with -c"
+	}
 	if !retries && !hasHeader(headers, delay.HeaderTargetTopic) {
-		return errors.New("--target is missing: the topic where the record goes when it is due")
+		return errors.New("--target is missing: the topic where the record goes when it is due" + hint)
 	}
 	if retries || known && source.Delay > 0 {
 		return nil
 	}
 	if !hasHeader(headers, delay.HeaderDelayMS, delay.HeaderDeliverAt, delay.HeaderNextRetryTime) {
-		return errors.New("--delay or --at is missing: when the record is due")
+		return errors.New("--delay or --at is missing: when the record is due" + hint)
 	}
 	return nil
 }
@@ -230,7 +241,7 @@ func createTopicHint(c *cobra.Command, cfg *config.Config, topic string) string 
 			cfg.Kafka.Brokers[0], topic)
 	}
 	words := []string{os.Args[0], "topics", "create"}
-	for _, name := range []string{"config", "brokers"} {
+	for _, name := range []string{"config", "brokers", "set"} {
 		if f := c.Flags().Lookup(name); f.Changed {
 			words = append(words, command.FlagArgs(f)...)
 		}
@@ -239,9 +250,8 @@ func createTopicHint(c *cobra.Command, cfg *config.Config, topic string) string 
 }
 
 func runSend(c *cobra.Command, cfg *config.Config, o app.SendOptions, output string) error {
-	warnIfRefused(c.ErrOrStderr(), cfg, o)
 	p := terminal.NewProgress(c.ErrOrStderr())
-	o.Warn = func(text string) { fmt.Fprintln(c.ErrOrStderr(), "warning:", text) }
+	o.Warn = func(text string) { command.Warn(c, text) }
 	o.Progress = func(at app.SendProgress) { showSend(p, at, o.Wait, time.Now()) }
 	ctx, _, release := command.Signals(c.Context())
 	defer release()
@@ -268,15 +278,23 @@ func runSend(c *cobra.Command, cfg *config.Config, o app.SendOptions, output str
 	return err
 }
 
-// warnIfRefused only warns, because the service may run with another configuration.
-func warnIfRefused(w io.Writer, cfg *config.Config, o app.SendOptions) {
-	e, err := app.Explain(cfg, unwritten(o, time.Now()))
-	switch {
-	case err != nil:
-		fmt.Fprintln(w, "warning:", err)
-	case e.Refused != nil:
-		fmt.Fprintf(w, "warning: this will be refused: %s: %s\n", e.Refused.Reason, e.Refused.Detail)
+// checkOutcome rejects a record that the configuration in file would not deliver. It only warns
+// with --force, and with --wait, whose exit code comes from the running scheduler.
+func (f *sendFlags) checkOutcome(c *cobra.Command, cfg *config.Config, file string, o app.SendOptions, now time.Time) error {
+	e, err := app.Explain(cfg, unwritten(o, now))
+	if e.Refused != nil {
+		err = fmt.Errorf("this will be refused: %s: %s", e.Refused.Reason, e.Refused.Detail)
 	}
+	switch {
+	case err == nil:
+		return nil
+	case f.force || f.wait || file == "" && errors.Is(err, app.ErrNoSource): // only a file can name other sources
+		command.Warn(c, err.Error())
+		return nil
+	case file == "":
+		return fmt.Errorf("%w\nNothing was written. The default configuration was used: pass the scheduler's file with -c, or --force to write anyway", err)
+	}
+	return fmt.Errorf("%w\nNothing was written. Change the record or %s, or pass --force to write anyway", err, file)
 }
 
 // unwritten is the record that o would write at a time.

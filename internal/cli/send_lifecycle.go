@@ -25,7 +25,7 @@ func (f *lifecycleFlags) add(c *cobra.Command) {
 	fs := c.Flags()
 	fs.StringVar(&f.name, "name", "", "name the record, and replace a pending one with that name; needs --key (header delay-name)")
 	fs.StringVar(&f.cancel, "cancel", "", "cancel the pending record with this name; needs its --key (header delay-cancel)")
-	fs.StringVar(&f.expiresAt, "expires-at", "", "dead-letter the record if it is not sent by this time; formats as for --at (header delay-expires-at)")
+	command.TimeVar(c, &f.expiresAt, "expires-at", "dead-letter the record if it is not sent by this time; formats as for --at (header delay-expires-at)")
 	fs.StringVar(&f.expiresIn, "expires-in", "", "like --expires-at, but a duration from now, such as 10m")
 }
 

@@ -51,7 +51,7 @@ func TestAPointInTimeIsAskedForAsSuch(t *testing.T) {
 	t.Parallel()
 	brokers := broker(t, "orders-delay")
 
-	r := testcli.RequireOK(t, scheduler(t, "send", "--brokers", brokers, "--topic", "orders-delay", "--target", "orders", "--at", "2100-01-01T00:00:00Z", "x"))
+	r := testcli.RequireOK(t, scheduler(t, "send", "--brokers", brokers, "--topic", "orders-delay", "--target", "orders", "--at", "2100-01-01T00:00:00Z", "--force", "x"))
 
 	require.Contains(t, r.Stderr, "DELAY_OUT_OF_RANGE", "90 days is the most by default")
 	got := readUntil(t, brokers, "orders-delay", func(*kgo.Record) bool { return true })

@@ -46,6 +46,11 @@ func Execute(ctx context.Context, root *cobra.Command, stderr io.Writer) int {
 	return ExitFailure
 }
 
+// Warn prints a warning on standard error.
+func Warn(c *cobra.Command, text string) {
+	fmt.Fprintln(c.ErrOrStderr(), "warning:", terminal.Escape(text))
+}
+
 type usageError struct{ err error }
 
 func (e usageError) Error() string { return e.err.Error() }

@@ -10,12 +10,19 @@ import (
 type Config struct {
 	File      string
 	overrides func() (map[string]string, error)
+	warn      func(string) // nil if the command reports warnings itself
 }
 
-// ConfigFlags adds -c and the flags of the common keys.
-func ConfigFlags(c *cobra.Command) *Config {
+func fileFlag(c *cobra.Command) *Config {
 	s := &Config{}
 	c.Flags().StringVarP(&s.File, "config", "c", "", "configuration file (default: environment and built-in defaults only)")
+	return s
+}
+
+// ConfigFlags adds -c, --set and the flags of the common keys. The command reports the
+// configuration's warnings itself.
+func ConfigFlags(c *cobra.Command) *Config {
+	s := fileFlag(c)
 	s.overrides = config.AddFlags(c.Flags())
 	return s
 }
@@ -26,16 +33,24 @@ type KeyFlag struct{ Name, Key, Usage string }
 // GroupFlag is --group.
 var GroupFlag = KeyFlag{"group", "group.id", "consumer group of the scheduler"}
 
-// ClusterFlags adds -c, --brokers and others, for commands that only talk to a cluster.
+// ClusterFlags is KeyFlags with --brokers, for commands that only talk to a cluster.
 func ClusterFlags(c *cobra.Command, others ...KeyFlag) *Config {
-	s := &Config{}
-	c.Flags().StringVarP(&s.File, "config", "c", "", "configuration file (default: environment and built-in defaults only)")
-	flags := append([]KeyFlag{{"brokers", "kafka.brokers", "comma-separated broker addresses, host:port"}}, others...)
+	return KeyFlags(c, append([]KeyFlag{{"brokers", "kafka.brokers", "comma-separated broker addresses, host:port"}}, others...)...)
+}
+
+// KeyFlags adds -c, --set and flags. Load prints warnings about the input on standard error.
+func KeyFlags(c *cobra.Command, flags ...KeyFlag) *Config {
+	s := fileFlag(c)
+	s.warn = func(text string) { Warn(c, text) }
+	set := config.AddSetFlag(c.Flags())
 	for _, f := range flags {
 		c.Flags().String(f.Name, "", f.Usage+" ("+f.Key+")")
 	}
 	s.overrides = func() (map[string]string, error) {
-		given := map[string]string{}
+		given, err := set()
+		if err != nil {
+			return nil, err
+		}
 		for _, f := range flags {
 			if flag := c.Flags().Lookup(f.Name); flag.Changed {
 				given[f.Key] = flag.Value.String()
@@ -46,13 +61,22 @@ func ClusterFlags(c *cobra.Command, others ...KeyFlag) *Config {
 	return s
 }
 
-// Load reads the configuration. Every error is a usage error.
+// Load reads the configuration. It lists every problem in one usage error.
 func (s *Config) Load() (*config.Config, error) {
 	overrides, err := s.overrides()
 	if err != nil {
 		return nil, Usage(err)
 	}
-	return LoadConfig(s.File, overrides)
+	cfg, err := config.Load(s.File, overrides)
+	if err != nil {
+		return nil, UsageList("configuration", "configuration: ", err)
+	}
+	if s.warn != nil {
+		for _, w := range cfg.LoadWarnings() {
+			s.warn(w)
+		}
+	}
+	return cfg, nil
 }
 
 // RunE adapts a function that needs the configuration to cobra.Command.RunE.
@@ -64,13 +88,4 @@ func (s *Config) RunE(run func(cfg *config.Config, args []string) error) func(*c
 		}
 		return run(cfg, args)
 	}
-}
-
-// LoadConfig is config.Load with every problem listed in one usage error.
-func LoadConfig(file string, overrides map[string]string) (*config.Config, error) {
-	cfg, err := config.Load(file, overrides)
-	if err != nil {
-		return nil, UsageList("configuration", "configuration: ", err)
-	}
-	return cfg, nil
 }

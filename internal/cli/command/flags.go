@@ -1,18 +1,67 @@
 package command
 
 import (
+	"fmt"
 	"io"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"delay-scheduler/config"
+	"delay-scheduler/internal/notation"
 )
+
+// converted is a flag that rewrites its text into the one form that the wrapped flag accepts.
+type converted struct {
+	pflag.Value
+
+	convert func(string) (string, error)
+}
+
+// Set implements pflag.Value.
+func (v converted) Set(s string) error {
+	s, err := v.convert(s)
+	if err != nil {
+		return err
+	}
+	return v.Value.Set(s)
+}
+
+// Choices makes an existing flag accept its choices in any case. The command rejects other values.
+func Choices(c *cobra.Command, name string, choices ...string) {
+	f := c.Flags().Lookup(name)
+	f.Value = converted{f.Value, func(s string) (string, error) { return notation.Choice(s, choices...), nil }}
+}
+
+// Durations gives the duration flags of c and its subcommands the configuration's syntax.
+func Durations(c *cobra.Command) {
+	c.Flags().VisitAll(func(f *pflag.Flag) {
+		if f.Value.Type() != "duration" {
+			return
+		}
+		if f.DefValue == "0s" {
+			f.DefValue = "0" // help omits a zero default, but knows 0s only for pflag's own type
+		}
+		f.Value = converted{f.Value, func(s string) (string, error) {
+			d, err := notation.Duration(s)
+			if err != nil {
+				return "", fmt.Errorf("must be %w", err)
+			}
+			return d.String(), nil
+		}}
+	})
+	for _, sub := range c.Commands() {
+		Durations(sub)
+	}
+}
 
 // OutputFlag adds and validates -o, which accepts table, json and the formats in more.
 func OutputFlag(c *cobra.Command, to *string, more ...string) {
 	programs := strings.Join(append([]string{"json"}, more...), " or ")
 	c.Flags().StringVarP(to, "output", "o", "table", "output format: table or "+programs)
+	Choices(c, "output", append([]string{"table", "json"}, more...)...)
 	before := c.PreRunE
 	c.PreRunE = func(c *cobra.Command, args []string) error {
 		if *to != "table" && *to != "json" && !slices.Contains(more, *to) {
@@ -33,7 +82,7 @@ func MessageWriter(c *cobra.Command, output string) io.Writer {
 	return c.OutOrStdout()
 }
 
-// FlagArgs converts a flag that was set back to command-line arguments.
+// FlagArgs converts a flag that was set back to command-line arguments, without secrets.
 func FlagArgs(f *pflag.Flag) (words []string) {
 	name, values := "--"+f.Name, []string{f.Value.String()}
 	if f.Name == "config" {
@@ -46,6 +95,9 @@ func FlagArgs(f *pflag.Flag) (words []string) {
 		values = list.GetSlice()
 	}
 	for _, v := range values {
+		if path, _, _ := strings.Cut(v, "="); f.Name == "set" && config.IsSecret(path) {
+			v = path + "=***"
+		}
 		words = append(words, name, v)
 	}
 	return words

@@ -3,46 +3,85 @@ package command
 import (
 	"errors"
 	"fmt"
-	"math"
+	"slices"
 	"strconv"
-	"strings"
 	"time"
+
+	"github.com/spf13/cobra"
+
+	"delay-scheduler/internal/notation"
 )
 
 // minEpochMS matches the scheduler's rule: a smaller number is probably in seconds.
 const minEpochMS = 1_000_000_000_000
 
-var errTime = errors.New("must be RFC 3339 (2026-01-02T15:04:05Z), epoch milliseconds, or a time of day (15:04:05)")
+// TimeFormats is for the help of time flags.
+const TimeFormats = `2026-12-24, "2026-12-24 10:00", 10:00, RFC 3339 or epoch ms`
 
-// ParseTime parses RFC 3339, epoch milliseconds, or the next occurrence of a local time of day.
-func ParseTime(s string, now time.Time) (time.Time, error) {
+var errTime = errors.New(`must be a date (2026-12-24), a date and time ("2026-12-24 10:00"), a time of day (15:04:05), RFC 3339 (2026-01-02T15:04:05Z) or epoch milliseconds`)
+
+// ParseTime parses a time flag. A time of day means its next occurrence.
+func ParseTime(s string, now time.Time) (time.Time, error) { return parseTime(s, now, notation.Next) }
+
+// ParsePast is ParseTime where a time of day means its most recent occurrence.
+func ParsePast(s string, now time.Time) (time.Time, error) { return parseTime(s, now, notation.Last) }
+
+func parseTime(s string, now time.Time, which notation.Occurrence) (time.Time, error) {
 	if ms, err := strconv.ParseInt(s, 10, 64); err == nil {
 		if ms < minEpochMS {
 			return time.Time{}, fmt.Errorf("is %q, which is before 2001 as epoch milliseconds: %w", s, errTime)
 		}
 		return time.UnixMilli(ms), nil
 	}
-	if t, err := time.Parse(time.RFC3339Nano, s); err == nil {
-		return ceilMillisecond(t), nil
+	written, ok := notation.ReadTime(s)
+	if !ok {
+		return time.Time{}, fmt.Errorf("is %q: %w", s, errTime)
 	}
-	if t, ok := TimeOfDay(s, now); ok {
-		if !t.After(now) {
-			t = t.AddDate(0, 0, 1)
-		}
-		return ceilMillisecond(t), nil
+	t, err := written.Resolve(now, which)
+	if err != nil {
+		return time.Time{}, fmt.Errorf("is %q, must be %w", s, err)
 	}
-	return time.Time{}, fmt.Errorf("is %q: %w", s, errTime)
+	return ceilMillisecond(t), nil
 }
 
-// TimeOfDay parses 15:04 or 15:04:05 as a time on the date of now.
-func TimeOfDay(s string, now time.Time) (time.Time, bool) {
-	for _, layout := range []string{"15:04:05", "15:04"} {
-		if clock, err := time.Parse(layout, s); err == nil {
-			y, m, d := now.Date()
-			return time.Date(y, m, d, clock.Hour(), clock.Minute(), clock.Second(), clock.Nanosecond(), now.Location()), true
+// TimeVar adds a flag for ParseTime. If the time has no zone, the command says which one it uses.
+func TimeVar(c *cobra.Command, to *string, name, usage string) {
+	timeVar(c, to, name, usage, ParseTime)
+}
+
+// PastVar is TimeVar for ParsePast.
+func PastVar(c *cobra.Command, to *string, name, usage string) {
+	timeVar(c, to, name, usage, ParsePast)
+}
+
+// timeVar replaces a local time with RFC 3339 before the command runs, so that the command uses
+// exactly the time that was printed.
+func timeVar(c *cobra.Command, to *string, name, usage string, parse func(string, time.Time) (time.Time, error)) {
+	c.Flags().StringVar(to, name, "", usage)
+	before := c.PreRunE
+	c.PreRunE = func(c *cobra.Command, args []string) error {
+		if written, ok := notation.ReadTime(*to); ok && written.Local() {
+			// Without quotes the shell splits off the time, and the record would be due at midnight.
+			if i := slices.IndexFunc(args, isTimeOfDay); i >= 0 && !written.HasClock() {
+				return Usagef(`--%s is the date %s, and %s is a separate argument: write --%[1]s "%[2]s %[3]s", or "%[2]s 00:00" for midnight`, name, *to, args[i])
+			}
+			t, err := parse(*to, time.Now())
+			if err != nil {
+				return Usagef("--%s %w", name, err)
+			}
+			fmt.Fprintf(c.ErrOrStderr(), "note: --%s has no time zone; using the local one: %s\n", name, t.Format("2006-01-02 15:04:05.999 MST (-07:00)"))
+			*to = t.Format(time.RFC3339Nano)
 		}
+		if before != nil {
+			return before(c, args)
+		}
+		return nil
 	}
-	return time.Time{}, false
+}
+
+func isTimeOfDay(s string) bool {
+	written, ok := notation.ReadTime(s)
+	return ok && !written.HasDate()
 }
 
 func ceilMillisecond(t time.Time) time.Time {
@@ -52,20 +91,16 @@ func ceilMillisecond(t time.Time) time.Time {
 	return t
 }
 
-// ParseDelay reads a duration, also in days, and rounds it up to milliseconds.
+// ParseDelay reads a duration that is not negative, and rounds it up to milliseconds.
 func ParseDelay(s string) (ms int64, err error) {
-	d, err := time.ParseDuration(s)
-	if days, ok := strings.CutSuffix(s, "d"); ok {
-		var n int64
-		n, err = strconv.ParseInt(days, 10, 64)
-		const day = 24 * time.Hour
-		if err == nil && n > math.MaxInt64/int64(day) {
-			err = strconv.ErrRange
-		}
-		d = time.Duration(n) * day
+	d, err := notation.Duration(s)
+	switch {
+	case err != nil:
+		return 0, fmt.Errorf("is %q, must be %w", s, err)
+	case d < 0:
+		return 0, fmt.Errorf("is %q, must not be negative", s)
+	case d%time.Millisecond != 0:
+		return d.Milliseconds() + 1, nil
 	}
-	if err != nil || d < 0 {
-		return 0, fmt.Errorf("is %q, must be a duration such as 500ms, 30s, 5m, 1h or 90d", s)
-	}
-	return (d + time.Millisecond - 1).Milliseconds(), nil
+	return d.Milliseconds(), nil
 }

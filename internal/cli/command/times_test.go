@@ -25,7 +25,7 @@ func TestTimesAreRead(t *testing.T) {
 		require.NoError(t, err, text)
 		require.True(t, want.Equal(got), "%s: %s", text, got)
 	}
-	for _, text := range []string{"", "soon", "1772625600", "-5", "25:00:00", "2026-03-05"} {
+	for _, text := range []string{"", "soon", "1772625600", "-5", "25:00:00", "05/03/2026"} {
 		_, err := ParseTime(text, now)
 		require.ErrorIs(t, err, errTime, text)
 	}
@@ -33,13 +33,14 @@ func TestTimesAreRead(t *testing.T) {
 
 func TestDelaysAreRoundedUpToMilliseconds(t *testing.T) {
 	for text, want := range map[string]int64{
-		"0s": 0, "30s": 30_000, "1h30m": 5_400_000, "90d": 7_776_000_000, "1ns": 1, "1.5ms": 2, "250ms": 250,
+		"0s": 0, "30s": 30_000, "1h30m": 5_400_000, "90d": 7_776_000_000, "1ns": 1, "1.5ms": 2, "250ms": 250, "1w": 604_800_000, "PT5M": 300_000,
+		"9223372036854775807ns": 9_223_372_036_855,
 	} {
 		got, err := ParseDelay(text)
 		require.NoError(t, err, text)
 		require.Equal(t, want, got, text)
 	}
-	for _, text := range []string{"", "5", "-1s", "-1d", "d", "1w", "99999999999d"} {
+	for _, text := range []string{"", "5", "-1s", "-1d", "d", "1y", "99999999999d"} {
 		_, err := ParseDelay(text)
 		require.Error(t, err, text)
 	}

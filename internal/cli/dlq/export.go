@@ -38,7 +38,7 @@ writes them as "dlq show -o json" does. Values that match dead_letters.mask are 
 
 ` + filterHelp,
 		Example: `  scheduler dlq export -c scheduler.yaml --since 24h --file dead.jsonl
-  scheduler dlq export payments-dlq -o csv --file dead.csv
+  scheduler dlq export payments-dlq --file dead.csv
   scheduler dlq export 3f2a91c0 --records --max 100`,
 	}
 	d.add(c, open)
@@ -47,8 +47,12 @@ writes them as "dlq show -o json" does. Values that match dead_letters.mask are 
 	c.Flags().StringVar(&file, "file", "", "file to write (default: standard output)")
 	c.Flags().BoolVar(&records, "records", false, "include each record's key, headers and value")
 	c.Flags().IntVar(&limit, "max", 0, "maximum number to export; 0 exports all")
-	c.Flags().StringVarP(&output, "output", "o", "json", "output format: json (one object per line) or csv")
+	c.Flags().StringVarP(&output, "output", "o", "json", "output format: json (one object per line) or csv; a --file that ends in .csv selects csv")
+	command.Choices(c, "output", "json", "csv")
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if !c.Flags().Changed("output") && command.FileFormat(file) == "csv" {
+			output = "csv"
+		}
 		f, err := s.filter(args, d.o.Scan, time.Now())
 		switch {
 		case err != nil:
@@ -56,9 +60,12 @@ writes them as "dlq show -o json" does. Values that match dead_letters.mask are 
 		case output != "json" && output != "csv":
 			return command.Usagef("--output is %q, must be json or csv", output)
 		case records && output == "csv":
-			return command.Usagef("--records requires -o json")
+			return command.Usagef("--records requires -o json: CSV has no columns for headers and values")
 		case limit < 0:
 			return command.Usagef("--max is %d, must not be negative", limit)
+		}
+		if err := command.CheckFileFormat("file", file, output); err != nil {
+			return err
 		}
 		return d.with(c, func(ctx context.Context, backend deadletter.Desk) error {
 			return exportTo(c, file, func(w io.Writer, count func()) error {

@@ -16,6 +16,7 @@ import (
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/notation"
 )
 
 // filterFlags holds the flags that select dead letters.
@@ -29,15 +30,16 @@ type filterFlags struct {
 // filterHelp is part of the help of every command with filterFlags.
 const filterHelp = `Select dead letters with filter flags and one kind of argument: error groups (3f2a91c0; a prefix is
 enough), records (orders-dlq/0/42) or topics (orders-dlq, '*-dlq'). A record must match every filter,
-and any one value of a repeated filter. Times are an age (1h, 7d), a time of day (02:30) or RFC 3339.`
+and any one value of a repeated filter. Times are an age (1h, 7d), or
+` + command.TimeFormats + "."
 
 // add must be called after addScan, because --payload exists only with --scan.
 func (s *filterFlags) add(c *cobra.Command) {
 	s.flags, s.stderr = c.Flags(), c.ErrOrStderr
 	fs := c.Flags()
 	fs.StringArrayVar(&s.topics, "topic", nil, "dead-letter topic; * and ? are wildcards (repeatable)")
-	fs.StringVar(&s.since, "since", "", "dead-lettered since this time: 1h, 7d, 02:30 or RFC 3339")
-	fs.StringVar(&s.until, "until", "", "dead-lettered before this time")
+	command.PastVar(c, &s.since, "since", "dead-lettered since this time: an age (1h, 7d), "+command.TimeFormats)
+	command.PastVar(c, &s.until, "until", "dead-lettered before this time")
 	fs.StringArrayVar(&s.classes, "class", nil, "error class, with or without its package; * and ? are wildcards (repeatable)")
 	fs.StringArrayVar(&s.reasons, "reason", nil, "reason code, such as MAX_RETRY_EXCEEDED (repeatable)")
 	fs.StringArrayVar(&s.groups, "group", nil, "error group ID or prefix (repeatable)")
@@ -62,7 +64,7 @@ func (s *filterFlags) filter(args []string, scan bool, now time.Time) (deadlette
 		f.Key = &s.key
 	}
 	for _, r := range s.reasons {
-		f.Reasons = append(f.Reasons, strings.ToUpper(r))
+		f.Reasons = append(f.Reasons, strings.ReplaceAll(strings.ToUpper(r), "-", "_"))
 	}
 	for _, g := range s.groups {
 		f.Groups = append(f.Groups, deadletter.GroupID(strings.ToLower(g)))
@@ -104,14 +106,15 @@ func (s *filterFlags) addTimes(f *deadletter.Filter, now time.Time) (err error) 
 
 // parsePast parses a filter's time. A time of day means its most recent occurrence.
 func parsePast(s string, now time.Time) (time.Time, error) {
-	t, ok := command.TimeOfDay(s, now)
-	if !ok {
-		return deadletter.ParseWhen(s, now)
+	ago, ageErr := notation.Duration(s)
+	if ageErr == nil && ago >= 0 {
+		return now.Add(-ago), nil
 	}
-	if t.After(now) {
-		t = t.AddDate(0, 0, -1)
+	t, err := command.ParsePast(s, now)
+	if _, isTime := notation.ReadTime(s); err != nil && !isTime {
+		err = fmt.Errorf("%w, or an age such as 30m, 1h or 7d (not months or years)", err)
 	}
-	return t, nil
+	return t, err
 }
 
 // groupDigits matches an error group ID or a prefix of one.

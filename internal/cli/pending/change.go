@@ -58,7 +58,7 @@ func newReschedule() *cobra.Command {
 		Example: `  scheduler pending reschedule -c scheduler.yaml --name close-order-42 --delay 2h
   scheduler pending reschedule -c scheduler.yaml --target newsletter --at 09:00 --dry-run`,
 	}
-	c.Flags().StringVar(&at, "at", "", "new due time: RFC 3339, epoch milliseconds or a time of day")
+	command.TimeVar(c, &at, "at", "new due time: "+command.TimeFormats)
 	c.Flags().StringVar(&after, "delay", "", "new due time as a duration from now, such as 30m or 7d")
 	return newChange(pending.Reschedule, func(now time.Time) (time.Time, error) { return parseDue(at, after, now) }, c)
 }

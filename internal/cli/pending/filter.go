@@ -13,7 +13,7 @@ import (
 )
 
 const filterHelp = `Filters are combined with AND; repeated values with OR. A time is a duration from now (30m, -1h, 7d),
-now, RFC 3339, epoch milliseconds, or a time of day.`
+now, ` + command.TimeFormats + "."
 
 type filterFlags struct {
 	flags              *pflag.FlagSet
@@ -29,8 +29,8 @@ func addFilter(c *cobra.Command) *filterFlags {
 	f.flags.Var(&onceValue{to: &f.key}, "key", "exact record key")
 	f.flags.Var(&onceValue{to: &f.keyHex}, "key-hex", "exact record key, in hexadecimal")
 	f.flags.Var(&onceValue{to: &f.name}, "name", "exact name (header delay-name)")
-	f.flags.StringVar(&f.dueFrom, "due-from", "", "due at or after this time")
-	f.flags.StringVar(&f.dueBefore, "due-before", "", "due before this time")
+	command.TimeVar(c, &f.dueFrom, "due-from", "due at or after this time")
+	command.TimeVar(c, &f.dueBefore, "due-before", "due before this time")
 	f.flags.BoolVar(&f.filter.KeyPartitionOnly, "key-partition-only", false,
 		"read only the key's murmur2 partition; faster, but misses records from other partitioners")
 	return f
