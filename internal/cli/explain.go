@@ -50,7 +50,7 @@ The exit code is 1 if the record is refused or its topic is not a source.`,
 	}
 	s := command.ClusterFlags(c)
 	c.Flags().StringVar(&f.topic, "topic", "", "topic of the described record")
-	c.Flags().StringVar(&f.timestamp, "timestamp", "", "timestamp of the described record, RFC 3339 or epoch ms (default: now)")
+	command.TimeVar(c, &f.timestamp, "timestamp", "timestamp of the described record: "+command.TimeFormats+" (default: now)")
 	c.Flags().StringVar(&f.key, "key", "", "key of the described record (default: null)")
 	c.Flags().BoolVar(&f.appendTime, "append-time", false, "assume that the topic uses LogAppendTime")
 	f.headers.add(c)

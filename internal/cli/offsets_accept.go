@@ -45,7 +45,8 @@ group <group.id>-accepted. The scheduler applies it within seconds, or at its ne
 	s := command.ClusterFlags(c, command.GroupFlag)
 	c.Flags().StringArrayVar(&a.topics, "topic", nil, "only held records of this topic (repeatable)")
 	c.Flags().StringVar(&a.overdue, "overdue", "", "action for all held records: send or drop")
-	c.Flags().StringVar(&a.since, "since", "", "send records due at or after this time (RFC 3339 or epoch ms) and drop the rest")
+	command.Choices(c, "overdue", "send", "drop")
+	command.PastVar(c, &a.since, "since", "send records due at or after this time and drop the rest: "+command.TimeFormats)
 	c.Flags().BoolVar(&a.yes, "yes", false, "skip the confirmation prompt")
 	c.Flags().DurationVar(&a.wait, "wait", 30*time.Second, "how long to wait for the scheduler to apply the decision; 0 does not wait")
 	command.OutputFlag(c, &a.output)
@@ -65,7 +66,7 @@ func (a *acceptFlags) from(now time.Time) (int64, error) {
 	case a.overdue != "":
 		return 0, command.Usagef("--overdue is %q, must be send or drop", a.overdue)
 	}
-	t, err := command.ParseTime(a.since, now)
+	t, err := command.ParsePast(a.since, now)
 	if err != nil {
 		return 0, command.Usagef("--since %w", err)
 	}

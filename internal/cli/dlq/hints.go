@@ -12,7 +12,7 @@ import (
 )
 
 // backendFlagNames are the flags that suggested commands inherit.
-var backendFlagNames = []string{"config", "brokers", "server", "scan"}
+var backendFlagNames = []string{"config", "brokers", "set", "server", "scan"}
 
 // commandLine returns a dlq command to paste, with this invocation's binary and backend flags.
 func (d *backendFlags) commandLine(words ...string) string {

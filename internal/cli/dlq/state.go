@@ -180,7 +180,7 @@ dead letter reopens it or it reaches dead_letters.alerts.rate.`,
 	d.add(c, open)
 	o.add(c)
 	c.Flags().StringVar(&dur, "for", "", "duration of the silence, such as 30m, 4h or 7d")
-	c.Flags().StringVar(&until, "until", "", "end of the silence: RFC 3339 or a time of day")
+	command.TimeVar(c, &until, "until", "end of the silence: "+command.TimeFormats)
 	c.Flags().BoolVar(&off, "off", false, "end the silence now")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		end, err := silenceEnd(dur, until, off, time.Now())
