@@ -1,6 +1,6 @@
 # Every key, with its description and default value. Omitted keys use the default,
 # so keep only the keys that you change. kafka.brokers alone is enough.
-# Durations: ms, s, m, h, d. Sizes: bytes, KiB, MiB, GiB. All keys except sources and targets.limits
+# Durations: 30s, 5m, 1h, 7d. Sizes: 256MiB, 1GB. Variables: ${NAME}. All keys except sources and targets.limits
 # can also be set in the environment: SCHEDULER_KAFKA_BROKERS=a:9092,b:9092.
 
 # kafka configures the connection to the cluster.
