@@ -42,7 +42,7 @@ func TestEveryCommandThatReadsTheConfigurationAppliesSet(t *testing.T) {
 		require.Equal(t, command.ExitUsage, r.Code, name)
 		require.Contains(t, r.Stderr, `forward.linger is "quick" (flag)`, name)
 	}
-	require.ElementsMatch(t, []string{"config default", "demo", "dev", "help", "version"}, without)
+	require.ElementsMatch(t, []string{"config default", "demo retry", "dev", "help", "version"}, without)
 }
 
 func TestEveryDurationFlagHasTheConfigurationsSyntax(t *testing.T) {
