@@ -88,7 +88,7 @@ func TestEveryChangedCharacterIsNoticed(t *testing.T) {
 func TestMetadataIsASCII(t *testing.T) {
 	for _, s := range sampleSets() {
 		m, _ := s.encode(1 << 20)
-		require.Regexp(t, `^ds1\.[A-Za-z0-9_-]+$`, m)
+		require.Regexp(t, `^ds[12]\.[A-Za-z0-9_-]+$`, m)
 	}
 }
 

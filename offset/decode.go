@@ -87,7 +87,7 @@ func parse(metadata string) (*Set, []layout, error) {
 		n = 0
 	}
 	if Version(metadata) == 2 {
-		r.mostLanes = len(body)
+		r.ds2, r.mostLanes = true, len(body)
 		r.controls(s)
 	}
 	var (
@@ -157,6 +157,7 @@ func otherVersion(metadata string) (string, bool) {
 type reader struct {
 	rest      []byte
 	bad       bool
+	ds2       bool
 	mostLanes int // in one segment
 }
 
@@ -242,7 +243,7 @@ func (r *reader) hold(offset int64) *Hold {
 
 func (r *reader) segment(offset, due int64, lay *layout) segment {
 	flags := r.byte()
-	if flags&^flagsKnown != 0 {
+	if flags&flagPartitioners != 0 && (!r.ds2 || flags&flagParts == 0) {
 		r.fail()
 	}
 	s := segment{horizon: noKey, stale: flags&flagStale != 0, whole: flags&flagWhole != 0}
@@ -258,7 +259,7 @@ func (r *reader) segment(offset, due int64, lay *layout) segment {
 		s.lanes = r.lanes(s.horizon.Due, offset)
 	}
 	if flags&flagParts != 0 {
-		s.parts = r.parts(s.horizon.Due, offset)
+		s.parts = r.parts(s.horizon.Due, offset, flags&flagPartitioners != 0)
 	}
 	if flags&flagPending != 0 {
 		s.pending = r.list(s.from, s.to, &lay.pending)
@@ -286,11 +287,14 @@ func (r *reader) lanes(due, offset int64) []laneHorizon {
 	return lanes
 }
 
-func (r *reader) parts(due, offset int64) []partHorizon {
+func (r *reader) parts(due, offset int64, partitioners bool) []partHorizon {
 	var parts []partHorizon
 	for range r.count(maxParts-1) + 1 {
 		p := partHorizon{partOf: partOf{lane: r.uint64(), part: Part{Index: int32(r.count(math.MaxInt32)), Of: int32(r.count(math.MaxInt32))}}}
 		p.done = Key{Due: due - r.varint(), Offset: r.varint() + offset}
+		if partitioners {
+			p.partitioner = uint32(r.count(math.MaxInt32))
+		}
 		if p.part.Index >= p.part.Of {
 			r.fail()
 		}

@@ -29,14 +29,14 @@ import (
 //	if it has lanes: their number - 1 uvarint, and each: id 8, the horizon's due - due
 //	varint, offset - the set's varint,
 //	if it has partitions: their number - 1 uvarint, and each: the lane's id 8, index
-//	uvarint, of how many uvarint, the horizon as that of a lane,
+//	uvarint, of how many uvarint, the horizon as that of a lane, if flagged the partitioner uvarint,
 //	if it has them: the list pending, the list done
 //
 // All of it is ASCII, so that brokers that count characters and those that count bytes
 // agree on the length.
 const (
 	prefix      = "ds1."
-	prefix2     = "ds2." // the controls, and any number of lanes
+	prefix2     = "ds2." // the controls, partitioners, and any number of lanes
 	headerBytes = 16 + 8 + 8
 	sumBytes    = 4
 	leastBytes  = headerBytes + 1 + 1 + sumBytes
@@ -52,7 +52,7 @@ const (
 	flagPending
 	flagDone
 	flagParts
-	flagsKnown = flagStale | flagWhole | flagHorizon | flagLanes | flagPending | flagDone | flagParts
+	flagPartitioners // ds2 only: each of the parts ends with its partitioner
 )
 
 var (
@@ -140,7 +140,7 @@ func (p *setPlan) size(cut int64) int64 {
 		}
 		n += 1 + varintLen(uint64(s.from-p.set.Offset)) + varintLen(uint64(s.to-s.from))
 		n += 2*binary.MaxVarintLen64 + 1 + int64(len(s.lanes))*(8+2*binary.MaxVarintLen64)
-		n += 1 + int64(len(s.parts))*(8+2*binary.MaxVarintLen32+2*binary.MaxVarintLen64)
+		n += 1 + int64(len(s.parts))*(8+3*binary.MaxVarintLen32+2*binary.MaxVarintLen64)
 		n += s.pending.size(cut) + s.done.size(cut)
 	}
 	return n
@@ -221,12 +221,18 @@ func (s *segmentPlan) append(dst []byte, offset, due, cut int64) []byte {
 	}
 	if len(s.parts) > 0 {
 		flags |= flagParts
+		if s.namesPartitioners() {
+			flags |= flagPartitioners
+		}
 		dst = binary.AppendUvarint(dst, uint64(len(s.parts)-1))
 		for _, p := range s.parts {
 			dst = binary.LittleEndian.AppendUint64(dst, p.lane)
 			dst = binary.AppendUvarint(dst, uint64(p.part.Index))
 			dst = binary.AppendUvarint(dst, uint64(p.part.Of))
 			dst = s.appendHorizon(dst, p.done, offset)
+			if flags&flagPartitioners != 0 {
+				dst = binary.AppendUvarint(dst, uint64(p.partitioner))
+			}
 		}
 	}
 	if s.pending.below(cut) > 0 {

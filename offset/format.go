@@ -12,7 +12,7 @@ type Format uint8
 const (
 	// DS1 can be read by every release. It leaves out the floor and the receipts.
 	DS1 Format = iota
-	// DS2 has the floor and the receipts.
+	// DS2 has the floor, the receipts and the partitioners.
 	DS2
 	// DS2AllLanes also gives as many lanes a horizon as the metadata's size allows.
 	DS2AllLanes
@@ -56,12 +56,29 @@ func (f Format) restrict(s *Set) *Set {
 			}
 			seg.lanes = nil
 		}
+		s.segments[i].dropPartitioners()
 	}
 	return s
+}
+
+// dropPartitioners moves all horizons back to the earliest one of a partition that ds1 cannot name.
+func (s *segment) dropPartitioners() {
+	if !s.namesPartitioners() {
+		return
+	}
+	s.lanes = slices.Clone(s.lanes) // A restored set shares its slices.
+	for _, p := range s.parts {
+		s.horizon = earlier(s.horizon, p.done)
+		for i := range s.lanes {
+			s.lanes[i].done = earlier(s.lanes[i].done, p.done)
+		}
+	}
+	s.parts = nil
 }
 
 func (s *segment) hasManyLanes() bool { return len(s.lanes) > maxLanes }
 
 func (s *Set) needsDS2() bool {
-	return s.Floor > s.Offset || len(s.receipts) > 0 || slices.ContainsFunc(s.segments, func(seg segment) bool { return seg.hasManyLanes() })
+	return s.Floor > s.Offset || len(s.receipts) > 0 ||
+		slices.ContainsFunc(s.segments, func(seg segment) bool { return seg.hasManyLanes() || seg.namesPartitioners() })
 }

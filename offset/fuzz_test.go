@@ -179,7 +179,7 @@ func (s *fuzzSource) set() *Set {
 		}
 		for k := s.next() % (maxParts + 1); k > 0; k-- {
 			of := 1 + int32(s.next()%12)
-			seg.parts = append(seg.parts, partHorizon{partOf{uint64(s.next() % 2), Part{int32(s.next()) & math.MaxInt32 % of, of}}, s.key()})
+			seg.parts = append(seg.parts, partHorizon{partOf{uint64(s.next() % 2), Part{int32(s.next()) & math.MaxInt32 % of, of}, uint32(of % 3)}, s.key()})
 		}
 		seg.pending = s.spans(seg.from, seg.to)
 		seg.done = s.spans(seg.from, seg.to)
@@ -211,8 +211,8 @@ func FuzzRoundTrip(f *testing.F) {
 		for _, o := range telling(s, cut) {
 			for _, k := range []Key{{math.MinInt64, o}, {0, o}, {math.MaxInt64, o}} {
 				for _, lane := range []uint64{0, 1, math.MaxUint64} {
-					want := o < cut && says(s, o, verdict{k.Due, lane, true}, 7, s.Fingerprint)
-					got := says(short, o, verdict{k.Due, lane, true}, 7, s.Fingerprint)
+					want := o < cut && says(s, o, verdict{k.Due, lane, true}, fact{key: 7}, s.Fingerprint)
+					got := says(short, o, verdict{k.Due, lane, true}, fact{key: 7}, s.Fingerprint)
 					require.Equal(t, want, got, "offset %d, cut %d", o, cut)
 				}
 			}
@@ -260,7 +260,10 @@ func sampleSets() []*Set {
 		}},
 		{TopicID: id, Offset: 77, Hold: &Hold{From: 70, Below: 1 << 40, Due: Everything}},
 		{TopicID: id, Offset: 1000, segments: []segment{{
-			from: 1000, to: 2000, horizon: h, parts: []partHorizon{{partOf{5, Part{3, 12}}, h}, {partOf{5, Part{0, 16}}, Key{7, 7}}},
+			from: 1000, to: 2000, horizon: h, parts: []partHorizon{{partOf{5, Part{3, 12}, 0}, h}, {partOf{5, Part{0, 16}, 0}, Key{7, 7}}},
+		}}},
+		{TopicID: id, Offset: 1000, segments: []segment{{
+			from: 1000, to: 2000, horizon: h, parts: []partHorizon{{partOf{5, Part{3, 12}, 0}, h}, {partOf{9, Part{0, 16}, 1 << 30}, Key{7, 7}}},
 		}}},
 		{TopicID: id, Offset: 1000, Hold: &Hold{From: 1000, Below: 1200, Due: h.Due, Decided: true, Since: -5}, segments: []segment{
 			{from: 1000, to: 1100, horizon: h, lanes: []laneHorizon{{HeldLane, noKey}}},

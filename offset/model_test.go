@@ -81,12 +81,13 @@ type world struct {
 	steps int
 	stats worldStats
 
-	log       []fact
-	start     int64 // offset of log[0]
-	completed map[int64]bool
-	committed commit
-	rules     uint64
-	now       int64
+	log         []fact
+	start       int64 // offset of log[0]
+	completed   map[int64]bool
+	committed   commit
+	rules       uint64
+	partitioner uint32
+	now         int64
 
 	// the present life
 	t      *Tracker
@@ -242,7 +243,7 @@ func (w *world) judge(s *Set, c commit, dropped int64) error {
 			continue
 		}
 		v := w.log[i].under(w.rules)
-		isDone := says(s, o, v, w.log[i].key, w.rules)
+		isDone := says(s, o, v, w.log[i], w.rules)
 		if isDone && !w.completed[o] {
 			return fmt.Errorf("LOST: offset %d is written as done", o)
 		}
@@ -258,13 +259,13 @@ func (w *world) judge(s *Set, c commit, dropped int64) error {
 }
 
 // says is what a set says of a record to an owner with these rules.
-func says(s *Set, offset int64, v verdict, key int32, rules uint64) bool {
+func says(s *Set, offset int64, v verdict, f fact, rules uint64) bool {
 	if s == nil {
 		return false
 	}
 	for _, seg := range s.segments {
 		seg.stale = seg.stale || s.Fingerprint != rules
-		if seg.isDone(Key{v.due, offset}, v.lane, key, v.fromRules && seg.rulesDiffer(v.due == Refused)) {
+		if seg.isDone(Key{v.due, offset}, v.lane, f.placement(0), v.fromRules && seg.rulesDiffer(v.due == Refused)) {
 			return true
 		}
 	}
@@ -290,6 +291,9 @@ func (w *world) restart(memory *Set) {
 		w.rules++
 		w.stats.RuleChanges++
 	}
+	if w.r.IntN(3) == 0 {
+		w.partitioner = w.r.Uint32N(3)
+	}
 	set := w.decode(w.committed)
 	known := w.committed.known
 	if memory != nil {
@@ -298,13 +302,17 @@ func (w *world) restart(memory *Set) {
 	}
 	before := map[int64]bool{}
 	for o := range known {
-		v, key := w.fact(o).under(w.rules), w.fact(o).key
-		if says(set, o, v, key, w.rules) || says(memory, o, v, key, w.rules) || o < w.committed.Offset {
+		v, f := w.fact(o).under(w.rules), w.fact(o)
+		if says(set, o, v, f, w.rules) || says(memory, o, v, f, w.rules) || o < w.committed.Offset {
 			before[o] = true
 		}
 	}
 	w.t = New(Options{TopicID: w.id(), Start: w.committed.Offset, Fingerprint: w.rules, Nonce: 7})
 	w.t.left.every = 3
+	// DS1 forgets the horizons of other partitioners, which has a test of its own.
+	if w.partitioner != 0 && w.r.IntN(4) > 0 || set != nil && set.needsDS2() || memory != nil && memory.needsDS2() {
+		w.t.SetFormat(DS2)
+	}
 	w.t.Restore(set, memory)
 	w.before, w.done = before, map[int64]bool{}
 	w.index, w.sent = nil, nil

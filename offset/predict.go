@@ -23,7 +23,7 @@ func (t *Tracker) lagging(horizon Key) ([]laneGain, int) {
 	for _, l := range t.open.lanes {
 		below := l.keys.len() - l.keys.countAfter(horizon)
 		exceptions += below
-		if below < minGain || l.id == refusedLane {
+		if below < minGain || l.id == refusedLane || t.format == DS1 && l.part != nil && l.part.needsDS2() {
 			continue
 		}
 		if gain := below - l.keys.countTo(earlier(l.done, horizon)); gain >= minGain {

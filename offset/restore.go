@@ -41,7 +41,7 @@ func (t *Tracker) Restore(primary *Set, also ...*Set) {
 			t.open.pin(l.id)
 		}
 		for _, p := range t.old[i].parts {
-			t.open.pin(t.Part(p.lane, p.part))
+			t.open.pin(t.PartBy(p.lane, p.part, p.partitioner))
 		}
 	}
 }
@@ -62,7 +62,7 @@ func (t *Tracker) MarkExtended() {
 	}
 }
 
-func (t *Tracker) wasDone(k Key, lane uint64, key int32, fromRules bool) bool {
+func (t *Tracker) wasDone(k Key, lane uint64, at Placement, fromRules bool) bool {
 	refused := k.Due == Refused || len(t.refusals) > 0 && t.refusals[len(t.refusals)-1] == k.Offset
 	for i := range t.old {
 		seg := &t.old[i]
@@ -70,7 +70,7 @@ func (t *Tracker) wasDone(k Key, lane uint64, key int32, fromRules bool) bool {
 			break
 		}
 		seg.trim(k.Offset)
-		if seg.isDone(k, lane, key, fromRules && seg.rulesDiffer(refused)) {
+		if seg.isDone(k, lane, at, fromRules && seg.rulesDiffer(refused)) {
 			return true
 		}
 	}

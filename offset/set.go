@@ -81,7 +81,7 @@ func (s *segment) bound(lane uint64) Key {
 
 // isDone judges a record. The lists must not begin far before it: see trim. changed says that
 // the segment's writer may have had the record under another key.
-func (s *segment) isDone(k Key, lane uint64, key int32, changed bool) bool {
+func (s *segment) isDone(k Key, lane uint64, at Placement, changed bool) bool {
 	switch {
 	case k.Offset < s.from || k.Offset >= s.to:
 		return false
@@ -92,7 +92,7 @@ func (s *segment) isDone(k Key, lane uint64, key int32, changed bool) bool {
 	case changed: // A horizon would call done what was pending then.
 		return false
 	}
-	return !s.boundOf(lane, key).less(k)
+	return !s.boundOf(lane, at).less(k)
 }
 
 // rulesDiffer reports whether the segment's rules may judge a record otherwise than ours.

@@ -76,6 +76,12 @@ func (t *Tracker) Read(offset, due int64, lane uint64, fromRules bool) (done boo
 // restart that of its partition, by the hash of its key. That one has to be given for it in
 // every other call.
 func (t *Tracker) ReadKeyed(offset, due int64, lane uint64, key int32, fromRules bool) (in uint64, done bool) {
+	mayTake := func(partitioner uint32, p Part) bool { return partitioner != 0 || p.takes(key) }
+	return t.ReadPlaced(offset, due, lane, Placement{MayTake: mayTake}, fromRules)
+}
+
+// ReadPlaced is ReadKeyed for any partitioner.
+func (t *Tracker) ReadPlaced(offset, due int64, lane uint64, at Placement, fromRules bool) (in uint64, done bool) {
 	if offset < t.next || offset == math.MaxInt64 {
 		return lane, true
 	}
@@ -88,11 +94,11 @@ func (t *Tracker) ReadKeyed(offset, due int64, lane uint64, key int32, fromRules
 	in = lane
 	if len(t.old) > 0 {
 		if !t.popped.less(k) {
-			in = t.within(lane, key)
+			in = t.within(lane, at)
 		}
-		if t.wasDone(k, lane, key, fromRules) {
+		if t.wasDone(k, lane, at, fromRules) {
 			t.found(k, lane)
-			t.passed(k, lane, key)
+			t.passed(k, lane, at)
 			t.Advance(offset + 1)
 			return in, true
 		}

@@ -42,6 +42,18 @@ func (f fact) under(rules uint64) verdict {
 	return verdict{due: f.due, lane: laneNames[f.target]}
 }
 
+// hash is the record's under a partitioner.
+func (f fact) hash(partitioner uint32) int32 {
+	if f.key == NoKey {
+		return NoKey
+	}
+	return f.key / int32(1+4*partitioner)
+}
+
+func (f fact) placement(now uint32) Placement {
+	return Placement{Partitioner: now, MayTake: func(partitioner uint32, p Part) bool { return p.takes(f.hash(partitioner)) }}
+}
+
 // flight is a record that one life of the owner holds.
 type flight struct {
 	offset int64
@@ -69,7 +81,7 @@ func (w *world) read(n int) error {
 		}
 		v := f.under(w.rules)
 		w.stats.Reads++
-		in, done := w.t.ReadKeyed(offset, v.due, v.lane, f.key, v.fromRules)
+		in, done := w.t.ReadPlaced(offset, v.due, v.lane, f.placement(w.partitioner), v.fromRules)
 		if in != v.lane {
 			w.stats.Within++
 		}
@@ -110,7 +122,7 @@ func (w *world) send(f flight) {
 // partFor is the partition that a record waits for: one that is in trouble, or for which
 // others wait still.
 func (w *world) partFor(f flight) (Part, bool) {
-	key := w.log[f.offset-w.start].key
+	key := w.log[f.offset-w.start].hash(w.partitioner)
 	if f.due == Refused || f.in != f.lane {
 		return Part{}, false
 	}
@@ -127,7 +139,7 @@ func (w *world) partFor(f flight) (Part, bool) {
 
 func (w *world) move(f *flight, part Part) {
 	w.stats.Moved++
-	to := w.t.Part(f.lane, part)
+	to := w.t.PartBy(f.lane, part, w.partitioner)
 	w.t.Move(f.offset, f.due, f.in, to)
 	f.in = to
 }
@@ -151,7 +163,7 @@ func (w *world) divide() {
 // waits says that a record waits for a partition in trouble.
 func (w *world) waits(f flight) bool {
 	part, ok := w.apart[f.lane]
-	return ok && f.due != Refused && part.takes(w.log[f.offset-w.start].key)
+	return ok && f.due != Refused && part.takes(w.log[f.offset-w.start].hash(w.partitioner))
 }
 
 func (w *world) fire() {
@@ -182,7 +194,7 @@ func (w *world) complete(f flight) {
 	w.done[f.offset] = true
 	w.t.Complete(f.offset, f.due, f.in)
 	for id, p := range w.t.open.parts {
-		if f.due != Refused && p.lane == f.lane && id != f.in && p.part.takes(w.log[f.offset-w.start].key) {
+		if f.due != Refused && p.lane == f.lane && id != f.in && p.partitioner == w.partitioner && p.part.takes(w.log[f.offset-w.start].hash(w.partitioner)) {
 			w.t.Overtaken(f.offset, f.due, id)
 		}
 	}
