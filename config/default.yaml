@@ -250,6 +250,13 @@ forward:
   # forwarded records. It cannot be combined with a retry source, which would read them as a
   # new request.
   keep_scheduling_headers: false
+  # partitioner chooses the partition of a forwarded or replayed record. Use that of the target's
+  # other producers: murmur2 (Java, franz-go, kafkajs), crc32 (librdkafka: .NET, Python, kcat) or
+  # fnv1a (sarama). With original, a record returns to its original partition if the target is its
+  # original topic and has that partition, and murmur2 places the others. Dead letters and
+  # records for a source topic always use murmur2 (docs/protocol.md).
+  # One of: murmur2, crc32, fnv1a, original.
+  partitioner: murmur2
   # give_up_after is how long a target may be missing or deny access before its records are
   # dead-lettered. A lower value exposes a mistyped name sooner. A higher value leaves time to
   # create the topic or grant access.

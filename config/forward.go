@@ -15,6 +15,13 @@ type Forward struct {
 	// new request.
 	// Default: false.
 	KeepSchedulingHeaders bool `mapstructure:"keep_scheduling_headers"`
+	// Partitioner chooses the partition of a forwarded or replayed record. Use that of the target's
+	// other producers: murmur2 (Java, franz-go, kafkajs), crc32 (librdkafka: .NET, Python, kcat) or
+	// fnv1a (sarama). With original, a record returns to its original partition if the target is its
+	// original topic and has that partition, and murmur2 places the others. Dead letters and
+	// records for a source topic always use murmur2 (docs/protocol.md).
+	// Default: murmur2.
+	Partitioner string `mapstructure:"partitioner" oneof:"murmur2 crc32 fnv1a original" optional:"true"`
 	// GiveUpAfter is how long a target may be missing or deny access before its records are
 	// dead-lettered. A lower value exposes a mistyped name sooner. A higher value leaves time to
 	// create the topic or grant access.
@@ -46,7 +53,7 @@ type Forward struct {
 
 func defaultForward() Forward {
 	return Forward{
-		Timestamp: "now", GiveUpAfter: 10 * time.Minute, MaxLanes: 1000,
+		Timestamp: "now", Partitioner: "murmur2", GiveUpAfter: 10 * time.Minute, MaxLanes: 1000,
 		Compression: "none", Linger: 5 * time.Millisecond, RequestTimeout: 10 * time.Second,
 	}
 }

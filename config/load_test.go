@@ -104,7 +104,7 @@ shutdown: {drain_timeout: 3s}
 	}, c.Sources)
 	require.Equal(t, Targets{Allow: []string{"orders"}, Deny: []string{"secret*"}, AllowSources: true, MaxHops: 3}, c.Targets)
 	require.Equal(t, Memory{Budget: 2 * gib, MaxInFlight: 64 * mib}, c.Memory)
-	require.Equal(t, Forward{Timestamp: "source", GiveUpAfter: time.Minute, MaxLanes: 5, Compression: "lz4", RequestTimeout: 10 * time.Second}, c.Forward)
+	require.Equal(t, Forward{Timestamp: "source", Partitioner: "murmur2", GiveUpAfter: time.Minute, MaxLanes: 5, Compression: "lz4", RequestTimeout: 10 * time.Second}, c.Forward)
 	require.Equal(t, Commit{Interval: 250 * time.Millisecond, MetadataLimit: 8192, Format: "ds1"}, c.Commit)
 	require.Equal(t, Clock{MaxSkew: 10 * time.Second, OnJump: "send"}, c.Clock)
 	require.Equal(t, HTTP{Listen: ":9999", PProf: true}, c.HTTP)
@@ -137,7 +137,7 @@ func TestEveryKeyOutsideListsCanBeSetByEnvironment(t *testing.T) {
 		"memory.budget": "1GiB", "memory.max_in_flight": "1MiB",
 		"forward.timestamp": "source", "forward.keep_scheduling_headers": "false", "forward.give_up_after": "1d",
 		"forward.max_lanes": "9", "forward.compression": "zstd", "forward.linger": "1ms",
-		"forward.request_timeout": "30s", "forward.max_request_size": "1000000",
+		"forward.partitioner": "crc32", "forward.request_timeout": "30s", "forward.max_request_size": "1000000",
 		"commit.interval": "2s", "commit.metadata_limit": "1000", "commit.format": "ds1", "clock.max_skew": "2s", "clock.on_jump": "send",
 		"dead_letters.enabled": "true", "dead_letters.topics": "a-dlq,b", "dead_letters.store": "postgres://db/x", "dead_letters.data_dir": "/x",
 		"dead_letters.retention": "7d", "dead_letters.replay_limit": "1", "dead_letters.mask": "authorization,*card*",

@@ -41,6 +41,8 @@ type Cluster struct {
 	Topics  Topics
 	// Chart lets a Desk reject misspelt and unread topics. Nil: they select nothing.
 	Chart Chart
+	// Partitioner returns the partitioner of a replay's target. Nil: delay.Murmur2.
+	Partitioner func(target string) delay.Partitioner
 	// Close closes the connections. Nil: the caller closes them.
 	Close func()
 }

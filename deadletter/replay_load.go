@@ -121,6 +121,7 @@ func (l *loader) add(ctx context.Context, rec *delay.Record) error {
 		l.skip(rec.Offset, err.Error())
 		return nil
 	}
+	out.Placement = l.place(rec, to)
 	b := l.next
 	b.records, b.offsets = append(b.records, out), append(b.offsets, rec.Offset)
 	b.bytes += sizeOf(out.Key, out.Value, out.Headers)

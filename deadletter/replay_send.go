@@ -186,3 +186,15 @@ func (b *replayBatch) runs(positions []delay.Position, at time.Time) []Run {
 	}
 	return runs
 }
+
+// place chooses the partition of the dead letter in l.letter. It reads the dead letter's headers,
+// because the replayed record no longer has those of other dialects.
+func (l *loader) place(rec *delay.Record, target string) delay.Placement {
+	switch {
+	case l.cluster.Partitioner == nil:
+		return delay.Placement{}
+	case l.letter.Route().Doubt != "": // The origin may be another record's.
+		return l.cluster.Partitioner(target).Place(target, nil)
+	}
+	return l.cluster.Partitioner(target).Place(target, rec.Headers)
+}

@@ -5,7 +5,7 @@ import "encoding/binary"
 // Part is one partition of a topic that has so many. The zero value is none.
 type Part struct{ Index, Of int32 }
 
-// Takes says whether records go there whose key has this hash.
+// Takes says whether records go there whose key has this hash, under Murmur2.
 func (p Part) Takes(hash int32) bool { return hash >= 0 && hash%p.Of == p.Index }
 
 // KeyHash is what a Java producer chooses the partition of a key by: its remainder when it

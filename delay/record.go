@@ -42,6 +42,7 @@ type Outgoing struct {
 	Headers   []Header
 	Timestamp int64 // epoch ms; 0 means the time of sending
 	Tag       any   // the sender's own; it comes back with the acknowledgement
+	Placement Placement
 }
 
 // Outcome is what became of a record that was handed over to be sent.

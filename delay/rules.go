@@ -43,6 +43,8 @@ type Rules struct {
 	Dialect Dialect
 	// SourceTimestamp forwards with the source record's timestamp.
 	SourceTimestamp bool
+	// Partitioner places forwarded records. See PartitionerFor.
+	Partitioner Partitioner
 }
 
 // DeadLetter names the dead-letter topic of a topic of this source.

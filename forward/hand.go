@@ -101,6 +101,7 @@ func (p *Port) handOver(r reservation, entries []bucket.Entry) bool {
 		Headers: make([]delay.Header, 0, n*p.places),
 		Values:  make([]byte, 0, n*(len(p.topic)+usualValues)),
 	}}
+	b.partitioner = p.rules.PartitionerFor(r.lane.target)
 	for i := range entries {
 		s := &records[i]
 		*s = sending{entry: entries[i], port: p, lane: r.lane, bytes: p.sizes[i], epoch: r.epoch, second: r.second}
@@ -153,10 +154,11 @@ const (
 // builder makes the producer's records. Their headers share a space, as large as the
 // records before these needed.
 type builder struct {
-	now    int64
-	out    []delay.Outgoing
-	space  delay.Space
-	placed int // headers of all records
+	now         int64
+	out         []delay.Outgoing
+	space       delay.Space
+	placed      int               // headers of all records
+	partitioner delay.Partitioner // of the target
 }
 
 func (b *builder) add(s *sending) {
@@ -166,6 +168,7 @@ func (b *builder) add(s *sending) {
 	switch {
 	case s.refusal == nil:
 		out = m.Forward(s.port.rules, o, target, &b.space)
+		out.Placement = m.Place(b.partitioner, target)
 	case s.pointer:
 		out = m.Pointer(o, target, *s.refusal, b.now)
 	default:

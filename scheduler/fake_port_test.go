@@ -29,7 +29,8 @@ type fakeOut struct {
 	// ordered accepts nothing while returned records are not drained, like the real port.
 	ordered bool
 	// apart are the partitions in trouble of targets of which others are well.
-	apart map[string][]delay.Part
+	apart       map[string][]delay.Part
+	partitioner delay.Partitioner
 	// arrive, if set, is told of all that leaves. It is called under the lock.
 	arrive func(target string, e bucket.Entry)
 	sent   []sent
@@ -130,7 +131,7 @@ func (p *fakePort) SendPart(target string, part delay.Part, entries []bucket.Ent
 		return 0
 	}
 	for _, e := range entries {
-		if !part.Takes(delay.KeyHash(e.Message.Key())) {
+		if !e.Message.Place(p.out.partitioner, target).In(part, e.Message.Key()) {
 			panic("a record of another partition")
 		}
 	}

@@ -57,6 +57,9 @@ func newSender(sc *scope, port Port, b *barrier, limiter Limiter) *sender {
 
 // configure chooses the admission of a new lane.
 func (s *sender) configure(l *pending.Lane) {
+	if !l.DLQ {
+		l.Partitioner = s.source.Rules.PartitionerFor(l.Target)
+	}
 	if s.source.Guard != nil && !l.DLQ {
 		outage := admission.NewOutage(s.source.Guard, l.Target, s.source.CatchUp)
 		l.Admission, l.Excuser = outage, outage

@@ -23,6 +23,13 @@ func replayCluster(c *config.Config, group string, log *zap.Logger) (deadletter.
 	if err != nil {
 		return deadletter.Cluster{}, err
 	}
+	rules := delay.Rules{
+		Partitioner: delay.PartitionerNamed(c.Forward.Partitioner),
+		IsSource: func(topic string) bool {
+			_, ok := c.SourceFor(topic)
+			return ok
+		},
+	}
 	return deadletter.Cluster{
 		Records: clients.fetcher,
 		Topics:  metadata{clients.admin},
@@ -31,7 +38,8 @@ func replayCluster(c *config.Config, group string, log *zap.Logger) (deadletter.
 			options: kafka.ProducerOptions{Options: cluster, Compression: c.Forward.Compression},
 			admin:   clients.admin, name: setup.ReplayGroup(c), group: group, log: log,
 		},
-		Close: clients.close,
+		Partitioner: rules.PartitionerFor,
+		Close:       clients.close,
 	}, nil
 }
 

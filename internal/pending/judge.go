@@ -71,13 +71,13 @@ func (j *judge) entry(rec *delay.Record, effect delay.Effect) (e entry, target s
 		lane, due, heldRefusal = offset.HeldLane, e.due, ref != nil && fromRules
 	case offset.Free:
 	}
-	if j.isDone(rec, due, lane, fromRules, heldRefusal) {
+	if j.isDone(rec, target, due, lane, fromRules, heldRefusal) {
 		e.flags |= done
 	}
 	return e, target
 }
 
-func (j *judge) isDone(rec *delay.Record, due int64, lane uint64, fromRules, heldRefusal bool) bool {
+func (j *judge) isDone(rec *delay.Record, target string, due int64, lane uint64, fromRules, heldRefusal bool) bool {
 	if rec.Offset < j.p.from || rec.Offset >= j.reached {
 		return rec.Offset < j.p.from
 	}
@@ -91,6 +91,7 @@ func (j *judge) isDone(rec *delay.Record, due int64, lane uint64, fromRules, hel
 	if heldRefusal {
 		j.tracker.MarkHeldRefusal(rec.Offset)
 	}
-	_, isDone := j.tracker.ReadKeyed(rec.Offset, due, lane, delay.KeyHash(rec.Key), fromRules)
+	at := offset.Placement{MayTake: func(id uint32, p offset.Part) bool { return delay.Part(p).MayTake(id, target, rec) }}
+	_, isDone := j.tracker.ReadPlaced(rec.Offset, due, lane, at, fromRules)
 	return isDone
 }

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"fmt"
 	"hash/fnv"
 	"slices"
@@ -40,6 +41,7 @@ func Announcement(c *config.Config) map[string]string {
 	add("targets.limits", limits)
 	add("forward.timestamp", c.Forward.Timestamp)
 	add("forward.keep_scheduling_headers", c.Forward.KeepSchedulingHeaders)
+	add("forward.partitioner", cmp.Or(c.Forward.Partitioner, "murmur2"))
 	add("forward.give_up_after", c.Forward.GiveUpAfter)
 	for i := range c.Sources {
 		s := &c.Sources[i]

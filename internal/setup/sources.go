@@ -72,6 +72,7 @@ func (s *Sources) rules(src *config.Source) *delay.Rules {
 		IsSource: s.IsSource, Retry: src.Retry != nil, AcceptBare: src.Retry != nil && src.Retry.AcceptBare,
 		DeadLetterTopic: src.DeadLetterTopic, KeepSchedulingHeaders: s.config.Forward.KeepSchedulingHeaders,
 		Dialect: dialect, Integers: delay.IntegersNamed(src.Integers), SourceTimestamp: s.config.Forward.Timestamp == "source",
+		Partitioner: delay.PartitionerNamed(s.config.Forward.Partitioner),
 	}
 }
 

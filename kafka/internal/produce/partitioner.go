@@ -7,19 +7,15 @@ import (
 	"delay-scheduler/delay"
 )
 
-// partitionOf matches the Java client's default partitioner.
-func partitionOf(key []byte, partitions int) int32 {
-	return delay.KeyHash(key) % int32(partitions)
-}
-
-// requestedPartition returns the partition that a tracked record asks for, or -1.
-func (l *eventLoop) requestedPartition(r *delay.Outgoing) int {
+// partitionOf returns the partition that a tracked record asks for, or else that of its placement.
+// It is -1 if any will do.
+func (l *eventLoop) partitionOf(r *delay.Outgoing, partitions int) int {
 	if l.onWritten != nil {
-		if result, ok := r.Tag.(*Result); ok {
+		if result, ok := r.Tag.(*Result); ok && result.Partition >= 0 {
 			return int(result.Partition)
 		}
 	}
-	return -1
+	return int(r.Placement.Partition(r.Key, int32(partitions)))
 }
 
 // keyless is a sticky partitioner: it keeps a random available partition until the batch closes. If

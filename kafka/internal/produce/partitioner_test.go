@@ -1,10 +1,13 @@
 package produce
 
 import (
+	"strconv"
 	"testing"
 
+	"github.com/IBM/sarama"
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/delay"
 	"delay-scheduler/forward"
 	"delay-scheduler/kafka/internal/connection"
 )
@@ -12,6 +15,25 @@ import (
 func TestKeysLandWhereAJavaProducerPutsThem(t *testing.T) {
 	for key, want := range map[string]int32{"foobar": 6, "order-1": 10, "order-2": 3, "order-42": 0, "abc": 3} {
 		require.Equal(t, want, partitionOf([]byte(key), 12), key)
+	}
+}
+
+func partitionOf(key []byte, partitions int) int32 {
+	return delay.Placement{}.Partition(key, int32(partitions))
+}
+
+func TestFNV1aIsSaramasDefaultPartitioner(t *testing.T) {
+	theirs := sarama.NewConfig().Producer.Partitioner("t")
+	keys := [][]byte{{}, []byte("1468509572224")} // The second hashes to math.MinInt32.
+	for i := range 1000 {
+		keys = append(keys, []byte("order-"+strconv.Itoa(i)))
+	}
+	for _, key := range keys {
+		for _, partitions := range []int32{1, 6, 7, 50} {
+			want, err := theirs.Partition(&sarama.ProducerMessage{Key: sarama.ByteEncoder(key)}, partitions)
+			require.NoError(t, err)
+			require.Equal(t, want, delay.FNV1a.Place("t", nil).Partition(key, partitions), "%q of %d", key, partitions)
+		}
 	}
 }
 

@@ -62,13 +62,11 @@ func (l *eventLoop) assignPartitions(t *topicState, records []delay.Outgoing, ms
 		r := &records[i]
 		size := recordSize(r)
 		var p *partitionState
-		if n := l.requestedPartition(r); n >= t.count {
+		if n := l.partitionOf(r, t.count); n >= t.count {
 			l.ack(records[i:i+1], &forward.Error{Class: forward.Transient, Err: fmt.Errorf("partition %d does not exist: the topic has %d", n, t.count)}, false)
 			continue
 		} else if n >= 0 {
 			p = t.parts[n]
-		} else if r.Key != nil {
-			p = t.parts[partitionOf(r.Key, t.count)]
 		} else if p = t.keyless(); p.full(size, &l.opts) {
 			p.closeBatch()
 			p = t.keyless()

@@ -30,6 +30,9 @@ type Lane struct {
 	soonest  int64 // earliest due time added since the target was last announced
 	active   bool  // listed in backlog.active
 
+	// Partitioner must be the one that the forwarder uses for the target.
+	Partitioner delay.Partitioner
+
 	ready   readyQueue
 	evicted evictedQueue
 

@@ -63,8 +63,8 @@ func (s *Store) Next(l *Lane, n int, failing func(target string) []delay.Part) [
 func (s *Store) isolate(l *Lane, next []bucket.Entry, parts []delay.Part) int {
 	var moved []bucket.Entry
 	for i, e := range slices.Backward(next) {
-		key := delay.KeyHash(e.Message.Key())
-		at := slices.IndexFunc(parts, func(part delay.Part) bool { return part.Takes(key) })
+		key, placement := e.Message.Key(), e.Message.Place(l.Partitioner, l.Target)
+		at := slices.IndexFunc(parts, func(part delay.Part) bool { return placement.In(part, key) })
 		if at < 0 {
 			next[i+len(moved)] = e
 			continue
@@ -93,7 +93,7 @@ func (s *Store) isolate(l *Lane, next []bucket.Entry, parts []delay.Part) int {
 func (s *Store) isolatedLane(whole *Lane, part delay.Part) *Lane {
 	l := s.due.lanes.get(whole.withPart(part))
 	if l.pending == 0 {
-		l.hash = s.offsets.Part(whole.hash, offset.Part(part))
+		l.hash = s.offsets.PartBy(whole.hash, offset.Part(part), whole.Partitioner.ID())
 	}
 	return l
 }
@@ -104,7 +104,11 @@ func (s *Store) track(rec *delay.Record, l *Lane, due int64, fromRules bool) (_ 
 	if !s.offsets.Divided() {
 		return l, s.offsets.Read(rec.Offset, l.trackedDue(due), l.hash, fromRules)
 	}
-	hash, done := s.offsets.ReadKeyed(rec.Offset, l.trackedDue(due), l.hash, delay.KeyHash(rec.Key), fromRules)
+	at := offset.Placement{
+		Partitioner: l.Partitioner.ID(),
+		MayTake:     func(id uint32, p offset.Part) bool { return delay.Part(p).MayTake(id, l.Target, rec) },
+	}
+	hash, done := s.offsets.ReadPlaced(rec.Offset, l.trackedDue(due), l.hash, at, fromRules)
 	part, ok := s.offsets.PartOf(hash)
 	if done || !ok {
 		return l, done

@@ -36,7 +36,7 @@ type Config struct {
 	Budget     *bucket.Budget
 	IndexBytes *atomic.Int64 // the sum over all stores of the Budget
 	DLQ        string
-	// NewLane may set the Admission and the Excuser of a new lane.
+	// NewLane may set the Admission, the Excuser and the Partitioner of a new lane.
 	NewLane func(*Lane)
 	// Completed observes each completion. It must not call the Store.
 	Completed func(e bucket.Entry, target string, why Reason)
@@ -234,7 +234,8 @@ func (s *Store) complete(e bucket.Entry, why Reason) {
 	for _, other := range s.due.lanes.isolated {
 		// Earlier records may still wait in an isolated lane for the same target partition.
 		// Released records of all targets share one lane in the completed set.
-		if why != Lost && other != l && (other.isPartOf(l) || other.released && l.released) && other.Part.Takes(delay.KeyHash(e.Message.Key())) {
+		if why != Lost && other != l && (other.isPartOf(l) || other.released && l.released) &&
+			e.Message.Place(other.Partitioner, l.Target).In(other.Part, e.Message.Key()) {
 			s.offsets.Overtaken(e.Offset, l.trackedDue(e.Due), other.hash)
 		}
 	}
