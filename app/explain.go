@@ -232,7 +232,7 @@ func baseFrom(src *config.Source, rec *delay.Record) string {
 // jittered says whether the due time of a record that is not written yet depends on
 // where it will be written.
 func jittered(src *config.Source, rec *delay.Record) bool {
-	if src.Retry == nil || src.Retry.Jitter == 0 || src.Delay > 0 || rec.Offset >= 0 {
+	if src.Retry == nil || src.Retry.Jitter == 0 || src.Delay > 0 || len(src.Ladder) > 0 || rec.Offset >= 0 {
 		return false
 	}
 	for _, name := range []string{

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -18,7 +17,8 @@ type DeadLetters struct {
 	// Default: false.
 	Enabled bool `mapstructure:"enabled"`
 	// Topics lists dead-letter topic names or patterns (* and ?), including those of other
-	// frameworks (docs/dialects.md). Sources and internal topics never match.
+	// frameworks (docs/dialects.md). Sources and internal topics never match. Each
+	// dead_letter_topic of a source is read as well.
 	// Default: ["*-dlq"].
 	Topics []string `mapstructure:"topics"`
 	// Store is the URL of a PostgreSQL database for incidents, such as
@@ -60,8 +60,8 @@ func defaultDeadLetters() DeadLetters {
 	}
 }
 
-// IsDeadLetter says whether the desk reads a topic: one that its patterns match and that
-// is neither a source nor internal.
+// IsDeadLetter says whether the desk reads a topic: a source's dead_letter_topic, or one that its
+// patterns match and that is neither a source nor internal.
 func (c *Config) IsDeadLetter(topic string) bool {
 	if strings.HasPrefix(topic, internalPrefix) {
 		return false
@@ -69,7 +69,8 @@ func (c *Config) IsDeadLetter(topic string) bool {
 	if _, source := c.SourceFor(topic); source {
 		return false
 	}
-	return slices.ContainsFunc(c.DeadLetters.Topics, func(pattern string) bool { return delay.MatchGlob(pattern, topic) })
+	return c.namesDeadLetterTopic(topic) ||
+		slices.ContainsFunc(c.DeadLetters.Topics, func(pattern string) bool { return delay.MatchGlob(pattern, topic) })
 }
 
 func (c *Config) checkDeadLetters(p *problems) {
@@ -115,17 +116,4 @@ func (p *problems) checkURL(path string, secret Secret, file, example string, sc
 	if u, err := url.Parse(text); err != nil || !slices.Contains(schemes, u.Scheme) || u.Host == "" {
 		p.add(path, "", "want a URL, such as "+example)
 	}
-}
-
-// unread warns of dead-letter topics that the desk would be looked at for in vain.
-func (c *Config) unread() (w []string) {
-	if !c.DeadLetters.Enabled {
-		return nil
-	}
-	for i := range c.Sources {
-		if topic := c.Sources[i].DeadLetterTopic; topic != "" && !c.IsDeadLetter(topic) {
-			w = append(w, fmt.Sprintf("dead_letters.topics does not match sources[%d].dead_letter_topic (%s): add it, or the DLQ service will not read that topic", i, topic))
-		}
-	}
-	return w
 }

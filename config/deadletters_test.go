@@ -16,12 +16,11 @@ func TestDeskReadsWhatItsPatternsMatchButNoSource(t *testing.T) {
 	}
 }
 
-func TestDeadLetterTopicThatTheDeskDoesNotReadIsWarnedOf(t *testing.T) {
-	sources := "sources: [{topics: ['*-delay'], dead_letter_topic: morgue}]\n"
-	require.Empty(t, load(t, sources).Warnings(), "there is no desk")
-	require.Equal(t, []string{"dead_letters.topics does not match sources[0].dead_letter_topic (morgue): add it, or the DLQ service will not read that topic"},
-		load(t, sources+"dead_letters: {enabled: true}").Warnings())
-	require.Empty(t, load(t, sources+"dead_letters: {enabled: true, topics: ['*-dlq', morgue]}").Warnings())
+func TestDeadLetterTopicOfASourceIsReadWithoutBeingListedTwice(t *testing.T) {
+	c := load(t, "sources: [{topics: ['*-delay'], dead_letter_topic: morgue}]\ndead_letters: {enabled: true}")
+	require.True(t, c.IsDeadLetter("morgue"))
+	require.True(t, c.IsDeadLetter("orders-dlq"))
+	require.Empty(t, c.Warnings())
 }
 
 func TestSecretsOfTheDeskMayBeInFilesAndAreNeverSaid(t *testing.T) {

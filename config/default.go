@@ -69,6 +69,7 @@ func defaultRetry() Retry {
 // fill sets what follows from other settings where nothing was said.
 func (c *Config) fill() {
 	for i := range c.Sources {
+		c.Sources[i].fillLadder()
 		if r := c.Sources[i].Retry; r != nil {
 			r.MaxAttempts = r.Attempts()
 		}

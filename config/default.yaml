@@ -89,6 +89,16 @@ sources:
     # topics lists topic names or patterns. In a pattern, * matches any number of characters and
     # ? matches one.
   - topics: ["*-delay"]
+    # business_topic is the topic that consumers read and that this source's topics belong to, such
+    # as brew.payments.v1. Commands find the source by it, and a retry that names no original
+    # topic returns to it. If it is set, topics must list names, not patterns. Empty means each
+    # topic's name without -delay, -retry or an ending such as .retry.30s.
+    business_topic: ""
+    # ladder gives each of topics a fixed delay, in order, such as [30s, 5m, 1h]. Consumers write
+    # the n-th failure to the n-th topic. It makes this a retry source that allows one attempt
+    # for each topic, and needs business_topic (docs/retries.md).
+    # Range: 1ms to 36500d.
+    ladder: []
     # delay applies to records without a delay or due-time header, as on a fixed-delay topic
     # such as payments.retry.30s. If it is empty, a retry source uses its policy, and any other
     # source dead-letters such records as malformed.
@@ -121,8 +131,8 @@ sources:
     # counts. Empty means no limit (docs/pending.md).
     # Range: 1s to 36500d.
     max_lateness: ""
-    # dead_letter_topic receives this source's dead letters and must exist. Empty means the source
-    # topic's name with its suffix replaced by -dlq.
+    # dead_letter_topic receives this source's dead letters and must exist. The DLQ service and the
+    # dlq commands read it too. Empty means the business topic's name plus -dlq.
     dead_letter_topic: ""
     # dialect adds another framework's headers to dead letters, so that existing tools can read
     # them. With dotted or spring, retries also get that framework's attempt counter. All
@@ -130,6 +140,8 @@ sources:
     # One of: dotted, spring, spring-cloud-stream, connect, smallrye.
     dialect: ""
   - topics: ["*-retry"]
+    business_topic: ""
+    ladder: []
     delay: ""
     base: timestamp
     integers: big-endian
@@ -167,7 +179,7 @@ sources:
       # Range: 0 to 1.
       jitter: 1
       # max_attempts is the number of retries. The next failure is dead-lettered. If steps is set,
-      # the default is the number of steps.
+      # the default is the number of steps. In a ladder it is the number of topics.
       # Range: 0 to 2147483647.
       max_attempts: 5
       # max_age dead-letters a record that fails again more than this long after its first failure.
@@ -324,7 +336,8 @@ dead_letters:
   # "scheduler dlq run" starts the service alone and ignores this key.
   enabled: false
   # topics lists dead-letter topic names or patterns (* and ?), including those of other
-  # frameworks (docs/dialects.md). Sources and internal topics never match.
+  # frameworks (docs/dialects.md). Sources and internal topics never match. Each
+  # dead_letter_topic of a source is read as well.
   topics: ["*-dlq"]
   # store is the URL of a PostgreSQL database for incidents, such as
   # postgres://user:password@db/incidents. Any number of processes can share it, also

@@ -15,6 +15,17 @@ type Source struct {
 	// ? matches one.
 	// Default: none.
 	Topics []string `mapstructure:"topics"`
+	// BusinessTopic is the topic that consumers read and that this source's topics belong to, such
+	// as brew.payments.v1. Commands find the source by it, and a retry that names no original
+	// topic returns to it. If it is set, topics must list names, not patterns. Empty means each
+	// topic's name without -delay, -retry or an ending such as .retry.30s.
+	// Default: empty.
+	BusinessTopic string `mapstructure:"business_topic"`
+	// Ladder gives each of topics a fixed delay, in order, such as [30s, 5m, 1h]. Consumers write
+	// the n-th failure to the n-th topic. It makes this a retry source that allows one attempt
+	// for each topic, and needs business_topic (docs/retries.md).
+	// Default: none.
+	Ladder []time.Duration `mapstructure:"ladder" range:"1ms..36500d"`
 	// Delay applies to records without a delay or due-time header, as on a fixed-delay topic
 	// such as payments.retry.30s. If it is empty, a retry source uses its policy, and any other
 	// source dead-letters such records as malformed.
@@ -42,8 +53,8 @@ type Source struct {
 	// counts. Empty means no limit (docs/pending.md).
 	// Default: empty.
 	MaxLateness time.Duration `mapstructure:"max_lateness" range:"1s..36500d" optional:"true"`
-	// DeadLetterTopic receives this source's dead letters and must exist. Empty means the source
-	// topic's name with its suffix replaced by -dlq.
+	// DeadLetterTopic receives this source's dead letters and must exist. The DLQ service and the
+	// dlq commands read it too. Empty means the business topic's name plus -dlq.
 	// Default: empty.
 	DeadLetterTopic string `mapstructure:"dead_letter_topic"`
 	// Dialect adds another framework's headers to dead letters, so that existing tools can read
@@ -83,7 +94,7 @@ type Retry struct {
 	// Default: 1.
 	Jitter float64 `mapstructure:"jitter" range:"0..1"`
 	// MaxAttempts is the number of retries. The next failure is dead-lettered. If steps is set,
-	// the default is the number of steps.
+	// the default is the number of steps. In a ladder it is the number of topics.
 	// Default: 5.
 	MaxAttempts int `mapstructure:"max_attempts" range:"0..2147483647"`
 	// MaxAge dead-letters a record that fails again more than this long after its first failure.
@@ -170,6 +181,8 @@ func (c *Config) checkSource(p *problems, s *Source, path string) {
 	p.checkGlobs(path+".targets.deny", s.Targets.Deny)
 	p.atMostMaxDelay(path+".delay", s.Delay, s)
 	c.checkDeadLetterTopic(p, s.DeadLetterTopic, path+".dead_letter_topic")
+	c.checkBusinessTopic(p, s, path)
+	c.checkLadder(p, s, path)
 	if s.Retry != nil {
 		checkRetry(p, s, path+".retry")
 	}

@@ -40,9 +40,10 @@ func (c *Config) Names(topic string) bool {
 }
 
 func (c *Config) isDeadLetterTopic(topic string) bool {
-	if strings.HasSuffix(topic, deadLetterSuffix) {
-		return true
-	}
+	return strings.HasSuffix(topic, deadLetterSuffix) || c.namesDeadLetterTopic(topic)
+}
+
+func (c *Config) namesDeadLetterTopic(topic string) bool {
 	for i := range c.Sources {
 		if d := c.Sources[i].DeadLetterTopic; d != "" && d == topic {
 			return true
@@ -70,7 +71,6 @@ func (c *Config) Warnings() []string {
 			formatDuration(c.Group.SessionTimeout), formatDuration(c.Group.RebalanceTimeout)))
 	}
 	w = append(w, c.insecure()...)
-	w = append(w, c.unread()...)
 	w = append(w, shadowed("sources", len(c.Sources), func(i int) []string { return c.Sources[i].Topics })...)
 	return append(w, shadowed("targets.limits", len(c.Targets.Limits), func(i int) []string { return c.Targets.Limits[i].Topics })...)
 }

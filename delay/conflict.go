@@ -26,9 +26,26 @@ func (f *failedIn) take(t *term, topic []byte) {
 	}
 }
 
+// conflictAdvice follows the description of a conflict in dlq-detail.
+const conflictAdvice = ": do not copy failure headers to other records, or set " + HeaderTargetTopic
+
+// conflict is history.conflict for a topic of this source. With a configured business topic, the
+// topic counts as named after it.
+func (r *Rules) conflict(h *history, topic string) string {
+	if r.BusinessTopic == "" {
+		return h.conflict(topic)
+	}
+	return h.conflictIn(r.BusinessTopic, true)
+}
+
 // conflict describes headers that disagree about the origin of a record read from topic. It
 // is empty if they agree, or if topic is named after the origin and so confirms it.
 func (h *history) conflict(topic string) string {
+	return h.conflictIn(topic, false)
+}
+
+// conflictIn takes the topic that holds the record or, with business, the business topic of that.
+func (h *history) conflictIn(topic string, business bool) string {
 	born := h.of(bornTopic)
 	if born == nil {
 		return ""
@@ -39,7 +56,7 @@ func (h *history) conflict(topic string) string {
 			continue
 		}
 		here := stem([]byte(topic))
-		confirmed := len(here) < len(topic) && belongsTo(claim.value, here)
+		confirmed := (business || len(here) < len(topic)) && belongsTo(claim.value, here)
 		// A header that is not the newest may itself be the inherited one.
 		if belongsTo(here, origin) || !confirmed && (claim == &f.other || !h.namesAnotherRecord(claim)) {
 			continue

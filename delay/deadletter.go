@@ -34,7 +34,7 @@ func (m Message) DeadLetter(r *Rules, o Origin, topic string, ref Refusal, now i
 		}
 	}
 	// Rewriting the origin headers would hide their conflict from a replay.
-	dialect, conflict := r.Dialect, past.conflict(o.Topic) != ""
+	dialect, conflict := r.Dialect, r.conflict(&past, o.Topic) != ""
 	if conflict {
 		dialect = NoDialect
 	}

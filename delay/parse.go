@@ -110,7 +110,7 @@ func NewParser(topic string, r *Rules) *Parser {
 	p := &Parser{
 		rules:      r,
 		maxDelay:   r.MaxDelay.Milliseconds(),
-		fixedDelay: ceilMilliseconds(r.Delay),
+		fixedDelay: ceilMilliseconds(r.DelayOf(topic)),
 		targets:    targets{rules: r},
 	}
 	if base, ok := r.baseName(topic); ok {
@@ -163,8 +163,8 @@ func (p *Parser) parse(rec *Record, f *fields) (Request, *Refusal) {
 		return Request{}, ref
 	}
 	if f.target == nil {
-		if why := f.past.conflict(rec.Topic); why != "" {
-			q.Conflict = malformedHere(why + ": do not copy failure headers to other records, or set " + HeaderTargetTopic)
+		if why := p.rules.conflict(f.past, rec.Topic); why != "" {
+			q.Conflict = malformedHere(why + conflictAdvice)
 		}
 	}
 	return q, nil

@@ -1,6 +1,9 @@
 package delay
 
-import "strings"
+import (
+	"bytes"
+	"strings"
+)
 
 // Route is what a dead letter says about its destination, beyond its original topic.
 type Route struct {
@@ -16,10 +19,18 @@ func (e *Envelope) Route() Route { return e.past.route(e.rec) }
 // letterConflict is conflict for a dead letter. If the scheduler wrote it, the source topic
 // decides, as it did for the retry.
 func (h *history) letterConflict(rec *Record) string {
-	if p := h.previous(); p.Topic != "" && p.Offset >= 0 {
-		return h.conflict(p.Topic)
+	p := h.previous()
+	if p.Topic == "" || p.Offset < 0 {
+		return h.conflict(rec.Topic)
 	}
-	return h.conflict(rec.Topic)
+	why := h.conflict(p.Topic)
+	if t := h.of(deathDetail); why == "" && t != nil {
+		// Only the scheduler knew the source's business topic, so its finding stands.
+		if found, _, ok := bytes.Cut(t.value, []byte(conflictAdvice)); ok {
+			return oneLine(string(found), maxDetail)
+		}
+	}
+	return why
 }
 
 func (h *history) route(rec *Record) Route {
@@ -51,8 +62,8 @@ func (h *history) returnsToSource() bool {
 	if previous := h.previous(); born == "" || previous.Offset >= 0 && previous.Topic != "" && previous.Topic != born {
 		return false
 	}
-	if _, suffixed := new(Rules).baseName(born); suffixed {
-		return strings.HasSuffix(born, "-delay")
+	if _, role := Locate(born); role != RoleBusiness {
+		return role == RoleDelay
 	}
 	return h.unsent(born) && h.reason() != ReasonMaxRetryExceeded
 }

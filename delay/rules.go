@@ -11,6 +11,8 @@ type Rules struct {
 	// Delay is the delay of records that name none (a ladder topic), if HasDelay.
 	Delay    time.Duration
 	HasDelay bool
+	// Ladder gives each of its topics a delay in place of Delay.
+	Ladder map[string]time.Duration
 	// OriginTime takes the base time from the header origin-time.
 	OriginTime bool
 	// Integers is how numbers that are not text are read.
@@ -34,6 +36,8 @@ type Rules struct {
 	// Suffix is what the topic's name has after its base name. Empty: derived from
 	// the name.
 	Suffix string
+	// BusinessTopic is the configured one. Empty: derived from the name.
+	BusinessTopic string
 	// DeadLetterTopic is the configured one. Empty: derived from the name.
 	DeadLetterTopic string
 	// KeepSchedulingHeaders passes the consumed headers on.
@@ -52,38 +56,34 @@ func (r *Rules) DeadLetter(topic string) string {
 	if r.DeadLetterTopic != "" {
 		return r.DeadLetterTopic
 	}
-	base, _ := r.baseName(topic)
-	return base + deadLetterSuffix
+	return DeadLetterTopic(r.Business(topic))
 }
 
-// Business names the business topic that a topic of this source is for: its name without
-// the suffix.
+// Business names the business topic that a topic of this source is for: the configured
+// one, or its name without the suffix.
 func (r *Rules) Business(topic string) string {
 	base, _ := r.baseName(topic)
 	return base
 }
 
-const (
-	deadLetterSuffix = "-dlq"
-	redeliverySuffix = "-redelivery"
-	ladderMark       = ".retry."
-)
+// DelayOf returns the delay of a topic's records that have none of their own.
+func (r *Rules) DelayOf(topic string) time.Duration {
+	if d, ok := r.Ladder[topic]; ok {
+		return d
+	}
+	return r.Delay
+}
 
-// baseName leaves out the suffix of a source's name and says whether it had one.
+// baseName returns the business topic of a source, and whether anything names it.
 func (r *Rules) baseName(topic string) (string, bool) {
+	if r.BusinessTopic != "" {
+		return r.BusinessTopic, true
+	}
 	if base, ok := cutSuffix(topic, r.Suffix); ok {
 		return base, true
 	}
-	if base, ok := cutSuffix(topic, "-delay"); ok {
-		return base, true
-	}
-	if base, ok := cutSuffix(topic, "-retry"); ok {
-		return base, true
-	}
-	if i := strings.LastIndex(topic, ladderMark); i > 0 && isRung(topic[i+len(ladderMark):]) {
-		return topic[:i], true
-	}
-	return topic, false
+	base, role := Locate(topic)
+	return base, role != RoleBusiness
 }
 
 // cutSuffix is strings.CutSuffix that leaves something.

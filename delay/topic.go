@@ -1,7 +1,16 @@
 package delay
 
+// The conventional names, which add to that of the business topic.
+const (
+	delaySuffix      = "-delay"
+	retrySuffix      = "-retry"
+	deadLetterSuffix = "-dlq"
+	redeliverySuffix = "-redelivery"
+	ladderMark       = ".retry."
+)
+
 // RetryTopic is where consumers put the failed records of a topic.
-func RetryTopic(topic string) string { return topic + "-retry" }
+func RetryTopic(topic string) string { return topic + retrySuffix }
 
 // LadderTopic is the retry topic of one rung: payments.retry.30s.
 func LadderTopic(topic, rung string) string { return topic + ladderMark + rung }

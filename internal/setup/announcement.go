@@ -49,6 +49,8 @@ func Announcement(c *config.Config) map[string]string {
 		add("targets.allow", set(c.TargetsOf(s).Allow))
 		add("targets.deny", set(c.TargetsOf(s).Deny))
 		add("sources[].delay", s.Delay)
+		add("sources[].business_topic", s.BusinessTopic)
+		add("sources[].ladder", s.LadderDelays())
 		add("sources[].base", s.Base)
 		add("sources[].max_delay", s.MaxDelay)
 		add("sources[].max_lateness", s.MaxLateness)

@@ -66,7 +66,8 @@ func (s *Sources) rules(src *config.Source) *delay.Rules {
 	targets := s.config.TargetsOf(src)
 	dialect, _ := delay.DialectNamed(src.Dialect) // validated by config
 	return &delay.Rules{
-		Delay: src.Delay, HasDelay: src.Delay > 0, OriginTime: src.Base == "origin-time", MaxDelay: src.MaxDelay,
+		Delay: src.Delay, HasDelay: src.Delay > 0 || len(src.Ladder) > 0, OriginTime: src.Base == "origin-time", MaxDelay: src.MaxDelay,
+		BusinessTopic: src.BusinessTopic, Ladder: src.LadderDelays(),
 		MaxLateness: src.MaxLateness, Allow: targets.Allow, Deny: targets.Deny,
 		AllowSources: s.config.Targets.AllowSources, MaxHops: s.config.Targets.MaxHops,
 		IsSource: s.IsSource, Retry: src.Retry != nil, AcceptBare: src.Retry != nil && src.Retry.AcceptBare,
@@ -90,6 +91,9 @@ func (s *Sources) IsSource(topic string) bool {
 	return ok
 }
 
+// Locate returns the business topic that a topic belongs to, and its role there.
+func (s *Sources) Locate(topic string) (string, delay.Role) { return s.config.Locate(topic) }
+
 // Of returns the source of a topic. Any other topic gets empty rules, which reject every record.
 func (s *Sources) Of(topic string) scheduler.Source {
 	if src, ok := s.config.SourceFor(topic); ok {
@@ -106,6 +110,9 @@ func (s *Sources) Of(topic string) scheduler.Source {
 func fingerprint(c *config.Config, src *config.Source, policy retry.Policy) uint64 {
 	dues, refusals := fnv.New32a(), fnv.New32a()
 	fmt.Fprintf(dues, "%v|%v|%+v", src.Delay, src.Base, policy)
+	if src.BusinessTopic != "" { // only if set, so that stored fingerprints stay valid
+		fmt.Fprintf(dues, "|%q|%v", src.BusinessTopic, src.LadderDelays())
+	}
 	fmt.Fprintf(refusals, "%v|%+v|%v|%v|%v", src.MaxDelay, c.TargetsOf(src),
 		c.Targets.AllowSources, c.Targets.MaxHops, src.Retry != nil && src.Retry.AcceptBare)
 	for i := range c.Sources {

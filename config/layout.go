@@ -1,0 +1,161 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"delay-scheduler/delay"
+)
+
+// Layout returns the topics that this configuration reads for a business topic: those that sources
+// list by name, in their order, and the conventional ones that a pattern matches. If a source has
+// it as business_topic, patterns add none.
+func (c *Config) Layout(business string) delay.Layout {
+	l := delay.Layout{DeadLetter: delay.DeadLetterTopic(business)}
+	byRole := map[delay.Role]*[]string{delay.RoleDelay: &l.Delay, delay.RoleRetry: &l.Retry, delay.RoleLadder: &l.Ladder}
+	for _, name := range c.candidates(business) {
+		_, read := c.SourceFor(name)
+		of, role := c.Locate(name)
+		if list := byRole[role]; read && of == business && list != nil && !slices.Contains(*list, name) {
+			*list = append(*list, name)
+		}
+	}
+	// Consumers share the dead-letter topic and dialect of the source that they write to.
+	if names := slices.Concat(l.Ladder, l.Retry, l.Delay); len(names) > 0 {
+		s, _ := c.SourceFor(names[0])
+		if s.DeadLetterTopic != "" {
+			l.DeadLetter = s.DeadLetterTopic
+		}
+		l.Dialect, _ = delay.DialectNamed(s.Dialect)
+	}
+	return l
+}
+
+// candidates lists the names that may belong to a business topic's layout.
+func (c *Config) candidates(business string) (names []string) {
+	if !slices.Contains(c.BusinessTopics(), business) {
+		usual := delay.DefaultLayout(business)
+		names = slices.Concat(usual.Delay, usual.Retry)
+	}
+	for i := range c.Sources {
+		for _, name := range c.Sources[i].Topics {
+			if delay.ValidTopic(name) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+// Locate returns the business topic that a topic belongs to, and its role there. It goes by the
+// name, unless the topic's source has a business_topic.
+func (c *Config) Locate(topic string) (business string, role delay.Role) {
+	business, role = delay.Locate(topic)
+	s, ok := c.SourceFor(topic)
+	switch {
+	case !ok || s.BusinessTopic == "":
+		return business, role
+	case len(s.Ladder) > 0, role == delay.RoleLadder:
+		return s.BusinessTopic, delay.RoleLadder
+	case s.Retry != nil:
+		return s.BusinessTopic, delay.RoleRetry
+	}
+	return s.BusinessTopic, delay.RoleDelay
+}
+
+// BusinessTopics lists each business_topic of the sources once.
+func (c *Config) BusinessTopics() []string {
+	return c.distinct(func(s *Source) string { return s.BusinessTopic })
+}
+
+// DeadLetterTopics lists each dead_letter_topic of the sources once.
+func (c *Config) DeadLetterTopics() []string {
+	return c.distinct(func(s *Source) string { return s.DeadLetterTopic })
+}
+
+func (c *Config) distinct(value func(*Source) string) (all []string) {
+	for i := range c.Sources {
+		if v := value(&c.Sources[i]); v != "" && !slices.Contains(all, v) {
+			all = append(all, v)
+		}
+	}
+	return all
+}
+
+// LadderDelays returns the delay of each topic of a ladder, or nil if the source has none.
+func (s *Source) LadderDelays() map[string]time.Duration {
+	if len(s.Ladder) == 0 {
+		return nil
+	}
+	delays := map[string]time.Duration{}
+	for i := range min(len(s.Topics), len(s.Ladder)) {
+		delays[s.Topics[i]] = s.Ladder[i]
+	}
+	return delays
+}
+
+// fillLadder makes a ladder a retry source with one attempt for each topic.
+func (s *Source) fillLadder() {
+	if len(s.Ladder) == 0 {
+		return
+	}
+	if s.Retry == nil {
+		r := defaultRetry()
+		s.Retry = &r
+	}
+	if s.Retry.MaxAttempts == attemptsUnset {
+		s.Retry.MaxAttempts = len(s.Ladder)
+	}
+}
+
+func (c *Config) checkBusinessTopic(p *problems, s *Source, path string) {
+	topic, key := s.BusinessTopic, path+".business_topic"
+	_, source := c.SourceFor(topic)
+	switch {
+	case topic == "" && len(s.Ladder) > 0:
+		p.add(key, topic, "a ladder needs the topic that its records return to, such as payments.v1")
+		return
+	case topic == "":
+		return
+	case !delay.ValidTopic(topic) || strings.HasPrefix(topic, internalPrefix):
+		p.add(key, topic, "want a legal topic name that does not begin with __, or an empty value")
+	case source || c.isDeadLetterTopic(topic):
+		p.add(key, topic, "want the topic that consumers read, not a source or a dead-letter topic")
+	}
+	for i, name := range s.Topics {
+		first, read := c.SourceFor(name)
+		switch at := indexed(path+".topics", i); {
+		case strings.ContainsAny(name, "*?"):
+			p.add(at, name, "want a topic name, not a pattern, because the source has a business_topic")
+		case slices.Index(s.Topics, name) < i:
+			p.add(at, name, "want each topic once")
+		case read && first != s:
+			p.add(at, name, "an earlier source matches this topic, and the first match wins: move this source before it")
+		}
+	}
+}
+
+func (c *Config) checkLadder(p *problems, s *Source, path string) {
+	if len(s.Ladder) == 0 {
+		return
+	}
+	key, delays := path+".ladder", make([]string, len(s.Ladder))
+	for i, d := range s.Ladder {
+		delays[i] = formatDuration(d)
+		p.atMostMaxDelay(indexed(key, i), d, s)
+	}
+	value := "[" + strings.Join(delays, ", ") + "]"
+	first := slices.IndexFunc(c.Sources, func(o Source) bool { return len(o.Ladder) > 0 && o.BusinessTopic == s.BusinessTopic })
+	switch {
+	case len(s.Ladder) != len(s.Topics):
+		p.add(key, value, fmt.Sprintf("want one delay for each entry of topics, which has %d", len(s.Topics)))
+	case s.Retry == nil: // only in a Config that was not loaded
+		p.add(key, value, "a ladder needs retry")
+	case s.Delay > 0 || len(s.Retry.Steps) > 0:
+		p.add(key, value, "the ladder already sets the retry intervals: remove delay and retry.steps")
+	case s.BusinessTopic != "" && &c.Sources[first] != s:
+		p.add(key, value, fmt.Sprintf("sources[%d] already has the ladder of %s: list all its topics there", first, s.BusinessTopic))
+	}
+}
