@@ -48,7 +48,7 @@ func (d *storeDesk) Plan(ctx context.Context, r Request) (Plan, error) {
 	if err != nil {
 		return Plan{}, fmt.Errorf("plan a replay: %w", err)
 	}
-	if err := d.checkTopics(ctx, &r.Filter, planOf(r, bundles).Total == 0); err != nil {
+	if err := d.checkTopics(ctx, &r.Filter, planOf(d.opts.Layouts, r, bundles).Total == 0); err != nil {
 		return Plan{}, err
 	}
 	return d.opts.plan(ctx, d.cluster.Topics, r, bundles)

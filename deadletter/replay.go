@@ -97,6 +97,8 @@ type Replay struct {
 type ReplayerOptions struct {
 	// Limit is how often a record may be replayed without Request.Force. 0: 3.
 	Limit int32
+	// Layouts names the topics of each business topic. Nil: the conventional names.
+	Layouts Layouts
 	// Prechecks lets a request run a command on this machine.
 	Prechecks bool
 	// Patience is the timeout for the store, the brokers and the precheck. 0: a minute.

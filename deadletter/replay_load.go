@@ -110,7 +110,7 @@ func (l *loader) add(ctx context.Context, rec *delay.Record) error {
 	l.from = rec.Offset + 1
 	l.letter.Take(rec)
 	origin, group := l.letter.Home()
-	to, why := l.req.To.destination(origin, group, l.letter.Route())
+	to, why := l.req.To.destination(l.opts.Layouts, origin, group, l.letter.Route())
 	if why != "" {
 		l.skip(rec.Offset, why)
 		return nil

@@ -33,6 +33,12 @@ type Places struct {
 	IsDeadLetter, IsSource func(topic string) bool
 }
 
+// Layouts relates business topics to their delay and retry topics. *config.Config implements it.
+type Layouts interface {
+	Layout(business string) delay.Layout
+	Locate(topic string) (business string, role delay.Role)
+}
+
 // unknownTarget is a Plan's target for records without an original topic.
 const unknownTarget = "(none: original topic unknown)"
 
@@ -42,9 +48,9 @@ const doubtfulTarget = "(none: target uncertain)"
 const maxWarnings = 20
 
 // plan counts the selection and checks its targets.
-func (p Places) plan(ctx context.Context, topics Topics, r Request, bundles []Bundle) (Plan, error) {
-	made := planOf(r, bundles)
-	problems, err := p.problems(ctx, topics, r, made)
+func (o *DeskOptions) plan(ctx context.Context, topics Topics, r Request, bundles []Bundle) (Plan, error) {
+	made := planOf(o.Layouts, r, bundles)
+	problems, err := o.problems(ctx, topics, r, made)
 	if err != nil {
 		return made, fmt.Errorf("check the replay's target topics: %w", brokerError{err})
 	}
@@ -53,7 +59,7 @@ func (p Places) plan(ctx context.Context, topics Topics, r Request, bundles []Bu
 }
 
 // planOf counts the selection.
-func planOf(r Request, bundles []Bundle) Plan {
+func planOf(l Layouts, r Request, bundles []Bundle) Plan {
 	var p Plan
 	warnings := map[string]int64{}
 	topics, classes, targets := map[string]int64{}, map[string]int64{}, map[string]int64{}
@@ -69,7 +75,7 @@ func planOf(r Request, bundles []Bundle) Plan {
 		p.Total += b.Count
 		topics[b.Topic] += b.Count
 		classes[b.Class] += b.Count
-		to, why := r.To.destination(b.Born, b.TargetGroup, b.Route)
+		to, why := r.To.destination(l, b.Born, b.TargetGroup, b.Route)
 		switch {
 		case why == whyNoOrigin:
 			to = unknownTarget
@@ -154,7 +160,7 @@ func problemsError(problems []string) error {
 const whyNoOrigin = "the dead letter has no original topic: name the target with --to TOPIC"
 
 // destination is topicFor, unless the dead letter's route overrides or forbids that.
-func (t Target) destination(origin, group string, route delay.Route) (topic, why string) {
+func (t Target) destination(l Layouts, origin, group string, route delay.Route) (topic, why string) {
 	byDefault := t == Target{}
 	switch {
 	case route.Doubt != "" && t.Topic == "" && (route.Target == "" || byDefault):
@@ -162,30 +168,46 @@ func (t Target) destination(origin, group string, route delay.Route) (topic, why
 	case route.Target != "" && byDefault:
 		return route.Target, ""
 	}
-	return t.topicFor(origin, group)
+	return t.topicFor(l, origin, group)
 }
 
 // topicFor returns the target for an original topic and a failed consumer group, or why there is none.
-func (t Target) topicFor(origin, group string) (topic, why string) {
+func (t Target) topicFor(l Layouts, origin, group string) (topic, why string) {
 	switch {
 	case t.Topic != "":
 		return t.Topic, ""
 	case origin == "":
 		return "", whyNoOrigin
 	}
-	business := (&delay.Rules{}).Business(origin)
+	locate := delay.Locate
+	if l != nil {
+		locate = l.Locate
+	}
+	business, role := locate(origin)
 	switch {
 	case t.Retry:
-		return delay.RetryTopic(business), ""
+		return retryTopic(l, business), ""
 	case t.Redelivery != "":
 		return delay.RedeliveryTopic(business, t.Redelivery), ""
 	case group != "" && !t.Original:
 		return delay.RedeliveryTopic(business, group), ""
-	case strings.HasSuffix(origin, delaySuffix):
+	case role == delay.RoleDelay:
 		return origin, "" // It was never delivered and still needs its delay.
 	}
 	// A retry topic is the origin only if a producer omitted original-topic.
 	return business, ""
 }
 
-const delaySuffix = "-delay"
+// retryTopic returns the topic for a first retry. Without a configured one it returns the
+// conventional name, because another scheduler may read that.
+func retryTopic(l Layouts, business string) string {
+	if l != nil {
+		switch layout := l.Layout(business); {
+		case len(layout.Retry) > 0:
+			return layout.Retry[0]
+		case len(layout.Ladder) > 0:
+			return layout.Ladder[0]
+		}
+	}
+	return delay.RetryTopic(business)
+}

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/delay"
 )
 
 func TestDeadLetterGoesWhereItIsMissing(t *testing.T) {
@@ -23,7 +25,7 @@ func TestDeadLetterGoesWhereItIsMissing(t *testing.T) {
 		{"nowhere if nobody knows", "", "", "", Target{}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			topic, why := c.to.topicFor(c.born, c.group)
+			topic, why := c.to.topicFor(nil, c.born, c.group)
 			require.Equal(t, c.want, topic)
 			require.Equal(t, topic == "", why != "")
 		})
@@ -38,15 +40,15 @@ func TestPlanCountsWhatWouldBeSentAndWhatIsLeftOut(t *testing.T) {
 		{Topic: "pay-dlq", Class: "B", Born: "pay", State: Open, Limited: true, Count: 3},
 		{Topic: "old-dlq", Class: "B", State: Open, Count: 1},
 	}
-	p := planOf(Request{}, bundles)
+	p := planOf(nil, Request{}, bundles)
 	require.Equal(t, Plan{
 		Total: 13, Taken: 2, Limited: 3,
 		Topics:  []Tally{{"pay-dlq", 12}, {"old-dlq", 1}},
 		Classes: []Tally{{"B", 8}, {"A", 5}},
 		Targets: []Tally{{"pay", 12}, {unknownTarget, 1}},
 	}, p)
-	require.Equal(t, int64(18), planOf(Request{Again: true, Force: true}, bundles).Total)
-	require.Equal(t, int64(4), planOf(Request{Max: 4}, bundles).Total)
+	require.Equal(t, int64(18), planOf(nil, Request{Again: true, Force: true}, bundles).Total)
+	require.Equal(t, int64(4), planOf(nil, Request{Max: 4}, bundles).Total)
 }
 
 type facts map[string]TopicFacts
@@ -54,10 +56,10 @@ type facts map[string]TopicFacts
 func (f facts) Look(context.Context, ...string) (map[string]TopicFacts, error) { return f, nil }
 
 func TestTargetsThatWouldNotDoAreNamedBeforeAnythingBegins(t *testing.T) {
-	places := Places{
+	places := DeskOptions{Places: Places{
 		IsDeadLetter: func(topic string) bool { return topic == "other-dlq" },
 		IsSource:     func(topic string) bool { return topic == "pay-delay" },
-	}
+	}}
 	topics := facts{"pay": {}, "gone": {Missing: true}, "closed": {Closed: "not allowed"}}
 	for _, c := range []struct {
 		to   Target
@@ -81,5 +83,39 @@ func TestTargetsThatWouldNotDoAreNamedBeforeAnythingBegins(t *testing.T) {
 			continue
 		}
 		require.Equal(t, []string{c.want}, p.Problems)
+	}
+}
+
+// payLayout has names that no suffix relates to the business topic pay.v1.
+type payLayout struct{}
+
+func (payLayout) Layout(business string) (l delay.Layout) {
+	if business == "pay.v1" {
+		l.Ladder = []string{"pay.fast", "pay.slow"}
+	}
+	return l
+}
+
+func (payLayout) Locate(topic string) (string, delay.Role) {
+	if role, ok := map[string]delay.Role{"pay.later": delay.RoleDelay, "pay.slow": delay.RoleLadder}[topic]; ok {
+		return "pay.v1", role
+	}
+	return delay.Locate(topic)
+}
+
+func TestReplayFollowsTheConfiguredLayout(t *testing.T) {
+	for _, c := range []struct {
+		born, want string
+		to         Target
+	}{
+		{"pay.v1", "pay.v1", Target{}},
+		{"pay.slow", "pay.v1", Target{}},
+		{"pay.later", "pay.later", Target{}},
+		{"pay.v1", "pay.fast", Target{Retry: true}},
+		{"pay.slow", "pay.v1-audit-redelivery", Target{Redelivery: "audit"}},
+		{"orders", "orders-retry", Target{Retry: true}},
+	} {
+		p := planOf(payLayout{}, Request{To: c.to}, []Bundle{{Born: c.born, State: Open, Count: 1}})
+		require.Equal(t, []Tally{{c.want, 1}}, p.Targets, "%+v", c)
 	}
 }

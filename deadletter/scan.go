@@ -14,6 +14,8 @@ import (
 type ScanOptions struct {
 	// Topics are scanned if a filter names none: names, or patterns with * and ?.
 	Topics []string
+	// Optional are scanned with Topics if they exist.
+	Optional []string
 	// Mask lists the name patterns whose values are hidden.
 	Mask []string
 	// Progress, if not nil, is called several times a second and at the end of a scan.

@@ -56,14 +56,15 @@ func (s *Scanner) extents(ctx context.Context, f *Filter) ([]Extent, error) {
 
 // topics expands patterns. Plain names are kept, so that Extents reports a missing one.
 func (s *Scanner) topics(ctx context.Context, patterns []string) ([]string, error) {
-	if len(patterns) == 0 {
-		patterns = s.opts.Topics
-	}
 	all, err := s.chart.Topics(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var topics []string
+	if len(patterns) == 0 {
+		patterns = s.opts.Topics
+		topics = slices.DeleteFunc(slices.Clone(s.opts.Optional), func(name string) bool { return !slices.Contains(all, name) })
+	}
 	for _, pattern := range patterns {
 		if !strings.ContainsAny(pattern, "*?") {
 			topics = append(topics, pattern)

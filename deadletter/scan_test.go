@@ -63,6 +63,14 @@ func TestScanMeetsWhatIsMeantInTheOrderOfTheLogAndEndsAtMarkers(t *testing.T) {
 	})
 }
 
+func TestScanReadsOptionalTopicsThatExist(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := scanner(t, outage(time.Now()), func(o *ScanOptions) { o.Topics, o.Optional = []string{"orders-*"}, []string{"users-dlq", "missing"} })
+		require.Len(t, scanned(t, s, Filter{}), 4)
+		require.Len(t, scanned(t, s, Filter{Topics: []string{"orders-dlq"}}), 2)
+	})
+}
+
 func TestScanBeginsALittleEarlierThanAskedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := outage(time.Now())

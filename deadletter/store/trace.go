@@ -199,9 +199,8 @@ func (r *storedRun) link(ctx context.Context, t *txn, d *corpse, source int64) e
 // hasPosition reports whether an incident says which record its consumer read. A position in a
 // retry topic is the scheduler's substitute for a missing one.
 func hasPosition(i *deadletter.Incident) bool {
-	born := i.Born.Topic
-	base := new(delay.Rules).Business(born)
-	return born != "" && i.Born.Offset >= 0 && (base == born || born[len(base):] == "-delay")
+	_, role := delay.Locate(i.Born.Topic)
+	return i.Born.Topic != "" && i.Born.Offset >= 0 && (role == delay.RoleBusiness || role == delay.RoleDelay)
 }
 
 // noteUnlinked marks the replays that unlinked dead letters might come from.

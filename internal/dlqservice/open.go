@@ -47,7 +47,7 @@ func OpenScan(c *config.Config, progress func(deadletter.Progress), log *zap.Log
 		scan.close()
 	}
 	scanner := deadletter.NewScanner(deadletter.ScanOptions{
-		Topics: c.DeadLetters.Topics, Mask: c.DeadLetters.Mask, Progress: progress,
+		Topics: c.DeadLetters.Topics, Optional: c.DeadLetterTopics(), Mask: c.DeadLetters.Mask, Progress: progress,
 	}, scan.fetcher, metadata{scan.admin})
 	return deadletter.NewScanDesk(deskOptions(c, true), scanner, cluster, log), nil
 }
@@ -68,7 +68,7 @@ func openDesk(ctx context.Context, c *config.Config, local bool, log *zap.Logger
 // deskOptions allows prechecks, which run programs, only for local commands and never for the API.
 func deskOptions(c *config.Config, local bool) deadletter.DeskOptions {
 	return deadletter.DeskOptions{
-		ReplayerOptions: deadletter.ReplayerOptions{Limit: int32(c.DeadLetters.ReplayLimit), Prechecks: local},
+		ReplayerOptions: deadletter.ReplayerOptions{Limit: int32(c.DeadLetters.ReplayLimit), Prechecks: local, Layouts: c},
 		Places: deadletter.Places{
 			IsDeadLetter: c.IsDeadLetter,
 			IsSource: func(topic string) bool {
