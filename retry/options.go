@@ -31,6 +31,13 @@ type ConsumerOptions struct {
 	Group string
 	// Topics are the business topics. <topic>-<group>-redelivery is read beside each.
 	Topics []string
+	// Layout returns the retry topics, the dead-letter topic and the header dialect of a business
+	// topic. Pass the Layout method of the scheduler's config.Config, or a function of your own.
+	// Nil: <topic>-retry and <topic>-dlq.
+	Layout func(topic string) delay.Layout
+	// NoRedelivery makes retries and replays return to the business topic, where every group
+	// reads them again. Set it only if no other group reads the topic, or if all deduplicate.
+	NoRedelivery bool
 	// Workers are how many records of a partition are handled at a time. 0 or 1: one
 	// after the other. More: records of one key one after the other, the others at the
 	// same time.
@@ -120,7 +127,7 @@ func (o ConsumerOptions) WithDefaults() ConsumerOptions {
 
 // Validate names everything that is wrong with the options.
 func (o ConsumerOptions) Validate() error {
-	errs := []error{o.validateNames(), o.validateNumbers()}
+	errs := []error{o.validateNames(), o.validateLayout(), o.validateNumbers()}
 	if o.Backoff != nil {
 		if _, err := New(*o.Backoff); err != nil {
 			errs = append(errs, err)
@@ -149,7 +156,7 @@ func (o ConsumerOptions) validateNames() error {
 			errs = append(errs, fmt.Errorf("topic %q is named twice", topic))
 		case !delay.ValidTopic(topic):
 			errs = append(errs, fmt.Errorf("%q is not a valid topic name", topic))
-		case !delay.ValidTopic(delay.RedeliveryTopic(topic, o.Group)):
+		case !o.NoRedelivery && !delay.ValidTopic(delay.RedeliveryTopic(topic, o.Group)):
 			errs = append(errs, fmt.Errorf("invalid redelivery topic name %q for group %q: use only letters, digits, dot, dash and underscore in Group", delay.RedeliveryTopic(topic, o.Group), o.Group))
 		}
 		seen[topic] = true

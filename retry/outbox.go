@@ -36,11 +36,12 @@ const (
 
 // parcel is a record that failed, on its way to the topic that takes it over.
 type parcel struct {
-	task   *task
-	why    delay.Failure
-	reason delay.Reason // of a dead letter; empty: a retry
-	topic  string
-	form   form
+	task    *task
+	why     delay.Failure
+	reason  delay.Reason // of a dead letter; empty: a retry
+	topic   string
+	form    form
+	dialect delay.Dialect
 }
 
 // out makes the record to send.
@@ -50,13 +51,17 @@ func (x *parcel) out() delay.Outgoing {
 		why.Stack = ""
 		why.Message = strings.ToValidUTF8(why.Message[:min(len(why.Message), leanMessage)], "")
 	}
+	var out delay.Outgoing
 	switch {
 	case x.reason == "":
-		return why.Retry(x.task.rec, x.topic)
+		out = why.Retry(x.task.rec, x.topic)
 	case x.form == pointer:
 		return why.Pointer(x.task.rec, x.topic, x.reason)
+	default:
+		out = why.DeadLetter(x.task.rec, x.topic, x.reason)
 	}
-	return why.DeadLetter(x.task.rec, x.topic, x.reason)
+	out.Headers = x.dialect.Annotate(out.Headers)
+	return out
 }
 
 // way is what is known of a topic that takes over records.
@@ -122,7 +127,7 @@ func (b *outbox) next() (next time.Time) {
 
 // parcel packs a record that failed.
 func (p *partition) parcel(t *task, f *fault, s sentence) *parcel {
-	x := &parcel{task: t, why: *p.failure(f), reason: s.reason, topic: p.route.dead}
+	x := &parcel{task: t, why: *p.failure(f), reason: s.reason, topic: p.route.dead, dialect: p.route.dialect}
 	if s.course == handBack {
 		x.topic = p.route.retries[s.rung]
 	}

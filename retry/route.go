@@ -1,27 +1,57 @@
 package retry
 
-import "delay-scheduler/delay"
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
 
-// route is where the records of a partition come from and go.
+	"delay-scheduler/delay"
+)
+
+// route is where the records of a business topic come from and go.
 type route struct {
-	business string // the business topic
+	business string
+	reads    []string
 	retries  []string
+	ladder   bool // the n-th failure goes to the n-th of retries
 	dead     string
+	group    string // the target-group of retries; empty: they return to the business topic
+	dialect  delay.Dialect
 }
+
+func (o *ConsumerOptions) route(topic string) route {
+	l := delay.DefaultLayout(topic)
+	if o.Layout != nil {
+		l = o.Layout(topic)
+	} else {
+		for _, rung := range o.Ladder {
+			l.Ladder = append(l.Ladder, delay.LadderTopic(topic, rung))
+		}
+	}
+	r := route{
+		business: topic, reads: []string{topic}, retries: l.Ladder, ladder: len(l.Ladder) > 0,
+		dead: cmp.Or(l.DeadLetter, delay.DeadLetterTopic(topic)), dialect: l.Dialect,
+	}
+	if !r.ladder {
+		r.retries = l.Retry[:min(len(l.Retry), 1)]
+	}
+	if !o.NoRedelivery {
+		r.reads, r.group = append(r.reads, delay.RedeliveryTopic(topic, o.Group)), o.Group
+	}
+	return r
+}
+
+func (r *route) writes() []string { return append(slices.Clip(r.retries), r.dead) }
 
 // routes are those of all topics that are read.
 func routes(o *ConsumerOptions) map[string]route {
 	all := map[string]route{}
 	for _, topic := range o.Topics {
-		r := route{business: topic, retries: []string{delay.RetryTopic(topic)}, dead: delay.DeadLetterTopic(topic)}
-		if len(o.Ladder) > 0 {
-			r.retries = nil
-			for _, rung := range o.Ladder {
-				r.retries = append(r.retries, delay.LadderTopic(topic, rung))
-			}
+		r := o.route(topic)
+		for _, name := range r.reads {
+			all[name] = r
 		}
-		all[topic] = r
-		all[delay.RedeliveryTopic(topic, o.Group)] = r
 	}
 	return all
 }
@@ -30,7 +60,7 @@ func routes(o *ConsumerOptions) map[string]route {
 func (o ConsumerOptions) Reads() []string {
 	var topics []string
 	for _, topic := range o.Topics {
-		topics = append(topics, topic, delay.RedeliveryTopic(topic, o.Group))
+		topics = append(topics, o.route(topic).reads...)
 	}
 	return topics
 }
@@ -39,8 +69,35 @@ func (o ConsumerOptions) Reads() []string {
 func (o ConsumerOptions) Writes() []string {
 	var topics []string
 	for _, topic := range o.Topics {
-		r := routes(&o)[topic]
-		topics = append(append(topics, r.retries...), r.dead)
+		r := o.route(topic)
+		topics = append(topics, r.writes()...)
 	}
 	return topics
+}
+
+// validateLayout checks the topics that Layout returns.
+func (o ConsumerOptions) validateLayout() error {
+	if o.Layout == nil {
+		return nil
+	}
+	var errs []error
+	if len(o.Ladder) > 0 {
+		errs = append(errs, errors.New("both Layout and Ladder are set: list the ladder's topics in the layout"))
+	}
+	reads := o.Reads()
+	for _, topic := range o.Topics {
+		r := o.route(topic)
+		if len(r.retries) == 0 && !o.KeepOrder {
+			errs = append(errs, fmt.Errorf("the layout of %q has no retry topic: set Retry or Ladder in it, or give a source business_topic: %s", topic, topic))
+		}
+		for _, name := range r.writes() {
+			switch {
+			case !delay.ValidTopic(name):
+				errs = append(errs, fmt.Errorf("the layout of %q has %q, which is not a valid topic name", topic, name))
+			case slices.Contains(reads, name):
+				errs = append(errs, fmt.Errorf("the layout of %q sends failures to %q, which this consumer reads: remove it from Topics", topic, name))
+			}
+		}
+	}
+	return errors.Join(errs...)
 }

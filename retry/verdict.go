@@ -57,9 +57,9 @@ func (p *partition) judge(t *task, f *fault) sentence {
 	switch {
 	case o.KeepOrder:
 		return p.inPlace(t, past)
-	case len(o.Ladder) == 0:
+	case !p.route.ladder:
 		return sentence{course: handBack}
-	case int(past) > len(o.Ladder):
+	case int(past) > len(p.route.retries):
 		return sentence{course: bury, reason: delay.ReasonMaxRetryExceeded, why: "the last rung of the ladder has been tried"}
 	}
 	return sentence{course: handBack, rung: int(past) - 1}
@@ -122,6 +122,6 @@ func (p *partition) failed(at *line, t *task, f *fault) {
 func (p *partition) failure(f *fault) *delay.Failure {
 	return &delay.Failure{
 		Class: f.class, Message: f.message, Stack: f.stack,
-		At: p.now.UnixMilli(), Group: p.c.opts.Group, Topic: p.route.business,
+		At: p.now.UnixMilli(), Group: p.route.group, Topic: p.route.business,
 	}
 }
