@@ -3,7 +3,6 @@ package app
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"delay-scheduler/config"
@@ -75,7 +74,7 @@ func (a *accessList) named(name string, o AccessOptions) error {
 	if err != nil {
 		return err
 	}
-	sources := slices.Concat([]string{r.Delay, r.Retry}, r.Ladder)
+	sources := r.Sources()
 	for _, n := range append([]string{name}, sources...) {
 		if !delay.ValidTopic(n) {
 			return fmt.Errorf("%w: %q is not a valid topic name", ErrTopics, n)

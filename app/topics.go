@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,8 +39,6 @@ type Rung struct {
 // ErrTopics says that the topics that are asked for do not fit the configuration.
 var ErrTopics = errors.New("invalid topic request")
 
-const delaySuffix = "-delay"
-
 // PlanTopics says which topics a business topic needs, and what is wrong with those that
 // exist. The error is ErrTopics if the request or the configuration has to be changed.
 func PlanTopics(ctx context.Context, c *config.Config, o TopicsOptions) (preflight.TopicPlan, error) {
@@ -73,10 +72,7 @@ func PlanTopics(ctx context.Context, c *config.Config, o TopicsOptions) (preflig
 // topicRequest names the topics and sees that the configuration reads them. Notes are
 // what it does otherwise than is asked for.
 func topicRequest(c *config.Config, o TopicsOptions) (preflight.TopicRequest, []string, error) {
-	r := preflight.TopicRequest{
-		Topic: o.Topic, Delay: o.Topic + delaySuffix, Retry: delay.RetryTopic(o.Topic),
-		Partitions: o.Partitions, Replication: o.Replication, MaxDelay: o.MaxDelay,
-	}
+	r := preflight.TopicRequest{Topic: o.Topic, Partitions: o.Partitions, Replication: o.Replication, MaxDelay: o.MaxDelay}
 	for _, group := range o.Groups {
 		back := preflight.Redelivery{Group: group, Topic: delay.RedeliveryTopic(o.Topic, group)}
 		if !slices.Contains(r.Redelivery, back) {
@@ -87,28 +83,19 @@ func topicRequest(c *config.Config, o TopicsOptions) (preflight.TopicRequest, []
 	if err != nil {
 		return r, nil, err
 	}
-	var errs []error
-	if made.IsSource(o.Topic) {
-		errs = append(errs, fmt.Errorf("%s is itself a source: name the business topic, whose delay topic is <name>%s", o.Topic, delaySuffix))
-	}
-	errs = append(errs, readsAs(c, r.Delay, o.Topic, false, Rung{}), readsAs(c, r.Retry, o.Topic, true, Rung{}))
-	for _, rung := range o.Ladder {
-		name := delay.LadderTopic(o.Topic, rung.Name)
-		r.Ladder = append(r.Ladder, name)
-		errs = append(errs, readsAs(c, name, o.Topic, true, rung))
-	}
-	if err := errors.Join(errs...); err != nil {
+	notes, err := addSources(c, o, &r)
+	if err != nil {
 		return r, nil, fmt.Errorf("%w: %w", ErrTopics, err)
 	}
 	var longest time.Duration
-	for _, name := range slices.Concat([]string{r.Delay, r.Retry}, r.Ladder) {
+	for _, name := range r.Sources() {
 		src, _ := c.SourceFor(name)
 		longest = max(longest, src.MaxDelay)
 		if d := made.Of(name).Rules.DeadLetter(name); !slices.Contains(r.DeadLetters, d) {
 			r.DeadLetters = append(r.DeadLetters, d)
 		}
 	}
-	notes := refusedReturns(made, r)
+	notes = append(notes, refusedReturns(made, r)...)
 	switch {
 	case o.MaxDelay == 0:
 		r.MaxDelay = longest
@@ -120,24 +107,63 @@ func topicRequest(c *config.Config, o TopicsOptions) (preflight.TopicRequest, []
 	return r, notes, nil
 }
 
-// readsAs says why a topic would not be read as the one that it is made for: a source, for
-// retries or not, and with a delay of its own if it is a rung.
-func readsAs(c *config.Config, name, business string, retries bool, rung Rung) error {
+// addSources adds the delay and retry topics of the configuration's layout and of o.Ladder.
+func addSources(c *config.Config, o TopicsOptions, r *preflight.TopicRequest) (notes []string, err error) {
+	if _, source := c.SourceFor(o.Topic); source {
+		if business, _ := c.Locate(o.Topic); business != o.Topic {
+			return nil, fmt.Errorf("%s is itself a source: name its business topic, %s", o.Topic, business)
+		}
+		return nil, fmt.Errorf("%s is itself a source: set business_topic in that source, and name that topic", o.Topic)
+	}
+	l := c.Layout(o.Topic)
+	var errs []error
+	for _, name := range l.Retry {
+		errs = append(errs, readsAs(c, name, o.Topic, Rung{}))
+	}
+	for _, rung := range o.Ladder {
+		// The layout may have the rung under another stem than the business topic.
+		i := slices.IndexFunc(l.Ladder, func(name string) bool { return strings.HasSuffix(name, delay.LadderTopic("", rung.Name)) })
+		if i < 0 {
+			i, l.Ladder = len(l.Ladder), append(l.Ladder, delay.LadderTopic(o.Topic, rung.Name))
+		}
+		errs = append(errs, readsAs(c, l.Ladder[i], o.Topic, rung))
+	}
+	if len(l.Delay) > 0 {
+		r.Delay, r.MoreDelays = l.Delay[0], l.Delay[1:]
+	}
+	if r.Ladder = l.Ladder; len(l.Retry) > 0 {
+		r.Retry, r.Ladder = l.Retry[0], slices.Concat(l.Retry[1:], l.Ladder)
+	}
+	usual := delay.RetryTopic(o.Topic)
+	switch {
+	case len(r.Sources()) == 0:
+		errs = append(errs, fmt.Errorf(`no source of the configuration belongs to %[1]s: set business_topic: %[1]s in the source of its delay or retry topics, or add a source that matches %s or %s`,
+			o.Topic, delay.DefaultLayout(o.Topic).Delay[0], usual))
+	case r.Retry != "" || len(r.Ladder) > 0:
+	case len(o.Groups) > 0: // a redelivery topic is useless without retries
+		errs = append(errs, readsAs(c, usual, o.Topic, Rung{}))
+	default:
+		notes = append(notes, fmt.Sprintf("no retry topic is planned, because the configuration reads none for %s", o.Topic))
+	}
+	return notes, errors.Join(errs...)
+}
+
+// readsAs says why a topic would not be read as a retry source, with a delay of its own if it is
+// a rung.
+func readsAs(c *config.Config, name, business string, rung Rung) error {
 	var wants []string
 	if rung.Delay > 0 {
 		wants = append(wants, "delay: "+rung.Name)
 	}
-	if retries {
-		wants = append(wants, "retry: {}")
-	}
+	wants = append(wants, "retry: {}")
 	src, ok := c.SourceFor(name)
 	switch {
 	case !ok:
 		with := append([]string{fmt.Sprintf("topics: [%q]", "*"+strings.TrimPrefix(name, business))}, wants...)
 		return fmt.Errorf("no source of the configuration matches %s: add a source with %s", name, strings.Join(with, ", "))
-	case retries && src.Retry == nil:
+	case src.Retry == nil:
 		return fmt.Errorf("the source that matches %s has no retry: add retry: {} to it", name)
-	case rung.Delay > 0 && src.Delay != rung.Delay:
+	case rung.Delay > 0 && cmp.Or(src.LadderDelays()[name], src.Delay) != rung.Delay:
 		return fmt.Errorf("the source that matches %s has another delay: set %s there, or in a source for this topic before it", name, wants[0])
 	}
 	return nil
@@ -145,6 +171,10 @@ func readsAs(c *config.Config, name, business string, retries bool, rung Rung) e
 
 // refusedReturns finds the topics that retries should go back to and may not.
 func refusedReturns(made *setup.Sources, r preflight.TopicRequest) (notes []string) {
+	retries := r.Retries()
+	if len(retries) == 0 {
+		return nil
+	}
 	returns := []string{r.Topic}
 	for _, back := range r.Redelivery {
 		returns = append(returns, back.Topic)
@@ -153,7 +183,7 @@ func refusedReturns(made *setup.Sources, r preflight.TopicRequest) (notes []stri
 		if !delay.ValidTopic(name) {
 			continue // the plan says so
 		}
-		if why := made.Of(r.Retry).Rules.Refuses(name); why != "" {
+		if why := made.Of(retries[0]).Rules.Refuses(name); why != "" {
 			notes = append(notes, fmt.Sprintf("retries that go back to %s will end in the dead-letter topic: it %s", name, why))
 		}
 	}
@@ -162,7 +192,7 @@ func refusedReturns(made *setup.Sources, r preflight.TopicRequest) (notes []stri
 
 // existing adds what is there. Access to the state topic is needed only if it is wanted.
 func existing(ctx context.Context, admin *kafka.Admin, r *preflight.TopicRequest, stateTopic string, wanted bool) error {
-	names := slices.Concat([]string{r.Topic, r.Delay, r.Retry, stateTopic}, r.Ladder, r.DeadLetters)
+	names := slices.Concat([]string{r.Topic, stateTopic}, r.Sources(), r.DeadLetters)
 	for _, back := range r.Redelivery {
 		names = append(names, back.Topic)
 	}

@@ -67,7 +67,10 @@ func TestTopicsThatTheConfigurationDoesNotReadAreRefused(t *testing.T) {
 	require.ErrorContains(t, plan("orders-delay"), "orders-delay is itself a source")
 	require.ErrorIs(t, plan("or ders"), ErrTopics)
 	c.Sources[1].Topics = []string{"other-retry"}
-	require.ErrorContains(t, plan("orders"), `no source of the configuration matches orders-retry: add a source with topics: ["*-retry"]`)
+	_, err := PlanTopics(t.Context(), c, TopicsOptions{Topic: "orders", Groups: []string{"billing"}})
+	require.ErrorContains(t, err, `no source of the configuration matches orders-retry: add a source with topics: ["*-retry"]`)
+	c.Sources[0].Topics = []string{"other-delay"}
+	require.ErrorContains(t, plan("orders"), "no source of the configuration belongs to orders: set business_topic: orders")
 	c.Sources[1].Topics, c.Sources[1].Retry = []string{"*-retry"}, nil
 	require.ErrorContains(t, plan("orders"), "has no retry")
 }

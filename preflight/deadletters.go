@@ -2,6 +2,7 @@ package preflight
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -74,6 +75,9 @@ func (j *judge) targets() {
 		t := &j.Targets[i]
 		switch {
 		case awaited[t.Name]: // said
+		case t.Missing && slices.Contains(j.Settings.Business, t.Name):
+			j.add(IDTarget, Warn, t.Name, "the topic is a source's business_topic, but does not exist or access is denied",
+				"check the spelling, create it (scheduler topics create --topic "+t.Name+"), or grant WRITE on it")
 		case t.Missing:
 			j.add(IDTarget, Warn, t.Name, "the topic is in targets.allow, but does not exist or access is denied", "create it, or grant WRITE on it")
 		case t.Err != "":

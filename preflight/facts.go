@@ -38,6 +38,7 @@ type Settings struct {
 	SessionTimeout time.Duration
 	MaxSkew        time.Duration
 	Allow          []string // targets.allow of all sources together
+	Business       []string // business_topic of all sources
 	Budget         int64    // memory.budget, bytes
 	MaxInFlight    int64    // memory.max_in_flight, bytes
 	MemoryNeed     int64    // what the process may take with these, bytes

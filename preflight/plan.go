@@ -14,7 +14,8 @@ import (
 // TopicRequest asks for the topics that a business topic needs.
 type TopicRequest struct {
 	Topic       string
-	Delay       string   // the topic that delayed records are written to
+	Delay       string   // the topic that delayed records are written to; empty: none
+	MoreDelays  []string // further ones
 	Retry       string   // the same for retries
 	Ladder      []string // further ones for retries, each with a delay of its own
 	DeadLetters []string // where what is refused of all these goes
@@ -25,6 +26,21 @@ type TopicRequest struct {
 	Brokers     int   // that there are; 0: not known
 	DefaultSize int64 // largest record of a topic that does not say, bytes
 	Existing    map[string]ExistingTopic
+}
+
+// Sources lists the delay and retry topics.
+func (r *TopicRequest) Sources() []string { return slices.Concat(r.delays(), r.Retries()) }
+
+// Retries lists the retry topics.
+func (r *TopicRequest) Retries() []string { return withFirst(r.Retry, r.Ladder) }
+
+func (r *TopicRequest) delays() []string { return withFirst(r.Delay, r.MoreDelays) }
+
+func withFirst(first string, rest []string) []string {
+	if first == "" {
+		return rest
+	}
+	return append([]string{first}, rest...)
 }
 
 // Redelivery is the topic that one consumer group's retries come back to.
@@ -52,6 +68,8 @@ type PlannedTopic struct {
 	Replication int16             `json:"replication"`
 	Configs     map[string]string `json:"configs"` // that it has to have
 	Drift       []Drift           `json:"drift,omitempty"`
+	// RetentionReason explains retention.ms in Configs, if that is there.
+	RetentionReason string `json:"retention_reason,omitempty"`
 }
 
 // Drift is how a topic that exists differs from what it should be.
@@ -109,8 +127,8 @@ func PlanTopics(r TopicRequest) (TopicPlan, error) {
 		// The headers that ask for a delay come on top of what the business topic takes.
 		keySize: strconv.FormatInt(body+deadLetterRoom, 10),
 	}
-	largest := max(body+deadLetterRoom, p.sizeOf(r.Delay), p.sizeOf(r.Retry))
-	for _, name := range r.Ladder {
+	largest := body + deadLetterRoom
+	for _, name := range r.Sources() {
 		largest = max(largest, p.sizeOf(name))
 	}
 	dead := map[string]string{
@@ -125,9 +143,10 @@ func PlanTopics(r TopicRequest) (TopicPlan, error) {
 		}
 	}
 	add(r.Topic, "business", nil)
-	add(r.Delay, "delay", source)
-	add(r.Retry, "retry", source)
-	for _, name := range r.Ladder {
+	for _, name := range r.delays() {
+		add(name, "delay", source)
+	}
+	for _, name := range r.Retries() {
 		add(name, "retry", source)
 	}
 	for _, name := range r.DeadLetters {
@@ -159,7 +178,7 @@ type planner struct{ TopicRequest }
 // complete fills in what the business topic dictates.
 func (p *planner) complete() error {
 	var errs []error
-	for _, name := range slices.Concat([]string{p.Topic, p.Delay, p.Retry}, p.Ladder, p.DeadLetters) {
+	for _, name := range slices.Concat([]string{p.Topic}, p.Sources(), p.DeadLetters) {
 		if !delay.ValidTopic(name) {
 			errs = append(errs, fmt.Errorf("%q is not a valid topic name: use at most 249 letters, digits, dots, _ and -", name))
 		}
@@ -218,6 +237,9 @@ func (p *planner) sizeOf(name string) int64 {
 func (p *planner) topic(name, role string, configs map[string]string) PlannedTopic {
 	t := PlannedTopic{Name: name, Role: role, Partitions: p.Partitions, Replication: p.Replication, Configs: map[string]string{}}
 	maps.Copy(t.Configs, configs)
+	if configs[keyRetention] != "" {
+		t.RetentionReason = p.retentionReason(role)
+	}
 	t.Configs[keyMinInSync] = leastInSync(p.Replication)
 	is, exists := p.Existing[name]
 	if !exists {
@@ -231,6 +253,17 @@ func (p *planner) topic(name, role string, configs map[string]string) PlannedTop
 	t.Drift = slices.Concat(layoutDrift(t, is), settingsDrift(t, is))
 	t.Partitions, t.Replication = is.Partitions, is.Replication
 	return t
+}
+
+func (p *planner) retentionReason(role string) string {
+	switch role {
+	case "dead letters":
+		return "twice that of the delay and retry topics, which leaves time to fix the cause and replay"
+	case "redelivery":
+		return "that of " + p.Topic + ", so that a stopped group loses retries no sooner than new records"
+	}
+	return fmt.Sprintf("the longest allowed delay (%s) plus %s for scheduler downtime, because pending records are stored nowhere else. "+
+		"To shorten it, lower max_delay of the source", Long(p.MaxDelay), Long(wantedRetention(0)))
 }
 
 // leastInSync leaves one broker's loss without consequences where there are three.

@@ -28,6 +28,11 @@ func TestPlanHasTheTopicsWithTheirSettings(t *testing.T) {
 	r.Redelivery = []Redelivery{{"billing", "orders-billing-redelivery"}}
 	p, err := PlanTopics(r)
 	require.NoError(t, err)
+	for i := range p.Topics {
+		topic := &p.Topics[i]
+		require.Equal(t, topic.Configs[keyRetention] != "", topic.RetentionReason != "", topic.Name)
+		topic.RetentionReason = ""
+	}
 	require.Equal(t, []PlannedTopic{
 		{Name: "orders", Role: "business", Partitions: 12, Replication: 3, Configs: map[string]string{"min.insync.replicas": "2"}},
 		{Name: "orders-delay", Role: "delay", Partitions: 12, Replication: 3, Configs: map[string]string{

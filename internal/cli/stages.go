@@ -55,7 +55,7 @@ the same for its own partitions in /v1/status and /metrics.`,
 		all, err := app.Stages(ctx, cfg, o)
 		p.Clear()
 		if errors.Is(err, app.ErrNoStage) {
-			err = fmt.Errorf("%w (run scheduler stages without arguments to list the topics)", err)
+			err = fmt.Errorf("%w (run scheduler stages without arguments to list the topics, or set business_topic in its source)", err)
 		}
 		if err != nil {
 			return err

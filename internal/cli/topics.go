@@ -5,10 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"math"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -18,7 +15,6 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/cli/command"
-	"delay-scheduler/internal/cli/terminal"
 	"delay-scheduler/preflight"
 )
 
@@ -96,11 +92,14 @@ func newTopicsPlan() *cobra.Command {
 		Use:   "plan",
 		Short: "Show the required topics and how existing ones differ",
 		Long: `Show the topics that a business topic needs: itself and its delay, retry and dead-letter topics.
+Their names come from the configuration: by default orders-delay, orders-retry and orders-dlq, or the
+topics of the sources that have it as business_topic.
 Existing topics are compared with the plan. Nothing is changed, and drift still gives exit code 0.
 
 --group adds a redelivery topic (orders-billing-redelivery), which receives the retries of one
 consumer group. That group reads it in addition to the business topic. --ladder adds retry topics
-with a fixed delay (orders.retry.30s). Each of them needs its own source in the configuration.`,
+with a fixed delay (orders.retry.30s) that a pattern of the configuration matches. Topics that the
+configuration lists by name need no flag.`,
 		Example: `  scheduler topics plan -c scheduler.yaml --topic orders --partitions 12 --replication 3
   scheduler topics plan -c scheduler.yaml --topic orders --group billing --group ledger
   scheduler topics plan -c scheduler.yaml --topic orders --ladder 30s,5m,1h --max-delay 7d -o json`,
@@ -217,59 +216,6 @@ func createPrompt(plan preflight.TopicPlan, fix bool) string {
 	}
 	text := strings.Join(parts, " and ")
 	return strings.ToUpper(text[:1]) + text[1:] + "?"
-}
-
-func printPlan(w io.Writer, plan preflight.TopicPlan) error {
-	var rows [][]string
-	for _, p := range plan.Topics {
-		state := "exists"
-		switch {
-		case !p.Exists:
-			state = "to be created"
-		case len(p.Drift) > 0:
-			state = "differs"
-		}
-		var sets []string
-		for _, key := range slices.Sorted(maps.Keys(p.Configs)) {
-			sets = append(sets, key+"="+p.Configs[key])
-		}
-		if len(sets) == 0 {
-			sets = []string{"unchanged"}
-		}
-		rows = append(rows, []string{p.Name, p.Role, state, strconv.Itoa(int(p.Partitions)), strconv.Itoa(int(p.Replication)), strings.Join(sets, " ")})
-	}
-	if err := terminal.WrappedTable(w, []string{"TOPIC", "FOR", "STATE", "PARTITIONS", "REPLICATION", "SETTINGS"}, rows); err != nil {
-		return err
-	}
-	if err := printDrift(w, plan); err != nil {
-		return err
-	}
-	for _, n := range plan.Notes {
-		if _, err := fmt.Fprintln(w, "\nnote:", terminal.Escape(n)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func printDrift(w io.Writer, plan preflight.TopicPlan) error {
-	if n, _ := plan.Drifts(); n == 0 {
-		return nil
-	}
-	if _, err := fmt.Fprintln(w); err != nil {
-		return err
-	}
-	var rows [][]string
-	for _, p := range plan.Topics {
-		for _, d := range p.Drift {
-			do := d.Do
-			if d.Fixable {
-				do = "topics create --fix-drift changes it"
-			}
-			rows = append(rows, []string{p.Name, d.Setting, d.Is, d.Want, do})
-		}
-	}
-	return terminal.WrappedTable(w, []string{"TOPIC", "SETTING", "IS", "SHOULD BE", "WHAT TO DO"}, rows)
 }
 
 // retryTopicFlags selects the optional redelivery and fixed-delay retry topics.

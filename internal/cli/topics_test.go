@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -122,4 +123,45 @@ kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:sched
 	require.Len(t, rules, 6)
 	require.Equal(t, "User:scheduler", rules[0].Principal)
 	require.Contains(t, r.Stdout, rules[5].Command)
+}
+
+func TestPlanShowsAndExplainsRetention(t *testing.T) {
+	t.Parallel()
+	r := testcli.RequireOK(t, scheduler(t, "topics", "plan", "--brokers", broker(t, "orders", "orders-delay"), "--topic", "orders", "--max-delay", "1h", "--group", "billing"))
+	text := strings.Join(strings.Fields(r.Stdout), " ")
+	require.Contains(t, text, "retention.ms=608400000 (7d1h)")
+	require.Contains(t, text, "Retention of orders-delay, orders-retry is 7d1h: the longest allowed delay (1h) plus 7d")
+	require.Contains(t, text, "Retention of orders-dlq is 14d2h: twice that")
+	require.Contains(t, text, "Retention of orders-billing-redelivery is 7d: that of orders")
+	require.Contains(t, text, "retention.ms 604800000 (7d) 608400000 (7d1h)")
+}
+
+func TestTopicsFollowBusinessTopic(t *testing.T) {
+	t.Parallel()
+	yaml := testcli.File(t, "scheduler.yaml", `sources:
+  - {business_topic: pay.v1, topics: [pay.retry.30s, pay.slow], ladder: [30s, 1h], dead_letter_topic: pay.dlq}
+  - {business_topic: mail.v1, topics: [mail.later, mail.latest]}
+  - topics: ["*-delay"]
+`)
+	args := []string{"-c", yaml, "--brokers", broker(t)}
+	plan := func(more ...string) (names, notes []string) {
+		p := testcli.Parse[preflight.TopicPlan](t, testcli.RequireOK(t, scheduler(t,
+			slices.Concat([]string{"topics", "plan", "-o", "json", "--partitions", "1", "--replication", "1"}, args, more)...)))
+		for _, topic := range p.Topics {
+			names = append(names, topic.Name)
+		}
+		return names, p.Notes
+	}
+	names, _ := plan("--topic", "pay.v1", "--ladder", "30s")
+	require.Equal(t, []string{"pay.v1", "pay.retry.30s", "pay.slow", "pay.dlq"}, names)
+	names, notes := plan("--topic", "mail.v1")
+	require.Equal(t, []string{"mail.v1", "mail.later", "mail.latest", "mail.v1-dlq"}, names)
+	require.Equal(t, []string{"no retry topic is planned, because the configuration reads none for mail.v1"}, notes)
+
+	access := testcli.RequireOK(t, scheduler(t, append([]string{"topics", "acls", "--principal", "User:x", "--topic", "pay.v1"}, args...)...))
+	for _, rule := range []string{"Read --topic pay.slow ", "Write --topic pay.v1 ", "Write --topic pay.dlq "} {
+		require.Contains(t, access.Stdout, rule)
+	}
+	require.Contains(t, scheduler(t, append([]string{"topics", "plan", "--topic", "pay.slow"}, args...)...).Stderr, "name its business topic, pay.v1")
+	require.Contains(t, strings.Join(strings.Fields(scheduler(t, append([]string{"check"}, args...)...).Stdout), " "), "the topic is a source's business_topic, but does not exist")
 }

@@ -55,11 +55,12 @@ func (g *gatherer) topics(ctx context.Context, all []kafka.TopicInfo) (err error
 	return nil
 }
 
-// namedTargets returns the allowed targets that are neither patterns nor sources.
+// namedTargets returns the configured business topics, and the allowed targets that are neither
+// patterns nor sources.
 func (g *gatherer) namedTargets(sources []string) []string {
-	var names []string
+	names := slices.Clone(g.facts.Settings.Business)
 	for _, name := range g.facts.Settings.Allow {
-		if delay.ValidTopic(name) && !slices.Contains(sources, name) {
+		if delay.ValidTopic(name) && !slices.Contains(sources, name) && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}

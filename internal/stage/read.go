@@ -158,19 +158,16 @@ func newestError(ctx context.Context, admin *kafka.Admin, topic string, bounds m
 			}
 		}
 	}
-	return errorSummary(newest.Headers), nil
+	return errorSummary(&newest), nil
 }
 
-func errorSummary(headers []delay.Header) string {
-	var parts []string
-	names := []string{delay.HeaderDLQReason, delay.HeaderLastErrorClass, delay.HeaderLastErrorMsg}
-	if delay.Find(headers, delay.HeaderLastErrorClass) == nil {
-		names = []string{delay.HeaderDLQReason, delay.HeaderDLQDetail, delay.HeaderLastErrorMsg}
+// errorSummary describes a retry or a dead letter in any dialect.
+func errorSummary(rec *delay.Record) string {
+	var e delay.Envelope
+	e.Take(rec)
+	parts := []string{string(delay.Find(rec.Headers, delay.HeaderDLQReason)), e.Class(), e.Message()}
+	if parts[1] == "" {
+		parts[1] = string(delay.Find(rec.Headers, delay.HeaderDLQDetail))
 	}
-	for _, name := range names {
-		if v := delay.Find(headers, name); len(v) > 0 {
-			parts = append(parts, string(v))
-		}
-	}
-	return strings.Join(parts, ": ")
+	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), ": ")
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"delay-scheduler/delay"
 	"delay-scheduler/internal/setup"
 )
 
@@ -31,8 +32,9 @@ type Stage struct {
 	Oldest                 *time.Time
 	LastError, Unknown     string
 
-	group   string // the owner of a redelivery topic
-	missing bool   // the topic does not exist
+	group   string        // the owner of a redelivery topic
+	delay   time.Duration // orders the topics of a ladder
+	missing bool          // the topic does not exist
 }
 
 // GroupLag is a consumer group's lag on a topic.
@@ -79,12 +81,12 @@ func find(sources *setup.Sources, names []string) []Stage {
 	return all
 }
 
-// sourceStage classifies a source. A ladder topic may have no retry policy, so its name counts
-// too.
+// sourceStage classifies a source. A ladder topic may have no retry policy.
 func sourceStage(sources *setup.Sources, name string) Stage {
+	business, role := sources.Locate(name)
 	src := sources.Of(name)
-	s := Stage{Business: src.Rules.Business(name), Stage: Delay, Topic: name}
-	if src.Policy != nil || strings.HasPrefix(strings.TrimPrefix(name, s.Business), ".retry.") {
+	s := Stage{Business: business, Stage: Delay, Topic: name, delay: cmp.Or(src.Rules.Ladder[name], ladderDelay(name))}
+	if src.Policy != nil || role == delay.RoleLadder {
 		s.Stage = Retry
 	}
 	return s
@@ -107,7 +109,7 @@ func redeliveryOf(name string, businesses []string) (business, group string) {
 
 func compare(a, b Stage) int {
 	return cmp.Or(cmp.Compare(a.Business, b.Business), cmp.Compare(slices.Index(order, a.Stage), slices.Index(order, b.Stage)),
-		cmp.Compare(ladderDelay(a.Topic), ladderDelay(b.Topic)), cmp.Compare(a.Topic, b.Topic))
+		cmp.Compare(a.delay, b.delay), cmp.Compare(a.Topic, b.Topic))
 }
 
 // ladderDelay returns the delay in a name such as X.retry.30s, or 0.

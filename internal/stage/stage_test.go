@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/config"
+	"delay-scheduler/delay"
 	"delay-scheduler/internal/setup"
 )
 
@@ -45,4 +46,22 @@ func TestTopicsAreSortedIntoTheStagesOfTheirBusinessTopics(t *testing.T) {
 
 	mine := ownedStages(stages, map[string]bool{"orders-delay": false, "orders-retry": true, "pay-retry": true})
 	require.Equal(t, []string{"pay retry pay-retry", "pay dlq pay-dlq missing"}, named(mine), "one process for each business topic")
+}
+
+func TestBusinessTopicGroupsTopicsOfAnyName(t *testing.T) {
+	c := config.Default()
+	c.Sources[0].Topics, c.Sources[0].BusinessTopic, c.Sources[0].DeadLetterTopic = []string{"pay.later"}, "pay.v1", "pay.dlq"
+	c.Sources[1].Topics, c.Sources[1].BusinessTopic, c.Sources[1].DeadLetterTopic = []string{"pay.soon", "pay.last"}, "pay.v1", "pay.dlq"
+	c.Sources[1].Ladder = []time.Duration{time.Second, time.Hour}
+	sources, err := setup.NewSources(c)
+	require.NoError(t, err)
+	require.Equal(t, []string{
+		"pay.v1 business pay.v1", "pay.v1 delay pay.later", "pay.v1 retry pay.soon", "pay.v1 retry pay.last",
+		"pay.v1 redelivery pay.v1-billing-redelivery of billing", "pay.v1 dlq pay.dlq",
+	}, named(find(sources, []string{"pay.dlq", "pay.last", "pay.later", "pay.soon", "pay.v1", "pay.v1-billing-redelivery"})))
+}
+
+func TestLastErrorIsReadInAnyDialect(t *testing.T) {
+	rec := delay.Record{Headers: []delay.Header{{Key: []byte("error.class"), Value: []byte("Timeout")}, {Key: []byte("error.message"), Value: []byte("no answer")}}}
+	require.Equal(t, "Timeout: no answer", errorSummary(&rec))
 }
