@@ -11,6 +11,8 @@ import (
 type Envelope struct {
 	rec     *Record
 	past    history
+	why     cause
+	whyRead bool
 	names   [envelopeHeaders]knownHeader // of the letter before
 	classes map[string]string            // as they can be shown
 }
@@ -29,7 +31,7 @@ const (
 
 // Take puts the next record in. It is aliased until the one after it.
 func (e *Envelope) Take(rec *Record) {
-	e.rec, e.past = rec, history{}
+	e.rec, e.past, e.whyRead = rec, history{}, false
 	for i := range rec.Headers {
 		h := &rec.Headers[i]
 		if i >= len(e.names) || len(h.Key) > envelopeName {
@@ -48,6 +50,14 @@ func (e *Envelope) Take(rec *Record) {
 	e.past.forgetVerdict()
 }
 
+// cause reads the stack trace at most once for each record.
+func (e *Envelope) cause() *cause {
+	if !e.whyRead {
+		e.why, e.whyRead = e.past.cause(), true
+	}
+	return &e.why
+}
+
 // Letter reads all of it.
 func (e *Envelope) Letter() Letter { return e.past.letter(e.rec) }
 
@@ -64,27 +74,24 @@ func (e *Envelope) Reason() Reason { return e.past.reason() }
 func (e *Envelope) Attempts() int32 { return e.past.attempts() }
 
 // Detail is why in words.
-func (e *Envelope) Detail() string { return e.past.detail() }
+func (e *Envelope) Detail() string { return detailLine(e.cause().detail) }
 
 // Message is that of the newest failure.
-func (e *Envelope) Message() string { return e.past.line(errorMessage, maxToldMessage) }
+func (e *Envelope) Message() string { return textLine(e.cause().message, maxToldMessage) }
 
 // Class is that of the newest failure.
 func (e *Envelope) Class() string {
-	t := e.past.of(errorClass)
-	if t == nil {
-		return ""
-	}
-	class, known := e.classes[string(t.value)]
+	raw := e.cause().class
+	class, known := e.classes[string(raw)]
 	if known {
 		return class
 	}
-	class = e.past.line(errorClass, maxToldClass)
-	if len(e.classes) < envelopeClasses && len(t.value) <= maxToldClass {
+	class = textLine(raw, maxToldClass)
+	if len(e.classes) < envelopeClasses && len(raw) <= maxToldClass {
 		if e.classes == nil {
 			e.classes = map[string]string{}
 		}
-		e.classes[string(t.value)] = class
+		e.classes[string(raw)] = class
 	}
 	return class
 }
@@ -92,22 +99,16 @@ func (e *Envelope) Class() string {
 // AppendCause appends what reason, class, message and detail are made from. Where it is the
 // same, so are they, and nothing has to be read of the second one.
 func (e *Envelope) AppendCause(b []byte) []byte {
+	c := e.cause()
 	for _, part := range [...]struct {
-		fact
+		text  []byte
 		limit int
-	}{{deathReason, maxReason}, {errorClass, maxToldClass}, {errorMessage, maxToldMessage}} {
-		var value []byte
-		if t := e.past.of(part.fact); t != nil {
-			value = t.value[:min(len(t.value), part.limit+1)] // as line does
-		}
-		b = append(binary.AppendUvarint(b, uint64(len(value))), value...)
+	}{{e.past.told[deathReason].value, maxReason}, {c.class, maxToldClass}, {c.message, maxToldMessage}} {
+		text := part.text[:min(len(part.text), part.limit+1)] // as textLine does
+		b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
 	}
-	t := e.past.of(deathDetail)
-	switch {
-	case t == nil:
-		return b
-	case bytes.Contains(t.value, []byte(readAt)):
+	if bytes.Contains(c.detail, []byte(readAt)) {
 		return append(append(b, 1), e.Detail()...) // without the position, which is another each time
 	}
-	return append(append(b, 0), t.value[:min(len(t.value), maxDetail+1)]...)
+	return append(append(b, 0), c.detail[:min(len(c.detail), maxDetail+1)]...)
 }

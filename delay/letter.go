@@ -12,7 +12,8 @@ import (
 type Letter struct {
 	Reason Reason // any word, if a consumer has its own
 	Detail string
-	// Class and Message are of the newest failure.
+	// Class and Message are of the newest failure, or of the root cause in its stack trace if the
+	// headers name no cause.
 	Class, Message string
 	Died           int64 // epoch ms: dlq-time, else the record's timestamp
 	FirstFailure   int64 // epoch ms
@@ -52,11 +53,12 @@ func Dated(rec *Record) bool {
 
 // letter gives all that the headers of a record tell.
 func (h *history) letter(rec *Record) Letter {
+	c := h.cause()
 	l := Letter{
 		Reason:       h.reason(),
-		Detail:       h.detail(),
-		Class:        h.line(errorClass, maxToldClass),
-		Message:      h.line(errorMessage, maxToldMessage),
+		Detail:       detailLine(c.detail),
+		Class:        textLine(c.class, maxToldClass),
+		Message:      textLine(c.message, maxToldMessage),
 		Died:         h.died(rec),
 		FirstFailure: h.date(firstFailure),
 		Attempts:     h.attempts(),
@@ -106,19 +108,17 @@ func (h *history) reason() Reason {
 }
 
 // line gives a text as one that can be shown.
-func (h *history) line(f fact, limit int) string {
-	t := h.of(f)
-	if t == nil || len(t.value) == 0 {
-		return ""
-	}
+func (h *history) line(f fact, limit int) string { return textLine(h.told[f].value, limit) }
+
+func textLine(text []byte, limit int) string {
 	// A byte too many has the cut marked.
-	return oneLine(string(t.value[:min(len(t.value), limit+1)]), limit)
+	return oneLine(string(text[:min(len(text), limit+1)]), limit)
 }
 
-// detail is why it died, without the position that the scheduler has put at the end: that
+// detailLine is why it died, without the position that the scheduler has put at the end: that
 // differs from one record to the next of the same cause, and is told as the previous one.
-func (h *history) detail() string {
-	text := h.line(deathDetail, maxDetail)
+func detailLine(detail []byte) string {
+	text := textLine(detail, maxDetail)
 	if i := strings.LastIndex(text, readAt); i >= 0 {
 		if p, err := ParsePosition(text[i+len(readAt):]); err == nil && p.Offset >= 0 {
 			return text[:i]

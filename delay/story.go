@@ -77,6 +77,9 @@ func (s *story) value(t *term) []byte {
 			return v
 		}
 	}
+	if t.fact == errorStack {
+		return cutStack(s.texts[t.fact], maxToldStack)
+	}
 	if t.form == asText {
 		return cutText(s.texts[t.fact], t.fact.limit())
 	}
@@ -121,11 +124,8 @@ const (
 )
 
 func (f fact) limit() int {
-	switch f {
-	case errorMessage:
+	if f == errorMessage {
 		return maxToldMessage
-	case errorStack:
-		return maxToldStack
 	}
 	return maxToldClass
 }
