@@ -51,7 +51,7 @@ func capped(name string, text []byte) []byte {
 	case HeaderLastErrorMsg:
 		return shorten(text, maxErrorMessage)
 	case HeaderErrorStack:
-		return shorten(text, maxErrorStack)
+		return cutStack(text, maxErrorStack)
 	}
 	return text
 }
