@@ -158,7 +158,7 @@ func TestEveryKeyOutsideListsCanBeSetByEnvironment(t *testing.T) {
 			}
 		})
 	}
-	require.Len(t, settable(configType, ""), 69, "48 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
+	require.Len(t, settable(configType, ""), 70, "48 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
 }
 
 func TestASecretOfTheEnvironmentReplacesTheFilesOfTheConfiguration(t *testing.T) {
