@@ -113,6 +113,7 @@ func TestTypingMistakesGetTheirLineAndFix(t *testing.T) {
 		"sources:\n- topics: [*-delay]":              `put the value in quotes, as in "*-delay"`,
 		"targets:\n  allow: *":                       "unquoted *",
 		"sources:\r\n- topics: [a, *.retry.30s]\r\n": "unquoted *",
+		"log: {}\n```":                               "Markdown code fence",
 		"kafka:\n\tbrokers: a:1":                     "indented with a tab: use spaces",
 		"kafka:\n\u00a0\u00a0brokers: a:1":           "a non-breaking space (U+00A0): replace it with a plain space",
 		"log:\n  level:\u00a0info":                   "a non-breaking space",

@@ -80,6 +80,9 @@ func syntaxMistake(line string, anchors map[string]bool) string {
 	if text := lookalike(line); text != "" {
 		return text
 	}
+	if strings.HasPrefix(strings.TrimSpace(line), "```") {
+		return "the line is a Markdown code fence: delete it"
+	}
 	if tabIndent.MatchString(line) {
 		return "the line is indented with a tab: use spaces"
 	}
