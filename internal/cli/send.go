@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -232,11 +233,10 @@ func nonNil(b []byte) []byte {
 	return b
 }
 
-// createTopicHint suggests "topics create" for a conventional name, else kafka-topics.sh.
+// createTopicHint suggests "topics create" for a topic that it would create, else kafka-topics.sh.
 func createTopicHint(c *cobra.Command, cfg *config.Config, topic string) string {
-	business, delays := strings.CutSuffix(topic, "-delay")
-	business, retries := strings.CutSuffix(business, "-retry")
-	if !delays && !retries {
+	business, _ := cfg.Locate(topic)
+	if l := cfg.Layout(business); !slices.Contains(slices.Concat(l.Delay, l.Retry, l.Ladder), topic) {
 		return fmt.Sprintf("kafka-topics.sh --bootstrap-server %s --create --topic %s --partitions 4 --config message.timestamp.type=LogAppendTime",
 			cfg.Kafka.Brokers[0], topic)
 	}

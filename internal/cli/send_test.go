@@ -168,3 +168,22 @@ func TestRecordsThatAreNotThereAreNamed(t *testing.T) {
 		require.Contains(t, r.Stderr, want)
 	}
 }
+
+func TestALadderTopicNeedsNeitherTargetNorDelay(t *testing.T) {
+	t.Parallel()
+	brokers := broker(t, "brew.payments.retry.30s")
+	file := testcli.File(t, "scheduler.yaml", `
+sources:
+  - business_topic: brew.payments.v1
+    topics: [brew.payments.retry.30s, brew.payments.retry.5m]
+    ladder: [30s, 5m]
+`)
+	send := []string{"send", "--brokers", brokers, "-o", "json", "--header", "retry.count=1", "x", "--topic"}
+
+	sent := testcli.Parse[app.SendResult](t, testcli.RequireOK(t, scheduler(t, append(send, "brew.payments.retry.30s", "-c", file)...)))
+
+	require.Equal(t, "brew.payments.v1", sent.Target)
+	require.Equal(t, 30*time.Second, sent.Records[0].Due.Sub(sent.Records[0].Written))
+	require.Contains(t, scheduler(t, append(send, "brew.payments.retry.5m", "-c", file)...).Stderr, " --topic brew.payments.v1 --partitions")
+	require.Contains(t, scheduler(t, append(send, "brew.payments.retry.30s")...).Stderr, "pass the scheduler's file with -c")
+}
