@@ -20,7 +20,8 @@ type scramClient struct {
 
 // Begin reads the current password, because sarama reauthenticates when a session expires.
 func (c *scramClient) Begin(user, _, authzID string) error {
-	client, err := c.hash.NewClient(user, c.password(), authzID)
+	// RFC 5802 asks for SASLprep, but Kafka derives its keys from the password as it is written.
+	client, err := c.hash.NewClientUnprepped(user, c.password(), authzID)
 	if err != nil {
 		return fmt.Errorf("the user name or password cannot be used: check kafka.sasl.username and the password: %w", err)
 	}
