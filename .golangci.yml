@@ -168,6 +168,7 @@ linters:
             - delay-scheduler/delay$
             - delay-scheduler/credential$
             - delay-scheduler/internal/notation$
+            - delay-scheduler/internal/bearer$
             - github.com/spf13/viper
             - github.com/spf13/pflag
             - go.yaml.in/yaml

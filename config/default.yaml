@@ -18,6 +18,11 @@ kafka:
   # triggers a rebalance, at most once per refresh.
   # Range: 1s to 1h.
   metadata_refresh: 30s
+  # connect_timeout is how long a new connection waits for TCP and TLS, and then for the
+  # broker's first response. Raise it on a slow network. A longer timeout delays the failover
+  # from a broker that hangs. The SASL login has its own limit, kafka.sasl.timeout.
+  # Range: 500ms to 1m.
+  connect_timeout: 2s
   # max_decompressed_batch limits the decompressed size of one record batch. A larger batch
   # stops its partition, with the degraded reason batch_too_large. Nothing is skipped: raise
   # the limit and restart before retention deletes the batch. Each partition that reads a
@@ -42,7 +47,8 @@ kafka:
   sasl:
     # mechanism selects the SASL mechanism. Use plain only with TLS, because it sends the
     # password in clear text. Use none to disable SASL, for example with mutual TLS.
-    # One of: none, plain, scram-sha-256, scram-sha-512.
+    # oauthbearer takes its settings from the section oauth, and aws-msk-iam from the section aws.
+    # One of: none, plain, scram-sha-256, scram-sha-512, oauthbearer, aws-msk-iam.
     mechanism: none
     # username is the SASL user, the principal in the cluster's ACLs.
     username: ""
@@ -52,6 +58,44 @@ kafka:
     # password_file is a file containing the password. It is reread for every connection, so
     # rotation needs no restart.
     password_file: ""
+    # timeout limits a login at a broker that has already answered, including the wait for a
+    # token. Some services delay the refusal of a wrong password by seconds.
+    # Range: 1s to 5m.
+    timeout: 15s
+    # oauth configures the mechanism oauthbearer. Set either token_url or token_file.
+    oauth:
+      # token_url is the issuer's token endpoint, for the client credentials grant. The process
+      # shares one token, and replaces it after half of its lifetime.
+      token_url: ""
+      # client_id identifies the client at the issuer.
+      client_id: ""
+      # client_secret is the client's secret. Prefer client_secret_file.
+      client_secret: ""
+      # client_secret_file is a file containing the client's secret. It is reread for every token.
+      client_secret_file: ""
+      # scope lists the scopes to request, separated by spaces or commas.
+      scope: ""
+      # audience is sent as the audience parameter, which some issuers require.
+      audience: ""
+      # ca_file is a PEM file of CA certificates for verifying the issuer. Empty means the
+      # system's CAs.
+      ca_file: ""
+      # token_file is a file containing a token that another process renews, such as a Kubernetes
+      # service account token. It is reread for every login.
+      token_file: ""
+      # extensions are sent to the broker with each token, as name=value pairs separated by
+      # commas. Confluent Cloud needs logicalCluster and identityPoolId.
+      extensions: ""
+    # aws configures the mechanism aws-msk-iam, for Amazon MSK with IAM access control.
+    aws:
+      # region is the AWS region of the cluster, such as eu-west-1.
+      region: ""
+      # profile selects a profile in the shared AWS files. Empty means the AWS SDK's default
+      # order: environment variables, web identity, the default profile, and the role of the
+      # container or instance.
+      profile: ""
+      # role_arn is an IAM role to assume with those credentials, for example in another account.
+      role_arn: ""
 
 # group configures the consumer group that assigns partitions to processes. Use the same
 # settings on every member, except for instance_id.

@@ -24,6 +24,11 @@ type Kafka struct {
 	// triggers a rebalance, at most once per refresh.
 	// Default: 30s.
 	MetadataRefresh time.Duration `mapstructure:"metadata_refresh" range:"1s..1h"`
+	// ConnectTimeout is how long a new connection waits for TCP and TLS, and then for the
+	// broker's first response. Raise it on a slow network. A longer timeout delays the failover
+	// from a broker that hangs. The SASL login has its own limit, kafka.sasl.timeout.
+	// Default: 2s.
+	ConnectTimeout time.Duration `mapstructure:"connect_timeout" range:"500ms..1m" optional:"true"`
 	// MaxDecompressedBatch limits the decompressed size of one record batch. A larger batch
 	// stops its partition, with the degraded reason batch_too_large. Nothing is skipped: raise
 	// the limit and restart before retention deletes the batch. Each partition that reads a
@@ -39,7 +44,7 @@ type Kafka struct {
 func defaultKafka() Kafka {
 	return Kafka{
 		Brokers: []string{"localhost:9092"}, ClientID: "delay-scheduler", MetadataRefresh: 30 * time.Second,
-		MaxDecompressedBatch: 256 * mib, SASL: SASL{Mechanism: "none"},
+		MaxDecompressedBatch: 256 * mib, ConnectTimeout: 2 * time.Second, SASL: SASL{Mechanism: "none", Timeout: 15 * time.Second},
 	}
 }
 

@@ -90,7 +90,7 @@ http: {listen: ":9999", pprof: true}
 log: {level: debug, format: console}
 shutdown: {drain_timeout: 3s}
 `)
-	require.Equal(t, Kafka{Brokers: []string{"a:9092", "b:9093"}, ClientID: "me", Version: "3.7.2", MetadataRefresh: 5 * time.Second, MaxDecompressedBatch: gib, SASL: SASL{Mechanism: "none"}}, c.Kafka)
+	require.Equal(t, Kafka{Brokers: []string{"a:9092", "b:9093"}, ClientID: "me", Version: "3.7.2", MetadataRefresh: 5 * time.Second, MaxDecompressedBatch: gib, ConnectTimeout: 2 * time.Second, SASL: SASL{Mechanism: "none", Timeout: 15 * time.Second}}, c.Kafka)
 	require.Equal(t, Group{ID: "g", InstanceID: "i-0", SessionTimeout: 45 * time.Second, RebalanceTimeout: 2 * time.Minute, RebalanceDrain: 500 * time.Millisecond}, c.Group)
 	require.Equal(t, []Source{
 		{
@@ -158,7 +158,7 @@ func TestEveryKeyOutsideListsCanBeSetByEnvironment(t *testing.T) {
 			}
 		})
 	}
-	require.Len(t, settable(configType, ""), 70, "48 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
+	require.Len(t, settable(configType, ""), 84, "14 connection settings, 49 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
 }
 
 func TestASecretOfTheEnvironmentReplacesTheFilesOfTheConfiguration(t *testing.T) {

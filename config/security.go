@@ -2,6 +2,7 @@ package config
 
 import (
 	"strings"
+	"time"
 
 	"delay-scheduler/credential"
 )
@@ -31,8 +32,9 @@ type KafkaTLS struct {
 type SASL struct {
 	// Mechanism selects the SASL mechanism. Use plain only with TLS, because it sends the
 	// password in clear text. Use none to disable SASL, for example with mutual TLS.
+	// oauthbearer takes its settings from the section oauth, and aws-msk-iam from the section aws.
 	// Default: none.
-	Mechanism string `mapstructure:"mechanism" oneof:"none plain scram-sha-256 scram-sha-512"`
+	Mechanism string `mapstructure:"mechanism" oneof:"none plain scram-sha-256 scram-sha-512 oauthbearer aws-msk-iam"`
 	// Username is the SASL user, the principal in the cluster's ACLs.
 	// Default: empty.
 	Username string `mapstructure:"username"`
@@ -44,6 +46,14 @@ type SASL struct {
 	// rotation needs no restart.
 	// Default: empty.
 	PasswordFile string `mapstructure:"password_file"`
+	// Timeout limits a login at a broker that has already answered, including the wait for a
+	// token. Some services delay the refusal of a wrong password by seconds.
+	// Default: 15s.
+	Timeout time.Duration `mapstructure:"timeout" range:"1s..5m" optional:"true"`
+	// OAuth configures the mechanism oauthbearer. Set either token_url or token_file.
+	OAuth OAuth `mapstructure:"oauth"`
+	// AWS configures the mechanism aws-msk-iam, for Amazon MSK with IAM access control.
+	AWS AWS `mapstructure:"aws"`
 }
 
 func (c *Config) checkSecurity(p *problems) {
@@ -60,13 +70,8 @@ func (c *Config) checkSecurity(p *problems) {
 func (c *Config) checkKafkaTLS(p *problems) {
 	t := c.Kafka.TLS
 	if !t.Enabled {
-		for _, key := range []struct{ name, value string }{
-			{"ca_file", t.CAFile}, {"cert_file", t.CertFile}, {"key_file", t.KeyFile}, {"server_name", t.ServerName},
-		} {
-			if key.value != "" {
-				p.add("kafka.tls."+key.name, key.value, "TLS is off: set kafka.tls.enabled to true, or remove this key")
-			}
-		}
+		p.checkUnused("kafka.tls", "TLS is off: set kafka.tls.enabled to true, or remove this key",
+			setting{"ca_file", t.CAFile}, setting{"cert_file", t.CertFile}, setting{"key_file", t.KeyFile}, setting{"server_name", t.ServerName})
 		return
 	}
 	if t.CAFile != "" {
@@ -83,15 +88,14 @@ func (c *Config) checkKafkaTLS(p *problems) {
 func (c *Config) checkSASL(p *problems) {
 	s := c.Kafka.SASL
 	p.checkSecret("kafka.sasl.password", s.Password, s.PasswordFile)
-	if s.Mechanism == "none" {
-		const want = "SASL is off: set kafka.sasl.mechanism, or remove this key"
-		for _, key := range []struct{ name, value string }{
-			{"username", s.Username}, {"password", s.Password.String()}, {"password_file", s.PasswordFile},
-		} {
-			if key.value != "" {
-				p.add("kafka.sasl."+key.name, key.value, want)
-			}
+	c.checkOAuth(p)
+	c.checkAWS(p)
+	if s.Mechanism == "none" || s.Mechanism == mechanismOAuth || s.Mechanism == mechanismMSK {
+		want := "SASL is off: set kafka.sasl.mechanism, or remove this key"
+		if s.Mechanism != "none" {
+			want = "kafka.sasl.mechanism " + s.Mechanism + " has no user name or password: remove this key"
 		}
+		p.checkUnused("kafka.sasl", want, setting{"username", s.Username}, setting{"password", s.Password.String()}, setting{"password_file", s.PasswordFile})
 		return
 	}
 	if s.Username == "" || strings.ContainsFunc(s.Username, unprintable) {
@@ -99,6 +103,18 @@ func (c *Config) checkSASL(p *problems) {
 	}
 	if s.Password == "" && s.PasswordFile == "" {
 		p.add("kafka.sasl.password_file", "", "want a file with the password, since kafka.sasl.mechanism is "+s.Mechanism+" (or kafka.sasl.password)")
+	}
+}
+
+// setting is a key of a section with its printable value.
+type setting struct{ name, value string }
+
+// checkUnused reports each key that is set although it has no effect.
+func (p *problems) checkUnused(section, want string, settings ...setting) {
+	for _, s := range settings {
+		if s.value != "" {
+			p.add(section+"."+s.name, s.value, want)
+		}
 	}
 }
 
@@ -136,5 +152,6 @@ func (c *Config) insecure() []string {
 	if c.Kafka.SASL.Mechanism == "plain" && !c.Kafka.TLS.Enabled {
 		w = append(w, "kafka.sasl.mechanism is plain without kafka.tls.enabled: the password can be read on the network")
 	}
+	w = append(w, c.insecureOAuth()...)
 	return append(w, c.exposed()...)
 }

@@ -46,7 +46,7 @@ func TestEveryRuleOfSecuredSettingsNamesPathAndWhatWouldBeRight(t *testing.T) {
 		"kafka: {tls: {enabled: true, key_file: KEY}}":                                              {`kafka.tls.cert_file (scheduler.yaml:1): want the certificate of kafka.tls.key_file`},
 		"kafka: {tls: {enabled: true, cert_file: CERT, key_file: CERT}}":                            {`kafka.tls.cert_file is "CERT" (scheduler.yaml:1): want a PEM certificate whose key is in key_file: read CERT: certificate and key: `},
 		"kafka: {tls: {enabled: true, server_name: 'a:1'}}":                                         {`kafka.tls.server_name is "a:1" (scheduler.yaml:1): want a host name, or an empty value`},
-		"kafka: {sasl: {mechanism: gssapi, username: a, password: geheim}}":                         {`kafka.sasl.mechanism is "gssapi" (scheduler.yaml:1): want none, plain, scram-sha-256 or scram-sha-512`},
+		"kafka: {sasl: {mechanism: gssapi, username: a, password: geheim}}":                         {`kafka.sasl.mechanism is "gssapi" (scheduler.yaml:1): want none, plain, scram-sha-256, scram-sha-512, oauthbearer or aws-msk-iam`},
 		"kafka: {sasl: {mechanism: plain}}":                                                         {`kafka.sasl.username (scheduler.yaml:1): want the name of a user, since kafka.sasl.mechanism is plain`, `kafka.sasl.password_file (scheduler.yaml:1): want a file with the password, since`},
 		"kafka: {sasl: {username: a, password: geheim}}":                                            {`kafka.sasl.username is "a" (scheduler.yaml:1): SASL is off: set kafka.sasl.mechanism`, `kafka.sasl.password is "***" (scheduler.yaml:1): SASL is off`},
 		"kafka: {sasl: {mechanism: plain, username: a, password: geheim, password_file: PASSWORD}}": {`kafka.sasl.password_file is "PASSWORD" (scheduler.yaml:1): want one of kafka.sasl.password and kafka.sasl.password_file, not both`},
@@ -79,7 +79,7 @@ func TestSecuredSettingsCanComeFromTheEnvironment(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, c.Warnings())
 	require.Equal(t, KafkaTLS{Enabled: true, CAFile: f.ca, CertFile: f.cert, KeyFile: f.key, ServerName: "broker"}, c.Kafka.TLS)
-	require.Equal(t, SASL{Mechanism: "scram-sha-512", Username: "me", PasswordFile: f.password}, c.Kafka.SASL)
+	require.Equal(t, SASL{Mechanism: "scram-sha-512", Username: "me", PasswordFile: f.password, Timeout: Default().Kafka.SASL.Timeout}, c.Kafka.SASL)
 	require.Equal(t, HTTP{Listen: "127.0.0.1:8080", TLS: HTTPTLS{CertFile: f.cert, KeyFile: f.key}, TokenFile: f.password}, c.HTTP)
 
 	t.Setenv("SCHEDULER_KAFKA_SASL_PASSWORD_FILE", "")

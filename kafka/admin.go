@@ -128,7 +128,7 @@ func (a *Admin) atController(ctx context.Context, call func(*sarama.Broker) erro
 	}
 	conn := connection.Conn{Config: a.conf, Addr: addr}
 	defer conn.Close()
-	return conn.Do(ctx, connection.RequestTimeout+connection.ConnectTimeout, call)
+	return conn.Do(ctx, connection.RequestTimeout+connection.DefaultConnectTimeout, call)
 }
 
 // withCoordinator retries while the group's coordinator moves or loads, or has unstable offsets.

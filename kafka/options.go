@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"context"
 	"net"
 	"time"
 
@@ -14,7 +15,12 @@ const (
 	DefaultClientID             = connection.DefaultClientID
 	DefaultMetadataRefresh      = connection.DefaultMetadataRefresh
 	DefaultMaxDecompressedBatch = connection.DefaultMaxDecompressedBatch
+	DefaultConnectTimeout       = connection.DefaultConnectTimeout
+	DefaultLoginTimeout         = connection.DefaultLoginTimeout
 )
+
+// ErrLogin matches the errors of a broker that answers, but at which the SASL login fails.
+var ErrLogin = connection.ErrLogin
 
 // Options say how to reach a cluster. The options of every client embed them.
 type Options struct {
@@ -38,6 +44,9 @@ type Options struct {
 	// MaxRequestBytes limits a produce request, after compression. A record that does not fit
 	// fails as forward.TooLarge. It is at least 64 KiB. Default: no limit.
 	MaxRequestBytes int
+	// ConnectTimeout is how long a new connection waits for the dial with TLS, and then for the
+	// broker's first response. Default: 2 s.
+	ConnectTimeout time.Duration
 }
 
 func (o Options) forConnection() connection.Options {
@@ -45,6 +54,7 @@ func (o Options) forConnection() connection.Options {
 		Brokers: o.Brokers, ClientID: o.ClientID, Version: o.Version, MetadataRefresh: o.MetadataRefresh,
 		Dialer: o.Dialer, Security: (*connection.Security)(o.Security), MaxDecompressedBatch: o.MaxDecompressedBatch,
 		ProduceTimeout: o.ProduceTimeout, MaxRequestBytes: o.MaxRequestBytes,
+		ConnectTimeout: o.ConnectTimeout,
 	}
 }
 
@@ -64,13 +74,28 @@ type SecurityOptions struct {
 	// ServerName is the name to verify in the brokers' certificates. Default: their hosts.
 	ServerName string
 
-	// Mechanism is plain, scram-sha-256 or scram-sha-512. None or empty disables SASL.
+	// Mechanism is plain, scram-sha-256, scram-sha-512, oauthbearer or aws-msk-iam, which is
+	// oauthbearer with tokens from AWS's signer. None or empty disables SASL.
 	Mechanism string
 	Username  string
 	// Password is a function so that printing the options does not show it. If it is nil,
 	// PasswordFile is used.
 	Password     func() string
 	PasswordFile string
+
+	// Tokens supplies the tokens of oauthbearer and aws-msk-iam. If it is nil, TokenFile is used.
+	Tokens    TokenSource
+	TokenFile string
+	// Extensions are sent with each token, as name=value pairs separated by commas.
+	Extensions string
+	// LoginTimeout bounds the SASL login, including the wait for a token. Default: 15 s.
+	LoginTimeout time.Duration
+}
+
+// TokenSource returns an unexpired bearer token. Every login and reauthentication calls it, from
+// any goroutine, so it should cache. Its errors are logged and must not contain secrets.
+type TokenSource = interface {
+	Token(ctx context.Context) (string, error)
 }
 
 // Security holds the credentials that all connections share.

@@ -14,7 +14,8 @@ func Cluster(c *config.Config, log *zap.Logger) kafka.Options {
 	t, s := c.Kafka.TLS, c.Kafka.SASL
 	security := kafka.SecurityOptions{
 		TLS: t.Enabled, CAFile: t.CAFile, CertFile: t.CertFile, KeyFile: t.KeyFile, ServerName: t.ServerName,
-		Mechanism: s.Mechanism, Username: s.Username, PasswordFile: s.PasswordFile,
+		Mechanism: s.Mechanism, Username: s.Username, PasswordFile: s.PasswordFile, LoginTimeout: s.Timeout,
+		Tokens: tokens(s), TokenFile: s.OAuth.TokenFile, Extensions: s.OAuth.Extensions,
 	}
 	if s.PasswordFile == "" {
 		security.Password = s.Password.Reveal
@@ -24,6 +25,7 @@ func Cluster(c *config.Config, log *zap.Logger) kafka.Options {
 		MetadataRefresh: c.Kafka.MetadataRefresh, Security: kafka.NewSecurity(security, log),
 		MaxDecompressedBatch: int64(c.Kafka.MaxDecompressedBatch),
 		ProduceTimeout:       c.Forward.RequestTimeout, MaxRequestBytes: int(c.Forward.MaxRequestSize),
+		ConnectTimeout: c.Kafka.ConnectTimeout,
 	}
 }
 

@@ -30,6 +30,9 @@ func (d *distribution) java(s settings, class string, args ...string) *exec.Cmd 
 		"-XX:-UsePerfData", // It would leave a file behind when the broker is killed.
 		"-Dlog4j2.configurationFile=" + loggingFile,
 	}
+	if s.jwksURL != "" {
+		flags = append(flags, "-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls="+s.jwksURL)
+	}
 	if !s.optimized {
 		flags = append(flags, "-XX:TieredStopAtLevel=1")
 	}

@@ -49,6 +49,7 @@ type settings struct {
 	acls       bool
 	listeners  map[string]Listener // of clients, by name
 	users      map[string]string   // password by name
+	jwksURL    string              // of WithIssuer
 }
 
 // WithBrokers starts n nodes, 1 to 3. Their ids are 0 to n-1.

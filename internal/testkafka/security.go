@@ -19,6 +19,7 @@ const (
 	Plain       = "PLAIN"
 	ScramSHA256 = "SCRAM-SHA-256"
 	ScramSHA512 = "SCRAM-SHA-512"
+	OAuthBearer = "OAUTHBEARER" // needs WithIssuer
 )
 
 // Listener is how clients have to connect.
@@ -170,6 +171,9 @@ func (s settings) sasl(l Listener, prefix string) map[string]string {
 	for _, mechanism := range l.SASL {
 		key := prefix + strings.ToLower(mechanism) + ".sasl.jaas.config"
 		p[key] = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
+		if mechanism == OAuthBearer {
+			maps.Copy(p, s.oauthProperties(prefix))
+		}
 		if mechanism == Plain {
 			var users strings.Builder
 			for _, name := range slices.Sorted(maps.Keys(s.users)) {

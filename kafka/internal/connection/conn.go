@@ -47,7 +47,7 @@ func (c *Conn) Open(ctx context.Context) error {
 	l.wrap = c.Wrap
 	stop := context.AfterFunc(ctx, l.Abort)
 	defer stop()
-	if err := l.Open(ConnectTimeout); err != nil {
+	if err := l.Open(0); err != nil {
 		if cause := context.Cause(ctx); cause != nil {
 			return cause
 		}

@@ -53,7 +53,7 @@ func (c *Coordinator) Connect(ctx context.Context) (*Link, error) {
 	}
 	stop := context.AfterFunc(ctx, link.Abort)
 	defer stop()
-	if err := link.Open(ConnectTimeout); err != nil {
+	if err := link.Open(0); err != nil {
 		c.forget()
 		return nil, err
 	}

@@ -13,4 +13,5 @@
 // request at a time per connection, so a long poll would delay a heartbeat.
 //
 // Every new Link reads the credential files again, so rotation needs no watcher or signal.
+// sarama repeats the login inside a request when the broker's session is about to expire.
 package connection

@@ -23,6 +23,9 @@ var ErrNoLeader = errors.New("the partition has no leader")
 // ErrForbidden is kafka.ErrForbidden.
 var ErrForbidden = errors.New("not authorized")
 
+// ErrLogin is kafka.ErrLogin.
+var ErrLogin = errors.New("the SASL login failed")
+
 // WrapForbidden wraps authorization errors in ErrForbidden.
 func WrapForbidden(err error) error {
 	for _, code := range []sarama.KError{
@@ -68,8 +71,16 @@ func (fencedError) Unwrap() error { return sarama.ErrProducerFenced }
 type transportError struct {
 	text    string
 	hasHint bool // the text names a configuration key
+	login   bool // the broker answers, but the SASL login failed
 	err     error
 }
+
+func loginFailure(text string, err error) error {
+	return &transportError{text: text, hasHint: true, login: true, err: err}
+}
+
+// Is makes a login failure match ErrLogin.
+func (e *transportError) Is(target error) bool { return e.login && target == ErrLogin }
 
 func (e *transportError) Error() string { return e.text }
 

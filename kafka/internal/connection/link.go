@@ -1,6 +1,7 @@
 package connection
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,9 +12,6 @@ import (
 
 	"github.com/IBM/sarama"
 )
-
-// ConnectTimeout bounds an attempt to connect to one broker of several.
-const ConnectTimeout = 2 * time.Second
 
 // ErrAborted means that this process closed the connection.
 var ErrAborted = errors.New("connection aborted")
@@ -30,47 +28,35 @@ type Link struct {
 	ctx    context.Context         //nolint:containedctx // ends with the link, which also interrupts dialling
 	cancel context.CancelFunc
 
+	security       *Security // nil: neither TLS nor SASL
+	tokens         linkTokens
+	connectTimeout time.Duration // set by Open
+	opening        atomic.Bool
+
 	readTimeout atomic.Int64 // ns; 0: the configured read timeout
 	lastRead    atomic.Int64 // Unix ns
 	written     atomic.Int64 // bytes
 	served      atomic.Bool  // a request was answered
 	broken      atomic.Bool
 
-	mu   sync.Mutex // guards conn
+	mu   sync.Mutex // guards conn and step
 	conn net.Conn
+	step step
 }
 
-// NewLink copies the configuration and does not connect yet.
+// NewLink copies the configuration, with the current credentials, and does not connect yet.
 func NewLink(config *sarama.Config, addr string) *Link {
-	l := &Link{Addr: addr, config: forConnection(config), Broker: sarama.NewBroker(addr)}
-	l.dialer = &net.Dialer{Timeout: config.Net.DialTimeout}
+	l := &Link{Addr: addr, config: *config, Broker: sarama.NewBroker(addr), dialer: &net.Dialer{}, security: securityOf(config)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	if config.Net.Proxy.Enable {
 		l.dialer = config.Net.Proxy.Dialer
 	}
 	l.config.Net.Proxy.Enable, l.config.Net.Proxy.Dialer = true, l
+	if l.security != nil {
+		l.tokens.link = l
+		l.security.login(&l.config, &l.tokens)
+	}
 	return l
-}
-
-// Open connects and authenticates, or closes the link. timeout must be below the read timeout, because
-// sarama treats a handshake that times out as a success.
-func (l *Link) Open(timeout time.Duration) error {
-	expired := time.AfterFunc(timeout, l.Abort)
-	err := l.Broker.Open(&l.config)
-	if err == nil {
-		_, err = l.Broker.Connected()
-	}
-	switch {
-	case !expired.Stop():
-		err = fmt.Errorf("no answer within %v: %w", timeout, ErrAborted)
-	case err == nil && !l.ok():
-		err = ErrAborted
-	}
-	if err != nil {
-		l.Close()
-		return fmt.Errorf("connect to broker %s: %w", l.Addr, Simplify(explainOpening(l.dialer, err)))
-	}
-	return nil
 }
 
 // do runs one request. After an error the caller must close the link.
@@ -79,6 +65,7 @@ func (l *Link) do(ctx context.Context, timeout time.Duration, request func(*sara
 	defer cancel()
 	stop := context.AfterFunc(limit, l.Abort)
 	defer stop()
+	l.security.refreshToken()
 	err := request(l.Broker)
 	switch {
 	case err == nil:
@@ -89,9 +76,27 @@ func (l *Link) do(ctx context.Context, timeout time.Duration, request func(*sara
 	case limit.Err() != nil:
 		return fmt.Errorf("no answer within %v: %w", timeout, ErrAborted)
 	case !l.served.Load():
-		return explainFirst(l.dialer, err)
+		err = explainFirst(l.security, err)
 	}
-	return err
+	return cmp.Or(l.ReauthenticationError(err), err)
+}
+
+// ReauthenticationError returns nil unless err, from a request, is a failure of the login that sarama
+// repeats before a session expires (KIP-368). The request was then not sent, and the link is aborted.
+// The result is a transport error without a Kafka error code, so callers reconnect and resend.
+func (l *Link) ReauthenticationError(err error) error {
+	if isFinal(err) {
+		return nil
+	}
+	text := l.explainLogin(err)
+	if text == "" {
+		return nil
+	}
+	if errors.Is(err, sarama.ErrIllegalSASLState) {
+		text = "the broker refused to repeat the login, which it allows only once a second"
+	}
+	l.Abort()
+	return loginFailure("reauthenticate: "+text, net.ErrClosed)
 }
 
 // ok takes no sarama lock, so it may be called during a request.
@@ -110,6 +115,7 @@ func (l *Link) Dial(network, address string) (net.Conn, error) {
 		l.broken.Store(true)
 		return nil, err
 	}
+	l.dialled()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ctx.Err() != nil {
@@ -155,8 +161,8 @@ type trackedConn struct {
 // Read implements net.Conn.
 func (c *trackedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if n > 0 {
-		c.link.lastRead.Store(time.Now().UnixNano())
+	if n > 0 && c.link.lastRead.Swap(time.Now().UnixNano()) == 0 && c.link.opening.Load() {
+		c.link.responded()
 	}
 	if err != nil {
 		c.link.broken.Store(true)
@@ -182,7 +188,10 @@ func (c *trackedConn) Close() error {
 
 // SetReadDeadline applies the link's read timeout. sarama calls it before each response.
 func (c *trackedConn) SetReadDeadline(t time.Time) error {
-	if p := time.Duration(c.link.readTimeout.Load()); p > 0 {
+	if c.link.opening.Load() {
+		// Open has its own timeouts, and sarama takes a read timeout there for a success.
+		t = time.Time{}
+	} else if p := time.Duration(c.link.readTimeout.Load()); p > 0 {
 		if limit := time.Now().Add(p); t.IsZero() || limit.Before(t) {
 			t = limit
 		}

@@ -74,7 +74,11 @@ func (l *Lookup) Do(ctx context.Context, request func(*sarama.Broker) error) err
 	if ctx.Err() != nil {
 		errs = append(errs, context.Cause(ctx))
 	}
-	return fmt.Errorf("no broker answers: %w", errors.Join(errs...))
+	err := errors.Join(errs...)
+	if errors.Is(err, ErrLogin) {
+		return fmt.Errorf("cannot log in: %w", err)
+	}
+	return fmt.Errorf("no broker answers: %w", err)
 }
 
 // FinalError wraps an error that every broker would return.
@@ -91,7 +95,7 @@ func isFinal(err error) bool {
 
 // send uses the current link and drops it on failure.
 func (l *Lookup) send(ctx context.Context, request func(*sarama.Broker) error) error {
-	err := l.link.do(ctx, LookupTimeout, request)
+	err := l.link.do(ctx, max(LookupTimeout, l.config.Net.DialTimeout), request)
 	if err == nil || isFinal(err) {
 		return err
 	}
@@ -144,7 +148,7 @@ type openResult struct {
 func (l *Lookup) openOne(ctx context.Context, addr string, results chan<- openResult) {
 	link := NewLink(l.config, addr)
 	stop := context.AfterFunc(ctx, link.Abort)
-	err := link.Open(ConnectTimeout)
+	err := link.Open(0)
 	if !stop() && err == nil {
 		link.Close()
 		err = ErrAborted

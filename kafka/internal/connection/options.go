@@ -25,7 +25,7 @@ const DefaultMaxDecompressedBatch = 256 << 20
 var defaultVersion = sarama.V3_9_0_0
 
 const (
-	// DialTimeout bounds a connection attempt, for example to a firewall that drops packets.
+	// DialTimeout is the least connect timeout where no other broker can serve the request.
 	DialTimeout = 5 * time.Second
 	// RequestTimeout bounds a request that the broker does not delay on purpose.
 	RequestTimeout = 10 * time.Second
@@ -47,6 +47,7 @@ type Options struct {
 	MaxDecompressedBatch int64
 	ProduceTimeout       time.Duration
 	MaxRequestBytes      int
+	ConnectTimeout       time.Duration
 }
 
 // Validate reports all invalid options.
@@ -62,6 +63,9 @@ func (o Options) Validate() error {
 	}
 	if o.MetadataRefresh < 0 {
 		errs = append(errs, fmt.Errorf("metadata refresh %v is negative: check kafka.metadata_refresh", o.MetadataRefresh))
+	}
+	if o.ConnectTimeout < 0 {
+		errs = append(errs, fmt.Errorf("connect timeout %v is negative: check kafka.connect_timeout", o.ConnectTimeout))
 	}
 	if o.MaxDecompressedBatch < 0 {
 		errs = append(errs, fmt.Errorf("decompression limit %d is negative: check kafka.max_decompressed_batch", o.MaxDecompressedBatch))
@@ -104,7 +108,7 @@ func (o Options) Config(role string) *sarama.Config {
 	c.Version, _ = o.ProtocolVersion()
 	c.MetricRegistry = noMetrics{}
 
-	c.Net.DialTimeout = DialTimeout
+	c.Net.DialTimeout = cmp.Or(o.ConnectTimeout, DefaultConnectTimeout)
 	c.Net.ReadTimeout = RequestTimeout
 	c.Net.WriteTimeout = RequestTimeout
 	if o.Dialer != nil {

@@ -1,12 +1,15 @@
 package connection
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
+	"sync/atomic"
+	"time"
 
 	"github.com/IBM/sarama"
 	"go.uber.org/zap"
@@ -24,6 +27,10 @@ type SecurityOptions struct {
 	Username          string
 	Password          func() string
 	PasswordFile      string
+	Tokens            TokenSource
+	TokenFile         string
+	Extensions        string
+	LoginTimeout      time.Duration
 }
 
 // Security holds the credentials that all connections share.
@@ -34,13 +41,24 @@ type Security struct {
 	pair        *credential.File[*tls.Certificate]
 	password    func() string
 	err         error // reported by Options.Validate
+	log         *zap.Logger
+
+	loginTimeout   time.Duration
+	tokens         TokenSource // nil unless the mechanism is OAUTHBEARER
+	extensions     map[string]string
+	refreshFailing atomic.Bool // a failed token refresh was logged
 }
+
+// mechanismMSK is OAUTHBEARER with other advice in errors.
+const mechanismMSK = "aws-msk-iam"
 
 var mechanisms = map[string]sarama.SASLMechanism{
 	"": "", "none": "",
 	"plain":         sarama.SASLTypePlaintext,
 	"scram-sha-256": sarama.SASLTypeSCRAMSHA256,
 	"scram-sha-512": sarama.SASLTypeSCRAMSHA512,
+	"oauthbearer":   sarama.SASLTypeOAuth,
+	mechanismMSK:    sarama.SASLTypeOAuth,
 }
 
 // NewSecurity implements kafka.NewSecurity.
@@ -48,8 +66,8 @@ func NewSecurity(o SecurityOptions, log *zap.Logger) *Security {
 	if !o.TLS && (o.Mechanism == "" || o.Mechanism == "none") {
 		return nil
 	}
-	s := &Security{opts: o, password: o.Password}
 	log = log.Named("security")
+	s := &Security{opts: o, password: o.Password, log: log, loginTimeout: cmp.Or(o.LoginTimeout, DefaultLoginTimeout)}
 	var errs []error
 	var err error
 	var known bool
@@ -64,7 +82,15 @@ func NewSecurity(o SecurityOptions, log *zap.Logger) *Security {
 		s.pair, err = credential.OpenPair(o.CertFile, o.KeyFile, logReload(log, "kafka.tls.cert_file"))
 		errs = append(errs, withKey("kafka.tls.cert_file", err))
 	}
-	if s.mechanism != "" && s.password == nil {
+	if o.LoginTimeout < 0 {
+		errs = append(errs, fmt.Errorf("login timeout %v is negative: check kafka.sasl.timeout", o.LoginTimeout))
+	}
+	if o.Mechanism == mechanismMSK && !o.TLS {
+		errs = append(errs, errors.New("SASL mechanism aws-msk-iam requires TLS: set kafka.tls.enabled"))
+	}
+	if s.mechanism == sarama.SASLTypeOAuth {
+		errs = append(errs, s.openTokens())
+	} else if s.mechanism != "" && s.password == nil {
 		var file *credential.File[string]
 		file, err = credential.OpenSecret(o.PasswordFile, logReload(log, "kafka.sasl.password_file"))
 		if errs = append(errs, withKey("kafka.sasl.password_file", err)); err == nil {
@@ -94,19 +120,23 @@ func logReload(log *zap.Logger, key string) func(error) {
 }
 
 // apply does TLS in the dialer, because sarama treats a failed certificate check as an open connection.
+// NewLink adds the login.
 func (s *Security) apply(c *sarama.Config, base Dialer) {
 	c.Net.Proxy.Enable = true
 	c.Net.Proxy.Dialer = &securedDialer{security: s, base: base}
-	s.login(c)
 }
 
 // login puts the current SASL credentials into a configuration.
-func (s *Security) login(c *sarama.Config) {
+func (s *Security) login(c *sarama.Config, tokens sarama.AccessTokenProvider) {
 	if s.mechanism == "" {
 		return
 	}
 	c.Net.SASL.Enable = true
 	c.Net.SASL.Mechanism = s.mechanism
+	if s.mechanism == sarama.SASLTypeOAuth {
+		c.Net.SASL.TokenProvider = tokens
+		return
+	}
 	c.Net.SASL.User = s.opts.Username
 	c.Net.SASL.Password = s.password()
 	c.Net.SASL.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient {
@@ -156,8 +186,6 @@ func (d *securedDialer) Dial(network, address string) (net.Conn, error) {
 
 // DialContext implements contextDialer.
 func (d *securedDialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, DialTimeout)
-	defer cancel()
 	base := d.base
 	if base == nil {
 		base = &net.Dialer{}
@@ -178,22 +206,10 @@ func (d *securedDialer) DialContext(ctx context.Context, network, address string
 	return encrypted, nil
 }
 
-// securityOf returns nil for a dialer without TLS and SASL.
-func securityOf(d Dialer) *Security {
-	if secured, ok := d.(*securedDialer); ok {
+// securityOf returns nil for a configuration without TLS and SASL.
+func securityOf(c *sarama.Config) *Security {
+	if secured, ok := c.Net.Proxy.Dialer.(*securedDialer); ok && c.Net.Proxy.Enable {
 		return secured.security
 	}
 	return nil
-}
-
-// forConnection copies a role's configuration and refreshes its credentials.
-func forConnection(config *sarama.Config) sarama.Config {
-	c := *config
-	if !c.Net.Proxy.Enable {
-		return c
-	}
-	if s := securityOf(c.Net.Proxy.Dialer); s != nil {
-		s.login(&c)
-	}
-	return c
 }

@@ -20,12 +20,13 @@ func (e *handshakeError) Error() string { return "TLS handshake: " + e.err.Error
 func (e *handshakeError) Unwrap() error { return e.err }
 
 // explainOpening rewrites TLS and SASL failures to a stable text that names a configuration key.
-func explainOpening(d Dialer, err error) error {
-	s := securityOf(d)
-	if text := explainLogin(s, err); text != "" {
-		return &transportError{text: text, hasHint: true, err: err}
+func (l *Link) explainOpening(err error) error {
+	if text := l.explainLogin(err); text != "" {
+		return loginFailure(text, err)
 	}
-	switch {
+	switch s := l.security; {
+	case s != nil && s.mechanism != "" && l.lastRead.Load() != 0 && closedByBroker(err):
+		return loginFailure("the broker closed the connection during the SASL login: check the credentials in kafka.sasl and the broker's log", err)
 	case s != nil && s.opts.TLS:
 		if text := s.explainTLS(err); text != "" {
 			return &transportError{text: text, hasHint: true, err: err}
@@ -37,8 +38,8 @@ func explainOpening(d Dialer, err error) error {
 }
 
 // explainFirst covers a SASL listener, which closes the connection at the first unauthenticated request.
-func explainFirst(d Dialer, err error) error {
-	if s := securityOf(d); closedByBroker(err) && (s == nil || s.mechanism == "") {
+func explainFirst(s *Security, err error) error {
+	if closedByBroker(err) && (s == nil || s.mechanism == "") {
 		return &transportError{text: "the broker closed the connection at the first request: if the listener requires SASL, set kafka.sasl.mechanism", hasHint: true, err: err}
 	}
 	return err
@@ -51,11 +52,17 @@ func closedByBroker(err error) bool {
 		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
-func explainLogin(s *Security, err error) string {
+// explainLogin returns "" if err is not about the login.
+func (l *Link) explainLogin(err error) string {
 	var ours *loginError
-	switch {
+	var noToken *tokenError
+	switch s := l.security; {
 	case s == nil || s.mechanism == "":
 		return ""
+	case errors.As(err, &noToken):
+		return noToken.Error()
+	case errors.Is(err, sarama.ErrSASLAuthenticationFailed) && s.tokens != nil:
+		return l.tokens.rejected(err)
 	case errors.Is(err, sarama.ErrSASLAuthenticationFailed):
 		return fmt.Sprintf("SASL authentication failed for %q: check kafka.sasl.username and %s", s.opts.Username, s.passwordKey())
 	case errors.Is(err, sarama.ErrUnsupportedSASLMechanism):

@@ -33,12 +33,12 @@ func TestEveryConnectionHasThePasswordOfThatMoment(t *testing.T) {
 	o := Options{Brokers: []string{"a:1"}, Security: NewSecurity(SecurityOptions{Mechanism: "plain", Username: "me", PasswordFile: path}, zap.NewNop())}
 	role := o.Config("fetch")
 	require.NoError(t, role.Validate())
-	require.Equal(t, "first", role.Net.SASL.Password)
+	earlier := NewLink(role, "a:1")
 
 	require.NoError(t, os.WriteFile(path, []byte("second"), 0o600))
 
 	require.Equal(t, "second", NewLink(role, "a:1").config.Net.SASL.Password)
-	require.Equal(t, "first", role.Net.SASL.Password, "what other connections read is not changed")
+	require.Equal(t, "first", earlier.config.Net.SASL.Password, "what other connections read is not changed")
 }
 
 // server is a listener that does something with each connection.

@@ -91,7 +91,10 @@ func (c *saramaClient) report(err error) {
 
 // Coordinator connects to the coordinator, with retries.
 func (c *saramaClient) Coordinator(string) (*sarama.Broker, error) {
-	ctx, cancel := context.WithTimeout(c.attemptContext(), findCoordinatorTimeout)
+	retries, stop := context.WithTimeout(c.attemptContext(), findCoordinatorTimeout)
+	defer stop()
+	// An attempt in progress may take longer: it connects to any broker, then to the coordinator.
+	ctx, cancel := connection.WithOpenTimeout(c.attemptContext(), c.config, findCoordinatorTimeout, 2)
 	defer cancel()
 	for backoff := 50 * time.Millisecond; ; backoff = min(2*backoff, time.Second) {
 		link, err := c.coordinator.Connect(ctx)
@@ -100,14 +103,14 @@ func (c *saramaClient) Coordinator(string) (*sarama.Broker, error) {
 			return link.Broker, nil
 		}
 		c.report(err)
-		if !wait.Sleep(ctx, backoff) {
+		if !wait.Sleep(retries, backoff) {
 			return nil, err
 		}
 	}
 }
 
 func (c *saramaClient) RefreshCoordinator(string) error {
-	ctx, cancel := context.WithTimeout(c.attemptContext(), findCoordinatorTimeout)
+	ctx, cancel := connection.WithOpenTimeout(c.attemptContext(), c.config, findCoordinatorTimeout, 1)
 	defer cancel()
 	err := c.coordinator.Refresh(ctx)
 	if err != nil {
@@ -119,7 +122,7 @@ func (c *saramaClient) RefreshCoordinator(string) error {
 // RefreshMetadata fails only if no broker responds and a topic is not cached. Assigning with an
 // unknown topic would revoke all of its partitions.
 func (c *saramaClient) RefreshMetadata(topics ...string) error {
-	ctx, cancel := context.WithTimeout(c.attemptContext(), missingTopicGrace+2*connection.LookupTimeout)
+	ctx, cancel := connection.WithOpenTimeout(c.attemptContext(), c.config, missingTopicGrace+2*connection.LookupTimeout, 1)
 	defer cancel()
 	deadline := time.Now().Add(missingTopicGrace)
 	for backoff := 100 * time.Millisecond; ; backoff *= 2 {
@@ -236,7 +239,7 @@ func (c *saramaClient) probeCoordinator(ctx context.Context, waiting func() bool
 		}
 		probe := connection.NewLink(c.config, addr)
 		stop := context.AfterFunc(ctx, probe.Abort)
-		err := probe.Open(connection.ConnectTimeout)
+		err := probe.Open(0)
 		stop()
 		probe.Close()
 		if ctx.Err() != nil {

@@ -1,0 +1,45 @@
+package testkafka
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// AcceptLogins makes the embedded broker take any one-step SASL mechanism, with sessions of that
+// length (0: unlimited). check judges the client's message and may block; a *kerr.Error is sent as
+// a code without a message. The broker also serves clients that do not log in.
+func (f *FakeCluster) AcceptLogins(session time.Duration, check func(message string) error) {
+	f.ControlKey(kmsg.SASLHandshake.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		f.KeepControl()
+		return req.ResponseKind(), nil, true
+	})
+	f.ControlKey(kmsg.SASLAuthenticate.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		f.KeepControl()
+		resp := req.ResponseKind().(*kmsg.SASLAuthenticateResponse)
+		resp.SessionLifetimeMillis = session.Milliseconds()
+		f.SleepControl(func() {
+			err := check(string(req.(*kmsg.SASLAuthenticateRequest).SASLAuthBytes))
+			if code, ok := errors.AsType[*kerr.Error](err); ok {
+				resp.ErrorCode = code.Code
+			} else if err != nil {
+				resp.ErrorCode, resp.ErrorMessage = kerr.SaslAuthenticationFailed.Code, new(err.Error())
+			}
+		})
+		return resp, nil, true
+	})
+}
+
+// SlowLogin is a check for AcceptLogins that answers after a delay, or at the end of the test.
+func SlowLogin(t testing.TB, delay time.Duration, answer error) func(string) error {
+	return func(string) error {
+		select {
+		case <-time.After(delay):
+		case <-t.Context().Done():
+		}
+		return answer
+	}
+}

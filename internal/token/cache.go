@@ -1,0 +1,135 @@
+package token
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+)
+
+const (
+	// fetchTimeout is below the default login timeout, so that a silent issuer is named as the cause.
+	fetchTimeout = 10 * time.Second
+	minBackoff   = time.Second
+	maxBackoff   = 10 * time.Second
+	// failureMemory is how long logins report the last failure without waiting for the next attempt.
+	failureMemory = time.Minute
+	// replaceRejectedAfter limits requests while brokers reject every token. Issuers may bill for them.
+	replaceRejectedAfter = 30 * time.Second
+)
+
+var errExpired = errors.New("the new token has already expired: check the clock of this machine and the token's issuer")
+
+// Token is a bearer token and the time at which brokers stop accepting it.
+type Token struct {
+	Value  string
+	Expiry time.Time
+}
+
+// Fetch gets a new token. It returns when ctx ends.
+type Fetch func(ctx context.Context) (Token, error)
+
+// Cache keeps one token and replaces it after half of its lifetime. Connections reauthenticate
+// after 85% of it at the earliest, so the time in between covers an outage of the issuer.
+//
+// A Cache has no timer and needs no closing: its callers start each fetch, which ends within
+// fetchTimeout. It is safe for concurrent use.
+type Cache struct {
+	fetch Fetch
+
+	mu        sync.Mutex // guards the fields below
+	token     Token
+	fetchedAt time.Time
+	nextFetch time.Time
+	fetching  chan struct{} // closed when the running fetch ends; nil: none
+	err       error         // of the last fetch
+	failedAt  time.Time
+	backoff   time.Duration
+}
+
+// NewCache does not fetch yet.
+func NewCache(fetch Fetch) *Cache { return &Cache{fetch: fetch} }
+
+// Token returns an unexpired token. It waits for the issuer only if there is none.
+func (c *Cache) Token(ctx context.Context) (string, error) {
+	for {
+		value, fetching, err := c.current(time.Now())
+		if fetching == nil {
+			return value, err
+		}
+		select {
+		case <-fetching:
+		case <-ctx.Done():
+			return "", fmt.Errorf("wait for a token: %w", context.Cause(ctx))
+		}
+	}
+}
+
+// current returns a token, an error, or the fetch to wait for.
+func (c *Cache) current(now time.Time) (string, <-chan struct{}, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.startIfDue(now)
+	switch {
+	case now.Before(c.token.Expiry):
+		return c.token.Value, nil, nil
+	case c.err != nil && now.Sub(c.failedAt) < failureMemory:
+		return "", nil, c.err
+	}
+	return "", c.fetching, nil
+}
+
+// Refresh starts a fetch if one is due, and returns the error of the last one. It does not block.
+func (c *Cache) Refresh() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.startIfDue(time.Now())
+	return c.err
+}
+
+// Rejected replaces a token early, because it may be revoked or signed with a retired key.
+func (c *Cache) Rejected(value string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if at := c.fetchedAt.Add(replaceRejectedAfter); value == c.token.Value && c.err == nil && at.Before(c.nextFetch) {
+		c.nextFetch = at
+	}
+}
+
+// startIfDue needs mu.
+func (c *Cache) startIfDue(now time.Time) {
+	// Expiry may be on the wall clock, which can jump past it before nextFetch.
+	expired := c.err == nil && !now.Before(c.token.Expiry)
+	if c.fetching != nil || now.Before(c.nextFetch) && !expired {
+		return
+	}
+	c.fetching = make(chan struct{})
+	go func() {
+		// The fetch is shared, so no caller's context may cancel it.
+		ctx, cancel := context.WithTimeout(context.Background(), fetchTimeout)
+		defer cancel()
+		token, err := c.fetch(ctx)
+		c.store(token, err, time.Now())
+	}()
+}
+
+func (c *Cache) store(token Token, err error, now time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	close(c.fetching)
+	lifetime := token.Expiry.Sub(now)
+	if err == nil && lifetime <= 0 {
+		err = errExpired
+	}
+	c.fetching, c.err = nil, err
+	if err != nil {
+		c.backoff = min(max(2*c.backoff, minBackoff), maxBackoff)
+		c.failedAt, c.nextFetch = now, now.Add(c.backoff)
+		return
+	}
+	// An issuer that caches returns the same token until it expires. The floor keeps requests
+	// from becoming ever more frequent.
+	c.token, c.fetchedAt, c.backoff = token, now, 0
+	c.nextFetch = now.Add(min(max(lifetime/2, minBackoff), lifetime))
+}

@@ -1,0 +1,44 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"go.uber.org/zap"
+
+	"delay-scheduler/internal/testkafka"
+)
+
+// The group and the producer have limits of their own for reaching any broker, both five seconds.
+const slowerThanALookup = 5200 * time.Millisecond
+
+func slowLogins(t *testing.T, answer error) Options {
+	if testing.Short() {
+		t.Skip("each login takes five seconds")
+	}
+	t.Parallel()
+	b := testkafka.Fake(t, kfake.SeedTopics(1, "orders"), kfake.SleepOutOfOrder())
+	b.AcceptLogins(0, testkafka.SlowLogin(t, slowerThanALookup, answer))
+	return Options{Brokers: b.Addrs(), Security: NewSecurity(SecurityOptions{Mechanism: "plain", Username: "me", Password: func() string { return "x" }}, zap.NewNop())}
+}
+
+func TestGroupReportsASlowRefusalAsARefusal(t *testing.T) {
+	o := slowLogins(t, errors.New("wrong password"))
+	g, err := NewGroup(GroupOptions{Options: o, ID: "g", Match: func(string) bool { return true }}, &member{t: t}, zap.NewNop(), nil)
+	require.NoError(t, err)
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error)
+	go func() { done <- g.Run(ctx) }()
+
+	require.Eventually(t, func() bool {
+		return strings.Contains(g.Status().LastError, `SASL authentication failed for "me"`)
+	}, testkafka.Timeout, 10*time.Millisecond)
+
+	cancel()
+	require.NoError(t, <-done)
+}
