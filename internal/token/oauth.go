@@ -1,13 +1,16 @@
 package token
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"syscall"
 	"time"
@@ -97,10 +100,32 @@ func (c ClientCredentials) httpClient() (*http.Client, error) {
 		config.RootCAs = file.Now()
 	}
 	return &http.Client{
-		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, DisableKeepAlives: true},
+		Transport: wholeSeconds{&http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, DisableKeepAlives: true}},
 		// A redirect could carry the secret to another host.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}, nil
+}
+
+// wholeSeconds drops the fraction of expires_in. Google's local auth server for Kafka sends one,
+// and package oauth2 refuses such a response.
+type wholeSeconds struct{ http.RoundTripper }
+
+var fractionalExpiry = regexp.MustCompile(`("expires_in"\s*:\s*"?[0-9]+)\.[0-9]+`)
+
+// RoundTrip implements http.RoundTripper.
+func (w wholeSeconds) RoundTrip(req *http.Request) (*http.Response, error) {
+	const maxBody = 1 << 20 // as in package oauth2
+	resp, err := w.RoundTripper.RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxBody))
+	_ = resp.Body.Close() // It was only read.
+	if err != nil {
+		return nil, err
+	}
+	resp.Body = io.NopCloser(bytes.NewReader(fractionalExpiry.ReplaceAll(body, []byte("$1"))))
+	return resp, nil
 }
 
 // explain gives the same text for each repeat of a failure, so that it is logged once.
