@@ -14,7 +14,7 @@ import (
 	"delay-scheduler/internal/testkafka"
 )
 
-// The group and the producer have limits of their own for reaching any broker, both five seconds.
+// The group has its own limit of five seconds for reaching any broker.
 const slowerThanALookup = 5200 * time.Millisecond
 
 func slowLogins(t *testing.T, answer error) Options {
@@ -29,7 +29,7 @@ func slowLogins(t *testing.T, answer error) Options {
 
 func TestGroupReportsASlowRefusalAsARefusal(t *testing.T) {
 	o := slowLogins(t, errors.New("wrong password"))
-	g, err := NewGroup(GroupOptions{Options: o, ID: "g", Match: func(string) bool { return true }}, &member{t: t}, zap.NewNop(), nil)
+	g, err := NewGroup(GroupOptions{Options: o, ID: "g", SessionTimeout: time.Minute, RebalanceTimeout: time.Minute, Match: func(string) bool { return true }}, &member{t: t}, zap.NewNop(), nil)
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)

@@ -85,7 +85,7 @@ func (l *Link) do(ctx context.Context, timeout time.Duration, request func(*sara
 // repeats before a session expires (KIP-368). The request was then not sent, and the link is aborted.
 // The result is a transport error without a Kafka error code, so callers reconnect and resend.
 func (l *Link) ReauthenticationError(err error) error {
-	if isFinal(err) {
+	if err == nil || isFinal(err) {
 		return nil
 	}
 	text := l.explainLogin(err)

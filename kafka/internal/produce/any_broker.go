@@ -121,7 +121,7 @@ func (a *anyBroker) close() {
 
 // requestAny tries the next broker when one fails or is slow, and returns the first success.
 func requestAny[T any](ctx context.Context, a *anyBroker, send func(*sarama.Broker) (T, error)) (T, error) {
-	ctx, cancel := context.WithTimeout(ctx, anyBrokerTimeout)
+	ctx, cancel := connection.WithOpenTimeout(ctx, a.config, anyBrokerTimeout, 1)
 	defer cancel()
 	type answer struct {
 		value T

@@ -129,7 +129,9 @@ func (l *eventLoop) transmit(c *conn, r *request) {
 		l.postResponse(r, response{resp: resp, err: err, written: true})
 	})
 	slab.release()
-	if err != nil {
+	if refused := c.link.ReauthenticationError(err); refused != nil {
+		l.postResponse(r, response{err: refused})
+	} else if err != nil {
 		l.postResponse(r, response{err: err, written: c.link.BytesWritten() != before})
 	}
 }
