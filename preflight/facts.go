@@ -14,6 +14,7 @@ type Facts struct {
 	// Unreachable is why no broker could be asked at all; then nothing below Brokers is
 	// known but Machine.
 	Unreachable string
+	LoginFailed bool // a broker answers, but the SASL login fails
 	Brokers     []Broker
 	Cluster     Rights
 	Security    Security

@@ -12,7 +12,7 @@ func Judge(f Facts) []Finding {
 	j := &judge{Facts: f}
 	j.http()
 	if f.Unreachable != "" {
-		j.add(IDBrokers, Fail, "kafka.brokers", "no broker answers: "+f.Unreachable, "check kafka.brokers, the network, and that the brokers are up")
+		j.unreachable()
 		j.memory()
 		return sorted(j.findings)
 	}

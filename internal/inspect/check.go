@@ -44,7 +44,7 @@ func (g *gatherer) check(ctx context.Context, joined bool) ([]preflight.Finding,
 		if cause := context.Cause(ctx); cause != nil {
 			return nil, fmt.Errorf("check the cluster: %w", cause)
 		}
-		g.facts.Unreachable = err.Error()
+		g.facts.Unreachable, g.facts.LoginFailed = err.Error(), errors.Is(err, kafka.ErrLogin)
 	}
 	return preflight.Judge(g.facts), nil
 }
