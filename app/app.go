@@ -99,7 +99,7 @@ func (a *App) runScheduler(ctx, hurry context.Context) error {
 	}
 	a.parts.Store(p)
 	a.health.attach(p.ready, troubles(p.scheduler.Troubles), troubles(p.forwarder.Degraded), troubles(p.monitors.Troubles),
-		troubles(p.targets.Troubles), troubles(a.dlq.Troubles))
+		troubles(p.targets.Troubles), troubles(p.quotas), troubles(a.dlq.Troubles))
 	a.health.set("running")
 	var background sync.WaitGroup
 	defer background.Wait()

@@ -25,6 +25,7 @@ type parts struct {
 	budget    *bucket.Budget
 	sources   *setup.Sources
 	forwarder *forward.Forwarder
+	quotas    func() []forward.Trouble
 	scheduler *scheduler.Scheduler
 	group     *kafka.Group
 	monitors  *monitor.Set
@@ -62,6 +63,7 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 		return nil, err
 	}
 	closers.AddFunc("fetcher", fetcher.Close)
+	p.quotas = func() []forward.Trouble { return append(producer.Troubles(), fetcher.Troubles()...) }
 	brokerClock, err := kafka.NewWitness(cluster, c.Group.ID)
 	if err != nil {
 		return nil, err

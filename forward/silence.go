@@ -46,9 +46,12 @@ func (u *unanswered) find(second int32) int {
 	return i
 }
 
-// silence says what has gone unanswered for too long, or nothing.
-func (u unanswered) silence(at time.Duration) string {
-	n := 0
+// throttler is a Producer that knows when a quota is the only cause of a topic's delay.
+type throttler interface{ Throttled(topic string) bool }
+
+// stalled says what has gone unanswered for too long, or nothing. Called with mu held.
+func (f *Forwarder) stalled(l *lane, at time.Duration) (detail string, throttled bool) {
+	u, n := l.waits, 0
 	for _, h := range u {
 		if secondOf(at)-h.second < secondOf(silentAfter) {
 			break
@@ -56,8 +59,11 @@ func (u unanswered) silence(at time.Duration) string {
 		n += h.n
 	}
 	if n == 0 {
-		return ""
+		return "", false
 	}
 	lasts := time.Duration(secondOf(at)-u[0].second) * time.Second
-	return fmt.Sprintf("no produce response for %v; stalled records: %d", lasts, n)
+	if p, ok := f.producer.(throttler); ok && p.Throttled(l.target) {
+		return fmt.Sprintf("throttled by a broker quota for %v; stalled records: %d", lasts, n), true
+	}
+	return fmt.Sprintf("no produce response for %v; stalled records: %d", lasts, n), false
 }

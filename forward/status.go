@@ -35,7 +35,7 @@ func (f *Forwarder) Lanes() []LaneStatus {
 		if w := f.waiting[l.name]; w != nil {
 			s.Waiting = len(w.records)
 		}
-		if s.Error = l.waits.silence(at); l.err != nil {
+		if s.Error, _ = f.stalled(l, at); l.err != nil {
 			s.Error = l.err.Error()
 		}
 		if l.state == parked {
@@ -57,11 +57,13 @@ const (
 	// TroubleDeadLetterTopic: a dead-letter topic takes nothing, or not all; what
 	// belongs there stays pending.
 	TroubleDeadLetterTopic = "dead_letter_topic"
+	// TroubleQuota: a broker throttles produce or fetch requests, so records may be late.
+	TroubleQuota = "quota"
 )
 
 // TroubleReasons lists all reasons, so that a metric can show those that are absent.
 func TroubleReasons() []string {
-	return []string{TroubleProducer, TroubleLane, TroubleDeadLetterTopic}
+	return []string{TroubleProducer, TroubleLane, TroubleDeadLetterTopic, TroubleQuota}
 }
 
 // Trouble is something that degrades the process without stopping it.
@@ -85,11 +87,11 @@ func (f *Forwarder) Degraded() []Trouble {
 		if l.dead {
 			reason = TroubleDeadLetterTopic
 		}
-		silence := l.waits.silence(at)
+		silence, throttled := f.stalled(l, at)
 		switch {
 		case l.state == parked:
 			all = append(all, Trouble{reason, l.name, l.err.Error()})
-		case silence != "":
+		case silence != "" && !throttled: // The producer reports its quota.
 			all = append(all, Trouble{reason, l.name, silence})
 		case l.stuckAt != never && at-l.stuckAt < 2*f.opts.ProbeMax:
 			// Each is tried again every ProbeMax, so the trouble is over when this is old.

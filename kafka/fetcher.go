@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	"delay-scheduler/forward"
 	"delay-scheduler/kafka/internal/fetch"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
@@ -78,6 +79,9 @@ func (f *Fetcher) Recall(topic string, partition int32, id offset.TopicID, range
 func (f *Fetcher) HighWatermark(ctx context.Context, topic string, partition int32, id offset.TopicID) (int64, error) {
 	return (*fetch.Fetcher)(f).HighWatermark(ctx, topic, partition, id)
 }
+
+// Troubles lists the brokers that throttle the fetcher because of a quota.
+func (f *Fetcher) Troubles() []forward.Trouble { return (*fetch.Fetcher)(f).Troubles() }
 
 // Close ends all streams and connections and waits for their goroutines.
 func (f *Fetcher) Close() { (*fetch.Fetcher)(f).Close() }

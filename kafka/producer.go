@@ -78,6 +78,12 @@ func (p *Producer) ResolvePart(ctx context.Context, topic string, partition int3
 	return (*produce.Producer)(p).ResolvePart(ctx, topic, partition)
 }
 
+// Troubles lists the brokers that throttle the producer because of a quota.
+func (p *Producer) Troubles() []forward.Trouble { return (*produce.Producer)(p).Troubles() }
+
+// Throttled reports whether a quota is the only reason why records for a topic are unacknowledged.
+func (p *Producer) Throttled(topic string) bool { return (*produce.Producer)(p).Throttled(topic) }
+
 // Close rejects new records and waits until the others are acknowledged or ctx ends. Records
 // then in flight are reported as uncertain, unsent ones as failed. Close is idempotent.
 func (p *Producer) Close(ctx context.Context) error { return (*produce.Producer)(p).Close(ctx) }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/IBM/sarama"
 
+	"delay-scheduler/internal/wait"
 	"delay-scheduler/kafka/internal/connection"
 )
 
@@ -21,14 +22,14 @@ var errWithheld = errors.New("the broker returned no records although the log ha
 // A wait of zero is sent as MinBytes 0, not as MaxWaitTime 0. Kafka 3.7 cancels a read from
 // tiered storage after MaxWaitTime (KIP-1018), and a cancelled read can leave the segment
 // unreadable on that broker, so even the first request must allow enough time.
-func newFetchRequest(isolation sarama.IsolationLevel, wait time.Duration, maxBytes int32) *sarama.FetchRequest {
+func newFetchRequest(isolation sarama.IsolationLevel, maxWait time.Duration, maxBytes int32) *sarama.FetchRequest {
 	minBytes := int32(1)
-	if wait == 0 {
-		minBytes, wait = 0, remoteWait
+	if maxWait == 0 {
+		minBytes, maxWait = 0, remoteWait
 	}
 	return &sarama.FetchRequest{
 		Version: 11, SessionEpoch: -1, Isolation: isolation,
-		MinBytes: minBytes, MaxWaitTime: int32(wait / time.Millisecond), MaxBytes: maxBytes,
+		MinBytes: minBytes, MaxWaitTime: int32(maxWait / time.Millisecond), MaxBytes: maxBytes,
 	}
 }
 
@@ -39,15 +40,28 @@ func withheld(p *partitionData, from int64) bool {
 }
 
 // Conn is a connection that leaves the records of fetch responses undecoded.
-type Conn struct{ connection.Conn }
+type Conn struct {
+	connection.Conn
+	mutedUntil time.Time // by a throttled response
+}
 
 // NewConn does not connect yet.
 func NewConn(config *sarama.Config, addr string) *Conn {
 	wrap := func(c net.Conn) net.Conn { return &interceptor{Conn: c} }
-	return &Conn{connection.Conn{Config: config, Addr: addr, Wrap: wrap}}
+	return &Conn{Conn: connection.Conn{Config: config, Addr: addr, Wrap: wrap}}
+}
+
+// awaitUnmuted waits until the broker reads from the connection again (KIP-219). sarama would wait
+// too, but within the request's timeout and without heeding ctx. It is false if ctx ends first.
+func (c *Conn) awaitUnmuted(ctx context.Context) bool {
+	d := time.Until(c.mutedUntil)
+	return d <= 0 || wait.Sleep(ctx, d)
 }
 
 func (c *Conn) fetch(ctx context.Context, within time.Duration, req *sarama.FetchRequest) (*response, error) {
+	if !c.awaitUnmuted(ctx) {
+		return nil, context.Cause(ctx)
+	}
 	var resp *sarama.FetchResponse
 	err := c.Do(ctx, within, func(b *sarama.Broker) (err error) {
 		resp, err = b.Fetch(req)
@@ -56,6 +70,7 @@ func (c *Conn) fetch(ctx context.Context, within time.Duration, req *sarama.Fetc
 	if err != nil {
 		return nil, err
 	}
+	c.mutedUntil = time.Now().Add(resp.ThrottleTime)
 	return &response{FetchResponse: resp, buffer: c.Socket().(*interceptor).take()}, nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	"delay-scheduler/forward"
 	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
@@ -47,11 +48,12 @@ func (o Options) validate() error {
 
 // Fetcher implements kafka.Fetcher.
 type Fetcher struct {
-	opts    Options
-	conf    *sarama.Config
-	log     *zap.Logger
-	metrics *metrics
-	leaders *leaderCache
+	opts       Options
+	conf       *sarama.Config
+	log        *zap.Logger
+	metrics    *metrics
+	leaders    *leaderCache
+	throttling *connection.Throttling
 
 	// scope returns a context that ends with the fetcher.
 	scope func() (context.Context, context.CancelFunc)
@@ -89,6 +91,7 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) (*Fetcher, error
 		nodes:   make(map[string]*nodeRef),
 		sizes:   make(map[connection.TopicPartition]int64),
 	}
+	f.throttling = connection.NewThrottling(conf.ClientID, "consumer_byte_rate", f.metrics.throttled, f.log)
 	f.wg.Go(func() { f.leaders.run(ctx) })
 	return f, nil
 }
@@ -106,6 +109,9 @@ func (f *Fetcher) Resume(topic string, partition int32, id offset.TopicID, from 
 	return s
 }
 
+// Troubles implements kafka.Fetcher.Troubles.
+func (f *Fetcher) Troubles() []forward.Trouble { return f.throttling.Troubles(time.Now()) }
+
 // Close ends all streams and connections and waits for their goroutines.
 func (f *Fetcher) Close() {
 	f.mu.Lock()
@@ -122,7 +128,7 @@ func (f *Fetcher) attach(addr string) *node {
 	u := f.nodes[addr]
 	if u == nil {
 		ctx, cancel := f.scope()
-		u = &nodeRef{node: newNode(f.opts, f.conf, addr, f.metrics), stop: cancel}
+		u = &nodeRef{node: newNode(f.opts, f.conf, addr, f.metrics, f.throttling), stop: cancel}
 		f.nodes[addr] = u
 		f.log.Debug("reading from a broker", zap.String("broker", addr))
 		// A stream attaches from its own goroutine, so Close is still waiting.

@@ -9,6 +9,7 @@ type metrics struct {
 	requests  *prometheus.CounterVec
 	records   prometheus.Counter
 	refetched prometheus.Counter
+	throttled prometheus.Counter
 	failures  *prometheus.CounterVec
 }
 
@@ -26,6 +27,10 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		refetched: f.NewCounter(prometheus.CounterOpts{
 			Name: "delay_scheduler_recall_read_records_total",
 			Help: "Records scanned to refetch evicted payloads. Divide by delay_scheduler_payloads_read_back_total for the read amplification.",
+		}),
+		throttled: f.NewCounter(prometheus.CounterOpts{
+			Name: "delay_scheduler_fetch_throttle_seconds_total",
+			Help: "Time for which brokers throttled fetch requests because of a quota, summed over brokers.",
 		}),
 		failures: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "delay_scheduler_fetch_failures_total",

@@ -60,6 +60,7 @@ type result struct {
 type node struct {
 	addr       string
 	opts       Options
+	throttling *connection.Throttling
 	quick      *poller
 	tail       *poller
 	refetch    *poller
@@ -70,8 +71,8 @@ type node struct {
 	rejoining map[*partitionRequest]time.Time // recently served and not yet back in the long poll
 }
 
-func newNode(o Options, conf *sarama.Config, addr string, m *metrics) *node {
-	n := &node{addr: addr, opts: o, rejoining: make(map[*partitionRequest]time.Time), queryConn: make(chan *Conn, 1)}
+func newNode(o Options, conf *sarama.Config, addr string, m *metrics, throttling *connection.Throttling) *node {
+	n := &node{addr: addr, opts: o, throttling: throttling, rejoining: make(map[*partitionRequest]time.Time), queryConn: make(chan *Conn, 1)}
 	n.queryConn <- NewConn(conf, addr)
 	n.quick = newPoller(n, "quick", conf, m)
 	n.tail = newPoller(n, "tail", conf, m)

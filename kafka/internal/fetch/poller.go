@@ -49,7 +49,8 @@ func newPoller(n *node, name string, conf *sarama.Config, m *metrics) *poller {
 
 func (p *poller) run(ctx context.Context) {
 	defer p.conn.Close()
-	for {
+	// Before next, so that the wait does not count as an unanswered request.
+	for p.conn.awaitUnmuted(ctx) {
 		requests, wait := p.next(ctx)
 		if requests == nil {
 			return
@@ -68,7 +69,6 @@ func (p *poller) next(ctx context.Context) ([]*partitionRequest, time.Duration) 
 		var expired <-chan time.Time
 		n.mu.Lock()
 		now := time.Now()
-		p.sent = time.Time{}
 		if len(p.waiting) > 0 {
 			rejoining := 0
 			if p.tail {
@@ -136,6 +136,9 @@ func (p *poller) fetch(ctx context.Context, requests []*partitionRequest, wait t
 	}
 	resp, err := p.conn.fetch(ctx, wait+connection.RequestTimeout, req)
 	p.metrics.requests.WithLabelValues(p.name).Inc()
+	if err == nil && resp.ThrottleTime > 0 {
+		p.node.throttling.Observe(p.node.addr, resp.ThrottleTime, time.Now())
+	}
 	switch {
 	case err == nil && resp.ErrorCode != 0:
 		err = sarama.KError(resp.ErrorCode)
@@ -155,6 +158,7 @@ func (p *poller) distribute(requests []*partitionRequest, resp *response, err er
 	var done []*partitionRequest
 	var results []result
 	n.mu.Lock()
+	p.sent = time.Time{}
 	for _, w := range requests {
 		if w.cancelled {
 			continue

@@ -18,9 +18,11 @@ const SingleFetchBytes = 64 << 10
 // firstTries bounds the fetches spent on skipping markers and aborted records.
 const firstTries = 8
 
-// remoteTries is how often a single read from tiered storage may time out. The first one
-// also loads the segment's indexes.
-const remoteTries = 3
+// singleTries is how often a single read may be throttled, or time out in tiered storage. The
+// first read from there also loads the segment's indexes.
+const singleTries = 3
+
+var errThrottled = errors.New("throttled by a broker quota: raise consumer_byte_rate (or request_percentage) for the Kafka user or client id")
 
 // ErrNoRecord is kafka.ErrNoRecord.
 var ErrNoRecord = errors.New("there is no record")
@@ -79,7 +81,8 @@ func (c *Conn) batchAt(ctx context.Context, topic string, partition int32, offse
 }
 
 func (c *Conn) fetchPartition(ctx context.Context, topic string, partition int32, from int64, isolation sarama.IsolationLevel) (*partitionData, error) {
-	for range remoteTries {
+	var failure error
+	for range singleTries {
 		req := newFetchRequest(isolation, 0, SingleFetchBytes)
 		req.AddBlock(topic, partition, from, SingleFetchBytes, -1)
 		resp, err := c.fetch(ctx, connection.RequestTimeout, req)
@@ -87,12 +90,16 @@ func (c *Conn) fetchPartition(ctx context.Context, topic string, partition int32
 			return nil, err
 		}
 		p := resp.partition(topic, partition)
-		if p == nil {
+		switch {
+		case p == nil && resp.ThrottleTime > 0:
+			failure = errThrottled
+		case p == nil:
 			return nil, sarama.ErrIncompleteResponse
-		}
-		if !withheld(p, from) {
+		case withheld(p, from):
+			failure = errWithheld
+		default:
 			return p, connection.CodeError(p.Err)
 		}
 	}
-	return nil, errWithheld
+	return nil, failure
 }

@@ -9,6 +9,7 @@ const leaderCheckAfter = 5 * time.Second
 // cleanup refreshes old metadata and drops idle topics and connections.
 func (l *eventLoop) cleanup(now time.Time) {
 	l.nextCleanup = now.Add(cleanupEvery)
+	l.publishThrottled(now)
 	for name, t := range l.topics {
 		switch {
 		// Eviction needs a new identity, which a transactional loop cannot get. It has few topics anyway.

@@ -126,6 +126,11 @@ func (l *eventLoop) transmit(c *conn, r *request) {
 	slab := recordSlabs.Get().(*recordSlab)
 	before := c.link.BytesWritten()
 	err := c.link.Broker.AsyncProduce(l.encode(r, slab), func(resp *sarama.ProduceResponse, err error) {
+		if resp != nil && resp.ThrottleTime > 0 {
+			now := time.Now()
+			c.socket.mute(now.Add(resp.ThrottleTime))
+			l.throttling.Observe(c.link.Addr, resp.ThrottleTime, now)
+		}
 		l.postResponse(r, response{resp: resp, err: err, written: true})
 	})
 	slab.release()

@@ -38,6 +38,11 @@
 // is retired and its batches are resent on others; the broker deduplicates them. The slow topics use
 // separate connections until they have been fast for a while (isolation.go).
 //
+// # Quotas
+//
+// A broker that throttles responds at once, and then reads nothing from the connection for the throttle
+// time. The loop sends that broker nothing meanwhile, and no deadline counts the time (socket.go).
+//
 // # Transactions
 //
 // A Transactor writes through the same loop (docs/adr/0006-transactions-by-the-same-producer.md).

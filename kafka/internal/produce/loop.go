@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -46,6 +47,9 @@ type eventLoop struct {
 	metrics   *metrics
 	inbox     *inbox
 	metadata  *metadataFetcher
+
+	throttling      *connection.Throttling
+	throttledTopics atomic.Pointer[map[string]bool] // published for Producer.Throttled
 
 	ctx   context.Context //nolint:containedctx // for background requests; stop cancels it
 	stop  context.CancelFunc
@@ -94,6 +98,7 @@ func newEventLoop(o Options, sink forward.Sink, log *zap.Logger, m *metrics) *ev
 		blocked:   make(map[*partitionState]struct{}),
 		waiting:   make(map[*topicState]struct{}),
 	}
+	l.throttling = connection.NewThrottling(config.ClientID, "producer_byte_rate", m.throttled, log)
 	l.ctx, l.stop = context.WithCancel(context.Background())
 	asked := *config
 	asked.Net.ReadTimeout = anyBrokerTimeout + readMargin
@@ -223,11 +228,11 @@ func (l *eventLoop) beginClose(now time.Time) {
 }
 
 // abandon completes every pending record without waiting for responses.
-func (l *eventLoop) abandon(time.Time) {
+func (l *eventLoop) abandon(now time.Time) {
 	l.closing = true
 	l.abandoned = l.pending
-	refused := &forward.Error{Class: forward.Transient, Err: ErrClosed}
-	unanswered := &forward.Error{Class: forward.Transient, Err: errUnacknowledged}
+	refused := &forward.Error{Class: forward.Transient, Err: l.withQuota(ErrClosed, now)}
+	unanswered := &forward.Error{Class: forward.Transient, Err: l.withQuota(errUnacknowledged, now)}
 	for _, t := range l.topics {
 		l.failUnassigned(t, refused)
 		for _, p := range t.parts {

@@ -20,6 +20,7 @@ type metrics struct {
 	inFlight     prometheus.Gauge
 	connections  prometheus.Gauge
 	disconnected prometheus.Counter
+	throttled    prometheus.Counter
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
@@ -52,6 +53,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		inFlight:     gauge("in_flight_bytes", "Bytes of records accepted by the producer and not yet acknowledged."),
 		connections:  gauge("connections", "Connections for produce requests."),
 		disconnected: counter("disconnects_total", "Connections for produce requests that broke."),
+		throttled:    counter("throttle_seconds_total", "Time for which brokers throttled produce requests because of a quota, summed over brokers."),
 	}
 }
 

@@ -119,6 +119,7 @@ func popFront(list *[]*partitionState) {
 // dispatch sends as many requests as the connections accept.
 func (l *eventLoop) dispatch(n *node, now time.Time) {
 	if now.Before(n.throttledUntil) {
+		n.downSince, n.slowDownSince = time.Time{}, time.Time{} // No connection is tried meanwhile.
 		return
 	}
 	if l.transaction == nil && l.identity.generation == 0 && n.waiting() {
@@ -249,7 +250,7 @@ func (l *eventLoop) connect(n *node, slow bool, now time.Time) *conn {
 	c := &conn{
 		node: n, slow: slow, lastUse: now,
 		link:     connection.NewLink(l.config, n.addr),
-		socket:   &socket{maxRequest: l.opts.MaxRequestBytes},
+		socket:   &socket{maxRequest: l.opts.MaxRequestBytes, writeTimeout: l.config.Net.WriteTimeout},
 		requests: make(chan *request, maxInFlight),
 		quit:     make(chan struct{}),
 	}

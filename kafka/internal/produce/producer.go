@@ -150,7 +150,7 @@ func (p *Producer) Close(ctx context.Context) error {
 		l.inbox.post(l.abandon)
 		<-l.ended
 	}
-	l.wg.Wait()
+	l.awaitGoroutines()
 	l.metadata.brokers.close()
 	if n := l.abandoned; n > 0 {
 		return fmt.Errorf("close producer: %d records were not acknowledged: %w", n, context.Cause(ctx))

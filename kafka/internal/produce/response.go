@@ -18,7 +18,7 @@ const corruptTries = 3
 func (l *eventLoop) handleResponse(r *request, a response, now time.Time) {
 	c := r.conn
 	if len(c.sent) > 0 && c.sent[0] == r && a.err == nil {
-		l.observeLatency(r, now.Sub(c.headSince()), now)
+		l.observeLatency(r, max(now.Sub(c.headSince()), 0), now)
 	}
 	l.metrics.requestTime.Observe(now.Sub(r.sentAt).Seconds())
 	c.remove(r)
@@ -26,7 +26,7 @@ func (l *eventLoop) handleResponse(r *request, a response, now time.Time) {
 	if a.isTransport() {
 		l.handleConnError(c, a.err, now)
 	}
-	if a.resp != nil && a.resp.ThrottleTime > 0 {
+	if a.resp != nil && a.resp.ThrottleTime > 0 && now.Add(a.resp.ThrottleTime).After(c.node.throttledUntil) {
 		c.node.throttledUntil = now.Add(a.resp.ThrottleTime)
 	}
 	for i := range r.parts {

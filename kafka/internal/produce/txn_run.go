@@ -202,7 +202,7 @@ func (t *Transactor) produce(ctx context.Context, calls []*txnCall) error {
 		case parts := <-loop.transaction.add:
 			err = t.addPartitions(ctx, parts)
 		case <-ctx.Done():
-			err = context.Cause(ctx)
+			err = loop.withQuota(context.Cause(ctx), time.Now())
 		}
 		if err != nil {
 			loop.inbox.post(loop.discardTxn)

@@ -1,0 +1,102 @@
+package connection
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+
+	"delay-scheduler/forward"
+)
+
+const (
+	// throttleReportAfter is the throttle time from which a quota is reported. Less only makes a
+	// few records slightly late.
+	throttleReportAfter = time.Second
+	// throttleEndsAfter without throttling ends a report. Brokers measure rates over about that long.
+	throttleEndsAfter = 10 * time.Second
+)
+
+// Throttling counts and reports the time for which brokers hold back one client because of a
+// quota (KIP-219). It is safe for concurrent use.
+type Throttling struct {
+	clientID string
+	quota    string
+	seconds  prometheus.Counter
+	log      *zap.Logger
+
+	mu      sync.Mutex           // guards brokers
+	brokers map[string]*throttle // by address
+}
+
+// throttle is one broker's latest run of throttled responses.
+type throttle struct {
+	until time.Time
+	total time.Duration
+}
+
+func (t *throttle) ended(now time.Time) bool { return now.Sub(t.until) >= throttleEndsAfter }
+
+func (t *throttle) reported(now time.Time) bool {
+	return t != nil && t.total >= throttleReportAfter && !t.ended(now)
+}
+
+// NewThrottling takes the name of the byte-rate quota that applies to the client.
+func NewThrottling(clientID, quota string, seconds prometheus.Counter, log *zap.Logger) *Throttling {
+	return &Throttling{clientID: clientID, quota: quota, seconds: seconds, log: log, brokers: map[string]*throttle{}}
+}
+
+// Observe takes the throttle time of a response. Overlapping times of one broker count once.
+func (t *Throttling) Observe(addr string, d time.Duration, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.DeleteFunc(t.brokers, func(_ string, b *throttle) bool { return b.ended(now) })
+	b := t.brokers[addr]
+	if b == nil {
+		b = &throttle{until: now}
+		t.brokers[addr] = b
+	}
+	added := min(d, now.Add(d).Sub(b.until))
+	if added <= 0 {
+		return
+	}
+	known := b.reported(now)
+	b.until, b.total = now.Add(d), b.total+added
+	t.seconds.Add(added.Seconds())
+	if !known && b.reported(now) {
+		t.log.Warn(t.Explanation(), zap.String("broker", addr), zap.Duration("throttle", d))
+	}
+}
+
+// Explanation names the cause and the fix. A response does not say which quota was exceeded.
+func (t *Throttling) Explanation() string {
+	return fmt.Sprintf("throttled by a broker quota: raise %s (or request_percentage) for the Kafka user or the client id %s", t.quota, t.clientID)
+}
+
+// Reported is true for the brokers that Troubles lists.
+func (t *Throttling) Reported(addr string, now time.Time) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.brokers[addr].reported(now)
+}
+
+// Troubles lists the brokers that have throttled the client for a second or more, and have not
+// yet stopped.
+func (t *Throttling) Troubles(now time.Time) []forward.Trouble {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var all []forward.Trouble
+	for _, addr := range slices.Sorted(maps.Keys(t.brokers)) {
+		if b := t.brokers[addr]; b.reported(now) {
+			all = append(all, forward.Trouble{
+				Reason: forward.TroubleQuota, Subject: t.clientID + " at " + addr,
+				Detail: fmt.Sprintf("%s; records may be late (throttle time so far: %v)", t.Explanation(), b.total.Round(time.Second)),
+			})
+		}
+	}
+	return all
+}

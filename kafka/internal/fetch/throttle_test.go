@@ -1,0 +1,50 @@
+package fetch
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/kafka/internal/connection"
+)
+
+// throttleFirstFetch returns a broker with three records in topic a. Like Kafka, it throttles with
+// an empty response.
+func throttleFirstFetch(t *testing.T, d time.Duration) *testkafka.FakeCluster {
+	t.Helper()
+	c := testkafka.Fake(t)
+	c.CreateTopic("a", 1, nil)
+	testkafka.WriteBatch(t, c, testkafka.Numbered("a", 0, 0, 3)...)
+	var done atomic.Bool
+	c.ControlKey(fetchKey, func(r kmsg.Request) (kmsg.Response, error, bool) {
+		resp := r.ResponseKind().(*kmsg.FetchResponse)
+		resp.ThrottleMillis = int32(d.Milliseconds())
+		return resp, nil, !done.Swap(true)
+	})
+	return c
+}
+
+func TestThrottledFetchIsNoFailure(t *testing.T) {
+	if testing.Short() {
+		t.Skip("throttles for longer than a broker may be silent")
+	}
+	t.Parallel()
+	f := startFetcher(t, throttleFirstFetch(t, unresponsiveAfter+2*time.Second))
+	require.Equal(t, []int64{0, 1, 2}, offsetsOf(readN(t, f.Open("a", 0, 0), 3)))
+	require.Len(t, f.Troubles(), 1)
+	require.Contains(t, f.Troubles()[0].Detail, "raise consumer_byte_rate")
+}
+
+func TestSingleReadWaitsOutAThrottle(t *testing.T) {
+	t.Parallel()
+	c := throttleFirstFetch(t, 10*time.Millisecond)
+	conn := NewConn(connection.Options{}.Config("test"), c.Addrs()[0])
+	defer conn.Close()
+	rec, err := conn.RecordAt(t.Context(), "a", 0, 1, connection.DefaultMaxDecompressedBatch)
+	require.NoError(t, err)
+	require.EqualValues(t, 1, rec.Offset)
+}
