@@ -18,7 +18,7 @@ import (
 type DeskOptions struct {
 	ReplayerOptions
 	Places
-	// Mask lists the name patterns whose values Show hides.
+	// Mask lists the name patterns whose values are hidden in output.
 	Mask []string
 }
 
@@ -29,6 +29,7 @@ type storeDesk struct {
 	cluster  Cluster
 	replayer *Replayer
 	opts     DeskOptions
+	mask     *Mask
 }
 
 var (
@@ -39,7 +40,33 @@ var (
 // NewDesk returns a Desk on a store. Closing it closes the store and the cluster.
 func NewDesk(o DeskOptions, s Store, c Cluster, log *zap.Logger) Desk {
 	o.ReplayerOptions = o.withDefaults()
-	return &storeDesk{Register: s, store: s, cluster: c, replayer: NewReplayer(o.ReplayerOptions, s, c, log), opts: o}
+	return &storeDesk{Register: s, store: s, cluster: c, replayer: NewReplayer(o.ReplayerOptions, s, c, log), opts: o, mask: NewMask(o.Mask)}
+}
+
+// Get implements Register. Like List and Groups, it masks what was stored before the mask was set.
+func (d *storeDesk) Get(ctx context.Context, p delay.Position) (Incident, error) {
+	i, err := d.store.Get(ctx, p)
+	d.mask.applyToStored(&i)
+	return i, err
+}
+
+// List implements Register.
+func (d *storeDesk) List(ctx context.Context, f Filter, o Order) (Listing, error) {
+	l, err := d.store.List(ctx, f, o)
+	for n := range l.Incidents {
+		d.mask.applyToStored(&l.Incidents[n])
+	}
+	return l, err
+}
+
+// Groups implements Register.
+func (d *storeDesk) Groups(ctx context.Context, f Filter, states []GroupState) ([]Group, error) {
+	groups, err := d.store.Groups(ctx, f, states)
+	for n := range groups {
+		g := &groups[n]
+		g.Sample, g.Pattern = d.mask.rules().Redact(g.Sample), d.mask.rules().Redact(g.Pattern)
+	}
+	return groups, err
 }
 
 // Plan implements Desk.

@@ -25,7 +25,7 @@ type Filter struct {
 	TargetGroup string           `json:"target_group,omitempty"`
 	Key         *string          `json:"key,omitempty"`     // the whole key
 	Text        string           `json:"text,omitempty"`    // in message or detail, case-insensitive
-	Payload     string           `json:"payload,omitempty"` // in the value; scans only
+	Payload     string           `json:"payload,omitempty"` // in the masked value; scans only
 	States      []State          `json:"states,omitempty"`
 	Positions   []delay.Position `json:"positions,omitempty"`
 	Replay      string           `json:"replay,omitempty"`     // selected by this replay

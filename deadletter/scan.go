@@ -30,6 +30,8 @@ type ScanOptions struct {
 type Progress struct {
 	Records int64   // read, whether or not they match
 	Share   float64 // the fraction read, 0 to 1
+	// Unsearched counts the records that Filter.Payload skipped, because the mask withholds their values.
+	Unsearched int64
 }
 
 // defaultScanTimeout is well above the time of a leader election.
@@ -86,7 +88,11 @@ func (s *Scanner) scan(ctx context.Context, f Filter, visit func(m *matcher) vis
 	if err != nil {
 		return err
 	}
-	return s.readAll(ctx, extents, func(log Log) visitor { return visit(newMatcher(&f, log, s.mask)) })
+	return s.readAll(ctx, extents, func(r *scanRun, log Log) visitor {
+		m := newMatcher(&f, log, s.mask)
+		m.unsearched = &r.unsearched
+		return visit(m)
+	})
 }
 
 // scannable rejects filters that are invalid or need a store.
@@ -140,7 +146,7 @@ func (s *Scanner) readOne(ctx context.Context, p delay.Position, take func(*dela
 	}
 	gone = "there is no record at this offset: a transaction marker, or compacted away"
 	only := []Extent{{Log: whole[at].Log, From: p.Offset, Below: p.Offset + 1}}
-	err = s.readAll(ctx, only, func(log Log) visitor {
+	err = s.readAll(ctx, only, func(_ *scanRun, log Log) visitor {
 		return func(records []delay.Record) error {
 			i := NewIncident(log, &records[0])
 			s.mask.Apply(&i)

@@ -3,6 +3,7 @@ package deadletter
 import (
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"delay-scheduler/deadletter/internal/fingerprint"
 	"delay-scheduler/delay"
@@ -12,9 +13,10 @@ import (
 // records do not match.
 type matcher struct {
 	delay.Envelope
-	filter *Filter
-	log    Log
-	mask   *Mask
+	filter     *Filter
+	log        Log
+	mask       *Mask
+	unsearched *atomic.Int64 // see Progress; shared by the matchers of a scan
 	// needsIncident is set if the filter has fields that prefilter ignores.
 	needsIncident bool
 	classes       map[string]bool // cached results of matchesClass
@@ -26,7 +28,7 @@ type matcher struct {
 
 func newMatcher(f *Filter, log Log, mask *Mask) *matcher {
 	return &matcher{
-		filter: f, log: log, mask: mask, classes: map[string]bool{},
+		filter: f, log: log, mask: mask, unsearched: new(atomic.Int64), classes: map[string]bool{},
 		needsIncident: len(f.Positions) > 0 || f.TargetGroup != "",
 		text:          strings.ToLower(f.Text), causes: newCauseCache(),
 	}
@@ -35,7 +37,7 @@ func newMatcher(f *Filter, log Log, mask *Mask) *matcher {
 // prefilter makes rec the current record and reports whether it can match.
 func (m *matcher) prefilter(rec *delay.Record) bool {
 	f := m.filter
-	if f.Key != nil && (rec.Key == nil || string(rec.Key) != *f.Key) || !f.MatchPayload(rec.Value) {
+	if f.Key != nil && (rec.Key == nil || string(rec.Key) != *f.Key) || m.mask == nil && !f.MatchPayload(rec.Value) {
 		return false
 	}
 	m.rec = rec
@@ -44,7 +46,18 @@ func (m *matcher) prefilter(rec *delay.Record) bool {
 		(len(f.Reasons) == 0 || slices.Contains(f.Reasons, string(m.Reason()))) &&
 		(len(f.Classes) == 0 || m.matchesClass(m.Class())) &&
 		(m.text == "" || m.containsText(m.Message()) || m.containsText(m.Detail())) &&
-		(len(f.Groups) == 0 || f.matchGroup(m.cause().group.id))
+		(len(f.Groups) == 0 || f.matchGroup(m.cause().group.id)) &&
+		(f.Payload == "" || m.mask == nil || m.maskedValueMatches(rec.Value))
+}
+
+// maskedValueMatches searches only what Show reveals, so that guessing cannot reveal the rest.
+func (m *matcher) maskedValueMatches(value []byte) bool {
+	if m.mask.rules().WithholdsValue(value) != "" {
+		m.unsearched.Add(1)
+		return false
+	}
+	// Masking is slow, and most values do not match at all.
+	return m.filter.MatchPayload(value) && m.filter.MatchPayload(m.mask.rules().InPlace(value))
 }
 
 // containsText searches the masked text, so that guessing cannot reveal masked values.

@@ -152,11 +152,12 @@ type scanRun struct {
 	total   int64 // offsets to read
 
 	records, passed atomic.Int64
+	unsearched      atomic.Int64
 	steps           atomic.Int64 // batches that advanced any partition
 }
 
 // readAll reads extents, one goroutine for each partition, the largest partitions first.
-func (s *Scanner) readAll(ctx context.Context, extents []Extent, visit func(Log) visitor) error {
+func (s *Scanner) readAll(ctx context.Context, extents []Extent, visit func(*scanRun, Log) visitor) error {
 	r := &scanRun{scanner: s}
 	runs := map[Log][]Extent{}
 	sizes := map[Log]int64{}
@@ -177,7 +178,7 @@ func (s *Scanner) readAll(ctx context.Context, extents []Extent, visit func(Log)
 	g.SetLimit(scanParallel)
 	for _, log := range order {
 		g.Go(func() error {
-			consume := visit(log)
+			consume := visit(r, log)
 			for _, e := range runs[log] {
 				if err := r.read(ctx, e, consume); err != nil {
 					return err
@@ -309,7 +310,7 @@ func (r *scanRun) report() (stop func()) {
 }
 
 func (r *scanRun) progress() Progress {
-	p := Progress{Records: r.records.Load(), Share: 1}
+	p := Progress{Records: r.records.Load(), Share: 1, Unsearched: r.unsearched.Load()}
 	if r.total > 0 {
 		p.Share = float64(r.passed.Load()) / float64(r.total)
 	}

@@ -23,6 +23,9 @@ type Shown struct {
 	Size   int    `json:"size"` // bytes of the original
 	Masked bool   `json:"masked,omitempty"`
 	Cut    bool   `json:"cut,omitempty"` // the text is truncated
+	// Withheld is why the mask cannot be applied, such as "it is not JSON". Masked is then set and
+	// Text is empty.
+	Withheld string `json:"withheld,omitempty"`
 }
 
 // Form is how a value is written in Shown.Text.
@@ -38,13 +41,11 @@ const (
 )
 
 // Exhibited builds the detail view of a dead letter. Headers and JSON fields that match the mask
-// (see Mask) are hidden at any depth. A value that contains such a name and cannot be parsed is
-// hidden entirely.
+// (see Mask) are hidden at any depth. With a mask, a value that is not a JSON object or array is
+// withheld.
 func Exhibited(i Incident, rec *delay.Record, mask []string) Exhibit {
 	m := NewMask(mask)
-	group := i.Group // Keep the stored id: masking may compute another.
-	m.Apply(&i)
-	i.Group = group
+	m.applyToStored(&i)
 	e := Exhibit{Incident: i}
 	e.Key, e.Value, e.Headers = m.Show(rec)
 	return e
@@ -61,7 +62,7 @@ func (m *Mask) Show(rec *delay.Record) (key, value Shown, headers []Shown) {
 }
 
 func shownOf(f display.Field) Shown {
-	return Shown{Name: f.Name, Form: Form(f.Form), Text: f.Text, Size: f.Size, Masked: f.Masked, Cut: f.Truncated}
+	return Shown{Name: f.Name, Form: Form(f.Form), Text: f.Text, Size: f.Size, Masked: f.Masked, Cut: f.Truncated, Withheld: f.Withheld}
 }
 
 // Mask hides the values of headers and JSON fields by name. Names are case-insensitive patterns
@@ -86,4 +87,11 @@ func (m *Mask) Apply(i *Incident) {
 	}
 	i.Message, i.Detail, i.Key = message, detail, key
 	i.Group, _ = GroupOf(i)
+}
+
+// applyToStored is Apply for an incident whose error group must stay.
+func (m *Mask) applyToStored(i *Incident) {
+	group := i.Group
+	m.Apply(i)
+	i.Group = group
 }

@@ -1,8 +1,8 @@
 package deadletter_test
 
 import (
-	"bytes"
 	"encoding/binary"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -41,14 +41,14 @@ func TestHeadersAreDecoded(t *testing.T) {
 		{Name: "error-stack", Form: deadletter.FormText, Text: "at token=***\n", Size: 11, Masked: true},
 		{Name: "Authorization", Form: deadletter.FormText, Size: 8, Masked: true},
 		{Name: "context", Form: deadletter.FormJSON, Text: "{\n  \"token\": \"***\"\n}", Size: 13, Masked: true},
-		{Name: "broken", Form: deadletter.FormText, Size: 11, Masked: true},
+		{Name: "broken", Form: deadletter.FormText, Size: 11, Masked: true, Withheld: "it has a masked name and is not valid JSON"},
 	}, got.Headers)
 }
 
 func TestKeyAndValueAreMaskedAndTruncated(t *testing.T) {
-	rec := &delay.Record{Key: []byte("card=1"), Value: bytes.Repeat([]byte("x"), 1<<20)}
+	rec := &delay.Record{Key: []byte("card=1"), Value: []byte(`["` + strings.Repeat("x", 1<<20) + `"]`)}
 	got := deadletter.Exhibited(deadletter.Incident{}, rec, []string{"card"})
-	require.Equal(t, deadletter.Shown{Form: deadletter.FormText, Size: 6, Masked: true}, got.Key)
+	require.Equal(t, deadletter.Shown{Form: deadletter.FormText, Size: 6, Masked: true, Withheld: "it has a masked name and is not valid JSON"}, got.Key)
 	require.True(t, got.Value.Cut)
 	require.NotNil(t, got.Headers, "JSON needs an array")
 }

@@ -504,7 +504,12 @@ components:
         form: {type: string, enum: ["null", text, json, number, hex]}
         text: {type: string}
         size: {type: integer, description: Size of the original in bytes}
-        masked: {type: boolean}
+        masked: {type: boolean, description: "dead_letters.mask hides the value, or a part of it"}
+        withheld:
+          type: string
+          description: >-
+            Why dead_letters.mask cannot be applied, such as "it is not JSON". masked is then true and text is absent.
+            The wording may change
         cut: {type: boolean, description: The text is truncated}
     Count:
       type: object

@@ -37,7 +37,7 @@ func newFixture(t *testing.T, b testkafka.Broker, topicConfig map[string]string)
 	topic := testkafka.UniqueName(t) + "-delay"
 	b.CreateTopic(topic, 2, topicConfig)
 	cfg, err := config.Load(testcli.File(t, "c.yaml", fmt.Sprintf(
-		"kafka: {brokers: [%q]}\ngroup: {id: %s}\nsources: [{topics: [%[2]s], max_delay: 2d}]\ndead_letters: {mask: [card]}\n", strings.Join(b.Addrs(), `", "`), topic)), nil)
+		"kafka: {brokers: [%q]}\ngroup: {id: %s}\nsources: [{topics: [%[2]s], max_delay: 2d}]\n", strings.Join(b.Addrs(), `", "`), topic)), nil)
 	require.NoError(t, err)
 	s, err := New(cfg, Options{})
 	require.NoError(t, err)

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/testkafka"
 	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
@@ -15,6 +16,7 @@ import (
 func TestShowTellsEachState(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		f := newFixture(t, b, nil)
+		f.mask = deadletter.NewMask([]string{"card"})
 		f.produce(
 			f.delayed("", "sent", 0), f.delayed("late", "", 0), f.delayed("a", "", time.Hour), f.delayed("b", "", time.Hour),
 			f.cancelOf("late"), f.cancelOf("a"), f.delayed("b", `{"card":"4242"}`, time.Hour, "card", "4242"), f.delayed("", "", time.Hour), f.controlOf(7),
@@ -31,6 +33,7 @@ func TestShowTellsEachState(t *testing.T) {
 		content := f.show(6).Content
 		require.NotContains(t, content.Value.Text, "4242")
 		require.True(t, content.Headers[0].Masked)
+		require.Equal(t, deadletter.Shown{Form: deadletter.FormText, Size: 4, Masked: true, Withheld: "it is not JSON"}, f.show(0).Content.Value)
 		_, err := f.Show(t.Context(), f.at(9), nil)
 		require.ErrorIs(t, err, ErrNoRecord)
 	})

@@ -44,6 +44,10 @@ func TestPayloadIsMasked(t *testing.T) {
 	require.Contains(t, value.Text, "tea")
 	require.NotContains(t, value.Text, "4111")
 	require.Equal(t, "MALFORMED_HEADER", ok[pending.Detail](f, "GET /pending/orders-delay/0/1").Refused)
+	f.produce(&kgo.Record{Topic: "orders-delay", Value: []byte("anna;4111")})
+	value = ok[pending.Detail](f, "GET /pending/orders-delay/0/2").Content.Value
+	require.Empty(t, value.Text)
+	require.Equal(t, "it is not JSON", value.Withheld)
 }
 
 func TestHostileTextStaysText(t *testing.T) {

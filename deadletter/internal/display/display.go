@@ -36,6 +36,7 @@ type Field struct {
 	Name, Form, Text  string
 	Size              int // of the original, in bytes
 	Masked, Truncated bool
+	Withheld          string // why the mask cannot be applied; Text is then empty
 }
 
 // Record formats every part of a record.
@@ -46,7 +47,7 @@ func Record(m *mask.Mask, rec *delay.Record) (key, value Field, headers []Field)
 		budget -= len(f.Text)
 		headers = append(headers, f)
 	}
-	return format(m, rec.Key, maxValue), format(m, rec.Value, maxValue), headers
+	return format(m, rec.Key, maxValue, m.WithholdsKey(rec.Key)), format(m, rec.Value, maxValue, m.WithholdsValue(rec.Value)), headers
 }
 
 func header(m *mask.Mask, h delay.Header, limit int) Field {
@@ -59,28 +60,36 @@ func header(m *mask.Mask, h delay.Header, limit int) Field {
 		f.Masked = true
 	case isNumber:
 		f.Form, f.Text = Number, strconv.FormatInt(n, 10)
-	case mask.LooksLikeJSON(h.Value):
-		f = format(m, h.Value, limit)
-	case isText(h.Value):
+	case mask.IsText(h.Value) && !mask.LooksLikeJSON(h.Value) && !looksLikeXML(h.Value):
 		text := m.Redact(string(h.Value))
-		f = format(nil, []byte(text), limit)
+		f = format(nil, []byte(text), limit, "")
 		f.Size, f.Masked = len(h.Value), text != string(h.Value)
+	case isRecordName(string(h.Key)):
+		f = format(m, h.Value, limit, m.WithholdsKey(h.Value))
 	default:
-		f = format(m, h.Value, limit)
+		f = format(m, h.Value, limit, m.WithholdsHeader(h.Value))
 	}
 	name, _ := truncate(escapeUnprintable(string(h.Key[:min(len(h.Key), maxName)])), maxName)
 	f.Name = name
 	return f
 }
 
-// format renders a value as JSON, else as text, else in hexadecimal.
-func format(m *mask.Mask, v []byte, limit int) Field {
+func looksLikeXML(v []byte) bool { return len(v) > 0 && v[0] == '<' }
+
+// isRecordName reports whether a header identifies a record, as a key does.
+func isRecordName(header string) bool {
+	return header == delay.HeaderDelayName || header == delay.HeaderDelayCancel || header == delay.HeaderDLQName
+}
+
+// format renders a value as JSON, else as text, else in hexadecimal, unless there is a reason to
+// withhold it.
+func format(m *mask.Mask, v []byte, limit int, withhold string) Field {
 	f := Field{Size: len(v)}
 	if v == nil {
 		f.Form = Null
 		return f
 	}
-	if mask.LooksLikeJSON(v) {
+	if withhold == "" && mask.LooksLikeJSON(v) {
 		if text, masked, ok := m.JSON(v, limit, "\n"); ok {
 			f.Form, f.Masked = JSON, masked
 			f.Text, f.Truncated = truncate(escapeUnprintable(text), limit)
@@ -91,12 +100,12 @@ func format(m *mask.Mask, v []byte, limit int) Field {
 	if len(part) < len(v) {
 		part = wholeRunes(part)
 	}
-	if f.Form = Hex; isText(part) {
+	if f.Form = Hex; mask.IsText(part) {
 		f.Form = Text
 	}
 	switch {
-	case m.OccursIn(string(v)):
-		f.Masked = true
+	case withhold != "":
+		f.Masked, f.Withheld = true, withhold
 		return f
 	case f.Form == Text:
 		f.Text, f.Truncated = truncate(escapeUnprintable(string(part)), limit)
@@ -105,16 +114,6 @@ func format(m *mask.Mask, v []byte, limit int) Field {
 	}
 	f.Truncated = f.Truncated || len(part) < len(v)
 	return f
-}
-
-// isText reports whether v is readable text. Terminal escapes count as text.
-func isText(v []byte) bool {
-	for _, c := range v {
-		if c < ' ' && c != '\t' && c != '\n' && c != '\r' && c != 0x1b {
-			return false
-		}
-	}
-	return utf8.Valid(v)
 }
 
 // wholeRunes drops an incomplete rune at the end.

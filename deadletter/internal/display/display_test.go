@@ -2,6 +2,7 @@ package display_test
 
 import (
 	"encoding/json"
+	"math"
 	"strings"
 	"testing"
 
@@ -41,7 +42,10 @@ func TestAValueIsShownAsWhatItIs(t *testing.T) {
 
 func TestWhatIsLongIsCut(t *testing.T) {
 	for _, v := range []string{strings.Repeat("é", 1<<20), `"x` + strings.Repeat("é", 1<<20), "[" + strings.Repeat("1,", 1<<20) + "1]", strings.Repeat("\x00", 1<<20), strings.Repeat("[", 9000) + strings.Repeat("]", 9000), strings.Repeat("\x1b", 1<<20)} {
-		got := format([]byte(v), "secret")
+		got := format([]byte(v))
+		if json.Valid([]byte(v)) {
+			got = format([]byte(v), "secret")
+		}
 		require.True(t, got.Truncated, "%.20q", v)
 		require.Equal(t, len(v), got.Size)
 		require.LessOrEqual(t, len(got.Text), 64<<10)
@@ -96,8 +100,9 @@ func TestWhatIsMaskedIsNowhere(t *testing.T) {
 //  2. The text is bounded and has nothing that a terminal obeys.
 //  3. JSON that is whole stays JSON with the same content.
 //  4. What stands in a field whose name is masked is not shown, whatever is around it.
+//  5. With a mask only JSON is shown, and a search sees the same document.
 func FuzzRecord(f *testing.F) {
-	for _, v := range []string{`{"a":1}`, `[{"a":"b"}]`, "text", "\x00", `{"card":1}`, `"{\"a\":1}"`, "{", "\xff", `{"a":"\ud800"}`} {
+	for _, v := range []string{`{"a":1}`, `[{"a":"b"}]`, "text", "\x00", `{"card":1}`, `[ {"a":1 , "card" : [ 1 ] }, "card=1", {"b":1, "{\"card\":1}" :2} ]`, `"{\"a\":1}"`, "{", "\xff", `{"a":"\ud800"}`} {
 		f.Add([]byte(v), "")
 		f.Add([]byte(v), v)
 	}
@@ -113,6 +118,13 @@ func FuzzRecord(f *testing.F) {
 			require.NoError(t, json.Unmarshal(v, &before))
 			require.NoError(t, json.Unmarshal([]byte(got.Text), &after))
 			require.Equal(t, before, after)
+		}
+		require.True(t, got.Text == "" || got.Form == display.JSON)
+		if got.Form == display.JSON && !got.Truncated {
+			m := mask.New([]string{"card"})
+			shown, _, _ := m.JSON(v, math.MaxInt, "")
+			searched, _, _ := mask.New(nil).JSON(m.InPlace(v), math.MaxInt, "")
+			require.Equal(t, shown, searched)
 		}
 		quoted, err := json.Marshal(around)
 		require.NoError(t, err)

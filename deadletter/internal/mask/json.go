@@ -11,16 +11,36 @@ import (
 // maskedValue replaces a masked value in JSON.
 const maskedValue = `"***"`
 
+// maxStringDepth is how many times JSON may be nested in strings. Each level is parsed again, so a
+// deeper string is hidden.
+const maxStringDepth = 8
+
 // JSON rewrites v with masked fields hidden, preserving field order and number formats. It indents
 // if line is "\n", and stops soon after limit bytes. ok is false if v is not valid JSON.
 func (m *Mask) JSON(v []byte, limit int, line string) (text string, masked, ok bool) {
 	if !json.Valid(v) {
 		return "", false, false
 	}
-	w := jsonWriter{mask: m, dec: json.NewDecoder(bytes.NewReader(v)), limit: limit, indent: line != ""}
+	w := m.rewrite(v, limit, line, 0)
+	return string(w.out), len(w.edits) > 0, true
+}
+
+// InPlace returns valid JSON with its masked fields hidden and every other byte unchanged.
+func (m *Mask) InPlace(v []byte) []byte {
+	w := m.rewrite(v, math.MaxInt, "", 0)
+	out, copied := make([]byte, 0, len(v)), 0
+	for _, e := range w.edits {
+		start := e.to - len(bytes.TrimLeft(v[e.from:e.to], ":, \t\r\n"))
+		out, copied = append(append(out, v[copied:start]...), e.text...), e.to
+	}
+	return append(out, v[copied:]...)
+}
+
+func (m *Mask) rewrite(v []byte, limit int, line string, depth int) *jsonWriter {
+	w := &jsonWriter{mask: m, dec: json.NewDecoder(bytes.NewReader(v)), limit: limit, indent: line != "", depth: depth}
 	w.dec.UseNumber()
 	w.value(line)
-	return string(w.out), w.masked, true
+	return w
 }
 
 // jsonWriter copies valid JSON token by token.
@@ -30,11 +50,25 @@ type jsonWriter struct {
 	out    []byte
 	limit  int
 	indent bool
-	masked bool
+	depth  int // strings around this document
+	edits  []edit
+}
+
+// edit replaces a value of the input. Its range includes the separators before the value.
+type edit struct {
+	from, to int
+	text     []byte
+}
+
+// replace writes text instead of the input that was read since from.
+func (w *jsonWriter) replace(from int64, text []byte) {
+	w.out = append(w.out, text...)
+	w.edits = append(w.edits, edit{int(from), int(w.dec.InputOffset()), text})
 }
 
 // value copies the next value. line is a newline plus the parent's indentation.
 func (w *jsonWriter) value(line string) {
+	from := w.dec.InputOffset()
 	token, err := w.dec.Token()
 	if err != nil {
 		return // unreachable for valid JSON
@@ -43,7 +77,7 @@ func (w *jsonWriter) value(line string) {
 	case json.Delim:
 		w.members(token, line)
 	case string:
-		w.text(token)
+		w.text(from, token)
 	case json.Number:
 		w.out = append(w.out, token...)
 	case bool:
@@ -88,9 +122,15 @@ func (w *jsonWriter) newLine(line string) {
 }
 
 func (w *jsonWriter) field(line string) {
+	from := w.dec.InputOffset()
 	token, _ := w.dec.Token()
 	name, _ := token.(string)
-	w.out = append(appendQuoted(w.out, name), ':')
+	if LooksLikeJSON([]byte(name)) { // A map may have documents as keys.
+		w.text(from, name)
+	} else {
+		w.out = appendQuoted(w.out, name)
+	}
+	w.out = append(w.out, ':')
 	if w.indent {
 		w.out = append(w.out, ' ')
 	}
@@ -99,21 +139,27 @@ func (w *jsonWriter) field(line string) {
 		return
 	}
 	var skipped json.RawMessage
+	from = w.dec.InputOffset()
 	_ = w.dec.Decode(&skipped)
-	w.out = append(w.out, maskedValue...)
-	w.masked = true
+	w.replace(from, []byte(maskedValue))
 }
 
-// text writes a string, which may itself contain JSON.
-func (w *jsonWriter) text(s string) {
-	switch {
-	case !w.mask.OccursIn(s):
-	case LooksLikeJSON([]byte(s)) && json.Valid([]byte(s)):
-		inner, masked, _ := w.mask.JSON([]byte(s), math.MaxInt, "")
-		s, w.masked = inner, w.masked || masked
-	case strings.ContainsAny(s, "{[<=:"): // It may assign a value to the name.
-		w.out = append(w.out, maskedValue...)
-		w.masked = true
+// text writes a string, which may itself contain a document.
+func (w *jsonWriter) text(from int64, s string) {
+	switch v := []byte(s); {
+	case w.mask == nil:
+	case LooksLikeJSON(v) && json.Valid(v):
+		if w.depth == maxStringDepth {
+			w.replace(from, []byte(maskedValue))
+			return
+		}
+		if inner := w.mask.rewrite(v, math.MaxInt, "", w.depth+1); len(inner.edits) > 0 {
+			w.replace(from, appendQuoted(nil, string(inner.out)))
+			return
+		}
+	// With one of these characters, it may assign a value to the name.
+	case strings.ContainsAny(s, "{[<=:") && w.mask.OccursIn(s), w.mask.hiddenInBase64(s):
+		w.replace(from, []byte(maskedValue))
 		return
 	}
 	w.out = appendQuoted(w.out, s)

@@ -40,9 +40,23 @@ func New(patterns []string) *Mask {
 // Matches reports whether the value of a header or field is masked.
 func (m *Mask) Matches(name string) bool { return m != nil && matchAny(m.names, name) }
 
-// OccursIn reports whether a masked name occurs anywhere in text.
+// OccursIn reports whether a masked name occurs anywhere in text, also behind \u escapes.
 func (m *Mask) OccursIn(text string) bool {
-	return m != nil && matchAny(m.within, unescape(text))
+	if m == nil {
+		return false
+	}
+	// An escape may itself be escaped, once for each string that JSON is nested in.
+	for range maxStringDepth {
+		if matchAny(m.within, text) {
+			return true
+		}
+		plain := unescape(text)
+		if plain == text {
+			return false
+		}
+		text = plain
+	}
+	return true
 }
 
 func matchAny(globs []string, text string) bool {
@@ -55,7 +69,7 @@ func matchAny(globs []string, text string) bool {
 	return false
 }
 
-var escaped = regexp.MustCompile(`\\u[0-9a-fA-F]{4}`)
+var escaped = regexp.MustCompile(`\\+u[0-9a-fA-F]{4}`)
 
 // unescape decodes \u escapes, which could disguise a name in JSON.
 func unescape(text string) string {
@@ -63,23 +77,22 @@ func unescape(text string) string {
 		return text // The regexp is much slower.
 	}
 	return escaped.ReplaceAllStringFunc(text, func(e string) string {
-		n, _ := strconv.ParseUint(e[2:], 16, 32)
+		n, _ := strconv.ParseUint(e[len(e)-4:], 16, 32)
 		return string(rune(n))
 	})
 }
 
 // Key masks a record key: JSON field by field, up to limit bytes, and anything else as a whole.
 func (m *Mask) Key(key []byte, limit int) []byte {
-	if key == nil || !m.OccursIn(string(key)) {
-		return key
+	if m.WithholdsKey(key) != "" {
+		return []byte(maskedValue)
 	}
-	if text, masked, ok := m.JSON(key, math.MaxInt, ""); ok {
-		if !masked {
-			return key
+	if m != nil && LooksLikeJSON(key) {
+		if text, masked, _ := m.JSON(key, math.MaxInt, ""); masked {
+			return []byte(text[:min(len(text), limit)])
 		}
-		return []byte(text[:min(len(text), limit)])
 	}
-	return []byte(maskedValue)
+	return key
 }
 
 // Redact hides assigned values in free text, such as card=4242 or "card": "4242".

@@ -52,6 +52,8 @@ func printHeaders(w io.Writer, headers []deadletter.Shown) {
 // formatInline formats a value on one line.
 func formatInline(s *deadletter.Shown) string {
 	switch {
+	case s.Withheld != "":
+		return "<withheld: dead_letters.mask cannot be applied, because " + terminal.Escape(s.Withheld) + ">"
 	case s.Masked && s.Text == "":
 		return "<masked>"
 	case s.Form == deadletter.FormNull:

@@ -66,10 +66,12 @@ func (d *backendFlags) open(ctx context.Context) (deadletter.Desk, error) {
 // with opens the backend, calls do and closes the backend.
 func (d *backendFlags) with(c *cobra.Command, do func(context.Context, deadletter.Desk) error) error {
 	p := terminal.NewProgress(c.ErrOrStderr())
-	var drawing sync.Mutex
+	var drawing sync.Mutex // also guards unsearched
+	var unsearched int64
 	d.o.Progress = func(at deadletter.Progress) { // a scan calls this concurrently
 		drawing.Lock()
 		defer drawing.Unlock()
+		unsearched = max(unsearched, at.Unsearched) // A command may scan more than once.
 		p.Show("%3.0f%%  %d records read", at.Share*100, at.Records)
 		if at.Share >= 1 {
 			p.Clear()
@@ -82,6 +84,7 @@ func (d *backendFlags) with(c *cobra.Command, do func(context.Context, deadlette
 		return d.withHint(ctx, err)
 	}
 	err = d.withHint(ctx, do(ctx, backend))
+	warnUnsearched(c.ErrOrStderr(), unsearched) // Every scan has ended.
 	return errors.Join(err, backend.Close())
 }
 

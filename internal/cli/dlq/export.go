@@ -34,7 +34,8 @@ func newExport(open Opener) *cobra.Command {
 		Long: `Export dead letters as JSON Lines or CSV, newest first.
 
 Payloads are exported only with --records. It reads each key, headers and value from the topic and
-writes them as "dlq show -o json" does. Values that match dead_letters.mask are masked.
+writes them as "dlq show -o json" does. That is not a backup: dead_letters.mask hides fields and
+withholds values that it cannot be applied to, and long values are truncated. A warning counts them.
 
 ` + filterHelp,
 		Example: `  scheduler dlq export -c scheduler.yaml --since 24h --file dead.jsonl
@@ -67,12 +68,14 @@ writes them as "dlq show -o json" does. Values that match dead_letters.mask are 
 		if err := command.CheckFileFormat("file", file, output); err != nil {
 			return err
 		}
+		var left omitted
+		defer left.warn(c.ErrOrStderr())
 		return d.with(c, func(ctx context.Context, backend deadletter.Desk) error {
 			return exportTo(c, file, func(w io.Writer, count func()) error {
 				if output == "csv" {
 					return d.exportCSV(ctx, w, backend, f, limit, count)
 				}
-				return d.exportLines(ctx, w, backend, f, limit, records, count)
+				return d.exportLines(ctx, w, backend, f, limit, records, &left, count)
 			})
 		})
 	}
@@ -124,7 +127,7 @@ func (d *backendFlags) exportCSV(ctx context.Context, w io.Writer, backend deadl
 }
 
 // exportLines writes JSON Lines.
-func (d *backendFlags) exportLines(ctx context.Context, w io.Writer, backend deadletter.Desk, f deadletter.Filter, limit int, records bool, count func()) error {
+func (d *backendFlags) exportLines(ctx context.Context, w io.Writer, backend deadletter.Desk, f deadletter.Filter, limit int, records bool, left *omitted, count func()) error {
 	write := func(line any) error {
 		text, err := json.Marshal(line)
 		if err != nil {
@@ -138,7 +141,10 @@ func (d *backendFlags) exportLines(ctx context.Context, w io.Writer, backend dea
 	}
 	return d.eachPage(ctx, backend, f, limit, func(page deadletter.Listing) error {
 		if records {
-			return eachDetail(ctx, backend, page.Incidents, func(e deadletter.Exhibit) error { return write(e) })
+			return eachDetail(ctx, backend, page.Incidents, func(e deadletter.Exhibit) error {
+				left.add(&e)
+				return write(e)
+			})
 		}
 		for i := range page.Incidents {
 			if err := write(page.Incidents[i]); err != nil {

@@ -1,0 +1,133 @@
+package mask
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"strings"
+	"unicode/utf8"
+)
+
+// Why the mask cannot be applied. A reason quotes nothing of the record.
+const (
+	whyText       = "it is not JSON"
+	whyBinary     = "it is binary"
+	whyFramed     = "it is in the Schema Registry wire format"
+	whyCompressed = "it is compressed"
+	whyInvalid    = "it is invalid or truncated JSON, or nested too deeply"
+	whyUnnamed    = "it has no field names"
+	whyNamed      = "it has a masked name and is not valid JSON"
+)
+
+// WithholdsValue returns why a record's value must be withheld, or "" if the mask can be applied.
+// Only JSON is known to name its fields, so a value is not shown just because no name occurs in it.
+func (m *Mask) WithholdsValue(v []byte) string {
+	switch {
+	case m == nil || len(v) == 0:
+		return ""
+	case json.Valid(v):
+		if !isDocument(v) {
+			return whyUnnamed
+		}
+		return ""
+	case isFramed(v):
+		return whyFramed
+	case isCompressed(v):
+		return whyCompressed
+	case !IsText(v):
+		return whyBinary
+	case LooksLikeJSON(v):
+		return whyInvalid
+	}
+	return whyText
+}
+
+// WithholdsKey is WithholdsValue for a key. Most keys are plain ids that operators need, so only
+// one that is visibly a document is withheld.
+func (m *Mask) WithholdsKey(v []byte) string {
+	switch {
+	case m == nil || LooksLikeJSON(v) && json.Valid(v):
+		return ""
+	case len(v) == longSize || len(v) == uuidSize: // An id may begin like an encoding.
+	case isFramed(v):
+		return whyFramed
+	case isCompressed(v):
+		return whyCompressed
+	}
+	if m.OccursIn(string(v)) {
+		return whyNamed
+	}
+	return ""
+}
+
+// WithholdsHeader is WithholdsKey, and also withholds binary data that is larger than an id.
+// Spring Kafka puts the whole value in the header of a deserialization error.
+func (m *Mask) WithholdsHeader(v []byte) string {
+	why := m.WithholdsKey(v)
+	if why == "" && m != nil && len(v) > uuidSize && !IsText(v) {
+		return whyBinary
+	}
+	return why
+}
+
+const longSize, uuidSize = 8, 16
+
+// isDocument reports whether valid JSON is an object or array, or a string that contains one.
+func isDocument(v []byte) bool {
+	for range maxStringDepth {
+		if v = bytes.TrimSpace(v); v[0] != '"' {
+			return v[0] == '{' || v[0] == '['
+		}
+		var inner string
+		_ = json.Unmarshal(v, &inner) // cannot fail for a valid string
+		if v = []byte(inner); !json.Valid(v) {
+			return false
+		}
+	}
+	return false
+}
+
+// isFramed recognises Confluent's prefix: a zero byte and a schema id, here below 2^24.
+func isFramed(v []byte) bool { return len(v) > 5 && v[0] == 0 && v[1] == 0 }
+
+// isCompressed recognises gzip, zstd, LZ4 and the two framings of Snappy.
+func isCompressed(v []byte) bool {
+	for _, magic := range [...]string{"\x1f\x8b\x08", "\x28\xb5\x2f\xfd", "\x04\x22\x4d\x18", "\x82SNAPPY", "\xff\x06\x00\x00sNaPpY"} {
+		if bytes.HasPrefix(v, []byte(magic)) {
+			return true
+		}
+	}
+	return false
+}
+
+// hiddenInBase64 reports whether s encodes compressed data, or JSON with a masked name.
+func (m *Mask) hiddenInBase64(s string) bool {
+	const sample = 16 // characters: enough for any magic number
+	if len(s) < sample {
+		return false
+	}
+	if start := decodeBase64(s[:sample]); isCompressed(start) {
+		return true
+	} else if !LooksLikeJSON(start) {
+		return false
+	}
+	return m.OccursIn(string(decodeBase64(s)))
+}
+
+var fromURLAlphabet = strings.NewReplacer("-", "+", "_", "/", "=", "")
+
+// decodeBase64 decodes either alphabet, up to the first error.
+func decodeBase64(s string) []byte {
+	decoded, _ := base64.RawStdEncoding.DecodeString(fromURLAlphabet.Replace(s))
+	return decoded
+}
+
+// IsText reports whether v is readable text. Terminal escapes count as text.
+func IsText(v []byte) bool {
+	for _, c := range v {
+		if c < ' ' && c != '\t' && c != '\n' && c != '\r' && c != 0x1b {
+			return false
+		}
+	}
+	return utf8.Valid(v)
+}

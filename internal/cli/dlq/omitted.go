@@ -1,0 +1,52 @@
+package dlq
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/cli/terminal"
+)
+
+// omitted counts the exported records that lack data, so that nobody takes them for a backup.
+type omitted struct{ withheld, masked, truncated, gone int }
+
+func (o *omitted) add(e *deadletter.Exhibit) {
+	parts := append([]deadletter.Shown{e.Key, e.Value}, e.Headers...)
+	count := func(n *int, lacks func(deadletter.Shown) bool) {
+		if slices.ContainsFunc(parts, lacks) {
+			*n++
+		}
+	}
+	count(&o.withheld, func(s deadletter.Shown) bool { return s.Withheld != "" })
+	count(&o.masked, func(s deadletter.Shown) bool { return s.Masked && s.Withheld == "" })
+	count(&o.truncated, func(s deadletter.Shown) bool { return s.Cut })
+	if e.Gone != "" {
+		o.gone++
+	}
+}
+
+func (o *omitted) warn(w io.Writer) {
+	if *o == (omitted{}) {
+		return
+	}
+	fmt.Fprintln(w, "warning: this export is incomplete and is not a backup:")
+	line := func(n int, text string) {
+		if n > 0 {
+			fmt.Fprintf(w, "  %s %s\n", terminal.Count(n, "record"), text)
+		}
+	}
+	line(o.withheld, `with a value, key or header withheld, because dead_letters.mask cannot be applied to it (see "withheld")`)
+	line(o.masked, `with fields hidden by dead_letters.mask (see "masked")`)
+	line(o.truncated, `truncated (see "cut")`)
+	line(o.gone, `no longer in the topic (see "gone")`)
+	fmt.Fprintln(w, "To keep the real bytes, copy the topic with a Kafka client. Replays always send the real bytes.")
+}
+
+// warnUnsearched explains why --payload may have missed records.
+func warnUnsearched(w io.Writer, n int64) {
+	if n > 0 {
+		fmt.Fprintf(w, "warning: --payload skipped %s: a value is withheld if dead_letters.mask cannot be applied to it\n", terminal.Count(int(n), "record"))
+	}
+}
