@@ -110,7 +110,8 @@ func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
 	name := fmt.Sprintf("%s (%s)", inspect.SourcePath(c, src), strings.Join(src.Topics, ", "))
 	e := Explanation{Topic: rec.Topic, Source: name, DeadLetter: rules.Rules.DeadLetter(rec.Topic)}
 	e.place(rec)
-	if e.effect(rec, x.topicID); e.Effect == EffectCancel || e.Effect == EffectControl {
+	e.effect(rec, x.topicID)
+	if e.Name = maskedName(c, e.Name); e.Effect == EffectCancel || e.Effect == EffectControl {
 		return e, nil
 	}
 	req, ref := rules.Judge(x.parser(rec.Topic, rules.Rules), rec)
