@@ -17,3 +17,7 @@ podLabels: {team: payments, app.kubernetes.io/name: ignored}
 podSecurityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}
 dlq: {enabled: true, postgresSecret: incidents}
 replay: {enabled: true, args: [orders-dlq]}
+config:
+  kafka:
+    tls: {enabled: true}
+    sasl: {mechanism: aws-msk-iam, aws: {region: eu-west-1}}
