@@ -51,10 +51,10 @@ func (f Format) restrict(s *Set) *Set {
 	for i := range s.segments {
 		// It was restored from ds2. The earliest horizon calls nothing done that is pending.
 		if seg := &s.segments[i]; seg.hasManyLanes() {
-			for _, l := range seg.lanes {
+			for _, l := range seg.horizons() {
 				seg.horizon = earlier(seg.horizon, l.done)
 			}
-			seg.lanes = nil
+			seg.lanes = seg.lanes[:len(seg.lanes)-len(seg.horizons())]
 		}
 		s.segments[i].dropPartitioners()
 	}

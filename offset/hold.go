@@ -107,7 +107,7 @@ func (t *Tracker) Keep(offset int64) {
 // It is held by its timestamp, but other rules give it a due time that may be outside the hold.
 // Commits therefore list it while it is pending, and horizons written under other rules ignore it.
 func (t *Tracker) MarkHeldRefusal(offset int64) {
-	if offset >= t.next {
+	if n := len(t.refusals); offset >= t.next && (n == 0 || t.refusals[n-1] != offset) {
 		t.refusals = append(t.refusals, offset)
 	}
 }

@@ -73,7 +73,7 @@ func (s *segment) info(lay layout) SegmentInfo {
 		h := s.horizon
 		info.Horizon = &h
 	}
-	for _, l := range s.lanes {
+	for _, l := range s.horizons() {
 		info.Lanes = append(info.Lanes, LaneInfo{Lane: l.id, Horizon: l.done})
 	}
 	for k := range blockKinds {

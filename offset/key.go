@@ -65,7 +65,7 @@ func earlier(a, b Key) Key {
 }
 
 // refusedLane is the lane of refused records. It never gets a horizon of its own: under
-// other rules the record may not be refused and would be looked up in another lane.
+// other rules the record may not be refused and would be looked up in another lane. See rereadMark.
 const refusedLane uint64 = 0
 
 // LaneOf names the lane of a target topic: 64-bit FNV-1a, the same in every process.

@@ -31,7 +31,7 @@ func (t *Tracker) lagging(horizon Key) ([]laneGain, int) {
 		}
 	}
 	lagging := len(gains)
-	if lagging >= maxLanes {
+	if lagging >= maxLanes-t.marks() {
 		gains = t.most(gains)
 	}
 	t.crowded = len(gains) < lagging
@@ -47,7 +47,7 @@ func (t *Tracker) most(gains []laneGain) []laneGain {
 	slices.SortFunc(gains, func(a, b laneGain) int {
 		return cmp.Or(cmp.Compare(b.gain, a.gain), cmp.Compare(a.lane.id, b.lane.id))
 	})
-	lanes, parts := t.ownLanes-1, maxParts // One is left for the held ones.
+	lanes, parts := t.ownLanes-1-t.marks(), maxParts // One is left for the held ones.
 	return slices.DeleteFunc(gains, func(g laneGain) bool {
 		left := &lanes
 		if g.lane.part != nil {
@@ -74,7 +74,7 @@ func (t *Tracker) current(horizon Key) segment {
 		return seg
 	}
 	gains, _ := t.lagging(seg.horizon)
-	seg.lanes = t.holdLanes(seg.lanes)
+	seg.lanes = t.markRereads(t.holdLanes(seg.lanes), t.low)
 	divided := t.open.divided()
 	offsets := t.sorter.offsets[:0]
 	for _, g := range gains {
@@ -133,14 +133,14 @@ func (t *Tracker) Snapshot() *Set {
 func (t *Tracker) Memory() *Set {
 	s := t.set(t.done)
 	if t.start < t.low {
-		s.segments = append(s.segments, segment{from: t.start, to: t.low, horizon: t.done})
+		s.segments = append(s.segments, segment{from: t.start, to: t.low, horizon: t.done, lanes: t.markRereads(nil, t.start)})
 	}
 	return s
 }
 
 // set is what is known to be done above the watermark, up to a horizon.
 func (t *Tracker) set(horizon Key) *Set {
-	s := &Set{TopicID: t.id, Offset: t.low, Fingerprint: t.rules, Nonce: t.nonce, Hold: t.Hold()}
+	s := &Set{TopicID: t.id, Offset: t.low, Fingerprint: t.fingerprint(), Nonce: t.nonce, Hold: t.Hold()}
 	s.Floor, s.receipts = t.cancels.floor, t.cancels.receipts
 	cur := t.current(horizon)
 	if cur.from < cur.to && (cur.horizon != noKey || len(cur.done) > 0) {

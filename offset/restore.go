@@ -15,16 +15,17 @@ func (t *Tracker) Restore(primary *Set, also ...*Set) {
 		return
 	}
 	sets := slices.DeleteFunc(append([]*Set{primary}, also...), func(s *Set) bool { return s == nil || !s.TopicID.Matches(t.id) })
-	if slices.ContainsFunc(sets, func(s *Set) bool { return s.Fingerprint == t.rules^extendedMark }) {
+	if slices.ContainsFunc(sets, func(s *Set) bool { return s.SameDues(t.rules) && s.Fingerprint>>32 == (t.rules^extendedMark)>>32 }) {
 		t.MarkExtended()
 	}
 	for _, s := range sets {
 		if s.Floor > t.cancels.floor {
 			t.cancels.floor, t.cancels.receipts = s.Floor, s.receipts
 		}
+		t.rereads.restoredMoved = t.rereads.restoredMoved || uint32(s.Fingerprint) == uint32(t.rules)^laterMark
 		for _, seg := range s.segments {
-			seg.stale = seg.stale || uint32(s.Fingerprint) != uint32(t.rules)
-			seg.lenient = seg.lenient || s.Fingerprint != t.rules
+			seg.stale = seg.stale || !s.SameDues(t.rules)
+			seg.lenient = seg.lenient || !s.SameDues(t.rules) || s.Fingerprint>>32 != t.rules>>32
 			t.old = append(t.old, seg)
 		}
 	}
@@ -37,7 +38,7 @@ func (t *Tracker) Restore(primary *Set, also ...*Set) {
 		// and is not after all that is thereby known to have left has left too: Read
 		// puts it into open.
 		t.popped = later(t.popped, t.old[i].greatest())
-		for _, l := range t.old[i].lanes {
+		for _, l := range t.old[i].horizons() {
 			t.open.pin(l.id)
 		}
 		for _, p := range t.old[i].parts {
@@ -70,6 +71,10 @@ func (t *Tracker) wasDone(k Key, lane uint64, at Placement, fromRules bool) bool
 			break
 		}
 		seg.trim(k.Offset)
+		k, lane, fromRules, refused := k, lane, fromRules, refused
+		if f := t.rereads.former; t.rereads.end == k.Offset+1 && !seg.marked() {
+			k.Due, lane, fromRules, refused = f.Due, f.Lane, f.FromRules, refused && k.Due != Refused || f.Due == Refused
+		}
 		if seg.isDone(k, lane, at, fromRules && seg.rulesDiffer(refused)) {
 			return true
 		}

@@ -61,7 +61,7 @@ func (s *Set) Reached() int64 {
 
 // bound is the horizon that counts for a lane.
 func (s *segment) bound(lane uint64) Key {
-	if len(s.lanes) == 0 {
+	if len(s.lanes) == 0 || lane == refusedLane {
 		return s.horizon
 	}
 	i, ok := slices.BinarySearchFunc(s.lanes, lane, func(l laneHorizon, id uint64) int {

@@ -43,6 +43,7 @@ type Tracker struct {
 	left     departures
 
 	cancels  cancels
+	rereads  rereads
 	extended bool // see MarkExtended
 	format   Format
 	ownLanes int  // how many lanes may have a horizon of their own
