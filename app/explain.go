@@ -114,7 +114,8 @@ func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
 	if e.Name = maskedName(c, e.Name); e.Effect == EffectCancel || e.Effect == EffectControl {
 		return e, nil
 	}
-	req, ref := rules.Judge(x.parser(rec.Topic, rules.Rules), rec)
+	parser := x.parser(rec.Topic, rules.Rules)
+	req, ref := rules.Judge(parser, rec)
 	if ref == nil && req.Conflict != nil {
 		ref, e.Due, e.DueMS = req.Conflict, new(safejson.Time(req.Due)), req.Due
 	}
@@ -124,7 +125,11 @@ func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
 	}
 	base, due := safejson.Time(req.Base), safejson.Time(req.Due)
 	e.Base, e.Due, e.DueMS = &base, &due, req.Due
-	e.BaseFrom = baseFrom(src, rec)
+	found := parser.Last()
+	e.BaseFrom = baseFrom(src, rec, found)
+	if found.Swapped != "" {
+		e.Notes = append(e.Notes, found.SwappedHint())
+	}
 	e.Target, e.Attempt, e.Hops = req.Target, req.Attempt, req.Hops
 	e.expiry(rules.Rules, rec, &req)
 	if req.Excused > 0 {
@@ -220,8 +225,10 @@ func (e *Explanation) place(rec *delay.Record) {
 }
 
 // baseFrom names what the base time is, for people.
-func baseFrom(src *config.Source, rec *delay.Record) string {
+func baseFrom(src *config.Source, rec *delay.Record, found delay.Findings) string {
 	switch {
+	case found.FromFailure:
+		return "the time of the failure, because the record's timestamp is older"
 	case src.Base == "origin-time" && hasHeader(rec, delay.HeaderOriginTime):
 		return "the header " + delay.HeaderOriginTime
 	case rec.AppendTime:

@@ -14,10 +14,11 @@ const (
 	KafkaConnect
 	SmallRye
 	// And those that are only read: what retry topics of Spring Kafka and SmallRye have
-	// instead, and what brokers write for share groups (KIP-1191).
+	// instead, what brokers write for share groups (KIP-1191), and Kafka Streams (KIP-1034).
 	springRetry
 	smallRyeRetry
 	shareGroup
+	kafkaStreams
 )
 
 var dialectNames = [...]string{
@@ -211,6 +212,13 @@ var terms = []term{
 	{name: "__dlq.errors.group", dialect: shareGroup, fact: failedGroup},
 	{name: "__dlq.errors.delivery.count", dialect: shareGroup, fact: failures, form: asDecimal},
 	{name: "__dlq.errors.message", dialect: shareGroup, fact: errorMessage},
+
+	{name: "__streams.errors.topic", dialect: kafkaStreams, fact: bornTopic, first: true},
+	{name: "__streams.errors.partition", dialect: kafkaStreams, fact: bornPartition, form: asDecimal, first: true},
+	{name: "__streams.errors.offset", dialect: kafkaStreams, fact: bornOffset, form: asDecimal, first: true},
+	{name: "__streams.errors.exception", dialect: kafkaStreams, fact: errorClass},
+	{name: "__streams.errors.message", dialect: kafkaStreams, fact: errorMessage},
+	{name: "__streams.errors.stacktrace", dialect: kafkaStreams, fact: errorStack},
 }
 
 // termsOfBirth are the first of them: ours that say where the record was born.

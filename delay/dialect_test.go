@@ -122,10 +122,7 @@ func TestMalformedValuesOfOtherDialectsCondemnOnRetrySourcesOnly(t *testing.T) {
 		{"retry_topic-attempts", be32(-1), "retry_topic-attempts -1 is negative"},
 		{"retry_topic-backoff-timestamp", "1790000000000", `retry_topic-backoff-timestamp "1790000000000" is no big-endian`},
 		{"retry_topic-backoff-timestamp", bigInt(1_790_000_000), "retry_topic-backoff-timestamp 1790000000 is below 10^12"},
-		{"retry_topic-original-timestamp", be64(-1), "retry_topic-original-timestamp -1 is negative"},
 		{"retry.count", "many", `retry.count "many" is not decimal digits`},
-		{"error.timestamp", "yesterday", `error.timestamp "yesterday" is not decimal digits`},
-		{"error.timestamp", "9223372036854775808", "is beyond 2^63-1"},
 		{"delayed-retry-count", "-1", `delayed-retry-count "-1" is not decimal digits`},
 	} {
 		t.Run(tt.name+" "+tt.value, func(t *testing.T) {

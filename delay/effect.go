@@ -103,7 +103,7 @@ func (f *lifecycleFields) effect(rec *Record) (e Effect, problem string) {
 
 // read returns whether the record is named and when it expires. Its refusals are FromRules, because
 // the first release accepts such records (see offset.Tracker.MarkExtended).
-func (f *lifecycleFields) read(rec *Record) (named bool, expires int64, ref *Refusal) {
+func (f *lifecycleFields) read(rec *Record, order Integers) (named bool, expires int64, ref *Refusal) {
 	e, problem := f.effect(rec)
 	named = e.Kind == Replaces
 	switch {
@@ -116,7 +116,7 @@ func (f *lifecycleFields) read(rec *Record) (named bool, expires int64, ref *Ref
 	case f.expires == nil:
 		return named, 0, nil
 	}
-	expires, kind, ref := readTime(HeaderDelayExpiresAt, f.expires.Value)
+	expires, kind, ref := (&numbers{order: order}).time(HeaderDelayExpiresAt, f.expires.Value)
 	switch {
 	case ref != nil:
 		return named, 0, malformedHere(ref.Detail)

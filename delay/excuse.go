@@ -65,9 +65,9 @@ func (e excuses) append(b []byte) []byte {
 	return strconv.AppendInt(append(b, '/'), int64(e.last), 10)
 }
 
-// leniently reads a count, and 0 where there is none.
+// leniently reads a count that the scheduler wrote, and 0 where there is none.
 func leniently(v []byte) int32 {
-	n, kind := readInteger(v)
+	n, kind := (&numbers{released: true}).integer(v)
 	switch {
 	case kind == overflow:
 		return math.MaxInt32

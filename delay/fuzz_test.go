@@ -3,8 +3,11 @@ package delay_test
 import (
 	"bytes"
 	"encoding/binary"
+	"math"
 	"math/big"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -32,6 +35,7 @@ func FuzzParse(f *testing.F) {
 	for _, v := range []string{
 		"5000", `"5000"`, be64(5000), be32(5000), "12345678", "1e30", "-100", "50ms", "9223372036854775808", "9223372036855",
 		"1790000000000", "1790000000", "", "\x80", be64(-1), "\x005\x000\x000\x000",
+		"500\n", " 500", "500.0", "1.79E12", "30.000", "\"5\"\r\n", "500\x00",
 	} {
 		f.Add([]byte(v), []byte("1790000100000"), []byte("1790000200000"), []byte("a"), []byte("1"), uint16(0x39), base)
 		f.Add([]byte(v), []byte(v), []byte(v), []byte("a-delay"), []byte(v), uint16(0xffff), base)
@@ -39,6 +43,9 @@ func FuzzParse(f *testing.F) {
 		f.Add([]byte("1"), []byte("1"), []byte("1"), []byte(v), []byte(v), uint16(0xf6ff), base)
 	}
 	f.Fuzz(func(t *testing.T, ms, next, deliver, target, count []byte, bits uint16, timestamp int64) {
+		if dateLike.Match(next) || dateLike.Match(deliver) {
+			t.Skip("FuzzDate has these")
+		}
 		hs := fuzzHeaders(bits, ms, next, deliver, target, count)
 		rec := &delay.Record{Topic: "a-retry", Timestamp: timestamp, Headers: hs}
 		rules := fuzzRules(bits)
@@ -102,7 +109,8 @@ func checkRefusal(t *testing.T, rec *delay.Record, ref *delay.Refusal) {
 	require.Contains(t, delay.Reasons(), ref.Reason)
 	requireOneLine(t, ref.Detail)
 	if ref.FromRules {
-		require.False(t, anyMalformed(rec), "a malformed due header is condemned whatever the rules: %s", ref.Detail)
+		anyBinary := slices.ContainsFunc(rec.Headers, func(h delay.Header) bool { return isBinary(h.Value) })
+		require.False(t, anyMalformed(rec) && !anyBinary, "a malformed due header is condemned whatever the rules: %s", ref.Detail)
 		return
 	}
 	require.True(t, rec.Timestamp < 0 || anyMalformed(rec), ref.Detail)
@@ -163,25 +171,44 @@ func last(rec *delay.Record, name string) (v []byte, ok bool) {
 	return nil, false
 }
 
+var (
+	looseNumber = regexp.MustCompile(`^\+?[0-9]+(\.[0-9]+)?([eE]\+?0*([0-9]|[1-3][0-9]|40))?$`)
+	thousands   = regexp.MustCompile(`^\+?[0-9]{1,3}\.([0-9]{3}|[0-9]*[1-9][0-9]*)$`)
+	dateLike    = regexp.MustCompile(`[0-9]{4}-`)
+)
+
+func isBinary(v []byte) bool {
+	return (len(v) == 4 || len(v) == 8) && bytes.ContainsFunc(v, func(c rune) bool { return c < ' ' || c > '~' })
+}
+
 // reference reads an integer the slow way; nil: it is none.
 func reference(v []byte) *big.Int {
-	text := bytes.IndexFunc(v, func(c rune) bool { return c < ' ' || c > '~' }) < 0
-	switch {
-	case !text && len(v) == 4:
-		return big.NewInt(int64(int32(binary.BigEndian.Uint32(v))))
-	case !text && len(v) == 8:
-		return big.NewInt(int64(binary.BigEndian.Uint64(v)))
-	case !text:
-		return nil
+	var asBinary *big.Int
+	if isBinary(v) && len(v) == 4 {
+		asBinary = big.NewInt(int64(int32(binary.BigEndian.Uint32(v))))
+	} else if isBinary(v) {
+		asBinary = big.NewInt(int64(binary.BigEndian.Uint64(v)))
 	}
-	if len(v) > 2 && v[0] == '"' && v[len(v)-1] == '"' {
-		v = v[1 : len(v)-1]
+	unquote := func(s string) string {
+		if len(s) > 1 && s[0] == '"' && s[len(s)-1] == '"' {
+			return s[1 : len(s)-1]
+		}
+		return s
 	}
-	if len(v) == 0 || bytes.Trim(v, "0123456789") != nil && len(bytes.Trim(v, "0123456789")) > 0 {
-		return nil
+	if s := unquote(string(v)); s != "" && strings.Trim(s, "0123456789") == "" {
+		n, _ := new(big.Int).SetString(s, 10)
+		return n
 	}
-	n, _ := new(big.Int).SetString(string(v), 10)
-	return n
+	s := strings.Trim(unquote(strings.Trim(strings.TrimSuffix(string(v), "\x00"), " \t\r\n")), " \t\r\n")
+	if len(s) > 40 || !looseNumber.MatchString(s) || thousands.MatchString(s) || asBinary != nil && asBinary.Int64()%1000 == 0 {
+		return asBinary
+	}
+	r, _ := new(big.Rat).SetString(s)
+	n, rest := new(big.Int).QuoRem(r.Num(), r.Denom(), new(big.Int))
+	if n.Cmp(big.NewInt(math.MaxInt64)) >= 0 {
+		return asBinary
+	}
+	return n.Add(n, big.NewInt(int64(rest.Sign())))
 }
 
 // FuzzPack packs arbitrary records. Properties:

@@ -1,6 +1,7 @@
 package delay
 
 import (
+	"bytes"
 	"encoding/binary"
 	"slices"
 )
@@ -12,6 +13,8 @@ type history struct {
 	// foreign says that a dialect other than ours tells something.
 	foreign  bool
 	failedIn failedIn
+	// lastFailure is the last header with a failure time. Some consumers append one at each failure.
+	lastFailure telling
 }
 
 // telling is a header that counts, with its value. Without a term nothing is told.
@@ -20,10 +23,18 @@ type telling struct {
 	value []byte
 }
 
-func (h *history) read(headers []Header) {
+func (h *history) read(headers []Header) { h.readAs(headers, new(numbers)) }
+
+// readAs notes in n whether a header is one that the first release does not know, and skips it if n reads like that release.
+func (h *history) readAs(headers []Header, n *numbers) {
 	*h = history{}
 	for i := range headers {
-		h.add(&headers[i])
+		t := termNamed[string(headers[i].Key)]
+		if t == nil || n.released && t.dialect == kafkaStreams {
+			continue
+		}
+		n.Reread = n.Reread || t.dialect == kafkaStreams
+		h.take(t, headers[i].Value)
 	}
 }
 
@@ -41,6 +52,12 @@ func (h *history) take(t *term, value []byte) {
 	h.foreign = h.foreign || t.dialect != NoDialect && t.fact < lastRetry
 	if t.fact == bornTopic || t.fact == previousTopic {
 		h.failedIn.take(t, value)
+	}
+	switch {
+	case t.fact == firstFailure:
+		h.lastFailure = telling{t, value}
+	case t.fact == errorClass && t.dialect == kafkaStreams: // Some versions write Throwable.toString.
+		value, _, _ = bytes.Cut(value, []byte(":"))
 	}
 	now := &h.told[t.fact]
 	if now.term == nil || t.rank < now.term.rank || t == now.term && !t.first {
@@ -105,8 +122,12 @@ func (h *history) bornByUs() bool {
 // count reads a number of at least 0, which is that of the failures or a place; the kind
 // is whole or overflow.
 func (t *telling) count() (int64, integerKind, *Refusal) {
+	return t.countAs(&numbers{order: eitherOrder})
+}
+
+func (t *telling) countAs(as *numbers) (int64, integerKind, *Refusal) {
 	if t.term.form == asDecimal {
-		return readCount(t.term.name, t.value)
+		return as.count(t.term.name, t.value)
 	}
 	n, kind := readBigEndian(t.value)
 	if kind == unreadable {
@@ -130,8 +151,12 @@ func (t *telling) number() int64 {
 
 // time reads a time in epoch ms; the kind is whole or overflow.
 func (t *telling) time() (int64, integerKind, *Refusal) {
+	return t.timeAs(&numbers{order: eitherOrder})
+}
+
+func (t *telling) timeAs(as *numbers) (int64, integerKind, *Refusal) {
 	if t.term.form == asDecimal {
-		return readTime(t.term.name, t.value)
+		return as.time(t.term.name, t.value)
 	}
 	n, kind := readBigEndian(t.value)
 	if kind == unreadable {

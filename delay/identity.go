@@ -22,7 +22,12 @@ func appendPosition(b []byte, topic string, partition int32, offset int64) []byt
 // RetryIdentity is the same for all attempts of a record whose headers say where
 // it was born, whichever retry topics it passes; else it is its own position's.
 // It spreads retries: it is no key, two records may have the same.
-func RetryIdentity(rec *Record) uint64 {
+func RetryIdentity(rec *Record) uint64 { return retryIdentity(rec, false) }
+
+// RetryIdentity is the function of that name, for the headers that this parser knows.
+func (p *Parser) RetryIdentity(rec *Record) uint64 { return retryIdentity(rec, p.numbers.released) }
+
+func retryIdentity(rec *Record, released bool) uint64 {
 	var topic, partition, offset []byte
 	for i := range rec.Headers {
 		h := &rec.Headers[i]
@@ -44,7 +49,7 @@ func RetryIdentity(rec *Record) uint64 {
 		return uint64(h.bytes(topic).bytes(partition).bytes(offset))
 	}
 	var past history
-	past.read(rec.Headers)
+	past.readAs(rec.Headers, &numbers{released: released})
 	if partition, offset := past.birth(bornPartition), past.birth(bornOffset); partition != nil && offset != nil && len(offset.value) > 0 {
 		return uint64(h.bytes(past.of(bornTopic).value).bytes(partition.value).bytes(offset.value))
 	}

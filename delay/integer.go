@@ -1,10 +1,34 @@
 package delay
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math"
 	"strconv"
 )
+
+// Integers is how a source's headers hold numbers that are not text.
+type Integers uint8
+
+// The encodings of numbers.
+const (
+	BigEndian Integers = iota
+	LittleEndian
+	TextOnly
+	// eitherOrder is for readers without a source, such as the DLQ tools. They take the plausible order.
+	eitherOrder
+)
+
+// IntegersNamed returns the encoding with this name in the configuration, or BigEndian.
+func IntegersNamed(name string) Integers {
+	switch name {
+	case "little-endian":
+		return LittleEndian
+	case "text":
+		return TextOnly
+	}
+	return BigEndian
+}
 
 // integerKind says what a header's value is as an integer.
 type integerKind uint8
@@ -16,23 +40,95 @@ const (
 	unreadable                    // none
 )
 
-// readInteger reads decimal text, with or without JSON quotes, or a big-endian
-// integer of 4 or 8 bytes. What is printable is text and never binary: "1e30",
-// "10.5" and "50ms" are legal int32s of nine days and more.
+// numbers reads the numbers and times of one record, and notes what it met.
+type numbers struct {
+	order    Integers
+	released bool // see Parser.Released
+	binary   bool // a value is one that another order reads differently
+	Findings
+}
+
+// readInteger reads a number that decides no due time.
 func readInteger(v []byte) (int64, integerKind) {
-	if !printable(v) {
-		switch len(v) {
-		case 4:
-			return int64(int32(binary.BigEndian.Uint32(v))), whole
-		case 8:
-			return int64(binary.BigEndian.Uint64(v)), whole
+	return (&numbers{order: eitherOrder}).integer(v)
+}
+
+// integer reads decimal text, or a binary integer of 4 or 8 bytes. What is printable is text
+// and never binary: "1e30", "10.5" and "50ms" are legal int32s of nine days and more.
+func (n *numbers) integer(v []byte) (int64, integerKind) {
+	if value, kind := readDecimal(unquoted(v)); kind != unreadable {
+		return value, kind
+	}
+	value, isBinary := n.order.read(v)
+	// A whole number of seconds is no chance, so it outweighs a tab beside digits.
+	if !n.released && (!isBinary || value%1000 != 0 || n.order == TextOnly) {
+		if loose, kind := readLoose(n.unpadded(v)); kind != unreadable {
+			n.Reread = true
+			return loose, kind
 		}
+	}
+	if n.binary = n.binary || isBinary; !isBinary || n.order == TextOnly {
 		return 0, unreadable
 	}
-	if n := len(v); n >= 2 && v[0] == '"' && v[n-1] == '"' {
-		v = v[1 : n-1]
+	return value, whole
+}
+
+// read reads a binary integer, if v can be one.
+func (o Integers) read(v []byte) (value int64, ok bool) {
+	if len(v) != 4 && len(v) != 8 || printable(v) {
+		return 0, false
 	}
-	return readDecimal(v)
+	little := o == LittleEndian || o == eitherOrder && startsLow(v)
+	switch {
+	case len(v) == 4 && little:
+		return int64(int32(binary.LittleEndian.Uint32(v))), true
+	case len(v) == 4:
+		return int64(int32(binary.BigEndian.Uint32(v))), true
+	case little:
+		return int64(binary.LittleEndian.Uint64(v)), true
+	}
+	return int64(binary.BigEndian.Uint64(v)), true
+}
+
+// startsLow reports whether a binary count, offset or time is plausible only as little-endian.
+func startsLow(v []byte) bool {
+	if len(v) == 4 {
+		return v[0] != 0 && v[1]|v[2]|v[3] == 0
+	}
+	return v[0]|v[1] != 0 && v[6]|v[7] == 0
+}
+
+// swapped returns the little-endian value of a header that is read as big-endian, if that is the
+// more plausible one. One in 2,000 arbitrary 4-byte delays looks swapped by chance.
+func (n *numbers) swapped(v []byte) (little int64, ok bool) {
+	big, isBinary := BigEndian.read(v)
+	if !isBinary || n.order != BigEndian || n.released {
+		return 0, false
+	}
+	little, _ = LittleEndian.read(v)
+	if len(v) == 8 {
+		return little, startsLow(v)
+	}
+	if big < 0 { // Nobody means a delay of minus weeks.
+		return little, little > 0 && big < -1<<24
+	}
+	return little, little > 0 && (startsLow(v) || big%1000 != 0 && (little%1000 == 0 || little <= math.MaxUint16))
+}
+
+// unpadded removes white space, and the terminator of a C string. In little-endian that is a high byte.
+func (n *numbers) unpadded(v []byte) []byte {
+	if n.order != LittleEndian {
+		v = bytes.TrimSuffix(v, []byte{0})
+	}
+	const space = " \t\r\n"
+	return bytes.Trim(unquoted(bytes.Trim(v, space)), space)
+}
+
+func unquoted(v []byte) []byte {
+	if n := len(v); n >= 2 && v[0] == '"' && v[n-1] == '"' {
+		return v[1 : n-1]
+	}
+	return v
 }
 
 func readDecimal(v []byte) (int64, integerKind) {
@@ -77,13 +173,37 @@ func printable(v []byte) bool {
 	return true
 }
 
-// readCount reads an integer of at least 0; the kind is whole or overflow.
-func readCount(name string, v []byte) (int64, integerKind, *Refusal) {
-	n, kind := readInteger(v)
+// delay reads an integer of at least 0; the kind is whole or overflow.
+func (n *numbers) delay(name string, v []byte) (int64, integerKind, *Refusal) {
+	value, kind := n.read(name, v)
 	if kind == unreadable {
-		return 0, kind, malformed(name + " " + show(v) + unreadableWhy(v))
+		return 0, kind, malformed(name + " " + show(v) + n.unreadableWhy(v))
 	}
-	return n, kind, checkCount(name, n)
+	return value, kind, checkCount(name, value)
+}
+
+// count is delay for a number of attempts or hops, which no record has millions of.
+func (n *numbers) count(name string, v []byte) (int64, integerKind, *Refusal) {
+	value, kind, ref := n.delay(name, v)
+	if ref == nil && value > math.MaxUint16 && n.Swapped == name {
+		n.Reread = true
+		ref = malformed(name + " " + decimal(value) + " is too large for a count")
+	}
+	return value, kind, ref
+}
+
+// read is integer for a named header, and notes whether it looks byte-swapped.
+func (n *numbers) read(name string, v []byte) (int64, integerKind) {
+	earlier := n.binary
+	n.binary = false
+	value, kind := n.integer(v)
+	if n.binary {
+		if little, ok := n.swapped(v); ok {
+			n.Swapped, n.LittleEndian = name, little
+		}
+	}
+	n.binary = n.binary || earlier
+	return value, kind
 }
 
 func checkCount(name string, n int64) *Refusal {
@@ -93,56 +213,23 @@ func checkCount(name string, n int64) *Refusal {
 	return nil
 }
 
-// readTime reads an absolute time in epoch ms; the kind is whole or overflow.
-func readTime(name string, v []byte) (int64, integerKind, *Refusal) {
-	n, kind := readInteger(v)
-	if kind == unreadable {
-		return 0, kind, malformed(name + " " + show(v) + unreadableWhy(v))
-	}
-	return n, kind, checkTime(name, n, kind)
-}
-
-func checkTime(name string, n int64, kind integerKind) *Refusal {
-	switch {
-	case kind == whole && n < 0:
-		return malformed(name + " " + decimal(n) + " is negative")
-	case kind == whole && n < leastTime:
-		return malformed(name + " " + decimal(n) + " is below 10^12: expected are epoch milliseconds, not seconds")
-	}
-	return nil
-}
-
-func unreadableWhy(v []byte) string {
+func (n *numbers) unreadableWhy(v []byte) string {
+	_, isBinary := n.order.read(v)
 	switch {
 	case len(v) == 0:
 		return " is no integer"
+	case isBinary:
+		return " is binary, and the source has integers: text"
+	case ambiguous(n.unpadded(v)):
+		return " is ambiguous, because it may be seconds or the point may separate thousands: send whole milliseconds"
 	case len(v) == 4 && printable(v):
 		return " is not decimal digits, and four printable bytes are never read as a binary integer: send text or 8 bytes"
 	case printable(v):
 		return " is not decimal digits"
+	case n.order == LittleEndian:
+		return " is neither decimal digits nor a little-endian integer of 4 or 8 bytes"
 	}
 	return " is neither decimal digits nor a big-endian integer of 4 or 8 bytes"
 }
 
 func decimal(n int64) string { return strconv.FormatInt(n, 10) }
-
-// Integers is how a source's headers hold numbers that are not text.
-type Integers uint8
-
-// The encodings of numbers.
-const (
-	BigEndian Integers = iota
-	LittleEndian
-	TextOnly
-)
-
-// IntegersNamed returns the encoding with this name in the configuration, or BigEndian.
-func IntegersNamed(name string) Integers {
-	switch name {
-	case "little-endian":
-		return LittleEndian
-	case "text":
-		return TextOnly
-	}
-	return BigEndian
-}

@@ -24,20 +24,27 @@ func TestEveryMalformedFormHasItsDetail(t *testing.T) {
 		{"delay-ms", `'5000'`, `is not decimal digits`},
 		{"delay-ms", "-100", `delay-ms "-100" is not decimal digits, and four printable bytes are never read as a binary integer: send text or 8 bytes`},
 		{"delay-ms", "1e30", "send text or 8 bytes"},
-		{"delay-ms", "10.5", "send text or 8 bytes"},
 		{"delay-ms", "50ms", "send text or 8 bytes"},
 		{"delay-ms", `"5a"`, "send text or 8 bytes"},
 		{"delay-ms", "    ", "send text or 8 bytes"},
-		{"delay-ms", "+5000", `delay-ms "+5000" is not decimal digits`},
-		{"delay-ms", " 5000", "is not decimal digits"},
-		{"delay-ms", "5000 ", "is not decimal digits"},
 		{"delay-ms", "5_000", "is not decimal digits"},
 		{"delay-ms", "0x1388", "is not decimal digits"},
 		{"delay-ms", "-1", "is not decimal digits"},
-		{"delay-ms", "5000.000", "is not decimal digits"},
+		{"delay-ms", "30.000", "the point may separate thousands"},
+		{"delay-ms", "10.5", "it may be seconds"},
+		{"delay-ms", "30,000", "is not decimal digits"},
+		{"delay-ms", "-0.5", "is not decimal digits"},
+		{"delay-ms", "5e-1", "is not decimal digits"},
+		{"delay-ms", "NaN", "is not decimal digits"},
+		{"deliver-at", "2026-12-24T10:00:00", "has no time zone: add Z or an offset"},
+		{"deliver-at", "2026-12-24 10:00", "has no time zone"},
+		{"deliver-at", "2026-12-24T10:00:00[Europe/Berlin]", "has no time zone"},
+		{"deliver-at", "2026-12-24", "write it like 2026-12-24T09:00:00Z"},
+		{"deliver-at", "2026-02-30T10:00:00Z", "nor a valid RFC 3339 time"},
+		{"deliver-at", "0001-01-01T00:00:00Z", "before September 2001"},
+		{"deliver-at", "1790000000.5", "is below 10^12"},
 		{"delay-ms", "12345678901234567890123x", "is not decimal digits"},
 		{"delay-ms", "PT30M", "is not decimal digits"},
-		{"delay-ms", "5000\n", `delay-ms 0x353030300a ` + neither},
 		{"delay-ms", "\x80", "delay-ms 0x80 " + neither},
 		{"delay-ms", "\x00\x01", neither},
 		{"delay-ms", "\x00\x00\x13", neither},
@@ -51,11 +58,9 @@ func TestEveryMalformedFormHasItsDetail(t *testing.T) {
 		{"deliver-at", "0", "is below 10^12"},
 		{"deliver-at", be32(1_790_000_000), "deliver-at 1790000000 is below 10^12"},
 		{"deliver-at", be64(-1), "deliver-at -1 is negative"},
-		{"deliver-at", "2026-09-21T00:00:00Z", "deliver-at \"2026-09-21T00:00:00Z\" is not decimal digits"},
 		{"next-retry-time", "soon", "send text or 8 bytes"},
 		{"next-retry-time", "", "next-retry-time \"\" is no integer"},
 		{"next-retry-time", "1790000000", "next-retry-time 1790000000 is below 10^12"},
-		{"next-retry-time", "1790000000000.5", "is not decimal digits"},
 	} {
 		t.Run(tt.name+"="+tt.value[:min(len(tt.value), 20)], func(t *testing.T) {
 			for _, r := range []*delay.Rules{delayRules(), retryRules()} {
@@ -63,7 +68,7 @@ func TestEveryMalformedFormHasItsDetail(t *testing.T) {
 				require.Equal(t, delay.ReasonMalformedHeader, ref.Reason)
 				require.Contains(t, ref.Detail, tt.detail)
 				require.True(t, strings.HasPrefix(ref.Detail, tt.name))
-				require.False(t, ref.FromRules, "no configuration takes it")
+				require.Equal(t, isBinary([]byte(tt.value)), ref.FromRules, "only another byte order can take it")
 			}
 		})
 	}

@@ -1,6 +1,7 @@
 package delay
 
 import (
+	"bytes"
 	"math"
 	"time"
 )
@@ -56,10 +57,6 @@ const (
 	HeaderReplayTime   = "replay-time"
 )
 
-// leastTime is the least absolute time that is believed, in epoch ms (September
-// 2001). What is below it is seconds.
-const leastTime = 1_000_000_000_000
-
 // Request is what a record asks for.
 type Request struct {
 	// Due is in epoch ms and may be past, which means now. Without HasDue, which is
@@ -97,17 +94,21 @@ type Request struct {
 
 // Parser reads the records of one partition. It is not for concurrent use.
 type Parser struct {
+	topic         string
 	rules         *Rules
 	maxDelay      int64 // ms
 	fixedDelay    int64 // ms
 	defaultTarget string
 	targets       targets
 	past          history // of the record being read
+	numbers       numbers // as well
+	released      *Parser
 }
 
 // NewParser makes the parser of one partition of a topic.
 func NewParser(topic string, r *Rules) *Parser {
 	p := &Parser{
+		topic:      topic,
 		rules:      r,
 		maxDelay:   r.MaxDelay.Milliseconds(),
 		fixedDelay: ceilMilliseconds(r.DelayOf(topic)),
@@ -125,10 +126,11 @@ func NewParser(topic string, r *Rules) *Parser {
 func (p *Parser) Parse(rec *Record) (Request, *Refusal) {
 	var f fields
 	f.collect(rec.Headers)
+	p.numbers = numbers{order: p.rules.Integers, released: p.numbers.released}
 	if f.lifecycle == (lifecycleFields{}) {
 		return p.parse(rec, &f)
 	}
-	named, expires, ref := f.lifecycle.read(rec)
+	named, expires, ref := f.lifecycle.read(rec, p.rules.Integers)
 	if ref != nil {
 		return Request{Named: named}, ref
 	}
@@ -138,16 +140,30 @@ func (p *Parser) Parse(rec *Record) (Request, *Refusal) {
 }
 
 func (p *Parser) parse(rec *Record, f *fields) (Request, *Refusal) {
+	q, ref := p.request(rec, f)
+	switch {
+	case !p.numbers.binary:
+	case ref == nil:
+		q.FromRules = true
+	default:
+		if ref.FromRules = true; p.numbers.Swapped != "" {
+			ref.Detail = oneLine(ref.Detail+"; "+p.numbers.SwappedHint(), maxDetail)
+		}
+	}
+	return q, ref
+}
+
+func (p *Parser) request(rec *Record, f *fields) (Request, *Refusal) {
 	var q Request
 	if rec.Timestamp < 0 {
 		return Request{}, malformed("the record has no timestamp")
 	}
-	times, ref := readTimes(f)
+	times, ref := readTimes(f, &p.numbers)
 	if ref != nil {
 		return Request{}, ref
 	}
 	if p.rules.Retry {
-		p.past.read(rec.Headers)
+		p.past.readAs(rec.Headers, &p.numbers)
 		f.past = &p.past
 		if ref := p.readRetry(rec, f, &q); ref != nil {
 			return Request{}, ref
@@ -156,10 +172,13 @@ func (p *Parser) parse(rec *Record, f *fields) (Request, *Refusal) {
 	if ref := p.readBase(rec, f, &times, &q); ref != nil {
 		return Request{}, ref
 	}
-	if ref := p.readDue(f, &times, &q); ref != nil {
+	if ref := p.readDue(rec, f, &times, &q); ref != nil {
 		return Request{}, ref
 	}
 	if ref := p.readTarget(f, &q); ref != nil {
+		if f.target == nil {
+			ref.Detail += nearMiss(rec.Headers, HeaderTargetTopic)
+		}
 		return Request{}, ref
 	}
 	if f.target == nil {
@@ -245,19 +264,19 @@ type times struct {
 
 // readTimes reads all three: one that is malformed condemns the record even if
 // another would win over it.
-func readTimes(f *fields) (t times, ref *Refusal) {
+func readTimes(f *fields, n *numbers) (t times, ref *Refusal) {
 	if f.next != nil {
-		if t.next, t.nextKind, ref = readTime(HeaderNextRetryTime, f.next.Value); ref != nil {
+		if t.next, t.nextKind, ref = n.time(HeaderNextRetryTime, f.next.Value); ref != nil {
 			return t, ref
 		}
 	}
 	if f.deliver != nil {
-		if t.deliver, t.deliverKind, ref = readTime(HeaderDeliverAt, f.deliver.Value); ref != nil {
+		if t.deliver, t.deliverKind, ref = n.time(HeaderDeliverAt, f.deliver.Value); ref != nil {
 			return t, ref
 		}
 	}
 	if f.delay != nil {
-		if t.delay, t.dKind, ref = readCount(HeaderDelayMS, f.delay.Value); ref != nil {
+		if t.delay, t.dKind, ref = n.delay(HeaderDelayMS, f.delay.Value); ref != nil {
 			return t, ref
 		}
 	}
@@ -270,15 +289,17 @@ func (t *times) absolute() bool { return t.nextKind != absent || t.deliverKind !
 func (p *Parser) readBase(rec *Record, f *fields, t *times, q *Request) *Refusal {
 	q.Base = rec.Timestamp
 	if !p.rules.OriginTime {
+		p.countFromFailure(rec, f, q)
 		return nil
 	}
 	if f.origin == nil {
 		if t.absolute() {
 			return nil // nothing is counted from it, only max_delay is judged by it
 		}
-		return malformedHere("the source counts delays from " + HeaderOriginTime + ", which the record does not have")
+		return malformedHere("the source counts delays from " + HeaderOriginTime + ", which the record does not have" +
+			nearMiss(rec.Headers, HeaderOriginTime))
 	}
-	at, kind, ref := readTime(HeaderOriginTime, f.origin.Value)
+	at, kind, ref := p.numbers.time(HeaderOriginTime, f.origin.Value)
 	if ref != nil {
 		ref.FromRules = true
 		return ref
@@ -292,7 +313,7 @@ func (p *Parser) readBase(rec *Record, f *fields, t *times, q *Request) *Refusal
 
 // readDue picks the due time: next-retry-time, deliver-at, delay-ms, that of another
 // dialect, the source's fixed delay, the retry policy.
-func (p *Parser) readDue(f *fields, t *times, q *Request) *Refusal {
+func (p *Parser) readDue(rec *Record, f *fields, t *times, q *Request) *Refusal {
 	q.HasDue = true
 	switch {
 	case t.nextKind != absent:
@@ -312,7 +333,7 @@ func (p *Parser) readDue(f *fields, t *times, q *Request) *Refusal {
 		return nil
 	}
 	return malformedHere("none of " + HeaderNextRetryTime + ", " + HeaderDeliverAt + ", " + HeaderDelayMS +
-		", and the source has no delay of its own")
+		", and the source has no delay of its own" + nearMiss(rec.Headers, HeaderNextRetryTime, HeaderDeliverAt, HeaderDelayMS))
 }
 
 // at takes an absolute due time. Both times are at least 0, so their difference
@@ -325,7 +346,7 @@ func (p *Parser) at(name string, v []byte, due int64, kind integerKind, q *Reque
 		return outOfRange(name + " " + decimal(due) + " is " + decimal(due-q.Base) + " ms after the base time " +
 			decimal(q.Base) + ", above max_delay " + p.rules.MaxDelay.String())
 	}
-	q.Due = due
+	q.Due, p.numbers.Absolute = due, true
 	return nil
 }
 
@@ -366,6 +387,8 @@ func (r *Rules) MeantForUs(headers []Header) bool {
 			HeaderRetryCount, HeaderFirstFailureTime, HeaderLastErrorClass, HeaderLastErrorMsg, HeaderErrorStack, HeaderTargetGroup,
 			HeaderInitialOffset, HeaderOriginalTopic, HeaderOriginalPartition, HeaderOriginalOffset, HeaderPreviousTopic:
 			ours = true
+		default: // so that it is dead-lettered with the cause, and not ignored
+			ours = ours || bytes.EqualFold(headers[i].Key, []byte(HeaderTargetTopic))
 		}
 	}
 	return ours

@@ -100,7 +100,7 @@ func (p *Parser) readHops(f *fields, q *Request) *Refusal {
 	var hops int64
 	if f.hops != nil {
 		var ref *Refusal
-		if hops, ref = readSaturated(HeaderDelayHops, f.hops.Value); ref != nil {
+		if hops, ref = p.numbers.saturated(HeaderDelayHops, f.hops.Value); ref != nil {
 			ref.FromRules = true
 			return ref
 		}

@@ -38,11 +38,12 @@ const (
 	TroubleBatchTooLarge = "batch_too_large"
 	TroubleBarrier       = "read_barrier"
 	TroubleLanes         = "lagging_lanes"
+	TroubleBackoff       = "backoff_skipped"
 )
 
 // TroubleReasons lists all reasons, so that a metric can show those that are absent.
 func TroubleReasons() []string {
-	return []string{TroubleBudget, TroubleFetch, TroubleCommit, TroubleLease, TroubleGone, TroubleStuck, TroubleJump, TroubleBehind, TroubleHeld, TroubleForeign, TroubleHanging, TroubleGoneRecords, TroublePayload, TroubleBatchTooLarge, TroubleBarrier, TroubleLanes}
+	return []string{TroubleBudget, TroubleFetch, TroubleCommit, TroubleLease, TroubleGone, TroubleStuck, TroubleJump, TroubleBehind, TroubleHeld, TroubleForeign, TroubleHanging, TroubleGoneRecords, TroublePayload, TroubleBatchTooLarge, TroubleBarrier, TroubleLanes, TroubleBackoff}
 }
 
 // Troubles lists what is wrong at the moment.
@@ -102,6 +103,9 @@ func (st *PartitionStatus) troubles(subject string) []Trouble {
 			why = st.payloadErr.Error()
 		}
 		out = append(out, Trouble{TroublePayload, subject, fmt.Sprintf("%d records are due and their payloads are not refetched yet: %s", st.AwaitingPayload, why)})
+	}
+	if st.skipped != "" {
+		out = append(out, Trouble{TroubleBackoff, subject, st.skipped})
 	}
 	if st.gone {
 		out = append(out, Trouble{TroubleGone, subject, "the topic was deleted with records pending"})

@@ -22,12 +22,12 @@ type intake struct {
 	started   bool // a batch was read, so the position is known
 	sawRecord bool // so it is decided whether the partition starts with a hold
 	lifecycle bool // a record had a header that an old member would ignore
-	warned    bool // of a timestamp in the future
 
 	candidate candidate
 	rebuild   rebuild
 	retries   *retries // nil: not a retry source
 	risk      retentionRisk
+	producers producerFaults
 }
 
 func newIntake(sc *scope, start start, r *reader, c *canceller, load *rebuildLoad, advanced func()) *intake {
@@ -36,6 +36,7 @@ func newIntake(sc *scope, start start, r *reader, c *canceller, load *rebuildLoa
 		candidate: candidate{undecided: sc.source.Candidate && sc.claim.Committed < 0 && !start.copied, from: -1},
 		rebuild:   newRebuild(sc, load),
 		retries:   newRetries(sc.metrics, sc.claim.Topic, sc.source),
+		producers: newProducerFaults(sc),
 	}
 }
 
@@ -91,10 +92,10 @@ func (in *intake) advance(store *pending.Store, wall time.Time, boot time.Durati
 	for i := range records {
 		in.add(store, &records[i], now, boot)
 	}
-	return len(r.unread) == 0 && in.endBatch(offsets, boot)
+	return len(r.unread) == 0 && in.endBatch(offsets, now, boot)
 }
 
-func (in *intake) endBatch(offsets *offset.Tracker, boot time.Duration) (rebuilt bool) {
+func (in *intake) endBatch(offsets *offset.Tracker, now int64, boot time.Duration) (rebuilt bool) {
 	b := &in.reader.batch
 	if n := len(b.Records); b.Err == nil {
 		in.started, in.sawRecord = true, in.sawRecord || n > 0
@@ -109,6 +110,7 @@ func (in *intake) endBatch(offsets *offset.Tracker, boot time.Duration) (rebuilt
 			in.canceller.repeating = false
 		}
 	}
+	in.producers.endBatch(b, now)
 	in.liftEmptyHold(offsets)
 	in.retries.tell(b.Records)
 	b.GiveBack()
@@ -131,6 +133,7 @@ func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot t
 	if ref != nil && effect.Extended {
 		store.Offsets().MarkExtended()
 	}
+	in.source.MarkReread(store.Offsets(), store.Offsets().Hold(), in.parser, rec, &req, ref)
 	if n := len(rec.Headers); faultDropHeader && n > 0 {
 		rec.Headers = rec.Headers[:n-1]
 	}
@@ -157,7 +160,7 @@ func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot t
 		in.metrics.skipped.Inc()
 		return
 	}
-	in.checkTimestamp(rec, now)
+	in.producers.check(rec, &req, ref, now, boot)
 	in.risk.add(rec.Timestamp, due, now)
 	if in.retries != nil && ref == nil {
 		in.retries.take(rec, &req, now)
@@ -165,21 +168,6 @@ func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot t
 	// In a rebuild only probes count: how many of the other records were sent is unknown.
 	if in.source.Guard != nil && req.Again && (in.rebuild.done || req.Trial) {
 		in.source.Guard.Failed(req.Target, req.Trial, time.Duration(max(now-rec.Timestamp, 0))*time.Millisecond, boot)
-	}
-}
-
-// checkTimestamp reports a producer whose clock is ahead, with one warning a claim. It corrects
-// nothing: the due time must depend on the record alone.
-func (in *intake) checkTimestamp(rec *delay.Record, now int64) {
-	ahead := rec.Timestamp - now // no Duration: a timestamp in microseconds would overflow it
-	if rec.AppendTime || ahead <= in.clock.maxSkew.Milliseconds() || in.clock.unconfirmed() {
-		return
-	}
-	in.metrics.future.Inc()
-	if !in.warned {
-		in.warned = true
-		in.log.Warn("a producer's timestamp is ahead of this machine's clock by more than clock.max_skew, and delays count from it: "+
-			"set message.timestamp.type=LogAppendTime on the topic", zap.Int64("offset", rec.Offset), zap.Int64("ahead_ms", ahead))
 	}
 }
 

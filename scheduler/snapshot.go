@@ -55,6 +55,7 @@ func (p *partition) describe(now int64, boot time.Duration) *PartitionStatus {
 	p.reader.describe(st)
 	p.barrier.describe(st, boot)
 	in.candidate.describe(st)
+	in.producers.describe(st, boot)
 	in.retries.show(st, now)
 	var retention time.Duration
 	if of := p.s.opts.Retention; of != nil {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/offset"
 )
 
 // Source is how the records of one topic are understood.
@@ -37,7 +38,7 @@ func (s Source) Judge(p *delay.Parser, rec *delay.Record) (delay.Request, *delay
 	// Under another policy the budget might be used up, whatever due time is named.
 	req.FromRules = true
 	// An attempt that does not count is as if it had not been made.
-	interval, why := s.Policy.Next(req.Attempt-req.Excused, delay.RetryIdentity(rec), req.Base, req.FirstFailure)
+	interval, why := s.Policy.Next(req.Attempt-req.Excused, p.RetryIdentity(rec), req.Base, req.FirstFailure)
 	if why != "" && req.Excused > 0 {
 		why += ", and " + strconv.Itoa(int(req.Excused)) + " more did not count"
 	}
@@ -48,4 +49,26 @@ func (s Source) Judge(p *delay.Parser, rec *delay.Record) (delay.Request, *delay
 		return req, nil
 	}
 	return req, p.After(&req, interval)
+}
+
+// MarkReread tells a tracker how the first release judges the record that p has just parsed, if it
+// may differ from req and ref. Call it before the tracker reads the record.
+func (s Source) MarkReread(t *offset.Tracker, hold *offset.Hold, p *delay.Parser, rec *delay.Record, req *delay.Request, ref *delay.Refusal) {
+	if !p.Last().Reread {
+		return
+	}
+	was, refused := s.Judge(p.Released(), rec)
+	f := offset.Former{Due: was.Due, Lane: offset.LaneOf(was.Target), FromRules: was.FromRules}
+	if refused != nil {
+		f.Due, f.FromRules = rec.Timestamp, was.FromRules || refused.FromRules
+	}
+	f.Moved = ref == nil && refused == nil && (req.Due > was.Due || req.Target != was.Target)
+	switch {
+	case hold.Fate(rec.Offset, f.Due) != offset.Free:
+		f.Lane = offset.HeldLane
+		t.MarkHeldRefusal(rec.Offset) // No mark covers the held lane, so commits list the record.
+	case refused != nil:
+		f.Due = offset.Refused
+	}
+	t.MarkReread(rec.Offset, f)
 }

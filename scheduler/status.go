@@ -62,6 +62,7 @@ type PartitionStatus struct {
 	retries      bool   // it is a retry source
 	stalled      bool
 	lostRecords  bool
+	skipped      string // the detail of backoff_skipped
 	payloadLate  bool
 	payloadErr   error
 	fetchErr     error

@@ -127,7 +127,7 @@ func TestWrongBrokerAddressNamesTheKey(t *testing.T) {
 func TestExplainSaysWhyARecordIsRefused(t *testing.T) {
 	t.Parallel()
 	for args, want := range map[string]string{
-		"--topic a-delay --header target-topic=a --header delay-ms=1e3":            "MALFORMED_HEADER",
+		"--topic a-delay --header target-topic=a --header delay-ms=30s":            "MALFORMED_HEADER",
 		"--topic a-delay --header target-topic=__a --header delay-ms=1":            "TARGET_REFUSED",
 		"--topic a-delay --header target-topic=a --header delay-ms=99999999999999": "DELAY_OUT_OF_RANGE",
 		"--topic a-retry --header retry-count=6":                                   "MAX_RETRY_EXCEEDED",

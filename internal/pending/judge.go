@@ -71,16 +71,21 @@ func (j *judge) entry(rec *delay.Record, effect delay.Effect) (e entry, target s
 		lane, due, heldRefusal = offset.HeldLane, e.due, ref != nil && fromRules
 	case offset.Free:
 	}
-	if j.isDone(rec, target, due, lane, fromRules, heldRefusal) {
+	isDone := rec.Offset < j.p.from
+	if !isDone && rec.Offset < j.reached {
+		t := j.nextTracker(rec, heldRefusal)
+		j.p.source.MarkReread(t, j.p.hold, j.parser, rec, &req, ref)
+		at := offset.Placement{MayTake: func(id uint32, p offset.Part) bool { return delay.Part(p).MayTake(id, target, rec) }}
+		_, isDone = t.ReadPlaced(rec.Offset, due, lane, at, fromRules)
+	}
+	if isDone {
 		e.flags |= done
 	}
 	return e, target
 }
 
-func (j *judge) isDone(rec *delay.Record, target string, due int64, lane uint64, fromRules, heldRefusal bool) bool {
-	if rec.Offset < j.p.from || rec.Offset >= j.reached {
-		return rec.Offset < j.p.from
-	}
+// nextTracker returns the tracker to ask about a record.
+func (j *judge) nextTracker(rec *delay.Record, heldRefusal bool) *offset.Tracker {
 	if j.reads++; j.tracker == nil || j.reads%trackerReads == 0 {
 		j.tracker = offset.New(offset.Options{TopicID: j.p.id, Start: rec.Offset, Fingerprint: j.p.source.Fingerprint})
 		j.tracker.Restore(j.p.set)
@@ -91,7 +96,5 @@ func (j *judge) isDone(rec *delay.Record, target string, due int64, lane uint64,
 	if heldRefusal {
 		j.tracker.MarkHeldRefusal(rec.Offset)
 	}
-	at := offset.Placement{MayTake: func(id uint32, p offset.Part) bool { return delay.Part(p).MayTake(id, target, rec) }}
-	_, isDone := j.tracker.ReadPlaced(rec.Offset, due, lane, at, fromRules)
-	return isDone
+	return j.tracker
 }

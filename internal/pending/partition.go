@@ -60,7 +60,7 @@ func NewPartition(source scheduler.Source, t kafka.TopicInfo, number int32, b ka
 
 // hasOtherRules reports whether the commit's writer derived other due times from its configuration.
 func (p *Partition) hasOtherRules() bool {
-	return p.set != nil && uint32(p.set.Fingerprint) != uint32(p.source.Fingerprint)
+	return p.set != nil && !p.set.SameDues(p.source.Fingerprint)
 }
 
 // holdsEverything reports a hold whose records the owner does not read before it is decided.

@@ -52,6 +52,7 @@ func Announcement(c *config.Config) map[string]string {
 		add("sources[].business_topic", s.BusinessTopic)
 		add("sources[].ladder", s.LadderDelays())
 		add("sources[].base", s.Base)
+		add("sources[].integers", cmp.Or(s.Integers, "big-endian"))
 		add("sources[].max_delay", s.MaxDelay)
 		add("sources[].max_lateness", s.MaxLateness)
 		add("sources[].dead_letter_topic", s.DeadLetterTopic)

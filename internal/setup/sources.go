@@ -113,6 +113,9 @@ func fingerprint(c *config.Config, src *config.Source, policy retry.Policy) uint
 	if src.BusinessTopic != "" { // only if set, so that stored fingerprints stay valid
 		fmt.Fprintf(dues, "|%q|%v", src.BusinessTopic, src.LadderDelays())
 	}
+	if order := delay.IntegersNamed(src.Integers); order != delay.BigEndian { // likewise
+		fmt.Fprintf(dues, "|integers %d", order)
+	}
 	fmt.Fprintf(refusals, "%v|%+v|%v|%v|%v", src.MaxDelay, c.TargetsOf(src),
 		c.Targets.AllowSources, c.Targets.MaxHops, src.Retry != nil && src.Retry.AcceptBare)
 	for i := range c.Sources {

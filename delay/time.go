@@ -1,0 +1,83 @@
+package delay
+
+import (
+	"strings"
+	"time"
+)
+
+// leastTime is the least absolute time that is believed, in epoch ms (September
+// 2001). What is below it is seconds.
+const leastTime = 1_000_000_000_000
+
+const (
+	dateLayout = "2006-01-02"
+	maxDate    = 80 // bytes
+)
+
+// clockLayouts and zoneLayouts combine to RFC 3339 and the forms of ISO 8601 that Java and Python print.
+var (
+	clockLayouts = [...]string{dateLayout + "T15:04:05", dateLayout + "T15:04"}
+	zoneLayouts  = [...]string{"Z07:00", "Z0700", "Z07"}
+)
+
+// readTime reads a time that decides no due time.
+func readTime(name string, v []byte) (int64, integerKind, *Refusal) {
+	return (&numbers{order: eitherOrder}).time(name, v)
+}
+
+// time reads an absolute time, in epoch ms or RFC 3339; the kind is whole or overflow.
+func (n *numbers) time(name string, v []byte) (int64, integerKind, *Refusal) {
+	at, kind := n.read(name, v)
+	if kind != unreadable {
+		return at, kind, checkTime(name, at, kind)
+	}
+	text := n.unpadded(v)
+	if n.released || len(text) < len(dateLayout) || len(text) > maxDate || text[4] != '-' {
+		return 0, kind, malformed(name + " " + show(v) + n.unreadableWhy(v))
+	}
+	at, why := readDate(string(text))
+	if why != "" {
+		return 0, kind, malformed(name + " " + show(v) + why)
+	}
+	n.Reread = true
+	return at, whole, nil
+}
+
+// readDate returns a time in epoch ms, rounded up, or why the text is none.
+func readDate(text string) (at int64, why string) {
+	// Java's ZonedDateTime repeats the offset as [Europe/Berlin].
+	if i := strings.IndexByte(text, '['); i > 0 && strings.HasSuffix(text, "]") {
+		text = text[:i]
+	}
+	text = strings.ToUpper(strings.Replace(text, " ", "T", 1))
+	const noZone = " has no time zone: add Z or an offset such as +01:00, or send epoch milliseconds"
+	for _, clock := range clockLayouts {
+		for _, zone := range zoneLayouts {
+			t, err := time.Parse(clock+zone, text)
+			if err != nil {
+				continue
+			}
+			if at = t.Add(time.Millisecond - 1).UnixMilli(); at < leastTime {
+				return 0, " is before September 2001: the producer may not have set it"
+			}
+			return at, ""
+		}
+		if _, err := time.Parse(clock, text); err == nil {
+			return 0, noZone
+		}
+	}
+	if _, err := time.Parse(dateLayout, text); err == nil {
+		return 0, " has no time of day and no time zone: write it like " + text + "T09:00:00Z"
+	}
+	return 0, " is neither epoch milliseconds nor a valid RFC 3339 time such as 2026-12-24T09:00:00Z"
+}
+
+func checkTime(name string, n int64, kind integerKind) *Refusal {
+	switch {
+	case kind == whole && n < 0:
+		return malformed(name + " " + decimal(n) + " is negative")
+	case kind == whole && n < leastTime:
+		return malformed(name + " " + decimal(n) + " is below 10^12: expected are epoch milliseconds, not seconds")
+	}
+	return nil
+}

@@ -1,0 +1,106 @@
+package scheduler
+
+import (
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/delay"
+)
+
+const (
+	// skipReportedFor is how long a skipped backoff keeps the process degraded.
+	skipReportedFor = 10 * time.Minute
+	// batchesAhead is more than the batches that a stream fetches before the loop takes the first.
+	batchesAhead = 4
+)
+
+// producerFaults reports records whose due time is probably not the one that their producer meant.
+// It logs each kind once a claim. It corrects nothing: a due time must depend on the record alone.
+type producerFaults struct {
+	*scope
+
+	// Times are in epoch ms. A record that is read from now on arrived after caughtUp. That is the
+	// time of an earlier batch, because a process can be suspended between a fetch and its batch.
+	caughtUp int64
+	batches  [batchesAhead]int64 // when the latest ones ended, oldest first
+
+	warnedFuture, warnedSwapped bool
+	skip                        skippedBackoff // the latest
+}
+
+type skippedBackoff struct {
+	offset int64
+	age    time.Duration // of its timestamp on arrival, at least; 0: there was none
+	at     time.Duration // boot time
+}
+
+func newProducerFaults(sc *scope) producerFaults {
+	f := producerFaults{scope: sc}
+	for i := range f.batches {
+		f.batches[i] = sc.clock.Now().UnixMilli()
+	}
+	return f
+}
+
+func (f *producerFaults) endBatch(b *Batch, now int64) {
+	if b.Err != nil {
+		return
+	}
+	if b.Next >= b.LogEnd && b.Hanging == nil {
+		f.caughtUp = f.batches[0]
+	}
+	copy(f.batches[:], f.batches[1:])
+	f.batches[batchesAhead-1] = now
+}
+
+// check looks at the record that the parser has just read.
+func (f *producerFaults) check(rec *delay.Record, req *delay.Request, ref *delay.Refusal, now int64, boot time.Duration) {
+	found := f.parser.Last()
+	if found.Swapped != "" {
+		f.metrics.swapped.Inc()
+		if !f.warnedSwapped {
+			f.warnedSwapped = true
+			f.log.Warn("a header was read as big-endian and looks byte-swapped: set sources[].integers to little-endian, or send text",
+				zap.Int64("offset", rec.Offset), zap.String("header", found.Swapped), zap.Int64("as_little_endian", found.LittleEndian))
+		}
+	}
+	if rec.AppendTime {
+		return
+	}
+	skew := f.clock.maxSkew.Milliseconds()
+	// No Durations: a timestamp in microseconds would overflow them.
+	if ahead := rec.Timestamp - now; ahead > skew && !f.clock.unconfirmed() {
+		f.future(rec, ahead)
+	}
+	backsOff := f.source.Policy != nil && !f.source.Rules.OriginTime && ref == nil && !found.Absolute && req.Due > req.Base
+	if age := f.caughtUp - req.Base; backsOff && age > skew && !f.clock.unconfirmed() {
+		f.skipped(skippedBackoff{offset: rec.Offset, age: time.Duration(age) * time.Millisecond, at: boot})
+	}
+}
+
+func (f *producerFaults) future(rec *delay.Record, ahead int64) {
+	f.metrics.future.Inc()
+	if !f.warnedFuture {
+		f.warnedFuture = true
+		f.log.Warn("a producer's timestamp is ahead of this machine's clock by more than clock.max_skew, and delays count from it: "+
+			"set message.timestamp.type=LogAppendTime on the topic", zap.Int64("offset", rec.Offset), zap.Int64("ahead_ms", ahead))
+	}
+}
+
+func (f *producerFaults) skipped(s skippedBackoff) {
+	f.metrics.skippedBackoffs.Inc()
+	if f.skip.age == 0 {
+		f.log.Warn("a retry's backoff was skipped or shortened, because it counts from an old timestamp: "+
+			"set message.timestamp.type=LogAppendTime on the topic", zap.Int64("offset", s.offset), zap.Duration("age", s.age))
+	}
+	f.skip = s
+}
+
+func (f *producerFaults) describe(st *PartitionStatus, boot time.Duration) {
+	if f.skip.age > 0 && boot-f.skip.at < skipReportedFor {
+		st.skipped = fmt.Sprintf("the retry at offset %d arrived with a timestamp that was %v old, and its backoff counts from that: "+
+			"set message.timestamp.type=LogAppendTime on the topic", f.skip.offset, f.skip.age.Round(time.Second))
+	}
+}
