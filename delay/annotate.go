@@ -31,3 +31,11 @@ func (d Dialect) Annotate(headers []Header) []Header {
 	}
 	return headers
 }
+
+// ErrorClass returns the class of a record's newest failure in any dialect, or nil. It aliases
+// the headers.
+func ErrorClass(headers []Header) []byte {
+	var h history
+	h.read(headers)
+	return h.told[errorClass].value
+}

@@ -49,3 +49,9 @@ func TestAnnotateReplacesTheHeadersOfItsDialect(t *testing.T) {
 	require.Equal(t, be32(3), string(delay.Find(spring, "kafka_dlt-original-partition")))
 	require.Equal(t, be32(3), string(delay.Find(spring, "retry_topic-attempts")), "Spring counts the next attempt")
 }
+
+func TestErrorClassIsReadInAnyDialect(t *testing.T) {
+	require.Nil(t, delay.ErrorClass(headers("trace", "t")))
+	require.Equal(t, "Old", string(delay.ErrorClass(headers("error.class", "Old"))))
+	require.Equal(t, "New", string(delay.ErrorClass(headers("last-error-class", "New", "error.class", "Old"))))
+}

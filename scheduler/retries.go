@@ -109,7 +109,7 @@ func (r *retries) tell(records []delay.Record) {
 			r.taken[i] = 0
 		}
 	}
-	class := delay.Find(records[len(records)-1].Headers, delay.HeaderLastErrorClass)
+	class := delay.ErrorClass(records[len(records)-1].Headers)
 	if class = class[:min(len(class), classMost)]; string(class) != r.class {
 		r.class = string(class)
 	}
