@@ -147,10 +147,10 @@ var tools = map[string]string{
 	"kafka-acls.sh":             "org.apache.kafka.tools.AclCommand",
 	"kafka-topics.sh":           "org.apache.kafka.tools.TopicCommand",
 	"kafka-console-consumer.sh": "org.apache.kafka.tools.consumer.ConsoleConsumer",
+	"kafka-console-producer.sh": "org.apache.kafka.tools.ConsoleProducer",
 }
 
-// Tools writes Kafka's own kafka-acls.sh, kafka-topics.sh and kafka-console-consumer.sh
-// into a directory.
+// Tools writes Kafka's own kafka-acls.sh, kafka-topics.sh and console clients into a directory.
 func (c *Cluster) Tools(dir string) {
 	c.t.Helper()
 	d := c.own().distribution
