@@ -23,6 +23,8 @@ import (
 // IssuerAudience is the audience that brokers expect in an Issuer's tokens.
 const IssuerAudience = "kafka"
 
+const issuerName = "test-issuer"
+
 // Issuer is an OAuth 2.0 server on loopback for the client credentials grant. It signs JWTs whose
 // subject is the client id and whose audience is the requested one, and publishes its key as a JWKS.
 type Issuer struct {
@@ -91,7 +93,7 @@ func (i *Issuer) Sign(subject, audience string, expiry time.Time) string {
 		return base64.RawURLEncoding.EncodeToString(text)
 	}
 	signed := part(map[string]any{"alg": "ES256", "kid": "test"}) + "." +
-		part(map[string]any{"sub": subject, "aud": audience, "iat": time.Now().Unix() - 60, "exp": expiry.Unix()})
+		part(map[string]any{"iss": issuerName, "sub": subject, "aud": audience, "iat": time.Now().Unix() - 60, "exp": expiry.Unix()})
 	digest := sha256.Sum256([]byte(signed))
 	r, s, err := ecdsa.Sign(rand.Reader, i.key, digest[:])
 	require.NoError(i.t, err)
@@ -136,6 +138,7 @@ func (s settings) oauthProperties(prefix string) map[string]string {
 		prefix + "oauthbearer.sasl.server.callback.handler.class": "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
 		prefix + "oauthbearer.connections.max.reauth.ms":          "3600000",
 		"sasl.oauthbearer.jwks.endpoint.url":                      s.jwksURL,
+		"sasl.oauthbearer.expected.issuer":                        issuerName,
 		"sasl.oauthbearer.expected.audience":                      IssuerAudience,
 		"sasl.oauthbearer.clock.skew.seconds":                     "0",
 	}

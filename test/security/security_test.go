@@ -11,7 +11,8 @@ import (
 )
 
 func TestSecuredCluster(t *testing.T) {
-	b := start(t)
+	issuer := testkafka.NewIssuer(t, password, tokenLifetime)
+	b := start(t, issuer)
 	for _, mechanism := range []string{"plain", "scram-sha-256", "scram-sha-512"} {
 		t.Run("delivers by TLS and "+mechanism, func(t *testing.T) {
 			w := newWorld(t, b, user)
@@ -21,6 +22,10 @@ func TestSecuredCluster(t *testing.T) {
 			w.delivers(1)
 		})
 	}
+	t.Run("SCRAM takes a password that SASLprep would change", func(t *testing.T) { unpreparedPassword(t, b) })
+	t.Run("OAuth loses nothing through refreshes and an outage of the issuer", func(t *testing.T) { clientCredentials(t, b, issuer) })
+	t.Run("OAuth follows a token file", func(t *testing.T) { tokenFile(t, b, issuer) })
+	t.Run("OAuth connections of every kind reauthenticate", func(t *testing.T) { reauthentication(t, b, issuer) })
 	t.Run("delivers by mutual TLS", func(t *testing.T) { deliversByMutualTLS(t, b) })
 	t.Run("password and certificate are renewed while it runs", func(t *testing.T) { renewals(t, b) })
 	t.Run("what is wrong at the start is said and can be mended", func(t *testing.T) { mended(t, b) })
@@ -38,6 +43,16 @@ func deliversByMutualTLS(t *testing.T, b *testkafka.Cluster) {
 	c := w.settings(mutual)
 	c.Kafka.SASL = config.SASL{Mechanism: "none"}
 	c.Kafka.TLS.CertFile, c.Kafka.TLS.KeyFile = b.Authority().Issue(t, "sidecar").Files(t)
+	w.run(c)
+	w.delivers(1)
+}
+
+func unpreparedPassword(t *testing.T, b *testkafka.Cluster) {
+	b.SetPassword("umlaut", "pass²wört")
+	w := newWorld(t, b, "umlaut")
+	c := w.settings(logins)
+	c.Kafka.SASL.Username = "umlaut"
+	w.file("password", "pass²wört")
 	w.run(c)
 	w.delivers(1)
 }

@@ -40,6 +40,8 @@ const (
 	outdated  = "OUTDATED"  // as logins, under a certificate that has expired
 	plaintext = "PLAINTEXT" // neither
 	unsafe    = "UNSAFE"    // any mechanism without TLS
+	tokens    = "TOKENS"    // TLS and OAUTHBEARER
+	readable  = "READABLE"  // OAUTHBEARER without TLS
 )
 
 // Passwords of users. None of them may be printed anywhere.
@@ -49,7 +51,7 @@ const (
 	changed  = "Geheim-4711"
 )
 
-func start(t *testing.T) *testkafka.Cluster {
+func start(t *testing.T, issuer *testkafka.Issuer) *testkafka.Cluster {
 	all := []string{testkafka.Plain, testkafka.ScramSHA256, testkafka.ScramSHA512}
 	return testkafka.Start(t,
 		testkafka.WithProxy(), testkafka.WithClientCert(), testkafka.WithSASL(testkafka.ScramSHA512), testkafka.WithACLs(),
@@ -62,6 +64,9 @@ func start(t *testing.T) *testkafka.Cluster {
 		testkafka.WithListener(outdated, testkafka.Listener{TLS: true, SASL: all, Server: []testkafka.Validity{testkafka.Expired()}}),
 		testkafka.WithListener(unsafe, testkafka.Listener{SASL: all}),
 		testkafka.WithListener(plaintext, testkafka.Listener{}),
+		testkafka.WithIssuer(issuer),
+		testkafka.WithListener(tokens, testkafka.Listener{TLS: true, SASL: []string{testkafka.OAuthBearer}}),
+		testkafka.WithListener(readable, testkafka.Listener{SASL: []string{testkafka.OAuthBearer}}),
 	)
 }
 
@@ -181,6 +186,7 @@ func (p *process) end() {
 		p.w.t.Logf("the scheduler said:\n%s", said)
 	}
 	require.NotContains(p.w.t, said, "Geheim-")
+	require.NotContains(p.w.t, said, jwtPrefix)
 }
 
 // health asks over HTTP, as others would.

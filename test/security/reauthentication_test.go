@@ -1,0 +1,98 @@
+package security
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/setup"
+	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/kafka"
+	"delay-scheduler/scheduler"
+)
+
+// watchedConn notes the requests that follow a second reauthentication, as "role Request".
+type watchedConn struct {
+	net.Conn
+	logins int
+	seen   *sync.Map
+}
+
+// Write relies on sarama writing each request in one call.
+func (c *watchedConn) Write(request []byte) (int, error) {
+	key := kmsg.Key(binary.BigEndian.Uint16(request[4:]))
+	clientID := string(request[14:][:binary.BigEndian.Uint16(request[12:])])
+	if key == kmsg.SASLHandshake {
+		c.logins++
+	} else if c.logins > 2 {
+		c.seen.Store(fmt.Sprint(strings.TrimPrefix(clientID, kafka.DefaultClientID+"-"), " ", key.Name()), true)
+	}
+	return c.Conn.Write(request)
+}
+
+type idleMember struct{}
+
+func (idleMember) Quiesce(context.Context)                     {}
+func (idleMember) Release(context.Context)                     {}
+func (idleMember) Assign(scheduler.Session, []scheduler.Claim) {}
+
+func reauthentication(t *testing.T, b *testkafka.Cluster, issuer *testkafka.Issuer) {
+	w := newWorld(t, b, "scheduler")
+	w.file("client.secret", password)
+	c := w.fromThePage(0, issuer)
+	c.Kafka.Brokers, c.Kafka.TLS.Enabled = b.ListenerAddrs(readable), false
+	o, seen := setup.Cluster(c, zap.NewNop()), &sync.Map{}
+	o.Dialer = testkafka.DialFunc(func(network, address string) (net.Conn, error) {
+		conn, err := net.Dial(network, address)
+		return &watchedConn{Conn: conn, seen: seen}, err
+	})
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+
+	group, err := kafka.NewGroup(kafka.GroupOptions{
+		Options: o, ID: w.name, SessionTimeout: 30 * time.Second, RebalanceTimeout: time.Minute,
+		Match: func(topic string) bool { return topic == w.source() },
+	}, idleMember{}, zap.NewNop(), nil)
+	require.NoError(t, err)
+	running.Go(func() { require.NoError(t, group.Run(ctx)) })
+	fetcher, err := kafka.NewFetcher(kafka.FetchOptions{Options: o}, zap.NewNop(), nil)
+	require.NoError(t, err)
+	defer fetcher.Close()
+	stream := fetcher.Open(w.source(), 0, 0)
+	defer stream.Close()
+	admin, err := kafka.NewAdmin(o)
+	require.NoError(t, err)
+	defer admin.Close()
+	writer, err := kafka.NewWriter(ctx, o, w.target(), 1)
+	require.NoError(t, err)
+	defer writer.Close()
+
+	written := 0
+	for _, want := range []string{"produce Produce", "fetch Fetch", "group Heartbeat", "admin Metadata"} {
+		for _, ok := seen.Load(want); !ok; _, ok = seen.Load(want) {
+			require.NoError(t, ctx.Err(), "no connection sent %q after its second reauthentication", want)
+			_, err := admin.ClusterID(ctx)
+			require.NoError(t, err)
+			require.NoError(t, writer.Write(ctx, delay.Outgoing{Topic: w.target(), Value: []byte("v")}))
+			require.NoError(t, (<-writer.Results()).Err)
+			written++
+			select {
+			case <-stream.Batches():
+			case <-time.After(20 * time.Millisecond):
+			}
+		}
+	}
+	w.arrived(written)
+}
