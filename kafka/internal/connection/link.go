@@ -32,6 +32,7 @@ type Link struct {
 	tokens         linkTokens
 	connectTimeout time.Duration // set by Open
 	opening        atomic.Bool
+	loginBegun     atomic.Bool
 
 	readTimeout atomic.Int64 // ns; 0: the configured read timeout
 	lastRead    atomic.Int64 // Unix ns
@@ -161,8 +162,8 @@ type trackedConn struct {
 // Read implements net.Conn.
 func (c *trackedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if n > 0 && c.link.lastRead.Swap(time.Now().UnixNano()) == 0 && c.link.opening.Load() {
-		c.link.responded()
+	if n > 0 {
+		c.link.lastRead.Store(time.Now().UnixNano())
 	}
 	if err != nil {
 		c.link.broken.Store(true)
@@ -172,6 +173,9 @@ func (c *trackedConn) Read(b []byte) (int, error) {
 
 // Write implements net.Conn.
 func (c *trackedConn) Write(b []byte) (int, error) {
+	if c.link.opening.Load() {
+		c.link.sending(b)
+	}
 	n, err := c.Conn.Write(b)
 	c.link.written.Add(int64(n))
 	if err != nil {

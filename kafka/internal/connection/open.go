@@ -2,6 +2,7 @@ package connection
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"time"
 
@@ -13,6 +14,8 @@ const (
 	DefaultConnectTimeout = 2 * time.Second
 	// DefaultLoginTimeout covers a token request, and brokers that delay a refusal on purpose.
 	DefaultLoginTimeout = 15 * time.Second
+
+	saslHandshakeKey = 17
 )
 
 // Open connects and authenticates, or closes the link. It has three steps, each with its own
@@ -51,11 +54,14 @@ func (l *Link) dialled() {
 	})
 }
 
-// responded starts the wait for the login.
-func (l *Link) responded() {
-	if l.security == nil || l.security.mechanism == "" {
+// sending starts the wait for the login at SaslHandshake, which follows the response to ApiVersions.
+// The first bytes from the broker would not do: they may be a TLS alert. sarama writes each request
+// in one call.
+func (l *Link) sending(request []byte) {
+	if len(request) < 6 || binary.BigEndian.Uint16(request[4:]) != saslHandshakeKey {
 		return
 	}
+	l.loginBegun.Store(true)
 	timeout := max(l.security.loginTimeout, l.connectTimeout)
 	l.beginStep(timeout, loginFailure(
 		fmt.Sprintf("the broker answers, but the SASL login did not finish within %v: check the broker's log, or raise kafka.sasl.timeout", timeout), ErrAborted))

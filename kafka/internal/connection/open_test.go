@@ -2,10 +2,12 @@ package connection
 
 import (
 	"errors"
+	"net"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/testkafka"
@@ -58,6 +60,28 @@ func TestSlowLoginIsNotLimitedByTheReadTimeout(t *testing.T) {
 	defer l.Close()
 
 	require.NoError(t, l.Open(0))
+}
+
+func TestTLSAlertIsNotTakenForTheStartOfALogin(t *testing.T) {
+	t.Parallel()
+	addr := server(t, func(conn net.Conn) {
+		_, _ = conn.Read(make([]byte, 1024))
+		_, _ = conn.Write([]byte{0x15, 3, 3, 0, 2, 2, 0x50}) // as Kafka answers plaintext
+	})
+	o := Options{ConnectTimeout: time.Hour, Security: withPassword(time.Hour)}
+
+	err := NewLink(o.Config("test"), addr).Open(0)
+
+	require.ErrorContains(t, err, "if the listener uses TLS, set kafka.tls.enabled")
+}
+
+func TestBrokerThatHangsUpDuringTheLoginIsALoginFailure(t *testing.T) {
+	t.Parallel()
+	b := testkafka.Fake(t)
+	b.ControlKey(saslHandshakeKey, func(kmsg.Request) (kmsg.Response, error, bool) { return nil, errors.New("hang up"), true })
+	o := Options{Brokers: b.Addrs(), ConnectTimeout: time.Hour, Security: withPassword(time.Hour)}
+
+	_ = requireOpenError(t, o, "the broker closed the connection during the SASL login")
 }
 
 func TestSilentBrokerGetsOnlyTheConnectTimeout(t *testing.T) {

@@ -25,7 +25,7 @@ func (l *Link) explainOpening(err error) error {
 		return loginFailure(text, err)
 	}
 	switch s := l.security; {
-	case s != nil && s.mechanism != "" && l.lastRead.Load() != 0 && closedByBroker(err):
+	case l.loginBegun.Load() && closedByBroker(err):
 		return loginFailure("the broker closed the connection during the SASL login: check the credentials in kafka.sasl and the broker's log", err)
 	case s != nil && s.opts.TLS:
 		if text := s.explainTLS(err); text != "" {
