@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"slices"
 	"strconv"
@@ -281,7 +282,11 @@ func runSend(c *cobra.Command, cfg *config.Config, o app.SendOptions, output str
 // checkOutcome rejects a record that the configuration in file would not deliver. It only warns
 // with --force, and with --wait, whose exit code comes from the running scheduler.
 func (f *sendFlags) checkOutcome(c *cobra.Command, cfg *config.Config, file string, o app.SendOptions, now time.Time) error {
-	e, err := app.Explain(cfg, unwritten(o, now))
+	rec := unwritten(o, now)
+	if hasHeader(rec.Headers, delay.HeaderDelayControl) {
+		rec.Offset = math.MaxInt64 // it may name only offsets below its own, which is not known yet
+	}
+	e, err := app.Explain(cfg, rec)
 	if e.Refused != nil {
 		err = fmt.Errorf("this will be refused: %s: %s", e.Refused.Reason, e.Refused.Detail)
 	}
