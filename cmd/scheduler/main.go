@@ -8,7 +8,7 @@ import (
 	"delay-scheduler/internal/cli"
 )
 
-// version is set by the build with -ldflags "-X main.version=...".
+// version is set by make with -ldflags "-X main.version=...". Other builds find their own.
 var version = "dev"
 
 func main() {

@@ -42,6 +42,7 @@ Exit codes: 0 success, 1 failure, 2 invalid flags, arguments or configuration.`,
 	root.SetErr(stderr)
 	root.AddCommand(newRun(version), newDev(version), newDemo(), newSend(), newExplain(), pending.New(), newTargets(), newStages(), newOffsets(), newLeave(),
 		dlq.New(version, app.OpenDesk), newCheck(), newTopics(), newBench(version), newHealth(), newConfig(), newVersion(version))
+	addVersionFlag(root, version)
 	addBuiltins(root)
 	command.Durations(root)
 	return root

@@ -4,26 +4,25 @@ import (
 	"encoding/json"
 	"fmt"
 	"runtime"
-	"runtime/debug"
 
 	"github.com/spf13/cobra"
 
 	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/version"
 )
 
-// resolveVersion adds the VCS revision to the version of a development build.
-func resolveVersion(version string) string {
-	if version != "dev" {
-		return version
-	}
-	if info, ok := debug.ReadBuildInfo(); ok {
-		for _, s := range info.Settings {
-			if s.Key == "vcs.revision" && len(s.Value) >= 12 {
-				return "dev-" + s.Value[:12]
-			}
-		}
-	}
-	return version
+func resolveVersion(linked string) string { return version.OfProgram(linked) }
+
+// addVersionFlag makes --version print what the version command prints.
+func addVersionFlag(root *cobra.Command, version string) {
+	root.Version = versionLine(version)
+	root.SetVersionTemplate("{{.Version}}\n")
+	// Cobra's own flag would also take -v, which people type for verbose output.
+	root.Flags().Bool("version", false, "print the version")
+}
+
+func versionLine(version string) string {
+	return fmt.Sprintf("scheduler %s (%s, %s/%s)", version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
 func newVersion(version string) *cobra.Command {
@@ -37,7 +36,7 @@ func newVersion(version string) *cobra.Command {
 			if output == "json" {
 				return json.NewEncoder(c.OutOrStdout()).Encode(map[string]string{"version": version, "go": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH})
 			}
-			_, err := fmt.Fprintf(c.OutOrStdout(), "scheduler %s (%s, %s/%s)\n", version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			_, err := fmt.Fprintln(c.OutOrStdout(), versionLine(version))
 			return err
 		},
 	}

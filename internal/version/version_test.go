@@ -1,0 +1,88 @@
+package version
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+const (
+	commit   = "1798248920 66dd602f00112233445566778899aabbccddeeff "
+	revision = "20261226013520-66dd602f0011"
+)
+
+func TestCommitGetsTheVersionThatGoGivesIt(t *testing.T) {
+	for describe, want := range map[string]string{
+		"v1.2.3":                    "v1.2.3",
+		"v1.2.3-rc.1":               "v1.2.3-rc.1",
+		"v1.2.9-4-g66dd602":         "v1.2.10-0." + revision,
+		"v1.2.3-rc-1-4-g66dd602":    "v1.2.3-rc-1.0." + revision,
+		"":                          "v0.0.0-" + revision,
+		"v1.2.3_final":              "v0.0.0-" + revision,
+		"%(describe:tags=true,...)": "v0.0.0-" + revision, // An old git leaves it unexpanded.
+	} {
+		got, ok := ofCommit(commit + describe + "\n")
+		require.True(t, ok, describe)
+		require.Equal(t, want, got, describe)
+	}
+}
+
+func setArchive(t *testing.T, text string) {
+	t.Helper()
+	before := archive
+	archive = text
+	t.Cleanup(func() { archive = before })
+}
+
+func TestLinkedVersionWinsOverThatOfTheArchive(t *testing.T) {
+	setArchive(t, commit+"v1.2.3")
+	require.Equal(t, "v2.0.0", OfProgram("v2.0.0"))
+	require.Equal(t, "v1.2.3", OfProgram(""))
+	require.Equal(t, "v1.2.3", OfProgram(Unknown))
+	require.Equal(t, "v1.2.3", OfSource(t.Context(), t.TempDir()))
+}
+
+func TestSourceTreeHasTheVersionOfItsOwnRepository(t *testing.T) {
+	if _, ok := ofCommit(archive); ok {
+		t.Skip("this is a source archive, whose version does not come from git")
+	}
+	if _, err := exec.LookPath("git"); err != nil {
+		t.Skip("git is not installed")
+	}
+	dir := t.TempDir()
+	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
+	t.Setenv("GIT_COMMITTER_DATE", "2026-12-26T10:35:20+09:00")
+	git := func(args ...string) {
+		t.Helper()
+		args = append([]string{"-C", dir, "-c", "user.name=test", "-c", "user.email=test@example.com"}, args...)
+		out, err := exec.CommandContext(t.Context(), "git", args...).CombinedOutput()
+		require.NoError(t, err, "%s", out)
+	}
+	require.Equal(t, Unknown, OfSource(t.Context(), dir))
+	git("init")
+	git("commit", "--allow-empty", "-m", "first")
+	require.Regexp(t, `^v0\.0\.0-20261226013520-[0-9a-f]{12}$`, OfSource(t.Context(), dir))
+	git("tag", "v1.2.3")
+	require.Equal(t, "v1.2.3", OfSource(t.Context(), dir))
+	git("commit", "--allow-empty", "-m", "second")
+	git("tag", "deployed")
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "new.go"), nil, 0o600))
+	require.Regexp(t, `^v1\.2\.4-0\.20261226013520-[0-9a-f]{12}\+dirty$`, OfSource(t.Context(), dir))
+
+	copied := filepath.Join(dir, "third_party")
+	require.NoError(t, os.Mkdir(copied, 0o700))
+	require.Equal(t, Unknown, OfSource(t.Context(), copied))
+}
+
+func FuzzVersionIsSafeInAFileName(f *testing.F) {
+	f.Add(commit + "v1.2.3-rc.1-4-g66dd602")
+	f.Add(archive)
+	f.Fuzz(func(t *testing.T, line string) {
+		if v, ok := ofCommit(line); ok {
+			require.Regexp(t, `^v\d+\.\d+\.\d+[0-9A-Za-z.-]*$`, v)
+		}
+	})
+}
