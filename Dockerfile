@@ -1,21 +1,35 @@
-# The image of the scheduler: one static binary and nothing else. `make image` builds the
-# binary (bin/image/scheduler) and then this; nothing is pulled from a registry. The CA
-# certificates and time zones that scratch lacks are in the binary. It runs with a read-only
-# root, and needs no capability. Only a DLQ service with the SQLite store writes a file.
+# The scheduler's image: one static binary, which includes CA certificates and time zones.
+# It runs with a read-only root and no capabilities. Only the SQLite store writes a file.
+
+# Any image with Go and git will do, such as a copy in your own registry.
+ARG BUILDER_IMAGE=golang:1.26
+
+# Go cross-compiles, so the builder is never emulated. Only BuildKit sets BUILDPLATFORM.
+FROM --platform=${BUILDPLATFORM:-linux} ${BUILDER_IMAGE} AS build
+WORKDIR /src
+COPY go.mod go.sum ./
+RUN go mod download
+COPY . .
+ARG TARGETARCH
+# Without VERSION, the binary takes its version from .git or from the source archive.
+ARG VERSION
+RUN mkdir -p /out/data && CGO_ENABLED=0 GOOS=linux GOARCH=${TARGETARCH} \
+    go build -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /out/scheduler ./cmd/scheduler
+
 FROM scratch
 
-ARG VERSION=dev
-ARG REVISION=unknown
+ARG VERSION
+ARG REVISION
 LABEL org.opencontainers.image.title="delay-scheduler" \
       org.opencontainers.image.description="Delivers Kafka records later" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.version="${VERSION}" \
       org.opencontainers.image.revision="${REVISION}"
 
-COPY bin/image/scheduler /usr/local/bin/scheduler
+COPY --from=build /out/scheduler /usr/local/bin/scheduler
 
 # An empty directory: a volume that is mounted there takes over who owns it.
-COPY --chown=65532:65532 bin/image/data /var/lib/delay-scheduler
+COPY --from=build --chown=65532:65532 /out/data /var/lib/delay-scheduler
 
 # PATH is for `docker exec CONTAINER scheduler health`. The default address of HTTP is the
 # loopback, which nobody outside a container reaches.

@@ -7,12 +7,15 @@ SHELL := /bin/bash
 GO      ?= go
 BIN     := bin
 TOOLS   := .cache/bin
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
+# Computed once, at its first use. Without Go it is empty, and the image's builder finds it.
+VERSION ?= $(eval VERSION := $$(shell GOOS= GOARCH= $(GO) run ./internal/version/print 2>/dev/null))$(VERSION)
 
 GOLANGCI         := $(TOOLS)/golangci-lint
 GOLANGCI_VERSION := v2.15.0
 # Not part of CI: its database is on the network.
 GOVULNCHECK_VERSION := v1.9.0
+NFPM_VERSION := v2.48.0
+NFPM         := $(TOOLS)/nfpm-$(NFPM_VERSION)/nfpm
 
 # PKG narrows a target to some packages: make test PKG=./bucket/...
 PKG ?= ./...
@@ -29,8 +32,15 @@ FUZZTIME ?= 20s
 
 # IMAGE and VERSION name what `make image` builds.
 IMAGE ?= delay-scheduler
-# ARCH is the image's.
-ARCH ?= $(shell $(GO) env GOARCH)
+# ARCH is the image's, if it is not the Docker engine's. That needs BuildKit.
+ARCH ?=
+# BUILDER_IMAGE replaces the Go image that the Dockerfile names.
+BUILDER_IMAGE ?=
+# PLATFORMS are what `make dist` builds: make dist PLATFORMS=linux/amd64
+PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
+# `make install` writes to DESTDIR/PREFIX/bin.
+PREFIX  ?= /usr/local
+DESTDIR ?=
 
 # Modules beside the main one, which ./... does not see.
 MODULES := test/deploy test/containers examples/payments
@@ -62,12 +72,31 @@ help: ## List the targets
 build: ## Build bin/scheduler
 	$(GO) build -ldflags "-X main.version=$(VERSION)" -o $(BIN)/scheduler ./cmd/scheduler
 
+# sudo often drops Go from PATH. The result of an earlier `make build` is then installed.
+.PHONY: install
+install: $(if $(shell command -v $(GO)),build) ## Install the scheduler in PREFIX/bin (/usr/local/bin)
+	@test -f $(BIN)/scheduler || { echo "make install: $(GO) is not in PATH: run make build first, as a user who has Go" >&2; exit 1; }
+	mkdir -p $(INSTALL_DIR)
+	install -m 755 $(BIN)/scheduler $(INSTALL_DIR)/scheduler
+
+.PHONY: uninstall
+uninstall: ## Remove what make install installed
+	rm -f $(INSTALL_DIR)/scheduler
+
+# sh and zsh leave the tilde in PREFIX=~/.local to the program.
+INSTALL_DIR = "$(DESTDIR)$(if $(filter ~ ~/%,$(PREFIX)),$(HOME)$(PREFIX:~%=%),$(PREFIX))/bin"
+
+.PHONY: dist
+dist: $(if $(filter linux/%,$(PLATFORMS)),$(NFPM)) ## Write archives, Debian packages and checksums for PLATFORMS to dist/
+	@GO=$(GO) NFPM=$(NFPM) deploy/package/dist.sh "$(VERSION)" $(PLATFORMS)
+
+# A tag cannot contain the plus sign of +dirty.
 .PHONY: image
-image: ## Build the image IMAGE:VERSION (nothing is pulled)
-	CGO_ENABLED=0 GOOS=linux GOARCH=$(ARCH) $(GO) build -trimpath -ldflags "-s -w -X main.version=$(VERSION)" -o $(BIN)/image/scheduler ./cmd/scheduler
-	mkdir -p $(BIN)/image/data
-	docker build --build-arg VERSION=$(VERSION) --build-arg REVISION=$$(git rev-parse HEAD 2>/dev/null || echo unknown) \
-		-t $(IMAGE):$(VERSION) -t $(IMAGE):latest .
+image: ## Build the image IMAGE:VERSION, also tagged latest
+	docker build $(if $(BUILDER_IMAGE),--build-arg BUILDER_IMAGE=$(BUILDER_IMAGE)) \
+		$(if $(ARCH),--platform linux/$(ARCH) --build-arg TARGETARCH=$(ARCH)) \
+		--build-arg VERSION=$(VERSION) --build-arg REVISION=$$(git rev-parse HEAD 2>/dev/null) \
+		$(if $(VERSION),-t $(IMAGE):$(subst +,-,$(VERSION))) -t $(IMAGE):latest .
 
 .PHONY: demo
 demo: build ## Delay records, kill the scheduler halfway and count what arrives (20 seconds)
@@ -107,7 +136,7 @@ test-examples: ## Test examples/ as their users would build them (a part of make
 	cd examples/payments && $(GO) test -timeout 9m $(TEST) ./...
 
 .PHONY: test-containers
-test-containers: ## Run the image, a broker's image and compose.yaml in Docker (as root, on Debian)
+test-containers: ## Run the image, compose.yaml and docs/install.md in Docker (as root, on Debian)
 	test/containers/run.sh -run '$(RUN)' $(FLAGS)
 
 .PHONY: test-race
@@ -198,13 +227,18 @@ generate: ## Generate docs/configuration.md
 
 .PHONY: clean
 clean: ## Remove what was built
-	rm -rf $(BIN) $(TOOLS)/broker .cache/test
+	rm -rf $(BIN) dist $(TOOLS)/broker .cache/test
 
 # The broker around a test run is built, not run by `go run`, so that signals reach it.
 .PHONY: $(TOOLS)/broker
 $(TOOLS)/broker:
 	@mkdir -p $(TOOLS)
 	@$(GO) build -o $@ ./internal/testkafka/cmd/broker
+
+.PHONY: nfpm
+nfpm: $(NFPM)
+$(NFPM):
+	GOBIN="$(abspath $(@D))" GOOS= GOARCH= $(GO) install github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM_VERSION)
 
 # A linter of another version finds other things. What is on the machine serves if it
 # is the right one; else it is compiled once, which takes a minute.

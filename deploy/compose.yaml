@@ -1,14 +1,15 @@
 # A broker, its topics and one scheduler on one machine.
 #
-#   make image
-#   docker-compose -f deploy/compose.yaml up -d
+#   docker-compose -f deploy/compose.yaml up -d --build
 #   docker-compose -f deploy/compose.yaml run --rm sender     # a record that arrives after 5 s
 #   docker-compose -f deploy/compose.yaml exec scheduler scheduler dlq groups -c /etc/delay-scheduler/scheduler.yaml
+#   docker-compose -f deploy/compose.yaml run --rm token cat /run/secrets/token
 #   docker-compose -f deploy/compose.yaml down                # -v removes the data, too
 #
 # Needs docker-compose 1.29 or later. KAFKA_IMAGE must follow the official image's conventions
-# (KAFKA_* variables, KRaft). SCHEDULER_IMAGE is the result of `make image`. On the host, the broker
-# is at localhost:9092 (KAFKA_PORT) and HTTP at 127.0.0.1:8080 (HTTP_PORT).
+# (KAFKA_* variables, KRaft). SCHEDULER_IMAGE names the image that is built, and BUILDER_IMAGE
+# replaces the Dockerfile's Go image. On the host, the broker is at localhost:9092 (KAFKA_PORT)
+# and HTTP at 127.0.0.1:8080 (HTTP_PORT).
 
 services:
   kafka:
@@ -66,12 +67,37 @@ services:
         create orders
     restart: "no"
 
+  # Writes a random HTTP token once and exits. It uses the broker's image, which has a shell.
+  token:
+    image: ${KAFKA_IMAGE:-apache/kafka:4.1.1}
+    user: root
+    network_mode: none
+    command:
+      - bash
+      - -euc
+      - |
+        umask 077
+        test -s /run/secrets/token || od -An -N32 -tx1 /dev/urandom | tr -d ' \n' >/run/secrets/token
+        chown 65532 /run/secrets/token
+    volumes:
+      - token:/run/secrets
+    restart: "no"
+
   scheduler:
     image: ${SCHEDULER_IMAGE:-delay-scheduler:latest}
+    build: &build
+      context: ..
+      args: [BUILDER_IMAGE]
     depends_on:
       topics:
         condition: service_completed_successfully
+      token:
+        condition: service_completed_successfully
+    environment:
+      # Set here, not in scheduler.yaml, so that `scheduler health` in the container has it too.
+      SCHEDULER_HTTP_TOKEN_FILE: /run/secrets/token
     volumes:
+      - token:/run/secrets:ro
       - ./scheduler.yaml:/etc/delay-scheduler/scheduler.yaml:ro
       # The incident store. All other state is in Kafka.
       - incidents:/var/lib/delay-scheduler
@@ -89,6 +115,7 @@ services:
   # Sends one delayed record and waits for it.
   sender:
     image: ${SCHEDULER_IMAGE:-delay-scheduler:latest}
+    build: *build
     profiles: [sender]
     command: [send, --brokers, "kafka:19092", --topic, orders-delay, --target, orders, --delay, 5s, --key, order-1, --wait, hello]
     read_only: true
@@ -99,3 +126,4 @@ services:
 volumes:
   kafka-data:
   incidents:
+  token:

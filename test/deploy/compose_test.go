@@ -14,6 +14,7 @@ import (
 // docker-compose to say, in test/containers.
 type service struct {
 	Image       string
+	Build       struct{ Context string }
 	Environment map[string]string
 	Volumes     []string
 	Ports       []string
@@ -31,7 +32,7 @@ func TestComposeFitsTheConfigurationBesideIt(t *testing.T) {
 	require.NoError(t, yaml.Unmarshal([]byte(file(t, "deploy/compose.yaml")), &compose))
 	require.NotContains(t, file(t, "deploy/compose.yaml"), "\nversion:", "1.29 takes profiles and conditions only without it")
 	s := compose.Services["scheduler"]
-	e := load(t, file(t, "deploy/scheduler.yaml"), imageEnv(t))
+	e := load(t, file(t, "deploy/scheduler.yaml"), append(imageEnv(t), "SCHEDULER_HTTP_TOKEN_FILE="+s.Environment["SCHEDULER_HTTP_TOKEN_FILE"]))
 
 	grace, err := time.ParseDuration(s.StopGrace)
 	require.NoError(t, err)
@@ -44,20 +45,23 @@ func TestComposeFitsTheConfigurationBesideIt(t *testing.T) {
 	require.Contains(t, s.Volumes, "./scheduler.yaml:/etc/delay-scheduler/scheduler.yaml:ro")
 	require.True(t, e.DeadLetters.Enabled)
 	require.Contains(t, s.Volumes, "incidents:"+e.DeadLetters.DataDir, "the root cannot be written")
-	require.Contains(t, file(t, "Dockerfile"), "COPY --chown="+uid(t)+":"+uid(t)+" bin/image/data "+e.DeadLetters.DataDir+"\n", "the volume takes over whose it is")
+	require.Contains(t, file(t, "Dockerfile"), " --chown="+uid(t)+":"+uid(t)+" /out/data "+e.DeadLetters.DataDir+"\n", "the volume takes over whose it is")
 	require.Equal(t, "service_completed_successfully", s.DependsOn["topics"].Condition)
+	require.Equal(t, "service_completed_successfully", s.DependsOn["token"].Condition)
+	require.Contains(t, file(t, "deploy/compose.yaml"), "chown "+uid(t)+" "+s.Environment["SCHEDULER_HTTP_TOKEN_FILE"]+"\n")
 	require.Equal(t, "service_healthy", compose.Services["topics"].DependsOn["kafka"].Condition)
 
 	for name, s := range compose.Services {
 		for _, port := range s.Ports {
 			require.True(t, strings.HasPrefix(port, "127.0.0.1:"), "%s serves %s to the network", name, port)
 		}
-		variable, image := "${SCHEDULER_IMAGE:-", name != "kafka" && name != "topics"
+		variable, image := "${SCHEDULER_IMAGE:-", name == "scheduler" || name == "sender"
 		if !image {
 			variable = "${KAFKA_IMAGE:-"
 		}
 		require.True(t, strings.HasPrefix(s.Image, variable), "%s: %s", name, s.Image)
 		if image {
+			require.Equal(t, "..", s.Build.Context, name)
 			require.True(t, s.ReadOnly, name)
 			require.Equal(t, []string{"ALL"}, s.CapDrop, name)
 			require.Equal(t, []string{"no-new-privileges:true"}, s.SecurityOpt, name)

@@ -22,20 +22,21 @@ func imageEnv(t *testing.T) []string {
 	return regexp.MustCompile(`SCHEDULER_[A-Z_]+=\S+`).FindAllString(file(t, "Dockerfile"), -1)
 }
 
-func TestImageIsOneFileThatRunsAsANumberAndPullsNothing(t *testing.T) {
-	text := file(t, "Dockerfile")
-	require.Equal(t, []string{"FROM scratch"}, regexp.MustCompile(`(?m)^FROM .*$`).FindAllString(text, -1))
+// test/containers builds and runs the image, but with a builder of its own.
+func TestDefaultBuilderHasTheGoOfTheModule(t *testing.T) {
+	release := regexp.MustCompile(`(?m)^go (\d+\.\d+)`).FindStringSubmatch(file(t, "go.mod"))[1]
+	require.Contains(t, file(t, "Dockerfile"), "\nARG BUILDER_IMAGE=golang:"+release+"\n")
+	require.Contains(t, file(t, "docs/install.md"), "`golang:"+release+"`")
+}
+
+func TestImageIsOneFileThatRunsAsANumber(t *testing.T) {
+	_, text, found := strings.Cut(file(t, "Dockerfile"), "\nFROM scratch\n")
+	require.True(t, found)
 	require.Len(t, regexp.MustCompile(`(?m)^(COPY|ADD) `).FindAllString(text, -1), 2, "the program, and an empty directory for a volume")
-	require.Contains(t, file(t, ".dockerignore"), "\n!bin/image/data\n")
-	require.Contains(t, file(t, "Makefile"), "mkdir -p $(BIN)/image/data\n")
-	require.NotContains(t, text, "\nRUN ")
+	require.NotRegexp(t, `(?m)^(RUN|FROM) `, text)
 	require.NotEqual(t, "0", uid(t))
 	require.Contains(t, text, "\nCMD [\"run\", \"-c\", \"/etc/delay-scheduler/scheduler.yaml\"]")
 	require.Contains(t, text, "HEALTHCHECK")
 	require.Contains(t, text, "CMD [\"/usr/local/bin/scheduler\", \"health\"]", "scratch has no shell")
 	require.Contains(t, imageEnv(t), "SCHEDULER_HTTP_LISTEN=0.0.0.0:8080")
-	copied := regexp.MustCompile(`(?m)^COPY (\S+)`).FindStringSubmatch(text)[1]
-	require.Contains(t, file(t, ".dockerignore"), "\n!"+copied+"\n")
-	require.Contains(t, file(t, "Makefile"), "CGO_ENABLED=0")
-	require.Contains(t, strings.ReplaceAll(file(t, "Makefile"), "$(BIN)", "bin"), "-o "+copied+" ")
 }
