@@ -2,6 +2,7 @@ package containers
 
 import (
 	"bytes"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -16,12 +17,13 @@ import (
 
 // compose runs docker-compose on deploy/compose.yaml, which is not changed in any way.
 type compose struct {
-	t   *testing.T
-	env []string
+	t     *testing.T
+	env   []string
+	token string
 }
 
 func (c compose) do(args ...string) (string, error) {
-	cmd := exec.Command("docker-compose", append([]string{"--ansi", "never", "-f", "../../deploy/compose.yaml", "-p", "delay-scheduler-test"}, args...)...)
+	cmd := exec.Command("docker-compose", append([]string{"--ansi", "never", "-f", os.Getenv("CLONE") + "/deploy/compose.yaml", "-p", "delay-scheduler-test"}, args...)...)
 	cmd.Env = append(os.Environ(), c.env...)
 	var out, progress bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &progress
@@ -39,9 +41,12 @@ func (c compose) must(args ...string) string {
 }
 
 func TestComposeFileAsItIsDeliversARecord(t *testing.T) {
+	t.Parallel()
 	images(t)
 	httpPort := freePort(t)
-	c := compose{t: t, env: []string{"KAFKA_PORT=" + freePort(t), "HTTP_PORT=" + httpPort}}
+	// No image has this name, so Compose has to build it.
+	image := "delay-scheduler-test/compose:" + strings.ToLower(rand.Text())
+	c := compose{t: t, env: []string{"KAFKA_PORT=" + freePort(t), "HTTP_PORT=" + httpPort, "SCHEDULER_IMAGE=" + image}}
 	t.Cleanup(func() {
 		if t.Failed() {
 			out, _ := c.do("logs", "--tail", "60")
@@ -49,6 +54,7 @@ func TestComposeFileAsItIsDeliversARecord(t *testing.T) {
 		}
 		_, err := c.do("--profile", "sender", "down", "-v", "--timeout", "40")
 		require.NoError(t, err)
+		_ = exec.Command("docker", "rmi", "--no-prune", image).Run()
 	})
 	c.must("up", "-d")
 	ready := func() bool {
@@ -61,6 +67,13 @@ func TestComposeFileAsItIsDeliversARecord(t *testing.T) {
 	}
 	require.Eventually(t, ready, time.Minute, 100*time.Millisecond, "ready and not degraded")
 	require.NotContains(t, c.must("ps"), "sender", "the profile starts nothing by itself")
+
+	c.token = c.must("run", "--rm", "-T", "token", "cat", "/run/secrets/token")
+	require.Regexp(t, `^[0-9a-f]{64}$`, c.token)
+	resp, err := http.Get("http://127.0.0.1:" + httpPort + "/v1/status")
+	require.NoError(t, err)
+	require.NoError(t, resp.Body.Close())
+	require.Equal(t, http.StatusUnauthorized, resp.StatusCode)
 
 	t.Log(c.must("run", "--rm", "-T", "sender"))
 	groups := c.must("exec", "-T", "scheduler", "scheduler", "dlq", "groups", "-c", "/etc/delay-scheduler/scheduler.yaml")
@@ -82,6 +95,7 @@ func TestComposeFileAsItIsDeliversARecord(t *testing.T) {
 	case <-time.After(90 * time.Second):
 		require.Fail(t, "the record did not arrive")
 	}
+	require.Eventually(t, func() bool { return c.pending(httpPort) == 0 }, time.Minute, 50*time.Millisecond, "a restart keeps the token")
 
 	// It stops within its grace period: Docker would kill it otherwise, with exit code 137.
 	id := strings.TrimSpace(c.must("ps", "-q", "scheduler"))
@@ -93,13 +107,18 @@ func TestComposeFileAsItIsDeliversARecord(t *testing.T) {
 
 // pending is how many records the scheduler holds; -1 when it does not answer.
 func (c compose) pending(port string) (n int) {
-	resp, err := http.Get("http://127.0.0.1:" + port + "/v1/status")
+	req, err := http.NewRequestWithContext(c.t.Context(), http.MethodGet, "http://127.0.0.1:"+port+"/v1/status", nil)
+	if err != nil {
+		return -1
+	}
+	req.Header.Set("Authorization", "Bearer "+c.token)
+	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return -1
 	}
 	defer resp.Body.Close()
 	var status struct{ Partitions []struct{ Pending int } }
-	if err := json.NewDecoder(resp.Body).Decode(&status); err != nil {
+	if err := json.NewDecoder(resp.Body).Decode(&status); err != nil || resp.StatusCode != http.StatusOK {
 		return -1
 	}
 	for _, p := range status.Partitions {

@@ -3,6 +3,7 @@ package containers
 import (
 	"bytes"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"os"
 	"regexp"
@@ -16,18 +17,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// One broker serves all of them: it takes longer to start than they take.
+// One broker serves all tests that need one: it takes longer to start than they take.
 func TestImage(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	for name, test := range map[string]func(t *testing.T, w *world){
 		"killed container is started again and nothing is lost": killedAndStartedAgain,
 		"it has no rights, writes nothing and says how it is":   withoutRights,
 		"a time of day is in the zone of the container":         timeOfDay,
 		"without a file it says what is missing, and ends":      withoutFile,
+		"it knows the version of the clone":                     knowsVersion,
+		"the Debian package runs as a service":                  debianPackage,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(t, w.in(t, "t"+strconv.Itoa(len(name))))
+			test(t, w.in(t, fmt.Sprintf("t%x", crc32.ChecksumIEEE([]byte(name)))))
 		})
 	}
 }
@@ -114,17 +118,27 @@ func withoutRights(t *testing.T, w *world) {
 // The zone is in no file of the image. Were it unknown, the time would be taken as UTC,
 // which is nine hours away.
 func timeOfDay(t *testing.T, w *world) {
-	w.start()
 	tokyo, err := time.LoadLocation("Asia/Tokyo")
 	require.NoError(t, err)
-	at := time.Now().In(tokyo).Add(5 * time.Second).Format("15:04:05")
+	at := time.Now().In(tokyo).Add(time.Hour).Format("15:04:05")
 	code, out := w.run(map[string]string{"TZ": "Asia/Tokyo"},
-		"send", "--brokers", inside, "--topic", w.topic("delay"), "--target", w.topic("target"), "--at", at, "--wait", "--timeout", "20s", "hello")
+		"send", "--brokers", inside, "--topic", w.topic("delay"), "--target", w.topic("target"), "--at", at, "-o", "json", "hello")
 	require.Zero(t, code, out)
+	m := regexp.MustCompile(`"due": ?"([^"]+)"`).FindStringSubmatch(out)
+	require.NotNil(t, m, out)
+	due, err := time.Parse(time.RFC3339, m[1])
+	require.NoError(t, err)
+	require.Equal(t, at, due.In(tokyo).Format("15:04:05"))
 }
 
 func withoutFile(t *testing.T, w *world) {
 	code, out := w.run(nil)
 	require.Equal(t, 2, code)
 	require.Contains(t, out, "/etc/delay-scheduler/scheduler.yaml")
+}
+
+func knowsVersion(t *testing.T, w *world) {
+	code, out := w.run(nil, "--version")
+	require.Zero(t, code, out)
+	require.Contains(t, out, "scheduler "+version(t)+" ")
 }

@@ -1,13 +1,14 @@
 #!/usr/bin/env bash
-# Runs the product's image, a broker's image and deploy/compose.yaml in Docker. As root on
+# Runs the product's image, deploy/compose.yaml and docs/install.md in Docker. As root on
 # Debian it needs nothing prepared: it installs the engine, starts it if none runs, builds
-# a base image, a broker's image and ours, runs the tests, and stops what it started. No
-# registry is asked. Images are kept for the next run, in the user's cache.
+# every image, runs the tests, and stops what it started. No registry is asked. Images are
+# kept for the next run, in the user's cache.
 #
 #   KAFKA_IMAGE=apache/kafka:4.1.1   take that image instead of building one
 #   KAFKA_VERSION=3.9.1              the version of Kafka in the image that is built
 #
-# Arguments go to go test. --prepare only installs and builds the broker's image.
+# Arguments go to go test. Two others do a part of the work ahead of time: --prepare stops
+# before anything is compiled, and --build stops before the tests.
 set -euo pipefail
 cd "$(dirname "$0")"
 here=$PWD
@@ -25,6 +26,8 @@ say() { printf '\n-- %s (%s)\n' "$*" "$(date -u +%T)"; }
 stop() {
 	local code=$?
 	if [ -n "$daemon" ]; then
+		# Each run leaves the layers of a build behind. Recent ones speed up the next run.
+		docker image prune --force --filter until=24h >/dev/null 2>&1 || true
 		kill "$daemon" 2>/dev/null || true
 		wait "$daemon" 2>/dev/null || true
 		# It leaves the name space of the host's network mounted.
@@ -78,6 +81,11 @@ engine() {
 
 has() { docker image inspect "$1" >/dev/null 2>&1; }
 
+# quietly shows a command's output only if it fails.
+quietly() {
+	"$@" >"$work/last.log" 2>&1 || { cat "$work/last.log" >&2; exit 1; }
+}
+
 base_image() {
 	base=delay-scheduler-test/debian:$suite
 	has "$base" && return
@@ -104,8 +112,39 @@ kafka_image() {
 	cp -r kafka "$work/kafka"
 	mvn -q -B -f "$work/kafka/pom.xml" -Dkafka.version="$kafka_version" \
 		dependency:copy-dependencies -DoutputDirectory="$work/kafka/libs"
-	docker build -q --network host --build-arg BASE="$base" -t "$KAFKA_IMAGE" "$work/kafka" >"$work/build.log" 2>&1 ||
-		{ cat "$work/build.log" >&2; exit 1; }
+	quietly docker build -q --network host --build-arg BASE="$base" -t "$KAFKA_IMAGE" "$work/kafka"
+}
+
+machine_image() {
+	MACHINE_IMAGE=delay-scheduler-test/machine:$(sha256sum <machine/Dockerfile | cut -c1-12)
+	export MACHINE_IMAGE
+	has "$MACHINE_IMAGE" && return
+	base_image
+	say "image of a Debian machine"
+	quietly docker build -q --network host --build-arg BASE="$base" -t "$MACHINE_IMAGE" machine
+}
+
+builder_image() {
+	BUILDER_IMAGE=delay-scheduler-test/builder:$({ go version; echo "$MACHINE_IMAGE"; cat builder.sh "$root"/go.{mod,sum}; } | sha256sum | cut -c1-12)
+	export BUILDER_IMAGE
+	has "$BUILDER_IMAGE" && return
+	say "builder image"
+	quietly ./builder.sh "$MACHINE_IMAGE" "$BUILDER_IMAGE"
+}
+
+# repository commits the working tree to a new repository, so that the tests can clone
+# uncommitted changes too. The commit follows a release tag, as most commits do.
+repository() {
+	export REPOSITORY=$work/repository
+	mkdir "$REPOSITORY"
+	git -C "$root" ls-files -z --cached --others --exclude-standard |
+		tar -C "$root" --null --files-from - --ignore-failed-read -c | tar -C "$REPOSITORY" --no-same-owner -x
+	local git=(env GIT_CONFIG_GLOBAL=/dev/null git -C "$REPOSITORY" -c user.name=test -c user.email=test@example.com)
+	"${git[@]}" init -q -b main
+	"${git[@]}" commit -q --allow-empty -m release
+	"${git[@]}" tag v1.2.3
+	"${git[@]}" add --all --force
+	"${git[@]}" commit -q -m tree
 }
 
 need dockerd docker.io
@@ -114,15 +153,27 @@ engine
 # Its classic builder needs no plugin, which Debian's package does not have.
 export DOCKER_BUILDKIT=0
 kafka_image
+machine_image
 [ "${1:-}" != --prepare ] || exit 0
-say "our image"
-make -s -C "$root" image IMAGE=delay-scheduler-test/scheduler VERSION=test >"$work/image.log" 2>&1 ||
-	{ cat "$work/image.log" >&2; exit 1; }
-export SCHEDULER_IMAGE=delay-scheduler-test/scheduler:test
+builder_image
+quietly make -C "$root" nfpm
+
+say "our image, from a clean clone"
+repository
+export CLONE=$work/clone SCHEDULER_IMAGE=delay-scheduler-test/scheduler:test GO_IMAGE=delay-scheduler-test/go:test
+git clone -q "file://$REPOSITORY" "$CLONE"
+quietly docker build --build-arg BUILDER_IMAGE -t "$SCHEDULER_IMAGE" "$CLONE"
+# The first stage has the modules unpacked, which the tests that install from source reuse.
+quietly docker build --build-arg BUILDER_IMAGE --target build -t "$GO_IMAGE" "$CLONE"
+if [ "${1:-}" = --build ]; then
+	go test -c -o /dev/null .
+	exit 0
+fi
 
 say "tests on $KAFKA_IMAGE"
 # The library guesses the host wrongly where the machine looks like a container itself, and
 # its reaper's image cannot be pulled; the tests take away what they start.
 export TESTCONTAINERS_HOST_OVERRIDE=127.0.0.1 TESTCONTAINERS_RYUK_DISABLED=true
 cd "$here"
-go test -count=1 -timeout 10m "$@" ./...
+# The tests mostly wait, so more of them run at once than there are processors.
+go test -count=1 -timeout 10m -parallel 8 "$@" ./...

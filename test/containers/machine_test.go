@@ -1,0 +1,117 @@
+package containers
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// command runs a program on this machine and returns what it printed.
+func command(t *testing.T, name string, args ...string) string {
+	t.Helper()
+	out, err := exec.Command(name, args...).CombinedOutput()
+	require.NoError(t, err, "%s %s:\n%s", name, strings.Join(args, " "), out)
+	return strings.TrimSpace(string(out))
+}
+
+// version is that of the repository that run.sh made, one commit after v1.2.3.
+func version(t *testing.T) string {
+	t.Helper()
+	return command(t, "env", "TZ=UTC", "git", "-C", os.Getenv("REPOSITORY"), "log", "-1",
+		"--abbrev=12", "--date=format-local:%Y%m%d%H%M%S", "--format=v1.2.4-0.%cd-%h")
+}
+
+// clone returns a new clone of that repository.
+func clone(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	command(t, "git", "clone", "-q", "file://"+os.Getenv("REPOSITORY"), dir)
+	return dir
+}
+
+// printed returns the commands under a heading of docs/install.md, for this architecture.
+func printed(t *testing.T, heading string) string {
+	t.Helper()
+	page, err := os.ReadFile("../../docs/install.md")
+	require.NoError(t, err)
+	m := regexp.MustCompile("(?s)# " + heading + "\n.*?```sh\n(.*?)```").FindSubmatch(page)
+	require.NotNil(t, m, "no commands under %q", heading)
+	return strings.ReplaceAll(string(m[1]), "amd64", runtime.GOARCH)
+}
+
+// machine is a container in which a test installs the scheduler.
+type machine struct {
+	t  *testing.T
+	id string
+}
+
+// newMachine passes its arguments to docker run.
+func newMachine(t *testing.T, args ...string) machine {
+	t.Helper()
+	id, err := exec.Command("docker", append([]string{"run", "--detach"}, args...)...).Output()
+	require.NoError(t, err, "docker run %v", args)
+	m := machine{t: t, id: strings.TrimSpace(string(id))}
+	t.Cleanup(func() {
+		if t.Failed() {
+			log, _ := m.try("journalctl --no-pager --lines 60 | grep -v '\"level\":\"info\"'")
+			t.Log(log)
+		}
+		command(t, "docker", "rm", "--force", m.id)
+	})
+	return m
+}
+
+// bootedMachine runs systemd, which needs SYS_ADMIN for the mounts of a unit's sandbox.
+// It mounts control groups itself, and sees only those below the container's own.
+func bootedMachine(t *testing.T, network string) machine {
+	t.Helper()
+	m := newMachine(t, "--network", network, "--cap-add", "SYS_ADMIN", "--security-opt", "apparmor=unconfined",
+		"--cgroupns", "private", "--tmpfs", "/run", "--env", "container=docker", os.Getenv("MACHINE_IMAGE"),
+		"sh", "-c", "umount -R /sys/fs/cgroup && exec /lib/systemd/systemd --unit test.target")
+	m.eventually("systemctl is-active test.target")
+	return m
+}
+
+func (m machine) copy(from, to string) {
+	m.t.Helper()
+	command(m.t, "docker", "cp", from, m.id+":"+to)
+}
+
+func (m machine) try(script string) (string, error) {
+	out, err := exec.Command("docker", "exec", m.id, "bash", "-euo", "pipefail", "-c", script).CombinedOutput()
+	return strings.TrimSpace(string(out)), err
+}
+
+func (m machine) run(script string) string {
+	m.t.Helper()
+	out, err := m.try(script)
+	require.NoError(m.t, err, "%s\n%s", script, out)
+	return out
+}
+
+func (m machine) eventually(script string) {
+	m.t.Helper()
+	require.Eventually(m.t, func() bool {
+		_, err := m.try(script)
+		return err == nil
+	}, time.Minute, 200*time.Millisecond, script)
+}
+
+func (m machine) requireVersion(program string) {
+	m.t.Helper()
+	require.Contains(m.t, m.run(program+" --version"), "scheduler "+version(m.t)+" ")
+}
+
+// requireDemo checks the installation as a user without rights, in a directory that it cannot write.
+func (m machine) requireDemo() {
+	m.t.Helper()
+	out := m.run("cd /; sudo -u nobody bash -e <<'END'\n" + printed(m.t, "Check the installation") + "END")
+	require.Contains(m.t, out, "scheduler "+version(m.t)+" ")
+	require.Contains(m.t, out, "Nothing was lost, nothing was early")
+}
