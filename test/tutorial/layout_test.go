@@ -48,8 +48,8 @@ func TestOwnTopicNamesAsPrinted(t *testing.T) {
 
 	f.do("scheduler dlq replay -c scheduler.yaml --scan --again --to retry --dry-run --since 1h", "TO 1 100 % brew.payments.retry.30s")
 
-	// The original, three retries and the replay.
-	returned := testkafka.ReadExactly(t, f.broker, "brew.payments.v1", 5)
+	// The original, three retries and the replay, which a transaction marker follows.
+	returned := testkafka.ReadAll(t, f.broker, "brew.payments.v1", 5, patience)
 	failures := []string{"brew.payments.retry.30s", "brew.payments.retry.5m", "brew.payments.retry.1h", "brew.payments.dlq"}
 	require.ElementsMatch(t, append(failures, "brew.payments.v1"), f.leftTopics())
 	for i, topic := range failures {
