@@ -50,6 +50,7 @@ func TestOwnTopicNamesAsPrinted(t *testing.T) {
 
 	// The original, three retries and the replay, which a transaction marker follows.
 	returned := testkafka.ReadAll(t, f.broker, "brew.payments.v1", 5, patience)
+	require.Len(t, returned, 5)
 	failures := []string{"brew.payments.retry.30s", "brew.payments.retry.5m", "brew.payments.retry.1h", "brew.payments.dlq"}
 	require.ElementsMatch(t, append(failures, "brew.payments.v1"), f.leftTopics())
 	for i, topic := range failures {
