@@ -29,7 +29,9 @@ func TestRotatedStoreFileIsUsedForNewConnections(t *testing.T) {
 	exec("create role desk login password 'hush-1'; create schema dead_letters authorization desk")
 	c := &config.Config{DeadLetters: config.DeadLetters{StoreFile: filepath.Join(t.TempDir(), "store")}}
 	write := func(text string) { require.NoError(t, os.WriteFile(c.DeadLetters.StoreFile, []byte(text), 0o600)) }
-	address := func(password string) string { return "postgres://desk:" + password + "@" + server.Addr() + "/postgres\n" }
+	address := func(password string) string {
+		return "postgres://desk:" + password + "@" + server.Addr() + "/postgres\n"
+	}
 	write(address("hush-1"))
 	core, logs := observer.New(zap.DebugLevel)
 	s, err := openStore(t.Context(), c, zap.New(core))

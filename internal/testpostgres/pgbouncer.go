@@ -49,7 +49,7 @@ func PgBouncer(t testing.TB, direct, mode string) string {
 	require.NoError(t, err)
 	owner, err := findOwner() // PgBouncer refuses root too.
 	require.NoError(t, err)
-	dir, err := os.MkdirTemp("", "pgbouncer-") // The owner cannot enter t.TempDir.
+	dir, err := os.MkdirTemp("", "pgbouncer-") //nolint:usetesting // The owner cannot enter t.TempDir.
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
 	require.NoError(t, owner.give(dir))
