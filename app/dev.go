@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -23,6 +24,8 @@ type DevOptions struct {
 	HTTP    string   // address of health, metrics and status
 	Topics  []string // made at the start, beside those that are always there
 	Version string
+	// Set overrides configuration keys, by path. Listen and HTTP set the two addresses.
+	Set map[string]string
 }
 
 // Topics that dev always has: one of each kind, and a target.
@@ -46,8 +49,30 @@ type Dev struct {
 	app    *App
 }
 
+// Config returns the scheduler's configuration, without the two addresses.
+func (o DevOptions) Config() (*config.Config, error) {
+	for key, flag := range map[string]string{"kafka.brokers": "--listen", "http.listen": "--http"} {
+		if value, ok := o.Set[key]; ok {
+			return nil, fmt.Errorf("set %s to %q: dev takes this address from %s", key, value, flag)
+		}
+	}
+	settings := map[string]string{
+		"kafka.metadata_refresh": "1s",   // a topic made on first use is read soon
+		"group.instance_id":      "dev",  // after a kill the partitions are taken back at once
+		"clock.on_jump":          "send", // the broker has the same clock, so nobody could confirm another time
+		"log.level":              "warn",
+		"log.format":             "console",
+	}
+	maps.Copy(settings, o.Set)
+	return config.Overridden(settings)
+}
+
 // NewDev starts the broker and binds all addresses. Run must follow.
 func NewDev(o DevOptions, log *zap.Logger) (*Dev, error) {
+	c, err := o.Config()
+	if err != nil {
+		return nil, err
+	}
 	topics := []devbroker.Topic{{Name: DevDelayTopic}, {Name: DevRetryTopic}, {Name: DevDeadLetters, Partitions: 1}, {Name: DevTarget}}
 	for _, t := range o.Topics {
 		topics = append(topics, devbroker.Topic{Name: t})
@@ -58,12 +83,7 @@ func NewDev(o DevOptions, log *zap.Logger) (*Dev, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := config.Default()
-	c.Kafka.Brokers = []string{broker.Addr()}
-	c.Kafka.MetadataRefresh = time.Second // a topic made on first use is read soon
-	c.Group.InstanceID = "dev"            // after a kill the partitions are taken back at once
-	c.HTTP.Listen = o.HTTP
-	c.Clock.OnJump = "send" // the broker has the same clock, so nobody could confirm another time
+	c.Kafka.Brokers, c.HTTP.Listen = []string{broker.Addr()}, o.HTTP
 	a, err := New(c, o.Version, log)
 	if err != nil {
 		return nil, errors.Join(devHTTPError(o.HTTP, err), broker.Close())

@@ -29,6 +29,24 @@ func Load(path string, overrides map[string]string) (*Config, error) {
 	return build(path, text, overrides)
 }
 
+// Overridden returns the defaults with overrides. Unlike Load, it ignores the SCHEDULER_ variables.
+func Overridden(overrides map[string]string) (*Config, error) {
+	v := viper.New()
+	for _, path := range settable(configType, "") {
+		if value, ok := overrides[path]; ok {
+			v.Set(path, value)
+		}
+	}
+	c, found := new(decoder).decode(v.AllSettings(), unknownOverrides(overrides))
+	for _, e := range found {
+		e.Where = "flag"
+	}
+	if len(found) > 0 {
+		return nil, found.err()
+	}
+	return c, nil
+}
+
 func build(path string, text []byte, overrides map[string]string) (*Config, error) {
 	doc, err := parseDocument(path, text)
 	if err != nil {

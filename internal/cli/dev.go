@@ -18,6 +18,7 @@ func newDev(version string) *cobra.Command {
 	var (
 		o        app.DevOptions
 		logLevel string
+		set      func() (map[string]string, error)
 	)
 	c := &cobra.Command{
 		Use:   "dev",
@@ -30,10 +31,14 @@ The broker starts with a delay topic (orders-delay), a retry topic (orders-retry
 topic (orders-dlq) and a target (orders). Other topics are created on first use.`,
 		Example: `  scheduler dev
   scheduler dev --topic payments-delay --topic payments
+  scheduler dev --set forward.partitioner=crc32
   scheduler dev --data ./kafka-data --listen 127.0.0.1:19092 --http 127.0.0.1:18080`,
 		Args: command.Args(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error {
+		RunE: func(c *cobra.Command, _ []string) (err error) {
 			o.Version = version
+			if o.Set, err = set(); err != nil {
+				return command.Usage(err)
+			}
 			return runDev(c, o, logLevel)
 		},
 	}
@@ -42,14 +47,20 @@ topic (orders-dlq) and a target (orders). Other topics are created on first use.
 	c.Flags().StringVar(&o.HTTP, "http", "127.0.0.1:8080", "listen address for health, metrics and status; port 0 picks a free port")
 	c.Flags().StringArrayVar(&o.Topics, "topic", nil, "additional topic to create (repeatable)")
 	c.Flags().StringVar(&logLevel, "log-level", "warn", "debug, info, warn or error")
+	set = config.AddSetFlag(c.Flags())
 	command.Choices(c, "log-level", "debug", "info", "warn", "error")
 	return c
 }
 
 func runDev(c *cobra.Command, o app.DevOptions, logLevel string) error {
-	logging := config.Default()
-	logging.Log = config.Log{Level: logLevel, Format: "console"}
-	log, err := command.NewLogger(logging, c.ErrOrStderr())
+	cfg, err := o.Config()
+	if err != nil {
+		return command.UsageList("configuration", "configuration: ", err)
+	}
+	if c.Flags().Changed("log-level") {
+		cfg.Log.Level = logLevel
+	}
+	log, err := command.NewLogger(cfg, c.ErrOrStderr())
 	if err != nil {
 		return command.Usagef("--log-level is %q, must be debug, info, warn or error", logLevel)
 	}

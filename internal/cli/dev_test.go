@@ -212,3 +212,13 @@ func TestDevHasOneDirectoryForEachUser(t *testing.T) {
 	_, err = os.Stat(home)
 	require.NoError(t, err)
 }
+
+func TestDevAppliesSet(t *testing.T) {
+	t.Parallel()
+	_, brokers, _ := dev(t, t.TempDir(), "--set", "targets.deny=orders")
+	r := scheduler(t, "send", "--brokers", brokers, "--topic", "orders-delay", "--target", "orders", "--delay", "0s", "--wait", "hello")
+	require.Contains(t, r.Stdout, "TARGET_REFUSED")
+
+	r = scheduler(t, "dev", "--data", t.TempDir(), "--set", "kafka.brokers=a:9092")
+	require.Contains(t, r.Stderr, "dev takes this address from --listen")
+}

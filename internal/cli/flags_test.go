@@ -32,17 +32,17 @@ func TestEveryCommandThatReadsTheConfigurationAppliesSet(t *testing.T) {
 	var without []string
 	for _, c := range everyCommand(tree()) {
 		name := strings.Join(wordsOf(c), " ")
-		if c.Flags().Lookup("config") == nil {
+		if c.Flags().Lookup("config") == nil && c.Flags().Lookup("set") == nil {
 			if !c.HasSubCommands() && !strings.HasPrefix(name, "completion") {
 				without = append(without, name)
 			}
 			continue
 		}
-		r := scheduler(t, slices.Concat(wordsOf(c), strings.Fields(required[name]), []string{"--set", "forward.linger=quick", "--set", "kafka.brokers=none"})...)
+		r := scheduler(t, slices.Concat(wordsOf(c), strings.Fields(required[name]), []string{"--set", "forward.linger=quick", "--set", "kafka.connect_timeout=never"})...)
 		require.Equal(t, command.ExitUsage, r.Code, name)
 		require.Contains(t, r.Stderr, `forward.linger is "quick" (flag)`, name)
 	}
-	require.ElementsMatch(t, []string{"config default", "demo retry", "dev", "help", "version"}, without)
+	require.ElementsMatch(t, []string{"config default", "demo retry", "help", "version"}, without)
 }
 
 func TestEveryDurationFlagHasTheConfigurationsSyntax(t *testing.T) {
