@@ -36,6 +36,7 @@ func newAdmin(addrs []string, alive func(i int) bool, opts ...kgo.Opt) (*admin, 
 		kgo.SeedBrokers(addrs...),
 		kgo.RetryBackoffFn(func(int) time.Duration { return pollPause }),
 		kgo.MetadataMinAge(pollPause),
+		kgo.AlwaysRetryEOF(),
 	}, opts...)...)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %v: %w", addrs, err)
