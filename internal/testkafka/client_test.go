@@ -1,11 +1,11 @@
 package testkafka
 
 import (
+	"net"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"delay-scheduler/internal/port"
 )
 
 type seeds []string
@@ -13,12 +13,25 @@ type seeds []string
 func (s seeds) Addrs() []string { return s }
 
 // The proxy of a killed node accepts a connection and closes it.
-func TestClientPassesOverTheProxyOfADeadNode(t *testing.T) {
+func TestClientRetriesAnEOFOnItsFirstRequest(t *testing.T) {
 	t.Parallel()
-	dead, err := port.Free()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	e := append(seeds{NewProxy(t, dead).Addr()}, Fake(t).Addrs()...)
-	for range 16 { // A client begins with any seed.
+	var work sync.WaitGroup
+	defer work.Wait()
+	defer func() { require.NoError(t, listener.Close()) }()
+	work.Go(func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			_, _ = conn.Read(make([]byte, 4096)) // Unread data would cause a reset instead.
+			_ = conn.Close()
+		}
+	})
+	e := append(seeds{listener.Addr().String()}, Fake(t).Addrs()...)
+	for range 16 { // A client may begin with any seed.
 		_, err := Admin(t, e).ListTopics(t.Context())
 		require.NoError(t, err)
 	}
