@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -143,7 +144,9 @@ func (w *world) create(suffixes ...string) {
 				return false
 			}
 		}
-		return true
+		// The controller answers before the broker knows the topics.
+		ends, err := admin.ListEndOffsets(w.t.Context(), topics...)
+		return err == nil && ends.Error() == nil && !slices.ContainsFunc(topics, func(topic string) bool { return len(ends[topic]) < 2 })
 	}, time.Minute, 500*time.Millisecond, "topics %v", topics)
 }
 
