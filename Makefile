@@ -27,6 +27,8 @@ FLAGS ?=
 PARALLEL ?= 3
 # BENCH are flags of the benchmark: make bench BENCH="-only steady"
 BENCH ?=
+# SCREENSHOTS is a directory for pictures of every page: make test-ui SCREENSHOTS=/tmp/console
+SCREENSHOTS ?=
 # FUZZTIME is how long each fuzz target runs.
 FUZZTIME ?= 20s
 
@@ -53,7 +55,7 @@ NO_JVM := JAVA_HOME=/none
 TEST := -count=1 -vet=off -p $(PARALLEL) -run '$(RUN)' $(FLAGS)
 
 # Every build tag. A run with all of them and a run with none cover every file.
-TAGS := chaos,clients,compat,fault,long,soak
+TAGS := chaos,clients,compat,fault,long,soak,ui
 
 # The packages that -short leaves something out of. The slowest start first.
 SLOW = ./test/cases ./kafka/... $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}' ./... | while read -r dir; do \
@@ -160,6 +162,13 @@ test-clients: ## Run the examples of the documents as printed: kcat, Python, Jav
 test-api: ## Test the HTTP API against its OpenAPI file (Schemathesis)
 	test/api/install.sh
 	$(GO) test -tags clients -count=1 -timeout 3m -run TestWhateverIsAsked $(FLAGS) ./deadletter/api
+
+.PHONY: test-ui
+test-ui: ## Test the web console in headless Chromium, on Apache Kafka and PostgreSQL
+	test/ui/install.sh
+	internal/testpostgres/install.sh
+	TEST_POSTGRES=required $(if $(SCREENSHOTS),TEST_SCREENSHOTS="$(abspath $(SCREENSHOTS))") \
+		test/failed.sh $(GO) test -tags ui -timeout 15m $(TEST) ./test/ui
 
 .PHONY: test-postgres
 test-postgres: ## Run the incident store on a real PostgreSQL (TEST_POSTGRES_URL, or one of its own)
