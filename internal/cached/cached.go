@@ -1,0 +1,75 @@
+// Package cached shares the result of a slow read among the viewers of a page. It reads only while
+// somebody asks, one read at a time, and never makes a caller wait.
+package cached
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+)
+
+// unwatched is how long a result outlives its refresh. Viewers poll more often than that.
+const unwatched = 10 * time.Second
+
+// Result is the outcome of a read. The zero value means that there is none yet.
+type Result[T any] struct {
+	Value T         // zero after an error
+	Err   error     // why the read failed
+	At    time.Time // when the read ended
+}
+
+// Loading reports whether the first read is still under way.
+func (r Result[T]) Loading() bool { return r.At.IsZero() }
+
+// Value caches the result of one read. Its methods are safe for concurrent use.
+type Value[T any] struct {
+	read              func(context.Context) (T, error)
+	interval, timeout time.Duration
+	wake              chan struct{}
+
+	mu      sync.Mutex // guards what follows
+	last    Result[T]
+	reading bool
+}
+
+// New returns a Value that reads at most once an interval. Nothing is read until Run is called.
+func New[T any](interval, timeout time.Duration, read func(context.Context) (T, error)) *Value[T] {
+	return &Value[T]{read: read, interval: interval, timeout: timeout, wake: make(chan struct{}, 1)}
+}
+
+// Get returns the latest result and starts a read if one is due. A result that nobody has kept up
+// to date is dropped, so that the first viewer in hours does not take it for current.
+func (v *Value[T]) Get() Result[T] {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if age := time.Since(v.last.At); age >= v.interval && !v.reading {
+		if age > v.interval+unwatched {
+			v.last = Result[T]{}
+		}
+		v.reading = true
+		v.wake <- struct{}{} // has room, because only the end of a read resets reading
+	}
+	return v.last
+}
+
+// Run reads on demand until ctx ends.
+func (v *Value[T]) Run(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-v.wake:
+		}
+		limited, cancel := context.WithTimeoutCause(ctx, v.timeout, fmt.Errorf("no answer within %v: %w", v.timeout, context.DeadlineExceeded))
+		value, err := v.read(limited)
+		cancel()
+		result := Result[T]{Err: err, At: time.Now()}
+		if err == nil {
+			result.Value = value
+		}
+		v.mu.Lock()
+		v.last, v.reading = result, false
+		v.mu.Unlock()
+	}
+}
