@@ -31,11 +31,13 @@ type GroupMember struct {
 	Subscription *Subscription
 }
 
-// Subscription is what a member sent when it joined.
+// Subscription is what a member sent when it joined, and what it was assigned.
 type Subscription struct {
 	Topics []string
 	// Announced is its GroupOptions.Announce. It is nil for other programs and older versions.
 	Announced map[string]string
+	// Assigned is its partitions by topic. It is empty until the group is stable.
+	Assigned map[string][]int32
 }
 
 // DescribeGroup describes a group.
@@ -75,6 +77,9 @@ func describeGroup(ctx context.Context, c *connection.Coordinator) (GroupState, 
 		}
 		if meta, err := m.GetMemberMetadata(); err == nil && meta != nil {
 			member.Subscription = &Subscription{Topics: meta.Topics, Announced: group.ParseAnnouncement(meta.UserData)}
+			if assigned, err := m.GetMemberAssignment(); err == nil && assigned != nil {
+				member.Subscription.Assigned = assigned.Topics
+			}
 		}
 		state.Members = append(state.Members, member)
 	}

@@ -32,11 +32,15 @@ func TestMembersWithAndWithoutAnnouncementShareAGroup(t *testing.T) {
 			admin.Close()
 			require.NoError(t, err)
 			var got []map[string]string
+			var assigned []int32
 			for _, m := range state.Members {
+				require.Len(t, m.Subscription.Assigned[name], 2)
+				assigned = append(assigned, m.Subscription.Assigned[name]...)
 				require.Equal(t, []string{name}, m.Subscription.Topics)
 				got = append(got, m.Subscription.Announced)
 			}
 			require.ElementsMatch(t, order, got)
+			require.ElementsMatch(t, []int32{0, 1, 2, 3}, assigned)
 		}
 	})
 }

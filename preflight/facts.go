@@ -209,6 +209,8 @@ type Subscription struct {
 	Rules  map[string]string // as Settings.Rules; empty: it announces none
 	// Upgraded says that it reads commit metadata ds2 and obeys cancels, expiry, pauses and limits.
 	Upgraded bool
+	// Partitions is how many it was assigned.
+	Partitions int
 }
 
 // GroupSearch is the result of a search for other scheduler groups on the sources.

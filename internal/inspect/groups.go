@@ -24,6 +24,9 @@ func groupOf(state kafka.GroupState, err error) preflight.Group {
 		member := preflight.Member{ID: m.ID, ClientID: m.ClientID, InstanceID: m.InstanceID, Host: m.Host}
 		if s := m.Subscription; s != nil {
 			member.Subscription = &preflight.Subscription{Topics: s.Topics, Rules: setup.AnnouncedRules(s.Announced), Upgraded: setup.Upgraded(s.Announced)}
+			for _, partitions := range s.Assigned {
+				member.Subscription.Partitions += len(partitions)
+			}
 		}
 		group.Members = append(group.Members, member)
 	}
