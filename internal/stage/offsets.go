@@ -20,7 +20,7 @@ func readOffsets(ctx context.Context, admin *kafka.Admin, stages []Stage, groups
 	v := offsets{next: map[string]map[int32]int64{}}
 	var topics []string
 	for i := range stages {
-		if s := &stages[i]; !s.missing && !slices.Contains(topics, s.Topic) {
+		if s := &stages[i]; !s.Missing && !slices.Contains(topics, s.Topic) {
 			topics = append(topics, s.Topic)
 		}
 	}

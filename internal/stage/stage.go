@@ -1,5 +1,5 @@
 // Package stage reports where a business topic's records are: in the topic itself or in its delay,
-// retry, redelivery and dead-letter topics. Read queries once and Monitor polls.
+// retry, redelivery and dead-letter topics. Read queries once, Monitor polls, and Survey serves the console.
 package stage
 
 import (
@@ -31,10 +31,11 @@ type Stage struct {
 	Groups                 []GroupLag
 	Oldest                 *time.Time
 	LastError, Unknown     string
+	Rate                   *float64 // offsets written per second; only a Survey sets it
+	Missing                bool     // the topic does not exist
 
-	group   string        // the owner of a redelivery topic
-	delay   time.Duration // orders the topics of a ladder
-	missing bool          // the topic does not exist
+	group string        // the owner of a redelivery topic
+	delay time.Duration // orders the topics of a ladder
 }
 
 // GroupLag is a consumer group's lag on a topic.
@@ -70,7 +71,7 @@ func find(sources *setup.Sources, names []string) []Stage {
 			add(Stage{Business: s.Business, Stage: Business, Topic: s.Business})
 		}
 		dead := sources.Of(name).Rules.DeadLetter(name)
-		add(Stage{Business: s.Business, Stage: DeadLetters, Topic: dead, missing: !exists[dead]})
+		add(Stage{Business: s.Business, Stage: DeadLetters, Topic: dead, Missing: !exists[dead]})
 	}
 	for _, name := range names {
 		if business, group := redeliveryOf(name, businesses); group != "" && !sources.IsSource(name) {

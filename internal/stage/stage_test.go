@@ -17,7 +17,7 @@ func named(stages []Stage) (all []string) {
 		if s.group != "" {
 			text += " of " + s.group
 		}
-		if s.missing {
+		if s.Missing {
 			text += " missing"
 		}
 		all = append(all, text)
