@@ -24,6 +24,7 @@ type Members struct {
 	pinned     bool // commit.format is ds1
 	wake       chan struct{}
 	size       atomic.Int64
+	partitions atomic.Int64
 	verdict    atomic.Pointer[verdict]
 }
 
@@ -44,6 +45,9 @@ func (m *Members) MemberID() string { return m.membership().Member }
 
 // Size returns the last known number of members, or 0.
 func (m *Members) Size() int { return int(m.size.Load()) }
+
+// Partitions returns the last known number of partitions that the members own, or 0.
+func (m *Members) Partitions() int { return int(m.partitions.Load()) }
 
 // Upgraded implements scheduler.Options.Upgraded.
 func (m *Members) Upgraded() (all, known bool) {
@@ -95,5 +99,10 @@ func (m *Members) observe(st kafka.Status, group preflight.Group) {
 	m.size.Store(int64(len(group.Members)))
 	if st.Joined && group.MembersKnown() {
 		m.verdict.Store(&verdict{st.Member, st.Generation, group.OldMembers() == nil})
+		partitions := 0
+		for _, member := range group.Members {
+			partitions += member.Subscription.Partitions
+		}
+		m.partitions.Store(int64(partitions))
 	}
 }

@@ -70,7 +70,7 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) *Set {
 	s := &Set{
 		o: o, log: log,
 		preflight: &preflightMonitor{
-			log: log.Named("preflight"), retryInterval: max(c.Kafka.MetadataRefresh, time.Second),
+			log: log.Named("preflight"), wake: make(chan struct{}, 1), retryInterval: max(c.Kafka.MetadataRefresh, time.Second),
 			joined:  func() bool { return o.Membership().Joined },
 			rebuilt: func() bool { return rebuilt(o.Membership().Claims, partitions()) },
 			check: func(ctx context.Context, joined bool) ([]preflight.Finding, error) {
@@ -85,7 +85,8 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) *Set {
 	return s
 }
 
-// Run runs the monitors until ctx ends and waits for them.
+// Run runs the monitors until ctx ends and waits for them. With skipPreflight the cluster is checked
+// only on request, and the findings do not degrade the process.
 func (s *Set) Run(ctx context.Context, skipPreflight bool) {
 	var running sync.WaitGroup
 	// One client each, so that a slow request delays only its own monitor.
@@ -106,10 +107,24 @@ func (s *Set) Run(ctx context.Context, skipPreflight bool) {
 	start(s.Stages.Run)
 	start(decisionMonitor{s.o.DecisionGroup, s.o.Scheduler, s.log}.run)
 	start(func(ctx context.Context, a *kafka.Admin) { s.o.Retention.run(ctx, a, s.o.Config, s.retention.log) })
-	if !skipPreflight {
+	if skipPreflight {
+		s.preflight.runOnDemand(ctx)
+	} else {
 		s.preflight.run(ctx)
 	}
 	running.Wait()
+}
+
+// Check returns the latest check of the cluster.
+func (s *Set) Check() Check { return s.preflight.report() }
+
+// CheckAgain starts a check, unless one is running or has just ended. It does not wait.
+func (s *Set) CheckAgain() { s.preflight.request() }
+
+// RetentionMargin returns the time until Kafka may delete a local partition's oldest pending record.
+// It is not known if retention is unlimited, or if the last poll found no such record.
+func (s *Set) RetentionMargin(topic string, partition int32, now time.Time) (margin time.Duration, known bool) {
+	return s.retention.margin(topic, partition, now)
 }
 
 // Troubles lists why the process is degraded.

@@ -19,11 +19,21 @@ const (
 	checkTimeout  = 30 * time.Second
 	joinTimeout   = 30 * time.Second // then the check runs without a membership
 	awaitInterval = 100 * time.Millisecond
+	// checkGap limits checks on request, because each fetches from every partition.
+	checkGap = 5 * time.Second
 
 	// rebuildTimeout keeps the first check, which fetches from every partition, from slowing a
 	// rebuild. It is short because findings matter most when a rebuild takes minutes.
 	rebuildTimeout = 5 * time.Second
 )
+
+// Check is the latest check of the cluster.
+type Check struct {
+	Findings []preflight.Finding // worst first
+	At       time.Time           // when they were made; zero: never
+	Err      error               // why a later check gave no findings
+	Running  bool                // a check is running or requested
+}
 
 // preflightMonitor repeats the preflight check in a running scheduler.
 type preflightMonitor struct {
@@ -32,9 +42,12 @@ type preflightMonitor struct {
 	joined        func() bool
 	rebuilt       func() bool
 	check         func(ctx context.Context, joined bool) ([]preflight.Finding, error)
+	wake          chan struct{} // a check was requested
 
-	mu       sync.Mutex // guards findings
-	findings []preflight.Finding
+	mu       sync.Mutex // guards what follows
+	latest   Check
+	ended    time.Time           // of the last check, also if it failed
+	findings []preflight.Finding // those that degrade the process and count in metrics
 }
 
 // run checks until ctx ends. It starts after the join and the rebuild, so as not to delay them.
@@ -48,8 +61,62 @@ func (m *preflightMonitor) run(ctx context.Context) {
 		if preflight.Count(m.current())[preflight.Fail] > 0 {
 			interval = m.retryInterval
 		}
-		wait.Sleep(ctx, interval)
+		next := time.NewTimer(interval)
+		select {
+		case <-next.C:
+		case <-m.wake:
+		case <-ctx.Done():
+		}
+		next.Stop()
 	}
+}
+
+// runOnDemand checks only on request, and keeps the findings out of health, logs and metrics.
+func (m *preflightMonitor) runOnDemand(ctx context.Context) {
+	for {
+		select {
+		case <-m.wake:
+			_, _ = m.refresh(ctx) // report has the error
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (m *preflightMonitor) request() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.latest.Running && time.Since(m.ended) >= checkGap {
+		m.latest.Running = true
+		m.wake <- struct{}{} // has room: refresh empties it before it resets Running
+	}
+}
+
+func (m *preflightMonitor) report() Check {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.latest
+}
+
+// refresh runs a check, which answers all requests that are made until it ends.
+func (m *preflightMonitor) refresh(ctx context.Context) ([]preflight.Finding, error) {
+	m.mu.Lock()
+	m.latest.Running = true
+	select {
+	case <-m.wake:
+	default:
+	}
+	m.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	findings, err := m.check(ctx, m.joined())
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.ended, m.latest.Running, m.latest.Err = time.Now(), false, err
+	if err == nil {
+		m.latest.Findings, m.latest.At = findings, m.ended
+	}
+	return findings, err
 }
 
 // await polls until done returns true or the timeout passes.
@@ -67,9 +134,7 @@ func rebuilt(claims int, parts []scheduler.PartitionStatus) bool {
 }
 
 func (m *preflightMonitor) checkOnce(ctx context.Context, logged map[preflight.Finding]bool) {
-	limited, cancel := context.WithTimeout(ctx, checkTimeout)
-	defer cancel()
-	findings, err := m.check(limited, m.joined())
+	findings, err := m.refresh(ctx)
 	if err != nil {
 		if ctx.Err() == nil {
 			m.log.Warn("the cluster could not be checked", zap.Error(err))

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"delay-scheduler/internal/wait"
 	"delay-scheduler/preflight"
 	"delay-scheduler/scheduler"
 )
@@ -98,5 +99,40 @@ func start(t *testing.T, run func(context.Context)) (stop func()) {
 	return func() {
 		cancel()
 		running.Wait()
+	}
+}
+
+func TestRequestedCheckRunsOnceAndDegradesOnlyAProcessThatChecksItself(t *testing.T) {
+	for name, onDemand := range map[string]bool{"periodic": false, "on demand": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				checks := 0
+				m := &preflightMonitor{
+					log: zap.NewNop(), retryInterval: time.Hour, joined: yes, rebuilt: yes, wake: make(chan struct{}, 1),
+					check: func(ctx context.Context, _ bool) ([]preflight.Finding, error) {
+						checks++
+						wait.Sleep(ctx, time.Second)
+						return []preflight.Finding{{ID: preflight.IDRetention, Severity: preflight.Fail, Found: strconv.Itoa(checks)}}, nil
+					},
+				}
+				run := m.run
+				if onDemand {
+					run = m.runOnDemand
+				}
+				m.request()
+				defer start(t, run)()
+				for _, want := range []string{"1", "2"} {
+					m.request()
+					m.request()
+					require.True(t, m.report().Running)
+					wait.Sleep(t.Context(), 2*time.Second)
+					m.request() // too soon after the last
+					wait.Sleep(t.Context(), checkGap)
+					require.False(t, m.report().Running)
+					require.Equal(t, want, m.report().Findings[0].Found)
+				}
+				require.Equal(t, onDemand, len(m.troubles()) == 0)
+			})
+		})
 	}
 }

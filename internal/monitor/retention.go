@@ -108,6 +108,15 @@ func (m *retentionMonitor) known(key topicPartition) (oldestRecord, bool) {
 	return h, ok
 }
 
+func (m *retentionMonitor) margin(topic string, partition int32, now time.Time) (time.Duration, bool) {
+	h, ok := m.known(topicPartition{topic, partition})
+	retention := m.retention(topic)
+	if !ok || retention == 0 {
+		return 0, false
+	}
+	return preflight.Margin(h.record.Timestamp, retention, now), true
+}
+
 // troubles are the partitions whose records may be deleted before they are sent.
 func (m *retentionMonitor) troubles(now time.Time) (out []scheduler.Trouble) {
 	for _, st := range m.partitions() {
@@ -148,9 +157,7 @@ func (m *retentionMonitor) Collect(ch chan<- prometheus.Metric) {
 	for _, st := range m.partitions() {
 		partition := strconv.Itoa(int(st.Partition))
 		ch <- prometheus.MustNewConstMetric(atRiskDesc, prometheus.GaugeValue, float64(st.AtRisk), st.Topic, partition)
-		h, ok := m.known(topicPartition{st.Topic, st.Partition})
-		if retention := m.retention(st.Topic); ok && retention > 0 {
-			margin := preflight.Margin(h.record.Timestamp, retention, now)
+		if margin, ok := m.margin(st.Topic, st.Partition, now); ok {
 			ch <- prometheus.MustNewConstMetric(marginDesc, prometheus.GaugeValue, margin.Seconds(), st.Topic, partition)
 		}
 	}
