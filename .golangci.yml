@@ -218,7 +218,7 @@ linters:
         below-app:
           list-mode: lax
           files:
-            - "**/internal/{dlqservice,httpapi,httpserver,inspect,lifecycle,monitor,pending,pendingapi,safejson,setup,stage,targets,targets/state}/*.go"
+            - "**/internal/{dlqservice,httpapi,httpserver,inspect,lifecycle,monitor,pending,pendingapi,pendingservice,safejson,setup,stage,targets,targets/state}/*.go"
           deny:
             - pkg: delay-scheduler/app
               desc: "app wires these packages; they never import it"

@@ -12,11 +12,10 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
-	"delay-scheduler/deadletter/api"
 	"delay-scheduler/internal/dlqservice"
 	"delay-scheduler/internal/httpserver"
 	"delay-scheduler/internal/lifecycle"
-	"delay-scheduler/internal/pendingapi"
+	"delay-scheduler/internal/pendingservice"
 	"delay-scheduler/internal/setup"
 	"delay-scheduler/kafka"
 )
@@ -32,7 +31,7 @@ type App struct {
 	server   *httpserver.Server
 	auth     *httpserver.Auth
 	dlq      *dlqservice.Service
-	pending  *pendingapi.Server
+	pending  *pendingservice.Service
 	parts    atomic.Pointer[parts] // nil until the scheduler runs
 	closers  *lifecycle.Closers    // a pointer keeps App comparable, as released
 
@@ -58,7 +57,7 @@ func (a *App) open() (*App, error) {
 		return nil, err
 	}
 	a.dlq = dlqservice.New(a.config, a.auth.Verifier(), a.log)
-	a.pending = pendingapi.New(a.config, pendingapi.Options{Admits: a.auth.Verifier(), OpenAPI: api.OpenAPI()}, a.log)
+	a.pending = pendingservice.New(a.config, a.log)
 	if a.server, err = httpserver.Listen(&a.config.HTTP, a.routes(), a.log); err != nil {
 		return nil, err
 	}

@@ -21,9 +21,10 @@ func (a *App) routes() http.Handler {
 	mux.HandleFunc("GET /v1/status", a.status)
 	mux.HandleFunc(dlqservice.Path, a.deadLetters)
 	mux.HandleFunc(dlqservice.Path+"/", a.deadLetters)
+	pending := pendingapi.New(a.pending, pendingapi.Options{Admits: a.auth.Verifier(), OpenAPI: api.OpenAPI()}, a.log)
 	for _, path := range pendingapi.Paths() {
-		mux.Handle(path, a.pending)
-		mux.Handle(path+"/", a.pending)
+		mux.Handle(path, pending)
+		mux.Handle(path+"/", pending)
 	}
 	mux.Handle("GET /metrics", promhttp.HandlerFor(prometheus.Gatherers{a.registry, a.dlq}, promhttp.HandlerOpts{Registry: prometheus.NewRegistry()}))
 	if a.config.HTTP.PProf {

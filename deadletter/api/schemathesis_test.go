@@ -17,6 +17,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/pendingapi"
+	"delay-scheduler/internal/pendingservice"
 	"delay-scheduler/internal/testkafka"
 )
 
@@ -52,5 +53,5 @@ func withPendingRecords(t *testing.T) http.Handler {
 			{Key: "target-topic", Value: []byte("orders")}, {Key: "delay-ms", Value: []byte("3600000")}, {Key: "delay-name", Value: []byte(name)},
 		}})
 	}
-	return pendingapi.New(c, pendingapi.Options{Admits: admits}, zap.NewNop())
+	return pendingapi.New(pendingservice.New(c, zap.NewNop()), pendingapi.Options{Admits: admits}, zap.NewNop())
 }

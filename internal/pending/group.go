@@ -149,6 +149,14 @@ func (snap *snapshot) describe() Basis {
 	return b
 }
 
+// length returns how many offsets one pass over all partitions reads.
+func (snap *snapshot) length() (n int64) {
+	for _, p := range snap.partitions {
+		n += max(p.end-p.first(), 0)
+	}
+	return n
+}
+
 // scans returns one scan for each partition.
 func (snap *snapshot) scans(f *Filter) []*scan {
 	all := make([]*scan, len(snap.partitions))

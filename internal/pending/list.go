@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -28,6 +29,15 @@ type Query struct {
 	Filter
 	Limit  int    // 0: DefaultLimit
 	Cursor string // Listing.Next of the page before
+	// MaxRead, if positive, refuses a query that would read more offsets with a *TooLongError.
+	MaxRead int64
+}
+
+// TooLongError refuses a query because of its MaxRead. Nothing was read.
+type TooLongError struct{ Offsets int64 }
+
+func (e *TooLongError) Error() string {
+	return fmt.Sprintf("the query would read %d offsets: select fewer sources", e.Offsets)
 }
 
 // Listing is a page of records in order of due time and position.
@@ -49,6 +59,9 @@ func (s *Service) List(ctx context.Context, q Query, tell Progress) (*Listing, e
 	snap, err := s.snapshot(ctx, &q.Filter)
 	if err != nil {
 		return nil, err
+	}
+	if n := snap.length(); q.MaxRead > 0 && n > q.MaxRead {
+		return nil, &TooLongError{n}
 	}
 	var l *Listing
 	err = s.withLog(func(log Log) (err error) {

@@ -79,6 +79,9 @@ type Plan struct {
 	scans  []scan // to find the same records again
 }
 
+// Change returns the change that was planned.
+func (p *Plan) Change() Change { return p.change }
+
 // Plan counts the records that a change applies to. It writes nothing.
 func (s *Service) Plan(ctx context.Context, c Change, tell Progress) (*Plan, error) {
 	if err := c.validate(time.Now()); err != nil {

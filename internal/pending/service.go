@@ -65,6 +65,12 @@ func New(c *config.Config, o Options) (*Service, error) {
 	}, nil
 }
 
+// Ping checks that a broker answers.
+func (s *Service) Ping(ctx context.Context) error {
+	_, err := s.admin.ClusterID(ctx)
+	return err
+}
+
 // Close closes the service's connections.
 func (s *Service) Close() { s.admin.Close() }
 

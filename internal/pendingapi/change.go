@@ -1,7 +1,6 @@
 package pendingapi
 
 import (
-	"context"
 	"errors"
 	"net/http"
 	"time"
@@ -10,9 +9,6 @@ import (
 	"delay-scheduler/internal/httpapi"
 	"delay-scheduler/internal/pending"
 )
-
-// maxResults bounds a response, however many records match.
-const maxResults = 1000
 
 // changeRequest is the body of a cancel or a release.
 type changeRequest struct {
@@ -57,7 +53,7 @@ func (s *Server) plainChange(r *http.Request, action pending.Action) (any, error
 	if err != nil {
 		return nil, httpapi.Invalid(err)
 	}
-	return s.change(r, &body.operator, change)
+	return s.change(r, change)
 }
 
 func (s *Server) reschedule(r *http.Request) (any, error) {
@@ -71,7 +67,7 @@ func (s *Server) reschedule(r *http.Request) (any, error) {
 		return nil, httpapi.Invalid(err)
 	}
 	change.Due = due
-	return s.change(r, &body.operator, change)
+	return s.change(r, change)
 }
 
 func (b *changeRequest) parse(action pending.Action) (pending.Change, error) {
@@ -103,44 +99,17 @@ func (b *rescheduleRequest) due(now time.Time) (time.Time, error) {
 	return dueTime("delay", new(now.Add(d)))
 }
 
-func (s *Server) change(r *http.Request, o *operator, c pending.Change) (any, error) {
-	return call(s, r, &s.changes, s.changeLog(r, o), s.openPending, func(ctx context.Context, service pendingService) (any, error) {
-		plan, err := service.Plan(ctx, c, nil)
-		if err != nil {
-			return nil, err
-		}
-		var kept results
-		sum, err := service.Apply(ctx, plan, kept.add, nil)
-		if err != nil && kept.count == 0 {
-			return nil, err // every write has a result, so nothing was changed
-		}
-		report := &changeReport{Summary: sum, Unnamed: plan.Unnamed, Sample: plan.Sample, Results: kept.list(), Basis: plan.Basis}
-		report.Omitted = kept.count - int64(len(report.Results))
-		if err != nil {
-			report.Error, _ = codes.Problem(classify(ctx, err))
-		}
-		return report, nil
-	})
-}
-
-// results keeps the first failures and the first successes.
-type results struct {
-	failed, succeeded []pending.Result
-	count             int64
-}
-
-func (rs *results) add(r pending.Result) {
-	rs.count++
-	list := &rs.failed
-	if r.Outcome.Succeeded() {
-		list = &rs.succeeded
+func (s *Server) change(r *http.Request, c pending.Change) (any, error) {
+	done, err := s.service.Change(r.Context(), s.caller(r), c)
+	if err != nil {
+		return nil, err
 	}
-	if len(*list) < maxResults {
-		*list = append(*list, r)
+	report := &changeReport{
+		Summary: done.Summary, Unnamed: done.Plan.Unnamed, Sample: done.Plan.Sample, Basis: done.Plan.Basis,
+		Results: append([]pending.Result{}, done.Results...), Omitted: done.Omitted,
 	}
-}
-
-func (rs *results) list() []pending.Result {
-	all := append(append([]pending.Result{}, rs.failed...), rs.succeeded...)
-	return all[:min(len(all), maxResults)]
+	if done.Err != nil {
+		report.Error, _ = codes.Problem(translate(done.Err))
+	}
+	return report, nil
 }

@@ -10,8 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"delay-scheduler/config"
 	"delay-scheduler/internal/httpapi"
 	"delay-scheduler/internal/pending"
+	"delay-scheduler/internal/pendingservice"
 	"delay-scheduler/internal/targets"
 	"delay-scheduler/internal/testkafka"
 )
@@ -101,14 +103,14 @@ func TestChangesReportEachRecordAndAreLogged(t *testing.T) {
 func TestHugeChangeListsItsFailuresFirst(t *testing.T) {
 	f := serve(t, admits)
 	var records []*kgo.Record
-	for i := range 2 * maxResults {
+	for i := range 2 * pendingservice.MaxResults {
 		records = append(records, order("k", strconv.Itoa(i)))
 	}
 	f.produce(append(records, order("unnamed", ""))...)
 	report := ok[changeReport](f, `POST /pending/cancel {"by": "anna", "filter": {"targets": ["orders"]}}`)
-	require.Equal(t, map[pending.Outcome]int64{pending.Cancelled: 2 * maxResults, pending.NotConfirmed: 1}, report.Outcomes)
-	require.Len(t, report.Results, maxResults)
-	require.EqualValues(t, maxResults+1, report.Omitted)
+	require.Equal(t, map[pending.Outcome]int64{pending.Cancelled: 2 * pendingservice.MaxResults, pending.NotConfirmed: 1}, report.Outcomes)
+	require.Len(t, report.Results, pendingservice.MaxResults)
+	require.EqualValues(t, pendingservice.MaxResults+1, report.Omitted)
 	require.Equal(t, pending.NotConfirmed, report.Results[0].Outcome, "no scheduler is running")
 }
 
@@ -125,7 +127,7 @@ func TestPauseHasADryRunAndIsLogged(t *testing.T) {
 func TestOldMemberRefusesChanges(t *testing.T) {
 	f := serve(t, admits)
 	f.produce(order("a", "a"))
-	old := testkafka.Client(t, f.broker, kgo.ConsumerGroup(f.config.Group.ID), kgo.ConsumeTopics("orders-delay"), kgo.DisableAutoCommit())
+	old := testkafka.Client(t, f.broker, kgo.ConsumerGroup(config.Default().Group.ID), kgo.ConsumeTopics("orders-delay"), kgo.DisableAutoCommit())
 	require.NoError(t, old.PollFetches(t.Context()).Err())
 	f.refused(`POST /pending/cancel {"by": "anna", "all": true}`, 409, "old_members", "upgrade")
 	f.refused(`POST /targets/orders/pause {"by": "anna"}`, 409, "old_members", "upgrade")

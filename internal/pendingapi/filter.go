@@ -10,11 +10,7 @@ import (
 	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/httpapi"
 	"delay-scheduler/internal/pending"
-)
-
-const (
-	maxPatterns = 100 // each is tried on every record
-	maxPattern  = 249 // the length of a topic name
+	"delay-scheduler/internal/pendingservice"
 )
 
 // filter is pending.Filter on the wire. A field that is present is never ignored, so an unset
@@ -72,27 +68,23 @@ func (f *filter) parse() (pending.Filter, error) {
 }
 
 func checkPatterns(name string, patterns []string) error {
-	if patterns != nil && len(patterns) == 0 || len(patterns) > maxPatterns {
-		return fmt.Errorf("%s: has %d values, must have 1 to %d", name, len(patterns), maxPatterns)
-	}
-	for _, p := range patterns {
-		if p == "" || len(p) > maxPattern || strings.Trim(p, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-*?") != "" {
-			return fmt.Errorf("%s: is %.60q, must be a topic name, or a pattern with * and ?", name, p)
-		}
-	}
-	return nil
+	return inField(name, pendingservice.CheckPatterns(patterns))
 }
 
-// dueTime rounds up to a millisecond, so that nothing is sent early. It refuses the zero time,
-// which the service would take for no limit.
+// dueTime returns the zero time for nil.
 func dueTime(name string, t *time.Time) (time.Time, error) {
 	if t == nil {
 		return time.Time{}, nil
 	}
-	if t.Unix() < 0 {
-		return time.Time{}, fmt.Errorf("%s: is %s, must not be before 1970", name, t.Format(time.RFC3339))
+	due, err := pendingservice.DueTime(*t)
+	return due, inField(name, err)
+}
+
+func inField(name string, err error) error {
+	if err == nil {
+		return nil
 	}
-	return t.Add(time.Millisecond - 1).Truncate(time.Millisecond), nil
+	return fmt.Errorf("%s: %w", name, err)
 }
 
 // timeOf takes an RFC 3339 time, "now", or a duration from now.

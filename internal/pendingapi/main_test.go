@@ -18,6 +18,7 @@ import (
 	"delay-scheduler/deadletter/api"
 	"delay-scheduler/internal/httpapi"
 	"delay-scheduler/internal/httpapi/apitest"
+	"delay-scheduler/internal/pendingservice"
 	"delay-scheduler/internal/testkafka"
 	"delay-scheduler/internal/testleak"
 )
@@ -48,8 +49,9 @@ func serve(t *testing.T, admits func(*http.Request) bool) *fixture {
 	b.CreateTopic("orders", 1, nil)
 	b.CreateTopic("orders-delay", 1, nil)
 	core, logs := observer.New(zap.InfoLevel)
-	s := New(c, Options{Admits: admits, OpenAPI: api.OpenAPI()}, zap.New(core))
-	t.Cleanup(func() { require.NoError(t, s.Close(context.Background())) })
+	service := pendingservice.New(c, zap.New(core))
+	s := New(service, Options{Admits: admits, OpenAPI: api.OpenAPI()}, zap.New(core))
+	t.Cleanup(func() { require.NoError(t, service.Close(context.Background())) })
 	checked := apitest.Described(t, apitest.Load(t, api.OpenAPI(), base), s)
 	return &fixture{Server: s, t: t, broker: b, checked: checked, logs: logs, local: "127.0.0.1", host: "localhost", token: token}
 }

@@ -15,6 +15,7 @@ import (
 	"delay-scheduler/deadletter/api"
 	"delay-scheduler/internal/httpapi"
 	"delay-scheduler/internal/httpapi/apitest"
+	"delay-scheduler/internal/pendingservice"
 	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/targets"
 	"delay-scheduler/internal/targets/state"
@@ -23,7 +24,7 @@ import (
 func TestRoutesFieldsAndCodesAreDescribed(t *testing.T) {
 	doc := apitest.Load(t, api.OpenAPI(), base)
 	// The file has the path /openapi.yaml only once, below /v1/dead-letters.
-	routes := slices.DeleteFunc(New(config.Default(), Options{}, zap.NewNop()).routes(), func(r httpapi.Route) bool { return r.Path == "/openapi.yaml" })
+	routes := slices.DeleteFunc(New(pendingservice.New(config.Default(), zap.NewNop()), Options{}, zap.NewNop()).routes(), func(r httpapi.Route) bool { return r.Path == "/openapi.yaml" })
 	apitest.RequireRoutes(t, doc, routes)
 	apitest.RequireSchemas(t, doc, map[string]any{
 		"Problem": httpapi.Problem{}, "Shown": deadletter.Shown{}, "Basis": pending.Basis{}, "PendingRecord": pending.Record{},
@@ -45,7 +46,7 @@ func TestRoutesFieldsAndCodesAreDescribed(t *testing.T) {
 
 func TestDescriptionIsServed(t *testing.T) {
 	w := httptest.NewRecorder()
-	New(config.Default(), Options{OpenAPI: api.OpenAPI()}, zap.NewNop()).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/v1/openapi.yaml", nil))
+	New(pendingservice.New(config.Default(), zap.NewNop()), Options{OpenAPI: api.OpenAPI()}, zap.NewNop()).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/v1/openapi.yaml", nil))
 	require.Equal(t, "application/yaml", w.Header().Get("Content-Type"))
 	require.Equal(t, api.OpenAPI(), w.Body.Bytes())
 }

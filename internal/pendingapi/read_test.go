@@ -13,6 +13,7 @@ import (
 
 	"delay-scheduler/internal/httpapi"
 	"delay-scheduler/internal/pending"
+	"delay-scheduler/internal/pendingservice"
 	"delay-scheduler/internal/targets"
 )
 
@@ -120,7 +121,7 @@ func TestWithoutATokenOnlyLoopbackSeesKeysAndPayloads(t *testing.T) {
 	}
 	r := ok[pending.Listing](f, "GET /pending").Records[0]
 	require.Equal(t, "orders-delay/0/0", r.Position.String())
-	require.Equal(t, withheld, r.KeyEncoding)
+	require.Equal(t, pendingservice.Withheld, r.KeyEncoding)
 	for _, query := range []string{"key=secret-key", "key=other", "key=", "key_hex=00", "name=secret-name", "name="} {
 		f.refused("GET /pending?"+query, 403, "no_token", "key or name")
 		f.refused("GET /pending/stats?"+query, 403, "no_token", "key or name")

@@ -17,10 +17,11 @@ import (
 	"delay-scheduler/internal/httpapi"
 	"delay-scheduler/internal/httpapi/apitest"
 	"delay-scheduler/internal/pending"
+	"delay-scheduler/internal/pendingservice"
 )
 
 // endless scans until it is interrupted. A change cancels one of two records first.
-type endless struct{ pendingService }
+type endless struct{ pendingservice.Pending }
 
 func (endless) Close() {}
 
@@ -41,8 +42,9 @@ func (endless) Apply(ctx context.Context, _ *pending.Plan, report func(pending.R
 
 func serveEndless(t *testing.T) *fixture {
 	core, logs := observer.New(zap.InfoLevel)
-	s := New(config.Default(), Options{Admits: admits}, zap.New(core))
-	s.openPending = func(*zap.Logger) (pendingService, error) { return endless{}, nil }
+	service := pendingservice.New(config.Default(), zap.New(core))
+	service.OpenPending = func(*zap.Logger) (pendingservice.Pending, error) { return endless{}, nil }
+	s := New(service, Options{Admits: admits}, zap.New(core))
 	return &fixture{Server: s, t: t, checked: apitest.Described(t, apitest.Load(t, api.OpenAPI(), base), s), logs: logs, token: token}
 }
 
@@ -83,7 +85,7 @@ func TestTimeoutFreesTheSlotAndKeepsTheOutcomes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, began := serveEndless(t), time.Now()
 		f.refused("GET /pending", 503, "slow", "narrow the filter")
-		require.Equal(t, readTimeout, time.Since(began))
+		require.Equal(t, pendingservice.ReadTimeout, time.Since(began))
 		report := ok[changeReport](f, cancelAll)
 		require.Equal(t, "slow", report.Error.Code)
 		require.Len(t, report.Results, 1)
@@ -94,11 +96,11 @@ func TestCloseInterruptsRequestsAndWaitsForTheLogLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := serveEndless(t)
 		scan, change := f.begin(t.Context(), "GET /pending"), f.begin(t.Context(), cancelAll)
-		require.NoError(t, f.Close(t.Context()))
+		require.NoError(t, f.service.Close(t.Context()))
 		require.Contains(t, f.logged("change request stopped early")["error"], "stopping")
 		require.Equal(t, "unavailable", decode[httpapi.Problem](t, <-scan, 503).Code)
 		require.Equal(t, "unavailable", decode[changeReport](t, <-change, 200).Error.Code)
 		f.refused(cancelAll, 503, "unavailable", "stopping")
-		require.NoError(t, f.Close(t.Context()))
+		require.NoError(t, f.service.Close(t.Context()))
 	})
 }

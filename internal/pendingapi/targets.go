@@ -2,13 +2,9 @@ package pendingapi
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
-
-	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/httpapi"
@@ -35,17 +31,11 @@ type targetPreview struct {
 	Warnings    []string `json:"warnings,omitempty"`
 }
 
-func (s *Server) openTargets(log *zap.Logger) (*targets.Service, error) {
-	return targets.NewService(s.config, log)
-}
-
 func (s *Server) listTargets(r *http.Request) (any, error) {
 	if err := httpapi.NoQuery(r); err != nil {
 		return nil, err
 	}
-	return call(s, r, &s.targetReads, s.log, s.openTargets, func(ctx context.Context, service *targets.Service) (any, error) {
-		return service.List(ctx)
-	})
+	return s.service.Targets(r.Context(), s.caller(r))
 }
 
 func (s *Server) pause(r *http.Request) (any, error) {
@@ -82,17 +72,9 @@ func (s *Server) changeTarget(r *http.Request, body *pauseRequest, pause bool) (
 	if err != nil {
 		return nil, err
 	}
-	return call(s, r, &s.targetChanges, s.changeLog(r, &body.operator), s.openTargets, func(ctx context.Context, service *targets.Service) (any, error) {
-		ctx, cancel := context.WithTimeout(ctx, targetsTimeout+2*request.Wait) // as on the command line
-		defer cancel()
-		switch {
-		case body.DryRun:
-			list, err := service.List(ctx)
-			paused := slices.ContainsFunc(list.Targets, func(t targets.Target) bool { return t.Name == request.Target && t.Paused })
-			return targetPreview{DryRun: true, WouldChange: paused != pause, Warnings: list.Warnings}, err
-		case pause:
-			return service.Pause(ctx, request)
-		}
-		return service.Resume(ctx, request)
-	})
+	if !body.DryRun {
+		return s.service.SetPaused(r.Context(), s.caller(r), request, pause)
+	}
+	preview, err := s.service.PreviewPaused(r.Context(), s.caller(r), request, pause)
+	return targetPreview{DryRun: true, WouldChange: preview.WouldChange, Warnings: preview.Warnings}, err
 }

@@ -39,6 +39,12 @@ func NewService(c *config.Config, log *zap.Logger) (*Service, error) {
 	return &Service{config: c, sources: sources, log: log, topic: state.Topic{Name: c.StateTopic(), Cluster: cluster, Admin: admin, Log: log}}, nil
 }
 
+// Ping checks that a broker answers.
+func (s *Service) Ping(ctx context.Context) error {
+	_, err := s.topic.Admin.ClusterID(ctx)
+	return err
+}
+
 // Close closes the connections.
 func (s *Service) Close() { s.topic.Admin.Close() }
 

@@ -1,0 +1,149 @@
+package pendingservice
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/internal/pending"
+)
+
+// MaxResults bounds a report, however many records match.
+const MaxResults = 1000
+
+// ErrInterrupted is the error of a change that Run.Stop has ended.
+var ErrInterrupted = errors.New("an operator stopped the change")
+
+// Report is the outcome of a change that has begun, even if it stopped early.
+type Report struct {
+	pending.Summary
+
+	Plan *pending.Plan
+	// Results has the failures first, so that successes never displace them.
+	Results []pending.Result
+	Omitted int64 // results beyond MaxResults
+	Err     error // why the change stopped early
+}
+
+// Change plans a change and applies it at once. An error means that nothing was changed.
+func (s *Service) Change(ctx context.Context, c Caller, change pending.Change) (*Report, error) {
+	return s.change(ctx, c, &change, func(ctx context.Context, service Pending) (*Report, error) {
+		plan, err := service.Plan(ctx, change, nil)
+		if err != nil {
+			return nil, err
+		}
+		return apply(ctx, service, plan, &results{})
+	})
+}
+
+// Plan counts the records that a change applies to, for a person to confirm. It writes nothing. It
+// takes the slot of changes, so that no search can delay a cancel.
+func (s *Service) Plan(ctx context.Context, c Caller, change pending.Change) (*pending.Plan, error) {
+	if err := c.MayFilter(&change.Filter); err != nil {
+		return nil, err
+	}
+	use := func(ctx context.Context, service Pending) (*pending.Plan, error) {
+		plan, err := service.Plan(ctx, change, nil)
+		if err == nil {
+			c.withholdAll(plan.Sample)
+		}
+		return plan, err
+	}
+	return call[Pending, *pending.Plan]{Caller: c, slots: s.changes, log: s.log, open: s.OpenPending, use: use}.run(ctx, s)
+}
+
+// Run is a change that is applied in the background.
+type Run struct {
+	results results
+	stop    context.CancelCauseFunc
+	done    chan struct{}
+	report  *Report
+	err     error
+}
+
+// Start applies a plan in the background, so that neither a closed page nor a proxy's timeout ends it
+// halfway. Close waits for it.
+func (s *Service) Start(c Caller, plan *pending.Plan) *Run {
+	ctx, stop := context.WithCancelCause(context.Background())
+	r, change := &Run{stop: stop, done: make(chan struct{})}, plan.Change()
+	go func() {
+		defer close(r.done)
+		defer stop(nil)
+		r.report, r.err = s.change(ctx, c, &change, func(ctx context.Context, service Pending) (*Report, error) {
+			return apply(ctx, service, plan, &r.results)
+		})
+	}()
+	return r
+}
+
+// Count returns how many records have a result so far.
+func (r *Run) Count() int64 { return r.results.count.Load() }
+
+// Stop ends the change after the batches that it has begun. It does not wait.
+func (r *Run) Stop() { r.stop(ErrInterrupted) }
+
+// Done is closed when the change has ended.
+func (r *Run) Done() <-chan struct{} { return r.done }
+
+// Wait returns the outcome. An error means that nothing was changed.
+func (r *Run) Wait() (*Report, error) {
+	<-r.done
+	return r.report, r.err
+}
+
+func (s *Service) change(ctx context.Context, c Caller, change *pending.Change, use func(context.Context, Pending) (*Report, error)) (*Report, error) {
+	return call[Pending, *Report]{
+		Caller: c, slots: s.changes, log: s.changeLog(c, change.By, change.DryRun), open: s.OpenPending, use: use, audit: logReport,
+	}.run(ctx, s)
+}
+
+func apply(ctx context.Context, service Pending, plan *pending.Plan, kept *results) (*Report, error) {
+	sum, err := service.Apply(ctx, plan, kept.add, nil)
+	if err != nil && kept.count.Load() == 0 {
+		return nil, err // every write has a result, so nothing was changed
+	}
+	report := &Report{Summary: sum, Plan: plan, Results: kept.list(), Err: classify(ctx, err)}
+	report.Omitted = kept.count.Load() - int64(len(report.Results))
+	return report, nil
+}
+
+// changeLog identifies a request. The services add the selection, with the mask rules applied.
+func (s *Service) changeLog(c Caller, by string, dryRun bool) *zap.Logger {
+	return s.log.With(zap.String("remote", c.Remote), zap.String("path", c.Path), zap.String("operator", by), zap.Bool("dry_run", dryRun))
+}
+
+const finishedMessage = "change request finished"
+
+func logReport(log *zap.Logger, r *Report) {
+	log = log.With(zap.Int64("matched", r.Matched), zap.Any("outcomes", r.Outcomes), zap.Int64("untouched", r.Untouched), zap.Bool("complete", r.Complete))
+	if r.Err != nil {
+		log.Warn("change request stopped early", zap.Error(r.Err))
+		return
+	}
+	log.Info(finishedMessage)
+}
+
+// results keeps the first failures and the first successes.
+type results struct {
+	failed, succeeded []pending.Result
+	count             atomic.Int64
+}
+
+func (rs *results) add(r pending.Result) {
+	rs.count.Add(1)
+	list := &rs.failed
+	if r.Outcome.Succeeded() {
+		list = &rs.succeeded
+	}
+	if len(*list) < MaxResults {
+		*list = append(*list, r)
+	}
+}
+
+func (rs *results) list() []pending.Result {
+	all := slices.Concat(rs.failed, rs.succeeded)
+	return all[:min(len(all), MaxResults)]
+}

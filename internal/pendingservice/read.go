@@ -1,0 +1,75 @@
+package pendingservice
+
+import (
+	"context"
+	"errors"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/pending"
+)
+
+// Withheld replaces the encoding of a key that the caller may not see.
+const Withheld pending.Encoding = "withheld"
+
+// ErrUntrusted refuses a filter whose matches would reveal a key or a name.
+var ErrUntrusted = errors.New("filtering by key or name needs a token, except on loopback")
+
+// MayFilter returns ErrUntrusted if the caller may not use a filter.
+func (c Caller) MayFilter(f *pending.Filter) error {
+	if (f.Key != nil || f.Name != nil) && !c.Trusted {
+		return ErrUntrusted
+	}
+	return nil
+}
+
+// withhold returns only the fields that anyone may see, so a new field is withheld by default.
+func withhold(r pending.Record) pending.Record {
+	return pending.Record{
+		Position: r.Position, State: r.State, Due: r.Due, Target: r.Target, Refused: r.Refused, Timestamp: r.Timestamp,
+		Expires: r.Expires, Attempt: r.Attempt, Size: r.Size, Key: new("***"), KeyEncoding: Withheld,
+	}
+}
+
+func (c Caller) withholdAll(records []pending.Record) {
+	if !c.Trusted {
+		for i := range records {
+			records[i] = withhold(records[i])
+		}
+	}
+}
+
+func scan[T any](ctx context.Context, s *Service, c Caller, f *pending.Filter, use func(context.Context, Pending) (*T, error)) (*T, error) {
+	if err := c.MayFilter(f); err != nil {
+		return nil, err
+	}
+	return call[Pending, *T]{Caller: c, slots: s.scans, log: s.log, open: s.OpenPending, use: use}.run(ctx, s)
+}
+
+// List returns a page of pending records.
+func (s *Service) List(ctx context.Context, c Caller, q pending.Query) (*pending.Listing, error) {
+	return scan(ctx, s, c, &q.Filter, func(ctx context.Context, service Pending) (*pending.Listing, error) {
+		listing, err := service.List(ctx, q, nil)
+		if err == nil {
+			c.withholdAll(listing.Records)
+		}
+		return listing, err
+	})
+}
+
+// Stats counts pending records.
+func (s *Service) Stats(ctx context.Context, c Caller, q pending.StatsQuery) (*pending.Stats, error) {
+	return scan(ctx, s, c, &q.Filter, func(ctx context.Context, service Pending) (*pending.Stats, error) {
+		return service.Stats(ctx, q, nil)
+	})
+}
+
+// Show returns the record at a position, in any state.
+func (s *Service) Show(ctx context.Context, c Caller, at delay.Position) (*pending.Detail, error) {
+	return scan(ctx, s, c, &pending.Filter{}, func(ctx context.Context, service Pending) (*pending.Detail, error) {
+		d, err := service.Show(ctx, at, nil)
+		if err == nil && !c.Trusted {
+			d.Record, d.Content = withhold(d.Record), nil
+		}
+		return d, err
+	})
+}

@@ -1,0 +1,230 @@
+// Package pendingservice runs the pending and targets services inside a scheduler process, for the
+// HTTP API and the console. It limits concurrent calls and their duration, withholds record data from
+// untrusted callers, logs every change, and interrupts calls when the process stops.
+//
+// Each call opens its own connections and closes them. So an idle Service has no connection, no call
+// shares one with forwarding, and the log lines of a change carry its caller.
+package pendingservice
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/config"
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/pending"
+)
+
+const (
+	// A scan shares the scheduler's memory and processors, so it gets less than on the command line.
+	scanCapacity = pending.DefaultCapacity / 8
+	scanParallel = 2
+
+	// ReadTimeout frees a slot whose caller waits forever. Scans of millions of records take minutes.
+	ReadTimeout    = 5 * time.Minute
+	changeTimeout  = 30 * time.Minute
+	targetsTimeout = time.Minute
+
+	// slotWait outlasts a scan of ten million records.
+	slotWait = 2 * time.Minute
+	// maxWaiting is how many calls may wait for one kind of slot.
+	maxWaiting = 16
+	// pingTimeout is how long a person waits to hear that Kafka does not answer.
+	pingTimeout = 5 * time.Second
+)
+
+// The errors of a Service, beside those of the packages pending and targets.
+var (
+	ErrBusy     = errors.New("all slots are in use")
+	ErrStopping = errors.New("this process is stopping: retry on another one, or after it restarts")
+	ErrSlow     = errors.New("the request timed out: check that Kafka is reachable, narrow the filter, or use the command line")
+	// ErrKafka matches every error that the request itself did not cause.
+	ErrKafka = errors.New("the request to Kafka failed")
+)
+
+// Caller says who makes a call.
+type Caller struct {
+	Remote, Path string // of the request, for the log
+	// Trusted callers may see keys, names, headers and payloads.
+	Trusted bool
+	// Interactive callers wait for a slot instead of getting ErrBusy at once, and hear within seconds
+	// if Kafka does not answer.
+	Interactive bool
+}
+
+// Pending is what a Service uses of a pending.Service.
+type Pending interface {
+	connection
+	List(context.Context, pending.Query, pending.Progress) (*pending.Listing, error)
+	Show(context.Context, delay.Position, pending.Progress) (*pending.Detail, error)
+	Stats(context.Context, pending.StatsQuery, pending.Progress) (*pending.Stats, error)
+	Plan(context.Context, pending.Change, pending.Progress) (*pending.Plan, error)
+	Apply(context.Context, *pending.Plan, func(pending.Result), pending.Progress) (pending.Summary, error)
+}
+
+type connection interface {
+	Ping(context.Context) error
+	Close()
+}
+
+// Service is safe for concurrent use.
+type Service struct {
+	// OpenPending may be replaced before the first call.
+	OpenPending func(*zap.Logger) (Pending, error)
+
+	config *config.Config
+	log    *zap.Logger
+
+	// Reads and changes have separate slots, so that no reader can block a cancel or a pause.
+	scans, changes, targetReads, targetChanges *slots
+
+	mu       sync.Mutex // guards the fields below
+	stopped  bool
+	cancels  map[*context.CancelCauseFunc]struct{} // of the calls that run or wait
+	finished chan struct{}                         // closed when stopped is set and cancels is empty
+}
+
+// New returns a service. It does not connect.
+func New(c *config.Config, log *zap.Logger) *Service {
+	return &Service{
+		config: c, log: log.Named("api"),
+		OpenPending: func(log *zap.Logger) (Pending, error) {
+			return pending.New(c, pending.Options{Capacity: scanCapacity, Parallel: scanParallel, Log: log})
+		},
+		scans: newSlots("scans", 1, ReadTimeout), changes: newSlots("changes of pending records", 1, changeTimeout),
+		targetReads: newSlots("target listings", 2, targetsTimeout), targetChanges: newSlots("pauses and resumes", 2, changeTimeout),
+		cancels: map[*context.CancelCauseFunc]struct{}{}, finished: make(chan struct{}),
+	}
+}
+
+// Stop interrupts the running calls and refuses new ones. It does not wait.
+func (s *Service) Stop() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.stopped && len(s.cancels) == 0 {
+		close(s.finished)
+	}
+	s.stopped = true
+	for cancel := range s.cancels {
+		(*cancel)(ErrStopping)
+	}
+}
+
+// Close stops the service and waits until ctx ends for changes to finish the batches that they have begun.
+func (s *Service) Close(ctx context.Context) error {
+	s.Stop()
+	select {
+	case <-s.finished:
+	case <-ctx.Done():
+	}
+	if n := len(s.changes.used) + len(s.targetChanges.used); n > 0 {
+		return fmt.Errorf("%d changes are unfinished: check their outcome with scheduler pending list and scheduler targets list", n)
+	}
+	return nil
+}
+
+// track returns a context that also ends when the service stops. Close waits for done.
+func (s *Service) track(ctx context.Context) (_ context.Context, done func(), err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stopped {
+		return nil, nil, ErrStopping
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	s.cancels[&cancel] = struct{}{}
+	return ctx, func() {
+		cancel(nil)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if delete(s.cancels, &cancel); s.stopped && len(s.cancels) == 0 {
+			close(s.finished)
+		}
+	}, nil
+}
+
+// call describes one use of a service S that returns a T.
+type call[S connection, T any] struct {
+	Caller
+
+	slots *slots
+	log   *zap.Logger
+	open  func(*zap.Logger) (S, error)
+	use   func(context.Context, S) (T, error)
+	// audit logs the answer to a change. It is nil for a read.
+	audit func(*zap.Logger, T)
+}
+
+// run makes the call in a slot. A change is logged before its slot is released, so that Close waits
+// for the line.
+func (c call[S, T]) run(ctx context.Context, s *Service) (answer T, err error) {
+	ctx, done, err := s.track(ctx)
+	if err == nil {
+		defer done()
+		if err = c.slots.acquire(ctx, c.Interactive); err == nil {
+			defer c.slots.release()
+			answer, err = c.connectAndUse(ctx)
+		}
+	}
+	switch {
+	case c.audit == nil:
+	case err != nil:
+		c.log.Warn("change request failed", zap.Error(err))
+	default:
+		c.audit(c.log, answer)
+	}
+	return answer, err
+}
+
+func (c call[S, T]) connectAndUse(ctx context.Context) (answer T, err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, c.slots.timeout, ErrSlow)
+	defer cancel()
+	service, err := c.open(c.log)
+	if err != nil {
+		return answer, err
+	}
+	defer service.Close()
+	if c.Interactive {
+		err = ping(ctx, service)
+	}
+	if err == nil {
+		answer, err = c.use(ctx, service)
+	}
+	return answer, classify(ctx, err)
+}
+
+func ping(ctx context.Context, c connection) error {
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	defer cancel()
+	err := c.Ping(ctx)
+	if err != nil && ctx.Err() != nil {
+		return fmt.Errorf("no broker answered within %v: %w", pingTimeout, err)
+	}
+	return err
+}
+
+// classify marks a service's error. Apart from invalid requests, the services fail only because of
+// Kafka.
+func classify(ctx context.Context, err error) error {
+	switch _, invalid := errors.AsType[*pending.InvalidError](err); {
+	case err == nil, invalid:
+		return err
+	case errors.Is(context.Cause(ctx), context.Canceled):
+		return fmt.Errorf("the client has disconnected: %w", err)
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	}
+	return marked{err, ErrKafka}
+}
+
+// marked has the text of its error, and also matches kind.
+type marked struct {
+	error
+	kind error
+}
+
+func (m marked) Unwrap() []error { return []error{m.error, m.kind} }

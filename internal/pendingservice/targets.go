@@ -1,0 +1,63 @@
+package pendingservice
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/internal/targets"
+)
+
+// TargetPreview is the answer to a dry run of a pause or a resume.
+type TargetPreview struct {
+	WouldChange bool
+	Warnings    []string
+}
+
+func (s *Service) openTargets(log *zap.Logger) (*targets.Service, error) {
+	return targets.NewService(s.config, log)
+}
+
+// Targets reads the targets and their pauses from Kafka.
+func (s *Service) Targets(ctx context.Context, c Caller) (targets.List, error) {
+	use := func(ctx context.Context, service *targets.Service) (targets.List, error) { return service.List(ctx) }
+	return call[*targets.Service, targets.List]{Caller: c, slots: s.targetReads, log: s.log, open: s.openTargets, use: use}.run(ctx, s)
+}
+
+// SetPaused pauses or resumes a target, and waits for the members to confirm it.
+func (s *Service) SetPaused(ctx context.Context, c Caller, r targets.Request, paused bool) (targets.Change, error) {
+	use := func(ctx context.Context, service *targets.Service) (targets.Change, error) {
+		if paused {
+			return service.Pause(ctx, r)
+		}
+		return service.Resume(ctx, r)
+	}
+	return changeTarget(ctx, s, c, &r, false, use, func(log *zap.Logger, a targets.Change) {
+		log.Info(finishedMessage, zap.Bool("changed", a.Changed), zap.Bool("in_effect", a.InEffect), zap.Strings("unconfirmed", a.Unconfirmed))
+	})
+}
+
+// PreviewPaused is a dry run of SetPaused.
+func (s *Service) PreviewPaused(ctx context.Context, c Caller, r targets.Request, paused bool) (TargetPreview, error) {
+	use := func(ctx context.Context, service *targets.Service) (TargetPreview, error) {
+		list, err := service.List(ctx)
+		is := slices.ContainsFunc(list.Targets, func(t targets.Target) bool { return t.Name == r.Target && t.Paused })
+		return TargetPreview{WouldChange: is != paused, Warnings: list.Warnings}, err
+	}
+	return changeTarget(ctx, s, c, &r, true, use, func(log *zap.Logger, _ TargetPreview) { log.Info(finishedMessage) })
+}
+
+func changeTarget[T any](ctx context.Context, s *Service, c Caller, r *targets.Request, dryRun bool,
+	use func(context.Context, *targets.Service) (T, error), audit func(*zap.Logger, T),
+) (T, error) {
+	return call[*targets.Service, T]{
+		Caller: c, slots: s.targetChanges, log: s.changeLog(c, r.By, dryRun), open: s.openTargets, audit: audit,
+		use: func(ctx context.Context, service *targets.Service) (T, error) {
+			ctx, cancel := context.WithTimeout(ctx, targetsTimeout+2*cmp.Or(r.Wait, targets.DefaultWait)) // as on the command line
+			defer cancel()
+			return use(ctx, service)
+		},
+	}.run(ctx, s)
+}
