@@ -63,10 +63,13 @@ func (d *storeDesk) List(ctx context.Context, f Filter, o Order) (Listing, error
 func (d *storeDesk) Groups(ctx context.Context, f Filter, states []GroupState) ([]Group, error) {
 	groups, err := d.store.Groups(ctx, f, states)
 	for n := range groups {
-		g := &groups[n]
-		g.Sample, g.Pattern = d.mask.rules().Redact(g.Sample), d.mask.rules().Redact(g.Pattern)
+		d.maskGroup(&groups[n])
 	}
 	return groups, err
+}
+
+func (d *storeDesk) maskGroup(g *Group) {
+	g.Sample, g.Pattern = d.mask.rules().Redact(g.Sample), d.mask.rules().Redact(g.Pattern)
 }
 
 // Plan implements Desk.
@@ -211,6 +214,7 @@ func (d *storeDesk) checkTopics(ctx context.Context, f *Filter, empty bool) erro
 	if !ok || d.cluster.Chart == nil || f.Validate() != nil {
 		return nil // The store reports an invalid filter.
 	}
+	empty = empty && f.Snapshot == "" // Unread dead letters are not part of a snapshot.
 	read, err := catalog.ReadTopics(ctx)
 	if err != nil {
 		return err

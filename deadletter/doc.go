@@ -7,6 +7,7 @@
 //
 //	ingest*.go     topics to store (Reader)
 //	desk_store.go  queries on a store (NewDesk)
+//	browse.go      bounded queries for the console (Browser)
 //	scan*.go       queries and replays on the topics alone (Scanner, NewScanDesk)
 //	replay*.go     dead letters to their targets (Replayer)
 //	store.go       interfaces that package store implements

@@ -30,12 +30,15 @@ type Filter struct {
 	Positions   []delay.Position `json:"positions,omitempty"`
 	Replay      string           `json:"replay,omitempty"`     // selected by this replay
 	DiedAgain   string           `json:"died_again,omitempty"` // new incidents of records that this replay sent
+	// Snapshot, from Browser.Snapshot, excludes the incidents that were stored since. It is valid
+	// only for the store that made it, and is not part of the HTTP API.
+	Snapshot string `json:"-"`
 }
 
 // Match reports whether the filter selects an incident. It ignores Payload (see MatchPayload).
-// DiedAgain needs a store and matches nothing here.
+// DiedAgain and Snapshot need a store and match nothing here.
 func (f *Filter) Match(i *Incident) bool {
-	return f.matchTime(i.Died) && f.DiedAgain == "" &&
+	return f.matchTime(i.Died) && f.DiedAgain == "" && f.Snapshot == "" &&
 		(f.Replay == "" || f.Replay == i.Replay) &&
 		(f.TargetGroup == "" || f.TargetGroup == i.TargetGroup) &&
 		(f.Key == nil || i.Key != nil && string(i.Key) == (*f.Key)[:min(len(*f.Key), MaxKey)]) &&

@@ -98,7 +98,7 @@ func (s *Scanner) scan(ctx context.Context, f Filter, visit func(m *matcher) vis
 // scannable rejects filters that are invalid or need a store.
 func scannable(f *Filter) error {
 	switch {
-	case f.Replay != "" || f.DiedAgain != "":
+	case f.Replay != "" || f.DiedAgain != "" || f.Snapshot != "":
 		return fmt.Errorf("filter by replay: %w", ErrNoStore)
 	case len(f.States) > 0 && !slices.Contains(f.States, Open):
 		return fmt.Errorf("filter by state %s: %w", f.States[0], ErrNoStore)

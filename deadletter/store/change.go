@@ -15,20 +15,25 @@ import (
 func (s *Store) Change(ctx context.Context, c deadletter.Change) (changed deadletter.Changed, err error) {
 	err = s.write(ctx, string(c.Action)+" incidents", func(t *txn) error {
 		d := &decision{clean(c.By), clean(c.Note)}
+		var causes []int64
 		switch c.Action {
 		case deadletter.Ack:
-			changed.Groups, err = moveGroups(ctx, t, c.Filter, deadletter.GroupOpen, deadletter.GroupAcknowledged, d)
+			causes, err = moveGroups(ctx, t, c.Filter, deadletter.GroupOpen, deadletter.GroupAcknowledged, d)
+			changed.Groups = int64(len(causes))
 		case deadletter.Resolve:
-			changed, err = moveSelected(ctx, t, c.Filter, []deadletter.State{deadletter.Open}, deadletter.Resolved, d)
+			changed, causes, err = moveSelected(ctx, t, c.Filter, []deadletter.State{deadletter.Open}, deadletter.Resolved, d)
 		case deadletter.Discard:
-			changed, err = moveSelected(ctx, t, c.Filter, []deadletter.State{deadletter.Open}, deadletter.Discarded, d)
+			changed, causes, err = moveSelected(ctx, t, c.Filter, []deadletter.State{deadletter.Open}, deadletter.Discarded, d)
 		case deadletter.Reopen:
-			changed, err = reopen(ctx, t, c.Filter, d)
+			changed, causes, err = reopen(ctx, t, c.Filter, d)
 		default:
 			err = fmt.Errorf("%w: action %q: want %s, %s, %s or %s", deadletter.ErrRequest, c.Action,
 				deadletter.Ack, deadletter.Resolve, deadletter.Discard, deadletter.Reopen)
 		}
-		return err
+		if err != nil {
+			return err
+		}
+		return d.record(ctx, t, c.Action, changed.Incidents, causes)
 	})
 	if err != nil {
 		return deadletter.Changed{}, err
@@ -37,27 +42,27 @@ func (s *Store) Change(ctx context.Context, c deadletter.Change) (changed deadle
 }
 
 // moveSelected gives those that a filter selects in some states another one.
-func moveSelected(ctx context.Context, t *txn, f deadletter.Filter, from []deadletter.State, to deadletter.State, d *decision) (deadletter.Changed, error) {
+func moveSelected(ctx context.Context, t *txn, f deadletter.Filter, from []deadletter.State, to deadletter.State, d *decision) (deadletter.Changed, []int64, error) {
 	if len(f.States) > 0 {
 		from = slices.DeleteFunc(slices.Clone(from), func(s deadletter.State) bool { return !slices.Contains(f.States, s) })
 	}
 	s, err := scopeOf(ctx, t, &f)
 	if err != nil || len(from) == 0 {
-		return deadletter.Changed{}, err
+		return deadletter.Changed{}, nil, err
 	}
 	s.states = nil
 	for _, state := range from {
 		s.states = append(s.states, code(state))
 	}
 	incidents, causes, err := move(ctx, t, s.where, code(to), d)
-	return deadletter.Changed{Incidents: incidents, Groups: int64(len(causes))}, err
+	return deadletter.Changed{Incidents: incidents, Groups: int64(len(causes))}, causes, err
 }
 
 // moveGroups gives the groups that a filter selects another state, if they have a certain one.
-func moveGroups(ctx context.Context, t *txn, f deadletter.Filter, from, to deadletter.GroupState, d *decision) (int64, error) {
+func moveGroups(ctx context.Context, t *txn, f deadletter.Filter, from, to deadletter.GroupState, d *decision) ([]int64, error) {
 	causes, err := selectedCauses(ctx, t, f)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	var list []int64
 	for _, c := range causes {
@@ -65,18 +70,19 @@ func moveGroups(ctx context.Context, t *txn, f deadletter.Filter, from, to deadl
 			list = append(list, c.id)
 		}
 	}
-	return do(ctx, t, sqlf("update cause set state = ?, changed_by = ?, note = coalesce(nullif(?, ''), note) where id in "+ids(list), groupCode(to), d.by, d.note))
+	_, err = do(ctx, t, sqlf("update cause set state = ?, changed_by = ?, note = coalesce(nullif(?, ''), note) where id in "+ids(list), groupCode(to), d.by, d.note))
+	return list, err
 }
 
 // reopen brings incidents back, and groups that were only acknowledged.
-func reopen(ctx context.Context, t *txn, f deadletter.Filter, d *decision) (deadletter.Changed, error) {
+func reopen(ctx context.Context, t *txn, f deadletter.Filter, d *decision) (deadletter.Changed, []int64, error) {
 	acknowledged, err := moveGroups(ctx, t, f, deadletter.GroupAcknowledged, deadletter.GroupOpen, d)
 	if err != nil {
-		return deadletter.Changed{}, err
+		return deadletter.Changed{}, nil, err
 	}
-	changed, err := moveSelected(ctx, t, f, states[1:], deadletter.Open, d)
-	changed.Groups = max(changed.Groups, acknowledged)
-	return changed, err
+	changed, causes, err := moveSelected(ctx, t, f, states[1:], deadletter.Open, d)
+	changed.Groups = max(changed.Groups, int64(len(acknowledged)))
+	return changed, append(causes, acknowledged...), err
 }
 
 // Silence implements deadletter.Register.
@@ -90,8 +96,12 @@ func (s *Store) Silence(ctx context.Context, groups []deadletter.GroupID, until 
 		if err != nil {
 			return err
 		}
-		_, err = do(ctx, t, sqlf("update cause set silence = ?, changed_by = ?, note = coalesce(nullif(?, ''), note) where id in "+ids(causes), millis(until), clean(by), clean(note)))
-		return err
+		d := &decision{clean(by), clean(note)}
+		_, err = do(ctx, t, sqlf("update cause set silence = ?, changed_by = ?, note = coalesce(nullif(?, ''), note) where id in "+ids(causes), millis(until), d.by, d.note))
+		if err != nil {
+			return err
+		}
+		return d.record(ctx, t, deadletter.Silenced, 0, causes)
 	})
 }
 
@@ -105,6 +115,9 @@ func (s *Store) Expire(ctx context.Context, before time.Time, most int) (n int, 
 			return err
 		}
 		if _, err := do(ctx, t, sqlf("delete from run where written < ?", bound(before, 0))); err != nil {
+			return err
+		}
+		if err := expireDecisions(ctx, t, bound(before, 0)); err != nil {
 			return err
 		}
 		n = len(old)

@@ -13,4 +13,5 @@
 //	tally     incident counts by branch, hour and state; queries count from here where they can
 //	replay    the replay journal, with share (per partition) and item (per record)
 //	run       offsets that a replay wrote, to link second failures (trace.go)
+//	decision  the history of changes and silences, with decision_cause (per group)
 package store

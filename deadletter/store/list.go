@@ -233,36 +233,41 @@ func (f found) place() place { return place{f.died, f.log, f.Position.Offset} }
 // Get implements deadletter.Register. If a topic was made anew, it is the newest one's.
 func (s *Store) Get(ctx context.Context, p delay.Position) (i deadletter.Incident, err error) {
 	err = s.read(ctx, "look up "+p.String(), func(t *txn) error {
-		logs, err := logsAt(ctx, t, p)
+		at, err := placeOf(ctx, t, p)
 		if err != nil {
 			return err
 		}
-		for _, log := range logs {
-			at, err := all(ctx, t, sqlf("select died, log, off from incident where log = ? and off = ?", log, p.Offset), scanPlace)
-			if err != nil {
-				return err
-			}
-			if len(at) == 0 {
-				continue
-			}
-			found, err := incidentsAt(ctx, t, at)
-			if err == nil && len(found) == 1 {
-				i = found[0]
-			}
-			return err
+		found, err := incidentsAt(ctx, t, []place{at})
+		if err == nil && len(found) == 1 {
+			i = found[0]
 		}
-		return fmt.Errorf("%w dead letter", deadletter.ErrUnknown)
+		return err
 	})
 	return i, err
 }
 
+// placeOf finds the incident at a position, in the newest topic of that name that has one.
+func placeOf(ctx context.Context, t *txn, p delay.Position) (place, error) {
+	logs, err := logsAt(ctx, t, p)
+	if err != nil {
+		return place{}, err
+	}
+	for _, log := range logs {
+		at, err := all(ctx, t, sqlf("select died, log, off from incident where log = ? and off = ?", log, p.Offset), scanPlace)
+		if err != nil {
+			return place{}, err
+		}
+		if len(at) > 0 {
+			return at[0], nil
+		}
+	}
+	return place{}, fmt.Errorf("%w dead letter", deadletter.ErrUnknown)
+}
+
 // Groups implements deadletter.Register.
 func (s *Store) Groups(ctx context.Context, f deadletter.Filter, states []deadletter.GroupState) (groups []deadletter.Group, err error) {
-	for _, state := range states {
-		if groupCode(state) < 0 {
-			return nil, fmt.Errorf("%w: group state %q: want %s, %s or %s", deadletter.ErrRequest, state,
-				deadletter.GroupOpen, deadletter.GroupAcknowledged, deadletter.GroupResolved)
-		}
+	if err := checkGroupStates(states); err != nil {
+		return nil, err
 	}
 	err = s.read(ctx, "list groups", func(t *txn) error {
 		causes, err := selectedCauses(ctx, t, f)
@@ -282,25 +287,43 @@ func (s *Store) Groups(ctx context.Context, f deadletter.Filter, states []deadle
 // selectedCauses gives the groups with incidents that a filter selects in any state, the ones
 // with most open incidents first.
 func selectedCauses(ctx context.Context, t *txn, f deadletter.Filter) ([]cause, error) {
-	f.States = nil
-	s, err := scopeOf(ctx, t, &f)
+	selected, err := causeCondition(ctx, t, f)
 	if err != nil {
 		return nil, err
 	}
-	q := sqlf(selectCause + " from cause c")
+	q := sqlf(selectCause + " from cause c where " + selected + " order by " + mostOpenFirst)
+	return all(ctx, t, q, func(row *sql.Rows) (cause, error) { return scanCause(row, t.now) })
+}
+
+const mostOpenFirst = "c.open desc, c.count desc, c.last desc, c.code"
+
+// causeCondition says that group c has an incident, in any state, that a filter selects.
+func causeCondition(ctx context.Context, t *txn, f deadletter.Filter) (string, error) {
+	f.States = nil
+	s, err := scopeOf(ctx, t, &f)
+	if err != nil {
+		return "", err
+	}
 	branches := branchIDs(s.branches)
-	some := s.branches != nil
-	if len(s.rows) > 0 || !f.Since.IsZero() || !f.Until.IsZero() {
+	switch {
+	case len(s.rows) > 0 || !f.Since.IsZero() || !f.Until.IsZero():
 		in := sqlf("select distinct branch from ")
 		s.counted(in)
 		if branches, err = all(ctx, t, in, number); err != nil {
-			return nil, err
+			return "", err
 		}
-		some = true
+	case s.branches == nil:
+		return "1 = 1", nil
 	}
-	if some {
-		q.add(" where c.id in (select cause from branch where id in " + ids(branches) + ")")
+	return "c.id in (select cause from branch where id in " + ids(branches) + ")", nil
+}
+
+func checkGroupStates(states []deadletter.GroupState) error {
+	for _, state := range states {
+		if groupCode(state) < 0 {
+			return fmt.Errorf("%w: group state %q: want %s, %s or %s", deadletter.ErrRequest, state,
+				deadletter.GroupOpen, deadletter.GroupAcknowledged, deadletter.GroupResolved)
+		}
 	}
-	q.add(" order by c.open desc, c.count desc, c.last desc, c.code")
-	return all(ctx, t, q, func(row *sql.Rows) (cause, error) { return scanCause(row, t.now) })
+	return nil
 }

@@ -12,7 +12,9 @@ import (
 	"delay-scheduler/offset"
 )
 
-const downToSchema2 = `drop table run; drop index incident_arrived; alter table incident drop column arrived;
+const downToSchema3 = `drop table decision; drop table decision_cause; delete from version where version_id = 4`
+
+const downToSchema2 = downToSchema3 + `; drop table run; drop index incident_arrived; alter table incident drop column arrived;
 	alter table log drop column history; alter table branch drop column target; alter table branch drop column doubt;
 	alter table log drop column epoch; alter table log drop column epoch_at;
 	alter table replay drop column traced; alter table replay drop column unlinked; delete from version where version_id = 3`

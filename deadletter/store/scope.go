@@ -91,7 +91,7 @@ func scopeOf(ctx context.Context, t *txn, f *deadletter.Filter) (s scope, err er
 		s.aside, s.order = "+", "+"
 	}
 	for _, conditionOf := range []func(context.Context, *txn, *deadletter.Filter) (condition, error){
-		positionCondition, replayCondition, againCondition,
+		positionCondition, replayCondition, againCondition, snapshotCondition,
 	} {
 		c, err := conditionOf(ctx, t, f)
 		if err != nil {

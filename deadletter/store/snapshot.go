@@ -1,0 +1,84 @@
+package store
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"delay-scheduler/deadletter"
+)
+
+// A snapshot is the read position of every log, as "1:40,2:7," by log id. Positions and incidents
+// are written together, so whatever is stored later is at or above its log's position. A time
+// would not do: a reader that lags stores old dead letters.
+
+// noLogs is the snapshot of an empty store. An empty Filter.Snapshot would select everything.
+const noLogs = ","
+
+// readPosition is how far a log has been read.
+type readPosition struct{ log, next int64 }
+
+func readPositions(ctx context.Context, t *txn) ([]readPosition, error) {
+	return all(ctx, t, sqlf("select id, next from log where next > 0 order by id"), func(row *sql.Rows) (p readPosition, err error) {
+		err = row.Scan(&p.log, &p.next)
+		return p, err
+	})
+}
+
+// Snapshot implements deadletter.Browser.
+func (s *Store) Snapshot(ctx context.Context) (string, error) {
+	var text []byte
+	err := s.read(ctx, "look up the read positions", func(t *txn) error {
+		positions, err := readPositions(ctx, t)
+		for _, p := range positions {
+			text = fmt.Appendf(text, "%d:%d,", p.log, p.next)
+		}
+		return err
+	})
+	if err == nil && len(text) == 0 {
+		return noLogs, nil
+	}
+	return string(text), err
+}
+
+var errSnapshot = fmt.Errorf("%w: the snapshot did not come from an incident store", deadletter.ErrRequest)
+
+// parseSnapshot returns the positions by log.
+func parseSnapshot(text string) (map[int64]int64, error) {
+	positions := map[int64]int64{}
+	for _, pair := range strings.FieldsFunc(text, func(c rune) bool { return c == ',' }) {
+		left, right, _ := strings.Cut(pair, ":")
+		log, err1 := strconv.ParseInt(left, 10, 64)
+		next, err2 := strconv.ParseInt(right, 10, 64)
+		if err1 != nil || err2 != nil || next < 0 {
+			return nil, errSnapshot
+		}
+		positions[log] = next
+	}
+	return positions, nil
+}
+
+// snapshotCondition excludes what was stored since a snapshot. It is nil if nothing was, so that
+// counts can still come from tally.
+func snapshotCondition(ctx context.Context, t *txn, f *deadletter.Filter) (condition, error) {
+	if f.Snapshot == "" {
+		return nil, nil
+	}
+	then, err := parseSnapshot(f.Snapshot)
+	if err != nil {
+		return nil, err
+	}
+	now, err := readPositions(ctx, t)
+	var cases []byte
+	for _, p := range now {
+		if p.next > then[p.log] {
+			cases = fmt.Appendf(cases, " when %d then i.off < %d", p.log, then[p.log])
+		}
+	}
+	if len(cases) == 0 {
+		return nil, err
+	}
+	return func(q *query) { q.add("case i.log" + string(cases) + " else true end") }, err
+}
