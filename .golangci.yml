@@ -143,6 +143,7 @@ linters:
             - delay-scheduler/delay$
             - delay-scheduler/offset$
             - delay-scheduler/deadletter$
+            - delay-scheduler/internal/dlqops$
             - delay-scheduler/internal/httpapi$
         measure:
           list-mode: strict
@@ -218,7 +219,7 @@ linters:
         below-app:
           list-mode: lax
           files:
-            - "**/internal/{dlqservice,httpapi,httpserver,inspect,lifecycle,monitor,pending,pendingapi,pendingservice,safejson,setup,stage,targets,targets/state}/*.go"
+            - "**/internal/{dlqops,dlqservice,httpapi,httpserver,inspect,lifecycle,monitor,pending,pendingapi,pendingservice,safejson,setup,stage,targets,targets/state}/*.go"
           deny:
             - pkg: delay-scheduler/app
               desc: "app wires these packages; they never import it"

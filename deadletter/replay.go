@@ -93,6 +93,16 @@ type Replay struct {
 	DiedAgainUnknown bool `json:"died_again_unknown,omitempty"`
 }
 
+// StoppedBy, as the cause of a replay's cancellation, names the operator for Replay.Why. The default
+// is the one who started it.
+type StoppedBy string
+
+// Error implements error.
+func (by StoppedBy) Error() string { return "stopped by " + string(by) }
+
+// Is keeps it a cancellation.
+func (StoppedBy) Is(target error) bool { return target == context.Canceled }
+
 // ReplayerOptions configure replays. Zero values mean the defaults.
 type ReplayerOptions struct {
 	// Limit is how often a record may be replayed without Request.Force. 0: 3.

@@ -283,6 +283,7 @@ func closeOutlet(ctx context.Context, o Outlet) {
 // end records the final state, unless the job was fenced or its journal is incomplete.
 func (j *replayJob) end(ctx context.Context, err error) (Replay, error) {
 	stopped := ctx.Err() != nil // Cancellation takes precedence over err.
+	by, _ := errors.AsType[StoppedBy](context.Cause(ctx))
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopGrace)
 	defer cancel()
 	state, why := ReplayStopped, ""
@@ -294,7 +295,7 @@ func (j *replayJob) end(ctx context.Context, err error) (Replay, error) {
 	case err == nil:
 		state = ReplayDone
 	case stopped:
-		why, err = "stopped by "+cmp.Or(j.req.By, "its user"), nil
+		why, err = "stopped by "+cmp.Or(string(by), j.req.By, "its user"), nil
 	default:
 		why = err.Error()
 	}

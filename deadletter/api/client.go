@@ -17,6 +17,7 @@ import (
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/dlqops"
 	"delay-scheduler/internal/httpapi"
 )
 
@@ -138,7 +139,10 @@ func sendable(f *deadletter.Filter) error {
 	if f.Key != nil && !utf8.ValidString(*f.Key) {
 		return fmt.Errorf("%w: a key that is not UTF-8 cannot be sent to a server: select by position", deadletter.ErrRequest)
 	}
-	if err := check(f); err != nil {
+	if f.Snapshot != "" {
+		return fmt.Errorf("%w: a snapshot cannot be sent to a server", deadletter.ErrRequest)
+	}
+	if err := dlqops.CheckFilter(f); err != nil {
 		return mistake{err}
 	}
 	return nil

@@ -2,13 +2,12 @@ package api
 
 import (
 	"errors"
-	"fmt"
 	"net/url"
-	"strings"
 	"time"
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/dlqops"
 	"delay-scheduler/internal/httpapi"
 )
 
@@ -133,19 +132,8 @@ func filterOf(q *httpapi.Query, now time.Time) (f deadletter.Filter) {
 			q.Complain(field.name, field.read(&f, values, now))
 		}
 	}
-	q.Add(check(&f))
+	q.Add(dlqops.CheckFilter(&f))
 	return f
-}
-
-// check says all that is wrong with a filter. Only a key may be any bytes.
-func check(f *deadletter.Filter) error {
-	var wrong []error
-	for _, field := range fields {
-		if field.name != "key" && !httpapi.IsText(strings.Join(field.write(f), "")) {
-			wrong = append(wrong, fmt.Errorf("%s: %w", field.name, httpapi.ErrText))
-		}
-	}
-	return errors.Join(append(wrong, f.Validate())...)
 }
 
 // queryOf is how a client writes a filter.

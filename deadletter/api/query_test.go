@@ -10,6 +10,7 @@ import (
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/dlqops"
 	"delay-scheduler/internal/httpapi"
 )
 
@@ -34,7 +35,7 @@ func TestAFilterIsTheSameBehindAURL(t *testing.T) {
 			f.Since = moments.Draw(t, "since")
 			f.Until = f.Since.Add(time.Nanosecond)
 		}
-		if check(&f) != nil {
+		if dlqops.CheckFilter(&f) != nil {
 			return // a text with a character 0
 		}
 		q := httpapi.ParseQuery(queryOf(&f).Encode())

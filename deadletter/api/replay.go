@@ -1,12 +1,11 @@
 package api
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"net/http"
 
 	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/dlqops"
 	"delay-scheduler/internal/httpapi"
 )
 
@@ -28,8 +27,14 @@ const (
 	resume = "resume"
 )
 
-// errLocal: a command would run on the server's machine for whoever has its token.
-var errLocal = errors.New("precheck: the server does not run commands: replay from the command line, on a machine that reaches the brokers")
+// accountOf converts a replay's status for the wire.
+func accountOf(s dlqops.Status, err error) (any, error) {
+	a := Account{Replay: s.Replay}
+	if s.Err != nil {
+		a.Error, _ = problemOf(s.Err)
+	}
+	return a, err
+}
 
 func (s *Server) plan(r *http.Request) (any, error) {
 	q, err := s.request(r)
@@ -45,36 +50,16 @@ func (s *Server) plan(r *http.Request) (any, error) {
 
 func (s *Server) startReplay(r *http.Request) (any, error) {
 	q, err := s.request(r)
-	if err == nil {
-		err = signed(q.By, q.Note)
-	}
 	if err != nil {
-		return nil, mistake{err}
+		return nil, err
 	}
-	return s.replays.perform(r.Context(), func(ctx context.Context, watch func(deadletter.Replay)) (deadletter.Replay, error) {
-		return s.desk.Replay(ctx, q, watch)
-	})
+	return accountOf(s.desk.StartReplay(r.Context(), q))
 }
 
 // request reads what is to be replayed.
 func (s *Server) request(r *http.Request) (q deadletter.Request, err error) {
-	if err := httpapi.ReadBody(r, &q, "filter", "by"); err != nil {
-		return q, err
-	}
-	var wrong []error
-	if q.Precheck != "" {
-		wrong = append(wrong, errLocal)
-	}
-	if q.Max < 0 {
-		wrong = append(wrong, fmt.Errorf("max: is %d, must be a number of records, or 0 for all", q.Max))
-	}
-	if q.Rate < 0 {
-		wrong = append(wrong, fmt.Errorf("rate: is %v, must be records per second, or 0 for no limit", q.Rate))
-	}
-	if err := errors.Join(append(wrong, check(&q.Filter))...); err != nil {
-		return q, mistake{err}
-	}
-	return q, nil
+	err = httpapi.ReadBody(r, &q, "filter", "by")
+	return q, err
 }
 
 func (s *Server) listReplays(r *http.Request) (any, error) {
@@ -94,7 +79,7 @@ func (s *Server) showReplay(r *http.Request) (any, error) {
 	if err := httpapi.NoQuery(r); err != nil {
 		return nil, err
 	}
-	return s.replays.account(r.Context(), r.PathValue("id"))
+	return accountOf(s.desk.ReplayStatus(r.Context(), r.PathValue("id")))
 }
 
 func (s *Server) steerReplay(r *http.Request) (any, error) {
@@ -105,22 +90,9 @@ func (s *Server) steerReplay(r *http.Request) (any, error) {
 	id := r.PathValue("id")
 	switch do.Action {
 	case stop:
-		return s.replays.stop(r.Context(), id)
+		return accountOf(s.desk.StopReplay(r.Context(), id, ""))
 	case resume:
-		return s.resume(r.Context(), id)
+		return accountOf(s.desk.ResumeReplay(r.Context(), id, ""))
 	}
 	return nil, mistake{fmt.Errorf("action: is %q, must be stop or resume", do.Action)}
-}
-
-func (s *Server) resume(ctx context.Context, id string) (any, error) {
-	was, err := s.desk.ReplayOf(ctx, id)
-	if err != nil {
-		return nil, err
-	}
-	if was.Request.Precheck != "" {
-		return nil, mistake{errLocal}
-	}
-	return s.replays.perform(ctx, func(ctx context.Context, watch func(deadletter.Replay)) (deadletter.Replay, error) {
-		return s.desk.Resume(ctx, id, watch)
-	})
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/dlqops"
 )
 
 // slow is a desk whose replays send a record when they may.
@@ -118,10 +118,8 @@ func TestWhoHangsUpBeforeTheIDIsToldStopsTheReplay(t *testing.T) {
 func TestCloseStopsReplaysAndTakesNoMore(t *testing.T) {
 	s := slow()
 	server := New(s, Options{Admits: admits}, zap.NewNop())
-	begin := func() (Account, error) {
-		return server.replays.perform(t.Context(), func(ctx context.Context, watch func(deadletter.Replay)) (deadletter.Replay, error) {
-			return s.Replay(ctx, deadletter.Request{Filter: timeout, By: "anna"}, watch)
-		})
+	begin := func() (dlqops.Status, error) {
+		return server.desk.StartReplay(t.Context(), deadletter.Request{Filter: timeout, By: "anna"})
 	}
 	a, err := begin()
 	require.NoError(t, err)
@@ -136,33 +134,26 @@ func TestCloseStopsReplaysAndTakesNoMore(t *testing.T) {
 	require.Len(t, s.replays, 1)
 }
 
+// deafDesk has a replay that ignores a stop until release is closed.
+type deafDesk struct {
+	deadletter.Desk
+	release chan struct{}
+}
+
+func (d deafDesk) Replay(_ context.Context, _ deadletter.Request, watch func(deadletter.Replay)) (deadletter.Replay, error) {
+	watch(deadletter.Replay{ID: "r1", State: deadletter.ReplayRunning})
+	<-d.release
+	return deadletter.Replay{}, nil
+}
+
 func TestCloseIsBounded(t *testing.T) {
-	server := New(stocked(), Options{Admits: admits}, zap.NewNop())
 	release := make(chan struct{})
-	a, err := server.replays.perform(t.Context(), func(_ context.Context, watch func(deadletter.Replay)) (deadletter.Replay, error) {
-		watch(deadletter.Replay{ID: "r1", State: deadletter.ReplayRunning})
-		<-release
-		return deadletter.Replay{}, nil
-	})
+	server := New(deafDesk{release: release}, Options{Admits: admits}, zap.NewNop())
+	a, err := server.desk.StartReplay(t.Context(), deadletter.Request{By: "anna"})
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
 	require.ErrorContains(t, server.Close(ctx), a.ID)
 	close(release)
 	require.NoError(t, server.Close(t.Context()))
-}
-
-// What is remembered of failures must not grow for ever.
-func TestOldFailuresAreForgotten(t *testing.T) {
-	var all replays
-	for n := range 3 * mostFailed {
-		a, err := all.perform(t.Context(), func(_ context.Context, watch func(deadletter.Replay)) (deadletter.Replay, error) {
-			r := deadletter.Replay{ID: fmt.Sprint(n), State: deadletter.ReplayStopped}
-			watch(r)
-			return r, deadletter.ErrUnavailable
-		})
-		require.NoError(t, err)
-		require.ErrorIs(t, a.Error, deadletter.ErrUnavailable)
-	}
-	require.Len(t, all.failed, mostFailed)
 }

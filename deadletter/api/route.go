@@ -1,10 +1,8 @@
 package api
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"delay-scheduler/deadletter"
@@ -124,14 +122,6 @@ func (s *Server) change(r *http.Request) (any, error) {
 	if err := httpapi.ReadBody(r, &c, "action", "filter", "by"); err != nil {
 		return nil, err
 	}
-	switch c.Action {
-	case deadletter.Ack, deadletter.Resolve, deadletter.Discard, deadletter.Reopen:
-	default:
-		return nil, mistake{fmt.Errorf("action: is %q, must be ack, resolve, discard or reopen", c.Action)}
-	}
-	if err := errors.Join(signed(c.By, c.Note), check(&c.Filter)); err != nil {
-		return nil, mistake{err}
-	}
 	return s.desk.Change(r.Context(), c)
 }
 
@@ -139,14 +129,6 @@ func (s *Server) silence(r *http.Request) (any, error) {
 	var q Silence
 	if err := httpapi.ReadBody(r, &q, "groups", "by"); err != nil {
 		return nil, err
-	}
-	err := signed(q.By, q.Note)
-	if len(q.Groups) == 0 {
-		err = errors.Join(errors.New("groups: must not be empty"), err)
-	}
-	f := deadletter.Filter{Groups: q.Groups}
-	if err := errors.Join(err, check(&f)); err != nil {
-		return nil, mistake{err}
 	}
 	return nil, s.desk.Silence(r.Context(), q.Groups, q.Until, q.By, q.Note)
 }
@@ -156,18 +138,6 @@ func (s *Server) onlyFilter(r *http.Request) (deadletter.Filter, error) {
 	q := httpapi.ParseQuery(r.URL.RawQuery)
 	f := filterOf(q, s.options.Now())
 	return f, q.End()
-}
-
-// signed checks what is kept of whoever changes something.
-func signed(by, note string) error {
-	var wrong []error
-	if strings.TrimSpace(by) == "" {
-		wrong = append(wrong, errors.New("by: is empty, must name the operator"))
-	}
-	if !httpapi.IsText(by + note) {
-		wrong = append(wrong, fmt.Errorf("by or note: %w", httpapi.ErrText))
-	}
-	return errors.Join(wrong...)
 }
 
 // whole makes a list that is empty one all the same: null is none.

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/dlqops"
 	"delay-scheduler/internal/httpapi"
 )
 
@@ -53,17 +54,15 @@ func OpenAPI() []byte { return bytes.Clone(description) }
 
 // Server answers everything below Base for a desk.
 type Server struct {
-	desk    deadletter.Desk
+	desk    *dlqops.Operations
 	options Options
 	handler *httpapi.Handler
-	replays replays
 }
 
 // New makes a server. The desk stays its owner's, who closes it after the server.
 func New(desk deadletter.Desk, o Options, log *zap.Logger) *Server {
 	o.complete()
-	s := &Server{desk: desk, options: o}
-	s.replays.desk = desk
+	s := &Server{desk: dlqops.New(desk, log), options: o}
 	s.handler = httpapi.New(s.routes(), httpapi.Options{
 		Base: Base, Admits: o.Admits, Encode: o.Encode, ClientTimeout: o.Timeout, Codes: codes, ErrSlow: errSlow, Log: log.Named("dead-letters"),
 	})
@@ -72,7 +71,7 @@ func New(desk deadletter.Desk, o Options, log *zap.Logger) *Server {
 
 // Close stops the replays that run, clean, and waits for them until ctx ends. What comes
 // afterwards is refused.
-func (s *Server) Close(ctx context.Context) error { return s.replays.close(ctx) }
+func (s *Server) Close(ctx context.Context) error { return s.desk.StopAll(ctx) }
 
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.handler.ServeHTTP(w, r) }

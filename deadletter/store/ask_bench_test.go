@@ -122,6 +122,10 @@ func askAll(b *testing.B, s *Store, d site) {
 			{"list", func() error { _, err := s.List(b.Context(), q.Filter, deadletter.Order{Most: 50}); return err }},
 			{"count", func() error { _, err := s.Count(b.Context(), q.Filter); return err }},
 			{"groups", func() error { _, err := s.Groups(b.Context(), q.Filter, nil); return err }},
+			{"group page", func() error {
+				_, err := s.GroupPage(b.Context(), deadletter.GroupQuery{Filter: q.Filter, Limit: 50})
+				return err
+			}},
 			{"stats", func() error { _, err := s.Stats(b.Context(), q.Filter); return err }},
 		} {
 			b.Run(ask.what+" "+q.name, func(b *testing.B) {

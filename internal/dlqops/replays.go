@@ -1,12 +1,21 @@
-package api
+package dlqops
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 
 	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/httpapi"
 )
+
+// Status is a replay with what only this process knows about it.
+type Status struct {
+	deadletter.Replay
+	Local bool  // it is running in this process
+	Err   error // why it failed here
+}
 
 // replays are those that this process performs, each in a goroutine of its own.
 type replays struct {
@@ -17,7 +26,7 @@ type replays struct {
 	running map[*run]bool
 	// failed is why replays of this process have ended before they were done, for whoever
 	// asks how they stand. The store keeps it for people only.
-	failed map[string]*Problem
+	failed map[string]error
 }
 
 // mostFailed is how many errors are remembered. Who waits for a replay asks within a second.
@@ -25,7 +34,7 @@ const mostFailed = 100
 
 // run is a replay under way.
 type run struct {
-	cancel context.CancelFunc
+	cancel context.CancelCauseFunc
 	told   chan struct{} // closed once its id is known
 	over   chan struct{} // closed once it has ended, after failed has its error
 
@@ -52,15 +61,15 @@ func (r *run) now() deadletter.Replay {
 
 // perform begins a replay and waits until its id is known. If ctx ends before that, nobody
 // would know what to stop, so it is stopped.
-func (s *replays) perform(ctx context.Context, do func(context.Context, func(deadletter.Replay)) (deadletter.Replay, error)) (Account, error) {
-	life, cancel := context.WithCancel(context.Background()) // it outlives the request
+func (s *replays) perform(ctx context.Context, do func(context.Context, func(deadletter.Replay)) (deadletter.Replay, error)) (Status, error) {
+	life, cancel := context.WithCancelCause(context.Background()) // it outlives the request
 	r := &run{cancel: cancel, told: make(chan struct{}), over: make(chan struct{})}
 	if err := s.enter(r); err != nil {
-		cancel()
-		return Account{}, err
+		cancel(nil)
+		return Status{}, err
 	}
 	go func() {
-		defer cancel()
+		defer cancel(nil)
 		last, err := do(life, r.tell)
 		if last.ID != "" {
 			r.tell(last)
@@ -71,33 +80,32 @@ func (s *replays) perform(ctx context.Context, do func(context.Context, func(dea
 	case <-r.told:
 	case <-r.over:
 	case <-ctx.Done():
-		cancel()
+		cancel(nil)
 		<-r.over
-		return Account{}, ctx.Err()
+		return Status{}, ctx.Err()
 	}
 	last := r.now()
 	if last.State != deadletter.ReplayRunning || last.ID == "" {
 		return r.end(ctx)
 	}
-	return Account{Replay: last}, nil
+	return Status{Replay: last, Local: true}, nil
 }
 
 // end waits for a run that is about to end, or was asked to.
-func (r *run) end(ctx context.Context) (Account, error) {
+func (r *run) end(ctx context.Context) (Status, error) {
 	select {
 	case <-r.over:
 	case <-ctx.Done():
-		return Account{}, ctx.Err()
+		return Status{}, ctx.Err()
 	}
 	last := r.now()
 	if r.err == nil {
-		return Account{Replay: last}, nil
+		return Status{Replay: last}, nil
 	}
 	if last.ID == "" {
-		return Account{}, r.err // it has never begun
+		return Status{}, r.err // it has never begun
 	}
-	p, _ := problemOf(r.err)
-	return Account{Replay: last, Error: p}, nil
+	return Status{Replay: last, Err: r.err}, nil
 }
 
 func (s *replays) enter(r *run) error {
@@ -107,7 +115,7 @@ func (s *replays) enter(r *run) error {
 		return errStopping
 	}
 	if s.running == nil {
-		s.running, s.failed = map[*run]bool{}, map[string]*Problem{}
+		s.running, s.failed = map[*run]bool{}, map[string]error{}
 	}
 	s.running[r] = true
 	return nil
@@ -126,14 +134,14 @@ func (s *replays) leave(r *run, err error) {
 			}
 			delete(s.failed, old)
 		}
-		s.failed[id], _ = problemOf(err)
+		s.failed[id] = err
 	}
 	s.mu.Unlock()
 	close(r.over)
 }
 
 // find gives the run of a replay, if it is here, and else how it failed here, if it did.
-func (s *replays) find(id string) (*run, *Problem) {
+func (s *replays) find(id string) (*run, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for r := range s.running {
@@ -144,12 +152,12 @@ func (s *replays) find(id string) (*run, *Problem) {
 	return nil, s.failed[id]
 }
 
-// account says how a replay stands, wherever it is or was performed.
-func (s *replays) account(ctx context.Context, id string) (Account, error) {
+// status says how a replay stands, wherever it is or was performed.
+func (s *replays) status(ctx context.Context, id string) (Status, error) {
 	r, failure := s.find(id)
 	if r != nil {
 		if last := r.now(); last.State == deadletter.ReplayRunning {
-			return Account{Replay: last}, nil
+			return Status{Replay: last, Local: true}, nil
 		}
 		return r.end(ctx) // what went wrong is known in a moment
 	}
@@ -157,27 +165,27 @@ func (s *replays) account(ctx context.Context, id string) (Account, error) {
 	if last.State == deadletter.ReplayDone {
 		failure = nil // somebody else has resumed it since
 	}
-	return Account{Replay: last, Error: failure}, err
+	return Status{Replay: last, Err: failure}, err
 }
 
 // How a replay cannot be steered.
 var (
-	errStopping  = &Problem{Code: "unavailable", Message: "this process is stopping: retry after it restarts"}
-	errElsewhere = &Problem{Code: "running", Message: "this replay runs in another process: stop it there, or resume it if that process has died"}
+	errStopping  = httpapi.Mark(errors.New("this process is stopping: retry after it restarts"), deadletter.ErrUnavailable)
+	errElsewhere = httpapi.Mark(errors.New("this replay runs in another process: stop it there, or resume it if that process has died"), deadletter.ErrRunning)
 )
 
 // stop ends a replay clean, and waits for that. One that has ended stays as it is.
-func (s *replays) stop(ctx context.Context, id string) (Account, error) {
-	a, err := s.account(ctx, id)
+func (s *replays) stop(ctx context.Context, id, by string) (Status, error) {
+	a, err := s.status(ctx, id)
 	if err != nil || a.State != deadletter.ReplayRunning {
 		return a, err
 	}
 	if r, _ := s.find(id); r != nil {
-		r.cancel()
+		r.cancel(deadletter.StoppedBy(by))
 		return r.end(ctx)
 	}
 	// It may have ended just now.
-	if a, err = s.account(ctx, id); err == nil && a.State == deadletter.ReplayRunning {
+	if a, err = s.status(ctx, id); err == nil && a.State == deadletter.ReplayRunning {
 		return a, errElsewhere
 	}
 	return a, err
@@ -189,7 +197,7 @@ func (s *replays) close(ctx context.Context) error {
 	s.closed = true
 	var left []*run
 	for r := range s.running {
-		r.cancel()
+		r.cancel(nil)
 		left = append(left, r)
 	}
 	s.mu.Unlock()

@@ -16,6 +16,7 @@ import (
 	"delay-scheduler/deadletter"
 	"delay-scheduler/deadletter/alert"
 	"delay-scheduler/deadletter/api"
+	"delay-scheduler/internal/dlqops"
 	"delay-scheduler/internal/lifecycle"
 	"delay-scheduler/internal/safejson"
 	"delay-scheduler/internal/setup"
@@ -35,6 +36,8 @@ type components struct {
 	assigner *assigner
 	closers  lifecycle.Closers
 	api      *api.Server
+	desk     *Desk
+	backlog  *backlogCounter
 }
 
 // newComponents opens the store and wires the rest. No broker has to be reachable yet.
@@ -71,7 +74,10 @@ func newComponents(ctx context.Context, c *config.Config, verify func(*http.Requ
 		return p, err
 	}
 	p.closers.AddFunc("DLQ reader", p.reader.Stop)
-	p.api = api.New(desk, api.Options{Admits: verify, Encode: safejson.Encode}, log)
+	p.backlog = startBacklogCounter(incidents)
+	p.closers.AddFunc("count of open dead letters", p.backlog.stop)
+	p.desk = &Desk{Operations: dlqops.New(desk, log), Browser: desk.(deadletter.Browser)}
+	p.api = api.New(p.desk.Operations, api.Options{Admits: verify, Encode: safejson.Encode}, log)
 	p.closers.Add("replays", p.api.Close)
 	p.assigner = &assigner{config: c, admin: clients.admin, reader: p.reader, store: incidents, history: history, log: log.Named("deadletter")}
 	if sqlitePath(c) != "" {

@@ -15,6 +15,8 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/deadletter"
 	"delay-scheduler/deadletter/api"
+	"delay-scheduler/internal/dlqops"
+	"delay-scheduler/internal/httpapi"
 	"delay-scheduler/internal/lifecycle"
 	"delay-scheduler/internal/safejson"
 	"delay-scheduler/internal/setup"
@@ -119,17 +121,47 @@ func (s *Service) Ready() (bool, string) {
 	return c.ready()
 }
 
+// Desk is the service for callers in this process. It shares its replays with the API.
+type Desk struct {
+	*dlqops.Operations
+	deadletter.Browser
+}
+
+// Desk returns the desk for one request, or a deadletter.ErrUnavailable while the store is not open.
+func (s *Service) Desk() (*Desk, error) {
+	if c := s.current.Load(); c != nil {
+		return c.desk, nil
+	}
+	return nil, s.notOpen()
+}
+
+// Backlog returns the number of open dead letters without waiting. It is at most a few seconds old:
+// while the store does not answer, there is an error instead.
+func (s *Service) Backlog() (Backlog, error) {
+	if c := s.current.Load(); c != nil {
+		return c.backlog.get()
+	}
+	return Backlog{}, s.notOpen()
+}
+
+// SharesStore reports whether other processes can use the same store. With SQLite each has its own.
+func (s *Service) SharesStore() bool { return sqlitePath(s.config) == "" }
+
+func (s *Service) notOpen() error {
+	why := "the incident store is not open yet"
+	if failure := s.failure.Load(); failure != nil {
+		why = *failure
+	}
+	return httpapi.Mark(errors.New(why), deadletter.ErrUnavailable)
+}
+
 // ServeHTTP implements http.Handler.
 func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if c := s.current.Load(); c != nil {
 		c.api.ServeHTTP(w, r)
 		return
 	}
-	why := "the incident store is not open yet"
-	if failure := s.failure.Load(); failure != nil {
-		why = *failure
-	}
-	safejson.Respond(w, http.StatusServiceUnavailable, api.Problem{Code: "unavailable", Message: why})
+	safejson.Respond(w, http.StatusServiceUnavailable, api.Problem{Code: "unavailable", Message: s.notOpen().Error()})
 }
 
 // Gather implements prometheus.Gatherer. The metrics reset when the service restarts.

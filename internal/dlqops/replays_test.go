@@ -1,0 +1,27 @@
+package dlqops
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/deadletter"
+)
+
+// The tests of deadletter/api and of the console cover the rest through their routes.
+
+func TestOldFailuresAreForgotten(t *testing.T) {
+	var all replays
+	for n := range 3 * mostFailed {
+		s, err := all.perform(t.Context(), func(_ context.Context, watch func(deadletter.Replay)) (deadletter.Replay, error) {
+			r := deadletter.Replay{ID: fmt.Sprint(n), State: deadletter.ReplayStopped}
+			watch(r)
+			return r, deadletter.ErrUnavailable
+		})
+		require.NoError(t, err)
+		require.ErrorIs(t, s.Err, deadletter.ErrUnavailable)
+	}
+	require.Len(t, all.failed, mostFailed)
+}
