@@ -84,6 +84,8 @@ linters:
             - delay-scheduler/bucket$
             - delay-scheduler/offset$
             - delay-scheduler/scheduler/internal/
+            - delay-scheduler/internal/figures$
+            - github.com/prometheus/client_model/go$
         deadletter:
           list-mode: strict
           files:

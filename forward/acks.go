@@ -110,6 +110,9 @@ func (f *Forwarder) refused(a Ack, at time.Duration) {
 	if current && l.state == halfOpen {
 		l.trial--
 	}
+	if a.Err != nil {
+		l.noteError(a.Err, at)
+	}
 	v := judge(a, s)
 	if v.stop {
 		f.breakDown(a.Err)

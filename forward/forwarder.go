@@ -54,6 +54,7 @@ type Forwarder struct {
 	boot    func() time.Duration // elapsed time, suspension included: every interval is measured on it
 	log     *zap.Logger
 	metrics *metrics
+	history history
 
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -105,6 +106,7 @@ func New(o Options, p Producer, now func() time.Time, boot func() time.Duration,
 		lines: newAllowance(20, 1),
 	}
 	f.metrics = newMetrics(f, reg)
+	f.history.update(f.metrics, boot())
 	f.spawn = func(work func(context.Context)) { f.running.Go(func() { work(ctx) }) }
 	f.spawn(f.keep)
 	return f
@@ -208,6 +210,7 @@ func (f *Forwarder) keep(ctx context.Context) {
 		}
 		wait := f.lookAfter(f.boot())
 		f.pump()
+		f.history.update(f.metrics, f.boot())
 		timer.Reset(wait)
 	}
 }

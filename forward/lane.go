@@ -64,6 +64,9 @@ type lane struct {
 	// stuckAt is when this dead-letter topic last refused the pointer to a record.
 	stuckAt  time.Duration
 	stuckErr *Error
+	// lastErr outlasts the trouble.
+	lastErr   *Error
+	lastErrAt time.Duration
 
 	// Of a target: its partitions that have lanes of their own, and what ports were told.
 	parts []*lane
@@ -79,6 +82,14 @@ func newLane(target string, at time.Duration) *lane {
 	return &lane{
 		name: target, target: target, state: resolving, since: at, usedAt: at, nextAt: at, askedAt: never, stuckAt: never,
 		refused: noRefusals(), handing: new(atomic.Int32),
+	}
+}
+
+// noteError keeps an error for LaneStatus. A partition's lane is dropped when it recovers, so its
+// target keeps the error too.
+func (l *lane) noteError(err *Error, at time.Duration) {
+	for ; l != nil; l = l.whole {
+		l.lastErr, l.lastErrAt = err, at
 	}
 }
 
@@ -140,6 +151,7 @@ func (f *Forwarder) lane(target string, p *Port, at time.Duration) *lane {
 	l.nextAt = askAt
 	if isKnown {
 		f.names.remove(target)
+		l.noteError(known.err, known.askedAt)
 		l.state, l.err, l.refused, l.askedAt, l.failed = parked, known.err, known.refused, known.askedAt, known.failed
 	}
 	l.asking = ask // so that nobody takes its place before it was asked for

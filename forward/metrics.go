@@ -8,6 +8,9 @@ import (
 
 const namespace = "delay_scheduler"
 
+// latenessBuckets are in seconds.
+var latenessBuckets = [...]float64{.001, .002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5, 10, 30, 60, 300, 900, 3600}
+
 // metrics are the forwarder's. No label takes a value that a producer chooses.
 type metrics struct {
 	forwarded   prometheus.Counter
@@ -29,10 +32,8 @@ func newMetrics(f *Forwarder, reg prometheus.Registerer) *metrics {
 		byReason: map[delay.Reason]prometheus.Counter{},
 		lateness: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Namespace: namespace, Name: "lateness_seconds",
-			Help: "Time from a record's due time to its acknowledgement by the target.",
-			Buckets: []float64{
-				.001, .002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5, 10, 30, 60, 300, 900, 3600,
-			},
+			Help:    "Time from a record's due time to its acknowledgement by the target.",
+			Buckets: latenessBuckets[:],
 		}),
 		returned: counter("returned_total", "Sends that failed without writing the record and are retried."),
 		inDoubt:  counter("in_doubt_total", "Sends with an unknown outcome: the record may have been written."),

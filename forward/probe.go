@@ -15,6 +15,7 @@ const askTimeout = 10 * time.Second
 func (f *Forwarder) park(l *lane, err *Error, at time.Duration) {
 	first := l.state != parked
 	l.err = err
+	l.noteError(err, at)
 	if first {
 		l.state, l.since = parked, at
 		l.epoch.Add(1)
@@ -132,6 +133,7 @@ func (f *Forwarder) answered(l *lane, err *Error) bool {
 		f.healed(l, at)
 		return true
 	}
+	l.noteError(err, at)
 	if err.Class == Fatal {
 		f.breakDown(err)
 	}

@@ -19,6 +19,10 @@ type LaneStatus struct {
 	GivenUp       bool       `json:"given_up"`             // its records go to the dead-letter topic meanwhile
 	Error         string     `json:"error,omitempty"`      // the trouble that has not ended
 	NextProbe     *time.Time `json:"next_probe,omitempty"` // when the cluster is asked again
+	// LastError is the latest error of the target or of a record for it, even if the target has
+	// recovered. It is forgotten with an idle target, after Options.IdleAfter.
+	LastError   string     `json:"last_error,omitempty"`
+	LastErrorAt *time.Time `json:"last_error_at,omitempty"`
 }
 
 // Lanes lists the targets, by name.
@@ -37,6 +41,10 @@ func (f *Forwarder) Lanes() []LaneStatus {
 		}
 		if s.Error, _ = f.stalled(l, at); l.err != nil {
 			s.Error = l.err.Error()
+		}
+		if l.lastErr != nil {
+			last := f.wall(l.lastErrAt)
+			s.LastError, s.LastErrorAt = l.lastErr.Error(), &last
 		}
 		if l.state == parked {
 			next := f.wall(l.nextAt)

@@ -1,0 +1,92 @@
+package forward
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	dto "github.com/prometheus/client_model/go"
+
+	"delay-scheduler/internal/figures"
+)
+
+const (
+	readingEvery = 10 * time.Second
+	readingsKept = 61 // the ends of the periods of ten minutes
+	recentFor    = time.Minute
+)
+
+// reading is the state of the metrics at one time. Activity is the difference between two
+// readings, so it costs nothing for each record.
+type reading struct {
+	at           time.Duration // boot time
+	deadLettered int64
+	forwarded    int64
+	within       [len(latenessBuckets)]int64 // of forwarded, those at most that late
+}
+
+// history holds the latest readings, oldest first. It is never empty.
+type history struct {
+	mu       sync.Mutex
+	readings []reading
+}
+
+func (m *metrics) read(at time.Duration) reading {
+	r := reading{at: at}
+	var metric dto.Metric
+	for _, c := range m.byReason {
+		_ = c.Write(&metric) // Neither a counter nor a histogram fails.
+		r.deadLettered += int64(metric.GetCounter().GetValue())
+	}
+	_ = m.lateness.Write(&metric)
+	r.forwarded = int64(metric.GetHistogram().GetSampleCount())
+	for i, b := range metric.GetHistogram().GetBucket() {
+		r.within[i] = int64(b.GetCumulativeCount())
+	}
+	return r
+}
+
+// update adds a reading if one is due.
+func (h *history) update(m *metrics, at time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	n := len(h.readings)
+	if n > 0 && at-h.readings[n-1].at < readingEvery {
+		return
+	}
+	h.readings = append(slices.Delete(h.readings, 0, max(n+1-readingsKept, 0)), m.read(at))
+}
+
+// Activity returns the rates and the lateness of the last minute and of the last ten minutes.
+func (f *Forwarder) Activity() figures.Activity {
+	f.history.mu.Lock()
+	defer f.history.mu.Unlock()
+	readings, now, wall := f.history.readings, f.metrics.read(f.boot()), f.now().UTC()
+	period := func(from, to reading) figures.Period { return to.since(from, wall.Add(to.at-now.at)) }
+	a, from := figures.Activity{History: make([]figures.Period, 0, len(readings)-1)}, readings[0]
+	for i, r := range readings[1:] {
+		a.History = append(a.History, period(readings[i], r))
+		if now.at-r.at >= recentFor {
+			from = r
+		}
+	}
+	a.Recent = period(from, now)
+	return a
+}
+
+func (r reading) since(from reading, end time.Time) figures.Period {
+	p := figures.Period{End: end, Length: r.at - from.at, Forwarded: r.forwarded - from.forwarded, DeadLettered: r.deadLettered - from.deadLettered}
+	percentile := func(percent int64) (l figures.Lateness) {
+		for i, bound := range latenessBuckets {
+			l.Bound = time.Duration(bound*1000) * time.Millisecond
+			if l.Above = (r.within[i]-from.within[i])*100 < p.Forwarded*percent; !l.Above {
+				break
+			}
+		}
+		return l
+	}
+	if p.Forwarded > 0 {
+		p.P50, p.P99, p.Max = percentile(50), percentile(99), percentile(100)
+	}
+	return p
+}

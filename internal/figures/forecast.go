@@ -1,0 +1,84 @@
+// Package figures has the types of the figures that one process keeps in memory: what falls due
+// when, and what was forwarded lately. The packages scheduler and forward fill them in.
+package figures
+
+import "time"
+
+// Forecast counts the pending records of one process. Held and cancelled records are left out.
+// Callers share it and must not change it.
+//
+// For each Range, Pending = Due + the sum of Counts + Later, unless it is an estimate.
+type Forecast struct {
+	At time.Time // UTC, truncated to the second
+
+	Partitions int // source partitions of this process
+	// Incomplete counts those of them that are rebuilding or have stopped reading at the memory
+	// limit. Their unread records are in no count.
+	Incomplete int
+
+	Pending int // always exact
+	// Due counts the records whose time has come, including those in flight and those of paused
+	// targets. It is an estimate if Day is.
+	Due int
+
+	Minute Range // 60 steps of a second
+	Hour   Range // 60 steps of a minute
+	Day    Range // 24 steps of an hour
+	Month  Range // 30 steps of a day
+
+	// Targets is sorted by name. It lists at most MaxTargets, those with the largest backlogs.
+	Targets []Backlog
+	// TargetsEstimated says that a count is an estimate, or that targets are missing.
+	TargetsEstimated bool
+}
+
+// MaxTargets bounds Forecast.Targets. Producers choose how many targets there are.
+const MaxTargets = 1000
+
+// Range counts the records that are not due yet, in equal steps of due time. The steps are
+// aligned to UTC. The first one contains Forecast.At, and counts from then on.
+type Range struct {
+	Start  time.Time // of the first step
+	Step   time.Duration
+	Counts []int
+	Later  int // due after the last step
+	// Estimated says that the counts come from a sample, because reading every record would take
+	// too long.
+	Estimated bool
+}
+
+// Bounds returns the due times of step i: from <= due < to.
+func (r Range) Bounds(i int) (from, to time.Time) {
+	from = r.Start.Add(time.Duration(i) * r.Step)
+	return from, from.Add(r.Step)
+}
+
+// Total is the sum of Counts.
+func (r Range) Total() (n int) {
+	for _, count := range r.Counts {
+		n += count
+	}
+	return n
+}
+
+// Backlog counts the records of one target. A record with an invalid header counts for its DLQ.
+type Backlog struct {
+	Target  string
+	Pending int
+	Waiting int // of Pending, those that are due and not in flight
+}
+
+// NewForecast returns a forecast without records.
+func NewForecast(now time.Time) *Forecast {
+	now = now.UTC()
+	steps := func(n int, step time.Duration) Range {
+		return Range{Start: now.Truncate(step), Step: step, Counts: make([]int, n)}
+	}
+	return &Forecast{
+		At:     now.Truncate(time.Second),
+		Minute: steps(60, time.Second), Hour: steps(60, time.Minute), Day: steps(24, time.Hour), Month: steps(30, 24*time.Hour),
+	}
+}
+
+// Ranges returns Minute, Hour, Day and Month.
+func (f *Forecast) Ranges() [4]*Range { return [...]*Range{&f.Minute, &f.Hour, &f.Day, &f.Month} }
