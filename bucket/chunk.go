@@ -101,13 +101,16 @@ func (c *chunk) note(r record) bool {
 }
 
 // records appends what is in the chunk to dst.
-func (c *chunk) records(dst []record) []record {
+func (c *chunk) records(dst []record) []record { return c.firstRecords(dst, int(c.count)) }
+
+// firstRecords appends that many of them.
+func (c *chunk) firstRecords(dst []record, count int) []record {
 	data := c.data
 	offset, n := binary.Varint(data)
 	data = data[n:]
 	lane := uint32(0)
 	mask := ^uint64(0) >> (64 - 8*uint(c.width))
-	for len(data) > 0 {
+	for range count {
 		head, n := uvarint(data)
 		data = data[n:]
 		if head&1 != 0 {

@@ -52,17 +52,37 @@ func (q *Queue) open() {
 // pushed.
 func (q *Queue) Pop(n int, dst []Key) []Key {
 	for n = min(n, q.n); n > 0; n-- {
-		rest := q.chunks[0][q.read:]
-		due, a := binary.Varint(rest)
-		offset, b := binary.Varint(rest[a:])
-		q.head = Key{Due: q.head.Due + due, Offset: q.head.Offset + offset}
+		var size int
+		q.head, size = nextKey(q.head, q.chunks[0][q.read:])
 		dst = append(dst, q.head)
 		q.n--
-		if q.read += a + b; q.read == len(q.chunks[0]) {
+		if q.read += size; q.read == len(q.chunks[0]) {
 			q.drop()
 		}
 	}
 	return dst
+}
+
+// All yields the keys in the order in which they were pushed, and removes none.
+func (q *Queue) All(yield func(Key) bool) {
+	k, read := q.head, q.read
+	for _, chunk := range q.chunks {
+		for rest := chunk[read:]; len(rest) > 0; {
+			var n int
+			k, n = nextKey(k, rest)
+			if rest = rest[n:]; !yield(k) {
+				return
+			}
+		}
+		read = 0
+	}
+}
+
+// nextKey decodes the key that follows k, and gives its length.
+func nextKey(k Key, data []byte) (Key, int) {
+	due, a := binary.Varint(data)
+	offset, b := binary.Varint(data[a:])
+	return Key{Due: k.Due + due, Offset: k.Offset + offset}, a + b
 }
 
 // drop lets the first chunk go.

@@ -43,6 +43,14 @@ func (r *run) position(i int) int {
 	return int(r.order[i])
 }
 
+// remaining gives the position of the i-th record that has not left, in no particular order.
+func (r *run) remaining(i int) int {
+	if i += r.cursor; i < r.end {
+		return r.position(i)
+	}
+	return int(r.late[i-r.end].pos)
+}
+
 // join takes a record that was added to the second. One that belongs behind all
 // others, as nearly every record of a burst does, prolongs the order.
 func (r *run) join(pos int, ms uint16, offset int64) {

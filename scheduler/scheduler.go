@@ -96,6 +96,7 @@ type Scheduler struct {
 
 	indexBytes atomic.Int64 // of all partitions
 	rebuilds   rebuildLoad
+	forecasts  chan forecast // holds the latest one, except while a caller has it
 
 	mu       sync.Mutex // guards what follows; never held while a loop is waited for
 	loops    map[topicPartition]*partition
@@ -120,6 +121,8 @@ func New(o Options, parts Parts, log *zap.Logger, reg prometheus.Registerer) (*S
 		loops:    map[topicPartition]*partition{},
 		memory:   map[topicPartition][]remembered{},
 	}
+	s.forecasts = make(chan forecast, 1)
+	s.forecasts <- forecast{}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.metrics = newMetrics(s, reg)
 	return s, nil

@@ -113,6 +113,7 @@ func (s *Store) sweepIndex() {
 	s.mem.refund(s.index.Sweep(func(e bucket.Entry) bool {
 		cancelled := s.cancelled(e.Offset)
 		if cancelled {
+			s.hours.add(e.Due, -1)
 			s.discard(s.Lane(e.Lane), e.Key())
 		}
 		return cancelled

@@ -79,6 +79,20 @@ func (s *keyQueue) push(k bucket.Key) {
 	s.runs = append(s.runs, &keyRun{first: k, last: k, n: 1})
 }
 
+// all yields the keys in no particular order.
+func (s *keyQueue) all(yield func(bucket.Key) bool) {
+	for _, r := range s.runs {
+		if !yield(r.first) {
+			return
+		}
+		for k := range r.rest.All {
+			if !yield(k) {
+				return
+			}
+		}
+	}
+}
+
 func (s *keyQueue) deleteFunc(del func(bucket.Key) bool) {
 	runs := s.runs
 	s.runs, s.n = nil, 0

@@ -55,7 +55,7 @@ func (s *Store) YieldMemory() {
 func (s *Store) ChargeIndex() {
 	var size int64
 	if s.offsets.Pending() > 0 || s.entries > 0 {
-		size = s.index.Bytes() + s.names.bytes() + s.offsets.Bytes() + s.due.bytes() + s.awaitingDLQ.bytes()
+		size = s.index.Bytes() + s.hours.bytes() + s.names.bytes() + s.offsets.Bytes() + s.due.bytes() + s.awaitingDLQ.bytes()
 	}
 	s.mem.resizeIndex(size, func(bytes int64) { s.evict(bytes, s.now) })
 }

@@ -50,6 +50,7 @@ type Store struct {
 	offsets     *offset.Tracker
 	mem         *memory
 	index       *bucket.Index
+	hours       hourCounts // of index
 	due         backlog
 	awaitingDLQ dlqQueue
 	names       nameIndex
@@ -121,6 +122,7 @@ func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, d
 	l.pending++
 	s.entries++
 	s.expiry = s.expiry || req.Expires > 0
+	s.hours.add(due, 1)
 	l.soonest = min(l.soonest, due)
 	e := bucket.Entry{Due: due, Offset: rec.Offset, Lane: l.id}
 	if s.index.Near(e.Key()) {
@@ -174,6 +176,7 @@ func (s *Store) popChunk(until int64, limit int) int {
 		s.mem.chargeEntries(far)
 	}
 	for _, e := range s.popped {
+		s.hours.add(e.Due, -1)
 		l := s.Lane(e.Lane)
 		s.offsets.Due(e.Offset, l.trackedDue(e.Due), l.hash)
 		if l.due++; s.discardDue(e) {

@@ -1,0 +1,159 @@
+package bucket
+
+const (
+	// sampleRun is the least number of records that a sample takes from one second or chunk.
+	// Reaching either costs about as much as reading that many.
+	sampleRun = 16
+	// scanPerLookup is how many numbers of seconds can be read in the time of one map look-up.
+	scanPerLookup = 8
+	// In a range of up to exactSeconds, no second is left out: it may hold a burst.
+	exactSeconds = 3600
+	goldenRatio  = 0x9e3779b97f4a7c15 // its multiples are spread evenly over 64 bits
+)
+
+// Sampler receives the records of Index.Sample.
+type Sampler struct {
+	// From and To select the due times From <= due < To. They are whole seconds, in epoch ms.
+	From, To int64
+	// Limit is about how many records are read. With more, each stands for several.
+	Limit int
+	// Group is offered n selected records with due times from least to greatest. If it accepts
+	// them, they are not read. It may be nil.
+	Group func(least, greatest int64, n int) (accepted bool)
+	// Record is called for each other record that is read, without its payload. weight is the
+	// number of records that it stands for.
+	Record func(e Entry, weight int)
+}
+
+// Sample reports the records in a range of due times, and whether it has reported each one by
+// itself or in a group. It changes nothing. Apart from Limit, its time depends on the number of far
+// chunks that begin before To, of which there is about one for a thousand records.
+func (x *Index) Sample(s Sampler) (exact bool) {
+	var seconds []int64
+	var chunks []*chunk
+	total := 0
+	stride := x.eachSecond(s.From/msPerSecond, s.To/msPerSecond, s.Limit, func(number int64, stride int) {
+		if n, start := x.secondLen(number)*stride, number*msPerSecond; s.Group == nil || !s.Group(start, start+msPerSecond-1, n) {
+			seconds, total = append(seconds, number), total+n
+		}
+	})
+	for _, h := range x.far.heaps {
+		h.eachBefore(0, s.To, func(c *chunk) {
+			inside := s.From <= c.min.Due && c.max.Due < s.To
+			if c.max.Due >= s.From && (!inside || s.Group == nil || !s.Group(c.min.Due, c.max.Due, int(c.count))) {
+				chunks, total = append(chunks, c), total+int(c.count)
+			}
+		})
+	}
+	r := sampleReader{Sampler: s, every: max((total+s.Limit-1)/s.Limit, 1)}
+	for _, number := range seconds {
+		r.second(x, number, stride)
+	}
+	for _, c := range chunks {
+		r.chunk(c)
+	}
+	return stride == 1 && r.every == 1
+}
+
+// eachSecond visits the near seconds from <= number < to. If the range is wide and there are more
+// than limit in all, it visits only one in every stride.
+func (x *Index) eachSecond(from, to int64, limit int, visit func(number int64, stride int)) (stride int) {
+	if x.n == 0 {
+		return 1
+	}
+	from, to = max(from, x.queue.min()), min(to, x.queue.max()+1)
+	if to-from <= int64(min(exactSeconds, len(x.queue)/scanPerLookup)) {
+		for number := from; number < to; number++ {
+			if x.seconds[number] != nil {
+				visit(number, 1)
+			}
+		}
+		return 1
+	}
+	stride = 1
+	if to-from > exactSeconds {
+		stride = (len(x.queue) + limit - 1) / limit
+	}
+	for i := 0; i < len(x.queue); i += stride {
+		if number := x.queue[i]; from <= number && number < to {
+			visit(number, stride)
+		}
+	}
+	return stride
+}
+
+// secondLen counts the records of a second that have not left.
+func (x *Index) secondLen(number int64) int {
+	s := x.seconds[number]
+	if s.low == opened {
+		return x.runs[number].left
+	}
+	return s.len()
+}
+
+// eachBefore visits the chunks with a record due before a time, in the subtree at i.
+func (h chunks) eachBefore(i int, due int64, visit func(*chunk)) {
+	if i >= len(h) || h[i].min.Due >= due {
+		return
+	}
+	visit(h[i])
+	for child := 4*i + 1; child <= 4*i+4; child++ {
+		h.eachBefore(child, due, visit)
+	}
+}
+
+// sampleReader reads about one in every so many records of the seconds and chunks that it is given.
+type sampleReader struct {
+	Sampler
+
+	every   int
+	unread  int // records since the last reading, which stands for them too
+	records []record
+}
+
+// share returns how many of n more records to read, and how many records they stand for.
+func (r *sampleReader) share(n int) (read, weight int) {
+	if r.unread += n; r.unread < r.every*min(n, sampleRun) {
+		return 0, 0
+	}
+	weight, r.unread = r.unread, 0
+	return min(n, weight/r.every), weight
+}
+
+// report passes on the i-th of read records, with its part of their weight.
+func (r *sampleReader) report(e record, i, read, weight int) {
+	if e.due < r.From || e.due >= r.To {
+		return
+	}
+	part := 1
+	if weight > read {
+		part = (i+1)*weight/read - i*weight/read
+	}
+	r.Record(Entry{Due: e.due, Offset: e.offset, Lane: e.lane}, part)
+}
+
+func (r *sampleReader) chunk(c *chunk) {
+	if read, weight := r.share(int(c.count)); read > 0 {
+		r.records = c.firstRecords(r.records[:0], read)
+		for i, e := range r.records {
+			r.report(e, i, read, weight)
+		}
+	}
+}
+
+func (r *sampleReader) second(x *Index, number int64, stride int) {
+	s, run, n := x.seconds[number], x.runs[number], x.secondLen(number)
+	read, weight := r.share(n * stride)
+	read = min(read, n)
+	for i := range read {
+		pos := i
+		if read < n { // Equal steps would hit only one of several targets that take turns.
+			pos = (i*n + int(uint64(i+1)*goldenRatio>>32*uint64(n)>>32)) / read
+		}
+		if run != nil {
+			pos = run.remaining(pos)
+		}
+		e := s.at(pos)
+		r.report(record{due: number*msPerSecond + int64(e.ms), offset: e.offset, lane: e.lane}, i, read, weight)
+	}
+}

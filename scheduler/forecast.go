@@ -1,0 +1,138 @@
+package scheduler
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"delay-scheduler/internal/figures"
+)
+
+const (
+	forecastKeptFor = time.Second
+	// The partitions share forecastRecords, the number of records to read for each count. With the
+	// most that one of them gets, its loop is busy for about a millisecond.
+	forecastRecords    = 1 << 19
+	minForecastRecords = 1 << 9
+	maxForecastRecords = 1 << 15
+	// forecastLoops bounds the loops that count at a time, so that others can send meanwhile.
+	forecastLoops = 4
+)
+
+// forecast is a result and its boot time.
+type forecast struct {
+	result *figures.Forecast
+	at     time.Duration
+}
+
+// Forecast counts this process's pending records by due time and by target, from memory. Calls
+// within a second share one result, which must not be changed. It fails only if ctx ends first.
+func (s *Scheduler) Forecast(ctx context.Context) (*figures.Forecast, error) {
+	var latest forecast
+	select {
+	case latest = <-s.forecasts:
+		defer func() { s.forecasts <- latest }()
+	case <-ctx.Done():
+		return nil, fmt.Errorf("count pending records: %w", ctx.Err())
+	}
+	if at := s.parts.Clock.Boot(); latest.result == nil || at-latest.at >= forecastKeptFor {
+		result, err := s.countPending(ctx)
+		if err != nil {
+			return nil, err
+		}
+		latest = forecast{result, at}
+	}
+	return latest.result, nil
+}
+
+func (s *Scheduler) countPending(ctx context.Context) (*figures.Forecast, error) {
+	now, loops := s.parts.Clock.Now(), s.all()
+	limits := forecastLimits(loops)
+	f, targets := figures.NewForecast(now), map[string]figures.Backlog{}
+	answers := make([]<-chan *figures.Forecast, 0, len(loops))
+	for i, p := range loops {
+		for next := len(answers); next < min(i+forecastLoops, len(loops)); next++ {
+			answers = append(answers, loops[next].askForecast(ctx, now, limits[next]))
+		}
+		select {
+		case part := <-answers[i]:
+			addForecast(f, targets, part)
+		case <-p.quit:
+		case <-ctx.Done():
+			return nil, fmt.Errorf("count the pending records of %s/%d: the partition is busy: %w", p.claim.Topic, p.claim.Partition, ctx.Err())
+		}
+	}
+	for _, b := range targets {
+		f.Targets = append(f.Targets, b)
+	}
+	if len(f.Targets) > figures.MaxTargets {
+		slices.SortFunc(f.Targets, func(a, b figures.Backlog) int {
+			return cmp.Or(b.Waiting-a.Waiting, b.Pending-a.Pending, strings.Compare(a.Target, b.Target))
+		})
+		f.Targets, f.TargetsEstimated = slices.Clone(f.Targets[:figures.MaxTargets]), true
+	}
+	slices.SortFunc(f.Targets, func(a, b figures.Backlog) int { return strings.Compare(a.Target, b.Target) })
+	return f, nil
+}
+
+// forecastLimits divides forecastRecords by the size of the partitions.
+func forecastLimits(loops []*partition) []int {
+	limits, total := make([]int, len(loops)), 0
+	for i, p := range loops {
+		if st := p.status.latest.Load(); st != nil {
+			limits[i], total = st.Pending, total+st.Pending
+		}
+	}
+	for i, pending := range limits {
+		limits[i] = maxForecastRecords
+		if total > forecastRecords/2 { // Otherwise all can be read, even if the snapshots are behind.
+			limits[i] = min(max(pending*forecastRecords/total, minForecastRecords), maxForecastRecords)
+		}
+	}
+	return limits
+}
+
+// askForecast gets no answer if the loop or ctx ends first.
+func (p *partition) askForecast(ctx context.Context, now time.Time, limit int) <-chan *figures.Forecast {
+	answer := make(chan *figures.Forecast, 1)
+	count := func(p *partition) {
+		if p.phase == gone {
+			answer <- figures.NewForecast(now)
+			return
+		}
+		f := p.store.Forecast(now, limit)
+		if f.Partitions = 1; p.reader.stalled || !p.intake.rebuild.done && !p.intake.candidate.foreign() {
+			f.Incomplete = 1
+		}
+		answer <- f
+	}
+	select {
+	case p.commands <- count:
+	case <-p.quit:
+	case <-ctx.Done():
+	}
+	return answer
+}
+
+// addForecast adds a partition's counts. It keeps twice as many targets as the result lists, to
+// bound the map and still choose the largest of them.
+func addForecast(f *figures.Forecast, targets map[string]figures.Backlog, part *figures.Forecast) {
+	f.Partitions, f.Incomplete = f.Partitions+part.Partitions, f.Incomplete+part.Incomplete
+	f.Pending, f.Due = f.Pending+part.Pending, f.Due+part.Due
+	for i, from := range part.Ranges() {
+		to := f.Ranges()[i]
+		to.Later, to.Estimated = to.Later+from.Later, to.Estimated || from.Estimated
+		for step, n := range from.Counts {
+			to.Counts[step] += n
+		}
+	}
+	f.TargetsEstimated = f.TargetsEstimated || part.TargetsEstimated
+	for _, b := range part.Targets {
+		if sum, known := targets[b.Target]; known || len(targets) < 2*figures.MaxTargets {
+			targets[b.Target] = figures.Backlog{Target: b.Target, Pending: sum.Pending + b.Pending, Waiting: sum.Waiting + b.Waiting}
+		}
+	}
+}

@@ -1,0 +1,55 @@
+package pending
+
+import "maps"
+
+const (
+	msPerHour = 3_600_000
+	hourBytes = 40 // an element of a map that has just grown
+)
+
+// hourCounts counts the entries of the index by the hour in which they are due. Counting them
+// on request would mean reading the whole index. The zero value is empty.
+type hourCounts struct {
+	byHour map[int64]int // by hours since the epoch; no count is 0
+	peak   int           // the largest size of that map
+
+	// Records in a row are usually due in the same hour, so their count is added at once.
+	hour    int64
+	unsaved int
+}
+
+// add counts a due time before 1970 for a neighbouring hour, which is just as overdue.
+func (h *hourCounts) add(due int64, n int) {
+	if hour := due / msPerHour; hour != h.hour {
+		h.save()
+		h.hour = hour
+	}
+	h.unsaved += n
+}
+
+func (h *hourCounts) save() {
+	switch {
+	case h.unsaved == 0:
+		return
+	case h.unsaved > 0:
+		if h.byHour == nil {
+			h.byHour = map[int64]int{}
+		}
+		h.byHour[h.hour] += h.unsaved
+		h.peak = max(h.peak, len(h.byHour))
+	case h.byHour[h.hour]+h.unsaved > 0:
+		h.byHour[h.hour] += h.unsaved
+	default:
+		if delete(h.byHour, h.hour); len(h.byHour) < h.peak/4 { // A map never shrinks by itself.
+			h.byHour, h.peak = maps.Collect(maps.All(h.byHour)), len(h.byHour)
+		}
+	}
+	h.unsaved = 0
+}
+
+func (h *hourCounts) counts() map[int64]int {
+	h.save()
+	return h.byHour
+}
+
+func (h *hourCounts) bytes() int64 { return int64(h.peak) * hourBytes }
