@@ -5,27 +5,28 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
-	"runtime"
 	"syscall"
 	"time"
 
 	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
 
 	"delay-scheduler/config"
 	"delay-scheduler/devbroker"
+	"delay-scheduler/internal/sample"
 )
 
 // DevOptions are those of the all-in-one process for a laptop.
 type DevOptions struct {
-	Data    string   // directory of the broker's data
+	Data    string   // directory of the broker's data and the incident store
 	Listen  string   // address of the broker
 	HTTP    string   // address of health, metrics and status
 	Topics  []string // made at the start, beside those that are always there
 	Version string
 	// Set overrides configuration keys, by path. Listen and HTTP set the two addresses.
 	Set map[string]string
+	// Sample generates the traffic of a sample shop.
+	Sample bool
 }
 
 // Topics that dev always has: one of each kind, and a target.
@@ -43,10 +44,12 @@ const (
 	devReadyLate = 10 * time.Second
 )
 
-// Dev is an embedded broker and a scheduler in one process.
+// Dev is an embedded broker, a scheduler and the DLQ service in one process.
 type Dev struct {
-	broker *devbroker.Broker
-	app    *App
+	broker     *devbroker.Broker
+	app        *App
+	configFile string
+	sample     *sample.Options // nil without sample traffic
 }
 
 // Config returns the scheduler's configuration, without the two addresses.
@@ -63,8 +66,15 @@ func (o DevOptions) Config() (*config.Config, error) {
 		"log.level":              "warn",
 		"log.format":             "console",
 	}
+	if o.Data != "" {
+		settings["dead_letters.enabled"], settings["dead_letters.data_dir"] = "true", o.Data
+	}
 	maps.Copy(settings, o.Set)
-	return config.Overridden(settings)
+	c, err := config.Overridden(settings)
+	if err == nil && o.Sample {
+		sample.Configure(c)
+	}
+	return c, err
 }
 
 // NewDev starts the broker and binds all addresses. Run must follow.
@@ -73,23 +83,42 @@ func NewDev(o DevOptions, log *zap.Logger) (*Dev, error) {
 	if err != nil {
 		return nil, err
 	}
-	topics := []devbroker.Topic{{Name: DevDelayTopic}, {Name: DevRetryTopic}, {Name: DevDeadLetters, Partitions: 1}, {Name: DevTarget}}
-	for _, t := range o.Topics {
-		topics = append(topics, devbroker.Topic{Name: t})
-	}
-	broker, err := devbroker.Start(devbroker.Options{
-		Listen: o.Listen, DataDir: o.Data, Topics: topics, AutoCreateAlways: true, Log: log,
-	})
+	broker, err := devbroker.Start(o.broker(c, log))
 	if err != nil {
 		return nil, err
 	}
+	d := &Dev{broker: broker, configFile: o.file(devConfigFile)}
+	if o.Sample {
+		d.sample = &sample.Options{Broker: broker.Addr(), Checkpoint: o.file(devCheckpointFile), Log: log.Named("sample")}
+	}
 	c.Kafka.Brokers, c.HTTP.Listen = []string{broker.Addr()}, o.HTTP
-	a, err := New(c, o.Version, log)
-	if err != nil {
+	if d.app, err = (&App{config: c, version: o.Version, log: log, skipPreflight: true}).open(); err != nil {
 		return nil, errors.Join(devHTTPError(o.HTTP, err), broker.Close())
 	}
-	a.skipPreflight = true
-	return &Dev{broker: broker, app: a}, nil
+	if err := writeDevConfig(d.configFile, *c, d.HTTP()); err != nil {
+		return nil, errors.Join(err, d.app.closers.Close(context.Background(), log), broker.Close())
+	}
+	if what := c.Unprotected(); what != "" {
+		log.Warn("--http can be reached from other machines, and without --set http.token_file=FILE anyone can read " + what)
+	}
+	return d, nil
+}
+
+func (o DevOptions) broker(c *config.Config, log *zap.Logger) devbroker.Options {
+	b := devbroker.Options{
+		Listen: o.Listen, DataDir: o.Data, TopicConfigs: map[string]map[string]string{}, AutoCreateAlways: true, Log: log,
+	}
+	if o.Sample {
+		for _, t := range sample.Topics(c) {
+			b.Topics = append(b.Topics, devbroker.Topic{Name: t.Name, Partitions: t.Partitions})
+			b.TopicConfigs[t.Name] = t.Configs
+		}
+	}
+	b.Topics = append(b.Topics, []devbroker.Topic{{Name: DevDelayTopic}, {Name: DevRetryTopic}, {Name: DevDeadLetters, Partitions: 1}, {Name: DevTarget}}...)
+	for _, t := range o.Topics {
+		b.Topics = append(b.Topics, devbroker.Topic{Name: t})
+	}
+	return b
 }
 
 // devHTTPError names the flag of dev instead of the key of a configuration.
@@ -109,46 +138,51 @@ func (d *Dev) HTTP() string { return d.app.Address() }
 // Health says how the scheduler is.
 func (d *Dev) Health() Health { return d.app.health.now() }
 
+// ConfigFile is the configuration that gives other commands the same view as dev. It is empty
+// without a data directory.
+func (d *Dev) ConfigFile() string { return d.configFile }
+
 // Run works until ctx ends, and stops in order; hurry cuts the waits short. It calls
-// ready once, when the scheduler is.
+// ready once, when the scheduler is. Sample traffic starts then.
 func (d *Dev) Run(ctx, hurry context.Context, ready func()) error {
-	ended := make(chan error, 1)
-	go func() { ended <- d.app.Run(ctx, hurry) }()
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return d.app.Run(ctx, hurry) })
+	if d.awaitReady(ctx) {
+		if d.sample != nil {
+			g.Go(func() error { return sample.Run(ctx, *d.sample) })
+		}
+		ready()
+	}
+	err := g.Wait()
+	return errors.Join(err, d.broker.Close())
+}
+
+// awaitReady returns false if ctx ends first.
+func (d *Dev) awaitReady(ctx context.Context) bool {
 	tick := time.NewTicker(devReadyEvery)
 	defer tick.Stop()
 	late := time.NewTimer(devReadyLate)
 	defer late.Stop()
 	for {
 		select {
-		case err := <-ended:
-			return errors.Join(err, d.broker.Close())
+		case <-ctx.Done():
+			return false
 		case <-late.C:
-			d.app.log.Warn("not ready yet", zap.String("why", d.Health().Why))
+			_, why := d.ready()
+			d.app.log.Warn("not ready yet", zap.String("why", why))
 		case <-tick.C:
-			if d.Health().Ready {
-				tick.Stop()
-				late.Stop()
-				ready()
+			if ok, _ := d.ready(); ok {
+				return true
 			}
 		}
 	}
 }
 
-// DevData is the directory that dev uses unless told otherwise: the same for every
-// start by the same user.
-func DevData() (string, error) {
-	base := os.Getenv("XDG_DATA_HOME")
-	if !filepath.IsAbs(base) {
-		home, err := os.UserHomeDir()
-		if err != nil {
-			return "", fmt.Errorf("find a directory for the broker's data: %w: name one with --data DIR", err)
-		}
-		base = filepath.Join(home, ".local", "share")
-		if runtime.GOOS == "darwin" || runtime.GOOS == "windows" {
-			if base, err = os.UserConfigDir(); err != nil {
-				return "", fmt.Errorf("find a directory for the broker's data: %w: name one with --data DIR", err)
-			}
-		}
+// ready also waits for the incident store, which the printed commands need. A store that fails
+// only degrades dev.
+func (d *Dev) ready() (ok bool, why string) {
+	if h := d.Health(); !h.Ready || !d.app.config.DeadLetters.Enabled || len(d.app.dlq.Troubles()) > 0 {
+		return h.Ready, h.Why
 	}
-	return filepath.Join(base, "delay-scheduler", "dev"), nil
+	return d.app.dlq.Ready()
 }

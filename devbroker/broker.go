@@ -55,6 +55,8 @@ type Options struct {
 	DataDir string
 	// Topics are made at the start unless they exist.
 	Topics []Topic
+	// TopicConfigs are the configurations of some of Topics, by name. A topic that exists keeps its own.
+	TopicConfigs map[string]map[string]string
 	// AutoCreate makes a topic when a client that asks for that first names it, as
 	// auto.create.topics.enable does on a real broker.
 	AutoCreate bool
@@ -105,7 +107,7 @@ func Start(o Options) (*Broker, error) {
 		b.createOnFirstUse(o.AutoCreateAlways)
 	}
 	for _, t := range o.Topics {
-		if err := b.CreateTopic(t.Name, t.Partitions); err != nil {
+		if err := b.createTopic(t, o.TopicConfigs[t.Name]); err != nil {
 			return nil, errors.Join(err, b.Close())
 		}
 	}

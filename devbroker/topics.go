@@ -28,13 +28,17 @@ func internal(name string) bool { return strings.HasPrefix(name, "__") }
 // CreateTopic makes a topic; 0 partitions is the broker's default. A topic that exists
 // is left as it is.
 func (b *Broker) CreateTopic(name string, partitions int) error {
-	if !legal(name) {
-		return fmt.Errorf("create topic %q: a name has 1 to 249 of a-z A-Z 0-9 . _ -: %w", name, kerr.InvalidTopicException)
-	}
-	return b.createTopics(partitions, name)
+	return b.createTopic(Topic{name, partitions}, nil)
 }
 
-func (b *Broker) createTopics(partitions int, names ...string) error {
+func (b *Broker) createTopic(t Topic, configs map[string]string) error {
+	if !legal(t.Name) {
+		return fmt.Errorf("create topic %q: a name has 1 to 249 of a-z A-Z 0-9 . _ -: %w", t.Name, kerr.InvalidTopicException)
+	}
+	return b.createTopics(t.Partitions, configs, t.Name)
+}
+
+func (b *Broker) createTopics(partitions int, configs map[string]string, names ...string) error {
 	ctx, cancel := b.untilClose()
 	defer cancel()
 	client, err := b.client()
@@ -51,6 +55,9 @@ func (b *Broker) createTopics(partitions int, names ...string) error {
 		topic.Topic = name
 		topic.NumPartitions = int32(partitions)
 		topic.ReplicationFactor = 1
+		for key, value := range configs {
+			topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
+		}
 		req.Topics = append(req.Topics, topic)
 	}
 	resp, err := req.RequestWith(ctx, client)
@@ -95,7 +102,7 @@ func (b *Broker) missing(req *kmsg.MetadataRequest, always bool) []string {
 }
 
 func (b *Broker) createMissing(names []string) {
-	if err := b.createTopics(0, names...); err != nil && !errors.Is(err, context.Canceled) {
+	if err := b.createTopics(0, nil, names...); err != nil && !errors.Is(err, context.Canceled) {
 		b.log.Warn("a topic could not be made on first use", zap.Error(err))
 	}
 }

@@ -23,7 +23,7 @@ func (d *backendFlags) commandLine(words ...string) string {
 		}
 	}
 	for i := range words {
-		words[i] = shellQuote(words[i])
+		words[i] = command.ShellQuote(words[i])
 	}
 	return strings.Join(words, " ")
 }
@@ -34,16 +34,6 @@ func (d *backendFlags) replayCommandLine(what string, before bool) string {
 		return d.commandLine("replay", what, "--again")
 	}
 	return d.commandLine("replay", what)
-}
-
-func shellQuote(word string) string {
-	odd := func(c rune) bool {
-		return !strings.ContainsRune("-_./:=,@%+", c) && (c < '0' || c > '9') && (c < 'a' || c > 'z') && (c < 'A' || c > 'Z')
-	}
-	if word != "" && strings.IndexFunc(word, odd) < 0 {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
 
 func (d *backendFlags) groupsHint() string {

@@ -1,0 +1,64 @@
+package app
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+
+	"delay-scheduler/config"
+)
+
+// Files that dev keeps in its data directory, beside those of the broker and the incident store.
+const (
+	devConfigFile     = "dev-config.yaml"
+	devCheckpointFile = "sample-checkpoint"
+)
+
+// DevData is the directory that dev uses unless told otherwise: the same for every
+// start by the same user.
+func DevData() (string, error) {
+	base := os.Getenv("XDG_DATA_HOME")
+	if !filepath.IsAbs(base) {
+		home, err := os.UserHomeDir()
+		if err != nil {
+			return "", fmt.Errorf("find a directory for the broker's data: %w: name one with --data DIR", err)
+		}
+		base = filepath.Join(home, ".local", "share")
+		if runtime.GOOS == "darwin" || runtime.GOOS == "windows" {
+			if base, err = os.UserConfigDir(); err != nil {
+				return "", fmt.Errorf("find a directory for the broker's data: %w: name one with --data DIR", err)
+			}
+		}
+	}
+	return filepath.Join(base, "delay-scheduler", "dev"), nil
+}
+
+// file returns the path of a file in the data directory, or "" if there is no directory.
+func (o DevOptions) file(name string) string {
+	if o.Data == "" {
+		return ""
+	}
+	return filepath.Join(o.Data, name)
+}
+
+const devConfigHeader = `# The configuration of "scheduler dev", for other commands: scheduler dlq groups -c THIS_FILE
+# Each start overwrites this file. To change a key, start dev with --set.
+# Secrets are not stored here. Pass them to each command, for example in SCHEDULER_HTTP_TOKEN.
+`
+
+// writeDevConfig lets other commands use the broker, the incident store and the mask of dev.
+func writeDevConfig(path string, c config.Config, httpAddress string) (err error) {
+	if path == "" {
+		return nil
+	}
+	c.HTTP.Listen, c.HTTP.Token = httpAddress, ""
+	c.Group.InstanceID = "" // A scheduler started with this file must not fence dev.
+	if c.DeadLetters.DataDir, err = filepath.Abs(c.DeadLetters.DataDir); err == nil {
+		err = os.WriteFile(path, []byte(devConfigHeader+c.Show()), 0o600)
+	}
+	if err != nil {
+		return fmt.Errorf("write the configuration for other commands: %w", err)
+	}
+	return nil
+}

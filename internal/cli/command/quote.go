@@ -1,0 +1,14 @@
+package command
+
+import "strings"
+
+// ShellQuote quotes a word of a suggested command, if a shell needs that.
+func ShellQuote(word string) string {
+	odd := func(c rune) bool {
+		return !strings.ContainsRune("-_./:=,@%+", c) && (c < '0' || c > '9') && (c < 'a' || c > 'z') && (c < 'A' || c > 'Z')
+	}
+	if word != "" && strings.IndexFunc(word, odd) < 0 {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}

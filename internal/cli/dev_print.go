@@ -1,0 +1,82 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"delay-scheduler/app"
+	"delay-scheduler/config"
+	"delay-scheduler/devbroker"
+	"delay-scheduler/internal/cli/command"
+)
+
+// printDev prints the addresses and example commands.
+func printDev(out io.Writer, d *app.Dev, o app.DevOptions, cfg *config.Config) {
+	w := &strings.Builder{} // One write, so that no log line splits it.
+	topics := append([]string{app.DevDelayTopic, app.DevRetryTopic, app.DevDeadLetters, app.DevTarget}, o.Topics...)
+	if o.Sample {
+		topics = append([]string{"those of the sample shop"}, o.Topics...)
+	}
+	field := func(name, value string) { fmt.Fprintf(w, "  %-7s %s\n", name, value) }
+	fmt.Fprintln(w, "ready")
+	field("broker", d.Brokers())
+	field("status", "http://"+d.HTTP()+"/v1/status")
+	field("data", o.Data)
+	field("topics", strings.Join(topics, ", ")+"; others are created on first use")
+	field("note", devbroker.Notice)
+
+	// Use the invoked path, so that the examples work if the binary is not in PATH.
+	self, file := command.ShellQuote(os.Args[0]), command.ShellQuote(d.ConfigFile())
+	if o.Sample {
+		fmt.Fprint(w, sampleSteps)
+	} else {
+		printDevExamples(w, d, self)
+	}
+	fmt.Fprintf(w, "\nCommands see the same state as the console if you pass the configuration of dev:\n\n  %s pending stats -c %s\n", self, file)
+	if cfg.DeadLetters.Enabled {
+		fmt.Fprintf(w, "  %s dlq groups -c %s\n", self, file)
+	}
+	fmt.Fprint(out, w.String()+"\nCtrl-C stops it.\n")
+}
+
+const sampleSteps = `
+A sample shop is writing orders, payments, emails and subscriptions. Try these in the console:
+
+  Pending       Find an order by its key, and cancel it.
+  Targets       Pause payments, watch its backlog grow, and resume it. newsletter has a rate limit.
+  Dead letters  Replay an error group. DESERIALIZE_FAILED fails again, and the others succeed.
+`
+
+func printDevExamples(w io.Writer, d *app.Dev, self string) {
+	brokers, flag := d.Brokers(), ""
+	if brokers != "127.0.0.1:9092" {
+		flag = " --brokers " + brokers
+	}
+	url := ""
+	if d.HTTP() != "127.0.0.1:8080" {
+		url = " --url http://" + d.HTTP()
+	}
+	fmt.Fprintf(w, `
+Try these in another terminal. Send a record with a 5-second delay:
+
+  %[1]s send%[2]s --topic orders-delay --target orders --delay 5s --wait hello
+
+Or consume and produce with kcat:
+
+  kcat -C -q -u -b %[3]s -t orders -o end -f '%%T %%t %%h %%s\n' &
+  echo hello | kcat -P -b %[3]s -t orders-delay -k order-1 -H target-topic=orders -H delay-ms=5000
+
+Send a failed record. The retry policy returns it to orders after 1 to 2 s:
+
+  %[1]s send%[2]s --topic orders-retry --target orders --header retry-count=1 'try again'
+
+Inspect a record and the scheduler:
+
+  %[1]s explain --topic orders-delay --header target-topic=orders --header delay-ms=5000
+  %[1]s offsets show%[2]s
+  %[1]s health%[4]s
+  curl -s http://%[5]s/v1/status
+`, self, flag, brokers, url, d.HTTP())
+}

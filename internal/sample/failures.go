@@ -1,0 +1,129 @@
+package sample
+
+import (
+	"strings"
+
+	"delay-scheduler/delay"
+)
+
+// headerFailure names the failure that a consumer simulates. A record without it succeeds.
+const headerFailure = "sample-failure"
+
+// A failure is an error as a consumer in some language would report it.
+type failure struct {
+	name string
+	// reason is that of the dead letter. If it is empty, the record succeeds after some failed attempts.
+	reason   delay.Reason
+	attempts int32
+	// failsReplay says that the cause is in the record. Other failures count as fixed by the time of a replay.
+	failsReplay bool
+	class       string
+	message     string // {key} stands for the record's key
+	stack       string // a format with the class and the message
+}
+
+func (f *failure) messageFor(rec *delay.Record) string {
+	return strings.ReplaceAll(f.message, "{key}", string(rec.Key))
+}
+
+func failureNamed(name string) *failure {
+	for _, f := range failures {
+		if f.name == name {
+			return f
+		}
+	}
+	return nil
+}
+
+var failures = []*failure{
+	gatewayBusy, gatewayUnavailable, greylisted,
+	gatewayTimeout, cardDeclined, missingAddress, totalAsText, mailboxUnknown, retiredPlan,
+}
+
+// Failures that a retry overcomes.
+var (
+	gatewayBusy = &failure{
+		name: "gateway-busy", attempts: 2, stack: gatewayStack,
+		class: "com.example.shop.billing.GatewayException", message: "429 Too Many Requests while capturing {key}",
+	}
+	gatewayUnavailable = &failure{
+		name: "gateway-unavailable", attempts: 4, stack: gatewayStack,
+		class: "com.example.shop.billing.GatewayException", message: "503 Service Unavailable while capturing {key}",
+	}
+	greylisted = &failure{
+		name: "greylisted", attempts: 3, stack: mailerStack,
+		class: "smtplib.SMTPRecipientsRefused", message: "451 4.7.1 Greylisted, try again later",
+	}
+)
+
+// Failures that end as dead letters, one error group each.
+var (
+	gatewayTimeout = &failure{
+		name: "gateway-timeout", reason: delay.ReasonMaxRetryExceeded,
+		class: "java.net.http.HttpTimeoutException", message: "request to the payment gateway timed out after 5000 ms",
+		stack: `%s: %s
+	at java.net.http/jdk.internal.net.http.HttpClientImpl.send(HttpClientImpl.java:950)
+	at java.net.http/jdk.internal.net.http.HttpClientFacade.send(HttpClientFacade.java:133)
+	at com.example.shop.billing.GatewayClient.post(GatewayClient.java:88)` + captureFrames,
+	}
+	cardDeclined = &failure{
+		name: "card-declined", reason: delay.ReasonNonRetryable, stack: gatewayStack,
+		class: "com.example.shop.billing.CardDeclinedException", message: "{key} was declined: insufficient funds",
+	}
+	missingAddress = &failure{
+		name: "missing-address", reason: delay.ReasonNonRetryable,
+		class: "panic", message: "runtime error: invalid memory address or nil pointer dereference",
+		stack: `%s: %s
+
+goroutine 214 [running]:
+example.com/shop/fulfilment/label.(*Address).Lines(0x0)
+	/src/fulfilment/label/address.go:41 +0x1d
+example.com/shop/fulfilment/label.Print(0xc000412000)
+	/src/fulfilment/label/print.go:27 +0x8f
+example.com/shop/fulfilment.(*Service).Ship(0xc0001a6000, {0xd3f2a8, 0xc00038e0f0}, 0xc000412000)
+	/src/fulfilment/ship.go:63 +0x1b4
+example.com/shop/fulfilment.(*Service).Handle(0xc0001a6000, {0xd3f2a8, 0xc00038e0f0}, 0xc0003c4180)
+	/src/fulfilment/consumer.go:52 +0x10c`,
+	}
+	totalAsText = &failure{
+		name: "total-as-text", reason: delay.ReasonDeserializeFailed, failsReplay: true,
+		class: "json.UnmarshalTypeError", message: "json: cannot unmarshal string into Go struct field Order.total_cents of type int64",
+		stack: `%[2]s
+example.com/shop/fulfilment.decodeOrder
+	/src/fulfilment/order.go:34
+example.com/shop/fulfilment.(*Service).Handle
+	/src/fulfilment/consumer.go:44`,
+	}
+	mailboxUnknown = &failure{
+		name: "mailbox-unknown", reason: delay.ReasonNonRetryable, stack: mailerStack,
+		class: "smtplib.SMTPRecipientsRefused", message: "550 5.1.1 The mailbox of {key} does not exist",
+	}
+	retiredPlan = &failure{
+		name: "retired-plan", reason: delay.ReasonNonRetryable,
+		class: "PlanNotFoundError", message: `cannot renew {key}: the plan "starter" is not in the catalogue`,
+		stack: `%s: %s
+    at Catalogue.getPlan (/srv/shop/renewals/catalogue.js:58:13)
+    at process.processTicksAndRejections (node:internal/process/task_queues:105:5)
+    at async renew (/srv/shop/renewals/renew.js:21:16)
+    at async eachMessage (/srv/shop/renewals/consumer.js:37:7)`,
+	}
+)
+
+const (
+	captureFrames = `
+	at com.example.shop.billing.GatewayClient.capture(GatewayClient.java:54)
+	at com.example.shop.billing.PaymentService.capture(PaymentService.java:112)
+	at com.example.shop.billing.PaymentConsumer.handle(PaymentConsumer.java:47)
+	at com.example.shop.billing.PaymentConsumer.run(PaymentConsumer.java:31)
+	at java.base/java.lang.Thread.run(Thread.java:1583)`
+	gatewayStack = `%s: %s
+	at com.example.shop.billing.GatewayClient.checkResponse(GatewayClient.java:131)` + captureFrames
+	mailerStack = `Traceback (most recent call last):
+  File "/srv/shop/mailer/consumer.py", line 42, in handle
+    send(render(message))
+  File "/srv/shop/mailer/smtp.py", line 19, in send
+    connection.sendmail(SENDER, [mail.to], mail.as_bytes())
+  File "/usr/lib/python3.12/smtplib.py", line 890, in sendmail
+    raise SMTPRecipientsRefused(senderrs)
+%s: %s`
+)

@@ -1,0 +1,79 @@
+package sample
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/kafka"
+	"delay-scheduler/retry"
+)
+
+// A service consumes one business topic.
+type service struct {
+	topic, group string
+	// delayRetention covers the longest delay of the topic, and leaves time to reschedule or pause.
+	delayRetention time.Duration
+}
+
+var services = []service{
+	{orders, "fulfilment", 7 * day},
+	{payments, "billing", 3 * day},
+	{emails, "mailer", 3 * day},
+	{subscriptions, "renewals", 100 * day},
+}
+
+// workers lets a catch-up write its dead letters in batches.
+const workers = 16
+
+func (s service) run(ctx context.Context, cluster kafka.Options, p producer, log *zap.Logger) error {
+	c, err := kafka.NewRetryConsumer(kafka.RetryConsumerOptions{
+		Options:         cluster,
+		ConsumerOptions: retry.ConsumerOptions{Group: s.group, Topics: []string{s.topic}, Workers: workers},
+		InstanceID:      "sample", // After a kill, the partitions are taken back at once.
+	}, func(ctx context.Context, rec *delay.Record) error {
+		// The handler writes its own failures, because the consumer adds a stack trace only to a panic.
+		if failed, ok := s.handle(rec, time.Now()); ok {
+			return p.send(ctx, failed)
+		}
+		return nil
+	}, log, nil)
+	if err == nil {
+		err = c.Run(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("run the sample consumer of %s: %w", s.topic, err)
+	}
+	return nil
+}
+
+// handle returns the retry or dead letter of a record that fails.
+func (s service) handle(rec *delay.Record, now time.Time) (delay.Outgoing, bool) {
+	f := failureNamed(string(delay.Find(rec.Headers, headerFailure)))
+	replayed := delay.Find(rec.Headers, delay.HeaderReplayCount) != nil
+	if f == nil || replayed && !f.failsReplay {
+		return delay.Outgoing{}, false
+	}
+	message := f.messageFor(rec)
+	report := delay.Failure{
+		Class: f.class, Message: message, Stack: fmt.Sprintf(f.stack, f.class, message), At: now.UnixMilli(), Group: s.group, Topic: s.topic,
+	}
+	layout := delay.DefaultLayout(s.topic)
+	// A record from a catch-up fails at its own time, which gives the error groups a trend.
+	past := rec.Topic == s.topic && !replayed && now.Sub(time.UnixMilli(rec.Timestamp)) > liveWithin
+	if past {
+		report.At = rec.Timestamp
+	}
+	switch {
+	case f.reason == "" && report.Attempt(rec) > f.attempts:
+		return delay.Outgoing{}, false
+	case f.reason == delay.ReasonMaxRetryExceeded && past:
+		report.Earlier, report.Since = int32(retry.DefaultBackoff.MaxAttempts), report.At-time.Minute.Milliseconds()
+	case f.reason == "", f.reason == delay.ReasonMaxRetryExceeded:
+		return report.Retry(rec, layout.Retry[0]), true
+	}
+	return report.DeadLetter(rec, layout.DeadLetter, f.reason), true
+}
