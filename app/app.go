@@ -37,6 +37,8 @@ type App struct {
 
 	dlqOnly       bool // no scheduler runs
 	skipPreflight bool // for dev and bench, whose topics are not meant for production
+	// consoleToken logs in to the console if no token is configured. The APIs do not accept it.
+	consoleToken string
 }
 
 // New creates an app and binds its HTTP address. Run must follow, to release the address.

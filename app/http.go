@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"delay-scheduler/deadletter/api"
+	"delay-scheduler/internal/console"
 	"delay-scheduler/internal/dlqservice"
 	"delay-scheduler/internal/pendingapi"
 	"delay-scheduler/internal/safejson"
@@ -37,7 +38,7 @@ func (a *App) routes() http.Handler {
 	if a.config.HTTP.PublicMetrics {
 		public = append(public, "/metrics")
 	}
-	return a.auth.Wrap(mux, append(pendingapi.Paths(), dlqservice.Path), public...)
+	return console.Wrap(a.auth.Wrap(mux, append(pendingapi.Paths(), dlqservice.Path), public...), a.consoleOptions())
 }
 
 // readyz is 503 only when the process as a whole cannot work; with ?strict=1 also

@@ -32,6 +32,8 @@ type Config struct {
 	DeadLetters DeadLetters `mapstructure:"dead_letters"`
 	// HTTP configures the server for health, metrics and status.
 	HTTP HTTP `mapstructure:"http"`
+	// Console configures the web console.
+	Console Console `mapstructure:"console"`
 	// Log configures logging to standard error.
 	Log Log `mapstructure:"log"`
 	// Shutdown configures the graceful stop.

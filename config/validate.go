@@ -31,6 +31,7 @@ func (c *Config) check() problems {
 	c.checkForward(&p)
 	c.checkCommit(&p)
 	c.checkDeadLetters(&p)
+	c.checkConsole(&p)
 	if !validAddress(c.HTTP.Listen, true) {
 		p.add("http.listen", c.HTTP.Listen, "want host:port, such as 127.0.0.1:8080")
 	}

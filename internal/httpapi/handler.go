@@ -9,11 +9,9 @@ import (
 	"errors"
 	"io"
 	"mime"
-	"net"
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -74,7 +72,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header.Set("Cache-Control", "no-store") // responses may hold record data
 	header.Set("X-Content-Type-Options", "nosniff")
 	switch admits := h.options.Admits; {
-	case admits == nil && Loopback(r) && !isLocalName(r.Host):
+	case admits == nil && Loopback(r) && !IsLocalName(r.Host):
 		h.refuse(w, errHost)
 	case admits != nil && !admits(r):
 		header.Set("WWW-Authenticate", "Bearer")
@@ -84,20 +82,6 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		h.paths.ServeHTTP(w, r)
 	}
-}
-
-// Loopback reports whether a request arrived on a loopback address.
-func Loopback(r *http.Request) bool {
-	at, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-	return at != nil && at.IP.IsLoopback()
-}
-
-// isLocalName is false for the Host of a web page that reaches loopback through DNS rebinding.
-func isLocalName(host string) bool {
-	if name, _, err := net.SplitHostPort(host); err == nil {
-		host = name
-	}
-	return strings.EqualFold(host, "localhost") || net.ParseIP(strings.Trim(host, "[]")) != nil
 }
 
 // choose runs the route that has the request's method.

@@ -1,8 +1,6 @@
 package httpserver
 
 import (
-	"crypto/sha256"
-	"crypto/subtle"
 	"net/http"
 	"slices"
 	"strings"
@@ -29,16 +27,11 @@ func NewAuth(c *config.HTTP, log *zap.Logger) (*Auth, error) {
 	return &Auth{token}, nil
 }
 
-// Allows reports whether a request has the token or none is required. Comparing hashes keeps the
-// timing independent of the token and its length.
-func (a *Auth) Allows(r *http.Request) bool {
-	if a.token == nil {
-		return true
-	}
-	scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	want, got := sha256.Sum256([]byte(a.token())), sha256.Sum256([]byte(given))
-	return subtle.ConstantTimeCompare(want[:], got[:]) == 1 && strings.EqualFold(scheme, "Bearer")
-}
+// Allows reports whether a request has the token or none is required.
+func (a *Auth) Allows(r *http.Request) bool { return a.token == nil || httpapi.HasToken(r, a.token()) }
+
+// Token returns the source of the current token, or nil if none is configured.
+func (a *Auth) Token() func() string { return a.token }
 
 // Verifier returns Allows, or nil if no token is configured.
 func (a *Auth) Verifier() func(*http.Request) bool {

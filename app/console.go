@@ -1,0 +1,25 @@
+package app
+
+import (
+	"delay-scheduler/internal/console"
+	"delay-scheduler/internal/console/web"
+)
+
+// consoleOptions connects the console to the services of this process.
+func (a *App) consoleOptions() console.Options {
+	return console.Options{
+		Config: a.config,
+		Web:    a.consoleAccess(),
+	}
+}
+
+func (a *App) consoleAccess() web.Options {
+	o := web.Options{
+		Token: a.auth.Token(), Public: !a.config.HTTP.Guarded(), Hosts: a.config.Console.Hosts,
+		Group: a.config.Group.ID, Version: a.version, Log: a.log.Named("console"),
+	}
+	if o.Token == nil && a.consoleToken != "" {
+		o.Token = func() string { return a.consoleToken }
+	}
+	return o
+}

@@ -1,0 +1,34 @@
+package config
+
+import "regexp"
+
+// Console configures the web console, which the HTTP server serves at /ui/.
+type Console struct {
+	// Enabled serves the console. It is read-only unless http.token_file or http.token is set.
+	// Default: true.
+	Enabled bool `mapstructure:"enabled"`
+	// Prefix also serves the console at PREFIX/ui/, for a proxy that forwards its path unchanged,
+	// such as /ops/scheduler. A proxy that removes its prefix needs no setting.
+	// Default: empty.
+	Prefix string `mapstructure:"prefix"`
+	// Hosts are the names that a proxy on the same machine sends in the Host header. On loopback the
+	// console answers only to these, localhost and IP addresses, which prevents DNS rebinding.
+	// Default: empty.
+	Hosts []string `mapstructure:"hosts"`
+}
+
+var (
+	pathPrefix = regexp.MustCompile(`^(/[\w~-][\w.~-]*)*$`)
+	hostName   = regexp.MustCompile(`^[\w.-]+$`)
+)
+
+func (c *Config) checkConsole(p *problems) {
+	if !pathPrefix.MatchString(c.Console.Prefix) {
+		p.add("console.prefix", c.Console.Prefix, "want a path of letters, digits and -_.~ without a slash at the end, such as /ops/scheduler")
+	}
+	for _, host := range c.Console.Hosts {
+		if !hostName.MatchString(host) {
+			p.add("console.hosts", host, "want a name without a scheme, port or pattern, such as scheduler.example.com")
+		}
+	}
+}

@@ -1,0 +1,46 @@
+// Package console is the web console. Its subpackages are the sections, and web is what they share.
+package console
+
+import (
+	"net/http"
+	"slices"
+
+	"delay-scheduler/config"
+	"delay-scheduler/internal/console/web"
+)
+
+// directory is where the console is served.
+const directory = "/ui/"
+
+// Options are the access rules and the services of a console.
+type Options struct {
+	Config *config.Config
+	Web    web.Options
+}
+
+func (o *Options) routes() []web.Route {
+	return slices.Concat[[]web.Route]()
+}
+
+// Wrap serves the console, which has its own login, and passes all other requests to next.
+func Wrap(next http.Handler, o Options) http.Handler {
+	c := &o.Config.Console
+	if !c.Enabled {
+		return next
+	}
+	pages := web.New(o.routes(), o.Web)
+	mux := http.NewServeMux()
+	mux.Handle("/", next)
+	for _, prefix := range slices.Compact([]string{"", c.Prefix}) {
+		mux.Handle(prefix+directory, http.StripPrefix(prefix+directory, pages))
+		mux.HandleFunc("GET "+prefix+"/ui", enter)
+		mux.HandleFunc("GET "+prefix+"/{$}", enter)
+	}
+	return mux
+}
+
+// enter redirects with a relative URL, which keeps a prefix that a proxy has removed.
+func enter(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Location", "."+directory)
+	w.WriteHeader(http.StatusFound)
+}

@@ -1,0 +1,85 @@
+package web
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+)
+
+// Chart is the argument of the partial "chart".
+type Chart struct {
+	Label string // what it shows, for screen readers
+	Unit  string // what is counted, in the singular
+	Bars  []Bar
+}
+
+// Bar is one column of a Chart.
+type Bar struct {
+	Count    int64
+	Label    string // its range
+	Tick     string // on the axis; give about five bars one
+	Link     string // ignored if Count is 0
+	Selected bool
+}
+
+// Column is a Bar with its geometry.
+type Column struct {
+	Bar
+	Top   string // as a percentage of the chart's height
+	First bool   // the one that the Tab key reaches; the arrow keys reach the others
+}
+
+// minBar keeps a small count visible beside a large one, in percent.
+const minBar = 1.5
+
+// Scale is the value at the top of the axis. Its half is a whole number.
+func (c Chart) Scale() int64 {
+	var highest int64
+	for _, b := range c.Bars {
+		highest = max(highest, b.Count)
+	}
+	for power := int64(1); ; power *= 10 {
+		for _, step := range []int64{2, 4, 6, 8, 10} {
+			if step*power >= highest {
+				return step * power
+			}
+		}
+	}
+}
+
+// Half is the value at the middle of the axis.
+func (c Chart) Half() int64 { return c.Scale() / 2 }
+
+// Columns returns the bars, scaled.
+func (c Chart) Columns() []Column {
+	columns, scale := make([]Column, len(c.Bars)), float64(c.Scale())
+	first := slices.IndexFunc(c.Bars, func(b Bar) bool { return b.Count > 0 })
+	for i, b := range c.Bars {
+		columns[i] = Column{Bar: b, First: i == first, Top: fmt.Sprintf("%.1f%%", 100-max(minBar, 100*float64(b.Count)/scale))}
+	}
+	return columns
+}
+
+// Sparkline is the argument of the partial "sparkline". Its axis starts at 0.
+type Sparkline struct {
+	Label  string // what it shows, for screen readers
+	Values []float64
+}
+
+// Points returns the line in a box of 100 by 30.
+func (s Sparkline) Points() string {
+	values := s.Values
+	switch len(values) {
+	case 0:
+		return ""
+	case 1:
+		values = []float64{values[0], values[0]}
+	}
+	highest := math.Max(slices.Max(values), math.SmallestNonzeroFloat64)
+	points := make([]string, len(values))
+	for i, v := range values {
+		points[i] = fmt.Sprintf("%.1f,%.1f", 100*float64(i)/float64(len(values)-1), 29-27*(v/highest))
+	}
+	return strings.Join(points, " ")
+}

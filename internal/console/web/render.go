@@ -1,0 +1,118 @@
+package web
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/rand"
+	"embed"
+	"fmt"
+	"html/template"
+	"io/fs"
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+)
+
+//go:embed templates
+var templates embed.FS
+
+// regionTimeout is how long a refresh may take before the browser marks its region as out of date.
+const regionTimeout = 10 * time.Second
+
+// Template is a page with the layout and the shared partials.
+type Template struct {
+	parsed func() (*template.Template, error)
+}
+
+// NewTemplate parses the files on first use, so that an unused console takes no memory.
+func NewTemplate(files fs.FS, names ...string) *Template {
+	return &Template{sync.OnceValues(func() (*template.Template, error) {
+		t, err := template.New("layout.html").Funcs(functions).ParseFS(templates, "templates/layout.html", "templates/partials.html")
+		if err != nil {
+			return nil, err
+		}
+		return t.ParseFS(files, names...)
+	})}
+}
+
+var functions = template.FuncMap{
+	"link": Link, "text": Text, "clip": Clip, "dict": dict, "nonce": rand.Text,
+	"count": Count, "short": Short, "rate": Rate, "plural": Plural, "size": Size, "duration": Duration, "percent": Percent,
+	"time":  func(t time.Time) template.HTML { return timeElement(t, Time(t)) },
+	"clock": func(t time.Time) template.HTML { return timeElement(t, t.UTC().Format("15:04:05 UTC")) },
+	"ago":   func(t time.Time) template.HTML { return timeElement(t, Relative(time.Until(t))) },
+	"live": func(id, every string) template.HTMLAttr {
+		return region(id, "every "+every+", refresh from:body", regionTimeout) + ` data-live`
+	},
+	"load": func(id string) template.HTMLAttr { return region(id, "load", 0) + ` data-load` },
+}
+
+func region(id, trigger string, timeout time.Duration) template.HTMLAttr {
+	return template.HTMLAttr(fmt.Sprintf(`id="%[1]s" hx-get="" hx-select="#%[1]s" hx-swap="morph" hx-sync="this:drop" hx-trigger="%s" hx-request='{"timeout":%d}'`,
+		template.HTMLEscapeString(id), template.HTMLEscapeString(trigger), timeout.Milliseconds()))
+}
+
+func timeElement(t time.Time, text string) template.HTML {
+	if t.IsZero() {
+		return "–"
+	}
+	return template.HTML(`<time datetime="` + t.UTC().Format("2006-01-02T15:04:05.000Z") + `" title="` + Time(t) + `">` + text + `</time>`)
+}
+
+func dict(pairs ...any) map[string]any {
+	m := make(map[string]any, len(pairs)/2)
+	for i := 0; i+1 < len(pairs); i += 2 {
+		m[fmt.Sprint(pairs[i])] = pairs[i+1]
+	}
+	return m
+}
+
+// View is the dot of a page's template.
+type View struct {
+	Page
+	Viewer Viewer
+	Now    time.Time
+	Login  string // the URL that logs in and returns to this page
+
+	// For the layout.
+	Group, Version, Assets string
+	Navigation             []Entry
+	Notice                 *Notice
+}
+
+// Entry is a link of the navigation.
+type Entry struct {
+	Section Section
+	Label   string
+}
+
+var navigation = []Entry{{Overview, "Overview"}, {Pending, "Pending"}, {Targets, "Targets"}, {DeadLetters, "Dead letters"}, {Cluster, "Cluster"}}
+
+// render executes the whole page first, so that an error never leaves half of one.
+func (h *Handler) render(w http.ResponseWriter, r *Request, page Page) {
+	view := View{Page: page, Viewer: r.Viewer, Now: time.Now(), Assets: assets().version, Notice: takeNotice(w, r)}
+	if r.URL.Path != loginRoute {
+		view.Login = Link(loginRoute, "next", r.here())
+	}
+	if h.options.Public || r.Viewer.Trusted {
+		view.Group, view.Version, view.Navigation = h.options.Group, h.options.Version, navigation
+	}
+	var body bytes.Buffer
+	t, err := page.Template.parsed()
+	if err == nil {
+		err = t.Execute(&body, view)
+	}
+	if err != nil {
+		h.options.Log.Error("cannot render a page", zap.String("page", r.URL.Path), zap.Error(err))
+		http.Error(w, "cannot render this page: the process's log has the cause", http.StatusInternalServerError)
+		return
+	}
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	w.Header().Set("Content-Length", strconv.Itoa(body.Len()))
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(clientTimeout)) // not all writers can
+	w.WriteHeader(cmp.Or(page.Status, http.StatusOK))
+	_, _ = w.Write(body.Bytes()) // fails only if the browser is gone
+}

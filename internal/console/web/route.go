@@ -1,0 +1,123 @@
+package web
+
+import (
+	"errors"
+	"net/http"
+	"net/url"
+)
+
+// Route is one page.
+type Route struct {
+	// Name is the last element of the path. The overview's is empty.
+	Name string
+	Get  Action
+	// Post needs a login and the partial "guard" in its form. It runs once however often the form is
+	// sent, and its context does not end when the browser disconnects.
+	Post Action
+}
+
+// Action answers a request. An error is shown as a page; see Problem.
+type Action func(*Request) (Response, error)
+
+// Request is an admitted request. Its Form is parsed.
+type Request struct {
+	*http.Request
+	Viewer Viewer
+	// Partial is set when the browser fetches a region. A page with slow content shows the partial
+	// "loading" unless it is set.
+	Partial bool
+}
+
+// Viewer is what the sender of a request may do.
+type Viewer struct {
+	Name      string // the operator, for the audit log; empty without a login
+	CanChange bool
+	CanLogIn  bool // the console has a token
+	Trusted   bool // may see keys, names, headers, payloads and error messages
+
+	csrf string
+}
+
+// CSRF is the value that proves that a form came from this session.
+func (v Viewer) CSRF() string { return v.csrf }
+
+// Response is a Page or a Redirect.
+type Response interface{ response() }
+
+// Section is an entry of the navigation. Its value is the name of its first route.
+type Section string
+
+// The sections.
+const (
+	Overview    Section = "./"
+	Pending     Section = "pending"
+	Targets     Section = "targets"
+	DeadLetters Section = "dead-letters"
+	Cluster     Section = "cluster"
+)
+
+// Page is a template with its data.
+type Page struct {
+	Template *Template
+	Section  Section
+	Title    string // of the browser's tab
+	Data     any
+	Status   int // 0: 200
+}
+
+// Redirect sends the browser to another page, which shows the notice once.
+type Redirect struct {
+	To     string // from Link
+	Notice string
+	Warn   bool // the notice reports a partial success
+}
+
+func (Page) response()     {}
+func (Redirect) response() {}
+
+// Problem is an error with a title and a status. Any other error is shown with status 503.
+type Problem struct {
+	Status int
+	Title  string
+	Err    error
+}
+
+func (p *Problem) Error() string { return p.Err.Error() }
+func (p *Problem) Unwrap() error { return p.Err }
+
+// Invalid reports a request that is wrong in itself.
+func Invalid(err error) error {
+	return &Problem{Status: http.StatusBadRequest, Title: "This request is not valid", Err: err}
+}
+
+// NotFound reports that what the request names does not exist.
+func NotFound(err error) error {
+	return &Problem{Status: http.StatusNotFound, Title: "Not found", Err: err}
+}
+
+// ErrWithheld refuses a request that needs Viewer.Trusted.
+var ErrWithheld error = &Problem{Status: http.StatusForbidden, Title: "Record data is hidden", Err: errors.New(
+	"without a token, other machines cannot see or search keys, names, payloads and error messages: set http.token_file and log in")}
+
+// Link returns the relative URL of a route. Parameters are pairs of name and value; those with an
+// empty value are left out.
+func Link(route string, parameters ...string) string {
+	query := url.Values{}
+	for i := 0; i+1 < len(parameters); i += 2 {
+		if parameters[i+1] != "" {
+			query.Add(parameters[i], parameters[i+1])
+		}
+	}
+	return LinkQuery(route, query)
+}
+
+// LinkQuery is Link for parameters that are already collected.
+func LinkQuery(route string, query url.Values) string {
+	if route == "" {
+		route = string(Overview)
+	}
+	if len(query) == 0 {
+		return route
+	}
+	return route + "?" + query.Encode()
+}

@@ -1,0 +1,58 @@
+package web
+
+import (
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const sessionLife = 12 * time.Hour
+
+var encoding = base64.RawURLEncoding
+
+// session is a cookie that is signed with the token. The server stores nothing, so a login holds
+// across restarts and members, and a new token ends all sessions.
+type session struct{ name, csrf string }
+
+func sign(token, purpose, text string) string {
+	mac := hmac.New(sha256.New, []byte(token))
+	mac.Write([]byte("console " + purpose + "\x00" + text))
+	return encoding.EncodeToString(mac.Sum(nil))
+}
+
+// sessionCookie names the cookie by the token, because browsers share cookies between ports.
+func sessionCookie(token string) string { return "scheduler_session_" + sign(token, "cookie", "")[:6] }
+
+func writeSession(w http.ResponseWriter, r *http.Request, token, name string) {
+	text := strings.Join([]string{strconv.FormatInt(time.Now().Add(sessionLife).Unix(), 10), encoding.EncodeToString([]byte(name)), rand.Text()}, ".")
+	setCookie(w, r, sessionCookie(token), sign(token, "session", text)+"."+text, sessionLife)
+}
+
+func readSession(r *http.Request, token string) (session, bool) {
+	cookie, err := r.Cookie(sessionCookie(token))
+	if err != nil || token == "" {
+		return session{}, false
+	}
+	signature, text, _ := strings.Cut(cookie.Value, ".")
+	fields := strings.Split(text, ".")
+	if len(fields) != 3 || !hmac.Equal([]byte(signature), []byte(sign(token, "session", text))) {
+		return session{}, false
+	}
+	expires, _ := strconv.ParseInt(fields[0], 10, 64) // the signature vouches for both fields
+	name, _ := encoding.DecodeString(fields[1])
+	return session{name: string(name), csrf: sign(token, "csrf", text)}, time.Now().Unix() < expires
+}
+
+// setCookie deletes the cookie if life is negative. Without a Path, the browser uses the console's
+// directory as it sees it, with a proxy's prefix. Lax keeps the login when an alert links here.
+func setCookie(w http.ResponseWriter, r *http.Request, name, value string, life time.Duration) {
+	http.SetCookie(w, &http.Cookie{
+		Name: name, Value: value, MaxAge: int(life.Seconds()), HttpOnly: true, SameSite: http.SameSiteLaxMode,
+		Secure: r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https",
+	})
+}

@@ -1,0 +1,155 @@
+// What the pages need beyond HTML and htmx.
+;(() => {
+  "use strict";
+  const root = document.documentElement;
+  const all = (selector, within = document) => [...within.querySelectorAll(selector)];
+  const on = (name, listener) => document.addEventListener(name, listener);
+
+  // A browser may forbid storage. The theme then follows the system.
+  const stored = (use) => {
+    try {
+      return use(localStorage);
+    } catch {
+      return null;
+    }
+  };
+  root.dataset.theme = stored((s) => s.getItem("theme")) ?? "system";
+
+  function switchTheme() {
+    const system = matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light";
+    const current = root.dataset.theme === "system" ? system : root.dataset.theme;
+    const next = current === "dark" ? "light" : "dark";
+    root.dataset.theme = next === system ? "system" : next;
+    stored((s) => s.setItem("theme", root.dataset.theme));
+  }
+
+  // Live regions. One whose refresh fails is dimmed, and a banner says how old it is.
+  const loaded = new Date();
+  const updated = new Map(); // by id
+  const failed = new Map(); // by id: why
+  let paused = false;
+
+  function showFreshness() {
+    const regions = all("[data-live]");
+    const stale = regions.filter((r) => paused || failed.has(r.id));
+    const oldest = new Date(Math.min(...stale.map((r) => updated.get(r.id) ?? loaded)));
+    const why = paused ? "Updates are paused." : stale.length > 0 && failed.get(stale[0].id);
+    const text = stale.length === 0 ? "" : `Not current: this page shows the state at ${oldest.toISOString().slice(11, 19)} UTC. ${why}`;
+    const banner = document.getElementById("stale");
+    if (banner.textContent !== text) banner.textContent = text;
+    banner.hidden = text === "";
+    banner.className = paused ? "notice warn" : "notice bad";
+    for (const r of regions) r.classList.toggle("stale", failed.has(r.id));
+
+    const button = document.getElementById("updates");
+    button.hidden = regions.length === 0;
+    button.textContent = paused ? "Paused" : stale.length > 0 ? "Offline" : "Live";
+    button.dataset.state = button.textContent.toLowerCase();
+  }
+
+  function refresh() {
+    htmx.trigger(document.body, "refresh");
+    showFreshness();
+  }
+
+  function fail(region, why) {
+    if (region.matches("[data-live]")) {
+      failed.set(region.id, why);
+      showFreshness();
+      return;
+    }
+    const element = (tag, className, textContent) => Object.assign(document.createElement(tag), { className, textContent });
+    const state = element("div", "state bad", "");
+    const retry = element("button", "", "Try again");
+    retry.addEventListener("click", () => location.reload());
+    state.role = "alert";
+    state.append(element("p", "title", "This could not be loaded"), element("p", "cause", why), retry);
+    region.replaceChildren(state);
+  }
+
+  const unreachable = "The scheduler does not answer. Check that the process is running.";
+  on("htmx:sendError", (e) => fail(e.target, unreachable));
+  on("htmx:timeout", (e) => fail(e.target, unreachable));
+  on("htmx:beforeRequest", (e) => {
+    if (e.target.matches("[data-live]") && (paused || document.hidden)) e.preventDefault();
+  });
+  on("htmx:beforeSwap", (e) => {
+    const { xhr, target } = e.detail;
+    const page = new DOMParser().parseFromString(xhr.responseText, "text/html");
+    // A proxy's page, or the console's error page, does not have the region.
+    e.detail.shouldSwap = page.getElementById(target.id) !== null;
+    if (!e.detail.shouldSwap) {
+      fail(target, page.querySelector("[data-problem] .cause")?.textContent ?? `The server answered with status ${xhr.status}. Check that the process is running.`);
+      return;
+    }
+    e.detail.isError = false;
+    failed.delete(target.id);
+    updated.set(target.id, new Date());
+  });
+  on("htmx:afterSettle", showFreshness);
+  on("visibilitychange", () => {
+    if (document.hidden) return;
+    for (const r of all("[data-live]")) {
+      if (Date.now() - (updated.get(r.id) ?? loaded) > 15000 && !failed.has(r.id)) failed.set(r.id, "Updating.");
+    }
+    refresh();
+  });
+
+  // A refresh keeps what the operator opened or ticked.
+  Idiomorph.defaults.ignoreActiveValue = true;
+  Idiomorph.defaults.callbacks.beforeAttributeUpdated = (name, node) => !(name === "checked" || (name === "open" && node.matches("details")));
+
+  on("click", (e) => {
+    if (e.target.closest("#theme")) switchTheme();
+    if (e.target.closest("#updates")) {
+      paused = !paused;
+      refresh();
+    }
+  });
+
+  // A checkbox with data-all="NAME" ticks the checkboxes of that name.
+  on("change", (e) => {
+    const name = e.target.dataset?.all;
+    for (const box of name ? all("input[type=checkbox]").filter((b) => b.name === name) : []) box.checked = e.target.checked;
+  });
+
+  on("keydown", (e) => {
+    const step = { ArrowLeft: -1, ArrowRight: 1 }[e.key];
+    if (!step || !e.target.matches(".bar")) return;
+    const bars = all(".bar[href]", e.target.parentNode);
+    bars[bars.indexOf(e.target) + step]?.focus();
+    e.preventDefault();
+  });
+
+  on("mouseover", (e) => {
+    const time = e.target.closest?.("time");
+    if (!time || time.title.includes("\n")) return;
+    const local = new Date(time.dateTime);
+    if (!isNaN(local)) time.title += "\n" + local.toLocaleString(undefined, { dateStyle: "medium", timeStyle: "long" });
+  });
+
+  // The server also runs a form once. This only shows that it is working.
+  on("submit", (e) => {
+    if (e.target.method !== "post") return;
+    if (e.target.ariaBusy === "true") e.preventDefault();
+    e.target.ariaBusy = "true";
+  });
+  addEventListener("pageshow", (e) => {
+    if (e.persisted) location.reload();
+  });
+
+  // The login link has the token in its fragment, which reaches no server log.
+  function useLoginLink() {
+    const form = document.getElementById("login");
+    const token = new URLSearchParams(location.hash.slice(1)).get("token");
+    if (!form || !token) return;
+    history.replaceState(null, "", location.pathname + location.search);
+    form.elements.token.value = token;
+    form.submit();
+  }
+  addEventListener("hashchange", useLoginLink);
+  on("DOMContentLoaded", () => {
+    showFreshness();
+    useLoginLink();
+  });
+})();
