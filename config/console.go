@@ -13,7 +13,7 @@ type Console struct {
 	Prefix string `mapstructure:"prefix"`
 	// Hosts are the names that a proxy on the same machine sends in the Host header. On loopback the
 	// console answers only to these, localhost and IP addresses, which prevents DNS rebinding.
-	// Default: empty.
+	// Default: none.
 	Hosts []string `mapstructure:"hosts"`
 }
 

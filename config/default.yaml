@@ -464,6 +464,17 @@ http:
   # it off if untrusted clients can reach the address.
   pprof: false
 
+# console configures the web console.
+console:
+  # enabled serves the console. It is read-only unless http.token_file or http.token is set.
+  enabled: true
+  # prefix also serves the console at PREFIX/ui/, for a proxy that forwards its path unchanged,
+  # such as /ops/scheduler. A proxy that removes its prefix needs no setting.
+  prefix: ""
+  # hosts are the names that a proxy on the same machine sends in the Host header. On loopback the
+  # console answers only to these, localhost and IP addresses, which prevents DNS rebinding.
+  hosts: []
+
 # log configures logging to standard error.
 log:
   # level is the minimum log level. Keys and payloads are never logged.
