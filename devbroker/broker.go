@@ -51,7 +51,8 @@ type Options struct {
 	// Default 127.0.0.1:0.
 	Listen string
 	// DataDir keeps everything in that directory, written through to the disk before it
-	// is acknowledged. Empty keeps everything in memory.
+	// is acknowledged. Records are then deleted only from topics that set a retention.
+	// Empty keeps everything in memory.
 	DataDir string
 	// Topics are made at the start unless they exist.
 	Topics []Topic
@@ -102,6 +103,11 @@ func Start(o Options) (*Broker, error) {
 	if err != nil {
 		err = fmt.Errorf("start the embedded broker%s: %w", in(o.DataDir), err)
 		return nil, errors.Join(err, ignoreClosed(listener.Close()), b.lock.release())
+	}
+	if o.DataDir != "" {
+		if err := b.keepRecords(); err != nil {
+			return nil, errors.Join(err, b.Close())
+		}
 	}
 	if o.AutoCreate || o.AutoCreateAlways {
 		b.createOnFirstUse(o.AutoCreateAlways)

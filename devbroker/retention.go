@@ -1,0 +1,38 @@
+package devbroker
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// keepRecords turns off the default retention of 7 days, so that only a topic's own retention.ms
+// deletes records. Once any topic is compacted or sets a retention, kfake applies the default to
+// all others, and would delete records with a longer delay. Pausing a target creates such a topic.
+//
+// This is a request because the settings in a data directory replace those passed at the start.
+func (b *Broker) keepRecords() error {
+	ctx, cancel := b.untilClose()
+	defer cancel()
+	client, err := b.client()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeBroker,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: "log.retention.ms", Op: kmsg.IncrementalAlterConfigOpSet, Value: new("-1")},
+		},
+	}}
+	resp, err := req.RequestWith(ctx, client)
+	if err == nil && len(resp.Resources) > 0 {
+		err = kerr.ErrorForCode(resp.Resources[0].ErrorCode)
+	}
+	if err != nil {
+		return fmt.Errorf("set log.retention.ms on the embedded broker: %w", err)
+	}
+	return nil
+}
