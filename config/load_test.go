@@ -142,6 +142,7 @@ func TestEveryKeyOutsideListsCanBeSetByEnvironment(t *testing.T) {
 		"dead_letters.enabled": "true", "dead_letters.topics": "a-dlq,b", "dead_letters.store": "postgres://db/x", "dead_letters.data_dir": "/x",
 		"dead_letters.retention": "7d", "dead_letters.replay_limit": "1", "dead_letters.mask": "authorization,*card*",
 		"dead_letters.alerts.webhook": "https://chat/x", "dead_letters.alerts.secret": "x", "dead_letters.alerts.rate": "100", "dead_letters.alerts.repeat": "1h",
+		"console.enabled": "false", "console.prefix": "/ops/scheduler", "console.hosts": "ops.example,b",
 		"http.listen": "localhost:1", "http.token": "x", "http.pprof": "true", "http.public_metrics": "true", "log.level": "warn", "log.format": "console", "shutdown.drain_timeout": "1s",
 	} {
 		t.Run(path, func(t *testing.T) {
@@ -158,7 +159,7 @@ func TestEveryKeyOutsideListsCanBeSetByEnvironment(t *testing.T) {
 			}
 		})
 	}
-	require.Len(t, settable(configType, ""), 84, "14 connection settings, 49 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
+	require.Len(t, settable(configType, ""), 87, "14 connection settings, 52 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
 }
 
 func TestASecretOfTheEnvironmentReplacesTheFilesOfTheConfiguration(t *testing.T) {
