@@ -46,6 +46,8 @@ type Change struct {
 	// Timeout limits each write, and each wait for the scheduler. Default: DefaultTimeout.
 	Timeout time.Duration
 	By      string // who asks, for the log
+	// Confirmed, if not nil, narrows the change to the records that an earlier plan has counted.
+	Confirmed *Extent
 }
 
 func (c *Change) validate(now time.Time) error {
@@ -79,9 +81,6 @@ type Plan struct {
 	scans  []scan // to find the same records again
 }
 
-// Change returns the change that was planned.
-func (p *Plan) Change() Change { return p.change }
-
 // Plan counts the records that a change applies to. It writes nothing.
 func (s *Service) Plan(ctx context.Context, c Change, tell Progress) (*Plan, error) {
 	if err := c.validate(time.Now()); err != nil {
@@ -93,6 +92,9 @@ func (s *Service) Plan(ctx context.Context, c Change, tell Progress) (*Plan, err
 	if err != nil {
 		return nil, err
 	}
+	if c.Confirmed != nil {
+		scans = c.Confirmed.narrow(scans)
+	}
 	if err := s.refuseOldMembers(ctx, c.Timeout); err != nil {
 		return nil, err
 	}
@@ -100,7 +102,7 @@ func (s *Service) Plan(ctx context.Context, c Change, tell Progress) (*Plan, err
 	err = s.withLog(func(log Log) error {
 		var mu sync.Mutex // guards plan
 		err := runAll(ctx, log, scans, s.capacity, s.parallel, tell, func(ctx context.Context, sc *scan) error {
-			again := scan{p: sc.p, filter: sc.filter, from: -1, offsets: sc.offsets}
+			again := scan{p: sc.p, filter: sc.filter, from: -1, offsets: sc.offsets, wants: sc.wants}
 			if sc.offsets != nil {
 				again.from = sc.from
 			}
@@ -130,6 +132,9 @@ func (s *Service) Plan(ctx context.Context, c Change, tell Progress) (*Plan, err
 	})
 	if err != nil {
 		return nil, err
+	}
+	if c.Confirmed != nil && plan.Matched > c.Confirmed.Matched { // The group's offsets were reset, for example.
+		return nil, invalidf("%d records match, but only %d were confirmed: preview the change again", plan.Matched, c.Confirmed.Matched)
 	}
 	plan.Basis = snap.describe()
 	return plan, nil

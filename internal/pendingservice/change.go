@@ -28,15 +28,9 @@ type Report struct {
 	Err     error // why the change stopped early
 }
 
-// Change plans a change and applies it at once. An error means that nothing was changed.
+// Change plans a change and applies it. An error means that nothing was changed.
 func (s *Service) Change(ctx context.Context, c Caller, change pending.Change) (*Report, error) {
-	return s.change(ctx, c, &change, func(ctx context.Context, service Pending) (*Report, error) {
-		plan, err := service.Plan(ctx, change, nil)
-		if err != nil {
-			return nil, err
-		}
-		return apply(ctx, service, plan, &results{})
-	})
+	return s.change(ctx, c, &change, &results{})
 }
 
 // Plan counts the records that a change applies to, for a person to confirm. It writes nothing. It
@@ -64,17 +58,15 @@ type Run struct {
 	err     error
 }
 
-// Start applies a plan in the background, so that neither a closed page nor a proxy's timeout ends it
+// Start is Change in the background, so that neither a closed page nor a proxy's timeout ends it
 // halfway. Close waits for it.
-func (s *Service) Start(c Caller, plan *pending.Plan) *Run {
+func (s *Service) Start(c Caller, change pending.Change) *Run {
 	ctx, stop := context.WithCancelCause(context.Background())
-	r, change := &Run{stop: stop, done: make(chan struct{})}, plan.Change()
+	r := &Run{stop: stop, done: make(chan struct{})}
 	go func() {
 		defer close(r.done)
 		defer stop(nil)
-		r.report, r.err = s.change(ctx, c, &change, func(ctx context.Context, service Pending) (*Report, error) {
-			return apply(ctx, service, plan, &r.results)
-		})
+		r.report, r.err = s.change(ctx, c, &change, &r.results)
 	}()
 	return r
 }
@@ -94,20 +86,23 @@ func (r *Run) Wait() (*Report, error) {
 	return r.report, r.err
 }
 
-func (s *Service) change(ctx context.Context, c Caller, change *pending.Change, use func(context.Context, Pending) (*Report, error)) (*Report, error) {
+func (s *Service) change(ctx context.Context, c Caller, change *pending.Change, kept *results) (*Report, error) {
+	use := func(ctx context.Context, service Pending) (*Report, error) {
+		plan, err := service.Plan(ctx, *change, nil)
+		if err != nil {
+			return nil, err
+		}
+		sum, err := service.Apply(ctx, plan, kept.add, nil)
+		if err != nil && kept.count.Load() == 0 {
+			return nil, err // every write has a result, so nothing was changed
+		}
+		report := &Report{Summary: sum, Plan: plan, Results: kept.list(), Err: classify(ctx, err)}
+		report.Omitted = kept.count.Load() - int64(len(report.Results))
+		return report, nil
+	}
 	return call[Pending, *Report]{
 		Caller: c, slots: s.changes, log: s.changeLog(c, change.By, change.DryRun), open: s.OpenPending, use: use, audit: logReport,
 	}.run(ctx, s)
-}
-
-func apply(ctx context.Context, service Pending, plan *pending.Plan, kept *results) (*Report, error) {
-	sum, err := service.Apply(ctx, plan, kept.add, nil)
-	if err != nil && kept.count.Load() == 0 {
-		return nil, err // every write has a result, so nothing was changed
-	}
-	report := &Report{Summary: sum, Plan: plan, Results: kept.list(), Err: classify(ctx, err)}
-	report.Omitted = kept.count.Load() - int64(len(report.Results))
-	return report, nil
 }
 
 // changeLog identifies a request. The services add the selection, with the mask rules applied.

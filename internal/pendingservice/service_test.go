@@ -45,6 +45,10 @@ func (f *fake) List(ctx context.Context, _ pending.Query, _ pending.Progress) (*
 	}
 }
 
+func (*fake) Plan(context.Context, pending.Change, pending.Progress) (*pending.Plan, error) {
+	return &pending.Plan{Matched: 2}, nil
+}
+
 func (*fake) Apply(ctx context.Context, _ *pending.Plan, report func(pending.Result), _ pending.Progress) (pending.Summary, error) {
 	report(pending.Result{Outcome: pending.Cancelled})
 	<-ctx.Done()
@@ -123,7 +127,7 @@ func TestBackgroundChangeReportsWhatItDidWhenStopped(t *testing.T) {
 		s, _, logs := newFake()
 		stops := []func(*Run){(*Run).Stop, func(*Run) { require.NoError(t, s.Close(t.Context())) }}
 		for i, why := range []error{ErrInterrupted, ErrStopping} {
-			run := s.Start(person, &pending.Plan{})
+			run := s.Start(person, pending.Change{})
 			synctest.Wait()
 			require.EqualValues(t, 1, run.Count())
 			stops[i](run)

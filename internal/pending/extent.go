@@ -1,0 +1,84 @@
+package pending
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"delay-scheduler/delay"
+)
+
+// Extent is where the records of a plan are. With it, another process can plan the same change again
+// and find no record that the first plan did not count.
+type Extent struct {
+	Matched int64
+	ranges  []offsetRange // at most one for each partition
+}
+
+type offsetRange struct {
+	from  delay.Position
+	below int64
+}
+
+// Extent returns the plan's count, and the offsets that it has read from each partition with a match.
+func (p *Plan) Extent() *Extent {
+	x := &Extent{Matched: p.Matched}
+	for i := range p.scans {
+		sc := &p.scans[i]
+		x.ranges = append(x.ranges, offsetRange{sc.p.position(sc.from), sc.p.end})
+	}
+	slices.SortFunc(x.ranges, compareRanges)
+	return x
+}
+
+func compareRanges(a, b offsetRange) int {
+	return cmp.Or(cmp.Compare(a.from.Topic, b.from.Topic), cmp.Compare(a.from.Partition, b.from.Partition))
+}
+
+// String returns a text such as "12,orders-delay/0/5:100".
+func (x *Extent) String() string {
+	parts := []string{strconv.FormatInt(x.Matched, 10)}
+	for _, r := range x.ranges {
+		parts = append(parts, fmt.Sprintf("%s:%d", r.from, r.below))
+	}
+	return strings.Join(parts, ",")
+}
+
+// ParseExtent reads what String has written.
+func ParseExtent(text string) (*Extent, error) {
+	parts, x := strings.Split(text, ","), &Extent{}
+	x.Matched, _ = strconv.ParseInt(parts[0], 10, 64) // the round trip below finds every error
+	valid := x.Matched >= 0
+	for i, part := range parts[1:] {
+		var r offsetRange
+		from, below, _ := strings.Cut(part, ":")
+		r.from, _ = delay.ParsePosition(from)
+		r.below, _ = strconv.ParseInt(below, 10, 64)
+		valid = valid && !r.from.IsZero() && r.from.Offset >= 0 && (i == 0 || compareRanges(x.ranges[i-1], r) < 0)
+		x.ranges = append(x.ranges, r)
+	}
+	if !valid || x.String() != text {
+		return nil, invalidf("the confirmed records %.80q are not valid: preview the change again", text)
+	}
+	return x, nil
+}
+
+// narrow keeps the scans to the extent. They still read to the end of the log, for later cancels.
+func (x *Extent) narrow(scans []*scan) (kept []*scan) {
+	for _, sc := range scans {
+		i, found := slices.BinarySearchFunc(x.ranges, offsetRange{from: sc.p.position(0)}, compareRanges)
+		if !found {
+			continue
+		}
+		r := x.ranges[i]
+		if sc.offsets == nil {
+			sc.from, sc.wants = max(sc.from, r.from.Offset), func(e entry, _ string) bool { return e.offset < r.below }
+		} else if sc.offsets = slices.DeleteFunc(sc.offsets, func(at int64) bool { return at >= r.below }); len(sc.offsets) == 0 {
+			continue
+		}
+		kept = append(kept, sc)
+	}
+	return kept
+}
