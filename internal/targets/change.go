@@ -135,7 +135,7 @@ func (s *Service) prepareTopic(ctx context.Context) error {
 // change writes a pause, or with nil a resume. It writes even if the state is the same, so that
 // repeating a command asks the members to confirm again.
 func (s *Service) change(ctx context.Context, r Request, pause *state.Pause) (Change, error) {
-	exists, err := s.topics(ctx)
+	exists, err := existingTopics(ctx, s.topic.Admin)
 	if err != nil {
 		return Change{}, err
 	}

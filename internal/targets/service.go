@@ -18,10 +18,15 @@ import (
 // Service lists, pauses and resumes targets. It needs no running scheduler and is safe for
 // concurrent use.
 type Service struct {
+	catalog
+	topic state.Topic
+	log   *zap.Logger
+}
+
+// catalog is what the configuration says about targets.
+type catalog struct {
 	config  *config.Config
 	sources *setup.Sources
-	topic   state.Topic
-	log     *zap.Logger
 }
 
 // NewService does not connect yet. It logs every change.
@@ -36,7 +41,7 @@ func NewService(c *config.Config, log *zap.Logger) (*Service, error) {
 		return nil, err
 	}
 	log = log.Named("targets")
-	return &Service{config: c, sources: sources, log: log, topic: state.Topic{Name: c.StateTopic(), Cluster: cluster, Admin: admin, Log: log}}, nil
+	return &Service{catalog: catalog{c, sources}, log: log, topic: state.Topic{Name: c.StateTopic(), Cluster: cluster, Admin: admin, Log: log}}, nil
 }
 
 // Ping checks that a broker answers.
@@ -68,7 +73,7 @@ type List struct {
 // Producers may name others.
 func (s *Service) List(ctx context.Context) (List, error) {
 	list := List{StateTopic: s.topic.Name, Targets: []Target{}}
-	exists, err := s.topics(ctx)
+	exists, err := existingTopics(ctx, s.topic.Admin)
 	if err != nil {
 		return list, err
 	}
@@ -79,46 +84,56 @@ func (s *Service) List(ctx context.Context) (List, error) {
 	case err != nil && !errors.Is(err, kafka.ErrUnknownTopic):
 		return list, err
 	}
-	names := slices.Collect(maps.Keys(pauses))
+	list.Targets = s.targets(exists, pauses, nil)
+	return list, nil
+}
+
+// targets describes the known targets and those in also, by name.
+func (c catalog) targets(exists map[string]bool, pauses state.Pauses, also []string) []Target {
+	names := slices.AppendSeq(slices.Clone(also), maps.Keys(pauses))
 	for name := range exists {
-		if s.sources.IsSource(name) {
-			if business := s.sources.Of(name).Rules.Business(name); exists[business] && s.permitted(business) {
+		if c.sources.IsSource(name) {
+			if business := c.sources.Of(name).Rules.Business(name); exists[business] && c.permitted(business) {
 				names = append(names, business)
 			}
 		}
-		if s.config.Targets.LimitFor(name) >= 0 && s.permitted(name) {
+		if c.config.Targets.LimitFor(name) >= 0 && c.permitted(name) {
 			names = append(names, name)
 		}
 	}
 	slices.Sort(names)
+	all := []Target{}
 	for _, name := range slices.Compact(names) {
-		list.Targets = append(list.Targets, s.target(name, exists[name], pauses))
+		all = append(all, c.target(name, exists[name], pauses))
 	}
-	return list, nil
+	return all
 }
 
-func (s *Service) target(name string, exists bool, pauses state.Pauses) Target {
+func (c catalog) target(name string, exists bool, pauses state.Pauses) Target {
 	t := Target{Name: name, Exists: exists}
 	if p, ok := pauses[name]; ok {
 		t.Paused, t.Pause = true, &p
 	}
-	if i := s.config.Targets.LimitFor(name); i >= 0 {
-		t.Rate = s.config.Targets.Limits[i].Rate
+	if i := c.config.Targets.LimitFor(name); i >= 0 {
+		t.Rate = c.config.Targets.Limits[i].Rate
 	}
 	return t
 }
 
-// topics lists all topics, since a broker may create one that it is asked about by name.
-func (s *Service) topics(ctx context.Context) (map[string]bool, error) {
-	topics, err := s.topic.Admin.Topics(ctx)
+// permitted reports whether any source may send to a topic.
+func (c catalog) permitted(target string) bool {
+	return slices.ContainsFunc(c.sources.Rules(), func(r *delay.Rules) bool { return r.Refuses(target) == "" })
+}
+
+// existingTopics lists all topics, since a broker may create one that it is asked about by name.
+func existingTopics(ctx context.Context, admin *kafka.Admin) (map[string]bool, error) {
+	topics, err := admin.Topics(ctx)
+	if err != nil {
+		return nil, err
+	}
 	exists := map[string]bool{}
 	for _, t := range topics {
 		exists[t.Name] = true
 	}
-	return exists, err
-}
-
-// permitted reports whether any source may send to a topic.
-func (s *Service) permitted(target string) bool {
-	return slices.ContainsFunc(s.sources.Rules(), func(r *delay.Rules) bool { return r.Refuses(target) == "" })
+	return exists, nil
 }
