@@ -1,0 +1,91 @@
+// Package duechart turns a forecast into the chart of what falls due. Each bar links to its records.
+package duechart
+
+import (
+	"maps"
+	"net/url"
+	"slices"
+	"time"
+
+	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/figures"
+)
+
+// The URL parameters that a chart reads and writes.
+const (
+	RangeParameter  = "range"
+	FromParameter   = "due_from"
+	BeforeParameter = "due_before"
+)
+
+// span is one of the ranges, in the order of Forecast.Ranges.
+type span struct {
+	name, title  string
+	label, tick  string // time layouts
+	stepsPerTick int
+}
+
+var spans = []span{
+	{"minute", "Minute", "15:04:05", "15:04:05", 15},
+	{"hour", "Hour", "15:04", "15:04", 15},
+	{"day", "Day", "Jan 2 15:04", "15:04", 6},
+	{"month", "Month", "Jan 2", "Jan 2", 7},
+}
+
+// View is a chart with what a page shows around it.
+type View struct {
+	Chart web.Chart
+	Tabs  []Tab
+	Range string // minute, hour, day or month
+	// Due, Total and Later count the records before, in and after the range.
+	Due, Total, Later int
+	Estimated         bool
+}
+
+// Tab selects a range on the same page.
+type Tab struct {
+	Label, Link string
+	Current     bool
+}
+
+// New returns the chart for a page, which is given by its route and its parameters. The parameter
+// "range" selects the range; the default is the hour. Tabs and bars keep the other parameters.
+func New(f *figures.Forecast, route string, query url.Values) View {
+	const hour = 1
+	at := slices.IndexFunc(spans, func(s span) bool { return s.name == query.Get(RangeParameter) })
+	if at < 0 {
+		at = hour
+	}
+	s, r := spans[at], f.Ranges()[at]
+	v := View{
+		Chart: web.Chart{Label: "Records due in the next " + s.name, Unit: "record"},
+		Range: s.name, Due: f.Due, Total: r.Total(), Later: r.Later, Estimated: r.Estimated,
+	}
+	for i, other := range spans {
+		v.Tabs = append(v.Tabs, Tab{Label: other.title, Link: link(route, query, url.Values{RangeParameter: {other.name}}), Current: i == at})
+	}
+	for i, count := range r.Counts {
+		from, before := r.Bounds(i)
+		end := before.Format(time.RFC3339)
+		bar := web.Bar{Count: int64(count), Label: from.Format(s.label) + " to " + before.Format(s.label) + " UTC", Selected: query.Get(BeforeParameter) == end}
+		// A tick in the last steps would not fit.
+		if step := from.Unix() / int64(r.Step/time.Second); step%int64(s.stepsPerTick) == 0 && i < len(r.Counts)*7/8 {
+			bar.Tick = from.Format(s.tick)
+		}
+		selected, _ := time.Parse(time.RFC3339, query.Get(FromParameter))
+		bar.Selected = bar.Selected && !selected.Before(from)
+		if i == 0 { // The first step leaves out what is due already.
+			from = f.At
+		}
+		bar.Link = link(string(web.Pending), query, url.Values{FromParameter: {from.Format(time.RFC3339)}, BeforeParameter: {end}, RangeParameter: {s.name}})
+		v.Chart.Bars = append(v.Chart.Bars, bar)
+	}
+	return v
+}
+
+func link(route string, query, changes url.Values) string {
+	all := url.Values{}
+	maps.Copy(all, query)
+	maps.Copy(all, changes)
+	return web.LinkQuery(route, all)
+}
