@@ -20,7 +20,7 @@ import (
 type DevOptions struct {
 	Data    string   // directory of the broker's data and the incident store
 	Listen  string   // address of the broker
-	HTTP    string   // address of health, metrics and status
+	HTTP    string   // address of the console, health, metrics and status
 	Topics  []string // made at the start, beside those that are always there
 	Version string
 	// Set overrides configuration keys, by path. Listen and HTTP set the two addresses.
@@ -67,14 +67,23 @@ func (o DevOptions) Config() (*config.Config, error) {
 		"log.format":             "console",
 	}
 	if o.Data != "" {
-		settings["dead_letters.enabled"], settings["dead_letters.data_dir"] = "true", o.Data
+		settings["dead_letters.enabled"] = "true"
+	}
+	if o.Sample {
+		settings["log.level"] = "error" // The sample's error groups would push the login link off the screen.
 	}
 	maps.Copy(settings, o.Set)
 	c, err := config.Overridden(settings)
-	if err == nil && o.Sample {
+	if err != nil {
+		return nil, err
+	}
+	if _, set := o.Set["dead_letters.data_dir"]; !set && o.Data != "" {
+		c.DeadLetters.DataDir = o.Data // Not an override, in which ${NAME} would be expanded.
+	}
+	if o.Sample {
 		sample.Configure(c)
 	}
-	return c, err
+	return c, nil
 }
 
 // NewDev starts the broker and binds all addresses. Run must follow.
@@ -92,7 +101,11 @@ func NewDev(o DevOptions, log *zap.Logger) (*Dev, error) {
 		d.sample = &sample.Options{Broker: broker.Addr(), Checkpoint: o.file(devCheckpointFile), Log: log.Named("sample")}
 	}
 	c.Kafka.Brokers, c.HTTP.Listen = []string{broker.Addr()}, o.HTTP
-	if d.app, err = (&App{config: c, version: o.Version, log: log, skipPreflight: true}).open(); err != nil {
+	d.app = &App{config: c, version: o.Version, log: log, skipPreflight: true}
+	if d.app.consoleToken, err = devConsoleToken(c, o.file(devTokenFile)); err != nil {
+		return nil, errors.Join(err, broker.Close())
+	}
+	if _, err := d.app.open(); err != nil {
 		return nil, errors.Join(devHTTPError(o.HTTP, err), broker.Close())
 	}
 	if err := writeDevConfig(d.configFile, *c, d.HTTP()); err != nil {

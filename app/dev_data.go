@@ -12,6 +12,7 @@ import (
 // Files that dev keeps in its data directory, beside those of the broker and the incident store.
 const (
 	devConfigFile     = "dev-config.yaml"
+	devTokenFile      = "console-token"
 	devCheckpointFile = "sample-checkpoint"
 )
 

@@ -50,7 +50,7 @@ rate limit. It uses a separate data directory. With --data, it adds its records 
 	c.Flags().StringVar(&o.Listen, "listen", "127.0.0.1:9092", "broker listen address; port 0 picks a free port")
 	c.Flags().StringVar(&o.HTTP, "http", "127.0.0.1:8080", "listen address for the console, health, metrics and status; port 0 picks a free port")
 	c.Flags().StringArrayVar(&o.Topics, "topic", nil, "additional topic to create (repeatable)")
-	c.Flags().StringVar(&logLevel, "log-level", "warn", "debug, info, warn or error")
+	c.Flags().StringVar(&logLevel, "log-level", "warn", "debug, info, warn or error; with --sample the default is error")
 	set = config.AddSetFlag(c.Flags())
 	command.Choices(c, "log-level", "debug", "info", "warn", "error")
 	return c

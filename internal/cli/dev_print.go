@@ -21,6 +21,14 @@ func printDev(out io.Writer, d *app.Dev, o app.DevOptions, cfg *config.Config) {
 	}
 	field := func(name, value string) { fmt.Fprintf(w, "  %-7s %s\n", name, value) }
 	fmt.Fprintln(w, "ready")
+	console, login := d.Console()
+	switch {
+	case login != "":
+		field("console", console)
+		field("login", login)
+	case console != "":
+		field("console", console+" (log in with your token)")
+	}
 	field("broker", d.Brokers())
 	field("status", "http://"+d.HTTP()+"/v1/status")
 	field("data", o.Data)
@@ -29,12 +37,13 @@ func printDev(out io.Writer, d *app.Dev, o app.DevOptions, cfg *config.Config) {
 
 	// Use the invoked path, so that the examples work if the binary is not in PATH.
 	self, file := command.ShellQuote(os.Args[0]), command.ShellQuote(d.ConfigFile())
-	if o.Sample {
-		fmt.Fprint(w, sampleSteps)
-	} else {
+	switch {
+	case !o.Sample:
 		printDevExamples(w, d, self)
+	case console != "":
+		fmt.Fprint(w, sampleSteps)
 	}
-	fmt.Fprintf(w, "\nCommands see the same state as the console if you pass the configuration of dev:\n\n  %s pending stats -c %s\n", self, file)
+	fmt.Fprintf(w, "\nPass the configuration of dev to commands that find or change records:\n\n  %s pending stats -c %s\n", self, file)
 	if cfg.DeadLetters.Enabled {
 		fmt.Fprintf(w, "  %s dlq groups -c %s\n", self, file)
 	}
@@ -42,7 +51,7 @@ func printDev(out io.Writer, d *app.Dev, o app.DevOptions, cfg *config.Config) {
 }
 
 const sampleSteps = `
-A sample shop is writing orders, payments, emails and subscriptions. Try these in the console:
+A sample shop is writing orders, payments, emails and subscriptions. Log in and try these:
 
   Pending       Find an order by its key, and cancel it.
   Targets       Pause payments, watch its backlog grow, and resume it. newsletter has a rate limit.

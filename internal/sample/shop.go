@@ -10,10 +10,10 @@ import (
 const (
 	// closeAfter is how long an order may stay unpaid.
 	closeAfter = 45 * time.Minute
-	// campaignEvery is a little more than a campaign takes at newsletterRate, so the target nearly
-	// always has a backlog that never grows.
-	campaignEvery = 2 * time.Minute
-	campaignSize  = 220
+	// A batch of newsletters takes a little less than batchEvery at newsletterRate, so the target
+	// nearly always has a backlog. It is small, because a wait for a rate limit counts as lateness.
+	batchEvery = 6 * time.Second
+	batchSize  = 5
 )
 
 // streams is all traffic of the shop. Long delays go to topics with little traffic, because a search
@@ -23,7 +23,7 @@ var streams = []stream{
 	{"payment", time.Second, 2 * time.Minute, waves(0.3, 40*time.Second, 7*time.Minute), capturePayment},
 	{"cart reminder", 40 * time.Second, 20 * time.Hour, waves(0.05, day, 5*time.Hour), remindOfCart},
 	{"renewal", 3 * time.Minute, 30 * day, waves(0.05, day, 7*day), renewSubscription},
-	{"campaign", campaignEvery, campaignEvery, always, sendCampaign},
+	{"newsletter", batchEvery, 2 * batchEvery, always, sendNewsletters},
 
 	{"gateway unavailable", 10 * time.Second, liveWithin, always, failing(gatewayUnavailable, payment)},
 	{"gateway timeout", 20 * time.Second, day, bursts(40*time.Minute, 7*time.Hour, 0.02), failing(gatewayTimeout, payment)},
@@ -74,15 +74,12 @@ func renewSubscription(e *event) {
 	e.schedule(subscriptions, after, with(renewal(e, plan), delay.HeaderDelayName, fmt.Sprintf("renew-subscription-%d", e.id)))
 }
 
-// sendCampaign sends a newsletter to many customers at once. Campaigns start at equal intervals, so
-// they never overlap. A catch-up sends the rest of the current one, so that the rate limit has a
-// backlog from the start.
-func sendCampaign(e *event) {
-	e.at = e.at.Truncate(campaignEvery)
-	since := e.now.Sub(e.at)
-	for range campaignSize - int(since.Seconds())*newsletterRate {
+// sendNewsletters schedules a batch. Batches fall due at equal intervals, so they never overlap.
+func sendNewsletters(e *event) {
+	after := e.at.Truncate(batchEvery).Add(2 * batchEvery).Sub(e.at)
+	for range batchSize {
 		customer := e.customer()
-		e.schedule(emails, since+time.Second, record(newsletter, customer, `{"campaign_id":"campaign-%d","to":"%s@example.com"}`, e.id, customer))
+		e.schedule(emails, after, record(newsletter, customer, `{"template":"newsletter","to":"%s@example.com"}`, customer))
 	}
 }
 

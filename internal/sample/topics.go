@@ -21,8 +21,8 @@ const (
 )
 
 const (
-	// newsletterRate is the limit in records a second. A campaign takes minutes at this rate.
-	newsletterRate = 2
+	// newsletterRate is the limit in records a second.
+	newsletterRate = 1
 	// maskedField is the JSON field of a payment that dead_letters.mask hides.
 	maskedField = "card_number"
 	// segmentBytes is small because retention frees disk only in whole segments.

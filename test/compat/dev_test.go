@@ -3,8 +3,11 @@
 package compat
 
 import (
+	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 type endpoint string
@@ -34,7 +37,15 @@ func TestDevDirectoryIsReadWhole(t *testing.T) {
 			d.requireDelivered(d.name, append(want, d.wave("after", 1)...))
 			d.requireDelivered("orders-dlq", []string{"malformed"})
 			await(t, "pending records", 1, s.pending)
+			s.awaitIncidents(1) // The release had no store.
+			listed := current.run(t, "dlq", "list", "-c", filepath.Join(data, "dev-config.yaml"))
+			require.Contains(t, listed, "MALFORMED_HEADER")
 			s.requireMetadataAccepted()
+			s.stop()
+
+			// The files that dev has added do not prevent a rollback.
+			s = serve(t, release, addr, args...)
+			await(t, "pending records after a rollback", 1, s.pending)
 			s.stop()
 		})
 	}

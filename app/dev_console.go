@@ -1,0 +1,57 @@
+package app
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"os"
+	"strings"
+
+	"delay-scheduler/config"
+)
+
+// devConsoleToken returns the token that logs in to the console of dev, or "" if none is needed.
+// It is stored at path, if there is one, so that browsers stay logged in after a restart.
+func devConsoleToken(c *config.Config, path string) (string, error) {
+	if !c.Console.Enabled || c.HTTP.Guarded() {
+		return "", nil
+	}
+	if path == "" {
+		return rand.Text(), nil
+	}
+	stored, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return "", fmt.Errorf("read the console's token: %w: delete the file to get a new token", err)
+	}
+	if token := strings.TrimSpace(string(stored)); token != "" {
+		return token, nil
+	}
+	token := rand.Text()
+	if err := os.WriteFile(path, []byte(token+"\n"), 0o600); err != nil {
+		return "", fmt.Errorf("store the console's token: %w", err)
+	}
+	return token, nil
+}
+
+// Console returns the URL of the web console and a link that logs in to it. Both are empty if the
+// console is disabled. The link is empty if a token is configured, because it would reveal that.
+func (d *Dev) Console() (address, login string) {
+	c := d.app.config
+	if !c.Console.Enabled {
+		return "", ""
+	}
+	u := url.URL{Scheme: "http", Host: d.HTTP(), Path: c.Console.Prefix + "/ui/"}
+	if c.HTTP.TLS.Enabled() {
+		u.Scheme = "https"
+	}
+	// Browsers refuse the address that stands for every interface.
+	if host, port, err := net.SplitHostPort(u.Host); err == nil && net.ParseIP(host).IsUnspecified() {
+		u.Host = net.JoinHostPort("127.0.0.1", port)
+	}
+	if token := d.app.consoleToken; token != "" {
+		login = u.String() + "login#token=" + strings.ReplaceAll(url.QueryEscape(token), "+", "%20")
+	}
+	return u.String(), login
+}
