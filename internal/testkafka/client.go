@@ -134,7 +134,8 @@ func Committed(t testing.TB, e Endpoint, group, topic string) map[int32]Commit {
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), clientPatience)
 	defer cancel()
-	offsets, err := kadm.NewClient(client).FetchOffsets(ctx, group)
+	// Without RequireStable, a new coordinator answers from before the last commits.
+	offsets, err := kadm.NewClient(client).FetchOffsets(kadm.RequireStable(ctx), group)
 	if errors.Is(err, kerr.GroupIDNotFound) { // The embedded broker's way to say that there are none.
 		return map[int32]Commit{}
 	}

@@ -136,16 +136,21 @@ func testPlacement(t *testing.T, nodes Nodes) {
 
 func testCoordinatorMoves(t *testing.T, nodes Nodes) {
 	topic, group := onePerNode(t, nodes), UniqueName(t)
-	offsets := make(kadm.Offsets)
-	offsets.AddOffset(topic, 0, 5, -1)
-	require.NoError(t, Admin(t, nodes).CommitAllOffsets(t.Context(), group, offsets))
+	commit := func(partition int32, offset int64) error {
+		offsets := make(kadm.Offsets)
+		offsets.AddOffset(topic, partition, offset, -1)
+		return Admin(t, nodes).CommitAllOffsets(t.Context(), group, offsets)
+	}
+	require.NoError(t, commit(0, 5))
 	before := nodes.Coordinator(group)
 	require.GreaterOrEqual(t, before, int32(0))
 
 	nodes.MoveCoordinator(group)
 
 	require.NotEqual(t, before, nodes.Coordinator(group))
-	require.Eventually(t, func() bool { return Committed(t, nodes, group, topic)[0].Offset == 5 }, clientPatience, pollPause)
+	// A coordinator that misses a high watermark update while it loads lags until its next write.
+	require.Eventually(t, func() bool { return commit(1, 7) == nil }, clientPatience, pollPause)
+	require.Equal(t, map[int32]Commit{0: {Offset: 5}, 1: {Offset: 7}}, Committed(t, nodes, group, topic))
 }
 
 func testFrozenNode(t *testing.T, nodes Nodes) {
