@@ -10,10 +10,10 @@ import (
 const (
 	// closeAfter is how long an order may stay unpaid.
 	closeAfter = 45 * time.Minute
-	// A batch of newsletters takes a little less than batchEvery at newsletterRate, so the target
-	// nearly always has a backlog. It is small, because a wait for a rate limit counts as lateness.
+	// A batch of newsletters takes most of batchEvery at newsletterRate, so the target
+	// often has a backlog. It is small, because a wait for a rate limit counts as lateness.
 	batchEvery = 6 * time.Second
-	batchSize  = 5
+	batchSize  = 4
 )
 
 // streams is all traffic of the shop. Long delays go to topics with little traffic, because a search
