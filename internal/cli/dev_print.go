@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/app"
 	"delay-scheduler/config"
 	"delay-scheduler/devbroker"
-	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/notation"
 )
 
 // printDev prints the addresses and example commands.
@@ -36,7 +36,7 @@ func printDev(out io.Writer, d *app.Dev, o app.DevOptions, cfg *config.Config) {
 	field("note", devbroker.Notice)
 
 	// Use the invoked path, so that the examples work if the binary is not in PATH.
-	self, file := command.ShellQuote(os.Args[0]), command.ShellQuote(d.ConfigFile())
+	self, file := notation.ShellQuote(os.Args[0]), notation.ShellQuote(d.ConfigFile())
 	switch {
 	case !o.Sample:
 		printDevExamples(w, d, self)

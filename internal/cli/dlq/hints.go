@@ -9,6 +9,7 @@ import (
 	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
+	"delay-scheduler/internal/notation"
 )
 
 // backendFlagNames are the flags that suggested commands inherit.
@@ -23,7 +24,7 @@ func (d *backendFlags) commandLine(words ...string) string {
 		}
 	}
 	for i := range words {
-		words[i] = command.ShellQuote(words[i])
+		words[i] = notation.ShellQuote(words[i])
 	}
 	return strings.Join(words, " ")
 }
