@@ -1,5 +1,5 @@
 // Package cached shares the result of a slow read among the viewers of a page. It reads only while
-// somebody asks, one read at a time, and never makes a caller wait.
+// somebody asks, one read at a time, and a slow read delays no caller for long.
 package cached
 
 import (
@@ -30,7 +30,7 @@ type Value[T any] struct {
 
 	mu      sync.Mutex // guards what follows
 	last    Result[T]
-	reading bool
+	reading chan struct{} // closed when the read ends; nil: none is under way
 }
 
 // New returns a Value that reads at most once an interval. Nothing is read until Run is called.
@@ -41,16 +41,37 @@ func New[T any](interval, timeout time.Duration, read func(context.Context) (T, 
 // Get returns the latest result and starts a read if one is due. A result that nobody has kept up
 // to date is dropped, so that the first viewer in hours does not take it for current.
 func (v *Value[T]) Get() Result[T] {
+	last, _ := v.get()
+	return last
+}
+
+// Await is Get, but waits a while for the read that is under way.
+func (v *Value[T]) Await(ctx context.Context, limit time.Duration) Result[T] {
+	last, reading := v.get()
+	if reading == nil {
+		return last
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	select {
+	case <-reading:
+		return v.Get()
+	case <-ctx.Done():
+		return last
+	}
+}
+
+func (v *Value[T]) get() (Result[T], <-chan struct{}) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if age := time.Since(v.last.At); age >= v.interval && !v.reading {
+	if age := time.Since(v.last.At); age >= v.interval && v.reading == nil {
 		if age > v.interval+unwatched {
 			v.last = Result[T]{}
 		}
-		v.reading = true
+		v.reading = make(chan struct{})
 		v.wake <- struct{}{} // has room, because only the end of a read resets reading
 	}
-	return v.last
+	return v.last, v.reading
 }
 
 // Run reads on demand until ctx ends.
@@ -69,7 +90,8 @@ func (v *Value[T]) Run(ctx context.Context) {
 			result.Value = value
 		}
 		v.mu.Lock()
-		v.last, v.reading = result, false
+		close(v.reading)
+		v.last, v.reading = result, nil
 		v.mu.Unlock()
 	}
 }

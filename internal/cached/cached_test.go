@@ -57,3 +57,21 @@ func TestReadThatHangsEndsInAnErrorWithoutTheOldValue(t *testing.T) {
 		require.Equal(t, 2, reads)
 	})
 }
+
+func TestAwaitWaitsOnlyForAQuickRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		takes := 10 * time.Millisecond
+		v := New(time.Second, time.Minute, func(ctx context.Context) (time.Duration, error) {
+			wait.Sleep(ctx, takes)
+			return takes, nil
+		})
+		go v.Run(t.Context())
+		require.Equal(t, takes, v.Await(t.Context(), 50*time.Millisecond).Value)
+
+		wait.Sleep(t.Context(), time.Second)
+		takes = 5 * time.Second
+		began := time.Now()
+		require.Equal(t, 10*time.Millisecond, v.Await(t.Context(), 50*time.Millisecond).Value)
+		require.Equal(t, 50*time.Millisecond, time.Since(began))
+	})
+}

@@ -62,6 +62,7 @@ type Set struct {
 	preflight *preflightMonitor
 	retention *retentionMonitor
 	group     *groupMonitor
+	history   pendingHistory
 }
 
 // New creates the monitors and registers their metrics.
@@ -101,6 +102,7 @@ func (s *Set) Run(ctx context.Context, skipPreflight bool) {
 			run(ctx, admin)
 		})
 	}
+	running.Go(func() { s.history.run(ctx, s.o.Scheduler.Partitions) })
 	start(s.retention.run)
 	start(s.group.search)
 	start(func(ctx context.Context, a *kafka.Admin) { s.group.watch(ctx, a, s.o.Members) })
@@ -114,6 +116,9 @@ func (s *Set) Run(ctx context.Context, skipPreflight bool) {
 	}
 	running.Wait()
 }
+
+// PendingHistory returns the pending records of the last ten minutes, oldest sample first.
+func (s *Set) PendingHistory() []int { return s.history.get() }
 
 // Check returns the latest check of the cluster.
 func (s *Set) Check() Check { return s.preflight.report() }

@@ -15,22 +15,18 @@ const maxRateSpan = time.Minute
 // Survey reads the offsets of every business topic's stages, whoever owns their partitions. It
 // reads no records. One goroutine owns it.
 type Survey struct {
-	sources *setup.Sources
-	ends    map[string]int64 // by topic, from the last read
-	readAt  time.Time
+	ends   map[string]int64 // by topic, from the last read
+	readAt time.Time
 }
-
-// NewSurvey returns a survey that has read nothing yet.
-func NewSurvey(sources *setup.Sources) *Survey { return &Survey{sources: sources} }
 
 // Read returns the stages without the pending records of sources. From the second read on they
 // have a Rate.
-func (v *Survey) Read(ctx context.Context, admin *kafka.Admin) ([]Stage, error) {
+func (v *Survey) Read(ctx context.Context, admin *kafka.Admin, sources *setup.Sources) ([]Stage, error) {
 	topics, err := admin.Topics(ctx)
 	if err != nil {
 		return nil, err
 	}
-	stages := find(v.sources, inspect.TopicNames(topics))
+	stages := find(sources, inspect.TopicNames(topics))
 	now := time.Now()
 	if _, err := readOffsets(ctx, admin, stages, redeliveryGroups(stages)); err != nil {
 		return nil, err

@@ -8,7 +8,7 @@ import (
 )
 
 func TestRateNeedsARecentEarlierEndOffset(t *testing.T) {
-	v, now := NewSurvey(nil), time.Now()
+	v, now := &Survey{}, time.Now()
 	rate := func(after time.Duration, end *int64) *float64 {
 		now = now.Add(after)
 		stages := []Stage{{Topic: "orders", EndOffset: end}}
