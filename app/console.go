@@ -8,8 +8,10 @@ import (
 // consoleOptions connects the console to the services of this process.
 func (a *App) consoleOptions() console.Options {
 	return console.Options{
-		Config: a.config,
-		Web:    a.consoleAccess(),
+		Config:   a.config,
+		Web:      a.consoleAccess(),
+		Overview: a.observer,
+		Cluster:  a.observer,
 	}
 }
 

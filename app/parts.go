@@ -29,6 +29,7 @@ type parts struct {
 	scheduler *scheduler.Scheduler
 	group     *kafka.Group
 	monitors  *monitor.Set
+	members   *monitor.Members
 	targets   *targets.Member
 	joined    atomic.Bool // it has been a member at least once
 }
@@ -78,13 +79,13 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 	}
 	closers.AddFunc("state topic", admin.Close)
 	retention := monitor.NewRetentionCache()
-	members := monitor.NewMembers(c, func() kafka.Status { return p.group.Status() })
-	p.targets = targets.NewMember(c, cluster, admin, members, log)
+	p.members = monitor.NewMembers(c, func() kafka.Status { return p.group.Status() })
+	p.targets = targets.NewMember(c, cluster, admin, p.members, log)
 	reg.MustRegister(p.targets)
 	p.scheduler, err = scheduler.New(scheduler.Options{
 		CommitInterval: c.Commit.Interval, MetadataLimit: c.Commit.MetadataLimit,
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout,
-		Source: p.sources.Of, Retention: retention.Of, Upgraded: members.Upgraded,
+		Source: p.sources.Of, Retention: retention.Of, Upgraded: p.members.Upgraded,
 	}, scheduler.Parts{
 		Log: fetcher, Recaller: fetcher, Outlet: outlet{p.forwarder}, Budget: p.budget, Clock: clock, Witness: brokerClock,
 		Limiter: p.targets.Limiter,
@@ -103,7 +104,7 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 		return nil, err
 	}
 	p.monitors = monitor.New(monitor.Options{
-		Config: c, Sources: p.sources, Retention: retention, Members: members, AnyPaused: func() bool { return len(p.targets.Pauses()) > 0 },
+		Config: c, Sources: p.sources, Retention: retention, Members: p.members, AnyPaused: func() bool { return len(p.targets.Pauses()) > 0 },
 		Scheduler: p.scheduler, Membership: p.group.Status, DecisionGroup: DecisionGroup(c),
 	}, log, reg)
 	return p, nil

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/console/cluster"
+	"delay-scheduler/internal/console/overview"
 	"delay-scheduler/internal/console/web"
 )
 
@@ -14,12 +16,17 @@ const directory = "/ui/"
 
 // Options are the access rules and the services of a console.
 type Options struct {
-	Config *config.Config
-	Web    web.Options
+	Config   *config.Config
+	Web      web.Options
+	Overview overview.Process
+	Cluster  cluster.Process
 }
 
 func (o *Options) routes() []web.Route {
-	return slices.Concat[[]web.Route]()
+	return slices.Concat(
+		overview.Routes(o.Overview),
+		cluster.Routes(o.Cluster, o.Config),
+	)
 }
 
 // Wrap serves the console, which has its own login, and passes all other requests to next.

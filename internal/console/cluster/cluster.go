@@ -1,0 +1,162 @@
+// Package cluster is the console's page of members, partitions, holds and checks. It keeps no state.
+package cluster
+
+import (
+	"context"
+	"embed"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"delay-scheduler/config"
+	"delay-scheduler/internal/cached"
+	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/inspect"
+	"delay-scheduler/internal/monitor"
+	"delay-scheduler/preflight"
+	"delay-scheduler/scheduler"
+)
+
+//go:embed cluster.html
+var files embed.FS
+
+var pageTemplate = web.NewTemplate(files, "cluster.html")
+
+// maxFindings bounds each list of findings. Every topic has several.
+const maxFindings = 50
+
+// State is the group as Kafka last described it, and what this process knows itself.
+type State struct {
+	Now     time.Time
+	Kafka   monitor.Contact
+	Group   cached.Result[inspect.Assignment]
+	Local   *Local // nil if DLQOnly, and at the start
+	DLQOnly bool
+}
+
+// Local is this member.
+type Local struct {
+	MemberID     string
+	Partitions   []scheduler.PartitionStatus
+	Troubles     []scheduler.Trouble
+	Used, Budget int64 // bytes
+	// Margin is monitor.Set.RetentionMargin.
+	Margin func(topic string, partition int32, now time.Time) (time.Duration, bool)
+	Check  monitor.Check
+	// Development says that the cluster is checked only on request.
+	Development bool
+}
+
+// Process is the source of the page.
+type Process interface {
+	Cluster(ctx context.Context) State
+	// CheckAgain starts a check and does not wait for it.
+	CheckAgain()
+}
+
+// Routes returns the page. Posting to it checks the cluster again.
+func Routes(p Process, c *config.Config) []web.Route {
+	return []web.Route{{
+		Name: "cluster",
+		Get:  func(r *web.Request) (web.Response, error) { return show(r, p, c) },
+		Post: func(*web.Request) (web.Response, error) {
+			p.CheckAgain()
+			return web.Redirect{To: "cluster#checks"}, nil
+		},
+	}}
+}
+
+type page struct {
+	State
+	Current    bool // Group has a value that may be shown
+	Stable     bool // and the owners of the partitions are known
+	Members    []member
+	Partitions partitionList
+	Holds      holds
+	Checks     checks
+}
+
+func show(r *web.Request, p Process, c *config.Config) (web.Response, error) {
+	f, err := parseFilter(r.Form)
+	if err != nil {
+		return nil, web.Invalid(err)
+	}
+	data := page{State: p.Cluster(r.Context())}
+	if data.Kafka.Lost {
+		data.Group = cached.Result[inspect.Assignment]{Err: errors.New(data.Kafka.Why), At: data.Now}
+	}
+	data.Current = !data.Group.Loading() && data.Group.Err == nil
+	data.Stable = data.Current && (data.Group.Value.State == "Stable" || len(data.Group.Value.Members) == 0)
+	data.Members = members(&data.State)
+	all := partitions(&data.State, data.Members, data.Stable)
+	data.Partitions, data.Holds = f.apply(all), newHolds(all, c)
+	if l := data.Local; l != nil {
+		if l.Check.At.IsZero() && l.Check.Err == nil {
+			p.CheckAgain()
+			l.Check.Running = true
+		}
+		data.Checks = newChecks(l.Check.Findings)
+		data.Checks.Outdated = data.Kafka.Lost && !slices.ContainsFunc(l.Check.Findings, func(f preflight.Finding) bool {
+			return f.ID == preflight.IDBrokers && f.Severity == preflight.Fail
+		})
+	}
+	return web.Page{Template: pageTemplate, Section: web.Cluster, Title: "Cluster", Data: data}, nil
+}
+
+type member struct {
+	inspect.Member
+	Name string // short, for lists
+	This bool
+}
+
+func members(s *State) (all []member) {
+	for _, m := range s.Group.Value.Members {
+		m.Host = strings.TrimPrefix(m.Host, "/") // as Java prints addresses
+		if s.Local == nil {
+			m.Differs = nil // a DLQ service need not have the schedulers' settings
+		}
+		all = append(all, member{Member: m, Name: shortName(m), This: s.Local != nil && m.ID == s.Local.MemberID})
+	}
+	return all
+}
+
+// shortName cuts the UUID that a broker appends to the client id to its first eight digits.
+func shortName(m inspect.Member) string {
+	const uuidTail = len("-0000-0000-0000-000000000000")
+	switch {
+	case m.InstanceID != "":
+		return m.InstanceID
+	case len(m.ID) > uuidTail && m.ID[len(m.ID)-uuidTail] == '-':
+		return m.ID[:len(m.ID)-uuidTail]
+	}
+	return m.ID
+}
+
+// checks are the findings, worst first.
+type checks struct {
+	Count        map[string]int // by severity
+	Open, Passed findings
+	Outdated     bool // they were made before Kafka stopped answering
+}
+
+type findings struct {
+	List []preflight.Finding
+	More int
+}
+
+func newChecks(all []preflight.Finding) checks {
+	bounded := func(list []preflight.Finding) findings {
+		n := min(len(list), maxFindings)
+		return findings{list[:n], len(list) - n}
+	}
+	passed := slices.IndexFunc(all, func(f preflight.Finding) bool { return f.Severity == preflight.Pass })
+	if passed < 0 {
+		passed = len(all)
+	}
+	c := checks{Count: map[string]int{}, Open: bounded(all[:passed]), Passed: bounded(all[passed:])}
+	for severity, n := range preflight.Count(all) {
+		c.Count[string(severity)] = n
+	}
+	return c
+}

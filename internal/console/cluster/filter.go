@@ -1,0 +1,77 @@
+package cluster
+
+import (
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"delay-scheduler/internal/console/web"
+)
+
+const partitionsPerPage = 50
+
+// filter selects a page of partitions.
+type filter struct {
+	Show   string // empty, local or attention
+	Topic  string // part of the name
+	Member string // an id
+	page   int
+}
+
+func parseFilter(form url.Values) (filter, error) {
+	f := filter{Show: form.Get("show"), Topic: strings.TrimSpace(form.Get("topic")), Member: form.Get("member"), page: 1}
+	if f.Show != "" && f.Show != "local" && f.Show != "attention" {
+		return f, fmt.Errorf("show is %.40q, must be local, attention or empty", f.Show)
+	}
+	if text := form.Get("page"); text != "" {
+		var err error
+		if f.page, err = strconv.Atoi(text); err != nil || f.page < 1 {
+			return f, fmt.Errorf("page is %.40q, must be a number from 1", text)
+		}
+	}
+	return f, nil
+}
+
+// partitionList is one page of partitions.
+type partitionList struct {
+	Filter               filter
+	Rows                 []partition
+	First, Last, Matches int
+	Previous, Next       string
+	// These count all partitions.
+	Total, Local, Attention int
+}
+
+func (f filter) apply(all []partition) partitionList {
+	l := partitionList{Filter: f, Total: len(all)}
+	var matches []partition
+	for _, p := range all {
+		local, attention := p.Local != nil, p.NeedsAttention()
+		if local {
+			l.Local++
+		}
+		if attention {
+			l.Attention++
+		}
+		shown := f.Show == "" || f.Show == "local" && local || f.Show == "attention" && attention
+		if shown && strings.Contains(strings.ToLower(p.Name), strings.ToLower(f.Topic)) && (f.Member == "" || p.Owner == f.Member) {
+			matches = append(matches, p)
+		}
+	}
+	pages := max(1, (len(matches)+partitionsPerPage-1)/partitionsPerPage)
+	number := min(f.page, pages) // the list may have shrunk since the link was made
+	l.Matches, l.First, l.Last = len(matches), (number-1)*partitionsPerPage+1, min(number*partitionsPerPage, len(matches))
+	l.Rows = matches[l.First-1 : l.Last]
+	if number > 1 {
+		l.Previous = f.link(number - 1)
+	}
+	if number < pages {
+		l.Next = f.link(number + 1)
+	}
+	return l
+}
+
+func (f filter) link(page int) string {
+	return web.Link("cluster", "show", f.Show, "topic", f.Topic, "member", f.Member, "page", strconv.Itoa(page)) + "#partitions"
+}

@@ -1,0 +1,76 @@
+package cluster
+
+import (
+	"strings"
+	"time"
+
+	"delay-scheduler/config"
+	"delay-scheduler/internal/notation"
+	"delay-scheduler/internal/safejson"
+	"delay-scheduler/offset"
+)
+
+// A failover holds records in every partition, so the list is bounded.
+const (
+	maxHeldTopics     = 10
+	maxHeldPartitions = 12 // of one topic
+)
+
+// holds are the records that wait for a decision.
+type holds struct {
+	Topics     []heldTopic
+	Partitions int
+	MoreTopics int
+}
+
+// heldTopic is what one command decides on.
+type heldTopic struct {
+	Topic        string
+	Partitions   []heldPartition
+	More         int
+	Show, Accept string // commands; Accept lacks the decision
+}
+
+type heldPartition struct {
+	Name        string
+	First, Last int64     // offsets
+	DueBy       time.Time // zero: any due time
+	Records     *int64    // known to the owner only
+}
+
+// newHolds expects partitions in order of their topics.
+func newHolds(all []partition, c *config.Config) (h holds) {
+	for _, p := range all {
+		if p.Hold == nil {
+			continue
+		}
+		h.Partitions++
+		if n := len(h.Topics); n == 0 || h.Topics[n-1].Topic != p.Topic {
+			h.Topics = append(h.Topics, heldTopic{Topic: p.Topic, Show: command(c, "show", p.Topic), Accept: command(c, "accept", p.Topic)})
+		}
+		t := &h.Topics[len(h.Topics)-1]
+		if len(t.Partitions) == maxHeldPartitions {
+			t.More++
+			continue
+		}
+		held := heldPartition{Name: p.Name, First: p.Hold.From, Last: p.Hold.Below - 1}
+		if p.Hold.Due != offset.Everything {
+			held.DueBy = safejson.Time(p.Hold.Due)
+		}
+		if p.Local != nil {
+			held.Records = &p.Local.Held.Records
+		}
+		t.Partitions = append(t.Partitions, held)
+	}
+	h.MoreTopics = max(0, len(h.Topics)-maxHeldTopics)
+	h.Topics = h.Topics[:len(h.Topics)-h.MoreTopics]
+	return h
+}
+
+func command(c *config.Config, verb, topic string) string {
+	words := []string{"scheduler", "offsets", verb, "--brokers", strings.Join(c.Kafka.Brokers, ","), "--group", c.Group.ID, "--topic", topic}
+	for i := range words {
+		words[i] = notation.ShellQuote(words[i])
+	}
+	return strings.Join(words, " ")
+}

@@ -1,0 +1,148 @@
+package overview
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"time"
+
+	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/stage"
+)
+
+const (
+	flowsPerPage        = 10
+	maxSteps            = 12 // of one flow, besides its dead-letter topics
+	maxDeadLetterTopics = 25
+)
+
+// path is the order in which a delayed record that keeps failing passes the stages.
+var path = []string{stage.Delay, stage.Business, stage.Retry, stage.Redelivery, stage.DeadLetters}
+
+var stageNames = map[string]string{
+	stage.Delay: "Delay", stage.Business: "Topic", stage.Retry: "Retry", stage.Redelivery: "Redelivery", stage.DeadLetters: "Dead letters",
+}
+
+// flows is one page of business topics.
+type flows struct {
+	Flows              []flow
+	First, Last, Total int
+	Previous, Next     string
+	// Read is when the offsets were read. It is zero if they are not shown; Err may say why.
+	Read time.Time
+	Err  error
+}
+
+type flow struct {
+	Business string
+	Steps    []step
+	More     int
+}
+
+// step is one topic of a flow.
+type step struct {
+	Kind, Topic, Link string
+	Count             *int64
+	Unit              string // follows Count, or says why there is none
+	Rate              *float64
+	Severity          severity
+	Badge             string
+}
+
+func newFlows(s *State, number int, chosenRange string) flows {
+	var f flows
+	survey := s.Scheduler.Survey
+	stages := s.Scheduler.Stages
+	if f.Err = survey.Err; f.Err == nil && !survey.Loading() && !s.Kafka.Lost {
+		f.Read, stages = survey.At, survey.Value
+	}
+	stages = slices.Clone(stages)
+	slices.SortStableFunc(stages, func(a, b stage.Stage) int {
+		return cmp.Or(cmp.Compare(a.Business, b.Business), cmp.Compare(slices.Index(path, a.Stage), slices.Index(path, b.Stage)))
+	})
+	var businesses []string
+	for i := range stages {
+		businesses = append(businesses, stages[i].Business)
+	}
+	businesses = slices.Compact(businesses)
+	pages := max(1, (len(businesses)+flowsPerPage-1)/flowsPerPage)
+	number = min(number, pages)
+	f.Total, f.First, f.Last = len(businesses), (number-1)*flowsPerPage+1, min(number*flowsPerPage, len(businesses))
+	if number > 1 {
+		f.Previous = web.Link("", "range", chosenRange, "page", strconv.Itoa(number-1)) + "#flows"
+	}
+	if number < pages {
+		f.Next = web.Link("", "range", chosenRange, "page", strconv.Itoa(number+1)) + "#flows"
+	}
+	for _, business := range businesses[f.First-1 : f.Last] {
+		one := flow{Business: business}
+		for i := range stages {
+			switch st := &stages[i]; {
+			case st.Business != business:
+			case len(one.Steps) >= maxSteps && st.Stage != stage.DeadLetters:
+				one.More++
+			case f.Read.IsZero():
+				one.Steps = append(one.Steps, newStep(s, &stage.Stage{Stage: st.Stage, Topic: st.Topic}))
+			default:
+				one.Steps = append(one.Steps, newStep(s, st))
+			}
+		}
+		f.Flows = append(f.Flows, one)
+	}
+	return f
+}
+
+// newStep combines the offsets in st with what this process knows itself.
+func newStep(s *State, st *stage.Stage) step {
+	p := step{Kind: stageNames[st.Stage], Topic: st.Topic, Rate: st.Rate}
+	switch st.Stage {
+	case stage.Delay, stage.Retry:
+		p.Link, p.Unit = web.Link("pending", "source", st.Topic), "no partition here"
+		if i := slices.IndexFunc(s.Scheduler.Stages, func(l stage.Stage) bool { return l.Topic == st.Topic }); i >= 0 && s.Scheduler.Stages[i].Waiting != nil {
+			p.Count, p.Unit = s.Scheduler.Stages[i].Waiting, "pending"
+		}
+	case stage.DeadLetters:
+		p.Link = web.Link("dead-letters", "topic", st.Topic)
+		p.countDeadLetters(s.DeadLetters, st)
+	default:
+		p.Link = "targets"
+		if st.Waiting != nil {
+			p.Count, p.Unit = st.Waiting, "consumer lag"
+		} else if st.EndOffset != nil {
+			p.Count, p.Unit = st.EndOffset, "written"
+		}
+		if _, paused := s.Scheduler.Pauses[st.Topic]; paused {
+			p.Severity, p.Badge = warn, "paused"
+		}
+	}
+	if st.Missing {
+		p.Severity, p.Badge, p.Count, p.Unit = warn, "missing", nil, "no such topic"
+	}
+	p.Unit = cmp.Or(p.Unit, "not known")
+	return p
+}
+
+// countDeadLetters prefers the store, which knows what has been dealt with.
+func (p *step) countDeadLetters(d *DeadLetters, st *stage.Stage) {
+	if d != nil && d.Err == nil {
+		for _, t := range d.Topics {
+			if t.Topic == st.Topic {
+				if p.Count, p.Unit = &t.Open, "open"; t.Open > 0 {
+					p.Severity = warn
+				}
+				return
+			}
+		}
+	}
+	if st.Waiting != nil {
+		p.Count, p.Unit = st.Waiting, "in the topic"
+	}
+}
+
+// Largest returns the topics with the most open dead letters.
+func (d *DeadLetters) Largest() []deadletter.Backlog {
+	topics := slices.DeleteFunc(slices.Clone(d.Topics), func(t deadletter.Backlog) bool { return t.Open == 0 })
+	slices.SortStableFunc(topics, func(a, b deadletter.Backlog) int { return cmp.Compare(b.Open, a.Open) })
+	return topics[:min(len(topics), maxDeadLetterTopics)]
+}

@@ -1,0 +1,143 @@
+// Package overview is the console's first page: whether records are on time, and if not, what to
+// do. It keeps no state and waits for neither Kafka nor the store.
+package overview
+
+import (
+	"context"
+	"embed"
+	"fmt"
+	"strconv"
+	"time"
+
+	"delay-scheduler/internal/cached"
+	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/dlqservice"
+	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/monitor"
+	"delay-scheduler/internal/stage"
+	"delay-scheduler/internal/targets/state"
+	"delay-scheduler/scheduler"
+)
+
+//go:embed overview.html
+var files embed.FS
+
+var pageTemplate = web.NewTemplate(files, "overview.html")
+
+// State is what a process knows without asking anybody.
+type State struct {
+	Now      time.Time
+	Ready    bool
+	NotReady string // why
+	Troubles []scheduler.Trouble
+	Kafka    monitor.Contact
+
+	DLQOnly     bool
+	Scheduler   *Scheduler   // nil if DLQOnly, and at the start
+	DeadLetters *DeadLetters // nil if the process does not run the DLQ service
+}
+
+// Scheduler is this member's part of the group.
+type Scheduler struct {
+	Partitions []scheduler.PartitionStatus
+	// Members and GroupPartitions count the whole group; 0: not known.
+	Members, GroupPartitions int
+	NoSources                bool // no topic matches
+
+	Pauses         state.Pauses
+	Activity       figures.Activity
+	PendingHistory []int // oldest first
+	Forecast       cached.Result[*figures.Forecast]
+	// Stages count the local pending records. Survey has the offsets, for the whole group.
+	Stages []stage.Stage
+	Survey cached.Result[[]stage.Stage]
+}
+
+// DeadLetters is the count of the incident store, or why there is none.
+type DeadLetters struct {
+	dlqservice.Backlog
+	Err error
+}
+
+// Process is the source of the page.
+type Process interface {
+	Overview(ctx context.Context) State
+}
+
+// Routes returns the page.
+func Routes(p Process) []web.Route {
+	return []web.Route{{Name: "", Get: func(r *web.Request) (web.Response, error) { return show(r, p) }}}
+}
+
+type page struct {
+	State
+	Verdict verdict
+	Scope   *scope // nil if this member is the whole group
+	Totals  totals
+	Figures figureRow
+	Due     due
+	Flows   flows
+}
+
+// scope is the part of the group that the page shows. GroupPartitions is 0 if it is not known.
+type scope struct{ Partitions, GroupPartitions, Members int }
+
+func show(r *web.Request, p Process) (web.Response, error) {
+	chosen, err := parseRange(r.Form.Get("range"))
+	if err != nil {
+		return nil, web.Invalid(err)
+	}
+	number := 1
+	if text := r.Form.Get("page"); text != "" {
+		if number, err = strconv.Atoi(text); err != nil || number < 1 {
+			return nil, web.Invalid(fmt.Errorf("page is %.40q, must be a number from 1", text))
+		}
+	}
+	data := page{State: p.Overview(r.Context())}
+	if s := data.Scheduler; s != nil {
+		data.Totals = sum(s.Partitions, data.Now)
+		data.Figures = newFigureRow(s, data.Totals)
+		data.Due = newDue(s.Forecast, chosen, r.Form.Get("page"))
+		data.Flows = newFlows(&data.State, number, r.Form.Get("range"))
+		if s.Members > 1 {
+			data.Scope = &scope{Partitions: len(s.Partitions), Members: s.Members}
+			if s.GroupPartitions >= len(s.Partitions) { // the two are read at different times
+				data.Scope.GroupPartitions = s.GroupPartitions
+			}
+		}
+	}
+	data.Verdict = judge(&data.State, data.Totals, r.Viewer.Trusted)
+	return web.Page{Template: pageTemplate, Section: web.Overview, Title: "Overview", Data: data}, nil
+}
+
+// totals are sums over the local partitions.
+type totals struct {
+	Pending, Overdue, Limited int
+	OverdueFor                time.Duration // the oldest
+	Rebuilding                int           // partitions
+	RebuildShare              float64       // their mean progress
+	RebuildLeft               time.Duration
+	limited                   map[string]int // by target
+}
+
+func sum(partitions []scheduler.PartitionStatus, now time.Time) totals {
+	t := totals{limited: map[string]int{}}
+	for i := range partitions {
+		st := &partitions[i]
+		t.Pending, t.Overdue = t.Pending+st.Pending, t.Overdue+st.Overdue
+		if st.OldestOverdue != 0 {
+			t.OverdueFor = max(t.OverdueFor, now.Sub(time.UnixMilli(st.OldestOverdue)).Round(time.Second))
+		}
+		for target, n := range st.Limited {
+			t.limited[target] += n
+			t.Limited += n
+		}
+		if st.Rebuilding {
+			t.Rebuilding++
+			t.RebuildShare += st.RebuildShare
+			t.RebuildLeft = max(t.RebuildLeft, st.RebuildLeft)
+		}
+	}
+	t.RebuildShare /= float64(max(t.Rebuilding, 1))
+	return t
+}

@@ -1,0 +1,162 @@
+package overview
+
+// severity is a CSS class too.
+type severity string
+
+const (
+	bad  severity = "bad"  // records are late, blocked or at risk now
+	warn severity = "warn" // somebody should look
+	info severity = "info"
+	good severity = "ok"
+)
+
+// link leads to the page where a problem is examined or fixed.
+type link struct{ Text, URL string }
+
+var (
+	toTargets    = link{"Open targets", "targets"}
+	toLetters    = link{"Open dead letters", "dead-letters"}
+	toMembers    = link{"See the members", "cluster#members"}
+	toPartitions = link{"See the partitions", "cluster?show=attention#partitions"}
+	toChecks     = link{"See the checks", "cluster#checks"}
+	toHolds      = link{"Decide on the held records", "cluster#holds"}
+)
+
+// explanation is a degraded reason in plain words. docs/alerts.md has the same facts.
+type explanation struct {
+	severity severity
+	title    string
+	remedy   prose
+	link     link
+}
+
+// explain returns the text of a degraded reason.
+func explain(reason string) explanation {
+	if e, ok := explanations[reason]; ok {
+		return e
+	}
+	return explanation{warn, "Part of the process is failing", "Look up the reason in docs/alerts.md.", toChecks}
+}
+
+var explanations = map[string]explanation{
+	"backoff_skipped": {
+		warn, "Retries waited too little, because their timestamps were old",
+		"Set `message.timestamp.type=LogAppendTime` on the retry topic.", toChecks,
+	},
+	"batch_too_large": {
+		bad, "A partition has stopped reading at a batch that is too large",
+		"Raise `kafka.max_decompressed_batch` and restart before retention deletes the batch. Then lower the producer's batch size.", toPartitions,
+	},
+	"budget": {
+		bad, "Memory is used up, so new records are not read",
+		"Raise `memory.budget` or add members. A failing target also fills the budget, because its records stay pending.", toPartitions,
+	},
+	"clock_behind": {
+		bad, "This machine's clock is behind the brokers', so records are late",
+		"Fix this machine's time synchronisation (NTP).", toChecks,
+	},
+	"clock_jump": {
+		bad, "This machine's clock jumped forward, and the jump is not confirmed",
+		"This usually clears in seconds. If the clock is wrong, fix its time synchronisation. If it is right and this stays, restart or set `clock.on_jump: send`.", toChecks,
+	},
+	"commit": {
+		warn, "Kafka rejects commits",
+		"Check the group coordinator and the group's ACL. Sending stops after 0.7 of the session timeout without a commit.", toPartitions,
+	},
+	"dead_letter_topic": {
+		bad, "A dead-letter topic rejects records, so they stay pending",
+		"Create the topic, grant Write on it, or raise its `max.message.bytes`.", toTargets,
+	},
+	"dead_letters_unread": {
+		warn, "The DLQ service cannot read dead letters, so its counts miss new ones",
+		"Fix the broker's error before the topic's retention expires. Usually the Read ACL is missing.", toLetters,
+	},
+	"fetch": {
+		bad, "A source partition cannot be read, so its new records wait",
+		"Restore the partition's leader or grant Read, as the error says. Reading resumes at the same offset.", toPartitions,
+	},
+	"foreign_topic": {
+		warn, "A topic matches a source pattern but is ignored",
+		"Its records are not meant for the scheduler. Narrow the pattern, or list the topic by name in `sources` to schedule it.", toPartitions,
+	},
+	"gone_records": {
+		bad, "Kafka deleted pending records, so they cannot be sent",
+		"Raise the source's `retention.ms` above `max_delay` and unset `retention.bytes`. Have the producers send the records again; the log has their offsets.", toChecks,
+	},
+	"hanging_transaction": {
+		bad, "An open transaction blocks all later records of a source",
+		"Fix the producer that opened it, or run `kafka-transactions.sh abort`.", toPartitions,
+	},
+	"held": {
+		bad, "Records that may have been delivered before wait for your decision",
+		"Send or drop them with `scheduler offsets accept`. Other records are sent on time.", toHolds,
+	},
+	"incident_store": {
+		warn, "The dead-letter store is unavailable",
+		"Fix the database before the dead-letter topics' retention expires. Dead letters wait in their topics, and the DLQ service catches up.", toLetters,
+	},
+	"lagging_lanes": {
+		warn, "So many targets are paused, limited or failing that a crash would repeat more records",
+		"Resume or repair targets. Or raise both the brokers' `offset.metadata.max.bytes` and `commit.metadata_limit`.", toTargets,
+	},
+	"lane": {
+		bad, "A target does not accept records",
+		"Create the topic, grant Write on it, or restore its leader. Records for a missing or forbidden target are dead-lettered after `forward.give_up_after`.", toTargets,
+	},
+	"lease": {
+		bad, "Sending is suspended, because no recent commit succeeded",
+		"Check the group coordinator and the network. Sending resumes when a commit succeeds or the partition moves.", toPartitions,
+	},
+	"old_member": {
+		bad, "A member runs an older release that ignores cancels, expiry, pauses and rate limits",
+		"Finish the upgrade, or stop that member.", toMembers,
+	},
+	"other_group": {
+		bad, "Another scheduler group reads the same sources, so records are delivered twice",
+		"Stop one of the groups, or give them sources that do not overlap.", toChecks,
+	},
+	"outage": {
+		warn, "Retries for a target keep failing, so its circuit breaker is open",
+		"Check the consumer and the services that it calls. Retries resume when the probes succeed.", toTargets,
+	},
+	"payload_late": {
+		bad, "Due records wait for their payloads to be read again",
+		"Fix the broker's error, if there is one. Otherwise the brokers are slow, or `memory.budget` is too small for the records that fall due together.", toPartitions,
+	},
+	"preflight": {
+		warn, "The cluster check failed",
+		"Apply the fix in the finding, then check again.", toChecks,
+	},
+	"producer": {
+		bad, "The producer has a fatal error, so nothing is sent",
+		"Fix the error and restart. Usually an ACL is missing, such as IdempotentWrite on old brokers.", toChecks,
+	},
+	"quota": {
+		warn, "A broker throttles the scheduler, so records may be late",
+		"Raise the `producer_byte_rate`, `consumer_byte_rate` or `request_percentage` quota of the scheduler's user or client id.", toTargets,
+	},
+	"read_barrier": {
+		bad, "Due records wait, because their cancels may be unread",
+		"End the open transaction, restore the partition's leader, or wait for the rebuild, as the detail says.", toPartitions,
+	},
+	"retention": {
+		bad, "Kafka may delete pending records before they are sent",
+		"Raise the topic's `retention.ms` now.", toPartitions,
+	},
+	"rules_mismatch": {
+		warn, "Members have different settings for the same source",
+		"Finish the rollout, or give each service its own `group.id` and sources. Replay records that were wrongly dead-lettered.", toMembers,
+	},
+	"stuck": {
+		bad, "A partition has made no progress for 10 seconds",
+		"Check whether the process gets enough CPU. Otherwise save `/debug/pprof/goroutine?debug=2` (needs `http.pprof`) and restart.", toPartitions,
+	},
+	"target_state": {
+		warn, "The topic that stores pauses cannot be read",
+		"Fix the error; usually an ACL is missing. The last known pauses stay in force. A process that has never read them sends nothing.", toChecks,
+	},
+	"topic_deleted": {
+		bad, "A source topic was deleted with records pending",
+		"Have the producers send the records again. The log gives their number.", toPartitions,
+	},
+}
