@@ -2,6 +2,7 @@ package app
 
 import (
 	"delay-scheduler/internal/console"
+	"delay-scheduler/internal/console/letters"
 	"delay-scheduler/internal/console/web"
 )
 
@@ -12,7 +13,16 @@ func (a *App) consoleOptions() console.Options {
 		Web:      a.consoleAccess(),
 		Overview: a.observer,
 		Cluster:  a.observer,
+
+		DeadLetters: a.consoleDeadLetters(),
 	}
+}
+
+func (a *App) consoleDeadLetters() letters.Service {
+	if !a.dlqOnly && !a.config.DeadLetters.Enabled {
+		return nil
+	}
+	return a.dlq
 }
 
 func (a *App) consoleAccess() web.Options {

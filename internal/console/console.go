@@ -7,6 +7,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/console/cluster"
+	"delay-scheduler/internal/console/letters"
 	"delay-scheduler/internal/console/overview"
 	"delay-scheduler/internal/console/web"
 )
@@ -20,12 +21,15 @@ type Options struct {
 	Web      web.Options
 	Overview overview.Process
 	Cluster  cluster.Process
+	// DeadLetters is nil if the process does not run the DLQ service.
+	DeadLetters letters.Service
 }
 
 func (o *Options) routes() []web.Route {
 	return slices.Concat(
 		overview.Routes(o.Overview),
 		cluster.Routes(o.Cluster, o.Config),
+		letters.Routes(o.DeadLetters),
 	)
 }
 

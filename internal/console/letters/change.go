@@ -1,0 +1,189 @@
+package letters
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/console/web"
+)
+
+var changeTemplate = newTemplate("change")
+
+// action is a change as the pages offer it.
+type action struct {
+	store deadletter.Action
+	// An action changes either the groups in one state, or the records in some.
+	groups  deadletter.GroupState
+	records []deadletter.State
+
+	Verb, done, Effect string
+	Nothing            string // why it has nothing to change
+}
+
+var actions = map[string]*action{
+	"ack": {
+		store: deadletter.Ack, groups: deadletter.GroupOpen, Verb: "Acknowledge", done: "Acknowledged",
+		Effect:  "An acknowledged group sends no alerts and shows that you are working on it. Its dead letters stay open.",
+		Nothing: "The selected groups are already acknowledged or resolved.",
+	},
+	// The store's reopen would also reopen the group's replayed records.
+	"unack": {
+		store: deadletter.Reopen, groups: deadletter.GroupAcknowledged, Verb: "Unacknowledge", done: "Unacknowledged",
+		Effect:  "The group is open again and can alert. Its dead letters keep their states.",
+		Nothing: "None of the selected groups is acknowledged.",
+	},
+	"resolve": {
+		store: deadletter.Resolve, records: []deadletter.State{deadletter.Open}, Verb: "Resolve", done: "Resolved",
+		Effect:  "Resolve dead letters that were handled in another way. Nothing is sent or deleted, and you can reopen them.",
+		Nothing: "None of the selected dead letters is open.",
+	},
+	"discard": {
+		store: deadletter.Discard, records: []deadletter.State{deadletter.Open}, Verb: "Discard", done: "Discarded",
+		Effect:  "Discard dead letters that nobody will process. They stay in their topic, and you can reopen them until Kafka deletes them.",
+		Nothing: "None of the selected dead letters is open.",
+	},
+	"reopen": {
+		store: deadletter.Reopen, records: []deadletter.State{deadletter.Replayed, deadletter.Resolved, deadletter.Discarded}, Verb: "Reopen", done: "Reopened",
+		Effect:  "The dead letters and their groups are open again, and the next replay includes them. Nothing is sent now.",
+		Nothing: "None of the selected dead letters is replayed, resolved or discarded.",
+	},
+}
+
+// amount names a number of what the action changes.
+func (a *action) amount(n int64) string {
+	if a.groups != "" {
+		return web.Plural(n, "error group")
+	}
+	return web.Plural(n, "dead letter")
+}
+
+type changePreview struct {
+	*preview
+	*action
+	Name    string
+	Count   int64
+	Amount  string
+	States  []deadletter.Tally
+	Groups  []deadletter.GroupTrend
+	Running string // a replay that may have selected some of them
+}
+
+func readChange(r *request) (*changePreview, error) {
+	p := parametersOf(r.Form)
+	c := &changePreview{Name: p.Text("action")}
+	var err error
+	if c.preview, err = readPreview(r, p); err != nil {
+		return c, err
+	}
+	switch c.action = actions[c.Name]; {
+	case c.action == nil:
+		p.Complain("action", fmt.Errorf("is %.40q, must be ack, unack, resolve, discard or reopen", c.Name))
+	case c.groups != "" && (len(c.filter.Groups) == 0 || len(encode(&c.filter)) > 1):
+		p.Complain("group", errors.New("must name error groups, without any other filter"))
+	}
+	return c, p.End()
+}
+
+// count sets Count and States.
+func (c *changePreview) count(ctx context.Context, r *request) error {
+	c.Count, c.States = 0, nil
+	if c.groups != "" {
+		found, err := r.desk.GroupPage(ctx, deadletter.GroupQuery{Filter: c.filter, States: []deadletter.GroupState{c.groups}, Limit: pageSize})
+		c.Count, c.Groups = found.Total, found.Groups
+		return err
+	}
+	for _, state := range c.records {
+		if len(c.filter.States) > 0 && !slices.Contains(c.filter.States, state) {
+			continue
+		}
+		f := c.filter
+		f.States = []deadletter.State{state}
+		n, err := r.desk.Count(ctx, f)
+		if err != nil {
+			return err
+		}
+		if c.Count += n; n > 0 {
+			c.States = append(c.States, deadletter.Tally{Name: string(state), Count: n})
+		}
+	}
+	return nil
+}
+
+func previewChange(ctx context.Context, r *request) (web.Response, error) {
+	c, err := readChange(r)
+	if err != nil {
+		return c.refuse(err)
+	}
+	return c.show(ctx, r, http.StatusOK)
+}
+
+func (c *changePreview) show(ctx context.Context, r *request, status int) (web.Response, error) {
+	err := c.snapshot(ctx, r)
+	if err == nil {
+		err = c.count(ctx, r)
+	}
+	if err == nil && c.groups == "" {
+		c.Groups, err = c.namedGroups(ctx, r)
+	}
+	if err == nil && slices.Contains(c.records, deadletter.Open) {
+		c.Running, err = runningReplay(ctx, r)
+	}
+	c.Amount = c.amount(c.Count)
+	page := r.page(changeTemplate, c.Verb+" "+c.Amount, c)
+	page.Status = status
+	return page, err
+}
+
+// namedGroups returns the groups that the selection names, so that a preview can show their errors.
+func (v *preview) namedGroups(ctx context.Context, r *request) ([]deadletter.GroupTrend, error) {
+	if len(v.filter.Groups) == 0 {
+		return nil, nil
+	}
+	found, err := r.desk.GroupPage(ctx, deadletter.GroupQuery{Filter: deadletter.Filter{Groups: v.filter.Groups}, Limit: pageSize})
+	return found.Groups, err
+}
+
+// runningReplay returns the id of a running replay, or "".
+func runningReplay(ctx context.Context, r *request) (string, error) {
+	replays, err := r.desk.Replays(ctx, recentReplays)
+	for _, replay := range replays {
+		if replay.State == deadletter.ReplayRunning {
+			return replay.ID, nil
+		}
+	}
+	return "", err
+}
+
+func applyChange(ctx context.Context, r *request) (web.Response, error) {
+	c, err := readChange(r)
+	if err != nil {
+		return c.refuse(err)
+	}
+	if err := c.count(ctx, r); err != nil {
+		return nil, err
+	}
+	if c.Count > c.seen || c.Count == 0 {
+		c.Warning = changedSince
+		return c.show(ctx, r, http.StatusConflict)
+	}
+	change := deadletter.Change{Action: c.store, Filter: c.filter, By: r.Viewer.Name, Note: c.Note}
+	if c.groups != "" {
+		change.Filter.States = []deadletter.State{deadletter.Open} // With this, a reopen changes no record.
+	}
+	changed, err := r.desk.Change(ctx, change)
+	if err != nil {
+		return nil, err
+	}
+	n := changed.Incidents
+	if c.groups != "" {
+		n = changed.Groups
+	}
+	if n < c.seen {
+		return web.Redirect{To: c.Back, Warn: true, Notice: fmt.Sprintf("%s %s of %s. The others have changed or expired since the preview.", c.done, web.Count(n), c.amount(c.seen))}, nil
+	}
+	return web.Redirect{To: c.Back, Notice: c.done + " " + c.amount(n) + "."}, nil
+}

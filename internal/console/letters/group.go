@@ -1,0 +1,140 @@
+package letters
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"delay-scheduler/deadletter"
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/console/web"
+)
+
+var groupTemplate = newTemplate("group")
+
+const (
+	// groupHistory is how many replays, and how many decisions, a group's page shows.
+	groupHistory = 5
+	// recentReplays is how many replays are searched for those of a group, or for running ones.
+	recentReplays = 100
+	chartDays     = 30
+	day           = 24 * time.Hour
+)
+
+type groupDetail struct {
+	groupRow
+	Advice    []string
+	Chart     web.Chart
+	Days      bool // the chart has days, not hours
+	Replays   []replayRow
+	Decisions []deadletter.Decision
+	Records   *recordList
+}
+
+func showGroup(ctx context.Context, r *request) (web.Response, error) {
+	p := parametersOf(r.Form)
+	id := deadletter.GroupID(p.Text("id"))
+	if id == "" {
+		return nil, web.Invalid(errors.New("id: is missing, must name an error group"))
+	}
+	whole := deadletter.Filter{Groups: []deadletter.GroupID{id}}
+	found, err := r.desk.GroupPage(ctx, deadletter.GroupQuery{Filter: whole, Limit: 1})
+	if err != nil {
+		return nil, err
+	}
+	if len(found.Groups) == 0 {
+		return nil, fmt.Errorf("error group %s: %w", id, deadletter.ErrUnknown)
+	}
+	g := &groupDetail{groupRow: rowOf(&found.Groups[0], ""), Days: p.Text("range") == "days"}
+	stats, err := r.desk.Stats(ctx, whole)
+	if err != nil {
+		return nil, err
+	}
+	g.Advice = adviceFor(&g.Group, stats.Advice)
+	if g.Replays, g.Decisions, err = historyOf(ctx, r, g.ID); err != nil {
+		return nil, err
+	}
+	if g.Records, err = listRecords(ctx, r, p, groupRoute, g.ID); err != nil {
+		return nil, err
+	}
+	g.Chart = chartOf(p, stats.Hours, found.Start.Add(day), g.Days)
+	page := r.page(groupTemplate, "Error group "+string(g.ID), g)
+	if g.Records.Invalid != nil {
+		page.Status = http.StatusBadRequest
+	}
+	return page, nil
+}
+
+// historyOf returns the latest replays that name a group, and the latest decisions on it.
+func historyOf(ctx context.Context, r *request, id deadletter.GroupID) ([]replayRow, []deadletter.Decision, error) {
+	replays, err := r.desk.Replays(ctx, recentReplays)
+	if err != nil {
+		return nil, nil, err
+	}
+	replays = slices.DeleteFunc(replays, func(replay deadletter.Replay) bool { return !names(&replay, id) })
+	decisions, err := r.desk.Decisions(ctx, id, 0, groupHistory)
+	return replayRows(replays[:min(len(replays), groupHistory)]), decisions, err
+}
+
+// names reports whether a replay was asked for a group. A command may have given only a prefix.
+func names(replay *deadletter.Replay, id deadletter.GroupID) bool {
+	return slices.ContainsFunc(replay.Request.Filter.Groups, func(prefix deadletter.GroupID) bool { return strings.HasPrefix(string(id), string(prefix)) })
+}
+
+// chartOf counts hours into bars, the last of which has the hour before end. A bar filters the records.
+func chartOf(p parameters, hours []deadletter.Tally, end time.Time, days bool) web.Chart {
+	chart := web.Chart{Label: "Dead letters in each of the last 24 hours", Unit: "dead letter", Bars: make([]web.Bar, deadletter.TrendHours)}
+	step, label, tick, ticks := time.Hour, "2006-01-02 15:04 UTC", "15:04", 6
+	if days {
+		chart.Label, chart.Bars = "Dead letters on each of the last 30 days", make([]web.Bar, chartDays)
+		step, label, tick, end = day, "2006-01-02 UTC", "Jan 2", end.Add(-time.Hour).Truncate(day).Add(day)
+	}
+	start := end.Add(-time.Duration(len(chart.Bars)) * step).UTC()
+	for i := range chart.Bars {
+		from := start.Add(time.Duration(i) * step)
+		since, until := from.Format("2006-01-02 15:04"), from.Add(step).Format("2006-01-02 15:04")
+		chart.Bars[i] = web.Bar{
+			Label: "from " + from.Format(label), Link: p.With(groupRoute, "since", since, "until", until, "after", "") + "#records",
+			Selected: p.Values.Get("since") == since && p.Values.Get("until") == until,
+		}
+		if i%ticks == 0 {
+			chart.Bars[i].Tick = from.Format(tick)
+		}
+	}
+	for _, h := range hours {
+		if at, err := time.Parse(time.RFC3339, h.Name); err == nil && !at.Before(start) && at.Before(end) {
+			chart.Bars[at.Sub(start)/step].Count += h.Count
+		}
+	}
+	return chart
+}
+
+// adviceFor begins with the next step, as the runbook has it, and adds what the counts suggest.
+func adviceFor(g *deadletter.Group, fromCounts []string) []string {
+	var step string
+	switch reason := delay.Reason(g.Reason); {
+	case reason == delay.ReasonExpired:
+		return []string{"These records expired before they were sent. A replay delivers them late, and no cancel stops it. Discard them unless that is wanted."}
+	case reason == delay.ReasonDeserializeFailed:
+		return []string{"A consumer could not deserialize these records. Fix the consumer or the producer, then replay a few first."}
+	case reason == delay.ReasonMalformedHeader, reason == delay.ReasonDelayOutOfRange, reason == delay.ReasonLoop:
+		return []string{"The scheduler refused the headers of these records. Fix their producer. A record's page names the header."}
+	case reason == delay.ReasonUnknownTopic, reason == delay.ReasonNotAuthorized, reason == delay.ReasonTargetRefused, reason == delay.ReasonRecordTooLarge:
+		return []string{"The scheduler could not deliver these records. Create the target topic, allow it, or raise its size limit, as the error says. Then replay."}
+	case deadletter.Temporary(g.Class, g.Pattern):
+		step = "The error looks temporary. When the dependency works again, replay a few records, then the rest."
+	case reason == delay.ReasonNonRetryable:
+		step = "A consumer rejected these records, so a replay fails again until the consumer or its data has changed. Ask their owner, then replay, resolve or discard them."
+	default:
+		step = "Fix the cause in the consumer, then replay a few records before the rest."
+	}
+	advice := []string{step}
+	for _, a := range fromCounts {
+		advice = append(advice, a+".")
+	}
+	return advice
+}

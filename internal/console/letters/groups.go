@@ -1,0 +1,89 @@
+package letters
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/console/web"
+)
+
+var groupsTemplate = newTemplate("groups")
+
+// groupStates are the values of the parameter state.
+var groupStates = map[string][]deadletter.GroupState{
+	"":             {deadletter.GroupOpen, deadletter.GroupAcknowledged},
+	"open":         {deadletter.GroupOpen},
+	"acknowledged": {deadletter.GroupAcknowledged},
+	"resolved":     {deadletter.GroupResolved},
+	"all":          nil,
+}
+
+type groupList struct {
+	Query    parameters
+	Topics   []deadletter.Backlog
+	Invalid  error
+	Filtered bool
+	Records  string // the link to the records that the filter selects
+
+	Total, Open int64
+	Groups      []groupRow
+	Pager       pager
+}
+
+type groupRow struct {
+	deadletter.Group
+	Link  string
+	Day   int64 // dead letters in the trend
+	Trend web.Sparkline
+}
+
+func showGroups(ctx context.Context, r *request) (web.Response, error) {
+	p := parametersOf(r.Form)
+	q := deadletter.GroupQuery{
+		Filter: p.filter(time.Now()), Order: deadletter.GroupOrder(p.Text("sort")), Offset: p.offset("page", pageSize), Limit: pageSize,
+	}
+	state := p.Text("state")
+	var known bool
+	if q.States, known = groupStates[state]; !known {
+		p.Complain("state", fmt.Errorf("is %.40q, must be open, acknowledged, resolved or all", state))
+	}
+	if err := r.permit(&q.Filter); err != nil {
+		return nil, err
+	}
+	list := &groupList{
+		Query: p, Topics: r.topics(), Filtered: len(describe(&q.Filter)) > 0, Records: p.With(recordsRoute, "state", "", "sort", "", "page", ""),
+	}
+	page := r.page(groupsTemplate, "Dead letters", list)
+	if list.Invalid = p.End(); list.Invalid != nil {
+		page.Status = http.StatusBadRequest
+		return page, nil
+	}
+	found, err := r.desk.GroupPage(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	if len(found.Groups) == 0 && q.Offset > 0 {
+		return web.Redirect{To: p.With(groupsRoute, "page", "")}, nil // The list has become shorter.
+	}
+	list.Total, list.Open = found.Total, found.Open
+	list.Pager = p.pager(groupsRoute, "page", q.Offset, pageSize, len(found.Groups), int64(q.Offset+pageSize) < found.Total)
+	// These narrow a group's records. Its other filters only find the group.
+	narrowed := parameters{Values: p.only("key", "since", "until")}
+	for _, g := range found.Groups {
+		list.Groups = append(list.Groups, rowOf(&g, narrowed.With(groupRoute, "id", string(g.ID))))
+	}
+	return page, nil
+}
+
+func rowOf(g *deadletter.GroupTrend, link string) groupRow {
+	row := groupRow{Group: g.Group, Link: link}
+	for _, n := range g.Hours {
+		row.Day += n
+		row.Trend.Values = append(row.Trend.Values, float64(n))
+	}
+	row.Trend.Label = web.Plural(row.Day, "dead letter") + " in the last 24 hours"
+	return row
+}

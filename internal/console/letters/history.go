@@ -1,0 +1,58 @@
+package letters
+
+import (
+	"context"
+
+	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/console/web"
+)
+
+var historyTemplate = newTemplate("history")
+
+const (
+	historySize = 20
+	// maxReplays is how far back the history of replays goes, as in the API.
+	maxReplays = 1000
+)
+
+type history struct {
+	Group                      deadletter.GroupID
+	Replays                    []replayRow
+	Decisions                  []deadletter.Decision
+	ReplayPager, DecisionPager pager
+}
+
+func showHistory(ctx context.Context, r *request) (web.Response, error) {
+	p := parametersOf(r.Form)
+	h := &history{Group: deadletter.GroupID(p.Text("group"))}
+	replaysFrom, decisionsFrom := p.offset("replays", historySize), p.offset("decisions", historySize)
+	if err := p.End(); err != nil {
+		return nil, err
+	}
+	// One more than a page tells whether there is another.
+	limit := min(replaysFrom+historySize+1, maxReplays)
+	if h.Group != "" {
+		limit = maxReplays
+	}
+	all, err := r.desk.Replays(ctx, limit)
+	if err != nil {
+		return nil, err
+	}
+	var replays []deadletter.Replay
+	for _, replay := range all {
+		if h.Group == "" || names(&replay, h.Group) {
+			replays = append(replays, replay)
+		}
+	}
+	replays = replays[min(replaysFrom, len(replays)):]
+	h.Replays = replayRows(replays[:min(len(replays), historySize)])
+	h.ReplayPager = p.pager(historyRoute, "replays", replaysFrom, historySize, len(h.Replays), len(replays) > historySize)
+
+	decisions, err := r.desk.Decisions(ctx, h.Group, decisionsFrom, historySize+1)
+	if err != nil {
+		return nil, err
+	}
+	h.Decisions = decisions[:min(len(decisions), historySize)]
+	h.DecisionPager = p.pager(historyRoute, "decisions", decisionsFrom, historySize, len(h.Decisions), len(decisions) > historySize)
+	return r.page(historyTemplate, "History of dead letters", h), nil
+}

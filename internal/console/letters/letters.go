@@ -1,0 +1,186 @@
+// Package letters is the console's section for dead letters: error groups, records, replays,
+// decisions and their history. It keeps no state; replays belong to the DLQ service.
+//
+// Every action has a preview, which takes a snapshot of the store's read positions. The action
+// applies only within that snapshot, and only if it affects no more than the preview counted.
+package letters
+
+import (
+	"context"
+	"embed"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/dlqservice"
+	"delay-scheduler/internal/httpapi"
+)
+
+const (
+	groupsRoute   = "dead-letters"
+	groupRoute    = "dead-letters-group"
+	recordsRoute  = "dead-letters-records"
+	recordRoute   = "dead-letters-record"
+	changeRoute   = "dead-letters-change"
+	replayRoute   = "dead-letters-replay"
+	progressRoute = "dead-letters-progress"
+	stopRoute     = "dead-letters-stop"
+	resumeRoute   = "dead-letters-resume"
+	historyRoute  = "dead-letters-history"
+)
+
+const (
+	pageSize = 50
+	// quickTimeout is for queries that have an index, so that an outage shows soon.
+	quickTimeout = 5 * time.Second
+	// slowTimeout is for queries that may read every incident. The API has the same.
+	slowTimeout = 30 * time.Second
+	// changeTimeout leaves time to change millions of incidents.
+	changeTimeout = 5 * time.Minute
+)
+
+// Service is what the pages need of the DLQ service.
+type Service interface {
+	Desk() (*dlqservice.Desk, error)
+	Backlog() (dlqservice.Backlog, error)
+	Troubles() []deadletter.Trouble
+	SharesStore() bool
+}
+
+// Routes returns the pages. s is nil if the process does not run the DLQ service.
+func Routes(s Service) []web.Route {
+	quick := func(h handler) web.Action { return serve(s, quickTimeout, h) }
+	slow := func(h handler) web.Action { return serve(s, slowTimeout, h) }
+	long := func(h handler) web.Action { return serve(s, changeTimeout, h) }
+	return []web.Route{
+		{Name: groupsRoute, Get: quick(showGroups)},
+		{Name: groupRoute, Get: slow(showGroup)},
+		{Name: recordsRoute, Get: slow(showRecords)},
+		{Name: recordRoute, Get: quick(showRecord)},
+		{Name: changeRoute, Get: slow(previewChange), Post: long(applyChange)},
+		{Name: replayRoute, Get: slow(previewReplay), Post: long(startReplay)},
+		{Name: progressRoute, Get: quick(showProgress)},
+		{Name: stopRoute, Post: long(stopReplay)},
+		{Name: resumeRoute, Get: slow(previewResume), Post: long(resumeReplay)},
+		{Name: historyRoute, Get: quick(showHistory)},
+	}
+}
+
+//go:embed templates
+var templates embed.FS
+
+func newTemplate(name string) *web.Template {
+	return web.NewTemplate(templates, "templates/partials.html", "templates/"+name+".html")
+}
+
+var (
+	disabledTemplate = newTemplate("disabled")
+	outageTemplate   = newTemplate("outage")
+)
+
+// request is a request to an open store.
+type request struct {
+	*web.Request
+	service Service
+	desk    *dlqservice.Desk
+}
+
+type handler func(context.Context, *request) (web.Response, error)
+
+// outageRegion is the id of the region in outage.html.
+const outageRegion = "outage"
+
+// serve gives a handler the desk, and turns its errors into pages.
+func serve(s Service, timeout time.Duration, h handler) web.Action {
+	return func(w *web.Request) (web.Response, error) {
+		if s == nil {
+			return web.Page{Template: disabledTemplate, Section: web.DeadLetters, Title: "Dead letters"}, nil
+		}
+		r := &request{Request: w, service: s}
+		ctx, cancel := context.WithTimeout(r.Context(), timeout)
+		defer cancel()
+		var response web.Response
+		err := r.open(timeout)
+		if err == nil {
+			response, err = h(ctx, r)
+		}
+		switch {
+		case err != nil:
+			return r.failure(err)
+		case r.Partial && r.Header.Get("HX-Trigger") == outageRegion:
+			return web.Redirect{To: r.here()}, nil // The outage is over.
+		}
+		return response, nil
+	}
+}
+
+func (r *request) open(timeout time.Duration) (err error) {
+	if r.desk, err = r.service.Desk(); err != nil || timeout == quickTimeout {
+		return err
+	}
+	// A quick query first, because only a long wait tells a slow query from a store that hangs.
+	ctx, cancel := context.WithTimeout(r.Context(), quickTimeout)
+	defer cancel()
+	_, err = r.desk.Replays(ctx, 1)
+	return err
+}
+
+func (r *request) here() string { return web.LinkQuery(r.URL.Path, r.URL.Query()) }
+
+// outage is the data of outage.html.
+type outage struct {
+	Title, Fix string
+	Err        error
+}
+
+// failure returns the page or the web.Problem for an error.
+func (r *request) failure(err error) (web.Response, error) {
+	o := outage{Err: err}
+	switch _, told := errors.AsType[*web.Problem](err); {
+	case told:
+		return nil, err
+	case isInvalid(err):
+		return nil, web.Invalid(err)
+	case errors.Is(err, deadletter.ErrUnknown):
+		return nil, web.NotFound(fmt.Errorf("%w. Dead letters and their error groups are deleted after dead_letters.retention", err))
+	case errors.Is(err, deadletter.ErrRunning):
+		return nil, &web.Problem{Status: http.StatusConflict, Title: "A replay is running", Err: err}
+	case errors.Is(err, deadletter.ErrBrokers):
+		o.Title, o.Fix = "The brokers do not answer", "A replay needs Kafka. Check the brokers and the network."
+	case errors.Is(err, context.DeadlineExceeded):
+		o.Title, o.Fix = "The incident store did not answer in time", "Check the database. If this is a search, narrow it to a shorter time or one topic."
+	default:
+		o.Title, o.Fix = "The incident store is not available", "Check the database, or the disk of dead_letters.data_dir. New dead letters wait in their topics until it is back."
+	}
+	if r.Method == http.MethodPost {
+		return nil, &web.Problem{Status: http.StatusServiceUnavailable, Title: o.Title, Err: fmt.Errorf(
+			"%w\nThe action may not have been applied. Check the history of dead letters before you repeat it", err)}
+	}
+	return web.Page{Template: outageTemplate, Section: web.DeadLetters, Title: o.Title, Status: http.StatusServiceUnavailable, Data: o}, nil
+}
+
+func isInvalid(err error) bool {
+	return errors.Is(err, deadletter.ErrRequest) || errors.Is(err, httpapi.ErrRequest) || errors.Is(err, deadletter.ErrAmbiguous)
+}
+
+// frame is the data of every page that has an open store.
+type frame struct {
+	Body     any
+	Troubles []deadletter.Trouble // why new dead letters are not being read
+	OwnStore bool
+}
+
+func (r *request) page(t *web.Template, title string, body any) web.Page {
+	return web.Page{Template: t, Section: web.DeadLetters, Title: title, Data: frame{
+		Body: body, Troubles: r.service.Troubles(), OwnStore: !r.service.SharesStore(),
+	}}
+}
+
+// topics are the names that a topic field suggests.
+func (r *request) topics() []deadletter.Backlog {
+	b, _ := r.service.Backlog() // A field works without suggestions.
+	return b.Topics
+}

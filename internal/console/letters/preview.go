@@ -1,0 +1,109 @@
+package letters
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"time"
+
+	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/console/web"
+)
+
+// maxNote is the most characters in a note.
+const maxNote = 500
+
+// preview is what the previews of a replay and of a change share.
+type preview struct {
+	filter deadletter.Filter
+	// seen is how many the preview counted, in a confirmed form.
+	seen int64
+
+	Query   parameters
+	Terms   []term
+	Back    string
+	Warning string // why the preview is shown again
+	Note    string
+	MaxNote int
+}
+
+// errNothingTicked keeps an empty selection from meaning everything.
+var errNothingTicked = errors.New("nothing is ticked")
+
+// readPreview reads a selection. From a list, pick names the checkboxes that make it, or is "all".
+// A confirmed form has it in one field, because a browser would alter a key with a line break.
+func readPreview(r *request, p parameters) (*preview, error) {
+	if !r.Viewer.Trusted {
+		return nil, web.ErrWithheld
+	}
+	v := &preview{Query: p, Note: p.Text("note"), MaxNote: maxNote, seen: p.count("seen")}
+	if len([]rune(v.Note)) > maxNote {
+		p.Complain("note", errors.New("is too long: keep it to "+web.Plural(maxNote, "character")))
+	}
+	pick := p.Text("pick")
+	if pick == "all" {
+		p.Take("at")
+	}
+	if r.PostForm.Has("selection") {
+		values, err := url.ParseQuery(p.Text("selection"))
+		selection := parametersOf(values)
+		v.filter = selection.recordFilter(time.Now())
+		p.Add(errors.Join(err, selection.End()))
+		v.filter.Snapshot = p.Text("snapshot")
+	} else {
+		v.filter = p.recordFilter(time.Now())
+	}
+	if len(r.PostForm) > 0 && v.filter.Snapshot == "" {
+		p.Add(errors.New("the form has no snapshot: open the preview again"))
+	}
+	v.Terms, v.Back = describe(&v.filter), backTo(v.filter)
+	if pick != "" && pick != "all" && !p.Values.Has(pick) {
+		return v, errNothingTicked
+	}
+	return v, nil
+}
+
+// refuse answers an error of readPreview.
+func (v *preview) refuse(err error) (web.Response, error) {
+	if errors.Is(err, errNothingTicked) {
+		return web.Redirect{To: v.Back, Notice: "Nothing is ticked. Tick at least one row, then choose the action.", Warn: true}, nil
+	}
+	return nil, err
+}
+
+// backTo is the page that shows a selection.
+func backTo(f deadletter.Filter) string {
+	if len(f.Positions) == 1 && len(describe(&f)) == 1 {
+		return web.Link(recordRoute, "at", f.Positions[0].String())
+	}
+	f.Positions = nil
+	values := encode(&f)
+	switch {
+	case len(f.Groups) == 1:
+		values["id"] = values["group"]
+		values.Del("group")
+		return web.LinkQuery(groupRoute, values)
+	case len(f.Groups) > 1, len(values) == 0:
+		return groupsRoute
+	}
+	return web.LinkQuery(recordsRoute, values)
+}
+
+// snapshot limits the selection to what is stored now.
+func (v *preview) snapshot(ctx context.Context, r *request) (err error) {
+	v.filter.Snapshot, err = r.desk.Snapshot(ctx)
+	return err
+}
+
+// Selection is the form's field of that name.
+func (v *preview) Selection() string { return encode(&v.filter).Encode() }
+
+// Snapshot is the form's field of that name.
+func (v *preview) Snapshot() string { return v.filter.Snapshot }
+
+// Link leads to a route with this selection, and with pairs of name and value replaced.
+func (v *preview) Link(route string, pairs ...string) string {
+	return parameters{Values: encode(&v.filter)}.With(route, pairs...)
+}
+
+const changedSince = "Nothing was done, because the selection has changed since the preview. Check it again."

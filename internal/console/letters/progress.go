@@ -1,0 +1,166 @@
+package letters
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/dlqops"
+)
+
+var (
+	progressTemplate = newTemplate("progress")
+	resumeTemplate   = newTemplate("resume")
+)
+
+// failedShown is how many records that failed again a replay's page lists.
+const failedShown = 10
+
+// replayRow is a replay with its request in words.
+type replayRow struct {
+	deadletter.Replay
+	Terms []term
+}
+
+func replayRows(replays []deadletter.Replay) (rows []replayRow) {
+	for _, r := range replays {
+		rows = append(rows, replayRow{r, describe(&r.Request.Filter)})
+	}
+	return rows
+}
+
+// Target names the destination, if it is not the default.
+func (r replayRow) Target() string {
+	switch to := r.Request.To; {
+	case to.Retry:
+		return "the retry topic"
+	case to.Redelivery != "":
+		return "the redelivery topic of " + to.Redelivery
+	case to.Original:
+		return "the original topic"
+	default:
+		return to.Topic
+	}
+}
+
+type progress struct {
+	replayRow
+	Local     bool
+	Err       error
+	Handled   int64
+	Share     float64
+	Remaining time.Duration // at the replay's rate; 0: unknown
+	Failed    []deadletter.Incident
+}
+
+// readStatus returns the replay that the parameter id names.
+func readStatus(ctx context.Context, r *request) (dlqops.Status, error) {
+	p := parametersOf(r.Form)
+	id := p.Text("id")
+	if id == "" {
+		p.Complain("id", errors.New("is missing, must name a replay"))
+	}
+	if err := p.End(); err != nil {
+		return dlqops.Status{}, err
+	}
+	s, err := r.desk.ReplayStatus(ctx, id)
+	if errors.Is(err, deadletter.ErrUnknown) {
+		err = web.NotFound(fmt.Errorf("this incident store has no replay %.40q", id))
+	}
+	return s, err
+}
+
+func showProgress(ctx context.Context, r *request) (web.Response, error) {
+	s, err := readStatus(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	if s.Local { // A running replay knows what it has sent, and only the store what has failed again.
+		stored, err := r.desk.ReplayOf(ctx, s.ID)
+		if err != nil {
+			return nil, err
+		}
+		s.DiedAgain, s.DiedAgainUnknown = stored.DiedAgain, stored.DiedAgainUnknown
+	}
+	p := &progress{replayRow: replayRow{s.Replay, describe(&s.Request.Filter)}, Local: s.Local, Err: s.Err, Handled: s.Sent + s.Skipped, Share: 1}
+	if s.Selected > 0 {
+		p.Share = float64(p.Handled) / float64(s.Selected)
+	}
+	if seconds := float64(s.Left) / s.Request.Rate; seconds < (365 * day).Seconds() {
+		p.Remaining = time.Duration(seconds) * time.Second
+	}
+	if s.DiedAgain > 0 {
+		failed, err := r.desk.List(ctx, deadletter.Filter{DiedAgain: s.ID}, deadletter.Order{Most: failedShown})
+		if err != nil {
+			return nil, err
+		}
+		p.Failed = failed.Incidents
+	}
+	return r.page(progressTemplate, "Replay "+s.ID, p), nil
+}
+
+func stopReplay(ctx context.Context, r *request) (web.Response, error) {
+	s, err := readStatus(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	to := web.Redirect{To: progressLink(s.ID)}
+	if _, err = r.desk.StopReplay(ctx, s.ID, r.Viewer.Name); errors.Is(err, deadletter.ErrRunning) {
+		to.Notice, to.Warn, err = "Not stopped: "+err.Error()+".", true, nil
+	}
+	return to, err
+}
+
+type resumePreview struct {
+	replayRow
+	// Closed counts its records that are resolved or discarded. A resumed replay would send those
+	// that are left, so the page offers Fresh, a new replay of the open ones, instead.
+	Closed int64
+	Fresh  string
+}
+
+func readResume(ctx context.Context, r *request) (*resumePreview, error) {
+	s, err := readStatus(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	v := &resumePreview{replayRow: replayRow{s.Replay, describe(&s.Request.Filter)}}
+	if s.Request.Again {
+		return v, nil // It was asked to send them in any state.
+	}
+	v.Fresh = web.Link(replayRoute, "replay", s.ID, "to", s.Request.To.Topic)
+	v.Closed, err = r.desk.Count(ctx, deadletter.Filter{Replay: s.ID, States: []deadletter.State{deadletter.Resolved, deadletter.Discarded}})
+	return v, err
+}
+
+func previewResume(ctx context.Context, r *request) (web.Response, error) {
+	v, err := readResume(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	if v.State == deadletter.ReplayDone {
+		return web.Redirect{To: progressLink(v.ID)}, nil
+	}
+	return r.page(resumeTemplate, "Resume replay "+v.ID, v), nil
+}
+
+func resumeReplay(ctx context.Context, r *request) (web.Response, error) {
+	v, err := readResume(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	if v.Closed > 0 {
+		page := r.page(resumeTemplate, "Resume replay "+v.ID, v)
+		page.Status = http.StatusConflict
+		return page, nil
+	}
+	to := web.Redirect{To: progressLink(v.ID)}
+	if _, err = r.desk.ResumeReplay(ctx, v.ID, r.Viewer.Name); errors.Is(err, deadletter.ErrRunning) {
+		to.Notice, to.Warn, err = "Not resumed: "+err.Error()+".", true, nil
+	}
+	return to, err
+}

@@ -1,0 +1,146 @@
+package letters
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"delay-scheduler/deadletter"
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/console/web"
+)
+
+var (
+	recordsTemplate = newTemplate("records")
+	recordTemplate  = newTemplate("record")
+)
+
+// recordList is a page of dead letters. It is not refreshed, because arrivals would push ticked
+// rows off the page.
+type recordList struct {
+	Query   parameters
+	Route   string
+	InGroup bool
+	Topics  []deadletter.Backlog
+	Kept    url.Values // the parameters that have no field
+	Terms   []term     // and what they select
+	Clear   string     // the link without a filter; empty if there is none
+	Invalid error
+
+	Selection url.Values
+	Total     int64 // -1: not counted
+	Rows      []deadletter.Incident
+	Next      string
+}
+
+func showRecords(ctx context.Context, r *request) (web.Response, error) {
+	list, err := listRecords(ctx, r, parametersOf(r.Form), recordsRoute, "")
+	if err != nil {
+		return nil, err
+	}
+	page := r.page(recordsTemplate, "Dead letters", list)
+	if list.Invalid != nil {
+		page.Status = http.StatusBadRequest
+	}
+	return page, nil
+}
+
+// listRecords lists the records that p selects, in one group unless that is empty.
+func listRecords(ctx context.Context, r *request, p parameters, route string, group deadletter.GroupID) (*recordList, error) {
+	f, order := p.recordFilter(time.Now()), deadletter.Order{After: p.Text("after"), Most: pageSize}
+	if err := r.permit(&f); err != nil {
+		return nil, err
+	}
+	list := &recordList{
+		Query: p, Route: route, InGroup: group != "", Topics: r.topics(), Kept: p.only("id", "range", "group", "at", "replay", "again"), Invalid: p.End(),
+		Terms: describe(&deadletter.Filter{Groups: f.Groups, Positions: f.Positions, Replay: f.Replay, DiedAgain: f.DiedAgain}), Total: -1,
+	}
+	if len(describe(&f)) > 0 || list.Invalid != nil {
+		list.Clear = web.Link(route, "id", string(group))
+	}
+	if list.InGroup {
+		f.Groups = []deadletter.GroupID{group}
+	}
+	if list.Invalid != nil || list.InGroup && r.Partial { // A refresh of a group leaves its records alone.
+		return list, nil
+	}
+	found, err := r.desk.List(ctx, f, order)
+	if err != nil {
+		return nil, err
+	}
+	list.Rows, list.Selection = found.Incidents, encode(&f)
+	list.Selection.Del("at") // They would count as ticked.
+	if found.Next != "" {
+		list.Next = p.With(route, "after", found.Next)
+	}
+	switch {
+	case found.Next == "" && order.After == "":
+		list.Total = int64(len(list.Rows))
+	case f.Text == "": // Counting a common text reads every incident.
+		list.Total, err = r.desk.Count(ctx, f)
+	}
+	return list, err
+}
+
+const (
+	// maxOutcomes bounds a record's replay history.
+	maxOutcomes = 20
+	// maxHeaders bounds the page of a record that has thousands.
+	maxHeaders = 200
+	// fetchTimeout is below quickTimeout, so that the page can still say what failed.
+	fetchTimeout = 4 * time.Second
+)
+
+type recordDetail struct {
+	deadletter.Incident
+	Outcomes []deadletter.Outcome
+	Fetched  *fetched // nil until the browser asks for it
+}
+
+// fetched is the part of a dead letter that only Kafka has.
+type fetched struct {
+	deadletter.Exhibit
+	Stacks      []deadletter.Shown
+	MoreHeaders int
+	Err         error
+}
+
+func showRecord(ctx context.Context, r *request) (web.Response, error) {
+	p := parametersOf(r.Form)
+	at := p.position(p.Text("at"))
+	if err := p.End(); err != nil {
+		return nil, err
+	}
+	incident, err := r.desk.Get(ctx, at)
+	if err != nil {
+		return nil, err
+	}
+	d := &recordDetail{Incident: incident}
+	if d.Outcomes, err = r.desk.Outcomes(ctx, at, maxOutcomes); err != nil {
+		return nil, err
+	}
+	if r.Partial && r.Viewer.Trusted {
+		d.Fetched = fetch(ctx, r, at)
+	}
+	return r.page(recordTemplate, "Dead letter "+at.String(), d), nil
+}
+
+func fetch(ctx context.Context, r *request, at delay.Position) *fetched {
+	ctx, cancel := context.WithTimeoutCause(ctx, fetchTimeout, deadletter.ErrBrokers)
+	defer cancel()
+	f := &fetched{}
+	f.Exhibit, f.Err = r.desk.Show(ctx, at)
+	f.MoreHeaders = max(len(f.Headers)-maxHeaders, 0)
+	f.Headers = slices.DeleteFunc(f.Headers[:len(f.Headers)-f.MoreHeaders], func(h deadletter.Shown) bool {
+		// Every other dialect's header ends alike.
+		stack := (h.Name == delay.HeaderErrorStack || strings.HasSuffix(h.Name, "stacktrace")) && h.Form == deadletter.FormText && h.Text != ""
+		if stack {
+			f.Stacks = append(f.Stacks, h)
+		}
+		return stack
+	})
+	return f
+}

@@ -1,0 +1,137 @@
+package letters
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"delay-scheduler/deadletter"
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/console/web"
+)
+
+var replayTemplate = newTemplate("replay")
+
+// minRate keeps a typo from making a replay that never ends, and blocks the others of its topic.
+const minRate = 0.01
+
+type replayPreview struct {
+	*preview
+	// seenTo is the target that the preview was made for.
+	seenTo string
+
+	To         string
+	Force      bool
+	Max, Rate  string // as typed
+	Errors     map[string]string
+	Plan       deadletter.Plan
+	Targets    []deadletter.Tally
+	Send       int64 // of Plan.Total, those with a target
+	Unroutable int64
+	Groups     []deadletter.GroupTrend
+}
+
+func readReplay(r *request) (*replayPreview, error) {
+	p := parametersOf(r.Form)
+	v := &replayPreview{
+		seenTo: p.Text("seen_to"), To: strings.TrimSpace(p.Text("to")), Force: p.Text("force") == "true",
+		Max: strings.TrimSpace(p.Text("max")), Rate: strings.TrimSpace(p.Text("rate")), Errors: map[string]string{},
+	}
+	var err error
+	if v.preview, err = readPreview(r, p); err != nil {
+		return v, err
+	}
+	return v, p.End()
+}
+
+// limits reads the maximum and the rate, which are 0 if they are empty.
+func (v *replayPreview) limits() (most int64, rate float64) {
+	most, err := strconv.ParseInt(v.Max, 10, 64)
+	if v.Max != "" && (err != nil || most < 1) {
+		v.Errors["max"] = "Enter a whole number of 1 or more, or leave it empty."
+	}
+	rate, err = strconv.ParseFloat(v.Rate, 64)
+	if v.Rate != "" && (err != nil || !(rate >= minRate) || math.IsInf(rate, 0)) {
+		v.Errors["rate"] = fmt.Sprintf("Enter a number of %v or more, or leave it empty.", minRate)
+	}
+	return most, rate
+}
+
+func (v *replayPreview) request() deadletter.Request {
+	return deadletter.Request{Filter: v.filter, To: deadletter.Target{Topic: v.To}, Force: v.Force, Note: v.Note}
+}
+
+func (v *replayPreview) plan(ctx context.Context, r *request) (err error) {
+	if v.Plan, err = r.desk.Plan(ctx, v.request()); err != nil {
+		return err
+	}
+	v.Send, v.Targets = 0, nil
+	for _, t := range v.Plan.Targets {
+		// The plan describes a missing target in words, which are no topic's name.
+		if delay.ValidTopic(t.Name) || v.To != "" {
+			v.Send, v.Targets = v.Send+t.Count, append(v.Targets, t)
+		}
+	}
+	v.Unroutable = v.Plan.Total - v.Send
+	return nil
+}
+
+func previewReplay(ctx context.Context, r *request) (web.Response, error) {
+	v, err := readReplay(r)
+	if err != nil {
+		return v.refuse(err)
+	}
+	return v.show(ctx, r, http.StatusOK)
+}
+
+func (v *replayPreview) show(ctx context.Context, r *request, status int) (web.Response, error) {
+	err := v.snapshot(ctx, r)
+	if err == nil {
+		err = v.plan(ctx, r)
+	}
+	if err == nil {
+		v.Groups, err = v.namedGroups(ctx, r)
+	}
+	page := r.page(replayTemplate, "Replay "+web.Plural(v.Send, "dead letter"), v)
+	page.Status = status
+	return page, err
+}
+
+func startReplay(ctx context.Context, r *request) (web.Response, error) {
+	v, err := readReplay(r)
+	if err != nil {
+		return v.refuse(err)
+	}
+	most, rate := v.limits()
+	switch {
+	case len(v.Errors) > 0:
+		return v.show(ctx, r, http.StatusBadRequest)
+	case v.To != v.seenTo:
+		v.Warning = "Nothing was sent yet. Check the preview for the new target."
+		return v.show(ctx, r, http.StatusOK)
+	}
+	if err := v.plan(ctx, r); err != nil {
+		return nil, err
+	}
+	// With a maximum, fewer records may mean that this form was already applied, such as by another
+	// member. It would then take the next ones.
+	if total := v.Plan.Total; total > v.seen || total < v.seen && most > 0 || v.Send == 0 || len(v.Plan.Problems) > 0 {
+		v.Warning = changedSince
+		return v.show(ctx, r, http.StatusConflict)
+	}
+	request := v.request()
+	request.By, request.Rate, request.Max = r.Viewer.Name, rate, v.seen
+	if most > 0 {
+		request.Max = min(most, v.seen)
+	}
+	status, err := r.desk.StartReplay(ctx, request)
+	if errors.Is(err, deadletter.ErrRunning) {
+		v.Warning = "Nothing was sent: " + err.Error() + ". Wait for it or stop it. The history lists it."
+		return v.show(ctx, r, http.StatusConflict)
+	}
+	return web.Redirect{To: progressLink(status.ID)}, err
+}

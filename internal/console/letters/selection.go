@@ -1,0 +1,240 @@
+package letters
+
+import (
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"delay-scheduler/deadletter"
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/dlqops"
+	"delay-scheduler/internal/httpapi"
+)
+
+// parameters reads a form. A misspelt name is an error, because ignoring it could widen a filter.
+type parameters struct {
+	*httpapi.Query
+	// Values are the parameters that are not empty, for fields and links.
+	Values url.Values
+}
+
+func parametersOf(form url.Values) parameters {
+	values := url.Values{}
+	for name, all := range form {
+		for _, v := range all {
+			if v != "" && name != "csrf" && name != "once" {
+				values.Add(name, v)
+			}
+		}
+	}
+	return parameters{httpapi.ParseQuery(values.Encode()), values}
+}
+
+// With returns the parameters as a link to a route, with pairs of name and value replaced.
+func (p parameters) With(route string, pairs ...string) string {
+	values := maps.Clone(p.Values)
+	for i := 0; i+1 < len(pairs); i += 2 {
+		if values.Set(pairs[i], pairs[i+1]); pairs[i+1] == "" {
+			values.Del(pairs[i])
+		}
+	}
+	return web.LinkQuery(route, values)
+}
+
+// only returns some of the parameters.
+func (p parameters) only(names ...string) url.Values {
+	values := maps.Clone(p.Values)
+	maps.DeleteFunc(values, func(name string, _ []string) bool { return !slices.Contains(names, name) })
+	return values
+}
+
+// filter reads all of a filter but its states, which error groups and records do not share.
+func (p parameters) filter(now time.Time) (f deadletter.Filter) {
+	topics, _ := p.Take("topic")
+	f.Topics = strings.FieldsFunc(strings.Join(topics, ","), func(c rune) bool { return c == ',' || c == ' ' })
+	if class := strings.TrimSpace(p.Text("class")); class != "" {
+		f.Classes = []string{class}
+	}
+	groups, _ := p.Take("group")
+	for _, id := range groups {
+		f.Groups = append(f.Groups, deadletter.GroupID(id))
+	}
+	positions, _ := p.Take("at")
+	for _, text := range positions {
+		f.Positions = append(f.Positions, p.position(text))
+	}
+	f.Key, f.Text, f.Replay, f.DiedAgain = p.Optional("key"), p.Text("text"), p.Text("replay"), p.Text("again")
+	f.Since, f.Until = p.when("since", now), p.when("until", now)
+	p.Add(dlqops.CheckFilter(&f))
+	return f
+}
+
+// recordFilter is filter with the state of records.
+func (p parameters) recordFilter(now time.Time) deadletter.Filter {
+	var states deadletter.Filter
+	if state := p.Text("state"); state != "" {
+		states.States = []deadletter.State{deadletter.State(state)}
+		p.Add(states.Validate())
+	}
+	f := p.filter(now)
+	f.States = states.States
+	return f
+}
+
+// position refuses a topic alone, which would select all its records.
+func (p parameters) position(text string) delay.Position {
+	at, err := delay.ParsePosition(text)
+	if err != nil || at.Offset < 0 {
+		p.Complain("at", fmt.Errorf("is %.300q: %w", text, delay.ErrPosition))
+		return delay.Position{Topic: "invalid"} // End fails, so it is never used.
+	}
+	return at
+}
+
+// when also reads a time as the pages show it.
+func (p parameters) when(name string, now time.Time) time.Time {
+	text := strings.TrimSpace(p.Text(name))
+	if text == "" {
+		return time.Time{}
+	}
+	for _, layout := range []string{time.DateTime, "2006-01-02 15:04", time.DateOnly} {
+		if t, err := time.Parse(layout, strings.TrimSuffix(text, " UTC")); err == nil {
+			return t
+		}
+	}
+	t, err := deadletter.ParseWhen(text, now)
+	p.Complain(name, err)
+	return t
+}
+
+// count reads a number that is at least 0. It returns 0 if it is absent.
+func (p parameters) count(name string) int64 {
+	text := strings.TrimSpace(p.Text(name))
+	n, err := strconv.ParseUint(text, 10, 63)
+	if err != nil && text != "" {
+		p.Complain(name, fmt.Errorf("is %.40q, must be a whole number", text))
+	}
+	return int64(n)
+}
+
+// permit refuses a filter that would reveal record data to a viewer who may not see it.
+func (r *request) permit(f *deadletter.Filter) error {
+	if !r.Viewer.Trusted && (f.Key != nil || f.Text != "") {
+		return web.ErrWithheld
+	}
+	return nil
+}
+
+// encode is the inverse of recordFilter. Its times are absolute, so that a selection does not move
+// while its preview is open.
+func encode(f *deadletter.Filter) url.Values {
+	values := url.Values{"topic": f.Topics, "class": f.Classes, "text": {f.Text}, "replay": {f.Replay}, "again": {f.DiedAgain}}
+	for _, id := range f.Groups {
+		values.Add("group", string(id))
+	}
+	for _, at := range f.Positions {
+		values.Add("at", at.String())
+	}
+	for _, state := range f.States {
+		values.Add("state", string(state))
+	}
+	for name, t := range map[string]time.Time{"since": f.Since, "until": f.Until} {
+		if !t.IsZero() {
+			values.Set(name, t.UTC().Format(time.RFC3339Nano))
+		}
+	}
+	if f.Key != nil {
+		values.Set("key", *f.Key)
+	}
+	return parametersOf(values).Values
+}
+
+// term is one condition of a filter, in words.
+type term struct {
+	Label, Value, Link string
+	Secret             bool // it needs Viewer.Trusted
+}
+
+// maxTerms is how many values of a list are shown.
+const maxTerms = 3
+
+// describe says what a filter selects. It covers the filters that only the API and the commands have.
+func describe(f *deadletter.Filter) (terms []term) {
+	terms = appendTerms(terms, "record", f.Positions, func(at string) string { return web.Link(recordRoute, "at", at) })
+	terms = appendTerms(terms, "error group", f.Groups, func(id string) string { return web.Link(groupRoute, "id", id) })
+	terms = appendTerms(terms, "topic", f.Topics, nil)
+	terms = appendTerms(terms, "class", f.Classes, nil)
+	terms = appendTerms(terms, "reason", f.Reasons, nil)
+	terms = appendTerms(terms, "state", f.States, nil)
+	for _, t := range []term{
+		{Label: "consumer group", Value: f.TargetGroup},
+		{Label: "error contains", Value: f.Text, Secret: true},
+		{Label: "selected by replay", Value: f.Replay, Link: progressLink(f.Replay)},
+		{Label: "failed again after replay", Value: f.DiedAgain, Link: progressLink(f.DiedAgain)},
+	} {
+		if t.Value != "" {
+			terms = append(terms, t)
+		}
+	}
+	if f.Key != nil {
+		terms = append(terms, term{Label: "key", Value: *f.Key, Secret: true})
+	}
+	if !f.Since.IsZero() {
+		terms = append(terms, term{Label: "since", Value: web.Time(f.Since)})
+	}
+	if !f.Until.IsZero() {
+		terms = append(terms, term{Label: "before", Value: web.Time(f.Until)})
+	}
+	return terms
+}
+
+// appendTerms lists values, or counts them if they are many. link may be nil.
+func appendTerms[T any](terms []term, label string, values []T, link func(string) string) []term {
+	if len(values) > maxTerms {
+		return append(terms, term{Label: web.Plural(len(values), label, strings.Replace(label+"s", "sss", "sses", 1))})
+	}
+	for i, v := range values {
+		t := term{Label: label, Value: fmt.Sprint(v)}
+		if i > 0 {
+			t.Label = "or"
+		}
+		if link != nil {
+			t.Link = link(t.Value)
+		}
+		terms = append(terms, t)
+	}
+	return terms
+}
+
+func progressLink(id string) string { return web.Link(progressRoute, "id", id) }
+
+// pager is the position in a list with numbered pages.
+type pager struct {
+	From, To       int // counted from 1
+	Previous, Next string
+}
+
+// maxPage keeps an offset from overflowing.
+const maxPage = 1 << 20
+
+// offset reads a page number.
+func (p parameters) offset(name string, size int) int {
+	return max(p.Number(name, maxPage)-1, 0) * size
+}
+
+// pager links the pages around one that shows n rows.
+func (p parameters) pager(route, name string, offset, size, n int, more bool) pager {
+	g := pager{From: offset + 1, To: offset + n}
+	if page := offset/size + 1; more {
+		g.Next = p.With(route, name, strconv.Itoa(page+1))
+	}
+	if offset > 0 {
+		g.Previous = p.With(route, name, strconv.Itoa(offset/size))
+	}
+	return g
+}
