@@ -15,6 +15,8 @@ func (a *App) consoleOptions() console.Options {
 		Cluster:  a.observer,
 
 		DeadLetters: a.consoleDeadLetters(),
+
+		Pending: a.pending, RecordsMember: a.recordsMember, TargetsMember: a.targetsMember,
 	}
 }
 

@@ -31,6 +31,7 @@ type parts struct {
 	monitors  *monitor.Set
 	members   *monitor.Members
 	targets   *targets.Member
+	directory *targets.Directory
 	joined    atomic.Bool // it has been a member at least once
 }
 
@@ -81,6 +82,7 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 	retention := monitor.NewRetentionCache()
 	p.members = monitor.NewMembers(c, func() kafka.Status { return p.group.Status() })
 	p.targets = targets.NewMember(c, cluster, admin, p.members, log)
+	p.directory = targets.NewDirectory(p.targets, p.sources)
 	reg.MustRegister(p.targets)
 	p.scheduler, err = scheduler.New(scheduler.Options{
 		CommitInterval: c.Commit.Interval, MetadataLimit: c.Commit.MetadataLimit,

@@ -9,7 +9,10 @@ import (
 	"delay-scheduler/internal/console/cluster"
 	"delay-scheduler/internal/console/letters"
 	"delay-scheduler/internal/console/overview"
+	"delay-scheduler/internal/console/records"
+	"delay-scheduler/internal/console/targetpages"
 	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/pendingservice"
 )
 
 // directory is where the console is served.
@@ -23,6 +26,10 @@ type Options struct {
 	Cluster  cluster.Process
 	// DeadLetters is nil if the process does not run the DLQ service.
 	DeadLetters letters.Service
+
+	Pending       *pendingservice.Service
+	RecordsMember func() records.Member
+	TargetsMember func() targetpages.Member
 }
 
 func (o *Options) routes() []web.Route {
@@ -30,6 +37,8 @@ func (o *Options) routes() []web.Route {
 		overview.Routes(o.Overview),
 		cluster.Routes(o.Cluster, o.Config),
 		letters.Routes(o.DeadLetters),
+		records.Routes(o.Pending, o.RecordsMember),
+		targetpages.Routes(o.Pending, o.TargetsMember),
 	)
 }
 

@@ -1,0 +1,102 @@
+package records
+
+import (
+	"errors"
+	"net/url"
+	"time"
+
+	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/pending"
+)
+
+// resultWait is how long a confirmation waits for the result before it shows the progress. It stays
+// well below the usual timeouts of proxies.
+const resultWait = 10 * time.Second
+
+var previewTemplate = newTemplate("preview")
+
+type previewView struct {
+	*selection
+
+	NeedsDue bool
+	Plan     *pending.Plan
+	Problem  *problem
+
+	// Changeable counts the matches that the action can apply to.
+	Changeable int64
+	More       int64 // matches beyond the sample
+	// The confirmation posts these. The selection is encoded, because a form changes line breaks in keys.
+	Selection, Extent string
+}
+
+func (p *pages) preview(r *web.Request) (web.Response, error) {
+	now := time.Now()
+	s, err := readSelection(r.Form, now)
+	switch {
+	case err != nil:
+		return nil, err
+	case s.Matching && !s.Search.Valid():
+		return web.Redirect{To: s.Back(), Notice: "Correct the search first.", Warn: true}, nil
+	case !s.usable():
+		return web.Redirect{To: s.Back(), Notice: "No record is selected. Tick at least one row.", Warn: true}, nil
+	}
+	v := &previewView{selection: s}
+	if s.Action == pending.Reschedule {
+		if !s.NewDue.IsZero() && !s.NewDue.After(now) {
+			s.Due.refuse(errors.New("must be in the future. Use Release to send records now"))
+		}
+		v.NeedsDue = s.NewDue.IsZero() || s.Due.Error != ""
+	}
+	if r.Partial && r.Viewer.CanChange && !v.NeedsDue {
+		if plan, err := p.service.Plan(r.Context(), caller(r), s.change(r.Viewer.Name)); err != nil {
+			v.Problem = explain(err, web.LinkQuery(changeRoute, r.Form))
+		} else {
+			v.describe(plan)
+		}
+	}
+	return web.Page{Template: previewTemplate, Section: web.Pending, Title: s.Verb() + " records", Data: v}, nil
+}
+
+func (v *previewView) describe(plan *pending.Plan) {
+	v.Plan, v.Changeable, v.More = plan, plan.Matched, plan.Matched-int64(len(plan.Sample))
+	if v.Action != pending.Cancel {
+		v.Changeable -= plan.Unnamed
+	}
+	confirmed := *v.selection
+	// By position, the result also says what became of a record that is gone by then. A cancel by name
+	// keeps its filter, because only that one also holds in a mirror of the topic.
+	if v.Matching && v.More == 0 && v.Search.Filter.Name == nil {
+		confirmed.Matching = false
+		for i := range plan.Sample {
+			confirmed.Positions = append(confirmed.Positions, plan.Sample[i].Position)
+		}
+	}
+	v.Selection, v.Extent = confirmed.resolved().Encode(), plan.Extent().String()
+}
+
+func (p *pages) apply(r *web.Request) (web.Response, error) {
+	query, err := url.ParseQuery(r.PostForm.Get("selection"))
+	if err != nil {
+		return nil, web.Invalid(err)
+	}
+	s, err := readSelection(query, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	if !s.usable() || s.Due.Error != "" {
+		return nil, web.Invalid(errors.New("the confirmation selects no records: preview the change again"))
+	}
+	change := s.change(r.Viewer.Name)
+	if change.Confirmed, err = pending.ParseExtent(r.PostForm.Get("extent")); err != nil {
+		return nil, web.Invalid(err)
+	}
+	run := &run{Run: p.service.Start(caller(r), change), selection: s, Confirmed: change.Confirmed.Matched}
+	timer := time.NewTimer(resultWait)
+	defer timer.Stop()
+	select {
+	case <-run.Done():
+		return run.result(), nil // not a redirect, which another member might serve
+	case <-timer.C:
+		return web.Redirect{To: web.Link(progressRoute, "id", p.runs.add(run))}, nil
+	}
+}

@@ -1,0 +1,138 @@
+package records
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/console/duechart"
+	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/pending"
+)
+
+const (
+	pageSize = 50
+	// unaskedRead is how many offsets the page may read just because somebody opened it. That takes a
+	// fraction of a second, and a backlog of millions would keep a processor busy for much longer.
+	unaskedRead = 200_000
+
+	// searchParameter asks for the list, however long the log is. Any filter does so too.
+	searchParameter = "search"
+	cursorParameter = "after"
+
+	chartRegion     = "due-chart"
+	forecastTimeout = 2 * time.Second
+)
+
+var (
+	listTemplate   = newTemplate("list")
+	detailTemplate = newTemplate("detail")
+)
+
+type listView struct {
+	Search *search
+	Range  string // the chart's, which a search keeps
+	Chart  *chartView
+
+	// At most one of these is set. Without any, the results are not loaded yet.
+	Listing *pending.Listing
+	TooLong int64 // offsets
+	Problem *problem
+
+	Matching    map[string]string // the links that change every match, by action
+	First, Next string            // links to other pages; empty: there is none
+}
+
+type chartView struct {
+	duechart.View
+
+	Forecast *figures.Forecast
+	Members  int
+	DueLink  string // lists the records that are due already
+	Problem  *problem
+}
+
+func (p *pages) list(r *web.Request) (web.Response, error) {
+	v := &listView{Search: readSearch(r.Form, time.Now()), Range: r.Form.Get(duechart.RangeParameter)}
+	if caller(r).MayFilter(&v.Search.Filter) != nil {
+		return nil, web.ErrWithheld
+	}
+	// Both regions request this URL, and the chart is polled.
+	if !r.Partial || r.Header.Get("HX-Target") == chartRegion {
+		v.Chart = p.chart(r.Context(), v)
+	} else if v.Search.Valid() {
+		p.search(r, v)
+	}
+	return web.Page{Template: listTemplate, Section: web.Pending, Title: "Pending records", Data: v}, nil
+}
+
+func (p *pages) search(r *web.Request, v *listView) {
+	q := pending.Query{Filter: v.Search.Filter, Limit: pageSize, Cursor: r.Form.Get(cursorParameter)}
+	if v.Search.Empty() && q.Cursor == "" && !r.Form.Has(searchParameter) {
+		q.MaxRead = unaskedRead
+	}
+	listing, err := p.service.List(r.Context(), caller(r), q)
+	if long, is := errors.AsType[*pending.TooLongError](err); is {
+		v.TooLong = long.Offsets
+		return
+	}
+	if err != nil {
+		v.Problem = explain(err, web.LinkQuery(listRoute, r.Form))
+		return
+	}
+	v.Listing, v.Matching = listing, map[string]string{}
+	for _, action := range actions {
+		v.Matching[string(action)] = web.LinkQuery(changeRoute, with(v.Search.Query(), actionParameter, string(action), matchingParameter, "1"))
+	}
+	query := with(v.Search.Query(), duechart.RangeParameter, v.Range, searchParameter, "1")
+	if q.Cursor != "" {
+		v.First = web.LinkQuery(listRoute, query)
+	}
+	if listing.Next != "" {
+		v.Next = web.LinkQuery(listRoute, with(query, cursorParameter, listing.Next))
+	}
+}
+
+// chart returns nil if this process has no scheduler.
+func (p *pages) chart(ctx context.Context, v *listView) *chartView {
+	m := p.member()
+	if m == nil {
+		return nil
+	}
+	if err := m.KafkaError(); err != nil {
+		return &chartView{Problem: &problem{Title: "Kafka does not answer", Text: err.Error(), Fix: "The chart returns when a broker does."}}
+	}
+	ctx, cancel := context.WithTimeout(ctx, forecastTimeout)
+	defer cancel()
+	f, err := m.Forecast(ctx)
+	if err != nil {
+		return &chartView{Problem: &problem{Title: "The records cannot be counted", Text: err.Error(), Fix: "The Cluster page shows the state of each partition."}}
+	}
+	query := with(v.Search.Query(), duechart.RangeParameter, v.Range)
+	c := &chartView{View: duechart.New(f, listRoute, query), Forecast: f, Members: m.GroupSize()}
+	query.Del(duechart.FromParameter)
+	c.DueLink = web.LinkQuery(listRoute, with(query, duechart.BeforeParameter, "now"))
+	return c
+}
+
+type detailView struct {
+	At      delay.Position
+	Detail  *pending.Detail
+	Problem *problem
+}
+
+func (p *pages) detail(r *web.Request) (web.Response, error) {
+	at, err := parsePosition(r.Form.Get(positionParameter))
+	if err != nil {
+		return nil, web.Invalid(err)
+	}
+	v := &detailView{At: at}
+	if r.Partial {
+		if v.Detail, err = p.service.Show(r.Context(), caller(r), at); err != nil {
+			v.Detail, v.Problem = nil, explain(err, web.Link(detailRoute, positionParameter, at.String()))
+		}
+	}
+	return web.Page{Template: detailTemplate, Section: web.Pending, Title: at.String(), Data: v}, nil
+}

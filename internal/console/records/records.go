@@ -1,0 +1,90 @@
+// Package records is the console's section for pending records: search, detail view, and cancel,
+// reschedule and release.
+//
+// A confirmation carries all that it needs, so any member can apply it. The only state is the list of
+// long changes that this process runs.
+package records
+
+import (
+	"context"
+	"embed"
+	"errors"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/pending"
+	"delay-scheduler/internal/pendingservice"
+)
+
+const (
+	listRoute     = string(web.Pending)
+	detailRoute   = "pending-record"
+	changeRoute   = "pending-change"
+	progressRoute = "pending-progress"
+)
+
+//go:embed templates
+var templates embed.FS
+
+func newTemplate(name string) *web.Template {
+	return web.NewTemplate(templates, "templates/shared.html", "templates/"+name+".html")
+}
+
+// Service reads and changes the records of the whole group. A *pendingservice.Service is one.
+type Service interface {
+	List(context.Context, pendingservice.Caller, pending.Query) (*pending.Listing, error)
+	Show(context.Context, pendingservice.Caller, delay.Position) (*pending.Detail, error)
+	Plan(context.Context, pendingservice.Caller, pending.Change) (*pending.Plan, error)
+	Start(pendingservice.Caller, pending.Change) *pendingservice.Run
+}
+
+// Member is what this process's scheduler knows from memory.
+type Member interface {
+	Forecast(context.Context) (*figures.Forecast, error)
+	GroupSize() int // 0: unknown
+	// KafkaError says why no broker answers. It is nil if one does.
+	KafkaError() error
+}
+
+type pages struct {
+	service Service
+	member  func() Member
+	runs    runs
+}
+
+// Routes returns the pages. member returns nil while the process runs no scheduler.
+func Routes(service Service, member func() Member) []web.Route {
+	p := &pages{service: service, member: member}
+	return []web.Route{
+		{Name: listRoute, Get: p.list},
+		{Name: detailRoute, Get: p.detail},
+		{Name: changeRoute, Get: p.preview, Post: p.apply},
+		{Name: progressRoute, Get: p.progress, Post: p.stop},
+	}
+}
+
+func caller(r *web.Request) pendingservice.Caller {
+	return pendingservice.Caller{Remote: r.RemoteAddr, Path: "/ui/" + r.URL.Path, Trusted: r.Viewer.Trusted, Interactive: true}
+}
+
+// problem is the argument of the partial "problem".
+type problem struct{ Title, Text, Fix, Retry string }
+
+// explain describes an error of the service. retry is the URL that repeats the request.
+func explain(err error, retry string) *problem {
+	p := &problem{Title: "The request failed", Text: err.Error(), Retry: retry}
+	switch _, invalid := errors.AsType[*pending.InvalidError](err); {
+	case invalid:
+		p.Title, p.Retry = "This request is not valid", ""
+	case errors.Is(err, pending.ErrNoRecord):
+		p.Title, p.Retry = "No such record", ""
+	case errors.Is(err, pending.ErrOldMembers):
+		p.Title = "An old member would ignore this change"
+	case errors.Is(err, pendingservice.ErrBusy):
+		p.Title, p.Fix = "Other requests are still running", "Try again later, or use the scheduler pending commands, which do not wait for them."
+	case errors.Is(err, pendingservice.ErrKafka):
+		p.Title, p.Fix = "The request to Kafka failed", "Check that the brokers are running and reachable. The command scheduler check tests the connection and the ACLs."
+	}
+	return p
+}

@@ -1,0 +1,171 @@
+package records
+
+import (
+	"crypto/rand"
+	"errors"
+	"slices"
+	"sync"
+
+	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/pending"
+	"delay-scheduler/internal/pendingservice"
+)
+
+const (
+	keptRuns = 8 // that have ended
+	// rowsPerOutcome keeps a few failures from being lost among many successes.
+	rowsPerOutcome = pageSize
+)
+
+var (
+	progressTemplate = newTemplate("progress")
+	resultTemplate   = newTemplate("result")
+)
+
+var errUnknownRun = web.NotFound(errors.New(
+	"this process does not have that change: another member runs it, or the process has restarted; search for the records to see their state"))
+
+// run is a confirmed change.
+type run struct {
+	*pendingservice.Run
+	*selection
+
+	ID        string
+	Confirmed int64 // records
+}
+
+func (r *run) ended() bool {
+	select {
+	case <-r.Done():
+		return true
+	default:
+		return false
+	}
+}
+
+// runs has the changes that outlasted their request. The service limits how many have not ended.
+type runs struct {
+	mu  sync.Mutex
+	all []*run // oldest first
+}
+
+func (rs *runs) add(r *run) (id string) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	excess := len(rs.all) - keptRuns
+	rs.all = slices.DeleteFunc(rs.all, func(old *run) bool {
+		excess--
+		return excess >= 0 && old.ended()
+	})
+	r.ID, rs.all = rand.Text(), append(rs.all, r)
+	return r.ID
+}
+
+func (rs *runs) find(request *web.Request) (*run, error) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	i := slices.IndexFunc(rs.all, func(r *run) bool { return r.ID == request.Form.Get("id") })
+	switch {
+	case !request.Viewer.Trusted:
+		return nil, web.ErrWithheld
+	case i < 0:
+		return nil, errUnknownRun
+	}
+	return rs.all[i], nil
+}
+
+func (p *pages) progress(r *web.Request) (web.Response, error) {
+	run, err := p.runs.find(r)
+	switch {
+	case err != nil:
+		return nil, err
+	case !run.ended():
+		return web.Page{Template: progressTemplate, Section: web.Pending, Title: run.Verb() + " records", Data: run}, nil
+	case r.Partial: // The result has no region to refresh.
+		return web.Redirect{To: web.Link(progressRoute, "id", run.ID)}, nil
+	}
+	return run.result(), nil
+}
+
+func (p *pages) stop(r *web.Request) (web.Response, error) {
+	run, err := p.runs.find(r)
+	if err != nil {
+		return nil, err
+	}
+	to := web.Redirect{To: web.Link(progressRoute, "id", run.ID)}
+	if !run.ended() {
+		run.Stop()
+		to.Notice = "The change stops after the batches that it has begun."
+	}
+	return to, nil
+}
+
+// outcome is what became of some records.
+type outcome struct {
+	pending.Outcome
+
+	Label, Tone, Meaning string
+	Count                int64
+	Rows                 []pending.Result
+}
+
+// outcomes are in the order of the result page: what needs attention comes first.
+var outcomes = []outcome{
+	{Outcome: pending.NotConfirmed, Label: "Not confirmed", Tone: "bad", Meaning: "The change may be written, but the record may have been sent or may still be sent."},
+	{Outcome: pending.AlreadySent, Label: "Too late", Tone: "bad", Meaning: "The record was delivered or dead-lettered first."},
+	{Outcome: pending.Refused, Label: "Refused", Tone: "warn", Meaning: "The record stays pending as it was."},
+	{Outcome: pending.NotFound, Label: "Not pending", Tone: "warn", Meaning: "Something else ended the record, or it does not exist."},
+	{Outcome: pending.Cancelled, Label: "Cancelled", Tone: "ok", Meaning: "The record will not be sent."},
+	{Outcome: pending.Rescheduled, Label: "Rescheduled", Tone: "ok", Meaning: "A copy with the new due time has replaced the record."},
+}
+
+type resultView struct {
+	*run
+
+	Report   *pendingservice.Report
+	Problem  *problem // why nothing was changed, or why the change stopped
+	Done     string   // the action's past participle
+	Changed  int64
+	Gone     int64 // confirmed matches of a filter that were no longer pending, and have no result
+	Outcomes []outcome
+	Complete bool
+}
+
+// result waits for the end of the change.
+func (r *run) result() web.Page {
+	v := &resultView{run: r, Done: map[pending.Action]string{pending.Cancel: "cancelled", pending.Reschedule: "rescheduled", pending.Release: "released"}[r.Action]}
+	report, err := r.Wait()
+	if err == nil {
+		v.describe(report)
+		err = report.Err
+	}
+	if err != nil {
+		v.Problem = explain(err, "")
+		v.Problem.Retry = web.LinkQuery(changeRoute, r.resolved())
+	}
+	return web.Page{Template: resultTemplate, Section: web.Pending, Title: r.Verb() + " records: result", Data: v}
+}
+
+func (v *resultView) describe(report *pendingservice.Report) {
+	if v.Report = report; v.Matching {
+		v.Gone = v.Confirmed - report.Matched
+	}
+	v.Complete = report.Complete && v.Gone == 0
+	for _, o := range outcomes {
+		if o.Count = report.Outcomes[o.Outcome]; o.Count == 0 || v.Matching && report.Matched == 0 { // Gone says it all.
+			continue
+		}
+		for _, result := range report.Results {
+			if result.Outcome == o.Outcome && len(o.Rows) < rowsPerOutcome {
+				o.Rows = append(o.Rows, result)
+			}
+		}
+		if o.Succeeded() {
+			v.Changed += o.Count
+		}
+		if o.Outcome == pending.Rescheduled && v.Action == pending.Release {
+			o.Label = "Released"
+		}
+		v.Outcomes = append(v.Outcomes, o)
+	}
+}

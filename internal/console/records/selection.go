@@ -1,0 +1,109 @@
+package records
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/notation"
+	"delay-scheduler/internal/pending"
+)
+
+const (
+	actionParameter   = "action"
+	positionParameter = "at"
+	// matchingParameter selects by the filter. Without it the filter only leads back to the list, so a
+	// form without a ticked row selects nothing.
+	matchingParameter = "matching"
+	dueParameter      = "due"
+)
+
+var actions = []pending.Action{pending.Cancel, pending.Reschedule, pending.Release}
+
+// selection is a change as a URL describes it.
+type selection struct {
+	Action    pending.Action
+	Positions []delay.Position
+	Matching  bool
+	Search    *search
+	Due       field // for a reschedule
+	NewDue    time.Time
+}
+
+func parsePosition(text string) (delay.Position, error) {
+	at, err := delay.ParsePosition(text)
+	if err != nil || at.Offset < 0 {
+		return at, fmt.Errorf("%.300q is not a position: use topic/partition/offset, such as orders-delay/0/42", text)
+	}
+	return at, nil
+}
+
+func readSelection(query url.Values, now time.Time) (*selection, error) {
+	s := &selection{
+		Action: pending.Action(query.Get(actionParameter)), Matching: query.Get(matchingParameter) != "",
+		Search: readSearch(query, now), Due: newField(query, dueParameter, "New due time", "2h, 7d, 2026-12-24 10:00"),
+	}
+	for _, text := range query[positionParameter] {
+		at, err := parsePosition(text)
+		if err != nil {
+			return nil, web.Invalid(err)
+		}
+		s.Positions = append(s.Positions, at)
+	}
+	switch {
+	case !slices.Contains(actions, s.Action):
+		return nil, web.Invalid(fmt.Errorf("the action %.40q is unknown: use cancel, reschedule or release", s.Action))
+	case s.Matching && s.Positions != nil:
+		return nil, web.Invalid(errors.New("positions and matching exclude each other: use one"))
+	case s.Action == pending.Reschedule:
+		s.NewDue = s.Due.time(now, notation.Next)
+	}
+	return s, nil
+}
+
+// usable reports whether it selects records.
+func (s *selection) usable() bool { return s.Positions != nil || s.Matching && s.Search.Valid() }
+
+// Verb is the action's name on a button.
+func (s *selection) Verb() string {
+	return strings.ToUpper(string(s.Action[:1])) + string(s.Action[1:])
+}
+
+// Back links to the list from which the records were selected.
+func (s *selection) Back() string { return web.LinkQuery(listRoute, s.Search.Query()) }
+
+// Query returns the parameters without the new due time.
+func (s *selection) Query() url.Values { return s.query(s.Search.Query()) }
+
+// resolved returns all parameters, with absolute times.
+func (s *selection) resolved() url.Values {
+	query := s.query(s.Search.resolved())
+	if !s.NewDue.IsZero() {
+		query.Set(dueParameter, s.NewDue.Format(time.RFC3339Nano))
+	}
+	return query
+}
+
+func (s *selection) query(query url.Values) url.Values {
+	query.Set(actionParameter, string(s.Action))
+	if s.Matching {
+		query.Set(matchingParameter, "1")
+	}
+	for _, at := range s.Positions {
+		query.Add(positionParameter, at.String())
+	}
+	return query
+}
+
+func (s *selection) change(by string) pending.Change {
+	c := pending.Change{Action: s.Action, Positions: s.Positions, Due: s.NewDue, By: by}
+	if s.Matching {
+		c.Filter, c.All = s.Search.Filter, s.Search.Empty()
+	}
+	return c
+}

@@ -1,0 +1,136 @@
+package targetpages
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/httpapi"
+	"delay-scheduler/internal/targets"
+	"delay-scheduler/internal/targets/state"
+)
+
+// ownWait is for a member that has not confirmed, for example because it is outside the group. It looks
+// for a new state topic once a second.
+const ownWait = 2 * time.Second
+
+var changeTemplate = newTemplate("change")
+
+// change is the pages of a pause or of a resume.
+type change struct {
+	*pages
+	pause bool
+}
+
+type changeView struct {
+	table
+
+	Pause                    bool
+	Target, Reason           string
+	TargetError, ReasonError string
+	Row                      *row     // nil: nothing is known of the target
+	Failure                  *problem // of the change itself
+}
+
+// read takes what was typed. The target may be left out until the form is posted.
+func (c change) read(r *web.Request) *changeView {
+	v := &changeView{Pause: c.pause, Target: strings.TrimSpace(r.Form.Get("target")), Reason: strings.TrimSpace(r.Form.Get("reason"))}
+	if v.Target != "" && !delay.ValidTopic(v.Target) {
+		v.TargetError = "Name one topic, with at most 249 letters, digits, dots, _ and -."
+	}
+	switch {
+	case len(v.Reason) > state.MaxText:
+		v.ReasonError = fmt.Sprintf("The reason has %d bytes, and may have at most %d.", len(v.Reason), state.MaxText)
+	case !httpapi.IsText(v.Reason):
+		v.ReasonError = "The reason " + httpapi.ErrText.Error() + "."
+	}
+	return v
+}
+
+// Named reports whether the view has a valid target.
+func (v *changeView) Named() bool { return v.Target != "" && v.TargetError == "" }
+
+func (c change) page(r *web.Request, v *changeView) web.Page {
+	title, name := "Resume ", "a target"
+	if c.pause {
+		title = "Pause "
+	}
+	if v.Named() {
+		name = v.Target
+	}
+	if m := c.member(); m != nil && v.Named() {
+		v.table = readTable(r.Context(), m, v.Target)
+		if i := slices.IndexFunc(v.Rows, func(r *row) bool { return r.Name == v.Target }); i >= 0 {
+			v.Row = v.Rows[i]
+		}
+	}
+	return web.Page{Template: changeTemplate, Section: web.Targets, Title: title + name, Data: v}
+}
+
+func (c change) ask(r *web.Request) (web.Response, error) { return c.page(r, c.read(r)), nil }
+
+func (c change) apply(r *web.Request) (web.Response, error) {
+	v := c.read(r)
+	if !v.Named() || v.ReasonError != "" {
+		return c.page(r, v), nil
+	}
+	done, err := c.service.SetPaused(r.Context(), caller(r), targets.Request{Target: v.Target, Reason: v.Reason, By: r.Viewer.Name}, c.pause)
+	if err != nil {
+		v.Failure = explain(err)
+		return c.page(r, v), nil
+	}
+	if m := c.member(); m != nil {
+		ctx, cancel := context.WithTimeout(r.Context(), ownWait)
+		defer cancel()
+		m.Await(ctx, v.Target, c.pause)
+	}
+	notice := describe(&done)
+	for _, warning := range done.Warnings {
+		notice += " Warning: " + warning + "."
+	}
+	return web.Redirect{To: listRoute, Notice: notice, Warn: !done.InEffect || len(done.Warnings) > 0}, nil
+}
+
+func explain(err error) *problem {
+	if errors.Is(err, targets.ErrOldMembers) || errors.Is(err, targets.ErrInvalid) {
+		return &problem{Title: "Nothing was changed", Text: err.Error()}
+	}
+	// A write without an answer may have been stored.
+	return &problem{Title: "The change failed", Text: err.Error(), Fix: checkKafka + " It is safe to repeat the change."}
+}
+
+// describe says what a change did, and which members have confirmed it.
+func describe(c *targets.Change) string {
+	t := &c.Target
+	if !c.InEffect {
+		text := "The change to " + t.Name + " is stored, but not confirmed"
+		if n := len(c.Unconfirmed); n > 0 {
+			text += fmt.Sprintf(" by %d of %s: %s. Members need READ and WRITE on the state topic",
+				n, web.Plural(n+c.Confirmed, "member"), web.Clip(200, strings.Join(c.Unconfirmed, ", ")))
+		}
+		return text + ". Repeat the change to check again."
+	}
+	var text string
+	switch {
+	case t.Paused && c.Changed:
+		text = t.Name + " is paused."
+	case t.Paused:
+		text = t.Name + " has been paused since " + web.Time(t.Pause.Since) + "."
+	case c.Changed:
+		text = t.Name + " is resumed."
+	default:
+		return t.Name + " was not paused."
+	}
+	if c.Confirmed == 0 {
+		return text + " No member is running, and any that starts will obey."
+	}
+	if text += " Confirmed by " + web.Plural(c.Confirmed, "member") + "."; t.Paused {
+		text += " Records already in flight may still arrive."
+	}
+	return text
+}

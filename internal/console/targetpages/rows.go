@@ -1,0 +1,116 @@
+package targetpages
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"delay-scheduler/forward"
+	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/monitor"
+	"delay-scheduler/internal/targets"
+)
+
+const forecastTimeout = 2 * time.Second
+
+// row is all that is known of a target.
+type row struct {
+	targets.Target
+
+	Pending, Waiting int
+	Outage           *monitor.Outage
+	Failing          *forward.LaneStatus // the whole target's lane
+	Partitions       []string            // that fail while others do not
+	LastError        string
+	LastErrorAt      time.Time
+	DeadLettersOnly  bool // no source may send to it, so a pause has no effect
+}
+
+// Troubled reports whether records are kept back for another reason than a rate limit.
+func (r *row) Troubled() bool {
+	return r.Paused || r.Outage != nil || r.Failing != nil || r.Partitions != nil
+}
+
+// Limited reports whether records wait for the rate limit.
+func (r *row) Limited() bool { return r.Rate > 0 && r.Waiting > 0 && !r.Troubled() }
+
+// DrainTime is the least time that the waiting records take at the rate limit.
+func (r *row) DrainTime() time.Duration {
+	return time.Duration(r.Waiting) * time.Second / time.Duration(max(r.Rate, 1))
+}
+
+// table is the targets at one moment.
+type table struct {
+	Rows     []*row
+	Warnings []string
+	Forecast *figures.Forecast // nil: the backlogs are unknown
+	Members  int
+	Problem  *problem // why there are no rows
+}
+
+// readTable also has a row for each name in also.
+func readTable(ctx context.Context, m Member, also ...string) table {
+	if err := m.KafkaError(); err != nil {
+		return table{Problem: &problem{Title: "Kafka does not answer", Text: err.Error(), Fix: "Nothing is sent meanwhile, and stored pauses stay in force. " + checkKafka}}
+	}
+	t, rows := table{Members: m.GroupSize()}, rowsByName{}
+	limited, cancel := context.WithTimeout(ctx, forecastTimeout)
+	defer cancel()
+	if f, err := m.Forecast(limited); err != nil {
+		t.Warnings = append(t.Warnings, "the backlogs are unknown: "+err.Error())
+	} else {
+		t.Forecast = f
+		for _, b := range f.Targets {
+			r := rows.get(b.Target)
+			r.Pending, r.Waiting = b.Pending, b.Waiting
+		}
+	}
+	for _, o := range m.Outages() {
+		if r := rows.get(o.Target); r.Outage == nil || o.Out {
+			r.Outage = &o
+		}
+	}
+	for _, lane := range m.Lanes() {
+		rows.addLane(&lane)
+	}
+	list, err := m.List(ctx, slices.AppendSeq(also, maps.Keys(rows)))
+	if err != nil {
+		return table{Problem: &problem{Title: "The pauses are not known yet", Text: err.Error(), Fix: "If this lasts, run scheduler check, which names the fix."}}
+	}
+	t.Warnings = append(t.Warnings, list.Warnings...)
+	for _, target := range list.Targets {
+		r := rows.get(target.Name)
+		r.Target, r.DeadLettersOnly = target, !m.Permitted(target.Name)
+		t.Rows = append(t.Rows, r)
+	}
+	return t
+}
+
+type rowsByName map[string]*row
+
+func (rows rowsByName) get(target string) *row {
+	if rows[target] == nil {
+		rows[target] = &row{}
+	}
+	return rows[target]
+}
+
+func (rows rowsByName) addLane(lane *forward.LaneStatus) {
+	target, partition, isolated := strings.Cut(lane.Target, "/")
+	r := rows.get(target)
+	switch {
+	case lane.Error == "":
+	case isolated:
+		r.Partitions = append(r.Partitions, partition)
+	default:
+		r.Failing = lane
+	}
+	if at := lane.LastErrorAt; at != nil && at.After(r.LastErrorAt) {
+		r.LastError, r.LastErrorAt = lane.LastError, *at
+	}
+	if lane.Error != "" && lane.State != "parked" && lane.Error != lane.LastError { // It goes on now, as a broker's silence does.
+		r.LastError, r.LastErrorAt = lane.Error, time.Now()
+	}
+}

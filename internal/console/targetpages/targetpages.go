@@ -1,0 +1,77 @@
+// Package targetpages is the console's section for targets: their backlog and state, pause and resume.
+// It has no state. The list comes from the memory of the running member, so it may be polled.
+package targetpages
+
+import (
+	"context"
+	"embed"
+
+	"delay-scheduler/forward"
+	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/monitor"
+	"delay-scheduler/internal/pendingservice"
+	"delay-scheduler/internal/targets"
+)
+
+const (
+	listRoute   = string(web.Targets)
+	pauseRoute  = "targets-pause"
+	resumeRoute = "targets-resume"
+)
+
+//go:embed templates
+var templates embed.FS
+
+func newTemplate(name string) *web.Template {
+	return web.NewTemplate(templates, "templates/shared.html", "templates/"+name+".html")
+}
+
+// Service reads and changes the pauses in Kafka. A *pendingservice.Service is one.
+type Service interface {
+	Targets(context.Context, pendingservice.Caller) (targets.List, error)
+	SetPaused(ctx context.Context, c pendingservice.Caller, r targets.Request, paused bool) (targets.Change, error)
+}
+
+// Directory is the targets as the member knows them. A *targets.Directory is one.
+type Directory interface {
+	List(ctx context.Context, also []string) (targets.List, error)
+	Permitted(target string) bool
+	Await(ctx context.Context, target string, paused bool)
+}
+
+// Member is what this process's scheduler knows from memory.
+type Member interface {
+	Directory
+	Forecast(context.Context) (*figures.Forecast, error)
+	Lanes() []forward.LaneStatus
+	Outages() []monitor.Outage
+	GroupSize() int // 0: unknown
+	// KafkaError says why no broker answers. It is nil if one does.
+	KafkaError() error
+}
+
+type pages struct {
+	service Service
+	member  func() Member
+}
+
+// Routes returns the pages. member returns nil while the process runs no scheduler.
+func Routes(service Service, member func() Member) []web.Route {
+	p := &pages{service: service, member: member}
+	pause, resume := change{p, true}, change{p, false}
+	return []web.Route{
+		{Name: listRoute, Get: p.list},
+		{Name: pauseRoute, Get: pause.ask, Post: pause.apply},
+		{Name: resumeRoute, Get: resume.ask, Post: resume.apply},
+	}
+}
+
+func caller(r *web.Request) pendingservice.Caller {
+	return pendingservice.Caller{Remote: r.RemoteAddr, Path: "/ui/" + r.URL.Path, Trusted: r.Viewer.Trusted, Interactive: true}
+}
+
+// problem is the argument of the partial "problem".
+type problem struct{ Title, Text, Fix, Retry string }
+
+const checkKafka = "Check that the brokers are running and reachable. The command scheduler check tests the connection and the ACLs."
