@@ -5,7 +5,6 @@ import (
 	"context"
 	"embed"
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
@@ -14,7 +13,6 @@ import (
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/inspect"
 	"delay-scheduler/internal/monitor"
-	"delay-scheduler/preflight"
 	"delay-scheduler/scheduler"
 )
 
@@ -22,9 +20,6 @@ import (
 var files embed.FS
 
 var pageTemplate = web.NewTemplate(files, "cluster.html")
-
-// maxFindings bounds each list of findings. Every topic has several.
-const maxFindings = 50
 
 // State is the group as Kafka last described it, and what this process knows itself.
 type State struct {
@@ -96,10 +91,7 @@ func show(r *web.Request, p Process, c *config.Config) (web.Response, error) {
 			p.CheckAgain()
 			l.Check.Running = true
 		}
-		data.Checks = newChecks(l.Check.Findings)
-		data.Checks.Outdated = data.Kafka.Lost && !slices.ContainsFunc(l.Check.Findings, func(f preflight.Finding) bool {
-			return f.ID == preflight.IDBrokers && f.Severity == preflight.Fail
-		})
+		data.Checks = newChecks(l.Check.Findings, data.Kafka.Lost)
 	}
 	return web.Page{Template: pageTemplate, Section: web.Cluster, Title: "Cluster", Data: data}, nil
 }
@@ -131,32 +123,4 @@ func shortName(m inspect.Member) string {
 		return m.ID[:len(m.ID)-uuidTail]
 	}
 	return m.ID
-}
-
-// checks are the findings, worst first.
-type checks struct {
-	Count        map[string]int // by severity
-	Open, Passed findings
-	Outdated     bool // they were made before Kafka stopped answering
-}
-
-type findings struct {
-	List []preflight.Finding
-	More int
-}
-
-func newChecks(all []preflight.Finding) checks {
-	bounded := func(list []preflight.Finding) findings {
-		n := min(len(list), maxFindings)
-		return findings{list[:n], len(list) - n}
-	}
-	passed := slices.IndexFunc(all, func(f preflight.Finding) bool { return f.Severity == preflight.Pass })
-	if passed < 0 {
-		passed = len(all)
-	}
-	c := checks{Count: map[string]int{}, Open: bounded(all[:passed]), Passed: bounded(all[passed:])}
-	for severity, n := range preflight.Count(all) {
-		c.Count[string(severity)] = n
-	}
-	return c
 }

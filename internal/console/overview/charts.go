@@ -47,6 +47,9 @@ func bound(l figures.Lateness) string {
 	return "≤ " + web.Duration(l.Bound)
 }
 
+// chartCharacters is the width of the chart on a phone.
+const chartCharacters = 40
+
 // dueRange is a choice of the chart.
 type dueRange struct {
 	name, tab, span string
@@ -106,7 +109,7 @@ func newDue(forecast cached.Result[*figures.Forecast], chosen int, page string) 
 		from, to := r.Bounds(i)
 		bar := web.Bar{Count: int64(n), Label: from.Format(choice.label) + " to " + to.Format(choice.label) + " UTC"}
 		// Ticks are at round times, but not where their text would leave the chart.
-		if from.UnixNano()/int64(r.Step)%int64(choice.tickEvery) == 0 && len(r.Counts)-i > len(r.Counts)/6 {
+		if from.UnixNano()/int64(r.Step)%int64(choice.tickEvery) == 0 && (len(r.Counts)-i)*chartCharacters >= len(r.Counts)*len(choice.tick) {
 			bar.Tick = from.Format(choice.tick)
 		}
 		if from.Before(f.At) { // the first step counts only what is not due yet

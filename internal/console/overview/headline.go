@@ -49,7 +49,10 @@ func timeliness(s *Scheduler, t totals, worst severity) headline {
 	if s.Members > 1 {
 		records = "This member's records"
 	}
-	h := headline{Severity: worst}
+	h, nothingOverdue := headline{Severity: worst}, prose("Nothing is overdue.")
+	if t.Limited > 0 {
+		nothingOverdue = prose(web.Plural(t.Limited, "due record waits", "due records wait") + " for a pause or a rate limit. Nothing else is overdue.")
+	}
 	switch {
 	case t.IsOverdue():
 		h.Title, h.Text = records+" are late", "The list below says why, and what to do."
@@ -63,14 +66,13 @@ func timeliness(s *Scheduler, t totals, worst severity) headline {
 	case t.Rebuilding > 0:
 		h.Title, h.Text = records+" may be late during a rebuild", "A record is sent only after it has been read again."
 	case s.late():
-		h.Title, h.Text = records+" were late in the last minute", "Nothing is overdue now."
-	case t.Limited > 0:
-		h.Severity, h.Title = warn, records+" are on time, except for paused or rate-limited targets"
-		h.Text = prose(web.Plural(t.Limited, "due record waits", "due records wait") + " for those targets.")
+		h.Title, h.Text = records+" were late in the last minute", nothingOverdue
+	case len(s.Pauses) > 0:
+		h.Title, h.Text = records+" are on time, except those for paused targets", nothingOverdue
 	case worst == warn:
-		h.Title, h.Text = records+" are on time, but something needs attention", "Nothing is overdue."
+		h.Title, h.Text = records+" are on time, but something needs attention", nothingOverdue
 	default:
-		h.Severity, h.Title, h.Text = good, records+" are on time", "Nothing is overdue, and Kafka answers."
+		h.Severity, h.Title, h.Text = good, records+" are on time", nothingOverdue
 	}
 	return h
 }

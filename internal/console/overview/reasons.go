@@ -14,8 +14,8 @@ const (
 type link struct{ Text, URL string }
 
 var (
-	toTargets    = link{"Open targets", "targets"}
-	toLetters    = link{"Open dead letters", "dead-letters"}
+	toTargets    = link{"See the targets", "targets"}
+	toLetters    = link{"See the error groups", "dead-letters"}
 	toMembers    = link{"See the members", "cluster#members"}
 	toPartitions = link{"See the partitions", "cluster?show=attention#partitions"}
 	toChecks     = link{"See the checks", "cluster#checks"}

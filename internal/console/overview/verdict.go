@@ -171,7 +171,8 @@ func lateness(s *Scheduler, t totals) (problems []problem) {
 	return problems
 }
 
-// limits describes the paused targets, and those whose records wait for a rate limit.
+// limits describes the paused targets, and rate limits that make records late. A limit that only
+// smooths bursts would come and go with every refresh.
 func limits(s *Scheduler, t totals, now time.Time, trusted bool) (problems []problem) {
 	paused := problem{
 		Severity: warn, Title: web.Plural(len(s.Pauses), "target is", "targets are") + " paused", Link: toTargets,
@@ -193,7 +194,7 @@ func limits(s *Scheduler, t totals, now time.Time, trusted bool) (problems []pro
 		Remedy: "If they fall due faster than the limit allows, raise the rate in `targets.limits`.",
 	}
 	for _, target := range slices.Sorted(maps.Keys(t.limited)) {
-		if _, is := s.Pauses[target]; !is && t.limited[target] > 0 {
+		if _, is := s.Pauses[target]; !is && t.limited[target] > 0 && s.late() {
 			limited.add(target, web.Plural(t.limited[target], "due record waits", "due records wait"))
 		}
 	}

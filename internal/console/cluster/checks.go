@@ -1,0 +1,48 @@
+package cluster
+
+import (
+	"slices"
+
+	"delay-scheduler/preflight"
+)
+
+// maxOthers bounds a findingGroup. Most checks have a finding for every topic.
+const maxOthers = 20
+
+// checks are the findings, worst first.
+type checks struct {
+	Count        map[string]int // by severity
+	Open, Passed []findingGroup
+	Outdated     bool // they were made before Kafka stopped answering
+}
+
+// findingGroup is the findings of one check that have the same severity.
+type findingGroup struct {
+	preflight.Finding // the first
+	Others            []preflight.Finding
+	OtherCount        int
+}
+
+func newChecks(all []preflight.Finding, kafkaLost bool) checks {
+	c := checks{Count: map[string]int{}, Outdated: kafkaLost}
+	for _, f := range all {
+		c.Count[string(f.Severity)]++
+		if f.ID == preflight.IDBrokers && f.Severity == preflight.Fail {
+			c.Outdated = false
+		}
+		groups := &c.Open
+		if f.Severity == preflight.Pass {
+			groups = &c.Passed
+		}
+		i := slices.IndexFunc(*groups, func(g findingGroup) bool { return g.ID == f.ID && g.Severity == f.Severity })
+		if i < 0 {
+			*groups = append(*groups, findingGroup{Finding: f})
+			continue
+		}
+		g := &(*groups)[i]
+		if g.OtherCount++; g.OtherCount <= maxOthers {
+			g.Others = append(g.Others, f)
+		}
+	}
+	return c
+}
