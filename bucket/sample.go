@@ -29,12 +29,12 @@ type Sampler struct {
 // itself or in a group. It changes nothing. Apart from Limit, its time depends on the number of far
 // chunks that begin before To, of which there is about one for a thousand records.
 func (x *Index) Sample(s Sampler) (exact bool) {
-	var seconds []int64
+	var seconds []sampledSecond
 	var chunks []*chunk
 	total := 0
-	stride := x.eachSecond(s.From/msPerSecond, s.To/msPerSecond, s.Limit, func(number int64, stride int) {
-		if n, start := x.secondLen(number)*stride, number*msPerSecond; s.Group == nil || !s.Group(start, start+msPerSecond-1, n) {
-			seconds, total = append(seconds, number), total+n
+	stride := x.eachSecond(s.From/msPerSecond, s.To/msPerSecond, s.Limit, func(at sampledSecond) {
+		if s.Group == nil || !s.Group(at.start, at.start+msPerSecond-1, at.weight) {
+			seconds, total = append(seconds, at), total+at.weight
 		}
 	})
 	for _, h := range x.far.heaps {
@@ -46,8 +46,8 @@ func (x *Index) Sample(s Sampler) (exact bool) {
 		})
 	}
 	r := sampleReader{Sampler: s, every: max((total+s.Limit-1)/s.Limit, 1)}
-	for _, number := range seconds {
-		r.second(x, number, stride)
+	for _, at := range seconds {
+		r.second(at)
 	}
 	for _, c := range chunks {
 		r.chunk(c)
@@ -57,38 +57,45 @@ func (x *Index) Sample(s Sampler) (exact bool) {
 
 // eachSecond visits the near seconds from <= number < to. If the range is wide and there are more
 // than limit in all, it visits only one in every stride.
-func (x *Index) eachSecond(from, to int64, limit int, visit func(number int64, stride int)) (stride int) {
+func (x *Index) eachSecond(from, to int64, limit int, visit func(sampledSecond)) (stride int) {
 	if x.n == 0 {
 		return 1
 	}
 	from, to = max(from, x.queue.min()), min(to, x.queue.max()+1)
+	if stride = 1; to-from > exactSeconds {
+		stride = (len(x.queue) + limit - 1) / limit
+	}
 	if to-from <= int64(min(exactSeconds, len(x.queue)/scanPerLookup)) {
 		for number := from; number < to; number++ {
-			if x.seconds[number] != nil {
-				visit(number, 1)
+			if s := x.seconds[number]; s != nil {
+				visit(x.sampled(number, s, 1))
 			}
 		}
 		return 1
 	}
-	stride = 1
-	if to-from > exactSeconds {
-		stride = (len(x.queue) + limit - 1) / limit
-	}
 	for i := 0; i < len(x.queue); i += stride {
 		if number := x.queue[i]; from <= number && number < to {
-			visit(number, stride)
+			visit(x.sampled(number, x.seconds[number], stride))
 		}
 	}
 	return stride
 }
 
-// secondLen counts the records of a second that have not left.
-func (x *Index) secondLen(number int64) int {
-	s := x.seconds[number]
+type sampledSecond struct {
+	s         *second
+	run       *run // nil: no record has left
+	start     int64
+	n, weight int // its records, and those that they stand for
+}
+
+func (x *Index) sampled(number int64, s *second, stride int) sampledSecond {
+	at := sampledSecond{s: s, start: number * msPerSecond, n: s.len()}
 	if s.low == opened {
-		return x.runs[number].left
+		at.run = x.runs[number]
+		at.n = at.run.left
 	}
-	return s.len()
+	at.weight = at.n * stride
+	return at
 }
 
 // eachBefore visits the chunks with a record due before a time, in the subtree at i.
@@ -141,19 +148,19 @@ func (r *sampleReader) chunk(c *chunk) {
 	}
 }
 
-func (r *sampleReader) second(x *Index, number int64, stride int) {
-	s, run, n := x.seconds[number], x.runs[number], x.secondLen(number)
-	read, weight := r.share(n * stride)
+func (r *sampleReader) second(at sampledSecond) {
+	n := at.n
+	read, weight := r.share(at.weight)
 	read = min(read, n)
 	for i := range read {
 		pos := i
 		if read < n { // Equal steps would hit only one of several targets that take turns.
 			pos = (i*n + int(uint64(i+1)*goldenRatio>>32*uint64(n)>>32)) / read
 		}
-		if run != nil {
-			pos = run.remaining(pos)
+		if at.run != nil {
+			pos = at.run.remaining(pos)
 		}
-		e := s.at(pos)
-		r.report(record{due: number*msPerSecond + int64(e.ms), offset: e.offset, lane: e.lane}, i, read, weight)
+		e := at.s.at(pos)
+		r.report(record{due: at.start + int64(e.ms), offset: e.offset, lane: e.lane}, i, read, weight)
 	}
 }

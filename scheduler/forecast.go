@@ -14,10 +14,10 @@ import (
 const (
 	forecastKeptFor = time.Second
 	// The partitions share forecastRecords, the number of records to read for each count. With the
-	// most that one of them gets, its loop is busy for about a millisecond.
-	forecastRecords    = 1 << 19
+	// most that one of them gets, a turn of its loop takes about a millisecond.
+	forecastRecords    = 1 << 18
 	minForecastRecords = 1 << 9
-	maxForecastRecords = 1 << 15
+	maxForecastRecords = 1 << 14
 	// forecastLoops bounds the loops that count at a time, so that others can send meanwhile.
 	forecastLoops = 4
 )
@@ -98,21 +98,27 @@ func forecastLimits(loops []*partition) []int {
 // askForecast gets no answer if the loop or ctx ends first.
 func (p *partition) askForecast(ctx context.Context, now time.Time, limit int) <-chan *figures.Forecast {
 	answer := make(chan *figures.Forecast, 1)
-	count := func(p *partition) {
-		if p.phase == gone {
-			answer <- figures.NewForecast(now)
-			return
+	f, fill := figures.NewForecast(now), func(*figures.Range) {}
+	for _, c := range [...]command{ // The loop takes a turn after each.
+		func(p *partition) {
+			if p.phase == gone {
+				return
+			}
+			f, fill = p.store.Forecast(now, limit)
+			if f.Partitions = 1; p.reader.stalled || !p.intake.rebuild.done && !p.intake.candidate.foreign() {
+				f.Incomplete = 1
+			}
+		},
+		func(*partition) { fill(&f.Minute) },
+		func(*partition) { fill(&f.Hour); answer <- f },
+	} {
+		select {
+		case p.commands <- c:
+		case <-p.quit:
+			return nil
+		case <-ctx.Done():
+			return nil
 		}
-		f := p.store.Forecast(now, limit)
-		if f.Partitions = 1; p.reader.stalled || !p.intake.rebuild.done && !p.intake.candidate.foreign() {
-			f.Incomplete = 1
-		}
-		answer <- f
-	}
-	select {
-	case p.commands <- count:
-	case <-p.quit:
-	case <-ctx.Done():
 	}
 	return answer
 }

@@ -41,7 +41,7 @@ type Range struct {
 	Start  time.Time // of the first step
 	Step   time.Duration
 	Counts []int
-	Later  int // due after the last step
+	Later  int // due after the last step; an estimate if this range or Forecast.Day is
 	// Estimated says that the counts come from a sample, because reading every record would take
 	// too long.
 	Estimated bool

@@ -40,8 +40,10 @@ func (s *Store) Cancel(offset int64) bool {
 // HasNames reports whether a pending record may be named.
 func (s *Store) HasNames() bool { return s.names.entries > 0 }
 
-// hasCancelled reports whether any entry belongs to a cancelled record.
-func (s *Store) hasCancelled() bool { return s.entries > s.offsets.Pending()-s.offsets.Kept() }
+// cancelledEntries counts the entries that belong to cancelled records.
+func (s *Store) cancelledEntries() int { return s.entries - (s.offsets.Pending() - s.offsets.Kept()) }
+
+func (s *Store) hasCancelled() bool { return s.cancelledEntries() > 0 }
 
 func (s *Store) cancelled(offset int64) bool { return s.hasCancelled() && !s.offsets.IsPending(offset) }
 

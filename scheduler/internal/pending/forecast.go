@@ -9,19 +9,18 @@ import (
 	"delay-scheduler/internal/figures"
 )
 
-// Checking whether a record is cancelled costs about as much as counting checkCost records.
-const checkCost = 4
-
 // Forecast counts the pending records. It reads about limit records for each count, and estimates
-// a count that would need more.
+// a count that would need more. It leaves Minute and Hour to fill, so that the caller can send
+// records in between.
 //
 // The hours and the lanes count entries, and a cancel leaves its entry in place. So the entries of
 // cancelled records are searched for and subtracted. Their total is always known.
-func (s *Store) Forecast(now time.Time, limit int) *figures.Forecast {
-	f := figures.NewForecast(now)
+func (s *Store) Forecast(now time.Time, limit int) (f *figures.Forecast, fill func(*figures.Range)) {
+	f = figures.NewForecast(now)
 	f.Pending = s.offsets.Pending() - s.offsets.Kept()
 	hours := s.countHours(f, limit)
-	c := s.findCancelled(hours, max(limit/checkCost, 1))
+	c := s.findCancelled(hours, limit)
+	overdue := hours.counts[overdueCell]
 	subtract(hours.counts, c.byHour, c.indexed)
 
 	future := 0
@@ -31,16 +30,18 @@ func (s *Store) Forecast(now time.Time, limit int) *figures.Forecast {
 		addAt(&f.Month, hours.start+int64(i)*msPerHour, n)
 	}
 	f.Due = max(f.Pending-future, 0)
-	f.Day.Estimated = !hours.exact || !c.indexExact
-	f.Month.Estimated = f.Day.Estimated
-	s.countSteps(&f.Minute, f.At, c.indexed, limit)
-	s.countSteps(&f.Hour, f.At, c.indexed, limit)
-	for _, r := range f.Ranges() {
-		r.Later = max(future-r.Total(), 0)
+	for _, r := range [...]*figures.Range{&f.Day, &f.Month} {
+		r.Later, r.Estimated = future-r.Total(), !hours.exact || !c.indexExact
 	}
-	f.Targets = s.backlogs(c)
-	f.TargetsEstimated = !c.indexExact || !c.dueExact || len(s.due.lanes.byID) > figures.MaxTargets
-	return f
+	overdueBy, exact := s.findOverdue(hours.now, len(c.dueBy), checkLimit(overdue, limit))
+	f.Targets = s.backlogs(c, overdueBy, hours.counts[overdueCell])
+	f.TargetsEstimated = !exact || !c.indexExact || !c.dueExact || len(s.due.lanes.byID) > figures.MaxTargets
+
+	others := s.index.Len() - future // overdue or cancelled
+	return f, func(r *figures.Range) {
+		s.countSteps(r, f.At, limit)
+		r.Later = max(s.index.Len()-others-r.Total(), 0)
+	}
 }
 
 func addAt(r *figures.Range, due int64, n int) {
@@ -89,9 +90,8 @@ func (s *Store) countHours(f *figures.Forecast, limit int) hourCells {
 	return h
 }
 
-// countSteps fills a range whose steps are shorter than an hour. The index has so many entries
-// of cancelled records.
-func (s *Store) countSteps(r *figures.Range, now time.Time, cancelled, limit int) {
+// countSteps fills a range whose steps are shorter than an hour.
+func (s *Store) countSteps(r *figures.Range, now time.Time, limit int) {
 	start, width := r.Start.UnixMilli(), r.Step.Milliseconds()
 	step := func(due int64) int64 { return (due - start) / width }
 	from, to := now.UnixMilli(), start+width*int64(len(r.Counts))
@@ -107,102 +107,26 @@ func (s *Store) countSteps(r *figures.Range, now time.Time, cancelled, limit int
 		},
 		Record: func(e bucket.Entry, weight int) { r.Counts[step(e.Due)] += weight },
 	})
-	if cancelled > 0 {
+	if cancelled := s.cancelledEntries(); cancelled > 0 {
 		found := make([]int, len(r.Counts))
-		exact = s.sampleCancelled(from, to, max(limit/checkCost, 1), func(e bucket.Entry, weight int) { found[step(e.Due)] += weight }) && exact
+		exact = s.sampleCancelled(from, to, checkLimit(r.Total(), limit), func(e bucket.Entry, weight int) { found[step(e.Due)] += weight }) && exact
 		subtract(r.Counts, found, min(sum(found), cancelled))
 	}
 	r.Estimated = !exact
 }
 
-func (s *Store) sampleCancelled(from, to int64, limit int, found func(e bucket.Entry, weight int)) (exact bool) {
-	return s.index.Sample(bucket.Sampler{From: from, To: to, Limit: limit, Record: func(e bucket.Entry, weight int) {
-		if !s.offsets.IsPending(e.Offset) {
-			found(e, weight)
+// findOverdue counts by lane the overdue records that are still in the index.
+func (s *Store) findOverdue(now int64, lanes, limit int) (byLane []int, exact bool) {
+	byLane = make([]int, lanes)
+	return byLane, s.index.Sample(bucket.Sampler{From: math.MinInt64, To: now, Limit: limit, Record: func(e bucket.Entry, weight int) {
+		if !s.cancelled(e.Offset) {
+			byLane[listed(e.Lane)] += weight
 		}
 	}})
 }
 
-// cancellations says where the entries of cancelled records are. Slices by lane have one more
-// element, for the lanes that a forecast does not list.
-type cancellations struct {
-	indexed, due         int   // totals
-	byHour               []int // those found in the index
-	indexedBy, dueBy     []int // those found, by lane
-	indexExact, dueExact bool
-}
-
-func listed(lane uint32) int { return int(min(lane, figures.MaxTargets)) }
-
-func (s *Store) findCancelled(hours hourCells, limit int) cancellations {
-	lanes := min(len(s.due.lanes.byID), figures.MaxTargets) + 1
-	c := cancellations{
-		byHour: make([]int, len(hours.counts)), indexedBy: make([]int, lanes), dueBy: make([]int, lanes),
-		indexExact: true, dueExact: true,
-	}
-	total := s.entries - (s.offsets.Pending() - s.offsets.Kept())
-	if total <= 0 {
-		return c
-	}
-	unread := s.entries - s.index.Len() // In the end, also those in flight.
-	for lane, offset := range s.waiting {
-		if unread--; !s.offsets.IsPending(offset) {
-			c.dueBy[listed(lane)]++
-			c.due++
-		}
-		if s.entries-s.index.Len()-unread > limit {
-			c.dueExact = false
-			break
-		}
-	}
-	if c.due == total {
-		c.dueExact = true
-		return c
-	}
-	c.indexExact = s.sampleCancelled(math.MinInt64, math.MaxInt64, limit, func(e bucket.Entry, weight int) {
-		c.byHour[hours.cell(e.Due)] += weight
-		c.indexedBy[listed(e.Lane)] += weight
-		c.indexed += weight
-	})
-	if !c.indexExact {
-		c.indexed = min(max(c.indexed, total-c.due-unread), total-c.due)
-	}
-	if !c.dueExact {
-		c.due = total - c.indexed
-	}
-	return c
-}
-
-// waiting yields the entries that have left the index and are not in flight.
-func (s *Store) waiting(yield func(lane uint32, offset int64) bool) {
-	all := func(entries []bucket.Entry) bool {
-		return !slices.ContainsFunc(entries, func(e bucket.Entry) bool { return !yield(e.Lane, e.Offset) })
-	}
-	for _, l := range s.due.active {
-		if !all(l.ready.front) || !all(l.ready.rest[l.ready.head:]) || !all(l.evicted.refetched) || !all(l.evicted.tail) {
-			return
-		}
-		for k := range l.evicted.keys.all {
-			if !yield(l.id, k.Offset) {
-				return
-			}
-		}
-	}
-	for _, tied := range s.due.refetching.ties {
-		if !all(tied) {
-			return
-		}
-	}
-	for _, k := range s.awaitingDLQ.keys {
-		if !yield(k.lane, k.offset) {
-			return
-		}
-	}
-	all(s.due.unplaced)
-}
-
 // backlogs returns an element for each lane, so a target may have several.
-func (s *Store) backlogs(c cancellations) []figures.Backlog {
+func (s *Store) backlogs(c cancellations, overdueBy []int, overdue int) []figures.Backlog {
 	lanes := s.due.lanes.byID[:len(c.dueBy)-1]
 	indexed, waiting := make([]int, len(c.dueBy)), make([]int, len(c.dueBy))
 	for _, k := range s.awaitingDLQ.keys {
@@ -222,11 +146,13 @@ func (s *Store) backlogs(c cancellations) []figures.Backlog {
 	waiting[others] = s.entries - s.index.Len() - inFlight - sum(waiting[:others])
 	subtract(indexed, c.indexedBy, c.indexed)
 	subtract(waiting, c.dueBy, c.due)
+	future := slices.Clone(indexed)
+	subtract(future, overdueBy, overdue)
 
 	var all []figures.Backlog
 	for i, l := range lanes {
-		if l != nil && indexed[i]+waiting[i]+l.inFlight > 0 {
-			all = append(all, figures.Backlog{Target: l.Target, Pending: indexed[i] + waiting[i] + l.inFlight, Waiting: waiting[i]})
+		if n := indexed[i] + waiting[i]; l != nil && n+l.inFlight > 0 {
+			all = append(all, figures.Backlog{Target: l.Target, Pending: n + l.inFlight, Waiting: n - future[i]})
 		}
 	}
 	return all

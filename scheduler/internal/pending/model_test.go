@@ -28,7 +28,7 @@ func (c *counter) Add(n float64) { *c += counter(n) }
 type model struct {
 	*Store
 
-	t         *testing.T
+	t         testing.TB
 	records   []delay.Record
 	requests  []delay.Request
 	inFlight  []bucket.Entry
@@ -37,7 +37,7 @@ type model struct {
 	evictions counter
 }
 
-func newModel(t *testing.T, budget int64) *model {
+func newModel(t testing.TB, budget int64) *model {
 	m := &model{t: t, completed: map[int64]Reason{}}
 	m.Store = New(Config{
 		Budget: bucket.NewBudget(budget), IndexBytes: new(atomic.Int64), DLQ: "dlq",
@@ -80,8 +80,13 @@ type faults struct {
 	parts   []delay.Part
 }
 
-// turn takes 250 ms.
 func (m *model) turn(f faults, refetch int) {
+	m.step(f, refetch)
+	m.check()
+}
+
+// step takes 250 ms.
+func (m *model) step(f faults, refetch int) {
 	m.SetTime(m.now+250, m.due.boot+250*time.Millisecond)
 	for _, e := range m.inFlight {
 		if m.Lane(e.Lane).Target == "a" {
@@ -111,7 +116,6 @@ func (m *model) turn(f faults, refetch int) {
 		}
 	})
 	m.ChargeIndex()
-	m.check()
 }
 
 // check requires that every pending record is in exactly one state and is charged exactly once.

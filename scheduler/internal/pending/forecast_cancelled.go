@@ -1,0 +1,110 @@
+package pending
+
+import (
+	"math"
+	"slices"
+
+	"delay-scheduler/bucket"
+	"delay-scheduler/internal/figures"
+)
+
+// Checking whether a record is cancelled costs about as much as counting checkCost records. In
+// a sample of a large index it costs sampledCheckCost, because little of that is in the CPU's cache.
+const (
+	checkCost        = 4
+	sampledCheckCost = 16
+)
+
+// checkLimit returns the limit for a sample that checks n records.
+func checkLimit(n, limit int) int {
+	if n*checkCost <= limit {
+		return limit
+	}
+	return max(limit/sampledCheckCost, 1)
+}
+
+func (s *Store) sampleCancelled(from, to int64, limit int, found func(e bucket.Entry, weight int)) (exact bool) {
+	return s.index.Sample(bucket.Sampler{From: from, To: to, Limit: limit, Record: func(e bucket.Entry, weight int) {
+		if !s.offsets.IsPending(e.Offset) {
+			found(e, weight)
+		}
+	}})
+}
+
+// cancellations says where the entries of cancelled records are. Slices by lane have one more
+// element, for the lanes that a forecast does not list.
+type cancellations struct {
+	indexed, due         int   // totals
+	byHour               []int // those found in the index
+	indexedBy, dueBy     []int // those found, by lane
+	indexExact, dueExact bool
+}
+
+func listed(lane uint32) int { return int(min(lane, figures.MaxTargets)) }
+
+func (s *Store) findCancelled(hours hourCells, limit int) cancellations {
+	lanes := min(len(s.due.lanes.byID), figures.MaxTargets) + 1
+	c := cancellations{
+		byHour: make([]int, len(hours.counts)), indexedBy: make([]int, lanes), dueBy: make([]int, lanes),
+		indexExact: true, dueExact: true,
+	}
+	total := s.cancelledEntries()
+	if total <= 0 {
+		return c
+	}
+	read := 0
+	for lane, offset := range s.waiting {
+		if c.dueExact = read*checkCost < limit; !c.dueExact {
+			break
+		}
+		if read++; !s.offsets.IsPending(offset) {
+			c.dueBy[listed(lane)]++
+			c.due++
+		}
+	}
+	if c.due == total {
+		c.dueExact = true
+		return c
+	}
+	c.indexExact = s.sampleCancelled(math.MinInt64, math.MaxInt64, checkLimit(s.index.Len(), limit), func(e bucket.Entry, weight int) {
+		c.byHour[hours.cell(e.Due)] += weight
+		c.indexedBy[listed(e.Lane)] += weight
+		c.indexed += weight
+	})
+	if !c.indexExact {
+		unread := s.entries - s.index.Len() - read
+		c.indexed = min(max(c.indexed, total-c.due-unread), total-c.due)
+	}
+	if !c.dueExact {
+		c.due = total - c.indexed
+	}
+	return c
+}
+
+// waiting yields the entries that have left the index and are not in flight.
+func (s *Store) waiting(yield func(lane uint32, offset int64) bool) {
+	all := func(entries []bucket.Entry) bool {
+		return !slices.ContainsFunc(entries, func(e bucket.Entry) bool { return !yield(e.Lane, e.Offset) })
+	}
+	for _, l := range s.due.active {
+		if !all(l.ready.front) || !all(l.ready.rest[l.ready.head:]) || !all(l.evicted.refetched) || !all(l.evicted.tail) {
+			return
+		}
+		for k := range l.evicted.keys.all {
+			if !yield(l.id, k.Offset) {
+				return
+			}
+		}
+	}
+	for _, tied := range s.due.refetching.ties {
+		if !all(tied) {
+			return
+		}
+	}
+	for _, k := range s.awaitingDLQ.keys {
+		if !yield(k.lane, k.offset) {
+			return
+		}
+	}
+	all(s.due.unplaced)
+}
