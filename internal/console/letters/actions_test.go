@@ -138,6 +138,10 @@ func TestTicksMakeTheSelectionAndNoTickSelectsNothing(t *testing.T) {
 	} {
 		require.Contains(t, x.Get(changeRoute+"?action=resolve&"+query).Text(), want, query)
 	}
+	x.produce(x.letter("\xff\n", "A", "no"))
+	fields := x.Get(web.Link(recordsRoute, "key", "\xff\n")).Form(changeRoute)
+	require.Equal(t, "key=%FF%0A", fields.Get("selection"))
+	require.Contains(t, x.Get(changeRoute+"?action=resolve&pick=all&"+fields.Encode()).Text(), "Resolve 1 dead letter?")
 	require.Contains(t, x.Get(replayRoute+"?pick=group").Text(), "Nothing is ticked")
 	require.Equal(t, http.StatusBadRequest, x.Get(changeRoute+"?action=delete").Status)
 	require.Equal(t, http.StatusBadRequest, x.Get(changeRoute+"?action=ack").Status)

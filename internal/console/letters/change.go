@@ -73,7 +73,7 @@ type changePreview struct {
 }
 
 func readChange(r *request) (*changePreview, error) {
-	p := parametersOf(r.Form)
+	p := actionParameters(r)
 	c := &changePreview{Name: p.Text("action")}
 	var err error
 	if c.preview, err = readPreview(r, p); err != nil {

@@ -198,6 +198,15 @@ func (faultyDesk) Get(_ context.Context, p delay.Position) (deadletter.Incident,
 	return deadletter.Incident{Position: p, Message: "declined"}, nil
 }
 
+func (faultyDesk) Snapshot(context.Context) (string, error) { return ",", nil }
+
+func (faultyDesk) Count(context.Context, deadletter.Filter) (int64, error) { return 1, nil }
+
+func (faultyDesk) Plan(ctx context.Context, _ deadletter.Request) (deadletter.Plan, error) {
+	<-ctx.Done()
+	return deadletter.Plan{}, fmt.Errorf("%w: %w", deadletter.ErrBrokers, ctx.Err())
+}
+
 func (faultyDesk) Show(ctx context.Context, _ delay.Position) (deadletter.Exhibit, error) {
 	<-ctx.Done()
 	return deadletter.Exhibit{}, context.Cause(ctx)
@@ -229,6 +238,9 @@ func TestOutagesAreNamedWithinSecondsAndThePageRecovers(t *testing.T) {
 		record := c.Partial(recordRoute + "?at=a-dlq/0/1").Text()
 		require.Contains(t, record, "Message declined")
 		require.Contains(t, record, "cannot be read the brokers do not answer")
+		began := time.Now()
+		require.Contains(t, c.Get(replayRoute).Text(), "A replay needs Kafka")
+		require.Equal(t, quickTimeout, time.Since(began))
 	})
 }
 

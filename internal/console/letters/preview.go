@@ -3,7 +3,9 @@ package letters
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/url"
+	"slices"
 	"time"
 
 	"delay-scheduler/deadletter"
@@ -19,7 +21,6 @@ type preview struct {
 	// seen is how many the preview counted, in a confirmed form.
 	seen int64
 
-	Query   parameters
 	Terms   []term
 	Back    string
 	Warning string // why the preview is shown again
@@ -30,13 +31,26 @@ type preview struct {
 // errNothingTicked keeps an empty selection from meaning everything.
 var errNothingTicked = errors.New("nothing is ticked")
 
+// actionParameters are a request's parameters and those in its field "selection". Forms carry a
+// selection in that one encoded field, because a browser would alter a binary key.
+func actionParameters(r *request) parameters {
+	form := maps.Clone(r.Form)
+	selection, err := url.ParseQuery(form.Get("selection"))
+	form.Del("selection")
+	for name, values := range selection {
+		form[name] = slices.Concat(form[name], values)
+	}
+	p := parametersOf(form)
+	p.Complain("selection", err)
+	return p
+}
+
 // readPreview reads a selection. From a list, pick names the checkboxes that make it, or is "all".
-// A confirmed form has it in one field, because a browser would alter a key with a line break.
 func readPreview(r *request, p parameters) (*preview, error) {
 	if !r.Viewer.Trusted {
 		return nil, web.ErrWithheld
 	}
-	v := &preview{Query: p, Note: p.Text("note"), MaxNote: maxNote, seen: p.count("seen")}
+	v := &preview{Note: p.Text("note"), MaxNote: maxNote, seen: p.count("seen")}
 	if len([]rune(v.Note)) > maxNote {
 		p.Complain("note", errors.New("is too long: keep it to "+web.Plural(maxNote, "character")))
 	}
@@ -44,15 +58,8 @@ func readPreview(r *request, p parameters) (*preview, error) {
 	if pick == "all" {
 		p.Take("at")
 	}
-	if r.PostForm.Has("selection") {
-		values, err := url.ParseQuery(p.Text("selection"))
-		selection := parametersOf(values)
-		v.filter = selection.recordFilter(time.Now())
-		p.Add(errors.Join(err, selection.End()))
-		v.filter.Snapshot = p.Text("snapshot")
-	} else {
-		v.filter = p.recordFilter(time.Now())
-	}
+	v.filter = p.recordFilter(time.Now())
+	v.filter.Snapshot = p.Text("snapshot")
 	if len(r.PostForm) > 0 && v.filter.Snapshot == "" {
 		p.Add(errors.New("the form has no snapshot: open the preview again"))
 	}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
@@ -36,7 +37,7 @@ type replayPreview struct {
 }
 
 func readReplay(r *request) (*replayPreview, error) {
-	p := parametersOf(r.Form)
+	p := actionParameters(r)
 	v := &replayPreview{
 		seenTo: p.Text("seen_to"), To: strings.TrimSpace(p.Text("to")), Force: p.Text("force") == "true",
 		Max: strings.TrimSpace(p.Text("max")), Rate: strings.TrimSpace(p.Text("rate")), Errors: map[string]string{},
@@ -80,6 +81,18 @@ func (v *replayPreview) plan(ctx context.Context, r *request) (err error) {
 	return nil
 }
 
+// planSoon is plan without a long wait for brokers that hang. A plan counts the selection and then
+// asks the brokers, so a count tells how much time the store needs.
+func (v *replayPreview) planSoon(ctx context.Context, r *request) error {
+	began := time.Now()
+	if _, err := r.desk.Count(ctx, v.filter); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, quickTimeout+3*time.Since(began))
+	defer cancel()
+	return v.plan(ctx, r)
+}
+
 func previewReplay(ctx context.Context, r *request) (web.Response, error) {
 	v, err := readReplay(r)
 	if err != nil {
@@ -91,7 +104,7 @@ func previewReplay(ctx context.Context, r *request) (web.Response, error) {
 func (v *replayPreview) show(ctx context.Context, r *request, status int) (web.Response, error) {
 	err := v.snapshot(ctx, r)
 	if err == nil {
-		err = v.plan(ctx, r)
+		err = v.planSoon(ctx, r)
 	}
 	if err == nil {
 		v.Groups, err = v.namedGroups(ctx, r)

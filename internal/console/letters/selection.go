@@ -196,7 +196,11 @@ func describe(f *deadletter.Filter) (terms []term) {
 // appendTerms lists values, or counts them if they are many. link may be nil.
 func appendTerms[T any](terms []term, label string, values []T, link func(string) string) []term {
 	if len(values) > maxTerms {
-		return append(terms, term{Label: web.Plural(len(values), label, strings.Replace(label+"s", "sss", "sses", 1))})
+		plural := label + "s"
+		if strings.HasSuffix(label, "s") {
+			plural = label + "es"
+		}
+		return append(terms, term{Label: web.Plural(len(values), label, plural)})
 	}
 	for i, v := range values {
 		t := term{Label: label, Value: fmt.Sprint(v)}
