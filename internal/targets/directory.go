@@ -3,6 +3,7 @@ package targets
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -13,6 +14,8 @@ import (
 const (
 	// topicsLife is how long a Directory reuses the list of topics.
 	topicsLife = 15 * time.Second
+	// missingLife is shorter, because a target that is missing from the list may be a new topic.
+	missingLife = 4 * time.Second
 	// topicsTimeout is how long a viewer waits for a new one.
 	topicsTimeout = 2 * time.Second
 	awaitPoll     = 20 * time.Millisecond
@@ -39,7 +42,7 @@ func (d *Directory) List(ctx context.Context, also []string) (List, error) {
 	if ready, why := d.member.Ready(); !ready {
 		return List{}, errors.New(why)
 	}
-	exists := d.topics(ctx)
+	exists := d.topics(ctx, also)
 	list := List{StateTopic: d.member.topic.Name, Targets: d.targets(exists, d.member.Pauses(), also)}
 	if exists == nil {
 		list.Warnings = append(list.Warnings, "the topics cannot be listed, so idle targets are missing")
@@ -53,10 +56,11 @@ func (d *Directory) List(ctx context.Context, also []string) (List, error) {
 	return list, nil
 }
 
-func (d *Directory) topics(ctx context.Context) map[string]bool {
+func (d *Directory) topics(ctx context.Context, wanted []string) map[string]bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if age := time.Since(d.listed); age > topicsLife || d.exists == nil && age > topicsTimeout {
+	missing := d.exists == nil || slices.ContainsFunc(wanted, func(name string) bool { return !d.exists[name] })
+	if age := time.Since(d.listed); age > topicsLife || missing && age > missingLife {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), topicsTimeout) // other viewers share the answer
 		defer cancel()
 		d.exists, _ = existingTopics(ctx, d.member.topic.Admin) // List warns

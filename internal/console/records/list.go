@@ -33,6 +33,7 @@ var (
 
 type listView struct {
 	Search *search
+	Self   string // the page's URL
 	Range  string // the chart's, which a search keeps
 	Chart  *chartView
 
@@ -55,7 +56,7 @@ type chartView struct {
 }
 
 func (p *pages) list(r *web.Request) (web.Response, error) {
-	v := &listView{Search: readSearch(r.Form, time.Now()), Range: r.Form.Get(duechart.RangeParameter)}
+	v := &listView{Search: readSearch(r.Form, time.Now()), Self: web.LinkQuery(listRoute, r.Form), Range: r.Form.Get(duechart.RangeParameter)}
 	if caller(r).MayFilter(&v.Search.Filter) != nil {
 		return nil, web.ErrWithheld
 	}
@@ -79,7 +80,7 @@ func (p *pages) search(r *web.Request, v *listView) {
 		return
 	}
 	if err != nil {
-		v.Problem = explain(err, web.LinkQuery(listRoute, r.Form))
+		v.Problem = explain(err, v.Self)
 		return
 	}
 	v.Listing, v.Matching = listing, map[string]string{}
