@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -147,6 +146,7 @@ func (b *tab) open(address string) {
 		address = b.base + address
 	}
 	b.do(chromedp.Navigate(address))
+	b.await("uitest.loaded()")
 }
 
 func (b *tab) location() *url.URL {
@@ -181,19 +181,6 @@ func (b *tab) seeMatch(pattern string) {
 	b.await("new RegExp(%s, 'i').test(uitest.text())", pattern)
 }
 
-// reloadUntil reloads a page that does not refresh itself until its text matches.
-func (b *tab) reloadUntil(pattern string) {
-	b.t.Helper()
-	want := regexp.MustCompile("(?i)" + pattern)
-	b.until(func() error {
-		if want.MatchString(b.text()) {
-			return nil
-		}
-		b.do(chromedp.Reload())
-		return fmt.Errorf("the page does not match %q", pattern)
-	})
-}
-
 type point struct {
 	X float64 `json:"x"`
 	Y float64 `json:"y"`
@@ -221,7 +208,7 @@ func (b *tab) navigate(action func()) {
 	b.t.Helper()
 	value[bool](b, "uitest.left = true")
 	action()
-	b.await("!uitest.left && document.readyState === 'complete'")
+	b.await("uitest.loaded()")
 }
 
 // follow clicks a link or a button that leads to another page.

@@ -54,6 +54,7 @@ window.uitest = (() => {
   return {
     // left marks a document that the test expects to be replaced.
     left: false,
+    loaded: () => !uitest.left && document.readyState === 'complete' && !document.querySelector('[data-load]'),
     text: () => oneLine(document.body.innerText),
     names: (query) => all(query).filter((e) => !e.matches(':disabled')).map(nameOf),
     missed: () => aimedAt !== null,
@@ -80,6 +81,14 @@ window.uitest = (() => {
     focusIsVisible() {
       const style = getComputedStyle(document.activeElement);
       return style.outlineStyle !== 'none' || style.boxShadow !== 'none';
+    },
+
+    // opacity is that of the innermost element with the text, or 0 if there is none.
+    opacity(text) {
+      let element = [...document.body.querySelectorAll('*')].findLast((e) => oneLine(e.innerText).includes(text));
+      let product = element ? 1 : 0;
+      for (; element; element = element.parentElement) product *= getComputedStyle(element).opacity;
+      return product;
     },
 
     // freeze stops polled regions from changing while a page is measured.

@@ -1,0 +1,128 @@
+//go:build ui
+
+package ui
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/internal/testkafka"
+)
+
+// findOrder searches for a key and opens the record.
+func (b *tab) findOrder(key string) {
+	b.t.Helper()
+	b.follow(link("^Pending$"))
+	b.fill(field("^Key$"), key)
+	b.follow(button("^Search$"))
+	require.Equal(b.t, key, b.location().Query().Get("key"), "the filter is in the URL")
+	require.Len(b.t, b.names(link(`-delay/0/\d+$`)), 1)
+	b.follow(link(`-delay/0/\d+$`))
+}
+
+func TestCancelledOrderNeverArrives(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, sharedBroker(t))
+	w.start()
+	// The pause keeps due records pending however long the browser takes.
+	w.changeTarget("pause")
+	due := time.Now()
+	w.produce(w.order("order-41", due), w.order("order-42", due), w.order("sentinel", due.Add(time.Millisecond)))
+	w.awaitPending(3)
+
+	b := w.logIn()
+	b.findOrder("order-42")
+	b.see("close-order-42")
+	b.follow(link("^Cancel record$"))
+	b.see("Cancel 1 pending record?")
+	b.audit("pending-cancel")
+	b.follow(button("^Cancel 1 record$"))
+	b.see("1 record was cancelled")
+	b.audit("pending-result")
+
+	w.changeTarget("resume")
+	require.Equal(t, []string{"order-41", "sentinel"}, w.delivered("sentinel"))
+}
+
+func TestOrdersAreRescheduledAndReleased(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, sharedBroker(t))
+	due := time.Now().Add(time.Hour)
+	w.produce(w.order("moved", due), w.order("released", due), w.order("untouched", due))
+	w.start()
+	w.awaitPending(3)
+
+	b := w.logIn()
+	b.findOrder("moved")
+	b.follow(link("^Reschedule$"))
+	newDue := time.Now().UTC().AddDate(0, 0, 2).Truncate(time.Minute)
+	b.fill(field("^New due time$"), newDue.Format("2006-01-02 15:04"))
+	b.follow(button("^Preview$"))
+	b.audit("pending-reschedule")
+	b.follow(button("^Reschedule 1 record$"))
+	b.see("1 record was rescheduled")
+	replacement := testkafka.ReadExactly(t, w.broker, w.orders+"-delay", 4)[3]
+	require.Equal(t, "moved", string(replacement.Key))
+	require.Contains(t, replacement.Headers, headers("deliver-at", strconv.FormatInt(newDue.UnixMilli(), 10))[0])
+
+	b.follow(link("^Pending$"))
+	b.click(field("^Select ").in("close-released"))
+	b.follow(button("^Release selected$"))
+	b.follow(button("^Release 1 record$"))
+	b.see("1 record was released")
+	require.Equal(t, []string{"released"}, w.delivered("released"))
+	w.awaitPending(2)
+}
+
+func TestClickOnTheChartFiltersTheList(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, sharedBroker(t))
+	soon, late := time.Now().Add(3*time.Hour), time.Now().Add(10*time.Hour)
+	w.produce(w.order("soon-1", soon), w.order("soon-2", soon), w.order("soon-3", soon), w.order("late-1", late), w.order("late-2", late))
+	w.start()
+	w.awaitPending(5)
+
+	b := w.logIn()
+	b.follow(link("^Day$"))
+	b.follow(link(": 3 records$"))
+	b.see("Pending records", "close-soon-1", "close-soon-2", "close-soon-3")
+	require.NotContains(t, b.text(), "close-late")
+
+	b.follow(link(": 2 records$"))
+	b.see("close-late-1", "close-late-2")
+	require.NotContains(t, b.text(), "close-soon")
+
+	b.navigate(func() { b.do(chromedp.Reload()) })
+	b.see("close-late-1", "close-late-2")
+	require.NotContains(t, b.text(), "close-soon", "the filter is in the URL")
+}
+
+func TestOrderIsReleasedByKeyboardAlone(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, sharedBroker(t))
+	due := time.Now().Add(time.Hour)
+	w.produce(w.order("order-41", due), w.order("order-42", due))
+	w.start()
+	w.awaitPending(2)
+
+	b := newTab(t, w.console())
+	b.open("")
+	b.tabTo(field("^Token$"))
+	b.press(token)
+	b.enter()
+	b.tabTo(link("^Pending$"))
+	b.enter()
+	b.tabTo(field("^Key$"))
+	b.press("order-42")
+	b.enter()
+	for _, next := range []element{link(`-delay/0/\d+$`), link("^Release now$"), button("^Release 1 record$")} {
+		b.tabTo(next)
+		b.enter()
+	}
+	b.see("1 record was released")
+	require.Equal(t, []string{"order-42"}, w.delivered("order-42"))
+}
