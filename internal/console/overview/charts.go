@@ -115,7 +115,7 @@ func newDue(forecast cached.Result[*figures.Forecast], chosen int, page string) 
 		if from.Before(f.At) { // the first step counts only what is not due yet
 			from = f.At
 		}
-		bar.Link = web.Link("pending", "due_from", from.Format(time.RFC3339), "due_before", to.Format(time.RFC3339))
+		bar.Link = web.Link("pending", "due_from", from.Format(time.RFC3339), "due_before", to.Format(time.RFC3339), "range", choice.name)
 		d.Chart.Bars = append(d.Chart.Bars, bar)
 	}
 	end, _ := r.Bounds(len(r.Counts))

@@ -160,11 +160,11 @@ func TestOutageOfKafkaIsTheVerdictAndHidesWhatWasReadBefore(t *testing.T) {
 func TestBarLinksToTheRecordsThatItCounts(t *testing.T) {
 	for name, want := range map[string][2]string{
 		"minute": {"03-04T10:20:31", "03-04T10:20:32"},
-		"":       {"03-04T10:20:30", "03-04T10:21:00"},
+		"hour":   {"03-04T10:20:30", "03-04T10:21:00"},
 		"day":    {"03-04T12:00:00", "03-04T13:00:00"},
 		"month":  {"04-02T00:00:00", "04-03T00:00:00"},
 	} {
-		link := strings.ReplaceAll(fmt.Sprintf(`href="pending?due_before=2026-%sZ&amp;due_from=2026-%sZ"`, want[1], want[0]), ":", "%3A")
+		link := strings.ReplaceAll(fmt.Sprintf(`href="pending?due_before=2026-%sZ&amp;due_from=2026-%sZ&amp;range=%s"`, want[1], want[0], name), ":", "%3A")
 		require.Contains(t, get(t, healthy(), "?range="+name).HTML, link)
 	}
 	for _, bad := range []string{"?range=year", "?page=0", "?page=x"} {
