@@ -23,7 +23,7 @@
     stored((s) => s.setItem("theme", root.dataset.theme));
   }
 
-  // Live regions. One whose refresh fails is dimmed, and a banner says how old it is.
+  // Live regions. One whose refresh fails is greyed out, and a banner says how old it is.
   const loaded = new Date();
   const updated = new Map(); // by id
   const failed = new Map(); // by id: why
