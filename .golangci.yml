@@ -4,7 +4,7 @@ version: "2"
 run:
   timeout: 10m
   # Tests that need more than Go and a JVM are linted all the same.
-  build-tags: [clients, compat, soak, ui]
+  build-tags: [clients, compat, screenshot, soak, ui]
 
 linters:
   default: none

@@ -55,7 +55,7 @@ NO_JVM := JAVA_HOME=/none
 TEST := -count=1 -vet=off -p $(PARALLEL) -run '$(RUN)' $(FLAGS)
 
 # Every build tag. A run with all of them and a run with none cover every file.
-TAGS := chaos,clients,compat,fault,long,soak,ui
+TAGS := chaos,clients,compat,fault,long,screenshot,soak,ui
 
 # The packages that -short leaves something out of. The slowest start first.
 SLOW = ./test/cases ./kafka/... $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}' ./... | while read -r dir; do \
@@ -169,6 +169,11 @@ test-ui: ## Test the web console in headless Chromium, on Apache Kafka and Postg
 	internal/testpostgres/install.sh
 	TEST_POSTGRES=required $(if $(SCREENSHOTS),TEST_SCREENSHOTS="$(abspath $(SCREENSHOTS))") \
 		test/failed.sh $(GO) test -tags ui -timeout 15m $(TEST) ./test/ui
+
+.PHONY: screenshot
+screenshot: ## Write docs/images/console.png, the overview of scheduler dev --sample (2 minutes)
+	test/ui/install.sh
+	$(GO) test -tags ui,screenshot -count=1 -timeout 5m -run '^TestScreenshot$$' ./test/ui
 
 .PHONY: test-postgres
 test-postgres: ## Run the incident store on a real PostgreSQL (TEST_POSTGRES_URL, or one of its own)

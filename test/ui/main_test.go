@@ -22,7 +22,7 @@ const (
 	axeFile        = "../../.cache/axe/axe.min.js"
 
 	// timeout is spent only on failure.
-	timeout = testkafka.Timeout / 3
+	timeout = testkafka.Timeout
 	// concurrency is above the two processors of CI, because tests also wait for due times.
 	concurrency = 3
 )

@@ -12,7 +12,8 @@ import (
 	"delay-scheduler/internal/testpostgres"
 )
 
-const unavailable = "status of 503"
+// unavailable matches what Chromium and htmx log for the status of an outage page.
+const unavailable = "status of 503|Error Code 503"
 
 func TestPagesSayThatKafkaIsDown(t *testing.T) {
 	t.Parallel()
@@ -95,10 +96,11 @@ func TestPageSaysThatTheSchedulerHasStopped(t *testing.T) {
 	w.start()
 	b.await("!uitest.text().includes('Not current')")
 	b.see("Live", "Log out")
+	b.await("uitest.looksCurrent(%s)", "Records are on time")
 }
 
-// requireMarkedStale checks that the text is gone, or dimmed.
+// requireMarkedStale checks that the text is gone, or greyed out.
 func (b *tab) requireMarkedStale(text string) {
 	b.t.Helper()
-	require.Less(b.t, value[float64](b, "uitest.opacity(%s)", text), 0.7, "%q looks current", text)
+	require.False(b.t, value[bool](b, "uitest.looksCurrent(%s)", text), "%q looks current", text)
 }

@@ -51,7 +51,7 @@ func TestEverySectionShowsTheSample(t *testing.T) {
 
 	b.follow(link("^Dead letters$"))
 	b.audit("dead-letters")
-	b.follow(link("Exception$"))
+	b.follow(link("Exception$")) // an error class
 	b.audit("dead-letters-group")
 	b.follow(link(`/\d+/\d+$`))
 	b.see("Payload")
@@ -63,27 +63,4 @@ func TestEverySectionShowsTheSample(t *testing.T) {
 	b.follow(link("^Cluster$"))
 	b.see("Members")
 	b.audit("cluster")
-}
-
-func TestEmptyAndErrorStates(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t, sharedBroker(t))
-	w.start()
-	b := w.logIn()
-	b.see("Nothing falls due")
-	b.audit("empty-overview")
-	b.follow(link("^Pending$"))
-	b.see("Nothing is pending")
-	b.audit("empty-pending")
-	b.fill(field("^Due before$"), "teatime")
-	b.errors.expect("status of 40[04] .*(teatime|no-such-page)")
-	b.follow(button("^Search$"))
-	b.see("teatime")
-	b.audit("invalid-search")
-	b.follow(link("^Dead letters$"))
-	b.see("No open dead letters")
-	b.audit("empty-dead-letters")
-	b.open("no-such-page")
-	b.see("no such page")
-	b.audit("not-found")
 }

@@ -83,12 +83,12 @@ window.uitest = (() => {
       return style.outlineStyle !== 'none' || style.boxShadow !== 'none';
     },
 
-    // opacity is that of the innermost element with the text, or 0 if there is none.
-    opacity(text) {
+    // A text looks current if it is on the page and nothing around it is greyed out.
+    looksCurrent(text) {
       let element = [...document.body.querySelectorAll('*')].findLast((e) => oneLine(e.innerText).includes(text));
-      let product = element ? 1 : 0;
-      for (; element; element = element.parentElement) product *= getComputedStyle(element).opacity;
-      return product;
+      if (!element) return false;
+      while (element && !getComputedStyle(element).filter.includes('grayscale(1)')) element = element.parentElement;
+      return !element;
     },
 
     // freeze stops polled regions from changing while a page is measured.

@@ -1,0 +1,23 @@
+//go:build ui && screenshot
+
+package ui
+
+import (
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/internal/wait"
+)
+
+// TestScreenshot writes the README's picture. `make screenshot` runs it.
+func TestScreenshot(t *testing.T) {
+	b := openSample(t)
+	// The figures cover the last minute, which should be all traffic and none of the start.
+	require.True(t, wait.Sleep(t.Context(), 90*time.Second))
+	b.show(display{"readme", 1280, 930, "light"})
+	b.see("Records are on time", "Select a bar", "Offsets read")
+	b.save("../../docs/images/console.png", chromedp.CaptureScreenshot())
+}
