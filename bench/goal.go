@@ -79,6 +79,10 @@ var (
 	goalFind        = goal{must: 1.3, aim: 0.2}
 	goalLimit       = goal{must: 10, aim: 2, unit: " %"}
 	goalPaused      = goal{must: 2, aim: 1}
+
+	goalPage         = goal{must: 300, aim: 100, unit: " ms"}
+	goalPageReads    = goal{must: 1, unit: " %"}
+	goalOpenConsoles = goal{must: 1.5, aim: 1.1}
 )
 
 // unbound says why absolute figures do not bind; empty: they do.

@@ -24,6 +24,23 @@ type letters struct {
 	born string
 	// varied gives each a message of its own, as real ones have: the number of the order is in it.
 	varied bool
+	groups int                        // of errors, at most 676; 0: one
+	at     func(number int) time.Time // when it was dead-lettered; nil: all at one time
+}
+
+func (l letters) class(number int) string {
+	if l.groups == 0 {
+		return "java.net.SocketTimeoutException"
+	}
+	group := number % l.groups
+	return fmt.Sprintf("com.example.Provider%c%cException", 'A'+group/26, 'A'+group%26)
+}
+
+func (l letters) time(number int) string {
+	if l.at == nil {
+		return "1760000000000"
+	}
+	return strconv.FormatInt(l.at(number).UnixMilli(), 10)
 }
 
 func (l letters) message(number int) string {
@@ -43,14 +60,14 @@ func (l letters) make(from, n int) []delay.Outgoing {
 			Headers: []delay.Header{
 				header("trace-id", "0123456789abcdef"),
 				header(delay.HeaderRetryCount, "5"),
-				header(delay.HeaderLastErrorClass, "java.net.SocketTimeoutException"),
+				header(delay.HeaderLastErrorClass, l.class(number)),
 				header(delay.HeaderLastErrorMsg, l.message(number)),
 				header(delay.HeaderOriginalTopic, l.born),
 				header(delay.HeaderOriginalPartition, "0"),
 				header(delay.HeaderOriginalOffset, strconv.Itoa(number)),
 				header(delay.HeaderDLQReason, string(delay.ReasonMaxRetryExceeded)),
 				header(delay.HeaderDLQDetail, "retry-count 5: max_attempts is 5"),
-				header(delay.HeaderDLQTime, "1760000000000"),
+				header(delay.HeaderDLQTime, l.time(number)),
 			},
 		}
 	}

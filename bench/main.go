@@ -53,6 +53,7 @@ var measurements = []struct {
 	{"find", (*bench).find},
 	{"limit", (*bench).limited},
 	{"pause", (*bench).paused},
+	{"console", (*bench).console},
 }
 
 func measurementNames() []string {

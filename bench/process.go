@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"os/exec"
@@ -45,6 +46,7 @@ type process struct {
 	ca       string // of the brokers' certificates; "": no TLS
 	source   string
 	retry    string // the policy of a retry source, as YAML; "": none
+	dlq      string // the topic of its DLQ service; "": none
 	budget   string // memory.budget
 	limits   string // targets.limits, as YAML; "": none
 	backlog  int    // records that are meant to stay pending
@@ -137,6 +139,9 @@ http:
 `, strings.Join(p.brokers, `", "`), p.ca != "", p.ca, p.name, p.name, p.member, p.source, policy, p.budget, p.listen)
 	if p.limits != "" {
 		text += "targets:\n  limits: " + p.limits + "\n"
+	}
+	if p.dlq != "" {
+		text += fmt.Sprintf("dead_letters:\n  enabled: true\n  topics: [%q]\n  data_dir: %q\n", p.dlq, p.file("data"))
 	}
 	if err := os.WriteFile(p.file("yaml"), []byte(text), 0o600); err != nil {
 		return fmt.Errorf("configure the scheduler: %w", err)
@@ -248,10 +253,15 @@ func (p *process) status(ctx context.Context) (s status, err error) {
 }
 
 func (p *process) get(ctx context.Context, path string) (io.ReadCloser, error) {
+	return p.getWith(ctx, path, nil)
+}
+
+func (p *process) getWith(ctx context.Context, path string, header http.Header) (io.ReadCloser, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+p.listen+path, nil)
 	if err != nil {
 		return nil, err
 	}
+	maps.Copy(req.Header, header)
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return nil, err

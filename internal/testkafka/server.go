@@ -150,6 +150,9 @@ func (s *Server) AuthorityPEM() []byte {
 // Version is the version of Apache Kafka that runs.
 func (s *Server) Version() string { return s.settings.version }
 
+// Pid is the process id of the first node.
+func (s *Server) Pid() int { return s.nodes[0].process.Pid() }
+
 // Close kills every node, waits, and removes the data. It may be called again.
 func (s *Server) Close() error {
 	var err error
