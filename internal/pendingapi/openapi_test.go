@@ -15,8 +15,8 @@ import (
 	"delay-scheduler/deadletter/api"
 	"delay-scheduler/internal/httpapi"
 	"delay-scheduler/internal/httpapi/apitest"
-	"delay-scheduler/internal/pendingservice"
 	"delay-scheduler/internal/pending"
+	"delay-scheduler/internal/pendingservice"
 	"delay-scheduler/internal/targets"
 	"delay-scheduler/internal/targets/state"
 )

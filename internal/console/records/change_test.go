@@ -53,6 +53,9 @@ func TestResultSaysWhatHappenedToEachRecord(t *testing.T) {
 		`Not pending 1 record .* orders-delay/0/2 .*replaced by orders-delay/0/3.*Cancelled 1 record .* orders-delay/0/0`, result)
 	require.Equal(t, result, f.Submit(preview, "pending-change", nil).Text(), "a double click")
 	require.Contains(t, f.Partial("pending-change?action=cancel&at=orders-delay/0/0").Text(), "None of these records is pending")
+	require.Contains(t, f.confirm(f.Partial("pending-change?action=cancel&matching=1&key=c")).Text(), "1 record was cancelled")
+	testkafka.Produce(t, f.broker, order("d", ""))
+	require.Contains(t, f.confirm(f.Partial("pending-change?action=cancel&matching=1")).Text(), "The change is not confirmed")
 }
 
 func TestRescheduleAsksForATimeAndReleaseNeedsAName(t *testing.T) {
@@ -126,7 +129,7 @@ func TestLongChangeShowsItsProgressAndCanBeStopped(t *testing.T) {
 		c.Submit(progress, "pending-progress", nil)
 		synctest.Wait()
 		require.Equal(t, progress.URL, c.Partial(progress.URL).Header.Get("HX-Redirect"))
-		require.Contains(t, c.Get(progress.URL).Text(), "1 of 2 records was cancelled. 1 record was not attempted. The change stopped early.")
+		require.Contains(t, c.Get(progress.URL).Text(), "1 of 2 records was cancelled. 1 record was not attempted. The change stopped early. An operator stopped it")
 		require.Equal(t, http.StatusNotFound, c.Get("pending-progress?id=other").Status)
 	})
 }

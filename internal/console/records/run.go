@@ -124,11 +124,13 @@ type resultView struct {
 
 	Report   *pendingservice.Report
 	Problem  *problem // why nothing was changed, or why the change stopped
+	Again    string   // previews the rest of a change that an operator has stopped
 	Done     string   // the action's past participle
 	Changed  int64
 	Gone     int64 // confirmed matches of a filter that were no longer pending, and have no result
 	Outcomes []outcome
 	Complete bool
+	Doubtful bool // a record may have been changed
 }
 
 // result waits for the end of the change.
@@ -139,9 +141,11 @@ func (r *run) result() web.Page {
 		v.describe(report)
 		err = report.Err
 	}
-	if err != nil {
+	if again := web.LinkQuery(changeRoute, r.resolved()); report != nil && errors.Is(err, pendingservice.ErrInterrupted) {
+		v.Again = again
+	} else if err != nil {
 		v.Problem = explain(err, "")
-		v.Problem.Retry = web.LinkQuery(changeRoute, r.resolved())
+		v.Problem.Retry = again
 	}
 	return web.Page{Template: resultTemplate, Section: web.Pending, Title: r.Verb() + " records: result", Data: v}
 }
@@ -150,7 +154,7 @@ func (v *resultView) describe(report *pendingservice.Report) {
 	if v.Report = report; v.Matching {
 		v.Gone = v.Confirmed - report.Matched
 	}
-	v.Complete = report.Complete && v.Gone == 0
+	v.Complete, v.Doubtful = report.Complete && v.Gone == 0, report.Outcomes[pending.NotConfirmed] > 0
 	for _, o := range outcomes {
 		if o.Count = report.Outcomes[o.Outcome]; o.Count == 0 || v.Matching && report.Matched == 0 { // Gone says it all.
 			continue
