@@ -1,4 +1,4 @@
 package devbroker
 
-// ApplyRetention does at once what the broker does every hour.
+// ApplyRetention does at once what the broker does periodically.
 func (b *Broker) ApplyRetention() { b.cluster.ApplyRetention() }

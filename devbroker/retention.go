@@ -25,6 +25,8 @@ func (b *Broker) keepRecords() error {
 		ResourceType: kmsg.ConfigResourceTypeBroker,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
 			{Name: "log.retention.ms", Op: kmsg.IncrementalAlterConfigOpSet, Value: new("-1")},
+			// Apache Kafka's interval for retention. With kfake's hour, short runs would never free disk.
+			{Name: "log.cleaner.backoff.ms", Op: kmsg.IncrementalAlterConfigOpSet, Value: new("300000")},
 		},
 	}}
 	resp, err := req.RequestWith(ctx, client)
@@ -32,7 +34,7 @@ func (b *Broker) keepRecords() error {
 		err = kerr.ErrorForCode(resp.Resources[0].ErrorCode)
 	}
 	if err != nil {
-		return fmt.Errorf("set log.retention.ms on the embedded broker: %w", err)
+		return fmt.Errorf("set the retention of the embedded broker: %w", err)
 	}
 	return nil
 }

@@ -19,11 +19,13 @@ type failure struct {
 	failsReplay bool
 	class       string
 	message     string // {key} stands for the record's key
-	stack       string // a format with the class and the message
+	stack       string // {class} and {message} stand for those
 }
 
-func (f *failure) messageFor(rec *delay.Record) string {
-	return strings.ReplaceAll(f.message, "{key}", string(rec.Key))
+// report describes the failure of a record.
+func (f *failure) report(rec *delay.Record) delay.Failure {
+	message := strings.ReplaceAll(f.message, "{key}", string(rec.Key))
+	return delay.Failure{Class: f.class, Message: message, Stack: strings.NewReplacer("{class}", f.class, "{message}", message).Replace(f.stack)}
 }
 
 func failureNamed(name string) *failure {
@@ -40,18 +42,18 @@ var failures = []*failure{
 	gatewayTimeout, cardDeclined, missingAddress, totalAsText, mailboxUnknown, retiredPlan,
 }
 
-// Failures that a retry overcomes.
+// Failures that a retry overcomes. They are frequent, so a stack trace would take much of the disk.
 var (
 	gatewayBusy = &failure{
-		name: "gateway-busy", attempts: 2, stack: gatewayStack,
+		name: "gateway-busy", attempts: 2,
 		class: "com.example.shop.billing.GatewayException", message: "429 Too Many Requests while capturing {key}",
 	}
 	gatewayUnavailable = &failure{
-		name: "gateway-unavailable", attempts: 4, stack: gatewayStack,
+		name: "gateway-unavailable", attempts: 4,
 		class: "com.example.shop.billing.GatewayException", message: "503 Service Unavailable while capturing {key}",
 	}
 	greylisted = &failure{
-		name: "greylisted", attempts: 3, stack: mailerStack,
+		name: "greylisted", attempts: 3,
 		class: "smtplib.SMTPRecipientsRefused", message: "451 4.7.1 Greylisted, try again later",
 	}
 )
@@ -61,19 +63,21 @@ var (
 	gatewayTimeout = &failure{
 		name: "gateway-timeout", reason: delay.ReasonMaxRetryExceeded,
 		class: "java.net.http.HttpTimeoutException", message: "request to the payment gateway timed out after 5000 ms",
-		stack: `%s: %s
+		stack: `{class}: {message}
 	at java.net.http/jdk.internal.net.http.HttpClientImpl.send(HttpClientImpl.java:950)
 	at java.net.http/jdk.internal.net.http.HttpClientFacade.send(HttpClientFacade.java:133)
 	at com.example.shop.billing.GatewayClient.post(GatewayClient.java:88)` + captureFrames,
 	}
 	cardDeclined = &failure{
-		name: "card-declined", reason: delay.ReasonNonRetryable, stack: gatewayStack,
+		name: "card-declined", reason: delay.ReasonNonRetryable,
 		class: "com.example.shop.billing.CardDeclinedException", message: "{key} was declined: insufficient funds",
+		stack: `{class}: {message}
+	at com.example.shop.billing.GatewayClient.checkResponse(GatewayClient.java:131)` + captureFrames,
 	}
 	missingAddress = &failure{
 		name: "missing-address", reason: delay.ReasonNonRetryable,
 		class: "panic", message: "runtime error: invalid memory address or nil pointer dereference",
-		stack: `%s: %s
+		stack: `{class}: {message}
 
 goroutine 214 [running]:
 example.com/shop/fulfilment/label.(*Address).Lines(0x0)
@@ -88,20 +92,28 @@ example.com/shop/fulfilment.(*Service).Handle(0xc0001a6000, {0xd3f2a8, 0xc00038e
 	totalAsText = &failure{
 		name: "total-as-text", reason: delay.ReasonDeserializeFailed, failsReplay: true,
 		class: "json.UnmarshalTypeError", message: "json: cannot unmarshal string into Go struct field Order.total_cents of type int64",
-		stack: `%[2]s
+		stack: `{message}
 example.com/shop/fulfilment.decodeOrder
 	/src/fulfilment/order.go:34
 example.com/shop/fulfilment.(*Service).Handle
 	/src/fulfilment/consumer.go:44`,
 	}
 	mailboxUnknown = &failure{
-		name: "mailbox-unknown", reason: delay.ReasonNonRetryable, stack: mailerStack,
+		name: "mailbox-unknown", reason: delay.ReasonNonRetryable,
 		class: "smtplib.SMTPRecipientsRefused", message: "550 5.1.1 The mailbox of {key} does not exist",
+		stack: `Traceback (most recent call last):
+  File "/srv/shop/mailer/consumer.py", line 42, in handle
+    send(render(message))
+  File "/srv/shop/mailer/smtp.py", line 19, in send
+    connection.sendmail(SENDER, [mail.to], mail.as_bytes())
+  File "/usr/lib/python3.12/smtplib.py", line 890, in sendmail
+    raise SMTPRecipientsRefused(senderrs)
+{class}: {message}`,
 	}
 	retiredPlan = &failure{
 		name: "retired-plan", reason: delay.ReasonNonRetryable,
 		class: "PlanNotFoundError", message: `cannot renew {key}: the plan "starter" is not in the catalogue`,
-		stack: `%s: %s
+		stack: `{class}: {message}
     at Catalogue.getPlan (/srv/shop/renewals/catalogue.js:58:13)
     at process.processTicksAndRejections (node:internal/process/task_queues:105:5)
     at async renew (/srv/shop/renewals/renew.js:21:16)
@@ -109,21 +121,9 @@ example.com/shop/fulfilment.(*Service).Handle
 	}
 )
 
-const (
-	captureFrames = `
+const captureFrames = `
 	at com.example.shop.billing.GatewayClient.capture(GatewayClient.java:54)
 	at com.example.shop.billing.PaymentService.capture(PaymentService.java:112)
 	at com.example.shop.billing.PaymentConsumer.handle(PaymentConsumer.java:47)
 	at com.example.shop.billing.PaymentConsumer.run(PaymentConsumer.java:31)
 	at java.base/java.lang.Thread.run(Thread.java:1583)`
-	gatewayStack = `%s: %s
-	at com.example.shop.billing.GatewayClient.checkResponse(GatewayClient.java:131)` + captureFrames
-	mailerStack = `Traceback (most recent call last):
-  File "/srv/shop/mailer/consumer.py", line 42, in handle
-    send(render(message))
-  File "/srv/shop/mailer/smtp.py", line 19, in send
-    connection.sendmail(SENDER, [mail.to], mail.as_bytes())
-  File "/usr/lib/python3.12/smtplib.py", line 890, in sendmail
-    raise SMTPRecipientsRefused(senderrs)
-%s: %s`
-)

@@ -57,10 +57,8 @@ func (s service) handle(rec *delay.Record, now time.Time) (delay.Outgoing, bool)
 	if f == nil || replayed && !f.failsReplay {
 		return delay.Outgoing{}, false
 	}
-	message := f.messageFor(rec)
-	report := delay.Failure{
-		Class: f.class, Message: message, Stack: fmt.Sprintf(f.stack, f.class, message), At: now.UnixMilli(), Group: s.group, Topic: s.topic,
-	}
+	report := f.report(rec)
+	report.At, report.Group, report.Topic = now.UnixMilli(), s.group, s.topic
 	layout := delay.DefaultLayout(s.topic)
 	// A record from a catch-up fails at its own time, which gives the error groups a trend.
 	past := rec.Topic == s.topic && !replayed && now.Sub(time.UnixMilli(rec.Timestamp)) > liveWithin
