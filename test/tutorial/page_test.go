@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -36,6 +38,9 @@ var terminals = map[string]string{"second": "bin/scheduler", "third": "bin/payme
 // stopped is how the page says that a terminal's program has to end.
 var stopped = regexp.MustCompile(`Press Ctrl-C in the ([a-z ]+) terminal`)
 
+// consoleLink is how the page says to open the console.
+var consoleLink = regexp.MustCompile(`<http://127\.0\.0\.1:8080(/ui/)>`)
+
 // TestTheTutorialAsPrinted changes nothing but the address of the broker.
 func TestTheTutorialAsPrinted(t *testing.T) {
 	t.Parallel()
@@ -58,6 +63,9 @@ func (f *follower) follow(page string) {
 		if m := stopped.FindStringSubmatch(prose[i]); m != nil {
 			f.stop(m[1])
 		}
+		if m := consoleLink.FindStringSubmatch(prose[i]); m != nil {
+			f.browse(m[1])
+		}
 		switch b[1] {
 		case "yaml":
 			f.write("scheduler.yaml", b[2])
@@ -79,6 +87,22 @@ func (f *follower) follow(page string) {
 			require.Fail(f.t, "nobody knows what to do with a block of "+b[1])
 		}
 	}
+}
+
+// browse opens the console without a login, and looks for the tutorial's error groups.
+func (f *follower) browse(path string) {
+	f.t.Helper()
+	get := func(page string) string {
+		resp, err := http.Get("http://" + f.listen + path + page)
+		if err != nil {
+			return ""
+		}
+		defer resp.Body.Close()
+		body, _ := io.ReadAll(resp.Body) // A partial page fails the comparison.
+		return string(body)
+	}
+	require.Contains(f.t, get(""), "Overview")
+	require.Eventually(f.t, func() bool { return strings.Contains(get("dead-letters"), "a failure on purpose") }, patience, 200*time.Millisecond)
 }
 
 // follower has a directory with a bin in it, like the root of a clone.
