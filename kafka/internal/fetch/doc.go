@@ -17,7 +17,8 @@
 // # Memory
 //
 // The interceptor takes the raw records out of a response before sarama decodes it. The stream
-// decodes them a page at a time. Records alias the response, so one retained slice pins all of it.
+// decodes them a page at a time, and only a few streams decode at once. Records alias the response,
+// so one retained slice pins all of it.
 // The buffer is reused when every page is released. A batch that waits for its receiver is copied.
 //
 // # Truncation

@@ -60,7 +60,8 @@ type Fetcher struct {
 	stop  context.CancelFunc
 	wg    sync.WaitGroup
 
-	buffers decodePool
+	buffers  decodePool
+	decoders decoders
 
 	mu     sync.Mutex // guards the fields below
 	closed bool
@@ -85,11 +86,12 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) (*Fetcher, error
 	ctx, cancel := context.WithCancel(context.Background())
 	f := &Fetcher{
 		opts: o, conf: conf, log: log.Named("fetch"), metrics: newMetrics(reg),
-		leaders: newLeaderCache(connection.NewLookup(conf, o.Brokers)),
-		scope:   func() (context.Context, context.CancelFunc) { return context.WithCancel(ctx) },
-		stop:    cancel,
-		nodes:   make(map[string]*nodeRef),
-		sizes:   make(map[connection.TopicPartition]int64),
+		leaders:  newLeaderCache(connection.NewLookup(conf, o.Brokers)),
+		scope:    func() (context.Context, context.CancelFunc) { return context.WithCancel(ctx) },
+		stop:     cancel,
+		decoders: newDecoders(),
+		nodes:    make(map[string]*nodeRef),
+		sizes:    make(map[connection.TopicPartition]int64),
 	}
 	f.throttling = connection.NewThrottling(conf.ClientID, "consumer_byte_rate", f.metrics.throttled, f.log)
 	f.wg.Go(func() { f.leaders.run(ctx) })

@@ -127,10 +127,13 @@ func (s *stream) seek() {
 
 func (s *stream) handleRefetch(ctx context.Context, part *partitionData) {
 	r := s.refetch
-	p := decodePage(s.topic, s.partition, s.next, part.withLimit(s.fetcher.opts.MaxDecompressedBatch), r.filter(), refetchBytes)
+	var p page
+	s.fetcher.decoders.run(part, func() {
+		p = decodePage(s.topic, s.partition, s.next, part.withLimit(s.fetcher.opts.MaxDecompressedBatch), r.filter(), refetchBytes)
+		// Most of the response is unwanted. Copying the rest out lets its buffer be reused.
+		p.records = CopyRecords(p.records)
+	})
 	s.start, s.end, s.beyond = part.LogStartOffset, stableEnd(part), false
-	// Most of the response is unwanted. Copying the rest out lets its buffer be reused.
-	p.records = CopyRecords(p.records)
 	s.fetcher.metrics.refetched.Add(float64(p.scanned))
 	r.measure(part, p.scanned)
 	part.release()

@@ -213,8 +213,11 @@ func (s *stream) handleData(ctx context.Context, part *partitionData) {
 	}
 }
 
-func (s *stream) decodeNext(into *decodeBuffer, part *partitionData) page {
-	return decodeInto(into, s.topic, s.partition, s.next, part.withLimit(s.fetcher.opts.MaxDecompressedBatch), nil, pageLimit(s.fetcher.opts.PartitionBytes))
+func (s *stream) decodeNext(into *decodeBuffer, part *partitionData) (p page) {
+	s.fetcher.decoders.run(part, func() {
+		p = decodeInto(into, s.topic, s.partition, s.next, part.withLimit(s.fetcher.opts.MaxDecompressedBatch), nil, pageLimit(s.fetcher.opts.PartitionBytes))
+	})
+	return p
 }
 
 // advance moves the position, chooses the next poll mode and delivers the batch.
