@@ -12,8 +12,9 @@ import (
 // fixedMemory covers code, stacks, connections and garbage collector headroom.
 const fixedMemory = 80 << 20
 
-// outsideHeap is the part of fixedMemory that the Go runtime counts late or not at all.
-const outsideHeap = 32 << 20
+// outsideHeap is the part of fixedMemory that the Go runtime counts late or not at all. Most of
+// it is the executable's pages.
+const outsideHeap = 36 << 20
 
 // dlqMemory covers the DLQ service's fetch responses, unwritten incidents and store.
 const dlqMemory = 96 << 20

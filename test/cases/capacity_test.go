@@ -49,7 +49,7 @@ func TestF41FarRecordsBeyondTheBudgetTakeNoMoreMemoryAndHoldBackNobody(t *testin
 	var crashes []int64
 	for range 2 {
 		w.awaitShort(p)
-		p.staysWithin(budget, inFlight)
+		p.staysWithin(budget, inFlight, partitions)
 		require.Greater(t, p.far("delay"), n/2, "most of this does not fit into the budget")
 		crash := time.Now().UnixMilli()
 		crashes = append(crashes, crash)
@@ -64,7 +64,7 @@ func TestF41FarRecordsBeyondTheBudgetTakeNoMoreMemoryAndHoldBackNobody(t *testin
 	w.awaitShort(p)
 	sent := stop()
 	p.awaitPending(n, patience)
-	p.staysWithin(budget, inFlight)
+	p.staysWithin(budget, inFlight, partitions)
 	require.Empty(t, p.status().Health.Degraded)
 
 	recs := firsts(t, w.all("short"), crashes...)

@@ -92,7 +92,7 @@ func TestFloodOfFarRecordsTakesNothingFromAnotherSource(t *testing.T) {
 	t.Logf("what the other source had pending: %v", late(t, recs))
 	require.Less(t, late(t, recs).at(99), int64(slack), "held up by the flood")
 	p.awaitPending(n, patience)
-	p.staysWithin(smallBudget, smallInFlight)
+	p.staysWithin(smallBudget, smallInFlight, 5)
 }
 
 // A burst in one partition, for one target, is nothing to another partition and target.

@@ -67,7 +67,7 @@ func TestSegmentsDeletedUnderPendingRecordsAreCountedAndTheOthersAreSent(t *test
 	require.True(t, shown, "the process says nothing of the loss")
 	require.Contains(t, p.said(t), "gone")
 	require.Positive(t, gone, "no record lost its payload")
-	p.staysWithin(16, 4)
+	p.staysWithin(16, 4, 1)
 
 	recs := w.complete("a", n-gone, patience)
 	arrived := make(map[int]bool, n)

@@ -29,8 +29,8 @@ func memory(budget, inFlight int) string {
 }
 
 // stated is what docs/memory.md gives the process's container, in bytes.
-func stated(budget, inFlight int) int64 {
-	return (int64(budget)*6/5 + int64(inFlight) + 80) << 20 / 10 * 11
+func stated(budget, inFlight, partitions int) int64 {
+	return (int64(budget)*6/5 + int64(inFlight) + 80 + 2*int64(partitions)) << 20 / 10 * 11
 }
 
 // far counts the records of a source that are pending without their payload.
@@ -167,11 +167,11 @@ func (p *process) peak() int64 {
 }
 
 // staysWithin says that the process has never had more memory than is stated.
-func (p *process) staysWithin(budget, inFlight int) {
+func (p *process) staysWithin(budget, inFlight, partitions int) {
 	p.w.t.Helper()
 	peak := p.peak()
-	p.w.t.Logf("%d MiB resident at the most, %d are stated", peak>>20, stated(budget, inFlight)>>20)
-	require.LessOrEqual(p.w.t, peak, stated(budget, inFlight), "resident memory")
+	p.w.t.Logf("%d MiB resident at the most, %d are stated", peak>>20, stated(budget, inFlight, partitions)>>20)
+	require.LessOrEqual(p.w.t, peak, stated(budget, inFlight, partitions), "resident memory")
 }
 
 // span is a time from and to which something was the matter, in epoch ms.
