@@ -2,6 +2,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"embed"
 	"errors"
@@ -79,7 +80,7 @@ func show(r *web.Request, p Process, c *config.Config) (web.Response, error) {
 	}
 	data := page{State: p.Cluster(r.Context())}
 	if data.Kafka.Lost {
-		data.Group = cached.Result[inspect.Assignment]{Err: errors.New(data.Kafka.Why), At: data.Now}
+		data.Group = cached.Result[inspect.Assignment]{Err: errors.New(cmp.Or(data.Kafka.Why, "no broker answers")), At: data.Now}
 	}
 	data.Current = !data.Group.Loading() && data.Group.Err == nil
 	data.Stable = data.Current && (data.Group.Value.State == "Stable" || len(data.Group.Value.Members) == 0)

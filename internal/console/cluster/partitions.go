@@ -51,6 +51,9 @@ func partitions(s *State, members []member, stable bool) []partition {
 	}
 	for _, t := range s.Local.Troubles {
 		if i, ok := index[t.Subject]; ok && t.Reason != scheduler.TroubleHeld { // a hold has its own section
+			if s.Kafka.Lost {
+				t.Detail = "" // the page says it once
+			}
 			all[i].Troubles = append(all[i].Troubles, t)
 		}
 	}

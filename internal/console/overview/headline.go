@@ -32,7 +32,7 @@ func unavailable(s *State) (h headline, is bool) {
 	case s.NotReady == "joining the group":
 		return headline{warn, "This member is joining its group", "Records may be late until it has joined. After a member's crash, that takes up to `group.session_timeout`.", ""}, true
 	}
-	return headline{bad, "This member is not sending records", "Fix the cause below. The process keeps trying, so a restart does not help.", s.NotReady}, true
+	return headline{bad, "This member is not ready, so records may be late", "Fix the cause below. The process keeps trying, so a restart does not help.", s.NotReady}, true
 }
 
 func dlqHeadline(worst severity) headline {

@@ -126,7 +126,7 @@ func TestVerdictSaysWhetherRecordsAreOnTime(t *testing.T) {
 		"standby":    {func(p *process) { p.Scheduler.Partitions, p.Scheduler.Members = nil, 2 }, info, "This member has no partitions", ""},
 		"starting":   {func(p *process) { p.Scheduler = nil }, info, "This process is starting", ""},
 		"joining":    {notReady("joining the group"), warn, "This member is joining its group", ""},
-		"refused":    {notReady("not authorized"), bad, "This member is not sending records", "not authorized"},
+		"refused":    {notReady("not authorized"), bad, "This member is not ready, so records may be late", "not authorized"},
 		"no sources": {func(p *process) { p.Ready, p.Scheduler.NoSources = false, true }, warn, "There is no delay or retry topic yet", ""},
 		"DLQ only": {
 			func(p *process) { p.DLQOnly, p.Scheduler, p.DeadLetters = true, nil, openLetters(9) },

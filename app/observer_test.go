@@ -1,0 +1,52 @@
+package app
+
+import (
+	"html"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"delay-scheduler/internal/testkafka"
+)
+
+func (r *running) awaitPage(route string, want ...string) {
+	r.t.Helper()
+	for _, text := range want {
+		require.Eventually(r.t, func() bool {
+			_, page := ask(r.t, http.DefaultClient, "http://"+r.Address()+"/ui/"+route, "")
+			return strings.Contains(html.UnescapeString(page), text)
+		}, patience, 50*time.Millisecond, text)
+	}
+}
+
+func TestConsoleShowsItsPartOfTheGroupAndThenTheOutage(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for a rebalance and for the probe")
+	}
+	b := testkafka.Fake(t)
+	for _, topic := range []string{"a-delay", "a", "a-dlq"} {
+		b.CreateTopic(topic, 2, nil)
+	}
+	for partition := range int32(2) {
+		testkafka.ProduceTo(t, b, &kgo.Record{Topic: "a-delay", Partition: partition, Headers: []kgo.RecordHeader{
+			{Key: "target-topic", Value: []byte("a")}, {Key: "delay-ms", Value: []byte("1800000")},
+		}})
+	}
+	first, second := settings(t, b.Addrs()...), settings(t, b.Addrs()...)
+	second.Group.ID, second.Group.InstanceID = first.Group.ID, "two"
+	one, two := run(t, first), run(t, second)
+	for _, r := range []*running{one, two} {
+		t.Cleanup(func() { r.hush(); r.stop(); _ = r.ended() })
+	}
+
+	one.awaitPage("", "It owns 1 of 2 partitions", "1 record on this member", "dead-letters?topic=a-dlq", "Offsets as of")
+	one.awaitPage("cluster", `<td data-label="Owner">two</td>`, `one</span> <span class="badge info">this member`, "checked at")
+
+	b.Close()
+	one.awaitPage("", ">Kafka does not answer</h1>")
+	two.awaitPage("cluster", "The group cannot be read from Kafka")
+}
