@@ -32,7 +32,7 @@ type App struct {
 	auth     *httpserver.Auth
 	dlq      *dlqservice.Service
 	pending  *pendingservice.Service
-	observer *observer
+	state    *consoleState
 	parts    atomic.Pointer[parts] // nil until the scheduler runs
 	closers  *lifecycle.Closers    // a pointer keeps App comparable, as released
 
@@ -61,7 +61,7 @@ func (a *App) open() (*App, error) {
 	}
 	a.dlq = dlqservice.New(a.config, a.auth.Verifier(), a.log)
 	a.pending = pendingservice.New(a.config, a.log)
-	a.observer = newObserver(a)
+	a.state = newConsoleState(a)
 	if a.server, err = httpserver.Listen(&a.config.HTTP, a.routes(), a.log); err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func (a *App) Run(ctx, hurry context.Context) error {
 	}
 	setup.LimitMemory(memory, a.log)
 	defer context.AfterFunc(ctx, a.pending.Stop)() // early, so that a change can finish its batch during the drain
-	err := a.observer.start(ctx)
+	err := a.state.start(ctx)
 	if err == nil {
 		err = work(ctx, hurry)
 	}

@@ -11,8 +11,8 @@ func (a *App) consoleOptions() console.Options {
 	return console.Options{
 		Config:   a.config,
 		Web:      a.consoleAccess(),
-		Overview: a.observer,
-		Cluster:  a.observer,
+		Overview: a.state,
+		Cluster:  a.state,
 
 		DeadLetters: a.consoleDeadLetters(),
 

@@ -26,7 +26,7 @@ func (a *App) recordsMember() records.Member { return a.targetsMember() }
 // targetsMember returns nil while no scheduler runs.
 func (a *App) targetsMember() targetpages.Member {
 	if p := a.parts.Load(); p != nil {
-		return consoleMember{p.directory, p, a.observer.probe}
+		return consoleMember{p.directory, p, a.state.probe}
 	}
 	return nil
 }

@@ -22,15 +22,15 @@ const (
 	forecastInterval = time.Second
 	groupInterval    = 5 * time.Second
 	surveyInterval   = 10 * time.Second
-	observeTimeout   = 10 * time.Second
+	stateTimeout     = 10 * time.Second
 
 	// How long a page waits for a read before it shows the previous one, or that it is loading.
 	forecastWait = 50 * time.Millisecond
 	groupWait    = 250 * time.Millisecond
 )
 
-// observer gives the console's Overview and Cluster pages the state of the process.
-type observer struct {
+// consoleState gives the console's Overview and Cluster pages the state of the process.
+type consoleState struct {
 	app *App
 	// probeAdmin is the probe's alone, so that no slow request looks like an outage.
 	admin, probeAdmin *kafka.Admin
@@ -41,33 +41,33 @@ type observer struct {
 	group    *cached.Value[inspect.Assignment]
 }
 
-func newObserver(a *App) *observer {
-	o := &observer{app: a}
-	o.probe = monitor.NewBrokerProbe(func(ctx context.Context) error {
-		_, err := o.probeAdmin.ClusterID(ctx)
+func newConsoleState(a *App) *consoleState {
+	c := &consoleState{app: a}
+	c.probe = monitor.NewBrokerProbe(func(ctx context.Context) error {
+		_, err := c.probeAdmin.ClusterID(ctx)
 		return err
 	})
-	o.group = cached.New(groupInterval, observeTimeout, func(ctx context.Context) (inspect.Assignment, error) {
-		return inspect.ReadAssignment(ctx, o.admin, a.config)
+	c.group = cached.New(groupInterval, stateTimeout, func(ctx context.Context) (inspect.Assignment, error) {
+		return inspect.ReadAssignment(ctx, c.admin, a.config)
 	})
 	// Overview asks for these two only once the parts exist.
-	o.forecast = cached.New(forecastInterval, observeTimeout, func(ctx context.Context) (*figures.Forecast, error) {
+	c.forecast = cached.New(forecastInterval, stateTimeout, func(ctx context.Context) (*figures.Forecast, error) {
 		return a.parts.Load().scheduler.Forecast(ctx)
 	})
 	var survey stage.Survey
-	o.survey = cached.New(surveyInterval, observeTimeout, func(ctx context.Context) ([]stage.Stage, error) {
-		return survey.Read(ctx, o.admin, a.parts.Load().sources)
+	c.survey = cached.New(surveyInterval, stateTimeout, func(ctx context.Context) ([]stage.Stage, error) {
+		return survey.Read(ctx, c.admin, a.parts.Load().sources)
 	})
-	return o
+	return c
 }
 
-// start observes until the app's closers run. It does nothing if the console is off.
-func (o *observer) start(ctx context.Context) (err error) {
-	a := o.app
+// start reads until the app's closers run. It does nothing if the console is off.
+func (c *consoleState) start(ctx context.Context) (err error) {
+	a := c.app
 	if !a.config.Console.Enabled {
 		return nil
 	}
-	for _, admin := range []**kafka.Admin{&o.admin, &o.probeAdmin} {
+	for _, admin := range []**kafka.Admin{&c.admin, &c.probeAdmin} {
 		if *admin, err = setup.Admin(a.config); err != nil {
 			return err
 		}
@@ -75,7 +75,7 @@ func (o *observer) start(ctx context.Context) (err error) {
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // the pages also show the drain
 	var running sync.WaitGroup
-	for _, run := range []func(context.Context){o.probe.Run, o.forecast.Run, o.survey.Run, o.group.Run} {
+	for _, run := range []func(context.Context){c.probe.Run, c.forecast.Run, c.survey.Run, c.group.Run} {
 		running.Go(func() { run(ctx) })
 	}
 	a.closers.AddFunc("console reads", func() {
@@ -86,17 +86,17 @@ func (o *observer) start(ctx context.Context) (err error) {
 }
 
 // Overview implements overview.Process.
-func (o *observer) Overview(ctx context.Context) overview.State {
-	a := o.app
+func (c *consoleState) Overview(ctx context.Context) overview.State {
+	a := c.app
 	h := a.health.now()
-	s := overview.State{Ready: h.Ready, NotReady: h.Why, Troubles: consoleTroubles(h), Kafka: o.probe.Contact(), DLQOnly: a.dlqOnly}
+	s := overview.State{Ready: h.Ready, NotReady: h.Why, Troubles: consoleTroubles(h), Kafka: c.probe.Contact(), DLQOnly: a.dlqOnly}
 	if a.dlqOnly || a.config.DeadLetters.Enabled {
 		s.DeadLetters = &overview.DeadLetters{}
 		s.DeadLetters.Backlog, s.DeadLetters.Err = a.dlq.Backlog()
 	}
 	if p := a.parts.Load(); p != nil {
 		s.Scheduler = &overview.Scheduler{
-			Survey: o.survey.Get(), Forecast: o.forecast.Await(ctx, forecastWait),
+			Survey: c.survey.Get(), Forecast: c.forecast.Await(ctx, forecastWait),
 			Partitions: p.scheduler.Partitions(), Members: p.members.Size(), GroupPartitions: p.members.Partitions(), NoSources: p.group.Status().Idle,
 			Pauses: p.targets.Pauses(), Activity: p.forwarder.Activity(), PendingHistory: p.monitors.PendingHistory(), Stages: p.monitors.Stages.Stages(),
 		}
@@ -106,9 +106,9 @@ func (o *observer) Overview(ctx context.Context) overview.State {
 }
 
 // Cluster implements cluster.Process.
-func (o *observer) Cluster(ctx context.Context) cluster.State {
-	a := o.app
-	s := cluster.State{Group: o.group.Await(ctx, groupWait), Kafka: o.probe.Contact(), Now: time.Now(), DLQOnly: a.dlqOnly}
+func (c *consoleState) Cluster(ctx context.Context) cluster.State {
+	a := c.app
+	s := cluster.State{Group: c.group.Await(ctx, groupWait), Kafka: c.probe.Contact(), Now: time.Now(), DLQOnly: a.dlqOnly}
 	if p := a.parts.Load(); p != nil {
 		s.Local = &cluster.Local{
 			MemberID: p.members.MemberID(), Partitions: p.scheduler.Partitions(), Troubles: consoleTroubles(a.health.now()),
@@ -119,8 +119,8 @@ func (o *observer) Cluster(ctx context.Context) cluster.State {
 }
 
 // CheckAgain implements cluster.Process.
-func (o *observer) CheckAgain() {
-	if p := o.app.parts.Load(); p != nil {
+func (c *consoleState) CheckAgain() {
+	if p := c.app.parts.Load(); p != nil {
 		p.monitors.CheckAgain()
 	}
 }
