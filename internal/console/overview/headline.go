@@ -63,8 +63,8 @@ func timeliness(s *Scheduler, t totals, worst severity) headline {
 		if worst == good {
 			h.Severity = info
 		}
-	case t.Rebuilding > 0:
-		h.Title, h.Text = records+" may be late during a rebuild", "A record is sent only after it has been read again."
+	case t.Rebuilding > 0, s.Forecast.Value != nil && s.Forecast.Value.Incomplete > 0:
+		h.Severity, h.Title, h.Text = warn, records+" may be late during a rebuild", "A record is sent only after it has been read again."
 	case s.late():
 		h.Title, h.Text = records+" were late in the last minute", nothingOverdue
 	case len(s.Pauses) > 0:

@@ -83,12 +83,9 @@ type page struct {
 type scope struct{ Partitions, GroupPartitions, Members int }
 
 func show(r *web.Request, p Process) (web.Response, error) {
-	chosen, err := parseRange(r.Form.Get("range"))
-	if err != nil {
-		return nil, web.Invalid(err)
-	}
 	number := 1
 	if text := r.Form.Get("page"); text != "" {
+		var err error
 		if number, err = strconv.Atoi(text); err != nil || number < 1 {
 			return nil, web.Invalid(fmt.Errorf("page is %.40q, must be a number from 1", text))
 		}
@@ -97,7 +94,7 @@ func show(r *web.Request, p Process) (web.Response, error) {
 	if s := data.Scheduler; s != nil {
 		data.Totals = sum(s.Partitions, data.Now)
 		data.Figures = newFigureRow(s, data.Totals)
-		data.Due = newDue(s.Forecast, chosen, r.Form.Get("page"))
+		data.Due = newDue(s.Forecast, r.Form.Get("range"), data.Now)
 		data.Flows = newFlows(&data.State, number, r.Form.Get("range"))
 		if s.Members > 1 {
 			data.Scope = &scope{Partitions: len(s.Partitions), Members: s.Members}

@@ -110,6 +110,7 @@ func TestVerdictSaysWhetherRecordsAreOnTime(t *testing.T) {
 		"rebuilding": {func(p *process) {
 			p.Scheduler.Partitions[0].Rebuilding, p.Scheduler.Partitions[0].RebuildShare, p.Scheduler.Forecast.Value.Incomplete = true, 0.4, 1
 		}, warn, "Records may be late during a rebuild", "The counts are incomplete"},
+		"unread records": {func(p *process) { p.Scheduler.Forecast.Value.Incomplete = 1 }, warn, "Records may be late during a rebuild", "Incomplete"},
 		"paused": {func(p *process) {
 			p.Scheduler.Pauses, p.Scheduler.Partitions[0].Limited = state.Pauses{"orders": {Since: now.Add(-time.Hour), By: "ada"}}, map[string]int{"orders": 8}
 		}, warn, "Records are on time, except those for paused targets", "orders 8 due records wait; paused 1 h ago by ada"},
@@ -167,7 +168,7 @@ func TestBarLinksToTheRecordsThatItCounts(t *testing.T) {
 		link := strings.ReplaceAll(fmt.Sprintf(`href="pending?due_before=2026-%sZ&amp;due_from=2026-%sZ&amp;range=%s"`, want[1], want[0], name), ":", "%3A")
 		require.Contains(t, get(t, healthy(), "?range="+name).HTML, link)
 	}
-	for _, bad := range []string{"?range=year", "?page=0", "?page=x"} {
+	for _, bad := range []string{"?page=0", "?page=x"} {
 		require.Equal(t, http.StatusBadRequest, webtest.Reader(t, Routes(healthy())).Get(bad).Status)
 	}
 }
