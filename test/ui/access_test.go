@@ -132,4 +132,15 @@ func TestConsoleIsReadOnlyWithoutAToken(t *testing.T) {
 	b.audit("read-only-group")
 	b.follow(link("^Read-only$"))
 	b.see("The console is read-only")
+
+	// Through a proxy, the visitor counts as being on another machine.
+	remote := newTab(t, w.proxy("", nil))
+	for address, want := range map[string]string{
+		"pending": "-delay/0/0", "pending-record?at=" + w.orders + "-delay/0/0": "are hidden",
+		"dead-letters-records": "-dlq/0/0", "dead-letters-record?at=" + w.orders + "-dlq/0/0": "are hidden",
+	} {
+		remote.open(address)
+		remote.see(want)
+		require.NotRegexp(t, `order-42|gatewaytimeout-\d|payment \d+ failed`, value[string](remote, "document.documentElement.outerHTML"), address)
+	}
 }

@@ -39,6 +39,7 @@ func (b *tab) show(d display) {
 // horizontal overflow. It reports all of them, so that one run shows all that needs fixing.
 func (b *tab) audit(name string) {
 	b.t.Helper()
+	b.await("document.readyState === 'complete'")
 	value[chromedp.Void](b, "uitest.freeze(true)")
 	for _, d := range []display{phone, desktopDark, desktopLight} {
 		b.show(d)

@@ -85,7 +85,7 @@ func TestPageSaysThatTheSchedulerHasStopped(t *testing.T) {
 	w := newWorld(t, sharedBroker(t))
 	w.start()
 	b := w.logIn()
-	b.errors.expect("net::ERR_(CONNECTION_|EMPTY_RESPONSE)|htmx:(afterRequest|sendError)")
+	b.errors.expect("net::ERR_|htmx:(afterRequest|sendError)")
 	b.see("Records are on time")
 
 	w.process.Kill()

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
 )
 
@@ -38,7 +37,6 @@ func TestEmptyAndErrorStates(t *testing.T) {
 func TestLoadingStateGivesWayToTheList(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, sharedBroker(t))
-	w.token = ""
 	w.produce(w.order("order-42", time.Now().Add(time.Hour)))
 	w.start()
 
@@ -51,7 +49,8 @@ func TestLoadingStateGivesWayToTheList(t *testing.T) {
 		}
 		next.ServeHTTP(out, r)
 	}))
-	b.do(chromedp.Navigate(b.base + "pending"))
+	b.logIn("anna")
+	b.click(link("^Pending$"))
 	b.see("Reading the source topics")
 	b.audit("loading-pending")
 	release()

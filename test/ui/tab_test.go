@@ -145,7 +145,12 @@ func (b *tab) open(address string) {
 	if !strings.HasPrefix(address, "http://") {
 		address = b.base + address
 	}
-	b.do(chromedp.Navigate(address))
+	// chromedp.Navigate waits for a load event, which a page that submits itself may never fire.
+	ctx, cancel := context.WithTimeout(b.ctx, timeout)
+	defer cancel()
+	result, err := chromedp.Call(ctx, page.Navigate, page.NavigateParams{URL: address})
+	require.NoError(b.t, err)
+	require.Empty(b.t, result.ErrorText, address)
 	b.await("uitest.loaded()")
 }
 
