@@ -88,17 +88,17 @@ func names(replay *deadletter.Replay, id deadletter.GroupID) bool {
 // chartOf counts hours into bars, the last of which has the hour before end. A bar filters the records.
 func chartOf(p parameters, hours []deadletter.Tally, end time.Time, days bool) web.Chart {
 	chart := web.Chart{Label: "Dead letters in each of the last 24 hours", Unit: "dead letter", Bars: make([]web.Bar, deadletter.TrendHours)}
-	step, label, tick, ticks := time.Hour, "2006-01-02 15:04 UTC", "15:04", 6
+	step, label, tick, ticks := time.Hour, "from Jan 2 15:04 UTC", "15:04", 6
 	if days {
 		chart.Label, chart.Bars = "Dead letters on each of the last 30 days", make([]web.Bar, chartDays)
-		step, label, tick, end = day, "2006-01-02 UTC", "Jan 2", end.Add(-time.Hour).Truncate(day).Add(day)
+		step, label, tick, end = day, "on Jan 2 (UTC)", "Jan 2", end.Add(-time.Hour).Truncate(day).Add(day)
 	}
 	start := end.Add(-time.Duration(len(chart.Bars)) * step).UTC()
 	for i := range chart.Bars {
 		from := start.Add(time.Duration(i) * step)
 		since, until := from.Format("2006-01-02 15:04"), from.Add(step).Format("2006-01-02 15:04")
 		chart.Bars[i] = web.Bar{
-			Label: "from " + from.Format(label), Link: p.With(groupRoute, "since", since, "until", until, "after", "") + "#records",
+			Label: from.Format(label), Link: p.With(groupRoute, "since", since, "until", until, "after", "") + "#records",
 			Selected: p.Values.Get("since") == since && p.Values.Get("until") == until,
 		}
 		if i%ticks == 0 {
