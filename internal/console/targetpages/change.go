@@ -90,8 +90,8 @@ func (c change) apply(r *web.Request) (web.Response, error) {
 		m.Await(ctx, v.Target, c.pause)
 	}
 	notice := describe(&done)
-	for _, warning := range done.Warnings {
-		notice += " Warning: " + warning + "."
+	if len(done.Warnings) > 0 {
+		notice += " Warning: " + strings.Join(done.Warnings, "; ") + "."
 	}
 	return web.Redirect{To: listRoute, Notice: notice, Warn: !done.InEffect || len(done.Warnings) > 0}, nil
 }
