@@ -39,7 +39,7 @@ func TestDevDirectoryIsReadWhole(t *testing.T) {
 			await(t, "pending records", 1, s.pending)
 			s.awaitIncidents(1) // The release had no store.
 			listed := current.run(t, "dlq", "list", "-c", filepath.Join(data, "dev-config.yaml"))
-			require.Contains(t, listed, "MALFORMED_HEADER")
+			require.Contains(t, listed, "orders-dlq/0/0")
 			s.requireMetadataAccepted()
 			s.stop()
 
