@@ -25,11 +25,11 @@ func TestPagesSayThatKafkaIsDown(t *testing.T) {
 	w.awaitDeadLetters(1)
 	b := w.logIn()
 	b.errors.expect(unavailable)
-	b.see("per second", "Offsets read")
+	b.see("per second", "Offsets as of")
 
 	w.broker.Proxy(0).Refuse()
 	b.see("No broker has answered") // without a reload
-	require.NotRegexp(t, "are on time|per second|Offsets read", b.text())
+	require.NotRegexp(t, "are on time|per second|Offsets as of", b.text())
 	b.audit("kafka-down-overview")
 
 	b.follow(link("^Pending$"))
@@ -47,7 +47,7 @@ func TestPagesSayThatKafkaIsDown(t *testing.T) {
 
 	b.follow(link("^Overview$"))
 	w.broker.Proxy(0).Resume()
-	b.see("per second", "Offsets read")
+	b.see("per second", "Offsets as of")
 }
 
 func TestPagesSayThatTheStoreIsDown(t *testing.T) {

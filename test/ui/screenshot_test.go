@@ -18,6 +18,6 @@ func TestScreenshot(t *testing.T) {
 	// The figures cover the last minute, which should be all traffic and none of the start.
 	require.True(t, wait.Sleep(t.Context(), 90*time.Second))
 	b.show(display{"readme", 1280, 930, "light"})
-	b.see("Records are on time", "Select a bar", "Offsets read")
+	b.see("Records are on time", "Select a bar", "Offsets as of")
 	b.save("../../docs/images/console.png", chromedp.CaptureScreenshot())
 }
