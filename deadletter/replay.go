@@ -93,8 +93,8 @@ type Replay struct {
 	DiedAgainUnknown bool `json:"died_again_unknown,omitempty"`
 }
 
-// StoppedBy, as the cause of a replay's cancellation, names the operator for Replay.Why. The default
-// is the one who started it.
+// StoppedBy is a cause for a replay's cancellation that names the operator in Replay.Why. The
+// default is the one who started it.
 type StoppedBy string
 
 // Error implements error.

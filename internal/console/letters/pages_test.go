@@ -72,8 +72,10 @@ func TestGroupsAndRecordsAreFilteredAndPaged(t *testing.T) {
 func TestChartPutsEachHourInItsBar(t *testing.T) {
 	end := time.Date(2026, 3, 8, 13, 0, 0, 0, time.UTC)
 	hours := []deadletter.Tally{
-		{Name: "2026-03-07T12:00:00Z", Count: 1}, {Name: "2026-03-07T13:00:00Z", Count: 2},
-		{Name: "2026-03-08T12:00:00Z", Count: 4}, {Name: "2026-03-09T00:00:00Z", Count: 8},
+		{Name: "2026-03-07T12:00:00Z", Count: 1},
+		{Name: "2026-03-07T13:00:00Z", Count: 2},
+		{Name: "2026-03-08T12:00:00Z", Count: 4},
+		{Name: "2026-03-09T00:00:00Z", Count: 8},
 	}
 	bars := chartOf(parametersOf(nil), hours, end, false).Bars
 	require.Equal(t, []int64{2, 4}, []int64{bars[0].Count, bars[23].Count})
