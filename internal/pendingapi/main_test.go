@@ -32,6 +32,7 @@ func admits(r *http.Request) bool { return r.Header.Get("Authorization") == "Bea
 // fixture is a server on the embedded broker, without a scheduler. Every exchange is checked against
 // the OpenAPI file. Requests use no socket, so their addresses are only labels.
 type fixture struct {
+	proxied bool
 	*Server
 
 	t       *testing.T
@@ -84,6 +85,9 @@ func (f *fixture) send(ctx context.Context, request string) *httptest.ResponseRe
 	r.Host, r.RemoteAddr = f.host, "192.0.2.7:4711"
 	if parts[2] != "" {
 		r.Header.Set("Content-Type", "application/json")
+	}
+	if f.proxied {
+		r.Header.Set("X-Forwarded-For", "192.0.2.7")
 	}
 	if f.token != "" {
 		r.Header.Set("Authorization", "Bearer "+f.token)

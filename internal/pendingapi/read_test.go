@@ -110,7 +110,9 @@ func TestWithoutATokenOnlyLoopbackSeesKeysAndPayloads(t *testing.T) {
 	f.produce(order("secret-key", "secret-name"))
 	require.Contains(t, ok[pending.Detail](f, "GET /pending/orders-delay/0/0").Content.Value.Text, "tea")
 	require.Len(t, ok[pending.Listing](f, "GET /pending?name=secret-name").Records, 1)
-	f.host = "rebound.example"
+	f.proxied = true
+	f.refused("GET /pending?name=secret-name", 403, "no_token", "key or name")
+	f.host, f.proxied = "rebound.example", false
 	f.refused("GET /pending", 403, "host", "localhost")
 
 	f.local = "192.0.2.1"

@@ -84,7 +84,7 @@ func (s *Server) routes() []httpapi.Route {
 
 // caller describes a request. If the server has a token, the handler has already checked it.
 func (s *Server) caller(r *http.Request) pendingservice.Caller {
-	return pendingservice.Caller{Remote: r.RemoteAddr, Path: r.URL.Path, Trusted: s.options.Admits != nil || httpapi.Loopback(r)}
+	return pendingservice.Caller{Remote: r.RemoteAddr, Path: r.URL.Path, Trusted: s.options.Admits != nil || httpapi.Local(r)}
 }
 
 // translate gives an error of the service its code, and the fix that applies to an HTTP client.
