@@ -56,7 +56,7 @@ func TestTokenGuardsAllButTheProbes(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, []byte("geheim\n"), 0o600))
 	r := deaf(t, func(c *config.Config) { c.HTTP.TokenFile = path })
 	base := "http://" + r.Address()
-	for _, guarded := range []string{"/metrics", "/v1/status", "/v1/dead-letters/groups", "/debug/pprof/", "/debug/pprof/profile?seconds=0", "/v1/later", "/", "//metrics", "/livez/../metrics", "/readyz/"} {
+	for _, guarded := range []string{"/metrics", "/v1/status", "/v1/dead-letters/groups", "/debug/pprof/", "/debug/pprof/profile?seconds=0", "/v1/later", "//metrics", "/livez/../metrics", "/ui/../metrics", "/readyz/"} {
 		for _, wrong := range []string{"", "Bearer", "Bearer ", "Bearer geheim2", "Bearer gehei", "Basic geheim", "geheim", "Bearer geheim\t2"} {
 			code, body := ask(t, http.DefaultClient, base+guarded, wrong)
 			require.Equal(t, http.StatusUnauthorized, code, "%s with %q: %s", guarded, wrong, body)
@@ -66,6 +66,11 @@ func TestTokenGuardsAllButTheProbes(t *testing.T) {
 	for _, guarded := range []string{"/metrics", "/v1/status", "/debug/pprof/"} {
 		code, _ := ask(t, http.DefaultClient, base+guarded, "bearer geheim")
 		require.Equal(t, http.StatusOK, code, guarded)
+	}
+	for _, page := range []string{"/", "/ui/", "/ui/cluster", "/ui/pending", "/ui/targets", "/ui/dead-letters"} {
+		_, body := ask(t, http.DefaultClient, base+page, "Bearer geheim2")
+		require.Contains(t, body, "<h1>Log in</h1>", page)
+		require.NotContains(t, body, "secret-topic")
 	}
 	_, body := ask(t, http.DefaultClient, base+"/v1/dead-letters/groups", "")
 	require.Contains(t, body, `"code": "token"`, "for clients of the desk")
