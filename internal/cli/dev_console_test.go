@@ -130,7 +130,7 @@ func TestDevSampleFillsItsOwnDirectory(t *testing.T) {
 	require.NoDirExists(t, filepath.Join(home, "delay-scheduler", "dev"))
 	require.Eventually(t, func() bool { return len(errorGroups(t, file)) == 6 }, testTimeout, 100*time.Millisecond)
 	testcli.RequireOK(t, scheduler(t, "health", "--strict", "-c", file))
-	require.Regexp(t, `newsletter +\w+ +1/s`, testcli.RequireOK(t, scheduler(t, "targets", "list", "-c", file)).Stdout)
+	require.Regexp(t, `newsletter +\w+ +200/s`, testcli.RequireOK(t, scheduler(t, "targets", "list", "-c", file)).Stdout)
 	shown := testcli.RequireOK(t, scheduler(t, "dlq", "show", "payments-dlq/0/0", "-c", file)).Stdout
 	require.Contains(t, shown, "card_number")
 	require.NotContains(t, shown, "4242424242424242")

@@ -10,8 +10,7 @@ import (
 const (
 	// closeAfter is how long an order may stay unpaid.
 	closeAfter = 45 * time.Minute
-	// A batch of newsletters takes most of batchEvery at newsletterRate, so the target
-	// often has a backlog. It is small, because a wait for a rate limit counts as lateness.
+	// A batch of newsletters hardly waits for newsletterRate, because that would count as lateness.
 	batchEvery = 6 * time.Second
 	batchSize  = 4
 )

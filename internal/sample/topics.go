@@ -22,7 +22,7 @@ const (
 
 const (
 	// newsletterRate is the limit in records a second.
-	newsletterRate = 1
+	newsletterRate = 200
 	// maskedField is the JSON field of a payment that dead_letters.mask hides.
 	maskedField = "card_number"
 	// segmentBytes is small because retention frees disk only in whole segments.
