@@ -128,8 +128,8 @@ func TestTicksMakeTheSelectionAndNoTickSelectsNothing(t *testing.T) {
 	x := newFixture(t, testkafka.Fake(t))
 	a, b := x.fail(3, "A"), x.fail(2, "B")
 	for query, want := range map[string]string{
-		"pick=group":                            "Nothing is ticked",
-		"pick=at&group=" + a:                    "Nothing is ticked",
+		"pick=group":                            "Nothing is selected",
+		"pick=at&group=" + a:                    "Nothing is selected",
 		"pick=group&group=" + a + "&group=" + b: "Resolve 5 dead letters?",
 		"pick=at&group=" + a + "&at=" + x.at(0) + "&at=" + x.at(2): "Resolve 2 dead letters?",
 		"pick=all&group=" + a + "&at=" + x.at(0):                   "Resolve 3 dead letters?",
@@ -142,7 +142,7 @@ func TestTicksMakeTheSelectionAndNoTickSelectsNothing(t *testing.T) {
 	fields := x.Get(web.Link(recordsRoute, "key", "\xff\n")).Form(changeRoute)
 	require.Equal(t, "key=%FF%0A", fields.Get("selection"))
 	require.Contains(t, x.Get(changeRoute+"?action=resolve&pick=all&"+fields.Encode()).Text(), "Resolve 1 dead letter?")
-	require.Contains(t, x.Get(replayRoute+"?pick=group").Text(), "Nothing is ticked")
+	require.Contains(t, x.Get(replayRoute+"?pick=group").Text(), "Nothing is selected")
 	require.Equal(t, http.StatusBadRequest, x.Get(changeRoute+"?action=delete").Status)
 	require.Equal(t, http.StatusBadRequest, x.Get(changeRoute+"?action=ack").Status)
 }

@@ -73,7 +73,7 @@ func readPreview(r *request, p parameters) (*preview, error) {
 // refuse answers an error of readPreview.
 func (v *preview) refuse(err error) (web.Response, error) {
 	if errors.Is(err, errNothingTicked) {
-		return web.Redirect{To: v.Back, Notice: "Nothing is ticked. Tick at least one row, then choose the action.", Warn: true}, nil
+		return web.Redirect{To: v.Back, Notice: "Nothing is selected. Select at least one row, then choose the action.", Warn: true}, nil
 	}
 	return nil, err
 }

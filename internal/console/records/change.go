@@ -38,7 +38,7 @@ func (p *pages) preview(r *web.Request) (web.Response, error) {
 	case s.Matching && !s.Search.Valid():
 		return web.Redirect{To: s.Back(), Notice: "Correct the search first.", Warn: true}, nil
 	case !s.usable():
-		return web.Redirect{To: s.Back(), Notice: "No record is selected. Tick at least one row.", Warn: true}, nil
+		return web.Redirect{To: s.Back(), Notice: "No record is selected. Select at least one row.", Warn: true}, nil
 	}
 	v := &previewView{selection: s}
 	if s.Action == pending.Reschedule {

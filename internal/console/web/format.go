@@ -150,6 +150,9 @@ func Duration(d time.Duration) string {
 
 // Relative formats the distance from now, which is positive for the future.
 func Relative(d time.Duration) string {
+	if d.Abs() >= 10*time.Minute {
+		d = d.Round(time.Minute)
+	}
 	switch d = d.Round(time.Second); {
 	case d > 0:
 		return "in " + Duration(d)

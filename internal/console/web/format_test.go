@@ -17,7 +17,7 @@ func TestFormats(t *testing.T) {
 		{Plural(1, "record"), "1 record"}, {Plural(2, "retry", "retries"), "2 retries"},
 		{Size(1536), "1.5 KiB"}, {Percent(0.999), "99 %"}, {Percent(0.29), "29 %"},
 		{Duration(1500 * time.Microsecond), "1.5 ms"}, {Duration(125 * time.Minute), "2 h 5 min"}, {Duration(math.MinInt64), "106,751 d 23 h"},
-		{Relative(-time.Minute), "1 min ago"}, {Relative(400 * time.Millisecond), "now"},
+		{Relative(-61 * time.Second), "1 min 1 s ago"}, {Relative(1001 * time.Second), "in 17 min"}, {Relative(400 * time.Millisecond), "now"},
 		{Time(time.Date(2026, 1, 2, 3, 4, 5, 0, time.FixedZone("", 3600))), "2026-01-02 02:04:05 UTC"},
 		{Text([]byte("a\xff\x00\u202eü")), `a\xff\x00\u202eü`}, {Text(errors.New("failed")), "failed"}, {Text(new("key")), "key"},
 		{Clip(2, "äöü"), "äö…"}, {Clip(3, "äöü"), "äöü"},
