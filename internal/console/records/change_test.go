@@ -91,7 +91,7 @@ func hiddenOfLastForm(page webtest.Response) url.Values {
 
 func TestIncompleteSelectionChangesNothing(t *testing.T) {
 	f := serve(t, order("a", "a"))
-	require.Contains(t, f.Get("pending-change?action=cancel&key=a").Text(), "Tick at least one row")
+	require.Contains(t, f.Get("pending-change?action=cancel&key=a").Text(), "Select at least one row")
 	require.Contains(t, f.Get("pending-change?action=cancel&matching=1&due_from=x").Text(), "Correct the search first")
 	preview := f.Partial("pending-change?action=cancel&matching=1")
 	for _, fields := range []url.Values{

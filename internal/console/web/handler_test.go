@@ -3,6 +3,7 @@ package web_test
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -85,9 +86,9 @@ func TestSessionEndsWithItsTimeOrItsToken(t *testing.T) {
 			require.Contains(t, c.Submit(c.Get("list"), "login", url.Values{"token": {current}}).Text(), "secret")
 		}
 		logIn()
-		time.Sleep(12*time.Hour - time.Second)
+		<-time.After(12*time.Hour - time.Second)
 		require.Contains(t, c.Get("list").Text(), "secret")
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		require.Equal(t, "login?next=list", c.Partial("list").Header.Get("HX-Redirect"))
 
 		logIn()
@@ -136,9 +137,7 @@ func TestWhoSeesRecordData(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := webtest.New(t, site(nil), test.options)
 			c.Address = test.address
-			for name, values := range test.header {
-				c.Header[name] = values
-			}
+			maps.Copy(c.Header, test.header)
 			got := c.Do(http.MethodGet, "list", nil)
 			require.Equal(t, test.status, got.Status)
 			require.Equal(t, test.seesTheValue, strings.Contains(got.Text(), "secret"))
