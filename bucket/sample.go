@@ -6,9 +6,7 @@ const (
 	sampleRun = 16
 	// scanPerLookup is how many numbers of seconds can be read in the time of one map look-up.
 	scanPerLookup = 8
-	// In a range of up to exactSeconds, no second is left out: it may hold a burst.
-	exactSeconds = 3600
-	goldenRatio  = 0x9e3779b97f4a7c15 // its multiples are spread evenly over 64 bits
+	goldenRatio   = 0x9e3779b97f4a7c15 // its multiples are spread evenly over 64 bits
 )
 
 // Sampler receives the records of Index.Sample.
@@ -55,17 +53,14 @@ func (x *Index) Sample(s Sampler) (exact bool) {
 	return stride == 1 && r.every == 1
 }
 
-// eachSecond visits the near seconds from <= number < to. If the range is wide and there are more
-// than limit in all, it visits only one in every stride.
+// eachSecond visits the near seconds from <= number < to. If there can be more than limit, it
+// visits only one in every stride.
 func (x *Index) eachSecond(from, to int64, limit int, visit func(sampledSecond)) (stride int) {
 	if x.n == 0 {
 		return 1
 	}
 	from, to = max(from, x.queue.min()), min(to, x.queue.max()+1)
-	if stride = 1; to-from > exactSeconds {
-		stride = (len(x.queue) + limit - 1) / limit
-	}
-	if to-from <= int64(min(exactSeconds, len(x.queue)/scanPerLookup)) {
+	if to-from <= int64(min(limit, len(x.queue)/scanPerLookup)) {
 		for number := from; number < to; number++ {
 			if s := x.seconds[number]; s != nil {
 				visit(x.sampled(number, s, 1))
@@ -73,6 +68,7 @@ func (x *Index) eachSecond(from, to int64, limit int, visit func(sampledSecond))
 		}
 		return 1
 	}
+	stride = (int(min(to-from, int64(len(x.queue)))) + limit - 1) / limit
 	for i := 0; i < len(x.queue); i += stride {
 		if number := x.queue[i]; from <= number && number < to {
 			visit(x.sampled(number, x.seconds[number], stride))

@@ -78,7 +78,8 @@ func (s *Scheduler) countPending(ctx context.Context) (*figures.Forecast, error)
 	return f, nil
 }
 
-// forecastLimits divides forecastRecords by the size of the partitions.
+// forecastLimits divides forecastRecords by the size of the partitions. A small one gets an equal
+// share, so that it is exact beside a large one.
 func forecastLimits(loops []*partition) []int {
 	limits, total := make([]int, len(loops)), 0
 	for i, p := range loops {
@@ -87,10 +88,8 @@ func forecastLimits(loops []*partition) []int {
 		}
 	}
 	for i, pending := range limits {
-		limits[i] = maxForecastRecords
-		if total > forecastRecords/2 { // Otherwise all can be read, even if the snapshots are behind.
-			limits[i] = min(max(pending*forecastRecords/total, minForecastRecords), maxForecastRecords)
-		}
+		share := max(pending*forecastRecords/max(total, 1), forecastRecords/len(loops))
+		limits[i] = min(max(share, minForecastRecords), maxForecastRecords)
 	}
 	return limits
 }

@@ -180,7 +180,7 @@ func TestForecastOfALargeIndexIsExactByTheHourAndCloseByTheMinute(t *testing.T) 
 
 func TestForecastOfBurstsIsExactAtAnySize(t *testing.T) {
 	s := large(t, 4<<20, 100_000, func(i int) int64 { return forecastStart + []int64{10_000, 600_000}[i%2] })
-	f := wholeForecast(s, time.UnixMilli(forecastStart), 1)
+	f := wholeForecast(s, time.UnixMilli(forecastStart), 100)
 	require.False(t, f.Minute.Estimated || f.Hour.Estimated || f.Day.Estimated)
 	require.Equal(t, []int{50_000, 50_000, 50_000}, []int{f.Minute.Counts[10], f.Hour.Counts[0], f.Hour.Counts[10]})
 }
@@ -261,5 +261,23 @@ func BenchmarkForecast(b *testing.B) {
 				}
 			})
 		}
+	}
+}
+
+// BenchmarkForecastOfManyPartitions is the CPU time for 10 M records, with a budget of 256 MiB.
+func BenchmarkForecastOfManyPartitions(b *testing.B) {
+	const partitions, n = 200, 50_000
+	for _, span := range []time.Duration{time.Hour, 12 * time.Hour, 30 * 24 * time.Hour} {
+		b.Run(span.String(), func(b *testing.B) {
+			var stores []*Store
+			for due := scatteredOver(span.Milliseconds()); len(stores) < partitions; {
+				stores = append(stores, large(b, 256<<20/partitions, n, due))
+			}
+			for b.Loop() {
+				for _, s := range stores {
+					wholeForecast(s, time.UnixMilli(forecastStart), 1<<18/partitions)
+				}
+			}
+		})
 	}
 }
