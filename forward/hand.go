@@ -110,7 +110,7 @@ func (p *Port) handOver(r reservation, entries []bucket.Entry) bool {
 		}
 		b.add(s)
 	}
-	handed := p.leased(p.f.boot()) && r.lane.epoch.Load() == r.epoch && p.f.apart.Load() == r.told
+	handed := p.leased(p.f.boot()) && r.lane.epoch.Load() == r.epoch && p.f.apart.Load() == r.told && !p.owesReturned() // since maySend
 	if handed {
 		p.link(records)
 		r.producer.Produce(r.lane.target, b.out)
