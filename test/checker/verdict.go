@@ -166,7 +166,8 @@ func (v *Verdict) twice(n int, first, c arrived, r rules) {
 }
 
 // order checks that records of one source partition with equal due time keep their
-// offset order in each target partition, by their first copies.
+// offset order in each target partition, by their first copies. A record without a key
+// has no order: each attempt to send it may pick another partition.
 func (v *Verdict) order(want map[int]asked, got map[int][]arrived) {
 	type line struct {
 		from  int32
@@ -174,19 +175,20 @@ func (v *Verdict) order(want map[int]asked, got map[int][]arrived) {
 		topic string
 		to    int32
 	}
-	type pair struct{ source, target int64 }
+	type pair struct{ source, target, at int64 }
 	lines := map[line][]pair{}
 	for n, w := range want {
-		if c := got[n]; len(c) > 0 {
+		if c := got[n]; len(c) > 0 && w.record.Key != nil {
 			l := line{w.partition, w.due, c[0].topic, c[0].partition}
-			lines[l] = append(lines[l], pair{w.offset, c[0].offset})
+			lines[l] = append(lines[l], pair{w.offset, c[0].offset, c[0].at})
 		}
 	}
 	for l, pairs := range lines {
 		slices.SortFunc(pairs, func(a, b pair) int { return int(a.source - b.source) })
 		for i := 1; i < len(pairs); i++ {
 			if pairs[i].target < pairs[i-1].target {
-				v.fault(&v.Disordered, "partition %d, due %d: offset %d before %d in %s/%d", l.from, l.due, pairs[i].source, pairs[i-1].source, l.topic, l.to)
+				v.fault(&v.Disordered, "partition %d, due %d: offset %d before %d in %s/%d, appended at %d and %d",
+					l.from, l.due, pairs[i].source, pairs[i-1].source, l.topic, l.to, pairs[i].at, pairs[i-1].at)
 			}
 		}
 	}

@@ -89,6 +89,19 @@ func TestVerdictSeesWrongOrder(t *testing.T) {
 	require.Equal(t, 2, v.Disordered, fmt.Sprint(v))
 }
 
+// A crash can leave the first record unwritten, and the next process picks a partition for it again.
+func TestVerdictRequiresNoOrderOfARecordWithoutAKey(t *testing.T) {
+	want, got := map[int]asked{}, map[int][]arrived{}
+	for n := range 2 {
+		w, c := good(n)
+		c.offset = int64(10 - n)
+		want[n], got[n] = w, []arrived{c}
+	}
+	want[0].record.Key, got[0][0].record.Key = nil, nil
+	v := judge(want, got, rules{murmur: javaPartition, partitions: 3})
+	require.True(t, v.Kept(), v)
+}
+
 func TestVerdictSeesTooMuchMemoryAndAPartThatWasNotUsed(t *testing.T) {
 	r := &run{o: options{resident: 100, used: "recalled"}, procs: []*process{{seen: sight{resident: 100 << 20, used: 0}}, {seen: sight{resident: 1 << 20, used: 2}}}}
 	var v Verdict
