@@ -142,13 +142,16 @@ func (s *Store) chargeRefetched(l *Lane, w bucket.Wanted, bytes int64, awaited b
 		return true
 	}
 	first := s.due.refetching.isFirst(w)
-	if first { // The oversized record may be tied behind this one, and each would wait for the other.
-		if e, ok := s.due.refetching.dropPayload(tie{w.Due, w.Lane}, s.mem.oversized); ok {
-			s.mem.release(&e)
-			s.mem.chargeEntries(1)
-		}
+	if charged := awaited && s.mem.overdraw(bytes, w.Offset, first); charged || !first {
+		return charged
 	}
-	return awaited && s.mem.overdraw(bytes, w.Offset, first)
+	// The oversized record may be tied behind a missing one, and would wait for this pass forever.
+	e, ok := s.due.refetching.dropPayload(s.mem.oversized)
+	if ok {
+		s.mem.release(&e)
+		s.mem.chargeEntries(1)
+	}
+	return ok && s.mem.overdraw(bytes, w.Offset, first)
 }
 
 // Deleted reports that the log no longer has a wanted record. It completes as Lost when it is

@@ -90,11 +90,13 @@ func (r *refetchSet) resolve(l *Lane, offset int64, m delay.Message) []bucket.En
 }
 
 // dropPayload makes a tied record wait for its payload again, and returns it as it was.
-func (r *refetchSet) dropPayload(at tie, offset int64) (bucket.Entry, bool) {
-	for i, e := range r.ties[at] {
-		if e.Offset == offset {
-			r.ties[at][i].Message, r.missing[offset] = nil, missingPayload{tie: at}
-			return e, true
+func (r *refetchSet) dropPayload(offset int64) (bucket.Entry, bool) {
+	for at, tied := range r.ties {
+		for i, e := range tied {
+			if e.Offset == offset {
+				tied[i].Message, r.missing[offset] = nil, missingPayload{tie: at}
+				return e, true
+			}
 		}
 	}
 	return bucket.Entry{}, false
