@@ -17,7 +17,7 @@ func TestScreenshot(t *testing.T) {
 	b := openSample(t)
 	// The figures cover the last minute, which should be all traffic and none of the start.
 	require.True(t, wait.Sleep(t.Context(), 90*time.Second))
-	b.show(display{"readme", 1280, 930, "light"})
+	b.show(display{"readme", 1280, 916, "light"})
 	b.see("Records are on time", "Select a bar", "Offsets as of")
 	b.save("../../docs/images/console.png", chromedp.CaptureScreenshot())
 }
