@@ -61,6 +61,6 @@ func TestEverySectionShowsTheSample(t *testing.T) {
 	b.audit("dead-letters-records")
 
 	b.follow(link("^Cluster$"))
-	b.see("Members")
+	b.seeMatch(`Members.*Checks \d+ failed`)
 	b.audit("cluster")
 }
