@@ -90,7 +90,8 @@ func TestPageSaysThatTheSchedulerHasStopped(t *testing.T) {
 
 	w.process.Kill()
 	b.see("Not current", "The scheduler does not answer", "Offline")
-	b.requireMarkedStale("Records are on time")
+	require.NotContains(t, b.text(), "are on time")
+	b.requireMarkedStale("Nothing falls due")
 	b.audit("scheduler-stopped")
 
 	w.start()
