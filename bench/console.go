@@ -197,7 +197,7 @@ func (b *bench) reportLogReads(before, after logReads, logBytes int64) {
 	b.report.judge(goalPageReads, figure{
 		Name: "console: broker output during those requests / size of the logs", Value: 100 * float64(sent) / float64(logBytes), Unit: "%",
 		Text: fmt.Sprintf("%.3f %% (%d KiB of %d MiB)", 100*float64(sent)/float64(logBytes), sent>>10, logBytes>>20),
-		Note: "All bytes that the broker wrote to sockets and files, by the kernel's count. It would show a scan by any client. Metadata, offsets and commits make up the rest.",
+		Note: "All bytes that the broker wrote to sockets and files, by the kernel's count. It would show a scan by any client. It includes commits and the periodic monitors.",
 	})
 }
 
