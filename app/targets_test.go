@@ -84,7 +84,8 @@ func TestUnusableStateTopicStopsAStartingProcess(t *testing.T) {
 	r := run(t, c)
 	require.Contains(t, r.awaitDegradedBy("target_state"), "has 2 partitions")
 	r.awaitLimited(base, 1)
-	require.Contains(t, r.Status().Health.Why, "nothing is sent")
+	// The partitions start before the membership reports that it has joined.
+	require.Eventually(t, func() bool { return strings.Contains(r.Status().Health.Why, "nothing is sent") }, patience, 10*time.Millisecond)
 	r.shutDown()
 }
 
