@@ -27,7 +27,7 @@ func (a *App) routes() http.Handler {
 		mux.Handle(path, pending)
 		mux.Handle(path+"/", pending)
 	}
-	mux.Handle("GET /metrics", promhttp.HandlerFor(prometheus.Gatherers{a.registry, a.dlq}, promhttp.HandlerOpts{Registry: prometheus.NewRegistry()}))
+	mux.Handle("GET /metrics", promhttp.HandlerFor(a.metrics(), promhttp.HandlerOpts{Registry: prometheus.NewRegistry()}))
 	if a.config.HTTP.PProf {
 		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)

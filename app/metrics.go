@@ -9,8 +9,18 @@ import (
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/monitor"
 	"delay-scheduler/internal/targets"
+	"delay-scheduler/internal/topicmetrics"
 	"delay-scheduler/scheduler"
 )
+
+// metrics is what /metrics serves.
+func (a *App) metrics() prometheus.Gatherer {
+	if a.config.HTTP.MetricsPer == "topic" {
+		// Aggregating first leaves Gatherers fewer series to check and sort again.
+		return prometheus.Gatherers{topicmetrics.Gatherer(a.registry), a.dlq}
+	}
+	return prometheus.Gatherers{a.registry, a.dlq}
+}
 
 // healthGauges shows readiness and each known reason for being degraded, also those
 // that are absent, so that an alert does not need to know which exist.

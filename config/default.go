@@ -29,7 +29,7 @@ func Default() *Config {
 		Commit:      Commit{Interval: time.Second, MetadataLimit: 4096, Format: "auto"},
 		Clock:       Clock{MaxSkew: time.Minute, OnJump: "hold"},
 		DeadLetters: defaultDeadLetters(),
-		HTTP:        HTTP{Listen: "127.0.0.1:8080"},
+		HTTP:        HTTP{Listen: "127.0.0.1:8080", MetricsPer: "partition"},
 		Console:     Console{Enabled: true},
 		Log:         Log{Level: "info", Format: "json"},
 		Shutdown:    Shutdown{DrainTimeout: 20 * time.Second},

@@ -460,6 +460,11 @@ http:
   # public_metrics serves /metrics without the token, for a Prometheus that cannot send one.
   # Metrics have topic names, error classes and counts, but no keys or payloads.
   public_metrics: false
+  # metrics_per selects whether /metrics has series for each source partition or for each
+  # topic. With topic, metrics keep their names and lose the partition label, so their number
+  # does not grow with partitions (docs/metrics.md).
+  # One of: partition, topic.
+  metrics_per: partition
   # pprof serves Go profiles under /debug/pprof. Profiles reveal what is in memory, so leave
   # it off if untrusted clients can reach the address.
   pprof: false

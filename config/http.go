@@ -26,6 +26,11 @@ type HTTP struct {
 	// Metrics have topic names, error classes and counts, but no keys or payloads.
 	// Default: false.
 	PublicMetrics bool `mapstructure:"public_metrics"`
+	// MetricsPer selects whether /metrics has series for each source partition or for each
+	// topic. With topic, metrics keep their names and lose the partition label, so their number
+	// does not grow with partitions (docs/metrics.md).
+	// Default: partition.
+	MetricsPer string `mapstructure:"metrics_per" oneof:"partition topic" optional:"true"`
 	// PProf serves Go profiles under /debug/pprof. Profiles reveal what is in memory, so leave
 	// it off if untrusted clients can reach the address.
 	// Default: false.

@@ -20,3 +20,15 @@ func TestWarningNamesWhatIsServedWithoutAToken(t *testing.T) {
 	require.Empty(t, load(t, "{http: {pprof: true}, dead_letters: {enabled: true}}").Unprotected())
 	require.Empty(t, load(t, "{http: {listen: ':8080', token: x}, dead_letters: {enabled: true}}").Unprotected())
 }
+
+func TestMetricsArePerPartitionUnlessTopicIsChosen(t *testing.T) {
+	require.Equal(t, "partition", Default().HTTP.MetricsPer)
+	require.Equal(t, "topic", load(t, "http: {metrics_per: topic}").HTTP.MetricsPer)
+	_, err := Load("", map[string]string{"http.metrics_per": "broker"})
+	require.ErrorContains(t, err, "http.metrics_per")
+	require.ErrorContains(t, err, "want partition or topic")
+
+	c := Default()
+	c.HTTP = HTTP{Listen: "127.0.0.1:0"} // as a program written for the first release sets it
+	require.NoError(t, c.Validate())
+}

@@ -107,7 +107,7 @@ shutdown: {drain_timeout: 3s}
 	require.Equal(t, Forward{Timestamp: "source", Partitioner: "murmur2", GiveUpAfter: time.Minute, MaxLanes: 5, Compression: "lz4", RequestTimeout: 10 * time.Second}, c.Forward)
 	require.Equal(t, Commit{Interval: 250 * time.Millisecond, MetadataLimit: 8192, Format: "ds1"}, c.Commit)
 	require.Equal(t, Clock{MaxSkew: 10 * time.Second, OnJump: "send"}, c.Clock)
-	require.Equal(t, HTTP{Listen: ":9999", PProf: true}, c.HTTP)
+	require.Equal(t, HTTP{Listen: ":9999", MetricsPer: "partition", PProf: true}, c.HTTP)
 	require.Equal(t, Log{Level: "debug", Format: "console"}, c.Log)
 	require.Equal(t, Shutdown{DrainTimeout: 3 * time.Second}, c.Shutdown)
 	require.Len(t, c.Warnings(), 1, "http.listen is not this machine's alone")
@@ -143,7 +143,7 @@ func TestEveryKeyOutsideListsCanBeSetByEnvironment(t *testing.T) {
 		"dead_letters.retention": "7d", "dead_letters.replay_limit": "1", "dead_letters.mask": "authorization,*card*",
 		"dead_letters.alerts.webhook": "https://chat/x", "dead_letters.alerts.secret": "x", "dead_letters.alerts.rate": "100", "dead_letters.alerts.repeat": "1h",
 		"console.enabled": "false", "console.prefix": "/ops/scheduler", "console.hosts": "ops.example,b",
-		"http.listen": "localhost:1", "http.token": "x", "http.pprof": "true", "http.public_metrics": "true", "log.level": "warn", "log.format": "console", "shutdown.drain_timeout": "1s",
+		"http.listen": "localhost:1", "http.token": "x", "http.pprof": "true", "http.public_metrics": "true", "http.metrics_per": "topic", "log.level": "warn", "log.format": "console", "shutdown.drain_timeout": "1s",
 	} {
 		t.Run(path, func(t *testing.T) {
 			t.Setenv(envName(path), value)
@@ -159,7 +159,7 @@ func TestEveryKeyOutsideListsCanBeSetByEnvironment(t *testing.T) {
 			}
 		})
 	}
-	require.Len(t, settable(configType, ""), 87, "14 connection settings, 52 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
+	require.Len(t, settable(configType, ""), 88, "14 connection settings, 53 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
 }
 
 func TestASecretOfTheEnvironmentReplacesTheFilesOfTheConfiguration(t *testing.T) {

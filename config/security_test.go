@@ -80,7 +80,7 @@ func TestSecuredSettingsCanComeFromTheEnvironment(t *testing.T) {
 	require.Empty(t, c.Warnings())
 	require.Equal(t, KafkaTLS{Enabled: true, CAFile: f.ca, CertFile: f.cert, KeyFile: f.key, ServerName: "broker"}, c.Kafka.TLS)
 	require.Equal(t, SASL{Mechanism: "scram-sha-512", Username: "me", PasswordFile: f.password, Timeout: Default().Kafka.SASL.Timeout}, c.Kafka.SASL)
-	require.Equal(t, HTTP{Listen: "127.0.0.1:8080", TLS: HTTPTLS{CertFile: f.cert, KeyFile: f.key}, TokenFile: f.password}, c.HTTP)
+	require.Equal(t, HTTP{Listen: "127.0.0.1:8080", MetricsPer: "partition", TLS: HTTPTLS{CertFile: f.cert, KeyFile: f.key}, TokenFile: f.password}, c.HTTP)
 
 	t.Setenv("SCHEDULER_KAFKA_SASL_PASSWORD_FILE", "")
 	t.Setenv("SCHEDULER_KAFKA_SASL_PASSWORD", "geheim")

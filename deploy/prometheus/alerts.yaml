@@ -22,12 +22,13 @@ groups:
           description: It cannot reach a broker or has not joined its group. See /readyz.
           runbook_url: docs/alerts.md#delayschedulernotready
 
+      # With http.metrics_per: topic there is no partition label, and one alert for each topic.
       - alert: DelaySchedulerOverdue
         expr: max by (job, topic, partition) (delay_scheduler_oldest_overdue_seconds) > 60
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.topic }}/{{ $labels.partition }} has a record {{ $value | humanizeDuration }} overdue"
+          summary: "{{ $labels.topic }}{{ with $labels.partition }}/{{ . }}{{ end }} has a record {{ $value | humanizeDuration }} overdue"
           description: Due records are not being sent. Usually their target is failing. See delay_scheduler_degraded and /v1/status.
           runbook_url: docs/alerts.md#delayscheduleroverdue
 

@@ -71,6 +71,59 @@ tests:
               description: Due records are not being sent. Usually their target is failing. See delay_scheduler_degraded and /v1/status.
               runbook_url: docs/alerts.md#delayscheduleroverdue
 
+  # Every alert on a metric that loses its partition label. Two processes share each topic.
+  - name: per-topic metrics
+    interval: 1m
+    input_series:
+      - {series: 'delay_scheduler_budget_limit_bytes{job="ds",instance="a"}', values: '1000x400'}
+      - {series: 'delay_scheduler_oldest_overdue_seconds{job="ds",instance="a",topic="orders-delay"}', values: '0x3 0+60x400'}
+      - {series: 'delay_scheduler_oldest_overdue_seconds{job="ds",instance="b",topic="orders-delay"}', values: '0x400'}
+      - {series: 'delay_scheduler_limited_records{job="ds",instance="a",topic="orders-delay"}', values: '9x400'}
+      - {series: 'delay_scheduler_limited_records{job="ds",instance="b",topic="orders-delay"}', values: '0x400'}
+      - {series: 'delay_scheduler_retention_at_risk_records{job="ds",instance="a",topic="orders-delay"}', values: '2x400'}
+      - {series: 'delay_scheduler_retention_at_risk_records{job="ds",instance="b",topic="orders-delay"}', values: '3x400'}
+      - {series: 'delay_scheduler_oldest_retry_seconds{job="ds",instance="a",topic="orders-retry"}', values: '14000+60x400'}
+      - {series: 'delay_scheduler_oldest_retry_seconds{job="ds",instance="b",topic="orders-retry"}', values: '60x400'}
+    alert_rule_test:
+      - alertname: DelaySchedulerOverdue
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ds, topic: orders-delay}
+            exp_annotations:
+              summary: orders-delay has a record 5m 0s overdue
+              description: Due records are not being sent. Usually their target is failing. See delay_scheduler_degraded and /v1/status.
+              runbook_url: docs/alerts.md#delayscheduleroverdue
+      - alertname: DelaySchedulerRetentionRisk
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ds, topic: orders-delay}
+            exp_annotations:
+              summary: Kafka may delete 5 pending records of orders-delay before they are due
+              description: Their delay is longer than retention.ms of the topic. Raise it now.
+              runbook_url: docs/alerts.md#delayschedulerretentionrisk
+    promql_expr_test:
+      - expr: 'count by (alertname, topic) (ALERTS{alertstate="firing"})'
+        eval_time: 370m
+        exp_samples:
+          - {labels: '{alertname="DelaySchedulerOverdue", topic="orders-delay"}', value: 1}
+          - {labels: '{alertname="DelaySchedulerLimitedTooLong", topic="orders-delay"}', value: 1}
+          - {labels: '{alertname="DelaySchedulerRetentionRisk", topic="orders-delay"}', value: 1}
+          - {labels: '{alertname="DelaySchedulerRetryTooOld", topic="orders-retry"}', value: 1}
+
+  - name: partition 0 is named in the summary
+    interval: 1m
+    input_series:
+      - {series: 'delay_scheduler_oldest_overdue_seconds{job="ds",instance="a",topic="orders-delay",partition="0"}', values: '300x10'}
+    alert_rule_test:
+      - alertname: DelaySchedulerOverdue
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ds, topic: orders-delay, partition: "0"}
+            exp_annotations:
+              summary: orders-delay/0 has a record 5m 0s overdue
+              description: Due records are not being sent. Usually their target is failing. See delay_scheduler_degraded and /v1/status.
+              runbook_url: docs/alerts.md#delayscheduleroverdue
+
   - name: reasons are divided between two alerts
     interval: 1m
     input_series:

@@ -1,0 +1,61 @@
+package topicmetrics
+
+// rule says how the values of a topic's partitions become one.
+type rule int
+
+const (
+	sum rule = iota
+	maximum
+	minimum
+	earliest // the minimum of timestamps, where 0 means none
+	omit
+)
+
+// rules has every metric with a partition label. All are gauges: a sum of counters would fall
+// when a partition moves to another member, so counters are counted by topic to begin with.
+var rules = map[string]rule{
+	"delay_scheduler_awaiting_payload_records":      sum,
+	"delay_scheduler_completed_above_watermark":     sum,
+	"delay_scheduler_far_records":                   sum,
+	"delay_scheduler_kept_back_records":             sum,
+	"delay_scheduler_limited_records":               sum,
+	"delay_scheduler_name_index_bytes":              sum,
+	"delay_scheduler_overdue_not_in_flight_records": sum,
+	"delay_scheduler_pending_bytes":                 sum,
+	"delay_scheduler_pending_records":               sum,
+	"delay_scheduler_retention_at_risk_records":     sum,
+
+	// The difference of these two sums is what is unread, which the dashboard shows.
+	"delay_scheduler_log_end_offset":  sum,
+	"delay_scheduler_position_offset": sum,
+
+	"delay_scheduler_completed_set_bytes":       maximum, // Its limit applies to each partition.
+	"delay_scheduler_oldest_overdue_seconds":    maximum,
+	"delay_scheduler_oldest_retry_seconds":      maximum,
+	"delay_scheduler_read_barrier_wait_seconds": maximum,
+
+	"delay_scheduler_rebuild_share":            minimum,
+	"delay_scheduler_retention_margin_seconds": minimum,
+
+	"delay_scheduler_next_due_timestamp_seconds":        earliest,
+	"delay_scheduler_payload_horizon_timestamp_seconds": earliest,
+
+	"delay_scheduler_watermark_offset": omit,
+}
+
+// HasRule says whether the metric of that name is aggregated or left out.
+func HasRule(name string) bool {
+	_, ok := rules[name]
+	return ok
+}
+
+func (r rule) combine(a, b float64) float64 {
+	switch {
+	case r == sum:
+		return a + b
+	case r == maximum, r == earliest && (a == 0 || b == 0):
+		return max(a, b)
+	default:
+		return min(a, b)
+	}
+}
