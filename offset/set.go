@@ -139,6 +139,8 @@ func (s *Set) Below(end int64) *Set {
 	cut.receipts = slices.DeleteFunc(slices.Clone(s.receipts), func(r Receipt) bool { return r.Control >= end })
 	for _, seg := range s.segments {
 		if seg.to = min(seg.to, end); seg.from < seg.to {
+			// A list that reaches beyond its segment makes the next commit unreadable.
+			seg.pending, seg.done = clip(seg.pending, 0, end), clip(seg.done, 0, end)
 			cut.segments = append(cut.segments, seg)
 		}
 	}

@@ -83,3 +83,32 @@ func (s *sorter) sort(offsets []int64) []int64 {
 	}
 	return from
 }
+
+// union joins two ascending lists into a new one, in which no spans touch.
+func union(a, b []span) []span {
+	out := make([]span, 0, len(a)+len(b))
+	for len(a)+len(b) > 0 {
+		if len(a) == 0 || len(b) > 0 && b[0].from < a[0].from {
+			a, b = b, a
+		}
+		if n := len(out); n > 0 && a[0].from <= out[n-1].to {
+			out[n-1].to = max(out[n-1].to, a[0].to)
+		} else {
+			out = append(out, a[0])
+		}
+		a = a[1:]
+	}
+	return out
+}
+
+// clip returns a new list with the parts of spans that lie in [from, to).
+func clip(spans []span, from, to int64) (out []span) {
+	for _, sp := range spans {
+		if sp = (span{max(sp.from, from), min(sp.to, to)}); sp.from < sp.to {
+			out = append(out, sp)
+		}
+	}
+	return out
+}
+
+func length(spans []span) int64 { return count(spans, maxOffset) }
