@@ -43,7 +43,8 @@ type PartitionOffsets struct {
 	Lanes              []LaneMark `json:"lanes,omitempty"`
 	PendingExceptions  int64      `json:"pending_exceptions"`
 	DoneExceptions     int64      `json:"done_exceptions"`
-	Encoding           string     `json:"encoding,omitempty"` // of the exceptions, in blocks
+	Skippable          int64      `json:"skippable,omitempty"` // offsets above the commit that a rebuild need not read
+	Encoding           string     `json:"encoding,omitempty"`  // of the exceptions, in blocks
 
 	Held *HeldPartition `json:"held,omitempty"` // what is kept back until somebody decides
 
@@ -158,13 +159,12 @@ func decodeCommit(t kafka.TopicInfo, partition int32, b kafka.Bounds, commit kaf
 }
 
 func (p *PartitionOffsets) describe(info offset.Info) {
-	p.MetadataVersion = info.Version
+	p.MetadataVersion, p.Known, p.Skippable = info.Version, max(p.Known, info.Reached), info.Skippable
 	if h := info.Hold; h != nil {
 		held := newHeldPartition(p.Topic, p.Partition, h)
 		p.Held = &held
 	}
 	for _, s := range info.Segments {
-		p.Known = max(p.Known, s.To)
 		p.PendingExceptions += s.Pending
 		p.DoneExceptions += s.Done
 		if s.Kinds != "" {

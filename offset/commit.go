@@ -1,6 +1,9 @@
 package offset
 
-import "sort"
+import (
+	"slices"
+	"sort"
+)
 
 // Encoded is what is to be committed.
 type Encoded struct {
@@ -21,7 +24,11 @@ type Encoded struct {
 // its header fits.
 func (t *Tracker) Encode(limit int) Encoded {
 	t.ownLanes = t.format.lanes(limit)
-	metadata, cut := t.format.restrict(t.set(t.done)).encode(limit)
+	s := t.format.restrict(t.set(t.done))
+	if metadata, fits := t.encodeWithNewSkips(*s, limit); fits {
+		return Encoded{Offset: t.low, Metadata: metadata, Crowded: t.crowded}
+	}
+	metadata, cut := s.encode(limit)
 	e, crowded := Encoded{Offset: t.low, Metadata: metadata, Dropped: t.beyond(cut)}, t.crowded
 	if e.Dropped > 0 && cut < t.next {
 		e = t.encodeEarlier(limit, e)
@@ -30,9 +37,19 @@ func (t *Tracker) Encode(limit int) Encoded {
 	return e
 }
 
+// encodeWithNewSkips leaves half of the limit free: the ranges save time, exceptions prevent duplicates.
+func (t *Tracker) encodeWithNewSkips(s Set, limit int) (metadata string, fits bool) {
+	restored := s.skips
+	if s.skips = t.chooseSkips(restored, limit/charactersPerSkip); slices.Equal(s.skips, restored) {
+		return "", false
+	}
+	metadata, cut := s.encode(limit)
+	return metadata, cut >= s.Reached() && len(metadata) < limit/2
+}
+
 // beyond counts what is done from cut on.
 func (t *Tracker) beyond(cut int64) int64 {
-	var n int64
+	n := length(clip(t.skips.ahead, max(cut, t.next), maxOffset))
 	if from := max(cut, t.low); from < t.next {
 		n = t.next - from - t.pending.countFrom(from)
 	}

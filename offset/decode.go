@@ -95,15 +95,19 @@ func parse(metadata string) (*Set, []layout, error) {
 		due     int64
 		from    = s.Offset
 	)
-	for range n {
+	for i := range n {
 		size := len(r.rest)
 		var lay layout
 		seg := r.segment(s.Offset, due, &lay)
 		if r.bad || seg.from < from {
-			return nil, nil, fmt.Errorf("%w: segment %d", ErrDamaged, len(layouts)+1)
+			return nil, nil, fmt.Errorf("%w: segment %d", ErrDamaged, i+1)
 		}
 		lay.bytes = size - len(r.rest)
 		due, from = seg.nextDue(due), seg.from
+		if seg.listsSkips() {
+			s.skips, s.skipsDone = union(s.skips, seg.done), seg.greatest()
+			continue
+		}
 		s.segments = append(s.segments, seg)
 		layouts = append(layouts, lay)
 	}

@@ -12,7 +12,8 @@
 // A Hold keeps a part of the records back until a person has decided about them; it is
 // written with the set.
 //
-// A cancelled record is not recorded at all: whoever reads it again also reads its cancel.
+// A cancelled record is not recorded one by one: whoever reads it again also reads its cancel.
+// Long runs of offsets without a pending record are listed, so that a rebuild can skip them.
 //
 // It never reads a clock, never talks to Kafka, and starts no goroutine. A Tracker
 // belongs to the goroutine that owns the partition; there are no locks. A Set is

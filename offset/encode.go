@@ -83,6 +83,9 @@ func newSetPlan(s *Set, most int) setPlan {
 		p.controls = s.appendControls(nil, most/receiptsDivisor)
 	}
 	segments := s.segments
+	if len(s.skips) > 0 {
+		segments = append(slices.Clip(segments), s.skipSegment())
+	}
 	slices.SortStableFunc(segments, func(a, b segment) int {
 		return Key{a.from, a.to}.Compare(Key{b.from, b.to})
 	})

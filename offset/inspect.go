@@ -18,6 +18,8 @@ type Info struct {
 	Segments    []SegmentInfo
 	Hold        *Hold // nil if nothing is kept back
 	Floor       int64 // see Set.Floor
+	Skippable   int64 // offsets above Offset that a rebuild need not read
+	Reached     int64 // see Set.Reached
 	Characters  int
 	Bytes       int // before base64
 }
@@ -55,7 +57,7 @@ func Inspect(metadata string) (Info, error) {
 	}
 	info := Info{
 		Version: Version(metadata), TopicID: s.TopicID, Offset: s.Offset, Nonce: s.Nonce, Fingerprint: s.Fingerprint, Hold: s.Hold, Floor: s.Floor,
-		Characters: len(metadata), Bytes: encoding.DecodedLen(len(metadata) - len(prefix)),
+		Skippable: length(s.skips), Reached: s.Reached(), Characters: len(metadata), Bytes: encoding.DecodedLen(len(metadata) - len(prefix)),
 	}
 	for i := range s.segments {
 		info.Segments = append(info.Segments, s.segments[i].info(layouts[i]))

@@ -23,6 +23,7 @@ func (t *Tracker) Restore(primary *Set, also ...*Set) {
 			t.cancels.floor, t.cancels.receipts = s.Floor, s.receipts
 		}
 		t.rereads.restoredMoved = t.rereads.restoredMoved || uint32(s.Fingerprint) == uint32(t.rules)^laterMark
+		t.restoreSkips(s)
 		for _, seg := range s.segments {
 			seg.stale = seg.stale || !s.SameDues(t.rules)
 			seg.lenient = seg.lenient || !s.SameDues(t.rules) || s.Fingerprint>>32 != t.rules>>32

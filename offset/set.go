@@ -45,8 +45,10 @@ type Set struct {
 	// send nothing before it has read that far.
 	Floor int64
 
-	receipts []Receipt
-	segments []segment
+	receipts  []Receipt
+	segments  []segment
+	skips     []span
+	skipsDone Key // the latest completion in them
 }
 
 // Reached is an offset up to which the owner who wrote the set had read: all that the set
@@ -55,6 +57,9 @@ func (s *Set) Reached() int64 {
 	reached := s.Offset
 	for i := range s.segments {
 		reached = max(reached, s.segments[i].to)
+	}
+	if n := len(s.skips); n > 0 {
+		reached = max(reached, s.skips[n-1].to)
 	}
 	return reached
 }
@@ -134,7 +139,7 @@ func (s *segment) greatest() Key {
 // was truncated there, since what is appended after that has nothing to do with it.
 func (s *Set) Below(end int64) *Set {
 	cut := *s
-	cut.segments = nil
+	cut.segments, cut.skips = nil, clip(s.skips, 0, end)
 	cut.Hold, cut.Floor = s.Hold.below(end), min(s.Floor, end)
 	cut.receipts = slices.DeleteFunc(slices.Clone(s.receipts), func(r Receipt) bool { return r.Control >= end })
 	for _, seg := range s.segments {

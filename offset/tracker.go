@@ -44,6 +44,7 @@ type Tracker struct {
 
 	cancels  cancels
 	rereads  rereads
+	skips    skips
 	extended bool // see MarkExtended
 	format   Format
 	ownLanes int  // how many lanes may have a horizon of their own
@@ -59,7 +60,7 @@ func New(o Options) *Tracker {
 	return &Tracker{
 		id: o.TopicID, rules: o.Fingerprint, nonce: o.Nonce, start: start,
 		low: start, next: start,
-		popped: noKey, done: noKey,
+		popped: noKey, done: noKey, skips: skips{done: noKey},
 		left: departures{every: departuresEvery}, ownLanes: maxLanes,
 	}
 }
@@ -87,6 +88,10 @@ func (t *Tracker) ReadPlaced(offset, due int64, lane uint64, at Placement, fromR
 		return lane, true
 	}
 	t.read = true
+	if len(t.skips.ahead) > 0 && t.SkipTo(offset) > offset {
+		t.Advance(offset + 1)
+		return lane, true
+	}
 	k := Key{Due: due, Offset: offset}
 	if due == Refused {
 		lane = refusedLane

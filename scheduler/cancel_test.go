@@ -266,7 +266,7 @@ func TestCancelledRecordsFreeTheirMemoryLongBeforeTheyAreDue(t *testing.T) {
 	}
 }
 
-func TestUnmatchedCancelsTakeNoMemoryAndNoMetadata(t *testing.T) {
+func TestUnmatchedCancelsTakeNoMemoryAndHardlyAnyMetadata(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *workbench) {
 		w.limit = small
 		w.topic.addNamed("kept", "a", time.Hour)
@@ -279,7 +279,7 @@ func TestUnmatchedCancelsTakeNoMemoryAndNoMetadata(t *testing.T) {
 		w.after(2 * time.Second)
 		require.EqualValues(t, 100_000, w.counted("delay_scheduler_unmatched_cancels_total"))
 		require.Equal(t, before.Bytes, w.status().Bytes)
-		require.Equal(t, before.CommitBytes, w.status().CommitBytes)
+		require.Less(t, w.status().CommitBytes, before.CommitBytes+64, "one skip range")
 	})
 }
 
@@ -309,7 +309,7 @@ func TestFullIndexOfNamedRecordsDrainsAndObeysLaterCancels(t *testing.T) {
 	})
 }
 
-func TestRandomCancelsDoNotGrowTheCommit(t *testing.T) {
+func TestRandomCancelsKeepTheCommitSmall(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *workbench) {
 		r := rand.New(rand.NewPCG(3, 4))
 		w.out.ack = 5 * time.Millisecond
@@ -325,7 +325,7 @@ func TestRandomCancelsDoNotGrowTheCommit(t *testing.T) {
 				w.restart(false)
 				w.after(time.Second)
 			}
-			require.Less(t, w.status().CommitBytes, 128)
+			require.Less(t, w.status().CommitBytes, 512, "at most 128 skip ranges")
 			require.Zero(t, w.status().CommitDropped)
 		}
 		w.once(2000)

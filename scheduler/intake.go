@@ -53,7 +53,7 @@ func (in *intake) accept(store *pending.Store, b *Batch) (truncated bool) {
 	in.reader.observe(b, store.Offsets().Next())
 	if b.Err == nil {
 		store.SetLogStart(b.LogStart)
-		in.rebuild.estimate(store.Offsets().Next(), b)
+		in.rebuild.estimate(store.Offsets(), b)
 		if in.candidate.undecided && !in.examine(b) {
 			return false
 		}
@@ -96,11 +96,16 @@ func (in *intake) advance(store *pending.Store, wall time.Time, boot time.Durati
 }
 
 func (in *intake) endBatch(offsets *offset.Tracker, now int64, boot time.Duration) (rebuilt bool) {
-	b := &in.reader.batch
+	b, reopen := &in.reader.batch, false
 	if n := len(b.Records); b.Err == nil {
 		in.started, in.sawRecord = true, in.sawRecord || n > 0
-		if b.Next > offsets.Next() {
-			offsets.Advance(b.Next)
+		next := b.Next
+		// A new stream costs about one fetch, so a short rest of a skip range is read.
+		if to := offsets.SkipTo(next); to-next > int64(n) {
+			next, reopen = to, true
+		}
+		if next > offsets.Next() {
+			offsets.Advance(next)
 			in.advanced()
 		}
 		if n > 0 && b.Next >= b.LogEnd && b.Records[n-1].AppendTime {
@@ -114,16 +119,22 @@ func (in *intake) endBatch(offsets *offset.Tracker, now int64, boot time.Duratio
 	in.liftEmptyHold(offsets)
 	in.retries.tell(b.Records)
 	b.GiveBack()
-	in.reader.endBatch()
+	if in.reader.endBatch(); reopen {
+		in.reader.open(offsets.Next())
+	}
 	return rebuilt
 }
 
 func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot time.Duration) {
+	if store.Offsets().SkipTo(rec.Offset) > rec.Offset { // It came in one batch with others.
+		return
+	}
 	// First, so that neither a hold, the completed set nor other rules revive a cancelled record.
 	effect := delay.EffectOf(rec)
 	in.lifecycle = in.lifecycle || effect.Extended
 	if effect.Kind != delay.NoEffect {
 		in.advanced()
+		store.Offsets().MarkEffect(rec.Offset)
 		if in.canceller.apply(store, rec, effect) {
 			store.Offsets().Advance(rec.Offset + 1)
 			return
@@ -183,5 +194,6 @@ func (in *intake) progress(store *pending.Store, limit int) offset.Encoded {
 	if in.candidate.undecided {
 		return offset.Encoded{Offset: in.candidate.from, Metadata: offset.Candidate}
 	}
+	store.Offsets().AllowSkips(in.reader.reached.Epoch.Known())
 	return store.Offsets().Encode(limit)
 }

@@ -36,6 +36,7 @@ type lifecycleModel struct {
 	r        *rand.Rand
 	limits   *fakeLimiter
 	graceful bool // nothing happens that allows a duplicate
+	gaps     bool // the log has long runs of offsets without records
 	records  map[int64]*modelRecord
 	names    map[string]*modelRecord
 	controls map[int64][]int64 // without a receipt so far
@@ -60,6 +61,9 @@ func (m *lifecycleModel) endName(name string) {
 }
 
 func (m *lifecycleModel) produce(n, names int) {
+	if m.gaps && m.r.IntN(3) == 0 {
+		m.topic.skip(5000) // Commits list this as a skip range, with the records around it that have ended.
+	}
 	for range n {
 		name, kind := strconv.Itoa(m.r.IntN(names)), m.r.IntN(100)
 		if kind < 25 {
@@ -239,7 +243,7 @@ func TestCancelsHoldThroughCrashesRebalancesHoldsAndRuleChanges(t *testing.T) {
 			inBubble(t, func(t *testing.T, w *workbench) {
 				r := rand.New(rand.NewPCG(seed, 20))
 				m := &lifecycleModel{
-					workbench: w, r: r, limits: w.limits(), graceful: seed%3 == 0,
+					workbench: w, r: r, limits: w.limits(), graceful: seed%3 == 0, gaps: seed%2 == 1,
 					records: map[int64]*modelRecord{}, names: map[string]*modelRecord{}, controls: map[int64][]int64{},
 				}
 				w.in2003()

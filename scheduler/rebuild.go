@@ -33,6 +33,7 @@ type rebuild struct {
 
 	began, logged time.Duration // boot time
 	from, target  int64         // offsets; target -1: not known yet
+	skippable     int64         // of the offsets between them
 	records       int64
 	done          bool
 
@@ -47,17 +48,17 @@ func newRebuild(sc *scope, load *rebuildLoad) rebuild {
 }
 
 // estimate takes the range and size of the rebuild from its first batch.
-func (r *rebuild) estimate(position int64, b *Batch) {
+func (r *rebuild) estimate(offsets *offset.Tracker, b *Batch) {
 	if r.target >= 0 {
 		return
 	}
-	r.from, r.target = max(position, b.LogStart), b.LogEnd
+	r.from, r.target, r.skippable = max(offsets.Next(), b.LogStart), b.LogEnd, offsets.Skippable()
 	if n := min(len(b.Records), 32); n > 0 {
 		sample := 0
 		for i := range n {
 			sample += len(delay.Pack(&b.Records[i], nil, nil))
 		}
-		r.bytes = max(r.target-r.from, 0) * bucket.Cost(sample/n)
+		r.bytes = max(r.target-r.from-r.skippable, 0) * bucket.Cost(sample/n)
 		r.load.bytes.Add(r.bytes)
 	}
 	r.keepUntil = r.clock.Now().Add(rebuildKeeps).UnixMilli() + r.bytes/slowBytesPerMs
@@ -99,7 +100,8 @@ func (r *rebuild) advance(offsets *offset.Tracker, records int, boot time.Durati
 	if r.done = position >= r.target && !offsets.Restoring(); r.done {
 		r.release()
 		r.metrics.rebuild.Observe((boot - r.began).Seconds())
-		r.log.Info("buckets rebuilt", zap.Duration("took", boot-r.began), zap.Int64("records", r.records), zap.Int("pending", offsets.Pending()))
+		r.log.Info("buckets rebuilt", zap.Duration("took", boot-r.began), zap.Int64("records", r.records),
+			zap.Int64("skippable", r.skippable), zap.Int("pending", offsets.Pending()))
 	} else if boot-r.logged >= progressEvery {
 		r.logged = boot
 		share, left := r.progress(position, boot)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/offset"
 )
 
 // small is a budget that holds the payloads of a few hundred records.
@@ -359,7 +360,7 @@ func TestRebuildSaysHowFarItIs(t *testing.T) {
 	r := newRebuild(newScope(), new(rebuildLoad))
 	share, _ := r.progress(0, r.began)
 	require.Zero(t, share)
-	r.estimate(100, &Batch{LogStart: 0, LogEnd: 300})
+	r.estimate(offset.New(offset.Options{Start: 100}), &Batch{LogStart: 0, LogEnd: 300})
 	share, left := r.progress(150, r.began+10*time.Second)
 	require.InDelta(t, 0.25, share, 0.001)
 	require.Equal(t, 30*time.Second, left)

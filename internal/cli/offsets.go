@@ -160,6 +160,9 @@ func offsetsNotes(p *app.PartitionOffsets, limit int) []string {
 		out = append(out, fmt.Sprintf("%s: exceptions: %d pending before the horizon, %d done after it (%s)",
 			name, p.PendingExceptions, p.DoneExceptions, strings.TrimSpace(p.Encoding)))
 	}
+	if p.Skippable > 0 {
+		out = append(out, fmt.Sprintf("%s: a restart skips %d of the %d offsets above the commit", name, p.Skippable, p.Lag))
+	}
 	if p.Problem == "" && p.MetadataCharacters > limit*9/10 {
 		out = append(out, fmt.Sprintf("%s: the metadata is full (commit.metadata_limit %d): delivered records among the last %d offsets may be sent again after a restart",
 			name, limit, p.LogEnd-p.Known))

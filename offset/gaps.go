@@ -1,0 +1,75 @@
+package offset
+
+import (
+	"iter"
+	"math/bits"
+	"slices"
+)
+
+// gaps yields the runs of offsets in [from, to) that are not pending. All pending ones must be below to.
+func (s *pendingSet) gaps(from, to int64) iter.Seq[span] {
+	return func(yield func(span) bool) {
+		for i := s.head; i < len(s.pages); i++ {
+			for run := range s.pages[i].runs {
+				if from < run.from && !yield(span{from, run.from}) {
+					return
+				}
+				from = max(from, run.to)
+			}
+		}
+		if from < to {
+			yield(span{from, to})
+		}
+	}
+}
+
+// longGaps returns those gaps that have at least minSkip offsets. None lies within a page, so this
+// takes a step for each page, however many records are pending.
+func (s *pendingSet) longGaps(from, to int64) (long []span) {
+	for i := s.head; i < len(s.pages); i++ {
+		if p := &s.pages[i]; p.n > 0 {
+			extent := p.extent()
+			if extent.from-from >= minSkip {
+				long = append(long, span{from, extent.from})
+			}
+			from = max(from, extent.to)
+		}
+	}
+	if to-from >= minSkip {
+		long = append(long, span{from, to})
+	}
+	return long
+}
+
+// runs yields the page's offsets in ascending spans, which may touch.
+func (p *page) runs(yield func(span) bool) {
+	base := p.no << pageShift
+	for _, at := range p.few {
+		if !yield(span{base + int64(at), base + int64(at) + 1}) {
+			return
+		}
+	}
+	for w := p.first; p.many != nil && w < pageWords; w++ {
+		for at, word := base+int64(w<<6), p.many[w]; word != 0; {
+			zeros := bits.TrailingZeros64(word)
+			ones := bits.TrailingZeros64(^(word >> zeros))
+			if at += int64(zeros + ones); !yield(span{at - int64(ones), at}) {
+				return
+			}
+			word >>= zeros + ones
+		}
+	}
+}
+
+// extent reaches from the page's first offset to its last. The page must not be empty.
+func (p *page) extent() span {
+	base := p.no << pageShift
+	if p.many == nil {
+		return span{base + int64(p.few[0]), base + int64(p.few[len(p.few)-1]) + 1}
+	}
+	first, last := slices.IndexFunc(p.many[:], func(word uint64) bool { return word != 0 }), pageWords-1
+	for p.many[last] == 0 {
+		last--
+	}
+	return span{base + int64(first<<6+bits.TrailingZeros64(p.many[first])), base + int64(last<<6+bits.Len64(p.many[last]))}
+}

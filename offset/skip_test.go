@@ -1,0 +1,263 @@
+package offset
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestGapsAreTheOffsetsThatAreNotPending(t *testing.T) {
+	for seed := range uint64(100) {
+		r := rand.New(rand.NewPCG(seed, 1))
+		var s pendingSet
+		var all []int64
+		at := r.Int64N(10_000)
+		for range r.IntN(12) {
+			at += []int64{0, 1, 100, minSkip - 1, minSkip, 3 * minSkip}[r.IntN(6)]
+			step := []int64{1, 2, 50}[r.IntN(3)]
+			for range r.IntN(300) {
+				s.add(at)
+				all, at = append(all, at), at+1+r.Int64N(step)
+			}
+		}
+		odds := r.Float64() * float64(r.IntN(2))
+		all = slices.DeleteFunc(all, func(o int64) bool { return r.Float64() < odds && s.remove(o) })
+		if s.len() > 0 {
+			s.min() // It moves the page's first word.
+		}
+		from, to := r.Int64N(at+1)*r.Int64N(2), at+r.Int64N(2*minSkip)
+		var want []span
+		for o := from; o < to; o++ {
+			if _, pending := slices.BinarySearch(all, o); !pending {
+				if n := len(want); n > 0 && want[n-1].to == o {
+					want[n-1].to++
+				} else {
+					want = append(want, span{o, o + 1})
+				}
+			}
+		}
+		require.Equal(t, want, slices.Collect(s.gaps(from, to)), "seed %d", seed)
+		long := slices.DeleteFunc(want, func(g span) bool { return g.to-g.from < minSkip })
+		require.ElementsMatch(t, long, s.longGaps(from, to), "seed %d", seed)
+	}
+}
+
+// skipRecord is a record, or the cancel of the one at the offset victim.
+type skipRecord struct{ offset, due, victim int64 }
+
+// skipWorld is a log with cancels and long gaps, and its owner, who reads only what commits require.
+type skipWorld struct {
+	t    *testing.T
+	r    *rand.Rand
+	now  int64
+	log  []skipRecord
+	end  int64
+	sent map[int64]bool
+
+	cancelOdds float64
+	cancelled  map[int64]bool
+	tracker    *Tracker
+	index      []skipRecord
+	read       int // records of the log that the owner has passed
+	skipped    int
+}
+
+func (w *skipWorld) produce() {
+	for range w.r.IntN(30) {
+		rec := skipRecord{offset: w.end, due: w.now + 1 + w.r.Int64N(10), victim: -1}
+		switch n := len(w.log); {
+		case n > 0 && w.r.Float64() < w.cancelOdds:
+			rec.victim = w.log[n-1-w.r.IntN(min(n, 300))].offset
+			w.cancelled[rec.victim] = true
+		case w.r.IntN(40) == 0:
+			rec.due += w.r.Int64N(3000)
+		}
+		w.log, w.end = append(w.log, rec), w.end+1
+		if w.r.IntN(50) == 0 {
+			w.end += minSkip
+		}
+	}
+}
+
+func (w *skipWorld) readUpTo(n int) {
+	for ; w.read < n; w.read++ {
+		switch rec := w.log[w.read]; {
+		case rec.offset < w.tracker.Next():
+		case w.tracker.SkipTo(rec.offset) > rec.offset:
+			w.skipped++
+		case rec.victim >= 0:
+			w.tracker.MarkEffect(rec.offset)
+			w.tracker.Cancel(rec.victim)
+			w.tracker.Advance(rec.offset + 1)
+		case !w.tracker.Read(rec.offset, rec.due, 7, false):
+			w.index = append(w.index, rec)
+		}
+	}
+	if n == len(w.log) {
+		w.tracker.Advance(w.end)
+	}
+}
+
+func (w *skipWorld) send() {
+	w.readUpTo(len(w.log))
+	slices.SortFunc(w.index, func(a, b skipRecord) int { return Key{a.due, a.offset}.Compare(Key{b.due, b.offset}) })
+	for ; len(w.index) > 0 && w.index[0].due <= w.now; w.index = w.index[1:] {
+		rec := w.index[0]
+		if w.tracker.Due(rec.offset, rec.due, 7); !w.tracker.IsPending(rec.offset) {
+			w.tracker.Discard(rec.offset, rec.due, 7)
+			continue
+		}
+		if w.sent[rec.offset] || w.cancelled[rec.offset] {
+			w.t.Fatalf("offset %d is sent: already sent %t, cancelled %t", rec.offset, w.sent[rec.offset], w.cancelled[rec.offset])
+		}
+		w.sent[rec.offset] = true
+		w.tracker.Complete(rec.offset, rec.due, 7)
+	}
+}
+
+func (w *skipWorld) restart(limit int) {
+	w.tracker.AllowSkips(w.r.IntN(8) > 0)
+	e := w.tracker.Encode(limit)
+	require.True(w.t, strings.HasPrefix(e.Metadata, prefix))
+	require.Zero(w.t, e.Dropped)
+	set, err := Decode(e.Metadata, TopicID{}, e.Offset)
+	require.NoError(w.t, err)
+	w.tracker, w.index, w.read = New(Options{Start: e.Offset}), nil, 0
+	w.tracker.Restore(set)
+}
+
+func TestSkipRangesLoseRepeatAndReviveNothing(t *testing.T) {
+	skipped := map[float64]int{}
+	for seed := range uint64(60) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			r := rand.New(rand.NewPCG(seed, 2))
+			w := &skipWorld{
+				t: t, r: r, sent: map[int64]bool{}, cancelled: map[int64]bool{}, tracker: New(Options{}),
+				cancelOdds: []float64{0, 0.003, 0.3}[seed%3],
+			}
+			limit := []int{800, 4096}[r.IntN(2)]
+			for range 300 {
+				w.now += r.Int64N(10)
+				w.produce()
+				w.send()
+				if r.IntN(10) == 0 {
+					w.restart(limit)
+					if r.IntN(3) == 0 { // Another one in the middle of the rebuild.
+						w.readUpTo(r.IntN(len(w.log) + 1))
+						w.restart(limit)
+					}
+				}
+			}
+			w.now += 10_000
+			w.send()
+			for _, rec := range w.log {
+				if rec.victim < 0 && !w.sent[rec.offset] && !w.cancelled[rec.offset] {
+					t.Fatalf("offset %d is lost", rec.offset)
+				}
+			}
+			skipped[w.cancelOdds] += w.skipped
+		})
+	}
+	for odds, n := range skipped {
+		require.Greater(t, n, 10_000, "with cancel odds %v", odds)
+	}
+}
+
+// withPending returns a tracker that has read up to end, with records pending at some offsets.
+func withPending(end int64, offsets ...int64) *Tracker {
+	t := New(Options{})
+	t.AllowSkips(true)
+	for _, o := range offsets {
+		t.Read(o, 1000, 7, false)
+	}
+	t.Advance(end)
+	return t
+}
+
+func committedSet(t *testing.T, tracker *Tracker, limit int) *Set {
+	t.Helper()
+	e := tracker.Encode(limit)
+	set, err := Decode(e.Metadata, TopicID{}, e.Offset)
+	require.NoError(t, err)
+	return set
+}
+
+func TestCommitListsTheLongestGapsThatFit(t *testing.T) {
+	var offsets []int64
+	at := int64(0)
+	for i := range int64(1000) {
+		offsets, at = append(offsets, at), at+1+minSkip+i
+	}
+	tracker := withPending(at, offsets...)
+	set := committedSet(t, tracker, 4096)
+	require.Len(t, set.skips, 4096/charactersPerSkip)
+	require.Equal(t, offsets[1000-len(set.skips)]+1, set.skips[0].from)
+
+	tracker.AllowSkips(false)
+	require.Empty(t, committedSet(t, tracker, 4096).skips)
+}
+
+func TestRangeWithACancelIsListedOnlyWithAllGapsBelowIt(t *testing.T) {
+	tracker := withPending(100_000, 0, 10, 50_000)
+	require.Equal(t, []span{{11, 50_000}, {50_001, 100_000}}, committedSet(t, tracker, 4096).skips)
+	tracker.MarkEffect(20_000)
+	require.Equal(t, []span{{1, 10}, {11, 50_000}, {50_001, 100_000}}, committedSet(t, tracker, 4096).skips)
+
+	var many []int64
+	for i := range int64(1000) {
+		many = append(many, 2*i)
+	}
+	tracker = withPending(100_000, many...)
+	tracker.MarkEffect(20_000)
+	require.Equal(t, []span{{20_001, 100_000}}, committedSet(t, tracker, 4096).skips, "too many gaps lie below the cancel")
+}
+
+func TestRangesAreReadIfReadingStartsBelowTheirWatermark(t *testing.T) {
+	tracker := New(Options{})
+	tracker.Restore(committedSet(t, withPending(100_000, 50), 4096))
+	require.EqualValues(t, 60, tracker.SkipTo(60), "it may cancel an offset below 50")
+	require.False(t, tracker.Read(50, 1000, 7, false))
+	require.True(t, tracker.Read(60, 1000, 7, false))
+	require.Empty(t, committedSet(t, tracker, 4096).skips)
+}
+
+func TestHoldOfEverythingGetsNoRanges(t *testing.T) {
+	tracker := withPending(100_000, 50)
+	tracker.SetHold(&Hold{Below: 50, Due: Everything})
+	require.Empty(t, committedSet(t, tracker, 4096).skips)
+}
+
+func TestTruncationCutsTheRanges(t *testing.T) {
+	tracker := New(Options{})
+	tracker.Restore(committedSet(t, withPending(100_000, 0), 4096).Below(70_000))
+	require.EqualValues(t, 69_999, tracker.Skippable())
+	require.EqualValues(t, 70_000, tracker.SkipTo(1))
+	require.False(t, tracker.Read(70_000, 1000, 7, false))
+}
+
+// The first release takes the segment of the ranges as an ordinary one.
+func TestReaderThatCannotSkipKeepsNothingOfTheRangesInMemory(t *testing.T) {
+	const n = 2 * minSkip
+	tracker := withPending(1, 0)
+	for o := int64(1); o <= n; o++ {
+		tracker.Read(o, 500, 7, false)
+		tracker.Due(o, 500, 7)
+		tracker.Complete(o, 500, 7)
+	}
+	skipping := New(Options{})
+	skipping.Restore(committedSet(t, tracker, 4096))
+	skipping.Read(0, 1000, 7, false)
+	skipping.Advance(skipping.SkipTo(1))
+	set := committedSet(t, skipping, 4096)
+
+	reading := New(Options{})
+	reading.Restore(&Set{segments: append(set.segments, set.skipSegment())})
+	for o := int64(1); o <= n; o++ {
+		require.True(t, reading.Read(o, 500, 7, false))
+	}
+	require.Zero(t, reading.early.len())
+}
