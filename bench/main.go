@@ -40,6 +40,7 @@ var measurements = []struct {
 	{"retry", (*bench).retry},
 	{"memory", (*bench).memory},
 	{"restart", (*bench).restart},
+	{"skip", (*bench).skipped},
 	{"budget", (*bench).overBudget},
 	{"tls", (*bench).encrypted},
 	{"scattered", (*bench).scattered},
