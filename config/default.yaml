@@ -325,8 +325,10 @@ forward:
   # compression is the codec for batches sent to targets.
   # One of: none, lz4, snappy, gzip, zstd.
   compression: none
-  # linger is how long a batch waits for more records, and so the most latency it adds. A
-  # higher value makes larger batches, which reduces load on the scheduler and the brokers.
+  # linger is the longest that a batch waits for more records while its broker has an unanswered
+  # request. An idle broker is sent records at once. Behind an unanswered batch of the same
+  # partition, the limit is 25ms or linger, whichever is longer. A higher value makes fewer and
+  # larger requests to a busy or distant broker.
   # Range: 0s to 1s.
   linger: 5ms
   # request_timeout is how long a broker may take to acknowledge a produce request. A request

@@ -34,8 +34,10 @@ type Forward struct {
 	// Compression is the codec for batches sent to targets.
 	// Default: none.
 	Compression string `mapstructure:"compression" oneof:"none lz4 snappy gzip zstd"`
-	// Linger is how long a batch waits for more records, and so the most latency it adds. A
-	// higher value makes larger batches, which reduces load on the scheduler and the brokers.
+	// Linger is the longest that a batch waits for more records while its broker has an unanswered
+	// request. An idle broker is sent records at once. Behind an unanswered batch of the same
+	// partition, the limit is 25ms or linger, whichever is longer. A higher value makes fewer and
+	// larger requests to a busy or distant broker.
 	// Default: 5ms.
 	Linger time.Duration `mapstructure:"linger" range:"0s..1s"`
 	// RequestTimeout is how long a broker may take to acknowledge a produce request. A request

@@ -26,7 +26,8 @@ type ProducerOptions struct {
 	Options
 	// Compression is none (the default), gzip, snappy, lz4 or zstd.
 	Compression string
-	// Linger is how long a small batch for an idle partition waits for more records.
+	// Linger is the longest that a small batch for an idle partition waits for more records. It
+	// waits only while its broker has an unanswered request.
 	Linger time.Duration
 	// MaxBatchBytes (default 900,000) and MaxBatchRecords (default 20,000) limit a batch. A
 	// larger record is sent alone, because the broker's limit applies after compression.

@@ -6,7 +6,8 @@
 //
 //	inbox.go     queued for the loop
 //	topics.go    assigned to a partition's open batch, once metadata is known
-//	schedule.go  held for linger or backoff, then listed as ready at its leader
+//	schedule.go  held for backoff or the partition's last response, then listed as ready at its leader
+//	linger.go    held while the leader's connection is busy, for at most Options.Linger
 //	node.go      sequenced (window.go) and put into a request
 //	conn.go      encoded and written by the connection's goroutine
 //	response.go  acknowledged, resent, split or failed, as classify.go decides

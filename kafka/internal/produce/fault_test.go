@@ -3,7 +3,6 @@ package produce
 import (
 	"context"
 	"errors"
-	"strconv"
 	"testing"
 	"time"
 
@@ -311,41 +310,6 @@ func TestWhoAsksForATopicFindsItsLeadersConnected(t *testing.T) {
 	require.Eventually(t, func() bool { return connected() == 2 }, testkafka.Timeout, time.Millisecond)
 	require.Nil(t, p.Resolve(t.Context(), "asked"))
 	require.Equal(t, 2, connected())
-}
-
-func TestABatchWithCompanyEnoughDoesNotLinger(t *testing.T) {
-	c := testkafka.Fake(t, kfake.SeedTopics(1, "company"))
-	p, acks := testProducer(t, c, func(o *Options) { o.Linger = time.Hour })
-	require.Nil(t, p.Resolve(t.Context(), "company"))
-	r := outgoing("company", "k", 0)
-	p.Produce("company", []delay.Outgoing{r})
-	r.Value = make([]byte, lingerBytes)
-	p.Produce("company", []delay.Outgoing{r})
-	acks.wait(t, 2)
-}
-
-func TestSmallBatchesWaitForCompanyAndFullOnesDoNot(t *testing.T) {
-	c := testkafka.Fake(t, kfake.SeedTopics(1, "company"))
-	requests := c.Fault(kfake.Fault{Keys: []kmsg.Key{produceKey}, Topic: "company", Observe: true, Count: -1})
-	p, acks := testProducer(t, c, func(o *Options) { o.Linger, o.MaxBatchRecords = time.Hour, 50 })
-	require.Nil(t, p.Resolve(t.Context(), "company"))
-	for i := range 51 {
-		p.Produce("company", []delay.Outgoing{outgoing("company", "k", i)})
-	}
-	require.Len(t, acks.wait(t, 50), 50)
-	require.Equal(t, 1, requests.Hits())
-	require.NoError(t, closeProducer(t, p, 10*time.Second))
-	require.Len(t, acks.all(), 51)
-	require.Equal(t, 2, requests.Hits())
-}
-
-func TestASmallBatchLeavesWhenItsTimeIsUp(t *testing.T) {
-	c := testkafka.Fake(t, kfake.SeedTopics(2, "alone"))
-	p, acks := testProducer(t, c, func(o *Options) { o.Linger = 20 * time.Millisecond })
-	for i := range 10 {
-		p.Produce("alone", []delay.Outgoing{outgoing("alone", strconv.Itoa(i), i)})
-		acks.wait(t, i+1)
-	}
 }
 
 func TestAProducerIDIsAskedForUntilThereIsOne(t *testing.T) {

@@ -81,6 +81,17 @@ func (in *inbox) post(do func(now time.Time)) {
 	connection.Signal(in.wake)
 }
 
+// gather lets callers that are already runnable add their records. Go runs the loop right after the
+// caller that woke it, so the other records of that instant would wait for the first one's response.
+func (in *inbox) gather() {
+	in.mu.Lock()
+	waiting := len(in.records)
+	in.mu.Unlock()
+	if waiting > 0 && waiting < yieldRecords {
+		runtime.Gosched()
+	}
+}
+
 // take empties the inbox. The result is valid until recycle.
 func (in *inbox) take() ([]inboxItem, []delay.Outgoing) {
 	in.mu.Lock()

@@ -66,7 +66,6 @@ type eventLoop struct {
 	transaction       *loopTxn // nil unless transactional
 
 	dirty      []*partitionState // got records since the last dispatch
-	lingering  []lingeringBatch  // oldest first
 	coalescing []*partitionState // whose open batch waits for a response
 	blocked    map[*partitionState]struct{}
 	waiting    map[*topicState]struct{} // for metadata
@@ -123,6 +122,7 @@ func (l *eventLoop) run() {
 	for !l.finished {
 		select {
 		case <-l.inbox.wake:
+			l.inbox.gather()
 		case <-timer.C:
 		}
 		l.turn()
@@ -167,7 +167,6 @@ func (l *eventLoop) flush(now time.Time) {
 		l.schedule(p, now)
 	}
 	l.dirty = l.dirty[:0]
-	l.endLingering(now)
 	l.endCoalescing(now)
 	if !now.Before(l.nextScan) {
 		l.scan(now)
@@ -201,9 +200,6 @@ func (l *eventLoop) untilNext(now time.Time) time.Duration {
 			next = t
 		}
 	}
-	if len(l.lingering) > 0 {
-		sooner(l.lingering[0].first.Add(l.opts.Linger))
-	}
 	if len(l.coalescing) > 0 {
 		sooner(l.nextCoalesce)
 	}
@@ -214,6 +210,9 @@ func (l *eventLoop) untilNext(now time.Time) time.Duration {
 		if t, ok := n.nextCheck(&l.opts); ok {
 			sooner(t)
 		}
+		if n.lingering {
+			sooner(n.lingerUntil)
+		}
 		if n.waiting() {
 			sooner(l.nextScan)
 		}
@@ -222,10 +221,7 @@ func (l *eventLoop) untilNext(now time.Time) time.Duration {
 }
 
 // beginClose rejects new records and ends lingering.
-func (l *eventLoop) beginClose(now time.Time) {
-	l.closing = true
-	l.endLingering(now)
-}
+func (l *eventLoop) beginClose(time.Time) { l.closing = true }
 
 // abandon completes every pending record without waiting for responses.
 func (l *eventLoop) abandon(now time.Time) {

@@ -29,6 +29,9 @@ type node struct {
 	ready     []*partitionState // wait for fast
 	slowReady []*partitionState // wait for one of slow
 
+	lingerUntil time.Time // when ready is sent even if fast is busy
+	lingering   bool      // ready waits for that time or for a response
+
 	dialFailed int // in a row
 	dialErr    error
 	dialAt     time.Time // not before
@@ -85,7 +88,7 @@ func (n *node) isolated(p *partitionState) bool {
 // requeue rebuilds the ready lists after an isolation starts or ends.
 func (n *node) requeue() {
 	all := slices.Concat(n.slowReady, n.ready)
-	n.ready, n.slowReady = nil, nil
+	n.ready, n.slowReady, n.lingerUntil = nil, nil, time.Time{}
 	seen := make(map[*partitionState]bool, len(all))
 	for _, p := range all {
 		if p.ready && p.node == n && !seen[p] {
@@ -118,6 +121,7 @@ func popFront(list *[]*partitionState) {
 
 // dispatch sends as many requests as the connections accept.
 func (l *eventLoop) dispatch(n *node, now time.Time) {
+	n.lingering = false
 	if now.Before(n.throttledUntil) {
 		n.downSince, n.slowDownSince = time.Time{}, time.Time{} // No connection is tried meanwhile.
 		return
@@ -130,6 +134,9 @@ func (l *eventLoop) dispatch(n *node, now time.Time) {
 			n.fast = l.connect(n, false, now)
 		}
 		if n.fast == nil || !n.fast.free() {
+			break
+		}
+		if n.lingering = l.shouldLinger(n, now); n.lingering {
 			break
 		}
 		r := l.buildRequest(n)

@@ -130,7 +130,6 @@ type batch struct {
 	corrupt    int  // CORRUPT_MESSAGE responses
 	ambiguous  bool // may be in a log
 	completed  bool // reported to the sink
-	lingering  bool // waits for more records
 
 	// rejected batches are never sent. They fail with this error, in order.
 	rejected *forward.Error

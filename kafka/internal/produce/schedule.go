@@ -16,15 +16,6 @@ import (
 // failFastFor covers a delayed lane. Normally the lane sees a failure within microseconds.
 const failFastFor = time.Second
 
-// lingerBytes ends lingering early. At 10,000 records a second no batch reaches it within the linger.
-const lingerBytes = 64 << 10
-
-// lingeringBatch keeps first to detect that the batch was recycled.
-type lingeringBatch struct {
-	batch *batch
-	first time.Time
-}
-
 func (l *eventLoop) markDirty(p *partitionState) {
 	if !p.dirty {
 		p.dirty = true
@@ -37,6 +28,7 @@ func (l *eventLoop) schedule(p *partitionState, now time.Time) {
 	// Even if ready: with a rejected batch at its head, it would leave the list and never return.
 	l.completeRejected(p)
 	if p.ready {
+		l.limitLinger(p) // its batch may have grown
 		return
 	}
 	inFlight := p.inFlight() > 0
@@ -48,11 +40,6 @@ func (l *eventLoop) schedule(p *partitionState, now time.Time) {
 	case b == nil:
 		delete(l.blocked, p)
 		l.coalesce(p)
-	case b == p.open && l.shouldLinger(b, now):
-		if !b.lingering {
-			b.lingering = true
-			l.lingering = append(l.lingering, lingeringBatch{b, b.first})
-		}
 	default:
 		if class, err := l.blockedBy(p, b, now); err != nil {
 			if !inFlight { // otherwise the response reschedules it
@@ -66,6 +53,7 @@ func (l *eventLoop) schedule(p *partitionState, now time.Time) {
 		}
 		p.readyAt = now
 		p.node.enqueue(p)
+		l.limitLinger(p)
 	}
 }
 
@@ -75,11 +63,6 @@ func (l *eventLoop) completeRejected(p *partitionState) {
 		b := p.pop()
 		l.complete(b, b.rejected, false)
 	}
-}
-
-// shouldLinger is false for a large batch, so the start of a burst is sent at once.
-func (l *eventLoop) shouldLinger(b *batch, now time.Time) bool {
-	return !l.closing && b.bytes < lingerBytes && now.Sub(b.first) < l.opts.Linger
 }
 
 // coalesce lets the open batch grow while earlier ones are in flight.
@@ -118,22 +101,6 @@ func (l *eventLoop) endCoalescing(now time.Time) {
 		p.overdue = !now.Before(p.openUntil(&l.opts))
 		l.schedule(p, now)
 	}
-}
-
-func (l *eventLoop) endLingering(now time.Time) {
-	n := 0
-	for _, w := range l.lingering {
-		current := w.batch.lingering && w.batch.first.Equal(w.first)
-		if current && l.shouldLinger(w.batch, now) {
-			break
-		}
-		n++
-		if current {
-			w.batch.lingering = false
-			l.schedule(w.batch.part, now)
-		}
-	}
-	l.lingering = slices.Delete(l.lingering, 0, n)
 }
 
 // blockedBy returns why the batch cannot be sent now.

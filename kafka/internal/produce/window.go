@@ -107,7 +107,7 @@ func (p *partitionState) startAttempt(b *batch, current identity) {
 		p.window = append(p.window, b)
 		p.sequence(b, current)
 	}
-	b.inFlight, b.lingering = true, false
+	b.inFlight = true
 	b.attempts++
 	b.tries++
 }

@@ -1,0 +1,6 @@
+//go:build !fault
+
+package produce
+
+// faultLinger is set only with the build tag fault.
+const faultLinger = false

@@ -1,0 +1,27 @@
+package produce
+
+import "time"
+
+// lingerBytes is the size at which a batch is worth a request of its own, so a burst keeps the connection full.
+const lingerBytes = 64 << 10
+
+// limitLinger brings the next request to the leader forward to when a ready partition must be sent.
+func (l *eventLoop) limitLinger(p *partitionState) {
+	n, b := p.node, p.nextBatch()
+	if n == nil || b == nil || n.isolated(p) {
+		return
+	}
+	var until time.Time
+	if b == p.open && b.bytes < lingerBytes {
+		until = b.first.Add(l.opts.Linger)
+	}
+	if len(n.ready) == 1 || until.Before(n.lingerUntil) {
+		n.lingerUntil = until
+	}
+}
+
+// shouldLinger reports whether the ready partitions wait for the shared connection to become idle. A
+// broker handles a connection's requests one at a time, so they lose at most the network's round trip.
+func (l *eventLoop) shouldLinger(n *node, now time.Time) bool {
+	return (len(n.fast.sent) > 0 || faultLinger) && !l.closing && now.Before(n.lingerUntil)
+}
