@@ -1,4 +1,5 @@
-// Package wait has the sleep that a context can end, and the timer reset of event loops.
+// Package wait has the sleep that a context can end, the timer reset of event loops, and an alarm
+// that makes timers punctual.
 package wait
 
 import (

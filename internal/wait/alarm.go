@@ -1,0 +1,66 @@
+package wait
+
+import (
+	"slices"
+	"sync"
+	"time"
+)
+
+// alarmMargin puts an alarm after its timer, which is reset a moment later. An alarm that comes
+// first has no effect. A timer shares an alarm that is up to alarmMargin earlier or later than its own.
+const alarmMargin = 20 * time.Microsecond
+
+// Alarm makes Go timers punctual. An idle Go process on Linux waits for its next timer in
+// epoll_wait, which counts whole milliseconds, so the timer is up to 1 ms late. An Alarm ends
+// that wait with a kernel timer. It never makes a timer fire early, and it has no goroutine.
+//
+// The zero value is ready for concurrent use. Without a kernel timer it does nothing.
+type Alarm struct {
+	mu     sync.Mutex  // guards what follows
+	times  []time.Time // ascending; kernel is set to the first
+	kernel kernelTimer
+}
+
+// Add announces a timer that is about to be reset to d. Its goroutine must call Advance when it wakes.
+func (a *Alarm) Add(d time.Duration) {
+	if d <= 0 {
+		return
+	}
+	now := time.Now()
+	at := now.Add(d + 2*alarmMargin)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.advance(now)
+	i, _ := slices.BinarySearchFunc(a.times, at.Add(-alarmMargin), time.Time.Compare)
+	if i < len(a.times) && a.times[i].Sub(at) <= alarmMargin {
+		return
+	}
+	a.times = slices.Insert(a.times, i, at)
+	if i == 0 {
+		a.kernel.set(at.Sub(now))
+	}
+}
+
+// Advance sets the kernel timer for the next announced timer.
+func (a *Alarm) Advance() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.advance(time.Now())
+}
+
+func (a *Alarm) advance(now time.Time) {
+	passed, _ := slices.BinarySearchFunc(a.times, now.Add(1), time.Time.Compare)
+	if passed == 0 {
+		return
+	}
+	if a.times = a.times[passed:]; len(a.times) > 0 {
+		a.kernel.set(a.times[0].Sub(now))
+	}
+}
+
+// Close releases the kernel timer. Timers still fire afterwards.
+func (a *Alarm) Close() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.kernel.close()
+}
