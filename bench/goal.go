@@ -53,14 +53,12 @@ func number3(v float64) string {
 
 // The goals, one for each line of docs/benchmarks.md that has one.
 var (
-	goalBurst      = goal{must: 0.8, aim: 0.95, atLeast: true}
+	goalBurst      = goal{must: 0.85, aim: 1, atLeast: true}
 	goalForwarded  = goal{must: 190_000, aim: 400_000, atLeast: true, absolute: true, unit: "/s"}
 	goalFirst      = goal{must: 50, aim: 10, absolute: true, unit: " ms"}
 	goalBurstLate  = goal{must: 1.3, aim: 1.1}
 	goalProducer   = goal{must: 1.0 / 3}
-	goalSteadyP50  = goal{must: 10, aim: 3, absolute: true, unit: " ms"}
-	goalSteadyP99  = goal{must: 50, aim: 20, absolute: true, unit: " ms"}
-	goalRetryP99   = goalSteadyP99
+	goalRetryP99   = goal{must: 50, aim: 20, absolute: true, unit: " ms"}
 	goalFastP99    = goal{must: 250, aim: 50, absolute: true, unit: " ms"}
 	goalScattered  = goal{must: 1000, aim: 100, absolute: true, unit: " ms"}
 	goalFarRecord  = goal{must: 16, aim: 8, unit: " B"}

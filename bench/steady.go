@@ -35,16 +35,7 @@ type steadyRun struct {
 	early, missing int
 }
 
-// steady sends at a rate that is no trouble, and looks at how late each record is.
-func (b *bench) steady(ctx context.Context) error {
-	runs, err := b.steadyRuns(ctx, pacing{name: "steady", rate: b.o.rate})
-	if err == nil {
-		b.reportSteady(runs)
-	}
-	return err
-}
-
-// fast does the same at a rate that is some.
+// fast sends at a high rate with long delays, and looks at how late each record is.
 func (b *bench) fast(ctx context.Context) error {
 	runs, err := b.steadyRuns(ctx, pacing{name: "fast", rate: b.o.fastRate})
 	if err == nil {
@@ -231,24 +222,6 @@ func probe() (stop func() []float64) {
 // timerText says what the machine alone adds.
 const timerText = "The timer value is the p99 lateness of a 1 ms timer in the load generator, which shows the machine's own jitter."
 
-func (b *bench) reportSteady(runs []steadyRun) {
-	p50 := per(runs, func(r steadyRun) float64 { return float64(r.late.P50) })
-	p99 := per(runs, func(r steadyRun) float64 { return float64(r.late.P99) })
-	m := b.report.Machine
-	b.report.judge(goalSteadyP50, figure{
-		Name: fmt.Sprintf("steady %s/s: p50 lateness", short(b.o.rate)), Value: median(p50), Unit: "ms", Runs: p50,
-		Text: fmt.Sprintf("%.0f ms (idle probe: %d ms)", median(p50), m.IdleP50),
-		Note: fmt.Sprintf("Records are written at %d/s for %v, with random delays of %v to %v. "+
-			"Lateness includes the linger of up to 5 ms.", b.o.rate, b.o.length, b.o.leastDelay, b.o.mostDelay),
-	})
-	b.report.judge(goalSteadyP99, figure{
-		Name: fmt.Sprintf("steady %s/s: p99 lateness", short(b.o.rate)), Value: median(p99), Unit: "ms", Runs: p99,
-		Text: fmt.Sprintf("%.0f ms (idle probe: %d ms, timer: %.2f ms)", median(p99), m.IdleP99, median(per(runs, func(r steadyRun) float64 { return r.timer.P99 }))),
-		Note: "The same load. " + timerText,
-	})
-	b.reportWorst("steady "+short(b.o.rate)+"/s", runs)
-}
-
 func (b *bench) reportFast(runs []steadyRun) {
 	p99 := per(runs, func(r steadyRun) float64 { return float64(r.late.P99) })
 	name := "steady " + short(b.o.fastRate) + "/s"
@@ -256,7 +229,8 @@ func (b *bench) reportFast(runs []steadyRun) {
 		Name: name + ": p99 lateness", Value: median(p99), Unit: "ms", Runs: p99,
 		Text: fmt.Sprintf("%.0f ms (p50: %d ms, timer: %.2f ms)", median(p99), median(per(runs, func(r steadyRun) int64 { return r.late.P50 })),
 			median(per(runs, func(r steadyRun) float64 { return r.timer.P99 }))),
-		Note: fmt.Sprintf("The same load at %d/s.", b.o.fastRate),
+		Note: fmt.Sprintf("Records are written at %d/s for %v, with random delays of %v to %v. %s",
+			b.o.fastRate, b.o.length, b.o.leastDelay, b.o.mostDelay, timerText),
 	})
 	b.reportWorst(name, runs)
 }

@@ -22,5 +22,9 @@ func (b *bench) warmUp(ctx context.Context) error {
 	if _, err := b.copy(ctx, topics[0], topics[1], openOwn); err != nil {
 		return fmt.Errorf("warm the broker up: %w", err)
 	}
+	// Small requests take other paths through the broker.
+	if err := b.appendAt(ctx, topics[0], randomInstants(time.Now(), b.o.probe, b.o.rate)); err != nil {
+		return fmt.Errorf("warm the broker up: %w", err)
+	}
 	return nil
 }
