@@ -22,6 +22,10 @@ type GroupOptions struct {
 	// InstanceID makes the membership static: a process that returns within the session timeout
 	// gets its partitions back without a rebalance. It must be unique in the group.
 	InstanceID string
+	// DeriveInstanceID applies if InstanceID is empty. The member then takes an instance id that is
+	// stable across restarts on this host and that no other live process has. It still leaves the
+	// group when it stops. Where that is not possible, it is a dynamic member.
+	DeriveInstanceID bool
 	// SessionTimeout is how long the group waits for a member's heartbeat.
 	SessionTimeout time.Duration
 	// RebalanceTimeout is how long the group waits for its members to rejoin.
@@ -38,7 +42,7 @@ type GroupOptions struct {
 
 func (o GroupOptions) forGroup() group.Options {
 	return group.Options{
-		Options: o.forConnection(), ID: o.ID, InstanceID: o.InstanceID,
+		Options: o.forConnection(), ID: o.ID, InstanceID: o.InstanceID, DeriveInstanceID: o.DeriveInstanceID,
 		SessionTimeout: o.SessionTimeout, RebalanceTimeout: o.RebalanceTimeout, RebalanceDrain: o.RebalanceDrain,
 		Match: o.Match, Announce: o.Announce, FindOtherGroups: o.FindOtherGroups,
 	}

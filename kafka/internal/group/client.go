@@ -3,6 +3,7 @@ package group
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -64,7 +65,7 @@ func (c *saramaClient) begin() {
 	defer c.mu.Unlock()
 	c.cancel()
 	c.attempt, c.cancel = context.WithCancel(context.Background())
-	c.planned = nil
+	c.planned, c.strategy.claims = nil, nil
 	c.coordinator.SetReadTimeout(0)
 }
 
@@ -194,7 +195,7 @@ func (c *saramaClient) Topics() ([]string, error) {
 
 func (c *saramaClient) Config() *sarama.Config { return c.config }
 
-// PartitionNotReadable keeps sarama from consuming: each claim waits until the session ends.
+// PartitionNotReadable keeps sarama from consuming, should it have a claim.
 func (c *saramaClient) PartitionNotReadable(string, int32) bool { return true }
 
 // GetOffset lets any start position be valid. Nothing is read from it.
@@ -262,7 +263,8 @@ type strategy struct {
 	sarama.BalanceStrategy
 	client    *saramaClient
 	announced announcement
-	assigned  []byte // the assignor's user data from the last assignment
+	assigned  []byte             // the assignor's user data from the last assignment
+	claims    map[string][]int32 // of the present join
 }
 
 // SubscriptionUserData implements sarama.SubscriptionUserDataBalanceStrategy.
@@ -277,9 +279,14 @@ func (s *strategy) Plan(members map[string]sarama.ConsumerGroupMemberMetadata, t
 	return s.BalanceStrategy.Plan(members, topics)
 }
 
-// OnAssignment runs when the join is complete.
+// OnAssignment runs when the join is complete. It takes the claims away from sarama, which would
+// fetch their offsets one round trip at a time and keep two goroutines for each.
 func (s *strategy) OnAssignment(a *sarama.ConsumerGroupMemberAssignment, _ int32) {
-	s.assigned = slices.Clone(a.UserData)
+	s.assigned, s.claims = slices.Clone(a.UserData), maps.Clone(a.Topics)
+	clear(a.Topics)
+	for _, partitions := range s.claims {
+		slices.Sort(partitions)
+	}
 	s.client.onNewGeneration()
 	s.client.joined()
 }

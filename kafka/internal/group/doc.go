@@ -13,8 +13,11 @@
 // fails the join. So saramaClient stands in:
 //
 //   - A missing topic has no partitions, which is not an error.
-//   - No partition is readable, so sarama holds the claims without fetching.
+//   - The assignor keeps the claims from sarama, which therefore fetches nothing.
 //   - Coordinator lookups are retried, so a lost connection does not end the session.
+//
+// A member without a configured instance id can derive one (identity.go). It is then a static member
+// that leaves the group when it stops.
 //
 // Members can announce key-value pairs (announce.go) and detect other scheduler groups (schedulers.go).
 //

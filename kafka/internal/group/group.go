@@ -16,6 +16,7 @@ import (
 
 	"delay-scheduler/internal/wait"
 	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/kafka/internal/instance"
 	"delay-scheduler/scheduler"
 )
 
@@ -54,6 +55,9 @@ type Group struct {
 	// The fields below belong to Run and the sarama callbacks that it waits for.
 	group           sarama.ConsumerGroup // nil: none yet, or after leaving
 	errorsDone      chan struct{}
+	derived         *instance.Lock // nil: the instance id is configured, or there is none
+	deriveTried     bool
+	member          string       // our member id; "" during a join, which may change it
 	subscribed      subscription // what the present attempt subscribed to
 	consumeEnd      context.CancelCauseFunc
 	watchDone       chan struct{}
@@ -105,6 +109,7 @@ func (g *Group) Run(ctx context.Context) error {
 	cancel()
 	<-interrupted
 	g.leave()
+	g.releaseID()
 	g.committer.close()
 	g.committer.coordinator.Lookup.Close()
 	_ = g.client.Close() // nothing is kept that closing could lose
@@ -120,7 +125,11 @@ func (g *Group) loop(ctx context.Context) error {
 		if err != nil {
 			return nil //nolint:nilerr // ctx has ended, which is a planned stop
 		}
+		g.deriveID(ctx)
 		err = g.runGeneration(ctx, view)
+		if g.abandonID(err) {
+			continue
+		}
 		if fatal := g.fatal(err); fatal != nil {
 			return fatal
 		}
@@ -144,7 +153,7 @@ func (g *Group) runGeneration(ctx context.Context, view subscription) error {
 	}
 	ctx, g.consumeEnd = context.WithCancelCause(ctx)
 	defer g.consumeEnd(nil)
-	g.subscribed, g.cause, g.began = view, nil, time.Time{}
+	g.subscribed, g.cause, g.began, g.member = view, nil, time.Time{}, ""
 	g.client.begin()
 	if g.isStopping() {
 		// interrupt may have run before begin.
@@ -215,6 +224,7 @@ func (g *Group) open() error {
 	if g.group != nil {
 		return nil
 	}
+	g.client.config.Consumer.Group.InstanceId = g.instanceID()
 	group, err := sarama.NewConsumerGroupFromClient(g.opts.ID, g.client)
 	if err != nil {
 		return fmt.Errorf("create the consumer group: %w", err)
@@ -228,6 +238,14 @@ func (g *Group) open() error {
 		}
 	}(g.errorsDone)
 	return nil
+}
+
+// closeGroup undoes open. For a dynamic member, sarama sends LeaveGroup.
+func (g *Group) closeGroup() error {
+	err := g.group.Close()
+	<-g.errorsDone
+	g.group = nil
+	return err
 }
 
 func (g *Group) joining() bool {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
@@ -197,8 +199,7 @@ func TestNothingIsFetchedAndNoOffsetIsLookedUp(t *testing.T) {
 
 func TestTheHandlerIsQuiescedBeforeTheClaimsAreLookedUp(t *testing.T) {
 	t.Parallel()
-	// The library asks for every claim's offset, one after the other, before it says that
-	// there is a new generation. Others have our partitions by then.
+	// Others have our partitions by the time that the offsets are fetched.
 	b := testkafka.Fake(t)
 	topic := testkafka.UniqueName(t)
 	b.CreateTopic(topic, 6, nil)
@@ -215,7 +216,16 @@ func TestTheHandlerIsQuiescedBeforeTheClaimsAreLookedUp(t *testing.T) {
 	require.Greater(t, fetches.Hits(), before)
 }
 
-func TestOnlyDynamicMembersSayThatTheyLeave(t *testing.T) {
+func TestTheOffsetsOfAllClaimsTakeOneRequest(t *testing.T) {
+	t.Parallel()
+	b := testkafka.Fake(t)
+	fetches := b.Fault(kfake.Fault{Keys: []kmsg.Key{keyOffsetFetch}, Count: -1, Observe: true, TopLevel: true})
+	m, _, _ := joinedMember(t, b, 50)
+	_, assigns := m.generation()
+	require.Equal(t, assigns, fetches.Hits())
+}
+
+func TestAConfiguredInstanceIDDoesNotLeave(t *testing.T) {
 	b := testkafka.Fake(t)
 	topic := testkafka.UniqueName(t)
 	b.CreateTopic(topic, 1, nil)

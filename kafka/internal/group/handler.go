@@ -28,9 +28,14 @@ func (h *saramaHandler) Setup(s sarama.ConsumerGroupSession) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	g.began = time.Now()
+	g.began, g.member = time.Now(), s.MemberID()
 	g.quiesce()
-	claims, err := g.claims(ctx, s.Claims())
+	assigned := g.client.strategy.claims
+	if g.mayHaveInherited() && !g.subscribed.includes(assigned) {
+		g.log.Info("joining again: the previous process's assignment has partitions that are no longer sources")
+		return errTopicsChanged
+	}
+	claims, err := g.claims(ctx, assigned)
 	if err != nil {
 		return fmt.Errorf("set up the claims: %w", err)
 	}
@@ -41,12 +46,11 @@ func (h *saramaHandler) Setup(s sarama.ConsumerGroupSession) error {
 	g.status.joined(next, len(claims))
 	g.log.Info("joined the group", zap.String("member", next.Member), zap.Int32("generation", next.Generation), zap.Int("partitions", len(claims)))
 	g.watchDone = make(chan struct{})
-	go g.watch(ctx, g.baseline(s.Claims(), claims), g.watchDone)
+	go g.watch(ctx, g.baseline(assigned, claims), g.watchDone)
 	return nil
 }
 
-// onNewGeneration quiesces the handler early. Setup comes one round trip per claim later, when the new
-// owners are already sending.
+// onNewGeneration quiesces the handler early. By the time of Setup, the new owners may be sending.
 func (g *Group) onNewGeneration() {
 	g.handlerMu.Lock()
 	defer g.handlerMu.Unlock()
@@ -184,7 +188,7 @@ func (g *Group) endWatch() {
 	}
 }
 
-// ConsumeClaim is never called, because no partition is readable. As a safeguard it pauses the claim.
+// ConsumeClaim is never called, because sarama has no claims. As a safeguard it pauses the claim.
 func (h *saramaHandler) ConsumeClaim(_ sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
 	h.group.Pause(map[string][]int32{claim.Topic(): {claim.Partition()}})
 	for range claim.Messages() {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/IBM/sarama"
 	"go.uber.org/zap"
+
+	"delay-scheduler/kafka/internal/connection"
 )
 
 // leaveTimeout can be short, because the session timeout removes the member anyway.
@@ -28,7 +30,7 @@ func (g *Group) interrupt() {
 	g.client.interrupt()
 }
 
-// leave sends LeaveGroup, unless the member is static.
+// leave sends LeaveGroup, unless the instance id is configured.
 func (g *Group) leave() {
 	if g.group == nil {
 		return
@@ -40,9 +42,10 @@ func (g *Group) leave() {
 		late := time.AfterFunc(leaveTimeout, g.client.interrupt)
 		defer late.Stop()
 	}
-	err := g.group.Close()
-	<-g.errorsDone
-	g.group = nil
+	err := g.closeGroup()
+	if g.derived != nil {
+		err = g.leaveStatic()
+	}
 	switch {
 	case g.opts.InstanceID != "":
 		g.log.Info("stopped; the static member keeps its partitions until the session timeout", zap.String("instance", g.opts.InstanceID))
@@ -51,6 +54,28 @@ func (g *Group) leave() {
 	default:
 		g.log.Info("left the group")
 	}
+}
+
+// leaveStatic sends the LeaveGroup that sarama omits for a static member. The instance id alone
+// removes a member whose join was interrupted.
+func (g *Group) leaveStatic() error {
+	req := &sarama.LeaveGroupRequest{
+		Version: 3, GroupId: g.opts.ID,
+		Members:  []sarama.MemberIdentity{{MemberId: g.member, GroupInstanceId: &g.derived.ID}},
+		MemberId: g.member, // for a broker that has only older versions
+	}
+	var resp *sarama.LeaveGroupResponse
+	if _, err := g.client.coordinator.Do(g.client.attemptContext(), leaveTimeout, connection.Call((*sarama.Broker).LeaveGroup, req, &resp)); err != nil {
+		return err
+	}
+	err := connection.CodeError(resp.Err)
+	if err == nil && len(resp.Members) > 0 {
+		err = connection.CodeError(resp.Members[0].Err)
+	}
+	if isFenced(err) {
+		return nil // not a member any more
+	}
+	return err
 }
 
 // sessionCause returns why a session ended, or nil for a stop or rebalance.

@@ -27,6 +27,7 @@ type Options struct {
 	connection.Options
 	ID               string
 	InstanceID       string
+	DeriveInstanceID bool
 	SessionTimeout   time.Duration
 	RebalanceTimeout time.Duration
 	RebalanceDrain   time.Duration

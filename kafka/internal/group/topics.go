@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,9 +23,25 @@ var errNoTopic = errors.New("no topic of the cluster matches the configured name
 const (
 	minDiscoveryBackoff = 200 * time.Millisecond
 	maxDiscoveryBackoff = 2 * time.Second
+	// describeTries bounds the attempts to check an assignment. A rebalance makes the check needless.
+	describeTries = 4
 )
 
 type subscription map[string]connection.TopicState
+
+// includes reports whether every assigned partition is subscribed to.
+func (s subscription) includes(assigned map[string][]int32) bool {
+	for topic, partitions := range assigned {
+		if slices.ContainsFunc(partitions, func(p int32) bool { return int(p) >= len(s[topic].Partitions) }) {
+			return false
+		}
+	}
+	return true
+}
+
+// mayHaveInherited is true until a static member has checked its first assignment. A returning one
+// gets that of the previous process without a rebalance, whatever has changed since.
+func (g *Group) mayHaveInherited() bool { return g.instanceID() != "" && !g.coverageChecked }
 
 // discover lists the matching topics, except internal ones.
 func (g *Group) discover(ctx context.Context) (subscription, error) {
@@ -137,8 +154,8 @@ func changed(base map[string]topicBaseline, now subscription) string {
 // watch ends the generation when topics or partitions are added.
 func (g *Group) watch(ctx context.Context, base map[string]topicBaseline, done chan struct{}) {
 	defer close(done)
-	if g.opts.InstanceID != "" && !g.coverageChecked && !g.checkCoverage(ctx, base) {
-		g.log.Info("joining again: some partitions are unassigned")
+	if g.mayHaveInherited() && !g.checkCoverage(ctx, base) {
+		g.log.Info("joining again: some partitions may be unassigned")
 		g.consumeEnd(errTopicsChanged)
 		return
 	}
@@ -159,10 +176,10 @@ func (g *Group) watch(ctx context.Context, base map[string]topicBaseline, done c
 	}
 }
 
-// checkCoverage is false if the stable group leaves a partition unassigned. A returning static member
-// gets its old assignment without a rebalance, which misses partitions created meanwhile. The check
-// runs once per process.
+// checkCoverage is false if the stable group leaves a partition unassigned, or cannot be described.
+// An inherited assignment misses new partitions and new sources. The check runs once per process.
 func (g *Group) checkCoverage(ctx context.Context, base map[string]topicBaseline) bool {
+	failures := 0
 	for backoff := joinBackoff; ; backoff = min(2*backoff, maxDiscoveryBackoff) {
 		counts, settled, err := g.assigned(ctx)
 		switch {
@@ -176,6 +193,10 @@ func (g *Group) checkCoverage(ctx context.Context, base map[string]topicBaseline
 			return true
 		case err != nil:
 			g.log.Debug("the group could not be described", zap.Error(err))
+			if failures++; failures == describeTries {
+				g.coverageChecked = true
+				return false
+			}
 		}
 		if !wait.Sleep(ctx, backoff) {
 			return true
@@ -183,19 +204,24 @@ func (g *Group) checkCoverage(ctx context.Context, base map[string]topicBaseline
 	}
 }
 
-// assigned counts each topic's partitions that have an owner.
-func (g *Group) assigned(ctx context.Context) (counts map[string]int, settled bool, err error) {
+// describe asks on the commit connection, which the end of ctx aborts.
+func (g *Group) describe(ctx context.Context) (*sarama.GroupDescription, error) {
 	req := &sarama.DescribeGroupsRequest{Version: 4, Groups: []string{g.opts.ID}}
 	var resp *sarama.DescribeGroupsResponse
-	// This is the commit connection. It must outlive the session for the final commits.
-	if _, err := g.committer.coordinator.Do(context.WithoutCancel(ctx), time.Second, connection.Call((*sarama.Broker).DescribeGroups, req, &resp)); err != nil {
-		return nil, false, err
+	if _, err := g.committer.coordinator.Do(ctx, time.Second, connection.Call((*sarama.Broker).DescribeGroups, req, &resp)); err != nil {
+		return nil, err
 	}
 	if len(resp.Groups) != 1 {
-		return nil, false, sarama.ErrIncompleteResponse
+		return nil, sarama.ErrIncompleteResponse
 	}
-	group := resp.Groups[0]
-	if err := connection.CodeError(group.Err); err != nil {
+	return resp.Groups[0], connection.CodeError(resp.Groups[0].Err)
+}
+
+// assigned counts each topic's partitions that have an owner.
+func (g *Group) assigned(ctx context.Context) (counts map[string]int, settled bool, err error) {
+	// The connection must outlive the session for the final commits.
+	group, err := g.describe(context.WithoutCancel(ctx))
+	if err != nil {
 		return nil, false, err
 	}
 	counts = map[string]int{}

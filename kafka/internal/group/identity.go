@@ -1,0 +1,86 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/IBM/sarama"
+	"go.uber.org/zap"
+
+	"delay-scheduler/kafka/internal/instance"
+)
+
+// membersTimeout is short because the first join waits for the answer and can do without it.
+const membersTimeout = 2 * time.Second
+
+// instanceID is the configured or derived id, or "" for a dynamic member.
+func (g *Group) instanceID() string {
+	if g.derived != nil {
+		return g.derived.ID
+	}
+	return g.opts.InstanceID
+}
+
+// deriveID runs before each join and acts before the first. Commits do not carry a derived id,
+// because it can be given up. The member id, which changes with each process, fences them as well.
+func (g *Group) deriveID(ctx context.Context) {
+	if !g.opts.DeriveInstanceID || g.opts.InstanceID != "" || g.deriveTried {
+		return
+	}
+	g.deriveTried = true
+	host, err := instance.ThisHost()
+	if err == nil {
+		g.derived, err = host.Acquire(g.opts.ID, g.memberInstances(ctx))
+	}
+	if err != nil {
+		g.log.Info("joining as a dynamic member, so a restart after a crash waits for group.session_timeout: set group.instance_id to avoid that", zap.Error(err))
+		return
+	}
+	g.log.Info("derived an instance id", zap.String("instance", g.derived.ID))
+}
+
+// memberInstances returns the instance ids in the group, or none if it cannot be described.
+func (g *Group) memberInstances(ctx context.Context) (ids []string) {
+	ctx, cancel := context.WithTimeout(ctx, membersTimeout)
+	defer cancel()
+	group, err := g.describe(ctx)
+	if err != nil {
+		g.log.Debug("the group could not be described", zap.Error(err))
+		return nil
+	}
+	for _, m := range group.Members {
+		if m.GroupInstanceId != nil {
+			ids = append(ids, *m.GroupInstanceId)
+		}
+	}
+	return ids
+}
+
+// abandonID makes this a dynamic member if err shows that the derived id cannot be used. It sends no
+// LeaveGroup: the id is another process's now, or was never accepted.
+func (g *Group) abandonID(err error) bool {
+	var why string
+	switch {
+	case g.derived == nil:
+		return false
+	case errors.Is(err, sarama.ErrFencedInstancedId):
+		why = "another process joined with the derived instance id"
+	case errors.Is(err, sarama.ErrUnsupportedVersion), errors.Is(err, sarama.ErrInvalidRequest), errors.Is(err, sarama.ErrPolicyViolation):
+		why = "the broker refused a static member"
+	default:
+		return false
+	}
+	g.log.Warn(why+": rejoining as a dynamic member. If this recurs, set group.derive_instance_id to false", zap.String("instance", g.derived.ID), zap.Error(err))
+	g.client.interrupt() // sarama would look for the coordinator
+	_ = g.closeGroup()   // a static member sends nothing
+	g.releaseID()
+	return true
+}
+
+func (g *Group) releaseID() {
+	if g.derived != nil {
+		g.derived.Release()
+		g.derived = nil
+	}
+}
