@@ -37,7 +37,7 @@ const (
 )
 
 // process is the scheduler, run as anybody would run it. A killed one can be started
-// again; it has a static membership, so it need not wait for its own ghost.
+// again, and gets its partitions back without a rebalance.
 type process struct {
 	bin, dir string
 	name     string // of its group, files
@@ -52,6 +52,8 @@ type process struct {
 	backlog  int    // records that are meant to stay pending
 	listen   string
 	child    *testproc.Process
+
+	defaultGroup bool // no group.instance_id
 }
 
 // start runs the product on a source topic and waits until it has all partitions.
@@ -123,12 +125,16 @@ func writeConfig(p *process) error {
 	if p.retry != "" {
 		policy = "\n    retry: " + p.retry
 	}
+	instance := fmt.Sprintf("%s-%d", p.name, p.member)
+	if p.defaultGroup {
+		instance = ""
+	}
 	text := fmt.Sprintf(`kafka:
   brokers: ["%s"]
   tls: {enabled: %t, ca_file: %q}
 group:
   id: %s
-  instance_id: %s-%d
+  instance_id: %q
 sources:
   - topics: [%q]%s
 memory:
@@ -136,7 +142,7 @@ memory:
 http:
   listen: %q
   pprof: true
-`, strings.Join(p.brokers, `", "`), p.ca != "", p.ca, p.name, p.name, p.member, p.source, policy, p.budget, p.listen)
+`, strings.Join(p.brokers, `", "`), p.ca != "", p.ca, p.name, instance, p.source, policy, p.budget, p.listen)
 	if p.limits != "" {
 		text += "targets:\n  limits: " + p.limits + "\n"
 	}
