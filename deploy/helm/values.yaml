@@ -45,7 +45,7 @@ metrics:
     # Needed if config.http.tls is set.
     tlsConfig: {}
 
-# Deployment: dynamic group members. StatefulSet: static members, which restart without a rebalance.
+# Deployment: a pod that stops leaves the group. StatefulSet: it keeps its partitions for its successor.
 kind: Deployment
 replicas: 2
 # Sized for config.memory. Do not set GOMEMLIMIT: the process computes its own. No CPU limit,

@@ -1,7 +1,7 @@
 # The scheduler as a native sidecar (Kubernetes 1.29 or later): an init container with restartPolicy
 # Always. It starts before the service and stops after it, so it also reads records written during
-# shutdown. All pods of the service share one group, which no other service may use. The members are
-# dynamic, because pod names change.
+# shutdown. All pods of the service share one group, which no other service may use. A scheduler that
+# crashes gets its partitions back when its container restarts; one that stops leaves the group.
 #
 #   kubectl create secret generic orders-delay-scheduler-token --from-literal=token="$(openssl rand -hex 32)"
 apiVersion: apps/v1

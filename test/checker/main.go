@@ -65,7 +65,7 @@ func parse(args []string) (options, error) {
 	f.DurationVar(&o.pause, "pause", 0, "how long a stopped process stays away")
 	f.StringVar(&o.extra, "config", "", "YAML appended to the configuration")
 	f.BoolVar(&o.pin, "pin", false, "first write a record that stays pending, so that one partition depends on its completed set")
-	f.BoolVar(&o.static, "static", true, "give each process a group.instance_id")
+	f.BoolVar(&o.static, "static", true, "give each process a group.instance_id; with false, it derives one")
 	f.StringVar(&o.fault, "fault", "", "SCHEDULER_FAULT of a scheduler built with -tags fault")
 	f.IntVar(&o.resident, "rss", 0, "MiB that a process may have resident, 0: as many as it likes (Linux)")
 	f.StringVar(&o.used, "used", "", "a counter of /metrics that has to be above 0 in the end, such as that of a part that the run is about")
