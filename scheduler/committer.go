@@ -11,7 +11,11 @@ import (
 )
 
 const (
-	leaseShare    = 0.7 // of the silence that the group allows; renewed after a third
+	leaseShare         = 0.7 // of the silence that the group allows
+	renewalsPerSilence = 3
+	// repeatEvery is how often an idle partition repeats its own commit. That keeps its offset from
+	// expiring, and finds a topic that was recreated between two fetches.
+	repeatEvery   = time.Minute
 	commitBackoff = 500 * time.Millisecond
 	jumpGrace     = 2 * time.Second // after a clock jump, before an expired lease is reported
 	// The bounds of committer.maxInFlight.
@@ -23,6 +27,7 @@ type commitMode uint8
 
 const (
 	commitNever    commitMode = iota
+	commitIdle                // there is none, and another partition may renew the lease
 	commitPeriodic            // after the commit interval
 	commitEager               // at once
 	commitFinal               // at once, and the lease is not renewed
@@ -32,7 +37,7 @@ const (
 //
 // Kafka does not fence produce requests, so records are sent only under a lease. It counts from
 // the sending of the last accepted commit and ends before the group could reassign the partition.
-// Renewing it also keeps the group's offsets from expiring.
+// An idle partition counts it from the last accepted commit of any partition (sharedLease).
 type committer struct {
 	*scope
 
@@ -40,7 +45,8 @@ type committer struct {
 	upgraded          func() (all, known bool)
 
 	session  Session
-	fenced   bool // the session has ended
+	fenced   bool          // the session has ended
+	renewed  time.Duration // when the lease began
 	lease    time.Duration
 	onLease  func(until time.Duration)
 	jumps    int // of the clock
@@ -82,7 +88,7 @@ type commitResult struct {
 func newCommitter(sc *scope, o Options, onLease func(time.Duration)) *committer {
 	_, _, jumps := sc.clock.read()
 	return &committer{
-		scope: sc, interval: o.CommitInterval, silence: min(o.SessionTimeout, o.RebalanceTimeout), onLease: onLease, upgraded: o.Upgraded,
+		scope: sc, interval: o.CommitInterval, silence: o.silence(), onLease: onLease, upgraded: o.Upgraded,
 		jumps: jumps, results: make(chan commitResult, 1), limit: o.MetadataLimit, maxInFlight: inFlightCeiling,
 	}
 }
@@ -94,9 +100,19 @@ func (c *committer) begin(s Session, boot time.Duration) {
 }
 
 func (c *committer) renewLease(from time.Duration) {
-	c.lease = from + time.Duration(leaseShare*float64(c.silence))
+	c.renewed, c.lease = from, from+time.Duration(leaseShare*float64(c.silence))
 	c.onLease(c.lease)
 }
+
+// shareLease renews the lease with another partition's accepted commit.
+func (c *committer) shareLease(s Session, sentAt time.Duration) {
+	if s == c.session && sentAt > max(c.renewed, c.jumpedAt) {
+		c.renewLease(sentAt)
+	}
+}
+
+// repeatAt returns when an idle partition commits again.
+func (c *committer) repeatAt() time.Duration { return c.sent.at + repeatEvery }
 
 func (c *committer) leased(boot time.Duration) bool { return boot < c.lease }
 
@@ -130,10 +146,12 @@ func (c *committer) due(mode commitMode, boot time.Duration) bool {
 	if mode == commitNever || c.inFlight || c.fenced || mode == commitFinal && c.saved() {
 		return false
 	}
-	at := c.sent.at + c.silence/3
+	at := c.sent.at + c.silence/renewalsPerSilence
 	switch {
 	case c.sent.at < c.jumpedAt, c.dirty && (c.urgent || mode != commitPeriodic):
 		at = boot
+	case mode == commitIdle:
+		at = min(c.repeatAt(), c.renewed+c.silence/renewalsPerSilence)
 	case c.dirty, c.clock.unconfirmed(): // The brokers' time is read from commits.
 		at = c.sent.at + c.interval
 	}
@@ -225,6 +243,9 @@ func (c *committer) describe(st *PartitionStatus, boot time.Duration) {
 	st.leaseOver = boot >= max(c.lease, c.jumpedAt+jumpGrace)
 	if c.accepted.session != nil {
 		st.Committed, st.CommitAge = c.accepted.offset, boot-c.accepted.at
+	}
+	if c.accepted.session == c.session {
+		st.CommitAge = min(st.CommitAge, boot-c.renewed)
 	}
 	if c.lastErr != nil {
 		st.CommitError = c.lastErr.Error()

@@ -51,12 +51,11 @@ func (s *Scheduler) Troubles() []Trouble {
 	out := s.parts.Clock.troubles()
 	boot := s.parts.Clock.Boot()
 	for _, p := range s.all() {
-		subject := fmt.Sprintf("%s/%d", p.claim.Topic, p.claim.Partition)
-		if idle := boot - time.Duration(p.lastTurn.Load()); idle > stuckAfter {
-			out = append(out, Trouble{TroubleStuck, subject, fmt.Sprintf("the partition loop has made no progress for %v", idle.Round(time.Second))})
+		if d := p.sleeper.stuckFor(boot); d > stuckAfter {
+			out = append(out, Trouble{TroubleStuck, p.name, fmt.Sprintf("the partition loop has made no progress for %v", d.Round(time.Second))})
 		}
 		if st := p.status.latest.Load(); st != nil {
-			out = append(out, st.troubles(subject)...)
+			out = append(out, st.troubles(p.name)...)
 		}
 	}
 	return out

@@ -8,7 +8,8 @@ import (
 	"delay-scheduler/internal/wait"
 )
 
-// maxSleep bounds the wait between turns, and so the cost of a clock step or a missed signal.
+// maxSleep bounds the wait between two readings of the clock, and so the cost of a clock step. The
+// watcher reads it for idle partitions.
 const maxSleep = time.Second
 
 func (p *partition) run() {
@@ -19,7 +20,12 @@ func (p *partition) run() {
 	p.reader.open(p.intake.start.from)
 	p.log.Info("partition claimed", zap.Int64("committed", p.claim.Committed), zap.Bool("completed_set", p.store.Offsets().Restoring()))
 	for {
-		wake := wait.Reset(timer, p.turn())
+		var wake <-chan time.Time
+		if d := p.turn(); d == never {
+			timer.Stop()
+		} else {
+			wake = wait.Reset(timer, d)
+		}
 		batches, scanned := p.reader.batches(), p.barrier.scan.batches()
 		if p.drains.active(forTruncation) {
 			batches, scanned = nil, nil
@@ -29,6 +35,7 @@ func (p *partition) run() {
 			if c == nil {
 				return
 			}
+			p.sleeper.awake(p.clock.Boot())
 			c(p)
 		case b := <-batches:
 			p.accept(b)
@@ -41,26 +48,36 @@ func (p *partition) run() {
 		case b, open := <-p.refetcher.batches():
 			p.refetcher.accept(p.store, b, open)
 		case r := <-p.committer.results:
+			if r.err == nil {
+				p.s.lease.renew(r.commit)
+			}
 			p.commitEnded(p.committer.finish(r))
 		case <-p.port.Ready():
+		case <-p.sleeper.wake:
 		case <-wake:
 		}
 	}
 }
 
 func (p *partition) accept(b Batch) {
+	if p.idle {
+		p.sleeper.awake(p.clock.Boot())
+	}
 	if truncated := p.intake.accept(p.store, &b); truncated {
 		p.logTruncated(b)
 	}
 }
 
-// turn does a bounded amount of work and returns how long the loop may sleep. It reads the time
-// once, so that its decisions agree.
+// turn does a bounded amount of work and returns how long the loop may sleep, or never if the
+// watcher will wake it. It reads the time once, so that its decisions agree.
 func (p *partition) turn() time.Duration {
 	wall, boot, jumps := p.clock.read()
-	p.lastTurn.Store(int64(boot))
+	p.sleeper.awake(boot)
 	p.store.SetTime(wall.UnixMilli(), boot)
 	p.committer.observeJumps(jumps, boot)
+	if p.idle {
+		p.committer.shareLease(p.s.lease.latest())
+	}
 	p.s.verifyClock()
 
 	p.sender.collect(p.store)
@@ -84,18 +101,28 @@ func (p *partition) turn() time.Duration {
 	}
 	p.store.ChargeIndex()
 	p.advancePhase(boot)
+	idleUntil := p.idleUntil(wall.UnixMilli())
+	p.idle = idleUntil > wall.UnixMilli()
 	if p.committer.due(p.commitMode(), boot) {
 		p.commit(boot)
+		p.idle = false
 	}
 	if p.status.due(boot) {
 		if p.phase == running {
 			p.store.Announce(p.port.Expect)
 		}
-		p.status.latest.Store(p.describe(wall.UnixMilli(), boot))
+		retention := p.s.opts.retention(p.claim.Topic) // First, so that the watcher sees a change during describe.
+		st := p.describe(wall.UnixMilli(), boot)
+		st.idle, st.retention = p.idle, retention
+		p.status.latest.Store(st)
 	}
 
 	if moreDue || p.reader.busy || p.barrier.scan.busy || p.refetcher.runnable() {
 		return 0
+	}
+	if p.idle && p.status.wakeAt == never {
+		p.sleeper.alarm.Store(&deadline{wall: idleUntil, boot: p.committer.repeatAt()})
+		return never
 	}
 	wakeAt := min(boot+maxSleep, barrierAt, p.refetcher.wakeAt(p.store, boot), p.committer.wakeAt, p.drains.wakeAt(), p.lingerAt(), p.status.wakeAt)
 	return p.store.Idle(wall, wakeAt-boot)
@@ -121,7 +148,8 @@ func (p *partition) sendDue(now int64, boot time.Duration) bool {
 
 func (p *partition) commit(boot time.Duration) {
 	p.canceller.expireReceipts(p.store.Offsets(), boot)
-	p.store.Offsets().SetFormat(p.committer.format(p.sender.limits.used()))
+	p.sentFormat = p.committer.format(p.sender.limits.used())
+	p.store.Offsets().SetFormat(p.sentFormat)
 	p.committer.commit(p.intake.progress(p.store, p.committer.limit), p.reader.reached.Epoch, boot)
 }
 
@@ -135,6 +163,8 @@ func (p *partition) commitMode() commitMode {
 		return commitFinal
 	case p.phase == lingering:
 		return commitEager
+	case p.idle:
+		return commitIdle
 	}
 	return commitPeriodic
 }

@@ -1,7 +1,7 @@
 package scheduler
 
 import (
-	"sync/atomic"
+	"fmt"
 	"time"
 
 	"go.uber.org/zap"
@@ -23,10 +23,11 @@ type scope struct {
 }
 
 // partition connects the parts of one claimed partition and decides which may act. The parts do
-// not know it. Except for the channels and atomics, it belongs to the goroutine of run.
+// not know it. Except for the channels, sleeper and status, it belongs to the goroutine of run.
 type partition struct {
 	*scope
 
+	name      string // topic/partition
 	s         *Scheduler
 	port      Port
 	store     *pending.Store // replaced by reset, so the parts get it as an argument
@@ -44,10 +45,12 @@ type partition struct {
 	phaseSince  time.Duration // boot time
 	stopping    bool          // nothing is read or sent any more, whatever is assigned
 	truncatedAt int64         // valid during a drain forTruncation
+	idle        bool          // at the end of the last turn
+	sentFormat  offset.Format // of the last commit
 
 	commands chan command
 	quit     chan struct{} // closed when the loop has ended
-	lastTurn atomic.Int64  // boot time, for the watchdog
+	sleeper  sleeper
 	status   publisher
 }
 
@@ -62,7 +65,7 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 	}
 	port := s.parts.Outlet.Open(c.Topic, c.Partition, src.Rules)
 	p := &partition{
-		scope: sc, s: s, port: port,
+		scope: sc, name: fmt.Sprintf("%s/%d", c.Topic, c.Partition), s: s, port: port,
 		reader:    &reader{scope: sc, from: s.parts.Log},
 		refetcher: &refetcher{scope: sc, from: s.parts.Recaller},
 		barrier:   newBarrier(sc, s.requestWatermark(c)),
@@ -71,6 +74,7 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 		losses:    losses{scope: sc},
 		commands:  make(chan command, 4),
 		quit:      make(chan struct{}),
+		sleeper:   sleeper{wake: make(chan struct{}, 1)},
 	}
 	p.sender = newSender(sc, port, p.barrier, s.parts.Limiter)
 	p.canceller = newCanceller(sc, port, p.committer.markUrgent)

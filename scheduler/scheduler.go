@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -33,6 +34,16 @@ type Options struct {
 	// Upgraded reports whether every member of the group reads commit metadata ds2, and whether that
 	// is known yet. Every commit calls it, so it must not block. Nil means that they all do.
 	Upgraded func() (all, known bool)
+}
+
+// silence is how long the group waits for a member before it reassigns its partitions.
+func (o Options) silence() time.Duration { return min(o.SessionTimeout, o.RebalanceTimeout) }
+
+func (o Options) retention(topic string) time.Duration {
+	if o.Retention == nil {
+		return 0
+	}
+	return o.Retention(topic)
 }
 
 func (o Options) validate() error {
@@ -95,11 +106,14 @@ type Scheduler struct {
 	verifying atomic.Bool // a clock jump
 
 	indexBytes atomic.Int64 // of all partitions
+	lease      sharedLease
 	rebuilds   rebuildLoad
 	forecasts  chan forecast // holds the latest one, except while a caller has it
 
 	mu       sync.Mutex // guards what follows; never held while a loop is waited for
 	loops    map[topicPartition]*partition
+	sorted   []*partition // the loops, shared with the callers of all; nil after a change
+	watching bool         // the watcher was started
 	memory   map[topicPartition][]remembered
 	stopping bool
 	drained  bool // all that a stop awaits was awaited
@@ -201,17 +215,16 @@ func await(ctx context.Context, waits []receipt) bool {
 	return true
 }
 
+// all returns the loops by topic and partition. The caller must not change the slice.
 func (s *Scheduler) all() []*partition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all := make([]*partition, 0, len(s.loops))
-	for _, p := range s.loops {
-		all = append(all, p)
+	if s.sorted == nil {
+		s.sorted = slices.SortedFunc(maps.Values(s.loops), func(a, b *partition) int {
+			return cmp.Or(cmp.Compare(a.claim.Topic, b.claim.Topic), cmp.Compare(a.claim.Partition, b.claim.Partition))
+		})
 	}
-	slices.SortFunc(all, func(a, b *partition) int {
-		return cmp.Or(cmp.Compare(a.claim.Topic, b.claim.Topic), cmp.Compare(a.claim.Partition, b.claim.Partition))
-	})
-	return all
+	return s.sorted
 }
 
 // Assign implements Handler. It keeps the loops whose last commit the group still has and replaces
@@ -275,11 +288,15 @@ func (s *Scheduler) start(at topicPartition, session Session, c Claim) {
 		return
 	}
 	memory := slices.Clone(s.memory[at])
-	s.loops[at] = p
+	p.sleeper.awake(s.parts.Clock.Boot())
+	s.loops[at], s.sorted = p, nil
+	if !s.watching {
+		s.watching = true
+		s.wg.Go((&watcher{s: s}).run)
+	}
 	s.mu.Unlock()
 	p.intake.restore(p.store.Offsets(), memory)
 	p.beginSession(session)
-	p.lastTurn.Store(int64(s.parts.Clock.Boot()))
 	s.wg.Go(p.run)
 }
 
@@ -296,6 +313,7 @@ func (s *Scheduler) discard(at topicPartition, p *partition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.loops, at)
+	s.sorted = nil
 	if left != nil {
 		s.memory[at] = append(s.memory[at], *left)
 	}

@@ -1,8 +1,11 @@
 package scheduler
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
-// PartitionStatus is a snapshot of one loop, at most statusEvery plus one turn old.
+// PartitionStatus is a snapshot of one loop, at most statusEvery plus one turn behind its state.
 type PartitionStatus struct {
 	Topic          string        `json:"topic"`
 	Partition      int32         `json:"partition"`
@@ -37,7 +40,7 @@ type PartitionStatus struct {
 	CommitBytes     int           `json:"commit_bytes"`             // of the completed set
 	CommitDropped   int64         `json:"commit_dropped"`           // completions that did not fit
 	CommitCrowded   bool          `json:"commit_crowded,omitempty"` // more targets lag than can have a horizon
-	CommitAge       time.Duration `json:"commit_age_ns"`            // since the last accepted commit
+	CommitAge       time.Duration `json:"commit_age_ns"`            // since the accepted commit that last renewed the lease
 	CommitError     string        `json:"commit_error,omitempty"`
 	Held            *Held         `json:"held,omitempty"`
 	// AtRisk is an upper bound of the pending records that are due after retention.ms lets
@@ -71,6 +74,8 @@ type PartitionStatus struct {
 	leaseOver    bool
 	commitErrors int
 	gone         bool
+	idle         bool
+	retention    time.Duration // that AtRisk was counted under
 }
 
 // Held describes the records that wait for an operator's decision (Scheduler.Decide).
@@ -79,6 +84,11 @@ type Held struct {
 	From    int64 `json:"from"`
 	Below   int64 `json:"below"`
 	Due     int64 `json:"due_ms"` // those due no later, in epoch ms; math.MaxInt64: all
+}
+
+// outdated reports whether the snapshot, if there is one, was made under another retention.
+func (st *PartitionStatus) outdated(retention time.Duration) bool {
+	return st != nil && st.retention != retention
 }
 
 // failingFor is how long ago the oldest pending retry failed first; 0 when there is none.
@@ -101,9 +111,14 @@ func (st *PartitionStatus) overdueFor(now time.Time) time.Duration {
 // Partitions gives a snapshot of all loops, by topic and partition.
 func (s *Scheduler) Partitions() []PartitionStatus {
 	var out []PartitionStatus
-	for _, p := range s.all() {
+	all := s.all()
+	_, renewedAt := s.lease.latest()
+	leaseAge := s.parts.Clock.Boot() - renewedAt
+	for i, p := range all {
 		if st := p.status.latest.Load(); st != nil {
-			out = append(out, *st)
+			if out = append(slices.Grow(out, len(all)-i), *st); st.idle {
+				out[len(out)-1].CommitAge = leaseAge
+			}
 		}
 	}
 	return out

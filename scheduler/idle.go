@@ -1,0 +1,61 @@
+package scheduler
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// A partition is idle while all its progress is committed and nothing is due soon. It then shares
+// the generation's lease, and its loop sleeps without a timer until an event or the watcher wakes it.
+
+// sleeper is what a loop shares with the watcher.
+type sleeper struct {
+	wake     chan struct{}            // capacity 1
+	alarm    atomic.Pointer[deadline] // nil: the loop is awake or has its own timer
+	lastTurn atomic.Int64             // boot time
+}
+
+// deadline is reached when either clock reaches it, so it survives a clock step and a suspension.
+type deadline struct {
+	wall int64 // epoch ms
+	boot time.Duration
+}
+
+// awake records that the loop has work from now on.
+func (s *sleeper) awake(boot time.Duration) {
+	s.lastTurn.Store(int64(boot))
+	s.alarm.Store(nil)
+}
+
+// signal makes the loop take another turn.
+func (s *sleeper) signal() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// stuckFor returns how long the loop has owed a turn.
+func (s *sleeper) stuckFor(boot time.Duration) time.Duration {
+	if s.alarm.Load() != nil {
+		return 0
+	}
+	return boot - time.Duration(s.lastTurn.Load())
+}
+
+// idleUntil returns the time, in epoch ms, until which the partition is idle. It is at most now if
+// anything could change without an event.
+func (p *partition) idleUntil(now int64) int64 {
+	r, b := p.reader, p.barrier
+	switch {
+	case p.phase != running, !p.committer.saved(), p.committer.fenced, p.port.InFlight() > 0, p.drains.all != [drainReasons]*drain{}:
+	case r.busy, r.stalled, r.err != nil: // After a fetch error, a commit finds out whether the topic was deleted.
+	case !p.intake.rebuild.done && !p.intake.candidate.undecided:
+	case p.refetcher.stream != nil, len(p.refetcher.unconfirmed) > 0, b.asking, b.waiting, b.scan.stream != nil:
+	case p.clock.unconfirmed(): // The brokers' time is read from commits.
+	case p.committer.format(p.sender.limits.used()) != p.sentFormat: // An old member must be able to read the commit.
+	default:
+		return p.store.NextWork(maxLead)
+	}
+	return now
+}
