@@ -28,12 +28,15 @@ type FetchOptions struct {
 	PartitionBytes int32
 	// HangingAfter is how long a transaction may stay open before it is reported. Default: 30 s.
 	HangingAfter time.Duration
+	// IdleInterval is the longest time, plus MaxWait, between two empty batches of a stream whose log
+	// does not change. Default and minimum: 3 s.
+	IdleInterval time.Duration
 }
 
 func (o FetchOptions) forFetcher() fetch.Options {
 	return fetch.Options{
 		Options: o.forConnection(), MaxWait: o.MaxWait, MaxBytes: o.MaxBytes,
-		PartitionBytes: o.PartitionBytes, HangingAfter: o.HangingAfter,
+		PartitionBytes: o.PartitionBytes, HangingAfter: o.HangingAfter, IdleInterval: o.IdleInterval,
 	}
 }
 

@@ -76,7 +76,8 @@ func (c *Conn) fetch(ctx context.Context, within time.Duration, req *sarama.Fetc
 
 type response struct {
 	*sarama.FetchResponse
-	buffer *responseBuffer // nil if nothing was intercepted
+	buffer      *responseBuffer // nil if nothing was intercepted
+	incremental bool            // it omits the partitions without news
 }
 
 // partitionData is one partition's part of a response.
@@ -115,6 +116,9 @@ func (f *response) partition(topic string, partition int32) *partitionData {
 func (p *partitionData) empty() bool {
 	return len(p.records) == 0 && len(p.RecordsSet) == 0 && !p.Partial
 }
+
+// inTransaction reports an open transaction. p may be nil.
+func (p *partitionData) inTransaction() bool { return p != nil && stableEnd(p) < p.HighWaterMarkOffset }
 
 // stableEnd is the last stable offset, or the high watermark on brokers without transactions.
 func stableEnd(p *partitionData) int64 {

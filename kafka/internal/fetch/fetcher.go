@@ -25,6 +25,7 @@ type Options struct {
 	MaxBytes       int32
 	PartitionBytes int32
 	HangingAfter   time.Duration
+	IdleInterval   time.Duration
 }
 
 func (o Options) withDefaults() Options {
@@ -32,6 +33,7 @@ func (o Options) withDefaults() Options {
 	o.MaxBytes = cmp.Or(o.MaxBytes, 16<<20)
 	o.PartitionBytes = cmp.Or(o.PartitionBytes, 1<<20)
 	o.HangingAfter = cmp.Or(o.HangingAfter, DefaultHangingAfter)
+	o.IdleInterval = cmp.Or(o.IdleInterval, statusInterval)
 	return o
 }
 
@@ -42,6 +44,9 @@ func (o Options) validate() error {
 	}
 	if o.PartitionBytes < 0 || o.MaxBytes < o.PartitionBytes {
 		errs = append(errs, fmt.Errorf("fetch size of a partition (%d) is negative or more than that of a request (%d)", o.PartitionBytes, o.MaxBytes))
+	}
+	if o.IdleInterval < statusInterval {
+		errs = append(errs, fmt.Errorf("fetch option IdleInterval is %v, must be at least %v", o.IdleInterval, statusInterval))
 	}
 	return errors.Join(errs...)
 }

@@ -18,7 +18,7 @@ const (
 	joinWait = 2 * time.Millisecond
 	// rejoinWindow is how long a partition counts as rejoining, so a busy receiver cannot keep polls short.
 	rejoinWindow = 500 * time.Millisecond
-	// statusInterval is how often an idle stream delivers an empty batch.
+	// statusInterval is the least time between two empty batches of an idle stream.
 	statusInterval = 3 * time.Second
 	// unresponsiveAfter is added to the fetch wait. It must cover a full response on a slow network.
 	unresponsiveAfter = 3 * time.Second
@@ -44,7 +44,7 @@ type partitionRequest struct {
 	refetch   bool
 	from      int64
 	bytes     int32
-	// The known log bounds. A long poll replies when they change, or after statusInterval.
+	// The known log bounds. A long poll replies when they change, or after Options.IdleInterval.
 	start, end   int64
 	lastDelivery time.Time
 	reply        chan result // capacity 1, so a reply never blocks
@@ -67,7 +67,7 @@ type node struct {
 	watermarks *watermarkPoller
 	queryConn  chan *Conn // holds the one connection for query
 
-	mu        sync.Mutex                      // guards the fields below and the pollers' waiting and sent
+	mu        sync.Mutex                      // guards the fields below and the pollers' waiting, sent and overdue
 	rejoining map[*partitionRequest]time.Time // recently served and not yet back in the long poll
 }
 
@@ -91,10 +91,11 @@ func (n *node) pollerOf(w *partitionRequest) *poller {
 	return n.quick
 }
 
-func (n *node) enqueue(w *partitionRequest) {
+// enqueue returns a channel that is closed when the broker becomes unresponsive.
+func (n *node) enqueue(w *partitionRequest) (overdue <-chan struct{}) {
 	p := n.pollerOf(w)
 	n.mu.Lock()
-	p.waiting = append(p.waiting, w)
+	p.waiting, overdue = append(p.waiting, w), p.overdue
 	switch p {
 	case n.tail:
 		delete(n.rejoining, w)
@@ -103,6 +104,7 @@ func (n *node) enqueue(w *partitionRequest) {
 	}
 	n.mu.Unlock()
 	connection.Signal(p.wake)
+	return overdue
 }
 
 // cancel withdraws a request, even one in flight.
@@ -144,7 +146,7 @@ func (n *node) unresponsive(w *partitionRequest, now time.Time) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	p := n.pollerOf(w)
-	return !p.sent.IsZero() && now.Sub(p.sent) > p.maxWait+unresponsiveAfter
+	return !p.sent.IsZero() && now.Sub(p.sent) >= p.maxWait+unresponsiveAfter
 }
 
 // countRejoining drops expired entries. The caller holds mu.

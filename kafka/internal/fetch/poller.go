@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -28,17 +29,21 @@ type poller struct {
 	wake    chan struct{}
 	maxWait time.Duration
 	// shrink is how often the size limits are halved: a response that timed out would do so again.
-	shrink int
+	shrink  int
+	session fetchSession
+	// lateAt is when an overdue response last came. Streams that reported it must report the recovery.
+	lateAt time.Time
 
 	// Guarded by the node's mu.
 	waiting []*partitionRequest
 	named   map[connection.TopicPartition]struct{} // partitions of the last request
 	sent    time.Time                              // of the request in flight; zero: none
+	overdue chan struct{}                          // closed and replaced when a request becomes unresponsive
 }
 
 func newPoller(n *node, name string, conf *sarama.Config, m *metrics) *poller {
 	p := &poller{
-		node: n, name: name, tail: name == "tail", metrics: m, wake: make(chan struct{}, 1),
+		node: n, name: name, tail: name == "tail", metrics: m, wake: make(chan struct{}, 1), overdue: make(chan struct{}),
 		named: make(map[connection.TopicPartition]struct{}), conn: NewConn(conf, n.addr),
 	}
 	if p.tail {
@@ -55,9 +60,19 @@ func (p *poller) run(ctx context.Context) {
 		if requests == nil {
 			return
 		}
+		watchdog := time.AfterFunc(p.maxWait+unresponsiveAfter, p.announceOverdue)
 		resp, err := p.fetch(ctx, requests, wait)
+		watchdog.Stop()
 		p.distribute(requests, resp, err, time.Now())
 	}
+}
+
+// announceOverdue wakes the waiting streams, so that none of them needs a timer while the broker answers.
+func (p *poller) announceOverdue() {
+	p.node.mu.Lock()
+	defer p.node.mu.Unlock()
+	close(p.overdue)
+	p.overdue = make(chan struct{})
 }
 
 // next blocks for the partitions of the next fetch and its wait time. It returns nil when ctx ends.
@@ -128,10 +143,16 @@ func (p *poller) take() []*partitionRequest {
 
 func (p *poller) fetch(ctx context.Context, requests []*partitionRequest, wait time.Duration) (*response, error) {
 	req := newFetchRequest(sarama.ReadCommitted, wait, p.node.opts.MaxBytes>>p.shrink)
+	now := time.Now()
+	// A status needs the log's bounds, which only a full response has.
+	full := slices.ContainsFunc(requests, func(w *partitionRequest) bool { return p.statusDue(w, p.node.opts.IdleInterval, now) })
+	incremental := p.session.prepare(req, requests, full)
 	for _, w := range requests {
-		// No leader epoch: a non-leader rejects the fetch anyway, and the epoch of a deleted and recreated
-		// topic would be rejected forever.
-		req.AddBlock(w.topic, w.partition, w.from, w.bytes>>p.shrink, -1)
+		if !incremental {
+			// No leader epoch: a non-leader rejects the fetch anyway, and the epoch of a deleted and recreated
+			// topic would be rejected forever.
+			req.AddBlock(w.topic, w.partition, w.from, w.bytes>>p.shrink, -1)
+		}
 		req.MaxBytes = max(req.MaxBytes, w.bytes>>p.shrink)
 	}
 	resp, err := p.conn.fetch(ctx, wait+connection.RequestTimeout, req)
@@ -143,11 +164,15 @@ func (p *poller) fetch(ctx context.Context, requests []*partitionRequest, wait t
 	case err == nil && resp.ErrorCode != 0:
 		err = sarama.KError(resp.ErrorCode)
 	case err == nil:
-		p.shrink = max(0, p.shrink-1)
+		p.shrink, resp.incremental = max(0, p.shrink-1), incremental
 	case !connection.IsTransport(err):
 		err = fmt.Errorf("%w: %w", errUndecodable, err)
 	case connection.IsTimeout(err):
 		p.shrink = min(maxShrink, p.shrink+1)
+	}
+	p.session.update(req, resp, err)
+	if incremental && sessionLost(err) {
+		return p.fetch(ctx, requests, wait)
 	}
 	return resp, err
 }
@@ -157,7 +182,11 @@ func (p *poller) distribute(requests []*partitionRequest, resp *response, err er
 	n := p.node
 	var done []*partitionRequest
 	var results []result
+	repeatable := err == nil && resp.ThrottleTime == 0 && p.shrink == 0
 	n.mu.Lock()
+	if now.Sub(p.sent) >= p.maxWait+unresponsiveAfter {
+		p.lateAt = now
+	}
 	p.sent = time.Time{}
 	for _, w := range requests {
 		if w.cancelled {
@@ -168,6 +197,7 @@ func (p *poller) distribute(requests []*partitionRequest, resp *response, err er
 			a.part = resp.partition(w.topic, w.partition)
 			if p.unchanged(w, a.part, resp, now) {
 				p.waiting = append(p.waiting, w)
+				repeatable = repeatable && !a.part.inTransaction()
 				continue
 			}
 			if a.part == nil {
@@ -182,6 +212,9 @@ func (p *poller) distribute(requests []*partitionRequest, resp *response, err er
 		done, results = append(done, w), append(results, a)
 	}
 	n.mu.Unlock()
+	if p.session.unchanged = nil; repeatable && len(done) == 0 {
+		p.session.unchanged = requests
+	}
 	// Reply without the lock, because the stream may call enqueue at once.
 	for i, w := range done {
 		w.reply <- results[i]
@@ -191,9 +224,19 @@ func (p *poller) distribute(requests []*partitionRequest, resp *response, err er
 func (p *poller) unchanged(w *partitionRequest, part *partitionData, resp *response, now time.Time) bool {
 	if part == nil {
 		// A throttled response is empty.
-		return resp.ThrottleTime > 0
+		return resp.incremental || resp.ThrottleTime > 0
+	}
+	// The status that one partition needs serves those that would soon need theirs, so that they
+	// share full fetches. An open transaction is watched closely, to report it when it hangs.
+	interval := max(p.node.opts.IdleInterval/2, statusInterval)
+	if part.inTransaction() {
+		interval = statusInterval
 	}
 	return p.tail && errors.Is(part.Err, sarama.ErrNoError) && part.empty() &&
 		stableEnd(part) == w.end && stableEnd(part) <= w.from && part.LogStartOffset == w.start &&
-		now.Sub(w.lastDelivery) < statusInterval
+		!p.statusDue(w, interval, now)
+}
+
+func (p *poller) statusDue(w *partitionRequest, interval time.Duration, now time.Time) bool {
+	return now.Sub(w.lastDelivery) >= interval || w.lastDelivery.Before(p.lateAt)
 }

@@ -144,25 +144,33 @@ func (s *stream) fetch(ctx context.Context) (result, bool) {
 		w.from = s.validation.reached.Next - 1
 	}
 	w.start, w.end, w.lastDelivery = s.start, s.end, s.lastDelivery
-	s.node.enqueue(w)
+	if s.failure.reported != "" { // The next response reports the recovery.
+		w.lastDelivery = time.Time{}
+	}
+	overdue := s.node.enqueue(w)
 	asked := time.Now()
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
+	var recheck <-chan time.Time // only during a failure
+	if !s.failure.since.IsZero() || s.node.unresponsive(w, asked) {
+		recheck = time.After(time.Second)
+	}
 	for {
 		select {
 		case a := <-w.reply:
 			if errors.Is(a.err, errWithheld) {
-				s.failure.begin(asked) // or each tick would clear the previous failure
+				s.failure.begin(asked) // or each recheck would clear the previous failure
 			}
 			return a, true
 		case <-ctx.Done():
 			return result{}, false
-		case now := <-tick.C:
-			if !s.node.unresponsive(w, now) {
-				s.failure.clearUnreported()
-			} else if s.leaderChanged(ctx) {
-				return result{}, false
-			}
+		case <-overdue:
+			overdue = nil
+		case <-recheck:
+		}
+		recheck = time.After(time.Second)
+		if !s.node.unresponsive(w, time.Now()) {
+			s.failure.clearUnreported()
+		} else if s.leaderChanged(ctx) {
+			return result{}, false
 		}
 	}
 }
