@@ -4,6 +4,7 @@ package compat
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,9 +16,6 @@ import (
 	"delay-scheduler/internal/testpostgres"
 	"delay-scheduler/internal/testproc"
 )
-
-// releaseCommit is the last release.
-const releaseCommit = "017c4923b76b85e0b59bdafa63bbdc57658cdf7e"
 
 // version is a source tree and the scheduler built from it.
 type version struct{ dir, binary string }
@@ -47,42 +45,11 @@ func buildVersions() (err error) {
 		return err
 	}
 	cacheDir = filepath.Join(current.dir, ".cache", "compat")
-	release.dir = filepath.Join(cacheDir, releaseCommit[:7])
-	release.binary = filepath.Join(release.dir, "bin", "scheduler-release")
-	if _, err := os.Stat(release.dir); err != nil {
-		if err := extractRelease(); err != nil {
-			return err
-		}
-	}
-	if _, err := output(release.dir, "go", "build", "-buildvcs=false", "-ldflags=-w", "-o", release.binary, "./cmd/scheduler"); err != nil {
+	if release.dir, release.binary, err = testproc.BuildRelease(context.Background()); err != nil {
 		return err
 	}
 	current.binary, err = testproc.BuildScheduler()
 	return err
-}
-
-func extractRelease() error {
-	if _, err := output(current.dir, "git", "cat-file", "-e", releaseCommit); err != nil {
-		return fmt.Errorf("find release %.7s in git history (in a shallow clone, run `git fetch --unshallow`): %w", releaseCommit, err)
-	}
-	if err := os.MkdirAll(cacheDir, 0o755); err != nil {
-		return err
-	}
-	// The rename keeps an interrupted run from leaving half a tree.
-	partial, err := os.MkdirTemp(cacheDir, "partial-")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(partial) }()
-	archive := filepath.Join(partial, "release.tar")
-	// Test files are left out, or `make fuzz` would find them.
-	if _, err := output(current.dir, "git", "archive", "--prefix=tree/", "-o", archive, releaseCommit, ".", ":!*_test.go"); err != nil {
-		return err
-	}
-	if _, err := output(partial, "tar", "-xf", archive); err != nil {
-		return err
-	}
-	return os.Rename(filepath.Join(partial, "tree"), release.dir)
 }
 
 // output runs a program in dir and returns its standard output.

@@ -1,0 +1,69 @@
+package testproc
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+)
+
+// ReleaseCommit is the last release.
+const ReleaseCommit = "017c4923b76b85e0b59bdafa63bbdc57658cdf7e"
+
+// BuildRelease extracts the last release from the git history and builds its scheduler. It
+// returns the source tree and the binary.
+func BuildRelease(ctx context.Context) (dir, binary string, err error) {
+	root, err := repositoryRoot()
+	if err != nil {
+		return "", "", err
+	}
+	unlock, err := lock("release")
+	if err != nil {
+		return "", "", err
+	}
+	defer unlock()
+	dir = filepath.Join(root, ".cache", "compat", ReleaseCommit[:7])
+	if _, err := os.Stat(dir); err != nil {
+		if err := extract(ctx, root, ReleaseCommit, dir); err != nil {
+			return "", "", err
+		}
+	}
+	binary = filepath.Join(dir, "bin", "scheduler-release")
+	return dir, binary, runIn(ctx, dir, "go", "build", "-buildvcs=false", "-ldflags=-w", "-o", binary, "./cmd/scheduler")
+}
+
+// extract writes a commit of the repository at root to a new directory.
+func extract(ctx context.Context, root, commit, dir string) error {
+	if err := runIn(ctx, root, "git", "cat-file", "-e", commit); err != nil {
+		return fmt.Errorf("find release %.7s in git history (in a shallow clone, run `git fetch --unshallow`): %w", commit, err)
+	}
+	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
+		return err
+	}
+	// The rename keeps an interrupted run from leaving half a tree.
+	partial, err := os.MkdirTemp(filepath.Dir(dir), "partial-")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(partial) }()
+	archive := filepath.Join(partial, "release.tar")
+	// Test files are left out, or `make fuzz` would find them.
+	if err := runIn(ctx, root, "git", "archive", "--prefix=tree/", "-o", archive, commit, ".", ":!*_test.go"); err != nil {
+		return err
+	}
+	if err := runIn(ctx, partial, "tar", "-xf", archive); err != nil {
+		return err
+	}
+	return os.Rename(filepath.Join(partial, "tree"), dir)
+}
+
+func runIn(ctx context.Context, dir, program string, args ...string) error {
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Dir = dir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s %s: %w\n%s", program, strings.Join(args, " "), err, out)
+	}
+	return nil
+}
