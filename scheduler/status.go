@@ -110,16 +110,28 @@ func (st *PartitionStatus) overdueFor(now time.Time) time.Duration {
 
 // Partitions gives a snapshot of all loops, by topic and partition.
 func (s *Scheduler) Partitions() []PartitionStatus {
-	var out []PartitionStatus
-	all := s.all()
-	_, renewedAt := s.lease.latest()
-	leaseAge := s.parts.Clock.Boot() - renewedAt
-	for i, p := range all {
-		if st := p.status.latest.Load(); st != nil {
-			if out = append(slices.Grow(out, len(all)-i), *st); st.idle {
-				out[len(out)-1].CommitAge = leaseAge
-			}
-		}
+	out := slices.AppendSeq(make([]PartitionStatus, 0, len(s.all())), s.EachPartition)
+	if len(out) == 0 {
+		return nil
 	}
 	return out
+}
+
+// EachPartition iterates over the snapshots that Partitions returns, without allocating a list.
+func (s *Scheduler) EachPartition(yield func(PartitionStatus) bool) {
+	_, renewedAt := s.lease.latest()
+	leaseAge := s.parts.Clock.Boot() - renewedAt
+	for _, p := range s.all() {
+		latest := p.status.latest.Load()
+		if latest == nil {
+			continue
+		}
+		st := *latest
+		if st.idle {
+			st.CommitAge = leaseAge
+		}
+		if !yield(st) {
+			return
+		}
+	}
 }

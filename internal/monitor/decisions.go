@@ -38,7 +38,7 @@ func (m decisionMonitor) run(ctx context.Context, admin *kafka.Admin) {
 
 func (m decisionMonitor) poll(ctx context.Context, admin *kafka.Admin) error {
 	var topics []string
-	for _, st := range m.scheduler.Partitions() {
+	for st := range m.scheduler.EachPartition {
 		if st.Held != nil {
 			topics = append(topics, st.Topic)
 		}

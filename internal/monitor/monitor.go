@@ -38,6 +38,7 @@ func TroubleReasons() []string {
 // Scheduler is the monitored scheduler.
 type Scheduler interface {
 	Partitions() []scheduler.PartitionStatus
+	EachPartition(yield func(scheduler.PartitionStatus) bool) // for frequent polls
 	Decide(topic string, partition int32, d offset.Decision) bool
 }
 
@@ -78,7 +79,7 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) *Set {
 				return inspect.CheckRunning(ctx, c, joined)
 			},
 		},
-		retention: &retentionMonitor{sources: o.Sources, partitions: partitions, retention: o.Retention.Of, log: log.Named("retention")},
+		retention: &retentionMonitor{sources: o.Sources, partitions: o.Scheduler.EachPartition, retention: o.Retention.Of, log: log.Named("retention")},
 		group:     newGroupMonitor(c, partitions, o.AnyPaused, log),
 		Stages:    stage.NewMonitor(c, o.Sources, partitions, log),
 	}

@@ -33,6 +33,8 @@ func (s *fakeScheduler) Partitions() []scheduler.PartitionStatus {
 	return []scheduler.PartitionStatus{s.partition}
 }
 
+func (s *fakeScheduler) EachPartition(yield func(scheduler.PartitionStatus) bool) { yield(s.partition) }
+
 func (s *fakeScheduler) Decide(_ string, _ int32, d offset.Decision) bool {
 	s.decision.Store(&d)
 	return true

@@ -45,7 +45,8 @@ func Outages(breakers []*retry.Guard, partitions []scheduler.PartitionStatus, no
 }
 
 func outageTroubles(breakers []*retry.Guard, s Scheduler) (out []scheduler.Trouble) {
-	if len(breakers) == 0 {
+	boot := kafka.BootTime()
+	if !slices.ContainsFunc(breakers, func(g *retry.Guard) bool { return len(g.Outages(boot)) > 0 }) {
 		return nil
 	}
 	for _, o := range Outages(breakers, s.Partitions(), time.Now()) {

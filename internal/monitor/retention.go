@@ -3,6 +3,7 @@ package monitor
 import (
 	"context"
 	"fmt"
+	"iter"
 	"strconv"
 	"sync"
 	"time"
@@ -29,7 +30,7 @@ const (
 // record, which may also be overdue or held.
 type retentionMonitor struct {
 	sources    *setup.Sources
-	partitions func() []scheduler.PartitionStatus
+	partitions iter.Seq[scheduler.PartitionStatus]
 	retention  func(topic string) time.Duration // 0: unlimited or unknown
 	log        *zap.Logger
 
@@ -59,7 +60,7 @@ func (m *retentionMonitor) run(ctx context.Context, admin *kafka.Admin) {
 // poll replaces the oldest records. A partition that cannot be read becomes unknown.
 func (m *retentionMonitor) poll(ctx context.Context, admin *kafka.Admin) {
 	from := map[string]map[int32]int64{}
-	for _, st := range m.partitions() {
+	for st := range m.partitions {
 		if st.Pending == 0 && st.Position >= st.LogEnd {
 			continue
 		}
@@ -119,7 +120,7 @@ func (m *retentionMonitor) margin(topic string, partition int32, now time.Time) 
 
 // troubles are the partitions whose records may be deleted before they are sent.
 func (m *retentionMonitor) troubles(now time.Time) (out []scheduler.Trouble) {
-	for _, st := range m.partitions() {
+	for st := range m.partitions {
 		retention := m.retention(st.Topic)
 		if retention == 0 {
 			continue
@@ -154,7 +155,7 @@ func (m *retentionMonitor) Describe(ch chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (m *retentionMonitor) Collect(ch chan<- prometheus.Metric) {
 	now := time.Now()
-	for _, st := range m.partitions() {
+	for st := range m.partitions {
 		partition := strconv.Itoa(int(st.Partition))
 		ch <- prometheus.MustNewConstMetric(atRiskDesc, prometheus.GaugeValue, float64(st.AtRisk), st.Topic, partition)
 		if margin, ok := m.margin(st.Topic, st.Partition, now); ok {
