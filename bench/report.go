@@ -36,8 +36,12 @@ type figure struct {
 
 func (f *figure) verdict() string {
 	switch {
-	case f.Held == nil:
+	case f.Held == nil && f.Reached == nil:
 		return ""
+	case f.Held == nil && *f.Reached:
+		return "goal met"
+	case f.Held == nil:
+		return "goal missed"
 	case !*f.Held && f.Unbound != "":
 		return "missed, not enforced"
 	case !*f.Held:
@@ -107,13 +111,13 @@ func (r *report) title() string {
 		r.Records, r.Machine.Kafka, r.Machine.Cores, r.Machine.CPU, r.Machine.Memory, r.Machine.Load, r.Machine.Go, r.Machine.Commit)
 }
 
-// ordered are the figures as they are printed: those with a must first, then promises
+// ordered are the figures as they are printed: those with a goal first, then promises
 // that are kept by not happening, then what else was measured.
 func (r *report) ordered() (all []*figure) {
 	for _, of := range []func(*figure) bool{
-		func(f *figure) bool { return f.Held != nil && !f.Always },
+		func(f *figure) bool { return (f.Held != nil || f.Reached != nil) && !f.Always },
 		func(f *figure) bool { return f.Always },
-		func(f *figure) bool { return f.Held == nil },
+		func(f *figure) bool { return f.Held == nil && f.Reached == nil },
 	} {
 		for i := range r.Figures {
 			if of(&r.Figures[i]) {
