@@ -45,7 +45,7 @@ PREFIX  ?= /usr/local
 DESTDIR ?=
 
 # Modules beside the main one, which ./... does not see.
-MODULES := test/deploy test/containers examples/payments
+MODULES := test/deploy test/containers examples/payments bench/nats
 
 # Tests that need no broker must not find a JVM by chance.
 NO_JVM := JAVA_HOME=/none
