@@ -28,11 +28,11 @@ func TestAlarmFollowsTheEarliestTimer(t *testing.T) {
 		a.Advance()
 		requireSetTo(t, &a, time.Hour)
 
-		time.Sleep(time.Hour + time.Millisecond)
+		Sleep(t.Context(), time.Hour + time.Millisecond)
 		a.Advance()
 		requireSetTo(t, &a, 4*time.Hour)
 
-		time.Sleep(9 * time.Hour)
+		Sleep(t.Context(), 9 * time.Hour)
 		a.Advance()
 		require.Empty(t, a.times)
 	})

@@ -4,7 +4,7 @@ package wait
 
 import "time"
 
-// kernelTimer does nothing here: kqueue and Windows do not round the runtime's wait to milliseconds.
+// kernelTimer does nothing, because only Linux has timerfd.
 type kernelTimer struct{}
 
 func (*kernelTimer) set(time.Duration) {}
