@@ -36,25 +36,24 @@ func (l *eventLoop) schedule(p *partitionState, now time.Time) {
 		p.established = false
 	}
 	b := p.nextBatch()
-	switch {
-	case b == nil:
+	if b == nil {
 		delete(l.blocked, p)
 		l.coalesce(p)
-	default:
-		if class, err := l.blockedBy(p, b, now); err != nil {
-			if !inFlight { // otherwise the response reschedules it
-				l.block(p, err, class, now)
-			}
-			return
-		}
-		delete(l.blocked, p)
-		if p.failure.count == 0 {
-			p.failure = failure{} // no longer blocked
-		}
-		p.readyAt = now
-		p.node.enqueue(p)
-		l.limitLinger(p)
+		return
 	}
+	if class, err := l.blockedBy(p, b, now); err != nil {
+		if !inFlight { // otherwise the response reschedules it
+			l.block(p, err, class, now)
+		}
+		return
+	}
+	delete(l.blocked, p)
+	if p.failure.count == 0 {
+		p.failure = failure{} // no longer blocked
+	}
+	p.readyAt = now
+	p.node.enqueue(p)
+	l.limitLinger(p)
 }
 
 // completeRejected fails the rejected batches at the head of the queue.
