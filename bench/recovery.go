@@ -61,12 +61,7 @@ func (b *bench) recovery(ctx context.Context) (err error) {
 	if !wait.Sleep(ctx, b.o.mostDelay) {
 		return context.Cause(ctx)
 	}
-	gone, cancel := context.WithTimeout(ctx, patience(sent))
-	defer cancel()
-	if err := p.await(gone, "the records to be forwarded", func(s status) bool { return len(s.Partitions) == partitions && s.pending() == 0 }); err != nil {
-		return err
-	}
-	delivered, err := b.cluster.deliveries(ctx, topics[1])
+	delivered, err := b.awaitDeliveries(ctx, topics[1], sent)
 	if err == nil {
 		b.reportRecovery(judgeRecovery(delivered, sent, killed, interval))
 	}
@@ -89,6 +84,20 @@ func (b *bench) killOften(ctx context.Context, p *process, kills int, interval t
 		pause = killGap + interval*time.Duration(n)/time.Duration(kills)
 	}
 	return killed, nil
+}
+
+// awaitDeliveries returns what a target holds once it has all records, or time is up. The status cannot
+// tell: a process that has only just joined has nothing pending either.
+func (b *bench) awaitDeliveries(ctx context.Context, target string, sent int) (map[string]delivery, error) {
+	for deadline := time.Now().Add(patience(sent)); ; {
+		delivered, err := b.cluster.deliveries(ctx, target)
+		if err != nil || len(delivered) >= sent || time.Now().After(deadline) {
+			return delivered, err
+		}
+		if !wait.Sleep(ctx, time.Second) {
+			return nil, context.Cause(ctx)
+		}
+	}
 }
 
 // deliveries reads a target topic, by key.
