@@ -14,9 +14,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/instance"
 	"delay-scheduler/internal/wait"
 	"delay-scheduler/kafka/internal/connection"
-	"delay-scheduler/kafka/internal/instance"
 	"delay-scheduler/scheduler"
 )
 
