@@ -119,6 +119,10 @@ func (p *poller) next(ctx context.Context) ([]*partitionRequest, time.Duration) 
 // or as many as fit in MaxBytes, because brokers fill a response from the front. A second stream of
 // the same partition waits for the next fetch. The caller holds the node's mu.
 func (p *poller) take() []*partitionRequest {
+	if all := p.waiting; slices.Equal(all, p.session.unchanged) { // They were taken together before.
+		p.waiting = make([]*partitionRequest, 0, len(all))
+		return all
+	}
 	clear(p.named)
 	room := int64(p.node.opts.MaxBytes)
 	if p.tail {
