@@ -97,7 +97,7 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 	}
 	closers.AddFunc("scheduler", p.scheduler.Stop)
 	p.group, err = kafka.NewGroup(kafka.GroupOptions{
-		Options: cluster, ID: c.Group.ID, InstanceID: c.Group.InstanceID, DeriveInstanceID: true,
+		Options: cluster, ID: c.Group.ID, InstanceID: c.Group.InstanceID, DeriveInstanceID: c.Group.DeriveInstanceID,
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout,
 		RebalanceDrain: c.Group.RebalanceDrain, Match: p.sources.IsSource,
 		Announce: setup.Announcement(c), FindOtherGroups: true,

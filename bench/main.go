@@ -41,6 +41,7 @@ var measurements = []struct {
 	{"memory", (*bench).memory},
 	{"restart", (*bench).restart},
 	{"skip", (*bench).skipped},
+	{"recovery", (*bench).recovery},
 	{"budget", (*bench).overBudget},
 	{"tls", (*bench).encrypted},
 	{"scattered", (*bench).scattered},

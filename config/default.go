@@ -20,7 +20,7 @@ func Default() *Config {
 	c := &Config{
 		Kafka: defaultKafka(),
 		Group: Group{
-			ID: "delay-scheduler", SessionTimeout: 10 * time.Second,
+			ID: "delay-scheduler", DeriveInstanceID: true, SessionTimeout: 10 * time.Second,
 			RebalanceTimeout: time.Minute, RebalanceDrain: 5 * time.Second,
 		},
 		Targets:     Targets{Allow: []string{"*"}, MaxHops: 10},

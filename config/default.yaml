@@ -103,11 +103,16 @@ group:
   # id names the consumer group. Its commits record which records were delivered, so a new id
   # reads every source from the beginning.
   id: delay-scheduler
-  # instance_id enables static membership. A process that restarts with the same id within
-  # session_timeout, even after a kill, gets its partitions back in seconds without a
-  # rebalance. If it does not return, its partitions stay unread for session_timeout. Give
-  # each process a unique id, such as its pod name. Empty means dynamic membership.
+  # instance_id names a static member that stays in the group when it stops. A process that
+  # starts with the same id within session_timeout, on any machine, gets its partitions back
+  # without a rebalance. If it does not return, its partitions stay unread for session_timeout.
+  # Give each process a unique id, such as its pod name. If empty, derive_instance_id applies.
   instance_id: ""
+  # derive_instance_id lets a process without instance_id derive one from its Linux machine, pod
+  # or container. If it crashes and restarts there, it gets its partitions back at once. A
+  # clean stop still leaves the group. With false, the process is a dynamic member, and a crash
+  # costs session_timeout (docs/operations.md).
+  derive_instance_id: true
   # session_timeout is how long the group waits for a member's heartbeat. A lower value
   # reassigns partitions sooner after a crash. A higher value tolerates longer network or
   # machine pauses. With instance_id, it must be longer than a restart. By default brokers

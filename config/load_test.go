@@ -70,7 +70,7 @@ sources:
 func TestEveryKeyOfTheFileArrives(t *testing.T) {
 	c := load(t, `
 kafka: {brokers: [a:9092, b:9093], client_id: me, version: 3.7.2, metadata_refresh: 5s, max_decompressed_batch: 1GiB}
-group: {id: g, instance_id: i-0, session_timeout: 45s, rebalance_timeout: 2m, rebalance_drain: 500ms}
+group: {id: g, instance_id: i-0, derive_instance_id: false, session_timeout: 45s, rebalance_timeout: 2m, rebalance_drain: 500ms}
 sources:
   - topics: [a-delay, "b*"]
     delay: 30s
@@ -132,7 +132,7 @@ func TestFlagWinsOverEnvironmentOverFileOverDefault(t *testing.T) {
 func TestEveryKeyOutsideListsCanBeSetByEnvironment(t *testing.T) {
 	for path, value := range map[string]string{
 		"kafka.brokers": "a:1, b:2,", "kafka.client_id": "x", "kafka.version": "4.0", "kafka.metadata_refresh": "9s", "kafka.max_decompressed_batch": "1GiB",
-		"group.id": "x", "group.instance_id": "x", "group.session_timeout": "9s", "group.rebalance_timeout": "20s", "group.rebalance_drain": "1s",
+		"group.id": "x", "group.instance_id": "x", "group.derive_instance_id": "false", "group.session_timeout": "9s", "group.rebalance_timeout": "20s", "group.rebalance_drain": "1s",
 		"targets.allow": "a*,b", "targets.deny": "c", "targets.allow_sources": "true", "targets.max_hops": "2", "targets.state_topic": "x",
 		"memory.budget": "1GiB", "memory.max_in_flight": "1MiB",
 		"forward.timestamp": "source", "forward.keep_scheduling_headers": "false", "forward.give_up_after": "1d",
@@ -159,7 +159,7 @@ func TestEveryKeyOutsideListsCanBeSetByEnvironment(t *testing.T) {
 			}
 		})
 	}
-	require.Len(t, settable(configType, ""), 88, "14 connection settings, 53 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
+	require.Len(t, settable(configType, ""), 89, "14 connection settings, 54 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
 }
 
 func TestASecretOfTheEnvironmentReplacesTheFilesOfTheConfiguration(t *testing.T) {

@@ -19,7 +19,7 @@ func TestCrashOfOneMemberStopsTheOthersForLessThanItsSessionTimeout(t *testing.T
 	w.create("dlq")
 	w.createWith("a", 1, testkafka.LogAppendTime())
 	w.createWith("delay", 6, testkafka.LogAppendTime())
-	group := "group:\n  id: " + w.name + "\n  session_timeout: 15s"
+	group := "group:\n  id: " + w.name + "\n  session_timeout: 15s\n  derive_instance_id: false"
 	a, b := w.start(group), w.start(group)
 	require.Eventually(t, func() bool { return len(a.status().Partitions) == 3 && len(b.status().Partitions) == 3 },
 		patience, 50*time.Millisecond)
