@@ -80,6 +80,15 @@ func killedAndStartedAgain(t *testing.T, w *world) {
 
 	require.NoError(t, c.Stop(t.Context(), nil))
 	require.Zero(t, w.inspect(c).State.ExitCode, "a stop is a drain, not a failure")
+
+	logs, err := c.Logs(t.Context())
+	require.NoError(t, err)
+	defer logs.Close()
+	text, err := io.ReadAll(logs)
+	require.NoError(t, err)
+	ids := regexp.MustCompile(`derived an instance id.*"instance": ?"([^"]+)"`).FindAllStringSubmatch(string(text), -1)
+	require.Len(t, ids, 2)
+	require.Equal(t, ids[0][1], ids[1][1], "the restarted container has its instance id again")
 }
 
 func withoutRights(t *testing.T, w *world) {

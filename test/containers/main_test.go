@@ -193,11 +193,10 @@ func (w *world) in(t *testing.T, name string) *world {
 // topic gives the test's name for a topic.
 func (w *world) topic(suffix string) string { return w.name + "-" + suffix }
 
-// config is that of a static member, so that one that was killed takes its partitions back.
 func (w *world) config() string {
 	return fmt.Sprintf(`
 kafka: {brokers: [%q], metadata_refresh: 1s}
-group: {id: %[2]s, instance_id: one, session_timeout: 20s}
+group: {id: %[2]s, session_timeout: 20s}
 sources:
   - topics: [%[2]s-delay]
 targets: {allow: [%[2]s-target]}
