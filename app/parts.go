@@ -60,7 +60,10 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 	})
 	p.forwarder.Use(producer)
 	response, partition := setup.FetchBytes(c)
-	fetcher, err := kafka.NewFetcher(kafka.FetchOptions{Options: cluster, MaxBytes: response, PartitionBytes: partition}, log, reg)
+	fetcher, err := kafka.NewFetcher(kafka.FetchOptions{
+		Options: cluster, MaxBytes: response, PartitionBytes: partition,
+		IdleInterval: 30 * time.Second, // Each empty batch wakes a partition loop.
+	}, log, reg)
 	if err != nil {
 		return nil, err
 	}

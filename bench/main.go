@@ -56,6 +56,7 @@ var measurements = []struct {
 	{"limit", (*bench).limited},
 	{"pause", (*bench).paused},
 	{"console", (*bench).console},
+	{"partitions", (*bench).manyPartitions},
 }
 
 func measurementNames() []string {
