@@ -10,8 +10,8 @@ import (
 const (
 	// natsBurstAim is how many times NATS's burst rate the scheduler aims at. There is no requirement.
 	natsBurstAim = 20
-	// The records a second that each side is assumed to accept. A burst that is not ready in time is repeated.
-	ownLoadRate, natsLoadRate = 200_000, 50_000
+	// The records a second that each side is assumed to accept in its first burst.
+	ownLoadRate, natsLoadRate = 150_000, 35_000
 )
 
 // contender is one side of the comparison and its runs.
@@ -20,6 +20,16 @@ type contender struct {
 	open     func(ctx context.Context, name string, records int) (system, error)
 	loadRate int // records a second that it is assumed to accept
 	runs     []consumed
+}
+
+// lead is how long before their due time n records are sent. Later bursts go by the last one,
+// so that a fast machine waits less and a slow one repeats none.
+func (c *contender) lead(n int) time.Duration {
+	load := time.Duration(n) * time.Second / time.Duration(c.loadRate)
+	if len(c.runs) > 0 {
+		load = c.runs[len(c.runs)-1].loaded * 4 / 3
+	}
+	return (2*time.Second + load).Round(time.Second)
 }
 
 // once puts one load through a new instance.
@@ -57,7 +67,7 @@ func (b *bench) besideNATS(ctx context.Context, name string, rounds int, run fun
 func (b *bench) natsBurst(ctx context.Context) error {
 	n := b.o.records
 	ours, nats, err := b.besideNATS(ctx, "nats-burst", b.o.few(), func(c *contender, name string) (consumed, error) {
-		for lead, try := 2*time.Second+time.Duration(n)*time.Second/time.Duration(c.loadRate), 1; ; lead, try = 2*lead, try+1 {
+		for lead, try := c.lead(n), 1; ; lead, try = 2*lead, try+1 {
 			r, err := c.once(ctx, name, n, func(s system) (consumed, error) { return b.burstThrough(ctx, s, n, lead) })
 			if !errors.Is(err, errNotPending) || try == burstTries {
 				return r, err

@@ -74,6 +74,7 @@ type consumed struct {
 	late                    spread[float64] // ms from the due time to the first receipt
 	behind                  float64         // ms from the last append to the last receipt
 	early, lost, duplicated int
+	loaded                  time.Duration // until all records of a burst were pending
 	durability, cpu         string
 }
 
@@ -123,7 +124,8 @@ func (b *bench) burstThrough(ctx context.Context, s system, n int, lead time.Dur
 	if err != nil {
 		return c, errors.Join(err, context.Cause(ready))
 	}
-	b.say("  all pending after %v of %v", time.Since(began).Round(10*time.Millisecond), lead)
+	loaded := time.Since(began)
+	b.say("  all pending after %v of %v", loaded.Round(10*time.Millisecond), lead)
 	if !wait.Sleep(ctx, time.Until(t.start)-lookEvery) {
 		return c, context.Cause(ctx)
 	}
@@ -131,7 +133,9 @@ func (b *bench) burstThrough(ctx context.Context, s system, n int, lead time.Dur
 	if err != nil {
 		return c, err
 	}
-	return consume(ctx, s, t, t.start, used)
+	c, err = consume(ctx, s, t, t.start, used)
+	c.loaded = loaded
+	return c, err
 }
 
 // steadyThrough sends records at a rate. The last is due at most mostDelay after it was sent.
