@@ -116,6 +116,7 @@ func (l *eventLoop) runConn(c *conn) {
 // transmit writes one request. AsyncProduce encodes before it returns, so the slab can be released. It
 // reports exactly once, by the callback or by its error.
 func (l *eventLoop) transmit(c *conn, r *request) {
+	faultBeforeWrite(l.ctx)
 	if !r.state.CompareAndSwap(requestWaiting, requestTaken) {
 		return
 	}

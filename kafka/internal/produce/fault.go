@@ -2,8 +2,18 @@
 
 package produce
 
-import "os"
+import (
+	"context"
+	"os"
+	"time"
 
-// faultLinger makes batches linger on an idle connection too. test/checker needs records to stay
-// unsent long enough for a kill to lose them.
-var faultLinger = os.Getenv("SCHEDULER_FAULT") == "commit-before-ack"
+	"delay-scheduler/internal/wait"
+)
+
+// faultBeforeWrite delays every request. test/checker needs committed records to stay unsent long
+// enough for a kill to lose them.
+func faultBeforeWrite(ctx context.Context) {
+	if os.Getenv("SCHEDULER_FAULT") == "commit-before-ack" {
+		wait.Sleep(ctx, 500*time.Millisecond)
+	}
+}

@@ -2,5 +2,7 @@
 
 package produce
 
-// faultLinger is set only with the build tag fault.
-const faultLinger = false
+import "context"
+
+// faultBeforeWrite acts only with the build tag fault.
+func faultBeforeWrite(context.Context) {}

@@ -23,5 +23,5 @@ func (l *eventLoop) limitLinger(p *partitionState) {
 // shouldLinger reports whether the ready partitions wait for the shared connection to become idle. A
 // broker handles a connection's requests one at a time, so they lose at most the network's round trip.
 func (l *eventLoop) shouldLinger(n *node, now time.Time) bool {
-	return (len(n.fast.sent) > 0 || faultLinger) && !l.closing && now.Before(n.lingerUntil)
+	return len(n.fast.sent) > 0 && !l.closing && now.Before(n.lingerUntil)
 }
