@@ -57,6 +57,8 @@ var measurements = []struct {
 	{"pause", (*bench).paused},
 	{"console", (*bench).console},
 	{"partitions", (*bench).manyPartitions},
+	{"nats-burst", (*bench).natsBurst},
+	{"nats-steady", (*bench).natsSteady},
 }
 
 func measurementNames() []string {
