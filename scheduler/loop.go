@@ -79,6 +79,7 @@ func (p *partition) turn() time.Duration {
 		p.committer.shareLease(p.s.lease.latest())
 	}
 	p.s.verifyClock()
+	p.s.alarm.Advance()
 
 	p.sender.collect(p.store)
 	p.store.YieldMemory()
@@ -125,7 +126,12 @@ func (p *partition) turn() time.Duration {
 		return never
 	}
 	wakeAt := min(boot+maxSleep, barrierAt, p.refetcher.wakeAt(p.store, boot), p.committer.wakeAt, p.drains.wakeAt(), p.lingerAt(), p.status.wakeAt)
-	return p.store.Idle(wall, wakeAt-boot)
+	sleep := p.store.Idle(wall, wakeAt-boot)
+	if sleep < wakeAt-boot { // It ends at a due time.
+		sleep -= p.clock.Boot() - boot
+		p.s.alarm.Add(sleep)
+	}
+	return sleep
 }
 
 func (p *partition) maySend(boot time.Duration) bool {

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/bucket"
+	"delay-scheduler/internal/wait"
 	"delay-scheduler/offset"
 )
 
@@ -100,6 +101,7 @@ type Scheduler struct {
 	metrics *metrics
 	nonce   uint64
 	wg      sync.WaitGroup
+	alarm   wait.Alarm // wakes the loops at due times
 
 	ctx       context.Context //nolint:containedctx // for background requests; Stop cancels it
 	cancel    context.CancelFunc
@@ -366,4 +368,5 @@ func (s *Scheduler) Stop() {
 		p.do(nil)
 	}
 	s.wg.Wait()
+	s.alarm.Close()
 }
