@@ -48,7 +48,7 @@ func (b *bench) probeIdle(ctx context.Context) error {
 
 // beat writes single records that are "due" when they are written.
 func (b *bench) beat(ctx context.Context, topic string) (err error) {
-	s, err := newSender(b.cluster)
+	s, err := newUnlingeredSender(b.cluster)
 	if err != nil {
 		return err
 	}
