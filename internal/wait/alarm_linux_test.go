@@ -28,11 +28,11 @@ func TestAlarmFollowsTheEarliestTimer(t *testing.T) {
 		a.Advance()
 		requireSetTo(t, &a, time.Hour)
 
-		Sleep(t.Context(), time.Hour + time.Millisecond)
+		Sleep(t.Context(), time.Hour+time.Millisecond)
 		a.Advance()
 		requireSetTo(t, &a, 4*time.Hour)
 
-		Sleep(t.Context(), 9 * time.Hour)
+		Sleep(t.Context(), 9*time.Hour)
 		a.Advance()
 		require.Empty(t, a.times)
 	})
