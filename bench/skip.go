@@ -52,7 +52,7 @@ func (b *bench) skipWith(ctx context.Context, layout string, parts int) (err err
 	var restarts, rereads []float64
 	for n := range b.o.few() {
 		var reread time.Duration
-		took, err := b.rebuildAfterKill(ctx, p)
+		took, err := b.rebuildAfterKill(ctx, p, fmt.Sprintf("skip-%d-%d", parts, n+1))
 		if err = errors.Join(err, b.reread(ctx, topics[0], oldPending+done, &reread)); err != nil {
 			return err
 		}
@@ -99,7 +99,7 @@ func (b *bench) awaitHistory(ctx context.Context, p *process, target string, n i
 }
 
 // rebuildAfterKill kills a process, and returns how long its successor takes to be ready.
-func (b *bench) rebuildAfterKill(ctx context.Context, p *process) (time.Duration, error) {
+func (b *bench) rebuildAfterKill(ctx context.Context, p *process, name string) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience(b.o.far))
 	defer cancel()
 	p.kill()
@@ -107,12 +107,16 @@ func (b *bench) rebuildAfterKill(ctx context.Context, p *process) (time.Duration
 	if err := p.start(ctx); err != nil {
 		return 0, err
 	}
+	if err := p.ready(ctx); err != nil {
+		return 0, err
+	}
+	profiled := b.profile(ctx, p, "cpu", name, time.Second)
 	for !p.rebuilt(ctx) {
 		if !wait.Sleep(ctx, lookClosely) {
 			return 0, fmt.Errorf("wait for the rebuild, see %s: %w", p.file("log"), context.Cause(ctx))
 		}
 	}
-	return time.Since(began), nil
+	return time.Since(began), profiled()
 }
 
 // rebuilt reports whether all partitions are read to their ends, with the old records pending.
