@@ -124,7 +124,7 @@ func callNATS[Reply any](ctx context.Context, n *natsSystem, method string, args
 	select {
 	case call := <-n.rpc.Go("Client."+method, args, &reply, nil).Done:
 		if call.Error != nil {
-			return none, fmt.Errorf("call %s of the NATS client, see %s: %w", method, n.server.Log(), call.Error)
+			return none, fmt.Errorf("call %s of the NATS client, see %s: %w", method, n.client.Log(), call.Error)
 		}
 		return reply, nil
 	case <-ctx.Done():
