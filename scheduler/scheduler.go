@@ -32,9 +32,12 @@ type Options struct {
 	// Retention returns a topic's retention.ms, or 0 if it is unlimited or unknown. Every loop
 	// calls it a few times a second, so it must not block. It may be nil.
 	Retention func(topic string) time.Duration
-	// Upgraded reports whether every member of the group reads commit metadata ds2, and whether that
+	// Upgraded reports whether every member of the group reads commit metadata ds3, and whether that
 	// is known yet. Every commit calls it, so it must not block. Nil means that they all do.
 	Upgraded func() (all, known bool)
+	// TransactionInterval, if above 0, selects exactly-once delivery: records are collected for so long
+	// and then committed with their progress. Sessions must be Transactors, and ports Batchers.
+	TransactionInterval time.Duration
 }
 
 // silence is how long the group waits for a member before it reassigns its partitions.
@@ -73,8 +76,9 @@ type Parts struct {
 	Outlet   Outlet
 	Budget   *bucket.Budget
 	Clock    *Clock
-	Witness  Witness // nil: the brokers cannot be asked for their time
-	Limiter  Limiter // nil: no target is paused or limited
+	Witness  Witness  // nil: the brokers cannot be asked for their time
+	Limiter  Limiter  // nil: no target is paused or limited
+	Appender Appender // nil: no source has Carry
 }
 
 type topicPartition struct {

@@ -25,6 +25,8 @@ type Source struct {
 	// Candidate says that only a pattern matches the topic, so it is read for good only once
 	// a record shows that it is meant for us.
 	Candidate bool
+	// Carry re-appends pending records to their partition before retention deletes them.
+	Carry bool
 }
 
 // Judge says when and where a record goes, or why not. It is a function of the record
