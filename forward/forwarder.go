@@ -28,6 +28,10 @@ type Options struct {
 	// ProbeMin and ProbeMax bound the wait between two probes of a target in trouble.
 	// Defaults 100 ms and 10 s.
 	ProbeMin, ProbeMax time.Duration
+	// Transactional makes ports keep their records for a transaction: see Port.Batch. The producer
+	// gets only the trial records of a recovering target. It must never commit them, and answers
+	// Aborted for those that the target accepted.
+	Transactional bool
 }
 
 func (o Options) withDefaults() Options {

@@ -97,7 +97,7 @@ func (m *metrics) late(ms int64) { m.lateness.Observe(float64(ms) / 1000) }
 
 var classNames = map[Class]string{
 	Transient: "transient", UnknownTopic: "unknown-topic", NotAuthorized: "not-authorized",
-	TooLarge: "too-large", Rejected: "rejected", Fatal: "fatal",
+	TooLarge: "too-large", Rejected: "rejected", Fatal: "fatal", Aborted: "aborted",
 }
 
 // className is a class as it is written in logs and labels.

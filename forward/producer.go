@@ -24,6 +24,9 @@ const (
 	Rejected
 	// Fatal says that the producer as a whole cannot go on.
 	Fatal
+	// Aborted says that the record's transaction was aborted, through no fault of the record or
+	// its target.
+	Aborted
 )
 
 // Error is a refusal with its class.

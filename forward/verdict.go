@@ -47,6 +47,8 @@ func judge(a Ack, s *sending) verdict {
 	case a.Err.Class == Fatal:
 		// No target is to blame. Whoever runs us starts another producer or ends.
 		return verdict{record: back(s), stop: true}
+	case a.Err.Class == Aborted:
+		return verdict{record: back(s)}
 	case a.Err.Class == TooLarge, a.Err.Class == Rejected:
 		// The target is well and will answer the same for ever: the record is to blame,
 		// and no other record must wait for it.
@@ -95,7 +97,7 @@ func refusalOf(c Class) (delay.Reason, bool) {
 		return delay.ReasonNotAuthorized, true
 	case Rejected:
 		return delay.ReasonTargetRefused, true
-	case Transient, TooLarge, Fatal:
+	case Transient, TooLarge, Fatal, Aborted:
 	}
 	return "", false
 }
