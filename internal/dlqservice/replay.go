@@ -139,7 +139,7 @@ func permanentRejections(e *kafka.RecordError) map[int]string {
 			why[r.Index] = "the record exceeds the target's size limit: " + r.Err.Error()
 		case forward.Rejected:
 			why[r.Index] = "the target rejected the record: " + r.Err.Error()
-		case forward.Transient, forward.UnknownTopic, forward.NotAuthorized, forward.Fatal:
+		case forward.Transient, forward.UnknownTopic, forward.NotAuthorized, forward.Fatal, forward.Aborted:
 		}
 	}
 	return why
