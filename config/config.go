@@ -19,6 +19,14 @@ type Config struct {
 	// Targets restricts the topics that records may be sent to, and how fast. A source can
 	// override allow and deny.
 	Targets Targets `mapstructure:"targets"`
+	// Delivery selects the guarantee. With at-least-once, a crash repeats the records sent since
+	// the last commit. With exactly-once, records, dead letters and commits share a transaction, so
+	// a consumer with isolation.level=read_committed never sees a record twice. It costs latency
+	// and needs a TransactionalId ACL (docs/exactly-once.md).
+	// Default: at-least-once.
+	Delivery string `mapstructure:"delivery" oneof:"at-least-once exactly-once" optional:"true"`
+	// Transaction configures the transactions of exactly-once delivery. It has no effect otherwise.
+	Transaction Transaction `mapstructure:"transaction"`
 	// Memory limits the memory used by pending records.
 	Memory Memory `mapstructure:"memory"`
 	// Forward configures how due records are produced.
@@ -137,9 +145,9 @@ type Commit struct {
 	// can read that setting.
 	// Default: 4096.
 	MetadataLimit int `mapstructure:"metadata_limit" range:"256..32767"`
-	// Format selects the format of commit metadata. With auto, a partition uses ds2 once it needs
-	// it and every member can read it. Set ds1 before a rollback to a release that reads only ds1
-	// (docs/operations.md). Cancelling by position needs ds2.
+	// Format selects the format of commit metadata. With auto, a partition uses ds2 or ds3 once it
+	// needs it and every member can read it. Set ds1 before a rollback to a release that reads only
+	// ds1 (docs/operations.md). Cancelling by position needs ds2, and sources[].carry needs ds3.
 	// Default: auto.
 	Format string `mapstructure:"format" oneof:"auto ds1" optional:"true"`
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"math"
 	"reflect"
 	"time"
@@ -24,6 +25,8 @@ func Default() *Config {
 			RebalanceTimeout: time.Minute, RebalanceDrain: 5 * time.Second,
 		},
 		Targets:     Targets{Allow: []string{"*"}, MaxHops: 10},
+		Delivery:    "at-least-once",
+		Transaction: defaultTransaction(),
 		Memory:      Memory{Budget: 256 * mib, MaxInFlight: 32 * mib},
 		Forward:     defaultForward(),
 		Commit:      Commit{Interval: time.Second, MetadataLimit: 4096, Format: "auto"},
@@ -69,6 +72,8 @@ func defaultRetry() Retry {
 
 // fill sets what follows from other settings where nothing was said.
 func (c *Config) fill() {
+	c.Transaction.Interval = cmp.Or(c.Transaction.Interval, defaultTransaction().Interval)
+	c.Transaction.Timeout = cmp.Or(c.Transaction.Timeout, defaultTransaction().Timeout)
 	for i := range c.Sources {
 		c.Sources[i].fillLadder()
 		if r := c.Sources[i].Retry; r != nil {

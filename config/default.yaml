@@ -171,10 +171,14 @@ sources:
       # are always forbidden.
       deny: []
     # max_delay is the longest time allowed between a record's base time and its due time. A
-    # record that exceeds it is dead-lettered immediately. The topic's retention must be longer.
-    # Long delays keep more records pending and so need more memory.
+    # record that exceeds it is dead-lettered immediately. Without carry, the topic's retention
+    # must be longer. Long delays keep more records pending and so need more memory.
     # Range: 1s to 36500d.
     max_delay: 90d
+    # carry lets delays outlive the topic's retention.ms. A pending record is appended to its
+    # partition again each time half of the retention has passed. It needs Write and
+    # DescribeConfigs on the topic, and does not protect against retention.bytes (docs/carry.md).
+    carry: false
     # max_lateness is how long after its due time a record may still be sent. After that it is
     # dead-lettered with the reason EXPIRED. Time spent waiting for a pause or a rate limit
     # counts. Empty means no limit (docs/pending.md).
@@ -198,6 +202,7 @@ sources:
       allow: []
       deny: []
     max_delay: 90d
+    carry: false
     max_lateness: ""
     dead_letter_topic: ""
     dialect: ""
@@ -285,6 +290,27 @@ targets:
   # (docs/pending.md).
   limits: []
 
+# delivery selects the guarantee. With at-least-once, a crash repeats the records sent since
+# the last commit. With exactly-once, records, dead letters and commits share a transaction, so
+# a consumer with isolation.level=read_committed never sees a record twice. It costs latency
+# and needs a TransactionalId ACL (docs/exactly-once.md).
+# One of: at-least-once, exactly-once.
+delivery: at-least-once
+
+# transaction configures the transactions of exactly-once delivery. It has no effect otherwise.
+transaction:
+  # interval is the time between transactions. A due record waits up to this long before it is
+  # sent. A lower value lowers that latency, but costs the brokers more transactions. It must
+  # not exceed half of timeout, or a third of group.session_timeout or group.rebalance_timeout.
+  # Range: 1ms to 1m.
+  interval: 50ms
+  # timeout is how long a transaction may stay open before the brokers abort it. Consumers with
+  # read_committed wait up to this long for the transaction of a process that is lost. A value
+  # that is too low aborts slow transactions, which are then repeated. It must not exceed the
+  # brokers' transaction.max.timeout.ms, by default 15m.
+  # Range: 1s to 1h.
+  timeout: 30s
+
 # memory limits the memory used by pending records.
 memory:
   # budget limits the payloads and indexes of all partitions together. It must be at least
@@ -362,9 +388,9 @@ commit:
   # can read that setting.
   # Range: 256 to 32767.
   metadata_limit: 4096
-  # format selects the format of commit metadata. With auto, a partition uses ds2 once it needs
-  # it and every member can read it. Set ds1 before a rollback to a release that reads only ds1
-  # (docs/operations.md). Cancelling by position needs ds2.
+  # format selects the format of commit metadata. With auto, a partition uses ds2 or ds3 once it
+  # needs it and every member can read it. Set ds1 before a rollback to a release that reads only
+  # ds1 (docs/operations.md). Cancelling by position needs ds2, and sources[].carry needs ds3.
   # One of: auto, ds1.
   format: auto
 

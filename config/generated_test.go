@@ -165,7 +165,11 @@ func (c comments) docSection(b *strings.Builder, section reflect.Type, f field, 
 
 func (c comments) docKey(b *strings.Builder, section reflect.Type, f field, v reflect.Value, path string) {
 	text, _ := c.text(section, f)
-	fmt.Fprintf(b, "### %s\n\n%s\n\n", path, markdown(text))
+	heading := "###"
+	if section == configType { // in no section
+		heading = "##"
+	}
+	fmt.Fprintf(b, "%s %s\n\n%s\n\n", heading, path, markdown(text))
 	if f.limits != "" && !f.optional && v.Kind() == reflect.Int && !withinLimits(v, f) {
 		fmt.Fprintf(b, "Value: %s. Required.\n\n", takes(f))
 		return

@@ -44,10 +44,15 @@ type Source struct {
 	// rules also apply to derived targets, such as a redelivery topic.
 	Targets TargetRules `mapstructure:"targets"`
 	// MaxDelay is the longest time allowed between a record's base time and its due time. A
-	// record that exceeds it is dead-lettered immediately. The topic's retention must be longer.
-	// Long delays keep more records pending and so need more memory.
+	// record that exceeds it is dead-lettered immediately. Without carry, the topic's retention
+	// must be longer. Long delays keep more records pending and so need more memory.
 	// Default: 90d.
 	MaxDelay time.Duration `mapstructure:"max_delay" range:"1s..36500d"`
+	// Carry lets delays outlive the topic's retention.ms. A pending record is appended to its
+	// partition again each time half of the retention has passed. It needs Write and
+	// DescribeConfigs on the topic, and does not protect against retention.bytes (docs/carry.md).
+	// Default: false.
+	Carry bool `mapstructure:"carry"`
 	// MaxLateness is how long after its due time a record may still be sent. After that it is
 	// dead-lettered with the reason EXPIRED. Time spent waiting for a pause or a rate limit
 	// counts. Empty means no limit (docs/pending.md).

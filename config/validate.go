@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+	"time"
 
 	"delay-scheduler/delay"
 )
@@ -30,6 +31,7 @@ func (c *Config) check() problems {
 	}
 	c.checkForward(&p)
 	c.checkCommit(&p)
+	c.checkDelivery(&p)
 	c.checkDeadLetters(&p)
 	c.checkConsole(&p)
 	if !validAddress(c.HTTP.Listen, true) {
@@ -74,14 +76,19 @@ func unprintable(c rune) bool { return c < ' ' || c == 0x7f }
 // checkCommit: a process may send only while the group surely counts it as a member,
 // which the broker's answer to a commit is the proof of.
 func (c *Config) checkCommit(p *problems) {
-	least, name := c.Group.SessionTimeout, "group.session_timeout"
-	if c.Group.RebalanceTimeout < least {
-		least, name = c.Group.RebalanceTimeout, "group.rebalance_timeout"
-	}
+	least, name := c.membershipTimeout()
 	if c.Commit.Interval > least/3 {
 		p.add("commit.interval", formatDuration(c.Commit.Interval),
 			fmt.Sprintf("want at most a third of %s (%s)", name, formatDuration(least)))
 	}
+}
+
+// membershipTimeout is the shortest silence after which the group may remove a member, and its key.
+func (c *Config) membershipTimeout() (time.Duration, string) {
+	if c.Group.RebalanceTimeout < c.Group.SessionTimeout {
+		return c.Group.RebalanceTimeout, "group.rebalance_timeout"
+	}
+	return c.Group.SessionTimeout, "group.session_timeout"
 }
 
 func (p *problems) checkGlobs(path string, patterns []string) {

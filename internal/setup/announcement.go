@@ -15,14 +15,16 @@ import (
 // Other keys are free for capabilities.
 const rulePrefix = "rule."
 
-// capabilityKey marks a member that reads commit metadata ds2 and obeys cancels, expiry, pauses
-// and limits.
-const capabilityKey = "can.ds2"
+// The capabilities of a member.
+const (
+	canDS2 = "can.ds2" // reads commit metadata ds2 and obeys cancels, expiry, pauses and limits
+	canDS3 = "can.ds3" // reads ds3, recognises carried copies and can deliver exactly once
+)
 
-// Upgraded reports whether an announcement has that capability.
-func Upgraded(pairs map[string]string) bool { return pairs[capabilityKey] != "" }
+// Upgraded reports whether an announcement has every capability.
+func Upgraded(pairs map[string]string) bool { return pairs[canDS2] != "" && pairs[canDS3] != "" }
 
-// Announcement is what a member tells its group: its capability, and a digest of each setting that
+// Announcement is what a member tells its group: its capabilities, and a digest of each setting that
 // decides whether, when, where or in what form a record is delivered.
 //
 // Members of different versions compare these digests. Never change how one is computed;
@@ -31,6 +33,7 @@ func Announcement(c *config.Config) map[string]string {
 	values := map[string][]string{}
 	add := func(key string, value any) { values[key] = append(values[key], fmt.Sprint(value)) }
 	set := func(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
+	add("delivery", cmp.Or(c.Delivery, "at-least-once"))
 	add("targets.allow_sources", c.Targets.AllowSources)
 	add("targets.max_hops", c.Targets.MaxHops)
 	add("targets.state_topic", c.StateTopic())
@@ -54,6 +57,7 @@ func Announcement(c *config.Config) map[string]string {
 		add("sources[].base", s.Base)
 		add("sources[].integers", cmp.Or(s.Integers, "big-endian"))
 		add("sources[].max_delay", s.MaxDelay)
+		add("sources[].carry", s.Carry)
 		add("sources[].max_lateness", s.MaxLateness)
 		add("sources[].dead_letter_topic", s.DeadLetterTopic)
 		add("sources[].dialect", s.Dialect)
@@ -63,7 +67,7 @@ func Announcement(c *config.Config) map[string]string {
 		}
 		add("sources[].retry", policy)
 	}
-	pairs := map[string]string{capabilityKey: "1"}
+	pairs := map[string]string{canDS2: "1", canDS3: "1"}
 	for key, list := range values {
 		// A value that all sources share counts once, so that adding a source does not make
 		// every key differ.

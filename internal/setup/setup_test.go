@@ -57,6 +57,8 @@ func TestAnnouncementChangesOnlyInTheChangedRule(t *testing.T) {
 		"sources[].max_delay":    func(c *config.Config) { c.Sources[1].MaxDelay = time.Hour },
 		"sources[].retry":        func(c *config.Config) { c.Sources[1].Retry.MaxAttempts = 77 },
 		"sources[].max_lateness": func(c *config.Config) { c.Sources[0].MaxLateness = time.Hour },
+		"sources[].carry":        func(c *config.Config) { c.Sources[0].Carry = true },
+		"delivery":               func(c *config.Config) { c.Delivery = "exactly-once" },
 		"targets.limits":         func(c *config.Config) { c.Targets.Limits = []config.TargetLimit{{Topics: []string{"a"}, Rate: 5}} },
 		"targets.state_topic":    func(c *config.Config) { c.Targets.StateTopic = "__pauses" },
 		"forward.timestamp":      func(c *config.Config) { c.Forward.Timestamp = "source" },
@@ -78,4 +80,24 @@ func TestExpiryAndLimitsLeaveTheFingerprintAlone(t *testing.T) {
 	c.Targets.Limits = []config.TargetLimit{{Topics: []string{"*"}, Rate: 5}}
 	require.Equal(t, time.Minute, of(c).Rules.MaxLateness)
 	require.Equal(t, of(config.Default()).Fingerprint, of(c).Fingerprint)
+}
+
+func TestCarryAndDeliveryLeaveTheFingerprintAlone(t *testing.T) {
+	c := config.Default()
+	before, err := NewSources(c)
+	require.NoError(t, err)
+	c.Delivery, c.Sources[0].Carry = "exactly-once", true
+	after, err := NewSources(c)
+	require.NoError(t, err)
+	for topic, carry := range map[string]bool{"a-delay": true, "a-retry": false} {
+		require.Equal(t, carry, after.Of(topic).Carry)
+		require.Equal(t, before.Of(topic).Fingerprint, after.Of(topic).Fingerprint)
+	}
+}
+
+func TestAMemberThatCannotReadDS3IsNotUpgraded(t *testing.T) {
+	pairs := Announcement(config.Default())
+	require.True(t, Upgraded(pairs))
+	delete(pairs, "can.ds3")
+	require.False(t, Upgraded(pairs))
 }

@@ -1,0 +1,65 @@
+package config
+
+import (
+	"fmt"
+	"time"
+)
+
+// Transaction configures the Kafka transactions of exactly-once delivery.
+type Transaction struct {
+	// Interval is the time between transactions. A due record waits up to this long before it is
+	// sent. A lower value lowers that latency, but costs the brokers more transactions. It must
+	// not exceed half of timeout, or a third of group.session_timeout or group.rebalance_timeout.
+	// Default: 50ms.
+	Interval time.Duration `mapstructure:"interval" range:"1ms..1m" optional:"true"`
+	// Timeout is how long a transaction may stay open before the brokers abort it. Consumers with
+	// read_committed wait up to this long for the transaction of a process that is lost. A value
+	// that is too low aborts slow transactions, which are then repeated. It must not exceed the
+	// brokers' transaction.max.timeout.ms, by default 15m.
+	// Default: 30s.
+	Timeout time.Duration `mapstructure:"timeout" range:"1s..1h" optional:"true"`
+}
+
+func defaultTransaction() Transaction {
+	return Transaction{Interval: 50 * time.Millisecond, Timeout: 30 * time.Second}
+}
+
+// ExactlyOnce reports whether records and commits are written in transactions.
+func (c *Config) ExactlyOnce() bool { return c.Delivery == "exactly-once" }
+
+// TransactionalIDPrefix starts every transactional id that delivery uses, so that one prefixed
+// ACL covers them.
+func (c *Config) TransactionalIDPrefix() string { return c.Group.ID + "-forward-" }
+
+// Carries reports whether any source has carry.
+func (c *Config) Carries() bool {
+	for i := range c.Sources {
+		if c.Sources[i].Carry {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *Config) checkDelivery(p *problems) {
+	for i := range c.Sources {
+		if c.Sources[i].Carry && c.Commit.Format == "ds1" {
+			p.add(indexed("sources", i)+".carry", "true", "want false while commit.format is ds1, which cannot record copies: set commit.format to auto")
+		}
+	}
+	if !c.ExactlyOnce() {
+		return
+	}
+	t := c.Transaction
+	least, name := c.membershipTimeout()
+	switch {
+	case t.Interval == 0:
+		p.add("transaction.interval", "0s", "want 1ms to 1m with delivery: exactly-once")
+	case t.Timeout == 0:
+		p.add("transaction.timeout", "0s", "want 1s to 1h with delivery: exactly-once")
+	case t.Timeout > 0 && t.Interval > t.Timeout/2:
+		p.add("transaction.interval", formatDuration(t.Interval), "want at most half of transaction.timeout ("+formatDuration(t.Timeout)+")")
+	case t.Interval > least/3:
+		p.add("transaction.interval", formatDuration(t.Interval), fmt.Sprintf("want at most a third of %s (%s)", name, formatDuration(least)))
+	}
+}

@@ -1,0 +1,45 @@
+package config
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestBothGuaranteesAreOptIn(t *testing.T) {
+	require.False(t, Default().ExactlyOnce())
+	require.False(t, Default().Carries())
+
+	c := load(t, "delivery: exactly-once\ngroup: {id: pay}\nsources: [{topics: [a]}, {topics: [b], carry: true}]")
+	require.True(t, c.ExactlyOnce())
+	require.True(t, c.Carries())
+	require.Equal(t, Transaction{Interval: 50 * time.Millisecond, Timeout: 30 * time.Second}, c.Transaction)
+	require.Equal(t, "pay-forward-", c.TransactionalIDPrefix())
+}
+
+func TestAConfigWithoutTheDeliveryFieldsIsValid(t *testing.T) {
+	c := Default()
+	c.Delivery, c.Transaction = "", Transaction{}
+	require.NoError(t, c.Validate())
+	c.Delivery = "exactly-once"
+	require.ErrorContains(t, c.Validate(), "transaction.interval")
+	require.Equal(t, Default().Transaction, load(t, "transaction: {interval: '', timeout: ''}").Transaction)
+}
+
+func TestBadDeliverySettingsAreRefused(t *testing.T) {
+	const once = "\ndelivery: exactly-once"
+	for text, want := range map[string]string{
+		"delivery: at-most-once":                                               `delivery is "at-most-once" (scheduler.yaml:1): want at-least-once or exactly-once, or an empty value`,
+		"transaction: {timeout: 2h}":                                           `transaction.timeout is "2h" (scheduler.yaml:1): want 1s to 1h`,
+		"transaction: {timeout: 0s}" + once:                                    `transaction.timeout is "0s" (scheduler.yaml:1): want 1s to 1h, or an empty value`,
+		"transaction: {interval: 0s}" + once:                                   `transaction.interval is "0s" (scheduler.yaml:1): want 1ms to 1m, or an empty value`,
+		"transaction: {interval: 2s, timeout: 3s}" + once:                      `transaction.interval is "2s" (scheduler.yaml:1): want at most half of transaction.timeout (3s)`,
+		"transaction: {interval: 4s}" + once:                                   `transaction.interval is "4s" (scheduler.yaml:1): want at most a third of group.session_timeout (10s)`,
+		"kafka: {version: 2.4.0}" + once:                                       `kafka.version is "2.4.0" (scheduler.yaml:1): want Kafka version 2.8 or later, such as 3.9, or an empty value`,
+		"sources: [{topics: [a], carry: true}]\ncommit: {format: ds1}":         `sources[0].carry is "true" (scheduler.yaml:1): want false while commit.format is ds1, which cannot record copies: set commit.format to auto`,
+		"commit: {metadata_limit: 255}\nsources: [{topics: [a], carry: true}]": `commit.metadata_limit is "255" (scheduler.yaml:1): want 256 to 32767`,
+	} {
+		require.Equal(t, []string{want}, refused(t, text, nil), text)
+	}
+}
