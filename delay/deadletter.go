@@ -51,10 +51,10 @@ func (m Message) DeadLetter(r *Rules, o Origin, topic string, ref Refusal, now i
 	}
 	headers = appendVerdict(headers, ref.Reason, detail, now)
 	s := story{message: m, past: &past, written: make([]byte, 0, 64)}
-	s.compose(o, p.attempt, now)
+	s.compose(p.firstAt(o), p.attempt, now)
 	s.explain(ref.Reason, detail)
 	if !conflict {
-		headers = s.appendBirth(headers, o)
+		headers = s.appendBirth(headers, p.firstAt(o))
 	}
 	out.Headers = space.keep(s.appendTo(headers, terms[termsOfBirth:], dialect))
 	return out
@@ -85,8 +85,8 @@ func (m Message) Pointer(o Origin, topic string, ref Refusal, now int64) Outgoin
 	what := "; too large for the dead-letter topic (" + strconv.Itoa(len(p.value)) + " bytes of value), it is at "
 	headers = appendVerdict(headers, ref.Reason, withPosition(ref.Detail, what, o), now)
 	s := story{message: m, past: &past}
-	s.compose(o, p.attempt, now)
-	headers = s.appendBirth(headers, o)
+	s.compose(p.firstAt(o), p.attempt, now)
+	headers = s.appendBirth(headers, p.firstAt(o))
 	out.Headers = append(headers, Header{Key: keyDLQPointer, Value: appendPosition(nil, o.Topic, o.Partition, o.Offset)})
 	return out
 }

@@ -45,21 +45,31 @@ type Effect struct {
 	Name []byte // aliases the record
 	// Extended says that the record has one of the headers that the first release ignores.
 	Extended bool
+	// Copy says that the record has a valid delay-carry header (see ReadCopy). Kind and Name are then
+	// those of the first record.
+	Copy bool
 }
 
 // EffectOf returns a record's effect. Call it before Parser.Parse, which refuses cancels and
 // control records because they have no target.
 func EffectOf(rec *Record) Effect {
 	var f lifecycleFields
-	for i := range rec.Headers {
-		f.take(&rec.Headers[i])
+	headers := rec.Headers
+	_, carried := copyIn(rec)
+	if carried {
+		headers = headers[:len(headers)-1]
+	}
+	for i := range headers {
+		f.take(&headers[i])
 	}
 	e, _ := f.effect(rec)
+	e.Copy, e.Extended = carried, e.Extended || carried
 	return e
 }
 
-// lifecycleFields are the last headers of each name; nil: none.
-type lifecycleFields struct{ name, cancel, expires, control *Header }
+// lifecycleFields are the last headers of each name; nil: none. A copy's own delay-carry is not
+// taken, so carry is an invalid one.
+type lifecycleFields struct{ name, cancel, expires, control, carry *Header }
 
 func (f *lifecycleFields) take(h *Header) {
 	switch string(h.Key) {
@@ -71,6 +81,8 @@ func (f *lifecycleFields) take(h *Header) {
 		f.expires = h
 	case HeaderDelayControl:
 		f.control = h
+	case HeaderDelayCarry:
+		f.carry = h
 	}
 }
 
@@ -82,6 +94,8 @@ func (f *lifecycleFields) effect(rec *Record) (e Effect, problem string) {
 		h, kind = f.cancel, Cancels
 	}
 	switch {
+	case f.carry != nil:
+		return e, whyCarryIsRefused(rec)
 	case h == nil && f.control != nil:
 		e.Kind = Controls
 	case h == nil:
@@ -126,7 +140,7 @@ func (f *lifecycleFields) read(rec *Record, order Integers) (named bool, expires
 	return named, expires, nil
 }
 
-// isLifecycle reports whether a header names, cancels or expires a record.
+// isLifecycle reports whether a header names, cancels, expires or carries a record.
 func isLifecycle(key []byte) bool { return deadLetterKey(key) != "" }
 
 // isCommand reports whether a header marks a dead letter that was a cancel or a control record.
@@ -150,6 +164,8 @@ func deadLetterKey(key []byte) string {
 		return HeaderDLQExpiresAt
 	case HeaderDelayControl:
 		return HeaderDLQControl
+	case HeaderDelayCarry:
+		return HeaderDLQCarry
 	}
 	return ""
 }

@@ -54,7 +54,11 @@ func retryIdentity(rec *Record, released bool) uint64 {
 		return uint64(h.bytes(past.of(bornTopic).value).bytes(partition.value).bytes(offset.value))
 	}
 	// Without an offset the records of a topic would all wait for the same time.
-	return uint64(h.text(rec.Topic).number(int64(rec.Partition)).number(rec.Offset))
+	first := rec.Offset
+	if c, ok := copyIn(rec); ok {
+		first = c.First
+	}
+	return uint64(h.text(rec.Topic).number(int64(rec.Partition)).number(first))
 }
 
 // hash64 is FNV-1a with a separator after each part.

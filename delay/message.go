@@ -9,7 +9,8 @@ import (
 //
 //	flags      1 byte
 //	numbers    varints: timestamp (zigzag), attempt, hops, length of the key, length
-//	           of the value, number of headers
+//	           of the value, twice the number of headers, plus 1 for a copy
+//	first      of a copy: varint, the first record's offset; the timestamp is that record's too
 //	expires    if flagged: varint
 //	refusal    if flagged: reason and detail, each with its length before it
 //	key, value
@@ -60,14 +61,24 @@ func Pack(rec *Record, req *Request, ref *Refusal) Message {
 		}
 		reason, detail = string(ref.Reason), oneLine(ref.Detail, maxDetail)
 	}
-	b := make([]byte, 0, packedSize(rec, req, flags, reason, detail))
+	timestamp, count := rec.Timestamp, uint64(len(rec.Headers))<<1
+	size := packedSize(rec, req, flags, reason, detail)
+	c, carried := copyIn(rec)
+	if carried {
+		timestamp, count, size = c.Timestamp, count|1, size+varintSize(uint64(c.First))
+	}
+	zigzag := uint64(timestamp)<<1 ^ uint64(timestamp>>63) // The encoding of AppendVarint.
+	b := make([]byte, 0, size+varintSize(zigzag)+varintSize(count))
 	b = append(b, flags)
-	b = binary.AppendVarint(b, rec.Timestamp)
+	b = binary.AppendUvarint(b, zigzag)
 	b = binary.AppendUvarint(b, uint64(uint32(req.Attempt)))
 	b = binary.AppendUvarint(b, uint64(uint32(req.Hops)))
 	b = binary.AppendUvarint(b, uint64(len(rec.Key)))
 	b = binary.AppendUvarint(b, uint64(len(rec.Value)))
-	b = binary.AppendUvarint(b, uint64(len(rec.Headers)))
+	b = binary.AppendUvarint(b, count)
+	if carried {
+		b = binary.AppendUvarint(b, uint64(c.First))
+	}
 	if flags&flagExpires != 0 {
 		b = binary.AppendUvarint(b, uint64(req.Expires))
 	}
@@ -91,11 +102,10 @@ func appendHeader(b []byte, h *Header) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(h.Value))+1), h.Value...)
 }
 
+// packedSize leaves out the numbers that differ for a copy.
 func packedSize(rec *Record, req *Request, flags byte, reason, detail string) int {
-	zigzag := uint64(rec.Timestamp)<<1 ^ uint64(rec.Timestamp>>63) // The encoding of AppendVarint.
-	n := 1 + varintSize(zigzag) +
-		varintSize(uint64(uint32(req.Attempt))) + varintSize(uint64(uint32(req.Hops))) +
-		blobSize(len(rec.Key)) + blobSize(len(rec.Value)) + varintSize(uint64(len(rec.Headers)))
+	n := 1 + varintSize(uint64(uint32(req.Attempt))) + varintSize(uint64(uint32(req.Hops))) +
+		blobSize(len(rec.Key)) + blobSize(len(rec.Value))
 	if flags&flagExpires != 0 {
 		n += varintSize(uint64(req.Expires))
 	}
@@ -121,6 +131,8 @@ func varintSize(v uint64) int { return (bits.Len64(v|1) + 6) / 7 }
 // parts are a message taken apart.
 type parts struct {
 	flags          byte
+	carried        bool
+	first          int64 // if carried
 	timestamp      int64
 	expires        int64
 	attempt, hops  int32
@@ -144,7 +156,10 @@ func (m Message) parts() parts {
 	p.attempt = int32(r.uvarint())
 	p.hops = int32(r.uvarint())
 	key, value := r.uvarint(), r.uvarint()
-	p.headers = int(r.uvarint())
+	count := r.uvarint()
+	if p.headers, p.carried = int(count>>1), count&1 != 0; p.carried {
+		p.first = int64(r.uvarint())
+	}
 	if p.flags&flagExpires != 0 {
 		p.expires = int64(r.uvarint())
 	}
@@ -159,6 +174,14 @@ func (m Message) parts() parts {
 	}
 	p.rest = r.b
 	return p
+}
+
+// firstAt returns where the record was first written, given where it was read.
+func (p *parts) firstAt(o Origin) Origin {
+	if p.carried {
+		o.Offset = p.first
+	}
+	return o
 }
 
 // header takes the next header off the rest.
@@ -195,7 +218,7 @@ func (r *reader) take(n uint64) []byte {
 	return v
 }
 
-// Timestamp is the record's, in epoch ms.
+// Timestamp is the record's, in epoch ms. For a copy it is the first record's.
 func (m Message) Timestamp() int64 { return m.parts().timestamp }
 
 // Attempt is the number of this retry; 0 when it is none.

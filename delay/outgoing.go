@@ -6,7 +6,8 @@ import (
 	"strconv"
 )
 
-// Origin is where a pending record was read, and when it is due.
+// Origin is where a pending record was read, and when it is due. For a copy it is the copy's own
+// position: the message knows the first record's.
 type Origin struct {
 	Topic     string
 	Partition int32
@@ -101,7 +102,7 @@ func (m Message) Forward(r *Rules, o Origin, target string, space *Space) Outgoi
 	if r.Retry {
 		headers = newest(headers)
 	}
-	headers = mark.appendTo(headers, o, space)
+	headers = mark.appendTo(headers, p.firstAt(o), space)
 	if counter != nil {
 		headers = append(headers, Header{Key: counter.key, Value: counter.append(space.bytes(maxCounter), int64(p.attempt))})
 	}

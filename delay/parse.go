@@ -103,6 +103,10 @@ type Parser struct {
 	past          history // of the record being read
 	numbers       numbers // as well
 	released      *Parser
+	// untrusted says that the record being read is a copy that was written, at copiedAt, before its
+	// first timestamp. max_delay then also counts from copiedAt.
+	untrusted bool
+	copiedAt  int64
 }
 
 // NewParser makes the parser of one partition of a topic.
@@ -122,8 +126,37 @@ func NewParser(topic string, r *Rules) *Parser {
 
 // Parse says what a record asks for, or why it is refused. Defects that no
 // configuration would overlook come first: only then is it certain that a refusal
-// without FromRules is one under every configuration.
+// without FromRules is one under every configuration. A copy is judged like its first record.
 func (p *Parser) Parse(rec *Record) (Request, *Refusal) {
+	p.untrusted = false
+	if c, ok := copyIn(rec); ok {
+		return p.parseCopy(rec, c)
+	}
+	return p.parseFirst(rec)
+}
+
+func (p *Parser) parseCopy(rec *Record, c Copy) (Request, *Refusal) {
+	p.untrusted, p.copiedAt = c.Timestamp-carrySkew > rec.Timestamp, rec.Timestamp
+	first := c.firstOf(rec)
+	q, ref := p.parseFirst(&first)
+	if ref == nil && q.HasDue {
+		if ref := p.checkCopyDue(q.Due); ref != nil {
+			return Request{Named: q.Named}, ref
+		}
+	}
+	return q, ref
+}
+
+// checkCopyDue keeps a forged first timestamp from getting around max_delay.
+func (p *Parser) checkCopyDue(due int64) *Refusal {
+	if !p.untrusted || due-p.maxDelay <= p.copiedAt {
+		return nil
+	}
+	return outOfRange(HeaderDelayCarry + " has a timestamp in the future: the due time " + decimal(due) +
+		" is more than max_delay " + p.rules.MaxDelay.String() + " after the record's timestamp " + decimal(p.copiedAt))
+}
+
+func (p *Parser) parseFirst(rec *Record) (Request, *Refusal) {
 	var f fields
 	f.collect(rec.Headers)
 	p.numbers = numbers{order: p.rules.Integers, released: p.numbers.released}
@@ -200,6 +233,9 @@ func (p *Parser) After(q *Request, interval time.Duration) *Refusal {
 		return outOfRange("the retry interval " + interval.String() + " is above max_delay " + p.rules.MaxDelay.String())
 	case q.Base > math.MaxInt64-ms:
 		return outOfRange("the retry interval " + interval.String() + " after " + decimal(q.Base) + " overflows")
+	}
+	if ref := p.checkCopyDue(q.Base + ms); ref != nil {
+		return ref
 	}
 	q.Due, q.HasDue, q.FromRules = q.Base+ms, true, true
 	return nil

@@ -87,7 +87,7 @@ func (r *Replay) keeps(key []byte, h *history) bool {
 		return r.Retry || h.unsent(r.To)
 	case HeaderDelayMS, HeaderNextRetryTime, HeaderDeliverAt:
 		return !r.Retry && h.unsent(r.To)
-	case HeaderDelayID, HeaderDelayDue, HeaderDelayHops, HeaderDLQName, HeaderDLQExpiresAt:
+	case HeaderDelayID, HeaderDelayDue, HeaderDelayHops, HeaderDLQName, HeaderDLQExpiresAt, HeaderDLQCarry:
 		return false
 	}
 	return !isLifecycle(key)

@@ -1,0 +1,251 @@
+package delay
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"hash/crc32"
+	"math"
+	"slices"
+	"strconv"
+)
+
+// HeaderDelayCarry is the last header of a copy, which the scheduler appends to a source so that a
+// pending record outlives the retention. A dead letter has it as HeaderDLQCarry.
+const (
+	HeaderDelayCarry = "delay-carry"
+	HeaderDLQCarry   = "dlq-carry"
+)
+
+// The parts of the header's value:
+//
+//	v1 id=zGKfYg0eQ0a5cUq3l9bNvw partition=3 of=950 first=17 CreateTime=1790000000000 crc=5d1c08be
+const (
+	carryVersion    = "v1"
+	carryID         = " id="
+	carryPartition  = " partition="
+	carryOf         = " of="
+	carryFirst      = " first="
+	carryCreateTime = " CreateTime="
+	carryAppendTime = " LogAppendTime="
+	carryCRC        = " crc="
+	maxCarry        = 160
+
+	// carrySkew is how far a first timestamp may be ahead of its copy's and still be trusted, in ms.
+	carrySkew = 60_000
+)
+
+var (
+	keyDelayCarry = []byte(HeaderDelayCarry)
+	castagnoli    = crc32.MakeTable(crc32.Castagnoli)
+	topicIDText   = base64.RawURLEncoding.Strict()
+
+	errCarryNotLast  = errors.New("it is not the last header")
+	errCarryVersion  = errors.New("its version is unknown")
+	errCarryFormat   = errors.New("its value is unreadable")
+	errCarryChecksum = errors.New("its checksum does not match the key, value and headers")
+	errCarryCommand  = errors.New("a cancel or a control record cannot be a copy")
+)
+
+// Copy is what a delay-carry header says. The first record is the one that a producer wrote.
+type Copy struct {
+	// TopicID and Partition name the log that the copy was written to.
+	TopicID   [16]byte
+	Partition int32
+	// Of is the offset of the predecessor: the first record, or an earlier copy.
+	Of int64
+	// First, Timestamp and AppendTime are the first record's offset, timestamp and timestamp type.
+	First, Timestamp int64
+	AppendTime       bool
+}
+
+// For reports whether the copy was written to that partition. A topic gets its id when its brokers
+// are upgraded, so a zero id matches any.
+func (c Copy) For(topicID [16]byte, partition int32) bool {
+	return c.Partition == partition && (c.TopicID == topicID || c.TopicID == [16]byte{} || topicID == [16]byte{})
+}
+
+// CopyOf returns the copy of a record, which must be written to rec.Partition. It shares no memory
+// with rec. A damaged delay-carry header stays, so that the copy is refused like the record.
+func CopyOf(rec *Record, topicID [16]byte) Outgoing {
+	c := Copy{First: rec.Offset, Timestamp: max(rec.Timestamp, -1), AppendTime: rec.AppendTime}
+	headers := rec.Headers
+	if earlier, ok := copyIn(rec); ok {
+		c, headers = earlier, headers[:len(headers)-1]
+	}
+	c.TopicID, c.Partition, c.Of = topicID, rec.Partition, rec.Offset
+
+	size := len(rec.Key) + len(rec.Value) + maxCarry
+	for _, h := range headers {
+		size += len(h.Key) + len(h.Value)
+	}
+	buf := make([]byte, 0, size)
+	own := func(b []byte) []byte {
+		if b == nil {
+			return nil
+		}
+		buf = append(buf, b...)
+		return slices.Clip(buf[len(buf)-len(b):])
+	}
+	out := Outgoing{Topic: rec.Topic, Key: own(rec.Key), Value: own(rec.Value), Headers: make([]Header, 0, len(headers)+1)}
+	for _, h := range headers {
+		out.Headers = append(out.Headers, Header{Key: own(h.Key), Value: own(h.Value)})
+	}
+	text := c.append(buf[len(buf):])
+	sum := carryChecksum(text, rec, headers)
+	text = hex.AppendEncode(append(text, carryCRC...), sum[:])
+	out.Headers = append(out.Headers, Header{Key: keyDelayCarry, Value: text})
+	return out
+}
+
+func (c Copy) append(b []byte) []byte {
+	b = topicIDText.AppendEncode(append(b, carryVersion+carryID...), c.TopicID[:])
+	b = strconv.AppendInt(append(b, carryPartition...), int64(c.Partition), 10)
+	b = strconv.AppendInt(append(b, carryOf...), c.Of, 10)
+	b = strconv.AppendInt(append(b, carryFirst...), c.First, 10)
+	kind := carryCreateTime
+	if c.AppendTime {
+		kind = carryAppendTime
+	}
+	return strconv.AppendInt(append(b, kind...), c.Timestamp, 10)
+}
+
+// ReadCopy parses and verifies the delay-carry header of a record. It succeeds exactly if the record's
+// Effect.Copy is true. It does not compare the header with the record's position, which a mirror changes.
+func ReadCopy(rec *Record) (Copy, error) {
+	if !endsWithCarry(rec.Headers) {
+		return Copy{}, errCarryNotLast
+	}
+	others, value := rec.Headers[:len(rec.Headers)-1], rec.Headers[len(rec.Headers)-1].Value
+	c, text, sum, err := parseCarry(value)
+	if err != nil {
+		return Copy{}, err
+	}
+	if sum != carryChecksum(text, rec, others) {
+		return Copy{}, errCarryChecksum
+	}
+	for i := range others {
+		if key := others[i].Key; string(key) == HeaderDelayCancel || string(key) == HeaderDelayControl {
+			return Copy{}, errCarryCommand
+		}
+	}
+	return c, nil
+}
+
+func endsWithCarry(headers []Header) bool {
+	return len(headers) > 0 && string(headers[len(headers)-1].Key) == HeaderDelayCarry
+}
+
+// copyIn costs an ordinary record one comparison.
+func copyIn(rec *Record) (Copy, bool) {
+	if !endsWithCarry(rec.Headers) {
+		return Copy{}, false
+	}
+	c, err := ReadCopy(rec)
+	return c, err == nil
+}
+
+// firstOf returns the record that rec is a copy of.
+func (c Copy) firstOf(rec *Record) Record {
+	first := *rec
+	first.Offset, first.Timestamp, first.AppendTime = c.First, c.Timestamp, c.AppendTime
+	first.Headers = rec.Headers[:len(rec.Headers)-1]
+	return first
+}
+
+// whyCarryIsRefused explains a delay-carry header that does not make its record a copy.
+func whyCarryIsRefused(rec *Record) string {
+	why := "the record has more than one"
+	if _, err := ReadCopy(rec); err != nil {
+		why = err.Error()
+	}
+	return HeaderDelayCarry + " is invalid: " + why + "; only the scheduler writes this header, so remove it from records that you produce"
+}
+
+// parseCarry also returns the text before the checksum, and the checksum.
+func parseCarry(value []byte) (c Copy, text []byte, sum [4]byte, err error) {
+	rest, ok := bytes.CutPrefix(value, []byte(carryVersion))
+	if !ok || len(rest) > 0 && rest[0] != ' ' {
+		return c, nil, sum, errCarryVersion
+	}
+	r := carryReader{rest: rest, bad: len(value) > maxCarry}
+	if id := r.field(carryID); len(id) != topicIDText.EncodedLen(len(c.TopicID)) {
+		r.bad = true
+	} else if n, err := topicIDText.Decode(c.TopicID[:], id); err != nil || n != len(c.TopicID) {
+		r.bad = true
+	}
+	c.Partition = int32(r.number(carryPartition, 0, math.MaxInt32))
+	// Readers add 1 to offsets.
+	c.Of, c.First = r.number(carryOf, 0, math.MaxInt64-1), r.number(carryFirst, 0, math.MaxInt64-1)
+	kind := carryCreateTime
+	if c.AppendTime = bytes.HasPrefix(r.rest, []byte(carryAppendTime)); c.AppendTime {
+		kind = carryAppendTime
+	}
+	c.Timestamp = r.number(kind, -1, math.MaxInt64)
+	text = value[:len(value)-len(r.rest)]
+	digits := r.field(carryCRC)
+	if r.bad || len(r.rest) > 0 || len(digits) != hex.EncodedLen(len(sum)) {
+		return c, nil, sum, errCarryFormat
+	}
+	if _, err := hex.Decode(sum[:], digits); err != nil {
+		return c, nil, sum, errCarryFormat
+	}
+	return c, text, sum, nil
+}
+
+// carryReader takes fields off the front of a header's value, and remembers a failure.
+type carryReader struct {
+	rest []byte
+	bad  bool
+}
+
+func (r *carryReader) field(label string) []byte {
+	if len(r.rest) < len(label) || string(r.rest[:len(label)]) != label {
+		r.bad = true
+		return nil
+	}
+	v := r.rest[len(label):]
+	if end := bytes.IndexByte(v, ' '); end >= 0 {
+		v = v[:end]
+	}
+	r.rest = r.rest[len(label)+len(v):]
+	return v
+}
+
+func (r *carryReader) number(label string, least, most int64) int64 {
+	v := r.field(label)
+	n, kind := readDecimal(v)
+	if string(v) == "-1" { // a record without a timestamp
+		n, kind = -1, whole
+	}
+	if kind != whole || n < least || n > most {
+		r.bad = true
+		return 0
+	}
+	return n
+}
+
+// carryChecksum is the CRC-32C of the header's text, the key, the value and the other headers.
+func carryChecksum(text []byte, rec *Record, headers []Header) (sum [4]byte) {
+	crc := crcBytes(crcBytes(crcBytes(0, text, false), rec.Key, rec.Key == nil), rec.Value, rec.Value == nil)
+	for _, h := range headers {
+		crc = crcBytes(crcBytes(crc, h.Key, false), h.Value, h.Value == nil)
+	}
+	binary.BigEndian.PutUint32(sum[:], crc)
+	return sum
+}
+
+// crcBytes adds a length as a big-endian int32, -1 for null, and then the bytes.
+func crcBytes(crc uint32, b []byte, null bool) uint32 {
+	length := uint32(len(b))
+	if null {
+		length = math.MaxUint32
+	}
+	crc = ^crc
+	for shift := 24; shift >= 0; shift -= 8 { // crc32.Update would move a buffer to the heap
+		crc = castagnoli[byte(crc)^byte(length>>shift)] ^ crc>>8
+	}
+	return crc32.Update(^crc, castagnoli, b)
+}
