@@ -1,0 +1,170 @@
+package kafka
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/forward"
+	"delay-scheduler/kafka/internal/produce"
+	"delay-scheduler/scheduler"
+)
+
+// Appender writes copies of pending records to their source partitions. It has a producer of its own,
+// so that copies never queue in front of due records.
+type Appender struct {
+	producer *produce.Producer
+	log      *zap.Logger
+
+	mu   sync.Mutex
+	last map[appendTarget]*appendCall // the latest call, while it is unfinished or if it failed
+}
+
+var _ scheduler.Appender = (*Appender)(nil)
+
+type appendTarget struct {
+	topic     string
+	partition int32
+}
+
+// appendCall is one call of Append. Appender.mu guards the counts and errors.
+type appendCall struct {
+	appendTarget
+
+	done    chan struct{} // closed after the last acknowledgement
+	waiting int
+	end     int64
+	refused int
+	refusal *forward.Error // of the first refused record
+	failure *forward.Error // the first error that is not a record's own
+}
+
+// NewAppender succeeds even if the cluster is down.
+func NewAppender(o ProducerOptions, log *zap.Logger) (*Appender, error) {
+	a := &Appender{log: log.Named("appender"), last: map[appendTarget]*appendCall{}}
+	var err error
+	if a.producer, err = produce.NewTracking(o.forProducer(), a.sink); err != nil {
+		return nil, err
+	}
+	return a, nil
+}
+
+// Append implements scheduler.Appender. If ctx ends first, the records may still be written. The
+// partition's next call waits for their outcome, which bounds memory during an outage.
+func (a *Appender) Append(ctx context.Context, topic string, partition int32, records []delay.Outgoing) (end int64, err error) {
+	if len(records) == 0 {
+		return 0, nil
+	}
+	call := &appendCall{appendTarget: appendTarget{topic, partition}, done: make(chan struct{}), waiting: len(records)}
+	afterFailure, err := a.begin(ctx, call)
+	if err != nil {
+		return 0, call.timedOut(err)
+	}
+	if afterFailure {
+		_ = a.producer.Resolve(ctx, topic) // It ends fail-fast. If the cause remains, the records report it.
+	}
+	tagged, results := make([]delay.Outgoing, len(records)), make([]produce.Result, len(records))
+	for i, r := range records {
+		results[i] = produce.Result{Tag: call, Partition: partition, Offset: produce.NoOffset}
+		r.Topic, r.Tag = topic, &results[i]
+		tagged[i] = r
+	}
+	a.producer.Produce(topic, tagged)
+	select {
+	case <-call.done:
+	case <-ctx.Done():
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if call.waiting > 0 {
+		return call.end, call.timedOut(context.Cause(ctx))
+	}
+	return call.end, call.err()
+}
+
+// begin waits until the partition's previous call has finished, and reports whether it failed.
+func (a *Appender) begin(ctx context.Context, call *appendCall) (afterFailure bool, err error) {
+	for ctx.Err() == nil {
+		a.mu.Lock()
+		previous := a.last[call.appendTarget]
+		if previous == nil || previous.waiting == 0 {
+			a.last[call.appendTarget] = call
+			a.mu.Unlock()
+			return previous != nil, nil
+		}
+		a.mu.Unlock()
+		select {
+		case <-previous.done:
+		case <-ctx.Done():
+		}
+	}
+	return false, context.Cause(ctx)
+}
+
+func (a *Appender) sink(acks []forward.Ack) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, ack := range acks {
+		result := ack.Tag.(*produce.Result)
+		call := result.Tag.(*appendCall)
+		call.take(result, ack.Err)
+		if call.waiting > 0 {
+			continue
+		}
+		close(call.done)
+		if call.failure == nil {
+			delete(a.last, call.appendTarget)
+		}
+	}
+}
+
+func (c *appendCall) take(result *produce.Result, err *forward.Error) {
+	c.waiting--
+	switch {
+	case err == nil:
+		c.end = max(c.end, result.Offset+1) // A deduplicated batch may have no offset.
+	case err.Class == forward.TooLarge || err.Class == forward.Rejected:
+		if c.refused++; c.refusal == nil {
+			c.refusal = err
+		}
+	case c.failure == nil:
+		c.failure = err
+	}
+}
+
+func (c *appendCall) err() error {
+	switch {
+	case c.failure != nil && c.failure.Class == forward.NotAuthorized:
+		return c.wrap(c.failure, "sources[].carry needs the Write ACL on this topic: grant it (scheduler topics acls prints the command)")
+	case c.failure != nil:
+		return c.wrap(c.failure, "check that the partition exists and has a leader and enough in-sync replicas")
+	case c.refusal == nil:
+		return nil
+	}
+	fix := "check the topic's cleanup.policy and message.timestamp.* settings, and this host's clock"
+	if c.refusal.Class == forward.TooLarge {
+		fix = "a copy is up to 200 bytes larger than its record: raise the topic's max.message.bytes"
+	}
+	return c.wrap(fmt.Errorf("%w (%d in this batch): %w", scheduler.ErrCopyRefused, c.refused, c.refusal), fix)
+}
+
+func (c *appendCall) timedOut(cause error) error {
+	return c.wrap(fmt.Errorf("no acknowledgement: %w", cause), "check that the partition has a leader and enough in-sync replicas")
+}
+
+func (c *appendCall) wrap(err error, fix string) error {
+	return fmt.Errorf("write copies to %s/%d: %w; %s", c.topic, c.partition, err, fix)
+}
+
+// Close stops at once: a copy that is not written is made again by the partition's next owner.
+// Waiting calls fail. Close is idempotent.
+func (a *Appender) Close() {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	if err := a.producer.Close(ctx); err != nil {
+		a.log.Debug("closed with unacknowledged copies", zap.Error(err))
+	}
+}
