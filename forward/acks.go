@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"cmp"
 	"time"
 
 	"delay-scheduler/delay"
@@ -99,7 +100,7 @@ func (f *Forwarder) refused(a Ack, at time.Duration) {
 	s := a.Tag.(*sending)
 	p, l := s.port, s.lane
 	p.mu.Lock()
-	again := s.answered
+	again, ended := s.answered, s.ended
 	s.answered = true
 	p.mu.Unlock()
 	if again {
@@ -110,7 +111,11 @@ func (f *Forwarder) refused(a Ack, at time.Duration) {
 	if current && l.state == halfOpen {
 		l.trial--
 	}
-	if a.Err != nil {
+	if s.probe && a.Uncertain { // Written or not, it is never committed.
+		a = Ack{Tag: s, Err: cmp.Or(a.Err, errProbeUnanswered)}
+	}
+	aborted := a.Err != nil && a.Err.Class == Aborted
+	if a.Err != nil && !aborted {
 		l.noteError(a.Err, at)
 	}
 	v := judge(a, s)
@@ -122,24 +127,36 @@ func (f *Forwarder) refused(a Ack, at time.Duration) {
 	if v.park && current {
 		f.suffer(s, a.Err, at)
 	}
-	switch v.record {
+	if v.record == keepLong {
+		l.stuckAt, l.stuckErr = at, a.Err
+	}
+	if !ended {
+		f.follow(v, s, a.Err, at)
+	}
+	switch {
+	case s.probe:
+		f.probeAnswered(s, a.Err, at)
+	case current && !aborted && !v.park && !v.stop && v.record != inDoubt:
+		// A refusal of the record alone says that its target is well.
+		f.thrived(l, s.epoch, at)
+	}
+}
+
+// follow applies a verdict to its record. Called with mu held.
+func (f *Forwarder) follow(v verdict, s *sending, err *Error, at time.Duration) {
+	switch p := s.port; v.record {
 	case goBack:
 		p.end(s, delay.Returned)
 	case inDoubt:
 		p.end(s, delay.InDoubt)
 	case condemned:
-		f.keepDead(s, recordRefusal(v.reason, s, a.Err), 0)
+		f.keepDead(s, recordRefusal(v.reason, s, err), 0)
 	case keep:
 		f.keepDead(s, s.refusal, 0)
 	case shrink:
 		s.pointer = true
-		f.keepDead(s, shrunk(s, a.Err), 0)
+		f.keepDead(s, shrunk(s, err), 0)
 	case keepLong:
-		l.stuckAt, l.stuckErr = at, a.Err
 		f.keepDead(s, s.refusal, at+f.opts.ProbeMax)
-	}
-	// A refusal of the record alone says that its target is well.
-	if current && !v.park && !v.stop && v.record != inDoubt {
-		f.thrived(l, s.epoch, at)
 	}
 }

@@ -126,7 +126,13 @@ func (f *Forwarder) pumpOne(topic string) bool {
 	for _, s := range records {
 		b.add(s)
 	}
-	r.producer.Produce(topic, b.out)
+	if r.second != unsealed {
+		r.producer.Produce(topic, b.out)
+		return true
+	}
+	for i, s := range records {
+		s.port.addToBatch(b.out[i : i+1])
+	}
 	return true
 }
 
@@ -162,12 +168,19 @@ func (f *Forwarder) takeWaiting(topic string, at time.Duration) ([]*sending, res
 	records = records[:r.n]
 	for i, s := range records {
 		s.lane, s.epoch, s.second, s.bytes = l, r.epoch, r.second, sizes[i]
+		s.isolations, s.probe = r.isolations, r.probe
+		if r.second == unsealed {
+			l.holders.add(s.port, s.bytes)
+		}
 		s.port.held.Add(-1)
 		w.bytes -= sizeOf(&s.entry)
 	}
 	w.records = slices.DeleteFunc(w.records, func(k kept) bool { return k.lane != nil })
 	if len(w.records) == 0 {
 		delete(f.waiting, topic)
+	}
+	if r.second == unsealed {
+		f.serve(l, at)
 	}
 	return records, r
 }

@@ -10,6 +10,10 @@
 // A retry with conflicting origin headers keeps its lane and due time, because stored commits
 // identify it by them. The Port diverts it to the DLQ.
 //
+// With Options.Transactional a Port keeps its records until its owner seals them for a transaction,
+// whose outcome arrives through Forwarder.Acks. Only the trial records of a recovering lane go to
+// the Producer, which aborts them. So a failing target stays out of the transaction that others share.
+//
 // A Port belongs to the goroutine of one source partition. Lanes are guarded by Forwarder.mu,
 // which is never held while records are built or produced. One goroutine drops idle lanes and
 // sends waiting dead letters, and each lane that is not open has one that probes the cluster.

@@ -12,14 +12,16 @@ import (
 // reservation is room for some records in a lane. It is counted in handing until it is
 // used or given back.
 type reservation struct {
-	lane     *lane
-	handing  *atomic.Int32
-	producer Producer
-	epoch    uint32
-	second   int32              // of the boot clock
-	told     *map[string]*apart // what was apart
-	n        int
-	bytes    int64
+	lane       *lane
+	handing    *atomic.Int32
+	producer   Producer
+	epoch      uint32
+	second     int32  // of the boot clock; unsealed: the records wait for a transaction
+	isolations uint16 // of the lane
+	probe      bool
+	told       *map[string]*apart // what was apart
+	n          int
+	bytes      int64
 	// dead: the records go to a dead-letter topic, with refusal or, if that is nil,
 	// with the one each carries.
 	dead    bool
@@ -79,20 +81,32 @@ func (f *Forwarder) reserveDeadLocked(p *Port, sizes []int64, at time.Duration) 
 }
 
 func (f *Forwarder) reserveIn(l *lane, p *Port, sizes []int64, at time.Duration) reservation {
-	n := f.admit(l, p, sizes, at)
+	second := secondOf(at)
+	if f.batches(l) {
+		second = unsealed
+	}
+	n := f.admit(l, p, sizes, second, at)
 	if n == 0 {
 		return reservation{}
 	}
 	l.handing.Add(1)
-	r := reservation{lane: l, handing: l.handing, producer: f.producer, epoch: l.epoch.Load(), told: f.apart.Load(), second: secondOf(at), n: n}
+	r := reservation{lane: l, handing: l.handing, producer: f.producer, epoch: l.epoch.Load(), told: f.apart.Load(), second: second, n: n}
 	for _, b := range sizes[:n] {
 		r.bytes += b
+	}
+	r.isolations, r.probe = l.isolations, f.opts.Transactional && second != unsealed
+	switch {
+	case r.probe:
+		l.probes += n
+	case second == unsealed && p != nil: // takeWaiting knows the ports of dead letters.
+		l.holders.add(p, r.bytes)
+		f.serve(l, at)
 	}
 	return r
 }
 
-// handOver builds the records and gives them to the producer, unless the lease ended or
-// the lane was parked meanwhile, or a partition that they may be for.
+// handOver builds the records and gives them to the producer or the batch, unless the lease
+// ended or the lane was parked meanwhile, or a partition that they may be for.
 func (p *Port) handOver(r reservation, entries []bucket.Entry) bool {
 	defer r.handing.Add(-1)
 	n := len(entries)
@@ -104,18 +118,22 @@ func (p *Port) handOver(r reservation, entries []bucket.Entry) bool {
 	b.partitioner = p.rules.PartitionerFor(r.lane.target)
 	for i := range entries {
 		s := &records[i]
-		*s = sending{entry: entries[i], port: p, lane: r.lane, bytes: p.sizes[i], epoch: r.epoch, second: r.second}
+		*s = sending{entry: entries[i], port: p, lane: r.lane, bytes: p.sizes[i], epoch: r.epoch, second: r.second, isolations: r.isolations, probe: r.probe}
 		if r.dead {
 			s.refusal = cmp.Or(r.refusal, entries[i].Message.Refusal(), unexplained)
 		}
 		b.add(s)
 	}
 	handed := p.leased(p.f.boot()) && r.lane.epoch.Load() == r.epoch && p.f.apart.Load() == r.told && !p.owesReturned() // since maySend
-	if handed {
+	switch {
+	case !handed:
+		p.f.giveBack(r, p)
+	case r.second == unsealed:
+		p.link(records)
+		p.addToBatch(b.out)
+	default:
 		p.link(records)
 		r.producer.Produce(r.lane.target, b.out)
-	} else {
-		p.f.giveBack(r, p)
 	}
 	clear(b.out)
 	p.out = b.out[:0]
@@ -131,6 +149,12 @@ func (f *Forwarder) giveBack(r reservation, p *Port) {
 	f.release(l, r.second, r.n, r.bytes)
 	if l.state == halfOpen && l.epoch.Load() == r.epoch {
 		l.trial -= r.n
+	}
+	switch {
+	case r.probe:
+		l.probes -= r.n
+	case r.second == unsealed:
+		l.holders.add(p, -r.bytes)
 	}
 	f.queue(l, turn{port: p})
 	f.serveAll(f.boot())

@@ -53,6 +53,12 @@ type lane struct {
 	handing *atomic.Int32
 	trial   int // records of this epoch in flight while half open
 
+	// Of a transactional forwarder.
+	holders     holders
+	probes      int    // trial records in flight, of any epoch
+	probeFailed bool   // one of them was refused
+	isolations  uint16 // counts the times that one of the target's partitions was parked
+
 	// Trouble and its end.
 	err     *Error
 	failed  int           // probes and trials in a row
@@ -104,7 +110,7 @@ func noRefusals() refusals { return refusals{firstAt: never, healedAt: never} }
 
 // sendable says whether records may be handed over.
 func (l *lane) sendable() bool {
-	return l.state == open || l.state == halfOpen && l.trial == 0
+	return l.state == open || l.state == halfOpen && l.trial == 0 && l.probes == 0
 }
 
 // givenUp says whether records for the target go to the dead-letter topic. The last
@@ -172,7 +178,7 @@ func (f *Forwarder) mayAsk(p *Port, isKnown bool, at time.Duration) bool {
 
 // admit says how many records of the given sizes may be handed over now, and reserves
 // room for them. If not all: the port has a place in the line. Called with mu held.
-func (f *Forwarder) admit(l *lane, p *Port, sizes []int64, at time.Duration) int {
+func (f *Forwarder) admit(l *lane, p *Port, sizes []int64, second int32, at time.Duration) int {
 	if !l.sendable() || !l.line.present(p) {
 		f.queue(l, wish(p, sizes))
 		return 0
@@ -187,8 +193,8 @@ func (f *Forwarder) admit(l *lane, p *Port, sizes []int64, at time.Duration) int
 		n++
 	}
 	l.inFlight += n
-	if n > 0 {
-		l.waits.add(secondOf(at), n)
+	if n > 0 && second != unsealed {
+		l.waits.add(second, n)
 	}
 	if l.state == halfOpen {
 		l.trial += n
@@ -217,7 +223,9 @@ func (f *Forwarder) queue(l *lane, t turn) {
 // mu held.
 func (f *Forwarder) release(l *lane, second int32, n int, bytes int64) {
 	l.inFlight -= n
-	l.waits.remove(second, n)
+	if second != unsealed {
+		l.waits.remove(second, n)
+	}
 	f.room.move(&l.used, -bytes)
 }
 
@@ -231,6 +239,9 @@ func (f *Forwarder) serve(l *lane, at time.Duration) {
 	for len(q.turns) > 0 && l.sendable() {
 		need := f.room.quantum(q.turns[0].first, q.turns[0].asked)
 		if !f.room.fits(l.used+q.granted, need) || l.state == halfOpen && len(q.grants) > 0 {
+			if f.batches(l) && !f.room.fits(l.used, need) { // not for grants, which may lapse
+				l.hurry()
+			}
 			break
 		}
 		f.call(q.call(need, at+grantFor))

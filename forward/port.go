@@ -20,13 +20,15 @@ type sending struct {
 	lane  *lane
 	bytes int64 // what it takes of the room
 	epoch uint32
-	// second of the boot clock, in which it was handed over.
+	// second of the boot clock, in which it was handed over, or unsealed.
 	second  int32
 	refusal *delay.Refusal // what it is dead-lettered with; nil: it goes to its target
 
 	// The small fields stand together: there is one of these for each record under way.
-	kept    bool // a dead letter that stays here until it is acknowledged
-	pointer bool // only a pointer to the record is sent
+	isolations uint16 // of its lane, when it was taken
+	kept       bool   // a dead letter that stays here until it is acknowledged
+	pointer    bool   // only a pointer to the record is sent
+	probe      bool   // a trial record of a transactional forwarder: it is never committed
 
 	// Protected by Port.mu.
 	answered   bool // the producer has answered
@@ -46,6 +48,7 @@ type Port struct {
 	ready     chan struct{}
 	lease     atomic.Int64 // on the boot clock; nothing goes to the producer at or after it
 	held      atomic.Int64 // dead letters that wait in this package
+	full      atomic.Bool  // others wait for the room of batch; written under Forwarder.mu
 
 	// The owner's.
 	inFlight int
@@ -65,6 +68,7 @@ type Port struct {
 	first    *sending   // those that have not ended
 	results  []*sending // those that have, for Drain
 	returned int        // of results: those that came back to be sent again
+	batch    batch
 }
 
 // chunk is how many records are handed over at a time. A record's memory is kept as
@@ -252,7 +256,8 @@ func (p *Port) SetLease(until time.Duration) {
 }
 
 // Withdraw gives back what no producer has got yet. When it returns nothing of this
-// port is on its way to the producer, and nothing will be until Resume.
+// port is on its way to the producer, and nothing will be until Resume. A transactional
+// port gives back all but sealed records.
 func (p *Port) Withdraw() {
 	f := p.f
 	f.mu.Lock()
@@ -264,12 +269,18 @@ func (p *Port) Withdraw() {
 	for _, s := range f.takeKept(p) {
 		p.end(s, delay.Returned)
 	}
+	if f.opts.Transactional {
+		p.returnProbes()
+	}
 	f.serveAll(f.boot())
 	f.mu.Unlock()
 	// The keeper may have taken dead letters of this port a moment ago and be building
 	// their records.
 	f.pumping.Lock()
 	f.pumping.Unlock() //nolint:staticcheck // SA2001: a barrier, nothing to protect
+	if f.opts.Transactional {
+		p.Unbatch()
+	}
 }
 
 // Resume undoes Withdraw.

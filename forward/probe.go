@@ -23,6 +23,7 @@ func (f *Forwarder) park(l *lane, err *Error, at time.Duration) {
 		l.line.lapse(at + grantFor)
 		if l.whole != nil {
 			l.before = l.whole.countAnew()
+			l.whole.isolations++
 			f.tellApart(l.whole)
 		}
 		f.metrics.parks.WithLabelValues(className(err.Class)).Inc()

@@ -8,7 +8,10 @@ import (
 	"delay-scheduler/delay"
 )
 
-var errReplaced = errors.New("the producer was replaced")
+var (
+	errReplaced        = errors.New("the producer was replaced")
+	errProbeUnanswered = &Error{Class: Transient, Err: errors.New("no answer to a trial record")}
+)
 
 // consequence is what follows from an answer for the record that got it.
 type consequence uint8
@@ -43,7 +46,7 @@ func judge(a Ack, s *sending) verdict {
 	case a.Uncertain:
 		// It may be in the log: sending it again could make a copy, and a dead letter
 		// for a record that arrived would be a lie. Its owner decides.
-		return verdict{record: inDoubt, park: a.Err != nil, stop: a.Err != nil && a.Err.Class == Fatal}
+		return verdict{record: inDoubt, park: a.Err != nil && a.Err.Class != Aborted, stop: a.Err != nil && a.Err.Class == Fatal}
 	case a.Err.Class == Fatal:
 		// No target is to blame. Whoever runs us starts another producer or ends.
 		return verdict{record: back(s), stop: true}
