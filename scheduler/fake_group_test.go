@@ -57,6 +57,9 @@ type fakeGroup struct {
 	log        []int64
 	keptFor    time.Duration
 	stamped    time.Time // when the last commit was taken
+	txn        fakeTransactions
+	// stored, if set, is told of each commit that is taken. It is called under the lock.
+	stored func(Commit)
 }
 
 func newFakeGroup() *fakeGroup { return &fakeGroup{offset: -1, topicID: offset.TopicID{1}} }
@@ -98,24 +101,32 @@ func (s *fakeSession) Commit(commits []Commit) {
 	s.g.mu.Lock()
 	defer s.g.mu.Unlock()
 	for _, c := range commits {
-		var err error
-		if s.g.fail != nil {
-			err = s.g.fail(c)
-		}
-		switch {
-		case err != nil:
-		case s.generation != s.g.generation:
-			err = ErrFenced
-		default:
-			s.g.offset, s.g.metadata, s.g.epoch = c.Offset, c.Metadata, c.Epoch
-			s.g.count++
-			s.g.stamped = time.Now()
-			s.g.log = append(s.g.log, c.Offset)
-		}
+		s.g.txn.plain++
+		err := s.store(c)
 		if err != nil && s.g.patience > 0 {
 			time.AfterFunc(s.g.patience, func() { c.Done(err) })
 			continue
 		}
 		c.Done(err)
 	}
+}
+
+// store is called under the group's lock.
+func (s *fakeSession) store(c Commit) error {
+	if s.g.fail != nil {
+		if err := s.g.fail(c); err != nil {
+			return err
+		}
+	}
+	if s.generation != s.g.generation {
+		return ErrFenced
+	}
+	s.g.offset, s.g.metadata, s.g.epoch = c.Offset, c.Metadata, c.Epoch
+	s.g.count++
+	s.g.stamped = time.Now()
+	s.g.log = append(s.g.log, c.Offset)
+	if s.g.stored != nil {
+		s.g.stored(c)
+	}
+	return nil
 }

@@ -30,6 +30,9 @@ type fakeTopic struct {
 	fetchTime    time.Duration // that each batch with records takes
 	watermarkErr error
 	watermarks   int // requests
+	// retention, if above 0, deletes each record as soon as it is that old.
+	retention time.Duration
+	appends   appendFaults
 }
 
 func newFakeTopic() *fakeTopic { return &fakeTopic{changed: make(chan struct{})} }
@@ -133,10 +136,25 @@ func (f *fakeTopic) truncate(end int64) {
 func (f *fakeTopic) from(o int64) (recs []delay.Record, end int64, cuts []int64, changed chan struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.expire()
 	i, _ := slices.BinarySearchFunc(f.records, o, func(r delay.Record, o int64) int { return int(r.Offset - o) })
-	end = cmp.Or(f.openAt, f.end)
+	end = max(cmp.Or(f.openAt, f.end), f.start)
 	recs = slices.DeleteFunc(slices.Clone(f.records[i:min(i+500, len(f.records))]), func(r delay.Record) bool { return r.Offset >= end })
 	return recs, end, f.cuts, f.changed
+}
+
+// expire applies the retention. It is called under the lock by all that reads.
+func (f *fakeTopic) expire() {
+	for oldest := time.Now().Add(-f.retention).UnixMilli(); f.retention > 0 && len(f.records) > 0 && f.records[0].Timestamp <= oldest; {
+		f.start, f.records = f.records[0].Offset+1, f.records[1:]
+	}
+}
+
+func (f *fakeTopic) logStart() int64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.expire()
+	return f.start
 }
 
 func header(k, v string) delay.Header { return delay.Header{Key: []byte(k), Value: []byte(v)} }
@@ -155,7 +173,7 @@ func (f *fakeTopic) open(from int64, reached offset.Position) Stream {
 	f.opened = append(f.opened, from)
 	f.last = s
 	f.mu.Unlock()
-	go s.feed(f, max(from, 0), reached)
+	go s.feed(f, from, reached)
 	return s
 }
 
@@ -167,26 +185,30 @@ type fakeStream struct {
 
 func (s *fakeStream) feed(f *fakeTopic, next int64, reached offset.Position) {
 	f.mu.Lock()
+	f.expire()
 	start, end, fetchTime := f.start, f.end, f.fetchTime
 	f.mu.Unlock()
-	if next < start { // Nothing can be read there, so the first news is where the log begins.
-		s.batches <- Batch{Next: start, LogStart: start, LogEnd: end, Reached: reached}
-		next = start
+	if max(next, 0) < start { // Nothing can be read there, so the first news is where the log begins.
+		b := Batch{Next: start, LogStart: start, LogEnd: end, Reached: reached}
+		if next >= 0 {
+			b.Lost = start - next
+		}
+		s.batches <- b
 	}
-	if _, end, _, _ := f.from(next); next == end { // As a broker tells the bounds of the log.
-		s.batches <- Batch{Next: end, LogEnd: end, Reached: reached}
+	next = max(next, start)
+	// As a broker tells the bounds of the log.
+	if _, end, _, _ := f.from(next); next == end && !s.give(Batch{Next: end, LogStart: start, LogEnd: end, Reached: reached}) {
+		return
 	}
 	for {
 		recs, end, cuts, changed := f.from(next)
-		cut := end
+		start, cut := f.logStart(), end
 		if reached.Epoch.Known() {
 			cut = slices.Min(append([]int64{end}, cuts[reached.Epoch.Number():]...))
 		}
 		if cut < reached.Next || next > end {
 			next, reached = cut, reached.Below(cut)
-			select {
-			case s.batches <- Batch{Next: cut, LogEnd: end, Truncated: true, Reached: reached}:
-			case <-s.quit:
+			if !s.give(Batch{Next: cut, LogStart: start, LogEnd: end, Truncated: true, Reached: reached}) {
 				return
 			}
 			continue
@@ -200,7 +222,7 @@ func (s *fakeStream) feed(f *fakeTopic, next int64, reached offset.Position) {
 				}
 			}
 			recs, release := lent(recs)
-			b := Batch{Records: recs, Release: release, Next: end, LogEnd: end}
+			b := Batch{Records: recs, Release: release, Next: end, LogStart: start, LogEnd: end, Lost: max(start-next, 0)}
 			if len(recs) == 500 {
 				b.Next = recs[len(recs)-1].Offset + 1
 			}
@@ -208,9 +230,7 @@ func (s *fakeStream) feed(f *fakeTopic, next int64, reached offset.Position) {
 				reached = offset.Position{Next: next, Epoch: offset.EpochOf(int32(len(cuts)))}
 			}
 			b.Reached = reached
-			select {
-			case s.batches <- b:
-			case <-s.quit:
+			if !s.give(b) {
 				return
 			}
 			continue
@@ -220,6 +240,15 @@ func (s *fakeStream) feed(f *fakeTopic, next int64, reached offset.Position) {
 		case <-s.quit:
 			return
 		}
+	}
+}
+
+func (s *fakeStream) give(b Batch) bool {
+	select {
+	case s.batches <- b:
+		return true
+	case <-s.quit:
+		return false
 	}
 }
 

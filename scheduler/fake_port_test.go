@@ -13,7 +13,9 @@ import (
 type sent struct {
 	offset, due int64
 	target      string
-	at          time.Time
+	at          time.Time // when the port took it
+	message     delay.Message
+	port        *fakePort
 }
 
 // fakeOut is every target: it acknowledges after a time of its own.
@@ -38,6 +40,8 @@ type fakeOut struct {
 	expected []sent
 	ports    []*fakePort
 	opening  func() // if set, called before a port is opened
+	// batchSize, if above 0, makes the next ports Batchers with room for that many records.
+	batchSize int
 }
 
 func newFakeOut(c *fakeClock) *fakeOut {
@@ -49,10 +53,13 @@ func (o *fakeOut) Open(string, int32, *delay.Rules) Port {
 	if o.opening != nil {
 		o.opening()
 	}
-	p := &fakePort{out: o, ready: make(chan struct{}, 1), flying: map[int64]bucket.Entry{}}
+	p := &fakePort{out: o, ready: make(chan struct{}, 1), flying: map[int64]bucket.Entry{}, opened: o.clock.wall()}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.ports = append(o.ports, p)
+	if p.room = o.batchSize; p.room > 0 {
+		return fakeBatcher{p}
+	}
 	return p
 }
 
@@ -85,7 +92,15 @@ type fakePort struct {
 	lease  time.Duration
 	shut   bool // withdrawn
 
+	opened time.Time
+
 	returning int // returned records that are not drained
+
+	// Only a fakeBatcher has these.
+	room    int
+	waiting []batched
+	listed  int // of waiting, by the last Batch
+	full    bool
 }
 
 type result struct {
@@ -150,6 +165,9 @@ func (p *fakePort) take(target string, entries []bucket.Entry, o delay.Outcome) 
 	if p.shut || p.out.refuse[target] || p.out.clock.boot() >= p.lease {
 		return 0
 	}
+	if p.room > 0 && o != delay.Condemned {
+		return p.keep(target, entries, o)
+	}
 	wait := p.out.ack
 	if d, ok := p.out.slow[target]; ok {
 		wait = d
@@ -171,10 +189,7 @@ func (p *fakePort) take(target string, entries []bucket.Entry, o delay.Outcome) 
 	case outcome == delay.Condemned:
 	default:
 		for _, e := range entries {
-			p.out.sent = append(p.out.sent, sent{e.Offset, e.Due, target, p.out.clock.wall()})
-			if p.out.arrive != nil {
-				p.out.arrive(target, e)
-			}
+			p.delivered(target, e, p.out.clock.wall())
 		}
 	}
 	for _, e := range entries {
@@ -185,6 +200,14 @@ func (p *fakePort) take(target string, entries []bucket.Entry, o delay.Outcome) 
 		time.AfterFunc(wait, func() { p.end(flying, entries, outcome) })
 	}
 	return len(entries)
+}
+
+// delivered is called under the lock of out.
+func (p *fakePort) delivered(target string, e bucket.Entry, at time.Time) {
+	p.out.sent = append(p.out.sent, sent{e.Offset, e.Due, target, at, slices.Clone(e.Message), p})
+	if p.out.arrive != nil {
+		p.out.arrive(target, e)
+	}
 }
 
 // end answers for those that are still among what was flying when they left.
@@ -247,6 +270,7 @@ func (p *fakePort) Withdraw() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.shut = true
+	p.returnWaiting(func(batched) bool { return true })
 }
 
 func (p *fakePort) Resume() {
@@ -262,6 +286,7 @@ func (p *fakePort) Abandon() {
 		p.ended = append(p.ended, result{e, delay.InDoubt})
 	}
 	clear(p.flying)
+	p.waiting, p.listed, p.full = nil, 0, false
 	p.flying = map[int64]bucket.Entry{} // The same offsets may be sent again before the old answers come.
 }
 

@@ -38,6 +38,9 @@ type workbench struct {
 	limiter       Limiter
 	upgraded      func() (all, known bool)
 	metadataLimit int // 0: 4096
+	exactlyOnce   bool
+	retention     time.Duration // that the scheduler is told; see fakeTopic.retention
+	logger        *zap.Logger   // nil: none
 	reg           *prometheus.Registry
 	s             *Scheduler
 }
@@ -64,7 +67,17 @@ func (w *workbench) start() {
 	w.t.Helper()
 	var err error
 	w.reg = prometheus.NewRegistry()
+	var interval time.Duration
+	w.out.set(func() {
+		if !w.exactlyOnce {
+			w.out.batchSize = 0
+			return
+		}
+		interval, w.out.batchSize = transactionInterval, cmp.Or(w.out.batchSize, 4096)
+	})
+	retention := w.retention
 	w.s, err = New(Options{
+		TransactionInterval: interval, Retention: func(string) time.Duration { return retention },
 		CommitInterval: time.Second, MetadataLimit: cmp.Or(w.metadataLimit, 4096), Upgraded: w.upgraded, SessionTimeout: 10 * time.Second,
 		RebalanceTimeout: cmp.Or(w.rebalance, time.Minute),
 		Source: func(string) Source {
@@ -75,7 +88,8 @@ func (w *workbench) start() {
 	}, Parts{
 		Log: w.logs(), Recaller: w.logs(), Outlet: w.out, Budget: bucket.NewBudget(w.limit),
 		Clock: NewClock(w.clock.wall, w.clock.boot, time.Minute, w.jump), Witness: w.witness, Limiter: w.limiter,
-	}, zap.NewNop(), w.reg)
+		Appender: w.logs(),
+	}, cmp.Or(w.logger, zap.NewNop()), w.reg)
 	require.NoError(w.t, err)
 	w.s.Quiesce(w.t.Context())
 	w.s.Assign(w.group.next(), []Claim{w.group.claim()})
