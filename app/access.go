@@ -34,6 +34,9 @@ func Access(ctx context.Context, c *config.Config, o AccessOptions) ([]preflight
 	if o.Pause || o.Operator || c.UsesStateTopic() {
 		a.request.State = c.StateTopic()
 	}
+	if c.ExactlyOnce() {
+		a.request.Transactions = c.TransactionalIDPrefix()
+	}
 	a.operator = o.Operator
 	var err error
 	if a.made, err = setup.NewSources(c); err != nil {
@@ -96,8 +99,15 @@ func (a *accessList) named(name string, o AccessOptions) error {
 func (a *accessList) source(name string) {
 	res, _ := preflight.TopicResource(name)
 	dead, _ := preflight.TopicResource(a.made.Of(name).Rules.DeadLetter(name))
-	a.request.Sources = append(a.request.Sources, res)
+	a.read(res, a.made.Of(name).Carry)
 	a.request.DeadLetters = append(a.request.DeadLetters, dead)
+}
+
+func (a *accessList) read(source preflight.Resource, carry bool) {
+	a.request.Sources = append(a.request.Sources, source)
+	if carry {
+		a.request.Carried = append(a.request.Carried, source)
+	}
 }
 
 func (a *accessList) target(pattern string) {
@@ -146,7 +156,7 @@ func (a *accessList) patterns(ctx context.Context) error {
 
 // prefix adds a pattern that is a prefix, with its dead-letter topics.
 func (a *accessList) prefix(res preflight.Resource, src *config.Source) {
-	a.request.Sources = append(a.request.Sources, res)
+	a.read(res, src.Carry)
 	dead := res
 	if src.DeadLetterTopic != "" {
 		dead, _ = preflight.TopicResource(src.DeadLetterTopic)

@@ -90,13 +90,21 @@ func topicRequest(c *config.Config, o TopicsOptions) (preflight.TopicRequest, []
 	var longest time.Duration
 	for _, name := range r.Sources() {
 		src, _ := c.SourceFor(name)
-		longest = max(longest, src.MaxDelay)
+		if src.Carry {
+			r.Carried = append(r.Carried, name)
+		} else {
+			longest = max(longest, src.MaxDelay)
+		}
 		if d := made.Of(name).Rules.DeadLetter(name); !slices.Contains(r.DeadLetters, d) {
 			r.DeadLetters = append(r.DeadLetters, d)
 		}
 	}
 	notes = append(notes, refusedReturns(made, r)...)
 	switch {
+	case longest == 0:
+		if o.MaxDelay > 0 {
+			notes = append(notes, "--max-delay has no effect: with carry, the retention does not depend on the delay")
+		}
 	case o.MaxDelay == 0:
 		r.MaxDelay = longest
 	case o.MaxDelay < longest:

@@ -20,6 +20,9 @@ func (j *judge) access() {
 		if s.Err == "" {
 			j.right(s.Rights, "topic", s.Name, opRead, "the topic cannot be read")
 		}
+		if s.Err == "" && s.Carry {
+			j.right(s.Rights, "topic", s.Name, opWrite, "pending records cannot be carried, so retention may delete them")
+		}
 	}
 	for _, d := range j.DeadLetters {
 		if d.Err == "" && !d.Missing {

@@ -29,6 +29,8 @@ type Facts struct {
 	Topics      map[string]bool // the names of all visible topics
 	OtherGroups *GroupSearch    // nil: there was no search
 	State       *StateTopic     // nil: it is neither configured nor visible
+
+	Transactions *Transactions // nil: delivery is at-least-once
 }
 
 // Settings are what the configuration says.
@@ -60,6 +62,9 @@ const (
 	FeatureLateness = "sources[].max_lateness"
 	FeatureLimits   = "targets.limits"
 	FeaturePause    = "a paused target"
+
+	FeatureExactlyOnce = "delivery: exactly-once"
+	FeatureCarry       = "sources[].carry"
 )
 
 // Use adds a feature, once.
@@ -136,6 +141,7 @@ type Source struct {
 	Topic
 	Path       string // the source of the configuration that decides on it: sources[0]
 	MaxDelay   time.Duration
+	Carry      bool
 	DeadLetter string
 	Pending    []Pending
 	PendingErr string
@@ -207,7 +213,8 @@ type Member struct {
 type Subscription struct {
 	Topics []string
 	Rules  map[string]string // as Settings.Rules; empty: it announces none
-	// Upgraded says that it reads commit metadata ds2 and obeys cancels, expiry, pauses and limits.
+	// Upgraded says that it reads commit metadata ds3, recognises carried copies, and obeys cancels,
+	// expiry, pauses and limits.
 	Upgraded bool
 	// Partitions is how many it was assigned.
 	Partitions int

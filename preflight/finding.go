@@ -62,6 +62,11 @@ const (
 	IDTopicIDs         = "topic_ids"
 	IDState            = "state_topic"
 	IDPaused           = "paused_target"
+	IDTransactions     = "transactions"
+	IDTransactionLog   = "transaction_log"
+	IDIsolation        = "isolation_level"
+	IDCarry            = "carry"
+	IDCarrySize        = "carry_size"
 	IDMemory           = "memory"
 )
 

@@ -28,6 +28,7 @@ func Judge(f Facts) []Finding {
 	j.targets()
 	j.stateTopic()
 	j.offsets()
+	j.transactions()
 	j.access()
 	j.allowed()
 	j.clock()

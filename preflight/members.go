@@ -74,10 +74,21 @@ func (j *judge) oldMembers() {
 	}
 	const harm = "sends cancelled records, dead-letters cancels, and ignores expiry, pauses and limits"
 	if used := j.Settings.Features; len(used) > 0 {
-		j.add(IDOldMembers, Fail, j.Settings.Group, fmt.Sprintf("an older scheduler %s (in use: %s): %s", harm, strings.Join(used, "; "), some(old)), "upgrade or stop every old member")
+		j.add(IDOldMembers, Fail, j.Settings.Group, fmt.Sprintf("an older scheduler %s (in use: %s): %s", harm, strings.Join(used, "; "), some(old))+lostGuarantees(used), "upgrade or stop every old member")
 		return
 	}
 	j.add(IDOldMembers, Unknown, j.Settings.Group, "the rules of an older scheduler or another program cannot be compared: "+some(old), "upgrade every member: an older scheduler "+harm)
+}
+
+// lostGuarantees says which configured guarantees an old member breaks.
+func lostGuarantees(used []string) (text string) {
+	if slices.Contains(used, FeatureExactlyOnce) {
+		text += "; exactly-once does not hold for its partitions, where a crash or rebalance can repeat records"
+	}
+	if slices.Contains(used, FeatureCarry) {
+		text += "; no member carries records while it is in the group, so retention may delete them, and it delivers each existing copy as a record"
+	}
+	return text
 }
 
 // firstMismatch describes two members with different rules. It prefers a pair that shares

@@ -1,6 +1,7 @@
 package preflight
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -20,11 +21,12 @@ type TopicRequest struct {
 	Ladder      []string // further ones for retries, each with a delay of its own
 	DeadLetters []string // where what is refused of all these goes
 	Redelivery  []Redelivery
-	Partitions  int32 // 0: as many as the business topic has
-	Replication int16 // 0: as the business topic has
-	MaxDelay    time.Duration
-	Brokers     int   // that there are; 0: not known
-	DefaultSize int64 // largest record of a topic that does not say, bytes
+	Partitions  int32         // 0: as many as the business topic has
+	Replication int16         // 0: as the business topic has
+	MaxDelay    time.Duration // of the sources without carry
+	Carried     []string      // the sources with carry
+	Brokers     int           // that there are; 0: not known
+	DefaultSize int64         // largest record of a topic that does not say, bytes
 	Existing    map[string]ExistingTopic
 }
 
@@ -123,16 +125,17 @@ func PlanTopics(r TopicRequest) (TopicPlan, error) {
 	}
 	body = max(body, p.sizeOf(r.Topic))
 	source := map[string]string{
-		keyTimestamp: "LogAppendTime", keyCleanup: "delete", keyRetention: millis(wantedRetention(r.MaxDelay)),
+		keyTimestamp: "LogAppendTime", keyCleanup: "delete",
 		// The headers that ask for a delay come on top of what the business topic takes.
 		keySize: strconv.FormatInt(body+deadLetterRoom, 10),
 	}
 	largest := body + deadLetterRoom
+	var longest time.Duration
 	for _, name := range r.Sources() {
-		largest = max(largest, p.sizeOf(name))
+		largest, longest = max(largest, p.sizeOf(name)), max(longest, p.wantedRetention(name))
 	}
 	dead := map[string]string{
-		keyCleanup: "delete", keyRetention: millis(2 * wantedRetention(r.MaxDelay)),
+		keyCleanup: "delete", keyRetention: millis(2 * cmp.Or(longest, wantedRetention(r.MaxDelay))),
 		keySize: strconv.FormatInt(largest+deadLetterRoom, 10),
 	}
 	var plan TopicPlan
@@ -144,10 +147,10 @@ func PlanTopics(r TopicRequest) (TopicPlan, error) {
 	}
 	add(r.Topic, "business", nil)
 	for _, name := range r.delays() {
-		add(name, "delay", source)
+		add(name, "delay", p.source(name, source))
 	}
 	for _, name := range r.Retries() {
-		add(name, "retry", source)
+		add(name, "retry", p.source(name, source))
 	}
 	for _, name := range r.DeadLetters {
 		add(name, "dead letters", dead)
@@ -156,6 +159,25 @@ func PlanTopics(r TopicRequest) (TopicPlan, error) {
 		add(back.Topic, "redelivery", p.redelivery(source[keySize]))
 	}
 	return plan, nil
+}
+
+func (p *planner) wantedRetention(source string) time.Duration {
+	if slices.Contains(p.Carried, source) {
+		return carryRetention
+	}
+	return wantedRetention(p.MaxDelay)
+}
+
+// source adds the retention to the common settings of the sources. With carry, a shorter retention
+// is the owner's choice.
+func (p *planner) source(name string, common map[string]string) map[string]string {
+	want := p.wantedRetention(name)
+	if kept, limited, _ := Retention(p.Existing[name].Configs); limited && kept >= leastCarryRetention && slices.Contains(p.Carried, name) {
+		want = min(want, kept)
+	}
+	configs := maps.Clone(common)
+	configs[keyRetention] = millis(want)
+	return configs
 }
 
 // redelivery are the settings of topics that retries come back to. A record is kept there
@@ -205,7 +227,7 @@ func (p *planner) complete() error {
 	case p.Brokers > 0 && int(p.Replication) > p.Brokers:
 		errs = append(errs, fmt.Errorf("the replication factor is %d and there are %d brokers", p.Replication, p.Brokers))
 	}
-	if p.MaxDelay <= 0 {
+	if p.MaxDelay < 0 || p.MaxDelay == 0 && (len(p.Carried) == 0 || len(p.Carried) < len(p.Sources())) {
 		errs = append(errs, fmt.Errorf("the longest delay is %s, must be positive", p.MaxDelay))
 	}
 	return errors.Join(errs...)
@@ -238,7 +260,7 @@ func (p *planner) topic(name, role string, configs map[string]string) PlannedTop
 	t := PlannedTopic{Name: name, Role: role, Partitions: p.Partitions, Replication: p.Replication, Configs: map[string]string{}}
 	maps.Copy(t.Configs, configs)
 	if configs[keyRetention] != "" {
-		t.RetentionReason = p.retentionReason(role)
+		t.RetentionReason = p.retentionReason(name, role)
 	}
 	t.Configs[keyMinInSync] = leastInSync(p.Replication)
 	is, exists := p.Existing[name]
@@ -255,7 +277,11 @@ func (p *planner) topic(name, role string, configs map[string]string) PlannedTop
 	return t
 }
 
-func (p *planner) retentionReason(role string) string {
+func (p *planner) retentionReason(name, role string) string {
+	if slices.Contains(p.Carried, name) {
+		return "twice the longest tolerated scheduler downtime, because pending records are carried at half of it, whatever their delay. " +
+			"A shorter retention needs less disk and more writes"
+	}
 	switch role {
 	case "dead letters":
 		return "twice that of the delay and retry topics, which leaves time to fix the cause and replay"
@@ -263,7 +289,7 @@ func (p *planner) retentionReason(role string) string {
 		return "that of " + p.Topic + ", so that a stopped group loses retries no sooner than new records"
 	}
 	return fmt.Sprintf("the longest allowed delay (%s) plus %s for scheduler downtime, because pending records are stored nowhere else. "+
-		"To shorten it, lower max_delay of the source", Long(p.MaxDelay), Long(wantedRetention(0)))
+		"To shorten it, lower max_delay of the source, or set carry: true there", Long(p.MaxDelay), Long(wantedRetention(0)))
 }
 
 // leastInSync leaves one broker's loss without consequences where there are three.

@@ -59,6 +59,10 @@ type AccessRequest struct {
 	OtherGroups bool
 	// State is the state topic. Empty: the group uses neither pauses nor limits.
 	State string
+	// Carried are the Sources with carry.
+	Carried []Resource
+	// Transactions is the prefix of the transactional ids. Empty: delivery is at-least-once.
+	Transactions string
 }
 
 // AccessRule is one right that has to be granted.
@@ -82,6 +86,14 @@ func Access(r AccessRequest) []AccessRule {
 	}
 	for _, d := range r.DeadLetters {
 		add(d, "Write", "refused records are written")
+	}
+	if r.Transactions != "" {
+		add(Resource{"transactional-id", r.Transactions, prefixed}, "Write", "exactly-once delivery writes records and commits in transactions")
+	}
+	for _, s := range r.Carried {
+		const why = "carry reads retention.ms and appends pending records to their source again"
+		add(s, "Write", why)
+		add(s, "DescribeConfigs", why)
 	}
 	if r.State != "" {
 		const why = "members read pauses, confirm them and share rate limits"

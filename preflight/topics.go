@@ -39,6 +39,10 @@ func (j *judge) source(s *Source) {
 	}
 	j.leaders(&s.Topic)
 	j.replication(&s.Topic)
+	if s.Configs == nil && s.Carry {
+		j.add(IDCarry, Fail, s.Name, "nothing is carried while "+keyRetention+" cannot be read: "+s.ConfigsErr, "grant DESCRIBE_CONFIGS on the topic (scheduler topics acls prints the commands)")
+		return
+	}
 	if s.Configs == nil {
 		j.add(IDRetention, Unknown, s.Name, "the topic's settings (retention, cleanup policy, timestamp type) cannot be read: "+s.ConfigsErr, "grant DESCRIBE_CONFIGS on the topic")
 		return
@@ -111,18 +115,26 @@ func (j *judge) retention(s *Source) {
 	kept, limited, ok := Retention(s.Configs)
 	want := wantedRetention(s.MaxDelay)
 	switch {
+	case !ok && s.Carry:
+		j.add(IDCarry, Fail, s.Name, "nothing is carried, because the broker does not report "+keyRetention, "make sure that it is above max_delay, and remove "+s.Path+".carry")
 	case !ok:
 		j.add(IDRetention, Unknown, s.Name, "the broker does not report "+keyRetention, "make sure that it is above max_delay")
 	case !limited:
 		j.add(IDRetention, Pass, s.Name, "records are kept without a time limit", "")
+	case s.Carry:
+		j.carried(s, kept)
 	case kept < s.MaxDelay:
 		j.add(IDRetention, Warn, s.Name, fmt.Sprintf("records are kept for %s and may be delayed by %s (%s.max_delay): a record deleted before it is due is lost at the next restart", Long(kept), Long(s.MaxDelay), s.Path),
-			alter(s.Name, keyRetention, millis(want))+fmt.Sprintf(", or lower %s.max_delay", s.Path))
+			alter(s.Name, keyRetention, millis(want))+fmt.Sprintf(", set %s.carry: true, or lower %[1]s.max_delay", s.Path))
 	default:
 		j.add(IDRetention, Pass, s.Name, fmt.Sprintf("records are kept for %s and may be delayed by %s", Long(kept), Long(s.MaxDelay)), "")
 	}
 	if n, err := strconv.ParseInt(s.Configs[keyRetentionBytes], 10, 64); err == nil && n >= 0 {
-		j.add(IDRetentionBytes, Warn, s.Name, fmt.Sprintf("%s is %s per partition: a burst can delete pending records of any age", keyRetentionBytes, size(n)), alter(s.Name, keyRetentionBytes, "-1"))
+		found := fmt.Sprintf("%s is %s per partition: a burst can delete pending records of any age", keyRetentionBytes, size(n))
+		if s.Carry {
+			found += "; carry does not prevent that, and its copies count towards the limit"
+		}
+		j.add(IDRetentionBytes, Warn, s.Name, found, alter(s.Name, keyRetentionBytes, "-1"))
 	} else if err == nil {
 		j.add(IDRetentionBytes, Pass, s.Name, "records are kept without a size limit", "")
 	}
@@ -154,7 +166,7 @@ func (j *judge) pending(s *Source) {
 	switch unread := slices.IndexFunc(s.Risks, func(r Risk) bool { return r.Err != "" }); {
 	case s.PendingErr != "":
 		j.add(IDPending, Unknown, s.Name, "the age of the oldest pending record is unknown: "+s.PendingErr, "")
-	case unread >= 0:
+	case unread >= 0 && !s.Carry:
 		r := s.Risks[unread]
 		j.add(IDPending, Unknown, s.Name, fmt.Sprintf("not all pending records of partition %d were compared with %s: %s", r.Partition, keyRetention, r.Err),
 			"raise --timeout, or see at_risk in /v1/status of a running scheduler")
@@ -170,13 +182,16 @@ func (j *judge) pending(s *Source) {
 // endangered fails each partition with records that Kafka may delete before they are sent,
 // and says whether there is one.
 func (j *judge) endangered(s *Source, kept time.Duration) (failed bool) {
+	if s.Carry {
+		return j.carryBehind(s, kept)
+	}
 	risks, longest := map[int32]Risk{}, s.MaxDelay
 	for _, r := range s.Risks {
 		risks[r.Partition], longest = r, max(longest, r.delay())
 	}
 	for _, p := range s.Pending {
 		if why := risks[p.Partition].Describe(&p, kept, j.Now); why != "" {
-			j.add(IDPending, Fail, fmt.Sprintf("%s/%d", s.Name, p.Partition), why, alter(s.Name, keyRetention, millis(max(wantedRetention(longest), 2*kept)))+", at once")
+			j.add(IDPending, Fail, fmt.Sprintf("%s/%d", s.Name, p.Partition), why, alter(s.Name, keyRetention, millis(max(wantedRetention(longest), 2*kept)))+", at once, or set "+s.Path+".carry: true")
 			failed = true
 		}
 	}

@@ -26,9 +26,12 @@ func newCheck() *cobra.Command {
 		Short: "Check the configuration against the cluster and suggest fixes",
 		Long: `Check the configuration against the cluster and this machine: broker features, topic settings,
 retention, dead-letter topics, ACLs, paused targets, the group members' rules and versions, other
-scheduler groups, the clock and memory. The service runs the same checks at startup. Nothing is
-changed. If retention.ms endangers records or the group has an old member, the command reads all
-pending records, for up to half of --timeout.
+scheduler groups, the clock and memory. The service runs the same checks at startup. If
+retention.ms endangers records or the group has an old member, the command reads all pending
+records, for up to half of --timeout.
+
+Nothing is changed, except that with delivery: exactly-once the command initialises the
+transactional id GROUP-forward-:check. No member uses that id, so none is fenced.
 
   fail     the scheduler will not work, or records will be lost
   warn     the scheduler will work, but there is a risk

@@ -27,6 +27,9 @@ func newTopicsACLs() *cobra.Command {
 run. Without --topic they cover all configured sources and targets.allow. The cluster is contacted
 only to expand patterns that an ACL cannot express, such as *-delay. Nothing is changed.
 
+The ACLs follow the configuration: delivery: exactly-once adds a prefix of transactional ids, and
+carry adds Write and DescribeConfigs on its sources.
+
 Add --pause if you will pause targets: a scheduler without access to the state topic ignores pauses.
 --operator prints the ACLs for a user of "pending" and "targets" instead.`,
 		Example: `  scheduler topics acls -c scheduler.yaml --principal User:scheduler --topic orders

@@ -62,6 +62,12 @@ func Settings(c *config.Config) preflight.Settings {
 	if len(c.Targets.Limits) > 0 {
 		s.Use(preflight.FeatureLimits)
 	}
+	if c.ExactlyOnce() {
+		s.Use(preflight.FeatureExactlyOnce)
+	}
+	if c.Carries() {
+		s.Use(preflight.FeatureCarry)
+	}
 	for i := range c.Sources {
 		if c.Sources[i].MaxLateness > 0 {
 			s.Use(preflight.FeatureLateness)
@@ -93,7 +99,7 @@ type gatherer struct {
 	full bool
 }
 
-var brokerSettings = []string{"offsets.retention.minutes", "authorizer.class.name"}
+var brokerSettings = append(preflight.TransactionSettings(), "offsets.retention.minutes", "authorizer.class.name")
 
 func (g *gatherer) gather(ctx context.Context) error {
 	cluster, err := g.admin.Cluster(ctx)
@@ -123,6 +129,7 @@ func (g *gatherer) gather(ctx context.Context) error {
 	if err := g.stateTopic(ctx); err != nil {
 		return err
 	}
+	g.delivery(ctx)
 	if g.full {
 		g.otherGroups(ctx)
 		if err := g.scanPending(ctx); err != nil {

@@ -62,9 +62,13 @@ func (g *gatherer) scanPending(ctx context.Context) error {
 
 func (g *gatherer) needsScan(s *preflight.Source, source scheduler.Source, retention time.Duration, limited bool) bool {
 	// A longer delay is refused, unless it counts from the origin-time header.
-	risky := limited && (retention < s.MaxDelay || source.Rules.OriginTime)
+	risky := limited && !s.Carry && (retention < s.MaxDelay || source.Rules.OriginTime)
 	// Only the rest of the log shows whether the oldest record has been cancelled.
-	old := limited && slices.ContainsFunc(s.Pending, func(p preflight.Pending) bool { return preflight.Endangered(p, retention, g.facts.Now) != "" })
+	endangered := preflight.Endangered
+	if s.Carry {
+		endangered = preflight.CarryBehind
+	}
+	old := limited && slices.ContainsFunc(s.Pending, func(p preflight.Pending) bool { return endangered(p, retention, g.facts.Now) != "" })
 	return risky || old || g.facts.Group.OldMembers() != nil
 }
 

@@ -28,6 +28,7 @@ const (
 	reasonOtherGroup = "other_group"
 	reasonOutage     = "outage"
 	reasonOldMember  = "old_member"
+	reasonCarry      = "carry" // the scheduler lists it
 )
 
 // TroubleReasons lists the degraded reasons that the monitors report.
@@ -79,7 +80,7 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) *Set {
 				return inspect.CheckRunning(ctx, c, joined)
 			},
 		},
-		retention: &retentionMonitor{sources: o.Sources, partitions: o.Scheduler.EachPartition, retention: o.Retention.Of, log: log.Named("retention")},
+		retention: &retentionMonitor{sources: o.Sources, partitions: o.Scheduler.EachPartition, cache: o.Retention, carries: c.Carries(), log: log.Named("retention")},
 		group:     newGroupMonitor(c, partitions, o.AnyPaused, log),
 		Stages:    stage.NewMonitor(c, o.Sources, partitions, log),
 	}

@@ -64,7 +64,7 @@ func TestRecordsAtRiskDegradeUntilRetentionIsUnlimited(t *testing.T) {
 	t.Parallel()
 	set, admin := runSet(t, &fakeScheduler{partition: scheduler.PartitionStatus{Topic: "a-delay", AtRisk: 2, AtRiskDelay: 7_200_000}})
 	require.Eventually(t, func() bool { return len(set.Troubles()) == 1 }, timeout, 10*time.Millisecond)
-	require.Contains(t, set.Troubles()[0].Detail, "the longest delay is 2h and retention.ms is 1h")
+	require.Contains(t, set.Troubles()[0].Detail, "the longest delay is 2h and retention.ms is 1h: raise retention.ms of the topic, or set sources[].carry: true")
 
 	require.NoError(t, admin.AlterTopic(t.Context(), "a-delay", map[string]string{"retention.ms": "-1"}))
 	require.Eventually(t, func() bool { return len(set.Troubles()) == 0 }, timeout, 10*time.Millisecond)

@@ -23,6 +23,9 @@ const (
 	retentionInterval  = time.Minute     // enough, because the warning comes an hour ahead
 	retentionFirstPoll = 2 * time.Second // lets newly assigned partitions read their records
 	retentionTimeout   = 20 * time.Second
+	// carryPolls is how often in each retention.ms a source with carry is polled, at most once a
+	// second. Its oldest record keeps changing, and an outdated one would look late.
+	carryPolls = 32
 )
 
 // retentionMonitor reports the claimed partitions whose pending records Kafka may delete.
@@ -31,7 +34,8 @@ const (
 type retentionMonitor struct {
 	sources    *setup.Sources
 	partitions iter.Seq[scheduler.PartitionStatus]
-	retention  func(topic string) time.Duration // 0: unlimited or unknown
+	cache      *RetentionCache
+	carries    bool // a source has carry
 	log        *zap.Logger
 
 	mu     sync.Mutex // guards oldest
@@ -50,15 +54,33 @@ type oldestRecord struct {
 }
 
 func (m *retentionMonitor) run(ctx context.Context, admin *kafka.Admin) {
-	for pause := retentionFirstPoll; wait.Sleep(ctx, pause); pause = retentionInterval {
+	interval := retentionInterval
+	if m.carries {
+		interval = time.Second
+	}
+	var all time.Time // when all topics were last polled
+	polled := map[string]time.Time{}
+	for pause := retentionFirstPoll; wait.Sleep(ctx, pause); pause = interval {
+		now := time.Now()
+		if now.Sub(all) >= retentionInterval {
+			all = now
+			clear(polled)
+		}
 		limited, cancel := context.WithTimeout(ctx, retentionTimeout)
-		m.poll(limited, admin)
+		m.poll(limited, admin, func(topic string) bool {
+			retention := m.cache.Of(topic)
+			due := all.Equal(now) || m.carried(topic) && retention > 0 && now.Sub(polled[topic]) >= retention/carryPolls
+			if due {
+				polled[topic] = now
+			}
+			return due
+		})
 		cancel()
 	}
 }
 
-// poll replaces the oldest records. A partition that cannot be read becomes unknown.
-func (m *retentionMonitor) poll(ctx context.Context, admin *kafka.Admin) {
+// poll replaces the oldest records of the due topics. A partition that cannot be read becomes unknown.
+func (m *retentionMonitor) poll(ctx context.Context, admin *kafka.Admin, due func(topic string) bool) {
 	from := map[string]map[int32]int64{}
 	for st := range m.partitions {
 		if st.Pending == 0 && st.Position >= st.LogEnd {
@@ -71,7 +93,13 @@ func (m *retentionMonitor) poll(ctx context.Context, admin *kafka.Admin) {
 	}
 	next := map[topicPartition]oldestRecord{}
 	for topic, partitions := range from {
-		if err := m.pollTopic(ctx, admin, topic, partitions, next); err != nil {
+		if !due(topic) {
+			for p := range partitions {
+				if known, ok := m.known(topicPartition{topic, p}); ok {
+					next[topicPartition{topic, p}] = known
+				}
+			}
+		} else if err := m.pollTopic(ctx, admin, topic, partitions, next); err != nil {
 			m.log.Debug("the retention margin is not known", zap.String("topic", topic), zap.Error(err))
 		}
 	}
@@ -111,40 +139,66 @@ func (m *retentionMonitor) known(key topicPartition) (oldestRecord, bool) {
 
 func (m *retentionMonitor) margin(topic string, partition int32, now time.Time) (time.Duration, bool) {
 	h, ok := m.known(topicPartition{topic, partition})
-	retention := m.retention(topic)
+	retention := m.cache.Of(topic)
 	if !ok || retention == 0 {
 		return 0, false
 	}
 	return preflight.Margin(h.record.Timestamp, retention, now), true
 }
 
-// troubles are the partitions whose records may be deleted before they are sent.
+// troubles are the partitions whose records may be deleted before they are sent, and the sources
+// with carry whose retention cannot be read.
 func (m *retentionMonitor) troubles(now time.Time) (out []scheduler.Trouble) {
+	carried := map[string]bool{}
 	for st := range m.partitions {
-		retention := m.retention(st.Topic)
+		retention := m.cache.Of(st.Topic)
+		carry, seen := carried[st.Topic]
+		if !seen {
+			carry = m.carried(st.Topic)
+			carried[st.Topic] = carry
+			if why := m.cache.unreadable(st.Topic, now); carry && why != "" {
+				out = append(out, scheduler.Trouble{Reason: reasonCarry, Subject: st.Topic, Detail: why + ": grant DescribeConfigs on the topic (scheduler topics acls)"})
+			}
+		}
 		if retention == 0 {
 			continue
 		}
-		var oldest *preflight.Pending
-		if h, ok := m.known(topicPartition{st.Topic, st.Partition}); ok {
-			oldest = &h.record
-		}
-		risk := preflight.Risk{Records: st.AtRisk, DelayMillis: st.AtRiskDelay}
-		if why := risk.Describe(oldest, retention, now); why != "" {
+		if why := m.risk(&st, carry, retention, now); why != "" {
 			out = append(out, scheduler.Trouble{
 				Reason: reasonRetention, Subject: fmt.Sprintf("%s/%d", st.Topic, st.Partition),
-				Detail: why + ": raise retention.ms of the topic; a deleted record is lost at the next restart",
+				Detail: why + "; a deleted record is lost at the next restart",
 			})
 		}
 	}
 	return out
 }
 
+func (m *retentionMonitor) carried(topic string) bool { return m.carries && m.sources.Of(topic).Carry }
+
+// risk says why a partition's records may be deleted and what to do, or returns "".
+func (m *retentionMonitor) risk(st *scheduler.PartitionStatus, carry bool, retention time.Duration, now time.Time) string {
+	var oldest *preflight.Pending
+	if h, ok := m.known(topicPartition{st.Topic, st.Partition}); ok {
+		oldest = &h.record
+	}
+	var why, fix string
+	switch {
+	case !carry:
+		why, fix = preflight.Risk{Records: st.AtRisk, DelayMillis: st.AtRiskDelay}.Describe(oldest, retention, now), ", or set sources[].carry: true"
+	case oldest != nil:
+		why, fix = preflight.CarryBehind(*oldest, retention, now), ", and look for the degraded reason carry"
+	}
+	if why == "" {
+		return ""
+	}
+	return why + ": raise retention.ms of the topic" + fix
+}
+
 var marginDesc = prometheus.NewDesc("delay_scheduler_retention_margin_seconds",
 	"Time until Kafka may delete the oldest pending record: its timestamp + retention.ms - now. Absent if nothing is pending or retention is unlimited.", []string{"topic", "partition"}, nil)
 
 var atRiskDesc = prometheus.NewDesc("delay_scheduler_retention_at_risk_records",
-	"Upper bound of the pending records that are due after retention.ms lets Kafka delete them.", []string{"topic", "partition"}, nil)
+	"Upper bound of the pending records that are due after retention.ms lets Kafka delete them. 0 for a source with carry.", []string{"topic", "partition"}, nil)
 
 // Describe implements prometheus.Collector.
 func (m *retentionMonitor) Describe(ch chan<- *prometheus.Desc) {
@@ -157,6 +211,9 @@ func (m *retentionMonitor) Collect(ch chan<- prometheus.Metric) {
 	now := time.Now()
 	for st := range m.partitions {
 		partition := strconv.Itoa(int(st.Partition))
+		if m.carried(st.Topic) {
+			st.AtRisk = 0
+		}
 		ch <- prometheus.MustNewConstMetric(atRiskDesc, prometheus.GaugeValue, float64(st.AtRisk), st.Topic, partition)
 		if margin, ok := m.margin(st.Topic, st.Partition, now); ok {
 			ch <- prometheus.MustNewConstMetric(marginDesc, prometheus.GaugeValue, margin.Seconds(), st.Topic, partition)

@@ -1,0 +1,99 @@
+package monitor
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+
+	"delay-scheduler/config"
+	"delay-scheduler/internal/setup"
+	"delay-scheduler/preflight"
+	"delay-scheduler/scheduler"
+)
+
+// carrying monitors a-delay, which has carry. The broker reports the returned retention.ms, or
+// refuses while that is empty.
+func carrying(t *testing.T, st scheduler.PartitionStatus) (*retentionMonitor, *atomic.Value) {
+	t.Helper()
+	c := config.Default()
+	c.Sources[0].Carry = true
+	sources, err := setup.NewSources(c)
+	require.NoError(t, err)
+	st.Topic = "a-delay"
+	m := &retentionMonitor{sources: sources, carries: true, cache: NewRetentionCache(), partitions: (&fakeScheduler{partition: st}).EachPartition, log: zap.NewNop()}
+	var reported atomic.Value
+	reported.Store("")
+	t.Cleanup(start(t, func(ctx context.Context) {
+		m.cache.follow(ctx, c, func([]string) (map[string]map[string]string, map[string]string) {
+			if ms := reported.Load().(string); ms != "" {
+				return map[string]map[string]string{st.Topic: {"retention.ms": ms}}, nil
+			}
+			return nil, map[string]string{st.Topic: "not authorized"}
+		})
+	}))
+	return m, &reported
+}
+
+func pass(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+func TestRetentionOfANewSourceWithCarryIsKnownSoonAndFollowsChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, reported := carrying(t, scheduler.PartitionStatus{})
+		require.Zero(t, m.cache.Of("a-delay"))
+		pass(100 * time.Millisecond)
+		require.Empty(t, m.troubles(time.Now()), "the first failure is expected of a new topic")
+		reported.Store("15000")
+		pass(time.Second)
+		require.Equal(t, 15*time.Second, m.cache.Of("a-delay"))
+		reported.Store("60000")
+		pass(carryRefresh)
+		require.Equal(t, time.Minute, m.cache.Of("a-delay"))
+	})
+}
+
+func TestASourceWithCarryIsDegradedWhileItsRetentionCannotBeRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, reported := carrying(t, scheduler.PartitionStatus{})
+		degraded := func(detail string) {
+			troubles := m.troubles(time.Now())
+			require.Len(t, troubles, 1)
+			require.Equal(t, "carry", troubles[0].Reason)
+			require.Contains(t, troubles[0].Detail, detail+": not authorized: grant DescribeConfigs")
+		}
+		m.cache.Of("a-delay")
+		pass(unknownGrace + time.Second)
+		degraded("nothing is carried while retention.ms cannot be read")
+
+		reported.Store("-1")
+		pass(carryRefresh)
+		require.Empty(t, m.troubles(time.Now()), "an unlimited retention is known")
+
+		reported.Store("")
+		pass(staleGrace + carryRefresh)
+		degraded("would miss a change")
+	})
+}
+
+func TestWithCarryOnlyALateCopyIsARisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, reported := carrying(t, scheduler.PartitionStatus{AtRisk: 5, AtRiskDelay: 90_000})
+		reported.Store("15000")
+		m.cache.Of("a-delay")
+		synctest.Wait()
+		written := time.Now()
+		m.oldest = map[topicPartition]oldestRecord{{"a-delay", 0}: {record: preflight.Pending{Timestamp: written, Due: written.Add(90 * time.Second)}}}
+		require.Empty(t, m.troubles(written.Add(11*time.Second)))
+		troubles := m.troubles(written.Add(12 * time.Second))
+		require.Len(t, troubles, 1)
+		require.Equal(t, "retention", troubles[0].Reason)
+		require.Contains(t, troubles[0].Detail, "carrying is behind")
+	})
+}

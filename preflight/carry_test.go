@@ -1,0 +1,99 @@
+package preflight
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// carrying is a 90-day delay on a topic that keeps one day, with a record that is about to be carried.
+func carrying() Facts {
+	f := sound()
+	s := &f.Sources[0]
+	s.Carry, s.MaxDelay = true, 90*day
+	s.Configs[keyRetention], s.Configs[keySize] = millis(day), "1114124"
+	s.Rights.Operations = append(s.Rights.Operations, opWrite)
+	s.Pending[0].Timestamp, s.Pending[0].Due = now.Add(-13*time.Hour), now.Add(80*day)
+	s.Risks = []Risk{{Partition: 1, Records: 1, DelayMillis: (90 * day).Milliseconds()}}
+	f.DeadLetters[0].Configs[keySize] = "2000000"
+	return f
+}
+
+func TestALongDelayIsNoFindingWithCarry(t *testing.T) {
+	findings := Judge(carrying())
+	for _, f := range findings {
+		require.Equal(t, Pass, f.Severity, "%+v", f)
+	}
+	found := only(t, findings, IDCarry, "orders-delay").Found
+	require.Contains(t, found, "never be down for as long as 12h")
+	require.Contains(t, found, "up to 180 times")
+}
+
+func TestWithoutCarryItIsNamedAsAFix(t *testing.T) {
+	f := carrying()
+	f.Sources[0].Carry = false
+	require.Contains(t, only(t, Judge(f), IDRetention, "orders-delay").Do, "sources[0].carry: true")
+	require.Contains(t, only(t, Judge(f), IDPending, "orders-delay/1").Do, "sources[0].carry: true")
+}
+
+func TestEachFaultOfCarryIsFound(t *testing.T) {
+	for name, c := range map[string]struct {
+		id       string
+		severity Severity
+		found    string
+		change   func(*Source)
+	}{
+		"no write":        {IDAccess, Fail, "cannot be carried", func(s *Source) { s.Rights.Operations = []string{opRead} }},
+		"no settings":     {IDCarry, Fail, "nothing is carried", func(s *Source) { s.Configs, s.ConfigsErr = nil, "not authorized" }},
+		"not reported":    {IDCarry, Fail, "nothing is carried", func(s *Source) { delete(s.Configs, keyRetention) }},
+		"short retention": {IDCarry, Warn, "as long as 7.5s", func(s *Source) { s.Configs[keyRetention], s.Pending = "15000", nil }},
+		"no retention":    {IDCarry, Warn, "kept for 0s", func(s *Source) { s.Configs[keyRetention], s.Pending = "0", nil }},
+		"size retention":  {IDRetentionBytes, Warn, "carry does not prevent", func(s *Source) { s.Configs[keyRetentionBytes] = "1000000" }},
+		"compaction":      {IDCleanup, Fail, "even pending ones", func(s *Source) { s.Configs[keyCleanup] = "compact,delete" }},
+		"no room":         {IDCarrySize, Warn, "above 1048388 bytes", func(s *Source) { s.Configs[keySize] = "1048588" }},
+		"behind":          {IDPending, Fail, "may be deleted in 5h", func(s *Source) { s.Pending[0].Timestamp = now.Add(-19 * time.Hour) }},
+		"too late":        {IDPending, Fail, "at any moment", func(s *Source) { s.Pending[0].Timestamp = now.Add(-2 * day) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := carrying()
+			c.change(&f.Sources[0])
+			findings := Judge(f)
+			require.Equal(t, c.id, findings[0].ID)
+			require.Equal(t, c.severity, findings[0].Severity)
+			require.Contains(t, findings[0].Found, c.found)
+			require.NotEmpty(t, findings[0].Do)
+			require.Contains(t, []Severity{Pass, Unknown}, findings[1].Severity)
+		})
+	}
+}
+
+func TestWithCarryThePlannedRetentionDoesNotDependOnTheDelay(t *testing.T) {
+	r := request()
+	r.MaxDelay, r.Carried = 90*day, []string{"orders-delay"}
+	p, err := PlanTopics(r)
+	require.NoError(t, err)
+	require.Equal(t, millis(14*day), p.Topics[1].Configs[keyRetention])
+	require.Equal(t, millis(97*day), p.Topics[2].Configs[keyRetention], "the retry topic has no carry")
+
+	r.MaxDelay, r.Carried = 0, r.Sources()
+	r.Existing = made(p)
+	r.Existing["orders-delay"].Configs[keyRetention] = millis(day)
+	r.Existing["orders-retry"].Configs[keyRetention] = "15000"
+	p, err = PlanTopics(r)
+	require.NoError(t, err)
+	require.Empty(t, p.Topics[1].Drift)
+	require.Equal(t, map[string]string{keyRetention: millis(14 * day)}, p.Topics[2].Fixes())
+	require.Equal(t, millis(28*day), p.Topics[3].Configs[keyRetention])
+}
+
+func TestAnOldMemberIsReportedWithTheGuaranteeThatItBreaks(t *testing.T) {
+	for feature, want := range map[string]string{FeatureExactlyOnce: "exactly-once does not hold for its partitions", FeatureCarry: "no member carries"} {
+		f := sound()
+		f.Settings.Rules, f.Group.Members = map[string]string{"delivery": "1"}, []Member{member("old", "x", nil)}
+		f.Settings.Use(feature)
+		got := only(t, Judge(f), IDOldMembers, "g")
+		require.Equal(t, Fail, got.Severity)
+		require.Contains(t, got.Found, want)
+	}
+}
