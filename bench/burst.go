@@ -18,6 +18,7 @@ type burstRun struct {
 	burst, library, own passage
 	first, p99          int64 // ms from the instant to appends
 	early, missing      int
+	duplicates          int64 // only of a burst that is timed until it is visible
 }
 
 // errNotPending says that records were still on their way at the instant, so that what
@@ -26,8 +27,11 @@ var errNotPending = errors.New("not all records were pending before the due time
 
 // burstKind is how a burst differs from the plain one.
 type burstKind struct {
-	ca    string // the file of an authority's certificate: connect over TLS
-	named bool
+	ca          string // the file of an authority's certificate: connect over TLS
+	named       bool
+	bin         string // instead of -bin
+	exactlyOnce bool
+	visible     bool // timed until a read_committed consumer can fetch the last record
 }
 
 // burst sends all records at one instant, and copies the same log in turns.
@@ -80,10 +84,17 @@ func (b *bench) burstOnce(ctx context.Context, name string, lead time.Duration) 
 	return r, nil
 }
 
-// burstPairs sends plain bursts and bursts of another kind in turns.
-func (b *bench) burstPairs(ctx context.Context, name string, kind burstKind) (plain, other []burstRun, err error) {
+// hurried returns a bench that gives a burst half the time to get ready. One that needs more gets it.
+func (b *bench) hurried() *bench {
+	c := *b
+	c.o.lead /= 2
+	return &c
+}
+
+// burstPairs sends bursts of two kinds in turns.
+func (b *bench) burstPairs(ctx context.Context, name string, baseline, kind burstKind) (plain, other []burstRun, err error) {
 	for n := range b.o.few() {
-		first, err := b.burstAlone(ctx, n, "plain", burstKind{})
+		first, err := b.burstAlone(ctx, n, "plain", baseline)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -123,7 +134,7 @@ func (b *bench) passOnce(ctx context.Context, name string, kind burstKind, lead 
 // forwardBurst runs the product, which has ended when it returns: the copies have the
 // machine for themselves.
 func (b *bench) forwardBurst(ctx context.Context, r *burstRun, name string, kind burstKind, source, target string, lead time.Duration) (err error) {
-	p, err := b.startOver(ctx, source, kind.ca)
+	p, err := b.startFor(ctx, source, kind)
 	if err != nil {
 		return err
 	}
@@ -143,12 +154,15 @@ func (b *bench) forwardBurst(ctx context.Context, r *burstRun, name string, kind
 	if !wait.Sleep(ctx, time.Until(instant)-lookEvery) {
 		return context.Cause(ctx)
 	}
-	if r.burst.cpu, err = b.fire(ctx, p, name); err != nil {
-		return err
+	watched := func() ([]stableAt, error) { return nil, nil }
+	if kind.visible {
+		watched = b.cluster.watchStable(ctx, target)
 	}
-	stopped := p
-	p = nil
-	if err := stopped.stop(); err != nil {
+	if r.burst.cpu, err = b.fire(ctx, p, name); err == nil {
+		err, p = p.stop(), nil
+	}
+	readings, watchErr := watched()
+	if err := errors.Join(err, watchErr); err != nil {
 		return err
 	}
 	a, err := b.cluster.appendsIn(ctx, target, instant.UnixMilli())
@@ -157,7 +171,16 @@ func (b *bench) forwardBurst(ctx context.Context, r *burstRun, name string, kind
 	}
 	r.burst.took = time.UnixMilli(a.last).Sub(instant)
 	r.first, r.p99, r.early, r.missing = a.first-instant.UnixMilli(), a.late.Percentile(99), a.early, max(b.o.records-a.records, a.records-b.o.records)
-	return nil
+	if !kind.visible {
+		return nil
+	}
+	found, err := b.cluster.contentOf(ctx, target, b.o.records)
+	if err != nil {
+		return err
+	}
+	visible, err := found.visibleAt(readings)
+	r.burst.took, r.duplicates = visible.Sub(instant), found.duplicates
+	return err
 }
 
 // allPending waits until the process holds n records, at the latest at the instant.
@@ -223,6 +246,17 @@ func (b *bench) reportBurst(runs []burstRun) {
 		Note: "CPU time of the process per record. A copy reads and writes; the burst only writes, because its records are already in memory.",
 	})
 	b.reportBurstCounts("burst", runs)
+}
+
+// reportBurstShare reports the throughput of bursts over that of their baselines.
+func (b *bench) reportBurstShare(g goal, name string, runs, baselines []burstRun, note string) {
+	rate := func(r burstRun) float64 { return r.burst.rate(b.o.records) }
+	with, without := per(runs, rate), per(baselines, rate)
+	share := ratio(with, without)
+	b.report.judge(g, figure{
+		Name: name, Value: share, Runs: with, Beside: without, Note: note,
+		Text: fmt.Sprintf("%.2f (%.0f/s against %.0f/s)", share, median(with), median(without)),
+	})
 }
 
 func (b *bench) reportBurstCounts(name string, runs []burstRun) {

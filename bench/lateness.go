@@ -39,15 +39,27 @@ type side struct {
 
 // steady compares the lateness of forwarded records with that of plain appends at the same rate.
 func (b *bench) steady(ctx context.Context) error {
-	c := *b
-	c.o.mostDelay = min(b.o.mostDelay, b.o.leastDelay+steadyDelays)
-	c.o.length = c.o.mostDelay + b.o.window
+	c := b.windowed(b.o.window)
 	if b.o.rate != lowRate {
 		if err := c.steadyPairs(ctx, lowRate, b.o.few()); err != nil {
 			return err
 		}
 	}
 	return c.steadyPairs(ctx, b.o.rate, b.o.cheap())
+}
+
+// windowed returns a bench whose steady traffic has short delays and falls due at its full rate for a window.
+func (b *bench) windowed(window time.Duration) *bench {
+	c := *b
+	c.o.mostDelay = min(b.o.mostDelay, b.o.leastDelay+steadyDelays)
+	c.o.window, c.o.length = window, c.o.mostDelay+window
+	return &c
+}
+
+// dueWithin selects the epoch milliseconds of a period.
+func dueWithin(from time.Time, length time.Duration) func(int64) bool {
+	first, end := from.UnixMilli(), from.Add(length).UnixMilli()
+	return func(due int64) bool { return due >= first && due < end }
 }
 
 func (b *bench) steadyPairs(ctx context.Context, rate, pairs int) error {
@@ -112,7 +124,7 @@ func (b *bench) appendSteadily(ctx context.Context, rate int) (s side, err error
 
 // observe runs write, and measures the records of a topic that are due in the window that begins at from.
 func (b *bench) observe(ctx context.Context, s *side, topic string, rate int, from time.Time, write func() (sent int, err error)) (err error) {
-	counts := func(due int64) bool { return due >= from.UnixMilli() && due < from.Add(b.o.window).UnixMilli() }
+	counts := dueWithin(from, b.o.window)
 	consumed := func() ([]float64, error) { return nil, nil }
 	if rate == lowRate { // At a high rate a consumer's fetches would delay the appends.
 		if consumed, err = b.cluster.consumeLateness(ctx, topic, counts); err != nil {
@@ -215,13 +227,10 @@ func (b *bench) reportSteady(rate int, forwarded, plain []side) {
 	name := "steady " + short(rate) + "/s"
 	above := func(row, note string, of func(side) float64) {
 		ours, theirs := per(forwarded, of), per(plain, of)
-		var extra []float64
-		for i := range ours {
-			extra = append(extra, ours[i]-theirs[i])
-		}
+		extra := medianDifference(ours, theirs)
 		b.report.judge(goalSteadyP50, figure{
-			Name: name + row, Value: median(extra), Unit: "ms", Runs: ours, Beside: theirs, Note: note,
-			Text: fmt.Sprintf("%.2f ms (%.2f ms against %.2f ms)", median(extra), median(ours), median(theirs)),
+			Name: name + row, Value: extra, Unit: "ms", Runs: ours, Beside: theirs, Note: note,
+			Text: fmt.Sprintf("%.2f ms (%.2f ms against %.2f ms)", extra, median(ours), median(theirs)),
 		})
 	}
 	above(": p50 lateness above plain appends", fmt.Sprintf("Records have random delays of %v to %v, and count for %v at the full rate. "+

@@ -57,6 +57,10 @@ var measurements = []struct {
 	{"pause", (*bench).paused},
 	{"console", (*bench).console},
 	{"partitions", (*bench).manyPartitions},
+	{"exactly-once-burst", (*bench).exactBurst},
+	{"exactly-once-steady", (*bench).exactSteady},
+	{"carry", (*bench).carrying},
+	{"baseline", (*bench).againstBaseline},
 	{"nats-burst", (*bench).natsBurst},
 	{"nats-steady", (*bench).natsSteady},
 }

@@ -64,6 +64,14 @@ func TestEveryMistakeInTheFlagsIsNamed(t *testing.T) {
 	require.Contains(t, stderr.String(), `unexpected argument "more"`)
 }
 
+func TestBaselineNeedsABinary(t *testing.T) {
+	_, err := parse([]string{"-only", "baseline"}, io.Discard)
+	require.ErrorContains(t, err, "set -baseline")
+
+	_, err = parse([]string{"-baseline", filepath.Join(t.TempDir(), "missing")}, io.Discard)
+	require.ErrorContains(t, err, "-baseline has to be a scheduler binary")
+}
+
 func TestHelpIsNoFailure(t *testing.T) {
 	var stderr bytes.Buffer
 

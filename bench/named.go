@@ -19,18 +19,12 @@ const (
 
 // namedBurst sends bursts of unnamed and of named records in turns.
 func (b *bench) namedBurst(ctx context.Context) error {
-	plain, named, err := b.burstPairs(ctx, "named", burstKind{named: true})
+	plain, named, err := b.burstPairs(ctx, "named", burstKind{}, burstKind{named: true})
 	if err != nil {
 		return err
 	}
-	rate := func(r burstRun) float64 { return r.burst.rate(b.o.records) }
-	with, without := per(named, rate), per(plain, rate)
-	share := ratio(with, without)
-	b.report.judge(goalNamedBurst, figure{
-		Name: "named burst: throughput / unnamed", Value: share,
-		Text: fmt.Sprintf("%.2f (%.0f/s against %.0f/s)", share, median(with), median(without)), Runs: with, Beside: without,
-		Note: "All records have one due time. Both bursts are timed from then to the last append.",
-	})
+	b.reportBurstShare(goalNamedBurst, "named burst: throughput / unnamed", named, plain,
+		"All records have one due time. Both bursts are timed from then to the last append.")
 	b.reportBurstCounts("named burst", slices.Concat(plain, named))
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -19,7 +20,7 @@ const leastLoadRate = 100_000
 // options are one run's.
 type options struct {
 	brokers               []string
-	bin                   string
+	bin, baseline         string
 	records, far, large   int
 	runs                  int
 	rate, fastRate        int
@@ -60,15 +61,16 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	f.SetOutput(stderr)
 	f.StringVar(&brokers, "brokers", os.Getenv(testkafka.EnvBrokers), "bootstrap brokers, comma separated (default: start an Apache Kafka broker)")
 	f.StringVar(&o.bin, "bin", "", "scheduler binary (default: build it)")
-	f.IntVar(&o.records, "n", 1_000_000, "record count for burst, producer, memory, restart, replay, scan, named-burst, nats-burst, cancel and find, and of the dead letters of console")
+	f.StringVar(&o.baseline, "baseline", "", "earlier scheduler binary for baseline (default: skip that measurement)")
+	f.IntVar(&o.records, "n", 1_000_000, "record count for burst, producer, memory, restart, replay, scan, named-burst, exactly-once-burst, carry, baseline, nats-burst, cancel and find, and of the dead letters of console")
 	f.IntVar(&o.far, "far", 10_000_000, "record count for scattered and console, and the larger one for find")
 	f.IntVar(&o.large, "large", 5_000_000, "record count for budget, named-memory and pause")
 	f.IntVar(&o.runs, "runs", 0, "runs per measurement (default: 5 for short ones, 1 for long ones)")
-	f.IntVar(&o.rate, "rate", 10_000, "records per second for steady, named-steady, nats-steady, pause and console")
+	f.IntVar(&o.rate, "rate", 10_000, "records per second for steady, named-steady, exactly-once-steady, carry, baseline, nats-steady, pause and console")
 	f.IntVar(&o.fastRate, "fast-rate", 50_000, "records per second for fast")
 	f.IntVar(&o.retryRate, "retry-rate", 10_000, "failures per second for retry")
 	f.IntVar(&o.limitRate, "limit-rate", 2000, "rate limit for limit, in records per second")
-	f.DurationVar(&o.window, "window", 10*time.Second, "time over which limit measures a rate; named-steady, nats-steady, cancel, pause and console last a multiple of it")
+	f.DurationVar(&o.window, "window", 10*time.Second, "time over which limit measures a rate; named-steady, exactly-once-steady, baseline, nats-steady, cancel, pause and console last a multiple of it")
 	f.DurationVar(&o.length, "for", time.Minute, "how long steady, fast and retry send")
 	f.DurationVar(&o.leastDelay, "least-delay", time.Second, "minimum random delay")
 	f.DurationVar(&o.mostDelay, "most-delay", time.Minute, "maximum random delay")
@@ -138,6 +140,13 @@ func (o *options) validate(rest []string) error {
 		if !slices.Contains(measurementNames(), name) {
 			errs = append(errs, fmt.Errorf("-only: unknown measurement %q: choose from %s", name, strings.Join(measurementNames(), ", ")))
 		}
+	}
+	if o.baseline != "" {
+		if _, err := exec.LookPath(o.baseline); err != nil {
+			errs = append(errs, fmt.Errorf("-baseline has to be a scheduler binary: %w", err))
+		}
+	} else if slices.Contains(o.only, "baseline") {
+		errs = append(errs, errors.New("-only baseline needs an earlier scheduler binary: set -baseline"))
 	}
 	if min(o.records, o.rate, o.fastRate, o.retryRate, o.large) < 1 || o.length < time.Second {
 		errs = append(errs, errors.New("-n, -large, -rate, -fast-rate and -retry-rate have to be at least 1, -for at least 1s"))

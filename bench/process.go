@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -54,11 +55,13 @@ type process struct {
 	child    *testproc.Process
 
 	defaultGroup bool // no group.instance_id
+	exactlyOnce  bool
+	carry        bool
 }
 
 // start runs the product on a source topic and waits until it has all partitions.
 func (b *bench) start(ctx context.Context, source string) (*process, error) {
-	return b.startOver(ctx, source, "")
+	return b.startFor(ctx, source, burstKind{})
 }
 
 // startWithin is start with another memory.budget.
@@ -66,10 +69,10 @@ func (b *bench) startWithin(ctx context.Context, source, budget string) (*proces
 	return b.begin(ctx, &process{brokers: b.cluster.brokers, source: source, budget: budget})
 }
 
-// startOver is start with every connection over TLS, if there is an authority's file.
-func (b *bench) startOver(ctx context.Context, source, ca string) (*process, error) {
-	p := &process{brokers: b.cluster.brokers, ca: ca, source: source, budget: budget}
-	if ca != "" {
+// startFor is start with the binary and the settings of a kind of burst.
+func (b *bench) startFor(ctx context.Context, source string, kind burstKind) (*process, error) {
+	p := &process{bin: kind.bin, brokers: b.cluster.brokers, ca: kind.ca, exactlyOnce: kind.exactlyOnce, source: source, budget: budget}
+	if kind.ca != "" {
 		p.brokers = b.cluster.server.ListenerAddrs(secure)
 	}
 	return b.begin(ctx, p)
@@ -89,7 +92,7 @@ func (b *bench) begin(ctx context.Context, p *process) (*process, error) {
 
 // place gives a process its binary, its directory and its group.
 func (b *bench) place(p *process) *process {
-	p.bin, p.dir, p.name = b.o.bin, b.dir, p.source
+	p.bin, p.dir, p.name = cmp.Or(p.bin, b.o.bin), b.dir, p.source
 	return p
 }
 
@@ -121,9 +124,12 @@ func (p *process) file(kind string) string {
 // writeConfig leaves the defaults where they matter; what is set is the budget, and
 // what lets several run on one machine.
 func writeConfig(p *process) error {
-	policy := ""
+	settings := "" // of the source. Defaults are left out, which an earlier build may not know.
 	if p.retry != "" {
-		policy = "\n    retry: " + p.retry
+		settings = "\n    retry: " + p.retry
+	}
+	if p.carry {
+		settings += "\n    carry: true"
 	}
 	instance := fmt.Sprintf("%s-%d", p.name, p.member)
 	if p.defaultGroup {
@@ -142,7 +148,10 @@ memory:
 http:
   listen: %q
   pprof: true
-`, strings.Join(p.brokers, `", "`), p.ca != "", p.ca, p.name, instance, p.source, policy, p.budget, p.listen)
+`, strings.Join(p.brokers, `", "`), p.ca != "", p.ca, p.name, instance, p.source, settings, p.budget, p.listen)
+	if p.exactlyOnce {
+		text += "delivery: exactly-once\n"
+	}
 	if p.limits != "" {
 		text += "targets:\n  limits: " + p.limits + "\n"
 	}

@@ -22,6 +22,15 @@ func ratio(values, beside []float64) float64 {
 	return median(quotients)
 }
 
+// medianDifference is the median of the differences of what was measured in turns.
+func medianDifference(values, beside []float64) float64 {
+	differences := make([]float64, 0, len(values))
+	for i, v := range values {
+		differences = append(differences, v-beside[i])
+	}
+	return median(differences)
+}
+
 // percentile is the least value that p percent of all are not above, 0 of none.
 func percentile[T number](values []T, p int) T {
 	if len(values) == 0 {

@@ -28,7 +28,7 @@ func (b *bench) encrypted(ctx context.Context) error {
 	if _, err := b.passOnce(ctx, "tls-warm", burstKind{ca: ca}, b.o.lead); err != nil && !errors.Is(err, errNotPending) {
 		return err
 	}
-	plain, over, err := b.burstPairs(ctx, "tls", burstKind{ca: ca})
+	plain, over, err := b.burstPairs(ctx, "tls", burstKind{}, burstKind{ca: ca})
 	if err == nil {
 		b.reportEncrypted(plain, over)
 	}
