@@ -79,6 +79,9 @@ func (s *segment) dropPartitioners() {
 func (s *segment) hasManyLanes() bool { return len(s.lanes) > maxLanes }
 
 func (s *Set) needsDS2() bool {
-	return s.Floor > s.Offset || len(s.receipts) > 0 ||
-		slices.ContainsFunc(s.segments, func(seg segment) bool { return seg.hasManyLanes() || seg.namesPartitioners() })
+	return s.Floor > s.Offset || len(s.receipts) > 0 || anyNeedsDS2(s.segments)
+}
+
+func anyNeedsDS2(segments []segment) bool {
+	return slices.ContainsFunc(segments, func(seg segment) bool { return seg.hasManyLanes() || seg.namesPartitioners() })
 }

@@ -10,7 +10,8 @@ type lane struct {
 	keys keySet
 	// done is not before any key of the lane completed above the watermark. It is the
 	// greatest such key, unless the lane was made later than that completion.
-	done Key
+	done  Key
+	saved Key // done, while EncodeWhole raises it
 	// pinned lanes are kept although nothing is open in them: while a set is being
 	// restored, their horizons are found again exactly.
 	pinned bool
@@ -76,16 +77,22 @@ func (s *openSet) make(id uint64, done Key) *lane {
 
 // complete removes a key and raises the lane's horizon. It says whether the key was open.
 func (s *openSet) complete(k Key, id uint64) bool {
-	l := s.lane(id)
-	if l == nil || !l.keys.remove(k) {
-		if l = s.search(k); l == nil {
-			return false
-		}
+	l := s.take(k, id)
+	if l == nil {
+		return false
 	}
 	s.n--
 	s.raised(l, k)
 	s.emptied(l)
 	return true
+}
+
+// take removes a key from its lane and returns that, or nil. It counts nothing.
+func (s *openSet) take(k Key, id uint64) *lane {
+	if l := s.lane(id); l != nil && l.keys.remove(k) {
+		return l
+	}
+	return s.search(k)
 }
 
 // emptied counts a lane from which a key was taken.

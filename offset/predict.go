@@ -69,7 +69,7 @@ func (t *Tracker) Exceptions() int {
 // forgets the completions after it.
 func (t *Tracker) current(horizon Key) segment {
 	seg := segment{from: t.low, to: t.next, horizon: earlier(t.done, horizon)}
-	if t.Above() == 0 {
+	if t.Above() == 0 && len(t.assumed) == 0 {
 		seg.to = seg.from
 		return seg
 	}
@@ -115,6 +115,7 @@ func (t *Tracker) current(horizon Key) segment {
 // the tracker's start and its watermark, as the partition may be read again from below that.
 func (t *Tracker) Snapshot() *Set {
 	s := t.set(t.done)
+	s.completedEnd = t.completedEnd
 	start := t.start
 	if h := t.Hold(); h != nil && h.Due == Everything {
 		start = min(start, h.Below) // The hold's own offsets are read again, and what follows with them.

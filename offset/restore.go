@@ -1,6 +1,9 @@
 package offset
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // Restore gives the tracker what is known of the records that it is about to read: the
 // set that was committed with the offset where it starts, and any others, such as the
@@ -24,6 +27,7 @@ func (t *Tracker) Restore(primary *Set, also ...*Set) {
 		}
 		t.rereads.restoredMoved = t.rereads.restoredMoved || uint32(s.Fingerprint) == uint32(t.rules)^laterMark
 		t.restoreSkips(s)
+		t.completedEnd = max(t.completedEnd, cmp.Or(s.completedEnd, s.Reached()))
 		for _, seg := range s.segments {
 			seg.stale = seg.stale || !s.SameDues(t.rules)
 			seg.lenient = seg.lenient || !s.SameDues(t.rules) || s.Fingerprint>>32 != t.rules>>32
@@ -66,6 +70,7 @@ func (t *Tracker) MarkExtended() {
 
 func (t *Tracker) wasDone(k Key, lane uint64, at Placement, fromRules bool) bool {
 	refused := k.Due == Refused || len(t.refusals) > 0 && t.refusals[len(t.refusals)-1] == k.Offset
+	unsure := false
 	for i := range t.old {
 		seg := &t.old[i]
 		if seg.from > k.Offset {
@@ -76,10 +81,13 @@ func (t *Tracker) wasDone(k Key, lane uint64, at Placement, fromRules bool) bool
 		if f := t.rereads.former; t.rereads.end == k.Offset+1 && !seg.marked() {
 			k.Due, lane, fromRules, refused = f.Due, f.Lane, f.FromRules, refused && k.Due != Refused || f.Due == Refused
 		}
-		if seg.isDone(k, lane, at, fromRules && seg.rulesDiffer(refused)) {
+		changed := fromRules && seg.rulesDiffer(refused)
+		if seg.isDone(k, lane, at, changed) {
 			return true
 		}
+		unsure = unsure || changed && seg.mayBeDone(k.Offset, refused)
 	}
+	t.unsure = t.unsure || unsure
 	return false
 }
 

@@ -49,6 +49,8 @@ type Set struct {
 	segments  []segment
 	skips     []span
 	skipsDone Key // the latest completion in them
+	// completedEnd is that of the tracker, in a Snapshot.
+	completedEnd int64
 }
 
 // Reached is an offset up to which the owner who wrote the set had read: all that the set
@@ -139,15 +141,19 @@ func (s *segment) greatest() Key {
 // was truncated there, since what is appended after that has nothing to do with it.
 func (s *Set) Below(end int64) *Set {
 	cut := *s
-	cut.segments, cut.skips = nil, clip(s.skips, 0, end)
-	cut.Hold, cut.Floor = s.Hold.below(end), min(s.Floor, end)
+	cut.segments, cut.skips = segmentsBelow(s.segments, end), clip(s.skips, 0, end)
+	cut.Hold, cut.Floor, cut.completedEnd = s.Hold.below(end), min(s.Floor, end), min(s.completedEnd, end)
 	cut.receipts = slices.DeleteFunc(slices.Clone(s.receipts), func(r Receipt) bool { return r.Control >= end })
-	for _, seg := range s.segments {
+	return &cut
+}
+
+func segmentsBelow(segments []segment, end int64) (below []segment) {
+	for _, seg := range segments {
 		if seg.to = min(seg.to, end); seg.from < seg.to {
 			// A list that reaches beyond its segment makes the next commit unreadable.
 			seg.pending, seg.done = clip(seg.pending, 0, end), clip(seg.done, 0, end)
-			cut.segments = append(cut.segments, seg)
+			below = append(below, seg)
 		}
 	}
-	return &cut
+	return below
 }

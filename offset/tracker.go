@@ -41,6 +41,10 @@ type Tracker struct {
 	// refusals are the ascending offsets given to MarkHeldRefusal. Some may not be pending.
 	refusals []int64
 	left     departures
+	// completedEnd is above every completion, including those of restored sets.
+	completedEnd int64
+	assumed      []assumption // empty except in EncodeWhole
+	unsure       bool
 
 	cancels  cancels
 	rereads  rereads
@@ -186,6 +190,7 @@ func (t *Tracker) Complete(offset, due int64, lane uint64) {
 		// read with. Whatever it is, pending is the safe side.
 		return
 	}
+	t.completedEnd = max(t.completedEnd, offset+1)
 	t.raiseLow(offset)
 }
 
