@@ -123,7 +123,7 @@ func (b *barrier) advance(store *pending.Store, r *reader, now int64) {
 	case s.next >= b.target.offset && (s.stream != nil || !uncovered):
 		s.cleared = b.target.at
 	default:
-		if r.stalled && s.stream == nil {
+		if r.halted() && s.stream == nil {
 			s.open(r, b.turn.position, uncovered)
 		}
 		return

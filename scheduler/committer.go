@@ -3,10 +3,12 @@ package scheduler
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"time"
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/delay"
 	"delay-scheduler/offset"
 )
 
@@ -43,9 +45,11 @@ type committer struct {
 
 	interval, silence time.Duration
 	upgraded          func() (all, known bool)
+	transactional     bool
 
 	session  Session
 	fenced   bool          // the session has ended
+	inDoubt  bool          // what the store says is no longer known to be true
 	renewed  time.Duration // when the lease began
 	lease    time.Duration
 	onLease  func(until time.Duration)
@@ -72,6 +76,8 @@ type committer struct {
 type sentCommit struct {
 	offset   int64
 	metadata string
+	epoch    offset.Epoch
+	records  int // in its transaction
 	at       time.Duration
 	session  Session // nil: there is no commit
 }
@@ -89,7 +95,8 @@ func newCommitter(sc *scope, o Options, onLease func(time.Duration)) *committer 
 	_, _, jumps := sc.clock.read()
 	return &committer{
 		scope: sc, interval: o.CommitInterval, silence: o.silence(), onLease: onLease, upgraded: o.Upgraded,
-		jumps: jumps, results: make(chan commitResult, 1), limit: o.MetadataLimit, maxInFlight: inFlightCeiling,
+		transactional: o.TransactionInterval > 0,
+		jumps:         jumps, results: make(chan commitResult, 1), limit: o.MetadataLimit, maxInFlight: inFlightCeiling,
 	}
 }
 
@@ -134,14 +141,29 @@ func (c *committer) idle() bool { return !c.dirty && !c.inFlight }
 // saved reports whether all progress was committed under the current session.
 func (c *committer) saved() bool { return c.idle() && c.accepted.session == c.session }
 
-// owns reports whether nobody else has committed since the partition was claimed.
+// transacting reports whether records wait for the outcome of their transaction.
+func (c *committer) transacting() bool { return c.inFlight && c.sent.records > 0 }
+
+// previous returns the last commit that is known to be stored.
+func (c *committer) previous() sentCommit {
+	if c.accepted.session != nil {
+		return c.accepted
+	}
+	return sentCommit{offset: max(c.claim.Committed, 0), metadata: c.claim.Metadata, epoch: c.claim.Epoch}
+}
+
+// owns reports whether nobody else has committed since the partition was claimed, and the store has
+// all that the group's commit says.
 func (c *committer) owns(claim Claim) bool {
+	if c.inDoubt || c.transacting() {
+		return false
+	}
 	unchanged := c.accepted.session == nil && claim.Committed == c.claim.Committed && claim.Metadata == c.claim.Metadata
 	return unchanged || c.accepted.is(claim) || c.sent.is(claim)
 }
 
-// due reports whether to commit now. Otherwise it sets wakeAt.
-func (c *committer) due(mode commitMode, boot time.Duration) bool {
+// due reports whether to commit now, which a batch asks for at batchAt. Otherwise it sets wakeAt.
+func (c *committer) due(mode commitMode, batchAt, boot time.Duration) bool {
 	c.wakeAt = never
 	if mode == commitNever || c.inFlight || c.fenced || mode == commitFinal && c.saved() {
 		return false
@@ -155,7 +177,7 @@ func (c *committer) due(mode commitMode, boot time.Duration) bool {
 	case c.dirty, c.clock.unconfirmed(): // The brokers' time is read from commits.
 		at = c.sent.at + c.interval
 	}
-	if c.failures > 0 {
+	if at = min(at, batchAt); c.failures > 0 {
 		at = max(at, c.retryAt)
 	}
 	if boot < at {
@@ -183,10 +205,10 @@ func (c *committer) format(limited bool) offset.Format {
 	return offset.DS2
 }
 
-// commit sends a commit. Its result arrives on results and must be passed to finish.
-func (c *committer) commit(enc offset.Encoded, epoch offset.Epoch, boot time.Duration) {
+// commit sends a commit, under exactly-once with records. Its result arrives on results and must be passed to finish.
+func (c *committer) commit(enc offset.Encoded, epoch offset.Epoch, records []delay.Outgoing, boot time.Duration) {
 	c.metrics.dropped.Add(float64(max(enc.Dropped-c.dropped, 0)))
-	c.dropped, c.crowded, c.urgent = enc.Dropped, enc.Crowded, false
+	c.dropped, c.crowded = enc.Dropped, enc.Crowded
 	// The completed set lists records in flight one by one. A burst with slow acknowledgements
 	// would outgrow the metadata, and what does not fit is sent again after a crash.
 	switch size := len(enc.Metadata); {
@@ -195,17 +217,34 @@ func (c *committer) commit(enc offset.Encoded, epoch offset.Epoch, boot time.Dur
 	case size < c.limit/2:
 		c.maxInFlight = min(c.maxInFlight*2, inFlightCeiling)
 	}
-	sent := sentCommit{offset: enc.Offset, metadata: enc.Metadata, at: boot, session: c.session}
-	c.sent, c.dirty, c.inFlight = sent, false, true
-	c.session.Commit([]Commit{{
-		Topic: c.claim.Topic, Partition: c.claim.Partition, Offset: sent.offset, Metadata: sent.metadata,
-		Epoch: epoch, TopicID: c.claim.TopicID,
-		// One commit is in flight at a time and the channel holds one, so this never blocks.
-		Done: func(err error) { c.results <- commitResult{sent, err} },
-	}})
+	c.send(sentCommit{offset: enc.Offset, metadata: enc.Metadata, epoch: epoch}, records, boot)
 }
 
-// finish applies a result. It returns ErrFenced or ErrGone if the session can commit no more.
+// repeat sends the previous commit again.
+func (c *committer) repeat(boot time.Duration) { c.send(c.previous(), nil, boot) }
+
+var errNoTransactions = fmt.Errorf("%w: exactly-once needs a Session that implements scheduler.Transactor", ErrUnavailable)
+
+func (c *committer) send(sent sentCommit, records []delay.Outgoing, boot time.Duration) {
+	sent.records, sent.at, sent.session = len(records), boot, c.session
+	c.sent, c.dirty, c.urgent, c.inFlight = sent, false, false, true
+	commit := Commit{
+		Topic: c.claim.Topic, Partition: c.claim.Partition, Offset: sent.offset, Metadata: sent.metadata,
+		Epoch: sent.epoch, TopicID: c.claim.TopicID,
+		// One commit is in flight at a time and the channel holds one, so this never blocks.
+		Done: func(err error) { c.results <- commitResult{sent, err} },
+	}
+	switch session, ok := c.session.(Transactor); {
+	case !c.transactional:
+		c.session.Commit([]Commit{commit})
+	case ok:
+		session.Transact(commit, records)
+	default:
+		commit.Done(errNoTransactions)
+	}
+}
+
+// finish applies a result. It returns ErrFenced, ErrGone or ErrInDoubt if the session can commit no more.
 func (c *committer) finish(r commitResult) error {
 	c.inFlight, c.lastErr = false, r.err
 	current := r.commit.session == c.session
@@ -216,9 +255,15 @@ func (c *committer) finish(r commitResult) error {
 		}
 		return nil
 	}
-	c.dirty = true
+	if c.dirty = true; errors.Is(r.err, ErrAborted) { // The forwarder reports the target.
+		c.lastErr = nil
+		return nil
+	}
 	c.metrics.commitErrors.Inc()
 	switch {
+	case errors.Is(r.err, ErrInDoubt) && r.commit.records > 0:
+		c.fenced, c.inDoubt = true, true
+		return r.err
 	case !current: // The next commit repeats its progress.
 	case errors.Is(r.err, ErrFenced), errors.Is(r.err, ErrGone):
 		c.fenced = true

@@ -19,14 +19,14 @@ func startCommitter() (*committer, *fakeGroup) {
 }
 
 func commitAt(c *committer, boot time.Duration, size int) error {
-	c.commit(offset.Encoded{Offset: 1, Metadata: strings.Repeat("x", size)}, offset.Epoch{}, boot)
+	c.commit(offset.Encoded{Offset: 1, Metadata: strings.Repeat("x", size)}, offset.Epoch{}, nil, boot)
 	return c.finish(<-c.results)
 }
 
 func TestCommitterSchedulesByModeAndProgress(t *testing.T) {
 	c, g := startCommitter()
 	next := func(mode commitMode) time.Duration {
-		if c.due(mode, 0) {
+		if c.due(mode, never, 0) {
 			return 0
 		}
 		return c.wakeAt
@@ -47,11 +47,11 @@ func TestCommitterSchedulesByModeAndProgress(t *testing.T) {
 
 func TestCommitterRenewsTheLeaseOnlyWithACommitSentAfterAClockJump(t *testing.T) {
 	c, _ := startCommitter()
-	c.commit(offset.Encoded{}, offset.Epoch{}, time.Second)
+	c.commit(offset.Encoded{}, offset.Epoch{}, nil, time.Second)
 	c.observeJumps(1, 2*time.Second)
 	require.NoError(t, c.finish(<-c.results))
 	require.False(t, c.leased(2*time.Second))
-	require.True(t, c.due(commitPeriodic, 2*time.Second))
+	require.True(t, c.due(commitPeriodic, never, 2*time.Second))
 
 	require.NoError(t, commitAt(c, 2*time.Second, 1))
 	require.True(t, c.leased(22*time.Second))
@@ -61,10 +61,10 @@ func TestCommitterRenewsTheLeaseOnlyWithACommitSentAfterAClockJump(t *testing.T)
 func TestCommitterIsNotFencedByAnEarlierGeneration(t *testing.T) {
 	c, g := startCommitter()
 	next := g.next()
-	c.commit(offset.Encoded{}, offset.Epoch{}, 0)
+	c.commit(offset.Encoded{}, offset.Epoch{}, nil, 0)
 	c.begin(next, 0)
 	require.NoError(t, c.finish(<-c.results))
-	require.True(t, c.due(commitFinal, 0))
+	require.True(t, c.due(commitFinal, never, 0))
 }
 
 func TestCommitterRecognizesOnlyItsLastCommit(t *testing.T) {

@@ -39,11 +39,14 @@ const (
 	TroubleBarrier       = "read_barrier"
 	TroubleLanes         = "lagging_lanes"
 	TroubleBackoff       = "backoff_skipped"
+	TroubleCommitFull    = "commit_full"
+	TroubleRulesChanged  = "rules_changed"
+	TroubleCarry         = "carry"
 )
 
 // TroubleReasons lists all reasons, so that a metric can show those that are absent.
 func TroubleReasons() []string {
-	return []string{TroubleBudget, TroubleFetch, TroubleCommit, TroubleLease, TroubleGone, TroubleStuck, TroubleJump, TroubleBehind, TroubleHeld, TroubleForeign, TroubleHanging, TroubleGoneRecords, TroublePayload, TroubleBatchTooLarge, TroubleBarrier, TroubleLanes, TroubleBackoff}
+	return []string{TroubleBudget, TroubleFetch, TroubleCommit, TroubleLease, TroubleGone, TroubleStuck, TroubleJump, TroubleBehind, TroubleHeld, TroubleForeign, TroubleHanging, TroubleGoneRecords, TroublePayload, TroubleBatchTooLarge, TroubleBarrier, TroubleLanes, TroubleBackoff, TroubleCommitFull, TroubleRulesChanged, TroubleCarry}
 }
 
 // Troubles lists what is wrong at the moment.
@@ -106,6 +109,15 @@ func (st *PartitionStatus) troubles(subject string) []Trouble {
 	if st.skipped != "" {
 		out = append(out, Trouble{TroubleBackoff, subject, st.skipped})
 	}
+	if st.commitFull != "" {
+		out = append(out, Trouble{TroubleCommitFull, subject, st.commitFull})
+	}
+	if st.rulesChanged {
+		out = append(out, Trouble{TroubleRulesChanged, subject, rulesChanged})
+	}
+	if st.carry != "" {
+		out = append(out, Trouble{TroubleCarry, subject, st.carry})
+	}
 	if st.gone {
 		out = append(out, Trouble{TroubleGone, subject, "the topic was deleted with records pending"})
 	}
@@ -113,7 +125,7 @@ func (st *PartitionStatus) troubles(subject string) []Trouble {
 }
 
 func (h *Held) describe() string {
-	what := fmt.Sprintf("%d overdue records that may have been delivered before (expired commits, another group or a mirror failover)", h.Records)
+	what := fmt.Sprintf("%d overdue records that may have been delivered before (expired or unusable commits, another group or a mirror failover)", h.Records)
 	if h.Due == offset.Everything {
 		what = fmt.Sprintf("offsets %d to %d of a log that ended before the committed offset", h.From, h.Below-1)
 	}

@@ -22,11 +22,12 @@ const (
 	forStop
 	forTruncation
 	forDecision // about a hold
+	forReorder  // see transactions
 	drainReasons
 )
 
 // resets reports whether the drain is followed by a reset of the store instead of a commit.
-func (r drainReason) resets() bool { return r == forTruncation || r == forDecision }
+func (r drainReason) resets() bool { return r >= forTruncation }
 
 // drains is the one place that waits for records in flight. Drains for different reasons may
 // overlap, and none ends another. Times are on the boot clock.
@@ -64,6 +65,11 @@ func (ds *drains) end(r drainReason) {
 func (ds *drains) cancel(r drainReason) { ds.all[r] = nil }
 
 func (ds *drains) active(r drainReason) bool { return ds.all[r] != nil }
+
+// resetting reports whether a reset is planned.
+func (ds *drains) resetting() bool {
+	return ds.active(forTruncation) || ds.active(forDecision) || ds.active(forReorder)
+}
 
 // expire moves a drain's deadline to now.
 func (ds *drains) expire(r drainReason, boot time.Duration) {

@@ -15,7 +15,7 @@ import (
 // The first record decides, not the first batch: that has none where retention has moved
 // the log's start. What was written since the claim is new, whatever its timestamp.
 func (in *intake) holdIfUncertain(offsets *offset.Tracker, b *Batch, wall time.Time) {
-	if in.sawRecord || in.claim.Committed >= 0 || len(b.Records) == 0 || offsets.Hold() != nil {
+	if in.sawRecord || in.claim.Committed >= 0 && !in.start.unreadable || len(b.Records) == 0 || offsets.Hold() != nil {
 		return
 	}
 	first := &b.Records[0]
@@ -36,6 +36,8 @@ func (in *intake) holdIfUncertain(offsets *offset.Tracker, b *Batch, wall time.T
 // holdCause says why a log of that age may have been delivered before; empty: no reason.
 func (in *intake) holdCause(age time.Duration) string {
 	switch c := &in.claim; {
+	case in.start.unreadable:
+		return "the commit metadata is unusable, and delivery is exactly-once"
 	case in.start.copied:
 		return "the commit was written for another topic id: a mirror copied it, or the topic was recreated"
 	case c.OtherGroup != "":

@@ -68,14 +68,14 @@ func (in *intake) accept(store *pending.Store, b *Batch) (truncated bool) {
 	return false
 }
 
-// advance adds the next chunk of the batch. It reports whether that finished the rebuild.
-func (in *intake) advance(store *pending.Store, wall time.Time, boot time.Duration) (rebuilt bool) {
+// advance adds up to limit records of the batch. It reports whether that finished the rebuild.
+func (in *intake) advance(store *pending.Store, limit int, wall time.Time, boot time.Duration) (rebuilt bool) {
 	r, offsets := in.reader, store.Offsets()
 	if r.stalled && store.Resume() {
 		r.open(offsets.Next())
 		in.log.Info("reading resumed", zap.Int64("next", offsets.Next()))
 	}
-	if !r.busy {
+	if r.paused = limit == 0 && len(r.unread) > 0; !r.busy || r.paused {
 		return false
 	}
 	if len(r.unread) == len(r.batch.Records) {
@@ -88,7 +88,7 @@ func (in *intake) advance(store *pending.Store, wall time.Time, boot time.Durati
 		return false
 	}
 	store.KeepPayloadsUntil(in.rebuild.payloadLimit())
-	records, now := r.take(), wall.UnixMilli()
+	records, now := r.take(limit), wall.UnixMilli()
 	for i := range records {
 		in.add(store, &records[i], now, boot)
 	}
@@ -187,13 +187,4 @@ func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot t
 func (in *intake) hasProgress(store *pending.Store) bool {
 	read := in.started && (in.sawRecord || store.Offsets().Next() >= in.rebuild.target)
 	return read || in.claim.Committed >= 0 || in.candidate.foreign()
-}
-
-// progress returns what to commit, in at most limit characters.
-func (in *intake) progress(store *pending.Store, limit int) offset.Encoded {
-	if in.candidate.undecided {
-		return offset.Encoded{Offset: in.candidate.from, Metadata: offset.Candidate}
-	}
-	store.Offsets().AllowSkips(in.reader.reached.Epoch.Known())
-	return store.Offsets().Encode(limit)
 }

@@ -50,6 +50,8 @@ func (p *partition) run() {
 		case r := <-p.committer.results:
 			if r.err == nil {
 				p.s.lease.renew(r.commit)
+			} else if r.commit.records > 0 {
+				p.transactions.discard()
 			}
 			p.commitEnded(p.committer.finish(r))
 		case <-p.port.Ready():
@@ -88,14 +90,11 @@ func (p *partition) turn() time.Duration {
 	}
 	p.store.Requeue()
 	p.resetIfDrained(boot)
-	if rebuilt := p.intake.advance(p.store, wall, boot); rebuilt {
-		p.refetcher.expect(boot - p.intake.rebuild.began) // A pass may read the same range.
-		p.status.nextAt = boot
-	}
+	p.read(wall, boot)
 	p.barrier.scan.apply(p.store, p.canceller)
 	p.barrier.advance(p.store, p.reader, wall.UnixMilli())
 	moreDue := p.maySend(boot) && p.sendDue(wall.UnixMilli(), boot)
-	barrierAt := p.barrier.ask(p.reader.stalled, boot)
+	barrierAt := p.barrier.ask(p.reader.halted(), boot)
 	p.store.Sweep(p.refetcher.stream != nil)
 	if p.reader.active() && p.phase != gone {
 		p.refetcher.plan(p.store, boot)
@@ -104,7 +103,7 @@ func (p *partition) turn() time.Duration {
 	p.advancePhase(boot)
 	idleUntil := p.idleUntil(wall.UnixMilli())
 	p.idle = idleUntil > wall.UnixMilli()
-	if p.committer.due(p.commitMode(), boot) {
+	if p.committer.due(p.commitMode(), p.transactions.batchDue(p.committer.maxInFlight, boot), boot) {
 		p.commit(boot)
 		p.idle = false
 	}
@@ -118,7 +117,7 @@ func (p *partition) turn() time.Duration {
 		p.status.latest.Store(st)
 	}
 
-	if moreDue || p.reader.busy || p.barrier.scan.busy || p.refetcher.runnable() {
+	if moreDue || p.reader.busy && !p.reader.paused || p.barrier.scan.busy || p.refetcher.runnable() {
 		return 0
 	}
 	if p.idle && p.status.wakeAt == never {
@@ -134,8 +133,20 @@ func (p *partition) turn() time.Duration {
 	return sleep
 }
 
+// read adds the next records to the store.
+func (p *partition) read(wall time.Time, boot time.Duration) {
+	limit := p.transactions.readLimit(p.store.Offsets(), p.committer.limit, boot)
+	if rebuilt := p.intake.advance(p.store, limit, wall, boot); rebuilt {
+		p.refetcher.expect(boot - p.intake.rebuild.began) // A pass may read the same range.
+		p.status.nextAt = boot
+	}
+	if verified := p.transactions.observe(p.intake, p.store.Offsets()); verified {
+		p.committer.markDirty()
+	}
+}
+
 func (p *partition) maySend(boot time.Duration) bool {
-	if !p.committer.leased(boot) || p.drains.active(forDecision) || p.drains.active(forTruncation) {
+	if !p.committer.leased(boot) || p.drains.resetting() || !p.transactions.maySend() {
 		return false
 	}
 	// While lingering, each chunk is committed before the next, so a new owner repeats at most one.
@@ -150,27 +161,4 @@ func (p *partition) sendDue(now int64, boot time.Duration) bool {
 	more := p.store.Pop(now + faultEarly)
 	p.sender.send(p.store, sendLimits{inFlight: p.committer.maxInFlight, oneChunk: p.phase == lingering}, now, boot)
 	return more && p.phase == running
-}
-
-func (p *partition) commit(boot time.Duration) {
-	p.canceller.expireReceipts(p.store.Offsets(), boot)
-	p.sentFormat = p.committer.format(p.sender.limits.used())
-	p.store.Offsets().SetFormat(p.sentFormat)
-	p.committer.commit(p.intake.progress(p.store, p.committer.limit), p.reader.reached.Epoch, boot)
-}
-
-func (p *partition) commitMode() commitMode {
-	switch {
-	case !p.phase.sends() && p.phase != draining, !p.intake.hasProgress(p.store):
-		return commitNever
-	case p.drains.active(forTruncation): // The completed set would call new records done.
-		return commitNever
-	case p.drains.awaitsCommit():
-		return commitFinal
-	case p.phase == lingering:
-		return commitEager
-	case p.idle:
-		return commitIdle
-	}
-	return commitPeriodic
 }

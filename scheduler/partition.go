@@ -41,6 +41,8 @@ type partition struct {
 	drains    drains
 	losses    losses
 
+	transactions *transactions // nil: at least once
+
 	phase       phase
 	phaseSince  time.Duration // boot time
 	stopping    bool          // nothing is read or sent any more, whatever is assigned
@@ -59,6 +61,7 @@ type command func(p *partition)
 
 func newPartition(s *Scheduler, c Claim, src Source) *partition {
 	c, start := startOf(c)
+	start.strict = s.opts.TransactionInterval > 0
 	sc := &scope{
 		claim: c, source: src, parser: delay.NewParser(c.Topic, src.Rules), clock: s.parts.Clock, metrics: s.metrics,
 		log: s.log.With(zap.String("topic", c.Topic), zap.Int32("partition", c.Partition)),
@@ -77,6 +80,7 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 		sleeper:   sleeper{wake: make(chan struct{}, 1)},
 	}
 	p.sender = newSender(sc, port, p.barrier, s.parts.Limiter)
+	p.transactions = newTransactions(sc, port, s.opts.TransactionInterval)
 	p.canceller = newCanceller(sc, port, p.committer.markUrgent)
 	p.intake = newIntake(sc, start, p.reader, p.canceller, &s.rebuilds, p.committer.markDirty)
 	p.store = pending.New(pending.Config{

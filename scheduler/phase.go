@@ -139,6 +139,12 @@ func (p *partition) quiesce() {
 
 func (p *partition) commitEnded(err error) {
 	switch {
+	case errors.Is(err, ErrInDoubt):
+		p.log.Warn("the outcome of a transaction is unknown: the partition will be rebuilt from the group's offsets", zap.Error(err))
+		p.port.Withdraw()
+		if p.phase.sends() {
+			p.setPhase(quiet)
+		}
 	case errors.Is(err, ErrFenced):
 		p.log.Info("the commit was fenced: the generation has ended", zap.String("session", p.committer.session.ID()))
 		p.port.Withdraw()

@@ -29,9 +29,9 @@ func (c *cursor) batches() <-chan Batch {
 
 func (c *cursor) beginBatch(b Batch) { c.batch, c.unread, c.busy = b, b.Records, true }
 
-// take returns the next records of the batch.
-func (c *cursor) take() (records []delay.Record) {
-	n := min(len(c.unread), readChunk)
+// take returns up to n of the batch's next records.
+func (c *cursor) take(n int) (records []delay.Record) {
+	n = min(len(c.unread), n)
 	records, c.unread = c.unread[:n], c.unread[n:]
 	return records
 }
@@ -54,6 +54,7 @@ type reader struct {
 	// reached covers every offset in the completed set. Its epoch is committed.
 	reached offset.Position
 	stalled bool // closed until the store has memory again
+	paused  bool // open, but the batch waits until exceptions are sent
 	logEnd  int64
 	hanging *Transaction
 	err     error
@@ -74,7 +75,7 @@ func (r *reader) resume(at int64, reached offset.Position) Stream {
 
 func (r *reader) close() {
 	r.cursor.close()
-	r.stalled = false
+	r.stalled, r.paused = false, false
 }
 
 // stall drops the rest of the batch too: keeping it would pin a whole fetch response.
@@ -84,6 +85,9 @@ func (r *reader) stall() {
 	r.cursor.close()
 	r.stalled = true
 }
+
+// halted reports whether reading waits for records to be sent.
+func (r *reader) halted() bool { return r.stalled || r.paused }
 
 func (r *reader) active() bool { return r.stream != nil || r.stalled }
 

@@ -20,6 +20,7 @@ func (p *partition) reset(done *offset.Set, from int64) {
 	offsets.SetHold(done.Hold)
 	p.store = p.store.Reset(offsets)
 	p.intake.reset()
+	p.transactions.reset()
 	p.committer.markDirty()
 	if p.stopping {
 		return
@@ -34,16 +35,29 @@ func (p *partition) resetIfDrained(boot time.Duration) {
 	// A decision's reset would keep completions above a truncation. The caller of Decide repeats it.
 	if p.phase != running || p.drains.active(forTruncation) {
 		p.drains.cancel(forDecision)
+		p.drains.cancel(forReorder)
+	} else if !p.drains.resetting() && p.transactions.needsReorder(boot) {
+		p.reorder(boot)
+	}
+	// The new store would not learn the transaction's outcome.
+	if p.committer.transacting() {
+		return
 	}
 	// The last commit is all that the next owner learns of a truncation, so it needs the reset.
 	if p.drains.expired(forRebalance, boot) || p.drains.expired(forStop, boot) {
 		p.drains.expire(forTruncation, boot)
 	}
-	for _, r := range [...]drainReason{forDecision, forTruncation} {
+	for _, r := range [...]drainReason{forReorder, forDecision, forTruncation} {
 		if p.drains.drained(r, boot) {
 			p.drains.end(r)
 		}
 	}
+}
+
+// reorder rebuilds the partition, which puts each lane in due order again.
+func (p *partition) reorder(boot time.Duration) {
+	p.log.Warn("the commit metadata has no room for more records that are sent out of due order: rebuilding", zap.Int("limit", p.committer.limit))
+	p.drains.begin(forReorder, boot+drainTimeout, func() { p.reset(p.store.Offsets().Snapshot(), p.store.Offsets().Low()) })
 }
 
 // truncate forgets all offsets from at on, because other records will get them, and plans a reset.

@@ -52,7 +52,7 @@ func (s *scan) apply(store *pending.Store, c *canceller) {
 	if !s.busy {
 		return
 	}
-	records := s.take()
+	records := s.take(readChunk)
 	for i := range records {
 		c.applyAhead(store, &records[i])
 		s.next = records[i].Offset + 1

@@ -52,6 +52,7 @@ func (p *partition) describe(now int64, boot time.Duration) *PartitionStatus {
 	}
 	p.committer.describe(st, boot)
 	st.leaseOver = st.leaseOver && p.phase == running
+	p.transactions.describe(st, p.committer.limit)
 	p.reader.describe(st)
 	p.barrier.describe(st, boot)
 	in.candidate.describe(st)

@@ -14,6 +14,8 @@ type start struct {
 	// copied says that the group's commit was written for another log, so overdue records
 	// may have been delivered from there.
 	copied bool
+	// strict says that no record may be sent twice, and unreadable that the commit's metadata then calls for a hold.
+	strict, unreadable bool
 }
 
 // startOf decides where a claim starts. A commit that does not describe this log is removed
@@ -34,7 +36,8 @@ func (in *intake) restore(offsets *offset.Tracker, memory []remembered) {
 	if err != nil && in.claim.Committed >= 0 {
 		if in.claim.Metadata != "" {
 			in.metrics.metadataRefused.Inc()
-			in.log.Warn("commit metadata is not used: records sent before may be sent again", zap.Error(err))
+			in.start.unreadable = in.start.strict
+			in.log.Warn("commit metadata is not used: it is unknown which records above the committed offset were sent", zap.Error(err))
 		}
 		// The offset was set by hand or by another program. Remembered completions would defeat that.
 		return

@@ -60,22 +60,24 @@ type PartitionStatus struct {
 	BarrierWait time.Duration `json:"barrier_wait_ns,omitempty"`
 	NameBytes   int64         `json:"name_bytes,omitempty"` // of IndexBytes, the name index
 	// Lifecycle says that a record had delay-name, delay-cancel, delay-expires-at or delay-control.
-	Lifecycle    bool   `json:"lifecycle,omitempty"`
-	barrier      string // why that wait is long
-	retries      bool   // it is a retry source
-	stalled      bool
-	lostRecords  bool
-	skipped      string // the detail of backoff_skipped
-	payloadLate  bool
-	payloadErr   error
-	fetchErr     error
-	foreign      string
-	hanging      *Transaction
-	leaseOver    bool
-	commitErrors int
-	gone         bool
-	idle         bool
-	retention    time.Duration // that AtRisk was counted under
+	Lifecycle         bool   `json:"lifecycle,omitempty"`
+	barrier           string // why that wait is long
+	commitFull, carry string // the details of those reasons
+	rulesChanged      bool
+	retries           bool // it is a retry source
+	stalled           bool
+	lostRecords       bool
+	skipped           string // the detail of backoff_skipped
+	payloadLate       bool
+	payloadErr        error
+	fetchErr          error
+	foreign           string
+	hanging           *Transaction
+	leaseOver         bool
+	commitErrors      int
+	gone              bool
+	idle              bool
+	retention         time.Duration // that AtRisk was counted under
 }
 
 // Held describes the records that wait for an operator's decision (Scheduler.Decide).

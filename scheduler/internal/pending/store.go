@@ -234,13 +234,8 @@ func (s *Store) complete(e bucket.Entry, why Reason) {
 	}
 	l := s.Lane(e.Lane)
 	s.offsets.Complete(e.Offset, l.trackedDue(e.Due), l.hash)
-	for _, other := range s.due.lanes.isolated {
-		// Earlier records may still wait in an isolated lane for the same target partition.
-		// Released records of all targets share one lane in the completed set.
-		if why != Lost && other != l && (other.isPartOf(l) || other.released && l.released) &&
-			e.Message.Place(other.Partitioner, l.Target).In(other.Part, e.Message.Key()) {
-			s.offsets.Overtaken(e.Offset, l.trackedDue(e.Due), other.hash)
-		}
+	if why != Lost {
+		s.overtake(l, &e)
 	}
 	s.mem.release(&e)
 	l.due--
