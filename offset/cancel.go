@@ -92,12 +92,13 @@ func (t *Tracker) Discard(offset, due int64, lane uint64) {
 	}
 }
 
-// Floor returns the offset after the last control record, including those of restored sets.
+// Floor returns the offset after the last control record or accepted copy, including those of restored sets.
 func (t *Tracker) Floor() int64 { return t.cancels.floor }
 
 // LowerFloor says that the log ends below the floor: a truncation has removed the control record.
 func (t *Tracker) LowerFloor(end int64) {
 	t.cancels.floor, t.cancels.receipts = min(t.cancels.floor, end), nil
+	t.copies.verdicts = t.copies.below(end)
 }
 
 // AddReceipt puts a receipt into the next commits, and raises the floor.

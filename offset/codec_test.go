@@ -53,7 +53,7 @@ func TestDecodeSaysWhatIsWrong(t *testing.T) {
 		"another program": {"AQID.abc", 1000, ErrForeign},
 		"almost ours":     {"ds.AAAA", 1000, ErrForeign},
 		"ours, no number": {"dsx.AAAA", 1000, ErrForeign},
-		"next version":    {"ds3." + m[4:], 1000, ErrVersion},
+		"next version":    {"ds4." + m[4:], 1000, ErrVersion},
 		"prefix only":     {"ds1.", 1000, ErrDamaged},
 		"cut off":         {m[:len(m)-1], 1000, ErrDamaged},
 		"cut in half":     {m[:len(m)/2], 1000, ErrDamaged},

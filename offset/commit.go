@@ -44,7 +44,7 @@ func (t *Tracker) encodeWithNewSkips(s Set, limit int) (metadata string, fits bo
 		return "", false
 	}
 	metadata, cut := s.encode(limit)
-	return metadata, cut >= s.Reached() && len(metadata) < limit/2
+	return metadata, cut >= s.described() && len(metadata) < limit/2
 }
 
 // beyond counts what is done from cut on.

@@ -86,9 +86,12 @@ func parse(metadata string) (*Set, []layout, error) {
 		r.fail()
 		n = 0
 	}
-	if Version(metadata) == 2 {
+	if Version(metadata) >= 2 {
 		r.ds2, r.mostLanes = true, len(body)
 		r.controls(s)
+	}
+	if Version(metadata) == 3 {
+		r.verdicts(s)
 	}
 	var (
 		layouts []layout

@@ -13,6 +13,7 @@
 // written with the set.
 //
 // A cancelled record is not recorded one by one: whoever reads it again also reads its cancel.
+// So is the original of a carried copy; a commit holds the verdicts on copies.
 // Long runs of offsets without a pending record are listed, so that a rebuild can skip them.
 //
 // It never reads a clock, never talks to Kafka, and starts no goroutine. A Tracker

@@ -11,12 +11,17 @@ import (
 // The written form: prefix, then base64url of
 //
 //	topic id 16, fingerprint 8, nonce 8, offset uvarint, number of segments (16 more if
-//	there is a hold) uvarint, the hold, in ds2 the controls, the segments, CRC-32C 4
+//	there is a hold) uvarint, the hold, from ds2 on the controls, in ds3 the
+//	verdicts, the segments, CRC-32C 4
 //
 // and the controls:
 //
 //	floor uvarint, number of receipts uvarint, and each: the control record's offset
 //	uvarint, length uvarint, its outcomes
+//
+// and the verdicts:
+//
+//	judged uvarint, known from uvarint, 1 and the list of rejected copies or 0
 //
 // and a hold:
 //
@@ -37,6 +42,7 @@ import (
 const (
 	prefix      = "ds1."
 	prefix2     = "ds2." // the controls, partitioners, and any number of lanes
+	prefix3     = "ds3." // also the verdicts
 	headerBytes = 16 + 8 + 8
 	sumBytes    = 4
 	leastBytes  = headerBytes + 1 + 1 + sumBytes
@@ -81,6 +87,9 @@ func newSetPlan(s *Set, most int) setPlan {
 	p := setPlan{set: s, most: most, cut: math.MaxInt64}
 	if s.needsDS2() {
 		p.controls = s.appendControls(nil, most/receiptsDivisor)
+	}
+	if s.judgedAll {
+		p.controls = s.appendVerdicts(p.controls, most/verdictsDivisor)
 	}
 	segments := s.segments
 	if len(s.skips) > 0 {
@@ -270,7 +279,10 @@ func (s *Set) encode(limit int) (string, int64) {
 			return "", s.Offset // the header itself is too long
 		}
 	}
-	if p.controls != nil {
+	switch {
+	case s.judgedAll:
+		return prefix3 + encoding.EncodeToString(b), p.cut
+	case p.controls != nil:
 		return prefix2 + encoding.EncodeToString(b), p.cut
 	}
 	return prefix + encoding.EncodeToString(b), p.cut

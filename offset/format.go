@@ -12,7 +12,7 @@ type Format uint8
 const (
 	// DS1 can be read by every release. It leaves out the floor and the receipts.
 	DS1 Format = iota
-	// DS2 has the floor, the receipts and the partitioners.
+	// DS2 has the floor, the receipts and the partitioners. With verdicts on copies it is written as ds3.
 	DS2
 	// DS2AllLanes also gives as many lanes a horizon as the metadata's size allows.
 	DS2AllLanes
@@ -31,6 +31,8 @@ func Version(metadata string) int {
 		return 1
 	case strings.HasPrefix(metadata, prefix2):
 		return 2
+	case strings.HasPrefix(metadata, prefix3):
+		return 3
 	}
 	return 0
 }
@@ -44,6 +46,9 @@ func (f Format) lanes(limit int) int {
 
 // restrict removes from a new set what the format cannot express.
 func (f Format) restrict(s *Set) *Set {
+	if f == DS1 || !s.judgedAll {
+		s.dropVerdicts()
+	}
 	if f != DS1 {
 		return s
 	}
@@ -79,7 +84,7 @@ func (s *segment) dropPartitioners() {
 func (s *segment) hasManyLanes() bool { return len(s.lanes) > maxLanes }
 
 func (s *Set) needsDS2() bool {
-	return s.Floor > s.Offset || len(s.receipts) > 0 || anyNeedsDS2(s.segments)
+	return s.judgedAll || s.Floor > s.Offset || len(s.receipts) > 0 || anyNeedsDS2(s.segments)
 }
 
 func anyNeedsDS2(segments []segment) bool {

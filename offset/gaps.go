@@ -1,6 +1,7 @@
 package offset
 
 import (
+	"cmp"
 	"iter"
 	"math/bits"
 	"slices"
@@ -39,6 +40,25 @@ func (s *pendingSet) longGaps(from, to int64) (long []span) {
 		long = append(long, span{from, to})
 	}
 	return long
+}
+
+// Carriable returns the first pending offsets in [from, to) that no hold keeps, at most n.
+func (t *Tracker) Carriable(from, to int64, n int) (offsets []int64) {
+	pages := t.pending.pages[t.pending.head:]
+	first, _ := slices.BinarySearchFunc(pages, from>>pageShift, func(p page, no int64) int { return cmp.Compare(p.no, no) })
+	for i := first; i < len(pages); i++ {
+		for run := range pages[i].runs {
+			for at := max(run.from, from); at < run.to; at++ {
+				if at >= to || len(offsets) == n {
+					return offsets
+				}
+				if !t.IsKept(at) {
+					offsets = append(offsets, at)
+				}
+			}
+		}
+	}
+	return offsets
 }
 
 // runs yields the page's offsets in ascending spans, which may touch.

@@ -54,6 +54,16 @@ func (h *Hold) Fate(offset, due int64) Fate {
 	return Released
 }
 
+// FateOfCopy judges a copy from another log, which a hold covers whenever it is due.
+func (h *Hold) FateOfCopy(offset, due int64) Fate {
+	if h == nil {
+		return Free
+	}
+	all := *h
+	all.Due = Everything
+	return all.Fate(offset, due)
+}
+
 // Decide is the hold after a decision.
 func (h *Hold) Decide(since int64) *Hold {
 	decided := *h
@@ -123,6 +133,9 @@ func (t *Tracker) withRefusals(offsets []int64) []int64 {
 	slices.Sort(offsets)
 	return slices.Compact(offsets)
 }
+
+// IsKept reports whether a pending record was given to Keep.
+func (t *Tracker) IsKept(offset int64) bool { return t.kept.len() > 0 && t.kept.has(offset) }
 
 // Kept counts the pending records that were given to Keep.
 func (t *Tracker) Kept() int { return t.kept.len() }

@@ -10,18 +10,20 @@ type layout struct {
 
 // Info is commit metadata for people.
 type Info struct {
-	Version     int
-	TopicID     TopicID
-	Offset      int64
-	Nonce       uint64
-	Fingerprint uint64
-	Segments    []SegmentInfo
-	Hold        *Hold // nil if nothing is kept back
-	Floor       int64 // see Set.Floor
-	Skippable   int64 // offsets above Offset that a rebuild need not read
-	Reached     int64 // see Set.Reached
-	Characters  int
-	Bytes       int // before base64
+	Version        int
+	TopicID        TopicID
+	Offset         int64
+	Nonce          uint64
+	Fingerprint    uint64
+	Segments       []SegmentInfo
+	Hold           *Hold // nil if nothing is kept back
+	Floor          int64 // see Set.Floor
+	Skippable      int64 // offsets above Offset that a rebuild need not read
+	Reached        int64 // see Set.Reached
+	Judged         int64 // see Set.Judged
+	RejectedCopies int64 // above Offset
+	Characters     int
+	Bytes          int // before base64
 }
 
 // SegmentInfo is one stretch of offsets. In it a record is done if it is not after the
@@ -57,6 +59,7 @@ func Inspect(metadata string) (Info, error) {
 	}
 	info := Info{
 		Version: Version(metadata), TopicID: s.TopicID, Offset: s.Offset, Nonce: s.Nonce, Fingerprint: s.Fingerprint, Hold: s.Hold, Floor: s.Floor,
+		Judged: s.Judged(), RejectedCopies: length(clip(s.copies.rejected, s.Offset, maxOffset)),
 		Skippable: length(s.skips), Reached: s.Reached(), Characters: len(metadata), Bytes: encoding.DecodedLen(len(metadata) - len(prefix)),
 	}
 	for i := range s.segments {

@@ -144,6 +144,7 @@ func (t *Tracker) set(horizon Key) *Set {
 	s := &Set{TopicID: t.id, Offset: t.low, Fingerprint: t.fingerprint(), Nonce: t.nonce, Hold: t.Hold()}
 	s.Floor, s.receipts = t.cancels.floor, t.cancels.receipts
 	s.skips, s.skipsDone = clip(t.skips.restored, t.low, maxOffset), later(t.done, t.skips.done)
+	t.describeCopies(s)
 	cur := t.current(horizon)
 	if cur.from < cur.to && (cur.horizon != noKey || len(cur.done) > 0) {
 		s.segments = append(s.segments, cur)

@@ -17,7 +17,13 @@ func (t *Tracker) Restore(primary *Set, also ...*Set) {
 	if t.read || len(t.old) > 0 {
 		return
 	}
-	sets := slices.DeleteFunc(append([]*Set{primary}, also...), func(s *Set) bool { return s == nil || !s.TopicID.Matches(t.id) })
+	if primary != nil && !primary.TopicID.Matches(t.id) {
+		primary = nil
+	}
+	sets := slices.DeleteFunc(append([]*Set{primary}, also...), func(s *Set) bool {
+		return s == nil || !s.TopicID.Matches(t.id) || !s.agreesWith(primary)
+	})
+	t.restoreCopies(primary)
 	if slices.ContainsFunc(sets, func(s *Set) bool { return s.SameDues(t.rules) && s.Fingerprint>>32 == (t.rules^extendedMark)>>32 }) {
 		t.MarkExtended()
 	}
@@ -27,7 +33,8 @@ func (t *Tracker) Restore(primary *Set, also ...*Set) {
 		}
 		t.rereads.restoredMoved = t.rereads.restoredMoved || uint32(s.Fingerprint) == uint32(t.rules)^laterMark
 		t.restoreSkips(s)
-		t.completedEnd = max(t.completedEnd, cmp.Or(s.completedEnd, s.Reached()))
+		t.completedEnd = max(t.completedEnd, cmp.Or(s.completedEnd, s.described()))
+		t.copies.doubtBelow = max(t.copies.doubtBelow, s.Reached())
 		for _, seg := range s.segments {
 			seg.stale = seg.stale || !s.SameDues(t.rules)
 			seg.lenient = seg.lenient || !s.SameDues(t.rules) || s.Fingerprint>>32 != t.rules>>32

@@ -46,6 +46,8 @@ type Set struct {
 	Floor int64
 
 	receipts  []Receipt
+	copies    verdicts
+	judgedAll bool // there is a verdict for every copy below copies.judged
 	segments  []segment
 	skips     []span
 	skipsDone Key // the latest completion in them
@@ -56,6 +58,11 @@ type Set struct {
 // Reached is an offset up to which the owner who wrote the set had read: all that the set
 // says is of offsets below.
 func (s *Set) Reached() int64 {
+	return max(s.described(), s.copies.judged)
+}
+
+// described is the offset after the segments and skip ranges.
+func (s *Set) described() int64 {
 	reached := s.Offset
 	for i := range s.segments {
 		reached = max(reached, s.segments[i].to)
@@ -143,6 +150,7 @@ func (s *Set) Below(end int64) *Set {
 	cut := *s
 	cut.segments, cut.skips = segmentsBelow(s.segments, end), clip(s.skips, 0, end)
 	cut.Hold, cut.Floor, cut.completedEnd = s.Hold.below(end), min(s.Floor, end), min(s.completedEnd, end)
+	cut.copies = s.copies.below(end)
 	cut.receipts = slices.DeleteFunc(slices.Clone(s.receipts), func(r Receipt) bool { return r.Control >= end })
 	return &cut
 }

@@ -47,6 +47,7 @@ type Tracker struct {
 	unsure       bool
 
 	cancels  cancels
+	copies   copies
 	rereads  rereads
 	skips    skips
 	extended bool // see MarkExtended
@@ -65,7 +66,8 @@ func New(o Options) *Tracker {
 		id: o.TopicID, rules: o.Fingerprint, nonce: o.Nonce, start: start,
 		low: start, next: start,
 		popped: noKey, done: noKey, skips: skips{done: noKey},
-		left: departures{every: departuresEvery}, ownLanes: maxLanes,
+		copies: copies{doubtBelow: start, doubtUntil: math.MaxInt64},
+		left:   departures{every: departuresEvery}, ownLanes: maxLanes,
 	}
 }
 

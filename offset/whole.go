@@ -59,7 +59,7 @@ func (t *Tracker) encodeWhole(limit int) (Encoded, bool) {
 		s.segments = segmentsBelow(s.segments, t.completedEnd)
 		var cut int64
 		metadata, cut = s.encode(limit)
-		fits = metadata != "" && cut >= s.Reached()
+		fits = metadata != "" && cut >= s.described()
 	}
 	return Encoded{Offset: t.low, Metadata: metadata, Crowded: t.crowded}, fits
 }
