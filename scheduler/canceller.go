@@ -21,6 +21,7 @@ type canceller struct {
 	*scope
 
 	port       Port
+	copies     *copies
 	commitSoon func()
 
 	// A rebuild after a commit counts nothing: the previous owner has counted most of it, and
@@ -35,7 +36,7 @@ type canceller struct {
 func newCanceller(sc *scope, port Port, commitSoon func()) *canceller {
 	m, topic := sc.metrics, sc.claim.Topic
 	return &canceller{
-		scope: sc, port: port, commitSoon: commitSoon, repeating: sc.claim.Committed >= 0, receiptAt: sc.clock.Boot(),
+		scope: sc, port: port, copies: &copies{scope: sc, port: port}, commitSoon: commitSoon, repeating: sc.claim.Committed >= 0, receiptAt: sc.clock.Boot(),
 		byName: m.cancelled.WithLabelValues(topic, "name"), byReplacement: m.cancelled.WithLabelValues(topic, "replacement"),
 		byPosition: m.cancelled.WithLabelValues(topic, "position"),
 		unmatched:  m.unmatched.WithLabelValues(topic), late: m.lateCancels.WithLabelValues(topic),
@@ -62,7 +63,11 @@ func (c *canceller) apply(store *pending.Store, rec *delay.Record, e delay.Effec
 // applyAhead handles a record above the reading position, which apply will get later.
 func (c *canceller) applyAhead(store *pending.Store, rec *delay.Record) {
 	c.scannedBelow = max(c.scannedBelow, rec.Offset+1)
-	switch e := delay.EffectOf(rec); e.Kind {
+	e := delay.EffectOf(rec)
+	if e.Copy && c.copies.applyAhead(store, rec) {
+		return
+	}
+	switch e.Kind {
 	case delay.Replaces:
 		c.count(c.byReplacement, store.CancelName(e.Name, rec.Offset))
 	case delay.Cancels:

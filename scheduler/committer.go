@@ -194,7 +194,7 @@ func (c *committer) format(limited bool) offset.Format {
 		all, known = c.upgraded()
 	}
 	if !known {
-		all = offset.Version(cmp.Or(c.sent.metadata, c.claim.Metadata)) == 2
+		all = offset.Version(cmp.Or(c.sent.metadata, c.claim.Metadata)) >= 2
 	}
 	switch {
 	case !all:

@@ -97,7 +97,7 @@ func (st *PartitionStatus) troubles(subject string) []Trouble {
 			"resume or repair targets, or raise commit.metadata_limit and the broker's offset.metadata.max.bytes", st.CommitDropped)})
 	}
 	if st.lostRecords {
-		out = append(out, Trouble{TroubleGoneRecords, subject, fmt.Sprintf("%d pending records are not in the log any more and cannot be sent: retention, truncation or deletion (the log starts at %d)", st.Gone, st.LogStart)})
+		out = append(out, Trouble{TroubleGoneRecords, subject, fmt.Sprintf("%d pending records are not in the log any more and cannot be sent: retention, truncation or deletion (the log starts at %d); sources[].carry: true prevents losses to retention.ms", st.Gone, st.LogStart)})
 	}
 	if st.payloadLate {
 		why := "the broker is too slow or memory.budget is too small for this rate"
@@ -128,6 +128,9 @@ func (h *Held) describe() string {
 	what := fmt.Sprintf("%d overdue records that may have been delivered before (expired or unusable commits, another group or a mirror failover)", h.Records)
 	if h.Due == offset.Everything {
 		what = fmt.Sprintf("offsets %d to %d of a log that ended before the committed offset", h.From, h.Below-1)
+	}
+	if h.Due == 0 {
+		what = fmt.Sprintf("%d carried copies from another topic id or partition, whose originals may be delivered too,", h.Records)
 	}
 	return what + " are held: send or drop them with scheduler offsets accept"
 }

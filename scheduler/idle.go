@@ -55,7 +55,7 @@ func (p *partition) idleUntil(now int64) int64 {
 	case p.clock.unconfirmed(): // The brokers' time is read from commits.
 	case p.format() != p.sentFormat: // An old member must be able to read the commit.
 	default:
-		return p.store.NextWork(maxLead)
+		return min(p.store.NextWork(maxLead), p.carrier.nextWork(p.store))
 	}
 	return now
 }

@@ -53,6 +53,7 @@ func (in *intake) accept(store *pending.Store, b *Batch) (truncated bool) {
 	in.reader.observe(b, store.Offsets().Next())
 	if b.Err == nil {
 		store.SetLogStart(b.LogStart)
+		store.Offsets().ObserveLog(b.LogStart, b.LogEnd)
 		in.rebuild.estimate(store.Offsets(), b)
 		if in.candidate.undecided && !in.examine(b) {
 			return false
@@ -129,9 +130,18 @@ func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot t
 	if store.Offsets().SkipTo(rec.Offset) > rec.Offset { // It came in one batch with others.
 		return
 	}
-	// First, so that neither a hold, the completed set nor other rules revive a cancelled record.
 	effect := delay.EffectOf(rec)
 	in.lifecycle = in.lifecycle || effect.Extended
+	if copies := in.canceller.copies; effect.Copy {
+		in.advanced()
+		cp, own := copies.read(rec)
+		if own {
+			copies.judge(store, rec, cp.Of, effect.Name, func() bool { return in.index(store, rec, effect, (*offset.Hold).Fate, now, boot) })
+			return
+		}
+		copies.holdForeign(store, rec.Offset, cp, in.reader.logEnd)
+	}
+	// First, so that neither a hold, the completed set nor other rules revive a cancelled record.
 	if effect.Kind != delay.NoEffect {
 		in.advanced()
 		store.Offsets().MarkEffect(rec.Offset)
@@ -140,6 +150,15 @@ func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot t
 			return
 		}
 	}
+	if effect.Copy {
+		in.index(store, rec, effect, (*offset.Hold).FateOfCopy, now, boot)
+		return
+	}
+	in.index(store, rec, effect, (*offset.Hold).Fate, now, boot)
+}
+
+// index makes a record pending, and reports whether it did.
+func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Effect, fateOf func(*offset.Hold, int64, int64) offset.Fate, now int64, boot time.Duration) bool {
 	req, ref := in.source.Judge(in.parser, rec)
 	if ref != nil && effect.Extended {
 		store.Offsets().MarkExtended()
@@ -152,34 +171,40 @@ func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot t
 	if ref != nil { // It has no due time, so a hold goes by its timestamp.
 		due = rec.Timestamp
 	}
-	fate := store.Offsets().Hold().Fate(rec.Offset, due)
+	fate := fateOf(store.Offsets().Hold(), rec.Offset, due)
 	if ref != nil && ref.FromRules && (fate == offset.Kept || fate == offset.Released) {
 		store.Offsets().MarkHeldRefusal(rec.Offset)
 	}
 	switch {
 	case fate == offset.Kept:
 		store.Offsets().Keep(rec.Offset)
-		return
+		return true
 	case fate == offset.Dropped:
 		store.Offsets().Advance(rec.Offset + 1)
 		in.advanced()
-		return
+		return false
 	case fate == offset.Free && ref != nil: // Dead-lettered at once, in log order.
 		due = 0
 	}
 	if !store.Add(rec, &req, ref, due, fate == offset.Released) {
 		in.metrics.skipped.Inc()
-		return
+		return false
+	}
+	if !in.source.Carry {
+		in.risk.add(rec.Timestamp, due, now)
+	}
+	if in.retries != nil && ref == nil {
+		in.retries.take(rec, &req, effect.Copy, now)
+	}
+	if effect.Copy { // No producer has written it, and nothing has failed.
+		return true
 	}
 	in.producers.check(rec, &req, ref, now, boot)
-	in.risk.add(rec.Timestamp, due, now)
-	if in.retries != nil && ref == nil {
-		in.retries.take(rec, &req, now)
-	}
 	// In a rebuild only probes count: how many of the other records were sent is unknown.
 	if in.source.Guard != nil && req.Again && (in.rebuild.done || req.Trial) {
 		in.source.Guard.Failed(req.Target, req.Trial, time.Duration(max(now-rec.Timestamp, 0))*time.Millisecond, boot)
 	}
+	return true
 }
 
 // hasProgress reports whether there is anything to commit. A first commit before the first record

@@ -30,6 +30,7 @@ func (p *partition) run() {
 		if p.drains.active(forTruncation) {
 			batches, scanned = nil, nil
 		}
+		toCarry, carried := p.carrier.channels()
 		select {
 		case c := <-p.commands:
 			if c == nil {
@@ -47,6 +48,10 @@ func (p *partition) run() {
 			p.barrier.accept(p.store, w)
 		case b, open := <-p.refetcher.batches():
 			p.refetcher.accept(p.store, b, open)
+		case b, open := <-toCarry:
+			p.carrier.accept(b, open)
+		case a := <-carried:
+			p.carrier.finish(a)
 		case r := <-p.committer.results:
 			if r.err == nil {
 				p.s.lease.renew(r.commit)
@@ -99,6 +104,7 @@ func (p *partition) turn() time.Duration {
 	if p.reader.active() && p.phase != gone {
 		p.refetcher.plan(p.store, boot)
 	}
+	carryAt := p.carry(wall.UnixMilli(), boot)
 	p.store.ChargeIndex()
 	p.advancePhase(boot)
 	idleUntil := p.idleUntil(wall.UnixMilli())
@@ -124,7 +130,7 @@ func (p *partition) turn() time.Duration {
 		p.sleeper.alarm.Store(&deadline{wall: idleUntil, boot: p.committer.repeatAt()})
 		return never
 	}
-	wakeAt := min(boot+maxSleep, barrierAt, p.refetcher.wakeAt(p.store, boot), p.committer.wakeAt, p.drains.wakeAt(), p.lingerAt(), p.status.wakeAt)
+	wakeAt := min(boot+maxSleep, barrierAt, carryAt, p.refetcher.wakeAt(p.store, boot), p.committer.wakeAt, p.drains.wakeAt(), p.lingerAt(), p.status.wakeAt)
 	sleep := p.store.Idle(wall, wakeAt-boot)
 	if sleep < wakeAt-boot { // It ends at a due time.
 		sleep -= p.clock.Boot() - boot
@@ -135,6 +141,7 @@ func (p *partition) turn() time.Duration {
 
 // read adds the next records to the store.
 func (p *partition) read(wall time.Time, boot time.Duration) {
+	p.canceller.copies.forgetInFlight()
 	limit := p.transactions.readLimit(p.store.Offsets(), p.committer.limit, boot)
 	if rebuilt := p.intake.advance(p.store, limit, wall, boot); rebuilt {
 		p.refetcher.expect(boot - p.intake.rebuild.began) // A pass may read the same range.

@@ -19,6 +19,11 @@ type metrics struct {
 	rebuild                                            prometheus.Histogram
 	retries, givenUp                                   *prometheus.CounterVec
 	cancelled, unmatched, lateCancels                  *prometheus.CounterVec
+	carried, copiesRejected, carryErrors               *prometheus.CounterVec
+}
+
+func (m *metrics) ofCarrying() []*prometheus.CounterVec {
+	return []*prometheus.CounterVec{m.carried, m.copiesRejected, m.carryErrors}
 }
 
 func newMetrics(s *Scheduler, reg prometheus.Registerer) *metrics {
@@ -32,6 +37,9 @@ func newMetrics(s *Scheduler, reg prometheus.Registerer) *metrics {
 		cancelled:       byTopic("cancelled_records_total", "Pending records cancelled by name, by a replacement or by position.", "by"),
 		unmatched:       byTopic("unmatched_cancels_total", "Cancels that found no pending record with their name in their partition."),
 		lateCancels:     byTopic("late_cancels_total", "Records that were cancelled while in flight, and were delivered."),
+		carried:         byTopic("carried_total", "Pending records that a copy has taken the place of."),
+		copiesRejected:  byTopic("copies_rejected_total", "Copies that were ignored because their original was in flight, had ended or had another copy."),
+		carryErrors:     byTopic("carry_errors_total", "Batches of copies that could not be written in full."),
 		inDoubt:         counter("in_doubt_records_total", "Sends that were unanswered when their partition was released; they may be sent again."),
 		skipped:         counter("skipped_as_done_records_total", "Records skipped as already completed when a partition was rebuilt."),
 		lost:            counter("lost_offsets_total", "Offsets deleted from a source before they were read."),
@@ -62,7 +70,7 @@ func newMetrics(s *Scheduler, reg prometheus.Registerer) *metrics {
 	if reg != nil {
 		reg.MustRegister(m.inDoubt, m.skipped, m.lost, m.truncated, m.future, m.swapped, m.skippedBackoffs, m.stalls, m.dropped,
 			m.commitErrors, m.metadataRefused, m.rebalances, m.evicted, m.refetched, m.gone, m.passes, m.rebuild, m.retries, m.givenUp,
-			m.cancelled, m.unmatched, m.lateCancels, newGauges(s))
+			m.cancelled, m.unmatched, m.lateCancels, m.carried, m.copiesRejected, m.carryErrors, newGauges(s))
 	}
 	return m
 }

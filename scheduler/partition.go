@@ -42,12 +42,14 @@ type partition struct {
 	losses    losses
 
 	transactions *transactions // nil: at least once
+	carrier      *carrier      // nil: the source does not carry
 
 	phase       phase
 	phaseSince  time.Duration // boot time
 	stopping    bool          // nothing is read or sent any more, whatever is assigned
 	truncatedAt int64         // valid during a drain forTruncation
 	idle        bool          // at the end of the last turn
+	overflow    bool          // the last commit had no room for the progress
 	sentFormat  offset.Format // of the last commit
 
 	commands chan command
@@ -82,6 +84,7 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 	p.sender = newSender(sc, port, p.barrier, s.parts.Limiter)
 	p.transactions = newTransactions(sc, port, s.opts.TransactionInterval)
 	p.canceller = newCanceller(sc, port, p.committer.markUrgent)
+	p.carrier = newCarrier(sc, s, p.canceller.copies)
 	p.intake = newIntake(sc, start, p.reader, p.canceller, &s.rebuilds, p.committer.markDirty)
 	p.store = pending.New(pending.Config{
 		Budget: s.parts.Budget, IndexBytes: &s.indexBytes, DLQ: src.Rules.DeadLetter(c.Topic),
@@ -91,7 +94,11 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 }
 
 func (p *partition) newTracker(start int64) *offset.Tracker {
-	return offset.New(offset.Options{TopicID: p.claim.TopicID, Start: start, Nonce: p.s.nonce, Fingerprint: p.source.Fingerprint})
+	t := offset.New(offset.Options{TopicID: p.claim.TopicID, Start: start, Nonce: p.s.nonce, Fingerprint: p.source.Fingerprint})
+	if p.source.Carry {
+		t.ExpectCopies()
+	}
+	return t
 }
 
 func (p *partition) completed(e bucket.Entry, target string, why pending.Reason) {
@@ -124,6 +131,7 @@ func (p *partition) close() {
 	p.reader.close()
 	p.barrier.reset()
 	p.refetcher.endPass(p.store)
+	p.carrier.reset()
 	p.intake.rebuild.release()
 	p.store.Close()
 	p.status.latest.Store(nil)

@@ -28,13 +28,42 @@ func (p *partition) commit(boot time.Duration) {
 	case x != nil:
 		enc, records, ok = x.seal(p.store, c.limit, len(c.previous().metadata), boot)
 	default:
-		enc, ok = offsets.Encode(c.limit), true
+		enc = offsets.Encode(c.limit)
+		ok = enc.Metadata != "" || !offsets.HasCopies()
 	}
+	p.overflow = !ok && !p.transactions.keepsCommit()
 	if ok {
 		c.commit(enc, p.reader.reached.Epoch, records, boot)
 	} else {
 		c.repeat(boot)
 	}
+}
+
+// carry lets the carrier work if the next owner could judge its copies, and returns when to call it again.
+func (p *partition) carry(now int64, boot time.Duration) time.Duration {
+	if p.carrier == nil {
+		return never
+	}
+	p.canceller.copies.forgetInFlight() // Records have been sent since.
+	c, blocked := p.committer, ""
+	switch {
+	case p.s.parts.Appender == nil:
+		blocked = "the scheduler has no Appender"
+	case p.format() == offset.DS1:
+		blocked = "the group has an old member, or commit.format is ds1: upgrade all members, and remove that setting"
+	case p.phase != running, !c.leased(boot), p.drains.resetting(), p.transactions.keepsCommit():
+		blocked = "the partition cannot commit at the moment"
+	case p.reader.stalled:
+		blocked = "copies would not be read: raise memory.budget"
+	case !p.intake.rebuild.done:
+		return never
+	case offset.Version(c.previous().metadata) < 3:
+		blocked = "no commit has room for copies yet: check the commit errors, or raise commit.metadata_limit"
+		if !c.inFlight {
+			c.markDirty()
+		}
+	}
+	return p.carrier.advance(p.store, blocked, c.limit, now, boot)
 }
 
 // format gives every lagging target a horizon where a crash must not repeat its backlog.

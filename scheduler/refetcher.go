@@ -97,17 +97,21 @@ func (r *refetcher) plan(store *pending.Store, boot time.Duration) {
 	slices.SortFunc(wanted, func(a, b bucket.Wanted) int { return cmp.Compare(a.Offset, b.Offset) })
 	wanted = slices.CompactFunc(wanted, func(a, b bucket.Wanted) bool { return a.Offset == b.Offset })
 	r.pass, r.unconfirmed = pass{wanted: wanted, began: boot, prefetch: result == pending.OK}, nil
-	r.stream = r.from.Recall(r.claim.Topic, r.claim.Partition, r.claim.TopicID, ranges(wanted, r.exact, store.RecordBytes()))
+	r.stream = r.from.Recall(r.claim.Topic, r.claim.Partition, r.claim.TopicID, ranges(offsetsOf(wanted), r.exact, store.RecordBytes()))
 	r.metrics.passes.Inc()
 }
 
-// ranges merges wanted offsets that are close to each other.
-func ranges(wanted []bucket.Wanted, exact map[int64]bool, recordBytes int64) (out []Range) {
-	gap := max(gapBytes/max(recordBytes, 1), 1)
+func offsetsOf(wanted []bucket.Wanted) []int64 {
 	offsets := make([]int64, len(wanted))
 	for i, w := range wanted {
 		offsets[i] = w.Offset
 	}
+	return offsets
+}
+
+// ranges merges wanted offsets that are close to each other.
+func ranges(offsets []int64, exact map[int64]bool, recordBytes int64) (out []Range) {
+	gap := max(gapBytes/max(recordBytes, 1), 1)
 	for len(offsets) > 0 {
 		r, n := Range{From: offsets[0], Below: offsets[0] + 1, Exact: exact[offsets[0]]}, 1
 		for ; n < len(offsets) && !r.Exact && !exact[offsets[n]] && offsets[n]-r.Below <= gap; n++ {

@@ -51,5 +51,5 @@ func TestSparseRangesListTheirOffsets(t *testing.T) {
 		{From: 10, Below: 151, Only: []int64{10, 11, 12, 100, 150}},
 		{From: 900_000, Below: 900_001},
 		{From: 900_003, Below: 900_004, Exact: true},
-	}, ranges(wanted, map[int64]bool{900_003: true}, 512))
+	}, ranges(offsetsOf(wanted), map[int64]bool{900_003: true}, 512))
 }

@@ -21,6 +21,7 @@ func (p *partition) reset(done *offset.Set, from int64) {
 	p.store = p.store.Reset(offsets)
 	p.intake.reset()
 	p.transactions.reset()
+	p.carrier.reset()
 	p.committer.markDirty()
 	if p.stopping {
 		return
@@ -74,10 +75,12 @@ func (p *partition) logTruncated(b Batch) {
 		offsets := p.store.Offsets()
 		hold := p.intake.truncated(&b)
 		p.losses.add(offsets.PendingFrom(b.Next), "the source log was truncated")
-		p.reset(offsets.Snapshot().Below(b.Next), min(offsets.Low(), b.Next))
-		if hold != nil {
-			p.store.Offsets().SetHold(hold)
+		if hold == nil {
+			p.resetBelow(b.Next, min(offsets.Low(), b.Next), true)
+			return
 		}
+		p.reset(offsets.Snapshot().Below(b.Next), min(offsets.Low(), b.Next))
+		p.store.Offsets().SetHold(hold)
 	})
 }
 
@@ -90,10 +93,19 @@ func (p *partition) offsetReused(m *mismatch) {
 	p.log.Error("a pending offset now holds another record: the source log was truncated and has grown again; rebuilding",
 		zap.Int64("offset", m.Offset), zap.Int64("due_ms", m.Due))
 	p.metrics.truncated.Inc()
-	p.truncate(m.trustedBelow, func() {
-		offsets := p.store.Offsets()
-		p.reset(offsets.Snapshot().Below(m.trustedBelow), offsets.Low())
-	})
+	p.truncate(m.trustedBelow, func() { p.resetBelow(m.trustedBelow, p.store.Offsets().Low(), false) })
+}
+
+// resetBelow keeps what is known of the offsets below a truncation. If that has removed copies, it
+// reads the whole log for their originals.
+func (p *partition) resetBelow(end, from int64, exact bool) {
+	all := p.store.Offsets().Snapshot()
+	done := all.Below(end)
+	if all.Judged() > end {
+		done, from = done.Reopened(p.clock.Now().UnixMilli(), exact), min(from, p.store.LogStart())
+		p.log.Warn("the truncation has removed carried copies: their originals are pending again, unless they are overdue or deleted")
+	}
+	p.reset(done, from)
 }
 
 // Decide applies an operator's decision about the held records of a partition. It returns false

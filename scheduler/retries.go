@@ -74,14 +74,14 @@ func (r *retries) cut(end int64) {
 	}
 }
 
-// take notes a record that was read and is pending.
-func (r *retries) take(rec *delay.Record, req *delay.Request, now int64) {
+// take notes a record that was read and is pending. A copy is no new retry.
+func (r *retries) take(rec *delay.Record, req *delay.Request, isCopy bool, now int64) {
 	since := rec.Timestamp
 	if req.FirstFailure > 0 {
 		since = min(since, req.FirstFailure)
 	}
 	r.expect(req.Due, since, now)
-	if rec.Offset >= r.counted {
+	if rec.Offset >= r.counted && !isCopy {
 		r.counted = rec.Offset + 1
 		r.taken[min(int(max(req.Attempt, 1)), len(r.taken))-1]++
 	}

@@ -161,10 +161,10 @@ func TestNotingARetryAllocatesNothing(t *testing.T) {
 	m := newMetrics(&Scheduler{}, nil)
 	r := newRetries(m, "a-retry", Source{Rules: &delay.Rules{}, Policy: patient{3, 0}, Attempts: 3})
 	rec, req := &delay.Record{Timestamp: 1}, &delay.Request{Attempt: 2, Due: 10_000}
-	r.take(rec, req, 0)
+	r.take(rec, req, false, 0)
 	require.Zero(t, testing.AllocsPerRun(1000, func() {
 		rec.Offset++
-		r.take(rec, req, 0)
+		r.take(rec, req, false, 0)
 	}))
 }
 
@@ -194,6 +194,6 @@ func BenchmarkNotingARetry(b *testing.B) {
 	for b.Loop() {
 		rec.Offset++
 		req.Due = 1000 + rec.Offset*7919%600_000 // of the next ten minutes
-		r.take(rec, req, 0)
+		r.take(rec, req, false, 0)
 	}
 }

@@ -37,6 +37,12 @@ func (s *Store) Cancel(offset int64) bool {
 	return true
 }
 
+// HasName reports whether a pending record has a name.
+func (s *Store) HasName(name []byte) bool {
+	offset := s.names.get(name)
+	return offset != noOffset && s.offsets.IsPending(offset)
+}
+
 // HasNames reports whether a pending record may be named.
 func (s *Store) HasNames() bool { return s.names.entries > 0 }
 

@@ -234,7 +234,9 @@ func (s *Store) complete(e bucket.Entry, why Reason) {
 	}
 	l := s.Lane(e.Lane)
 	s.offsets.Complete(e.Offset, l.trackedDue(e.Due), l.hash)
-	if why != Lost {
+	if why == Lost {
+		s.offsets.MarkDeleted(s.logStart)
+	} else {
 		s.overtake(l, &e)
 	}
 	s.mem.release(&e)

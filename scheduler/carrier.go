@@ -1,0 +1,310 @@
+package scheduler
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/scheduler/internal/pending"
+)
+
+const (
+	// carriers is how many partitions carry at once. Each holds a fetch response.
+	carriers = 4
+	// carryGap is the time for each record of a carrier, unless the records are near their deletion.
+	carryGap = 125 * time.Microsecond
+	// A pass has at most carryPass records, and a batch carryBytes or one record.
+	carryPass  = 1 << 14
+	carryBytes = 1 << 20
+	// charactersPerCopy sizes a batch so that the commit has room to reject all of it.
+	charactersPerCopy = 16
+	urgentBatches     = 4 // in one
+	// charactersPerRejection is when copies that may race a send are put off.
+	charactersPerRejection = 32
+
+	carryPoll     = 50 * time.Millisecond // for a turn among the carriers
+	carryPatience = 2 * time.Second       // after which a waiting carrier lets another go, and a blocked one is reported
+	appendTimeout = 10 * time.Second
+)
+
+// carrier appends copies of a partition's pending records before retention deletes them, oldest
+// first and one batch at a time. It changes no state: copies judges what it wrote.
+//
+// A round begins when the first pending record has reached half the retention, and takes all that
+// have reached seven sixteenths. Kafka deletes from the log's start, so a younger record protects
+// all after it. Nil means that the source does not carry.
+type carrier struct {
+	*scope
+	cursor
+
+	s       *Scheduler
+	copies  *copies
+	results chan appended
+
+	retention int64 // ms; 0: unlimited or unknown
+	roundAt   int64 // epoch ms
+	round     *round
+	passEnd   int64 // valid while the stream is open
+
+	writing   bool
+	readTo    int64 // the last batch is judged at this position
+	notBefore time.Duration
+	movedAt   time.Duration // when the pass last made progress
+
+	err          error
+	blocked      string
+	blockedSince time.Duration
+}
+
+// round is one walk over the pending records that are old enough.
+type round struct {
+	next, end int64 // offsets
+	againAt   int64 // when the next round is due, in epoch ms
+	young     bool  // it has ended at a record that protects the rest of the log
+	refused   bool
+}
+
+type appended struct {
+	end int64
+	err error
+}
+
+func newCarrier(sc *scope, s *Scheduler, c *copies) *carrier {
+	if !sc.source.Carry {
+		return nil
+	}
+	for _, counter := range s.metrics.ofCarrying() {
+		counter.WithLabelValues(sc.claim.Topic)
+	}
+	return &carrier{scope: sc, s: s, copies: c, results: make(chan appended, 1), blockedSince: never}
+}
+
+func (c *carrier) channels() (<-chan Batch, <-chan appended) {
+	if c == nil {
+		return nil, nil
+	}
+	return c.batches(), c.results
+}
+
+// reset forgets all offsets, and the outcome of a running append.
+func (c *carrier) reset() {
+	if c != nil {
+		c.endPass()
+		c.round, c.roundAt, c.readTo, c.writing, c.results = nil, 0, 0, false, make(chan appended, 1)
+	}
+}
+
+// nextWork returns the time, in epoch ms, before which there is nothing to carry.
+func (c *carrier) nextWork(store *pending.Store) int64 {
+	switch {
+	case c == nil:
+		return math.MaxInt64
+	case c.round != nil, c.writing:
+		return 0
+	case c.retention == 0, store.Offsets().Pending() == store.Offsets().Kept():
+		return math.MaxInt64
+	}
+	return c.roundAt
+}
+
+// advance does the next step, and returns the boot time at which to call it again. blocked says why no
+// copy may be written now, if so.
+func (c *carrier) advance(store *pending.Store, blocked string, limit int, now int64, boot time.Duration) time.Duration {
+	if retention := c.s.opts.retention(c.claim.Topic).Milliseconds(); retention != c.retention {
+		c.reset()
+		c.retention = retention
+	}
+	at := c.nextWork(store)
+	if at == math.MaxInt64 {
+		c.err = nil
+	}
+	if c.blocked, c.blockedSince = blocked, min(c.blockedSince, boot); at > now || blocked == "" {
+		c.blockedSince = never
+	}
+	switch waiting := c.writing || store.Offsets().Next() < c.readTo; {
+	case at > now:
+		return boot + time.Duration(min(at-now, maxSleep.Milliseconds()))*time.Millisecond
+	case blocked != "":
+		c.endPass()
+		return never
+	case c.stream != nil && boot-c.movedAt >= carryPatience:
+		c.endPass()
+		c.notBefore = boot + carryPoll
+	case waiting:
+		return never
+	case boot < c.notBefore:
+	case c.stream == nil:
+		c.beginPass(store, now, boot)
+	case c.busy:
+		c.copyBatch(store, limit, now, boot)
+	}
+	if c.stream != nil && !c.busy {
+		return never
+	}
+	return max(c.notBefore, boot)
+}
+
+func (c *carrier) beginPass(store *pending.Store, now int64, boot time.Duration) {
+	offsets := store.Offsets()
+	if c.round == nil {
+		c.round = &round{end: offsets.Next(), againAt: now + c.retention/2}
+	}
+	r := c.round
+	if r.next = max(r.next, offsets.Low(), store.LogStart()); r.next >= r.end {
+		c.endRound(now)
+		return
+	}
+	select {
+	case c.s.carrying <- struct{}{}:
+	default:
+		c.notBefore = boot + carryPoll
+		return
+	}
+	wanted := offsets.Carriable(r.next, r.end, carryPass)
+	if len(wanted) == 0 {
+		<-c.s.carrying
+		c.endRound(now)
+		return
+	}
+	c.passEnd, c.movedAt = wanted[len(wanted)-1]+1, boot
+	c.stream = c.s.parts.Recaller.Recall(c.claim.Topic, c.claim.Partition, c.claim.TopicID, ranges(wanted, nil, store.RecordBytes()))
+}
+
+func (c *carrier) endPass() {
+	if c.stream != nil {
+		c.close()
+		<-c.s.carrying
+	}
+}
+
+// endRound leaves a gap, so that records which cannot be carried are not read in a loop.
+func (c *carrier) endRound(now int64) {
+	c.endPass()
+	if !c.round.refused {
+		c.err = nil
+	}
+	if !c.round.young {
+		c.round.againAt = now
+	}
+	c.roundAt, c.round = max(c.round.againAt, now+c.gap()), nil
+}
+
+func (c *carrier) gap() int64 { return max(min(c.retention/64, time.Minute.Milliseconds()), 1) }
+
+// accept takes a batch of the pass. open is false after the last one.
+func (c *carrier) accept(b Batch, open bool) {
+	boot := c.clock.Boot()
+	switch {
+	case !open:
+		c.endPass()
+		c.round.next, c.notBefore = c.passEnd, max(c.notBefore, boot+carryPoll/2)
+	case b.Err == nil:
+		c.beginBatch(b)
+		c.movedAt = boot
+	}
+}
+
+// copyBatch appends copies of the next records.
+func (c *carrier) copyBatch(store *pending.Store, limit int, now int64, boot time.Duration) {
+	offsets, r := store.Offsets(), c.round
+	most, urgent := max(limit/charactersPerCopy, 1), len(c.unread) > 0 && now-c.unread[0].Timestamp > c.retention/16*9
+	if urgent {
+		most *= urgentBatches
+	}
+	cautious := offsets.Rejections() > limit/charactersPerRejection
+	var out []delay.Outgoing
+	for n, bytes := 0, 0; len(c.unread) > 0 && len(out) < most && bytes < carryBytes && n < readChunk; n++ {
+		rec := &c.unread[0]
+		if rec.Timestamp > now-c.retention/16*7 {
+			r.next, r.young, r.againAt = r.end, true, min(r.againAt, min(rec.Timestamp, now)+c.retention/2)
+			break
+		}
+		if rec.Offset >= r.next && offsets.IsPending(rec.Offset) && !offsets.IsKept(rec.Offset) {
+			if cp, ok := c.copyOf(rec, cautious, now); ok {
+				out, bytes = append(out, cp), bytes+len(cp.Key)+len(cp.Value)+headerBytes(cp.Headers)
+			}
+		}
+		r.next, c.unread = max(r.next, rec.Offset+1), c.unread[1:]
+	}
+	if c.movedAt = boot; r.next >= r.end {
+		c.endPass()
+	} else if len(c.unread) == 0 {
+		c.batch.GiveBack()
+		c.endBatch()
+	}
+	if len(out) == 0 {
+		return
+	}
+	if c.write(out); !urgent {
+		c.notBefore = boot + time.Duration(len(out))*carryGap
+	}
+}
+
+// copyOf returns a pending record's copy, unless the record is about to leave or cannot be copied.
+func (c *carrier) copyOf(rec *delay.Record, cautious bool, now int64) (_ delay.Outgoing, ok bool) {
+	req, ref := c.source.Judge(c.parser, rec)
+	half := rec.Timestamp + c.retention/2
+	dueSoon := ref != nil || req.Due <= now+time.Second.Milliseconds()
+	switch {
+	case now < half && (ref != nil || req.Due <= half),
+		cautious && dueSoon && now < half+c.retention/4,
+		c.copies.isInFlight(rec.Offset):
+		c.round.againAt = min(c.round.againAt, half)
+		return delay.Outgoing{}, false
+	}
+	cp := delay.CopyOf(rec, c.claim.TopicID)
+	// A malformed cancel that waits for its dead-letter topic has no valid copy.
+	return cp, ref == nil || delay.EffectOf(&delay.Record{Key: cp.Key, Value: cp.Value, Headers: cp.Headers}).Copy
+}
+
+func headerBytes(headers []delay.Header) (n int) {
+	for _, h := range headers {
+		n += len(h.Key) + len(h.Value)
+	}
+	return n
+}
+
+func (c *carrier) write(records []delay.Outgoing) {
+	s, claim, results := c.s, c.claim, c.results
+	c.writing = true
+	s.wg.Go(func() {
+		ctx, cancel := context.WithTimeout(s.ctx, appendTimeout)
+		defer cancel()
+		end, err := s.parts.Appender.Append(ctx, claim.Topic, claim.Partition, records)
+		results <- appended{end, err}
+	})
+}
+
+// finish takes the outcome of an append. Whatever was not written is tried again in the next round.
+func (c *carrier) finish(a appended) {
+	c.writing, c.readTo = false, a.end
+	if a.err == nil {
+		return
+	}
+	if c.err == nil {
+		c.log.Error("pending records cannot be carried, and retention may delete them", zap.Error(a.err))
+	}
+	c.metrics.carryErrors.WithLabelValues(c.claim.Topic).Inc()
+	c.err, c.round.refused, c.round.againAt = a.err, true, 0
+	if !errors.Is(a.err, ErrCopyRefused) {
+		c.endPass()
+		c.round.next = c.round.end
+	}
+}
+
+func (c *carrier) describe(st *PartitionStatus, boot time.Duration) {
+	if c == nil {
+		return
+	}
+	const cannot = "pending records cannot be carried, and retention may delete them: %v"
+	if c.err != nil {
+		st.carry = fmt.Sprintf(cannot, c.err)
+	} else if c.blockedSince != never && boot-c.blockedSince >= carryPatience {
+		st.carry = fmt.Sprintf(cannot, c.blocked)
+	}
+}

@@ -1,0 +1,137 @@
+package scheduler
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/offset"
+	"delay-scheduler/scheduler/internal/pending"
+)
+
+// copies judges the copies that carriers have written, in log order. That makes a duplicate copy,
+// a former owner's and one that raced a cancel or a send harmless, so writing them needs no transaction.
+type copies struct {
+	*scope
+
+	port Port
+	// inFlight are the ascending offsets of the records in flight, if listed.
+	inFlight []int64
+	listed   bool
+	warned   bool
+
+	carried, rejected prometheus.Counter
+}
+
+// forgetInFlight must be called after the records in flight have changed.
+func (c *copies) forgetInFlight() { c.inFlight, c.listed = nil, false }
+
+// read parses a record whose effect says that it is a copy. own is false if a mirror or a person
+// has brought it from another log, where its offsets belong.
+func (c *copies) read(rec *delay.Record) (_ delay.Copy, own bool) {
+	cp, _ := delay.ReadCopy(rec) // The effect vouches for it.
+	return cp, cp.For(c.claim.TopicID, c.claim.Partition) && cp.Of < rec.Offset
+}
+
+// judge handles a copy of this log. add makes it pending, unless the completed set has it or a
+// hold drops it.
+func (c *copies) judge(store *pending.Store, rec *delay.Record, original int64, name []byte, add func() bool) {
+	offsets := store.Offsets()
+	verdict := offsets.Verdict(rec.Offset, original)
+	if !c.acceptable(store, verdict, rec.Offset, original, name) {
+		c.reject(offsets, rec.Offset, original, verdict)
+		return
+	}
+	offsets.MarkEffect(rec.Offset)
+	added := add()
+	if !added && verdict == offset.OriginalPending { // Only one of them can be the record.
+		c.reject(offsets, rec.Offset, original, verdict)
+		return
+	}
+	offsets.AcceptCopy(rec.Offset, original)
+	store.Cancel(original)
+	if added && name != nil { // A completed copy replaces nothing.
+		store.Name(name, rec.Offset)
+	}
+	if verdict == offset.OriginalPending {
+		c.count(&c.carried, c.metrics.carried)
+	}
+}
+
+func (c *copies) acceptable(store *pending.Store, verdict offset.Verdict, at, original int64, name []byte) bool {
+	offsets := store.Offsets()
+	switch verdict {
+	case offset.CopyAccepted:
+		return true
+	case offset.OriginalPending:
+		escapesHold := offsets.IsKept(original) && at >= offsets.Hold().Below
+		return !escapesHold && !c.isInFlight(original)
+	case offset.OriginalUnknown: // A pending record with its name has replaced the original.
+		return name == nil || !store.HasName(name)
+	case offset.CopyRejected, offset.OriginalEnded:
+	}
+	return false
+}
+
+func (c *copies) reject(offsets *offset.Tracker, at, original int64, verdict offset.Verdict) {
+	if offsets.RejectCopy(at); verdict == offset.CopyRejected {
+		return
+	}
+	c.count(&c.rejected, c.metrics.copiesRejected)
+	if !c.warned {
+		c.warned = true
+		c.log.Info("a copy is ignored: its original is being sent, has ended or has another copy",
+			zap.Int64("offset", at), zap.Int64("original", original))
+	}
+}
+
+// count makes a series only for a topic that has copies.
+func (c *copies) count(counter *prometheus.Counter, of *prometheus.CounterVec) {
+	if *counter == nil {
+		*counter = of.WithLabelValues(c.claim.Topic)
+	}
+	(*counter).Inc()
+}
+
+// applyAhead handles a copy above the reading position. Only a stored verdict has an effect there.
+func (c *copies) applyAhead(store *pending.Store, rec *delay.Record) (own bool) {
+	cp, own := c.read(rec)
+	if own && store.Offsets().Verdict(rec.Offset, cp.Of) == offset.CopyAccepted {
+		store.Cancel(cp.Of)
+	}
+	return own
+}
+
+func (c *copies) isInFlight(at int64) bool {
+	port, ok := c.port.(InFlightLister)
+	if !ok || c.port.InFlight() == 0 {
+		return c.port.InFlight() > 0
+	}
+	if !c.listed {
+		port.EachInFlight(func(at int64) { c.inFlight = append(c.inFlight, at) })
+		slices.Sort(c.inFlight)
+		c.listed = true
+	}
+	_, found := slices.BinarySearch(c.inFlight, at)
+	return found
+}
+
+// holdForeign puts a copy of another log under a hold: its original may be in this log too, at an
+// unknown offset. Of several copies of one record, only the last stays.
+func (c *copies) holdForeign(store *pending.Store, at int64, cp delay.Copy, logEnd int64) {
+	offsets := store.Offsets()
+	offsets.MarkEffect(at)
+	name := make([]byte, delay.MaxName) // Longer than any producer's.
+	store.Name(binary.AppendVarint(binary.AppendVarint(name, cp.First), cp.Timestamp), at)
+	switch h, below := offsets.Hold(), max(logEnd, at+1); {
+	case h == nil:
+		offsets.SetHold(&offset.Hold{From: at, Below: below})
+		c.log.Error("the partition has carried copies from another topic id or partition, whose originals may be delivered too: "+
+			"they are held until you run scheduler offsets accept", zap.Int64("from", at))
+	case !h.Decided && at >= h.Below:
+		offsets.SetHold(&offset.Hold{From: h.From, Below: below, Due: h.Due})
+	}
+}
