@@ -28,6 +28,7 @@ type parts struct {
 	quotas    func() []forward.Trouble
 	scheduler *scheduler.Scheduler
 	group     *kafka.Group
+	exact     *kafka.ExactlyOnce // nil under at-least-once
 	monitors  *monitor.Set
 	members   *monitor.Members
 	targets   *targets.Member
@@ -43,21 +44,13 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 	clock := newClock(&c.Clock)
 	p.forwarder = forward.New(forward.Options{
 		MaxInFlight: int64(c.Memory.MaxInFlight), MaxLanes: c.Forward.MaxLanes, GiveUpAfter: c.Forward.GiveUpAfter,
+		Transactional: c.ExactlyOnce(),
 	}, nil, clock.Now, clock.Boot, log, reg)
 	closers.AddFunc("forwarder", p.forwarder.Close)
-	producer, err := kafka.NewProducer(kafka.ProducerOptions{
-		Options: cluster, Compression: c.Forward.Compression, Linger: c.Forward.Linger,
-	}, p.forwarder.Acks, log, reg)
+	producer, err := p.newProducer(c, cluster, closers, log, reg)
 	if err != nil {
 		return nil, err
 	}
-	closers.Add("producer", func(ctx context.Context) error {
-		if err := producer.Close(ctx); err != nil {
-			// Not a failed shutdown: the drain has waited as long as configured.
-			log.Warn("unacknowledged records are in doubt and may be sent again after the next start", zap.Error(err))
-		}
-		return nil
-	})
 	p.forwarder.Use(producer)
 	response, partition := setup.FetchBytes(c)
 	fetcher, err := kafka.NewFetcher(kafka.FetchOptions{
@@ -87,13 +80,26 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 	p.targets = targets.NewMember(c, cluster, admin, p.members, log)
 	p.directory = targets.NewDirectory(p.targets, p.sources)
 	reg.MustRegister(p.targets)
+	var appender scheduler.Appender
+	if c.Carries() {
+		copies, err := kafka.NewAppender(kafka.ProducerOptions{Options: cluster, Compression: c.Forward.Compression}, log)
+		if err != nil {
+			return nil, err
+		}
+		closers.AddFunc("appender", copies.Close)
+		appender = copies
+	}
+	var interval time.Duration
+	if c.ExactlyOnce() {
+		interval = c.Transaction.Interval
+	}
 	p.scheduler, err = scheduler.New(scheduler.Options{
-		CommitInterval: c.Commit.Interval, MetadataLimit: c.Commit.MetadataLimit,
+		CommitInterval: c.Commit.Interval, MetadataLimit: c.Commit.MetadataLimit, TransactionInterval: interval,
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout,
 		Source: p.sources.Of, Retention: retention.Of, Upgraded: p.members.Upgraded,
 	}, scheduler.Parts{
 		Log: fetcher, Recaller: fetcher, Outlet: outlet{p.forwarder}, Budget: p.budget, Clock: clock, Witness: brokerClock,
-		Limiter: p.targets.Limiter,
+		Limiter: p.targets.Limiter, Appender: appender,
 	}, log, reg)
 	if err != nil {
 		return nil, err
@@ -103,7 +109,7 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 		Options: cluster, ID: c.Group.ID, InstanceID: c.Group.InstanceID, DeriveInstanceID: c.Group.DeriveInstanceID,
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout,
 		RebalanceDrain: c.Group.RebalanceDrain, Match: p.sources.IsSource,
-		Announce: setup.Announcement(c), FindOtherGroups: true,
+		Announce: setup.Announcement(c), FindOtherGroups: true, ExactlyOnce: p.exact,
 	}, p.scheduler, log, reg)
 	if err != nil {
 		return nil, err
@@ -113,6 +119,39 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 		Scheduler: p.scheduler, Membership: p.group.Status, DecisionGroup: DecisionGroup(c),
 	}, log, reg)
 	return p, nil
+}
+
+// producer is what the forwarder writes to in either delivery mode.
+type producer interface {
+	forward.Producer
+	Troubles() []forward.Trouble
+}
+
+func (p *parts) newProducer(c *config.Config, cluster kafka.Options, closers *lifecycle.Closers, log *zap.Logger, reg prometheus.Registerer) (producer, error) {
+	o := kafka.ProducerOptions{Options: cluster, Compression: c.Forward.Compression, Linger: c.Forward.Linger}
+	if c.ExactlyOnce() {
+		exact, err := kafka.NewExactlyOnce(kafka.ExactlyOnceOptions{
+			ProducerOptions: o, IDPrefix: c.TransactionalIDPrefix(), Timeout: c.Transaction.Timeout,
+		}, p.forwarder.Acks, log, reg)
+		if err != nil {
+			return nil, err
+		}
+		p.exact = exact
+		closers.AddFunc("producer", exact.Close)
+		return exact, nil
+	}
+	plain, err := kafka.NewProducer(o, p.forwarder.Acks, log, reg)
+	if err != nil {
+		return nil, err
+	}
+	closers.Add("producer", func(ctx context.Context) error {
+		if err := plain.Close(ctx); err != nil {
+			// Not a failed shutdown: the drain has waited as long as configured.
+			log.Warn("unacknowledged records are in doubt and may be sent again after the next start", zap.Error(err))
+		}
+		return nil
+	})
+	return plain, nil
 }
 
 func newClock(c *config.Clock) *scheduler.Clock {
@@ -130,8 +169,13 @@ func (o outlet) Open(topic string, partition int32, rules *delay.Rules) schedule
 	return o.f.Open(topic, partition, rules)
 }
 
-// ready reports whether the scheduler is a member of its group and knows the pauses, and if not, why.
+// ready reports whether the scheduler is a member of its group, can commit and knows the pauses, and if not, why.
 func (p *parts) ready() (bool, string) {
+	if p.exact != nil {
+		if err := p.exact.Err(); err != nil {
+			return false, "no transaction can start: " + err.Error()
+		}
+	}
 	st := p.group.Status()
 	if st.Joined {
 		p.joined.Store(true)

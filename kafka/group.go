@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	"delay-scheduler/kafka/internal/exactlyonce"
 	"delay-scheduler/kafka/internal/group"
 	"delay-scheduler/scheduler"
 )
@@ -38,14 +39,20 @@ type GroupOptions struct {
 	Announce map[string]string
 	// FindOtherGroups sets Claim.OtherGroup for partitions without a commit.
 	FindOtherGroups bool
+	// ExactlyOnce, if set, makes every commit a transaction, and sessions implement scheduler.Transactor.
+	ExactlyOnce *ExactlyOnce
 }
 
 func (o GroupOptions) forGroup() group.Options {
-	return group.Options{
+	options := group.Options{
 		Options: o.forConnection(), ID: o.ID, InstanceID: o.InstanceID, DeriveInstanceID: o.DeriveInstanceID,
 		SessionTimeout: o.SessionTimeout, RebalanceTimeout: o.RebalanceTimeout, RebalanceDrain: o.RebalanceDrain,
 		Match: o.Match, Announce: o.Announce, FindOtherGroups: o.FindOtherGroups,
 	}
+	if o.ExactlyOnce != nil {
+		options.Transactions = (*exactlyonce.Producer)(o.ExactlyOnce)
+	}
+	return options
 }
 
 // Status is the state of a group membership.

@@ -124,7 +124,7 @@ func produceError(err *forward.Error, uncertain bool) error {
 		return fmt.Errorf("%w: %w", retry.ErrRejected, err)
 	case forward.Fatal:
 		return fmt.Errorf("%w: %w", retry.ErrFatal, err)
-	case forward.Transient, forward.UnknownTopic, forward.NotAuthorized:
+	case forward.Transient, forward.UnknownTopic, forward.NotAuthorized, forward.Aborted:
 	}
 	return err
 }

@@ -51,6 +51,8 @@ type Group struct {
 	active    bool     // between Assign and Release
 	quiesced  bool     // between Quiesce and Assign
 	stopping  bool
+	// transacting is the session that the handler has under Options.Transactions.
+	transacting TransactionalSession
 
 	// The fields below belong to Run and the sarama callbacks that it waits for.
 	group           sarama.ConsumerGroup // nil: none yet, or after leaving
@@ -105,9 +107,13 @@ func (g *Group) Run(ctx context.Context) error {
 		<-ctx.Done()
 		g.interrupt()
 	}()
-	err := g.loop(ctx)
+	var err error
+	if g.awaitTransactions(ctx) {
+		err = g.loop(ctx)
+	}
 	cancel()
 	<-interrupted
+	g.endTransactions()
 	g.leave()
 	g.releaseID()
 	g.committer.close()

@@ -35,12 +35,15 @@ func (h *saramaHandler) Setup(s sarama.ConsumerGroupSession) error {
 		g.log.Info("joining again: the previous process's assignment has partitions that are no longer sources")
 		return errTopicsChanged
 	}
+	next := &Session{committer: g.committer, Member: s.MemberID(), Generation: s.GenerationID()}
+	session := g.beginTransactions(ctx, next)
 	claims, err := g.claims(ctx, assigned)
 	if err != nil {
+		g.endTransactions()
 		return fmt.Errorf("set up the claims: %w", err)
 	}
-	next := &Session{committer: g.committer, Member: s.MemberID(), Generation: s.GenerationID(), initial: initialStates(claims)}
-	g.handler.Assign(next, claims)
+	next.initial = initialStates(claims)
+	g.handler.Assign(session, claims)
 	g.current, g.active, g.quiesced = next, true, false
 	g.metrics.joined(len(claims))
 	g.status.joined(next, len(claims))
@@ -69,6 +72,7 @@ func (g *Group) quiesce() {
 	g.handler.Quiesce(ctx)
 	if g.current != nil {
 		g.committer.retire(ctx, g.current)
+		g.endTransactions()
 		g.current = nil
 	}
 	g.quiesced = true

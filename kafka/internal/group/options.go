@@ -34,6 +34,7 @@ type Options struct {
 	Match            func(topic string) bool
 	Announce         map[string]string
 	FindOtherGroups  bool
+	Transactions     Transactions
 }
 
 func (o Options) validate() error {

@@ -12,7 +12,7 @@ func (l *eventLoop) cleanup(now time.Time) {
 	l.publishThrottled(now)
 	for name, t := range l.topics {
 		switch {
-		// Eviction needs a new identity, which a transactional loop cannot get. It has few topics anyway.
+		// Eviction needs a new identity, which a transactional loop cannot get: see forgetTopics.
 		case l.transaction == nil && t.idle() && now.Sub(t.usedAt) > topicIdle:
 			l.evict(name, t)
 		case t.count > 0 && now.Sub(t.usedAt) < topicIdle && now.Sub(t.refreshedAt) > l.opts.RefreshInterval():
@@ -51,6 +51,11 @@ func (t *topicState) idle() bool {
 // evict forgets a topic's sequences. Brokers remember them, so new partitions need a new identity. It
 // takes a new producer id, because an epoch bump could affect other partitions (see inDoubt).
 func (l *eventLoop) evict(name string, t *topicState) {
+	l.forget(name, t)
+	l.renewIdentity(false)
+}
+
+func (l *eventLoop) forget(name string, t *topicState) {
 	delete(l.topics, name)
 	delete(l.waiting, t)
 	for _, p := range t.parts {
@@ -59,5 +64,4 @@ func (l *eventLoop) evict(name string, t *topicState) {
 	for _, n := range l.nodes {
 		delete(n.slowTopics, t)
 	}
-	l.renewIdentity(false)
 }

@@ -77,6 +77,7 @@ type eventLoop struct {
 	acks      []forward.Ack
 	pending   int // records taken and not acknowledged
 	bytes     int // of the pending records that are in batches
+	reported  int // bytes in the gauge
 	closing   bool
 	abandoned int
 	finished  bool
@@ -180,8 +181,16 @@ func (l *eventLoop) flush(now time.Time) {
 	if !now.Before(l.nextCleanup) {
 		l.cleanup(now)
 	}
-	l.metrics.inFlight.Set(float64(l.bytes))
+	l.reportBytes(l.bytes)
 	l.flushAcks()
+}
+
+// reportBytes adds the difference, because the loops of a Pool share the gauge.
+func (l *eventLoop) reportBytes(bytes int) {
+	if bytes != l.reported {
+		l.metrics.inFlight.Add(float64(bytes - l.reported))
+		l.reported = bytes
+	}
 }
 
 func (l *eventLoop) flushAcks() {
@@ -256,7 +265,7 @@ func (l *eventLoop) shutdown() {
 			l.closeConn(c)
 		}
 	}
-	l.metrics.inFlight.Set(0)
+	l.reportBytes(0)
 	l.stop()
 	close(l.ended)
 }
@@ -269,6 +278,9 @@ func (l *eventLoop) ack(records []delay.Outgoing, err *forward.Error, uncertain 
 }
 
 func (l *eventLoop) complete(b *batch, err *forward.Error, uncertain bool) {
+	if l.transaction != nil && b.tries > 1 {
+		l.transaction.repeated.Store(true)
+	}
 	if err == nil && l.onWritten != nil {
 		l.onWritten(b)
 	}

@@ -1,6 +1,7 @@
 package produce
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -29,6 +30,14 @@ type topicMetadata struct {
 type partitionMetadata struct {
 	leader int32 // -1: none
 	epoch  int32
+	// replicas and inSync are counts.
+	replicas, inSync int
+	// unwritable is why the leader is hidden; see writability.
+	unwritable error
+}
+
+func (p *partitionMetadata) leaderError() error {
+	return cmp.Or(p.unwritable, error(sarama.ErrLeaderNotAvailable))
 }
 
 type metadataUpdate struct {
@@ -44,7 +53,7 @@ func (v *topicMetadata) writeError() *forward.Error {
 	case v.forbidden:
 		return &forward.Error{Class: forward.NotAuthorized, Err: fmt.Errorf("write to topic %s: %w", v.name, sarama.ErrTopicAuthorizationFailed)}
 	case !slices.ContainsFunc(v.parts, func(p partitionMetadata) bool { return p.leader >= 0 }):
-		return &forward.Error{Class: forward.Transient, Err: fmt.Errorf("topic %s: %w", v.name, sarama.ErrLeaderNotAvailable)}
+		return &forward.Error{Class: forward.Transient, Err: fmt.Errorf("topic %s: %w", v.name, v.parts[0].leaderError())}
 	}
 	return nil
 }
@@ -53,10 +62,14 @@ func (v *topicMetadata) partitionWriteError(partition int32) *forward.Error {
 	if r := v.writeError(); r != nil {
 		return r
 	}
-	if int(partition) < len(v.parts) && v.parts[partition].leader >= 0 {
+	p := partitionMetadata{leader: -1}
+	if int(partition) < len(v.parts) {
+		p = v.parts[partition]
+	}
+	if p.leader >= 0 {
 		return nil
 	}
-	return &forward.Error{Class: forward.Transient, Err: fmt.Errorf("partition %s/%d: %w", v.name, partition, sarama.ErrLeaderNotAvailable)}
+	return &forward.Error{Class: forward.Transient, Err: fmt.Errorf("partition %s/%d: %w", v.name, partition, p.leaderError())}
 }
 
 // metadataFetcher batches metadata requests. Brokers answer from memory, so a failing topic delays no other.
@@ -64,6 +77,8 @@ type metadataFetcher struct {
 	brokers *anyBroker
 	version sarama.KafkaVersion
 	deliver func(metadataUpdate) // runs before the waiters are notified
+	// writability, if set, hides the leaders of partitions that must not be added to a transaction.
+	writability *writability
 
 	wake chan struct{}
 	mu   sync.Mutex // guards wanted
@@ -150,6 +165,9 @@ func (l *metadataFetcher) fetchWanted(ctx context.Context) {
 		return
 	}
 	view := l.fetch(ctx, slices.Collect(maps.Keys(wanted)))
+	if l.writability != nil {
+		l.writability.apply(ctx, l.brokers, view.topics)
+	}
 	l.deliver(view)
 	for _, topic := range view.topics {
 		for _, answer := range wanted[topic.name] {
@@ -213,7 +231,7 @@ func readTopicMetadata(t *sarama.TopicMetadata) topicMetadata {
 		for int32(len(v.parts)) <= p.ID {
 			v.parts = append(v.parts, partitionMetadata{leader: -1, epoch: -1})
 		}
-		v.parts[p.ID] = partitionMetadata{leader: p.Leader, epoch: p.LeaderEpoch}
+		v.parts[p.ID] = partitionMetadata{leader: p.Leader, epoch: p.LeaderEpoch, replicas: len(p.Replicas), inSync: len(p.Isr)}
 	}
 	if len(v.parts) == 0 {
 		v.err = sarama.ErrLeaderNotAvailable

@@ -35,6 +35,8 @@ type node struct {
 	dialFailed int // in a row
 	dialErr    error
 	dialAt     time.Time // not before
+	// unreachable is set in a Pool's loop, whose partitions wait for a connection before they are ready.
+	unreachable bool
 	// When partitions began to wait without an open connection, or zero.
 	downSince, slowDownSince time.Time
 
@@ -272,7 +274,10 @@ func (l *eventLoop) handleOpen(c *conn, err error, now time.Time) {
 	case err != nil:
 		l.handleConnError(c, err, now)
 	default:
-		c.up = true
+		c.up, c.node.unreachable = true, false
+		if l.transaction != nil {
+			l.nextScan = now // for the partitions that admit has blocked
+		}
 		c.lastUse = now
 		c.node.dialFailed, c.node.dialErr = 0, nil
 	}

@@ -45,6 +45,6 @@ func (t *topicState) first(start int, is func(*partitionState) bool) *partitionS
 }
 
 func (p *partitionState) available() bool {
-	return p.node != nil && p.node.downSince.IsZero() && p.failure.since.IsZero() &&
+	return p.node != nil && p.node.downSince.IsZero() && !p.node.unreachable && p.failure.since.IsZero() &&
 		p.failFast.err == nil && !p.isolation.slow
 }

@@ -113,7 +113,7 @@ func (p *Producer) Produce(topic string, records []delay.Outgoing) {
 func (p *Producer) Resolve(ctx context.Context, topic string) *forward.Error {
 	view, err := p.loop.metadata.await(ctx, topic)
 	if err != nil {
-		return &forward.Error{Class: forward.Transient, Err: fmt.Errorf("look up topic %s: %w", topic, err)}
+		return lookupError(topic, err)
 	}
 	// This event follows the metadata update and all records produced before the call.
 	p.loop.inbox.post(func(now time.Time) {
@@ -127,7 +127,7 @@ func (p *Producer) Resolve(ctx context.Context, topic string) *forward.Error {
 func (p *Producer) ResolvePart(ctx context.Context, topic string, partition int32) *forward.Error {
 	view, err := p.loop.metadata.await(ctx, topic)
 	if err != nil {
-		return &forward.Error{Class: forward.Transient, Err: fmt.Errorf("look up topic %s: %w", topic, err)}
+		return lookupError(topic, err)
 	}
 	if refusal := view.partitionWriteError(partition); refusal != nil {
 		return refusal
@@ -138,6 +138,10 @@ func (p *Producer) ResolvePart(ctx context.Context, topic string, partition int3
 		}
 	})
 	return nil
+}
+
+func lookupError(topic string, err error) *forward.Error {
+	return &forward.Error{Class: forward.Transient, Err: fmt.Errorf("look up topic %s: %w", topic, err)}
 }
 
 // Close implements kafka.Producer.Close.

@@ -63,6 +63,8 @@ type partitionState struct {
 	index int32
 	node  *node // the leader; nil: none
 	epoch int32 // the leader's
+	// unwritable is why a Pool treats the partition as if it had no leader.
+	unwritable error
 
 	window []*batch // sequenced and incomplete; at most maxWindow
 	queue  []*batch // to be sent before open

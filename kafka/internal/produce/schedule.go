@@ -108,12 +108,11 @@ func (l *eventLoop) blockedBy(p *partitionState, b *batch, now time.Time) (forwa
 	case p.node == nil && p.topic.absent.err != nil:
 		return forward.UnknownTopic, p.topic.absent.err.Err
 	case p.node == nil:
-		return forward.Transient, connection.ErrNoLeader
+		return forward.Transient, cmp.Or(p.unwritable, connection.ErrNoLeader)
 	case now.Before(p.failure.retryAt):
 		return p.failure.class, p.failure.err
 	case l.transaction != nil && p.addedIn != l.transaction.number:
-		l.transaction.want(p)
-		return forward.Transient, errNotInTxn
+		return forward.Transient, l.admit(p, now)
 	case !b.sequenced && p.id.generation == 0 && l.identity.generation == 0:
 		return l.identityError()
 	}
@@ -186,7 +185,7 @@ func (l *eventLoop) expireUnconnected(n *node, waiting []*partitionState, from, 
 
 // expireBlocked times out a blocked partition, and reports whether all its batches failed.
 func (l *eventLoop) expireBlocked(p *partitionState, now time.Time) bool {
-	if p.failure.since.IsZero() || now.Sub(p.failure.since) < l.opts.Patience {
+	if p.failure.since.IsZero() || now.Sub(p.failure.since) < l.patience(p) {
 		return false
 	}
 	if !p.allUnwritten() {

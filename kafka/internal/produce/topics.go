@@ -268,7 +268,7 @@ func (l *eventLoop) updatePartitions(t *topicState, v *topicMetadata, now time.T
 		// Ignore an older epoch, unless the broker has no topic ids: then the topic may have been recreated,
 		// and a stale leader costs only a retry.
 		if pv := v.parts[i]; pv.epoch >= p.epoch || v.id == (sarama.Uuid{}) {
-			p.epoch = pv.epoch
+			p.epoch, p.unwritable = pv.epoch, pv.unwritable
 			l.setLeader(p, l.nodes[pv.leader], now)
 		}
 	}

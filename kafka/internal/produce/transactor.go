@@ -109,9 +109,16 @@ func newTransactor(o TransactorOptions, log *zap.Logger, reg prometheus.Register
 		return nil, err
 	}
 	records.loop.onWritten = reportPositions
+	t := assembleTransactor(o, records, log, newTxnMetrics(reg))
+	records.loop.start()
+	return t, nil
+}
+
+// assembleTransactor makes a producer transactional. Its loop must not have started.
+func assembleTransactor(o TransactorOptions, records *Producer, log *zap.Logger, m *txnMetrics) *Transactor {
 	records.loop.transaction = newLoopTxn(o.ID)
 	t := &Transactor{
-		opts: o, log: log, metrics: newTxnMetrics(reg), producer: records,
+		opts: o, log: log, metrics: m, producer: records,
 		config: o.Config("transact"), groups: make(map[string]*connection.Coordinator),
 		state: txnState{timeout: o.Timeout, id: noIdentity, stale: true},
 		wake:  make(chan struct{}, 1), done: make(chan struct{}),
@@ -119,8 +126,7 @@ func newTransactor(o TransactorOptions, log *zap.Logger, reg prometheus.Register
 	t.lookup = connection.NewLookup(t.config, o.Brokers)
 	t.coordinator = &connection.Coordinator{Config: t.config, Kind: sarama.CoordinatorTransaction, Key: o.ID, Lookup: t.lookup}
 	t.ctx, t.stop = context.WithCancelCause(context.Background())
-	records.loop.start()
-	return t, nil
+	return t
 }
 
 // Transact implements kafka.Transactor.Transact.
@@ -167,6 +173,10 @@ func (t *Transactor) Close(ctx context.Context) error {
 		t.stop(ErrClosed)
 		<-t.done
 	}
+	return t.disconnect(ctx)
+}
+
+func (t *Transactor) disconnect(ctx context.Context) error {
 	err := t.producer.Close(ctx)
 	t.coordinator.Close()
 	for _, c := range t.groups {

@@ -39,7 +39,10 @@ func (t *Transactor) send(ctx context.Context, c *connection.Coordinator, send t
 				c.Invalidate()
 			}
 		}
-		ambiguous = ambiguous || reached && mayHaveSucceeded(err)
+		if reached && mayHaveSucceeded(err) {
+			ambiguous = true
+			t.producer.loop.transaction.repeated.Store(true)
+		}
 		if err == nil || !isRetriable(err) {
 			return ambiguous, err
 		}
@@ -79,13 +82,19 @@ func (t *Transactor) renewIdentity(ctx context.Context) error {
 		if resp, err = b.InitProducerID(req); err != nil {
 			return 0, err
 		}
+		if req.Version < 3 { // sarama lowered it for a broker that would not check the generation either
+			return sarama.ErrUnsupportedVersion, nil
+		}
 		return resp.Err, nil
 	})
 	switch {
 	case err == nil:
 		s.id.id, s.id.epoch = resp.ProducerID, resp.ProducerEpoch
 		s.id.generation++
-		s.stale, s.used = false, time.Now()
+		s.stale, s.renewed = false, time.Now()
+		loop := t.producer.loop
+		loop.transaction.repeated.Store(false)
+		loop.inbox.post(loop.forgetTopics)
 		return nil
 	case isFenced(err):
 		return t.fence(err)
@@ -169,7 +178,7 @@ func (t *Transactor) sendOffsets(ctx context.Context, calls []*txnCall) error {
 	for s, of := range sessions {
 		at := time.Now()
 		t.state.open = true
-		err := t.addGroup(ctx, s.group)
+		_, err := t.send(ctx, t.coordinator, t.addGroup(s.group))
 		if errors.Is(err, sarama.ErrGroupAuthorizationFailed) || errors.Is(err, sarama.ErrInvalidGroupId) {
 			for _, c := range of {
 				c.err = groupError(s.group, err)
@@ -187,24 +196,39 @@ func (t *Transactor) sendOffsets(ctx context.Context, calls []*txnCall) error {
 	return nil
 }
 
-// addGroup sends AddOffsetsToTxn.
-func (t *Transactor) addGroup(ctx context.Context, group string) error {
+// addGroup is an AddOffsetsToTxn request.
+func (t *Transactor) addGroup(group string) txnRequest {
 	req := &sarama.AddOffsetsToTxnRequest{
 		Version: t.txnVersion(), TransactionalID: t.opts.ID,
 		ProducerID: t.state.id.id, ProducerEpoch: t.state.id.epoch, GroupID: group,
 	}
-	_, err := t.send(ctx, t.coordinator, func(b *sarama.Broker) (sarama.KError, error) {
+	return func(b *sarama.Broker) (sarama.KError, error) {
 		resp, err := b.AddOffsetsToTxn(req)
 		if err != nil {
 			return 0, err
 		}
 		return resp.Err, nil
-	})
-	return err
+	}
 }
 
-// sendMemberOffsets sends TxnOffsetCommit. Rejected offsets fail only their own calls.
+// sendMemberOffsets stores the calls' offsets. Rejected offsets fail only their own calls.
 func (t *Transactor) sendMemberOffsets(ctx context.Context, s membership, calls []*txnCall) error {
+	var offsets []txnOffset
+	for _, c := range calls {
+		offsets = append(offsets, c.offsets...)
+	}
+	codes, err := t.commitOffsets(ctx, s, offsets)
+	if err == nil || isFenced(err) || ctx.Err() != nil {
+		return err
+	}
+	for _, c := range calls {
+		c.err = c.offsetsError(codes, err)
+	}
+	return nil
+}
+
+// commitOffsets sends TxnOffsetCommit. The codes are of the last response, if there was one.
+func (t *Transactor) commitOffsets(ctx context.Context, s membership, offsets []txnOffset) (codes map[connection.TopicPartition]sarama.KError, err error) {
 	req := &sarama.TxnOffsetCommitRequest{
 		Version: 3, TransactionalID: t.opts.ID, GroupID: s.group,
 		ProducerID: t.state.id.id, ProducerEpoch: t.state.id.epoch,
@@ -213,34 +237,23 @@ func (t *Transactor) sendMemberOffsets(ctx context.Context, s membership, calls 
 	if s.instance != "" {
 		req.GroupInstanceID = &s.instance
 	}
-	asked := 0
-	for _, c := range calls {
-		asked += len(c.offsets)
-		for _, o := range c.offsets {
-			req.Topics[o.Topic] = append(req.Topics[o.Topic], &sarama.PartitionOffsetMetadata{
-				Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.Epoch.Number(), Metadata: &o.Metadata,
-			})
-		}
+	for _, o := range offsets {
+		req.Topics[o.Topic] = append(req.Topics[o.Topic], &sarama.PartitionOffsetMetadata{
+			Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.Epoch.Number(), Metadata: &o.Metadata,
+		})
 	}
-	var codes map[connection.TopicPartition]sarama.KError
-	_, err := t.send(ctx, t.group(s.group), func(b *sarama.Broker) (sarama.KError, error) {
+	_, err = t.send(ctx, t.group(s.group), func(b *sarama.Broker) (sarama.KError, error) {
 		codes = nil
 		resp, err := b.TxnOffsetCommit(req)
 		if err != nil {
 			return 0, err
 		}
-		if codes = partitionCodes(resp.Topics); len(codes) < asked {
+		if codes = partitionCodes(resp.Topics); len(codes) < len(offsets) {
 			return 0, sarama.ErrIncompleteResponse
 		}
 		return worst(codes), nil
 	})
-	if err == nil || isFenced(err) || ctx.Err() != nil {
-		return err
-	}
-	for _, c := range calls {
-		c.err = c.offsetsError(codes, err)
-	}
-	return nil
+	return codes, err
 }
 
 // worst prefers a final error code to a retriable one.

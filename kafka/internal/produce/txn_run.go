@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// identityIdle is when an unused identity is renewed. Brokers expire it, by default after a week.
-	identityIdle = time.Hour
+	// identityLife is when an identity is renewed. Brokers expire an unused one, by default after a week.
+	identityLife = time.Hour
 	// recoveryBackoff separates recovery attempts while no call waits.
 	recoveryBackoff = time.Second
 	// shutdownTimeout bounds the last EndTxn after Close's context has ended.
@@ -34,7 +34,7 @@ var noIdentity = identity{id: -1, epoch: -1, transactional: true}
 type txnState struct {
 	timeout time.Duration // of the brokers
 	id      identity
-	used    time.Time // last use of id
+	renewed time.Time // when id was
 	// stale means that id must be renewed. Renewing after an abort fences delayed requests.
 	stale bool
 	// open means that the coordinator may have a transaction. since is its start, once confirmed, by the
@@ -79,6 +79,8 @@ func failOnCancel(calls []*txnCall, err error) (stop func()) {
 }
 
 func (s *txnState) idle() bool { return s.fenced != nil || !s.open && s.committing == nil }
+
+func (s *txnState) needsRenewal() bool { return s.stale || time.Since(s.renewed) > identityLife }
 
 func (s *txnState) markClosed() { s.open, s.since, s.stale = false, time.Time{}, true }
 
@@ -205,7 +207,7 @@ func (t *Transactor) produce(ctx context.Context, calls []*txnCall) error {
 			err = loop.withQuota(context.Cause(ctx), time.Now())
 		}
 		if err != nil {
-			loop.inbox.post(loop.discardTxn)
+			loop.inbox.post(func(time.Time) { loop.discardTxn(errAborted) })
 			<-d.done
 			return err
 		}
@@ -252,7 +254,7 @@ func (t *Transactor) ensureReady(ctx context.Context) error {
 	if err := t.endPrevious(ctx); err != nil {
 		return err
 	}
-	if s := &t.state; s.stale || time.Since(s.used) > identityIdle {
+	if t.state.needsRenewal() {
 		return t.renewIdentity(ctx)
 	}
 	return nil
@@ -291,7 +293,8 @@ func (t *Transactor) commit(ctx context.Context) error {
 	s.committing = nil
 	switch {
 	case err == nil:
-		s.open, s.since, s.used = false, time.Time{}, time.Now()
+		// A delayed first attempt must not become part of the next transaction, or end it.
+		s.open, s.since, s.stale = false, time.Time{}, t.producer.loop.transaction.repeated.Load()
 		t.metrics.committed.Inc()
 		t.metrics.seconds.Observe(time.Since(e.began).Seconds())
 		e.reply(nil)

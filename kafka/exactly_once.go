@@ -1,0 +1,66 @@
+package kafka
+
+import (
+	"context"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/forward"
+	"delay-scheduler/kafka/internal/exactlyonce"
+	"delay-scheduler/kafka/internal/produce"
+)
+
+// ExactlyOnceOptions configure an ExactlyOnce.
+type ExactlyOnceOptions struct {
+	// Linger is ignored.
+	ProducerOptions
+	// IDPrefix begins every transactional id. All members of a group use the same, and no other group does.
+	IDPrefix string
+	// Timeout is when the brokers abort an open transaction. Default: 30 s.
+	Timeout time.Duration
+}
+
+// ExactlyOnce runs the transactions of one Group: see GroupOptions.ExactlyOnce. It is also the
+// producer of a transactional forwarder, whose sink gets the outcome of every record.
+type ExactlyOnce exactlyonce.Producer
+
+var _ forward.Producer = (*ExactlyOnce)(nil)
+
+// NewExactlyOnce succeeds even if the cluster is down. It registers the metrics of a Producer and a Transactor.
+func NewExactlyOnce(o ExactlyOnceOptions, sink forward.Sink, log *zap.Logger, reg prometheus.Registerer) (*ExactlyOnce, error) {
+	p, err := exactlyonce.New(produce.TransactorOptions{Options: o.forProducer(), ID: o.IDPrefix, Timeout: o.Timeout}, sink, log, reg)
+	return (*ExactlyOnce)(p), err
+}
+
+func (e *ExactlyOnce) producer() *exactlyonce.Producer { return (*exactlyonce.Producer)(e) }
+
+// Produce probes a target: it writes the records in a transaction that is always aborted. Records
+// that the target accepted are reported as forward.Aborted, after those that it refused.
+func (e *ExactlyOnce) Produce(topic string, records []delay.Outgoing) {
+	e.producer().Produce(topic, records)
+}
+
+// Resolve implements forward.Producer. Partitions below min.insync.replicas count as leaderless.
+func (e *ExactlyOnce) Resolve(ctx context.Context, topic string) *forward.Error {
+	return e.producer().Client().Resolve(ctx, topic)
+}
+
+// ResolvePart implements forward.Producer.
+func (e *ExactlyOnce) ResolvePart(ctx context.Context, topic string, partition int32) *forward.Error {
+	return e.producer().Client().ResolvePart(ctx, topic, partition)
+}
+
+// Troubles lists the brokers that throttle the transactions because of a quota.
+func (e *ExactlyOnce) Troubles() []forward.Trouble { return e.producer().Client().Troubles() }
+
+// Throttled reports whether a quota is the only reason why records for a topic are unacknowledged.
+func (e *ExactlyOnce) Throttled(topic string) bool { return e.producer().Client().Throttled(topic) }
+
+// Err says why no transaction can start, with the fix. It is nil while any transactional id is usable.
+func (e *ExactlyOnce) Err() error { return e.producer().Err() }
+
+// Close releases the connections after Group.Run has returned. It is idempotent.
+func (e *ExactlyOnce) Close() { e.producer().Close() }

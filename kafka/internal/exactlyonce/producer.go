@@ -1,0 +1,170 @@
+package exactlyonce
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/forward"
+	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/kafka/internal/group"
+	"delay-scheduler/kafka/internal/produce"
+)
+
+// ackChunk is how many acknowledgements the sink gets at once.
+const ackChunk = 4096
+
+var (
+	errNoSession = errors.New("no transactional id is available outside the group")
+	aborted      = &forward.Error{Class: forward.Aborted, Err: errors.New("the transaction was aborted")}
+	ackBuffers   = sync.Pool{New: func() any { return new([ackChunk]forward.Ack) }}
+)
+
+// Producer implements kafka.ExactlyOnce.
+type Producer struct {
+	client *produce.PoolClient
+	sink   forward.Sink
+	log    *zap.Logger
+
+	pool atomic.Pointer[produce.Pool] // of the current session, or nil
+	// members are those of the previous generation. Sessions use them one after another.
+	members []string
+
+	ctx  context.Context //nolint:containedctx // Close cancels it
+	stop context.CancelFunc
+	wake chan struct{} // capacity 1
+	wg   sync.WaitGroup
+
+	mu     sync.Mutex // guards the fields below
+	probes []delay.Outgoing
+	closed bool
+}
+
+var _ group.Transactions = (*Producer)(nil)
+
+// New does not wait for a broker. o.ID is the prefix of all transactional ids.
+func New(o produce.TransactorOptions, sink forward.Sink, log *zap.Logger, reg prometheus.Registerer) (*Producer, error) {
+	log = log.Named("transactions")
+	client, err := produce.NewPoolClient(o, log, reg)
+	if err != nil {
+		return nil, err
+	}
+	p := &Producer{client: client, sink: sink, log: log, wake: make(chan struct{}, 1)}
+	p.ctx, p.stop = context.WithCancel(context.Background())
+	p.wg.Go(p.runProbes)
+	return p, nil
+}
+
+// Client resolves topics and reports quotas.
+func (p *Producer) Client() *produce.PoolClient { return p.client }
+
+// Check implements group.Transactions.
+func (p *Producer) Check(ctx context.Context) error {
+	if err := p.client.Check(ctx, "start"); err != nil {
+		return fmt.Errorf("exactly-once delivery cannot start: %w", err)
+	}
+	return nil
+}
+
+// Err says why no transaction can start, or is nil.
+func (p *Producer) Err() error {
+	if pool := p.pool.Load(); pool != nil {
+		return pool.Err()
+	}
+	return nil
+}
+
+// Produce writes trial records in a transaction that is always aborted.
+func (p *Producer) Produce(topic string, records []delay.Outgoing) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, r := range records {
+		r.Topic = topic
+		p.probes = append(p.probes, r)
+	}
+	if p.closed {
+		go p.probe() // The caller may hold a lock that the sink needs.
+	}
+	connection.Signal(p.wake)
+}
+
+func (p *Producer) runProbes() {
+	for p.ctx.Err() == nil {
+		select {
+		case <-p.wake:
+		case <-p.ctx.Done():
+		}
+		p.probe()
+	}
+	p.probe()
+}
+
+func (p *Producer) probe() {
+	p.mu.Lock()
+	records := p.probes
+	p.probes = nil
+	p.mu.Unlock()
+	if len(records) == 0 {
+		return
+	}
+	var refusals []*forward.Error
+	err := errNoSession
+	if pool := p.pool.Load(); pool != nil {
+		refusals, err = pool.Probe(p.ctx, records)
+	}
+	rest := forward.Ack{Err: aborted}
+	if err != nil {
+		// Aborted would say that the target has recovered.
+		rest.Err = &forward.Error{Class: forward.Transient, Err: fmt.Errorf("probe the target: %w", err)}
+	}
+	p.report(records, refusals, rest)
+}
+
+// report acknowledges the refused records, and then the others like rest. The forwarder thus stops a
+// failing lane before it gets that lane's other records back.
+func (p *Producer) report(records []delay.Outgoing, refusals []*forward.Error, rest forward.Ack) {
+	buffer := ackBuffers.Get().(*[ackChunk]forward.Ack)
+	defer ackBuffers.Put(buffer)
+	acks := buffer[:0]
+	flush := func() {
+		if len(acks) > 0 {
+			p.sink(acks)
+			clear(acks)
+			acks = acks[:0]
+		}
+	}
+	add := func(a forward.Ack) {
+		if acks = append(acks, a); len(acks) == ackChunk {
+			flush()
+		}
+	}
+	for i, err := range refusals {
+		if err != nil {
+			add(forward.Ack{Tag: records[i].Tag, Err: err})
+		}
+	}
+	flush()
+	for i := range records {
+		if refusals == nil || refusals[i] == nil {
+			rest.Tag = records[i].Tag
+			add(rest)
+		}
+	}
+	flush()
+}
+
+// Close follows the end of the group's Run. It is idempotent.
+func (p *Producer) Close() {
+	p.mu.Lock()
+	p.closed = true
+	p.mu.Unlock()
+	p.stop()
+	p.wg.Wait()
+	p.client.Close()
+}

@@ -1,0 +1,88 @@
+package exactlyonce
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/internal/wait"
+	"delay-scheduler/scheduler"
+)
+
+const (
+	// takeoverWait is how long a generation waits for its ids. One that a failing partition blocks
+	// must not delay it further.
+	takeoverWait   = time.Second
+	minSeatBackoff = 50 * time.Millisecond
+	maxSeatBackoff = 2 * time.Second
+)
+
+var errNotMember = errors.New("the group no longer lists this member")
+
+// takeSeat makes sure that the session has a pool that nobody else has taken over.
+func (s *session) takeSeat(ctx context.Context) error {
+	if s.pool != nil && !s.pool.Replaced() {
+		return nil
+	}
+	if s.pool != nil {
+		s.producer.log.Info("a transactional id was taken over or has timed out: taking this member's ids again", zap.Int("seat", s.seat))
+		s.leaveSeat()
+		s.backOff(ctx)
+	}
+	members, err := s.member.Members(ctx)
+	if err != nil {
+		return fmt.Errorf("describe the group to choose transactional ids: %w", err)
+	}
+	if s.seat = slices.Index(members, s.member.Member); s.seat < 0 {
+		// Its ids are another member's now.
+		s.member.Lose(errNotMember)
+		return fmt.Errorf("%w: %w", scheduler.ErrFenced, errNotMember)
+	}
+	s.pool, s.seatedAt = s.producer.client.Open(strconv.Itoa(s.seat)), time.Now()
+	s.producer.pool.Store(s.pool)
+	for _, seat := range vacated(s.producer.members, members, s.member.Member) {
+		s.wg.Go(func() {
+			pool := s.producer.client.Open(strconv.Itoa(seat))
+			defer pool.Close()
+			pool.Await(s.ctx)
+		})
+	}
+	s.producer.members = members
+	return nil
+}
+
+// backOff keeps two members that disagree about their seats from fencing each other in a tight loop.
+func (s *session) backOff(ctx context.Context) {
+	if time.Since(s.seatedAt) > 2*maxSeatBackoff {
+		s.backoff = 0
+	}
+	s.backoff = min(max(2*s.backoff, minSeatBackoff), maxSeatBackoff)
+	wait.Sleep(ctx, s.backoff/2+rand.N(s.backoff/2))
+}
+
+func (s *session) leaveSeat() {
+	if s.pool != nil {
+		s.producer.pool.Store(nil)
+		s.pool.Close()
+		s.pool = nil
+	}
+}
+
+// vacated returns the seats whose transactions this member must end because the group has shrunk.
+// That falls to the first member that was there before, since a new one cannot know them.
+func vacated(before, now []string, member string) (seats []int) {
+	first := slices.IndexFunc(now, func(id string) bool { return slices.Contains(before, id) })
+	if first < 0 || now[first] != member {
+		return nil
+	}
+	for seat := len(now); seat < len(before); seat++ {
+		seats = append(seats, seat)
+	}
+	return seats
+}

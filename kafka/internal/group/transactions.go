@@ -1,0 +1,122 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/IBM/sarama"
+
+	"delay-scheduler/internal/wait"
+	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/offset"
+	"delay-scheduler/scheduler"
+)
+
+// Transactions replaces the committer under exactly-once.
+type Transactions interface {
+	// Check precedes the first join, so that a process that cannot commit takes no partitions.
+	Check(ctx context.Context) error
+	// Begin precedes the fetch of a generation's offsets, which waits for open transactions.
+	Begin(ctx context.Context, m Membership) TransactionalSession
+}
+
+// TransactionalSession commits only in transactions.
+type TransactionalSession interface {
+	scheduler.Session
+	scheduler.Transactor
+	// End returns when every call is complete and no further commit can be requested.
+	End()
+}
+
+// Membership is what transactions need of a generation.
+type Membership struct {
+	*Session
+	Group    string
+	Instance string        // only a configured id, as in plain commits
+	Budget   time.Duration // how long a commit is retried
+	group    *Group
+	end      context.CancelCauseFunc
+}
+
+// Lose ends the session and makes the member join again, unless it is already doing so.
+func (m Membership) Lose(cause error) {
+	m.lost.Store(true)
+	m.end(cause)
+}
+
+// MarkFenced records that the broker has refused the generation. The next heartbeat finds that too.
+func (m Membership) MarkFenced() { m.lost.Store(true) }
+
+// Deleted reports whether two brokers confirm that a topic was deleted or recreated.
+func (m Membership) Deleted(topic string, id offset.TopicID) bool {
+	return newDeletionCheck(m.committer).confirmed(topic, id)
+}
+
+// ObserveCommit counts a transaction's offsets in the metrics of commits.
+func (m Membership) ObserveCommit(took time.Duration) {
+	m.group.metrics.commitRequests.Inc()
+	m.group.metrics.commitSeconds.Observe(took.Seconds())
+}
+
+// Members returns the group's member ids, ordered by instance id and then by member id. A static
+// member therefore keeps its position when it restarts.
+func (m Membership) Members(ctx context.Context) ([]string, error) {
+	described, err := m.group.describe(ctx)
+	if err != nil {
+		if connection.CoordinatorMoved(err) {
+			m.committer.coordinator.Invalidate()
+		}
+		return nil, err
+	}
+	instance := func(d *sarama.GroupMemberDescription) string {
+		if d.GroupInstanceId == nil {
+			return ""
+		}
+		return *d.GroupInstanceId
+	}
+	ids := make([]string, 0, len(described.Members))
+	for id := range described.Members {
+		ids = append(ids, id)
+	}
+	slices.SortFunc(ids, func(a, b string) int {
+		return cmp.Or(cmp.Compare(instance(described.Members[a]), instance(described.Members[b])), cmp.Compare(a, b))
+	})
+	return ids, nil
+}
+
+// awaitTransactions is false if ctx ends before the cluster accepts transactions.
+func (g *Group) awaitTransactions(ctx context.Context) bool {
+	if g.opts.Transactions == nil {
+		return true
+	}
+	for {
+		err := g.opts.Transactions.Check(ctx)
+		if err == nil || ctx.Err() != nil {
+			return err == nil
+		}
+		g.reportJoinError(err)
+		wait.Sleep(ctx, maxRejoinBackoff)
+	}
+}
+
+// beginTransactions returns the session for the handler. The caller holds handlerMu.
+func (g *Group) beginTransactions(ctx context.Context, s *Session) scheduler.Session {
+	if g.opts.Transactions == nil {
+		return s
+	}
+	g.transacting = g.opts.Transactions.Begin(ctx, Membership{
+		Session: s, Group: g.opts.ID, Instance: g.opts.InstanceID, Budget: g.opts.commitBudget(), group: g, end: g.consumeEnd,
+	})
+	return g.transacting
+}
+
+// endTransactions runs before offsets are fetched, because a rejoin can keep the generation number,
+// and before the group is left. The caller holds handlerMu, or no handler call can follow.
+func (g *Group) endTransactions() {
+	if g.transacting != nil {
+		g.transacting.End()
+		g.transacting = nil
+	}
+}

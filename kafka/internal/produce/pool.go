@@ -1,0 +1,255 @@
+package produce
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/IBM/sarama"
+	"go.uber.org/zap"
+
+	"delay-scheduler/internal/wait"
+)
+
+const (
+	// PoolSize is the number of transactional ids of a Pool. Changing it leaves the transactions of a
+	// crashed older process open until they time out.
+	PoolSize = 6
+	// busyPatience is how long an id may take to finish its previous transaction before the next one is used.
+	busyPatience = 500 * time.Millisecond
+)
+
+var errNoFreeID = errors.New("no transactional id is free")
+
+// Pool runs transactions on a fixed set of transactional ids. An id that is ending a failed
+// transaction does so in the background, and the next transaction uses another.
+//
+// One goroutine calls Begin and Txn.Commit, and another may call Probe.
+type Pool struct {
+	client *PoolClient
+	slots  []*slot
+	free   chan *slot
+	// current keeps its connections and metadata warm. It belongs to the caller of Begin.
+	current *slot
+
+	ctx      context.Context //nolint:containedctx // ends with Close, or with ErrReplaced
+	stop     context.CancelCauseFunc
+	tried    chan struct{} // closed when each slot has made its first attempt
+	recovery sync.WaitGroup
+	probing  sync.Mutex // held by Probe, for Close
+
+	mu      sync.Mutex // guards the fields below
+	blocked map[*slot]error
+	untried int
+}
+
+// Open takes over the ids <prefix><name>-<n> in the background, which ends their open transactions.
+func (c *PoolClient) Open(name string) *Pool {
+	p := &Pool{client: c, free: make(chan *slot, PoolSize), tried: make(chan struct{}), blocked: make(map[*slot]error), untried: PoolSize}
+	p.ctx, p.stop = context.WithCancelCause(context.Background())
+	for i := range PoolSize {
+		p.slots = append(p.slots, c.newSlot(name+"-"+strconv.Itoa(i)))
+	}
+	for _, s := range p.slots {
+		p.recover(s)
+	}
+	return p
+}
+
+// Await returns when the pool has taken each id or failed to.
+func (p *Pool) Await(ctx context.Context) {
+	select {
+	case <-p.tried:
+	case <-ctx.Done():
+	}
+}
+
+// Replaced reports whether another producer has taken one of the ids. The pool is then useless.
+func (p *Pool) Replaced() bool { return errors.Is(context.Cause(p.ctx), ErrReplaced) }
+
+// Err says why no id can start a transaction, or is nil.
+func (p *Pool) Err() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.blocked) < len(p.slots) {
+		return nil
+	}
+	return p.blocked[p.slots[0]]
+}
+
+// recover aborts a slot's transaction, renews its epoch and frees it.
+func (p *Pool) recover(s *slot) {
+	if s == p.current {
+		p.current = nil
+	}
+	p.recoverSpare(s)
+}
+
+func (p *Pool) recoverSpare(s *slot) {
+	p.client.current.CompareAndSwap(s.producer.loop, nil)
+	p.recovery.Go(func() {
+		for {
+			err := s.ensureReady(p.ctx)
+			if s.state.fenced != nil {
+				p.stop(s.state.fenced)
+			}
+			p.note(s, err)
+			if err == nil {
+				p.client.writability.clear(s)
+				p.free <- s
+				return
+			}
+			if !wait.Sleep(p.ctx, maxTxnBackoff) || !isRetriable(err) && !wait.Sleep(p.ctx, recoveryBackoff) {
+				return
+			}
+		}
+	})
+}
+
+// note records and logs the result of an attempt to recover.
+func (p *Pool) note(s *slot, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !s.tried {
+		s.tried = true
+		if p.untried--; p.untried == 0 {
+			close(p.tried)
+		}
+	}
+	switch _, was := p.blocked[s]; {
+	case p.ctx.Err() != nil:
+	case err != nil:
+		p.blocked[s] = p.client.explain(err)
+		if !was {
+			p.client.blocked.Inc()
+			p.client.log.Warn("a transactional id is blocked, retrying", zap.String("transactional-id", s.opts.ID),
+				zap.Int("usable", len(p.slots)-len(p.blocked)), zap.Error(p.blocked[s]))
+		}
+	case was:
+		delete(p.blocked, s)
+		p.client.blocked.Dec()
+		p.client.log.Info("a transactional id is usable again", zap.String("transactional-id", s.opts.ID))
+	}
+}
+
+// take waits for a free slot.
+func (p *Pool) take(ctx context.Context) (*slot, error) {
+	for {
+		if p.ctx.Err() != nil {
+			return nil, context.Cause(p.ctx)
+		}
+		select {
+		case s := <-p.free:
+			if !s.state.needsRenewal() {
+				return s, nil
+			}
+			p.recoverSpare(s)
+		case <-p.ctx.Done():
+		case <-ctx.Done():
+			return nil, withLastError(errNoFreeID, p.Err())
+		}
+	}
+}
+
+// Begin starts a transaction that will store offsets of the group. Commit must follow.
+func (p *Pool) Begin(ctx context.Context, group string) (*Txn, error) {
+	if p.current == nil {
+		s, err := p.take(ctx)
+		if err != nil {
+			return nil, err
+		}
+		p.current = s
+		p.client.current.Store(s.producer.loop)
+	}
+	s, began := p.current, time.Now()
+	if err := s.begin(ctx, group); err != nil {
+		p.recover(s)
+		return nil, p.client.explain(err)
+	}
+	return &Txn{pool: p, slot: s, began: began}, nil
+}
+
+// Close aborts open transactions, for which it waits a second at most. No Txn may be in use.
+func (p *Pool) Close() {
+	p.stop(ErrClosed)
+	p.probing.Lock()
+	defer p.probing.Unlock()
+	p.recovery.Wait()
+	var closing sync.WaitGroup
+	for _, s := range p.slots {
+		p.client.current.CompareAndSwap(s.producer.loop, nil)
+		p.client.writability.clear(s)
+		closing.Go(s.close)
+	}
+	closing.Wait()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.client.blocked.Sub(float64(len(p.blocked)))
+	clear(p.blocked)
+}
+
+// slot is a Transactor without its goroutine. Whoever took it from the pool makes the steps.
+type slot struct {
+	*Transactor
+	acks  ackCounter
+	tried bool // guarded by Pool.mu
+	// offsetBytes limits a TxnOffsetCommit, which the broker appends as one batch.
+	offsetBytes int
+}
+
+func (c *PoolClient) newSlot(suffix string) *slot {
+	o := c.opts
+	o.ID += suffix
+	s := &slot{offsetBytes: offsetRequestBytes}
+	loop := newEventLoop(o.Options, s.acks.add, c.log, c.metrics)
+	loop.throttling, loop.metadata.writability = c.throttling, c.writability
+	s.Transactor = assembleTransactor(o, &Producer{loop: loop}, c.log, c.txnMetrics)
+	loop.transaction.pooled = true
+	loop.start()
+	return s
+}
+
+// begin adds the group first. That needs no records, so it overlaps the wait for more calls, and
+// nothing has to be discarded if the id turns out to be blocked.
+func (s *slot) begin(ctx context.Context, group string) error {
+	add, at := s.addGroup(group), time.Now()
+	s.state.open = true
+	for {
+		busy := false
+		_, err := s.send(ctx, s.coordinator, func(b *sarama.Broker) (sarama.KError, error) {
+			code, err := add(b)
+			if busy = code == sarama.ErrConcurrentTransactions; busy {
+				return sarama.ErrNoError, nil
+			}
+			return code, err
+		})
+		waited := time.Since(at)
+		switch {
+		case err == nil && !busy:
+			s.state.markBegun(at)
+			return nil
+		case err == nil && waited < busyPatience && wait.Sleep(ctx, max(time.Millisecond, waited/4)):
+			continue
+		case err == nil:
+			err = sarama.ErrConcurrentTransactions
+		}
+		return fmt.Errorf("begin a transaction of %q: %w", s.opts.ID, err)
+	}
+}
+
+func (s *slot) close() {
+	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
+	defer cancel()
+	// What stays open is ended by the id's next owner, or times out.
+	_ = s.endPrevious(ctx)
+	_ = s.disconnect(ctx)
+	s.stop(ErrClosed)
+}
+
+// Permanent reports whether an error of a Pool will recur until an operator acts.
+func Permanent(err error) bool {
+	return !isRetriable(err) && !isFenced(err) && !errors.Is(err, sarama.ErrInvalidTxnState)
+}

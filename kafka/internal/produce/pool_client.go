@@ -1,0 +1,138 @@
+package produce
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/IBM/sarama"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	"go.uber.org/zap"
+
+	"delay-scheduler/forward"
+	"delay-scheduler/kafka/internal/connection"
+)
+
+// PoolClient holds what outlives a Pool: metrics, quotas and what is known about failing partitions.
+type PoolClient struct {
+	opts        TransactorOptions // ID is the prefix of all ids
+	log         *zap.Logger
+	metrics     *metrics
+	txnMetrics  *txnMetrics
+	blocked     prometheus.Gauge
+	throttling  *connection.Throttling
+	writability *writability
+	metadata    *metadataFetcher
+
+	// current is the loop that runs the shared transactions, or nil.
+	current atomic.Pointer[eventLoop]
+
+	stop context.CancelFunc
+	done chan struct{}
+}
+
+// NewPoolClient does not wait for a broker. o.ID is the prefix of all transactional ids.
+func NewPoolClient(o TransactorOptions, log *zap.Logger, reg prometheus.Registerer) (*PoolClient, error) {
+	o = o.withDefaults()
+	if err := o.validate(); err != nil {
+		return nil, fmt.Errorf("create the transactional producer: %w", err)
+	}
+	config := o.Config("produce")
+	config.Net.ReadTimeout = anyBrokerTimeout + readMargin
+	c := &PoolClient{
+		opts: o, log: log, metrics: newMetrics(reg), txnMetrics: newTxnMetrics(reg), done: make(chan struct{}),
+		writability: &writability{config: config, suspects: make(map[connection.TopicPartition]suspect)},
+		blocked: promauto.With(reg).NewGauge(prometheus.GaugeOpts{
+			Name: "delay_scheduler_transactional_ids_blocked",
+			Help: "Transactional ids of this process that cannot start a transaction.",
+		}),
+	}
+	c.throttling = connection.NewThrottling(config.ClientID, "producer_byte_rate", c.metrics.throttled, log)
+	c.metadata = newMetadataFetcher(newAnyBroker(config, o.Brokers), config.Version, c.share)
+	c.metadata.writability = c.writability
+	var ctx context.Context
+	ctx, c.stop = context.WithCancel(context.Background())
+	go func() {
+		defer close(c.done)
+		c.metadata.run(ctx)
+	}()
+	return c, nil
+}
+
+// share spares the next transaction the lookup and the connection setup.
+func (c *PoolClient) share(v metadataUpdate) {
+	if l := c.current.Load(); l != nil {
+		l.inbox.post(func(now time.Time) {
+			l.handleMetadata(v, now)
+			for _, t := range v.topics {
+				l.preconnect(t.name, now)
+			}
+		})
+	}
+}
+
+// Resolve implements forward.Producer. There is no fail-fast to end: each transaction begins without.
+func (c *PoolClient) Resolve(ctx context.Context, topic string) *forward.Error {
+	view, err := c.metadata.await(ctx, topic)
+	if err != nil {
+		return lookupError(topic, err)
+	}
+	return view.writeError()
+}
+
+// ResolvePart implements forward.Producer.
+func (c *PoolClient) ResolvePart(ctx context.Context, topic string, partition int32) *forward.Error {
+	view, err := c.metadata.await(ctx, topic)
+	if err != nil {
+		return lookupError(topic, err)
+	}
+	return view.partitionWriteError(partition)
+}
+
+// Troubles lists the brokers that throttle any of the transactions.
+func (c *PoolClient) Troubles() []forward.Trouble { return c.throttling.Troubles(time.Now()) }
+
+// Throttled is as for a Producer.
+func (c *PoolClient) Throttled(topic string) bool {
+	l := c.current.Load()
+	return l != nil && (&Producer{loop: l}).Throttled(topic)
+}
+
+// Check takes the id with this suffix, to learn whether the cluster accepts transactions. Several
+// processes may do so at once.
+func (c *PoolClient) Check(ctx context.Context, suffix string) error {
+	s := c.newSlot(suffix)
+	defer s.close()
+	return c.explain(s.renewIdentity(ctx))
+}
+
+// explain adds the fix to an error of the transaction coordinator.
+func (c *PoolClient) explain(err error) error {
+	switch {
+	case err == nil, errors.Is(err, context.Canceled), errors.Is(err, connection.ErrLogin):
+		return err
+	case errors.Is(err, sarama.ErrTransactionalIDAuthorizationFailed):
+		return fmt.Errorf("not authorized to use transactions: grant Write and Describe on the transactional ids with the prefix %q (see scheduler topics acls): %w", c.opts.ID, err)
+	case errors.Is(err, sarama.ErrInvalidTransactionTimeout):
+		return fmt.Errorf("the transaction timeout of %v is above the brokers' transaction.max.timeout.ms: lower transaction.timeout: %w", c.opts.Timeout, err)
+	case errors.Is(err, sarama.ErrUnsupportedVersion), errors.Is(err, sarama.ErrInvalidRequest):
+		return fmt.Errorf("the brokers do not support the transactions of Kafka 2.5: upgrade them, or set delivery to at-least-once: %w", err)
+	case errors.Is(err, sarama.ErrConcurrentTransactions):
+		return fmt.Errorf("the previous transaction cannot end: restore the partitions that have no leader or too few in-sync replicas: %w", err)
+	case errors.Is(err, sarama.ErrConsumerCoordinatorNotAvailable):
+		return fmt.Errorf("no transaction coordinator is available: check that there are enough brokers for transaction.state.log.replication.factor and transaction.state.log.min.isr: %w", err)
+	case isRetriable(err):
+		return fmt.Errorf("no answer from a transaction coordinator: check that the brokers are reachable and support transactions: %w", err)
+	}
+	return err
+}
+
+// Close follows the Close of all pools.
+func (c *PoolClient) Close() {
+	c.stop()
+	<-c.done
+	c.metadata.brokers.close()
+}

@@ -1,0 +1,339 @@
+package produce
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/IBM/sarama"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/forward"
+	"delay-scheduler/internal/wait"
+	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/offset"
+	"delay-scheduler/scheduler"
+)
+
+// offsetRequestBytes stays below the broker's message size.
+const offsetRequestBytes = 256 << 10
+
+// ErrCallFailed means that a transaction was aborted for the calls that have an error. The others
+// may be repeated.
+var ErrCallFailed = errors.New("a record or offset was refused")
+
+// Call is one partition's part of a transaction.
+type Call struct {
+	scheduler.Commit
+	// Records have distinct, comparable tags.
+	Records []delay.Outgoing
+	// Refusals has an element for each record if any was refused.
+	Refusals []*forward.Error
+	// Err is why the offset was refused. ErrGone is only one broker's view.
+	Err error
+}
+
+// Failed reports whether a record or the offset was refused.
+func (c *Call) Failed() bool { return c.Err != nil || c.Refusals != nil }
+
+// Member is the group membership that a transaction's offsets are checked against.
+type Member struct {
+	Group, ID, Instance string
+	Generation          int32
+}
+
+// Txn is an open transaction of a Pool.
+type Txn struct {
+	pool  *Pool
+	slot  *slot
+	began time.Time
+}
+
+// Commit writes the calls, each partition at most once, and commits. Unless the result is nil or
+// ErrInDoubt, nothing is stored. A call without records can fail while the others are committed.
+func (x *Txn) Commit(ctx context.Context, m Member, calls []*Call) error {
+	s := x.slot
+	err := x.prepare(ctx, m, calls)
+	if err != nil {
+		s.metrics.aborted.Inc()
+	} else {
+		err = x.commit(ctx)
+	}
+	if err != nil || s.state.needsRenewal() {
+		x.pool.recover(s)
+	}
+	return err
+}
+
+// prepare sends the offsets while the records are written.
+func (x *Txn) prepare(ctx context.Context, m Member, calls []*Call) error {
+	s := x.slot
+	ctx, cancel := context.WithDeadlineCause(ctx, x.began.Add(s.opts.Timeout*3/4), errTooSlow)
+	defer cancel()
+	stored := make(chan error, 1)
+	go func() {
+		stored <- s.storeOffsets(ctx, membership{group: m.Group, member: m.ID, instance: m.Instance, generation: m.Generation}, calls)
+	}()
+	err := x.pool.write(ctx, s, calls)
+	if other := <-stored; err == nil {
+		err = other
+	}
+	switch {
+	case err != nil:
+		return x.pool.client.explain(fmt.Errorf("transaction of %q: %w", s.opts.ID, err))
+	case slices.ContainsFunc(calls, func(c *Call) bool { return c.Failed() && len(c.Records) > 0 }),
+		!slices.ContainsFunc(calls, func(c *Call) bool { return !c.Failed() }):
+		return ErrCallFailed
+	}
+	return nil
+}
+
+// commit asks until there is an answer, for as long as the transaction timeout.
+func (x *Txn) commit(ctx context.Context) error {
+	s := x.slot
+	ctx, cancel := context.WithTimeout(ctx, s.opts.Timeout)
+	defer cancel()
+	call := newTxnCall(context.Background(), nil, GroupOffsets{})
+	s.state.committing = newPendingCommit([]*txnCall{call}, x.began)
+	for {
+		err := s.commit(ctx)
+		if err == nil {
+			return <-call.done
+		}
+		if !wait.Sleep(ctx, minTxnBackoff) {
+			return fmt.Errorf("%w: %w", ErrInDoubt, err)
+		}
+	}
+}
+
+// Probe writes records in a transaction of a spare id and aborts it. It returns their refusals.
+func (p *Pool) Probe(ctx context.Context, records []delay.Outgoing) ([]*forward.Error, error) {
+	p.probing.Lock()
+	defer p.probing.Unlock()
+	ctx, cancel := context.WithTimeoutCause(ctx, p.client.opts.Timeout*3/4, errTooSlow)
+	defer cancel()
+	defer context.AfterFunc(p.ctx, cancel)()
+	s, err := p.take(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer p.recoverSpare(s)
+	s.state.stale = true
+	call := &Call{Records: records}
+	err = p.write(ctx, s, []*Call{call})
+	return call.Refusals, p.client.explain(err)
+}
+
+// ackCounter is the sink of a slot. It keeps only failures, so a record costs no more than in a Producer.
+type ackCounter struct {
+	mu        sync.Mutex // guards the fields below
+	remaining int
+	failed    map[any]*forward.Error // by tag
+	done      chan struct{}          // closed when remaining is 0
+}
+
+func (a *ackCounter) expect(n int) <-chan struct{} {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.remaining, a.failed, a.done = n, make(map[any]*forward.Error), make(chan struct{})
+	return a.done
+}
+
+func (a *ackCounter) add(acks []forward.Ack) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for i := range acks {
+		if acks[i].Err != nil {
+			a.failed[acks[i].Tag] = acks[i].Err
+		}
+	}
+	if a.remaining -= len(acks); a.remaining == 0 {
+		close(a.done)
+	}
+}
+
+func (a *ackCounter) left() int {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.remaining
+}
+
+func (a *ackCounter) takeFailed() map[any]*forward.Error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	failed := a.failed
+	a.failed = nil
+	return failed
+}
+
+// write produces the calls' records and sets their refusals. An error is nobody's fault.
+func (p *Pool) write(ctx context.Context, s *slot, calls []*Call) error {
+	n := 0
+	for _, c := range calls {
+		n += len(c.Records)
+	}
+	if n == 0 {
+		return nil
+	}
+	loop, id, done := s.producer.loop, s.state.id, s.acks.expect(n)
+	loop.inbox.post(func(now time.Time) {
+		loop.beginTxn(id, nil)
+		for name := range loop.topics {
+			loop.resumeTopic(name, now)
+		}
+	})
+	for _, c := range calls {
+		for rest := c.Records; len(rest) > 0; {
+			run := 1
+			for run < min(len(rest), turnRecords) && rest[run].Topic == rest[0].Topic {
+				run++
+			}
+			s.producer.Produce(rest[0].Topic, rest[:run])
+			rest = rest[run:]
+		}
+	}
+	err := s.awaitAcks(ctx, done)
+	if err != nil {
+		loop.inbox.post(func(time.Time) { loop.discardTxn(err) })
+		<-done
+	}
+	// If it was too slow, the unacknowledged records fail. Otherwise they would abort every transaction.
+	if failed := s.acks.takeFailed(); len(failed) > 0 && (err == nil || errors.Is(err, errTooSlow)) {
+		return p.blame(s, calls, failed)
+	}
+	return err
+}
+
+// awaitAcks adds partitions as the loop asks. It gives up when no record was acknowledged for
+// stalledAfter, unless a quota explains that.
+func (s *slot) awaitAcks(ctx context.Context, done <-chan struct{}) error {
+	loop := s.producer.loop
+	tick := time.NewTicker(stalledAfter / 10)
+	defer tick.Stop()
+	for left, since := s.acks.left(), time.Now(); ; {
+		select {
+		case <-done:
+			return nil
+		case parts := <-loop.transaction.add:
+			if err := s.addPartitions(ctx, parts); err != nil {
+				return err
+			}
+		case <-ctx.Done():
+			return loop.withQuota(context.Cause(ctx), time.Now())
+		case now := <-tick.C:
+			if n := s.acks.left(); n != left || loop.anyThrottled(now) {
+				left, since = n, now
+			} else if now.Sub(since) >= stalledAfter {
+				return fmt.Errorf("%w: no acknowledgement for %v", errTooSlow, stalledAfter)
+			}
+		}
+	}
+}
+
+// blame assigns failures to their records, unless the transactional id has caused one.
+func (p *Pool) blame(s *slot, calls []*Call, failed map[any]*forward.Error) error {
+	for _, err := range failed {
+		if isFenced(err.Err) || errors.Is(err.Err, sarama.ErrTransactionalIDAuthorizationFailed) {
+			return err.Err
+		}
+	}
+	var last *forward.Error
+	for _, c := range calls {
+		for i := range c.Records {
+			err := failed[c.Records[i].Tag]
+			if err == nil {
+				continue
+			}
+			if err != last {
+				p.client.writability.suspect(s, c.Records[i].Topic, err)
+				last = err
+			}
+			if err.Class == forward.Fatal { // The partition lost the sequence, which a new epoch repairs.
+				err = &forward.Error{Class: forward.Transient, Err: err.Err, Part: err.Part}
+			}
+			if c.Refusals == nil {
+				c.Refusals = make([]*forward.Error, len(c.Records))
+			}
+			c.Refusals[i] = err
+		}
+	}
+	return nil
+}
+
+// storeOffsets sets Call.Err for refused offsets. It runs beside write, and shares no field with it.
+func (s *slot) storeOffsets(ctx context.Context, m membership, calls []*Call) error {
+	calls, err := s.checkTopicIDs(ctx, m.group, calls)
+	for err == nil && len(calls) > 0 {
+		var offsets []txnOffset
+		size := 0
+		for _, c := range calls {
+			const fixed = 14 // partition, offset, epoch
+			if size += fixed + len(c.Topic) + len(c.Metadata); size > s.offsetBytes && len(offsets) > 0 {
+				break
+			}
+			offsets = append(offsets, txnOffset{
+				connection.TopicPartition{Topic: c.Topic, Partition: c.Partition},
+				connection.Committed{Offset: c.Offset, Metadata: c.Metadata, Epoch: c.Epoch},
+			})
+		}
+		var codes map[connection.TopicPartition]sarama.KError
+		codes, err = s.commitOffsets(ctx, m, offsets)
+		switch {
+		case errors.Is(err, sarama.ErrInvalidCommitOffsetSize) && len(offsets) > 1:
+			s.offsetBytes, err = min(s.offsetBytes, size)/2, nil
+			continue
+		case err != nil && len(codes) >= len(offsets):
+			err = refuseOffsets(calls[:len(offsets)], codes)
+		}
+		calls = calls[len(offsets):]
+	}
+	return err
+}
+
+// refuseOffsets fails the calls whose offsets are certainly not in the transaction. It returns any other error.
+func refuseOffsets(calls []*Call, codes map[connection.TopicPartition]sarama.KError) (err error) {
+	for _, c := range calls {
+		p := connection.TopicPartition{Topic: c.Topic, Partition: c.Partition}
+		switch code := codes[p]; connection.ClassifyCommit(code) {
+		case connection.CommitStored:
+		case connection.CommitRetry:
+			err = connection.CodeError(code)
+		case connection.CommitFenced, connection.CommitGone, connection.CommitTooLarge, connection.CommitSplit, connection.CommitDenied:
+			c.Err = offsetError(p, code)
+		}
+	}
+	return err
+}
+
+// checkTopicIDs fails the calls whose topic was deleted or recreated, because a commit names its
+// topic only by name. It returns the others.
+func (s *slot) checkTopicIDs(ctx context.Context, group string, calls []*Call) (current []*Call, err error) {
+	var names []string
+	for _, c := range calls {
+		names = append(names, c.Topic)
+	}
+	slices.Sort(names)
+	req := sarama.NewMetadataRequest(s.config.Version, slices.Compact(names))
+	topics := make(map[string]connection.TopicState)
+	_, err = s.send(ctx, s.group(group), func(b *sarama.Broker) (sarama.KError, error) {
+		resp, err := b.GetMetadata(req)
+		if err != nil {
+			return 0, err
+		}
+		for _, t := range resp.Topics {
+			topics[t.Name] = connection.TopicState{ID: offset.TopicID(t.Uuid), Err: connection.CodeError(t.Err)}
+		}
+		return sarama.ErrNoError, nil
+	})
+	for _, c := range calls {
+		if err == nil && topics[c.Topic].Deleted(c.TopicID) {
+			c.Err = offsetError(connection.TopicPartition{Topic: c.Topic, Partition: c.Partition}, sarama.ErrUnknownTopicOrPartition)
+		} else {
+			current = append(current, c)
+		}
+	}
+	return current, err
+}

@@ -1,0 +1,123 @@
+package produce
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/IBM/sarama"
+
+	"delay-scheduler/forward"
+	"delay-scheduler/kafka/internal/connection"
+)
+
+const (
+	minInSyncKey = "min.insync.replicas"
+	// suspectFor is the default of replica.lag.time.max.ms. By then the metadata shows why a partition
+	// does not answer.
+	suspectFor = 30 * time.Second
+)
+
+// writability keeps failing partitions out of transactions. A transaction ends with a marker in each
+// of its partitions, so one that takes no writes blocks the transactional id until it recovers.
+type writability struct {
+	config *sarama.Config
+
+	mu sync.Mutex // guards suspects
+	// suspects failed in a transaction that has not ended yet.
+	suspects map[connection.TopicPartition]suspect
+}
+
+type suspect struct {
+	of    *slot
+	since time.Time
+	err   error
+}
+
+// suspect notes the partitions that may keep a slot's transaction from ending.
+func (w *writability) suspect(s *slot, topic string, err *forward.Error) {
+	if err.Class != forward.Transient || err.Part.Of == 0 {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	p := connection.TopicPartition{Topic: topic, Partition: err.Part.Index}
+	if _, known := w.suspects[p]; !known {
+		w.suspects[p] = suspect{of: s, since: time.Now(), err: err.Err}
+	}
+}
+
+// clear follows the end of a slot's transaction.
+func (w *writability) clear(s *slot) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	maps.DeleteFunc(w.suspects, func(_ connection.TopicPartition, v suspect) bool { return v.of == s })
+}
+
+// apply hides the leaders of unwritable partitions.
+func (w *writability) apply(ctx context.Context, brokers *anyBroker, topics []topicMetadata) {
+	minInSync := w.minInSync(ctx, brokers, topics)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, t := range topics {
+		for i := range t.parts {
+			p := &t.parts[i]
+			s := w.suspects[connection.TopicPartition{Topic: t.name, Partition: int32(i)}]
+			if p.leader < 0 {
+				continue
+			}
+			if p.unwritable = unwritable(p, minInSync[t.name], s, time.Now()); p.unwritable != nil {
+				p.leader = -1
+			}
+		}
+	}
+}
+
+// unwritable takes 0 for an unknown min.insync.replicas.
+func unwritable(p *partitionMetadata, minInSync int, s suspect, now time.Time) error {
+	refused := errors.Is(s.err, sarama.ErrNotEnoughReplicas) || errors.Is(s.err, sarama.ErrNotEnoughReplicasAfterAppend)
+	switch {
+	case p.inSync < min(minInSync, p.replicas), // Kafka 3.7 and later ask for no more than there are
+		refused && p.inSync < minInSync:
+		return fmt.Errorf("%d of %d replicas are in sync and %s is %d: %w", p.inSync, p.replicas, minInSyncKey, minInSync, sarama.ErrNotEnoughReplicas)
+	case refused && minInSync == 0 && p.inSync < max(p.replicas, 2),
+		!refused && s.err != nil && now.Sub(s.since) < suspectFor:
+		return fmt.Errorf("an aborted transaction still waits for the partition: %s", s.err) //nolint:errorlint // it must not count as a new refusal
+	}
+	return nil
+}
+
+// minInSync asks only for the topics that lack a replica. It needs the DescribeConfigs permission.
+func (w *writability) minInSync(ctx context.Context, brokers *anyBroker, topics []topicMetadata) map[string]int {
+	var resources []*sarama.ConfigResource
+	for _, t := range topics {
+		if slices.ContainsFunc(t.parts, func(p partitionMetadata) bool { return p.inSync < p.replicas }) {
+			resources = append(resources, &sarama.ConfigResource{Type: sarama.TopicResource, Name: t.name, ConfigNames: []string{minInSyncKey}})
+		}
+	}
+	if len(resources) == 0 {
+		return nil
+	}
+	resp, err := requestAny(ctx, brokers, func(b *sarama.Broker) (*sarama.DescribeConfigsResponse, error) {
+		req := connection.ConfigRequest(w.config)
+		req.Resources = resources
+		return b.DescribeConfigs(req)
+	})
+	if err != nil {
+		return nil
+	}
+	found := make(map[string]int, len(resp.Resources))
+	for _, r := range resp.Resources {
+		for _, c := range r.Configs {
+			if c.Name == minInSyncKey {
+				found[r.Name], _ = strconv.Atoi(c.Value) // 0 is unknown
+			}
+		}
+	}
+	return found
+}
