@@ -51,6 +51,10 @@ var explanations = map[string]explanation{
 		bad, "Memory is used up, so new records are not read",
 		"Raise `memory.budget` or add members. A failing target also fills the budget, because its records stay pending.", toPartitions,
 	},
+	"carry": {
+		bad, "Pending records cannot be carried, so Kafka may delete them",
+		"Grant Write on the source, raise its `max.message.bytes`, or finish the upgrade, as the detail says. Raise `retention.ms` meanwhile.", toPartitions,
+	},
 	"clock_behind": {
 		bad, "This machine's clock is behind the brokers', so records are late",
 		"Fix this machine's time synchronisation (NTP).", toChecks,
@@ -62,6 +66,10 @@ var explanations = map[string]explanation{
 	"commit": {
 		warn, "Kafka rejects commits",
 		"Check the group coordinator and the group's ACL. Sending stops after 0.7 of the session timeout without a commit.", toPartitions,
+	},
+	"commit_full": {
+		bad, "Due records wait, because the commit has no room to list them as sent",
+		"Resume or repair targets. Or raise both the brokers' `offset.metadata.max.bytes` and `commit.metadata_limit`.", toPartitions,
 	},
 	"dead_letter_topic": {
 		bad, "A dead-letter topic rejects records, so they stay pending",
@@ -81,7 +89,7 @@ var explanations = map[string]explanation{
 	},
 	"gone_records": {
 		bad, "Kafka deleted pending records, so they cannot be sent",
-		"Raise the source's `retention.ms` above `max_delay` and unset `retention.bytes`. Have the producers send the records again; the log has their offsets.", toChecks,
+		"Raise the source's `retention.ms` above `max_delay` or set `sources[].carry: true`, and unset `retention.bytes`. Have the producers send the records again; the log has their offsets.", toChecks,
 	},
 	"hanging_transaction": {
 		bad, "An open transaction blocks all later records of a source",
@@ -141,7 +149,11 @@ var explanations = map[string]explanation{
 	},
 	"retention": {
 		bad, "Kafka may delete pending records before they are sent",
-		"Raise the topic's `retention.ms` now.", toPartitions,
+		"Raise the topic's `retention.ms` now. For delays that are longer than the retention, set `sources[].carry: true`.", toPartitions,
+	},
+	"rules_changed": {
+		bad, "A partition sends nothing, because changed settings hide which records were sent",
+		"Restore the source's previous settings. Or start once with `delivery: at-least-once`, which may repeat records.", toPartitions,
 	},
 	"rules_mismatch": {
 		warn, "Members have different settings for the same source",
