@@ -45,6 +45,7 @@ type Tracker struct {
 	completedEnd int64
 	assumed      []assumption // empty except in EncodeWhole
 	unsure       bool
+	listAll      bool
 
 	cancels  cancels
 	copies   copies

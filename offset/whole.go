@@ -53,7 +53,10 @@ func (t *Tracker) encodeWhole(limit int) (Encoded, bool) {
 		return Encoded{}, false // Its horizons would be put back.
 	}
 	s = t.format.restrict(s)
-	metadata, fits := t.encodeWithNewSkips(*s, limit)
+	metadata, fits := t.encodeListed(*s, limit)
+	if !fits {
+		metadata, fits = t.encodeWithNewSkips(*s, limit)
+	}
 	if !fits {
 		// Exceptions above the last completion only take room.
 		s.segments = segmentsBelow(s.segments, t.completedEnd)

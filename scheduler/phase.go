@@ -71,6 +71,9 @@ func (p *partition) release(r drainReason, done func()) {
 		p.stopping = true
 		p.reader.close()
 		p.barrier.reset()
+		if p.transactions != nil { // The last commit lists all.
+			p.committer.markDirty()
+		}
 	} else if !p.stopping && p.store.Offsets().Pending() > 0 {
 		// A recreated topic causes a rebalance. The commit finds that out before the partition moves.
 		p.committer.markDirty()

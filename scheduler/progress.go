@@ -15,6 +15,7 @@ func (p *partition) commit(boot time.Duration) {
 	p.sentFormat = p.format()
 	offsets.SetFormat(p.sentFormat)
 	offsets.AllowSkips(p.reader.reached.Epoch.Known())
+	offsets.ListAll(p.drains.awaitsCommit()) // The next owner may have other settings.
 	var (
 		enc     offset.Encoded
 		records []delay.Outgoing
