@@ -50,6 +50,14 @@ func Need(t testing.TB) *Cluster {
 	return Shared(t)
 }
 
+// NeedLaunch skips the test, and counts it as not proven, where Launch cannot work.
+func NeedLaunch(t testing.TB) {
+	t.Helper()
+	if ok, why := startable(Version()); !ok {
+		skip(t, why)
+	}
+}
+
 // skip skips the test and leaves a line for whoever reports on the whole run.
 func skip(t testing.TB, why string) {
 	t.Helper()

@@ -155,7 +155,7 @@ func (c *Cluster) adminAddrs() []string {
 	if c.server == nil {
 		return c.addrs
 	}
-	return c.server.internalAddrs()
+	return c.server.InternalAddrs()
 }
 
 // adminOpts let an administrator in.

@@ -1,6 +1,7 @@
 package testkafka
 
 import (
+	"bytes"
 	"net"
 	"sync"
 	"time"
@@ -99,10 +100,10 @@ func (l *link) requests() {
 // read takes what the broker answers, also while deliveries are held up: the delay is
 // that of the network, not of the broker.
 func (l *link) read(responses chan<- piece) {
+	buf := make([]byte, 32<<10)
 	for {
-		buf := make([]byte, 32<<10)
 		n, err := l.broker.Read(buf)
-		if n > 0 && !l.queue(responses, buf[:n]) {
+		if n > 0 && !l.queue(responses, bytes.Clone(buf[:n])) {
 			return
 		}
 		if err != nil {

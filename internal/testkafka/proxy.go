@@ -65,6 +65,13 @@ func (p *Proxy) listen() error {
 // Addr is where clients connect.
 func (p *Proxy) Addr() string { return p.addr }
 
+// Connections counts the open connections of clients.
+func (p *Proxy) Connections() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.links)
+}
+
 // Pause makes the broker a black hole: connections and requests are accepted and
 // nothing is answered. With Resume everything goes on where it stopped.
 func (p *Proxy) Pause() {

@@ -104,7 +104,7 @@ func (s *Server) addUsers(ctx context.Context) error {
 	if s.secrets == nil || len(s.settings.users) == 0 {
 		return nil
 	}
-	a, err := newAdmin(s.internalAddrs(), everyNode, s.harnessOpts()...)
+	a, err := newAdmin(s.InternalAddrs(), everyNode, s.harnessOpts()...)
 	if err != nil {
 		return err
 	}
@@ -174,8 +174,8 @@ func (s *Server) Output(lines int) string {
 	return b.String()
 }
 
-// internalAddrs are where the cluster itself connects: past proxies and security.
-func (s *Server) internalAddrs() []string {
+// InternalAddrs are where the cluster itself connects: past proxies and security.
+func (s *Server) InternalAddrs() []string {
 	var addrs []string
 	for _, n := range s.nodes {
 		addrs = append(addrs, n.internal)
@@ -201,6 +201,15 @@ func (s *Server) runningNodes() int {
 	}
 	return running
 }
+
+// Proxy is what stands in front of the node; nil without WithProxy.
+func (s *Server) Proxy(node int) *Proxy { return s.nodes[node].proxy }
+
+// Terminate stops the node gracefully. If that takes too long, it kills it and returns an error.
+func (s *Server) Terminate(node int) error { return s.nodes[node].terminate(terminatePatience) }
+
+// Restart kills the node if it runs, starts it on its old data and ports, and waits until it serves.
+func (s *Server) Restart(node int) error { return s.restart(s.nodes[node]) }
 
 // restart starts nodes that do not run, on their old data and ports, and waits until
 // they serve. Several at once, as a quorum that is lost needs more than one to come back.
