@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"flag"
 	"math/rand/v2"
 	"strconv"
@@ -9,18 +10,20 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var chaosSeed = flag.Uint64("chaos.seed", 0, "seed of the records, the cancels and the kills; 0: a random one")
+var chaosSeed = flag.Uint64("chaos.seed", 0, "seed of the records, the cancels and the faults; 0: a random one")
+
+func seed(t *testing.T) string {
+	t.Helper()
+	seed := cmp.Or(*chaosSeed, rand.Uint64())
+	t.Logf("-chaos.seed %d", seed)
+	return strconv.FormatUint(seed, 10)
+}
 
 // cancelsThroughKills names every record, cancels or replaces 90% of them, and kills one of two
 // processes 20 times.
 func cancelsThroughKills(t *testing.T, records int, args ...string) {
 	t.Helper()
-	seed := *chaosSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("-chaos.seed %d", seed)
-	v := largeRun(t, append(args, "-seed", strconv.FormatUint(seed, 10), "-n", strconv.Itoa(records),
+	v := largeRun(t, append(args, "-seed", seed(t), "-n", strconv.Itoa(records),
 		"-named", "1", "-cancel", "0.9", "-procs", "2", "-kill", "20")...)
 	require.True(t, v.Kept(), v)
 	require.Greater(t, v.Cancelled, records/2, "too few cancels were in time to prove anything")

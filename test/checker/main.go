@@ -1,6 +1,7 @@
 // Command checker drives scheduler processes on a real broker and judges from outside
 // whether they kept the promise: nothing lost, nothing early, nothing changed, nothing
-// twice except what a SIGKILL allows, and nothing that was cancelled in time.
+// twice except what the delivery mode allows, and nothing that was cancelled in time.
+// With -cluster it starts three brokers of its own, which it also restarts and cuts off.
 //
 // It knows the product only as BIN run -c FILE, its configuration keys and the message
 // protocol, reads and writes with a client of its own, and judges by the broker's
@@ -39,7 +40,19 @@ type options struct {
 	pin                   bool
 	named, cancelled      float64 // shares
 	transaction           time.Duration
+	retries, refused      float64 // shares
+	delivery              string
+	cluster, mixed        bool
+	freezes               int
+	restarts, cuts        int
+	retention             time.Duration
+	trim, keep            bool
 }
+
+const (
+	atLeastOnce = "at-least-once"
+	exactlyOnce = "exactly-once"
+)
 
 func parse(args []string) (options, error) {
 	var o options
@@ -69,6 +82,17 @@ func parse(args []string) (options, error) {
 	f.StringVar(&o.fault, "fault", "", "SCHEDULER_FAULT of a scheduler built with -tags fault")
 	f.IntVar(&o.resident, "rss", 0, "MiB that a process may have resident, 0: as many as it likes (Linux)")
 	f.StringVar(&o.used, "used", "", "a counter of /metrics that has to be above 0 in the end, such as that of a part that the run is about")
+	f.StringVar(&o.delivery, "delivery", atLeastOnce, "delivery of the scheduler: at-least-once or exactly-once")
+	f.Float64Var(&o.retries, "retries", 0, "share of the unnamed records that go to a retry topic, 0 to 1")
+	f.Float64Var(&o.refused, "refused", 0, "share of the unnamed records that must be dead-lettered, 0 to 1")
+	f.BoolVar(&o.mixed, "mixed", false, "give the processes in turn a derived instance id, none and a configured one")
+	f.IntVar(&o.freezes, "freeze", 0, "SIGSTOPs that last longer than the session timeout")
+	f.BoolVar(&o.cluster, "cluster", false, "start three brokers behind proxies instead of using -brokers (Java)")
+	f.IntVar(&o.restarts, "restart", 0, "broker restarts, by SIGKILL and SIGTERM in turn")
+	f.IntVar(&o.cuts, "cut", 0, "times that the schedulers' connections to a broker are cut")
+	f.DurationVar(&o.retention, "retention", 0, "retention.ms of the sources, which turns carry on")
+	f.BoolVar(&o.trim, "trim", false, "let Kafka delete nothing, and delete below the committed offsets instead, so that no downtime can lose a record")
+	f.BoolVar(&o.keep, "keep", false, "keep the logs of a run that passes too")
 	f.BoolVar(&o.jsonOut, "json", false, "print the verdict as JSON")
 	if err := f.Parse(args); err != nil {
 		return o, err
@@ -81,6 +105,14 @@ func parse(args []string) (options, error) {
 		err = errors.New("-cancel and -transaction need named records: set -named")
 	case o.transaction > 0 && o.rate > 0:
 		err = errors.New("-transaction needs all records written before the first cancel: remove -rate")
+	case !(o.retries >= 0 && o.retries <= 1 && o.refused >= 0 && o.refused <= 1):
+		err = fmt.Errorf("-retries is %v and -refused is %v: use shares from 0 to 1", o.retries, o.refused)
+	case o.delivery != atLeastOnce && o.delivery != exactlyOnce:
+		err = fmt.Errorf("-delivery is %q: use %s or %s", o.delivery, atLeastOnce, exactlyOnce)
+	case !o.cluster && (o.restarts > 0 || o.cuts > 0 || o.retention > 0):
+		err = errors.New("-restart, -cut and -retention need the checker's own brokers: set -cluster")
+	case o.trim && o.retention == 0:
+		err = errors.New("-trim needs records that are carried: set -retention")
 	}
 	if err != nil {
 		fmt.Fprintln(f.Output(), "checker:", err)

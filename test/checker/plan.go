@@ -23,6 +23,8 @@ type write struct {
 	delay  time.Duration
 	named  bool
 	cancel bool
+	retry  bool   // it goes to the retry topic
+	reason string // why it must be dead-lettered, if it must
 }
 
 // span is the time from the start within which every record is due.
@@ -39,9 +41,13 @@ func (o options) start(n int) time.Duration {
 // plan returns what a run writes, in order. It depends only on the options.
 func plan(o options) []write {
 	delays, rnd := rand.New(rand.NewPCG(o.seed, 2)), rand.New(rand.NewPCG(o.seed, 3))
+	kinds := rand.New(rand.NewPCG(o.seed, 4))
 	writes := make([]write, o.records)
 	for n := range writes {
 		writes[n] = write{number: n, first: n, at: o.start(n), delay: upTo(delays, o.delay), named: rnd.Float64() < o.named}
+		if !writes[n].named {
+			writes[n].retry, writes[n].reason = o.kind(kinds)
+		}
 	}
 	for i := 0; i < len(writes); i++ { // also visits the replacements that it appends
 		victim := writes[i]
@@ -56,6 +62,20 @@ func plan(o options) []write {
 	}
 	slices.SortStableFunc(writes, func(a, b write) int { return cmp.Compare(a.at, b.at) })
 	return writes
+}
+
+// kind draws whether an unnamed record is a retry, and whether and why it is dead-lettered.
+func (o options) kind(rnd *rand.Rand) (retry bool, reason string) {
+	retry = rnd.Float64() < o.retries
+	switch {
+	case rnd.Float64() >= o.refused:
+		return retry, ""
+	case retry:
+		return true, exhausted
+	case rnd.IntN(2) == 0:
+		return false, expired
+	}
+	return false, targetRefused
 }
 
 // cancelAfter puts a tenth of the cancels just before the due time, a twentieth just after it,

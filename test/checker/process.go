@@ -53,16 +53,41 @@ func (p *process) config() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "kafka:\n  brokers: [%s]\n  metadata_refresh: 1s\n", strings.ReplaceAll(p.o.brokers, ",", ", "))
 	fmt.Fprintf(&b, "group:\n  id: check-%s\n  session_timeout: %s\n", p.run, p.o.sessionTimeout)
-	if p.o.static {
+	switch {
+	case p.configured():
 		fmt.Fprintf(&b, "  instance_id: check-%s-%d\n", p.run, p.index)
+	case p.o.mixed && p.index%3 == 1:
+		b.WriteString("  derive_instance_id: false\n")
 	}
-	fmt.Fprintf(&b, "sources:\n  - topics: [\"check-%s-delay\"]\n", p.run)
+	if p.o.cluster {
+		b.WriteString("  rebalance_timeout: 5s\n  rebalance_drain: 1s\nforward:\n  linger: 25ms\n") // Fewer requests spare the brokers.
+	}
+	carry := ""
+	if p.o.retention > 0 {
+		carry = "    carry: true\n"
+	}
+	fmt.Fprintf(&b, "sources:\n  - topics: [\"check-%s-delay\"]\n%s", p.run, carry)
+	if p.o.retries > 0 {
+		fmt.Fprintf(&b, "  - topics: [\"check-%s-retry\"]\n    retry: {}\n%s", p.run, carry)
+	}
+	if p.o.delivery == exactlyOnce {
+		// A frozen process's open transaction blocks its successor for this long.
+		b.WriteString("delivery: exactly-once\ntransaction:\n  timeout: 5s\n")
+	}
 	fmt.Fprintf(&b, "commit:\n  interval: %s\n", p.o.commitInterval)
 	fmt.Fprintf(&b, "http:\n  listen: %q\n", p.listen)
 	if p.o.extra != "" {
 		fmt.Fprintln(&b, strings.ReplaceAll(p.o.extra, `\n`, "\n"))
 	}
 	return b.String()
+}
+
+// configured says whether the process has a group.instance_id, and so stays a member when it stops.
+func (p *process) configured() bool {
+	if p.o.mixed {
+		return p.index%3 == 2
+	}
+	return p.o.static
 }
 
 // end signals the process and waits for it; ok is false when it had ended by itself,

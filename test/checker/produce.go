@@ -16,11 +16,8 @@ import (
 // produce writes the plan and returns when each record was acknowledged, in epoch ms by its
 // number. All else that is expected of the records is read back from the topic.
 func (r *run) produce(ctx context.Context) (acked []int64, err error) {
-	if r.o.pin {
-		pin := &kgo.Record{Topic: r.source(), Headers: []kgo.RecordHeader{
-			{Key: "target-topic", Value: []byte(r.target(0))}, {Key: "delay-ms", Value: []byte("86400000")},
-		}}
-		if err := r.client.ProduceSync(ctx, pin).FirstErr(); err != nil {
+	if r.o.pin || r.o.trim {
+		if err := r.writePin(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -36,6 +33,28 @@ func (r *run) produce(ctx context.Context) (acked []int64, err error) {
 		return nil, err
 	}
 	return acked, r.behindTransaction(ctx, first, func() error { return r.write(ctx, began, rest, acked) })
+}
+
+// writePin writes a record that stays pending. It has no number, so the verdict ignores it.
+func (r *run) writePin(ctx context.Context) error {
+	r.pin = &kgo.Record{Topic: r.source(), Headers: []kgo.RecordHeader{text("target-topic", r.target(0)), text("delay-ms", "86400000")}}
+	if r.o.trim {
+		r.pin.Key, r.pin.Headers = []byte("pin"), append(r.pin.Headers, text(nameHeader, "pin"))
+	}
+	return r.client.ProduceSync(ctx, r.pin).FirstErr()
+}
+
+// cancelPin waits until the pin's original is deleted, which under -trim proves that it was
+// carried, however slow the machine is. The commits then reach the end only if the cancel finds the copy.
+func (r *run) cancelPin(ctx context.Context) error {
+	if !await(ctx, r.o.grace, func() bool { return r.log.deletedAt(place{r.pin.Topic, r.pin.Partition}, r.pin.Offset) > 0 }) {
+		return fmt.Errorf("the commit of %s/%d has not passed the pending offset %d: it was not carried", r.pin.Topic, r.pin.Partition, r.pin.Offset)
+	}
+	return r.client.ProduceSync(ctx, &kgo.Record{Topic: r.pin.Topic, Key: r.pin.Key, Headers: []kgo.RecordHeader{text(cancelHeader, "pin")}}).FirstErr()
+}
+
+func text(key, value string) kgo.RecordHeader {
+	return kgo.RecordHeader{Key: key, Value: []byte(value)}
 }
 
 // write produces each record at its time and waits for all acknowledgements.
@@ -118,5 +137,12 @@ func (r *run) record(w write) *kgo.Record {
 		{Key: "empty", Value: []byte{}},
 		{Key: "null"},
 	}...)
+	if w.retry {
+		rec.Topic = r.retrySource()
+		rec.Headers = append(rec.Headers, text(retryCountHeader, "1"))
+	}
+	if w.reason != "" {
+		rec.Headers = append(rec.Headers, text(reasonHeader, w.reason), spoilers[w.reason])
+	}
 	return rec
 }

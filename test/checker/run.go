@@ -4,17 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"delay-scheduler/internal/testkafka"
 	"delay-scheduler/internal/wait"
 )
 
@@ -30,15 +32,37 @@ type run struct {
 	id     string
 	rnd    *rand.Rand
 	client *kgo.Client
+	server *testkafka.Server // nil without -cluster
 	procs  []*process
 	kills  []time.Time
 	exits  int
+	pin    *kgo.Record
+	log    sourceLog
+	group  groupLog
+	faults journal
 }
 
 func (r *run) source() string      { return "check-" + r.id + "-delay" }
 func (r *run) target(i int) string { return fmt.Sprintf("check-%s-t%d", r.id, i) }
 func (r *run) deadLetters() string { return "check-" + r.id + "-dlq" }
-func (r *run) seeds() []string     { return strings.Split(r.o.brokers, ",") }
+func (r *run) retrySource() string { return "check-" + r.id + "-retry" }
+func (r *run) groupID() string     { return "check-" + r.id }
+
+// seeds lead past the proxies: a cut is for the schedulers only.
+func (r *run) seeds() []string {
+	if r.server != nil {
+		return r.server.InternalAddrs()
+	}
+	return strings.Split(r.o.brokers, ",")
+}
+
+func (r *run) sources() []string {
+	if r.o.retries > 0 {
+		return []string{r.source(), r.retrySource()}
+	}
+	return []string{r.source()}
+}
+
 func (r *run) targets() (t []string) {
 	for i := range r.o.targets {
 		t = append(t, r.target(i))
@@ -56,42 +80,70 @@ func check(ctx context.Context, o options) (Verdict, error) {
 		}
 		r.o.dir = dir
 	}
-	var err error
-	r.client, err = kgo.NewClient(kgo.SeedBrokers(r.seeds()...), kgo.MaxBufferedRecords(100_000))
-	if err != nil {
-		return Verdict{}, fmt.Errorf("connect to %s: %w", o.brokers, err)
+	if o.cluster {
+		if err := r.launch(); err != nil {
+			return Verdict{}, err
+		}
+		defer func() { _ = r.server.Close() }() // The next launch removes what is left.
+	}
+	v, err := r.supervise(ctx)
+	if err == nil && v.Kept() && !o.keep {
+		return v, os.RemoveAll(r.o.dir)
+	}
+	return v, errors.Join(err, r.keepEvidence(v))
+}
+
+// supervise starts the processes and the readers, and ends them after the run.
+func (r *run) supervise(ctx context.Context) (v Verdict, err error) {
+	if r.client, err = r.connect(kgo.MaxBufferedRecords(100_000), kgo.UnknownTopicRetries(-1), kgo.ProducerLinger(25*time.Millisecond)); err != nil {
+		return v, err
 	}
 	defer r.client.Close()
 	if err := r.createTopics(ctx); err != nil {
-		return Verdict{}, err
+		return v, err
 	}
-	for i := range o.processes {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watchers sync.WaitGroup
+	defer watchers.Wait()
+	defer cancel(nil)
+	for _, watch := range []func(context.Context) error{r.watchSources, r.watchLogStarts, r.watchGroup} {
+		watchers.Go(func() {
+			if err := watch(ctx); err != nil {
+				cancel(err)
+			}
+		})
+	}
+	defer func() {
+		for _, p := range r.procs {
+			if !p.end(syscall.SIGTERM) {
+				v.fault(&v.Exits, "process %d did not end well, see %s", p.index, r.o.dir)
+			}
+		}
+		r.weigh(&v)
+	}()
+	for i := range r.o.processes {
 		p := &process{o: r.o, run: r.id, index: i}
 		if err := p.start(); err != nil {
-			return Verdict{}, err
+			return v, err
 		}
 		r.procs = append(r.procs, p)
 	}
 	// A join moves partitions, and what is being sent while the group re-forms may
 	// come twice. That is promised otherwise than what is judged here.
+	if err := r.allReady(ctx); err != nil {
+		return v, err
+	}
+	v, err = r.carryOut(ctx)
+	return v, errors.Join(err, context.Cause(ctx))
+}
+
+func (r *run) allReady(ctx context.Context) error {
 	for _, p := range r.procs {
 		if err := p.ready(ctx); err != nil {
-			return Verdict{}, err
+			return err
 		}
 	}
-	v, err := r.carryOut(ctx)
-	for _, p := range r.procs {
-		if !p.end(syscall.SIGTERM) {
-			v.fault(&v.Exits, "process %d did not end well, see %s", p.index, r.o.dir)
-		}
-	}
-	r.weigh(&v)
-	if err == nil && v.Kept() {
-		err = os.RemoveAll(r.o.dir)
-	} else {
-		fmt.Fprintln(os.Stderr, "logs are in", r.o.dir)
-	}
-	return v, err
+	return nil
 }
 
 // weigh judges what was seen of the processes.
@@ -111,100 +163,123 @@ func (r *run) weigh(v *Verdict) {
 func (r *run) carryOut(ctx context.Context) (Verdict, error) {
 	produced := make(chan error, 1)
 	var acked []int64
+	r.faults.until = time.Now().Add(r.o.span())
 	go func() {
 		var err error
 		acked, err = r.produce(ctx)
 		produced <- err
 	}()
 	r.awaitDelivery(ctx)
-	if err := r.disturb(ctx); err != nil {
-		return Verdict{}, err
-	}
 	// The last process to restart must get its chance to repeat records.
-	for _, p := range r.procs {
-		if err := p.ready(ctx); err != nil {
-			return Verdict{}, err
-		}
+	if err := errors.Join(r.disturb(ctx), r.allReady(ctx)); err != nil {
+		return Verdict{}, err
 	}
 	if err := <-produced; err != nil {
 		return Verdict{}, fmt.Errorf("produce: %w", err)
 	}
-	want, err := r.readSource(ctx, acked)
+	if r.o.trim {
+		if err := r.cancelPin(ctx); err != nil {
+			return Verdict{}, err
+		}
+	}
+	want, err := r.readSources(ctx, acked)
 	if err != nil {
 		return Verdict{}, err
 	}
-	last := int64(0)
+	last := time.Now().UnixMilli()
 	for _, w := range want {
 		last = max(last, w.due)
 	}
 	deadline := time.UnixMilli(last).Add(r.o.grace)
-	got, err := r.readTargets(ctx, want, deadline)
+	unfinished := r.awaitCommits(ctx, deadline)
+	got, unread, err := r.readTargets(ctx, want, deadline)
 	if err != nil {
 		return Verdict{}, err
 	}
-	v := judge(want, got, rules{kills: r.kills, window: r.o.commitInterval + time.Second, slack: slack, murmur: javaPartition, partitions: targetPartitions})
-	v.Seed = r.o.seed
+	r.log.annotate(want)
+	v := judge(want, got, r.rules())
+	v.Seed, v.Faults = r.o.seed, r.faults.tally
+	v.Faults.Rebalances = r.group.rebalances(r.faults.until.Add(-r.o.span()), r.faults.until)
 	for range r.exits {
 		v.fault(&v.Exits, "a process crashed or did not end well, see %s", r.o.dir)
 	}
-	return v, errors.Join(r.judgeCommits(ctx, &v, deadline), r.judgeDeadLetters(ctx, &v))
+	for _, why := range append(unfinished, unread...) {
+		v.fault(&v.Unfinished, "%s", why)
+	}
+	for _, c := range got[unnumbered] {
+		v.fault(&v.Leaked, "%s/%d has a record at %d that nobody asked for: %s", c.topic, c.partition, c.offset, c.record.Headers)
+	}
+	if r.o.retention > 0 && !r.o.trim && (v.Copies == 0 || v.Outlived == 0) {
+		v.fault(&v.Unused, "%d copies were written and %d records outlived their original: raise -delay above -retention", v.Copies, v.Outlived)
+	}
+	return v, nil
 }
 
-// judgeCommits waits for the commits to reach the end of the source: a cancelled record must
-// not hold them back.
-func (r *run) judgeCommits(ctx context.Context, v *Verdict, deadline time.Time) error {
-	if r.o.named == 0 || r.o.pin {
+func (r *run) rules() rules {
+	rules := rules{window: r.o.commitInterval + time.Second, slack: slack, murmur: javaPartition, partitions: targetPartitions}
+	if r.o.delivery == atLeastOnce {
+		// These faults delay commits and acknowledgements without a bound.
+		rules.kills, rules.anyRepeat = r.kills, r.o.freezes+r.o.restarts+r.o.cuts > 0
+	}
+	return rules
+}
+
+// awaitCommits waits for the commits to reach the end of the sources: a cancelled or carried
+// record must not hold them back. It describes those that are still behind at the deadline.
+func (r *run) awaitCommits(ctx context.Context, deadline time.Time) (behind []string) {
+	if (r.o.named == 0 && r.o.retention == 0) || r.o.pin {
 		return nil
 	}
 	adm := kadm.NewClient(r.client)
-	ends, err := adm.ListEndOffsets(ctx, r.source())
-	if err = errors.Join(err, ends.Error()); err != nil {
-		return fmt.Errorf("list the offsets of %s: %w", r.source(), err)
-	}
-	for partition, end := range ends[r.source()] {
-		for end.Offset > 0 {
-			commits, err := adm.FetchOffsets(ctx, "check-"+r.id)
-			if err != nil {
-				return fmt.Errorf("fetch the commits: %w", err)
-			}
-			commit, _ := commits.Lookup(r.source(), partition)
-			if commit.At >= end.Offset {
-				break
-			}
-			if time.Now().After(deadline) || !wait.Sleep(ctx, 200*time.Millisecond) {
-				v.fault(&v.Unfinished, "partition %d is committed at %d of %d", partition, commit.At, end.Offset)
-				break
-			}
+	await(ctx, time.Until(deadline), func() bool {
+		// In this order, because a copy moves the end before the commit passes its original.
+		commits, fetchErr := adm.FetchOffsets(ctx, r.groupID())
+		ends, err := adm.ListEndOffsets(ctx, r.sources()...)
+		if err = errors.Join(fetchErr, err, ends.Error()); err != nil {
+			behind = []string{"compare the commits with the ends of the sources: " + err.Error()}
+			return false
 		}
-	}
-	return nil
+		behind = nil
+		ends.Each(func(end kadm.ListedOffset) {
+			if commit, _ := commits.Lookup(end.Topic, end.Partition); end.Offset > max(commit.At, 0) {
+				behind = append(behind, fmt.Sprintf("%s/%d is committed at %d of %d", end.Topic, end.Partition, commit.At, end.Offset))
+			}
+		})
+		return behind == nil
+	})
+	return behind
 }
 
-// judgeDeadLetters allows none: every record that the checker writes is valid.
-func (r *run) judgeDeadLetters(ctx context.Context, v *Verdict) error {
-	ends, err := kadm.NewClient(r.client).ListEndOffsets(ctx, r.deadLetters())
-	if err = errors.Join(err, ends.Error()); err != nil {
-		return fmt.Errorf("list the offsets of %s: %w", r.deadLetters(), err)
+// await polls until condition holds, and says whether it did in time.
+func await(ctx context.Context, within time.Duration, condition func() bool) bool {
+	for deadline := time.Now().Add(within); !condition(); {
+		if time.Now().After(deadline) || !wait.Sleep(ctx, 200*time.Millisecond) {
+			return false
+		}
 	}
-	end, _ := ends.Lookup(r.deadLetters(), 0)
-	for range end.Offset {
-		v.fault(&v.DeadLetters, "%s is not empty", r.deadLetters())
-	}
-	return nil
+	return true
 }
 
 func (r *run) createTopics(ctx context.Context) error {
 	adm := kadm.NewClient(r.client)
-	appendTime := "LogAppendTime"
-	cfg := map[string]*string{"message.timestamp.type": &appendTime}
-	create := func(partitions int, topics ...string) error {
-		resp, err := adm.CreateTopics(ctx, int32(partitions), 1, cfg, topics...)
+	replicas := int16(1)
+	if r.o.cluster {
+		replicas = brokers
+	}
+	kept := map[string]*string{"message.timestamp.type": kadm.StringPtr("LogAppendTime")}
+	source := maps.Clone(kept)
+	if r.o.retention > 0 {
+		source["retention.ms"] = kadm.StringPtr(fmt.Sprint(r.o.retention.Milliseconds()))
+		source["segment.ms"] = kadm.StringPtr(fmt.Sprint(r.o.retention.Milliseconds() / 6))
+	}
+	create := func(partitions int, configs map[string]*string, topics ...string) error {
+		resp, err := adm.CreateTopics(ctx, int32(partitions), replicas, configs, topics...)
 		if err != nil {
 			return fmt.Errorf("create topics: %w", err)
 		}
 		return resp.Error()
 	}
-	return errors.Join(create(r.o.partitions, r.source()), create(targetPartitions, r.targets()...), create(1, r.deadLetters()))
+	return errors.Join(create(r.o.partitions, source, r.sources()...), create(targetPartitions, kept, r.targets()...), create(1, kept, r.deadLetters()))
 }
 
 // awaitDelivery waits for the first record on a target. On a slow broker every kill might
@@ -215,127 +290,4 @@ func (r *run) awaitDelivery(ctx context.Context) {
 	seen := false
 	// If none arrives, the verdict counts them as lost.
 	_ = r.consume(ctx, r.targets(), func(*kgo.Record) { seen = true }, func() bool { return seen })
-}
-
-// disturb kills and stops processes at random moments and starts them again.
-func (r *run) disturb(ctx context.Context) error {
-	total := r.o.kills + r.o.terms
-	span := r.o.span()
-	var moments []time.Duration
-	for range total {
-		moments = append(moments, time.Duration(r.rnd.Int64N(int64(span)*9/10))+span/20)
-	}
-	slices.Sort(moments)
-	order := r.rnd.Perm(total)
-	began := time.Now()
-	for i, at := range moments {
-		if !wait.Sleep(ctx, time.Until(began.Add(at))) {
-			return ctx.Err()
-		}
-		p := r.procs[r.rnd.IntN(len(r.procs))]
-		sig := syscall.SIGTERM
-		if order[i] < r.o.kills {
-			sig = syscall.SIGKILL
-			r.kills = append(r.kills, time.Now())
-		} else if err := p.ready(ctx); err != nil {
-			// A SIGTERM in the first milliseconds of a process ends it before it has a
-			// handler for signals, or anything to drain.
-			return err
-		}
-		if !p.end(sig) {
-			r.exits++
-		}
-		time.Sleep(r.o.pause)
-		if err := p.start(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// readSource reads back what was asked for, with the broker's append times.
-func (r *run) readSource(ctx context.Context, acked []int64) (map[int]asked, error) {
-	want := make(map[int]asked, len(acked))
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
-	defer cancel()
-	err := r.consume(ctx, []string{r.source()}, func(rec *kgo.Record) {
-		n, ok := r.number(rec)
-		if !ok {
-			return
-		}
-		delay, _ := strconv.ParseInt(value(rec, "delay-ms"), 10, 64)
-		want[n] = asked{partition: rec.Partition, offset: rec.Offset, due: rec.Timestamp.UnixMilli() + delay, target: value(rec, "target-topic"), record: rec, acked: acked[n]}
-	}, func() bool { return len(want) == len(acked) })
-	if err != nil {
-		return nil, fmt.Errorf("read back %s: %d of %d records: %w", r.source(), len(want), len(acked), err)
-	}
-	link(want)
-	return want, nil
-}
-
-// readTargets reads until the deadline, or until all that must arrive has, every cancelled
-// record has been due, and nothing has arrived for a while.
-func (r *run) readTargets(ctx context.Context, want map[int]asked, deadline time.Time) (map[int][]arrived, error) {
-	missing, lastCancelled := 0, int64(0)
-	for _, w := range want {
-		if w.duty() == deliver {
-			missing++
-		} else {
-			lastCancelled = max(lastCancelled, w.due)
-		}
-	}
-	ctx, cancel := context.WithDeadline(ctx, deadline)
-	defer cancel()
-	got := make(map[int][]arrived, missing)
-	quiet := time.Now()
-	err := r.consume(ctx, r.targets(), func(rec *kgo.Record) {
-		quiet = time.Now()
-		n, ok := r.number(rec)
-		if !ok {
-			return
-		}
-		if len(got[n]) == 0 && want[n].duty() == deliver {
-			missing--
-		}
-		got[n] = append(got[n], arrived{rec.Topic, rec.Partition, rec.Offset, rec.Timestamp.UnixMilli(), rec})
-	}, func() bool {
-		return missing == 0 && min(time.Since(quiet), time.Since(time.UnixMilli(lastCancelled))) > 4*time.Second
-	})
-	if err != nil && !errors.Is(err, context.DeadlineExceeded) {
-		return nil, fmt.Errorf("read the targets: %w", err)
-	}
-	for _, copies := range got {
-		slices.SortFunc(copies, func(a, b arrived) int { return int(a.at - b.at) })
-	}
-	return got, nil
-}
-
-// consume reads topics from their start, as a reader of committed records, until
-// done says so or ctx ends.
-func (r *run) consume(ctx context.Context, topics []string, each func(*kgo.Record), done func() bool) error {
-	c, err := kgo.NewClient(kgo.SeedBrokers(r.seeds()...), kgo.ConsumeTopics(topics...),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	for !done() {
-		poll, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
-		fs := c.PollFetches(poll)
-		cancel()
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		fs.EachRecord(each)
-	}
-	return nil
-}
-
-func (r *run) number(rec *kgo.Record) (int, bool) {
-	f := strings.SplitN(string(rec.Value[:min(len(rec.Value), 64)]), " ", 3)
-	if len(f) < 3 || f[0] != r.id {
-		return 0, false
-	}
-	n, err := strconv.Atoi(f[1])
-	return n, err == nil
 }

@@ -16,8 +16,10 @@ type asked struct {
 	due       int64 // epoch ms, from the broker's append time
 	target    string
 	record    *kgo.Record
-	acked     int64  // epoch ms, by the checker's clock
-	endedBy   *asked // its cancel or replacement; see link
+	acked     int64    // epoch ms, by the checker's clock
+	endedBy   *asked   // its cancel or replacement; see link
+	copies    []logged // what the schedulers appended to carry it
+	deleted   int64    // epoch ms when the log start was seen above it; 0: never
 }
 
 // arrived is one copy in a target.
@@ -31,6 +33,7 @@ type arrived struct {
 
 // rules are what the judgement depends on beside the records.
 type rules struct {
+	anyRepeat  bool        // the faults allow a duplicate at any time
 	kills      []time.Time // of SIGKILLs
 	window     time.Duration
 	slack      time.Duration // a request under way at the kill may still be appended
@@ -63,8 +66,8 @@ type Verdict struct {
 	Revived       int `json:"cancelled_in_time_but_delivered"`
 	CancelledLate int `json:"cancelled_late"`
 	TooLate       int `json:"cancelled_late_and_delivered"`
-	Leaked        int `json:"leaked"` // a name or a cancel reached a target
-	DeadLetters   int `json:"dead_letters"`
+	Leaked        int `json:"leaked"`                // a name or a cancel reached a target
+	DeadLetters   int `json:"dead_letters"`          // of valid records
 	Unfinished    int `json:"unfinished_partitions"` // their commit never reached the end of the log
 
 	ResidentMiB int     `json:"resident_mib"` // the most that a process had
@@ -72,7 +75,16 @@ type Verdict struct {
 	Used        float64 `json:"used"`   // what the counter of -used came to
 	Unused      int     `json:"unused"` // it counted nothing
 
-	Example string `json:"example,omitempty"` // the first fault found
+	Retries  int `json:"retries"` // delivered from the retry topic
+	Refused  int `json:"refused"` // dead-lettered, as they had to be
+	Copies   int `json:"carried_copies"`
+	Outlived int `json:"delivered_after_deletion"` // Kafka had deleted their original before they were due
+	// OldestMS is the greatest age at which a record or copy was carried. It must stay below the retention.
+	OldestMS int64 `json:"oldest_carried_ms"`
+	Faults   tally `json:"faults"`
+
+	Example string   `json:"example,omitempty"` // the first fault found
+	details []string // the first faults of each kind, with the history of their records
 }
 
 // Kept says whether the promise was kept.
@@ -87,6 +99,9 @@ func (v Verdict) String() string {
 		cancels = fmt.Sprintf("named=%d delivered=%d cancelled=%d close_calls=%d revived=%d cancelled_late=%d too_late=%d leaked=%d unfinished=%d ",
 			v.Named, v.Delivered, v.Cancelled, v.CloseCalls, v.Revived, v.CancelledLate, v.TooLate, v.Leaked, v.Unfinished)
 	}
+	if v.Copies > 0 {
+		cancels += fmt.Sprintf("copies=%d outlived=%d oldest_carried=%dms ", v.Copies, v.Outlived, v.OldestMS)
+	}
 	return fmt.Sprintf("seed=%d records=%d lost=%d early=%d changed=%d misplaced=%d disordered=%d dup_allowed=%d dup_forbidden=%d dup_other_id=%d dead_letters=%d bad_exits=%d late p50=%dms p99=%dms max=%dms resident=%dMiB used=%.0f %s",
 		v.Seed, v.Records, v.Lost, v.Early, v.Changed, v.Misplaced, v.Disordered, v.Allowed, v.Forbidden, v.OtherID, v.DeadLetters, v.Exits, v.P50MS, v.P99MS, v.MaxMS, v.ResidentMiB, v.Used, cancels+v.Example)
 }
@@ -96,6 +111,9 @@ func (v *Verdict) fault(n *int, format string, args ...any) {
 	if v.Example == "" {
 		v.Example = fmt.Sprintf(format, args...)
 	}
+	if *n <= detailed {
+		v.details = append(v.details, fmt.Sprintf(format, args...))
+	}
 }
 
 // judge compares what was asked for with what arrived. Both are keyed by the
@@ -104,24 +122,13 @@ func judge(want map[int]asked, got map[int][]arrived, r rules) Verdict {
 	v := Verdict{Records: len(want)}
 	var late []int64
 	for n, w := range want {
-		copies := got[n]
-		if has(w.record, nameHeader) {
-			v.Named++
+		copies, before := got[n], len(v.details)
+		v.record(n, w, copies, r)
+		if len(v.details) > before {
+			v.details = append(v.details, history(w, copies))
 		}
-		v.ended(n, w, copies)
-		if len(copies) == 0 {
-			if w.duty() == deliver {
-				v.fault(&v.Lost, "record %d (%d/%d, due %d) never arrived", n, w.partition, w.offset, w.due)
-			}
-			continue
-		}
-		v.Delivered++
-		late = append(late, copies[0].at-w.due)
-		for i, c := range copies {
-			v.one(n, w, c, r)
-			if i > 0 {
-				v.twice(n, copies[0], c, r)
-			}
+		if len(copies) > 0 && !has(w.record, reasonHeader) {
+			late = append(late, copies[0].at-w.due)
 		}
 	}
 	v.order(want, got)
@@ -132,6 +139,45 @@ func judge(want map[int]asked, got map[int][]arrived, r rules) Verdict {
 	return v
 }
 
+// record judges one record of a source.
+func (v *Verdict) record(n int, w asked, copies []arrived, r rules) {
+	if has(w.record, nameHeader) {
+		v.Named++
+	}
+	v.carried(w)
+	v.ended(n, w, copies)
+	if len(copies) == 0 {
+		if w.duty() == deliver {
+			v.fault(&v.Lost, "record %d (%d/%d, due %d) never arrived", n, w.partition, w.offset, w.due)
+		}
+		return
+	}
+	v.Delivered++
+	switch {
+	case has(w.record, reasonHeader):
+		v.Refused++
+	case has(w.record, retryCountHeader):
+		v.Retries++
+	}
+	if w.deleted > 0 && w.deleted < w.due {
+		v.Outlived++
+	}
+	for i, c := range copies {
+		v.one(n, w, c, r)
+		if i > 0 {
+			v.twice(n, copies[0], c, r)
+		}
+	}
+}
+
+func (v *Verdict) carried(w asked) {
+	v.Copies += len(w.copies)
+	previous := w.record.Timestamp.UnixMilli()
+	for _, c := range w.copies {
+		v.OldestMS, previous = max(v.OldestMS, c.at-previous), c.at
+	}
+}
+
 func (v *Verdict) one(n int, w asked, c arrived, r rules) {
 	if c.at < w.due {
 		v.EarliestMS = max(v.EarliestMS, w.due-c.at)
@@ -140,10 +186,14 @@ func (v *Verdict) one(n int, w asked, c arrived, r rules) {
 	if has(c.record, nameHeader) || has(c.record, cancelHeader) {
 		v.fault(&v.Leaked, "record %d arrived with its %s or %s", n, nameHeader, cancelHeader)
 	}
+	if reason := value(c.record, "dlq-reason"); reason != "" && !has(w.record, reasonHeader) {
+		v.fault(&v.DeadLetters, "record %d was dead-lettered as %s: %s", n, reason, value(c.record, "dlq-detail"))
+		return
+	}
 	if why := differs(w, c); why != "" {
 		v.fault(&v.Changed, "record %d: %s", n, why)
 	}
-	if w.record.Key != nil && c.partition != r.murmur(w.record.Key, r.partitions) {
+	if w.record.Key != nil && !has(w.record, reasonHeader) && c.partition != r.murmur(w.record.Key, r.partitions) {
 		v.fault(&v.Misplaced, "record %d is in partition %d", n, c.partition)
 	}
 }
@@ -153,6 +203,10 @@ func (v *Verdict) one(n int, w asked, c arrived, r rules) {
 func (v *Verdict) twice(n int, first, c arrived, r rules) {
 	if value(first.record, "delay-id") != value(c.record, "delay-id") {
 		v.fault(&v.OtherID, "record %d came again with another delay-id", n)
+		return
+	}
+	if r.anyRepeat {
+		v.Allowed++
 		return
 	}
 	at := time.UnixMilli(first.at)
@@ -167,10 +221,11 @@ func (v *Verdict) twice(n int, first, c arrived, r rules) {
 
 // order checks that records of one source partition with equal due time keep their
 // offset order in each target partition, by their first copies. A record without a key
-// has no order: each attempt to send it may pick another partition.
+// has no order: each attempt to send it may pick another partition. Nor has a dead letter,
+// or a carried record, which is ordered by its copy's offset.
 func (v *Verdict) order(want map[int]asked, got map[int][]arrived) {
 	type line struct {
-		from  int32
+		from  place
 		due   int64
 		topic string
 		to    int32
@@ -178,8 +233,8 @@ func (v *Verdict) order(want map[int]asked, got map[int][]arrived) {
 	type pair struct{ source, target, at int64 }
 	lines := map[line][]pair{}
 	for n, w := range want {
-		if c := got[n]; len(c) > 0 && w.record.Key != nil {
-			l := line{w.partition, w.due, c[0].topic, c[0].partition}
+		if c := got[n]; len(c) > 0 && w.record.Key != nil && len(w.copies) == 0 && !has(w.record, reasonHeader) {
+			l := line{place{w.record.Topic, w.partition}, w.due, c[0].topic, c[0].partition}
 			lines[l] = append(lines[l], pair{w.offset, c[0].offset, c[0].at})
 		}
 	}
@@ -187,7 +242,7 @@ func (v *Verdict) order(want map[int]asked, got map[int][]arrived) {
 		slices.SortFunc(pairs, func(a, b pair) int { return int(a.source - b.source) })
 		for i := 1; i < len(pairs); i++ {
 			if pairs[i].target < pairs[i-1].target {
-				v.fault(&v.Disordered, "partition %d, due %d: offset %d before %d in %s/%d, appended at %d and %d",
+				v.fault(&v.Disordered, "%v, due %d: offset %d before %d in %s/%d, appended at %d and %d",
 					l.from, l.due, pairs[i].source, pairs[i-1].source, l.topic, l.to, pairs[i].at, pairs[i-1].at)
 			}
 		}
@@ -203,6 +258,9 @@ func differs(w asked, c arrived) string {
 		return "has another key"
 	case !same(w.record.Value, c.record.Value):
 		return "has another value"
+	}
+	if has(w.record, reasonHeader) {
+		return letterDiffers(w, c)
 	}
 	want := expected(w)
 	if len(want) != len(c.record.Headers) {
@@ -226,8 +284,16 @@ func expected(w asked) []kgo.RecordHeader {
 			out = append(out, h)
 		}
 	}
-	id := fmt.Sprintf("%s/%d/%d/%d", w.record.Topic, w.partition, w.offset, w.record.Timestamp.UnixMilli())
-	return append(out, kgo.RecordHeader{Key: "delay-id", Value: []byte(id)}, kgo.RecordHeader{Key: "delay-due", Value: fmt.Append(nil, w.due)})
+	out = append(out, text("delay-id", w.id()), text("delay-due", fmt.Sprint(w.due)))
+	if has(w.record, retryCountHeader) {
+		out = append(out, text("retry-attempt", value(w.record, retryCountHeader)))
+	}
+	return out
+}
+
+// id is the record's delay-id.
+func (a asked) id() string {
+	return fmt.Sprintf("%s/%d/%d/%d", a.record.Topic, a.partition, a.offset, a.record.Timestamp.UnixMilli())
 }
 
 // same compares bytes and tells null from empty.

@@ -1,0 +1,142 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/internal/wait"
+)
+
+const (
+	brokers = 3
+	// latency of the schedulers' network. Without any, their requests would use up the processors.
+	latency = 10 * time.Millisecond
+)
+
+// launch starts the brokers. They do within seconds what takes minutes by default.
+func (r *run) launch() error {
+	properties := map[string]string{
+		// Followers fetch in batches, which spares the processors and leaves requests open for longer.
+		"replica.fetch.min.bytes":                                     "1048576",
+		"replica.fetch.wait.max.ms":                                   "20",
+		"min.insync.replicas":                                         "2",
+		"transaction.state.log.min.isr":                               "2",
+		"broker.session.timeout.ms":                                   "3000",
+		"auto.leader.rebalance.enable":                                "false",
+		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "500",
+	}
+	if r.o.trim {
+		day := fmt.Sprint((24 * time.Hour).Milliseconds())
+		properties["log.initial.task.delay.ms"], properties["log.retention.check.interval.ms"] = day, day
+	}
+	opts := []testkafka.Option{testkafka.WithBrokers(brokers), testkafka.WithProxy(), testkafka.WithHeap(512)}
+	for key, value := range properties {
+		opts = append(opts, testkafka.WithProperty(key, value))
+	}
+	var err error
+	if r.server, err = testkafka.Launch(opts...); err != nil {
+		return err
+	}
+	for node := range brokers {
+		r.server.Proxy(node).Delay(latency)
+	}
+	r.o.brokers = strings.Join(r.server.Addrs(), ",")
+	return nil
+}
+
+// restartBrokers restarts one broker at a time, by SIGKILL and SIGTERM in turn. It waits until
+// all replicas are in sync again, so Kafka itself loses nothing.
+func (r *run) restartBrokers(ctx context.Context) error {
+	rnd := rand.New(rand.NewPCG(r.o.seed, 5))
+	began, node := time.Now(), rnd.IntN(brokers)
+	for i := range r.o.restarts {
+		// Evenly and early, because a restart takes long on a busy machine.
+		if !r.awaitTurn(ctx, began.Add(r.o.span()*4/5*time.Duration(i)/time.Duration(r.o.restarts)+upTo(rnd, 2*time.Second))) {
+			return ctx.Err()
+		}
+		node = (node + 1 + rnd.IntN(brokers-1)) % brokers // The last one leads nothing yet.
+		if i%2 == 0 {
+			r.faults.note(&r.faults.BrokerKills, "SIGKILL broker %d", node)
+		} else {
+			r.faults.note(&r.faults.BrokerStops, "SIGTERM broker %d", node)
+			if err := r.server.Terminate(node); err != nil {
+				r.faults.note(nil, "%v", err)
+			}
+		}
+		if err := r.server.Restart(node); err != nil {
+			return err
+		}
+		r.faults.note(nil, "broker %d serves", node)
+		if !await(ctx, 5*time.Minute, func() bool { return r.inSync(ctx) }) {
+			return fmt.Errorf("restart broker %d: its replicas did not catch up", node)
+		}
+		r.faults.note(nil, "broker %d is in sync", node)
+	}
+	return nil
+}
+
+func (r *run) inSync(ctx context.Context) bool {
+	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, r.client)
+	if err != nil {
+		return false
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if len(p.ISR) < brokers {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// cutConnections closes all connections of the schedulers to one broker. Two cuts in three first
+// leave requests in doubt: the broker's responses are lost, or nothing passes in either direction.
+func (r *run) cutConnections(ctx context.Context) error {
+	rnd := rand.New(rand.NewPCG(r.o.seed, 6))
+	for i, at := range r.moments(rnd, r.o.cuts) {
+		if !r.awaitTurn(ctx, at) {
+			return ctx.Err()
+		}
+		node, draw, length := 0, rnd.IntN(1<<20), 200*time.Millisecond+upTo(rnd, 2*time.Second)
+		if !await(ctx, readyWait, func() bool { node = r.brokerInUse(draw); return node >= 0 }) {
+			return fmt.Errorf("cut connections: the schedulers have had none for %v", readyWait)
+		}
+		proxy, how := r.server.Proxy(node), "at once"
+		switch i % 3 {
+		case 0:
+			how = fmt.Sprint("after losing responses for ", length)
+			proxy.DropResponses()
+		case 1:
+			how = fmt.Sprint("after a silence of ", length)
+			proxy.Pause()
+		default:
+			length = 0
+		}
+		r.faults.note(&r.faults.Cuts, "cut %d connections to broker %d %s", proxy.Connections(), node, how)
+		wait.Sleep(ctx, length)
+		proxy.Drop()
+		proxy.Resume()
+		proxy.Delay(latency)
+	}
+	return nil
+}
+
+// brokerInUse picks the broker at the other end of one of the schedulers' connections, or -1.
+func (r *run) brokerInUse(draw int) int {
+	var ends []int
+	for node := range brokers {
+		ends = append(ends, slices.Repeat([]int{node}, r.server.Proxy(node).Connections())...)
+	}
+	if len(ends) == 0 {
+		return -1
+	}
+	return ends[draw%len(ends)]
+}

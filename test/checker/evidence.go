@@ -1,0 +1,59 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+const (
+	// detailed is how many violations of each kind are kept, and printed how many lines of them are shown.
+	detailed = 200
+	printed  = 20
+)
+
+// clock formats epoch ms as the logs of the brokers do.
+func clock(ms int64) string { return time.UnixMilli(ms).Format("15:04:05.000") }
+
+// history is all that is known of a record.
+func history(w asked, copies []arrived) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "    delay-id %s, appended %s, due %s", w.id(), clock(w.record.Timestamp.UnixMilli()), clock(w.due))
+	if name := value(w.record, nameHeader); name != "" {
+		fmt.Fprintf(&b, ", named %s", name)
+	}
+	for _, c := range w.copies {
+		fmt.Fprintf(&b, "; copied to %d at %s", c.offset, clock(c.at))
+	}
+	if w.deleted > 0 {
+		fmt.Fprintf(&b, "; original deleted by %s", clock(w.deleted))
+	}
+	if w.endedBy != nil {
+		fmt.Fprintf(&b, "; cancelled by %d at %s", w.endedBy.offset, clock(w.endedBy.acked))
+	}
+	for _, c := range copies {
+		fmt.Fprintf(&b, "; arrived in %s/%d/%d at %s from producer %d/%d", c.topic, c.partition, c.offset, clock(c.at), c.record.ProducerID, c.record.ProducerEpoch)
+	}
+	return b.String()
+}
+
+// keepEvidence writes what explains a failed run beside the logs of the schedulers.
+func (r *run) keepEvidence(v Verdict) error {
+	files := map[string]string{"violations.log": strings.Join(v.details, "\n"), "faults.log": strings.Join(r.faults.lines, "\n")}
+	if r.server != nil {
+		files["brokers.log"] = r.server.Output(math.MaxInt32)
+	}
+	var err error
+	for name, content := range files {
+		err = errors.Join(err, os.WriteFile(filepath.Join(r.o.dir, name), []byte(content+"\n"), 0o600))
+	}
+	for _, line := range v.details[:min(len(v.details), printed)] {
+		fmt.Fprintln(os.Stderr, line)
+	}
+	fmt.Fprintln(os.Stderr, "logs are in", r.o.dir)
+	return err
+}

@@ -1,0 +1,158 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"delay-scheduler/internal/wait"
+)
+
+// tally counts the faults that began while records were still pending.
+type tally struct {
+	Kills       int `json:"kills"`
+	Stops       int `json:"stops"`
+	Freezes     int `json:"freezes"`
+	Rebalances  int `json:"rebalances"` // generations of the group; counted only with -cluster
+	BrokerKills int `json:"broker_kills"`
+	BrokerStops int `json:"broker_stops"`
+	Cuts        int `json:"cuts"`
+}
+
+// journal is what was done to the processes and the brokers.
+type journal struct {
+	until time.Time // when the last record is due
+
+	mu sync.Mutex // protects the rest
+	tally
+	lines []string
+}
+
+// note records an event, and counts it in n unless that is nil.
+func (j *journal) note(n *int, format string, args ...any) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	now := time.Now()
+	if n != nil && now.Before(j.until) {
+		*n++
+	}
+	j.lines = append(j.lines, clock(now.UnixMilli())+" "+fmt.Sprintf(format, args...))
+}
+
+// disturb injects the faults of processes, brokers and connections independently, so they overlap.
+func (r *run) disturb(ctx context.Context) error {
+	var wg sync.WaitGroup
+	var errs [3]error
+	for i, inject := range []func(context.Context) error{r.signalProcesses, r.restartBrokers, r.cutConnections} {
+		wg.Go(func() { errs[i] = inject(ctx) })
+	}
+	wg.Wait()
+	return errors.Join(errs[:]...)
+}
+
+// moments draws n times within the run, in order.
+func (r *run) moments(rnd *rand.Rand, n int) []time.Time {
+	began, span := time.Now(), r.o.span()
+	within := span * 9 / 10
+	if r.o.cluster {
+		within = span * 3 / 4 // Faults wait for each other, and the last must still meet records.
+	}
+	var moments []time.Time
+	for range n {
+		moments = append(moments, began.Add(time.Duration(rnd.Int64N(int64(within)))+span/20))
+	}
+	slices.SortFunc(moments, time.Time.Compare)
+	return moments
+}
+
+// awaitTurn waits for the moment of a fault. Carry promises nothing to a partition that has no
+// working owner for half the retention, so where Kafka deletes, a fault waits until carrying has
+// caught up. The wait is bounded: a scheduler that stays behind loses records, and the verdict says so.
+func (r *run) awaitTurn(ctx context.Context, at time.Time) bool {
+	wait.Sleep(ctx, time.Until(at))
+	if r.o.retention > 0 && !r.o.trim {
+		began := time.Now()
+		await(ctx, r.o.retention, func() bool { return r.log.oldest(r.group.offsets()) < r.o.retention*6/10 })
+		if waited := time.Since(began); waited > time.Second {
+			r.faults.note(nil, "a fault has waited %v for carrying", waited.Round(time.Millisecond))
+		}
+	}
+	return ctx.Err() == nil
+}
+
+// signalProcesses kills, stops and freezes processes at random moments.
+func (r *run) signalProcesses(ctx context.Context) error {
+	moments := r.moments(r.rnd, r.o.kills+r.o.terms+r.o.freezes)
+	order := r.rnd.Perm(len(moments))
+	for i, at := range moments {
+		kill, stop := order[i] < r.o.kills, order[i] < r.o.kills+r.o.terms
+		p := r.procs[r.rnd.IntN(len(r.procs))]
+		if r.o.mixed && stop && !kill && p.configured() {
+			p = r.procs[p.index-1] // It leaves the group when it stops.
+		}
+		// A SIGTERM in the first milliseconds of a process ends it before it has a handler for
+		// signals, and only a member can be frozen. With -cluster, faults often follow each
+		// other closely, and a kill would hit a process that has done nothing.
+		if r.o.cluster || !kill {
+			if err := p.ready(ctx); err != nil {
+				return err
+			}
+		}
+		if !r.awaitTurn(ctx, at) {
+			return ctx.Err()
+		}
+		var err error
+		switch {
+		case kill:
+			err = r.kill(p)
+		case stop:
+			err = r.stop(ctx, p)
+		default:
+			r.freeze(ctx, p)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *run) kill(p *process) error {
+	r.kills = append(r.kills, time.Now())
+	r.faults.note(&r.faults.Kills, "SIGKILL process %d", p.index)
+	r.end(p, syscall.SIGKILL)
+	return p.start()
+}
+
+func (r *run) stop(ctx context.Context, p *process) error {
+	r.faults.note(&r.faults.Stops, "SIGTERM process %d", p.index)
+	stopped := time.Now()
+	r.end(p, syscall.SIGTERM)
+	if r.o.cluster && r.o.processes > 1 {
+		// The others take over its partitions first. A quick return would move none.
+		await(ctx, 2*r.o.sessionTimeout, func() bool { return r.group.rebalances(stopped, time.Now()) > 0 })
+	}
+	return p.start()
+}
+
+func (r *run) end(p *process, sig syscall.Signal) {
+	if !p.end(sig) {
+		r.exits++
+		r.faults.note(nil, "process %d did not end well: %v", p.index, p.child.Wait())
+	}
+	time.Sleep(r.o.pause)
+}
+
+// freeze suspends a member for longer than its session. It wakes believing that it owns its partitions.
+func (r *run) freeze(ctx context.Context, p *process) {
+	length := r.o.sessionTimeout + time.Second + upTo(r.rnd, 2*time.Second)
+	r.faults.note(&r.faults.Freezes, "SIGSTOP process %d for %v", p.index, length)
+	p.child.Signal(syscall.SIGSTOP)
+	wait.Sleep(ctx, length)
+	p.child.Signal(syscall.SIGCONT)
+}

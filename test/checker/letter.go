@@ -1,0 +1,38 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const (
+	retryCountHeader = "retry-count"
+	// reasonHeader is the checker's own: it holds the dlq-reason that the record must get.
+	reasonHeader = "expected-reason"
+
+	targetRefused = "TARGET_REFUSED"
+	exhausted     = "MAX_RETRY_EXCEEDED"
+	expired       = "EXPIRED"
+)
+
+// spoilers are the headers that cause each reason. The last value of a header applies.
+var spoilers = map[string]kgo.RecordHeader{
+	targetRefused: text("target-topic", "__internal"),
+	exhausted:     text(retryCountHeader, "99"),
+	expired:       text("delay-expires-at", "1000000000000"),
+}
+
+// letterDiffers says which header of a dead letter is wrong, or nothing. The position must be
+// the original's even if the record was carried.
+func letterDiffers(w asked, c arrived) string {
+	for key, want := range map[string]string{
+		"dlq-reason": value(w.record, reasonHeader), "trace": value(w.record, "trace"), carryHeader: "",
+		"original-topic": w.record.Topic, "original-partition": fmt.Sprint(w.partition), "original-offset": fmt.Sprint(w.offset),
+	} {
+		if got := value(c.record, key); got != want {
+			return fmt.Sprintf("the dead letter's %s is %q, should be %q", key, got, want)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,147 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const (
+	// readWait is how long reading may take once the records are there.
+	readWait = 2 * time.Minute
+	// quiet is how long no record must have arrived before the targets count as complete.
+	quiet = 4 * time.Second
+	// unnumbered stands for the number of a record that the plan does not have.
+	unnumbered = -1
+)
+
+// place is a partition of a topic.
+type place struct {
+	topic     string
+	partition int32
+}
+
+func (p place) String() string { return fmt.Sprintf("%s/%d", p.topic, p.partition) }
+
+// connect makes a client that finds a new leader quickly.
+func (r *run) connect(opts ...kgo.Opt) (*kgo.Client, error) {
+	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(r.seeds()...), kgo.MetadataMinAge(200*time.Millisecond),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 200 * time.Millisecond }))...)
+	if err != nil {
+		return nil, fmt.Errorf("connect to %v: %w", r.seeds(), err)
+	}
+	return c, nil
+}
+
+// readTargets reads the targets and the dead-letter topic until all that must arrive has, every
+// cancelled record has been due, and nothing has arrived for a while. Only the last is needed
+// after the deadline. unread describes the partitions where an open transaction hides records.
+func (r *run) readTargets(ctx context.Context, want map[int]asked, deadline time.Time) (got map[int][]arrived, unread []string, err error) {
+	missing, lastCancelled := 0, int64(0)
+	for _, w := range want {
+		if w.duty() == deliver {
+			missing++
+		} else {
+			lastCancelled = max(lastCancelled, w.due)
+		}
+	}
+	topics := append(r.targets(), r.deadLetters())
+	ends, err := r.ends(ctx, topics)
+	if err != nil {
+		return nil, nil, err
+	}
+	ctx, cancel := context.WithDeadline(ctx, deadline.Add(readWait))
+	defer cancel()
+	got = make(map[int][]arrived, missing)
+	last := time.Now()
+	err = r.consume(ctx, topics, func(rec *kgo.Record) {
+		if p := (place{rec.Topic, rec.Partition}); rec.Offset+1 >= ends[p] {
+			delete(ends, p)
+		}
+		if rec.Attrs.IsControl() {
+			return
+		}
+		last = time.Now()
+		n := r.number(rec)
+		if w, ok := want[n]; ok && len(got[n]) == 0 && w.duty() == deliver {
+			missing--
+		}
+		got[n] = append(got[n], arrived{rec.Topic, rec.Partition, rec.Offset, rec.Timestamp.UnixMilli(), rec})
+	}, func() bool {
+		complete := missing == 0 && time.Since(time.UnixMilli(lastCancelled)) > quiet
+		return len(ends) == 0 && time.Since(last) > quiet && (complete || time.Now().After(deadline))
+	}, kgo.KeepControlRecords())
+	if err != nil && !errors.Is(err, context.DeadlineExceeded) {
+		return nil, nil, fmt.Errorf("read the targets: %w", err)
+	}
+	for p, end := range ends {
+		unread = append(unread, fmt.Sprintf("%v cannot be read up to %d with read_committed", p, end))
+	}
+	for _, copies := range got {
+		slices.SortStableFunc(copies, func(a, b arrived) int { return cmp.Compare(a.at, b.at) })
+	}
+	return got, unread, nil
+}
+
+// ends returns the high watermarks of the partitions that are not empty.
+func (r *run) ends(ctx context.Context, topics []string) (map[place]int64, error) {
+	var listed kadm.ListedOffsets
+	var err error
+	if !await(ctx, readWait, func() bool {
+		listed, err = kadm.NewClient(r.client).ListEndOffsets(ctx, topics...)
+		err = errors.Join(err, listed.Error())
+		return err == nil
+	}) {
+		return nil, fmt.Errorf("list the offsets of %v: %w", topics, err)
+	}
+	ends := map[place]int64{}
+	listed.Each(func(end kadm.ListedOffset) {
+		if end.Offset > 0 {
+			ends[place{end.Topic, end.Partition}] = end.Offset
+		}
+	})
+	return ends, nil
+}
+
+// consume reads topics from their start, as a reader of committed records, until
+// done says so or ctx ends.
+func (r *run) consume(ctx context.Context, topics []string, each func(*kgo.Record), done func() bool, opts ...kgo.Opt) error {
+	// Few large fetches leave the processors to the brokers and the schedulers.
+	c, err := r.connect(append(opts, kgo.ConsumeTopics(topics...), kgo.FetchMinBytes(256<<10), kgo.FetchMaxWait(200*time.Millisecond),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	for !done() {
+		poll, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
+		fs := c.PollFetches(poll)
+		cancel()
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		fs.EachRecord(each)
+	}
+	return nil
+}
+
+// number reads a record's number from its value.
+func (r *run) number(rec *kgo.Record) int {
+	f := strings.SplitN(string(rec.Value[:min(len(rec.Value), 64)]), " ", 3)
+	if len(f) < 3 || f[0] != r.id {
+		return unnumbered
+	}
+	n, err := strconv.Atoi(f[1])
+	if err != nil {
+		return unnumbered
+	}
+	return n
+}

@@ -1,0 +1,172 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sort"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"delay-scheduler/internal/wait"
+)
+
+const carryHeader = "delay-carry"
+
+// logged is an offset and a time in epoch ms.
+type logged struct{ offset, at int64 }
+
+// sourceLog is what the sources have held. They are read during the run, before Kafka deletes them.
+type sourceLog struct {
+	mu        sync.Mutex // protects everything below
+	originals map[int]*kgo.Record
+	copies    map[int][]logged
+	appends   map[place][]logged // of every record
+	starts    map[place][]logged // each log start, and when it was first seen
+	err       error
+}
+
+func (r *run) watchSources(ctx context.Context) error {
+	l := &r.log
+	err := r.consume(ctx, r.sources(), func(rec *kgo.Record) { l.add(r.number(rec), rec) }, func() bool { return l.err != nil })
+	return errors.Join(err, l.err)
+}
+
+func (l *sourceLog) add(n int, rec *kgo.Record) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.appends == nil {
+		l.originals, l.copies, l.appends = map[int]*kgo.Record{}, map[int][]logged{}, map[place][]logged{}
+	}
+	p, appended := place{rec.Topic, rec.Partition}, logged{rec.Offset, rec.Timestamp.UnixMilli()}
+	l.appends[p] = append(l.appends[p], appended)
+	switch first := l.originals[n]; {
+	case n == unnumbered:
+	case has(rec, carryHeader):
+		l.copies[n] = append(l.copies[n], appended)
+	case first == nil:
+		l.originals[n] = rec
+	case first.Offset != rec.Offset:
+		l.err = fmt.Errorf("%s/%d has record %d at %d and again at %d, without %s", rec.Topic, rec.Partition, n, first.Offset, rec.Offset, carryHeader)
+	}
+}
+
+// watchLogStarts notes when records are deleted. Under -trim it also deletes them.
+func (r *run) watchLogStarts(ctx context.Context) error {
+	adm := kadm.NewClient(r.client)
+	for r.o.retention > 0 && wait.Sleep(ctx, 500*time.Millisecond) {
+		// Errors are normal while a broker restarts. The next turn asks again.
+		turn, cancel := context.WithTimeout(ctx, 5*time.Second)
+		if r.o.trim {
+			_, _ = adm.DeleteRecords(turn, r.deletable())
+		}
+		starts, _ := adm.ListStartOffsets(turn, r.sources()...)
+		cancel()
+		commits := r.group.offsets()
+		starts.Each(func(s kadm.ListedOffset) {
+			if s.Err != nil {
+				return
+			}
+			p := place{s.Topic, s.Partition}
+			r.log.started(p, logged{s.Offset, time.Now().UnixMilli()})
+			if s.Offset > commits[p] {
+				r.faults.note(nil, "%v starts at %d, above its commit %d", p, s.Offset, commits[p])
+			}
+		})
+	}
+	return nil
+}
+
+// deletable are the offsets below which neither the schedulers nor the checker need a record.
+func (r *run) deletable() kadm.Offsets {
+	commits := r.group.offsets()
+	r.log.mu.Lock()
+	defer r.log.mu.Unlock()
+	var offsets kadm.Offsets
+	for p, offset := range commits {
+		if read := r.log.appends[p]; len(read) > 0 {
+			offsets.AddOffset(p.topic, p.partition, min(offset, read[len(read)-1].offset+1), -1)
+		}
+	}
+	return offsets
+}
+
+// oldest is the age of the oldest record that a commit has not passed.
+func (l *sourceLog) oldest(commits map[place]int64) (age time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for p, read := range l.appends {
+		if at := firstAbove(read, commits[p]-1); at > 0 {
+			age = max(age, time.Since(time.UnixMilli(at)))
+		}
+	}
+	return age
+}
+
+// firstAbove is the time of the first entry above an offset, or 0.
+func firstAbove(log []logged, offset int64) int64 {
+	if i := sort.Search(len(log), func(i int) bool { return log[i].offset > offset }); i < len(log) {
+		return log[i].at
+	}
+	return 0
+}
+
+func (l *sourceLog) started(p place, start logged) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.starts == nil {
+		l.starts = map[place][]logged{}
+	}
+	if known := l.starts[p]; len(known) == 0 || start.offset > known[len(known)-1].offset {
+		l.starts[p] = append(known, start)
+	}
+}
+
+// deletedAt is when the log start was first seen above an offset, in epoch ms, or 0.
+func (l *sourceLog) deletedAt(p place, offset int64) int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return firstAbove(l.starts[p], offset)
+}
+
+// annotate tells each record when it was carried and deleted.
+func (l *sourceLog) annotate(want map[int]asked) {
+	for n, w := range want {
+		p := place{w.record.Topic, w.partition}
+		w.deleted = l.deletedAt(p, w.offset)
+		l.mu.Lock()
+		w.copies = l.copies[n]
+		l.mu.Unlock()
+		want[n] = w
+	}
+}
+
+// readSources returns what was asked for, with the broker's append times.
+func (r *run) readSources(ctx context.Context, acked []int64) (map[int]asked, error) {
+	l := &r.log
+	await(ctx, readWait, func() bool {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return len(l.originals) == len(acked)
+	})
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.originals) != len(acked) {
+		return nil, fmt.Errorf("read back %v: found %d of %d records", r.sources(), len(l.originals), len(acked))
+	}
+	want := make(map[int]asked, len(acked))
+	for n, rec := range l.originals {
+		w := asked{partition: rec.Partition, offset: rec.Offset, due: rec.Timestamp.UnixMilli(), target: r.deadLetters(), record: rec, acked: acked[n]}
+		if !has(rec, reasonHeader) {
+			delay, _ := strconv.ParseInt(value(rec, "delay-ms"), 10, 64) // A cancel may have none.
+			w.due, w.target = w.due+delay, value(rec, "target-topic")
+		}
+		want[n] = w
+	}
+	link(want)
+	return want, nil
+}
