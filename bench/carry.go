@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/wait"
 )
@@ -16,6 +18,8 @@ import (
 const (
 	// carryRetention is so long that the backlog never becomes urgent, which would end the pacing.
 	carryRetention = 4 * time.Hour
+	// carryNotice is how long the scheduler may take to see a new retention and begin.
+	carryNotice = 7 * time.Second
 	// leastCarryRate is how many records a second are assumed to be carried.
 	leastCarryRate = 25_000
 )
@@ -34,7 +38,7 @@ type carryRun struct {
 // carrying measures what carrying a backlog costs other records of the same partitions.
 func (b *bench) carrying(ctx context.Context) error {
 	n := b.o.records
-	b = b.windowed(4*time.Second + time.Duration(n)*time.Second/leastCarryRate)
+	b = b.windowed(carryNotice + time.Duration(n)*time.Second/leastCarryRate)
 	var with, without []carryRun
 	for i := range b.o.long() {
 		first, err := b.carryOnce(ctx, fmt.Sprintf("carry-%d", i+1), nil)
@@ -61,9 +65,7 @@ func (b *bench) carryOnce(ctx context.Context, name string, baselineOf *carryRun
 	}
 	defer remove()
 	source, target := topics[0], topics[1]
-	if err := b.cluster.admin.AlterTopic(ctx, source, map[string]string{
-		"message.timestamp.type": "CreateTime", "retention.ms": strconv.FormatInt(carryRetention.Milliseconds(), 10),
-	}); err != nil {
+	if err := b.cluster.retain(ctx, source, 4*carryRetention); err != nil {
 		return r, err
 	}
 	p, err := b.begin(ctx, &process{brokers: b.cluster.brokers, source: source, budget: budget, backlog: n, carry: baselineOf == nil})
@@ -71,21 +73,26 @@ func (b *bench) carryOnce(ctx context.Context, name string, baselineOf *carryRun
 		return r, err
 	}
 	defer func() { err = errors.Join(err, p.stop()) }()
-
-	// The backlog reaches half of the retention once the other traffic is delivered at its full rate.
-	start := time.Now().Add(b.o.lead * 2 / 3)
-	full, far := start.Add(b.o.mostDelay), start.Add(farAhead)
-	if err := b.loadOld(ctx, source, recipe{target: target, due: far.UnixMilli}, full.Add(-carryRetention/2)); err != nil {
+	far := time.Now().Add(farAhead)
+	if err := b.loadOld(ctx, source, recipe{target: target, due: far.UnixMilli}, time.Now().Add(-carryRetention/2)); err != nil {
 		return r, err
 	}
-	if err := b.allPending(ctx, p, n, start); err != nil {
-		return r, fmt.Errorf("%w: give it more time with -lead", err)
+	if _, err := b.pendingAll(ctx, p, n); err != nil {
+		return r, err
 	}
-	if !wait.Sleep(ctx, time.Until(start)) {
-		return r, context.Cause(ctx)
-	}
+
+	// The backlog becomes old enough once the other traffic is delivered at its full rate.
+	start := time.Now()
+	full := start.Add(b.o.mostDelay)
+	var lowering errgroup.Group
+	lowering.Go(func() error {
+		if !wait.Sleep(ctx, time.Until(full)) {
+			return context.Cause(ctx)
+		}
+		return b.cluster.retain(ctx, source, carryRetention)
+	})
 	sent, err := b.through(ctx, p, name, b.o.rate, recipe{target: target, due: b.randomDue}.make, &r.steadyRun)
-	if err != nil {
+	if err := errors.Join(err, lowering.Wait()); err != nil {
 		return r, err
 	}
 	if baselineOf != nil {
@@ -114,6 +121,15 @@ func (b *bench) carryOnce(ctx context.Context, name string, baselineOf *carryRun
 	r.p99 = interpolated(during, 99)
 	b.say("  p50 %.2f, p99 %.2f, max %d ms", interpolated(during, 50), r.p99, slices.Max(during))
 	return r, nil
+}
+
+// retain sets a topic's retention, by the timestamps that its producers choose.
+func (c *cluster) retain(ctx context.Context, topic string, retention time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, adminWait)
+	defer cancel()
+	return c.admin.AlterTopic(ctx, topic, map[string]string{
+		"message.timestamp.type": "CreateTime", "retention.ms": strconv.FormatInt(retention.Milliseconds(), 10),
+	})
 }
 
 // loadOld writes the backlog with a timestamp in the past.
@@ -173,7 +189,7 @@ func (b *bench) reportCarry(with, without []carryRun) {
 	b.report.judge(goalCarry, figure{
 		Name: name + ": other records' p99 lateness / no carrying", Value: ratio(late, baseline), Runs: late, Beside: baseline,
 		Text: fmt.Sprintf("%.2f (%.2f ms against %.2f ms)", ratio(late, baseline), median(late), median(baseline)),
-		Note: fmt.Sprintf("A backlog with old timestamps reaches half of `retention.ms`, while the same partitions get %d records/s with random delays of %v to %v. "+
+		Note: fmt.Sprintf("`retention.ms` is lowered to twice the age of a backlog, while the same partitions get %d records/s with random delays of %v to %v. "+
 			"The row counts those due between the first copy and the last. The baseline has the same backlog and period, with `carry: false`.",
 			b.o.rate, b.o.leastDelay, b.o.mostDelay),
 	})
