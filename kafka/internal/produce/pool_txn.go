@@ -53,7 +53,7 @@ type Txn struct {
 }
 
 // Commit writes the calls, each partition at most once, and commits. Unless the result is nil or
-// ErrInDoubt, nothing is stored. A call without records can fail while the others are committed.
+// ErrInDoubt, nothing is stored.
 func (x *Txn) Commit(ctx context.Context, m Member, calls []*Call) error {
 	s := x.slot
 	err := x.prepare(ctx, m, calls)
@@ -84,8 +84,7 @@ func (x *Txn) prepare(ctx context.Context, m Member, calls []*Call) error {
 	switch {
 	case err != nil:
 		return x.pool.client.explain(fmt.Errorf("transaction of %q: %w", s.opts.ID, err))
-	case slices.ContainsFunc(calls, func(c *Call) bool { return c.Failed() && len(c.Records) > 0 }),
-		!slices.ContainsFunc(calls, func(c *Call) bool { return !c.Failed() }):
+	case slices.ContainsFunc(calls, (*Call).Failed):
 		return ErrCallFailed
 	}
 	return nil
@@ -293,7 +292,7 @@ func (s *slot) storeOffsets(ctx context.Context, m membership, calls []*Call) er
 	return err
 }
 
-// refuseOffsets fails the calls whose offsets are certainly not in the transaction. It returns any other error.
+// refuseOffsets fails the calls whose offsets were refused. It returns any other error.
 func refuseOffsets(calls []*Call, codes map[connection.TopicPartition]sarama.KError) (err error) {
 	for _, c := range calls {
 		p := connection.TopicPartition{Topic: c.Topic, Partition: c.Partition}

@@ -1,0 +1,123 @@
+package exactlyonce
+
+import (
+	"encoding/binary"
+	"net"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/forward"
+	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/kafka/internal/produce"
+	"delay-scheduler/scheduler"
+)
+
+// The embedded broker has no replication, and ends transactions at once.
+func TestOnACluster(t *testing.T) {
+	c := testkafka.Start(t, testkafka.WithBrokers(3),
+		testkafka.WithProperty("transaction.abort.timed.out.transaction.cleanup.interval.ms", "500"))
+	t.Run("a process that was frozen past the timeout carries on", func(t *testing.T) { frozenPastTheTimeout(t, c) })
+	t.Run("a broker's failure blocks one id and no healthy target", func(t *testing.T) { brokerFails(t, c) })
+}
+
+// stopAt freezes the first writer of a request, as if the process had been stopped there.
+type stopAt struct {
+	net.Conn
+	key    kmsg.Key
+	freeze func()
+}
+
+func (c stopAt) Write(b []byte) (int, error) {
+	if len(b) > 6 && kmsg.Key(binary.BigEndian.Uint16(b[4:])) == c.key {
+		c.freeze()
+	}
+	return c.Conn.Write(b)
+}
+
+func frozenPastTheTimeout(t *testing.T, c *testkafka.Cluster) {
+	w := newWorld(t, c, 1)
+	frozen, thaw := make(chan struct{}), make(chan struct{})
+	freeze := sync.OnceFunc(func() {
+		close(frozen)
+		<-thaw
+	})
+	m := w.join(func(s *settings) {
+		s.txn.Timeout = 5 * time.Second
+		s.txn.Dialer = testkafka.DialFunc(func(network, address string) (net.Conn, error) {
+			conn, err := net.Dial(network, address)
+			if err != nil {
+				return nil, err
+			}
+			return stopAt{conn, kmsg.TxnOffsetCommit, freeze}, nil
+		})
+	})
+	wait := m.call(scheduler.Commit{Offset: 1}, record(w.out, "a"))
+	<-frozen
+	m.eventually(func() bool { return m.metric("produce_records_total", "") == 1 })
+	w.requireVisible(w.out) // Nobody reads on before the brokers have aborted it.
+	close(thaw)
+	require.NoError(t, wait().err)
+	w.requireVisible(w.out, "last", "a")
+}
+
+func brokerFails(t *testing.T, c *testkafka.Cluster) {
+	w := newWorld(t, c, 2)
+	strict, single := w.name+"-strict", w.name+"-single"
+	c.CreateTopicOn(strict, [][]int32{{0, 2}}, map[string]string{"min.insync.replicas": "2"})
+	c.CreateTopicOn(single, [][]int32{{2}}, nil)
+	// More failing targets than there are ids.
+	var others []string
+	for i := range produce.PoolSize {
+		others = append(others, strict+string(rune('a'+i)))
+		c.CreateTopicOn(others[i], [][]int32{{1, 2}}, map[string]string{"min.insync.replicas": "2"})
+	}
+	usual := func(s *settings) { s.txn.Patience = produce.DefaultPatience }
+	m := w.join(usual)
+	// A loaded machine, or the broker's stop, may fail a healthy target as well.
+	commit := func(records ...delay.Outgoing) {
+		m.eventually(func() bool {
+			fresh := slices.Clone(records)
+			for i := range fresh {
+				fresh[i].Tag = new(int)
+			}
+			return m.call(scheduler.Commit{Offset: 1}, fresh...)().err == nil
+		})
+	}
+	commit(record(strict, "before"), record(single, "before"))
+	undo := c.Leaderless(single, 0)
+
+	requireRefused := func(topic string) {
+		t.Helper()
+		got := m.call(scheduler.Commit{Partition: 1, Offset: 1}, record(topic, "refused"))()
+		require.ErrorIs(t, got.err, scheduler.ErrAborted)
+		require.Equal(t, []forward.Class{forward.Transient}, classes(got.acks))
+		require.EqualValues(t, 1, got.acks[0].Err.Part.Of)
+	}
+	requireRefused(strict) // The metadata is older than the failure, so the partition is added.
+	commit(record(w.out, "a"))
+	for _, topic := range append(others, single, strict) {
+		requireRefused(topic)
+	}
+	require.ErrorContains(t, m.producer.Client().ResolvePart(t.Context(), strict, 0), "1 of 2 replicas are in sync and min.insync.replicas is 2")
+	require.Equal(t, []forward.Class{forward.Transient}, classes(m.probe(record(strict, "probe"))))
+	commit(record(w.out, "b"))
+	m.eventually(func() bool { return m.metric("transactional_ids_blocked", "") <= 1 })
+
+	m.stop()
+	m = w.join(usual) // It cannot take the blocked id, and knows nothing of the failure.
+	requireRefused(strict)
+	commit(record(w.out, "c"))
+	w.requireVisible(w.out, "a", "b", "c")
+
+	undo()
+	m.eventually(func() bool { return m.metric("transactional_ids_blocked", "") == 0 })
+	commit(record(strict, "after"), record(single, "after"))
+	w.requireVisible(strict, "before", "after")
+	w.requireVisible(single, "before", "after")
+}
