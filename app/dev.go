@@ -27,6 +27,8 @@ type DevOptions struct {
 	Set map[string]string
 	// Sample generates the traffic of a sample shop.
 	Sample bool
+	// Carry sets carry in every source, which Set cannot reach.
+	Carry bool
 }
 
 // Topics that dev always has: one of each kind, and a target.
@@ -83,7 +85,13 @@ func (o DevOptions) Config() (*config.Config, error) {
 	if o.Sample {
 		sample.Configure(c)
 	}
-	return c, nil
+	if !o.Carry {
+		return c, nil
+	}
+	for i := range c.Sources {
+		c.Sources[i].Carry = true
+	}
+	return c, c.Validate()
 }
 
 // NewDev starts the broker and binds all addresses. Run must follow.

@@ -23,8 +23,10 @@ type Options struct {
 	// Cancels and Replacements are how many of the records are named and then cancelled or
 	// replaced: half before the kill, half while the scheduler is down.
 	Cancels, Replacements int
-	Out                   io.Writer
-	Live                  bool // Out is a terminal: redraw one line instead of adding lines
+	// ExactlyOnce runs the scheduler with delivery: exactly-once. A duplicate is then a failure.
+	ExactlyOnce bool
+	Out         io.Writer
+	Live        bool // Out is a terminal: redraw one line instead of adding lines
 }
 
 // Times of the demonstration.
@@ -43,7 +45,7 @@ func Run(ctx context.Context, o Options) (Result, error) {
 		return Result{}, fmt.Errorf("cannot cancel %d and replace %d of %d records", o.Cancels, o.Replacements, o.Records)
 	}
 	topics := []devbroker.Topic{{Name: source, Partitions: 4}, {Name: deadLetters, Partitions: 1}}
-	scene, err := newScene(o.Binary, func(string) string { return "" }, append(topics, targets...)...)
+	scene, err := newScene(o.Binary, o.settings, append(topics, targets...)...)
 	if err != nil {
 		return Result{}, err
 	}
@@ -54,6 +56,14 @@ func Run(ctx context.Context, o Options) (Result, error) {
 	}
 	res, err := s.run(ctx, scene.broker.Addr())
 	return res, scene.close(ctx, o.Out, err, res.Kept())
+}
+
+// settings are what the options add to the scheduler's file.
+func (o *Options) settings(string) string {
+	if o.ExactlyOnce {
+		return "delivery: exactly-once\n"
+	}
+	return ""
 }
 
 // show is a demonstration under way. Its fields belong to the goroutine of watch.
@@ -101,7 +111,9 @@ func (s *show) run(ctx context.Context, brokers string) (Result, error) {
 	if werr := g.Wait(); !errors.Is(werr, context.Canceled) {
 		err = errors.Join(err, werr)
 	}
-	return s.tally.result(s.down), err
+	res := s.tally.result(s.down)
+	res.ExactlyOnce = s.o.ExactlyOnce
+	return res, err
 }
 
 // start starts the child.

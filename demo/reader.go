@@ -13,7 +13,7 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// read hands over every record of some topics and when it came, until ctx ends. Each
+// read hands over every committed record of some topics and when it came, until ctx ends. Each
 // partition has a goroutine of its own; what a record holds is lent for the call.
 func read(ctx context.Context, brokers string, topics []devbroker.Topic, each func(context.Context, *delay.Record, time.Time)) error {
 	f, err := kafka.NewFetcher(kafka.FetchOptions{Options: kafka.Options{Brokers: []string{brokers}}, MaxWait: 20 * time.Millisecond}, zap.NewNop(), nil)

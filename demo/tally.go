@@ -99,10 +99,14 @@ type Result struct {
 	Cancelled int `json:"cancelled"`
 	Replaced  int `json:"replaced"`
 	Unwanted  int `json:"cancelled_but_delivered"`
+	// ExactlyOnce says that the promise includes no duplicates.
+	ExactlyOnce bool `json:"exactly_once,omitempty"`
 }
 
 // Kept says whether the promise was kept.
-func (r Result) Kept() bool { return r.Sent > 0 && r.Lost == 0 && r.Early == 0 && r.Unwanted == 0 }
+func (r Result) Kept() bool {
+	return r.Sent > 0 && r.Lost == 0 && r.Early == 0 && r.Unwanted == 0 && (r.Duplicates == 0 || !r.ExactlyOnce)
+}
 
 func (t *tally) result(down []span) Result {
 	r := Result{Sent: len(t.due), Delivered: len(t.first), Early: t.early, Duplicates: t.copies}

@@ -36,6 +36,28 @@ func TestNothingIsLostInADemonstration(t *testing.T) {
 	require.NotContains(t, view.String(), "\x1b", "no terminal")
 }
 
+func TestNothingIsRepeatedInAnExactlyOnceDemonstration(t *testing.T) {
+	t.Parallel()
+	binary, err := os.Executable()
+	require.NoError(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*testTimeout)
+	defer cancel()
+	var view output
+
+	r, err := demo.Run(ctx, demo.Options{Binary: binary, Records: 200, MaxDelay: 3 * time.Second, KillAt: 1700 * time.Millisecond, ExactlyOnce: true, Out: &view})
+
+	require.NoError(t, err, view.String())
+	require.True(t, r.ExactlyOnce && r.Kept(), "%+v %s", r, view.String())
+	require.Equal(t, 200, r.Delivered)
+	require.Contains(t, view.String(), "SIGKILL")
+
+	r.Duplicates = 1
+	require.False(t, r.Kept())
+	var table bytes.Buffer
+	require.NoError(t, printDemo(&table, r))
+	require.Contains(t, table.String(), "FAILED: 1 records arrived twice")
+}
+
 func TestADemonstrationThatCannotStartSaysWhy(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir()) // its log is left for whoever wants to know more
 

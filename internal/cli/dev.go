@@ -35,6 +35,7 @@ rate limit. It uses a separate data directory. With --data, it adds its records 
   scheduler dev --sample
   scheduler dev --topic payments-delay --topic payments
   scheduler dev --set forward.partitioner=crc32
+  scheduler dev --set delivery=exactly-once --carry
   scheduler dev --data ./kafka-data --listen 127.0.0.1:19092 --http 127.0.0.1:18080`,
 		Args: command.Args(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) (err error) {
@@ -47,6 +48,7 @@ rate limit. It uses a separate data directory. With --data, it adds its records 
 	}
 	c.Flags().StringVar(&o.Data, "data", "", "data directory (default: under your home directory)")
 	c.Flags().BoolVar(&o.Sample, "sample", false, "generate sample traffic with delays, cancels, retries and dead letters")
+	c.Flags().BoolVar(&o.Carry, "carry", false, "set carry in every source; it acts on the topics that set retention.ms")
 	c.Flags().StringVar(&o.Listen, "listen", "127.0.0.1:9092", "broker listen address; port 0 picks a free port")
 	c.Flags().StringVar(&o.HTTP, "http", "127.0.0.1:8080", "listen address for the console, health, metrics and status; port 0 picks a free port")
 	c.Flags().StringArrayVar(&o.Topics, "topic", nil, "additional topic to create (repeatable)")

@@ -213,6 +213,16 @@ func TestDevHasOneDirectoryForEachUser(t *testing.T) {
 	require.NoError(t, err)
 }
 
+func TestDevDeliversWithExactlyOnceAndCarry(t *testing.T) {
+	t.Parallel()
+	_, brokers, _ := dev(t, t.TempDir(), "--set", "delivery=exactly-once", "--carry")
+	r := scheduler(t, "send", "--brokers", brokers, "--topic", "orders-delay", "--target", "orders", "--delay", "0s", "--wait", "hello")
+	require.Zero(t, r.Code, "%+v", r)
+
+	r = scheduler(t, "dev", "--data", t.TempDir(), "--carry", "--set", "commit.format=ds1")
+	require.Contains(t, r.Stderr, "sources[0].carry")
+}
+
 func TestDevAppliesSet(t *testing.T) {
 	t.Parallel()
 	_, brokers, _ := dev(t, t.TempDir(), "--set", "targets.deny=orders")
