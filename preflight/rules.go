@@ -89,6 +89,9 @@ func Access(r AccessRequest) []AccessRule {
 	}
 	if r.Transactions != "" {
 		add(Resource{"transactional-id", r.Transactions, prefixed}, "Write", "exactly-once delivery writes records and commits in transactions")
+		for _, t := range slices.Concat(r.Targets, r.DeadLetters) {
+			add(t, "DescribeConfigs", "partitions below min.insync.replicas are kept out of the transactions of healthy targets")
+		}
 	}
 	for _, s := range r.Carried {
 		const why = "carry reads retention.ms and appends pending records to their source again"

@@ -52,9 +52,24 @@ func (j *judge) transactions() {
 	case t.Probed && t.Err == "":
 		j.add(IDTransactions, Pass, "delivery", fmt.Sprintf("a transaction coordinator accepts the ids %s* with a timeout of %s", t.Prefix, Long(t.Timeout)), "")
 	}
+	j.writtenSettings()
 	j.add(IDIsolation, Unknown, "consumers", fmt.Sprintf("only consumers with isolation.level=read_committed see each record once, and brokers do not report that setting. "+
 		"A record waits up to %s for its transaction. After a crash without a restart, those consumers wait up to %s", Long(t.Interval), Long(t.Timeout)),
 		"set isolation.level=read_committed in every consumer of the targets and dead-letter topics: the Java client and sarama do not by default")
+}
+
+// writtenSettings warns of the written topics whose min.insync.replicas the scheduler cannot read.
+func (j *judge) writtenSettings() {
+	topics := slices.Clone(j.Targets)
+	for _, d := range j.DeadLetters {
+		topics = append(topics, d.Topic)
+	}
+	for _, t := range topics {
+		if t.Err == "" && t.Rights.Known && !t.Rights.Has(opDescribeConfigs) {
+			j.add(IDAccess, Warn, "topic "+t.Name, opDescribeConfigs+" is not allowed: a partition below "+keyMinInSync+" can block a transactional id and delay other targets",
+				"grant "+opDescribeConfigs+" on it (scheduler topics acls prints the commands)")
+		}
+	}
 }
 
 // transactionLog judges __transaction_state, and reports whether it is why transactions fail.

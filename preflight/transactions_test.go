@@ -16,6 +16,9 @@ func transacting() Facts {
 	for key, value := range map[string]string{keyMaxTimeout: "900000", keyLogReplicas: "3", keyLogInSync: "2"} {
 		f.Brokers[0].Configs[key] = value
 	}
+	for _, t := range []*Topic{&f.Targets[0], &f.DeadLetters[0].Topic} {
+		t.Rights.Operations = append(t.Rights.Operations, opDescribeConfigs)
+	}
 	return f
 }
 
@@ -58,4 +61,13 @@ func TestEachFaultOfTransactionsIsFoundOnce(t *testing.T) {
 			require.Equal(t, IDIsolation, findings[1].ID)
 		})
 	}
+}
+
+func TestExactlyOnceWantsTheSettingsOfWrittenTopics(t *testing.T) {
+	f := transacting()
+	f.Targets[0].Rights.Operations = []string{opWrite}
+	worst := Judge(f)[0]
+	require.Equal(t, Warn, worst.Severity)
+	require.Equal(t, "topic orders", worst.Subject)
+	require.Contains(t, worst.Do, opDescribeConfigs)
 }

@@ -27,8 +27,8 @@ func newTopicsACLs() *cobra.Command {
 run. Without --topic they cover all configured sources and targets.allow. The cluster is contacted
 only to expand patterns that an ACL cannot express, such as *-delay. Nothing is changed.
 
-The ACLs follow the configuration: delivery: exactly-once adds a prefix of transactional ids, and
-carry adds Write and DescribeConfigs on its sources.
+The ACLs follow the configuration: delivery: exactly-once adds a prefix of transactional ids and
+DescribeConfigs on the written topics. carry adds Write and DescribeConfigs on its sources.
 
 Add --pause if you will pause targets: a scheduler without access to the state topic ignores pauses.
 --operator prints the ACLs for a user of "pending" and "targets" instead.`,

@@ -28,7 +28,6 @@ const (
 	reasonOtherGroup = "other_group"
 	reasonOutage     = "outage"
 	reasonOldMember  = "old_member"
-	reasonCarry      = "carry" // the scheduler lists it
 )
 
 // TroubleReasons lists the degraded reasons that the monitors report.

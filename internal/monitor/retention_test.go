@@ -2,16 +2,20 @@ package monitor
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/setup"
+	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/kafka"
 	"delay-scheduler/preflight"
 	"delay-scheduler/scheduler"
 )
@@ -96,4 +100,28 @@ func TestWithCarryOnlyALateCopyIsARisk(t *testing.T) {
 		require.Equal(t, "retention", troubles[0].Reason)
 		require.Contains(t, troubles[0].Detail, "carrying is behind")
 	})
+}
+
+func TestTheOldestRecordOfASourceWithCarryIsFollowedClosely(t *testing.T) {
+	t.Parallel()
+	b := testkafka.Fake(t)
+	b.CreateTopic("a-delay", 1, nil)
+	testkafka.Produce(t, b, &kgo.Record{Topic: "a-delay", Timestamp: time.Now().Add(-12 * time.Second)}, &kgo.Record{Topic: "a-delay", Timestamp: time.Now().Add(10 * time.Minute)})
+	m, reported := carrying(t, scheduler.PartitionStatus{})
+	reported.Store("15000")
+	var watermark atomic.Int64
+	m.partitions = func(yield func(scheduler.PartitionStatus) bool) {
+		yield(scheduler.PartitionStatus{Topic: "a-delay", Pending: 1, Watermark: watermark.Load()})
+	}
+	admin, err := kafka.NewAdmin(kafka.Options{Brokers: b.Addrs()})
+	require.NoError(t, err)
+	t.Cleanup(admin.Close)
+	t.Cleanup(start(t, func(ctx context.Context) { m.run(ctx, admin) }))
+	behind := func() bool {
+		return slices.ContainsFunc(m.troubles(time.Now()), func(t scheduler.Trouble) bool { return t.Reason == reasonRetention })
+	}
+
+	require.Eventually(t, behind, timeout, 10*time.Millisecond)
+	watermark.Store(1)
+	require.Eventually(t, func() bool { return !behind() }, retentionInterval*3/4, 10*time.Millisecond)
 }

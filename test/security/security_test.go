@@ -31,6 +31,7 @@ func TestSecuredCluster(t *testing.T) {
 	t.Run("what is wrong at the start is said and can be mended", func(t *testing.T) { mended(t, b) })
 	t.Run("what is wrong with a port is said", func(t *testing.T) { wrongPorts(t, b) })
 	t.Run("the printed access is sufficient and necessary", func(t *testing.T) { printedAccess(t, b) })
+	t.Run("the access that is printed for exactly-once and carry is sufficient and necessary", func(t *testing.T) { deliveryAccess(t, b) })
 	t.Run("the access that is printed for the desk is sufficient", func(t *testing.T) { deskAccess(t, b) })
 	t.Run("the steps of the security page deliver a record", func(t *testing.T) { followsThePage(t, b) })
 	t.Run("a measurement needs what the page says", func(t *testing.T) { measures(t, b) })
