@@ -16,6 +16,12 @@ config:
   group:
     # All processes that share the work have the same id.
     id: delay-scheduler
+  # No duplicates for read_committed consumers (docs/exactly-once.md):
+  # delivery: exactly-once
+  # Delays longer than the topic's retention (docs/carry.md). The list replaces the default sources.
+  # sources:
+  #   - {topics: ["*-delay"], carry: true}
+  #   - {topics: ["*-retry"], retry: {}}
   memory:
     # Raise `resources` along with these (docs/memory.md).
     budget: 256MiB

@@ -66,7 +66,7 @@ groups:
           runbook_url: docs/alerts.md#delayschedulercancelsunmatched
 
       - alert: DelaySchedulerHeld
-        expr: sum by (job, instance, reason) (delay_scheduler_degraded{reason=~"producer|lease|stuck|topic_deleted|clock_jump|dead_letter_topic|held|hanging_transaction|batch_too_large|retention"}) > 0
+        expr: sum by (job, instance, reason) (delay_scheduler_degraded{reason=~"producer|lease|stuck|topic_deleted|clock_jump|dead_letter_topic|held|hanging_transaction|batch_too_large|retention|commit_full|rules_changed"}) > 0
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -75,7 +75,7 @@ groups:
           runbook_url: docs/alerts.md#delayschedulerheld
 
       - alert: DelaySchedulerDegraded
-        expr: sum by (job, instance, reason) (delay_scheduler_degraded{reason!~"producer|lease|stuck|topic_deleted|clock_jump|dead_letter_topic|held|hanging_transaction|batch_too_large|retention"}) > 0
+        expr: sum by (job, instance, reason) (delay_scheduler_degraded{reason!~"producer|lease|stuck|topic_deleted|clock_jump|dead_letter_topic|held|hanging_transaction|batch_too_large|retention|commit_full|rules_changed|carry"}) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -88,8 +88,17 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Kafka may delete {{ $value | humanize }} pending records of {{ $labels.topic }} before they are due"
-          description: Their delay is longer than retention.ms of the topic. Raise it now.
+          description: Their delay is longer than retention.ms of the topic. Raise it now, or set sources[].carry to true.
           runbook_url: docs/alerts.md#delayschedulerretentionrisk
+
+      - alert: DelaySchedulerCarryFailing
+        expr: sum by (job, instance) (delay_scheduler_degraded{reason="carry"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot carry pending records"
+          description: Kafka may delete them within half of retention.ms. /readyz gives the cause.
+          runbook_url: docs/alerts.md#delayschedulercarryfailing
 
       - alert: DelaySchedulerOtherGroup
         expr: sum by (job) (delay_scheduler_degraded{reason="other_group"}) > 0
@@ -238,6 +247,26 @@ groups:
           summary: "Commits of {{ $labels.instance }} are being rejected"
           description: Sending stops after 0.7 of the session timeout without a successful commit. The log has the error.
           runbook_url: docs/alerts.md#delayschedulercommitsrefused
+
+      - alert: DelaySchedulerTransactionsAborting
+        expr: >-
+          sum by (job, instance) (rate(delay_scheduler_transactions_total{end="aborted"}[5m]))
+          / sum by (job, instance) (rate(delay_scheduler_transactions_total[5m])) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} aborts {{ $value | humanizePercentage }} of its transactions"
+          description: Their records are sent again and are late. Usually a target or a broker is failing.
+          runbook_url: docs/alerts.md#delayschedulertransactionsaborting
+
+      - alert: DelaySchedulerTransactionalIdsBlocked
+        expr: max by (job, instance) (delay_scheduler_transactional_ids_blocked) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} transactional ids of {{ $labels.instance }} are blocked"
+          description: Usually a target partition is offline or below min.insync.replicas. At 6, nothing is sent.
+          runbook_url: docs/alerts.md#delayschedulertransactionalidsblocked
 
       - alert: DelaySchedulerMetadataRefused
         expr: sum by (job) (increase(delay_scheduler_commit_metadata_refused_total[15m])) > 0

@@ -99,7 +99,7 @@ tests:
           - exp_labels: {severity: critical, job: ds, topic: orders-delay}
             exp_annotations:
               summary: Kafka may delete 5 pending records of orders-delay before they are due
-              description: Their delay is longer than retention.ms of the topic. Raise it now.
+              description: Their delay is longer than retention.ms of the topic. Raise it now, or set sources[].carry to true.
               runbook_url: docs/alerts.md#delayschedulerretentionrisk
     promql_expr_test:
       - expr: 'count by (alertname, topic) (ALERTS{alertstate="firing"})'
@@ -375,11 +375,53 @@ tests:
           - exp_labels: {severity: critical, job: ds, topic: orders-delay}
             exp_annotations:
               summary: Kafka may delete 2 pending records of orders-delay before they are due
-              description: Their delay is longer than retention.ms of the topic. Raise it now.
+              description: Their delay is longer than retention.ms of the topic. Raise it now, or set sources[].carry to true.
               runbook_url: docs/alerts.md#delayschedulerretentionrisk
       - alertname: DelaySchedulerRetentionRisk
         eval_time: 11m
         exp_alerts: []
+
+  - name: carrying works, fails, and falls behind
+    interval: 1m
+    input_series:
+      - {series: 'delay_scheduler_budget_limit_bytes{job="ds",instance="a"}', values: '1000x60'}
+      - {series: 'delay_scheduler_retention_margin_seconds{job="ds",instance="a",topic="orders-delay",partition="0"}', values: '7x60'}
+      - {series: 'delay_scheduler_retention_at_risk_records{job="ds",instance="a",topic="orders-delay",partition="0"}', values: '0x60'}
+      - {series: 'delay_scheduler_degraded{job="ds",instance="a",reason="carry"}', values: '0x19 1x40'}
+      - {series: 'delay_scheduler_degraded{job="ds",instance="a",reason="retention"}', values: '0x39 1x20'}
+    promql_expr_test:
+      - expr: 'count(ALERTS) or vector(0)'
+        eval_time: 19m
+        exp_samples: [{labels: '{}', value: 0}]
+      - expr: 'count by (alertname) (ALERTS)'
+        eval_time: 39m
+        exp_samples: [{labels: '{alertname="DelaySchedulerCarryFailing"}', value: 1}]
+      - expr: 'count by (alertname, reason) (ALERTS{alertstate="firing"})'
+        eval_time: 45m
+        exp_samples:
+          - {labels: '{alertname="DelaySchedulerCarryFailing"}', value: 1}
+          - {labels: '{alertname="DelaySchedulerHeld", reason="retention"}', value: 1}
+
+  - name: exactly-once blocks a partition, and one process aborts many transactions
+    interval: 1m
+    input_series:
+      - {series: 'delay_scheduler_budget_limit_bytes{job="ds",instance="a"}', values: '1000x30'}
+      - {series: 'delay_scheduler_degraded{job="ds",instance="a",reason="commit_full"}', values: '1x30'}
+      - {series: 'delay_scheduler_degraded{job="ds",instance="a",reason="rules_changed"}', values: '1x30'}
+      - {series: 'delay_scheduler_transactions_total{job="ds",instance="a",end="committed"}', values: '0+600x30'}
+      - {series: 'delay_scheduler_transactions_total{job="ds",instance="a",end="aborted"}', values: '0+6x30'}
+      - {series: 'delay_scheduler_transactions_total{job="ds",instance="b",end="committed"}', values: '0+600x30'}
+      - {series: 'delay_scheduler_transactions_total{job="ds",instance="b",end="aborted"}', values: '0+200x30'}
+      - {series: 'delay_scheduler_transactional_ids_blocked{job="ds",instance="a"}', values: '0x17 1x2 0x10'}
+      - {series: 'delay_scheduler_transactional_ids_blocked{job="ds",instance="b"}', values: '2x30'}
+    promql_expr_test:
+      - expr: 'count by (alertname, instance, reason) (ALERTS{alertstate="firing"})'
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="DelaySchedulerHeld", instance="a", reason="commit_full"}', value: 1}
+          - {labels: '{alertname="DelaySchedulerHeld", instance="a", reason="rules_changed"}', value: 1}
+          - {labels: '{alertname="DelaySchedulerTransactionsAborting", instance="b"}', value: 1}
+          - {labels: '{alertname="DelaySchedulerTransactionalIdsBlocked", instance="b"}', value: 1}
 
   - name: a second scheduler group
     interval: 1m

@@ -66,9 +66,14 @@ func scrape(dir string) (families map[string]*dto.MetricFamily, err error) {
 	if out, err := send.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("send a record: %w: %s", err, out)
 	}
-	// A pause and a limit have series only while they exist.
+	// A pause, a limit, transactions and carry have series only while they exist.
+	const settings = `
+targets: {limits: [{topics: [orders], rate: 100}]}
+delivery: exactly-once
+sources: [{topics: ["*-delay"], carry: true}, {topics: ["*-retry"], retry: {}}]
+`
 	limits := filepath.Join(dir, "limits.yaml")
-	if err := os.WriteFile(limits, []byte("targets: {limits: [{topics: [orders], rate: 100}]}\n"), 0o600); err != nil {
+	if err := os.WriteFile(limits, []byte(settings), 0o600); err != nil {
 		return nil, err
 	}
 	pause := exec.CommandContext(ctx, program, "targets", "pause", "orders", "--brokers", broker)
