@@ -46,6 +46,8 @@ type Explanation struct {
 	Expires     *time.Time `json:"expires,omitempty"`
 	ExpiresMS   int64      `json:"expires_ms,omitempty"`
 	ExpiresFrom string     `json:"expires_from,omitempty"`
+	// CopyOf is the position of the record that this one is a copy of. DelayID has the first one's.
+	CopyOf string `json:"copy_of,omitempty"`
 }
 
 // The values of Explanation.Effect.
@@ -109,7 +111,7 @@ func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
 	rules := x.sources.Of(rec.Topic)
 	name := fmt.Sprintf("%s (%s)", inspect.SourcePath(c, src), strings.Join(src.Topics, ", "))
 	e := Explanation{Topic: rec.Topic, Source: name, DeadLetter: rules.Rules.DeadLetter(rec.Topic)}
-	e.place(rec)
+	first := e.place(rec, x.topicID)
 	e.effect(rec, x.topicID)
 	if e.Name = maskedName(c, e.Name); e.Effect == EffectCancel || e.Effect == EffectControl {
 		return e, nil
@@ -126,16 +128,16 @@ func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
 	base, due := safejson.Time(req.Base), safejson.Time(req.Due)
 	e.Base, e.Due, e.DueMS = &base, &due, req.Due
 	found := parser.Last()
-	e.BaseFrom = baseFrom(src, rec, found)
+	e.BaseFrom = baseFrom(src, first, found)
 	if found.Swapped != "" {
 		e.Notes = append(e.Notes, found.SwappedHint())
 	}
 	e.Target, e.Attempt, e.Hops = req.Target, req.Attempt, req.Hops
-	e.expiry(rules.Rules, rec, &req)
+	e.expiry(rules.Rules, first, &req)
 	if req.Excused > 0 {
 		e.Notes = append(e.Notes, fmt.Sprintf("%d of the attempts before this one do not count, because the target had an outage", req.Excused))
 	}
-	if jittered(src, rec) {
+	if jittered(src, first) {
 		e.Notes = append(e.Notes, "retry jitter depends on the record's partition and offset, which are not known yet: the due time may differ slightly")
 	}
 	return e, nil
@@ -214,14 +216,26 @@ func readRecord(ctx context.Context, c *config.Config, place string) (_ *delay.R
 	return &rec, topics[0].ID, err
 }
 
-// place fills in where the record is.
-func (e *Explanation) place(rec *delay.Record) {
+// place fills in where the record is. It returns the record with the offset and the timestamp that
+// it is judged by, which for a copy are the first record's.
+func (e *Explanation) place(rec *delay.Record, topicID offset.TopicID) *delay.Record {
 	if rec.Offset < 0 {
 		e.DelayID = fmt.Sprintf("%s/<partition>/<offset>/%d", rec.Topic, rec.Timestamp)
-		return
+		return rec
 	}
 	e.Partition, e.Offset = new(rec.Partition), new(rec.Offset)
-	e.DelayID = delay.Identity(rec.Topic, rec.Partition, rec.Offset, rec.Timestamp)
+	first := *rec
+	if c, err := delay.ReadCopy(rec); err == nil {
+		first.Offset, first.Timestamp, first.AppendTime = c.First, c.Timestamp, c.AppendTime
+		e.CopyOf = delay.Position{Topic: rec.Topic, Partition: c.Partition, Offset: c.Of}.String()
+		note := "a copy is sent only if its record was still pending; scheduler pending show tells"
+		if !c.For(topicID, rec.Partition) || c.Of >= rec.Offset {
+			note = "the copy was written to another topic id or partition, as in a mirror, so the scheduler holds it: see scheduler offsets accept"
+		}
+		e.Notes = append(e.Notes, note)
+	}
+	e.DelayID = delay.Identity(rec.Topic, rec.Partition, first.Offset, first.Timestamp)
+	return &first
 }
 
 // baseFrom names what the base time is, for people.

@@ -27,6 +27,9 @@ type HeldPartition struct {
 	Below     int64  `json:"below"`
 	// DueBy is the latest due time that is held; nil: all are.
 	DueBy *time.Time `json:"due_by,omitempty"`
+	// CopiesOnly says that only carried copies from another topic id or partition are held. Any hold
+	// covers those whenever they are due.
+	CopiesOnly bool `json:"copies_only,omitempty"`
 	// Decided says that it was carried out, or that the scheduler is at it.
 	Decided bool `json:"decided"`
 
@@ -68,7 +71,7 @@ func heldBy(ctx context.Context, admin *kafka.Admin, c *config.Config, topics []
 }
 
 func newHeldPartition(topic string, partition int32, h *offset.Hold) HeldPartition {
-	held := HeldPartition{Topic: topic, Partition: partition, From: h.From, Below: h.Below, Decided: h.Decided, due: h.Due}
+	held := HeldPartition{Topic: topic, Partition: partition, From: h.From, Below: h.Below, CopiesOnly: h.Due == 0, Decided: h.Decided, due: h.Due}
 	if h.Due != offset.Everything {
 		by := safejson.Time(h.Due)
 		held.DueBy = &by
@@ -90,10 +93,21 @@ func Accept(ctx context.Context, c *config.Config, held []HeldPartition, since i
 		if commits[h.Topic] == nil {
 			commits[h.Topic] = map[int32]kafka.Committed{}
 		}
-		d := offset.Decision{Below: h.Below, Due: h.due, Since: since}
+		d := offset.Decision{Below: h.Below, Due: h.due, Since: h.since(since, time.Now())}
 		commits[h.Topic][h.Partition] = kafka.Committed{Offset: h.Below, Metadata: d.String()}
 	}
 	return admin.Commit(ctx, DecisionGroup(c), commits)
+}
+
+// since keeps a decision to drop all overdue records from dropping held copies that are not due yet.
+func (h HeldPartition) since(asked int64, now time.Time) int64 {
+	switch {
+	case asked != offset.Everything || h.due == offset.Everything:
+		return asked
+	case h.CopiesOnly:
+		return now.UnixMilli()
+	}
+	return h.due + 1
 }
 
 // acceptInterval is how often AwaitAccepted polls.

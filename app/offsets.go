@@ -45,6 +45,10 @@ type PartitionOffsets struct {
 	DoneExceptions     int64      `json:"done_exceptions"`
 	Skippable          int64      `json:"skippable,omitempty"` // offsets above the commit that a rebuild need not read
 	Encoding           string     `json:"encoding,omitempty"`  // of the exceptions, in blocks
+	// CopiesJudged is the offset after the last copy that the commit has a verdict on. CopiesRejected
+	// counts those above the commit that are never sent.
+	CopiesJudged   int64 `json:"copies_judged_below,omitempty"`
+	CopiesRejected int64 `json:"copies_rejected,omitempty"`
 
 	Held *HeldPartition `json:"held,omitempty"` // what is kept back until somebody decides
 
@@ -160,6 +164,7 @@ func decodeCommit(t kafka.TopicInfo, partition int32, b kafka.Bounds, commit kaf
 
 func (p *PartitionOffsets) describe(info offset.Info) {
 	p.MetadataVersion, p.Known, p.Skippable = info.Version, max(p.Known, info.Reached), info.Skippable
+	p.CopiesJudged, p.CopiesRejected = info.Judged, info.RejectedCopies
 	if h := info.Hold; h != nil {
 		held := newHeldPartition(p.Topic, p.Partition, h)
 		p.Held = &held

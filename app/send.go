@@ -96,7 +96,7 @@ const (
 // Send writes records and, if asked to, waits for them at their target.
 //
 // A record that comes out is recognised by its delay-id, which is the place where it
-// was written; a dead letter by its original-* headers, which are the same. So nothing
+// was first written, even if it was carried; a dead letter by its original-* headers, which are the same. So nothing
 // has to be added to the records, and what others send does not disturb.
 func Send(ctx context.Context, c *config.Config, o SendOptions) (SendResult, error) {
 	s, err := newSender(c, o)
@@ -185,7 +185,7 @@ func newSender(c *config.Config, o SendOptions) (*sender, error) {
 func (s *sender) warnOfRetention(ctx context.Context, c *config.Config) {
 	now := time.Now().UnixMilli()
 	e, err := s.explain.explain(s.record(0, -1, now))
-	if s.o.Warn == nil || err != nil || e.Due == nil {
+	if s.o.Warn == nil || err != nil || e.Due == nil || s.explain.sources.Of(s.o.Topic).Carry {
 		return
 	}
 	admin, err := setup.Admin(c)
@@ -198,7 +198,7 @@ func (s *sender) warnOfRetention(ctx context.Context, c *config.Config) {
 	settings, _ := inspect.TopicConfigs(ctx, admin, []string{s.o.Topic})
 	kept, limited, _ := preflight.Retention(settings[s.o.Topic])
 	if wait := e.Due.Sub(safejson.Time(now)); limited && wait > kept {
-		s.o.Warn(fmt.Sprintf("the record is due in %s, but retention.ms of %s is %s: Kafka may delete it before delivery; raise retention.ms",
+		s.o.Warn(fmt.Sprintf("the record is due in %s, but retention.ms of %s is %s: Kafka may delete it before delivery; raise retention.ms or set sources[].carry: true",
 			preflight.Long(wait), s.o.Topic, preflight.Long(kept)))
 	}
 }

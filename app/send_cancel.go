@@ -21,10 +21,10 @@ type nameWatch struct {
 	pending int64 // offset of the record that has the name; -1: none
 }
 
-// recognise reports the record that rec cancels or replaces.
+// recognise reports the record that rec cancels or replaces. A copy is still the same record.
 func (w *nameWatch) recognise(rec *delay.Record, now time.Time) (delivery, bool) {
 	effect := delay.EffectOf(rec)
-	if !bytes.Equal(effect.Name, w.name) {
+	if effect.Copy || !bytes.Equal(effect.Name, w.name) {
 		return delivery{}, false
 	}
 	d := delivery{

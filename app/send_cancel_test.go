@@ -39,3 +39,17 @@ func TestOnlyACancelBeforeTheDueTimeEndsTheWait(t *testing.T) {
 	require.True(t, s.result().Done())
 	require.Nil(t, s.result().Records[0].CancelledBy)
 }
+
+func TestACopyDoesNotReplaceTheRecordThatSendWaitsFor(t *testing.T) {
+	watch, first := nameWatch{name: []byte("n"), pending: -1}, delay.Record{Topic: "a-delay", Offset: 7, Key: []byte("k"), Headers: headers(delay.HeaderDelayName, "n")}
+	copied, cancel := first, first
+	copied.Offset, copied.Headers = 8, delay.CopyOf(&first, [16]byte{}).Headers
+	cancel.Offset, cancel.Headers = 9, headers(delay.HeaderDelayCancel, "n")
+	for _, rec := range []*delay.Record{&first, &copied} {
+		_, ended := watch.recognise(rec, time.Now())
+		require.False(t, ended)
+	}
+	d, ended := watch.recognise(&cancel, time.Now())
+	require.True(t, ended)
+	require.EqualValues(t, 7, d.from.offset)
+}

@@ -247,6 +247,7 @@ paths:
         - {$ref: "#/components/parameters/pending_key"}
         - {$ref: "#/components/parameters/key_hex"}
         - {$ref: "#/components/parameters/name"}
+        - {$ref: "#/components/parameters/delay_id"}
         - {$ref: "#/components/parameters/due_from"}
         - {$ref: "#/components/parameters/due_before"}
         - {$ref: "#/components/parameters/key_partition_only"}
@@ -270,6 +271,7 @@ paths:
         - {$ref: "#/components/parameters/pending_key"}
         - {$ref: "#/components/parameters/key_hex"}
         - {$ref: "#/components/parameters/name"}
+        - {$ref: "#/components/parameters/delay_id"}
         - {$ref: "#/components/parameters/due_from"}
         - {$ref: "#/components/parameters/due_before"}
         - {$ref: "#/components/parameters/key_partition_only"}
@@ -289,7 +291,7 @@ paths:
       summary: Get a source record in any state, with its masked key, value and headers
       responses:
         "200":
-          description: The record
+          description: The record, or its latest copy if it was carried
           content: {application/json: {schema: {$ref: "#/components/schemas/PendingDetail"}}}
         default: {$ref: "#/components/responses/Problem"}
   /pending/cancel:
@@ -407,12 +409,14 @@ components:
     pending_key: {name: key, in: query, description: The exact record key, schema: {type: string}}
     key_hex: {name: key_hex, in: query, description: The exact record key in hexadecimal, schema: {$ref: "#/components/schemas/Hex"}}
     name: {name: name, in: query, description: The exact value of delay-name, schema: {type: string, minLength: 1, maxLength: 256}}
+    delay_id: {name: delay_id, in: query, description: "The record's delay-id, which carrying does not change", schema: {$ref: "#/components/schemas/DelayID"}}
     due_from: {name: due_from, in: query, description: Due at or after this time, schema: {$ref: "#/components/schemas/Due"}}
     due_before: {name: due_before, in: query, description: Due before this time, schema: {$ref: "#/components/schemas/Due"}}
     key_partition_only: {name: key_partition_only, in: query, description: "Read only the key's murmur2 partition. Faster, but misses records from other partitioners", schema: {type: boolean}}
   schemas:
     Topic: {type: string, pattern: "^[a-zA-Z0-9_-][a-zA-Z0-9._-]*$", maxLength: 249}
     Position: {type: string, pattern: "^[a-zA-Z0-9._-]+/[0-9]+/[0-9]+$", example: orders-dlq/0/42}
+    DelayID: {type: string, pattern: "^[a-zA-Z0-9._-]+/[0-9]+/[0-9]+/-?[0-9]+$", example: orders-delay/0/42/1790000000000}
     Pattern: {type: string, pattern: "^[a-zA-Z0-9._*?-]+$", maxLength: 249, example: payments-*}
     Place: {type: string, pattern: "^[a-zA-Z0-9._-]+(/[0-9]+/[0-9]+)?$", description: "A position, or only a topic", example: orders/0/7}
     When: {type: string, pattern: "^(0|[0-9]{1,4}(d|h|m|s)|[0-9]{4}-[0-9]{2}-[0-9]{2}T.+)$", example: 1h}
@@ -679,6 +683,8 @@ components:
       required: [position, state, size, key]
       properties:
         position: {$ref: "#/components/schemas/Position"}
+        delay_id: {$ref: "#/components/schemas/DelayID"}
+        carried: {type: boolean, description: "position is that of a copy. timestamp is still the first record's"}
         state: {$ref: "#/components/schemas/PendingState"}
         due: {type: string, format: date-time}
         target: {type: string}
@@ -707,6 +713,8 @@ components:
       required: [position, state, size, key, basis]
       properties:
         position: {$ref: "#/components/schemas/Position"}
+        delay_id: {$ref: "#/components/schemas/DelayID"}
+        carried: {type: boolean, description: "position is that of a copy. timestamp is still the first record's"}
         state: {$ref: "#/components/schemas/PendingState"}
         due: {type: string, format: date-time}
         target: {type: string}
@@ -774,6 +782,7 @@ components:
         key: {type: string}
         key_hex: {$ref: "#/components/schemas/Hex"}
         name: {type: string, minLength: 1, maxLength: 256}
+        delay_id: {$ref: "#/components/schemas/DelayID"}
         due_from: {type: string, format: date-time}
         due_before: {type: string, format: date-time}
         key_partition_only: {type: boolean}
@@ -823,11 +832,12 @@ components:
         error: {$ref: "#/components/schemas/Problem"}
     Result:
       type: object
-      description: "written is the record that the change appended. If a filter matches nothing, there is one result without a position."
+      description: "written is the record that the change appended. requested is the position that was asked for, if the record has been carried from there. If a filter matches nothing, there is one result without a position."
       additionalProperties: false
       required: [outcome]
       properties:
         position: {$ref: "#/components/schemas/Position"}
+        requested: {$ref: "#/components/schemas/Position"}
         outcome: {$ref: "#/components/schemas/Outcome"}
         detail: {type: string}
         due: {type: string, format: date-time, description: "Before the change"}

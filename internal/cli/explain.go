@@ -38,7 +38,7 @@ record in Kafka, or describe one with flags. The command applies the same rules 
 give it the service's configuration.
 
 It also shows what the record cancels or replaces, and when it expires. It reads only that record;
-"scheduler pending show" tells whether a later record has cancelled it.
+"scheduler pending show" tells whether a later record has cancelled or carried it.
 
 The exit code is 1 if the record is refused or its topic is not a source.`,
 		Example: `  scheduler explain orders-delay/0/42
@@ -152,6 +152,10 @@ func printExplanation(w io.Writer, e app.Explanation, output string, now time.Ti
 	}
 	if e.Effect == app.EffectReplace {
 		row("name", e.Name)
+	}
+	if e.CopyOf != "" {
+		row("copy of", e.CopyOf)
+	} else if e.Effect == app.EffectReplace {
 		row("replaces", "the pending record with that name in the same partition, if there is one")
 	}
 	row("delay-id", e.DelayID)

@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -93,6 +94,9 @@ LAG is log end minus committed offset, as in a Kafka UI. PENDING counts waiting 
 sent since the last commit (every %v). DONE ABOVE counts delivered records above the committed
 offset: those due up to HORIZON, apart from the exceptions. It includes cancels and cancelled records.
 `, cfg.Commit.Interval)
+	if slices.ContainsFunc(all, func(p app.PartitionOffsets) bool { return p.MetadataVersion == 3 }) {
+		fmt.Fprintln(w, "Format ds3 also says which copies of carried records count. A carried record is PENDING once, and its\nearlier offsets are DONE ABOVE.")
+	}
 	if len(notes) > 0 {
 		fmt.Fprintln(w)
 	}
@@ -144,7 +148,9 @@ func offsetsNotes(p *app.PartitionOffsets, limit int) []string {
 	}
 	if h := p.Held; h != nil && !h.Decided {
 		due := ""
-		if h.DueBy != nil {
+		if h.CopiesOnly {
+			due = " if they are carried copies from another topic id or partition"
+		} else if h.DueBy != nil {
 			due = " if due by " + terminal.Timestamp(*h.DueBy)
 		}
 		out = append(out, fmt.Sprintf("%s: offsets %d to %d are held%s: send or drop them with scheduler offsets accept", name, h.From, h.Below-1, due))
@@ -159,6 +165,10 @@ func offsetsNotes(p *app.PartitionOffsets, limit int) []string {
 	if p.PendingExceptions > 0 || p.DoneExceptions > 0 {
 		out = append(out, fmt.Sprintf("%s: exceptions: %d pending before the horizon, %d done after it (%s)",
 			name, p.PendingExceptions, p.DoneExceptions, strings.TrimSpace(p.Encoding)))
+	}
+	if p.Committed != nil && p.CopiesJudged > *p.Committed {
+		out = append(out, fmt.Sprintf("%s: records were carried (ds3): the commit has a verdict on each copy below offset %d, and %d of them are ignored as redundant",
+			name, p.CopiesJudged, p.CopiesRejected))
 	}
 	if p.Skippable > 0 {
 		out = append(out, fmt.Sprintf("%s: a restart skips %d of the %d offsets above the commit", name, p.Skippable, p.Lag))

@@ -34,7 +34,9 @@ already delivered. It holds:
   - overdue records, if the group has no commit and the log is older than the offset retention;
   - overdue records, if the group has no commit and another scheduler group has read the partition;
   - overdue records, if a mirror copied the commit from another cluster;
-  - the whole log, if it ends before the committed offset and leader epochs do not explain why.
+  - the whole log, if it ends before the committed offset and leader epochs do not explain why;
+  - carried copies from another topic id or partition, as in a mirror, whenever they are due.
+    --overdue drop keeps those that are not due yet.
 
 Choose --overdue send, --overdue drop or --since TIME. The decision is committed to the consumer
 group <group.id>-accepted. The scheduler applies it within seconds, or at its next start.`,
@@ -167,7 +169,9 @@ func printHeld(w io.Writer, held []app.HeldPartition) error {
 	var rows [][]string
 	for _, h := range held {
 		due, state := "any time", "held"
-		if h.DueBy != nil {
+		if h.CopiesOnly {
+			due = "any time, only copies from another log"
+		} else if h.DueBy != nil {
 			due = "until " + terminal.Timestamp(*h.DueBy)
 		}
 		if h.Decided {

@@ -3,6 +3,7 @@ package pending
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -33,11 +34,13 @@ func (o Outcome) Succeeded() bool { return o == Cancelled || o == Rescheduled ||
 // Result is the outcome for one record. If a filter matches nothing, there is one without a position.
 type Result struct {
 	Position delay.Position `json:"position,omitzero"`
-	Outcome  Outcome        `json:"outcome"`
-	Detail   string         `json:"detail,omitempty"`
-	Due      time.Time      `json:"due,omitzero"` // before the change
-	Target   string         `json:"target,omitempty"`
-	NewDue   time.Time      `json:"new_due,omitzero"`
+	// Requested is the position that was asked for, if the record has been carried from there.
+	Requested delay.Position `json:"requested,omitzero"`
+	Outcome   Outcome        `json:"outcome"`
+	Detail    string         `json:"detail,omitempty"`
+	Due       time.Time      `json:"due,omitzero"` // before the change
+	Target    string         `json:"target,omitempty"`
+	NewDue    time.Time      `json:"new_due,omitzero"`
 	// Written is the cancel, control record or replacement that was appended.
 	Written delay.Position `json:"written,omitzero"`
 }
@@ -122,6 +125,9 @@ func (s *Service) changeLog(c *Change) *zap.Logger {
 			fields = append(fields, zap.Time(name, t))
 		}
 	}
+	if f.ID != nil {
+		fields = append(fields, zap.Stringer("delay_id", f.ID))
+	}
 	var r Record
 	if s.identify(&r, f.Key, f.Name); r.Key != nil {
 		fields = append(fields, zap.String("key", *r.Key))
@@ -141,6 +147,8 @@ type changer struct {
 	reader Log
 	listed []int64 // the offsets that were asked for; nil with a filter
 	record func(r Result, matched bool)
+	// requested has, for each carried record, the offset that was asked for.
+	requested map[int64]int64
 
 	w         *window
 	writer    writer // nil until the first write
@@ -156,6 +164,7 @@ func (c *changer) close() {
 
 func (c *changer) change(ctx context.Context, w *window) error {
 	c.w = w
+	w.expectCopies()
 	todo := w.entries
 	if c.listed == nil {
 		w.endings = map[int64]ending{}
@@ -167,12 +176,11 @@ func (c *changer) change(ctx context.Context, w *window) error {
 			return context.Cause(ctx)
 		}
 		batch := todo[:min(len(todo), delay.MaxControlOffsets)]
-		n, err := len(batch), error(nil)
+		step := c.reschedule
 		if c.Action == Cancel {
-			err = c.cancel(ctx, batch)
-		} else {
-			n, err = c.reschedule(ctx, batch)
+			step = c.cancel
 		}
+		n, err := step(ctx, batch)
 		if err != nil {
 			return err
 		}
@@ -184,16 +192,25 @@ func (c *changer) change(ctx context.Context, w *window) error {
 // pendingOfListed reports the listed offsets that are not pending, and returns the others.
 func (c *changer) pendingOfListed() (todo []entry) {
 	now := time.Now()
-	for _, at := range c.listed {
+	c.requested = map[int64]int64{}
+	var offsets []int64
+	for _, listed := range c.listed {
+		at := c.w.trail.resolve(listed)
+		if offsets = append(offsets, at); at != listed {
+			c.requested[at] = listed
+		}
+	}
+	slices.Sort(offsets)
+	for _, at := range slices.Compact(offsets) {
 		st, e := c.statusOf(c.w, at, now), c.w.find(at)
-		r := Result{Position: c.p.position(at), Outcome: NotFound, Detail: st.detail}
+		r := Result{Position: c.p.position(at), Requested: c.requestedAs(at), Outcome: NotFound, Detail: st.detail}
 		switch {
 		case st.state == StatePending, st.state == StateHeld:
 			todo = append(todo, *e)
 			continue
 		case st.inDoubt && c.Action == Cancel && st.state != StateReplaced:
 			r.Outcome = NotConfirmed
-		case st.state == StateDone && !e.is(dropped):
+		case st.state == StateDone && !e.is(dropped|redundant):
 			r.Outcome = AlreadySent
 		}
 		c.record(r, false)
@@ -202,7 +219,17 @@ func (c *changer) pendingOfListed() (todo []entry) {
 }
 
 func (c *changer) result(e entry, o Outcome, detail string) Result {
-	return Result{Position: c.p.position(e.offset), Outcome: o, Detail: detail, Due: safejson.Time(e.due), Target: c.w.targets[e.target]}
+	return Result{
+		Position: c.p.position(e.offset), Requested: c.requestedAs(e.offset), Outcome: o, Detail: detail,
+		Due: safejson.Time(e.due), Target: c.w.targets[e.target],
+	}
+}
+
+func (c *changer) requestedAs(at int64) delay.Position {
+	if listed, carried := c.requested[at]; carried {
+		return c.p.position(listed)
+	}
+	return delay.Position{}
 }
 
 func (c *changer) report(e entry, o Outcome, detail string) { c.record(c.result(e, o, detail), true) }
@@ -216,15 +243,16 @@ func (c *changer) catchUp(ctx context.Context) error {
 	return c.follow(ctx, bounds[c.p.number].Stable, nil)
 }
 
-// follow applies the log up to end to the window, and passes records with an effect to observe.
+// follow applies the log up to end to the window, and passes records with an effect to observe. A copy
+// has none: it changes no name.
 func (c *changer) follow(ctx context.Context, end int64, observe func(*delay.Record, delay.Effect)) (err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.Timeout, fmt.Errorf("no record within %v: a transaction may be open", c.Timeout))
 	defer cancel()
 	c.w.next, err = c.p.read(ctx, c.reader, c.w.next, end, func(records []delay.Record, _ int64) bool {
 		for i := range records {
-			effect := delay.EffectOf(&records[i])
-			if c.w.apply(&records[i], effect); observe != nil && effect.Kind != delay.NoEffect {
-				observe(&records[i], effect)
+			effect := c.p.effectOf(&records[i])
+			if c.w.apply(&records[i], effect); observe != nil && effect.Kind != delay.NoEffect && effect.verdict != undecided {
+				observe(&records[i], effect.Effect)
 			}
 		}
 		return true

@@ -16,53 +16,107 @@ const (
 	lastPoll  = 250 * time.Millisecond
 )
 
-// cancel cancels up to delay.MaxControlOffsets records with one appended record.
-func (c *changer) cancel(ctx context.Context, batch []entry) error {
+// cancel cancels records from the start of a batch, and returns how many it dealt with.
+//
+// A control record names offsets, so it misses a record whose copy lands just before it. Such records
+// are cancelled again.
+func (c *changer) cancel(ctx context.Context, batch []entry) (n int, err error) {
 	if err := c.connect(ctx); err != nil {
-		return err
+		return 0, err
 	}
 	if err := c.catchUp(ctx); err != nil {
-		return err
+		return 0, err
 	}
-	batch = slices.DeleteFunc(slices.Clone(batch), c.reportIfEnded)
-	if c.DryRun || len(batch) == 0 {
-		for _, e := range batch {
+	n = c.fitting(batch)
+	todo := slices.DeleteFunc(slices.Clone(batch[:n]), c.reportIfEnded)
+	if c.DryRun {
+		for _, e := range todo {
 			c.report(e, WouldChange, "")
 		}
-		return nil
+		return n, nil
 	}
-	out, byName, err := c.cancelRecord(ctx, batch)
+	for round := 0; len(todo) > 0 && err == nil; round++ {
+		var missed []entry
+		for len(todo) > 0 && err == nil {
+			fit := c.fitting(todo)
+			missed, err = c.cancelOnce(ctx, todo[:fit], missed)
+			todo = todo[fit:]
+		}
+		if todo = missed; round == maxRepairs || err != nil {
+			for _, e := range missed {
+				c.report(e, NotConfirmed, "the record was carried just before the cancel, and may still be pending: cancel it again")
+			}
+			break
+		}
+	}
+	return n, err
+}
+
+// fitting returns how many entries one control record can cancel; at least one.
+func (c *changer) fitting(batch []entry) int {
+	room := delay.MaxControlOffsets
+	for i, e := range batch {
+		if room -= len(c.w.candidates(e)); room < 0 {
+			return max(i, 1)
+		}
+	}
+	return len(batch)
+}
+
+// cancelOnce appends one record. It reports the entries that it settles, and adds the others to missed.
+func (c *changer) cancelOnce(ctx context.Context, batch, missed []entry) ([]entry, error) {
+	var a answer
+	for _, e := range batch {
+		a.listed = append(a.listed, c.w.candidates(e)...)
+	}
+	slices.Sort(a.listed)
+	a.listed = slices.Compact(a.listed)
+	a.listed = a.listed[:min(len(a.listed), delay.MaxControlOffsets)]
+	out, byName, err := c.cancelRecord(ctx, batch, a.listed)
 	if err != nil {
-		return err
+		return missed, err
 	}
 	written := c.write(ctx, out)[0]
 	if written.Err != nil {
 		for _, e := range batch {
 			c.report(e, NotConfirmed, written.Err.Error())
 		}
-		return written.Err
+		return missed, written.Err
 	}
-	a := answer{offset: written.Offset, acked: time.Now(), byName: byName}
-	// Another record may have ended one of the batch just before ours.
+	a.offset, a.acked, a.byName = written.Offset, time.Now(), byName
+	// Another record may have ended or carried one of the batch just before ours.
 	a.unread = c.follow(context.WithoutCancel(ctx), a.offset+1, nil)
 	if !byName && a.unread == nil {
 		a.set = c.awaitReceipt(ctx, a.offset, batch)
 	}
 	a.at = time.Now()
-	for i, e := range batch {
-		outcome, detail := c.outcome(&a, i, e)
+	for _, e := range batch {
+		if c.missed(&a, e) {
+			missed = append(missed, e)
+			continue
+		}
+		outcome, detail := c.outcome(&a, e)
 		r := c.result(e, outcome, detail)
 		r.Written = c.p.position(a.offset)
 		c.record(r, true)
 	}
-	return a.unread
+	return missed, a.unread
+}
+
+// missed reports whether a record may live on in a copy that the control record does not list.
+func (c *changer) missed(a *answer, e entry) bool {
+	if _, isEnded := c.w.endings[e.offset]; isEnded || a.byName || a.unread != nil {
+		return false
+	}
+	receipt, found := a.receipt(c.w.candidates(e))
+	return !found || receipt != offset.Cancelled
 }
 
 // cancelRecord returns a control record, which cannot hit a newer record with the same name. If the
 // name is all that was asked for and no receipt is needed, it returns a cancel instead, because
 // that also holds in a mirror of the topic.
-func (c *changer) cancelRecord(ctx context.Context, batch []entry) (out delay.Outgoing, byName bool, err error) {
-	out = c.controlRecord(offsetsOf(batch))
+func (c *changer) cancelRecord(ctx context.Context, batch []entry, listed []int64) (out delay.Outgoing, byName bool, err error) {
+	out = c.controlRecord(listed)
 	if c.Filter.Name == nil || c.Filter.describesRecord() || !c.notDue(batch[0], time.Now().Add(writeAllowance)) {
 		return out, false, nil
 	}
@@ -103,14 +157,30 @@ func (c *changer) awaitReceipt(ctx context.Context, control int64, batch []entry
 // answer is what is known after a cancel or control record was acknowledged.
 type answer struct {
 	offset    int64
+	listed    []int64 // in the control record
 	byName    bool
 	acked, at time.Time   // at: when set was read
 	unread    error       // why the log before offset was not read
 	set       *offset.Set // nil: no commit
 }
 
-// outcome judges the i-th record of a batch.
-func (c *changer) outcome(a *answer, i int, e entry) (Outcome, string) {
+// receipt returns what the scheduler says of a record that may be at several offsets.
+func (a *answer) receipt(candidates []int64) (_ offset.Outcome, found bool) {
+	if a.set == nil {
+		return 0, false
+	}
+	receipt, found := a.set.Receipt(a.offset)
+	outcome := offset.NotPending
+	for _, at := range candidates {
+		if i, listed := slices.BinarySearch(a.listed, at); found && listed && outcome != offset.InFlight && receipt.Outcome(i) != offset.NotPending {
+			outcome = receipt.Outcome(i)
+		}
+	}
+	return outcome, found
+}
+
+// outcome judges one record of a batch.
+func (c *changer) outcome(a *answer, e entry) (Outcome, string) {
 	by, isEnded := c.w.endings[e.offset]
 	switch {
 	case isEnded && by.offset < a.offset && a.byName && by.kind == delay.Replaces:
@@ -128,15 +198,15 @@ func (c *changer) outcome(a *answer, i int, e entry) (Outcome, string) {
 	case c.notDue(e, a.at):
 		return Cancelled, ""
 	}
-	receipt, found := a.set.Receipt(a.offset)
+	receipt, found := a.receipt(c.w.candidates(e))
 	switch {
 	case !found:
 		return NotConfirmed, "the scheduler has read the cancel, but its commit does not say whether the record was sent first"
 	case !e.is(held) && (c.p.set == nil || c.p.set.Nonce != a.set.Nonce):
 		return NotConfirmed, "the partition has a new owner, and the previous one may have sent the record; it will not be sent from now on"
-	case receipt.Outcome(i) == offset.Cancelled:
+	case receipt == offset.Cancelled:
 		return Cancelled, ""
-	case receipt.Outcome(i) == offset.NotPending:
+	case receipt == offset.NotPending:
 		return AlreadySent, "it was delivered or dead-lettered"
 	}
 	return NotConfirmed, "it was being sent, and is cancelled only if that send fails"

@@ -96,7 +96,7 @@ func TestTheReceiptDecidesOnlyIfTheOwnerIsTheSame(t *testing.T) {
 		"receipt lost not due": {far, commit(1), Cancelled},
 		"no answer":            {far, nil, NotConfirmed},
 	} {
-		got, _ := c.outcome(&answer{offset: 9, acked: now, at: now, set: tc.set}, 0, tc.e)
+		got, _ := c.outcome(&answer{offset: 9, acked: now, at: now, set: tc.set, listed: []int64{0}}, tc.e)
 		require.Equal(t, tc.want, got, name)
 	}
 }

@@ -74,7 +74,7 @@ func (x *Extent) narrow(scans []*scan) (kept []*scan) {
 		}
 		r := x.ranges[i]
 		if sc.offsets == nil {
-			sc.from, sc.wants = max(sc.from, r.from.Offset), func(e entry, _ string) bool { return e.offset < r.below }
+			sc.from, sc.wants = max(sc.from, r.from.Offset), func(e entry, _ string) bool { return e.first < r.below }
 		} else if sc.offsets = slices.DeleteFunc(sc.offsets, func(at int64) bool { return at >= r.below }); len(sc.offsets) == 0 {
 			continue
 		}

@@ -14,6 +14,7 @@ type Filter struct {
 	Targets []string // the same. The target of an invalid record is its dead-letter topic
 	Key     []byte   // nil: any
 	Name    []byte   // nil: any
+	ID      *ID      // nil: any
 	// DueFrom is inclusive and DueBefore exclusive. Zero: no limit.
 	DueFrom, DueBefore time.Time
 	// KeyPartitionOnly reads only the partition that the Java client's partitioner chooses for Key. It
@@ -39,11 +40,16 @@ func (f *Filter) isEmpty() bool { return len(f.Sources) == 0 && f.Name == nil &&
 
 // describesRecord reports whether a record that replaces a match may fail to match.
 func (f *Filter) describesRecord() bool {
-	return len(f.Targets) > 0 || f.Key != nil || !f.DueFrom.IsZero() || !f.DueBefore.IsZero()
+	return len(f.Targets) > 0 || f.ID != nil || f.Key != nil || !f.DueFrom.IsZero() || !f.DueBefore.IsZero()
 }
 
 func (f *Filter) hasKey(key []byte) bool {
 	return f.Key == nil || key != nil && bytes.Equal(key, f.Key)
+}
+
+// hasID leaves the topic and the partition to the snapshot.
+func (f *Filter) hasID(rec *delay.Record) bool {
+	return f.ID == nil || originOf(rec) == origin{f.ID.First.Offset, f.ID.Timestamp}
 }
 
 func (f *Filter) hasName(name []byte) bool { return f.Name == nil || bytes.Equal(name, f.Name) }

@@ -59,6 +59,11 @@ func (s *Service) snapshot(ctx context.Context, f *Filter) (*snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
+	if f.ID != nil {
+		if topics = slices.DeleteFunc(topics, func(t kafka.TopicInfo) bool { return t.Name != f.ID.First.Topic }); len(topics) == 0 {
+			return nil, invalidf("the delay-id names topic %s, which is not among the sources: check the id, the source filter and the configuration", f.ID.First.Topic)
+		}
+	}
 	group, now := s.config.Group.ID, time.Now()
 	snap := &snapshot{basis: Basis{Group: group, At: now.Truncate(time.Millisecond), CommitIntervalMS: s.config.Commit.Interval.Milliseconds()}}
 	if len(topics) == 0 {
@@ -78,7 +83,7 @@ func (s *Service) snapshot(ctx context.Context, f *Filter) (*snapshot, error) {
 			return nil, err
 		}
 		for _, n := range slices.Sorted(maps.Keys(bounds)) {
-			if f.KeyPartitionOnly && n != delay.KeyHash(f.Key)%int32(len(bounds)) {
+			if f.KeyPartitionOnly && n != delay.KeyHash(f.Key)%int32(len(bounds)) || f.ID != nil && n != f.ID.First.Partition {
 				continue
 			}
 			commit, found := committed[t.Name][n]

@@ -32,8 +32,11 @@ func newJudge(p *Partition) *judge {
 func (j *judge) rewind() { j.tracker = nil }
 
 // entry returns a record's entry, and its target if it has one.
-func (j *judge) entry(rec *delay.Record, effect delay.Effect) (e entry, target string) {
-	e = entry{offset: rec.Offset, due: rec.Timestamp, since: rec.Timestamp}
+func (j *judge) entry(rec *delay.Record, effect effect) (e entry, target string) {
+	e = entry{offset: rec.Offset, first: rec.Offset, due: rec.Timestamp, since: effect.origin.timestamp}
+	if effect.verdict == accepted {
+		e.first = min(effect.origin.offset, rec.Offset)
+	}
 	switch {
 	case effect.Kind == delay.Cancels:
 		e.flags = isCancel
@@ -58,9 +61,13 @@ func (j *judge) entry(rec *delay.Record, effect delay.Effect) (e entry, target s
 	if fromRules && j.p.hasOtherRules() {
 		e.flags |= otherRules
 	}
+	if effect.verdict == rejected {
+		e.flags |= redundant
+		return e, target
+	}
 	j.extended = j.extended || ref != nil && effect.Extended
 	lane, heldRefusal := offset.LaneOf(target), false
-	switch j.p.hold.Fate(rec.Offset, e.due) {
+	switch j.p.fate(rec.Offset, e.due, effect) {
 	case offset.Kept:
 		e.flags |= held
 		return e, target

@@ -40,7 +40,7 @@ func (e *TooLongError) Error() string {
 	return fmt.Sprintf("the query would read %d offsets: select fewer sources", e.Offsets)
 }
 
-// Listing is a page of records in order of due time and position.
+// Listing is a page of records in order of due time and first position.
 type Listing struct {
 	Records []Record `json:"records"`
 	// Next is the cursor of the next page; empty: this is the last. It stays valid as records come and go.
@@ -80,7 +80,7 @@ func (s *Service) list(ctx context.Context, log Log, snap *snapshot, q Query, te
 	first, scans := newSoonest(limit+1), snap.scans(&q.Filter)
 	for _, sc := range scans {
 		sc.wants = func(e entry, _ string) bool {
-			return e.due <= first.latest.Load() && (after == nil || after.compare(rank{e.due, sc.p.position(e.offset)}) < 0)
+			return e.due <= first.latest.Load() && (after == nil || after.compare(rank{e.due, sc.p.position(e.first)}) < 0)
 		}
 	}
 	err = runAll(ctx, log, scans, s.capacity, s.parallel, tell, func(ctx context.Context, sc *scan) error {
@@ -139,9 +139,9 @@ type match struct {
 
 func (w *window) match(e entry) match { return match{e, w.p, w.targets[e.target]} }
 
-func (m match) rank() rank { return rank{m.due, m.p.position(m.offset)} }
+func (m match) rank() rank { return rank{m.due, m.p.position(m.first)} }
 
-// rank is a record's place in a listing.
+// rank is a record's place in a listing. Carrying does not change it, so a cursor stays valid.
 type rank struct {
 	due int64
 	at  delay.Position

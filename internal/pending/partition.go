@@ -31,31 +31,44 @@ type Partition struct {
 	candidate bool         // it is scheduled only if a record has our headers; see examine
 	foreign   bool         // none has
 	note      string       // why the commit says less than usual
+
+	carries  bool                   // a record that Kafka has deleted may have a copy
+	verdicts *offset.Tracker        // only asked, never changed
+	judged   int64                  // the commit has a verdict on each copy below it
+	unjudged map[int64]unjudgedCopy // by offset; nil before judgeCopies
 }
 
 // NewPartition interprets a commit as the scheduler does. Fetch the commit before the bounds.
 func NewPartition(source scheduler.Source, t kafka.TopicInfo, number int32, b kafka.Bounds, commit kafka.Committed, now time.Time) *Partition {
 	p := &Partition{topic: t.Name, id: t.ID, number: number, source: source, bounds: b, from: max(b.Start, commit.Offset), end: b.Stable}
-	if from, copied := offset.Copied(commit.Metadata, t.ID, commit.Offset); copied {
-		p.from = max(b.Start, from)
+	p.interpret(commit, now)
+	if p.verdicts = p.newVerdicts(); p.set != nil {
+		p.judged = p.set.Judged()
+	}
+	p.carries = source.Carry || offset.Version(commit.Metadata) >= 3
+	return p
+}
+
+func (p *Partition) interpret(commit kafka.Committed, now time.Time) {
+	if from, copied := offset.Copied(commit.Metadata, p.id, commit.Offset); copied {
+		p.from = max(p.bounds.Start, from)
 		p.hold = &offset.Hold{From: p.from, Below: p.end, Due: now.UnixMilli()}
 		p.note = "the commit was copied by a mirror, or its topic was recreated: overdue records will be held"
-		return p
+		return
 	}
 	if commit.Offset < 0 || commit.Metadata == offset.Candidate {
-		p.candidate, p.note = source.Candidate, "the group has no commit: nothing is known to be done"
-		return p
+		p.candidate, p.note = p.source.Candidate, "the group has no commit: nothing is known to be done"
+		return
 	}
-	set, err := offset.Decode(commit.Metadata, t.ID, commit.Offset)
+	set, err := offset.Decode(commit.Metadata, p.id, commit.Offset)
 	if err != nil {
 		p.note = inspect.MetadataProblem(err)
-		return p
+		return
 	}
 	p.set, p.hold = set, set.Hold
 	if p.hasOtherRules() {
 		p.note = "the scheduler has another delay, base or retry policy than this configuration: due times and states may be wrong; use its configuration file"
 	}
-	return p
 }
 
 // hasOtherRules reports whether the commit's writer derived other due times from its configuration.

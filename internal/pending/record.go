@@ -44,9 +44,13 @@ const (
 // Record describes a record without its payload.
 type Record struct {
 	Position delay.Position `json:"position"`
-	State    State          `json:"state"`
-	Due      time.Time      `json:"due,omitzero"`
-	Target   string         `json:"target,omitempty"`
+	// DelayID is what the record is forwarded with. It stays the same when the record is carried.
+	DelayID string `json:"delay_id,omitempty"`
+	// Carried says that Position is that of a copy. Timestamp is still the first record's.
+	Carried bool      `json:"carried,omitempty"`
+	State   State     `json:"state"`
+	Due     time.Time `json:"due,omitzero"`
+	Target  string    `json:"target,omitempty"`
 	// Refused is why the record goes to the DLQ. Due is then its timestamp, and Target the DLQ.
 	Refused   string    `json:"refused,omitempty"`
 	Timestamp time.Time `json:"timestamp,omitzero"`
@@ -63,12 +67,17 @@ type Record struct {
 
 // describe takes the record to be pending or held.
 func (s *Service) describe(m match, parser *delay.Parser, rec *delay.Record) Record {
-	r := Record{Position: m.p.position(m.offset), State: StatePending, Target: m.to, Timestamp: safejson.Time(rec.Timestamp), Size: len(rec.Value)}
+	effect := m.p.effectOf(rec)
+	r := Record{
+		Position: m.p.position(m.offset), Carried: effect.Copy, State: StatePending, Target: m.to,
+		Timestamp: safejson.Time(effect.origin.timestamp), Size: len(rec.Value),
+	}
 	if m.is(held) {
 		r.State = StateHeld
 	}
 	if !m.is(isCancel | isControl) {
 		req, ref := m.p.source.Judge(parser, rec)
+		r.DelayID = delay.Identity(m.p.topic, m.p.number, effect.origin.offset, effect.origin.timestamp)
 		r.Due, r.Attempt = safejson.Time(m.due), req.Attempt
 		if deadline := m.p.source.Rules.Deadline(m.due, req.Expires); ref != nil {
 			r.Refused = string(ref.Reason)
@@ -76,7 +85,7 @@ func (s *Service) describe(m match, parser *delay.Parser, rec *delay.Record) Rec
 			r.Expires = safejson.Time(deadline)
 		}
 	}
-	s.identify(&r, rec.Key, delay.EffectOf(rec).Name)
+	s.identify(&r, rec.Key, effect.Name)
 	return r
 }
 

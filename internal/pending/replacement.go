@@ -12,11 +12,11 @@ import (
 )
 
 // replacement returns a copy of a record with another due time. It drops the headers that would win
-// over deliver-at or contradict it. Its timestamp is new, so that retention counts from now.
+// over deliver-at or contradict it, and delay-carry. Its timestamp is new, so that retention counts from now.
 func replacement(rec *delay.Record, due int64, now time.Time) delay.Outgoing {
 	headers := slices.DeleteFunc(slices.Clone(rec.Headers), func(h delay.Header) bool {
 		key := string(h.Key)
-		return key == delay.HeaderNextRetryTime || key == delay.HeaderDeliverAt || key == delay.HeaderDelayMS
+		return key == delay.HeaderNextRetryTime || key == delay.HeaderDeliverAt || key == delay.HeaderDelayMS || key == delay.HeaderDelayCarry
 	})
 	headers = append(headers, delay.Header{Key: []byte(delay.HeaderDeliverAt), Value: strconv.AppendInt(nil, due, 10)})
 	return delay.Outgoing{Topic: rec.Topic, Key: rec.Key, Value: rec.Value, Headers: headers, Timestamp: now.UnixMilli()}
@@ -46,8 +46,8 @@ func (c *changer) whyInvalid(parser *delay.Parser, original *delay.Record, out *
 		if ref != nil {
 			return "the replacement would be dead-lettered: " + ref.Detail
 		}
-		if c.retention > 0 && req.Due-timestamp >= c.retention {
-			return fmt.Sprintf("Kafka may delete the record before it is due: choose an earlier time, or raise retention.ms (%d) of %s", c.retention, c.p.topic)
+		if c.retention > 0 && !c.p.source.Carry && req.Due-timestamp >= c.retention {
+			return fmt.Sprintf("Kafka may delete the record before it is due: choose an earlier time, raise retention.ms (%d) of %s, or set sources[].carry: true", c.retention, c.p.topic)
 		}
 		if req.Expires > 0 && req.Due >= req.Expires {
 			return fmt.Sprintf("the record expires at %s (%s): choose an earlier time", utc(safejson.Time(req.Expires)), delay.HeaderDelayExpiresAt)

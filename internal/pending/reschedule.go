@@ -186,7 +186,7 @@ func (c *changer) verify(ctx context.Context, moves []*move) error {
 		}
 		offsets := c.p.control(rec)
 		for _, m := range moves {
-			if _, hit := slices.BinarySearch(offsets, m.holder(rec.Offset)); hit {
+			if _, hit := slices.BinarySearch(offsets, c.w.current(m.holder(rec.Offset))); hit {
 				m.observe(rec.Offset, delay.Controls)
 			}
 		}
@@ -253,7 +253,7 @@ func (c *changer) restore(ctx context.Context, moves []*move) (next []*move, err
 	err = c.p.fetch(ctx, c.reader, offsets, func(rec *delay.Record) bool {
 		i, _ := slices.BinarySearch(offsets, rec.Offset)
 		m := moves[i]
-		newer, _ := j.entry(rec, delay.EffectOf(rec))
+		newer, _ := j.entry(rec, c.p.effectOf(rec))
 		m.result.Outcome, m.result.Detail = NotFound, c.endedMeanwhile(*m.before)+", and that record was written again with its own due time"
 		if !c.notDue(newer, now) {
 			m.result.Outcome = NotConfirmed

@@ -20,7 +20,8 @@ type scan struct {
 	capacity int
 	progress *progress
 
-	// offsets, if not nil, replaces the filter. These records are kept whatever their state. Ascending.
+	// offsets, if not nil, replaces the filter. These records and their copies are kept whatever their
+	// state. Ascending.
 	offsets []int64
 	// wants, if not nil, narrows the filter. It may become stricter during the scan.
 	wants func(e entry, target string) bool
@@ -29,8 +30,10 @@ type scan struct {
 
 	judge *judge
 	// The first pass finds the last records with an effect, so that later passes can stop there.
-	surveyed              bool
-	lastControl, lastName int64
+	surveyed                 bool
+	lastByOffset, lastByName int64
+	// needsVerdicts says that the pass has met a copy that the commit does not judge.
+	needsVerdicts bool
 }
 
 // run visits each window, in offset order. Without s.offsets, all its entries are pending.
@@ -43,7 +46,7 @@ func (s *scan) run(ctx context.Context, visit func(*window) error) error {
 	}
 	s.judge = newJudge(s.p)
 	for from := s.from; ; {
-		w, err := s.pass(ctx, from)
+		w, err := s.judgedPass(ctx, from)
 		if err != nil && !(s.partial && ctx.Err() != nil) {
 			return err
 		}
@@ -57,11 +60,26 @@ func (s *scan) run(ctx context.Context, visit func(*window) error) error {
 	}
 }
 
+// judgedPass repeats a pass that needs verdicts. Few do, and finding them reads the whole log.
+func (s *scan) judgedPass(ctx context.Context, from int64) (*window, error) {
+	offsets := s.offsets
+	w, err := s.pass(ctx, from)
+	if err != nil || !s.needsVerdicts {
+		return w, err
+	}
+	if err := s.p.judgeCopies(ctx, s.log); err != nil {
+		return w, err
+	}
+	s.offsets, s.needsVerdicts, s.surveyed = offsets, false, false
+	s.progress.total.Add(s.p.end - from)
+	return s.pass(ctx, from)
+}
+
 func (s *scan) pass(ctx context.Context, from int64) (*window, error) {
 	w := newWindow(s.p)
 	w.upTo, w.next = math.MaxInt64, s.p.end
 	if s.offsets != nil {
-		w.endings = map[int64]ending{}
+		w.endings, w.trail = map[int64]ending{}, newTrail(s.p, s.offsets)
 	}
 	s.judge.rewind()
 	counted := from
@@ -86,16 +104,22 @@ func (s *scan) pass(ctx context.Context, from int64) (*window, error) {
 func (s *scan) take(w *window, rec *delay.Record) {
 	full := rec.Offset >= w.upTo
 	selected := !full && s.selects(rec)
-	if !selected && !full && w.live == 0 {
+	if !selected && !full && w.live == 0 && w.trail == nil {
 		return
 	}
-	effect := delay.EffectOf(rec)
-	w.apply(rec, effect)
+	effect := s.p.effectOf(rec)
+	if w.apply(rec, effect); w.trail != nil && w.trail.follow(w, rec, effect, selected) {
+		selected = true
+	}
+	if effect.Copy {
+		s.lastByOffset = max(s.lastByOffset, rec.Offset)
+		s.needsVerdicts = s.needsVerdicts || s.p.unjudged == nil && s.p.isUnjudged(rec.Offset, effect)
+	}
 	switch effect.Kind {
 	case delay.Controls:
-		s.lastControl = max(s.lastControl, rec.Offset)
+		s.lastByOffset = max(s.lastByOffset, rec.Offset)
 	case delay.Replaces, delay.Cancels:
-		s.lastName = max(s.lastName, rec.Offset)
+		s.lastByName = max(s.lastByName, rec.Offset)
 	case delay.NoEffect:
 	}
 	if !selected || !s.filter.hasName(effect.Name) {
@@ -104,10 +128,10 @@ func (s *scan) take(w *window, rec *delay.Record) {
 	e, target := s.judge.entry(rec, effect)
 	switch {
 	case s.offsets != nil:
-		w.add(e, target, effect.Name)
+		w.add(e, target, effect)
 	case s.wants != nil && !s.wants(e, target), e.is(notPending), !s.filter.hasRequest(e.due, target):
 	case w.makeRoom(s.capacity):
-		w.add(e, target, effect.Name)
+		w.add(e, target, effect)
 	default:
 		w.upTo = rec.Offset
 	}
@@ -116,7 +140,7 @@ func (s *scan) take(w *window, rec *delay.Record) {
 // selects applies what needs no parsing.
 func (s *scan) selects(rec *delay.Record) bool {
 	if s.offsets == nil {
-		return s.filter.hasKey(rec.Key)
+		return s.filter.hasKey(rec.Key) && s.filter.hasID(rec)
 	}
 	for len(s.offsets) > 0 && s.offsets[0] < rec.Offset {
 		s.offsets = s.offsets[1:]
@@ -127,7 +151,7 @@ func (s *scan) selects(rec *delay.Record) bool {
 // isFinal reports whether no record from next on can change the window.
 func (s *scan) isFinal(w *window, next int64) bool {
 	if s.offsets != nil {
-		return w.live == 0 && (len(s.offsets) == 0 || next > s.offsets[len(s.offsets)-1])
+		return w.live == 0 && len(w.trail.deleted) == 0 && (len(s.offsets) == 0 || next > s.offsets[len(s.offsets)-1])
 	}
-	return s.surveyed && next > w.upTo && (w.live == 0 || next > s.lastControl && (len(w.names) == 0 || next > s.lastName))
+	return s.surveyed && next > w.upTo && (w.live == 0 || next > s.lastByOffset && (len(w.names) == 0 || next > s.lastByName))
 }

@@ -39,7 +39,7 @@ type Content struct {
 	Headers []deadletter.Shown `json:"headers"`
 }
 
-// Show returns the record at a position, in any state.
+// Show returns the record at a position, in any state. If it was carried, that is its latest copy.
 func (s *Service) Show(ctx context.Context, at delay.Position, tell Progress) (*Detail, error) {
 	snap, scans, err := s.locate(ctx, []delay.Position{at})
 	if err != nil {
@@ -49,7 +49,7 @@ func (s *Service) Show(ctx context.Context, at delay.Position, tell Progress) (*
 	err = s.withLog(func(log Log) error {
 		return runAll(ctx, log, scans, s.capacity, s.parallel, tell, func(ctx context.Context, sc *scan) error {
 			return sc.run(ctx, func(w *window) (err error) {
-				d, err = s.detail(ctx, log, w, at.Offset)
+				d, err = s.detail(ctx, log, w, w.trail.resolve(at.Offset))
 				return err
 			})
 		})
@@ -59,6 +59,28 @@ func (s *Service) Show(ctx context.Context, at delay.Position, tell Progress) (*
 	}
 	d.Basis = snap.describe()
 	return d, nil
+}
+
+// ShowID is Show for a delay-id.
+func (s *Service) ShowID(ctx context.Context, id *ID, tell Progress) (*Detail, error) {
+	d, err := s.Show(ctx, id.First, tell)
+	if err == nil && d.DelayID == id.String() {
+		return d, nil
+	}
+	if err != nil && !errors.Is(err, ErrNoRecord) {
+		return nil, err
+	}
+	// The id of a mirrored copy has another log's offset.
+	l, listErr := s.List(ctx, Query{Filter: Filter{ID: id}, Limit: 1}, tell)
+	switch {
+	case listErr != nil:
+		return nil, listErr
+	case len(l.Records) > 0:
+		return s.Show(ctx, l.Records[0].Position, tell)
+	case err != nil || d.State == StateDeleted:
+		return d, err
+	}
+	return nil, fmt.Errorf("%w with the delay-id %s: %s is another record", ErrNoRecord, id, id.First)
 }
 
 func (s *Service) detail(ctx context.Context, log Log, w *window, at int64) (*Detail, error) {
@@ -134,6 +156,8 @@ func (s *Service) statusOf(w *window, at int64, now time.Time) status {
 		return status{state: StateControl, detail: "it cancels the offsets in its value, and is never forwarded"}
 	case e.is(dropped):
 		return status{state: StateDone, detail: "it was held, and dropped with scheduler offsets accept"}
+	case e.is(redundant):
+		return status{state: StateDone, detail: "it is a copy that is never sent, because its record had already been sent, cancelled or carried"}
 	case e.is(ended):
 		return s.statusOfEnded(p, *e, w.endings[at], now)
 	case e.is(done):

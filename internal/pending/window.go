@@ -19,17 +19,19 @@ const (
 	otherRules       // the scheduler may find another due time
 	held
 	done
-	dropped // by a decision about a hold
-	ended   // by a later record
+	dropped   // by a decision about a hold
+	ended     // by a later record
+	redundant // a rejected copy
 	isCancel
 	isControl
 
-	notPending = done | dropped | ended | isCancel | isControl
+	notPending = done | dropped | ended | redundant | isCancel | isControl
 )
 
 // entry is what a scan keeps of a record.
 type entry struct {
 	offset int64
+	first  int64 // its offset before it was carried in this log
 	due    int64
 	since  int64  // its timestamp, or its first failure
 	target uint32 // index into window.targets
@@ -38,11 +40,12 @@ type entry struct {
 
 func (e entry) is(f flags) bool { return e.flags&f != 0 }
 
-// ending is the first record that cancelled or replaced an entry.
+// ending is the first record that cancelled, replaced or carried an entry.
 type ending struct {
 	offset, timestamp int64
 	kind              delay.EffectKind
 	appendTime        bool
+	carried           bool
 	index             int // of the entry among a control record's offsets
 }
 
@@ -63,6 +66,10 @@ type window struct {
 	names   map[nameHash]int64
 	// endings is nil while ended entries may be forgotten.
 	endings map[int64]ending
+	trail   *trail // only if offsets were requested
+	// copies has, for each entry, the offsets of its undecided copies, and copied is the reverse.
+	copies map[int64][]int64
+	copied map[int64]int64
 
 	targets   []string
 	targetIDs map[string]uint32
@@ -72,7 +79,7 @@ type window struct {
 }
 
 func newWindow(p *Partition) *window {
-	return &window{p: p, names: map[nameHash]int64{}, targetIDs: map[string]uint32{}}
+	return &window{p: p, names: map[nameHash]int64{}, targetIDs: map[string]uint32{}, copies: map[int64][]int64{}, copied: map[int64]int64{}}
 }
 
 // makeRoom reports whether another entry fits.
@@ -89,7 +96,7 @@ func (w *window) compact() {
 	}
 }
 
-func (w *window) add(e entry, target string, name []byte) {
+func (w *window) add(e entry, target string, effect effect) {
 	id, known := w.targetIDs[target]
 	if !known {
 		id = uint32(len(w.targets))
@@ -98,8 +105,11 @@ func (w *window) add(e entry, target string, name []byte) {
 	e.target = id
 	w.entries = append(w.entries, e)
 	w.live++
-	if e.is(named) {
-		w.names[hashOf(name)] = e.offset
+	if e.is(named) && !e.is(redundant) {
+		w.names[hashOf(effect.Name)] = e.offset
+	}
+	if effect.verdict == misplaced {
+		w.names[effect.origin.hash()] = e.offset
 	}
 }
 
@@ -111,23 +121,80 @@ func (w *window) find(at int64) *entry {
 	return &w.entries[i]
 }
 
-// apply ends the entries that a record cancels or replaces.
-func (w *window) apply(rec *delay.Record, effect delay.Effect) {
+// apply ends the entries that a record cancels, replaces or carries.
+func (w *window) apply(rec *delay.Record, effect effect) {
 	by := ending{offset: rec.Offset, timestamp: rec.Timestamp, kind: effect.Kind, appendTime: rec.AppendTime}
+	if effect.verdict == misplaced { // Of several copies of one record, only the last counts.
+		w.endName(effect.origin.hash(), ending{offset: rec.Offset, timestamp: rec.Timestamp, kind: delay.Replaces})
+	}
 	switch {
-	case w.live == 0:
+	case w.live == 0, effect.verdict == rejected:
+	case effect.verdict == undecided:
+		w.noteCopy(rec.Offset, effect.of)
+	case effect.verdict == accepted:
+		w.end(effect.of, ending{offset: rec.Offset, carried: true})
+		if name := hashOf(effect.Name); effect.Name != nil && w.names[name] == effect.of {
+			delete(w.names, name)
+		}
 	case effect.Kind == delay.Controls:
 		for i, at := range w.p.control(rec) {
-			by.index = i
-			w.end(at, by)
+			if by.index = i; w.current(w.entryOf(at)) == at {
+				w.end(w.entryOf(at), by)
+			}
 		}
 	case effect.Kind != delay.NoEffect && len(w.names) > 0:
-		hash := hashOf(effect.Name)
-		if at, found := w.names[hash]; found {
-			delete(w.names, hash)
-			w.end(at, by)
+		w.endName(hashOf(effect.Name), by)
+	}
+}
+
+func (w *window) endName(name nameHash, by ending) {
+	if at, found := w.names[name]; found {
+		delete(w.names, name)
+		w.end(at, by)
+	}
+}
+
+// expectCopies prepares for the records after the snapshot. If the scheduler rejects an unjudged
+// copy, because its predecessor is in flight, it may copy that predecessor again.
+func (w *window) expectCopies() {
+	for at, c := range w.p.unjudged {
+		if !c.rejected && w.find(at) != nil {
+			w.copied[c.of] = at
 		}
 	}
+}
+
+// noteCopy remembers a copy that was appended after the snapshot. Only the scheduler knows whether
+// it takes the record's place, so the entry stands for both.
+func (w *window) noteCopy(at, of int64) {
+	if e := w.find(w.entryOf(of)); e != nil && !e.is(ended) {
+		w.copies[e.offset], w.copied[at] = append(w.copies[e.offset], at), e.offset
+	}
+}
+
+// entryOf returns the offset of the entry that stands for a record.
+func (w *window) entryOf(at int64) int64 {
+	if entry, isCopy := w.copied[at]; isCopy {
+		return entry
+	}
+	return at
+}
+
+// current returns the offset at which an entry most likely is pending now.
+func (w *window) current(at int64) int64 {
+	if copies := w.copies[at]; len(copies) > 0 {
+		return copies[len(copies)-1]
+	}
+	return at
+}
+
+// candidates returns every offset at which the scheduler may have an entry's record.
+func (w *window) candidates(e entry) []int64 {
+	offsets := append([]int64{e.offset}, w.copies[e.offset]...)
+	if c, found := w.p.unjudged[e.offset]; found && c.of < e.offset { // It is rejected if that record was in flight.
+		offsets = append(offsets, c.of)
+	}
+	return offsets
 }
 
 func (w *window) end(at int64, by ending) {

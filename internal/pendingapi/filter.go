@@ -21,6 +21,7 @@ type filter struct {
 	Key              *string    `json:"key,omitempty"`
 	KeyHex           *string    `json:"key_hex,omitempty"`
 	Name             *string    `json:"name,omitempty"`
+	DelayID          *string    `json:"delay_id,omitempty"`
 	DueFrom          *time.Time `json:"due_from,omitempty"`
 	DueBefore        *time.Time `json:"due_before,omitempty"`
 	KeyPartitionOnly bool       `json:"key_partition_only,omitempty"`
@@ -29,7 +30,7 @@ type filter struct {
 // filterOf takes a filter's parameters from a query.
 func filterOf(q *httpapi.Query, now time.Time) pending.Filter {
 	f := filter{
-		Key: q.Optional("key"), KeyHex: q.Optional("key_hex"), Name: q.Optional("name"),
+		Key: q.Optional("key"), KeyHex: q.Optional("key_hex"), Name: q.Optional("name"), DelayID: q.Optional("delay_id"),
 		DueFrom: timeOf(q, "due_from", now), DueBefore: timeOf(q, "due_before", now),
 	}
 	f.Sources, _ = q.Take("sources")
@@ -60,6 +61,10 @@ func (f *filter) parse() (pending.Filter, error) {
 	}
 	if f.Name != nil {
 		out.Name = []byte(*f.Name)
+	}
+	if f.DelayID != nil {
+		out.ID, err = pending.ParseID(*f.DelayID)
+		wrong = append(wrong, inField("delay_id", err))
 	}
 	out.DueFrom, err = dueTime("due_from", f.DueFrom)
 	wrong = append(wrong, err)

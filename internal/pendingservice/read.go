@@ -25,7 +25,7 @@ func (c Caller) MayFilter(f *pending.Filter) error {
 // withhold returns only the fields that anyone may see, so a new field is withheld by default.
 func withhold(r pending.Record) pending.Record {
 	return pending.Record{
-		Position: r.Position, State: r.State, Due: r.Due, Target: r.Target, Refused: r.Refused, Timestamp: r.Timestamp,
+		Position: r.Position, DelayID: r.DelayID, Carried: r.Carried, State: r.State, Due: r.Due, Target: r.Target, Refused: r.Refused, Timestamp: r.Timestamp,
 		Expires: r.Expires, Attempt: r.Attempt, Size: r.Size, Key: new("***"), KeyEncoding: Withheld,
 	}
 }

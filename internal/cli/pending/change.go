@@ -19,7 +19,7 @@ writes to the source topics. It exits with 1 unless every record was changed.
 
 ` + filterHelp
 
-const replaceHelp = `The command appends a copy with a new deliver-at header, which replaces the record and gets a new
+const replaceHelp = `The command appends the record again with a new deliver-at header. That replaces it and gets a new
 delay-id. It refuses a record without delay-name, a held one, and one that is due within
 clock.max_skew plus 5s, which could be delivered twice.`
 

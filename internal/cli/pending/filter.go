@@ -16,10 +16,10 @@ const filterHelp = `Filters are combined with AND; repeated values with OR. A ti
 now, ` + command.TimeFormats + "."
 
 type filterFlags struct {
-	flags              *pflag.FlagSet
-	filter             pending.Filter
-	key, keyHex, name  string
-	dueFrom, dueBefore string
+	flags                 *pflag.FlagSet
+	filter                pending.Filter
+	key, keyHex, name, id string
+	dueFrom, dueBefore    string
 }
 
 func addFilter(c *cobra.Command) *filterFlags {
@@ -29,6 +29,7 @@ func addFilter(c *cobra.Command) *filterFlags {
 	f.flags.Var(&onceValue{to: &f.key}, "key", "exact record key")
 	f.flags.Var(&onceValue{to: &f.keyHex}, "key-hex", "exact record key, in hexadecimal")
 	f.flags.Var(&onceValue{to: &f.name}, "name", "exact name (header delay-name)")
+	f.flags.Var(&onceValue{to: &f.id}, "id", "exact delay-id, which carrying does not change")
 	command.TimeVar(c, &f.dueFrom, "due-from", "due at or after this time")
 	command.TimeVar(c, &f.dueBefore, "due-before", "due before this time")
 	f.flags.BoolVar(&f.filter.KeyPartitionOnly, "key-partition-only", false,
@@ -52,6 +53,11 @@ func (f *filterFlags) parse(now time.Time) (filter pending.Filter, err error) {
 	}
 	if f.flags.Changed("name") {
 		filter.Name = []byte(f.name)
+	}
+	if f.flags.Changed("id") {
+		if filter.ID, err = pending.ParseID(f.id); err != nil {
+			return filter, command.Usagef("--id %v", err)
+		}
 	}
 	if filter.DueFrom, err = f.time("due-from", f.dueFrom, now); err != nil {
 		return filter, err

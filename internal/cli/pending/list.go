@@ -90,6 +90,9 @@ func printRecords(w io.Writer, records []pending.Record, now time.Time) error {
 		if r.Refused != "" {
 			state += ", " + r.Refused
 		}
+		if r.Carried {
+			state += ", carried"
+		}
 		if r.Key != nil {
 			key = cell(*r.Key, r.KeyEncoding)
 		}
@@ -128,9 +131,11 @@ func printRecordsCSV(w io.Writer, records []pending.Record) error {
 		rows[i] = []string{
 			r.Position.String(), string(r.State), terminal.CSVTime(r.Due), r.Target, key, encoding, strconv.FormatBool(r.KeyTruncated), r.Name, string(r.NameEncoding),
 			r.Refused, terminal.CSVTime(r.Timestamp), terminal.CSVTime(r.Expires), strconv.Itoa(int(r.Attempt)), strconv.Itoa(r.Size),
+			r.DelayID, strconv.FormatBool(r.Carried),
 		}
 	}
 	return terminal.CSV(w, []string{
 		"position", "state", "due", "target", "key", "key_encoding", "key_truncated", "name", "name_encoding", "refused", "timestamp", "expires", "attempt", "size",
+		"delay_id", "carried",
 	}, rows)
 }

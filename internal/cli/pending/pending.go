@@ -80,6 +80,9 @@ func call[T any](s *session, request func(context.Context, pending.Progress) (T,
 
 func parsePosition(text string) (delay.Position, error) {
 	at, err := delay.ParsePosition(text)
+	if _, idErr := pending.ParseID(text); idErr == nil {
+		return at, command.Usagef("%s is a delay-id, not a position: pass it with --id", text)
+	}
 	if err != nil || at.Offset < 0 {
 		return at, command.Usagef("%.300q is not a position: use topic/partition/offset, such as orders-delay/0/42", text)
 	}

@@ -34,7 +34,7 @@ func newResults(w io.Writer, output string) *results {
 	case "json":
 		fmt.Fprint(r.w, "{\n  \"results\": [")
 	case "csv":
-		_ = terminal.CSV(r.w, []string{"position", "outcome", "detail", "due", "target", "new_due", "written"}, nil)
+		_ = terminal.CSV(r.w, []string{"position", "outcome", "detail", "due", "target", "new_due", "written", "requested"}, nil)
 	}
 	return r
 }
@@ -50,6 +50,7 @@ func (r *results) add(res pending.Result) {
 	case "csv":
 		_ = terminal.CSV(struct{ io.Writer }{r.w}, nil, [][]string{{ // The wrapper keeps csv from flushing r.w.
 			res.Position.String(), string(res.Outcome), res.Detail, terminal.CSVTime(res.Due), res.Target, terminal.CSVTime(res.NewDue), res.Written.String(),
+			res.Requested.String(),
 		}})
 	default:
 		if rows := r.rows[res.Outcome]; len(rows) < rowsPerOutcome {
@@ -60,6 +61,8 @@ func (r *results) add(res pending.Result) {
 
 func describe(r *pending.Result) string {
 	switch {
+	case r.Detail == "" && r.NewDue.IsZero() && !r.Requested.IsZero():
+		return "carried from " + r.Requested.String()
 	case r.Detail != "", r.NewDue.IsZero():
 		return r.Detail
 	case r.Written.IsZero():

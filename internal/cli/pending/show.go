@@ -16,9 +16,10 @@ import (
 func newShow() *cobra.Command {
 	var output string
 	c := &cobra.Command{
-		Use:   "show TOPIC/PARTITION/OFFSET",
+		Use:   "show TOPIC/PARTITION/OFFSET | DELAY-ID",
 		Short: "Show a source record and what has become of it",
 		Long: `Show a source record and its state. Headers and JSON fields that match dead_letters.mask are masked.
+Of a record that was carried, it shows the latest copy.
 
   pending, held         it waits for its due time, or for scheduler offsets accept
   done                  it was delivered or dead-lettered
@@ -32,11 +33,14 @@ func newShow() *cobra.Command {
 	}
 	command.OutputFlag(c, &output)
 	withSession(c, func(s *session, args []string) error {
-		at, err := parsePosition(args[0])
-		if err != nil {
-			return err
-		}
 		d, err := call(s, func(ctx context.Context, tell pending.Progress) (*pending.Detail, error) {
+			if id, err := pending.ParseID(args[0]); err == nil {
+				return s.ShowID(ctx, id, tell)
+			}
+			at, err := parsePosition(args[0])
+			if err != nil {
+				return nil, err
+			}
 			return s.Show(ctx, at, tell)
 		})
 		if err != nil {
@@ -55,6 +59,10 @@ func printDetail(w io.Writer, d *pending.Detail) error {
 	if d.Detail != "" {
 		state += ": " + d.Detail
 	}
+	position := d.Position.String()
+	if d.Carried {
+		position += " (carried)"
+	}
 	if d.Name != "" {
 		name = decorate(d.Name, d.NameEncoding)
 	}
@@ -62,7 +70,8 @@ func printDetail(w io.Writer, d *pending.Detail) error {
 		attempt = strconv.Itoa(int(d.Attempt))
 	}
 	detail.Fields(w, [][2]string{
-		{"record", d.Position.String()},
+		{"record", position},
+		{"delay-id", d.DelayID},
 		{"state", state},
 		{"timestamp", when(d.Timestamp, now)},
 		{"due", when(d.Due, now)},

@@ -71,6 +71,8 @@ type page struct {
 	Partitions partitionList
 	Holds      holds
 	Checks     checks
+	Delivery   string
+	Carried    []string // the topics and patterns of the sources that carry
 }
 
 func show(r *web.Request, p Process, c *config.Config) (web.Response, error) {
@@ -79,6 +81,12 @@ func show(r *web.Request, p Process, c *config.Config) (web.Response, error) {
 		return nil, web.Invalid(err)
 	}
 	data := page{State: p.Cluster(r.Context())}
+	data.Delivery = c.Delivery
+	for i := range c.Sources {
+		if c.Sources[i].Carry {
+			data.Carried = append(data.Carried, c.Sources[i].Topics...)
+		}
+	}
 	if data.Kafka.Lost {
 		data.Group = cached.Result[inspect.Assignment]{Err: errors.New(cmp.Or(data.Kafka.Why, "no broker answers")), At: data.Now}
 	}

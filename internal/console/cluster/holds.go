@@ -35,7 +35,8 @@ type heldPartition struct {
 	Name        string
 	First, Last int64     // offsets
 	DueBy       time.Time // zero: any due time
-	Records     *int64    // known to the owner only
+	CopiesOnly  bool
+	Records     *int64 // known to the owner only
 }
 
 // newHolds expects partitions in order of their topics.
@@ -53,7 +54,7 @@ func newHolds(all []partition, c *config.Config) (h holds) {
 			t.More++
 			continue
 		}
-		held := heldPartition{Name: p.Name, First: p.Hold.From, Last: p.Hold.Below - 1}
+		held := heldPartition{Name: p.Name, First: p.Hold.From, Last: p.Hold.Below - 1, CopiesOnly: p.Hold.Due == 0}
 		if p.Hold.Due != offset.Everything {
 			held.DueBy = safejson.Time(p.Hold.Due)
 		}

@@ -98,8 +98,8 @@ func parseTime(text string, now time.Time, which notation.Occurrence) (time.Time
 
 // search is the filter's form. Empty fields are ignored.
 type search struct {
-	Key, Name, Target, Source, From, Before field
-	Hex                                     bool
+	Key, Name, ID, Target, Source, From, Before field
+	Hex                                         bool
 
 	Filter pending.Filter // only if Valid
 }
@@ -107,6 +107,7 @@ type search struct {
 func readSearch(query url.Values, now time.Time) *search {
 	s := &search{
 		Key: newField(query, "key", "Key", "exact key"), Name: newField(query, "name", "Name", "exact delay-name"),
+		ID:     newField(query, "delay_id", "Delay ID", "topic/0/42/179…"),
 		Target: topicsField(query, "target", "Target", "topic or pattern*"), Source: topicsField(query, "source", "Source", "topic or pattern*"),
 		From:   newField(query, duechart.FromParameter, "Due from", "now, -1h, 14:00"),
 		Before: newField(query, duechart.BeforeParameter, "Due before", "30m, 2026-12-24"),
@@ -127,6 +128,11 @@ func readSearch(query url.Values, now time.Time) *search {
 			s.Name.refuse(fmt.Errorf("has %d bytes, but a name has at most %d", len(f.Name), delay.MaxName))
 		}
 	}
+	if s.ID.Value != "" {
+		var err error
+		f.ID, err = pending.ParseID(strings.TrimSpace(s.ID.Value))
+		s.ID.refuse(err)
+	}
 	f.DueFrom, f.DueBefore = s.From.time(now, notation.Next), s.Before.time(now, notation.Next)
 	if !f.DueBefore.IsZero() && !f.DueFrom.Before(f.DueBefore) {
 		// At 10:05, "from 10:00 before 11:00" means today.
@@ -138,7 +144,7 @@ func readSearch(query url.Values, now time.Time) *search {
 }
 
 func (s *search) fields() []*field {
-	return []*field{&s.Key, &s.Name, &s.Target, &s.Source, &s.From, &s.Before}
+	return []*field{&s.Key, &s.Name, &s.ID, &s.Target, &s.Source, &s.From, &s.Before}
 }
 
 // Valid reports whether no field has an error.
@@ -149,7 +155,7 @@ func (s *search) Valid() bool {
 // Empty reports whether the search matches every record.
 func (s *search) Empty() bool {
 	f := &s.Filter
-	return f.Key == nil && f.Name == nil && len(f.Targets)+len(f.Sources) == 0 && f.DueFrom.IsZero() && f.DueBefore.IsZero()
+	return f.Key == nil && f.Name == nil && f.ID == nil && len(f.Targets)+len(f.Sources) == 0 && f.DueFrom.IsZero() && f.DueBefore.IsZero()
 }
 
 // Query returns the parameters as they were typed.
