@@ -225,6 +225,12 @@ func (c *committer) repeat(boot time.Duration) { c.send(c.previous(), nil, boot)
 
 var errNoTransactions = fmt.Errorf("%w: exactly-once needs a Session that implements scheduler.Transactor", ErrUnavailable)
 
+// lacksTransactor reports whether every commit fails with errNoTransactions.
+func (c *committer) lacksTransactor() bool {
+	_, ok := c.session.(Transactor)
+	return c.transactional && !ok
+}
+
 func (c *committer) send(sent sentCommit, records []delay.Outgoing, boot time.Duration) {
 	sent.records, sent.at, sent.session = len(records), boot, c.session
 	c.sent, c.dirty, c.urgent, c.inFlight = sent, false, false, true

@@ -166,6 +166,9 @@ func (p *partition) sendDue(now int64, boot time.Duration) bool {
 		p.store.RetryRejected()
 	}
 	more := p.store.Pop(now + faultEarly)
+	if p.transactions.tight() {
+		p.store.SortLanes()
+	}
 	p.sender.send(p.store, sendLimits{inFlight: p.committer.maxInFlight, oneChunk: p.phase == lingering}, now, boot)
 	return more && p.phase == running
 }

@@ -24,7 +24,7 @@ func (p *partition) commit(boot time.Duration) {
 	switch x, candidate := p.transactions, &p.intake.candidate; {
 	case candidate.undecided:
 		enc, ok = offset.Encoded{Offset: candidate.from, Metadata: offset.Candidate}, true
-	case x.keepsCommit():
+	case x.keepsCommit(), c.lacksTransactor():
 		x.discard()
 	case x != nil:
 		enc, records, ok = x.seal(p.store, c.limit, len(c.previous().metadata), boot)
@@ -32,7 +32,7 @@ func (p *partition) commit(boot time.Duration) {
 		enc = offsets.Encode(c.limit)
 		ok = enc.Metadata != "" || !offsets.HasCopies()
 	}
-	p.overflow = !ok && !p.transactions.keepsCommit()
+	p.overflow = !ok && !p.transactions.keepsCommit() && !c.lacksTransactor()
 	if ok {
 		c.commit(enc, p.reader.reached.Epoch, records, boot)
 	} else {

@@ -40,6 +40,7 @@ type transactions struct {
 	verified bool // the claim's commit is known to be usable, or is replaced by a hold
 	caughtUp bool // since the last reset
 	unsure   bool // see offset.Tracker.Unsure
+	cut      bool // the last batch did not fit whole
 
 	fullSince, patience time.Duration // never: the last batch fitted, at least in part
 	window              window
@@ -91,6 +92,10 @@ func (x *transactions) observe(in *intake, offsets *offset.Tracker) (verified bo
 }
 
 func (x *transactions) maySend() bool { return x == nil || x.caughtUp && !x.unsure }
+
+// tight reports whether the earliest records must be offered first. Only they free room in the commit,
+// and later ones of other lanes could fill every batch.
+func (x *transactions) tight() bool { return x != nil && x.cut }
 
 // keepsCommit reports whether the group's commit must stay as it is. Rewriting it would lose what
 // the earlier rules could still read from it, or the sign that it is damaged.
@@ -150,7 +155,7 @@ func (x *transactions) seal(store *pending.Store, limit, lastSize int, boot time
 			} else if !x.window.active {
 				x.patience = reorderAfter
 			}
-			x.fullSince = never
+			x.fullSince, x.cut = never, n < len(batch)
 			return enc, x.port.Seal(last), true
 		}
 		if n == len(batch) {
@@ -161,7 +166,7 @@ func (x *transactions) seal(store *pending.Store, limit, lastSize int, boot time
 	}
 	if len(batch) > 0 {
 		x.port.Unbatch()
-		x.fullSince = min(x.fullSince, boot)
+		x.fullSince, x.cut = min(x.fullSince, boot), true
 	} else if store.Offsets().Open() == 0 {
 		x.fullSince = never
 	}

@@ -1,6 +1,7 @@
 package pending
 
 import (
+	"math"
 	"slices"
 
 	"delay-scheduler/bucket"
@@ -27,6 +28,17 @@ func (s *Store) EachLane(send func(*Lane)) {
 		l.active = l.queued() > 0 || l.evicted.requested > 0
 		return !l.active
 	})
+}
+
+// SortLanes makes EachLane begin with the lane whose next ready record is the earliest.
+func (s *Store) SortLanes() {
+	first := func(l *Lane) bucket.Entry {
+		if l.Ready() == 0 {
+			return bucket.Entry{Due: math.MaxInt64}
+		}
+		return l.ready.peek(1)[0]
+	}
+	slices.SortFunc(s.due.active, func(a, b *Lane) int { return compare(first(a), first(b)) })
 }
 
 // Next returns up to n of a lane's first ready records. It discards cancelled ones and moves those

@@ -1,0 +1,421 @@
+package scheduler
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/bucket"
+	"delay-scheduler/offset"
+)
+
+// withTransactions runs a test under exactly-once. The scheduler is not started yet.
+func withTransactions(t *testing.T, f func(t *testing.T, w *workbench)) {
+	t.Helper()
+	inBubble(t, func(t *testing.T, w *workbench) {
+		w.exactlyOnce, w.out.ordered = true, true
+		f(t, w)
+	})
+}
+
+// crashAndRestart replaces the process, and lets time pass.
+func (w *workbench) crashAndRestart(then time.Duration) {
+	w.crash()
+	w.start()
+	w.after(then)
+}
+
+// setMetadata replaces the metadata of the group's commit.
+func (w *workbench) setMetadata(change func(string) string) {
+	w.group.mu.Lock()
+	defer w.group.mu.Unlock()
+	w.group.metadata = change(w.group.metadata)
+}
+
+func TestTransactionCommitsItsRecordsWithACommitThatCallsThemDone(t *testing.T) {
+	withTransactions(t, func(t *testing.T, w *workbench) {
+		w.topic.add("a", time.Hour)
+		w.topic.add("a", 1010*time.Millisecond)
+		w.topic.add("b", 1020*time.Millisecond)
+		w.topic.put(header("target-topic", "a"), header("delay-ms", "soon"))
+		w.start()
+		w.after(time.Second)
+		require.Equal(t, []int64{3}, w.sentTo("dlq"))
+		w.group.transactOnce(fate{answered: time.Hour})
+		w.after(transactionInterval - time.Millisecond)
+		require.Len(t, w.offsets(), 1, "the interval is not over")
+		w.after(2 * time.Millisecond)
+		require.Equal(t, []int64{3, 1, 2}, w.offsets())
+		require.Equal(t, 2, w.group.transactions().largest)
+
+		w.crashAndRestart(2 * time.Hour) // It never learned that the transaction was committed.
+		w.once(4)
+		require.Zero(t, w.group.transactions().plain, "a late plain commit could replace a transaction's")
+	})
+}
+
+func TestAbortedBatchIsPendingAgainAndKeepsItsOrder(t *testing.T) {
+	for _, err := range []error{ErrAborted, ErrUnavailable} {
+		withTransactions(t, func(t *testing.T, w *workbench) {
+			w.out.ordered = false
+			for i := range 5 {
+				w.topic.add("a", time.Second+time.Duration(i)*100*time.Millisecond)
+			}
+			w.start()
+			w.group.transactOnce(fate{decided: 250 * time.Millisecond, err: err})
+			w.after(5 * time.Second)
+			require.Equal(t, 1, w.group.transactions().aborted)
+			require.Equal(t, []int64{0, 1, 2, 3, 4}, w.offsets())
+		})
+	}
+}
+
+func TestCommitAfterAnAbortDoesNotCallItsBatchDone(t *testing.T) {
+	withTransactions(t, func(t *testing.T, w *workbench) {
+		w.topic.add("a", time.Hour)
+		w.topic.add("a", time.Second)
+		w.topic.add("b", 2*time.Second)
+		w.topic.add("a", 1500*time.Millisecond)
+		w.start()
+		w.group.transactOnce(fate{decided: 100 * time.Millisecond})
+		w.after(1100 * time.Millisecond)
+		w.out.set(func() { w.out.refuse["a"] = true })
+		w.after(5 * time.Second)
+		require.Equal(t, []int64{2}, w.offsets())
+		require.False(t, w.troubled(TroubleCommit), "the target has failed, not the commit")
+		w.allWell()
+		w.crashAndRestart(2 * time.Hour)
+		w.once(4)
+	})
+}
+
+func TestTransactionInDoubtIsResolvedByTheNextClaim(t *testing.T) {
+	for _, err := range []error{nil, ErrUnavailable} {
+		t.Run(fmt.Sprint("committed ", err == nil), func(t *testing.T) {
+			withTransactions(t, func(t *testing.T, w *workbench) {
+				w.topic.add("a", time.Second)
+				w.topic.add("a", 2*time.Second)
+				w.start()
+				w.group.transactOnce(fate{inDoubt: true, err: err})
+				w.after(1100 * time.Millisecond)
+				_, _, commits := w.group.committed()
+				w.after(5 * time.Second)
+				_, _, later := w.group.committed()
+				require.Equal(t, commits, later, "the store may contradict the group's commit")
+				require.True(t, w.group.owesAssignment())
+				w.regain()
+				w.after(time.Second)
+				require.Equal(t, []int64{0, 1}, w.offsets())
+				w.once(2)
+			})
+		})
+	}
+}
+
+func TestAssignmentThatOvertakesATransactionsAnswerRepeatsAndLosesNothing(t *testing.T) {
+	for _, f := range []fate{{answered: 2 * time.Second}, {answered: 2 * time.Second, inDoubt: true}, {decided: 2 * time.Second}} {
+		withTransactions(t, func(_ *testing.T, w *workbench) {
+			w.topic.add("a", time.Second)
+			w.topic.add("a", 2*time.Second)
+			w.start()
+			w.group.transactOnce(f)
+			w.after(1100 * time.Millisecond)
+			w.regain()
+			w.after(10 * time.Second)
+			w.once(2)
+		})
+	}
+}
+
+func TestPartitionHasOneCommitInFlight(t *testing.T) {
+	withTransactions(t, func(t *testing.T, w *workbench) {
+		w.scatter(300, 0, 10*time.Second)
+		w.group.transact(func(int) fate { return fate{decided: time.Second, answered: time.Second} })
+		w.start()
+		w.after(20 * time.Second)
+		require.False(t, w.group.transactions().overlapped)
+		w.once(300)
+	})
+}
+
+func TestFullBatchIsCommittedBeforeTheIntervalEnds(t *testing.T) {
+	withTransactions(t, func(t *testing.T, w *workbench) {
+		w.out.batchSize = 10
+		for range 100 {
+			w.topic.add("a", time.Second)
+		}
+		w.start()
+		w.after(time.Second + time.Millisecond)
+		require.GreaterOrEqual(t, len(w.offsets()), 90)
+	})
+}
+
+func TestZombieDeliversNothingThatTheNewOwnerDelivers(t *testing.T) {
+	withTransactions(t, func(_ *testing.T, w *workbench) {
+		w.scatter(200, 0, 4*time.Second)
+		w.start()
+		w.after(2 * time.Second)
+		defer w.s.Stop()
+		w.start()
+		w.after(5 * time.Second)
+		w.once(200)
+	})
+}
+
+// outOfOrder appends records that are due in random order before one that was already sent, so each
+// must be listed in the commit while it is pending.
+func (w *workbench) outOfOrder(n int) {
+	w.topic.add("a", 0)
+	w.after(time.Second)
+	r := rand.New(rand.NewPCG(3, 4))
+	w.group.refuse(ErrUnavailable) // Without a lease they are all read before the first is sent.
+	w.after(10 * time.Second)
+	for range n {
+		w.topic.addOld("a", time.Hour, time.Duration(r.IntN(3_000_000))*time.Millisecond)
+	}
+	w.after(time.Second)
+	w.group.refuse(nil)
+}
+
+func TestCommitWithoutRoomSendsLessAndForgetsNothing(t *testing.T) {
+	const n = 4000
+	withTransactions(t, func(t *testing.T, w *workbench) {
+		w.metadataLimit, w.out.batchSize = 256, 500
+		w.group.transact(func(int) fate { return fate{decided: 20 * time.Millisecond} })
+		w.start()
+		w.outOfOrder(n)
+		reported := false
+		for i := 1; len(w.offsets()) <= n; i++ {
+			require.Less(t, i, 3000, "no progress: %+v", w.status())
+			w.after(100 * time.Millisecond)
+			reported = reported || w.troubled(TroubleCommitFull)
+			if require.Zero(t, w.status().CommitDropped); i%20 == 0 {
+				w.crashAndRestart(0)
+			}
+		}
+		w.after(5 * time.Second)
+		w.once(n + 1)
+		require.True(t, reported)
+		require.Empty(t, w.s.Troubles())
+	})
+}
+
+func TestRebuildSendsNothingBeforeItHasCaughtUp(t *testing.T) {
+	withTransactions(t, func(t *testing.T, w *workbench) {
+		w.metadataLimit, w.topic.fetchTime = 256, 100*time.Millisecond
+		w.scatter(4000, 0, time.Minute)
+		w.after(time.Minute)
+		w.start()
+		w.after(750 * time.Millisecond)
+		require.Empty(t, w.offsets())
+		w.after(time.Second)
+		w.once(4000)
+		w.requireDueOrder()
+	})
+}
+
+func TestResetWaitsForTheTransactionInFlight(t *testing.T) {
+	withTransactions(t, func(t *testing.T, w *workbench) {
+		w.topic.add("a", time.Second)
+		w.topic.add("a", time.Hour)
+		w.start()
+		w.group.transactOnce(fate{decided: drainTimeout + 2*time.Second})
+		w.after(1100 * time.Millisecond)
+		w.topic.truncate(1)
+		w.after(time.Minute)
+		require.Equal(t, []int64{0}, w.offsets())
+	})
+}
+
+func TestUnusableMetadataHoldsOverdueRecordsUnderExactlyOnce(t *testing.T) {
+	for name, damage := range map[string]func(string) string{
+		"damaged":         func(m string) string { return m[:len(m)-8] + "AAAAAAAA" },
+		"unknown version": func(m string) string { return "ds9" + m[3:] },
+		"foreign":         func(string) string { return "written by another program" },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withTransactions(t, func(t *testing.T, w *workbench) {
+				w.topic.add("a", time.Hour)
+				w.topic.add("a", time.Second)
+				w.start()
+				w.after(3 * time.Second)
+				w.crash()
+				w.setMetadata(damage)
+				w.topic.change(func() { w.topic.fetchTime = 5 * time.Second })
+				w.start()
+				w.after(4 * time.Second) // Its commits must keep the damage until the hold replaces it.
+				w.crashAndRestart(10 * time.Second)
+				require.Contains(t, w.troubleDetail(TroubleHeld), "scheduler offsets accept")
+				w.crashAndRestart(2 * time.Hour)
+				require.Equal(t, []int64{1, 0}, w.offsets(), "only the overdue record is held")
+				require.True(t, w.decide(offset.Everything))
+				w.after(time.Minute)
+				w.once(2)
+			})
+		})
+	}
+}
+
+// ladder gives records without a delay of their own that of the source.
+func (w *workbench) ladder(d time.Duration) {
+	rules := *w.rules
+	rules.Delay, rules.HasDelay = d, true
+	w.rules, w.source.Fingerprint = &rules, uint64(d/time.Second)
+}
+
+func TestChangedRulesStopThePartitionUntilTheyAreRestored(t *testing.T) {
+	withTransactions(t, func(t *testing.T, w *workbench) {
+		w.ladder(time.Second)
+		w.topic.add("a", time.Minute)
+		w.topic.put(header("target-topic", "a"))
+		w.start()
+		w.after(3 * time.Second)
+		_, metadata, _ := w.group.committed()
+
+		w.ladder(2 * time.Second)
+		w.topic.change(func() { w.topic.fetchTime = 5 * time.Second })
+		w.crashAndRestart(2 * time.Minute)
+		require.Equal(t, []int64{1}, w.offsets())
+		require.Contains(t, w.troubleDetail(TroubleRulesChanged), "restore the previous settings")
+		_, repeated, _ := w.group.committed()
+		require.Equal(t, metadata, repeated)
+
+		w.ladder(time.Second)
+		w.crashAndRestart(10 * time.Second)
+		w.once(2)
+		require.Empty(t, w.s.Troubles())
+	})
+}
+
+func TestChangedRulesThatLeaveNothingUnknownStopNothing(t *testing.T) {
+	withTransactions(t, func(t *testing.T, w *workbench) {
+		w.ladder(time.Minute)
+		w.topic.add("a", time.Minute)
+		w.topic.add("a", time.Second)
+		w.start()
+		w.after(3 * time.Second)
+		w.crash()
+		w.topic.put(header("target-topic", "a"))
+		w.ladder(2 * time.Minute)
+		w.start()
+		w.after(3 * time.Minute)
+		w.once(3)
+		require.Empty(t, w.s.Troubles())
+	})
+}
+
+func TestFailingTransactionsSendNothingAndAreReported(t *testing.T) {
+	withTransactions(t, func(t *testing.T, w *workbench) {
+		w.group.transact(func(int) fate { return fate{err: errors.New("grant Write on the transactional id")} })
+		w.topic.add("a", time.Second)
+		w.start()
+		w.after(time.Minute)
+		require.Empty(t, w.offsets())
+		require.Contains(t, w.troubleDetail(TroubleCommit), "transactional id")
+		require.Zero(t, w.group.transactions().plain)
+		w.group.transact(nil)
+		w.after(5 * time.Second)
+		w.once(1)
+	})
+}
+
+func TestSessionWithoutTransactionsIsNoFallBack(t *testing.T) {
+	withTransactions(t, func(t *testing.T, w *workbench) {
+		w.start()
+		w.lose()
+		w.topic.add("a", time.Second)
+		w.s.Assign(struct{ Session }{w.group.next()}, []Claim{w.group.claim()})
+		w.after(time.Minute)
+		require.Empty(t, w.offsets())
+		require.Zero(t, w.group.transactions().plain)
+		require.Contains(t, w.troubleDetail(TroubleCommit), "Transactor")
+		w.regain()
+		w.after(time.Second)
+		w.once(1)
+	})
+}
+
+func TestFailingTargetLeavesTheSharedTransactionToTheOthers(t *testing.T) {
+	withTransactions(t, func(t *testing.T, w *workbench) {
+		for i := range 200 {
+			w.topic.add([]string{"a", "b"}[i%2], time.Duration(101+i)*10*time.Millisecond)
+		}
+		var latest int64
+		w.out.arrive = func(target string, e bucket.Entry) {
+			if target == "a" {
+				latest = max(latest, nowMilli()-e.Due)
+			}
+		}
+		w.start()
+		w.group.transactOnce(fate{decided: 200 * time.Millisecond})
+		w.after(1100 * time.Millisecond)
+		w.out.set(func() { w.out.refuse["b"] = true })
+		w.after(5 * time.Second)
+		require.Len(t, w.sentTo("a"), 100)
+		require.Equal(t, 1, w.group.transactions().aborted)
+		w.allWell()
+		w.after(5 * time.Second)
+		w.once(200)
+		require.LessOrEqual(t, latest, (200*time.Millisecond + 2*transactionInterval).Milliseconds())
+	})
+}
+
+func TestRollingRestartsBetweenTheModesRepeatAndLoseNothing(t *testing.T) {
+	inBubble(t, func(_ *testing.T, w *workbench) {
+		w.out.ack = 100 * time.Millisecond
+		w.scatter(2000, 0, 20*time.Second)
+		w.start()
+		for i := range 6 {
+			w.after(3*time.Second + 10*time.Millisecond)
+			w.exactlyOnce = i%2 == 0
+			w.restart(i%3 == 0)
+		}
+		w.after(5 * time.Second)
+		w.once(2000)
+	})
+}
+
+// Each record of a small lane that falls behind takes room, until none of the large lane fits.
+func TestLargeLaneThatFillsEveryBatchDoesNotStarveTheEarliestRecords(t *testing.T) {
+	const n = 2400
+	withTransactions(t, func(t *testing.T, w *workbench) {
+		w.metadataLimit, w.out.batchSize = 256, 16
+		w.group.transact(func(int) fate { return fate{decided: 20 * time.Millisecond} })
+		r := rand.New(rand.NewPCG(5, 6))
+		for i := range n - 400 {
+			w.topic.add("a", time.Duration(i)*30*time.Millisecond)
+		}
+		for i := range 400 {
+			w.topic.skip(r.Int64N(100))
+			w.topic.add(fmt.Sprint("t", i), time.Duration(r.IntN(60_000))*time.Millisecond)
+		}
+		w.topic.add("a", 0)
+		w.after(time.Minute)
+		w.start()
+		w.after(20 * time.Second)
+		w.once(n + 1)
+		require.Len(t, w.topic.opened, 1, "it took a rebuild, which does not always help")
+	})
+}
+
+func TestCleanRestartWithChangedRulesGoesOn(t *testing.T) {
+	withTransactions(t, func(t *testing.T, w *workbench) {
+		w.ladder(2 * time.Second)
+		w.start()
+		for i := range 100 {
+			w.topic.put(header("target-topic", "a"))
+			w.topic.add("a", time.Duration(i%3)*10*time.Second)
+			w.after(50 * time.Millisecond)
+		}
+		w.ladder(time.Minute)
+		w.restart(false)
+		w.after(2 * time.Second)
+		w.crashAndRestart(2 * time.Minute)
+		require.Empty(t, w.s.Troubles())
+		w.once(200)
+	})
+}
