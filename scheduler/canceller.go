@@ -73,7 +73,10 @@ func (c *canceller) applyAhead(store *pending.Store, rec *delay.Record) {
 	case delay.Cancels:
 		c.count(c.byName, store.CancelName(e.Name, rec.Offset))
 	case delay.Controls:
-		c.control(store, rec)
+		// An earlier copy may move a record to another offset, so a new receipt waits until the reader has had it.
+		if offsets := store.Offsets(); rec.Offset < offsets.Floor() || c.copies.aheadEnd <= offsets.Next() {
+			c.control(store, rec)
+		}
 	case delay.NoEffect:
 	}
 }

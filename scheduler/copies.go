@@ -22,6 +22,7 @@ type copies struct {
 	inFlight []int64
 	listed   bool
 	warned   bool
+	aheadEnd int64 // the offset after the last copy that was read ahead
 
 	carried, rejected prometheus.Counter
 }
@@ -99,10 +100,14 @@ func (c *copies) count(counter *prometheus.Counter, of *prometheus.CounterVec) {
 // applyAhead handles a copy above the reading position. Only a stored verdict has an effect there.
 func (c *copies) applyAhead(store *pending.Store, rec *delay.Record) (own bool) {
 	cp, own := c.read(rec)
-	if own && store.Offsets().Verdict(rec.Offset, cp.Of) == offset.CopyAccepted {
+	if !own {
+		return false
+	}
+	c.aheadEnd = rec.Offset + 1
+	if store.Offsets().Verdict(rec.Offset, cp.Of) == offset.CopyAccepted {
 		store.Cancel(cp.Of)
 	}
-	return own
+	return true
 }
 
 func (c *copies) isInFlight(at int64) bool {

@@ -1,0 +1,182 @@
+package scheduler
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/delay"
+)
+
+// ledgerRecord is what its producer knows of a record. Times are in epoch ms.
+type ledgerRecord struct {
+	original     delay.Message
+	target       string
+	due, expires int64
+	refused      bool
+	byNameAt     int64 // when its cancel or replacement was appended
+	byPosition   int   // control records that may have cancelled it
+	confirmedAt  int64 // when a receipt called it cancelled
+}
+
+// ledger judges what was sent by what was produced. It knows nothing of copies.
+type ledger struct {
+	*workbench
+
+	records map[int64]*ledgerRecord // by first offset
+	// The rest excuses duplicates of at-least-once delivery.
+	crashes []int64
+	forgot  int64               // all that was sent until then may be repeated
+	fenced  map[*fakePort]int64 // since when a port has been a zombie's
+}
+
+func newLedger(w *workbench) *ledger {
+	w.group.stored = func(c Commit) {
+		if w.metadataLimit > 0 && len(c.Metadata) > w.metadataLimit {
+			w.t.Errorf("a commit has %d characters", len(c.Metadata))
+		}
+	}
+	return &ledger{workbench: w, records: map[int64]*ledgerRecord{}, fenced: map[*fakePort]int64{}}
+}
+
+func nowMilli() int64 { return time.Now().UnixMilli() }
+
+// firstOffset reads the value that a fakeTopic gave to a record, or returns -1.
+func firstOffset(value []byte) int64 {
+	at, err := strconv.ParseInt(string(bytes.TrimRight(bytes.TrimPrefix(value, []byte("v")), " ")), 10, 64)
+	if err != nil {
+		return -1
+	}
+	return at
+}
+
+// firstOffsets names the records that were sent to a target, in order, wherever they were read.
+func (w *workbench) firstOffsets(target string) (offsets []int64) {
+	for _, s := range w.out.all() {
+		if s.target == target {
+			offsets = append(offsets, firstOffset(s.message.Value()))
+		}
+	}
+	return offsets
+}
+
+func (f *fakeTopic) logEnd() int64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.end
+}
+
+// positions lists where the log has the record with a first offset: the original and its copies.
+func (f *fakeTopic) positions(first int64) (offsets []int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.expire()
+	for _, r := range f.records {
+		if firstOffset(r.Value) == first {
+			offsets = append(offsets, r.Offset)
+		}
+	}
+	return offsets
+}
+
+// put appends a record and enters it.
+func (l *ledger) put(headers ...delay.Header) *ledgerRecord {
+	var r delay.Record
+	l.topic.putEdited(nowMilli(), func(stored *delay.Record) {
+		stored.Headers = headers
+		r = *stored
+	})
+	req, ref := Source{Rules: l.rules, Policy: l.policy}.Judge(delay.NewParser(r.Topic, l.rules), &r)
+	rec := &ledgerRecord{
+		original: delay.Pack(&r, &req, ref), target: req.Target, due: req.Due, expires: notEver, refused: ref != nil,
+		byNameAt: notEver, confirmedAt: notEver,
+	}
+	if req.Expires > 0 {
+		rec.expires = req.Expires
+	}
+	l.records[r.Offset] = rec
+	return rec
+}
+
+// forwarded is what a target sees of a message.
+func (w *workbench) forwarded(m delay.Message, offset, due int64) string {
+	out := m.Forward(w.rules, delay.Origin{Topic: "a-delay", Offset: offset, Due: due}, "", new(delay.Space))
+	var b strings.Builder
+	b.WriteString(string(out.Key) + " " + string(out.Value))
+	for _, h := range out.Headers {
+		b.WriteString(" " + string(h.Key) + "=" + string(h.Value))
+	}
+	return b.String()
+}
+
+// byZombie reports whether a record was sent at-least-once by a process that had been replaced.
+func (l *ledger) byZombie(s sent) bool {
+	since, ok := l.fenced[s.port]
+	return ok && s.port.room == 0 && s.at.UnixMilli() >= since
+}
+
+func (l *ledger) mayRepeat(first, second sent) bool {
+	at, window := first.at.UnixMilli(), (2*time.Second + l.out.ack).Milliseconds()
+	crashed := slices.ContainsFunc(l.crashes, func(crash int64) bool { return at <= crash && crash <= at+window })
+	return at <= l.forgot || first.port.room == 0 && crashed || l.byZombie(first) || l.byZombie(second)
+}
+
+// fault says what is wrong with sending a record, if anything.
+func (l *ledger) fault(s sent, first int64, rec *ledgerRecord) string {
+	at, deadLetter := s.at.UnixMilli(), s.target == "dlq"
+	switch {
+	case at > rec.confirmedAt && !l.byZombie(s):
+		return "its cancellation had been confirmed"
+	case rec.byNameAt < rec.due && !rec.refused, rec.byNameAt < s.port.opened.UnixMilli():
+		return "it was cancelled in time"
+	case at < rec.due && !rec.refused:
+		return "that is early"
+	case deadLetter && rec.target != "picky" && !rec.refused && at <= rec.expires:
+		return fmt.Sprintf("nothing is wrong with it: %+v", s.message.Refusal())
+	case deadLetter:
+		return ""
+	case at > rec.expires, rec.refused, s.target != rec.target:
+		return "it belongs elsewhere"
+	}
+	if got, want := l.forwarded(s.message, s.offset, s.due), l.forwarded(rec.original, first, rec.due); got != want {
+		return fmt.Sprintf("it is %q instead of %q", got, want)
+	}
+	return ""
+}
+
+func (r *ledgerRecord) String() string {
+	return fmt.Sprintf("{target %s, due %d, expires %d, refused %t, named %t, cancelled by name at %d, by position %d times, confirmed at %d}",
+		r.target, r.due, r.expires, r.refused, r.original.Named(), r.byNameAt, r.byPosition, r.confirmedAt)
+}
+
+// verify checks every promise. All records must have ended.
+func (l *ledger) verify() {
+	l.t.Helper()
+	last := map[int64]sent{}
+	for _, s := range l.out.all() {
+		first := firstOffset(s.message.Value())
+		rec := l.records[first]
+		if rec == nil {
+			l.t.Fatalf("offset %d is a cancel or a control record, and went to %s", s.offset, s.target)
+		}
+		fault := l.fault(s, first, rec)
+		if previous, ok := last[first]; ok && !l.mayRepeat(previous, s) {
+			fault = fmt.Sprintf("it was already sent from offset %d at %d", previous.offset, previous.at.UnixMilli())
+		}
+		if last[first] = s; fault != "" {
+			l.t.Fatalf("record %d went from offset %d to %s at %d, but %s: %v", first, s.offset, s.target, s.at.UnixMilli(), fault, rec)
+		}
+	}
+	for _, first := range slices.Sorted(maps.Keys(l.records)) {
+		if _, ok := last[first]; !ok && l.records[first].byNameAt == notEver && l.records[first].byPosition == 0 {
+			l.t.Fatalf("record %d is lost: %v", first, l.records[first])
+		}
+	}
+	require.False(l.t, l.group.transactions().overlapped, "a partition had two transactions in flight")
+}

@@ -1,0 +1,435 @@
+package scheduler
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/offset"
+)
+
+var (
+	firstSeed = flag.Uint64("write.seed", 0, "the first seed of the models of transactions and carrying")
+	writeRuns = flag.Uint64("write.runs", 3, "runs of each of those models; one with -short")
+)
+
+func writeSeeds() (seeds []uint64) {
+	for i := range *writeRuns {
+		if i == 0 || !testing.Short() {
+			seeds = append(seeds, *firstSeed+i)
+		}
+	}
+	return seeds
+}
+
+const (
+	modelRetention = time.Minute
+	// In a topic that deletes by age, what stops the carrying begins only in the first roughFor of
+	// every roughEvery. With one restart on top, it lasts less than half of the retention.
+	roughFor, roughEvery = 10 * time.Second, 40 * time.Second
+)
+
+// jittered is a retry policy whose interval depends on the record's identity alone.
+type jittered struct{}
+
+func (jittered) Next(attempt int32, identity uint64, _, _ int64) (time.Duration, string) {
+	if attempt > 3 {
+		return 0, "enough"
+	}
+	return time.Duration(identity%[]uint64{1000, 10_000, 150_000}[attempt%3]) * time.Millisecond, ""
+}
+
+// writeModel drives the real loop and codec with transactions, carrying or both. A record is known
+// by its first offset, which its value repeats.
+type writeModel struct {
+	*ledger
+
+	r        *rand.Rand
+	limits   *fakeLimiter
+	switches bool // a restart may change the delivery mode
+	byAge    bool // the topic deletes by age; otherwise up to the committed offset
+	gaps     bool
+	began    time.Time
+	names    map[string]*ledgerRecord
+	controls map[int64][]*ledgerRecord // without a receipt so far
+	zombies  []*Scheduler
+	unsaved  bool // commits of this process have failed
+}
+
+func (m *writeModel) millis(below int) time.Duration {
+	return time.Duration(m.r.IntN(below)) * time.Millisecond
+}
+
+func (m *writeModel) endName(name string) {
+	if rec := m.names[name]; rec != nil {
+		rec.byNameAt = nowMilli()
+	}
+	delete(m.names, name)
+}
+
+func (m *writeModel) produce(n int) {
+	if m.gaps && m.r.IntN(6) == 0 {
+		m.topic.skip(5000)
+	}
+	for range n {
+		name, kind := strconv.Itoa(m.r.IntN(1500)), m.r.IntN(100)
+		if kind < 20 {
+			m.topic.cancel(name)
+			m.endName(name)
+			continue
+		}
+		target := []string{"a", "a", "a", "b", "b", "picky"}[m.r.IntN(6)]
+		if target == "picky" && m.r.IntN(8) > 0 { // Each rejection aborts a transaction.
+			target = "c"
+		}
+		wait := m.millis([]int{500, 5000, 40_000, 150_000}[m.r.IntN(4)])
+		headers := delayHeaders(target, wait)
+		if m.rules.Retry {
+			headers = []delay.Header{header("original-topic", target), header("retry-count", strconv.Itoa(1+m.r.IntN(31)/10))}
+		}
+		if m.r.IntN(10) == 0 {
+			headers = append(headers, header("delay-expires-at", strconv.FormatInt(nowMilli()+(wait+m.millis(5000)).Milliseconds(), 10)))
+		}
+		if kind < 65 {
+			headers = append(headers, header("delay-name", name))
+			m.endName(name)
+		}
+		if rec := m.put(append(headers, header("trace", name))...); kind < 65 {
+			m.names[name] = rec
+		}
+	}
+}
+
+// cancelByPosition names originals and copies alike, as an operator with an outdated list would.
+func (m *writeModel) cancelByPosition() {
+	var offsets []int64
+	var records []*ledgerRecord
+	m.topic.change(func() {
+		for _, r := range m.topic.records[max(len(m.topic.records)-2000, 0):] {
+			if rec := m.records[firstOffset(r.Value)]; rec != nil && m.r.IntN(40) == 0 {
+				offsets, records = append(offsets, r.Offset), append(records, rec)
+				rec.byPosition++
+			}
+		}
+	})
+	if len(offsets) > 0 {
+		m.controls[m.control(offsets...)] = records
+	}
+}
+
+func (m *writeModel) readReceipts() {
+	for control, records := range m.controls {
+		for i, outcome := range m.receipt(control, len(records)) {
+			switch rec := records[i]; outcome {
+			case offset.Cancelled:
+				rec.confirmedAt = min(rec.confirmedAt, nowMilli())
+			case offset.NotPending:
+				rec.byPosition--
+			case offset.InFlight:
+			}
+			delete(m.controls, control)
+		}
+	}
+}
+
+// ending notes what an at-least-once process may repeat when it ends, or loses the partition, now.
+func (m *writeModel) ending(crash bool) {
+	dropped := m.count(m.s.metrics.dropped)
+	switch {
+	case m.exactlyOnce:
+		require.Zero(m.t, dropped, "completions were dropped from a commit")
+	case dropped > 0, m.unsaved:
+		m.forgot = nowMilli()
+	case crash:
+		m.crashes = append(m.crashes, nowMilli())
+	}
+}
+
+func (m *writeModel) begin() {
+	if m.switches {
+		m.exactlyOnce = m.r.IntN(2) == 0
+	}
+	m.start()
+}
+
+func (m *writeModel) down(crash bool) {
+	if !crash {
+		<-m.stopping(3 * time.Second)
+	}
+	m.ending(crash)
+	m.crash()
+	// The due times stay the same, but no horizon vouches for them. An owner that stalls in its rebuild
+	// commits under the new rules, after which the old ones no longer help.
+	if m.exactlyOnce && !m.switches && m.limit >= 2*small && m.r.IntN(3) == 0 {
+		m.source.Fingerprint++
+	}
+	m.produce(m.r.IntN(600))
+	m.after(time.Millisecond + m.millis(6000))
+	m.begin()
+}
+
+// usurp starts a new owner, and leaves the old one running without telling it.
+func (m *writeModel) usurp() {
+	m.ending(true)
+	m.out.set(func() {
+		for _, p := range m.out.ports {
+			if _, ok := m.fenced[p]; !ok {
+				m.fenced[p] = nowMilli()
+			}
+		}
+	})
+	m.zombies = append(m.zombies, m.s)
+	m.begin()
+}
+
+func (m *writeModel) stopZombies() {
+	for _, z := range m.zombies {
+		z.Stop()
+	}
+	m.zombies = nil
+}
+
+// troubleTransactions draws from a generator of its own, because the loop calls it.
+func (m *writeModel) troubleTransactions() {
+	r := rand.New(rand.NewPCG(m.r.Uint64(), 1))
+	m.group.transact(func(int) (f fate) {
+		f.decided, f.answered = time.Duration(r.IntN(30))*time.Millisecond, time.Duration(r.IntN(30))*time.Millisecond
+		switch r.IntN(30) {
+		case 0:
+			f.decided *= 50
+		case 1:
+			f.answered *= 50
+		case 2, 3:
+			f.err = ErrUnavailable
+		case 4:
+			f.inDoubt = true
+		case 5:
+			f.inDoubt, f.err = true, ErrUnavailable
+		}
+		return f
+	})
+}
+
+func (m *writeModel) troubleAppends() {
+	r := rand.New(rand.NewPCG(m.r.Uint64(), 2))
+	m.topic.change(func() {
+		m.topic.appends.fate = func() (f appendFate) {
+			f.lands = time.Duration(r.IntN(300)) * time.Millisecond
+			switch r.IntN(8) {
+			case 0:
+				f.lands *= 10
+			case 1:
+				f.lands, f.unanswered = 60*f.lands, true
+			case 2:
+				f.again = time.Duration(1+r.IntN(20_000)) * time.Millisecond
+			case 3:
+				f.err = errAppendTimeout
+			}
+			return f
+		}
+	})
+}
+
+// calm ends all that stops the carrying. Targets stay as they are.
+func (m *writeModel) calm() {
+	m.group.transact(func(int) fate { return fate{decided: 5 * time.Millisecond, answered: 5 * time.Millisecond} })
+	m.group.refuse(nil)
+	m.topic.appendWith(appendFate{lands: 20 * time.Millisecond})
+	m.topic.change(func() { m.topic.openAt = 0 })
+}
+
+func (m *writeModel) disturb() {
+	rough := !m.byAge || time.Since(m.began)%roughEvery < roughFor
+	if !rough {
+		m.calm()
+	}
+	switch event := m.r.IntN(50); {
+	case event < 4:
+		m.cancelByPosition()
+	case event < 8:
+		m.limits.set("b", []Limit{{}, {}, {Paused: true}, {Rate: 50}}[m.r.IntN(4)])
+	case event < 11:
+		m.trouble(m.r)
+	case event < 15:
+		m.allWell()
+	case event < 17:
+		m.stopZombies()
+	case !rough:
+	case event < 19:
+		m.down(false)
+	case event < 23:
+		m.down(true)
+	case event < 25:
+		m.usurp()
+	case event < 28:
+		m.reform(m.millis(3000), true)
+	case event < 30:
+		m.reform(m.millis(3000), false)
+		m.ending(true)
+		m.produce(200)
+		m.after(m.millis(3000))
+		m.regain()
+	case event < 32:
+		m.topic.change(func() {
+			if m.topic.openAt == 0 {
+				m.topic.openAt = m.topic.end
+			}
+		})
+	case event < 35:
+		m.troubleTransactions()
+	case event < 39:
+		m.troubleAppends()
+	case event < 40:
+		m.group.refuse(ErrUnavailable)
+		m.unsaved = true
+	case event < 46:
+		m.calm()
+	}
+}
+
+func (m *writeModel) pass(d time.Duration) {
+	m.after(d)
+	if m.group.owesAssignment() {
+		m.regain()
+	}
+	m.readReceipts()
+	if m.troubled(TroubleRulesChanged) {
+		m.crash()
+		_, metadata, _ := m.group.committed()
+		info, err := offset.Inspect(metadata)
+		require.NoError(m.t, err)
+		m.source.Fingerprint = uint64(uint32(info.Fingerprint))
+		m.start()
+	}
+	if at, _, _ := m.group.committed(); m.source.Carry && !m.byAge && at > m.topic.logStart() && m.r.IntN(4) == 0 {
+		m.topic.cut(at)
+	}
+}
+
+func newWriteModel(w *workbench, seed uint64, exactlyOnce, carry bool) *writeModel {
+	w.in2003()
+	r := rand.New(rand.NewPCG(seed, 24))
+	m := &writeModel{
+		ledger: newLedger(w), r: r, limits: w.limits(), switches: exactlyOnce && r.IntN(4) == 0, gaps: r.IntN(2) == 0, began: time.Now(),
+		names: map[string]*ledgerRecord{}, controls: map[int64][]*ledgerRecord{},
+	}
+	w.exactlyOnce, w.metadataLimit = exactlyOnce, 256<<r.IntN(5)
+	w.topic.keys, w.limit = 20, []int64{small / 4, small / 2, 2 * small, 64 << 20}[r.IntN(4)]
+	w.topic.fetchTime, w.topic.recall.wait, w.out.ack = m.millis(200), m.millis(100), time.Millisecond+m.millis(300)
+	w.topic.appends.createTime, w.out.ordered = r.IntN(2) == 0, true
+	if exactlyOnce {
+		w.out.batchSize = 16 << r.IntN(8)
+	}
+	if r.IntN(5) == 0 {
+		w.rules.Retry, w.policy, w.attempts = true, jittered{}, 3
+	}
+	if carry {
+		w.source.Carry, w.retention = true, modelRetention
+		// A stalled reader is as bad as downtime: what it has not read cannot be carried.
+		if m.byAge = w.limit >= 2*small; m.byAge {
+			w.carrying(modelRetention)
+		}
+	}
+	w.t.Logf("metadata limit %d, budget %d, batch %d, retries %t, switches modes %t, deletes by age %t, gaps %t",
+		w.metadataLimit, w.limit, w.out.batchSize, w.rules.Retry, m.switches, m.byAge, m.gaps)
+	return m
+}
+
+func (m *writeModel) run() {
+	defer m.stopZombies()
+	m.calm()
+	m.start()
+	for range 150 {
+		m.produce(m.r.IntN(60))
+		m.disturb()
+		m.pass(time.Millisecond + m.millis(1200))
+	}
+	m.stopZombies()
+	m.calm()
+	m.allWell()
+	m.limits.set("b", Limit{})
+	for i := 0; i < 6 || m.status().Committed < m.topic.logEnd(); i++ { // Copies land up to 20 s late.
+		require.Less(m.t, i, 200, "no progress: %+v %v", m.status(), m.s.Troubles())
+		m.pass(5 * time.Second)
+	}
+	m.ending(false)
+	m.verify()
+	require.Equal(m.t, m.source.Carry, m.topic.appended().copies > 0)
+	require.Zero(m.t, m.s.parts.Budget.Used())
+	m.nothingLeft()
+}
+
+func TestPromisesHoldWithTransactionsAndCarryingUnderAllFaults(t *testing.T) {
+	for _, c := range []struct {
+		name               string
+		exactlyOnce, carry bool
+	}{{"exactly-once", true, false}, {"carry", false, true}, {"both", true, true}} {
+		for _, seed := range writeSeeds() {
+			t.Run(fmt.Sprint(c.name, " seed ", seed), func(t *testing.T) {
+				inBubble(t, func(_ *testing.T, w *workbench) { newWriteModel(w, seed, c.exactlyOnce, c.carry).run() })
+			})
+		}
+	}
+}
+
+// A backlog in random due order is the worst case for the completed set: any prefix of the log
+// that is sent on its own leaves as many exceptions as it has records.
+func TestOverdueBacklogDrainsExactlyOnce(t *testing.T) {
+	for _, cause := range []string{"downtime", "pause", "at-least-once predecessor"} {
+		for _, seed := range writeSeeds() {
+			t.Run(fmt.Sprint(cause, " seed ", seed), func(t *testing.T) {
+				inBubble(t, func(_ *testing.T, w *workbench) { drainBacklog(w, seed, cause) })
+			})
+		}
+	}
+}
+
+func drainBacklog(w *workbench, seed uint64, cause string) {
+	m := newWriteModel(w, seed, true, false)
+	w.rules.Retry, w.policy, m.switches, w.out.batchSize = false, nil, false, max(w.out.batchSize, 256)
+	w.exactlyOnce = cause != "at-least-once predecessor"
+	m.calm()
+	if cause != "downtime" {
+		m.limits.set("b", Limit{Paused: cause == "pause"})
+		w.start()
+	}
+	for range 20 {
+		for range 600 {
+			m.put(delayHeaders([]string{"a", "b"}[m.r.IntN(2)], m.millis(60_000))...)
+		}
+		w.after(time.Second)
+	}
+	if !w.exactlyOnce { // It sends the first overdue records while it still reads, and dies with exceptions.
+		m.ending(true)
+		w.crash()
+		w.after(time.Minute)
+		w.start()
+		w.after(m.millis(3000))
+		m.ending(true)
+		w.crash()
+		w.exactlyOnce = true
+	}
+	if w.after(time.Minute); w.s == nil {
+		w.start()
+	}
+	m.limits.set("b", []Limit{{}, {Rate: 500}}[m.r.IntN(2)])
+	for range m.r.IntN(4) {
+		w.after(m.millis(5000))
+		m.ending(true)
+		w.crash()
+		w.start()
+	}
+	for i := 0; i == 0 || w.status().Committed < w.topic.logEnd(); i++ {
+		require.Less(w.t, i, 200, "no progress after %d records: %+v %v", len(w.out.all()), w.status(), w.s.Troubles())
+		w.after(5 * time.Second)
+	}
+	m.ending(false)
+	m.verify()
+	require.False(w.t, w.troubled(TroubleCommitFull))
+}
