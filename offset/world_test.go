@@ -193,6 +193,10 @@ func (w *world) complete(f flight) {
 	w.completed[f.offset] = true
 	w.done[f.offset] = true
 	w.t.Complete(f.offset, f.due, f.in)
+	w.overtake(f)
+}
+
+func (w *world) overtake(f flight) {
 	for id, p := range w.t.open.parts {
 		if f.due != Refused && p.lane == f.lane && id != f.in && p.partitioner == w.partitioner && p.part.takes(w.log[f.offset-w.start].hash(w.partitioner)) {
 			w.t.Overtaken(f.offset, f.due, id)
