@@ -1,0 +1,122 @@
+//go:build compat
+
+package compat
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"delay-scheduler/internal/testkafka"
+)
+
+// withBothGuarantees returns the deployment with a file that sets carry and exactly-once, which the
+// release would refuse. The delay topic then keeps one day.
+func (d *deployment) withBothGuarantees() *deployment {
+	d.t.Helper()
+	altered, err := testkafka.Admin(d.t, d.broker).AlterTopicConfigs(d.t.Context(), []kadm.AlterConfig{{Name: "retention.ms", Value: new("86400000")}}, d.name+"-delay")
+	require.NoError(d.t, err)
+	require.NoError(d.t, altered[0].Err)
+	text, err := os.ReadFile(d.config)
+	require.NoError(d.t, err)
+	both := *d
+	both.config = filepath.Join(d.t.TempDir(), "scheduler.yaml")
+	changed := strings.Replace(string(text), "-delay]}", "-delay], carry: true}", 1) + "delivery: exactly-once\n"
+	require.NoError(d.t, os.WriteFile(both.config, []byte(changed), 0o600))
+	return &both
+}
+
+// halfRetained writes a record to each partition that is older than half a day and due in a month.
+func (d *deployment) halfRetained(partitions int) {
+	d.t.Helper()
+	var records []*kgo.Record
+	for p := range partitions {
+		r := d.delayed(p, "old", 30*24*time.Hour)
+		r.Timestamp = time.Now().Add(-13 * time.Hour)
+		records = append(records, r)
+	}
+	d.produce(records...)
+}
+
+// written counts the offsets of the delay topic.
+func (d *deployment) written() (n int) {
+	d.t.Helper()
+	ends, err := testkafka.Admin(d.t, d.broker).ListEndOffsets(d.t.Context(), d.name+"-delay")
+	require.NoError(d.t, err)
+	ends.Each(func(o kadm.ListedOffset) { n += int(o.Offset) })
+	return n
+}
+
+func TestNothingIsCarriedWhileTheReleaseIsInTheGroup(t *testing.T) {
+	t.Parallel()
+	const partitions = 4
+	d := deploy(t, partitions, "")
+	both := d.withBothGuarantees()
+	d.halfRetained(partitions)
+	old := d.start(release, "run")
+	s := both.start(current, "run")
+	await(t, "both members have delay partitions", true, func() bool {
+		a, b := old.pending(), s.pending()
+		return a > 0 && b > 0 && a+b == partitions
+	})
+	await(t, "the new member says why it does not carry", true, func() bool {
+		reasons := s.degraded()
+		return slices.Contains(reasons, "carry") && slices.Contains(reasons, "old_member")
+	})
+	require.Contains(t, s.get("/v1/status"), "exactly-once does not hold for its partitions")
+	want := d.wave("mixed", partitions)
+	d.requireDelivered(d.name, want)
+	require.Equal(t, map[string]int{"ds1": partitions}, d.formats())
+	require.Equal(t, partitions+len(want), d.written(), "there is no copy")
+	old.requireMetadataAccepted()
+
+	old.stop()
+	await(t, "offsets with one copy in each partition", 2*partitions+len(want), d.written)
+	await(t, "commits in ds3", partitions, func() int { return d.formats()["ds3"] })
+	s.stop()
+
+	s = both.start(current, "run")
+	want = append(want, d.wave("after", partitions)...)
+	d.requireDelivered(d.name, want)
+	await(t, "pending records", partitions, s.pending)
+	s.stop()
+	d.requireDelivered(d.name+"-dlq", nil)
+}
+
+// The steps of docs/operations.md, with a cancel in place of the wait for the carried record.
+func TestRollbackAfterCarryAndExactlyOnce(t *testing.T) {
+	t.Parallel()
+	d := deploy(t, 1, "")
+	both := d.withBothGuarantees()
+	d.halfRetained(1)
+	s := both.start(current, "run")
+	await(t, "offsets with the copy", 2, d.written)
+	await(t, "commits in ds3", 1, func() int { return d.formats()["ds3"] })
+	s.stop()
+
+	s = d.start(current, "run")
+	d.cancelAt(testkafka.ReadAll(t, d.broker, d.name+"-delay", 2, timeout)[1])
+	await(t, "the committed offset", 3, func() int64 { return testkafka.Committed(t, d.broker, d.name, d.name+"-delay")[0].Offset })
+	d.pendingIn(1) // pins the commit
+	want := d.wave("before", 1)
+	d.requireDelivered(d.name, want)
+	s.stop()
+
+	s = d.start(current, "run", "--set", "commit.format=ds1")
+	await(t, "commits in ds1", 1, func() int { return d.formats()["ds1"] })
+	s.stop()
+
+	s = d.start(release, "run")
+	want = append(want, d.wave("after", 1)...)
+	d.requireDelivered(d.name, want)
+	await(t, "pending records", 1, s.pending)
+	s.requireMetadataAccepted()
+	s.stop()
+}
