@@ -42,16 +42,20 @@ func FuzzDecode(f *testing.F) {
 		s.Floor, s.receipts = s.Offset+9, []Receipt{NewReceipt(s.Offset+8, []Outcome{Cancelled, InFlight})}
 		m, _ = s.encode(1 << 20)
 		f.Add(body(f, m))
+		s.copies, s.judgedAll = verdicts{s.Offset + 90, s.Offset / 2, []span{{s.Offset + 3, s.Offset + 5}, {s.Offset + 80, s.Offset + 90}}}, true
+		m, _ = s.encode(1 << 20)
+		f.Add(body(f, m))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		for _, m := range []string{string(data), seal(data), prefix2 + seal(data)[len(prefix):]} {
+		for _, m := range []string{string(data), seal(data), prefix2 + seal(data)[len(prefix):], prefix3 + seal(data)[len(prefix):]} {
 			_, inspectErr := Inspect(m)
 			s, _, err := parse(m)
 			require.Equal(t, err, inspectErr)
 			if err != nil {
 				continue
 			}
-			require.True(t, Version(m) == 2 || !s.needsDS2())
+			require.True(t, Version(m) >= 2 || !s.needsDS2())
+			require.Equal(t, Version(m) == 3, s.judgedAll)
 			requireWellFormed(t, s, len(m))
 			requireSameWritten(t, s)
 			requireRestorable(t, s)
@@ -62,7 +66,11 @@ func FuzzDecode(f *testing.F) {
 func requireWellFormed(t *testing.T, s *Set, size int) {
 	t.Helper()
 	require.LessOrEqual(t, len(s.segments), maxSegments)
-	from, spans := s.Offset, 0
+	from, spans, rejectedEnd := s.Offset, len(s.copies.rejected), int64(-1)
+	for _, sp := range s.copies.rejected {
+		require.True(t, sp.from > rejectedEnd && sp.from < sp.to && sp.to <= s.copies.judged)
+		rejectedEnd = sp.to
+	}
 	for _, seg := range s.segments {
 		require.True(t, seg.from >= from && seg.from < seg.to && seg.to <= maxOffset)
 		from = seg.from

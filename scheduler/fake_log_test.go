@@ -1,7 +1,6 @@
 package scheduler
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"slices"
@@ -255,23 +254,28 @@ func (s *fakeStream) give(b Batch) bool {
 // lent copies records into memory that belongs to somebody else once it is given back:
 // then there is nonsense in it, and whoever still uses it is found out.
 func lent(records []delay.Record) (lent []delay.Record, release func()) {
+	size, count := 0, 0
+	for _, r := range records {
+		size, count = size+len(r.Key)+len(r.Value)+headerBytes(r.Headers), count+len(r.Headers)
+	}
+	buffer, headers := make([]byte, 0, size), make([]delay.Header, 0, count)
+	own := func(b []byte) []byte {
+		if b == nil {
+			return nil
+		}
+		buffer = append(buffer, b...)
+		return slices.Clip(buffer[len(buffer)-len(b):])
+	}
 	lent = slices.Clone(records)
 	for i := range lent {
 		r := &lent[i]
-		r.Key, r.Value, r.Headers = bytes.Clone(r.Key), bytes.Clone(r.Value), slices.Clone(r.Headers)
-		for j, h := range r.Headers {
-			r.Headers[j] = delay.Header{Key: bytes.Clone(h.Key), Value: bytes.Clone(h.Value)}
+		for _, h := range r.Headers {
+			headers = append(headers, delay.Header{Key: own(h.Key), Value: own(h.Value)})
 		}
+		r.Key, r.Value, r.Headers = own(r.Key), own(r.Value), slices.Clip(headers[len(headers)-len(r.Headers):])
 	}
 	return lent, func() {
-		for i := range lent {
-			spoil(lent[i].Key)
-			spoil(lent[i].Value)
-			for j := range lent[i].Headers {
-				spoil(lent[i].Headers[j].Key)
-				spoil(lent[i].Headers[j].Value)
-			}
-		}
+		spoil(buffer)
 		clear(lent)
 	}
 }

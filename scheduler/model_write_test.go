@@ -1,9 +1,11 @@
 package scheduler
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -50,16 +52,18 @@ func (jittered) Next(attempt int32, identity uint64, _, _ int64) (time.Duration,
 type writeModel struct {
 	*ledger
 
-	r        *rand.Rand
-	limits   *fakeLimiter
-	switches bool // a restart may change the delivery mode
-	byAge    bool // the topic deletes by age; otherwise up to the committed offset
-	gaps     bool
-	began    time.Time
-	names    map[string]*ledgerRecord
-	controls map[int64][]*ledgerRecord // without a receipt so far
-	zombies  []*Scheduler
-	unsaved  bool // commits of this process have failed
+	r           *rand.Rand
+	limits      *fakeLimiter
+	switches    bool // a restart may change the delivery mode
+	byAge       bool // the topic deletes by age; otherwise up to the committed offset
+	gaps        bool
+	sparse      int // divides the traffic
+	began       time.Time
+	names       map[string]*ledgerRecord
+	controls    map[int64][]*ledgerRecord // without a receipt so far
+	zombies     []*Scheduler
+	truncations int
+	unsaved     bool // commits of this process have failed
 }
 
 func (m *writeModel) millis(below int) time.Duration {
@@ -77,8 +81,8 @@ func (m *writeModel) produce(n int) {
 	if m.gaps && m.r.IntN(6) == 0 {
 		m.topic.skip(5000)
 	}
-	for range n {
-		name, kind := strconv.Itoa(m.r.IntN(1500)), m.r.IntN(100)
+	for range n / m.sparse {
+		name, kind := strconv.Itoa(m.r.IntN(1500/m.sparse)), m.r.IntN(100)
 		if kind < 20 {
 			m.topic.cancel(name)
 			m.endName(name)
@@ -111,7 +115,7 @@ func (m *writeModel) cancelByPosition() {
 	var offsets []int64
 	var records []*ledgerRecord
 	m.topic.change(func() {
-		for _, r := range m.topic.records[max(len(m.topic.records)-2000, 0):] {
+		for _, r := range m.topic.records[max(len(m.topic.records)-2000/m.sparse, 0):] {
 			if rec := m.records[firstOffset(r.Value)]; rec != nil && m.r.IntN(40) == 0 {
 				offsets, records = append(offsets, r.Offset), append(records, rec)
 				rec.byPosition++
@@ -236,6 +240,29 @@ func (m *writeModel) troubleAppends() {
 	})
 }
 
+// cutOffCopies truncates the latest copies, if their originals will be neither overdue nor deleted soon.
+func (m *writeModel) cutOffCopies() {
+	m.after(2 * time.Second)
+	end := m.topic.logEnd()
+	m.topic.change(func() {
+		for _, r := range slices.Backward(m.topic.records) {
+			c, err := delay.ReadCopy(&r)
+			if err != nil || m.topic.openAt != 0 || m.records[c.First].due < nowMilli()+30_000 {
+				return
+			}
+			i, found := slices.BinarySearchFunc(m.topic.records, c.Of, func(r delay.Record, at int64) int { return cmp.Compare(r.Offset, at) })
+			if !found || m.topic.records[i].Timestamp < nowMilli()-35_000 {
+				return
+			}
+			end = r.Offset
+		}
+	})
+	if end < m.topic.logEnd() {
+		m.topic.truncate(end)
+		m.truncations++
+	}
+}
+
 // calm ends all that stops the carrying. Targets stay as they are.
 func (m *writeModel) calm() {
 	m.group.transact(func(int) fate { return fate{decided: 5 * time.Millisecond, answered: 5 * time.Millisecond} })
@@ -290,6 +317,8 @@ func (m *writeModel) disturb() {
 		m.unsaved = true
 	case event < 46:
 		m.calm()
+	case m.byAge:
+		m.cutOffCopies()
 	}
 }
 
@@ -317,7 +346,8 @@ func newWriteModel(w *workbench, seed uint64, exactlyOnce, carry bool) *writeMod
 	r := rand.New(rand.NewPCG(seed, 24))
 	m := &writeModel{
 		ledger: newLedger(w), r: r, limits: w.limits(), switches: exactlyOnce && r.IntN(4) == 0, gaps: r.IntN(2) == 0, began: time.Now(),
-		names: map[string]*ledgerRecord{}, controls: map[int64][]*ledgerRecord{},
+		sparse: []int{2, 2, 5, 20}[r.IntN(4)],
+		names:  map[string]*ledgerRecord{}, controls: map[int64][]*ledgerRecord{},
 	}
 	w.exactlyOnce, w.metadataLimit = exactlyOnce, 256<<r.IntN(5)
 	w.topic.keys, w.limit = 20, []int64{small / 4, small / 2, 2 * small, 64 << 20}[r.IntN(4)]
@@ -336,13 +366,14 @@ func newWriteModel(w *workbench, seed uint64, exactlyOnce, carry bool) *writeMod
 			w.carrying(modelRetention)
 		}
 	}
-	w.t.Logf("metadata limit %d, budget %d, batch %d, retries %t, switches modes %t, deletes by age %t, gaps %t",
-		w.metadataLimit, w.limit, w.out.batchSize, w.rules.Retry, m.switches, m.byAge, m.gaps)
+	w.t.Logf("metadata limit %d, budget %d, batch %d, retries %t, switches modes %t, deletes by age %t, gaps %t, traffic 1/%d",
+		w.metadataLimit, w.limit, w.out.batchSize, w.rules.Retry, m.switches, m.byAge, m.gaps, m.sparse)
 	return m
 }
 
 func (m *writeModel) run() {
 	defer m.stopZombies()
+	defer func() { m.t.Logf("%d truncations", m.truncations) }()
 	m.calm()
 	m.start()
 	for range 150 {

@@ -1,0 +1,177 @@
+package offset
+
+import (
+	"math"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// judging is a tracker that has read originals and copies, and the verdicts that it gave.
+type judging struct {
+	*Tracker
+
+	r        *rand.Rand
+	verdicts map[int64]Verdict
+}
+
+func newJudging(seed uint64) *judging {
+	j := &judging{Tracker: New(Options{}), r: rand.New(rand.NewPCG(seed, 3)), verdicts: map[int64]Verdict{}}
+	j.SetFormat(DS2)
+	j.ExpectCopies()
+	j.ObserveLog(0, 0)
+	return j
+}
+
+// read reads n records and completes some of them, so that the completed set needs room too.
+func (j *judging) read(n int, copies float64) {
+	for range n {
+		at := j.Next() + j.r.Int64N(3)
+		if original := at - 1 - j.r.Int64N(50); original >= 0 && j.r.Float64() < copies {
+			if j.Verdict(at, original) != OriginalPending {
+				j.RejectCopy(at)
+				j.verdicts[at] = CopyRejected
+				continue
+			}
+			j.Read(at, math.MaxInt32, 5, false)
+			j.AcceptCopy(at, original)
+			j.Cancel(original)
+			j.verdicts[at] = CopyAccepted
+			continue
+		}
+		if j.Read(at, math.MaxInt32, 5, false); j.r.IntN(2) == 0 {
+			j.Complete(at, math.MaxInt32, 5)
+		}
+	}
+}
+
+func restored(s *Set) *Tracker {
+	t := New(Options{Start: s.Offset})
+	t.SetFormat(DS2)
+	t.Restore(s)
+	return t
+}
+
+func (j *judging) requireVerdictsIn(t *testing.T, s *Set) {
+	t.Helper()
+	next := restored(s)
+	for at, want := range j.verdicts {
+		if at >= s.Offset {
+			require.Equal(t, want, next.Verdict(at, 0), "offset %d", at)
+			require.True(t, want == CopyRejected || next.Floor() > at, "a rebuild must read the copy at %d before it sends", at)
+		}
+	}
+}
+
+func TestCommitHasAllVerdictsOrIsEmpty(t *testing.T) {
+	var empty, cut int
+	for seed := range uint64(200) {
+		j := newJudging(seed)
+		j.read(j.r.IntN(1500), []float64{0.01, 0.1, 0.9}[j.r.IntN(3)])
+		limit := 60 + j.r.IntN(600)
+		e := j.Encode(limit)
+		require.LessOrEqual(t, len(e.Metadata), limit)
+		if e.Metadata == "" {
+			empty++
+			continue
+		}
+		if e.Dropped > 0 {
+			cut++
+		}
+		require.Equal(t, 3, Version(e.Metadata))
+		s, err := Decode(e.Metadata, TopicID{}, e.Offset)
+		require.NoError(t, err)
+		j.requireVerdictsIn(t, s)
+
+		again := restored(s).Encode(4096) // An owner that has read nothing yet.
+		if s.Judged() > s.Offset {
+			s, err = Decode(again.Metadata, TopicID{}, again.Offset)
+			require.NoError(t, err)
+			j.requireVerdictsIn(t, s)
+		}
+	}
+	require.Positive(t, empty)
+	require.Positive(t, cut)
+}
+
+func TestSnapshotKeepsItsVerdictsWhileTrackersGoOn(t *testing.T) {
+	for seed := range uint64(50) {
+		j := newJudging(seed)
+		j.read(200, 0.7)
+		s := j.Snapshot()
+		before, _ := s.encode(math.MaxInt)
+		other := restored(s)
+		other.RejectCopy(s.Judged() + 7)
+		j.read(200, 0.7)
+		after, _ := s.encode(math.MaxInt)
+		require.Equal(t, before, after)
+		require.Equal(t, CopyRejected, other.Verdict(s.Judged()+7, 0))
+		j.requireVerdictsIn(t, j.Snapshot())
+	}
+}
+
+func TestTruncationKeepsOnlyTheVerdictsBelowIt(t *testing.T) {
+	for seed := range uint64(50) {
+		j := newJudging(seed)
+		j.read(300, 0.5)
+		end := j.Low() + j.r.Int64N(j.Next()-j.Low()+1)
+		next := restored(j.Snapshot().Below(end))
+		for at, was := range j.verdicts {
+			if at >= end {
+				was = OriginalEnded
+			}
+			require.Equal(t, was, next.Verdict(at, math.MaxInt32), "offset %d, truncated at %d", at, end)
+		}
+	}
+}
+
+func TestDS1CallsRejectedCopiesDone(t *testing.T) {
+	j := newJudging(1)
+	j.read(300, 0.5)
+	j.SetFormat(DS1)
+	e := j.Encode(4096)
+	require.Equal(t, 1, Version(e.Metadata))
+	s, err := Decode(e.Metadata, TopicID{}, e.Offset)
+	require.NoError(t, err)
+	for at, v := range j.verdicts {
+		if at >= e.Offset && (v == CopyRejected || j.IsPending(at)) {
+			require.Equal(t, v == CopyRejected, says(s, at, verdict{due: math.MaxInt32, lane: 5}, fact{}, 0), "offset %d", at)
+		}
+	}
+}
+
+func TestGoldenDS3StillDecodes(t *testing.T) {
+	const golden = "ds3.AQIDAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAADoBwDcCwDADIQHAQEItgcA1wQxItTnog"
+	want := &Set{TopicID: TopicID{1, 2, 3}, Offset: 1000, Floor: 1500, judgedAll: true, copies: verdicts{1600, 900, []span{{950, 951}, {1550, 1600}}}}
+	s, err := Decode(golden, want.TopicID, want.Offset)
+	require.NoError(t, err)
+	require.Equal(t, want, s)
+}
+
+// FuzzVerdicts writes sets with verdicts made of the input, in limits made of the input.
+//
+//  1. Without a limit, what is read is what was written.
+//  2. With a limit, the metadata is empty or has every verdict from the watermark on.
+func FuzzVerdicts(f *testing.F) {
+	f.Add([]byte{}, 4096)
+	f.Add([]byte("\x7f\x05\x03\x02\x01\x09\x03\x14\x00\x0a\x01\x01\x01\x03\x20\x04\x09\x01\x00\x00\x02\x03\x01\x02\x01"), 100)
+	f.Add([]byte("\xff\x7f\x05\x04\x02\x01\x09\x03\x14\x00\x70\x05\x20"), 70)
+	f.Fuzz(func(t *testing.T, data []byte, limit int) {
+		src := fuzzSource(data)
+		v := verdicts{judged: src.next() % maxOffset, knownFrom: src.next() % maxOffset}
+		v.rejected = src.spans(0, v.judged)
+		s := src.set()
+		s.copies, s.judgedAll = v, true
+		requireSameWritten(t, s)
+		m, _ := s.encode(limit)
+		require.LessOrEqual(t, len(m), max(limit, 0))
+		if m == "" {
+			return
+		}
+		short, err := Decode(m, s.TopicID, s.Offset)
+		require.NoError(t, err)
+		v.rejected, short.copies.rejected = clip(v.rejected, s.Offset, maxOffset), clip(short.copies.rejected, s.Offset, maxOffset)
+		require.Equal(t, v, short.copies)
+	})
+}
