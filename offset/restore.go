@@ -28,6 +28,7 @@ func (t *Tracker) Restore(primary *Set, also ...*Set) {
 		t.MarkExtended()
 	}
 	for _, s := range sets {
+		s = s.under(t.rules)
 		if s.Floor > t.cancels.floor {
 			t.cancels.floor, t.cancels.receipts = s.Floor, s.receipts
 		}

@@ -65,10 +65,15 @@ func (t *Tracker) restoreSkips(s *Set) {
 	}
 }
 
+// maySkip is false under a hold of everything, because a decision about it reads from below the watermark.
+func (t *Tracker) maySkip() bool {
+	h := t.Hold()
+	return t.skips.allowed && (h == nil || h.Due != Everything)
+}
+
 // chooseSkips returns the restored ranges, and new ones up to most in all.
 func (t *Tracker) chooseSkips(restored []span, most int) []span {
-	// A decision about such a hold reads from below the watermark.
-	if h := t.Hold(); !t.skips.allowed || t.Above() < minSkip || h != nil && h.Due == Everything {
+	if !t.maySkip() || t.Above() < minSkip {
 		return restored
 	}
 	chosen := restored

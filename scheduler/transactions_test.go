@@ -419,3 +419,37 @@ func TestCleanRestartWithChangedRulesGoesOn(t *testing.T) {
 		w.once(200)
 	})
 }
+
+// The last commit lists cancelled records as done. Told apart one by one, they would fit no commit.
+func TestCleanRestartAmongCancelledRecordsGoesOn(t *testing.T) {
+	for _, delay := range []time.Duration{time.Hour, 2 * time.Hour} {
+		withTransactions(t, func(t *testing.T, w *workbench) {
+			w.metadataLimit = 512
+			w.ladder(time.Hour)
+			r := rand.New(rand.NewPCG(1, 8))
+			delivered := 0
+			for i := range 4000 {
+				switch name := fmt.Sprint(i); {
+				case i%400 == 0:
+					w.topic.add("later", 24*time.Hour)
+				case r.IntN(2) == 0:
+					w.topic.put(header("target-topic", "a"), header("delay-name", name))
+					w.topic.cancel(name)
+				default:
+					w.topic.add("a", 0)
+					delivered++
+				}
+			}
+			w.topic.put(header("target-topic", "a"))
+			w.start()
+			w.after(2 * time.Second)
+			w.ladder(delay)
+			w.restart(false)
+			w.topic.add("a", time.Second)
+			w.after(3 * time.Second)
+			require.Empty(t, w.s.Troubles())
+			w.crashAndRestart(3 * time.Second)
+			require.Len(t, w.offsets(), delivered+1)
+		})
+	}
+}
