@@ -128,17 +128,24 @@ func NewParser(topic string, r *Rules) *Parser {
 // configuration would overlook come first: only then is it certain that a refusal
 // without FromRules is one under every configuration. A copy is judged like its first record.
 func (p *Parser) Parse(rec *Record) (Request, *Refusal) {
-	p.untrusted = false
+	var f fields
+	f.collect(rec.Headers)
+	p.numbers, p.untrusted = numbers{order: p.rules.Integers, released: p.numbers.released}, false
+	if f.lifecycle == (lifecycleFields{}) {
+		return p.parse(rec, &f)
+	}
 	if c, ok := copyIn(rec); ok {
 		return p.parseCopy(rec, c)
 	}
-	return p.parseFirst(rec)
+	return p.parseLifecycle(rec, &f)
 }
 
 func (p *Parser) parseCopy(rec *Record, c Copy) (Request, *Refusal) {
 	p.untrusted, p.copiedAt = c.Timestamp-carrySkew > rec.Timestamp, rec.Timestamp
 	first := c.firstOf(rec)
-	q, ref := p.parseFirst(&first)
+	var f fields
+	f.collect(first.Headers)
+	q, ref := p.parseLifecycle(&first, &f)
 	if ref == nil && q.HasDue {
 		if ref := p.checkCopyDue(q.Due); ref != nil {
 			return Request{Named: q.Named}, ref
@@ -156,18 +163,12 @@ func (p *Parser) checkCopyDue(due int64) *Refusal {
 		" is more than max_delay " + p.rules.MaxDelay.String() + " after the record's timestamp " + decimal(p.copiedAt))
 }
 
-func (p *Parser) parseFirst(rec *Record) (Request, *Refusal) {
-	var f fields
-	f.collect(rec.Headers)
-	p.numbers = numbers{order: p.rules.Integers, released: p.numbers.released}
-	if f.lifecycle == (lifecycleFields{}) {
-		return p.parse(rec, &f)
-	}
+func (p *Parser) parseLifecycle(rec *Record, f *fields) (Request, *Refusal) {
 	named, expires, ref := f.lifecycle.read(rec, p.rules.Integers)
 	if ref != nil {
 		return Request{Named: named}, ref
 	}
-	q, ref := p.parse(rec, &f)
+	q, ref := p.parse(rec, f)
 	q.Named, q.Expires = named, expires
 	return q, ref
 }
