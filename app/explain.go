@@ -12,8 +12,10 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/inspect"
+	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/safejson"
 	"delay-scheduler/internal/setup"
+	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
 )
 
@@ -73,17 +75,43 @@ func Explain(c *config.Config, rec *delay.Record) (Explanation, error) {
 	return x.explain(rec)
 }
 
-// ExplainAt explains a record of the configured cluster; place is topic/partition/offset.
+// ExplainAt explains a record of the configured cluster; place is topic/partition/offset. If Kafka
+// has deleted a record that was carried, it explains the latest copy.
 func ExplainAt(ctx context.Context, c *config.Config, place string) (Explanation, error) {
 	x, err := newExplainer(c)
 	if err != nil {
 		return Explanation{}, err
 	}
 	var rec *delay.Record
-	if rec, x.topicID, err = readRecord(ctx, c, place); err != nil {
+	rec, x.topicID, err = readRecord(ctx, c, place)
+	if errors.Is(err, kafka.ErrNoRecord) {
+		if latest, carried := latestCopy(ctx, c, place); carried {
+			rec, x.topicID, err = readRecord(ctx, c, latest)
+			x.notes = []string{"Kafka has deleted " + place + "; this is its latest copy, " + latest}
+		}
+	}
+	if err != nil {
 		return Explanation{}, err
 	}
 	return x.explain(rec)
+}
+
+// latestCopy returns where a record was carried to. If the search fails, the first error is the useful one.
+func latestCopy(ctx context.Context, c *config.Config, place string) (latest string, carried bool) {
+	at, err := delay.ParsePosition(place)
+	if err != nil {
+		return "", false
+	}
+	service, err := pending.New(c, pending.Options{})
+	if err != nil {
+		return "", false
+	}
+	defer service.Close()
+	d, err := service.Show(ctx, at, nil)
+	if err != nil {
+		return "", false
+	}
+	return d.Position.String(), d.Carried
 }
 
 // explainer explains many records. It is not for concurrent use.
@@ -92,6 +120,7 @@ type explainer struct {
 	sources *setup.Sources
 	parsers map[string]*delay.Parser
 	topicID offset.TopicID // zero: unknown
+	notes   []string       // for every explanation
 }
 
 func newExplainer(c *config.Config) (*explainer, error) {
@@ -110,7 +139,7 @@ func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
 	}
 	rules := x.sources.Of(rec.Topic)
 	name := fmt.Sprintf("%s (%s)", inspect.SourcePath(c, src), strings.Join(src.Topics, ", "))
-	e := Explanation{Topic: rec.Topic, Source: name, DeadLetter: rules.Rules.DeadLetter(rec.Topic)}
+	e := Explanation{Topic: rec.Topic, Source: name, DeadLetter: rules.Rules.DeadLetter(rec.Topic), Notes: slices.Clone(x.notes)}
 	first := e.place(rec, x.topicID)
 	e.effect(rec, x.topicID)
 	if e.Name = maskedName(c, e.Name); e.Effect == EffectCancel || e.Effect == EffectControl {

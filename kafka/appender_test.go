@@ -4,16 +4,15 @@ import (
 	"context"
 	"crypto/rand"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/testkafka"
@@ -44,17 +43,20 @@ func TestAppenderWritesValidCopiesInOrder(t *testing.T) {
 		topic := testkafka.UniqueName(t)
 		b.CreateTopic(topic, partitions, nil)
 		a, began := newTestAppender(t, b), time.Now().Truncate(time.Millisecond)
-		var wg sync.WaitGroup
+		var g errgroup.Group
+		var ends [partitions][calls]int64
 		for p := range int32(partitions) {
-			wg.Go(func() {
-				for i := range calls {
-					end, err := a.Append(t.Context(), topic, p, numberedCopies(i*each, each))
-					assert.NoError(t, err)
-					assert.EqualValues(t, (i+1)*each, end)
+			g.Go(func() (err error) {
+				for i := 0; i < calls && err == nil; i++ {
+					ends[p][i], err = a.Append(t.Context(), topic, p, numberedCopies(i*each, each))
 				}
+				return err
 			})
 		}
-		wg.Wait()
+		require.NoError(t, g.Wait())
+		for _, got := range ends {
+			require.Equal(t, [calls]int64{each, 2 * each, 3 * each}, got)
+		}
 		for _, r := range testkafka.ReadExactly(t, b, topic, partitions*calls*each) {
 			rec := delay.Record{Key: r.Key, Value: r.Value}
 			for _, h := range r.Headers {

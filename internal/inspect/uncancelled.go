@@ -33,6 +33,11 @@ type change struct {
 }
 
 func changeOf(rec *delay.Record, effect delay.Effect, id offset.TopicID) (c change) {
+	if effect.Copy { // It takes its predecessor's place.
+		if cp, _ := delay.ReadCopy(rec); cp.For(id, rec.Partition) {
+			c.offsets = []int64{cp.Of}
+		}
+	}
 	switch effect.Kind {
 	case delay.Replaces, delay.Cancels:
 		sum := sha256.Sum256(effect.Name)

@@ -201,3 +201,10 @@ func TestDLQServiceShowsTheGroupFromOutside(t *testing.T) {
 	require.NotContains(t, r.Text(), "different")
 	require.Zero(t, p.checks)
 }
+
+func TestThePageShowsDeliveryAndCarry(t *testing.T) {
+	p, c := twoMembers(), config.Default()
+	requireText(t, p.get(t, ""), "at-least-once", "must cover its longest delay")
+	c.Delivery, c.Sources[0].Carry = "exactly-once", true
+	requireText(t, webtest.Reader(t, Routes(p, c)).Get("cluster"), "sees no record twice", c.Sources[0].Topics[0], "copied after half")
+}
