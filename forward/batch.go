@@ -61,8 +61,8 @@ func (l *lane) hurry() {
 func (p *Port) addToBatch(records []delay.Outgoing) {
 	p.mu.Lock()
 	b := &p.batch
-	if len(b.records) == 0 {
-		b.records = slices.Grow(b.records, b.sealed)
+	if len(b.records)+len(records) > cap(b.records) { // append alone would copy a large batch many times
+		b.records = slices.Grow(b.records, max(len(records), len(b.records), b.sealed))
 	}
 	b.records = append(b.records, records...)
 	p.mu.Unlock()
@@ -87,6 +87,7 @@ func (p *Port) Batch(dst []bucket.Entry) []bucket.Entry {
 	var failed map[string]bool
 	p.mu.Lock()
 	b := &p.batch
+	dst = slices.Grow(dst, len(b.records))
 	b.records = slices.DeleteFunc(b.records, func(o delay.Outgoing) bool {
 		s := o.Tag.(*sending)
 		if !s.outdated() && !failed[s.lane.target] {

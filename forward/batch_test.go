@@ -400,6 +400,16 @@ func TestABatchIsFullWhenOthersWaitForItsRoom(t *testing.T) {
 	})
 }
 
+func TestALoneTargetLeavesOthersTheirMinimum(t *testing.T) {
+	const limit = 1 << 20
+	inTransactions(t, Options{MaxInFlight: limit, MaxLanes: 8}, func(w txnWorld, p *Port) {
+		p.Send("orders", entries(0, 1000, 1000))
+		p.Send("mails", entries(1000, 1000, 1000))
+		require.InDelta(t, limit*3/4, w.lane("orders").InFlightBytes, 2000)
+		require.Greater(t, w.lane("mails").InFlightBytes, int64(limit/4/8-2000))
+	})
+}
+
 func TestWaitingForAFailingTargetFillsNoBatch(t *testing.T) {
 	inTransactions(t, Options{}, func(w txnWorld, p *Port) {
 		w.fail("orders", errDown)

@@ -109,6 +109,9 @@ func New(o Options, p Producer, now func() time.Time, boot func() time.Duration,
 		asks:  newAllowance(o.MaxLanes, float64(o.MaxLanes)/askEvery.Seconds()),
 		lines: newAllowance(20, 1),
 	}
+	if o.Transactional {
+		f.room.alone = f.room.shared
+	}
 	f.metrics = newMetrics(f, reg)
 	f.history.update(f.metrics, boot())
 	f.spawn = func(work func(context.Context)) { f.running.Go(func() { work(ctx) }) }

@@ -8,6 +8,8 @@ package forward
 //
 // A lane that has all to itself may have half of the whole: a quarter keeps five batches
 // of a dozen partitions from being full, which costs a burst a quarter of its speed.
+// With transactions it may have all that is shared: records keep their room until the commit,
+// and a lane that never answers holds up the others' transaction whatever room they have.
 //
 // A lane with nothing in flight may always have one record, however large. That is
 // the only way over the limit: never more than limit plus one record for each lane
@@ -16,6 +18,7 @@ type room struct {
 	limit   int64
 	minimum int64 // of each lane, a quarter of the limit divided by the most lanes
 	most    int64 // of one lane beside others, a quarter of the limit
+	alone   int64 // of one lane without others
 	shared  int64 // what is not spoken for by the minima
 
 	used   int64
@@ -24,7 +27,7 @@ type room struct {
 
 func newRoom(limit int64, lanes int) room {
 	minimum := limit / 4 / int64(lanes)
-	return room{limit: limit, minimum: minimum, most: limit / 4, shared: limit - minimum*int64(lanes)}
+	return room{limit: limit, minimum: minimum, most: limit / 4, alone: limit / 4 * 2, shared: limit - minimum*int64(lanes)}
 }
 
 // fits says whether a lane that has used bytes in flight may have n more.
@@ -34,7 +37,7 @@ func (r *room) fits(used, n int64) bool {
 	}
 	after := used + n
 	if r.used <= used {
-		return after <= 2*r.most // It is alone.
+		return after <= r.alone
 	}
 	if after > r.most {
 		return false
