@@ -2,7 +2,7 @@
 // sessions to a pool of transactional ids (docs/adr/0013-exactly-once.md).
 //
 // A Producer lives as long as the process. For each generation it makes a session, whose goroutine
-// runs one transaction at a time with all calls that are waiting.
+// begins a transaction for all calls that are waiting, while the previous one may still be running.
 //
 // The ids of a session are <prefix><seat>-<n>, where the seat is the member's position in the group.
 // They are therefore bounded by the size of the group, and whoever takes a seat ends the transactions

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
@@ -32,7 +31,6 @@ type Producer struct {
 	sink   forward.Sink
 	log    *zap.Logger
 
-	pool atomic.Pointer[produce.Pool] // of the current session, or nil
 	// members are those of the previous generation. Sessions use them one after another.
 	members []string
 
@@ -74,7 +72,7 @@ func (p *Producer) Check(ctx context.Context) error {
 
 // Err says why no transaction can start, or is nil.
 func (p *Producer) Err() error {
-	if pool := p.pool.Load(); pool != nil {
+	if pool := p.client.Current(); pool != nil {
 		return pool.Err()
 	}
 	return nil
@@ -115,7 +113,7 @@ func (p *Producer) probe() {
 	}
 	var refusals []*forward.Error
 	err := errNoSession
-	if pool := p.pool.Load(); pool != nil {
+	if pool := p.client.Current(); pool != nil {
 		refusals, err = pool.Probe(p.ctx, records)
 	}
 	rest := forward.Ack{Err: aborted}

@@ -45,7 +45,7 @@ func (s *session) takeSeat(ctx context.Context) error {
 		return fmt.Errorf("%w: %w", scheduler.ErrFenced, errNotMember)
 	}
 	s.pool, s.seatedAt = s.producer.client.Open(strconv.Itoa(s.seat)), time.Now()
-	s.producer.pool.Store(s.pool)
+	s.producer.client.Use(s.pool)
 	for _, seat := range vacated(s.producer.members, members, s.member.Member) {
 		s.wg.Go(func() {
 			pool := s.producer.client.Open(strconv.Itoa(seat))
@@ -68,7 +68,6 @@ func (s *session) backOff(ctx context.Context) {
 
 func (s *session) leaveSeat() {
 	if s.pool != nil {
-		s.producer.pool.Store(nil)
 		s.pool.Close()
 		s.pool = nil
 	}

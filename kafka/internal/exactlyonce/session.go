@@ -23,7 +23,9 @@ import (
 const (
 	// linger lets the partitions that call at the same moment share a transaction.
 	linger = time.Millisecond
-	// endGrace is how long End waits for the transaction in progress. Cancelling one that is being
+	// maxOpen transactions run at once, so that records are written while another waits for its coordinator.
+	maxOpen = 2
+	// endGrace is how long End waits for the transactions in progress. Cancelling one that is being
 	// committed leaves it in doubt.
 	endGrace   = 500 * time.Millisecond
 	minBackoff = 10 * time.Millisecond
@@ -49,6 +51,8 @@ type session struct {
 
 	mu    sync.Mutex // guards the fields below
 	queue []*call
+	// taken are the partitions with a call in a transaction. Their later calls wait.
+	taken map[connection.TopicPartition]bool
 	ended bool
 }
 
@@ -57,9 +61,13 @@ type call struct {
 	since time.Time
 }
 
+func (c *call) partition() connection.TopicPartition {
+	return connection.TopicPartition{Topic: c.Topic, Partition: c.Partition}
+}
+
 // Begin implements group.Transactions. If the ids cannot be taken now, the first call tries again.
 func (p *Producer) Begin(ctx context.Context, m group.Membership) group.TransactionalSession {
-	s := &session{producer: p, member: m, wake: make(chan struct{}, 1), done: make(chan struct{})}
+	s := &session{producer: p, member: m, wake: make(chan struct{}, 1), done: make(chan struct{}), taken: make(map[connection.TopicPartition]bool)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		err := s.takeSeat(ctx)
@@ -118,80 +126,57 @@ func (s *session) End() {
 	s.wg.Wait()
 }
 
+// run begins transactions, and leaves each to a goroutine.
 func (s *session) run() {
 	defer close(s.done)
+	room := make(chan struct{}, maxOpen)
 	for backoff := time.Duration(0); ; {
-		oldest, ended := s.oldest()
-		switch {
-		case oldest.IsZero() && ended:
+		room <- struct{}{}
+		oldest, ok := s.awaitCall()
+		if !ok {
 			return
-		case oldest.IsZero():
-			<-s.wake
-			continue
-		case s.member.Lost():
-			s.failQueued(time.Now(), scheduler.ErrFenced)
-			continue
 		}
-		err := s.transact(oldest)
-		if err == nil || s.member.Lost() {
-			backoff = 0
+		txn, err := s.begin(oldest)
+		if err != nil {
+			<-room
+			s.failQueued(err)
+			if backoff = min(max(2*backoff, minBackoff), maxBackoff); !s.member.Lost() {
+				wait.Sleep(s.ctx, backoff)
+			}
 			continue
 		}
-		s.producer.log.Debug("a transaction failed", zap.Error(err))
-		overdue := time.Now().Add(backoff - s.member.Budget)
-		if produce.Permanent(err) {
-			overdue = time.Now()
+		backoff = 0
+		if left := linger - time.Since(oldest); left > 0 {
+			wait.Sleep(s.ctx, left)
 		}
-		s.failQueued(overdue, fmt.Errorf("%w: %w", scheduler.ErrUnavailable, err))
-		backoff = min(max(2*backoff, minBackoff), maxBackoff)
-		wait.Sleep(s.ctx, backoff)
+		calls := s.take()
+		s.wg.Go(func() {
+			s.settle(calls, s.commit(txn, calls))
+			<-room
+		})
 	}
 }
 
-// oldest is when the first waiting call was made, or zero.
-func (s *session) oldest() (since time.Time, ended bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.queue) > 0 {
-		since = s.queue[0].since
+// awaitCall returns when the first call that can be taken was made. It is false when the session is over.
+func (s *session) awaitCall() (since time.Time, ok bool) {
+	for {
+		s.mu.Lock()
+		if i := slices.IndexFunc(s.queue, func(c *call) bool { return !s.taken[c.partition()] }); i >= 0 {
+			since, ok = s.queue[i].since, true
+		}
+		over := s.ended && len(s.taken) == 0
+		s.mu.Unlock()
+		if ok || over {
+			return since, ok
+		}
+		<-s.wake
 	}
-	return since, s.ended
-}
-
-// transact runs one transaction. Calls that are not to blame for its failure are queued again. The
-// error is one that no call has caused.
-func (s *session) transact(oldest time.Time) error {
-	txn, err := s.begin(oldest)
-	if err != nil {
-		return err
-	}
-	if left := linger - time.Since(oldest); left > 0 {
-		wait.Sleep(s.ctx, left)
-	}
-	calls := s.take()
-	parts := make([]*produce.Call, len(calls))
-	for i, c := range calls {
-		parts[i] = &c.Call
-	}
-	m := s.member
-	err = txn.Commit(s.ctx, produce.Member{Group: m.Group, ID: m.Member, Instance: m.Instance, Generation: m.Generation}, parts)
-	switch {
-	case err == nil:
-		m.ObserveCommit(time.Since(oldest))
-	case errors.Is(err, produce.ErrInDoubt):
-		// Only the offsets can tell, and they are stable at the next assignment.
-		s.producer.log.Warn("the outcome of a transaction is unknown: joining the group again to read it", zap.Error(err))
-		err = fmt.Errorf("%w: %w", scheduler.ErrInDoubt, err)
-		m.Lose(err)
-	}
-	s.settle(calls, err)
-	if errors.Is(err, produce.ErrCallFailed) {
-		return nil
-	}
-	return err
 }
 
 func (s *session) begin(oldest time.Time) (*produce.Txn, error) {
+	if s.member.Lost() {
+		return nil, scheduler.ErrFenced
+	}
 	// A call that an earlier transaction has delayed still gets an attempt.
 	ctx, cancel := context.WithTimeout(s.ctx, max(s.member.Budget-time.Since(oldest), s.member.Budget/2))
 	defer cancel()
@@ -205,38 +190,77 @@ func (s *session) begin(oldest time.Time) (*produce.Txn, error) {
 func (s *session) take() (calls []*call) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	taken := make(map[connection.TopicPartition]bool, len(s.queue))
+	if s.member.Lost() {
+		return nil // A call may follow one that is in doubt.
+	}
 	s.queue = slices.DeleteFunc(s.queue, func(c *call) bool {
-		p := connection.TopicPartition{Topic: c.Topic, Partition: c.Partition}
-		if taken[p] {
+		if s.taken[c.partition()] {
 			return false
 		}
-		taken[p], calls = true, append(calls, c)
+		s.taken[c.partition()], calls = true, append(calls, c)
 		return true
 	})
 	return calls
 }
 
-// settle completes or requeues the calls of a transaction.
+func (s *session) commit(txn *produce.Txn, calls []*call) error {
+	parts := make([]*produce.Call, len(calls))
+	for i, c := range calls {
+		parts[i] = &c.Call
+	}
+	m, began := s.member, time.Now()
+	err := txn.Commit(s.ctx, produce.Member{Group: m.Group, ID: m.Member, Instance: m.Instance, Generation: m.Generation}, parts)
+	switch {
+	case err == nil:
+		m.ObserveCommit(time.Since(began))
+	case errors.Is(err, produce.ErrInDoubt):
+		// Only the offsets can tell, and they are stable at the next assignment.
+		s.producer.log.Warn("the outcome of a transaction is unknown: joining the group again to read it", zap.Error(err))
+		err = fmt.Errorf("%w: %w", scheduler.ErrInDoubt, err)
+		m.Lose(err)
+	case !errors.Is(err, produce.ErrCallFailed):
+		s.producer.log.Info("a transaction was aborted", zap.Error(err))
+		wait.Sleep(s.ctx, minBackoff)
+	}
+	return err
+}
+
+// settle completes the calls of a transaction, or queues again those that are not to blame for its failure.
 func (s *session) settle(calls []*call, result error) {
-	var again, failed []*call
+	var again []*call
+	deleted := make(map[topicKey]bool)
 	for _, c := range calls {
 		switch {
 		case c.Failed():
-			failed = append(failed, c)
+			s.finish(c, s.failure(c, deleted))
 		case result == nil, errors.Is(result, scheduler.ErrInDoubt):
 			s.finish(c, result)
 		default:
-			again = append(again, c)
+			if err := s.giveUp(c, result); err != nil {
+				s.finish(c, err)
+			} else {
+				again = append(again, c)
+			}
 		}
 	}
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.queue = append(again, s.queue...)
-	s.mu.Unlock()
-	deleted := make(map[topicKey]bool)
-	for _, c := range failed {
-		s.finish(c, s.failure(c, deleted))
+	for _, c := range calls {
+		delete(s.taken, c.partition())
 	}
+	connection.Signal(s.wake)
+}
+
+// giveUp returns the result of a call that has not caused err, or nil if it is to be retried.
+func (s *session) giveUp(c *call, err error) error {
+	switch {
+	case s.member.Lost():
+		return scheduler.ErrFenced
+	case produce.Permanent(err), time.Since(c.since) >= s.member.Budget:
+		return fmt.Errorf("%w: %w", scheduler.ErrUnavailable, err)
+	}
+	return nil
 }
 
 type topicKey struct {
@@ -268,20 +292,21 @@ func (s *session) failure(c *call, deleted map[topicKey]bool) error {
 	return fmt.Errorf("%w: %w", scheduler.ErrUnavailable, c.Err)
 }
 
-// failQueued fails the calls that were made until then.
-func (s *session) failQueued(until time.Time, err error) {
+// failQueued follows a transaction that could not begin.
+func (s *session) failQueued(cause error) {
 	var over []*call
+	var results []error
 	s.mu.Lock()
 	s.queue = slices.DeleteFunc(s.queue, func(c *call) bool {
-		if c.since.After(until) {
-			return false
+		err := s.giveUp(c, cause)
+		if err != nil {
+			over, results = append(over, c), append(results, err)
 		}
-		over = append(over, c)
-		return true
+		return err != nil
 	})
 	s.mu.Unlock()
-	for _, c := range over {
-		s.finish(c, err)
+	for i, c := range over {
+		s.finish(c, results[i])
 	}
 }
 

@@ -2,7 +2,6 @@ package exactlyonce
 
 import (
 	"crypto/rand"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -15,7 +14,6 @@ import (
 
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/testkafka"
-	"delay-scheduler/kafka/internal/produce"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
@@ -128,26 +126,29 @@ func TestARepeatedRequestIsFollowedByANewEpoch(t *testing.T) {
 			b := testkafka.Fake(t)
 			w := newWorld(t, b, 1)
 			var mu sync.Mutex
-			epochs := map[string]bool{}
-			b.Fault(kfake.Fault{Keys: keys(kmsg.AddOffsetsToTxn), Count: -1, Observe: true, When: func(r kmsg.Request) bool {
+			var epochs []int16 // of the first id's transactions
+			b.Fault(kfake.Fault{Keys: keys(kmsg.AddOffsetsToTxn), TxnID: w.id("0-0"), Count: -1, Observe: true, When: func(r kmsg.Request) bool {
 				mu.Lock()
 				defer mu.Unlock()
-				add := r.(*kmsg.AddOffsetsToTxnRequest)
-				epochs[add.TransactionalID+"/"+strconv.Itoa(int(add.ProducerEpoch))] = true
+				epochs = append(epochs, r.(*kmsg.AddOffsetsToTxnRequest).ProducerEpoch)
 				return true
 			}})
 			m := w.join()
 			fault := b.Fault(kfake.Fault{Keys: keys(key), Err: kerr.RequestTimedOut})
 			m.mustCommit(1, record(w.out, "a"))
-			m.mustCommit(2)
+			require.Equal(t, key != kmsg.Vote, fault.Hits() == 1)
+			used := func() int {
+				mu.Lock()
+				defer mu.Unlock()
+				return len(epochs)
+			}
+			first := used()
+			for used() == first {
+				m.mustCommit(2)
+			}
 			mu.Lock()
 			defer mu.Unlock()
-			if key == kmsg.Vote { // never sent, so nothing is repeated
-				require.Len(t, epochs, 1)
-				return
-			}
-			require.Equal(t, 1, fault.Hits())
-			require.Len(t, epochs, 2)
+			require.Equal(t, key == kmsg.Vote, epochs[0] == epochs[first], "Vote is never sent, so it needs no new epoch")
 		})
 	}
 }
@@ -241,7 +242,7 @@ func TestOffsetErrorsAreThoseOfPlainCommits(t *testing.T) {
 			t.Parallel()
 			b := testkafka.Fake(t)
 			w := newWorld(t, b, 1)
-			m := w.join(func(s *settings) { s.txn.Patience = produce.DefaultPatience })
+			m := w.join()
 			refusal := b.Fault(kfake.Fault{Keys: keys(kmsg.TxnOffsetCommit), Err: code, Count: -1})
 			got := m.call(scheduler.Commit{Offset: 1}, record(w.out, "aborted"))()
 			refusal.Remove()

@@ -278,7 +278,7 @@ func (l *eventLoop) ack(records []delay.Outgoing, err *forward.Error, uncertain 
 }
 
 func (l *eventLoop) complete(b *batch, err *forward.Error, uncertain bool) {
-	if l.transaction != nil && b.tries > 1 {
+	if l.transaction != nil && (b.ambiguous || b.attempts > 0) {
 		l.transaction.repeated.Store(true)
 	}
 	if err == nil && l.onWritten != nil {

@@ -1,6 +1,7 @@
 package produce
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,30 +26,36 @@ const (
 var errNoFreeID = errors.New("no transactional id is free")
 
 // Pool runs transactions on a fixed set of transactional ids. An id that is ending a failed
-// transaction does so in the background, and the next transaction uses another.
-//
-// One goroutine calls Begin and Txn.Commit, and another may call Probe.
+// transaction does so in the background, and the next transaction uses another. It is safe for
+// concurrent use.
 type Pool struct {
 	client *PoolClient
 	slots  []*slot
-	free   chan *slot
-	// current keeps its connections and metadata warm. It belongs to the caller of Begin.
-	current *slot
 
 	ctx      context.Context //nolint:containedctx // ends with Close, or with ErrReplaced
 	stop     context.CancelCauseFunc
 	tried    chan struct{} // closed when each slot has made its first attempt
 	recovery sync.WaitGroup
-	probing  sync.Mutex // held by Probe, for Close
+	users    sync.RWMutex // read-locked by each transaction, for Close
 
-	mu      sync.Mutex // guards the fields below
+	mu      sync.Mutex // guards the fields below, and the slots' use and tried
 	blocked map[*slot]error
 	untried int
+	last    *slot         // of the latest commit
+	freed   chan struct{} // closed and replaced when a slot becomes free
 }
+
+type slotUse uint8
+
+const (
+	slotRecovering slotUse = iota
+	slotFree
+	slotTaken
+)
 
 // Open takes over the ids <prefix><name>-<n> in the background, which ends their open transactions.
 func (c *PoolClient) Open(name string) *Pool {
-	p := &Pool{client: c, free: make(chan *slot, PoolSize), tried: make(chan struct{}), blocked: make(map[*slot]error), untried: PoolSize}
+	p := &Pool{client: c, freed: make(chan struct{}), tried: make(chan struct{}), blocked: make(map[*slot]error), untried: PoolSize}
 	p.ctx, p.stop = context.WithCancelCause(context.Background())
 	for i := range PoolSize {
 		p.slots = append(p.slots, c.newSlot(name+"-"+strconv.Itoa(i)))
@@ -82,14 +89,7 @@ func (p *Pool) Err() error {
 
 // recover aborts a slot's transaction, renews its epoch and frees it.
 func (p *Pool) recover(s *slot) {
-	if s == p.current {
-		p.current = nil
-	}
-	p.recoverSpare(s)
-}
-
-func (p *Pool) recoverSpare(s *slot) {
-	p.client.current.CompareAndSwap(s.producer.loop, nil)
+	p.setUse(s, slotRecovering)
 	p.recovery.Go(func() {
 		for {
 			err := s.ensureReady(p.ctx)
@@ -99,7 +99,7 @@ func (p *Pool) recoverSpare(s *slot) {
 			p.note(s, err)
 			if err == nil {
 				p.client.writability.clear(s)
-				p.free <- s
+				p.setUse(s, slotFree)
 				return
 			}
 			if !wait.Sleep(p.ctx, maxTxnBackoff) || !isRetriable(err) && !wait.Sleep(p.ctx, recoveryBackoff) {
@@ -135,52 +135,107 @@ func (p *Pool) note(s *slot, err error) {
 	}
 }
 
-// take waits for a free slot.
-func (p *Pool) take(ctx context.Context) (*slot, error) {
-	for {
-		if p.ctx.Err() != nil {
-			return nil, context.Cause(p.ctx)
+func (p *Pool) setUse(s *slot, use slotUse) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if s.use == slotTaken && use == slotFree {
+		p.last = s
+	}
+	s.use = use
+	if use == slotFree {
+		close(p.freed)
+		p.freed = make(chan struct{})
+	}
+}
+
+// forCommit chooses the first free slot, so that few have connections. It avoids the one that has
+// just committed, which is busy until the brokers have written its markers.
+func (p *Pool) forCommit() (found *slot) {
+	for _, s := range p.slots {
+		if s.use == slotFree && (found == nil || found == p.last) {
+			found = s
 		}
-		select {
-		case s := <-p.free:
-			if !s.state.needsRenewal() {
-				return s, nil
+	}
+	return found
+}
+
+// forProbe chooses the last free slot, unless no other works: a probe may block it.
+func (p *Pool) forProbe() (found *slot) {
+	working := 0
+	for _, s := range p.slots {
+		if s.use != slotRecovering {
+			working++
+		}
+		if s.use == slotFree {
+			found = s
+		}
+	}
+	if working < 2 {
+		return nil
+	}
+	return found
+}
+
+// take waits until choose finds a slot. The caller gives it back with release.
+func (p *Pool) take(ctx context.Context, choose func() *slot) (*slot, error) {
+	p.users.RLock()
+	for p.ctx.Err() == nil && ctx.Err() == nil {
+		p.mu.Lock()
+		s, freed := choose(), p.freed
+		if s != nil {
+			s.use = slotTaken
+		}
+		p.mu.Unlock()
+		switch {
+		case s == nil:
+			select {
+			case <-freed:
+			case <-p.ctx.Done():
+			case <-ctx.Done():
 			}
-			p.recoverSpare(s)
-		case <-p.ctx.Done():
-		case <-ctx.Done():
-			return nil, withLastError(errNoFreeID, p.Err())
+		case s.state.needsRenewal():
+			p.recover(s)
+		default:
+			return s, nil
 		}
+	}
+	p.users.RUnlock()
+	return nil, cmp.Or(context.Cause(p.ctx), withLastError(errNoFreeID, p.Err()))
+}
+
+// release frees a slot at once only after a commit that needs no new epoch.
+func (p *Pool) release(s *slot, committed bool) {
+	defer p.users.RUnlock()
+	if committed && !s.state.needsRenewal() {
+		p.setUse(s, slotFree)
+	} else {
+		p.recover(s)
 	}
 }
 
 // Begin starts a transaction that will store offsets of the group. Commit must follow.
 func (p *Pool) Begin(ctx context.Context, group string) (*Txn, error) {
-	if p.current == nil {
-		s, err := p.take(ctx)
-		if err != nil {
-			return nil, err
-		}
-		p.current = s
-		p.client.current.Store(s.producer.loop)
+	s, err := p.take(ctx, p.forCommit)
+	if err != nil {
+		return nil, err
 	}
-	s, began := p.current, time.Now()
+	began := time.Now()
 	if err := s.begin(ctx, group); err != nil {
-		p.recover(s)
+		p.release(s, false)
 		return nil, p.client.explain(err)
 	}
 	return &Txn{pool: p, slot: s, began: began}, nil
 }
 
-// Close aborts open transactions, for which it waits a second at most. No Txn may be in use.
+// Close waits for each Txn.Commit, and then a second at most for aborts.
 func (p *Pool) Close() {
 	p.stop(ErrClosed)
-	p.probing.Lock()
-	defer p.probing.Unlock()
+	p.client.current.CompareAndSwap(p, nil)
+	p.users.Lock()
+	defer p.users.Unlock()
 	p.recovery.Wait()
 	var closing sync.WaitGroup
 	for _, s := range p.slots {
-		p.client.current.CompareAndSwap(s.producer.loop, nil)
 		p.client.writability.clear(s)
 		closing.Go(s.close)
 	}
@@ -195,7 +250,10 @@ func (p *Pool) Close() {
 type slot struct {
 	*Transactor
 	acks  ackCounter
-	tried bool // guarded by Pool.mu
+	use   slotUse
+	tried bool
+	// failures is the writability.changes that the loop's metadata is newer than.
+	failures uint64
 	// offsetBytes limits a TxnOffsetCommit, which the broker appends as one batch.
 	offsetBytes int
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -27,8 +28,7 @@ type PoolClient struct {
 	writability *writability
 	metadata    *metadataFetcher
 
-	// current is the loop that runs the shared transactions, or nil.
-	current atomic.Pointer[eventLoop]
+	current atomic.Pointer[Pool] // that forwards, or nil
 
 	stop context.CancelFunc
 	done chan struct{}
@@ -62,9 +62,21 @@ func NewPoolClient(o TransactorOptions, log *zap.Logger, reg prometheus.Register
 	return c, nil
 }
 
-// share spares the next transaction the lookup and the connection setup.
+// Use makes p the pool that Current returns, until it is closed.
+func (c *PoolClient) Use(p *Pool) { c.current.Store(p) }
+
+// Current may return nil.
+func (c *PoolClient) Current() *Pool { return c.current.Load() }
+
+// share spares the next transaction the lookup and the connection setup. Without failures or a
+// burst, two slots take turns.
 func (c *PoolClient) share(v metadataUpdate) {
-	if l := c.current.Load(); l != nil {
+	p := c.Current()
+	if p == nil {
+		return
+	}
+	for _, s := range p.slots[:2] {
+		l := s.producer.loop
 		l.inbox.post(func(now time.Time) {
 			l.handleMetadata(v, now)
 			for _, t := range v.topics {
@@ -97,8 +109,8 @@ func (c *PoolClient) Troubles() []forward.Trouble { return c.throttling.Troubles
 
 // Throttled is as for a Producer.
 func (c *PoolClient) Throttled(topic string) bool {
-	l := c.current.Load()
-	return l != nil && (&Producer{loop: l}).Throttled(topic)
+	p := c.Current()
+	return p != nil && slices.ContainsFunc(p.slots, func(s *slot) bool { return s.producer.Throttled(topic) })
 }
 
 // Check takes the id with this suffix, to learn whether the cluster accepts transactions. Several

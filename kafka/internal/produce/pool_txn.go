@@ -18,8 +18,13 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// offsetRequestBytes stays below the broker's message size.
-const offsetRequestBytes = 256 << 10
+const (
+	// offsetRequestBytes stays below the broker's message size.
+	offsetRequestBytes = 256 << 10
+	// offsetsHeadStart is how long the first records wait for the offsets. A broker verifies one
+	// request of a transaction at a time and refuses a second, which costs a backoff.
+	offsetsHeadStart = 10 * time.Millisecond
+)
 
 // ErrCallFailed means that a transaction was aborted for the calls that have an error. The others
 // may be repeated.
@@ -62,22 +67,25 @@ func (x *Txn) Commit(ctx context.Context, m Member, calls []*Call) error {
 	} else {
 		err = x.commit(ctx)
 	}
-	if err != nil || s.state.needsRenewal() {
-		x.pool.recover(s)
-	}
+	x.pool.release(s, err == nil)
 	return err
 }
 
-// prepare sends the offsets while the records are written.
+// prepare sends the offsets while partitions are added, and checks the topic ids while records are written.
 func (x *Txn) prepare(ctx context.Context, m Member, calls []*Call) error {
 	s := x.slot
 	ctx, cancel := context.WithDeadlineCause(ctx, x.began.Add(s.opts.Timeout*3/4), errTooSlow)
 	defer cancel()
-	stored := make(chan error, 1)
+	sent, stored := make(chan struct{}), make(chan error, 1)
 	go func() {
-		stored <- s.storeOffsets(ctx, membership{group: m.Group, member: m.ID, instance: m.Instance, generation: m.Generation}, calls)
+		err := s.storeOffsets(ctx, membership{group: m.Group, member: m.ID, instance: m.Instance, generation: m.Generation}, calls)
+		close(sent)
+		if err == nil {
+			err = s.checkTopicIDs(ctx, m.Group, calls)
+		}
+		stored <- err
 	}()
-	err := x.pool.write(ctx, s, calls)
+	err := x.pool.write(ctx, s, calls, sent)
 	if other := <-stored; err == nil {
 		err = other
 	}
@@ -110,19 +118,17 @@ func (x *Txn) commit(ctx context.Context) error {
 
 // Probe writes records in a transaction of a spare id and aborts it. It returns their refusals.
 func (p *Pool) Probe(ctx context.Context, records []delay.Outgoing) ([]*forward.Error, error) {
-	p.probing.Lock()
-	defer p.probing.Unlock()
 	ctx, cancel := context.WithTimeoutCause(ctx, p.client.opts.Timeout*3/4, errTooSlow)
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)()
-	s, err := p.take(ctx)
+	s, err := p.take(ctx, p.forProbe)
 	if err != nil {
 		return nil, err
 	}
-	defer p.recoverSpare(s)
+	defer p.release(s, false)
 	s.state.stale = true
 	call := &Call{Records: records}
-	err = p.write(ctx, s, []*Call{call})
+	err = p.write(ctx, s, []*Call{call}, nil)
 	return call.Refusals, p.client.explain(err)
 }
 
@@ -169,7 +175,8 @@ func (a *ackCounter) takeFailed() map[any]*forward.Error {
 }
 
 // write produces the calls' records and sets their refusals. An error is nobody's fault.
-func (p *Pool) write(ctx context.Context, s *slot, calls []*Call) error {
+// offsets, if not nil, is closed when the offsets are sent.
+func (p *Pool) write(ctx context.Context, s *slot, calls []*Call, offsets <-chan struct{}) error {
 	n := 0
 	for _, c := range calls {
 		n += len(c.Records)
@@ -178,23 +185,22 @@ func (p *Pool) write(ctx context.Context, s *slot, calls []*Call) error {
 		return nil
 	}
 	loop, id, done := s.producer.loop, s.state.id, s.acks.expect(n)
+	failures := p.client.writability.changes.Load()
+	outdated := failures != s.failures
+	s.failures = failures
 	loop.inbox.post(func(now time.Time) {
 		loop.beginTxn(id, nil)
-		for name := range loop.topics {
+		for name, t := range loop.topics {
 			loop.resumeTopic(name, now)
+			if outdated {
+				t.count = 0 // Its records wait for new metadata.
+			}
 		}
 	})
-	for _, c := range calls {
-		for rest := c.Records; len(rest) > 0; {
-			run := 1
-			for run < min(len(rest), turnRecords) && rest[run].Topic == rest[0].Topic {
-				run++
-			}
-			s.producer.Produce(rest[0].Topic, rest[:run])
-			rest = rest[run:]
-		}
-	}
-	err := s.awaitAcks(ctx, done)
+	var queueing sync.WaitGroup
+	queueing.Go(func() { s.queue(calls) })
+	err := s.awaitAcks(ctx, done, offsets)
+	queueing.Wait()
 	if err != nil {
 		loop.inbox.post(func(time.Time) { loop.discardTxn(err) })
 		<-done
@@ -206,9 +212,23 @@ func (p *Pool) write(ctx context.Context, s *slot, calls []*Call) error {
 	return err
 }
 
+// queue gives the records to the loop in runs of one topic.
+func (s *slot) queue(calls []*Call) {
+	for _, c := range calls {
+		for rest := c.Records; len(rest) > 0; {
+			run := 1
+			for run < min(len(rest), turnRecords) && rest[run].Topic == rest[0].Topic {
+				run++
+			}
+			s.producer.Produce(rest[0].Topic, rest[:run])
+			rest = rest[run:]
+		}
+	}
+}
+
 // awaitAcks adds partitions as the loop asks. It gives up when no record was acknowledged for
 // stalledAfter, unless a quota explains that.
-func (s *slot) awaitAcks(ctx context.Context, done <-chan struct{}) error {
+func (s *slot) awaitAcks(ctx context.Context, done, offsets <-chan struct{}) error {
 	loop := s.producer.loop
 	tick := time.NewTicker(stalledAfter / 10)
 	defer tick.Stop()
@@ -217,9 +237,18 @@ func (s *slot) awaitAcks(ctx context.Context, done <-chan struct{}) error {
 		case <-done:
 			return nil
 		case parts := <-loop.transaction.add:
-			if err := s.addPartitions(ctx, parts); err != nil {
+			added, err := s.addPartitions(ctx, parts)
+			if err != nil {
 				return err
 			}
+			if offsets != nil {
+				select {
+				case <-offsets:
+				case <-time.After(offsetsHeadStart):
+				}
+				offsets = nil
+			}
+			loop.inbox.post(added)
 		case <-ctx.Done():
 			return loop.withQuota(context.Cause(ctx), time.Now())
 		case now := <-tick.C:
@@ -263,8 +292,7 @@ func (p *Pool) blame(s *slot, calls []*Call, failed map[any]*forward.Error) erro
 }
 
 // storeOffsets sets Call.Err for refused offsets. It runs beside write, and shares no field with it.
-func (s *slot) storeOffsets(ctx context.Context, m membership, calls []*Call) error {
-	calls, err := s.checkTopicIDs(ctx, m.group, calls)
+func (s *slot) storeOffsets(ctx context.Context, m membership, calls []*Call) (err error) {
 	for err == nil && len(calls) > 0 {
 		var offsets []txnOffset
 		size := 0
@@ -284,7 +312,7 @@ func (s *slot) storeOffsets(ctx context.Context, m membership, calls []*Call) er
 		case errors.Is(err, sarama.ErrInvalidCommitOffsetSize) && len(offsets) > 1:
 			s.offsetBytes, err = min(s.offsetBytes, size)/2, nil
 			continue
-		case err != nil && len(codes) >= len(offsets):
+		case len(codes) >= len(offsets):
 			err = refuseOffsets(calls[:len(offsets)], codes)
 		}
 		calls = calls[len(offsets):]
@@ -308,8 +336,11 @@ func refuseOffsets(calls []*Call, codes map[connection.TopicPartition]sarama.KEr
 }
 
 // checkTopicIDs fails the calls whose topic was deleted or recreated, because a commit names its
-// topic only by name. It returns the others.
-func (s *slot) checkTopicIDs(ctx context.Context, group string, calls []*Call) (current []*Call, err error) {
+// topic only by name.
+func (s *slot) checkTopicIDs(ctx context.Context, group string, calls []*Call) error {
+	if len(calls) == 0 {
+		return nil // The request would ask for all topics.
+	}
 	var names []string
 	for _, c := range calls {
 		names = append(names, c.Topic)
@@ -317,7 +348,7 @@ func (s *slot) checkTopicIDs(ctx context.Context, group string, calls []*Call) (
 	slices.Sort(names)
 	req := sarama.NewMetadataRequest(s.config.Version, slices.Compact(names))
 	topics := make(map[string]connection.TopicState)
-	_, err = s.send(ctx, s.group(group), func(b *sarama.Broker) (sarama.KError, error) {
+	_, err := s.send(ctx, s.group(group), func(b *sarama.Broker) (sarama.KError, error) {
 		resp, err := b.GetMetadata(req)
 		if err != nil {
 			return 0, err
@@ -328,11 +359,9 @@ func (s *slot) checkTopicIDs(ctx context.Context, group string, calls []*Call) (
 		return sarama.ErrNoError, nil
 	})
 	for _, c := range calls {
-		if err == nil && topics[c.Topic].Deleted(c.TopicID) {
+		if err == nil && c.Err == nil && topics[c.Topic].Deleted(c.TopicID) {
 			c.Err = offsetError(connection.TopicPartition{Topic: c.Topic, Partition: c.Partition}, sarama.ErrUnknownTopicOrPartition)
-		} else {
-			current = append(current, c)
 		}
 	}
-	return current, err
+	return err
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -27,6 +28,8 @@ const (
 // of its partitions, so one that takes no writes blocks the transactional id until it recovers.
 type writability struct {
 	config *sarama.Config
+	// changes counts the suspects. Metadata from before a change may hide other failing partitions.
+	changes atomic.Uint64
 
 	mu sync.Mutex // guards suspects
 	// suspects failed in a transaction that has not ended yet.
@@ -49,6 +52,7 @@ func (w *writability) suspect(s *slot, topic string, err *forward.Error) {
 	p := connection.TopicPartition{Topic: topic, Partition: err.Part.Index}
 	if _, known := w.suspects[p]; !known {
 		w.suspects[p] = suspect{of: s, since: time.Now(), err: err.Err}
+		w.changes.Add(1)
 	}
 }
 

@@ -123,7 +123,8 @@ func (s *txnState) markBegun(at time.Time) {
 	}
 }
 
-func (t *Transactor) addPartitions(ctx context.Context, parts []*partitionState) error {
+// addPartitions returns the event that lets the loop write to them.
+func (t *Transactor) addPartitions(ctx context.Context, parts []*partitionState) (added func(time.Time), err error) {
 	req := &sarama.AddPartitionsToTxnRequest{
 		Version: t.txnVersion(), TransactionalID: t.opts.ID,
 		ProducerID: t.state.id.id, ProducerEpoch: t.state.id.epoch, TopicPartitions: make(map[string][]int32),
@@ -134,7 +135,7 @@ func (t *Transactor) addPartitions(ctx context.Context, parts []*partitionState)
 	var codes map[connection.TopicPartition]sarama.KError
 	at := time.Now()
 	t.state.open = true
-	_, err := t.send(ctx, t.coordinator, func(b *sarama.Broker) (sarama.KError, error) {
+	_, err = t.send(ctx, t.coordinator, func(b *sarama.Broker) (sarama.KError, error) {
 		resp, err := b.AddPartitionsToTxn(req)
 		if err != nil {
 			return 0, err
@@ -150,12 +151,10 @@ func (t *Transactor) addPartitions(ctx context.Context, parts []*partitionState)
 		return sarama.ErrNoError, nil
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	t.state.markBegun(at)
-	loop := t.producer.loop
-	loop.inbox.post(func(now time.Time) { loop.handleAdded(parts, codes, now) })
-	return nil
+	return func(now time.Time) { t.producer.loop.handleAdded(parts, codes, now) }, nil
 }
 
 func partitionCodes(answer map[string][]*sarama.PartitionError) map[connection.TopicPartition]sarama.KError {
@@ -251,7 +250,10 @@ func (t *Transactor) commitOffsets(ctx context.Context, s membership, offsets []
 		if codes = partitionCodes(resp.Topics); len(codes) < len(offsets) {
 			return 0, sarama.ErrIncompleteResponse
 		}
-		return worst(codes), nil
+		if code := worst(codes); code != sarama.ErrUnknownTopicOrPartition || !t.producer.loop.transaction.pooled {
+			return code, nil
+		}
+		return sarama.ErrNoError, nil // A retry would delay the calls of all other topics.
 	})
 	return codes, err
 }

@@ -202,7 +202,10 @@ func (t *Transactor) produce(ctx context.Context, calls []*txnCall) error {
 		case <-d.done:
 			return d.reportErrors()
 		case parts := <-loop.transaction.add:
-			err = t.addPartitions(ctx, parts)
+			var added func(time.Time)
+			if added, err = t.addPartitions(ctx, parts); err == nil {
+				loop.inbox.post(added)
+			}
 		case <-ctx.Done():
 			err = loop.withQuota(context.Cause(ctx), time.Now())
 		}
