@@ -8,6 +8,7 @@
 //	produce     Producer, Transactor
 //	fetch       Fetcher
 //	group       Group
+//	exactlyonce ExactlyOnce, which joins produce and group
 //
 // They are defined types rather than aliases, so that internal methods stay private and the
 // compatibility test can compare them. A new option needs a field in both packages.

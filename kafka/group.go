@@ -50,7 +50,7 @@ func (o GroupOptions) forGroup() group.Options {
 		Match: o.Match, Announce: o.Announce, FindOtherGroups: o.FindOtherGroups,
 	}
 	if o.ExactlyOnce != nil {
-		options.Transactions = (*exactlyonce.Producer)(o.ExactlyOnce)
+		options.ExactlyOnce = (*exactlyonce.Producer)(o.ExactlyOnce)
 	}
 	return options
 }

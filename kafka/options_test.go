@@ -24,7 +24,7 @@ func requireCopied[From, To any](t *testing.T, convert func(From) To) {
 	samples := []any{
 		7, true,
 		[]string{"a"},
-		&net.Dialer{}, &Security{}, func(string) bool { return true },
+		&net.Dialer{}, &Security{}, &ExactlyOnce{}, func(string) bool { return true },
 		map[string]string{"a": "b"},
 		map[string]map[int32]Committed{"a": {}},
 	}
@@ -38,6 +38,6 @@ func requireCopied[From, To any](t *testing.T, convert func(From) To) {
 		sample := reflect.ValueOf(samples[i]).Convert(field.Type)
 		reflect.ValueOf(&from).Elem().FieldByIndex(field.Index).Set(sample)
 		got := reflect.ValueOf(convert(from)).FieldByName(field.Name)
-		require.Equal(t, fmt.Sprint(sample), fmt.Sprint(got), "%T.%s", from, field.Name)
+		require.Equal(t, fmt.Sprint(sample.Interface()), fmt.Sprint(got.Interface()), "%T.%s", from, field.Name)
 	}
 }

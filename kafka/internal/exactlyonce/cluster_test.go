@@ -89,7 +89,12 @@ func brokerFails(t *testing.T, c *testkafka.Cluster) {
 			return m.call(scheduler.Commit{Offset: 1}, fresh...)().err == nil
 		})
 	}
-	commit(record(strict, "before"), record(single, "before"))
+	for range 2 { // Two ids take turns.
+		commit(record(strict, "before"), record(single, "before"))
+	}
+	// Kafka 4.4 never writes a marker that is due while its partition has no leader.
+	w.requireVisible(strict, "before", "before")
+	w.requireVisible(single, "before", "before")
 	undo := c.Leaderless(single, 0)
 
 	requireRefused := func(topic string) {
@@ -118,6 +123,6 @@ func brokerFails(t *testing.T, c *testkafka.Cluster) {
 	undo()
 	m.eventually(func() bool { return m.metric("transactional_ids_blocked", "") == 0 })
 	commit(record(strict, "after"), record(single, "after"))
-	w.requireVisible(strict, "before", "after")
-	w.requireVisible(single, "before", "after")
+	w.requireVisible(strict, "before", "before", "last", "after")
+	w.requireVisible(single, "before", "before", "last", "after")
 }

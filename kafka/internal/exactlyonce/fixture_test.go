@@ -116,7 +116,7 @@ func (w *world) start(change ...func(*settings)) *member {
 	var err error
 	m.producer, err = New(s.txn, m.sink, log, m.registry)
 	require.NoError(w.t, err)
-	s.group.Transactions = m.producer
+	s.group.ExactlyOnce = m.producer
 	m.group, err = group.New(s.group, m, log, m.registry)
 	require.NoError(w.t, err)
 	ctx, cancel := context.WithCancel(context.Background())

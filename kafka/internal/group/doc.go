@@ -26,4 +26,7 @@
 // The committer has its own goroutine and connection, so a join cannot delay it. Session.Commit
 // never blocks. Each request first checks the topic ids, because commits identify topics by name.
 // An ambiguous commit is retried, and then resolved with OffsetFetch before any other is sent.
+//
+// With Options.ExactlyOnce, the handler gets their session instead and no plain commit is sent
+// (transactions.go).
 package group

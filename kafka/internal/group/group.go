@@ -51,7 +51,7 @@ type Group struct {
 	active    bool     // between Assign and Release
 	quiesced  bool     // between Quiesce and Assign
 	stopping  bool
-	// transacting is the session that the handler has under Options.Transactions.
+	// transacting is the session that the handler has under Options.ExactlyOnce.
 	transacting TransactionalSession
 
 	// The fields below belong to Run and the sarama callbacks that it waits for.

@@ -34,7 +34,7 @@ type Options struct {
 	Match            func(topic string) bool
 	Announce         map[string]string
 	FindOtherGroups  bool
-	Transactions     Transactions
+	ExactlyOnce      Transactions
 }
 
 func (o Options) validate() error {

@@ -88,11 +88,11 @@ func (m Membership) Members(ctx context.Context) ([]string, error) {
 
 // awaitTransactions is false if ctx ends before the cluster accepts transactions.
 func (g *Group) awaitTransactions(ctx context.Context) bool {
-	if g.opts.Transactions == nil {
+	if g.opts.ExactlyOnce == nil {
 		return true
 	}
 	for {
-		err := g.opts.Transactions.Check(ctx)
+		err := g.opts.ExactlyOnce.Check(ctx)
 		if err == nil || ctx.Err() != nil {
 			return err == nil
 		}
@@ -103,10 +103,10 @@ func (g *Group) awaitTransactions(ctx context.Context) bool {
 
 // beginTransactions returns the session for the handler. The caller holds handlerMu.
 func (g *Group) beginTransactions(ctx context.Context, s *Session) scheduler.Session {
-	if g.opts.Transactions == nil {
+	if g.opts.ExactlyOnce == nil {
 		return s
 	}
-	g.transacting = g.opts.Transactions.Begin(ctx, Membership{
+	g.transacting = g.opts.ExactlyOnce.Begin(ctx, Membership{
 		Session: s, Group: g.opts.ID, Instance: g.opts.InstanceID, Budget: g.opts.commitBudget(), group: g, end: g.consumeEnd,
 	})
 	return g.transacting

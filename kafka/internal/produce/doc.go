@@ -53,5 +53,9 @@
 //
 // Any failure before the commit request, including a lost sequence, aborts the transaction. The next
 // one uses a new epoch, which fences delayed requests. A requested commit is repeated until it has a
-// result, and never becomes an abort.
+// result, and never becomes an abort. A commit with a repeated request is followed by a new epoch too.
+//
+// A Pool makes the same steps on several ids, for the scheduler's exactly-once delivery
+// (docs/adr/0013-exactly-once.md). pool.go chooses and recovers ids, pool_txn.go runs a transaction,
+// and pool_writable.go keeps failing partitions out of it.
 package produce

@@ -124,7 +124,7 @@ func (c *PoolClient) Check(ctx context.Context, suffix string) error {
 // explain adds the fix to an error of the transaction coordinator.
 func (c *PoolClient) explain(err error) error {
 	switch {
-	case err == nil, errors.Is(err, context.Canceled), errors.Is(err, connection.ErrLogin):
+	case err == nil, errors.Is(err, context.Canceled), errors.Is(err, connection.ErrLogin), errors.Is(err, errTooSlow):
 		return err
 	case errors.Is(err, sarama.ErrTransactionalIDAuthorizationFailed):
 		return fmt.Errorf("not authorized to use transactions: grant Write and Describe on the transactional ids with the prefix %q (see scheduler topics acls): %w", c.opts.ID, err)
