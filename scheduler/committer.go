@@ -57,6 +57,7 @@ type committer struct {
 	jumpedAt time.Duration
 
 	dirty          bool // there is progress since the last commit was sent
+	read           bool // there is some that the next owner would also find by reading
 	urgent         bool // somebody waits to see it
 	inFlight       bool // one commit at a time
 	sent, accepted sentCommit
@@ -134,12 +135,15 @@ func (c *committer) observeJumps(jumps int, boot time.Duration) {
 
 func (c *committer) markDirty() { c.dirty = true }
 
+func (c *committer) markRead() { c.read = true }
+
 func (c *committer) markUrgent() { c.dirty, c.urgent = true, true }
 
-func (c *committer) idle() bool { return !c.dirty && !c.inFlight }
+// settled reports whether every completion is committed. Under traffic, reading never rests for that long.
+func (c *committer) settled() bool { return !c.dirty && !c.inFlight }
 
 // saved reports whether all progress was committed under the current session.
-func (c *committer) saved() bool { return c.idle() && c.accepted.session == c.session }
+func (c *committer) saved() bool { return c.settled() && !c.read && c.accepted.session == c.session }
 
 // transacting reports whether records wait for the outcome of their transaction.
 func (c *committer) transacting() bool { return c.inFlight && c.sent.records > 0 }
@@ -170,11 +174,11 @@ func (c *committer) due(mode commitMode, batchAt, boot time.Duration) bool {
 	}
 	at := c.sent.at + c.silence/renewalsPerSilence
 	switch {
-	case c.sent.at < c.jumpedAt, c.dirty && (c.urgent || mode != commitPeriodic):
+	case c.sent.at < c.jumpedAt, c.dirty && (c.urgent || mode != commitPeriodic), mode == commitFinal:
 		at = boot
 	case mode == commitIdle:
 		at = min(c.repeatAt(), c.renewed+c.silence/renewalsPerSilence)
-	case c.dirty, c.clock.unconfirmed(): // The brokers' time is read from commits.
+	case c.dirty, c.read, c.clock.unconfirmed(): // The brokers' time is read from commits.
 		at = c.sent.at + c.interval
 	}
 	if at = min(at, batchAt); c.failures > 0 {
@@ -233,7 +237,7 @@ func (c *committer) lacksTransactor() bool {
 
 func (c *committer) send(sent sentCommit, records []delay.Outgoing, boot time.Duration) {
 	sent.records, sent.at, sent.session = len(records), boot, c.session
-	c.sent, c.dirty, c.urgent, c.inFlight = sent, false, false, true
+	c.sent, c.dirty, c.read, c.urgent, c.inFlight = sent, false, false, false, true
 	commit := Commit{
 		Topic: c.claim.Topic, Partition: c.claim.Partition, Offset: sent.offset, Metadata: sent.metadata,
 		Epoch: sent.epoch, TopicID: c.claim.TopicID,

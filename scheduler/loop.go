@@ -157,7 +157,7 @@ func (p *partition) maySend(boot time.Duration) bool {
 		return false
 	}
 	// While lingering, each chunk is committed before the next, so a new owner repeats at most one.
-	return p.phase == running || p.phase == lingering && p.port.InFlight() == p.port.Held() && p.committer.idle()
+	return p.phase == running || p.phase == lingering && p.port.InFlight() == p.port.Held() && p.committer.settled()
 }
 
 // sendDue reports whether more records can be sent at once.

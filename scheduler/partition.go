@@ -85,7 +85,7 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 	p.transactions = newTransactions(sc, port, s.opts.TransactionInterval)
 	p.canceller = newCanceller(sc, port, p.committer.markUrgent)
 	p.carrier = newCarrier(sc, s, p.canceller.copies)
-	p.intake = newIntake(sc, start, p.reader, p.canceller, &s.rebuilds, p.committer.markDirty)
+	p.intake = newIntake(sc, start, p.reader, p.canceller, &s.rebuilds, p.committer.markRead)
 	p.store = pending.New(pending.Config{
 		Budget: s.parts.Budget, IndexBytes: &s.indexBytes, DLQ: src.Rules.DeadLetter(c.Topic),
 		NewLane: p.sender.configure, Completed: p.completed, Evictions: s.metrics.evicted, Log: sc.log,

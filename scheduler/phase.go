@@ -67,6 +67,9 @@ func (p *partition) keep(s Session, c Claim) bool {
 // release begins a rebalance or a stop, and calls done after its last commit.
 func (p *partition) release(r drainReason, done func()) {
 	p.drains.begin(r, never, done)
+	if p.committer.read {
+		p.committer.markDirty()
+	}
 	if r == forStop {
 		p.stopping = true
 		p.reader.close()
@@ -93,7 +96,7 @@ func (p *partition) released(r drainReason, boot time.Duration) bool {
 		return true
 	case c.inFlight:
 		return false
-	case c.saved(), p.phase == gone, !p.intake.hasProgress(p.store):
+	case c.settled() && c.accepted.session == c.session, p.phase == gone, !p.intake.hasProgress(p.store):
 		return true
 	default:
 		return (r != forStop || p.drains.expired(r, boot)) && (c.fenced || p.commitMode() == commitNever)

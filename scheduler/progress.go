@@ -52,7 +52,7 @@ func (p *partition) carry(now int64, boot time.Duration) time.Duration {
 		blocked = "the scheduler has no Appender"
 	case p.format() == offset.DS1:
 		blocked = "the group has an old member, or commit.format is ds1: upgrade all members, and remove that setting"
-	case p.phase != running, !c.leased(boot), p.drains.resetting(), p.transactions.keepsCommit():
+	case !p.phase.sends(), !c.leased(boot), p.drains.resetting(), p.transactions.keepsCommit():
 		blocked = "the partition cannot commit at the moment"
 	case p.reader.stalled:
 		blocked = "copies would not be read: raise memory.budget"

@@ -330,7 +330,7 @@ func (s *Scheduler) discard(at topicPartition, p *partition) {
 // uncommitted ends all sends and returns the completions that the group may not have, or nil.
 func (p *partition) uncommitted() *remembered {
 	p.sender.abandon(p.store)
-	if c := p.committer; p.phase == gone || c.transactional || c.idle() && c.sent == c.accepted {
+	if c := p.committer; p.phase == gone || c.transactional || c.settled() && c.sent == c.accepted {
 		return nil
 	}
 	set := p.store.Offsets().Memory()

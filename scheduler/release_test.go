@@ -1,0 +1,72 @@
+package scheduler
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/delay"
+)
+
+// slowSession answers each commit after a while.
+type slowSession struct{ *fakeSession }
+
+const slowCommit = 20 * time.Millisecond
+
+func (s slowSession) Commit(commits []Commit) {
+	time.AfterFunc(slowCommit, func() { s.fakeSession.Commit(commits) })
+}
+
+func (s slowSession) Transact(c Commit, records []delay.Outgoing) {
+	time.AfterFunc(slowCommit, func() { s.fakeSession.Transact(c, records) })
+}
+
+// underCancels runs a test while cancels arrive faster than commits are answered.
+func underCancels(t *testing.T, f func(t *testing.T, w *ledger)) {
+	t.Helper()
+	withCarry(t, time.Minute, func(t *testing.T, w *ledger) {
+		w.start()
+		w.s.Quiesce(t.Context())
+		w.s.Assign(slowSession{w.group.next()}, []Claim{w.group.claim()})
+		ctx, stop := context.WithCancel(t.Context())
+		done := make(chan struct{})
+		go func() {
+			defer close(done)
+			for ; ctx.Err() == nil; time.Sleep(slowCommit / 3) {
+				w.topic.cancel("unknown")
+			}
+		}()
+		defer func() { stop(); <-done }()
+		f(t, w)
+	})
+}
+
+func TestRebalanceDoesNotWaitForReadingToRest(t *testing.T) {
+	underCancels(t, func(t *testing.T, w *ledger) {
+		w.add("", time.Hour)
+		w.after(time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		began := time.Now()
+		w.s.Release(ctx)
+		require.Less(t, time.Since(began), 10*slowCommit)
+	})
+}
+
+func TestLingeringPartitionSendsAndCarriesUnderTraffic(t *testing.T) {
+	underCancels(t, func(t *testing.T, w *ledger) {
+		long := w.add("", time.Hour)
+		w.add("", 20*time.Second)
+		w.after(time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		w.s.Release(ctx)
+		w.after(35 * time.Second)
+		st := w.status()
+		require.Equal(t, "lingering", st.Phase)
+		require.Equal(t, 1, st.Pending)
+		require.Greater(t, st.Watermark, long)
+	})
+}
