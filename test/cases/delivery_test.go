@@ -1,0 +1,123 @@
+package cases
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"delay-scheduler/internal/testkafka"
+	"delay-scheduler/internal/wait"
+)
+
+var readCommitted = kgo.FetchIsolationLevel(kgo.ReadCommitted())
+
+// traffic writes about 500 numbered records a second, with delays of up to 2 s, until stop, which counts them.
+func (w *world) traffic() (stop func() int) {
+	client := testkafka.Client(w.t, w.broker)
+	ctx, cancel := context.WithCancel(w.t.Context())
+	done, n := make(chan error, 1), 0
+	go func() {
+		var err error
+		for err == nil && wait.Sleep(ctx, 50*time.Millisecond) {
+			batch := make([]*kgo.Record, 25)
+			for i := range batch {
+				batch[i] = w.later("a", int64(n*37%2000))
+				batch[i].Key = strconv.AppendInt(nil, int64(n), 10)
+				n++
+			}
+			err = client.ProduceSync(w.t.Context(), batch...).FirstErr()
+		}
+		done <- err
+	}()
+	return func() int {
+		cancel()
+		require.NoError(w.t, <-done)
+		return n
+	}
+}
+
+// awaitSending waits until the target has a record that was appended from now on, in a transaction or outside one.
+func (w *world) awaitSending(transactional bool) {
+	w.t.Helper()
+	client := testkafka.Client(w.t, w.broker, readCommitted, kgo.ConsumeTopics(w.topic("a")))
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
+	defer cancel()
+	for since, seen := time.Now(), false; !seen; {
+		require.NoError(w.t, ctx.Err(), "nothing is sent with transactional=%v", transactional)
+		client.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
+			seen = seen || (r.Timestamp.After(since) && r.Attrs.IsTransactional() == transactional)
+		})
+	}
+}
+
+func TestRollingRestartsSwitchTheDeliveryModeAndLoseAndRepeatNothing(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, testkafka.Need(t))
+	w.createWith("delay", 4, testkafka.LogAppendTime())
+	w.create("a", "dlq")
+	// Static members: at-least-once allows duplicates when a rebalance is slow, and these cause none.
+	start := func(i int, delivery string) *process {
+		return w.start(fmt.Sprintf("group:\n  id: %s\n  instance_id: %[1]s-%d\n  session_timeout: 2m\ndelivery: %s", w.name, i, delivery))
+	}
+	members := []*process{start(0, "at-least-once"), start(1, "at-least-once")}
+	require.Eventually(t, func() bool { return len(members[0].status().Partitions) == 2 && len(members[1].status().Partitions) == 2 }, patience, 50*time.Millisecond)
+	stop := w.traffic()
+	w.awaitSending(false)
+	for _, delivery := range []string{"exactly-once", "at-least-once"} {
+		for i, old := range members {
+			old.stop()
+			members[i] = start(i, delivery)
+			w.awaitSending(delivery == "exactly-once")
+		}
+	}
+	n := stop()
+	recs := testkafka.ReadOn(t, w.broker, w.topic("a"), n, patience, 3*time.Second, readCommitted)
+	require.Equal(t, n, len(copies(recs)), "distinct records")
+	require.Equal(t, n, len(recs), "records")
+	for _, r := range recs {
+		require.GreaterOrEqual(t, ms(r), number(t, header(r, "delay-due")), "early")
+	}
+}
+
+// Kafka deletes the originals after 15 s. The promise needs a scheduler that is never down for
+// half of that, so the test restarts it only once retention can no longer delete the copies.
+func TestCarriedRecordsSurviveARestartAfterRetentionDeletedTheirOriginals(t *testing.T) {
+	t.Parallel()
+	const n, delay = 200, 30_000
+	w := newWorld(t, testkafka.Need(t))
+	configs := testkafka.LogAppendTime()
+	configs["retention.ms"], configs["segment.ms"] = "15000", "1000"
+	w.createWith("delay", 1, configs)
+	w.create("a", "dlq")
+	sources := fmt.Sprintf("sources:\n  - topics: [%s]\n    carry: true", w.topic("delay"))
+	p := w.start(sources)
+	w.flood(n, delay, 1)
+	originals := testkafka.ReadAll(t, w.broker, w.topic("delay"), n, patience)[:n]
+
+	admin := testkafka.Admin(t, w.broker)
+	require.Eventually(t, func() bool {
+		starts, _ := admin.ListStartOffsets(t.Context(), w.topic("delay")) // After an error it asks again.
+		start, _ := starts.Lookup(w.topic("delay"), 0)
+		return start.Offset > originals[n-1].Offset
+	}, patience, 100*time.Millisecond, "the broker deletes nothing")
+	_, err := admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "retention.ms", Value: kadm.StringPtr("-1")}}, w.topic("delay"))
+	require.NoError(t, err)
+	p.kill()
+	p = w.start(sources)
+
+	for i, r := range w.exactly("a", n, patience, 2*time.Second) {
+		o := originals[i]
+		require.Equal(t, fmt.Sprintf("%s/0/%d/%d", o.Topic, o.Offset, ms(o)), header(r, "delay-id"))
+		require.Equal(t, ms(o)+delay, number(t, header(r, "delay-due")))
+		require.GreaterOrEqual(t, ms(r), ms(o)+delay, "early")
+		require.Empty(t, header(r, "delay-carry"))
+	}
+	require.Zero(t, p.metric("delay_scheduler_lost_offsets_total"))
+}
