@@ -29,6 +29,9 @@ PARALLEL ?= 3
 BENCH ?=
 # SCREENSHOTS is a directory for pictures of every page: make test-ui SCREENSHOTS=/tmp/console
 SCREENSHOTS ?=
+# PART (1 to 4) narrows `make chaos`, and SEED repeats its records and faults: make chaos PART=2 SEED=7
+PART ?= all
+SEED ?= 0
 # FUZZTIME is how long each fuzz target runs.
 FUZZTIME ?= 20s
 
@@ -67,6 +70,7 @@ help: ## List the targets
 	@echo
 	@echo "  KAFKA_VERSION=3.9.1 make test-integration    on another version of Apache Kafka"
 	@echo "  make test PKG=./bucket RUN=F01               some packages, some tests"
+	@echo "  make chaos PART=2 SEED=7                     one of its four parts, with a given seed"
 	@echo "  SOAK_MINUTES=1 make soak                     a short one, for trying; SOAK_RATE, SOAK_SEED"
 
 # Without -trimpath, which would compile every dependency a second time beside the tests.
@@ -112,7 +116,7 @@ demo-retry: build ## Fail, retry, dead-letter and replay payments (20 seconds)
 test: ## Run the quick tests, which need only Go
 	test/failed.sh $(GO) test -short -timeout 10m $(TEST) $(PKG)
 
-# TestChaos* are left to make chaos, unless RUN names them.
+# TestChaos* are left to make chaos-kills, unless RUN names them.
 .PHONY: test-integration
 test-integration: $(TOOLS)/broker ## Run the slow tests and those on Apache Kafka and PostgreSQL (Java, Maven)
 	test/failed.sh $(TOOLS)/broker -- $(GO) test -timeout 20m $(if $(RUN),,-skip ^TestChaos) $(TEST) \
@@ -193,7 +197,11 @@ test-long: $(TOOLS)/broker ## Run the failure cases with their real durations (a
 	$(TOOLS)/broker -- $(GO) test -tags long -timeout 2h -p 1 -run '$(RUN)' $(FLAGS) $(PKG)
 
 .PHONY: chaos
-chaos: build $(TOOLS)/broker ## Kill consumers and schedulers on Apache Kafka, with failures, delays and cancels (7 minutes)
+chaos: ## Kill, freeze and cut off schedulers on three restarting brokers, in both delivery modes (20 minutes)
+	$(GO) test -count=1 -vet=off -v -timeout 60m -run ^TestFullChaos$$ ./test/checker -chaos.part $(PART) -chaos.seed $(SEED) $(FLAGS)
+
+.PHONY: chaos-kills
+chaos-kills: build $(TOOLS)/broker ## Kill consumers and schedulers on Apache Kafka, with failures, delays and cancels (7 minutes)
 	$(TOOLS)/broker -- $(GO) test -tags chaos -count=1 -v -timeout 30m -p 1 -run ^TestChaos $(FLAGS) ./test/cases ./test/checker
 	$(TOOLS)/broker -- $(SHELL) -c '$(GO) run ./test/checker -bin $(BIN)/scheduler -brokers $$TEST_KAFKA_BROKERS -n 300000 -delay 90s -kill 30'
 

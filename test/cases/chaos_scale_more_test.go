@@ -2,7 +2,7 @@
 
 package cases
 
-// What `make chaos` has more of.
+// What `make chaos-kills` has more of.
 const (
 	kills     = 30     // of consumers, and as many of schedulers
 	failures  = 20_000 // at once

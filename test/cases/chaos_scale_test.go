@@ -2,7 +2,7 @@
 
 package cases
 
-// What `make chaos` has more of.
+// What `make chaos-kills` has more of.
 const (
 	kills     = 5    // of consumers, and as many of schedulers
 	failures  = 2000 // at once

@@ -17,7 +17,7 @@ import (
 )
 
 // Consumers with the template of package retry handle orders of which some fail, for a
-// while or for ever, and are disturbed meanwhile. `make chaos` does more of it.
+// while or for ever, and are disturbed meanwhile. `make chaos-kills` does more of it.
 
 var chaosSeed = flag.Uint64("chaos.seed", 0, "when processes are killed; 0: at any time")
 
