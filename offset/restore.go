@@ -45,6 +45,7 @@ func (t *Tracker) Restore(primary *Set, also ...*Set) {
 	slices.SortStableFunc(t.old, func(a, b segment) int {
 		return Key{a.from, a.to}.Compare(Key{b.from, b.to})
 	})
+	t.restored = slices.Clone(t.old)
 	t.trimOld()
 	for i := range t.old {
 		// What was completed has left the index once. A record that is found pending
@@ -109,7 +110,7 @@ func (t *Tracker) trimOld() {
 		t.old[i].trim(t.next)
 	}
 	if len(t.old) == 0 {
-		t.old = nil
+		t.old, t.restored = nil, nil
 		t.open.unpin()
 	}
 }

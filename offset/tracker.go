@@ -43,6 +43,7 @@ type Tracker struct {
 	left     departures
 	// completedEnd is above every completion, including those of restored sets.
 	completedEnd int64
+	ownDone      Key          // the greatest key given to Complete
 	assumed      []assumption // empty except in EncodeWhole
 	unsure       bool
 	listAll      bool
@@ -56,8 +57,9 @@ type Tracker struct {
 	ownLanes int  // how many lanes may have a horizon of their own
 	crowded  bool // more of them lagged when that was last looked at
 
-	old    []segment // what a former owner wrote about offsets not read again yet
-	sorter sorter
+	old      []segment // what a former owner wrote about offsets not read again yet
+	restored []segment // old as it was at first, while that lasts
+	sorter   sorter
 }
 
 // New returns a Tracker that has read nothing.
@@ -66,7 +68,7 @@ func New(o Options) *Tracker {
 	return &Tracker{
 		id: o.TopicID, rules: o.Fingerprint, nonce: o.Nonce, start: start,
 		low: start, next: start,
-		popped: noKey, done: noKey, skips: skips{done: noKey},
+		popped: noKey, done: noKey, ownDone: noKey, skips: skips{done: noKey},
 		copies: copies{doubtBelow: start, doubtUntil: math.MaxInt64},
 		left:   departures{every: departuresEvery}, ownLanes: maxLanes,
 	}
@@ -193,7 +195,7 @@ func (t *Tracker) Complete(offset, due int64, lane uint64) {
 		// read with. Whatever it is, pending is the safe side.
 		return
 	}
-	t.completedEnd = max(t.completedEnd, offset+1)
+	t.completedEnd, t.ownDone = max(t.completedEnd, offset+1), later(t.ownDone, k)
 	t.raiseLow(offset)
 }
 

@@ -13,7 +13,7 @@ type assumption struct {
 // them done, but the tracker is left as it was, so an abort needs no undoing. The watermark stays
 // below them until the next commit.
 func (t *Tracker) EncodeWhole(limit int, assume func()) (Encoded, bool) {
-	done, end := t.done, t.completedEnd
+	done, own, end := t.done, t.ownDone, t.completedEnd
 	for _, l := range t.open.lanes {
 		l.saved = l.done
 	}
@@ -25,7 +25,7 @@ func (t *Tracker) EncodeWhole(limit int, assume func()) (Encoded, bool) {
 	for _, l := range t.open.lanes {
 		l.done = l.saved
 	}
-	t.done, t.completedEnd = done, end
+	t.done, t.ownDone, t.completedEnd = done, own, end
 	if clear(t.assumed); cap(t.assumed) > usualOffsets || len(t.assumed) == 0 {
 		t.assumed = nil
 	}
@@ -42,7 +42,7 @@ func (t *Tracker) Assume(offset, due int64, lane uint64) {
 	if l := t.open.take(k, lane); l != nil {
 		t.assumed = append(t.assumed, assumption{k, l})
 		t.open.raised(l, k)
-		t.done, t.completedEnd = later(t.done, k), max(t.completedEnd, offset+1)
+		t.done, t.ownDone, t.completedEnd = later(t.done, k), later(t.ownDone, k), max(t.completedEnd, offset+1)
 	}
 }
 
@@ -58,13 +58,44 @@ func (t *Tracker) encodeWhole(limit int) (Encoded, bool) {
 		metadata, fits = t.encodeWithNewSkips(*s, limit)
 	}
 	if !fits {
-		// Exceptions above the last completion only take room.
-		s.segments = segmentsBelow(s.segments, t.completedEnd)
-		var cut int64
-		metadata, cut = s.encode(limit)
-		fits = metadata != "" && cut >= s.described()
+		metadata, fits = t.encodeUncut(s, limit)
 	}
-	return Encoded{Offset: t.low, Metadata: metadata, Crowded: t.crowded}, fits
+	e := Encoded{Offset: t.low, Metadata: metadata, Crowded: t.crowded}
+	if s = t.besideRestored(); s != nil {
+		if other, ok := t.encodeUncut(s, limit); ok && (!fits || len(other) < len(metadata)) {
+			e.Metadata, fits = other, true
+		}
+	}
+	return e, fits
+}
+
+func (t *Tracker) encodeUncut(s *Set, limit int) (metadata string, fits bool) {
+	// Exceptions above the last completion only take room.
+	s.segments = segmentsBelow(s.segments, t.completedEnd)
+	metadata, cut := s.encode(limit)
+	return metadata, metadata != "" && cut >= s.described()
+}
+
+// besideRestored describes an unfinished restore as the restored segments, whole, and one for the
+// completions since. It returns nil if that cannot be done. The usual form names each lagging lane both
+// below and above the reading position, which may not fit while a full index keeps that from moving.
+func (t *Tracker) besideRestored() *Set {
+	otherRules := func(seg segment) bool { return seg.stale || seg.lenient }
+	if !t.Restoring() || slices.ContainsFunc(t.old, otherRules) || slices.ContainsFunc(t.restored, otherRules) {
+		return nil
+	}
+	s := t.set(t.ownDone)
+	s.segments = s.segments[:len(s.segments)-len(t.old)]
+	for _, seg := range t.restored {
+		if seg.to > t.low {
+			seg.trim(t.low)
+			s.segments = append(s.segments, seg)
+		}
+	}
+	if t.format == DS1 && anyNeedsDS2(s.segments) {
+		return nil
+	}
+	return t.format.restrict(s)
 }
 
 // Unsure reports whether a record was taken as pending only because a restored set was written

@@ -52,18 +52,17 @@ func (jittered) Next(attempt int32, identity uint64, _, _ int64) (time.Duration,
 type writeModel struct {
 	*ledger
 
-	r           *rand.Rand
-	limits      *fakeLimiter
-	switches    bool // a restart may change the delivery mode
-	byAge       bool // the topic deletes by age; otherwise up to the committed offset
-	gaps        bool
-	sparse      int // divides the traffic
-	began       time.Time
-	names       map[string]*ledgerRecord
-	controls    map[int64][]*ledgerRecord // without a receipt so far
-	zombies     []*Scheduler
-	truncations int
-	unsaved     bool // commits of this process have failed
+	r        *rand.Rand
+	limits   *fakeLimiter
+	switches bool // a restart may change the delivery mode
+	byAge    bool // the topic deletes by age; otherwise up to the committed offset
+	gaps     bool
+	sparse   int // divides the traffic
+	began    time.Time
+	names    map[string]*ledgerRecord
+	controls map[int64][]*ledgerRecord // without a receipt so far
+	zombies  []*Scheduler
+	unsaved  bool // commits of this process have failed
 }
 
 func (m *writeModel) millis(below int) time.Duration {
@@ -259,7 +258,6 @@ func (m *writeModel) cutOffCopies() {
 	})
 	if end < m.topic.logEnd() {
 		m.topic.truncate(end)
-		m.truncations++
 	}
 }
 
@@ -373,7 +371,6 @@ func newWriteModel(w *workbench, seed uint64, exactlyOnce, carry bool) *writeMod
 
 func (m *writeModel) run() {
 	defer m.stopZombies()
-	defer func() { m.t.Logf("%d truncations", m.truncations) }()
 	m.calm()
 	m.start()
 	for range 150 {

@@ -453,3 +453,52 @@ func TestCleanRestartAmongCancelledRecordsGoesOn(t *testing.T) {
 		})
 	}
 }
+
+// The deleted record moves the horizon past the paused backlog, which only a rebuild undoes.
+func TestDeletedRecordDoesNotFillTheCommit(t *testing.T) {
+	withTransactions(t, func(t *testing.T, w *workbench) {
+		w.metadataLimit, w.limit = 256, small
+		limits := w.limits()
+		limits.set("a", Limit{Paused: true})
+		w.topic.add("a", 5*time.Minute)
+		r := rand.New(rand.NewPCG(1, 9))
+		for range 3000 {
+			w.topic.add([]string{"a", "b"}[r.IntN(2)], time.Duration(r.IntN(10_000))*time.Millisecond)
+		}
+		w.start()
+		w.after(20 * time.Second)
+		w.topic.cut(1)
+		last := w.topic.add("b", 6*time.Minute)
+		w.after(6*time.Minute + time.Second)
+		require.EqualValues(t, 1, w.status().Gone)
+		require.Contains(t, w.sentTo("b"), last)
+	})
+}
+
+// A rebuild that stops halfway would have to name the horizons of the lagging targets twice.
+func TestRebuildThatStallsWithLaggingTargetsGoesOn(t *testing.T) {
+	const n = 4000
+	withTransactions(t, func(t *testing.T, w *workbench) {
+		w.metadataLimit = 512
+		limits := w.limits()
+		r := rand.New(rand.NewPCG(2, 9))
+		for range n {
+			w.topic.add(fmt.Sprint("t", r.IntN(12)), time.Duration(r.IntN(10_000))*time.Millisecond)
+		}
+		for i := range 11 {
+			limits.set(fmt.Sprint("t", i), Limit{Paused: true})
+		}
+		w.start()
+		w.after(15 * time.Second)
+		w.limit = small / 4
+		w.crashAndRestart(2 * time.Second)
+		require.True(t, w.troubled(TroubleBudget))
+		w.limits()
+		w.crashAndRestart(time.Minute)
+		require.False(t, w.troubled(TroubleCommitFull))
+		require.Greater(t, len(w.offsets()), n/4)
+		w.limit = 64 << 20
+		w.crashAndRestart(10 * time.Second)
+		w.once(n)
+	})
+}
