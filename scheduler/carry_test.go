@@ -101,10 +101,11 @@ func TestIdlePartitionStillCarries(t *testing.T) {
 		w.beside = newFakeTopic()
 		w.start()
 		w.s.Quiesce(t.Context())
-		w.claimBeside(4) // They renew the lease, so a-delay has no reason of its own to wake.
+		w.claimBeside(1) // Its commits renew the lease, so a-delay has no reason of its own to wake.
 		first := w.add("", 24*time.Hour)
-		for range 30 {
-			w.after(10 * time.Second)
+		for range 100 {
+			w.beside.add("b", 0)
+			w.after(time.Second)
 			require.NotEmpty(t, w.topic.positions(first))
 		}
 	})
@@ -153,7 +154,23 @@ func TestRecordsAreCarriedOldestFirstInBoundedBatchesAndKeepTheirOrder(t *testin
 		w.finish(80 * time.Second)
 		require.True(t, slices.IsSorted(w.firstOffsets("a")))
 		require.Equal(t, 2*n, w.topic.appended().copies)
-		require.Less(t, w.topic.appended().largest, n/2)
+		require.Less(t, w.topic.appended().largest, 500, "a batch must be smaller than a fetch")
+	})
+}
+
+func TestNextBatchWaitsUntilTheLastOneIsJudged(t *testing.T) {
+	withCarry(t, time.Minute, func(t *testing.T, w *ledger) {
+		for range 1000 {
+			w.add("", 80*time.Second)
+		}
+		w.start()
+		w.topic.change(func() { w.topic.openAt = w.topic.end })
+		w.after(40 * time.Second)
+		require.Equal(t, 1, w.topic.appended().calls)
+		w.topic.change(func() { w.topic.openAt = 0 })
+		w.after(5 * time.Second)
+		require.Equal(t, 1000, w.topic.appended().copies)
+		w.finish(time.Minute)
 	})
 }
 
@@ -235,17 +252,20 @@ func TestCopyThatIsTooLargeIsReportedAndStopsNoOther(t *testing.T) {
 	withCarry(t, time.Minute, func(t *testing.T, w *ledger) {
 		w.topic.appends.maxSize = 100
 		large := w.topic.putLarge(200, delayHeaders("a", 100*time.Second)...)
-		other := w.add("", 100*time.Second)
+		for range 1000 {
+			w.add("", 100*time.Second)
+		}
 		w.start()
-		w.after(10 * time.Second)
-		later := w.add("", 90*time.Second)
-		w.after(45 * time.Second)
+		for i := 0; i < 400 && w.topic.appended().calls == 0; i++ {
+			w.after(100 * time.Millisecond)
+		}
+		w.after(500 * time.Millisecond)
+		require.Equal(t, 1000, w.topic.appended().copies)
+		w.after(25 * time.Second)
 		require.Contains(t, w.troubleDetail(TroubleCarry), "max.message.bytes")
-		require.Len(t, w.topic.positions(other), 2)
-		require.Len(t, w.topic.positions(later), 2)
-		require.Equal(t, 3, w.status().Pending)
+		require.Equal(t, 1001, w.status().Pending)
 		w.after(time.Minute)
-		require.Len(t, w.offsets(), 3)
+		require.Len(t, w.offsets(), 1001)
 		require.Contains(t, w.offsets(), large, "its payload was in memory")
 	})
 }

@@ -69,6 +69,24 @@ func TestCopyOfAPendingRecordTakesItsPlaceOnce(t *testing.T) {
 	})
 }
 
+func TestRebuildReadsItsLastCopyBeforeItSendsAnOriginal(t *testing.T) {
+	withCarry(t, time.Hour, func(_ *testing.T, w *ledger) {
+		w.add("", 2*time.Minute)
+		original := w.add("", 10*time.Second)
+		for range 1000 {
+			w.add("", 2*time.Minute)
+		}
+		w.start()
+		w.after(2 * time.Second)
+		w.land(w.copyOf(original))
+		w.crash()
+		w.topic.change(func() { w.topic.fetchTime = time.Second })
+		w.after(10 * time.Second)
+		w.start()
+		w.finish(2 * time.Minute)
+	})
+}
+
 func TestJudgedCopyStaysPendingWhenItsOriginalIsBelowTheWatermark(t *testing.T) {
 	withCarry(t, time.Hour, func(t *testing.T, w *ledger) {
 		original := w.add("", time.Minute)

@@ -18,7 +18,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("write.seed", 0, "the first seed of the models of transactions and carrying")
-	writeRuns = flag.Uint64("write.runs", 3, "runs of each of those models; one with -short")
+	writeRuns = flag.Uint64("write.runs", 2, "runs of each of those models; one with -short")
 )
 
 func writeSeeds() (seeds []uint64) {

@@ -169,6 +169,7 @@ func TestZombieDeliversNothingThatTheNewOwnerDelivers(t *testing.T) {
 // outOfOrder appends records that are due in random order before one that was already sent, so each
 // must be listed in the commit while it is pending.
 func (w *workbench) outOfOrder(n int) {
+	w.topic.add("a", 10*time.Minute) // It keeps the next one above the watermark.
 	w.topic.add("a", 0)
 	w.after(time.Second)
 	r := rand.New(rand.NewPCG(3, 4))
@@ -190,15 +191,15 @@ func TestCommitWithoutRoomSendsLessAndForgetsNothing(t *testing.T) {
 		w.outOfOrder(n)
 		reported := false
 		for i := 1; len(w.offsets()) <= n; i++ {
-			require.Less(t, i, 3000, "no progress: %+v", w.status())
+			require.Less(t, i, 300, "no progress: %+v", w.status())
 			w.after(100 * time.Millisecond)
 			reported = reported || w.troubled(TroubleCommitFull)
 			if require.Zero(t, w.status().CommitDropped); i%20 == 0 {
 				w.crashAndRestart(0)
 			}
 		}
-		w.after(5 * time.Second)
-		w.once(n + 1)
+		w.after(10 * time.Minute)
+		w.once(n + 2)
 		require.True(t, reported)
 		require.Empty(t, w.s.Troubles())
 	})
