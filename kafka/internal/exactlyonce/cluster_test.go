@@ -48,7 +48,7 @@ func frozenPastTheTimeout(t *testing.T, c *testkafka.Cluster) {
 		<-thaw
 	})
 	m := w.join(func(s *settings) {
-		s.txn.Timeout = 5 * time.Second
+		s.txn.Timeout = 10 * time.Second
 		s.txn.Dialer = testkafka.DialFunc(func(network, address string) (net.Conn, error) {
 			conn, err := net.Dial(network, address)
 			if err != nil {

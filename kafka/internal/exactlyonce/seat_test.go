@@ -129,7 +129,7 @@ func TestARevokedPermissionFailsCallsAndHealthButBlamesNoTarget(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	w := newWorld(t, b, 1)
-	m := w.join(func(s *settings) { s.group.SessionTimeout = 6 * time.Second })
+	m := w.join(func(s *settings) { s.group.RebalanceTimeout = 15 * time.Second }) // Calls give up after a third.
 	revoked := b.Fault(kfake.Fault{
 		Keys: keys(kmsg.InitProducerID, kmsg.AddOffsetsToTxn, kmsg.AddPartitionsToTxn, kmsg.EndTxn),
 		Err:  kerr.TransactionalIDAuthorizationFailed, Count: -1,

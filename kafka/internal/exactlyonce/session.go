@@ -25,6 +25,10 @@ const (
 	linger = time.Millisecond
 	// maxOpen transactions run at once, so that records are written while another waits for its coordinator.
 	maxOpen = 2
+	// Beside a transaction of at least largeTxn records, the next waits until it is as large, or has
+	// enoughRecords. Each one costs the brokers a batch and a marker in every target partition.
+	largeTxn      = 2048
+	enoughRecords = 14_000
 	// endGrace is how long End waits for the transactions in progress. Cancelling one that is being
 	// committed leaves it in doubt.
 	endGrace   = 500 * time.Millisecond
@@ -53,7 +57,9 @@ type session struct {
 	queue []*call
 	// taken are the partitions with a call in a transaction. Their later calls wait.
 	taken map[connection.TopicPartition]bool
-	ended bool
+	// writing counts the records of those calls.
+	writing int
+	ended   bool
 }
 
 type call struct {
@@ -161,9 +167,7 @@ func (s *session) run() {
 func (s *session) awaitCall() (since time.Time, ok bool) {
 	for {
 		s.mu.Lock()
-		if i := slices.IndexFunc(s.queue, func(c *call) bool { return !s.taken[c.partition()] }); i >= 0 {
-			since, ok = s.queue[i].since, true
-		}
+		since, ok = s.due()
 		over := s.ended && len(s.taken) == 0
 		s.mu.Unlock()
 		if ok || over {
@@ -171,6 +175,20 @@ func (s *session) awaitCall() (since time.Time, ok bool) {
 		}
 		<-s.wake
 	}
+}
+
+// due reports whether the waiting calls are worth a transaction. The caller holds mu.
+func (s *session) due() (since time.Time, ok bool) {
+	records := 0
+	for _, c := range s.queue {
+		if s.taken[c.partition()] {
+			continue
+		}
+		if records += len(c.Records); since.IsZero() {
+			since = c.since
+		}
+	}
+	return since, !since.IsZero() && (s.writing < largeTxn || records >= min(s.writing, enoughRecords))
 }
 
 func (s *session) begin(oldest time.Time) (*produce.Txn, error) {
@@ -198,6 +216,7 @@ func (s *session) take() (calls []*call) {
 			return false
 		}
 		s.taken[c.partition()], calls = true, append(calls, c)
+		s.writing += len(c.Records)
 		return true
 	})
 	return calls
@@ -228,8 +247,10 @@ func (s *session) commit(txn *produce.Txn, calls []*call) error {
 // settle completes the calls of a transaction, or queues again those that are not to blame for its failure.
 func (s *session) settle(calls []*call, result error) {
 	var again []*call
+	records := 0
 	deleted := make(map[topicKey]bool)
 	for _, c := range calls {
+		records += len(c.Records)
 		switch {
 		case c.Failed():
 			s.finish(c, s.failure(c, deleted))
@@ -245,7 +266,7 @@ func (s *session) settle(calls []*call, result error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.queue = append(again, s.queue...)
+	s.queue, s.writing = append(again, s.queue...), s.writing-records
 	for _, c := range calls {
 		delete(s.taken, c.partition())
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"delay-scheduler/delay"
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/testkafka"
 	"delay-scheduler/offset"
@@ -308,4 +309,36 @@ func TestMetadataThatIsTooLargeFailsOnlyItsCall(t *testing.T) {
 	require.ErrorIs(t, large().err, scheduler.ErrMetadataTooLarge)
 	require.NoError(t, other().err)
 	w.requireVisible(w.out, "committed")
+}
+
+func TestASmallTransactionDoesNotStartBesideALargeOne(t *testing.T) {
+	for _, c := range []struct {
+		writing, waiting int
+		due              bool
+	}{{0, 0, true}, {largeTxn - 1, 1, true}, {largeTxn, 1, false}, {largeTxn, largeTxn, true}, {10 * enoughRecords, enoughRecords, true}} {
+		s := session{writing: c.writing, queue: []*call{{since: time.Now()}}}
+		s.queue[0].Records = make([]delay.Outgoing, c.waiting)
+		_, due := s.due()
+		require.Equal(t, c.due, due, "%+v", c)
+	}
+}
+
+func TestCallsOfOnePartitionCommitInOrder(t *testing.T) {
+	t.Parallel()
+	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
+		w := newWorld(t, b, 1)
+		m := w.join()
+		var values []string
+		var calls []func() result
+		for i := range 10 {
+			values = append(values, strings.Repeat("x", i+1))
+			calls = append(calls, m.call(scheduler.Commit{Offset: int64(i + 1)}, record(w.out, values[i])))
+		}
+		for _, wait := range calls {
+			require.NoError(t, wait().err)
+		}
+		m.stop()
+		require.EqualValues(t, 10, w.start().awaitAssign(1)[0].Committed)
+		w.requireVisible(w.out, values...)
+	})
 }
