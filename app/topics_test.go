@@ -132,3 +132,22 @@ func TestAccessOfPatternsThatNoListCanSayIsThatOfTheTopics(t *testing.T) {
 	require.Empty(t, notes)
 	require.Contains(t, rules, preflight.AccessRule{Resource: preflight.Resource{Type: "topic", Name: "pay-", Pattern: "prefixed"}, Operation: "Read", Why: "delayed and failed records are read"})
 }
+
+func TestPlanAndAccessFollowCarry(t *testing.T) {
+	c := settings(t, testkafka.Fake(t).Addrs()...)
+	c.Sources[0].Carry = true
+	plan, err := PlanTopics(t.Context(), c, TopicsOptions{Topic: "orders", Partitions: 1, Replication: 1})
+	require.NoError(t, err)
+	require.Equal(t, "1209600000", plan.Topics[1].Configs["retention.ms"], "14 days for orders-delay")
+	require.Equal(t, "8380800000", plan.Topics[2].Configs["retention.ms"], "97 days for orders-retry")
+
+	c.Sources[0].Topics, c.Sources[1].Topics, c.Targets.Allow = []string{"later-*"}, []string{"b-retry"}, []string{"b"}
+	rules, _, err := Access(t.Context(), c, AccessOptions{})
+	require.NoError(t, err)
+	var said []string
+	for _, r := range rules {
+		said = append(said, r.Operation+" "+r.Name)
+	}
+	require.Subset(t, said, []string{"Write later-", "DescribeConfigs later-"})
+	require.NotContains(t, said, "Write b-retry")
+}

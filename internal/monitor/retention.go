@@ -185,6 +185,9 @@ func (m *retentionMonitor) risk(st *scheduler.PartitionStatus, carry bool, reten
 	switch {
 	case !carry:
 		why, fix = preflight.Risk{Records: st.AtRisk, DelayMillis: st.AtRiskDelay}.Describe(oldest, retention, now), ", or set sources[].carry: true"
+	case st.Pending > 0 && st.Watermark < st.LogStart && !st.Rebuilding:
+		why = fmt.Sprintf("Kafka deleted offsets %d to %d before their pending records were carried, so those are at best in memory", st.Watermark, st.LogStart-1)
+		fix = " to protect the others"
 	case oldest != nil:
 		why, fix = preflight.CarryBehind(*oldest, retention, now), ", and look for the degraded reason carry"
 	}

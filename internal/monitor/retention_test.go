@@ -44,7 +44,7 @@ func carrying(t *testing.T, st scheduler.PartitionStatus) (*retentionMonitor, *a
 }
 
 func pass(d time.Duration) {
-	time.Sleep(d)
+	time.Sleep(d) //nolint:forbidigo // the time of a bubble passes at once
 	synctest.Wait()
 }
 
@@ -124,4 +124,16 @@ func TestTheOldestRecordOfASourceWithCarryIsFollowedClosely(t *testing.T) {
 	require.Eventually(t, behind, timeout, 10*time.Millisecond)
 	watermark.Store(1)
 	require.Eventually(t, func() bool { return !behind() }, retentionInterval*3/4, 10*time.Millisecond)
+}
+
+func TestWithCarryADeletedPendingRecordStaysARisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, reported := carrying(t, scheduler.PartitionStatus{Pending: 3, Watermark: 4, LogStart: 9})
+		reported.Store("15000")
+		m.cache.Of("a-delay")
+		synctest.Wait()
+		troubles := m.troubles(time.Now())
+		require.Len(t, troubles, 1)
+		require.Contains(t, troubles[0].Detail, "offsets 4 to 8")
+	})
 }
