@@ -125,8 +125,8 @@ type Memory struct {
 	// Default: 256MiB.
 	Budget Bytes `mapstructure:"budget" range:"1..1TiB"`
 	// MaxInFlight limits the bytes sent but not yet acknowledged. One target may use a quarter,
-	// or half if no other is active. A lower value shortens shutdown; a higher value raises
-	// throughput. It must not exceed budget.
+	// or half if no other is active (three quarters with exactly-once). A lower value shortens
+	// shutdown; a higher value raises throughput. It must not exceed budget.
 	// Default: 32MiB.
 	MaxInFlight Bytes `mapstructure:"max_in_flight" range:"256KiB..1TiB"`
 }

@@ -322,8 +322,8 @@ memory:
   # Range: 1 to 1TiB.
   budget: 256MiB
   # max_in_flight limits the bytes sent but not yet acknowledged. One target may use a quarter,
-  # or half if no other is active. A lower value shortens shutdown; a higher value raises
-  # throughput. It must not exceed budget.
+  # or half if no other is active (three quarters with exactly-once). A lower value shortens
+  # shutdown; a higher value raises throughput. It must not exceed budget.
   # Range: 256KiB to 1TiB.
   max_in_flight: 32MiB
 

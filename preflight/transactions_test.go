@@ -1,6 +1,7 @@
 package preflight
 
 import (
+	"maps"
 	"testing"
 	"time"
 
@@ -13,9 +14,7 @@ func transacting() Facts {
 		Prefix: "g-forward-", Interval: 50 * time.Millisecond, Timeout: 30 * time.Second, Probed: true,
 		Log: []Partition{{Leader: true, Replicas: 3, InSync: 3}},
 	}
-	for key, value := range map[string]string{keyMaxTimeout: "900000", keyLogReplicas: "3", keyLogInSync: "2"} {
-		f.Brokers[0].Configs[key] = value
-	}
+	maps.Copy(f.Brokers[0].Configs, map[string]string{keyMaxTimeout: "900000", keyLogReplicas: "3", keyLogInSync: "2"})
 	for _, t := range []*Topic{&f.Targets[0], &f.DeadLetters[0].Topic} {
 		t.Rights.Operations = append(t.Rights.Operations, opDescribeConfigs)
 	}
