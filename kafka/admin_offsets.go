@@ -17,8 +17,21 @@ type Committed struct {
 }
 
 // Committed reads a group's offsets for all partitions of the topics. An unknown group has no offsets;
-// an unknown topic gives ErrUnknownTopic.
+// an unknown topic gives ErrUnknownTopic. It waits briefly for offsets that are pending in a transaction,
+// and then fails.
 func (a *Admin) Committed(ctx context.Context, group string, topics ...string) (map[string]map[int32]Committed, error) {
+	return a.committed(ctx, group, topics, (*connection.Coordinator).Offsets)
+}
+
+// LastCommitted is Committed without regard to open transactions. Use it to observe a running group:
+// a busy exactly-once group always has one.
+func (a *Admin) LastCommitted(ctx context.Context, group string, topics ...string) (map[string]map[int32]Committed, error) {
+	return a.committed(ctx, group, topics, (*connection.Coordinator).LastOffsets)
+}
+
+type offsetFetch func(*connection.Coordinator, context.Context, []connection.TopicPartition) (map[connection.TopicPartition]connection.Committed, error)
+
+func (a *Admin) committed(ctx context.Context, group string, topics []string, read offsetFetch) (map[string]map[int32]Committed, error) {
 	var keys []connection.TopicPartition
 	for _, name := range topics {
 		t, _, err := a.topic(ctx, name)
@@ -29,7 +42,7 @@ func (a *Admin) Committed(ctx context.Context, group string, topics ...string) (
 			keys = append(keys, connection.TopicPartition{Topic: name, Partition: p})
 		}
 	}
-	found, err := a.committedAt(ctx, group, keys)
+	found, err := a.committedAt(ctx, group, keys, read)
 	if err != nil {
 		return nil, fmt.Errorf("read the offsets of group %s: %w", group, err)
 	}
@@ -47,10 +60,9 @@ func (a *Admin) Committed(ctx context.Context, group string, topics ...string) (
 	return all, nil
 }
 
-// committedAt waits until offsets that are pending in a transaction are stable.
-func (a *Admin) committedAt(ctx context.Context, group string, keys []connection.TopicPartition) (found map[connection.TopicPartition]connection.Committed, err error) {
+func (a *Admin) committedAt(ctx context.Context, group string, keys []connection.TopicPartition, read offsetFetch) (found map[connection.TopicPartition]connection.Committed, err error) {
 	err = a.withCoordinator(ctx, group, func(c *connection.Coordinator) (err error) {
-		found, err = c.Offsets(ctx, keys)
+		found, err = read(c, ctx, keys)
 		return err
 	})
 	if errors.Is(err, sarama.ErrGroupIDNotFound) {
@@ -111,7 +123,7 @@ func (a *Admin) Lags(ctx context.Context, group string, topics map[string]map[in
 	if len(keys) == 0 {
 		return lags, nil
 	}
-	found, err := a.committedAt(ctx, group, keys)
+	found, err := a.committedAt(ctx, group, keys, (*connection.Coordinator).Offsets)
 	if err != nil {
 		return nil, fmt.Errorf("read the offsets of group %s: %w", group, connection.WrapForbidden(err))
 	}

@@ -5,7 +5,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/IBM/sarama"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 	"go.uber.org/zap/zaptest"
 
 	"delay-scheduler/forward"
@@ -51,4 +55,33 @@ func TestWitnessTellsWhenATransactionWasCommitted(t *testing.T) {
 	at, err := w.Stamped(t.Context())
 	require.NoError(t, err)
 	require.WithinRange(t, at, before, time.Now())
+}
+
+func TestLastCommittedDoesNotWaitForAnOpenTransaction(t *testing.T) {
+	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
+		ctx, name := t.Context(), testkafka.UniqueName(t)
+		b.CreateTopic(name, 1, nil)
+		admin, err := NewAdmin(Options{Brokers: b.Addrs()})
+		require.NoError(t, err)
+		defer admin.Close()
+		want := map[string]map[int32]Committed{name: {0: {Offset: 1}}}
+		require.NoError(t, admin.Commit(ctx, name, want))
+		c := testkafka.Client(t, b, kgo.TransactionalID(name), kgo.TransactionTimeout(5*time.Minute), kgo.MaxVersions(kversion.V3_5_0()))
+		id, epoch, err := c.ProducerID(ctx)
+		require.NoError(t, err)
+		_, err = (&kmsg.AddOffsetsToTxnRequest{TransactionalID: name, ProducerID: id, ProducerEpoch: epoch, Group: name}).RequestWith(ctx, c)
+		require.NoError(t, err)
+		pending, err := (&kmsg.TxnOffsetCommitRequest{
+			TransactionalID: name, ProducerID: id, ProducerEpoch: epoch, Group: name, Generation: -1,
+			Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: name, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 2}}}},
+		}).RequestWith(ctx, c)
+		require.NoError(t, err)
+		require.Zero(t, pending.Topics[0].Partitions[0].ErrorCode)
+
+		got, err := admin.LastCommitted(ctx, name, name)
+		require.NoError(t, err)
+		require.Equal(t, want, got)
+		_, err = admin.Committed(ctx, name, name)
+		require.ErrorIs(t, err, sarama.ErrUnstableOffsetCommit)
+	})
 }

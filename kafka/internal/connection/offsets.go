@@ -25,12 +25,21 @@ type Committed struct {
 // Offsets reads the group's commits once. Offsets that are pending in a transaction give
 // sarama.ErrUnstableOffsetCommit.
 func (c *Coordinator) Offsets(ctx context.Context, partitions []TopicPartition) (map[TopicPartition]Committed, error) {
+	return c.fetchOffsets(ctx, partitions, true)
+}
+
+// LastOffsets is Offsets that ignores pending transactions.
+func (c *Coordinator) LastOffsets(ctx context.Context, partitions []TopicPartition) (map[TopicPartition]Committed, error) {
+	return c.fetchOffsets(ctx, partitions, false)
+}
+
+func (c *Coordinator) fetchOffsets(ctx context.Context, partitions []TopicPartition, stable bool) (map[TopicPartition]Committed, error) {
 	wanted := make(map[string][]int32)
 	for _, p := range partitions {
 		wanted[p.Topic] = append(wanted[p.Topic], p.Partition)
 	}
 	req := sarama.NewOffsetFetchRequest(c.Config.Version, c.Key, wanted)
-	req.RequireStable = true
+	req.RequireStable = stable
 	var resp *sarama.OffsetFetchResponse
 	if _, err := c.Do(ctx, OffsetsTimeout, Call((*sarama.Broker).FetchOffset, req, &resp)); err != nil {
 		return nil, fmt.Errorf("read the group's offsets: %w", err)
