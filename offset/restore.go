@@ -75,6 +75,7 @@ func (t *Tracker) MarkExtended() {
 	for i := range t.old {
 		t.old[i].lenient = true
 	}
+	t.restored = nil
 }
 
 func (t *Tracker) wasDone(k Key, lane uint64, at Placement, fromRules bool) bool {
@@ -110,7 +111,7 @@ func (t *Tracker) trimOld() {
 		t.old[i].trim(t.next)
 	}
 	if len(t.old) == 0 {
-		t.old, t.restored = nil, nil
+		t.old = nil
 		t.open.unpin()
 	}
 }

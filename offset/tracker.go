@@ -43,7 +43,7 @@ type Tracker struct {
 	left     departures
 	// completedEnd is above every completion, including those of restored sets.
 	completedEnd int64
-	ownDone      Key          // the greatest key given to Complete
+	own          ownCompletions
 	assumed      []assumption // empty except in EncodeWhole
 	unsure       bool
 	listAll      bool
@@ -58,7 +58,7 @@ type Tracker struct {
 	crowded  bool // more of them lagged when that was last looked at
 
 	old      []segment // what a former owner wrote about offsets not read again yet
-	restored []segment // old as it was at first, while that lasts
+	restored []segment // old as it was at first
 	sorter   sorter
 }
 
@@ -68,7 +68,7 @@ func New(o Options) *Tracker {
 	return &Tracker{
 		id: o.TopicID, rules: o.Fingerprint, nonce: o.Nonce, start: start,
 		low: start, next: start,
-		popped: noKey, done: noKey, ownDone: noKey, skips: skips{done: noKey},
+		popped: noKey, done: noKey, own: ownCompletions{done: noKey}, skips: skips{done: noKey},
 		copies: copies{doubtBelow: start, doubtUntil: math.MaxInt64},
 		left:   departures{every: departuresEvery}, ownLanes: maxLanes,
 	}
@@ -195,7 +195,7 @@ func (t *Tracker) Complete(offset, due int64, lane uint64) {
 		// read with. Whatever it is, pending is the safe side.
 		return
 	}
-	t.completedEnd, t.ownDone = max(t.completedEnd, offset+1), later(t.ownDone, k)
+	t.completed(k)
 	t.raiseLow(offset)
 }
 

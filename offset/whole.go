@@ -1,6 +1,9 @@
 package offset
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // assumption is a record that EncodeWhole has taken out of its lane for the moment.
 type assumption struct {
@@ -8,12 +11,23 @@ type assumption struct {
 	lane *lane
 }
 
+// ownCompletions bounds what a tracker has completed itself, without the restored sets.
+type ownCompletions struct {
+	done Key
+	end  int64
+}
+
+func (t *Tracker) completed(k Key) {
+	t.own = ownCompletions{later(t.own.done, k), max(t.own.end, k.Offset+1)}
+	t.completedEnd = max(t.completedEnd, t.own.end)
+}
+
 // EncodeWhole is Encode for a commit that may forget no completion, and reports whether it fits.
 // assume may report the records of a transaction with Assume and Overtaken. The commit calls
 // them done, but the tracker is left as it was, so an abort needs no undoing. The watermark stays
 // below them until the next commit.
 func (t *Tracker) EncodeWhole(limit int, assume func()) (Encoded, bool) {
-	done, own, end := t.done, t.ownDone, t.completedEnd
+	done, own, end := t.done, t.own, t.completedEnd
 	for _, l := range t.open.lanes {
 		l.saved = l.done
 	}
@@ -25,7 +39,7 @@ func (t *Tracker) EncodeWhole(limit int, assume func()) (Encoded, bool) {
 	for _, l := range t.open.lanes {
 		l.done = l.saved
 	}
-	t.done, t.ownDone, t.completedEnd = done, own, end
+	t.done, t.own, t.completedEnd = done, own, end
 	if clear(t.assumed); cap(t.assumed) > usualOffsets || len(t.assumed) == 0 {
 		t.assumed = nil
 	}
@@ -42,7 +56,8 @@ func (t *Tracker) Assume(offset, due int64, lane uint64) {
 	if l := t.open.take(k, lane); l != nil {
 		t.assumed = append(t.assumed, assumption{k, l})
 		t.open.raised(l, k)
-		t.done, t.ownDone, t.completedEnd = later(t.done, k), later(t.ownDone, k), max(t.completedEnd, offset+1)
+		t.done = later(t.done, k)
+		t.completed(k)
 	}
 }
 
@@ -61,8 +76,11 @@ func (t *Tracker) encodeWhole(limit int) (Encoded, bool) {
 		metadata, fits = t.encodeUncut(s, limit)
 	}
 	e := Encoded{Offset: t.low, Metadata: metadata, Crowded: t.crowded}
-	if s = t.besideRestored(); s != nil {
-		if other, ok := t.encodeUncut(s, limit); ok && (!fits || len(other) < len(metadata)) {
+	if fits && len(metadata) <= limit/2 {
+		return e, true
+	}
+	if s = t.besideRestored(); s != nil && (t.format != DS1 || !anyNeedsDS2(s.segments)) {
+		if other, ok := t.encodeUncut(t.format.restrict(s), limit); ok && (!fits || len(other) < len(metadata)) {
 			e.Metadata, fits = other, true
 		}
 	}
@@ -76,26 +94,36 @@ func (t *Tracker) encodeUncut(s *Set, limit int) (metadata string, fits bool) {
 	return metadata, metadata != "" && cut >= s.described()
 }
 
-// besideRestored describes an unfinished restore as the restored segments, whole, and one for the
-// completions since. It returns nil if that cannot be done. The usual form names each lagging lane both
-// below and above the reading position, which may not fit while a full index keeps that from moving.
+// besideRestored returns the restored segments, whole, and one for the completions since, or nil. The
+// usual form can be far larger: it names each lagging lane on both sides of the reading position, and
+// merges segments whose horizons differ into a list of all records between them.
 func (t *Tracker) besideRestored() *Set {
-	otherRules := func(seg segment) bool { return seg.stale || seg.lenient }
-	if !t.Restoring() || slices.ContainsFunc(t.old, otherRules) || slices.ContainsFunc(t.restored, otherRules) {
+	t.restored = slices.DeleteFunc(t.restored, func(seg segment) bool { return seg.to <= t.low })
+	if len(t.restored) == 0 || slices.ContainsFunc(t.restored, func(seg segment) bool { return seg.stale || seg.lenient }) {
 		return nil
 	}
-	s := t.set(t.ownDone)
-	s.segments = s.segments[:len(s.segments)-len(t.old)]
+	s := t.set(t.own.done)
+	s.segments = segmentsBelow(s.segments[:len(s.segments)-len(t.old)], t.own.end)
 	for _, seg := range t.restored {
-		if seg.to > t.low {
-			seg.trim(t.low)
-			s.segments = append(s.segments, seg)
+		seg.trim(t.low)
+		s.segments = append(s.segments, seg)
+	}
+	return s
+}
+
+// Smallest is a Snapshot for reading again from the watermark, in the form that takes the least room.
+func (t *Tracker) Smallest() *Set {
+	size := func(s Set) int {
+		if metadata, fits := t.encodeUncut(&s, maxMetadata); fits {
+			return len(metadata)
 		}
+		return math.MaxInt
 	}
-	if t.format == DS1 && anyNeedsDS2(s.segments) {
-		return nil
+	s := t.Snapshot()
+	if other := t.besideRestored(); other != nil && size(*other) < size(*t.set(t.done)) {
+		s.segments = other.segments
 	}
-	return t.format.restrict(s)
+	return s
 }
 
 // Unsure reports whether a record was taken as pending only because a restored set was written

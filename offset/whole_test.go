@@ -35,7 +35,7 @@ func (w *world) transact() (fits bool, err error) {
 	case after != before:
 		return false, fmt.Errorf("the tracker was changed from %+v to %+v", before, after)
 	case !fits:
-		return false, nil
+		return false, w.judge(w.t.Smallest(), commit{Encoded: before, known: w.known()}, 0)
 	case len(e.Metadata) > limit, e.Metadata == "":
 		return false, fmt.Errorf("%d characters for a limit of %d", len(e.Metadata), limit)
 	case w.r.IntN(4) == 0:
@@ -137,4 +137,46 @@ func FuzzEncodeWhole(f *testing.F) {
 			}
 		}
 	})
+}
+
+// An owner with little memory sends the start of a lagging lane before it reads the rest. One horizon
+// for both would leave half of that rest to be listed.
+func TestWholeCommitFitsAfterALaneWasSentAheadOfTheReading(t *testing.T) {
+	const n, limit = 6000, 512
+	r := rand.New(rand.NewPCG(1, 2))
+	all := make([]flight, n)
+	for i := range all {
+		all[i] = flight{offset: int64(i), verdict: verdict{due: r.Int64N(10_000), lane: laneNames[r.IntN(2)]}}
+	}
+	var tr *Tracker
+	restart := func(s *Set) {
+		tr = New(Options{Start: s.Offset})
+		tr.Restore(s)
+	}
+	// step reads up to an offset, and sends what it may. It returns the commit.
+	step := func(to int64, sends func(flight) bool) *Set {
+		for _, f := range all[tr.Next():to] {
+			tr.Read(f.offset, f.due, f.lane, false)
+		}
+		byDue := slices.SortedFunc(slices.Values(all[:to]), func(a, b flight) int { return a.key().Compare(b.key()) })
+		for _, f := range byDue {
+			if tr.Due(f.offset, f.due, f.lane); tr.IsPending(f.offset) && sends(f) {
+				tr.Complete(f.offset, f.due, f.lane)
+			}
+		}
+		e, fits := tr.EncodeWhole(limit, func() {})
+		require.True(t, fits)
+		s, err := Decode(e.Metadata, TopicID{}, e.Offset)
+		require.NoError(t, err)
+		for _, f := range all[e.Offset:to] {
+			require.Equal(t, !tr.IsPending(f.offset), says(s, f.offset, f.verdict, fact{}, 0), "offset %d", f.offset)
+		}
+		return s
+	}
+	restart(&Set{})
+	restart(step(n, func(f flight) bool { return f.lane == laneNames[0] }))
+	step(n/4, func(f flight) bool { return f.due < 5000 })
+	step(n, func(flight) bool { return false })
+	restart(tr.Smallest())
+	step(n, func(f flight) bool { return f.due < 1000 })
 }

@@ -58,7 +58,7 @@ func (p *partition) resetIfDrained(boot time.Duration) {
 // reorder rebuilds the partition, which puts each lane in due order again.
 func (p *partition) reorder(boot time.Duration) {
 	p.log.Warn("the commit metadata has no room for more records that are sent out of due order: rebuilding", zap.Int("limit", p.committer.limit))
-	p.drains.begin(forReorder, boot+drainTimeout, func() { p.reset(p.store.Offsets().Snapshot(), p.store.Offsets().Low()) })
+	p.drains.begin(forReorder, boot+drainTimeout, func() { p.reset(p.store.Offsets().Smallest(), p.store.Offsets().Low()) })
 }
 
 // truncate forgets all offsets from at on, because other records will get them, and plans a reset.
