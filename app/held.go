@@ -51,7 +51,7 @@ func heldBy(ctx context.Context, admin *kafka.Admin, c *config.Config, topics []
 	if err != nil || len(found) == 0 {
 		return nil, err
 	}
-	committed, err := admin.Committed(ctx, c.Group.ID, inspect.TopicNames(found)...)
+	committed, err := admin.LastCommitted(ctx, c.Group.ID, inspect.TopicNames(found)...)
 	if err != nil {
 		return nil, err
 	}

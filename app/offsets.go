@@ -107,7 +107,7 @@ func Offsets(ctx context.Context, c *config.Config, o OffsetsOptions) ([]Partiti
 		return nil, err
 	}
 	names := inspect.TopicNames(topics)
-	committed, err := admin.Committed(ctx, c.Group.ID, names...)
+	committed, err := admin.LastCommitted(ctx, c.Group.ID, names...)
 	if err != nil {
 		return nil, err
 	}

@@ -128,7 +128,7 @@ func (b *bench) largestMetadata(ctx context.Context, p *process, done <-chan str
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
 	for {
-		commits, err := b.cluster.admin.Committed(ctx, p.name, p.source)
+		commits, err := b.cluster.admin.LastCommitted(ctx, p.name, p.source)
 		if err != nil {
 			return 0, err
 		}

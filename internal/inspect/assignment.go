@@ -50,7 +50,7 @@ func ReadAssignment(ctx context.Context, admin *kafka.Admin, c *config.Config) (
 		return Assignment{}, err
 	}
 	topics = slices.DeleteFunc(topics, func(t kafka.TopicInfo) bool { return t.Partitions == 0 })
-	committed, err := admin.Committed(ctx, c.Group.ID, TopicNames(topics)...)
+	committed, err := admin.LastCommitted(ctx, c.Group.ID, TopicNames(topics)...)
 	if err != nil {
 		return Assignment{}, err
 	}

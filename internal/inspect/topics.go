@@ -107,7 +107,7 @@ func (g *gatherer) source(ctx context.Context, t preflight.Topic) preflight.Sour
 
 // progress reads a source's commits and its oldest and newest pending records.
 func (g *gatherer) progress(ctx context.Context, s *preflight.Source) error {
-	committed, err := g.admin.Committed(ctx, g.config.Group.ID, s.Name)
+	committed, err := g.admin.LastCommitted(ctx, g.config.Group.ID, s.Name)
 	if err != nil {
 		return err
 	}

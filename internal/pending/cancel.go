@@ -137,7 +137,7 @@ func (c *changer) awaitReceipt(ctx context.Context, control int64, batch []entry
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	for pause := firstPoll; wait.Sleep(ctx, pause); pause = min(pause*3/2, lastPoll) {
-		committed, err := c.admin.Committed(ctx, c.config.Group.ID, c.p.topic)
+		committed, err := c.admin.LastCommitted(ctx, c.config.Group.ID, c.p.topic)
 		if err != nil {
 			continue // The coordinator may be moving.
 		}

@@ -70,7 +70,7 @@ func (s *Service) snapshot(ctx context.Context, f *Filter) (*snapshot, error) {
 		snap.basis.Notes = []string{"no topic matches a configured source"}
 		return snap, nil
 	}
-	committed, err := s.admin.Committed(ctx, group, inspect.TopicNames(topics)...)
+	committed, err := s.admin.LastCommitted(ctx, group, inspect.TopicNames(topics)...)
 	if err != nil {
 		return nil, err
 	}
