@@ -67,7 +67,9 @@ func TestRollingRestartsSwitchTheDeliveryModeAndLoseAndRepeatNothing(t *testing.
 		return w.start(fmt.Sprintf("group:\n  id: %s\n  instance_id: %[1]s-%d\n  session_timeout: 2m\ndelivery: %s", w.name, i, delivery))
 	}
 	members := []*process{start(0, "at-least-once"), start(1, "at-least-once")}
-	require.Eventually(t, func() bool { return len(members[0].status().Partitions) == 2 && len(members[1].status().Partitions) == 2 }, patience, 50*time.Millisecond)
+	require.Eventually(t, func() bool {
+		return len(members[0].status().Partitions) == 2 && len(members[1].status().Partitions) == 2
+	}, patience, 50*time.Millisecond)
 	stop := w.traffic()
 	w.awaitSending(false)
 	for _, delivery := range []string{"exactly-once", "at-least-once"} {
@@ -107,7 +109,7 @@ func TestCarriedRecordsSurviveARestartAfterRetentionDeletedTheirOriginals(t *tes
 		start, _ := starts.Lookup(w.topic("delay"), 0)
 		return start.Offset > originals[n-1].Offset
 	}, patience, 100*time.Millisecond, "the broker deletes nothing")
-	_, err := admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "retention.ms", Value: kadm.StringPtr("-1")}}, w.topic("delay"))
+	_, err := admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "retention.ms", Value: new("-1")}}, w.topic("delay"))
 	require.NoError(t, err)
 	p.kill()
 	p = w.start(sources)

@@ -266,11 +266,11 @@ func (r *run) createTopics(ctx context.Context) error {
 	if r.o.cluster {
 		replicas = brokers
 	}
-	kept := map[string]*string{"message.timestamp.type": kadm.StringPtr("LogAppendTime")}
+	kept := map[string]*string{"message.timestamp.type": new("LogAppendTime")}
 	source := maps.Clone(kept)
 	if r.o.retention > 0 {
-		source["retention.ms"] = kadm.StringPtr(fmt.Sprint(r.o.retention.Milliseconds()))
-		source["segment.ms"] = kadm.StringPtr(fmt.Sprint(r.o.retention.Milliseconds() / 6))
+		source["retention.ms"] = new(fmt.Sprint(r.o.retention.Milliseconds()))
+		source["segment.ms"] = new(fmt.Sprint(r.o.retention.Milliseconds() / 6))
 	}
 	create := func(partitions int, configs map[string]*string, topics ...string) error {
 		resp, err := adm.CreateTopics(ctx, int32(partitions), replicas, configs, topics...)
