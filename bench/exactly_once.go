@@ -25,7 +25,14 @@ var (
 
 // exactBurst sends at-least-once and exactly-once bursts in turns.
 func (b *bench) exactBurst(ctx context.Context) error {
-	plain, exact, err := b.hurried().burstPairs(ctx, "exactly-once", burstKind{visible: true}, burstKind{visible: true, exactlyOnce: true})
+	b = b.hurried()
+	kind := burstKind{visible: true, exactlyOnce: true}
+	// The general warm-up has no transactions, so the JVM has not compiled their code yet.
+	b.say("exactly-once: warm-up of the broker")
+	if _, err := b.passOnce(ctx, "exactly-once-warm", kind, b.o.lead); err != nil && !errors.Is(err, errNotPending) {
+		return err
+	}
+	plain, exact, err := b.burstPairs(ctx, "exactly-once", burstKind{visible: true}, kind)
 	if err != nil {
 		return err
 	}
