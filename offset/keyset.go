@@ -192,6 +192,23 @@ func (s *keySet) remove(k Key) bool {
 	return true
 }
 
+// hideFirst leaves out the n smallest keys until show is called. The set must not be changed meanwhile.
+func (s *keySet) hideFirst(n int) (show func()) {
+	all := *s
+	for s.n -= n; n > 0 && n >= s.blocks[0].len(); {
+		n, s.blocks = n-s.blocks[0].len(), s.blocks[1:]
+	}
+	if n > 0 {
+		s.blocks[0].lo += n
+	}
+	return func() {
+		if n > 0 {
+			s.blocks[0].lo -= n
+		}
+		*s = all
+	}
+}
+
 // merge joins block i with a neighbour when both are nearly empty, so that a set that
 // shrank at random does not keep a block a key.
 func (s *keySet) merge(i int) {

@@ -10,8 +10,9 @@ type lane struct {
 	keys keySet
 	// done is not before any key of the lane completed above the watermark. It is the
 	// greatest such key, unless the lane was made later than that completion.
-	done  Key
-	saved Key // done, while EncodeWhole raises it
+	done    Key
+	saved   Key      // done, while EncodeWhole raises it
+	leading *leading // nil except in EncodeWhole
 	// pinned lanes are kept although nothing is open in them: while a set is being
 	// restored, their horizons are found again exactly.
 	pinned bool

@@ -16,7 +16,7 @@ func (t *Tracker) ListAll(wanted bool) { t.listAll = wanted }
 // encodeListed returns such a commit in half of the limit, because the next owner may have to repeat the list.
 func (t *Tracker) encodeListed(s Set, limit int) (metadata string, fits bool) {
 	// A list would also call done an original whose copy a truncation removes.
-	if !t.listAll || !t.maySkip() || len(t.assumed) > 0 || t.Restoring() || t.copies.judged > t.low || len(s.segments) != 1 {
+	if !t.listAll || !t.maySkip() || t.assuming || t.Restoring() || t.copies.judged > t.low || len(s.segments) != 1 {
 		return "", false
 	}
 	var gaps []span

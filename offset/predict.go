@@ -69,7 +69,7 @@ func (t *Tracker) Exceptions() int {
 // forgets the completions after it.
 func (t *Tracker) current(horizon Key) segment {
 	seg := segment{from: t.low, to: t.next, horizon: earlier(t.done, horizon)}
-	if t.Above() == 0 && len(t.assumed) == 0 {
+	if t.Above() == 0 && !t.assuming {
 		seg.to = seg.from
 		return seg
 	}

@@ -45,6 +45,7 @@ type Tracker struct {
 	completedEnd int64
 	own          ownCompletions
 	assumed      []assumption // empty except in EncodeWhole
+	assuming     bool         // EncodeWhole has been given a record
 	unsure       bool
 	listAll      bool
 

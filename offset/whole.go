@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// assumption is a record that EncodeWhole has taken out of its lane for the moment.
+// assumption is a record out of order that EncodeWhole has taken out of its lane for the moment.
 type assumption struct {
 	key  Key
 	lane *lane
@@ -32,18 +32,23 @@ func (t *Tracker) EncodeWhole(limit int, assume func()) (Encoded, bool) {
 		l.saved = l.done
 	}
 	assume()
+	var shows []func()
+	for _, l := range t.open.lanes {
+		if l.leading != nil {
+			shows = append(shows, l.keys.hideFirst(l.leading.n))
+		}
+	}
 	e, whole := t.encodeWhole(limit)
+	for _, show := range shows {
+		show()
+	}
 	for _, a := range slices.Backward(t.assumed) { // Ascending keys go back at the front.
 		a.lane.keys.insert(a.key)
 	}
 	for _, l := range t.open.lanes {
-		l.done = l.saved
+		l.done, l.leading = l.saved, nil
 	}
-	t.done, t.own, t.completedEnd = done, own, end
-	if clear(t.assumed); cap(t.assumed) > usualOffsets || len(t.assumed) == 0 {
-		t.assumed = nil
-	}
-	t.assumed = t.assumed[:0]
+	t.done, t.own, t.completedEnd, t.assumed, t.assuming = done, own, end, nil, false
 	return e, whole
 }
 
@@ -53,12 +58,40 @@ func (t *Tracker) Assume(offset, due int64, lane uint64) {
 	if due == Refused {
 		lane = refusedLane
 	}
-	if l := t.open.take(k, lane); l != nil {
-		t.assumed = append(t.assumed, assumption{k, l})
-		t.open.raised(l, k)
-		t.done = later(t.done, k)
-		t.completed(k)
+	l := t.open.lane(lane)
+	if l == nil || !l.lead().add(&l.keys, k) {
+		if l = t.open.take(k, lane); l == nil {
+			return
+		}
+		t.assumed, l.lead().ended = append(t.assumed, assumption{k, l}), true
 	}
+	t.open.raised(l, k)
+	t.done, t.assuming = later(t.done, k), true
+	t.completed(k)
+}
+
+// leading counts a lane's first keys while they are assumed in their order, as nearly all are.
+// Hiding them costs far less than taking each out and putting it back.
+type leading struct {
+	n, block, at int
+	ended        bool // a key was removed, which may have moved the others
+}
+
+func (l *lane) lead() *leading {
+	if l.leading == nil {
+		l.leading = new(leading)
+	}
+	return l.leading
+}
+
+func (p *leading) add(s *keySet, k Key) bool {
+	if p.ended || p.n == s.len() || s.blocks[p.block].keys()[p.at] != k {
+		return false
+	}
+	if p.n, p.at = p.n+1, p.at+1; p.at == s.blocks[p.block].len() {
+		p.block, p.at = p.block+1, 0
+	}
+	return true
 }
 
 func (t *Tracker) encodeWhole(limit int) (Encoded, bool) {

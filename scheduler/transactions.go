@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"delay-scheduler/bucket"
@@ -22,6 +23,9 @@ const (
 	// charactersPerException makes a window of exceptions fit, however they are scattered.
 	charactersPerException = 8
 )
+
+// batches holds the arrays that seal lists a batch in.
+var batches = sync.Pool{New: func() any { return new([]bucket.Entry) }}
 
 // transactions makes a partition deliver exactly once. It decides when the port's batch is
 // committed, and how much of it the commit metadata can describe. Nil means at least once.
@@ -141,7 +145,13 @@ func (x *transactions) batchDue(maxInFlight int, boot time.Duration) time.Durati
 // it has no room for go back to the store. ok is false if there is no such commit at all.
 func (x *transactions) seal(store *pending.Store, limit, lastSize int, boot time.Duration) (enc offset.Encoded, records []delay.Outgoing, ok bool) {
 	x.sealAt = never
-	batch := x.port.Batch(nil)
+	scratch := batches.Get().(*[]bucket.Entry)
+	batch := x.port.Batch((*scratch)[:0])
+	defer func() {
+		clear(batch)
+		*scratch = batch
+		batches.Put(scratch)
+	}()
 	// A quarter stays free for a rebuild, which describes the same records in two segments.
 	room := max(limit*3/4, lastSize)
 	if x.window.active {

@@ -14,7 +14,8 @@ type readyQueue struct {
 	head        int
 }
 
-const maxSpareEntries = 4096 // a burst leaves a large array behind; only a small one is kept
+// An array is reused up to maxBusyEntries while its lane has due records, and up to maxSpareEntries after that.
+const maxSpareEntries, maxBusyEntries = 4096, 4 * largeBacklog
 
 func compare(a, b bucket.Entry) int {
 	return cmp.Or(cmp.Compare(a.Due, b.Due), cmp.Compare(a.Offset, b.Offset))
@@ -55,14 +56,21 @@ func (q *readyQueue) drop(n int) {
 	}
 	clear(q.rest[q.head : q.head+n])
 	q.head += n
-	switch {
-	case q.head == len(q.rest):
-		if cap(q.rest) > maxSpareEntries {
-			q.rest = nil
-		}
-		q.rest, q.head = q.rest[:0], 0
-	case q.head > maxSpareEntries && q.head > len(q.rest)/2:
-		q.rest, q.head = slices.Clone(q.rest[q.head:]), 0
+	switch left := len(q.rest) - q.head; {
+	case left > 0 && (q.head <= maxSpareEntries || q.head <= left):
+	case cap(q.rest) > maxBusyEntries:
+		q.rest, q.head = append([]bucket.Entry(nil), q.rest[q.head:]...), 0
+	default:
+		copy(q.rest, q.rest[q.head:])
+		clear(q.rest[q.head:])
+		q.rest, q.head = q.rest[:left], 0
+	}
+}
+
+// shrink frees the array that a burst has left behind.
+func (q *readyQueue) shrink() {
+	if len(q.rest) == 0 && cap(q.rest) > maxSpareEntries {
+		q.rest = nil
 	}
 }
 

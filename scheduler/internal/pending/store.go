@@ -249,6 +249,8 @@ func (s *Store) complete(e bucket.Entry, why Reason) {
 // remove counts an entry of a lane as gone.
 func (s *Store) remove(l *Lane) {
 	s.entries--
-	l.pending--
+	if l.pending--; l.due == 0 {
+		l.ready.shrink()
+	}
 	s.due.lanes.removeIfEmpty(l)
 }
