@@ -217,7 +217,7 @@ fuzz: ## Run every fuzz target for FUZZTIME
 	done
 
 .PHONY: bench
-bench: ## Benchmark on Apache Kafka and write docs/benchmarks.md (65 minutes, or BENCH=-quick)
+bench: ## Benchmark on Apache Kafka and write docs/benchmarks.md (70 minutes, or BENCH=-quick)
 	$(GO) run ./bench -write docs/benchmarks.md $(BENCH)
 
 .PHONY: bench-micro

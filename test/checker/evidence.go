@@ -43,7 +43,7 @@ func history(w asked, copies []arrived) string {
 
 // keepEvidence writes what explains a failed run beside the logs of the schedulers.
 func (r *run) keepEvidence(v Verdict) error {
-	files := map[string]string{"violations.log": strings.Join(v.details, "\n"), "faults.log": strings.Join(r.faults.lines, "\n")}
+	files := map[string]string{"violations.log": v.details, "faults.log": strings.Join(r.faults.lines, "\n")}
 	if r.server != nil {
 		files["brokers.log"] = r.server.Output(math.MaxInt32)
 	}
@@ -51,9 +51,8 @@ func (r *run) keepEvidence(v Verdict) error {
 	for name, content := range files {
 		err = errors.Join(err, os.WriteFile(filepath.Join(r.o.dir, name), []byte(content+"\n"), 0o600))
 	}
-	for _, line := range v.details[:min(len(v.details), printed)] {
-		fmt.Fprintln(os.Stderr, line)
-	}
+	lines := strings.SplitAfter(v.details, "\n")
+	fmt.Fprint(os.Stderr, strings.Join(lines[:min(len(lines), printed)], ""))
 	fmt.Fprintln(os.Stderr, "logs are in", r.o.dir)
 	return err
 }

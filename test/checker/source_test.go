@@ -30,7 +30,7 @@ func TestOnlyARecordDeletedBeforeItsDueTimeHasOutlivedItsOriginal(t *testing.T) 
 	v = judge(want, got, rules{murmur: javaPartition, partitions: 3})
 	require.Equal(t, 1, v.Lost)
 	require.Zero(t, v.Outlived)
-	require.Regexp(t, `delay-id a-delay/1/0/1790000000000, .*copied to 7 .*original deleted`, v.details[1])
+	require.Regexp(t, `delay-id a-delay/1/0/1790000000000, .*copied to 7 .*original deleted`, v.details)
 }
 
 func TestWhichDuplicatesTheDeliveryModeAllows(t *testing.T) {

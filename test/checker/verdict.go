@@ -84,7 +84,7 @@ type Verdict struct {
 	Faults   tally `json:"faults"`
 
 	Example string   `json:"example,omitempty"` // the first fault found
-	details []string // the first faults of each kind, with the history of their records
+	details string // lines with the first faults of each kind, and the history of their records
 }
 
 // Kept says whether the promise was kept.
@@ -112,7 +112,7 @@ func (v *Verdict) fault(n *int, format string, args ...any) {
 		v.Example = fmt.Sprintf(format, args...)
 	}
 	if *n <= detailed {
-		v.details = append(v.details, fmt.Sprintf(format, args...))
+		v.details += fmt.Sprintf(format+"\n", args...)
 	}
 }
 
@@ -125,7 +125,7 @@ func judge(want map[int]asked, got map[int][]arrived, r rules) Verdict {
 		copies, before := got[n], len(v.details)
 		v.record(n, w, copies, r)
 		if len(v.details) > before {
-			v.details = append(v.details, history(w, copies))
+			v.details += history(w, copies) + "\n"
 		}
 		if len(copies) > 0 && !has(w.record, reasonHeader) {
 			late = append(late, copies[0].at-w.due)
