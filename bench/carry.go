@@ -16,12 +16,14 @@ import (
 )
 
 const (
-	// carryRetention is so long that the backlog never becomes urgent, which would end the pacing.
-	carryRetention = 4 * time.Hour
+	// carryRetention is so long that the backlog is carried at the pace of a scheduler that is not behind.
+	carryRetention = 24 * time.Hour
 	// carryNotice is how long the scheduler may take to see a new retention and begin.
 	carryNotice = 7 * time.Second
+	// carryBaseline is the longest period that the baseline counts.
+	carryBaseline = time.Minute
 	// leastCarryRate is how many records a second are assumed to be carried.
-	leastCarryRate = 25_000
+	leastCarryRate = 4700
 )
 
 var goalCarry = goal{must: 2, aim: 1.1}
@@ -38,6 +40,7 @@ type carryRun struct {
 // carrying measures what carrying a backlog costs other records of the same partitions.
 func (b *bench) carrying(ctx context.Context) error {
 	n := b.o.records
+	baseline := b.windowed(carryNotice + min(time.Duration(n)*time.Second/leastCarryRate, carryBaseline))
 	b = b.windowed(carryNotice + time.Duration(n)*time.Second/leastCarryRate)
 	var with, without []carryRun
 	for i := range b.o.long() {
@@ -45,7 +48,7 @@ func (b *bench) carrying(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		second, err := b.carryOnce(ctx, fmt.Sprintf("carry-baseline-%d", i+1), &first)
+		second, err := baseline.carryOnce(ctx, fmt.Sprintf("carry-baseline-%d", i+1), &first)
 		if err != nil {
 			return err
 		}
@@ -55,7 +58,7 @@ func (b *bench) carrying(ctx context.Context) error {
 	return nil
 }
 
-// carryOnce carries the backlog. As the baseline of another run it does not, and counts the same period.
+// carryOnce carries the backlog. As the baseline of another run it does not, and counts the same period, or its start.
 func (b *bench) carryOnce(ctx context.Context, name string, baselineOf *carryRun) (r carryRun, err error) {
 	n := b.o.records
 	b.say("%s: %d old records, and %d/s for %v", name, n, b.o.rate, b.o.length)
@@ -96,7 +99,7 @@ func (b *bench) carryOnce(ctx context.Context, name string, baselineOf *carryRun
 		return r, err
 	}
 	if baselineOf != nil {
-		r.from, r.period = baselineOf.from, baselineOf.period
+		r.from, r.period = baselineOf.from, min(baselineOf.period, carryBaseline)
 	} else {
 		c, err := b.cluster.copiesIn(ctx, source, n, far, dueWithin(full, b.o.window))
 		if err != nil {
@@ -189,8 +192,8 @@ func (b *bench) reportCarry(with, without []carryRun) {
 	b.report.judge(goalCarry, figure{
 		Name: name + ": other records' p99 lateness / no carrying", Value: ratio(late, baseline), Runs: late, Beside: baseline,
 		Text: fmt.Sprintf("%.2f (%.2f ms against %.2f ms)", ratio(late, baseline), median(late), median(baseline)),
-		Note: fmt.Sprintf("`retention.ms` is lowered to twice the age of a backlog, while the same partitions get %d records/s with random delays of %v to %v. "+
-			"The row counts those due between the first copy and the last. The baseline has the same backlog and period, with `carry: false`.",
+		Note: fmt.Sprintf("`retention.ms` is lowered to a day, twice the age of a backlog, while the same partitions get %d records/s with random delays of %v to %v. "+
+			"The row counts those due between the first copy and the last. The baseline has the same backlog with `carry: false`, and counts up to a minute of that period.",
 			b.o.rate, b.o.leastDelay, b.o.mostDelay),
 	})
 	left := sum(per(with, func(r carryRun) int64 { return int64(n - r.carried) }))

@@ -16,13 +16,14 @@ import (
 const (
 	// carriers is how many partitions carry at once. Each holds a fetch response.
 	carriers = 4
-	// carryGap is the time for each record of a carrier, unless the records are near their deletion.
-	carryGap = 125 * time.Microsecond
+	// A carrier takes easyGap for each record, or briskGap once it is behind. See pace.
+	easyGap, briskGap = 800 * time.Microsecond, 125 * time.Microsecond
 	// A pass has at most carryPass records, and a batch carryBytes or one record.
 	carryPass  = 1 << 14
 	carryBytes = 1 << 20
 	// charactersPerCopy sizes a batch so that the commit has room to reject all of it.
 	charactersPerCopy = 16
+	maxCopies         = 256
 	urgentBatches     = 4 // in one
 	// charactersPerRejection is when copies that may race a send are put off.
 	charactersPerRejection = 32
@@ -212,12 +213,15 @@ func (c *carrier) accept(b Batch, open bool) {
 // copyBatch appends copies of the next records.
 func (c *carrier) copyBatch(store *pending.Store, limit int, now int64, boot time.Duration) {
 	offsets, r := store.Offsets(), c.round
-	most, urgent := max(limit/charactersPerCopy, 1), len(c.unread) > 0 && now-c.unread[0].Timestamp > c.retention/16*9
-	if urgent {
+	most, gap := min(max(limit/charactersPerCopy, 1), maxCopies), easyGap
+	if len(c.unread) > 0 {
+		gap = c.pace(now - c.unread[0].Timestamp)
+	}
+	if gap == 0 {
 		most *= urgentBatches
 	}
 	cautious := offsets.Rejections() > limit/charactersPerRejection
-	var out []delay.Outgoing
+	out := make([]delay.Outgoing, 0, min(most, len(c.unread)))
 	for n, bytes := 0, 0; len(c.unread) > 0 && len(out) < most && bytes < carryBytes && n < readChunk; n++ {
 		rec := &c.unread[0]
 		if rec.Timestamp > now-c.retention/16*7 {
@@ -240,9 +244,20 @@ func (c *carrier) copyBatch(store *pending.Store, limit int, now int64, boot tim
 	if len(out) == 0 {
 		return
 	}
-	if c.write(out); !urgent {
-		c.notBefore = boot + time.Duration(len(out))*carryGap
+	c.write(out)
+	c.notBefore = boot + time.Duration(len(out))*gap
+}
+
+// pace returns the time to take for a record of that age. Copies compete with due records for the
+// brokers and the processors, so they hurry only as the deletion comes nearer.
+func (c *carrier) pace(age int64) time.Duration {
+	switch behind := age - c.retention/2; {
+	case behind > c.retention/16:
+		return 0
+	case behind > c.retention/64:
+		return briskGap
 	}
+	return easyGap
 }
 
 // copyOf returns a pending record's copy, unless the record is about to leave or cannot be copied.

@@ -34,7 +34,7 @@ func underCancels(t *testing.T, f func(t *testing.T, w *ledger)) {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			for ; ctx.Err() == nil; time.Sleep(slowCommit / 3) {
+			for ; ctx.Err() == nil; time.Sleep(slowCommit / 3) { //nolint:forbidigo // fake time
 				w.topic.cancel("unknown")
 			}
 		}()
