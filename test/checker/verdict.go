@@ -83,7 +83,7 @@ type Verdict struct {
 	OldestMS int64 `json:"oldest_carried_ms"`
 	Faults   tally `json:"faults"`
 
-	Example string   `json:"example,omitempty"` // the first fault found
+	Example string `json:"example,omitempty"` // the first fault found
 	details string // lines with the first faults of each kind, and the history of their records
 }
 
