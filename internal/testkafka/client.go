@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"delay-scheduler/internal/wait"
 )
 
 // clientPatience is for what a client waits for on a busy machine.
@@ -136,6 +138,9 @@ func Committed(t testing.TB, e Endpoint, group, topic string) map[int32]Commit {
 	defer cancel()
 	// Without RequireStable, a new coordinator answers from before the last commits.
 	offsets, err := kadm.NewClient(client).FetchOffsets(kadm.RequireStable(ctx), group)
+	for errors.Is(cmp.Or(err, offsets.Error()), kerr.UnstableOffsetCommit) && wait.Sleep(ctx, 10*time.Millisecond) {
+		offsets, err = kadm.NewClient(client).FetchOffsets(kadm.RequireStable(ctx), group) // A transaction was open.
+	}
 	if errors.Is(err, kerr.GroupIDNotFound) { // The embedded broker's way to say that there are none.
 		return map[int32]Commit{}
 	}
