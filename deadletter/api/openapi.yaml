@@ -848,6 +848,7 @@ components:
         positions: {type: array, minItems: 1, maxItems: 100000, items: {$ref: "#/components/schemas/PlaceList"}}
         filter: {$ref: "#/components/schemas/PendingFilter"}
         all: {type: boolean, description: "Select every pending record of every source"}
+        limit: {type: integer, minimum: 0, maximum: 100000, description: "Change only so many matches, those that are due first. 0 changes all. Not with positions"}
         timeout: {$ref: "#/components/schemas/Duration"}
     Reschedule:
       type: object
@@ -860,6 +861,7 @@ components:
         positions: {type: array, minItems: 1, maxItems: 100000, items: {$ref: "#/components/schemas/PlaceList"}}
         filter: {$ref: "#/components/schemas/PendingFilter"}
         all: {type: boolean, description: "Select every pending record of every source"}
+        limit: {type: integer, minimum: 0, maximum: 100000, description: "Change only so many matches, those that are due first. 0 changes all. Not with positions"}
         timeout: {$ref: "#/components/schemas/Duration"}
         due: {type: string, format: due, description: Any form of Due. A time of day means its next occurrence, example: 2h}
         delay: {$ref: "#/components/schemas/Duration"}
@@ -876,6 +878,7 @@ components:
         untouched: {type: integer, format: int64, description: "Matches without a result: the change stopped early, or Kafka deleted them"}
         complete: {type: boolean, description: "Everything that was asked for happened"}
         unnamed: {type: integer, format: int64, description: "Matches without a name, which can only be cancelled"}
+        beyond_limit: {type: integer, format: int64, description: "Further matches, which limit left out"}
         sample: {type: array, items: {$ref: "#/components/schemas/PendingRecord"}, description: "The 10 matches that were due first, before the change"}
         results: {type: array, items: {$ref: "#/components/schemas/Result"}, description: "At most 1000, failures first"}
         omitted: {type: integer, format: int64, description: "Results that are counted and not listed"}

@@ -95,6 +95,7 @@ func (s *Service) apply(ctx context.Context, plan *Plan, record func(Result, boo
 	}
 	scans := make([]*scan, len(plan.scans))
 	for i, sc := range plan.scans {
+		sc.byRank = plan.change.Action != Cancel
 		scans[i] = &sc
 	}
 	return s.withLog(func(log Log) error {
@@ -129,6 +130,9 @@ func (s *Service) changeLog(c *Change) *zap.Logger {
 		if !t.IsZero() {
 			fields = append(fields, zap.Time(name, t))
 		}
+	}
+	if c.Limit > 0 {
+		fields = append(fields, zap.Int("limit", c.Limit))
 	}
 	if f.ID != nil {
 		fields = append(fields, zap.Stringer("delay_id", f.ID))
@@ -176,16 +180,29 @@ func (c *changer) change(ctx context.Context, w *matchSet) error {
 	} else {
 		todo = c.pendingOfListed()
 	}
+	if c.Action == Cancel {
+		return inBatches(ctx, todo, delay.MaxControlOffsets, func(batch []entry) (int, error) { return c.cancel(ctx, batch) })
+	}
+	// Records with the same due time are sent in offset order, so they are appended in the order of the preview.
+	// That order may jump through the log. Loading several batches at once saves reading it again for each.
+	return inBatches(ctx, c.p.inOrder(todo), loadBytes/recordOverhead, func(next []entry) (int, error) {
+		records, n, err := c.p.load(ctx, c.reader, next)
+		if err != nil {
+			return 0, err
+		}
+		return n, inBatches(ctx, next[:n], delay.MaxControlOffsets, func(batch []entry) (int, error) {
+			return len(batch), c.reschedule(ctx, batch, records)
+		})
+	})
+}
+
+// inBatches calls step with up to size entries at a time, until ctx ends. step returns how many it has handled.
+func inBatches(ctx context.Context, todo []entry, size int, step func([]entry) (int, error)) error {
 	for len(todo) > 0 {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		batch := todo[:min(len(todo), delay.MaxControlOffsets)]
-		step := c.reschedule
-		if c.Action == Cancel {
-			step = c.cancel
-		}
-		n, err := step(ctx, batch)
+		n, err := step(todo[:min(len(todo), size)])
 		if err != nil {
 			return err
 		}

@@ -15,6 +15,7 @@ import (
 type Extent struct {
 	Matched int64
 	ranges  []offsetRange // at most one for each partition
+	last    *rank         // the last record that a limit has selected; nil: no limit
 }
 
 type offsetRange struct {
@@ -25,7 +26,7 @@ type offsetRange struct {
 // Extent returns the plan's number of matches, and the offset range that it read from each partition with a
 // match.
 func (p *Plan) Extent() *Extent {
-	x := &Extent{Matched: p.Matched}
+	x := &Extent{Matched: p.Matched, last: p.last}
 	for i := range p.scans {
 		sc := &p.scans[i]
 		x.ranges = append(x.ranges, offsetRange{sc.p.position(sc.from), sc.p.end})
@@ -38,19 +39,25 @@ func compareRanges(a, b offsetRange) int {
 	return cmp.Or(cmp.Compare(a.from.Topic, b.from.Topic), cmp.Compare(a.from.Partition, b.from.Partition))
 }
 
-// String encodes the extent as text, such as "12,orders-delay/0/5:100".
+// String encodes the extent as text, such as "12,orders-delay/0/5:100". With a limit, a semicolon and
+// the cursor of the last record follow.
 func (x *Extent) String() string {
 	parts := []string{strconv.FormatInt(x.Matched, 10)}
 	for _, r := range x.ranges {
 		parts = append(parts, fmt.Sprintf("%s:%d", r.from, r.below))
+	}
+	if x.last != nil {
+		return strings.Join(parts, ",") + ";" + x.last.cursor()
 	}
 	return strings.Join(parts, ",")
 }
 
 // ParseExtent parses the output of Extent.String.
 func ParseExtent(text string) (*Extent, error) {
-	parts, x := strings.Split(text, ","), &Extent{}
+	ranges, last, _ := strings.Cut(text, ";")
+	parts, x := strings.Split(ranges, ","), &Extent{}
 	x.Matched, _ = strconv.ParseInt(parts[0], 10, 64) // Parse errors are caught below, by comparing x.String() with text.
+	x.last, _ = parseCursor(last)
 	valid := x.Matched >= 0
 	for i, part := range parts[1:] {
 		var r offsetRange
@@ -75,6 +82,7 @@ func (x *Extent) narrow(scans []*scan) (kept []*scan) {
 		}
 		r := x.ranges[i]
 		if sc.offsets == nil {
+			sc.ranks.last = x.last
 			sc.from, sc.wants = max(sc.from, r.from.Offset), func(e entry, _ string) bool { return e.first < r.below }
 		} else if sc.offsets = slices.DeleteFunc(sc.offsets, func(at int64) bool { return at >= r.below }); len(sc.offsets) == 0 {
 			continue

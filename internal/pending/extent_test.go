@@ -41,7 +41,7 @@ func TestListRefusesToReadMoreThanMaxRead(t *testing.T) {
 }
 
 func FuzzParseExtent(f *testing.F) {
-	for _, seed := range []string{"", "0", "-1", "12,a/0/5:100,a/1/0:1", "1,a/1/0:1,a/0/0:1", "1,a:1", "1,:0"} {
+	for _, seed := range []string{"", "0", "-1", "12,a/0/5:100,a/1/0:1", "1,a/1/0:1,a/0/0:1", "1,a:1", "1,:0", "1,a/0/0:9;NS9hLzAvMw", "1;"} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {

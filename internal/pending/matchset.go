@@ -70,8 +70,9 @@ type matchSet struct {
 	targets   []string
 	targetIDs map[string]uint32
 
-	upTo int64 // the end of the offset range whose matches are in entries
-	next int64 // the offset up to which cancels and replacements have been applied
+	ranks rankRange // the ranks whose matches are in entries
+	upTo  int64     // the end of the offset range whose matches are in entries
+	next  int64     // the offset up to which cancels and replacements have been applied
 }
 
 func newMatchSet(p *Partition) *matchSet {
@@ -94,12 +95,7 @@ func (w *matchSet) compact() {
 }
 
 func (w *matchSet) add(e entry, target string, effect effect) {
-	id, known := w.targetIDs[target]
-	if !known {
-		id = uint32(len(w.targets))
-		w.targets, w.targetIDs[target] = append(w.targets, target), id
-	}
-	e.target = id
+	e.target = w.targetID(target)
 	w.entries = append(w.entries, e)
 	w.live++
 	if e.is(named) && !e.is(redundant) {
@@ -108,6 +104,15 @@ func (w *matchSet) add(e entry, target string, effect effect) {
 	if effect.verdict == misplaced {
 		w.names[effect.originHash()] = e.offset
 	}
+}
+
+func (w *matchSet) targetID(target string) uint32 {
+	id, known := w.targetIDs[target]
+	if !known {
+		id = uint32(len(w.targets))
+		w.targets, w.targetIDs[target] = append(w.targets, target), id
+	}
+	return id
 }
 
 func (w *matchSet) find(at int64) *entry {

@@ -47,8 +47,10 @@ type Change struct {
 	Positions []delay.Position
 	Filter    Filter
 	All       bool
-	Due       time.Time // the new due time, for Reschedule
-	DryRun    bool      // write nothing
+	// Limit, if positive, selects only so many records: those that a listing shows first. It excludes Positions.
+	Limit  int
+	Due    time.Time // the new due time, for Reschedule
+	DryRun bool      // write nothing
 	// Timeout limits each write, and each wait for the scheduler. Default: DefaultTimeout.
 	Timeout time.Duration
 	By      string // the operator's name, for the log
@@ -66,6 +68,10 @@ func (c *Change) validate(now time.Time) error {
 		return invalidf("positions, a filter and all records exclude each other: use one")
 	case len(c.Positions) > MaxPositions:
 		return invalidf("%d positions are more than %d: use a filter", len(c.Positions), MaxPositions)
+	case c.Limit < 0 || c.Limit > MaxLimit:
+		return invalidf("the limit is %d, must be 1 to %d, or 0 for all matches", c.Limit, MaxLimit)
+	case c.Limit > 0 && len(c.Positions) > 0:
+		return invalidf("positions and a limit exclude each other: give fewer positions")
 	case c.Timeout < 0:
 		return invalidf("the timeout is %v, must be positive", c.Timeout)
 	case (c.Action == Reschedule) == c.Due.IsZero():
@@ -82,7 +88,10 @@ type Plan struct {
 	Unnamed int64    `json:"unnamed"` // how many of the matched records have no delay-name
 	Sample  []Record `json:"sample"`  // the matched records that are due first
 	Basis   Basis    `json:"basis"`
+	// BeyondLimit counts the further matches that Change.Limit leaves out.
+	BeyondLimit int64 `json:"beyond_limit,omitempty"`
 
+	last   *rank // the rank of the last selected record; nil unless the limit leaves matches out
 	change Change
 	scans  []scan // lets Apply find the same records again
 }
@@ -104,11 +113,11 @@ func (s *Service) Plan(ctx context.Context, c Change, onProgress Progress) (*Pla
 	if err := s.refuseOldMembers(ctx, c.Timeout); err != nil {
 		return nil, err
 	}
-	first := newSoonest(sampleSize)
+	first := newSoonest(max(sampleSize, c.Limit))
 	err = s.withLog(func(log Log) error {
 		var mu sync.Mutex // guards plan
 		err := runAll(ctx, log, scans, s.capacity, s.parallel, onProgress, func(ctx context.Context, sc *scan) error {
-			again := scan{p: sc.p, filter: sc.filter, from: -1, offsets: sc.offsets, wants: sc.wants}
+			again := scan{p: sc.p, filter: sc.filter, from: -1, offsets: sc.offsets, wants: sc.wants, ranks: sc.ranks}
 			if sc.offsets != nil {
 				again.from = sc.from
 			}
@@ -134,16 +143,20 @@ func (s *Service) Plan(ctx context.Context, c Change, onProgress Progress) (*Pla
 			}
 			return err
 		})
-		if err == nil {
-			plan.Sample, err = s.records(ctx, log, first.matches)
+		if err != nil {
+			return err
 		}
+		if c.Confirmed != nil && plan.Matched > c.Confirmed.Matched { // More can match if the group's offsets were reset, for example.
+			return invalidf("%d records match, but only %d were confirmed: preview the change again", plan.Matched, c.Confirmed.Matched)
+		}
+		if c.Limit > 0 && plan.Matched > int64(c.Limit) {
+			plan.limitTo(first.matches[:c.Limit])
+		}
+		plan.Sample, err = s.records(ctx, log, first.matches[:min(plan.Matched, sampleSize)])
 		return err
 	})
 	if err != nil {
 		return nil, err
-	}
-	if c.Confirmed != nil && plan.Matched > c.Confirmed.Matched { // More can match if the group's offsets were reset, for example.
-		return nil, invalidf("%d records match, but only %d were confirmed: preview the change again", plan.Matched, c.Confirmed.Matched)
 	}
 	plan.Basis = snap.describe()
 	return plan, nil
@@ -167,6 +180,22 @@ func (p *Plan) count(w *matchSet) {
 			p.Matched++
 			p.Unnamed += one(!e.is(named))
 		}
+	}
+}
+
+// limitTo reduces the plan to its first matches. It remembers the rank of the last one and not their number,
+// so that no other record takes the place of one that is sent before the plan is applied.
+func (p *Plan) limitTo(first []match) {
+	last, partitions := first[len(first)-1].rank(), map[*Partition]bool{}
+	p.last, p.BeyondLimit = &last, p.Matched-int64(len(first))
+	p.Matched, p.Unnamed = int64(len(first)), 0
+	for _, m := range first {
+		partitions[m.p] = true
+		p.Unnamed += one(!m.is(named))
+	}
+	p.scans = slices.DeleteFunc(p.scans, func(sc scan) bool { return !partitions[sc.p] })
+	for i := range p.scans {
+		p.scans[i].ranks.last = p.last
 	}
 }
 

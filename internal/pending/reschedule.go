@@ -19,7 +19,6 @@ const (
 	// releaseAfter is the shortest delay that a rescheduled record gets. If a producer cancels the record during
 	// the reschedule, this delay leaves time to cancel the replacement as well.
 	releaseAfter = 3 * time.Second
-	batchBytes   = 4 << 20
 	maxRepairs   = 5 // limits the retries after a race with a producer or the scheduler
 )
 
@@ -41,22 +40,18 @@ type move struct {
 	superseded bool    // another writer has cancelled or replaced the rescheduled record, so no repair is needed
 }
 
-// reschedule replaces records from the start of a batch, and returns how many it handled.
-func (c *changer) reschedule(ctx context.Context, batch []entry) (int, error) {
-	records, n, err := c.load(ctx, batch)
-	if err != nil {
-		return 0, err
-	}
+// reschedule replaces a batch of records, in the order given.
+func (c *changer) reschedule(ctx context.Context, batch []entry, records map[int64]*delay.Record) (err error) {
 	if err := c.connect(ctx); err != nil {
-		return 0, err
+		return err
 	}
 	if err := c.catchUp(ctx); err != nil {
-		return 0, err
+		return err
 	}
 	now, parser := time.Now(), delay.NewParser(c.p.topic, c.p.source.Rules)
 	due := max(c.Due.UnixMilli(), now.Add(releaseAfter).UnixMilli())
 	var moves []*move
-	for _, e := range batch[:n] {
+	for _, e := range batch {
 		if m := c.prepare(e, records[e.offset], parser, due, now); m != nil {
 			moves = append(moves, m)
 		}
@@ -67,27 +62,7 @@ func (c *changer) reschedule(ctx context.Context, batch []entry) (int, error) {
 	for _, m := range moves {
 		c.record(m.result, true)
 	}
-	return n, err
-}
-
-// load fetches the named records among the first n entries of batch. It chooses n so that the
-// fetched records take at most about batchBytes.
-func (c *changer) load(ctx context.Context, batch []entry) (records map[int64]*delay.Record, n int, err error) {
-	records, n = map[int64]*delay.Record{}, len(batch)
-	wanted := slices.DeleteFunc(slices.Clone(batch), func(e entry) bool { return !e.is(named) })
-	size := 0
-	err = c.p.fetch(ctx, c.reader, offsetsOf(wanted), func(rec *delay.Record) bool {
-		records[rec.Offset] = clone(rec)
-		size += len(rec.Key) + len(rec.Value)
-		for _, h := range rec.Headers {
-			size += len(h.Key) + len(h.Value)
-		}
-		if size >= batchBytes {
-			n = slices.IndexFunc(batch, func(e entry) bool { return e.offset == rec.Offset }) + 1
-		}
-		return size < batchBytes
-	})
-	return records, n, err
+	return err
 }
 
 // prepare builds the replacement for a record. If the record cannot be rescheduled, it reports why and returns

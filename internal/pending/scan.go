@@ -25,6 +25,11 @@ type scan struct {
 	offsets []int64
 	// The function wants, if not nil, is an extra filter on records. It may accept fewer records as the scan goes on.
 	wants func(e entry, target string) bool
+	// ranks limits the matches to a part of the listing.
+	ranks rankRange
+	// byRank makes each pass find the next matches of the listing, rather than of the log. Every pass then reads
+	// the whole log.
+	byRank bool
 	// partial says that if the context ends, the scan still reports the matches found so far.
 	partial bool
 
@@ -57,7 +62,9 @@ func (s *scan) run(ctx context.Context, visit func(*matchSet) error) error {
 		if err := visit(w); err != nil {
 			return err
 		}
-		if from = w.upTo; err != nil || from >= s.p.end {
+		if err == nil && w.ranks != s.ranks {
+			s.ranks.after = w.ranks.last
+		} else if from = w.upTo; err != nil || from >= s.p.end {
 			return err
 		}
 		s.progress.total.Add(s.p.end - from)
@@ -82,7 +89,7 @@ func (s *scan) judgedPass(ctx context.Context, from int64) (*matchSet, error) {
 
 func (s *scan) pass(ctx context.Context, from int64) (*matchSet, error) {
 	w := newMatchSet(s.p)
-	w.upTo, w.next = math.MaxInt64, s.p.end
+	w.ranks, w.upTo, w.next = s.ranks, math.MaxInt64, s.p.end
 	if s.offsets != nil {
 		w.endings, w.trail = map[int64]ending{}, newTrail(s.p, s.offsets)
 	}
@@ -134,9 +141,13 @@ func (s *scan) take(w *matchSet, rec *delay.Record) {
 	switch {
 	case s.offsets != nil:
 		w.add(e, target, effect)
-	case s.wants != nil && !s.wants(e, target), e.is(notPending), !s.filter.hasRequest(e.due, target):
+	case s.wants != nil && !s.wants(e, target), e.is(notPending), !s.filter.hasRequest(e.due, target), !w.ranks.has(s.p, e):
 	case w.hasCapacity(s.capacity):
 		w.add(e, target, effect)
+	case s.byRank:
+		if w.keepFirstHalf(); w.ranks.has(s.p, e) {
+			w.add(e, target, effect)
+		}
 	default:
 		w.upTo = rec.Offset
 	}

@@ -90,6 +90,7 @@ func newChange(action pending.Action, due func(now time.Time) (time.Time, error)
 	filter := addFilter(c)
 	c.Flags().Lookup("target").Usage = "target topic; * and ? are wildcards (repeatable)"
 	c.Flags().BoolVar(&change.All, "all", false, "select every pending record of every source")
+	c.Flags().IntVar(&change.Limit, "limit", 0, "maximum number to change, soonest first; 0 changes all")
 	c.Flags().BoolVar(&change.DryRun, "dry-run", false, "show what would change, and write nothing")
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	c.Flags().DurationVar(&change.Timeout, "timeout", pending.DefaultTimeout, "time limit for each write and each confirmation")
@@ -159,6 +160,9 @@ func printPlan(w io.Writer, plan *pending.Plan) error {
 		}
 		if more := plan.Matched - int64(len(plan.Sample)); more > 0 {
 			fmt.Fprintf(w, "and %d more\n", more)
+		}
+		if plan.BeyondLimit > 0 {
+			fmt.Fprintf(w, "--limit selects the first %d of %d matches\n", plan.Matched, plan.Matched+plan.BeyondLimit)
 		}
 		fmt.Fprintln(w)
 	}

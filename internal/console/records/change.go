@@ -18,9 +18,9 @@ var previewTemplate = newTemplate("preview")
 type previewView struct {
 	*selection
 
-	NeedsDue bool
-	Plan     *pending.Plan
-	Problem  *problem
+	NeedsInput bool // the new due time is missing, or a field of the form is invalid
+	Plan       *pending.Plan
+	Problem    *problem
 
 	// Changeable counts the matching records that the action can change. A record without a delay-name can only be cancelled.
 	Changeable int64
@@ -41,14 +41,14 @@ func (p *pages) preview(r *web.Request) (web.Response, error) {
 	case !s.usable():
 		return web.Redirect{To: s.Back(), Notice: "No record is selected. Select at least one row.", Warn: true}, nil
 	}
-	v := &previewView{selection: s}
+	v := &previewView{selection: s, NeedsInput: s.Limit.Error != ""}
 	if s.Action == pending.Reschedule {
 		if !s.NewDue.IsZero() && !s.NewDue.After(now) {
 			s.Due.refuse(errors.New("must be in the future. Use Release to send records now"))
 		}
-		v.NeedsDue = s.NewDue.IsZero() || s.Due.Error != ""
+		v.NeedsInput = v.NeedsInput || s.NewDue.IsZero() || s.Due.Error != ""
 	}
-	if r.Partial && r.Viewer.CanChange && !v.NeedsDue {
+	if r.Partial && r.Viewer.CanChange && !v.NeedsInput {
 		if plan, err := p.service.Plan(r.Context(), caller(r), s.change(r.Viewer.Name)); err != nil {
 			v.Problem = explain(err, web.LinkQuery(changeRoute, r.Form))
 		} else {
@@ -85,7 +85,7 @@ func (p *pages) apply(r *web.Request) (web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !s.usable() || s.Due.Error != "" {
+	if !s.usable() || s.Due.Error != "" || s.Limit.Error != "" {
 		return nil, web.Invalid(errors.New("the confirmation selects no records: preview the change again"))
 	}
 	change := s.change(r.Viewer.Name)

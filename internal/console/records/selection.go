@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -21,6 +22,7 @@ const (
 	// Without it, only the checked rows are changed.
 	matchingParameter = "matching"
 	dueParameter      = "due"
+	limitParameter    = "limit"
 )
 
 var actions = []pending.Action{pending.Cancel, pending.Reschedule, pending.Release}
@@ -33,16 +35,24 @@ type selection struct {
 	Search    *search
 	Due       field // the form field for the new due time of a reschedule
 	NewDue    time.Time
+	Limit     field // the form field that limits a change of all matches to the first ones
+	first     int   // the parsed Limit; 0: all matches
 }
 
 func readSelection(query url.Values, now time.Time) (*selection, error) {
 	s := &selection{
 		Action: pending.Action(query.Get(actionParameter)), Matching: query.Get(matchingParameter) != "",
 		Search: readSearch(query, now), Due: newField(query, dueParameter, "New due time", "2h, 7d, 2026-12-24 10:00"),
+		Limit: newField(query, limitParameter, "Limit", "all matches"),
 	}
 	var err error
 	if s.Positions, err = pendingfilter.Positions(query[positionParameter]); err != nil {
 		return nil, web.Invalid(err)
+	}
+	if text := s.Limit.trimmed(); text != nil {
+		if s.first, err = strconv.Atoi(*text); err != nil || s.first < 0 || s.first > pending.MaxLimit {
+			s.Limit.refuse(fmt.Errorf("must be a number from 1 to %d, or empty for all matches", pending.MaxLimit))
+		}
 	}
 	switch {
 	case !slices.Contains(actions, s.Action):
@@ -67,7 +77,7 @@ func (s *selection) Verb() string {
 // Back links to the list from which the records were selected.
 func (s *selection) Back() string { return web.LinkQuery(listRoute, s.Search.Query()) }
 
-// Query returns the URL parameters that select the records. It omits the due time that a reschedule sets.
+// Query returns the URL parameters that select the records. It omits the limit, and the due time that a reschedule sets.
 func (s *selection) Query() url.Values { return s.query(s.Search.Query()) }
 
 // resolved returns the selection as URL parameters, with relative times such as "2h" made absolute.
@@ -75,6 +85,9 @@ func (s *selection) resolved() url.Values {
 	query := s.query(s.Search.resolved())
 	if !s.NewDue.IsZero() {
 		query.Set(dueParameter, s.NewDue.Format(time.RFC3339Nano))
+	}
+	if s.Matching && s.first > 0 {
+		query.Set(limitParameter, strconv.Itoa(s.first))
 	}
 	return query
 }
@@ -93,7 +106,7 @@ func (s *selection) query(query url.Values) url.Values {
 func (s *selection) change(by string) pending.Change {
 	c := pending.Change{Action: s.Action, Positions: s.Positions, Due: s.NewDue, By: by}
 	if s.Matching {
-		c.Filter, c.All = s.Search.Filter, s.Search.Empty()
+		c.Filter, c.All, c.Limit = s.Search.Filter, s.Search.Empty(), s.first
 	}
 	return c
 }

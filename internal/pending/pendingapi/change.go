@@ -16,6 +16,7 @@ type changeRequest struct {
 	Positions []string            `json:"positions,omitempty"`
 	Filter    *pendingfilter.Form `json:"filter,omitempty"`
 	All       bool                `json:"all,omitempty"`
+	Limit     int                 `json:"limit,omitempty"`
 	Timeout   *string             `json:"timeout,omitempty"`
 }
 
@@ -30,8 +31,9 @@ type rescheduleRequest struct {
 type changeReport struct {
 	pending.Summary
 
-	Unnamed int64            `json:"unnamed"`
-	Sample  []pending.Record `json:"sample"`
+	Unnamed     int64            `json:"unnamed"`
+	BeyondLimit int64            `json:"beyond_limit,omitempty"`
+	Sample      []pending.Record `json:"sample"`
 	// Results has one outcome for each record. Failures come first, so that the size limit drops successes first.
 	Results []pending.Result `json:"results"`
 	Omitted int64            `json:"omitted"`
@@ -70,7 +72,7 @@ func (s *Server) reschedule(r *http.Request) (any, error) {
 }
 
 func (b *changeRequest) parse(action pending.Action) (pending.Change, error) {
-	c := pending.Change{Action: action, All: b.All, DryRun: b.DryRun, By: b.By}
+	c := pending.Change{Action: action, All: b.All, Limit: b.Limit, DryRun: b.DryRun, By: b.By}
 	var selection, timeout error
 	switch {
 	case b.Positions != nil && len(b.Positions) == 0:
@@ -104,7 +106,7 @@ func (s *Server) change(r *http.Request, c pending.Change) (any, error) {
 		return nil, err
 	}
 	report := &changeReport{
-		Summary: done.Summary, Unnamed: done.Plan.Unnamed, Sample: done.Plan.Sample, Basis: done.Plan.Basis,
+		Summary: done.Summary, Unnamed: done.Plan.Unnamed, BeyondLimit: done.Plan.BeyondLimit, Sample: done.Plan.Sample, Basis: done.Plan.Basis,
 		Results: append([]pending.Result{}, done.Results...), Omitted: done.Omitted,
 	}
 	if done.Err != nil {

@@ -1,0 +1,41 @@
+package pending
+
+import (
+	"maps"
+	"slices"
+
+	"delay-scheduler/internal/cluster/sourcelog"
+)
+
+// rankRange selects the records that a listing shows after one rank, up to and including another. A nil
+// rank means no limit.
+type rankRange struct{ after, last *rank }
+
+func (r rankRange) has(p *Partition, e entry) bool {
+	return (r.after == nil || r.after.compare(p.rankOf(e)) < 0) && (r.last == nil || r.last.compare(p.rankOf(e)) >= 0)
+}
+
+func (p *Partition) rankOf(e entry) rank { return match{entry: e, p: p}.rank() }
+
+// inOrder returns a copy of entries, sorted as in a listing.
+func (p *Partition) inOrder(entries []entry) []entry {
+	return slices.SortedStableFunc(slices.Values(entries), func(a, b entry) int { return p.rankOf(a).compare(p.rankOf(b)) })
+}
+
+// keepFirstHalf frees memory by dropping the half of the matches that a listing shows last. It narrows
+// w.ranks accordingly, and a later pass finds the dropped ones again.
+func (w *matchSet) keepFirstHalf() {
+	if w.compact(); len(w.entries) < 2 {
+		return
+	}
+	last := w.p.rankOf(w.p.inOrder(w.entries)[(len(w.entries)-1)/2])
+	w.ranks.last = &last
+	w.entries = slices.DeleteFunc(w.entries, func(e entry) bool { return !w.ranks.has(w.p, e) })
+	w.live = len(w.entries)
+	maps.DeleteFunc(w.names, func(_ sourcelog.NameHash, at int64) bool { return w.find(at) == nil })
+	targets := w.targets
+	w.targets, w.targetIDs = nil, map[string]uint32{}
+	for i, e := range w.entries {
+		w.entries[i].target = w.targetID(targets[e.target])
+	}
+}

@@ -1,0 +1,49 @@
+package pending
+
+import (
+	"context"
+	"slices"
+
+	"delay-scheduler/delay"
+)
+
+const (
+	// loadBytes limits the memory of the records that are loaded together, unless one alone is larger.
+	loadBytes = 4 << 20
+	// recordOverhead and headerOverhead are about the memory of a loaded record and of a header, without their data.
+	recordOverhead, headerOverhead = 200, 48
+)
+
+// load fetches as many records from the start of entries as fit in loadBytes, and returns their number.
+// The map lacks the records that Kafka has deleted. The entries may be in any order.
+func (p *Partition) load(ctx context.Context, log Log, entries []entry) (records map[int64]*delay.Record, n int, err error) {
+	records, n = map[int64]*delay.Record{}, len(entries)
+	index := make(map[int64]int, n)
+	for i, e := range entries {
+		index[e.offset] = i
+	}
+	size := 0
+	err = p.fetch(ctx, log, slices.Sorted(slices.Values(offsetsOf(entries))), func(rec *delay.Record) bool {
+		if index[rec.Offset] < n {
+			records[rec.Offset] = clone(rec)
+			size += memoryOf(rec)
+		}
+		for size > loadBytes && n > 1 {
+			n--
+			if last, loaded := records[entries[n].offset]; loaded {
+				size -= memoryOf(last)
+				delete(records, last.Offset)
+			}
+		}
+		return len(records) < n
+	})
+	return records, n, err
+}
+
+func memoryOf(rec *delay.Record) int {
+	size := recordOverhead + len(rec.Key) + len(rec.Value)
+	for _, h := range rec.Headers {
+		size += headerOverhead + len(h.Key) + len(h.Value)
+	}
+	return size
+}
