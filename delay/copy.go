@@ -12,8 +12,8 @@ import (
 	"strconv"
 )
 
-// HeaderDelayCarry is the last header of a copy: a pending record that the scheduler has appended to its
-// source again, to outlive the topic's retention. On a dead letter the header is renamed HeaderDLQCarry.
+// HeaderDelayCarry is the last header of a copy: a pending record that was appended to its source again, to
+// outlive the topic's retention or to change its due time. On a dead letter the header is renamed HeaderDLQCarry.
 const (
 	HeaderDelayCarry = "delay-carry"
 	HeaderDLQCarry   = "dlq-carry"
@@ -88,7 +88,11 @@ func copyOf(rec *Record, topicID [16]byte, held bool) Outgoing {
 		c, headers = earlier, headers[:len(headers)-1]
 	}
 	c.TopicID, c.Partition, c.Of, c.Held = topicID, rec.Partition, rec.Offset, held
+	return c.record(rec, headers)
+}
 
+// record returns a record with the key and value of rec, the given headers, and c as its delay-carry header.
+func (c Copy) record(rec *Record, headers []Header) Outgoing {
 	size := len(rec.Key) + len(rec.Value) + maxCarry
 	for _, h := range headers {
 		size += len(h.Key) + len(h.Value)

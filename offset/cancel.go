@@ -114,19 +114,27 @@ func (t *Tracker) AddReceipt(r Receipt) { t.cancels.addReceipt(r) }
 // can then use the oldest metadata format (ds1) again.
 func (t *Tracker) DropReceipts() { t.cancels.receipts = nil }
 
-// appendControls encodes the floor and the latest cancel receipts, as many as fit. most is the size limit in bytes.
+// appendControls encodes the floor, the last verdict request, and the latest cancel receipts, as many as fit. most is the
+// size limit in bytes.
 func (s *Set) appendControls(dst []byte, most int) []byte {
 	var written []byte
 	n := 0
+	if s.judgedAll && s.copies.requestEnd > 0 {
+		written, n = Receipt{s.copies.requestEnd - 1, answerOutcomes}.encode(), 1
+		most += len(written)
+	}
 	for _, r := range slices.Backward(s.receipts) {
-		one := binary.AppendUvarint(nil, uint64(r.Control))
-		one = append(binary.AppendUvarint(one, uint64(len(r.outcomes))), r.outcomes...)
-		if len(one)+len(written) <= most {
+		if one := r.encode(); n < maxReceipts && len(one)+len(written) <= most {
 			written, n = append(one, written...), n+1
 		}
 	}
 	dst = binary.AppendUvarint(dst, uint64(s.Floor))
 	return append(binary.AppendUvarint(dst, uint64(n)), written...)
+}
+
+func (r Receipt) encode() []byte {
+	b := binary.AppendUvarint(nil, uint64(r.Control))
+	return append(binary.AppendUvarint(b, uint64(len(r.outcomes))), r.outcomes...)
 }
 
 func (r *reader) controls(s *Set) {

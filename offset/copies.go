@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// A copy is a pending record that was appended to its partition again, so that it outlives the retention. The
-// first process to read a copy gives the verdict: either the copy replaces its original, which is then
+// A copy is a pending record that was appended to its partition again, to outlive the retention or to change its due time.
+// The first process to read a copy gives the verdict: either the copy replaces its original, which is then
 // cancelled, or the copy is rejected. A later process cannot repeat that decision, because the original may be
 // below the watermark. Commits of format ds3 therefore store the verdicts.
 
@@ -37,6 +37,8 @@ type verdicts struct {
 	judged    int64  // the offset after the last copy that has a verdict
 	knownFrom int64  // below this offset, an original not listed in rejected may have been deleted while pending
 	rejected  []span // Set values share this slice, so it is never changed in place
+	// requestEnd is the offset after the last verdict request, or 0 if the log has none.
+	requestEnd int64
 }
 
 // copies holds a tracker's verdicts on carried copies, and the facts that it needs to accept or reject new copies.
@@ -102,7 +104,7 @@ func (t *Tracker) JudgedTo() int64 { return t.copies.judgedTo(t.next) }
 func (t *Tracker) Judged() int64 { return t.copies.judged }
 
 // IsUnsure reports whether a record that counts as pending may in fact be complete, because the rules have changed since
-// the restored commit. Such a record must not be copied. IsUnsure always returns false until ExpectCopies is called.
+// the restored commit. Such a record must not be copied. IsUnsure returns false unless copies are expected.
 func (t *Tracker) IsUnsure(offset int64) bool { return t.copies.isUnsure(offset) }
 
 // SureOfVerdicts reports whether EncodeVerdicts is safe to use. It is false once the tracker has accepted a copy
@@ -112,7 +114,7 @@ func (t *Tracker) SureOfVerdicts() bool { return !t.copies.guessed }
 // Rejections counts the runs of rejected copies that a commit must list.
 func (t *Tracker) Rejections() int { return len(skip(t.copies.rejected, t.low)) }
 
-// HasCopies reports whether commits must include verdicts on copies: ExpectCopies was called, or a copy is above the watermark.
+// HasCopies reports whether commits must include verdicts on copies: they are expected, or one is above the watermark.
 func (t *Tracker) HasCopies() bool { return t.copies.needed(t.low) }
 
 // EncodeVerdicts updates only the verdicts on copies and the floor in an earlier commit, and reports whether the
@@ -126,7 +128,9 @@ func (t *Tracker) EncodeVerdicts(earlier Encoded, limit int) (Encoded, bool) {
 	if s.copies.judged == t.copies.judged {
 		return earlier, true
 	}
+	answered := s.copies.requestEnd
 	s.copies, s.Floor, s.Nonce = t.copies.verdictsAt(s.Offset), t.cancels.floor, t.encoder.nonce
+	s.copies.requestEnd = min(s.copies.requestEnd, answered) // Answer no new request: a client might copy a delivered record.
 	metadata, cut := s.encode(limit)
 	return Encoded{Offset: s.Offset, Metadata: metadata}, metadata != "" && cut >= s.described()
 }
@@ -134,6 +138,9 @@ func (t *Tracker) EncodeVerdicts(earlier Encoded, limit int) (Encoded, bool) {
 func (c *copies) observeLog(start, end int64) {
 	if c.doubtUntil == math.MaxInt64 {
 		c.doubtUntil = end
+	}
+	if c.requestEnd <= start {
+		c.requestEnd = 0
 	}
 	if len(c.rejected) > 0 && c.rejected[0].from < start {
 		c.rejected = clip(c.rejected, start, maxOffset)
@@ -187,14 +194,17 @@ func (c *copies) doubts(offset, original int64) bool {
 }
 
 func (c *copies) markUnsure(offset int64) {
-	if c.expected {
+	if c.expects() {
 		c.unsure.add(offset)
 	}
 }
 
 func (c *copies) isUnsure(offset int64) bool { return c.unsure.len() > 0 && c.unsure.has(offset) }
 
-func (c *copies) needed(low int64) bool { return c.expected || c.judged > low }
+// expects reports whether a carrier or a client may append copies.
+func (c *copies) expects() bool { return c.expected || c.requestEnd > 0 }
+
+func (c *copies) needed(low int64) bool { return c.expects() || c.judged > low }
 
 func (c *copies) judgedTo(next int64) int64 { return max(next, c.aheadTo) }
 
@@ -236,7 +246,9 @@ func (s *Set) dropVerdicts() {
 }
 
 func (v verdicts) below(end int64) verdicts {
-	return verdicts{judged: min(v.judged, end), knownFrom: min(v.knownFrom, end), rejected: clip(v.rejected, 0, end)}
+	return verdicts{
+		judged: min(v.judged, end), knownFrom: min(v.knownFrom, end), rejected: clip(v.rejected, 0, end), requestEnd: min(v.requestEnd, end),
+	}
 }
 
 // Judged returns the offset after the last copy that has a verdict, or 0.
@@ -299,7 +311,7 @@ func (s *Set) appendVerdicts(dst []byte, most int) []byte {
 
 func (r *reader) verdicts(s *Set) {
 	s.copies, s.judgedAll = verdicts{judged: r.offset(), knownFrom: r.offset()}, true
-	if r.count(1) == 1 {
+	if s.takeAnswer(); r.count(1) == 1 {
 		s.copies.rejected = r.list(0, s.copies.judged, new([blockKinds]int))
 	}
 }

@@ -143,7 +143,7 @@ func TestDS1ListsRejectedCopiesAsDone(t *testing.T) {
 
 func TestGoldenDS3StillDecodes(t *testing.T) {
 	const golden = "ds3.AQIDAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAADoBwDcCwDADIQHAQEItgcA1wQxItTnog"
-	want := &Set{TopicID: TopicID{1, 2, 3}, Offset: 1000, Floor: 1500, judgedAll: true, copies: verdicts{1600, 900, []span{{950, 951}, {1550, 1600}}}}
+	want := &Set{TopicID: TopicID{1, 2, 3}, Offset: 1000, Floor: 1500, judgedAll: true, copies: verdicts{judged: 1600, knownFrom: 900, rejected: []span{{950, 951}, {1550, 1600}}}}
 	s, err := Decode(golden, want.TopicID, want.Offset)
 	require.NoError(t, err)
 	require.Equal(t, want, s)

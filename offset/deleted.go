@@ -86,10 +86,10 @@ func (d *deleted) addUnread(s *state, start int64) {
 }
 
 // MayHaveSent reports whether an earlier owner may have sent the original of a copy whose verdict is
-// OriginalUnknown. due is the copy's due time, or Refused.
+// OriginalUnknown. due is the copy's due time, or Refused. It says nothing about the original's if records are being rescheduled.
 func (t *Tracker) MayHaveSent(offset, original, due int64) bool {
 	c := &t.copies
-	return !c.doubts(offset, original) && contains(c.deleted.predicted, original) && due <= c.deleted.sentUntil
+	return !c.doubts(offset, original) && contains(c.deleted.predicted, original) && (due <= c.deleted.sentUntil || t.HasRequest())
 }
 
 // verdictsAt returns the verdicts on copies for a commit whose watermark is low. They also store the last range of
@@ -97,7 +97,7 @@ func (t *Tracker) MayHaveSent(offset, original, due int64) bool {
 // The field knownFrom is that range's end. All offsets before the range are listed as rejected, which is harmless
 // because they are deleted too. The next owner detects deletions above the watermark itself.
 func (c *copies) verdictsAt(low int64) verdicts {
-	v, d := verdicts{judged: c.judged, rejected: c.rejected}, &c.deleted
+	v, d := verdicts{judged: c.judged, rejected: c.rejected, requestEnd: c.requestEnd}, &c.deleted
 	runs := subtract(clip(d.pending, d.adoptedEnd, low), d.predicted)
 	if len(runs) == 0 {
 		return v

@@ -42,7 +42,7 @@ func FuzzDecode(f *testing.F) {
 		s.Floor, s.receipts = s.Offset+9, []Receipt{NewReceipt(s.Offset+8, []Outcome{Cancelled, InFlight})}
 		m, _ = s.encode(1 << 20)
 		f.Add(body(f, m))
-		s.copies, s.judgedAll = verdicts{s.Offset + 90, s.Offset / 2, []span{{s.Offset + 3, s.Offset + 5}, {s.Offset + 80, s.Offset + 90}}}, true
+		s.copies, s.judgedAll = verdicts{judged: s.Offset + 90, knownFrom: s.Offset / 2, rejected: []span{{s.Offset + 3, s.Offset + 5}, {s.Offset + 80, s.Offset + 90}}}, true
 		m, _ = s.encode(1 << 20)
 		f.Add(body(f, m))
 	}
