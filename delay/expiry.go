@@ -6,7 +6,7 @@ import (
 )
 
 // Deadline returns the last time at which a record may be sent, in epoch ms: min(due + MaxLateness, expires).
-// expires is the delay-expires-at header. A limit of 0 does not apply, and without limits the result is math.MaxInt64.
+// expires is Request.Expires. A limit of 0 does not apply, and without limits the result is math.MaxInt64.
 func (r *Rules) Deadline(due, expires int64) int64 {
 	deadline := int64(math.MaxInt64)
 	if ms := ceilMilliseconds(r.MaxLateness); ms > 0 && due < deadline-ms {
@@ -18,7 +18,7 @@ func (r *Rules) Deadline(due, expires int64) int64 {
 	return deadline
 }
 
-// Expires returns the record's delay-expires-at in epoch ms, or 0.
+// Expires returns the Request.Expires that the record was packed with.
 func (m Message) Expires() int64 {
 	if len(m) == 0 || m[0]&flagExpires == 0 {
 		return 0
@@ -29,13 +29,25 @@ func (m Message) Expires() int64 {
 // Expired returns a copy of m with the refusal EXPIRED. Use it for a message that is past Rules.Deadline.
 func (m Message) Expired(r *Rules, due int64) Message {
 	p := m.parts()
-	detail := "not sent within max_lateness " + r.MaxLateness.String() + " of its due time " + utc(due)
-	if p.expires == r.Deadline(due, p.expires) {
-		detail = "not sent before " + HeaderDelayExpiresAt + " " + utc(p.expires)
-	}
 	rec := m.Record()
-	req := Request{Attempt: p.attempt, Hops: p.hops, Named: m.Named(), Expires: p.expires}
+	req := Request{Due: due, Attempt: p.attempt, Hops: p.hops, Named: m.Named(), Expires: p.expires}
+	if p.expires == r.Deadline(due, p.expires) {
+		return Pack(&rec, &req, req.Expired())
+	}
+	detail := "not sent within max_lateness " + r.MaxLateness.String() + " of its due time " + utc(due)
 	return Pack(&rec, &req, &Refusal{Reason: ReasonExpired, Detail: detail})
+}
+
+// DueTooLate reports whether the record is due after it expires, so that it can never be sent.
+func (q *Request) DueTooLate() bool { return q.Expires > 0 && q.Due > q.Expires }
+
+// Expired returns the refusal of a record that is not sent by q.Expires.
+func (q *Request) Expired() *Refusal {
+	detail := "not sent before " + HeaderDelayExpiresAt + " " + utc(q.Expires)
+	if q.DueTooLate() {
+		detail += ", because it is not due until " + utc(q.Due)
+	}
+	return &Refusal{Reason: ReasonExpired, Detail: detail}
 }
 
 func utc(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z") }

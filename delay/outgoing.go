@@ -99,6 +99,9 @@ func (m Message) Forward(r *Rules, o Origin, target string, space *Space) Outgoi
 		headers = keepNewest(headers)
 	}
 	headers = mark.appendTo(headers, p.firstAt(o), space)
+	if p.expires > 0 {
+		headers = p.appendDeadline(headers, target, space)
+	}
 	if counter != nil {
 		headers = append(headers, Header{Key: counter.Key, Value: counter.Append(space.bytes(maxCounter), int64(p.attempt))})
 	}
@@ -110,7 +113,7 @@ func (m Message) Forward(r *Rules, o Origin, target string, space *Space) Outgoi
 // such as delay-id, are always removed first, so that a producer cannot forge them.
 func consumed(key []byte, r *Rules) bool {
 	switch string(key) {
-	case HeaderDelayID, HeaderDelayDue, HeaderDelayHops, HeaderRetryAttempt, HeaderRetryExcused:
+	case HeaderDelayID, HeaderDelayDue, HeaderDelayHops, HeaderRetryAttempt, HeaderRetryExcused, HeaderDelayDeadline, HeaderDelayDeadlineFor:
 		return true
 	case HeaderTargetTopic, HeaderDelayMS, HeaderNextRetryTime, HeaderDeliverAt:
 		return !r.KeepSchedulingHeaders

@@ -86,8 +86,10 @@ type Request struct {
 	Conflict *Refusal
 	// Named is set if the record has a valid delay-name, even if the record is refused.
 	Named bool
-	// Expires is the delay-expires-at header in epoch ms, or 0 if there is none.
-	Expires int64
+	// Expires is the time after which the record may not be sent, in epoch ms, or 0. It is the delay-expires-at header,
+	// unless ExpiresFromDelivery is set: the record is then a retry, and its delay-deadline header is earlier.
+	Expires             int64
+	ExpiresFromDelivery bool
 }
 
 // Parser reads the records of one partition. It is not for concurrent use.
@@ -166,7 +168,9 @@ func (p *Parser) parseLifecycle(rec *Record, f *fields) (Request, *Refusal) {
 		return Request{Named: named}, ref
 	}
 	q, ref := p.parse(rec, f)
-	q.Named, q.Expires = named, expires
+	if q.Named = named; expires > 0 && (q.Expires == 0 || expires <= q.Expires) {
+		q.Expires, q.ExpiresFromDelivery = expires, false
+	}
 	return q, ref
 }
 
@@ -217,6 +221,9 @@ func (p *Parser) request(rec *Record, f *fields) (Request, *Refusal) {
 			q.Conflict = malformedHere(why + conflictAdvice)
 		}
 	}
+	if f.deadline != nil && p.rules.Retry {
+		q.followDeadline(rec, f.history)
+	}
 	return q, nil
 }
 
@@ -240,7 +247,7 @@ func (p *Parser) After(q *Request, interval time.Duration) *Refusal {
 
 // fields holds the headers of a record that the parser reads. The last header of each name is used, and a missing one is nil.
 type fields struct {
-	excused                              *Header
+	excused, deadline                    *Header
 	target, delay, next, deliver, origin *Header
 	hops, count, attempt, firstFailure   *Header
 	group, originalTopic                 *Header
@@ -279,6 +286,9 @@ func (f *fields) collect(headers []Header) {
 		case HeaderRetryExcused:
 			f.excused = h
 			continue // does not set f.native: only the scheduler writes this header
+		case HeaderDelayDeadline:
+			f.deadline = h
+			continue // likewise
 		case HeaderLastErrorClass, HeaderLastErrorMsg, HeaderErrorStack, HeaderInitialOffset,
 			HeaderOriginalPartition, HeaderOriginalOffset, HeaderPreviousTopic:
 		default:

@@ -87,6 +87,8 @@ func (r *Replay) keeps(key []byte, h *history) bool {
 		return !r.Retry && h.neverForwarded(r.To)
 	case HeaderDelayID, HeaderDelayDue, HeaderDelayHops, HeaderDLQName, HeaderDLQExpiresAt, HeaderDLQCarry:
 		return false
+	case HeaderDelayDeadline, HeaderDelayDeadlineFor: // Whoever replays a record has decided that it is still wanted.
+		return false
 	}
 	return !isLifecycle(key)
 }

@@ -58,8 +58,8 @@ func (r *retrier) decide(t *task, f *fault, now time.Time, pauseBlocks bool) dec
 		return decision{action: toDLQ, reason: delay.ReasonDeserializeFailed}
 	case KindTemporary:
 	}
-	// A call that timed out gets no quick in-process retry.
-	switch quick := t.rounds == 0 && !f.late; {
+	// A call that timed out gets no quick in-process retry, and neither does a record that would have expired by then.
+	switch quick := t.rounds == 0 && !f.late && whyTooLate(t.rec, now.Add(o.QuickPause)) == ""; {
 	case quick && t.calls < o.QuickAttempts && r.quickFailures < maxQuickFailures && (!pauseBlocks || r.affordPause(o.QuickPause, now)):
 		return decision{action: retryQuickly, wait: o.QuickPause}
 	case quick && t.calls == o.QuickAttempts && t.calls > 1:
@@ -98,7 +98,20 @@ func (r *retrier) decideInPlace(t *task, past int32, now int64) decision {
 	if refusal != "" {
 		return decision{action: toDLQ, reason: delay.ReasonMaxRetryExceeded, why: refusal}
 	}
+	if why := whyTooLate(t.rec, time.UnixMilli(now).Add(wait)); why != "" {
+		return decision{action: toDLQ, reason: delay.ReasonExpired, why: why}
+	}
 	return decision{action: retryInPlace, wait: wait}
+}
+
+// whyTooLate returns why a record may not be retried at the given time, or "" if its deadline allows that.
+func whyTooLate(rec *delay.Record, at time.Time) string {
+	deadline, ok := delay.DeadlineOf(rec)
+	if !ok || !at.After(deadline) {
+		return ""
+	}
+	q := delay.Request{Due: at.UnixMilli(), Expires: deadline.UnixMilli()}
+	return q.Expired().Detail
 }
 
 // failure converts a failed handler call to the error details for the headers of the retry or dead letter.

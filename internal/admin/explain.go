@@ -166,6 +166,9 @@ func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
 	}
 	e.Target, e.Attempt, e.Hops = req.Target, req.Attempt, req.Hops
 	e.setExpiry(rules.Rules, first, &req)
+	if req.Expires == 0 && hasHeader(rec, delay.HeaderDelayDeadline) {
+		e.Notes = append(e.Notes, delay.HeaderDelayDeadline+" is ignored: it applies only to a retry of the record that was delivered with it")
+	}
 	if req.Excused > 0 {
 		e.Notes = append(e.Notes, fmt.Sprintf("%d of the attempts before this one do not count, because the target had an outage", req.Excused))
 	}
@@ -199,7 +202,11 @@ func (e *Explanation) setExpiry(rules *delay.Rules, rec *delay.Record, req *dela
 	}
 	e.Expires, e.ExpiresMS = new(safejson.Time(deadline)), deadline
 	e.ExpiresFrom = "max_lateness " + rules.MaxLateness.String() + " after the due time"
-	if deadline == req.Expires {
+	switch {
+	case deadline != req.Expires:
+	case req.ExpiresFromDelivery:
+		e.ExpiresFrom = "the header " + delay.HeaderDelayDeadline + " of the delivery that failed"
+	default:
 		e.ExpiresFrom = "the header " + delay.HeaderDelayExpiresAt
 	}
 	earliest := req.Due
