@@ -41,6 +41,10 @@ type Pause struct {
 	Since  time.Time `json:"since"`
 	Reason string    `json:"reason,omitempty"`
 	By     string    `json:"by,omitempty"`
+	// Redelivery extends the pause to the target's redelivery topics, including those that are created later.
+	Redelivery bool `json:"redelivery,omitempty"`
+	// Except lists the business topics whose names begin with the target's. Their redelivery topics are not included.
+	Except []string `json:"-"`
 }
 
 // Report is a member's message to the group. It confirms pauses and gives the member's sending rates.
@@ -62,27 +66,14 @@ type Entry struct {
 	Pause     *Pause
 }
 
-// Pauses holds the paused targets.
-type Pauses map[string]Pause
-
-// Apply adds or removes the entry's paused target. It returns false for a report, which changes nothing.
-func (p Pauses) Apply(e Entry) bool {
-	switch {
-	case e.Report != nil:
-		return false
-	case e.Pause != nil:
-		p[e.Target] = *e.Pause
-	default:
-		delete(p, e.Target)
-	}
-	return true
-}
-
 type pauseValue struct {
 	Version int    `json:"v"`
 	Since   int64  `json:"since_ms"`
 	Reason  string `json:"reason,omitempty"`
 	By      string `json:"by,omitempty"`
+
+	Redelivery bool     `json:"redelivery,omitempty"`
+	Except     []string `json:"except,omitempty"`
 }
 
 type reportValue struct {
@@ -98,7 +89,7 @@ func (e Entry) Record() delay.Outgoing {
 		r.Key = []byte(reportKey)
 		r.Value, _ = json.Marshal(reportValue{version, *e.Report})
 	case e.Pause != nil:
-		r.Value, _ = json.Marshal(pauseValue{version, e.Pause.Since.UnixMilli(), e.Pause.Reason, e.Pause.By})
+		r.Value, _ = json.Marshal(pauseValue{version, e.Pause.Since.UnixMilli(), e.Pause.Reason, e.Pause.By, e.Pause.Redelivery, e.Pause.Except})
 	}
 	return r
 }
@@ -131,7 +122,7 @@ func parsePause(value []byte) (*Pause, error) {
 	if v.Since < 0 || v.Since > maxMillis || len(v.Reason) > MaxText || len(v.By) > MaxText {
 		return nil, errors.New("the pause's time or text is out of range")
 	}
-	return &Pause{Since: time.UnixMilli(v.Since).UTC(), Reason: v.Reason, By: v.By}, nil
+	return &Pause{Since: time.UnixMilli(v.Since).UTC(), Reason: v.Reason, By: v.By, Redelivery: v.Redelivery, Except: v.Except}, nil
 }
 
 func parseReport(value []byte) (*Report, error) {

@@ -17,7 +17,7 @@ func TestStateRecordFormatV1StaysReadable(t *testing.T) {
 		value []byte
 		entry Entry
 	}{
-		{"pause/a", []byte(`{"v":1,"since_ms":5,"reason":"r","by":"b"}`), Entry{Target: "a", Pause: &Pause{time.UnixMilli(5).UTC(), "r", "b"}}},
+		{"pause/a", []byte(`{"v":1,"since_ms":5,"reason":"r","by":"b"}`), Entry{Target: "a", Pause: &Pause{Since: time.UnixMilli(5).UTC(), Reason: "r", By: "b"}}},
 		{"pause/a", nil, Entry{Target: "a"}},
 		{"report", []byte(`{"v":1,"member":"m","applied":7,"demand":{"a":-1,"b":2.5}}`), Entry{Report: &Report{"m", 7, map[string]float64{"a": Backlog, "b": 2.5}}}},
 	} {
@@ -51,6 +51,7 @@ func FuzzParse(f *testing.F) {
 		f.Add([]byte(r[0]), []byte(r[1]))
 	}
 	f.Add([]byte("pause/a"), []byte(`{"v":1,"since_ms":5,"reason":"r","later":true}`))
+	f.Add([]byte("pause/a"), []byte(`{"v":1,"since_ms":5,"redelivery":true,"except":["a-b"]}`))
 	f.Add([]byte("report"), []byte(`{"v":1,"member":"m","applied":7,"demand":{"a":-1}}`))
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		e, err := parse(key, value)

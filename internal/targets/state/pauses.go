@@ -1,0 +1,56 @@
+package state
+
+import (
+	"slices"
+	"strings"
+)
+
+const redeliverySuffix = "-redelivery"
+
+// Pauses holds the stored pauses by target.
+type Pauses map[string]Pause
+
+// Apply adds or removes the entry's paused target. It returns false for a report, which changes nothing.
+func (p Pauses) Apply(e Entry) bool {
+	switch {
+	case e.Report != nil:
+		return false
+	case e.Pause != nil:
+		p[e.Target] = *e.Pause
+	default:
+		delete(p, e.Target)
+	}
+	return true
+}
+
+// Of returns the pause that applies to a target: its own, or else that of its business topic.
+func (p Pauses) Of(target string) (Pause, bool) {
+	if own, ok := p[target]; ok {
+		return own, true
+	}
+	pause, ok := p[p.Covering(target)]
+	return Pause{Since: pause.Since, Reason: pause.Reason, By: pause.By}, ok
+}
+
+// Covering returns the business topic whose pause includes a redelivery topic, or "".
+func (p Pauses) Covering(topic string) string {
+	if len(p) == 0 || !strings.HasSuffix(topic, redeliverySuffix) {
+		return ""
+	}
+	for end := len(topic) - len(redeliverySuffix); end > 0; {
+		if end = strings.LastIndexByte(topic[:end], '-'); end > 0 {
+			if pause := p[topic[:end]]; pause.Redelivery && IsRedelivery(topic, topic[:end], pause.Except) {
+				return topic[:end]
+			}
+		}
+	}
+	return ""
+}
+
+// IsRedelivery reports whether a topic is named BUSINESS-GROUP-redelivery, and is not named so for any business
+// topic in except: orders-eu-billing-redelivery may belong to orders or to orders-eu.
+func IsRedelivery(topic, business string, except []string) bool {
+	head, ok := strings.CutSuffix(topic, redeliverySuffix)
+	belongs := func(b string) bool { return len(head) > len(b)+1 && strings.HasPrefix(head, b) && head[len(b)] == '-' }
+	return ok && belongs(business) && !slices.ContainsFunc(except, belongs)
+}
