@@ -115,7 +115,8 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 		Options: cluster, ID: c.Group.ID, InstanceID: c.Group.InstanceID, DeriveInstanceID: c.Group.DeriveInstanceID,
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout,
 		RebalanceDrain: c.Group.RebalanceDrain, Match: p.sources.IsSource,
-		Announcer: p.progress.Announcement, Joined: p.members.Refresh, FindOtherGroups: true, ExactlyOnce: p.exact,
+		Announcer: p.progress.Announcement, Joining: p.targets.Joining, Joined: p.members.Refresh,
+		FindOtherGroups: true, ExactlyOnce: p.exact,
 	}, p.scheduler, log, reg)
 	if err != nil {
 		return nil, err

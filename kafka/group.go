@@ -40,6 +40,8 @@ type GroupOptions struct {
 	// Announcer, if set, replaces Announce: it is called before every join for the key-value pairs to publish to the group.
 	// It may block until ctx ends. Closing the channel that it returns makes the member join again.
 	Announcer func(ctx context.Context) (pairs map[string]string, changed <-chan struct{})
+	// Joining, if set, is called with the member id before each assignment. It must not block.
+	Joining func(member string)
 	// Joined, if set, is called each time the member has joined a new generation of the group. It must not block.
 	Joined func()
 	// FindOtherGroups makes the member check whether another scheduler group has read an assigned partition that has no commit.
@@ -53,7 +55,7 @@ func (o GroupOptions) forGroup() group.Options {
 	options := group.Options{
 		Options: o.forConnection(), ID: o.ID, InstanceID: o.InstanceID, DeriveInstanceID: o.DeriveInstanceID,
 		SessionTimeout: o.SessionTimeout, RebalanceTimeout: o.RebalanceTimeout, RebalanceDrain: o.RebalanceDrain,
-		Match: o.Match, Announce: o.Announce, Announcer: o.Announcer, Joined: o.Joined, FindOtherGroups: o.FindOtherGroups,
+		Match: o.Match, Announce: o.Announce, Announcer: o.Announcer, Joining: o.Joining, Joined: o.Joined, FindOtherGroups: o.FindOtherGroups,
 	}
 	if o.ExactlyOnce != nil {
 		options.ExactlyOnce = (*exactlyonce.Producer)(o.ExactlyOnce)

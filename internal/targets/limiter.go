@@ -32,6 +32,7 @@ type Limiter struct {
 	targets *config.Targets
 	members func() int // returns the size of the group; 0: unknown
 	pauses  atomic.Pointer[state.Pauses]
+	behind  atomic.Bool   // the member has joined its group, and may not have read the latest pauses
 	wake    chan struct{} // signalled when this member has something new to report to the group
 
 	mu       sync.Mutex // guards what follows
@@ -65,20 +66,21 @@ var _ scheduler.Pauser = (*Limiter)(nil)
 // Paused implements scheduler.Pauser.
 func (l *Limiter) Paused(target string) (paused bool) {
 	if pauses := l.pauses.Load(); pauses != nil {
-		_, paused = (*pauses)[target]
+		_, paused = pauses.Of(target)
 	}
 	return paused
 }
 
 // Take implements scheduler.Limiter. It takes no lock for a target without a limit.
 func (l *Limiter) Take(target string, n int, now time.Duration) (int, scheduler.Limit) {
+	behind := l.behind.Load() // Load this first: it is cleared after the pauses are stored.
 	pauses := l.pauses.Load()
-	if pauses == nil {
+	if pauses == nil || behind {
 		// It is not known yet which targets are paused, so allow no records. Do not report this target as paused: the
 		// partition would wait longer before asking again, and would switch its commit metadata to a newer format (ds2).
 		return 0, scheduler.Limit{}
 	}
-	if _, paused := (*pauses)[target]; paused {
+	if _, paused := pauses.Of(target); paused {
 		return 0, scheduler.Limit{Paused: true}
 	}
 	limit := l.targets.LimitFor(target)

@@ -10,7 +10,6 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
-	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/targets/state"
 	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
@@ -47,6 +46,8 @@ type Member struct {
 	topic  state.Topic
 	group  Group
 	log    *zap.Logger
+	joined chan struct{} // signalled by Joining
+	retry  chan struct{} // signalled when the state topic is known to exist, to end the reader's wait
 
 	// The next two fields need no lock: only the goroutine that reads the state topic uses them.
 	exists  bool      // the state topic was seen, and is not known to be deleted
@@ -54,6 +55,8 @@ type Member struct {
 
 	mu       sync.Mutex // guards what follows
 	reading  bool       // the state topic is loaded, and new records are being read
+	id       string     // the member id that Joining was last called with
+	position int64      // the state topic's offset after the last record read
 	applied  int64      // the state topic's offset after the last applied pause or resume
 	failure  error      // why the pauses may be out of date
 	degraded bool       // the failure degrades health, because the state topic exists or is required
@@ -66,18 +69,26 @@ func NewMember(c *config.Config, cluster kafka.Options, admin *kafka.Admin, grou
 	log = log.Named("targets")
 	return &Member{
 		Limiter: newLimiter(&c.Targets, group.Size), config: c, group: group, log: log,
+		joined: make(chan struct{}, 1), retry: make(chan struct{}, 1),
 		topic: state.Topic{Name: c.StateTopic(), Cluster: cluster, Admin: admin, Log: log},
 	}
 }
 
 // Run reads the state topic and writes reports until ctx ends.
 func (m *Member) Run(ctx context.Context) {
-	var reporting sync.WaitGroup
-	defer reporting.Wait()
-	reporting.Go(func() { m.report(ctx) })
+	var background sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() { m.report(ctx) })
+	background.Go(func() { m.watchJoins(ctx) })
 	for {
 		err := m.follow(ctx)
-		if ctx.Err() != nil || !wait.Sleep(ctx, m.interrupted(err)) {
+		if ctx.Err() != nil {
+			return
+		}
+		select {
+		case <-time.After(m.interrupted(err)):
+		case <-m.retry:
+		case <-ctx.Done():
 			return
 		}
 	}
@@ -92,6 +103,9 @@ func (m *Member) follow(ctx context.Context) error {
 	}
 	defer reader.Close()
 	m.exists, m.missing = true, time.Time{}
+	m.mu.Lock()
+	m.position = 0
+	m.mu.Unlock()
 	pauses, applied, loaded := state.Pauses{}, int64(0), false
 	apply := func(e state.Entry) {
 		switch {
@@ -109,6 +123,9 @@ func (m *Member) follow(ctx context.Context) error {
 			published = applied
 			m.publish(maps.Clone(pauses), applied, true)
 		}
+		m.mu.Lock()
+		m.position = reader.Position
+		m.mu.Unlock()
 	}
 	return err
 }
@@ -174,9 +191,14 @@ func (m *Member) Pauses() state.Pauses {
 	return nil
 }
 
+// Withholds reports whether nothing may be sent to a target, because it is paused or the pauses are unknown.
+func (m *Member) Withholds(target string) bool { return m.unknown() || m.Limiter.Paused(target) }
+
+func (m *Member) unknown() bool { return m.Limiter.behind.Load() || m.Limiter.pauses.Load() == nil }
+
 // Ready reports whether the paused targets are loaded, and if not, why. Nothing is sent until they are.
 func (m *Member) Ready() (bool, string) {
-	if m.Limiter.pauses.Load() != nil {
+	if !m.unknown() {
 		return true, ""
 	}
 	m.mu.Lock()
@@ -195,7 +217,7 @@ func (m *Member) Troubles() []scheduler.Trouble {
 		return nil
 	}
 	effect := "the last known pauses stay in force"
-	if m.Limiter.pauses.Load() == nil {
+	if m.unknown() {
 		effect = "nothing is sent until it can be read"
 	}
 	return []scheduler.Trouble{{Reason: ReasonState, Subject: m.topic.Name, Detail: m.failure.Error() + "; " + effect + " (scheduler check names the fix)"}}

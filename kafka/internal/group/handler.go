@@ -43,6 +43,9 @@ func (h *saramaHandler) Setup(s sarama.ConsumerGroupSession) error {
 		return fmt.Errorf("set up the claims: %w", err)
 	}
 	next.initial = initialStates(claims)
+	if g.opts.Joining != nil {
+		g.opts.Joining(next.Member)
+	}
 	g.handler.Assign(session, claims)
 	g.current, g.active, g.quiesced = next, true, false
 	g.metrics.joined(len(claims))

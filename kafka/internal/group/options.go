@@ -35,6 +35,7 @@ type Options struct {
 	Match            func(topic string) bool
 	Announce         map[string]string
 	Announcer        func(context.Context) (map[string]string, <-chan struct{})
+	Joining          func(member string)
 	Joined           func()
 	FindOtherGroups  bool
 	ExactlyOnce      Transactions

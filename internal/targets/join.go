@@ -1,0 +1,74 @@
+package targets
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/targets/state"
+	"delay-scheduler/kafka"
+)
+
+// catchUpPoll is how often a new member checks whether it has read the state topic far enough.
+const catchUpPoll = 5 * time.Millisecond
+
+// Joining must be called before each assignment, with the process's member id. Under a new id nothing is sent until the
+// state topic has been read to its current end, because a pause that was stored before the join did not wait for this member.
+func (m *Member) Joining(id string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if id != m.id {
+		m.id = id
+		m.Limiter.behind.Store(true)
+		wait.Signal(m.joined)
+	}
+}
+
+// watchJoins lets the member send again after each join with a new id. It runs until ctx ends.
+func (m *Member) watchJoins(ctx context.Context) {
+	for {
+		select {
+		case <-m.joined:
+		case <-ctx.Done():
+			return
+		}
+		m.mu.Lock()
+		id := m.id
+		m.mu.Unlock()
+		for !m.catchUp(ctx) {
+			if !wait.Sleep(ctx, firstLoadRetry) {
+				return
+			}
+		}
+		m.mu.Lock()
+		if m.id == id {
+			m.Limiter.behind.Store(false)
+		}
+		m.mu.Unlock()
+	}
+}
+
+// catchUp asks for the state topic's end offset, and reports whether the member has read that far within pollInterval.
+func (m *Member) catchUp(ctx context.Context) bool {
+	bounds, err := m.topic.Bounds(ctx)
+	if err != nil {
+		// Without a visible topic there is nothing to read. The reader decides what that means for the known pauses.
+		return errors.Is(err, kafka.ErrUnknownTopic) || errors.Is(err, state.ErrHidden)
+	}
+	wait.Signal(m.retry)
+	ctx, cancel := context.WithTimeout(ctx, pollInterval)
+	defer cancel()
+	for !m.hasRead(bounds.End) {
+		if !wait.Sleep(ctx, catchUpPoll) {
+			return false
+		}
+	}
+	return true
+}
+
+func (m *Member) hasRead(end int64) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.reading && m.position >= end
+}
