@@ -47,6 +47,9 @@ func newCanceller(sc *scope, port Port, commitSoon func()) *canceller {
 // apply registers a record's name, or carries out the cancel that it requests. It returns true if the record only
 // cancels others, and so is not to be scheduled.
 func (c *canceller) apply(store *pending.Store, rec *delay.Record, e delay.Effect) (consumed bool) {
+	if e.Kind == delay.Cancels && c.answerRequest(store, rec, true) {
+		return true
+	}
 	if e.Name != nil && store.Offsets().HasDeleted() {
 		c.copies.names.add(e.Name, rec.Offset)
 	}
@@ -75,6 +78,9 @@ func (c *canceller) applyAhead(store *pending.Store, rec *delay.Record, s *scan)
 	c.scannedBelow = max(c.scannedBelow, rec.Offset+1)
 	e := delay.EffectOf(rec)
 	if e.Copy && c.copies.applyAhead(store, rec, e.Name, s) {
+		return
+	}
+	if e.Kind == delay.Cancels && c.answerRequest(store, rec, !s.blocked) {
 		return
 	}
 	s.noteName(e.Name)

@@ -12,12 +12,14 @@ import (
 	"delay-scheduler/scheduler/internal/pending"
 )
 
-// copies decides, in log order, whether each carried copy replaces its original or is rejected. It rejects a copy whose original
+// copies decides, in log order, whether a carried or rescheduled copy replaces its original. It rejects a copy whose original
 // was already replaced, cancelled or sent. So duplicate or late copies are harmless, and writing copies needs no transaction.
 type copies struct {
 	*scope
 
-	port Port
+	port     Port
+	takeBack func() // takes back the records that only wait in the forwarder
+	tookBack bool   // takeBack was called, and nothing was sent since
 	// inFlight caches the ascending offsets of the records in flight. It is valid if listed is true.
 	inFlight []int64
 	listed   bool
@@ -28,7 +30,7 @@ type copies struct {
 }
 
 // forgetInFlight clears the cached offsets in flight. Call it after any send or outcome.
-func (c *copies) forgetInFlight() { c.inFlight, c.listed = nil, false }
+func (c *copies) forgetInFlight() { c.inFlight, c.listed, c.tookBack = nil, false, false }
 
 // read parses the headers of a carried copy. own is false if the copy was mirrored or moved here, so that the offsets in
 // its headers refer to another log.
@@ -40,6 +42,7 @@ func (c *copies) read(rec *delay.Record) (_ delay.Copy, own bool) {
 // judge accepts or rejects a carried copy whose original was in the same partition. It calls add to make the copy pending; add
 // returns false if the copy is already complete or an operator has dropped it.
 func (c *copies) judge(store *pending.Store, rec *delay.Record, cp delay.Copy, name []byte, add func() bool) {
+	c.freeOriginal(rec, cp.Of)
 	offsets, at := store.Offsets(), rec.Offset
 	verdict := c.verdict(offsets, rec, cp)
 	ok, added := c.acceptable(store, verdict, at, cp, name), false
@@ -65,6 +68,7 @@ func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name []byte
 	if !own {
 		return false
 	}
+	c.freeOriginal(rec, cp.Of)
 	offsets, at := store.Offsets(), rec.Offset
 	verdict := c.verdict(offsets, rec, cp)
 	// The original may have been cancelled or replaced by a record that is not read yet, so the scan must search for its name.

@@ -47,8 +47,8 @@ func (jittered) Next(attempt int32, identity uint64, _, _ int64) (time.Duration,
 	return time.Duration(identity%[]uint64{1000, 10_000, 150_000}[attempt%3]) * time.Millisecond, ""
 }
 
-// writeModel drives the real loop and codec with transactions, carrying or both. A record is known
-// by its first offset, which its value repeats.
+// writeModel drives the real loop and codec with rescheduling, and with or without transactions and carrying. A record
+// is known by its first offset, which its value repeats.
 type writeModel struct {
 	*verifier
 
@@ -63,6 +63,8 @@ type writeModel struct {
 	began    time.Time
 	names    map[string]*producedRecord
 	controls map[int64][]*producedRecord // control records without a receipt so far
+	commands []*changeCommand
+	changed  int // confirmed changes
 	zombies  []*Scheduler
 	unsaved  bool  // commits of this process have failed
 	decideAt int64 // when an operator begins to release held records
@@ -266,7 +268,7 @@ func (m *writeModel) cutOffCopies() {
 	m.topic.change(func() {
 		for _, r := range slices.Backward(m.topic.records) {
 			c, err := delay.ReadCopy(&r)
-			if err != nil || m.topic.openAt != 0 || m.records[c.First].due < nowMilli()+30_000 {
+			if err != nil || m.topic.openAt != 0 || m.records[c.First].due < nowMilli()+30_000 || m.records[c.First].changes != nil {
 				return
 			}
 			i, found := slices.BinarySearchFunc(m.topic.records, c.Of, func(r delay.Record, at int64) int { return cmp.Compare(r.Offset, at) })
@@ -297,6 +299,10 @@ func (m *writeModel) disturb() {
 	if m.toggles && m.r.IntN(12) == 0 {
 		m.progress.allow(m.r.IntN(3) > 0)
 	}
+	if m.r.IntN(5) == 0 {
+		m.beginChange()
+	}
+	m.advanceChanges() // Copies are written just before a fault, so that they race it.
 	switch event := m.r.IntN(50); {
 	case event < 4:
 		m.cancelByPosition()
@@ -446,16 +452,22 @@ func (m *writeModel) run() {
 }
 
 func TestExactlyOnceAndCarrySurviveRandomFaults(t *testing.T) {
+	var runs, changed int
 	for _, c := range []struct {
 		name               string
 		exactlyOnce, carry bool
-	}{{"exactly-once", true, false}, {"carry", false, true}, {"both", true, true}} {
+	}{{"exactly-once", true, false}, {"carry", false, true}, {"both", true, true}, {"neither", false, false}} {
 		for _, seed := range writeSeeds() {
 			t.Run(fmt.Sprint(c.name, " seed ", seed), func(t *testing.T) {
-				withHarness(t, func(_ *testing.T, w *harness) { newWriteModel(w, seed, c.exactlyOnce, c.carry).run() })
+				withHarness(t, func(_ *testing.T, w *harness) {
+					m := newWriteModel(w, seed, c.exactlyOnce, c.carry)
+					m.run()
+					runs, changed = runs+1, changed+m.changed
+				})
 			})
 		}
 	}
+	require.GreaterOrEqual(t, changed, runs, "too few changes were confirmed")
 }
 
 // A backlog in random due order is the worst case for the completed set: any prefix of the log

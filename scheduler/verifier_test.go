@@ -24,9 +24,10 @@ type producedRecord struct {
 	byPosition   int   // control records that may have cancelled it
 	confirmedAt  int64 // when a receipt called it cancelled
 	heldUntil    int64
+	changes      []*change // in log order
 }
 
-// verifier checks the deliveries against the produced records. It knows nothing of copies.
+// verifier checks the deliveries against the produced records. It knows nothing of carried copies.
 type verifier struct {
 	*harness
 
@@ -131,14 +132,17 @@ func (l *verifier) mayRepeat(first, second sent) bool {
 // fault describes the guarantee that a delivery violates, or returns "".
 func (l *verifier) fault(s sent, first int64, rec *producedRecord) string {
 	at, deadLetter := s.at.UnixMilli(), s.target == "dlq"
+	due, fault := l.dueOf(s, rec)
 	switch {
+	case fault != "":
+		return fault
 	case at > rec.confirmedAt && !l.byZombie(s):
 		return "its cancellation had been confirmed"
-	case rec.byNameAt < rec.due && !rec.refused, rec.byNameAt < s.port.opened.UnixMilli():
+	case rec.byNameAt < due && !rec.refused, rec.byNameAt < s.port.opened.UnixMilli():
 		return "it was cancelled in time"
 	case at < rec.heldUntil:
 		return "it was held"
-	case at < rec.due && !rec.refused:
+	case at < due && !rec.refused:
 		return "that is early"
 	case deadLetter && rec.target != "picky" && !rec.refused && at <= rec.expires:
 		return fmt.Sprintf("nothing is wrong with it: %+v", s.message.Refusal())
@@ -147,7 +151,7 @@ func (l *verifier) fault(s sent, first int64, rec *producedRecord) string {
 	case at > rec.expires, rec.refused, s.target != rec.target:
 		return "it belongs elsewhere"
 	}
-	if got, want := l.forwarded(s.message, s.offset, s.due), l.forwarded(rec.original, first, rec.due); got != want {
+	if got, want := l.forwarded(s.message, s.offset, s.due), l.forwarded(rec.original, first, due); got != want {
 		return fmt.Sprintf("it is %q instead of %q", got, want)
 	}
 	return ""
