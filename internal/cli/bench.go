@@ -27,7 +27,7 @@ type benchFlags struct {
 	duration                      time.Duration
 	delay, prefix                 string
 	partitions, replication       int
-	self, noCopy, yes             bool
+	self, noCopy, yes, dryRun     bool
 	metrics                       []string
 	discoveryTimeout, lossTimeout time.Duration
 	chart, output, version        string
@@ -86,7 +86,8 @@ func (f *benchFlags) add(c *cobra.Command) {
 	fs.DurationVar(&f.lossTimeout, "patience", 30*time.Second, "count missing records as lost this long after the last due time or arrival")
 	fs.BoolVar(&f.noCopy, "no-copy", false, "skip the plain copy baseline")
 	fs.StringVar(&f.chart, "chart", "", "write an SVG chart of lateness over time to this file")
-	fs.BoolVar(&f.yes, "yes", false, "skip the confirmation prompt")
+	command.YesFlag(c, &f.yes)
+	command.DryRunFlag(c, &f.dryRun)
 	command.OutputFlag(c, &f.output)
 }
 
@@ -144,6 +145,12 @@ func (f *benchFlags) run(c *cobra.Command) error {
 	if err := f.confirm(c.InOrStdin(), view, o.Options); err != nil {
 		return err
 	}
+	if f.dryRun {
+		if f.output == "json" {
+			return safejson.Encode(c.OutOrStdout(), map[string]any{"dry_run": true, "topics": o.Topics.All()})
+		}
+		return nil
+	}
 	ctx, abort, release := command.Signals(c.Context())
 	defer release()
 	result, err := f.measure(ctx, abort, c.ErrOrStderr(), cfg, o)
@@ -186,7 +193,7 @@ func (f *benchFlags) confirm(in io.Reader, view io.Writer, o measure.Options) er
 	if err := printBenchPlan(view, o); err != nil {
 		return err
 	}
-	if f.yes {
+	if f.yes || f.dryRun {
 		return nil
 	}
 	question := fmt.Sprintf("Create these %d topics, run the benchmark and delete them?", len(o.Topics.All()))

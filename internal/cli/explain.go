@@ -13,6 +13,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/admin"
+	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
@@ -23,7 +24,7 @@ const explainTimeout = 15 * time.Second
 // explainFlags are the flags of "scheduler explain" that describe a record which is not in Kafka.
 type explainFlags struct {
 	topic, timestamp, output string
-	key                      string
+	key                      command.RecordKey
 	appendTime               bool
 	headers                  headerFlags
 }
@@ -52,7 +53,7 @@ The exit code is 1 if the record is refused or its topic is not a source.`,
 	s := command.ClusterFlags(c)
 	c.Flags().StringVar(&f.topic, "topic", "", "topic of the described record")
 	command.TimeVar(c, &f.timestamp, "timestamp", "timestamp of the described record: "+command.TimeFormats+" (default: now)")
-	c.Flags().StringVar(&f.key, "key", "", "key of the described record (default: null)")
+	f.key.Add(c)
 	c.Flags().BoolVar(&f.appendTime, "append-time", false, "assume that the topic uses LogAppendTime")
 	f.headers.add(c)
 	command.OutputFlag(c, &f.output)
@@ -79,7 +80,7 @@ The exit code is 1 if the record is refused or its topic is not a source.`,
 
 // read fetches a record from Kafka and explains it. args gives the record's position.
 func (f *explainFlags) read(c *cobra.Command, cfg *config.Config, args []string) (e admin.Explanation, err error) {
-	for _, name := range []string{"topic", "key", "timestamp", "append-time", "header", "header-binary"} {
+	for _, name := range []string{"topic", "key", "key-hex", "timestamp", "append-time", "header", "header-binary"} {
 		if c.Flags().Changed(name) {
 			return e, command.Usagef("--%s cannot be combined with a record position (%s)", name, strings.Join(args, " "))
 		}
@@ -109,21 +110,32 @@ func (f *explainFlags) describe(c *cobra.Command, cfg *config.Config, now time.T
 		}
 	}
 	rec := &delay.Record{Topic: f.topic, Partition: 0, Offset: -1, Timestamp: at.UnixMilli(), AppendTime: f.appendTime, Headers: headers}
-	if c.Flags().Changed("key") {
-		rec.Key = []byte(f.key)
+	if rec.Key, err = f.key.Bytes(c); err != nil {
+		return e, command.Usage(err)
 	}
 	return admin.Explain(cfg, rec)
 }
 
 func printExplanation(w io.Writer, e admin.Explanation, output string, now time.Time) error {
+	var name string
+	if e.Name != "" {
+		name = notation.FormatKey([]byte(e.Name))
+	}
 	if output == "json" {
-		return safejson.Encode(w, e)
+		if name == e.Name {
+			name = ""
+		}
+		return safejson.Encode(w, struct {
+			admin.Explanation
+
+			NameText string `json:"name_text,omitempty"` // the printed form, if that is not the name itself
+		}{e, name})
 	}
 	var rows []string
 	row := func(name, value string) { rows = append(rows, fmt.Sprintf("%-13s %s", name, value)) }
 	switch {
 	case e.Effect == admin.EffectCancel:
-		row("cancels", `the pending record named "`+e.Name+`" in the same partition, if there is one`)
+		row("cancels", `the pending record named "`+name+`" in the same partition, if there is one`)
 		row("goes to", "no topic: a cancel is never forwarded or dead-lettered")
 	case e.Effect == admin.EffectControl:
 		row("cancels", "the pending records of this partition at "+offsetList(e.Cancels))
@@ -152,7 +164,7 @@ func printExplanation(w io.Writer, e admin.Explanation, output string, now time.
 		row("expires", fmt.Sprintf("%s, %s, from %s", terminal.Timestamp(*e.Expires), terminal.Relative(e.Expires.Sub(now)), e.ExpiresFrom))
 	}
 	if e.Effect == admin.EffectReplace {
-		row("name", e.Name)
+		row("name", name)
 	}
 	if e.CopyOf != "" {
 		row("copy of", e.CopyOf)

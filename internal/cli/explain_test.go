@@ -49,7 +49,7 @@ func TestExplainEscapesNames(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"delay-name", "delay-cancel"} {
 		r := scheduler(t, "explain", "--topic", "a-delay", "--key", "k", "--header", name+"=a\x1b[2J\nforged")
-		require.Contains(t, r.Stdout, "[2J")
+		require.Contains(t, r.Stdout, "hex:611b5b324a0a666f72676564")
 		require.NotContains(t, r.Stdout, "\x1b")
 		require.NotContains(t, r.Stdout, "\nforged")
 	}

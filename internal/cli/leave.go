@@ -7,11 +7,15 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/admin"
+	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/cli/command"
 )
 
 func newLeave() *cobra.Command {
-	var yes bool
+	var (
+		yes, dryRun bool
+		output      string
+	)
 	c := &cobra.Command{
 		Use:   "leave",
 		Short: "Remove a permanently stopped static member from the group",
@@ -25,11 +29,23 @@ A member that is still running exits with an error when it is removed.`,
 		Args: command.Args(cobra.NoArgs),
 	}
 	s := command.ClusterFlags(c, command.GroupFlag, command.KeyFlag{Name: "instance-id", Key: "group.instance_id", Usage: "instance ID of the member to remove"})
-	c.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	command.YesFlag(c, &yes)
+	command.DryRunFlag(c, &dryRun)
+	command.OutputFlag(c, &output)
 	c.RunE = s.RunE(func(cfg *config.Config, _ []string) error {
 		instance := cfg.Group.InstanceID
 		if instance == "" {
 			return command.Usagef("no member to remove: pass --instance-id or set group.instance_id")
+		}
+		report := func(outcome string) error {
+			if output == "json" {
+				return safejson.Encode(c.OutOrStdout(), map[string]any{"instance_id": instance, "group": cfg.Group.ID, "dry_run": dryRun})
+			}
+			_, err := fmt.Fprintf(c.OutOrStdout(), "member %s %s from group %s\n", instance, outcome, cfg.Group.ID)
+			return err
+		}
+		if dryRun {
+			return report("would be removed")
 		}
 		if !yes {
 			if err := command.Confirm(c, fmt.Sprintf("Remove member %s from group %s?", instance, cfg.Group.ID)); err != nil {
@@ -41,8 +57,7 @@ A member that is still running exits with an error when it is removed.`,
 		if err := admin.Leave(ctx, cfg, instance); err != nil {
 			return err
 		}
-		_, err := fmt.Fprintf(c.OutOrStdout(), "member %s is removed from group %s\n", instance, cfg.Group.ID)
-		return err
+		return report("is removed")
 	})
 	return c
 }

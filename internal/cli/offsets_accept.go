@@ -21,6 +21,7 @@ type acceptFlags struct {
 	overdue string
 	since   string
 	yes     bool
+	dryRun  bool
 	wait    time.Duration
 	output  string
 }
@@ -52,9 +53,10 @@ group <group.id>-accepted. The scheduler applies it within seconds, or at its ne
 	c.Flags().StringArrayVar(&a.topics, "topic", nil, "only held records of this topic (repeatable)")
 	c.Flags().StringVar(&a.overdue, "overdue", "", "action for all held records: send or drop")
 	command.Choices(c, "overdue", "send", "drop")
-	command.PastVar(c, &a.since, "since", "send records due at or after this time and drop the rest: "+command.TimeFormats)
-	c.Flags().BoolVar(&a.yes, "yes", false, "skip the confirmation prompt")
-	c.Flags().DurationVar(&a.wait, "wait", 30*time.Second, "how long to wait for the scheduler to apply the decision; 0 does not wait")
+	command.PastVar(c, &a.since, "since", "send records due at or after this time and drop the rest: an age (1h), "+command.TimeFormats)
+	command.YesFlag(c, &a.yes)
+	command.DryRunFlag(c, &a.dryRun)
+	c.Flags().DurationVar(&a.wait, "wait", 30*time.Second, "how long to wait for the scheduler to apply the decision; 0 does not wait (also --timeout)")
 	command.OutputFlag(c, &a.output)
 	c.RunE = func(c *cobra.Command, _ []string) error { return a.run(c, s) }
 	return c
@@ -102,11 +104,14 @@ func (a *acceptFlags) run(c *cobra.Command, s *command.Config) error {
 		_, err := fmt.Fprintf(c.OutOrStdout(), "group %s holds nothing\n", cfg.Group.ID)
 		return err
 	}
+	if a.dryRun {
+		return a.print(c, held)
+	}
 	if !a.yes {
 		if err := printHeld(c.ErrOrStderr(), held); err != nil {
 			return err
 		}
-		if err := command.Confirm(c, fmt.Sprintf("%s the held records in these %d partitions?", a.verb(), len(held))); err != nil {
+		if err := command.Confirm(c, a.question(held, since)); err != nil {
 			return err
 		}
 	}
@@ -127,14 +132,27 @@ func (a *acceptFlags) run(c *cobra.Command, s *command.Config) error {
 	return a.report(c, held, left)
 }
 
-func (a *acceptFlags) verb() string {
+// question counts offsets, because counting the held records among them would mean reading the whole range.
+func (a *acceptFlags) question(held []admin.HeldPartition, since int64) string {
+	offsets := 0
+	for _, h := range held {
+		offsets += int(max(h.Below-h.From, 0))
+	}
+	records := fmt.Sprintf("the held records among %s in %s", terminal.Count(offsets, "offset"), terminal.Count(len(held), "partition"))
 	switch a.overdue {
 	case "send":
-		return "Send"
+		return "Send " + records + "?"
 	case "drop":
-		return "Drop"
+		return "Drop " + records + "?"
 	}
-	return "Send records due since " + a.since + " and drop the rest of"
+	return fmt.Sprintf("Of %s, send those due since %s and drop the rest?", records, terminal.Timestamp(time.UnixMilli(since)))
+}
+
+func (a *acceptFlags) print(c *cobra.Command, held []admin.HeldPartition) error {
+	if a.output == "json" {
+		return safejson.Encode(c.OutOrStdout(), held)
+	}
+	return printHeld(c.OutOrStdout(), held)
 }
 
 // report prints whether each partition has applied the operator's decision about its held records. The last argument
@@ -145,13 +163,10 @@ func (a *acceptFlags) report(c *cobra.Command, held, left []admin.HeldPartition)
 			return l.Topic == held[i].Topic && l.Partition == held[i].Partition
 		})
 	}
-	if a.output == "json" {
-		return safejson.Encode(c.OutOrStdout(), held)
-	}
-	if err := printHeld(c.OutOrStdout(), held); err != nil {
+	if err := a.print(c, held); err != nil {
 		return err
 	}
-	if len(left) > 0 {
+	if len(left) > 0 && a.output != "json" {
 		fmt.Fprintf(c.OutOrStdout(), "\nThe decision is saved. %d partitions have not applied it yet; their current or next scheduler will.\n", len(left))
 	}
 	return nil

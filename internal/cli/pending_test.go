@@ -58,6 +58,7 @@ func TestPendingListAndStatsNeedNoScheduler(t *testing.T) {
 		return testcli.Parse[pending.Listing](t, testcli.RequireOK(t, run(append([]string{"list", "-o", "json"}, args...)...)))
 	}
 
+	require.Equal(t, list().Records, list("--limit", "0").Records)
 	first := list("--limit", "1")
 	require.Equal(t, "first", *first.Records[0].Key)
 	require.Len(t, list("--cursor", first.Next).Records, 2)
@@ -114,7 +115,7 @@ func TestBadPendingRequestsChangeNothing(t *testing.T) {
 		"reschedule --yes --name n":                        "either --at or --delay",
 		"reschedule --yes --all --at 2020-01-01T00:00:00Z": "in the past",
 		"list --cursor abc":                                "is not valid",
-		"list --limit 0":                                   "--limit",
+		"list --limit -1":                                  "--limit",
 		"list --key-hex xyz":                               "hexadecimal",
 		"list --key-partition-only":                        "needs a key",
 		"list --due-from 2h --due-before 1h":               "is empty",

@@ -46,6 +46,7 @@ Exit codes: 0 success, 1 failure, 2 invalid flags, arguments or configuration.`,
 	addVersionFlag(root, version)
 	addBuiltins(root)
 	command.Durations(root)
+	command.Spellings(root)
 	return root
 }
 

@@ -24,7 +24,8 @@ import (
 
 type sendFlags struct {
 	topic, target, delay, at string
-	key, file, output        string
+	file, output             string
+	key                      command.RecordKey
 	nullValue, wait, force   bool
 	headers                  headerFlags
 	count                    int
@@ -86,8 +87,8 @@ func (f *sendFlags) add(c *cobra.Command) {
 	fs.StringVar(&f.topic, "topic", "", "source topic to write to")
 	fs.StringVar(&f.target, "target", "", "topic to deliver the record to (header target-topic)")
 	fs.StringVar(&f.delay, "delay", "", "delay, such as 500ms, 30s, 1h or 90d (header delay-ms)")
-	command.TimeVar(c, &f.at, "at", "due time: "+command.TimeFormats+" (header deliver-at)")
-	fs.StringVar(&f.key, "key", "", "record key (default: null)")
+	command.TimeVar(c, &f.at, "at", "due time: a duration from now, "+command.TimeFormats+" (header deliver-at)")
+	f.key.Add(c)
 	fs.BoolVar(&f.nullValue, "null-value", false, "send a null value (a tombstone)")
 	f.lifecycle.add(c)
 	f.headers.add(c)
@@ -120,8 +121,8 @@ func (f *sendFlags) options(c *cobra.Command, cfg *config.Config, args []string,
 		return o, err
 	}
 	o.Record.Headers = headers
-	if c.Flags().Changed("key") {
-		o.Record.Key = []byte(f.key)
+	if o.Record.Key, err = f.key.Bytes(c); err != nil {
+		return o, err
 	}
 	if err := f.lifecycle.addName(c, &o); err != nil {
 		return o, err

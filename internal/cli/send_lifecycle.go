@@ -34,17 +34,20 @@ func effectOf(o admin.SendOptions) delay.Effect {
 }
 
 func (f *lifecycleFlags) addName(c *cobra.Command, o *admin.SendOptions) error {
-	flag, header, name, copies := "--name", delay.HeaderDelayName, f.name, "each copy would replace the one before"
+	flag, header, text, copies := "--name", delay.HeaderDelayName, f.name, "each copy would replace the one before"
 	switch named, cancels := c.Flags().Changed("name"), c.Flags().Changed("cancel"); {
 	case named && cancels:
 		return errors.New("--name and --cancel cannot be combined: --name alone replaces the pending record")
 	case cancels:
-		flag, header, name, copies = "--cancel", delay.HeaderDelayCancel, f.cancel, "only one record with a name is pending"
+		flag, header, text, copies = "--cancel", delay.HeaderDelayCancel, f.cancel, "only one record with a name is pending"
 	case !named:
 		return nil
 	}
+	name, err := command.RecordBytes(c, flag, text)
 	switch {
-	case name == "":
+	case err != nil:
+		return err
+	case len(name) == 0:
 		return fmt.Errorf("%s is empty, must be a name of 1 to %d bytes", flag, delay.MaxName)
 	case len(name) > delay.MaxName:
 		return fmt.Errorf("%s has %d bytes, must be a name of 1 to %d bytes", flag, len(name), delay.MaxName)
@@ -55,7 +58,7 @@ func (f *lifecycleFlags) addName(c *cobra.Command, o *admin.SendOptions) error {
 	case hasHeader(o.Record.Headers, delay.HeaderDelayName, delay.HeaderDelayCancel, delay.HeaderDelayControl):
 		return fmt.Errorf("%s cannot be combined with a header delay-name, delay-cancel or delay-control: remove the header", flag)
 	}
-	o.Record.Headers = append(o.Record.Headers, delay.Header{Key: []byte(header), Value: []byte(name)})
+	o.Record.Headers = append(o.Record.Headers, delay.Header{Key: []byte(header), Value: name})
 	return nil
 }
 

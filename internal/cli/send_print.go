@@ -9,6 +9,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/admin"
+	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/cli/terminal"
 )
@@ -22,7 +23,7 @@ func printSend(w io.Writer, r admin.SendResult, o admin.SendOptions, output stri
 		return safejson.Encode(w, r)
 	case effectOf(o).Kind == delay.Cancels && r.Written == 1:
 		return terminal.Lines(w, "cancel written to "+positionOf(r.Records[0]),
-			`It cancels the record named "`+string(effectOf(o).Name)+`" if that is pending in the same partition.`)
+			`It cancels the record named "`+notation.FormatKey(effectOf(o).Name)+`" if that is pending in the same partition.`)
 	case !o.Wait:
 		return printWritten(w, r)
 	}

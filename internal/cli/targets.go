@@ -130,7 +130,7 @@ func targetChange(c *cobra.Command, r *targets.Request, do func(*targets.Service
 	var output string
 	c.Args = command.Args(cobra.ExactArgs(1))
 	s := command.ClusterFlags(c, command.GroupFlag)
-	c.Flags().DurationVar(&r.Wait, "wait", targets.DefaultWait, "how long members have to confirm the change")
+	c.Flags().DurationVar(&r.Wait, "wait", targets.DefaultWait, "how long members have to confirm the change (also --timeout)")
 	command.OutputFlag(c, &output)
 	c.RunE = s.RunE(func(cfg *config.Config, args []string) error {
 		if r.Wait <= 0 || r.Wait > time.Hour {

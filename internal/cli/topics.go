@@ -111,25 +111,27 @@ configuration lists by name need no flag.`,
 		Args: command.Args(cobra.NoArgs),
 	}
 	f.add(c)
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		ctx, _, release := command.Signals(c.Context())
-		defer release()
-		_, plan, err := f.plan(ctx)
-		if err != nil {
-			return err
-		}
-		if f.output == "json" {
-			return safejson.Encode(c.OutOrStdout(), plan)
-		}
-		return printPlan(c.OutOrStdout(), plan)
-	}
+	c.RunE = func(c *cobra.Command, _ []string) error { return f.showPlan(c) }
 	return c
+}
+
+func (f *topicsFlags) showPlan(c *cobra.Command) error {
+	ctx, _, release := command.Signals(c.Context())
+	defer release()
+	_, plan, err := f.plan(ctx)
+	if err != nil {
+		return err
+	}
+	if f.output == "json" {
+		return safejson.Encode(c.OutOrStdout(), plan)
+	}
+	return printPlan(c.OutOrStdout(), plan)
 }
 
 func newTopicsCreate() *cobra.Command {
 	var (
-		f        topicsFlags
-		yes, fix bool
+		f                topicsFlags
+		yes, fix, dryRun bool
 	)
 	c := &cobra.Command{
 		Use:   "create",
@@ -146,10 +148,16 @@ unless progress.enabled is true.`,
 		Args: command.Args(cobra.NoArgs),
 	}
 	f.add(c)
-	c.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	command.YesFlag(c, &yes)
+	command.DryRunFlag(c, &dryRun)
 	c.Flags().BoolVar(&fix, "fix-drift", false, "update settings of existing topics that differ from the plan")
 	c.Flags().BoolVar(&f.allowDrift, "allow-drift", false, "exit with 0 if all topics exist, even if some differ from the plan")
-	c.RunE = func(c *cobra.Command, _ []string) error { return f.create(c, yes, fix) }
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		if dryRun {
+			return f.showPlan(c)
+		}
+		return f.create(c, yes, fix)
+	}
 	return c
 }
 

@@ -19,7 +19,7 @@ import (
 
 type retentionFlags struct {
 	topic, to, margin, output string
-	yes                       bool
+	yes, dryRun               bool
 }
 
 func newTopicsRetention() *cobra.Command {
@@ -45,7 +45,8 @@ Nothing is lowered while the pending records or the group's members cannot be re
 	c.Flags().StringVar(&f.topic, "topic", "", "source topic, such as orders-delay")
 	c.Flags().StringVar(&f.to, "to", "", "retention to set, such as 1d")
 	c.Flags().StringVar(&f.margin, "margin", "", "least time for which Kafka must still keep each pending record (default: 1h with carry, 7d without)")
-	c.Flags().BoolVar(&f.yes, "yes", false, "skip the confirmation prompt")
+	command.YesFlag(c, &f.yes)
+	command.DryRunFlag(c, &f.dryRun)
 	command.OutputFlag(c, &f.output)
 	c.RunE = s.RunE(func(cfg *config.Config, _ []string) error { return f.run(c, cfg) })
 	return c
@@ -114,6 +115,10 @@ func (f *retentionFlags) change(ctx context.Context, c *cobra.Command, topic ret
 	fmt.Fprintln(view)
 	if err := facts.Refusal(to, margin); err != nil {
 		return facts, fmt.Errorf("nothing was changed: %w", err)
+	}
+	if f.dryRun {
+		fmt.Fprintf(view, "the retention of %s would be %s (dry run: nothing was changed)\n", f.topic, retention.Text(to))
+		return facts, nil
 	}
 	if to != facts.Retention {
 		if !f.yes {

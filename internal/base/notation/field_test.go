@@ -1,8 +1,6 @@
 package notation
 
 import (
-	"encoding/hex"
-	"strings"
 	"testing"
 	"time"
 
@@ -54,23 +52,5 @@ func FuzzAgeOrTime(f *testing.F) {
 			require.NoError(t, err)
 			require.True(t, age.Equal(want) && delay.Equal(want))
 		}
-	})
-}
-
-// FuzzKey checks that a record key given as text keeps its bytes, and that a key that is given never parses to nil.
-func FuzzKey(f *testing.F) {
-	for _, text := range []string{"", "a,b", "0x", "0xFF", " ff ", "0x0x", "\xff"} {
-		f.Add(text)
-	}
-	f.Fuzz(func(t *testing.T, text string) {
-		digits := hex.EncodeToString([]byte(text))
-		for _, given := range [][2]*string{{&text, nil}, {nil, &digits}, {nil, new("0x" + strings.ToUpper(digits))}} {
-			key, err := Key(given[0], given[1])
-			require.NoError(t, err)
-			require.NotNil(t, key)
-			require.Equal(t, text, string(key))
-		}
-		key, err := Key(nil, &text)
-		require.True(t, err != nil || key != nil)
 	})
 }

@@ -43,6 +43,11 @@ func AgeOrTime(s string, now time.Time) (time.Time, error) {
 	return moment(s, now, Today, -1, "an age (30m, 1h, 7d)")
 }
 
+// AgeOrLastTime is like AgeOrTime, but a time of day means its most recent occurrence.
+func AgeOrLastTime(s string, now time.Time) (time.Time, error) {
+	return moment(s, now, Last, -1, "an age (30m, 1h, 7d)")
+}
+
 // DelayOrTime parses "now", a duration from now (1h, "in 1h", -1h) or any form of Instant.
 func DelayOrTime(s string, now time.Time, which Occurrence) (time.Time, error) {
 	return moment(s, now, which, 1, "a duration from now (30m, -1h, 7d)")

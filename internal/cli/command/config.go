@@ -35,6 +35,8 @@ func ConfigFlags(c *cobra.Command) *Config {
 // KeyFlag is a flag that overrides a configuration key.
 type KeyFlag struct{ Name, Key, Usage string }
 
+func (f KeyFlag) help() string { return f.Usage + " (" + f.Key + ")" }
+
 // GroupFlag is the --group flag, which overrides group.id.
 var GroupFlag = KeyFlag{"group", "group.id", "consumer group of the scheduler"}
 
@@ -49,7 +51,7 @@ func KeyFlags(c *cobra.Command, flags ...KeyFlag) *Config {
 	s.warns = true
 	set := config.AddSetFlag(c.Flags())
 	for _, f := range flags {
-		c.Flags().String(f.Name, "", f.Usage+" ("+f.Key+")")
+		c.Flags().String(f.Name, "", f.help())
 	}
 	s.overrides = func() (map[string]string, error) {
 		given, err := set()

@@ -13,11 +13,14 @@ import (
 // TimeFormats lists the accepted formats, for the help text of time flags.
 const TimeFormats = `2026-12-24, "2026-12-24 10:00", 10:00, RFC 3339 or epoch ms`
 
-// ParseTime parses the value of a time flag. A time of day without a date means its next occurrence.
+// ParseTime parses the value of a time flag, which may be a duration from now. A time of day without a date means its next occurrence.
 func ParseTime(s string, now time.Time) (time.Time, error) { return parseTime(s, now, notation.Next) }
 
-// ParsePast is like ParseTime, but a time of day means its most recent occurrence.
-func ParsePast(s string, now time.Time) (time.Time, error) { return parseTime(s, now, notation.Last) }
+// ParsePast is like ParseTime, but a duration is an age, and a time of day means its most recent occurrence.
+func ParsePast(s string, now time.Time) (time.Time, error) {
+	t, err := notation.AgeOrLastTime(s, now)
+	return ceilMillisecond(t), err
+}
 
 // ParseFilterTime is like ParseTime, but a time of day means today.
 func ParseFilterTime(s string, now time.Time) (time.Time, error) {
@@ -25,7 +28,7 @@ func ParseFilterTime(s string, now time.Time) (time.Time, error) {
 }
 
 func parseTime(s string, now time.Time, which notation.Occurrence) (time.Time, error) {
-	t, err := notation.Instant(s, now, which)
+	t, err := notation.DelayOrTime(s, now, which)
 	return ceilMillisecond(t), err
 }
 
@@ -35,14 +38,16 @@ func TimeVar(c *cobra.Command, to *string, name, usage string) {
 	timeVar(c, to, name, usage, ParseTime)
 }
 
-// PastVar is like TimeVar, for a flag that is parsed with ParsePast.
+// PastVar is like TimeVar, for a flag that is parsed with ParsePast and must not be empty.
 func PastVar(c *cobra.Command, to *string, name, usage string) {
 	timeVar(c, to, name, usage, ParsePast)
+	NotEmpty(c, name)
 }
 
-// FilterTimeVar is like TimeVar, for a flag that is parsed with ParseFilterTime.
+// FilterTimeVar is like TimeVar, for a flag that is parsed with ParseFilterTime and must not be empty.
 func FilterTimeVar(c *cobra.Command, to *string, name, usage string) {
 	timeVar(c, to, name, usage, ParseFilterTime)
+	NotEmpty(c, name)
 }
 
 // timeVar adds a time flag. Before the command runs, a value without a zone or a date is replaced by its RFC 3339 form,

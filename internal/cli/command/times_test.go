@@ -14,6 +14,8 @@ func TestParseTimeAcceptsEachDocumentedFormat(t *testing.T) {
 		"2026-03-05T01:02:03.0001+01:00":    time.Date(2026, 3, 5, 0, 2, 3, int(time.Millisecond), time.UTC), // rounded up, so never early
 		"1772625600000":                     now,
 		"12:00:01":                          now.Add(time.Second),
+		"90m":                               now.Add(90 * time.Minute),
+		"now":                               now,
 		"13:30":                             now.Add(90 * time.Minute),
 		"11:00:00":                          now.Add(23 * time.Hour), // tomorrow
 		"12:00:00":                          now.Add(24 * time.Hour),
@@ -25,10 +27,17 @@ func TestParseTimeAcceptsEachDocumentedFormat(t *testing.T) {
 		require.NoError(t, err, text)
 		require.True(t, want.Equal(got), "%s: %s", text, got)
 	}
-	for _, text := range []string{"", "soon", "1772625600", "-5", "25:00:00", "05/03/2026"} {
+	for _, text := range []string{"", "soon", "25:00:00", "05/03/2026"} {
 		_, err := ParseTime(text, now)
-		require.ErrorContains(t, err, `must be a date (2026-12-24), a date and time ("2026-12-24 10:00"), a time of day (15:04:05), RFC 3339 (2026-01-02T15:04:05Z) or epoch milliseconds`, text)
+		require.ErrorContains(t, err, `a date (2026-12-24), a date and time ("2026-12-24 10:00"), a time of day (15:04:05), RFC 3339 (2026-01-02T15:04:05Z) or epoch milliseconds`, text)
 	}
+	for _, text := range []string{"1772625600", "-5"} {
+		_, err := ParseTime(text, now)
+		require.ErrorContains(t, err, "before 2001", text)
+	}
+	hourAgo, err := ParsePast("1h", now)
+	require.NoError(t, err)
+	require.Equal(t, now.Add(-time.Hour), hourAgo)
 }
 
 func TestParseDelayRoundsUp(t *testing.T) {

@@ -108,8 +108,8 @@ func TestListSaysWhenOutputIsTruncated(t *testing.T) {
 		d.incidents = append(d.incidents, anIncident(2100-i, time.Minute))
 	}
 
-	require.Contains(t, testcli.RequireOK(t, dlq(t, d, "list", "3f2a")).Stdout, "the newest 50 of 2100: --max 0 lists all")
-	require.Contains(t, testcli.RequireOK(t, dlq(t, d, "list", "--text", "order")).Stdout, "the newest 50, and there are more: --max 0 lists all")
+	require.Contains(t, testcli.RequireOK(t, dlq(t, d, "list", "3f2a")).Stdout, "the newest 50 of 2100: --limit 0 lists all")
+	require.Contains(t, testcli.RequireOK(t, dlq(t, d, "list", "--text", "order")).Stdout, "the newest 50, and there are more: --limit 0 lists all")
 	all := testcli.RequireOK(t, dlq(t, d, "list", "3f2a", "--max", "0", "-o", "csv")).Stdout
 	require.Equal(t, 2101, strings.Count(all, "\n"))
 	var l deadletter.Listing
@@ -200,7 +200,7 @@ func TestInvalidArgumentsExitWithTwo(t *testing.T) {
 		"show", "show a-dlq", "show a-dlq/0", "resolve", "replay", "discard --yes", "replay a --to a/b", "replay a --delay 5m", "replay a --to redelivery",
 		"replay a --to retry --delay soon", "replay a --rate -1", "replay a --max -1", "replay a --precheck true --server http://a:1",
 		"replay a --resume x", "replay --resume x --rate 5", "silence 3f2a", "silence 3f2a --for 0s", "silence 3f2a --for 1h --off", "silence a-dlq --off",
-		"silence 3f2a --until 2020-01-01T00:00:00Z", "export -o table", "export --records -o csv", "replays --max 0", "replays shwo", "grops",
+		"silence 3f2a --until 2020-01-01T00:00:00Z", "export -o table", "export --records -o csv", "replays --max -1", "replays shwo", "grops",
 	} {
 		t.Run(args, func(t *testing.T) {
 			r := dlq(t, &fakeBackend{}, strings.Fields(args)...)

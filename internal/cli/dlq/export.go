@@ -40,14 +40,14 @@ withholds values that it cannot be applied to, and long values are truncated. A 
 ` + filterHelp,
 		Example: `  scheduler dlq export -c scheduler.yaml --since 24h --file dead.jsonl
   scheduler dlq export payments-dlq --file dead.csv
-  scheduler dlq export 3f2a91c0 --records --max 100`,
+  scheduler dlq export 3f2a91c0 --records --limit 100`,
 	}
 	d.add(c, open)
 	d.addScan(c)
 	s.add(c)
 	c.Flags().StringVar(&file, "file", "", "file to write (default: standard output)")
 	c.Flags().BoolVar(&records, "records", false, "include each record's key, headers and value")
-	c.Flags().IntVar(&limit, "max", 0, "maximum number to export; 0 exports all")
+	command.LimitFlag(c, &limit, 0, "maximum number to export")
 	c.Flags().StringVarP(&output, "output", "o", "json", "output format: json (one object per line) or csv; a --file that ends in .csv selects csv")
 	command.Choices(c, "output", "json", "csv")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -62,8 +62,6 @@ withholds values that it cannot be applied to, and long values are truncated. A 
 			return command.Usagef("--output is %q, must be json or csv", output)
 		case records && output == "csv":
 			return command.Usagef("--records requires -o json: CSV has no columns for headers and values")
-		case limit < 0:
-			return command.Usagef("--max is %d, must not be negative", limit)
 		}
 		if err := command.CheckFileFormat("file", file, output); err != nil {
 			return err

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/base/notation"
@@ -19,10 +18,9 @@ import (
 )
 
 type filterFlags struct {
-	stderr                    func() io.Writer
-	flags                     *pflag.FlagSet
-	form                      dlqfilter.Form
-	since, until, key, keyHex string
+	stderr       func() io.Writer
+	form         dlqfilter.Form
+	since, until string
 }
 
 // filterHelp is part of the help of every command with filterFlags.
@@ -39,7 +37,7 @@ var flagNames = map[string]string{
 
 // add adds the filter flags to a command. Call it after addScan, because it adds --payload only if the command has --scan.
 func (s *filterFlags) add(c *cobra.Command) {
-	s.flags, s.stderr = c.Flags(), c.ErrOrStderr
+	s.stderr = c.ErrOrStderr
 	fs := c.Flags()
 	fs.StringArrayVar(&s.form.Topics, "topic", nil, "dead-letter topic; * and ? are wildcards (repeatable, or a,b)")
 	command.FilterTimeVar(c, &s.since, "since", "dead-lettered since this time: an age (1h, 7d), "+command.TimeFormats)
@@ -48,26 +46,21 @@ func (s *filterFlags) add(c *cobra.Command) {
 	fs.StringArrayVar(&s.form.Reasons, "reason", nil, "reason code, such as MAX_RETRY_EXCEEDED (repeatable)")
 	fs.StringArrayVar(&s.form.Groups, "group", nil, "error group ID or prefix (repeatable, or a,b)")
 	fs.StringVar(&s.form.TargetGroup, "target-group", "", "consumer group that the record is addressed to")
-	fs.StringVar(&s.key, "key", "", "exact record key, as text")
-	fs.StringVar(&s.keyHex, "key-hex", "", "exact record key, in hexadecimal (6b31 or 0x6b31)")
+	command.KeyFilterFlags(c, &s.form.Key, &s.form.KeyHex)
 	fs.StringVar(&s.form.Text, "text", "", "text in the error message or detail")
 	if fs.Lookup("scan") != nil {
 		fs.StringVar(&s.form.Payload, "payload", "", "text in the record value; requires --scan")
+		command.NotEmpty(c, "payload")
 	}
 	fs.StringVar(&s.form.Replay, "replay", "", "records selected by the replay with this ID")
 	fs.StringVar(&s.form.DiedAgain, "died-again", "", "records dead-lettered again after the replay with this ID")
 	fs.StringArrayVar(&s.form.States, "state", nil, "record state: open, replayed, resolved or discarded (repeatable, or a,b)")
+	command.NotEmpty(c, "target-group", "text", "replay", "died-again")
 }
 
 // filter builds the dead-letter filter from the flags and arguments. Every error is a usage error.
 func (s *filterFlags) filter(args []string, scan bool, now time.Time) (deadletter.Filter, error) {
 	form := s.form
-	if s.flags.Changed("key") {
-		form.Key = &s.key
-	}
-	if s.flags.Changed("key-hex") {
-		form.KeyHex = &s.keyHex
-	}
 	if s.since != "" {
 		form.Since = &s.since
 	}

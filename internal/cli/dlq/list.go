@@ -38,20 +38,17 @@ its state, its key (<null> if it has none), the number of failed attempts (TRIES
   scheduler dlq list payments-dlq --since 1h --class SocketTimeoutException --state open
   scheduler dlq list --key order-17 --since 7d
   scheduler dlq list --scan --payload '"account":"ada"' --brokers kafka-1:9092
-  scheduler dlq list --since 3h --until 1h --max 0 -o csv`,
+  scheduler dlq list --since 3h --until 1h --limit 0 -o csv`,
 	}
 	d.add(c, open)
 	d.addScan(c)
 	s.add(c)
-	c.Flags().IntVar(&limit, "max", 50, "maximum number to list; 0 lists all")
+	command.LimitFlag(c, &limit, 50, "maximum number to list")
 	command.OutputFlag(c, &output, "csv")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		f, err := s.filter(args, d.o.Scan, time.Now())
 		if err != nil {
 			return err
-		}
-		if limit < 0 {
-			return command.Usagef("--max is %d, must not be negative", limit)
 		}
 		return d.with(c, func(ctx context.Context, backend deadletter.Operations) error {
 			l, err := d.list(ctx, backend, f, limit)
@@ -116,7 +113,7 @@ func (d *backendFlags) printListFooter(ctx context.Context, w io.Writer, backend
 			}
 			rest = fmt.Sprintf(" of %d", total)
 		}
-		fmt.Fprintf(w, "\nShowing the newest %d%s: --max 0 lists all; filter with --since, --class and other flags.\n", len(l.Incidents), rest)
+		fmt.Fprintf(w, "\nShowing the newest %d%s: --limit 0 lists all; filter with --since, --class and other flags.\n", len(l.Incidents), rest)
 	}
 	fmt.Fprintln(w)
 	return printSteps(w, [][2]string{{"show details", d.commandLine("show", l.Incidents[0].Position.String())}})

@@ -27,7 +27,7 @@ type replayFlags struct {
 	to, delay, resume string
 	precheck, output  string
 	rate              float64
-	max               int64
+	limit             int
 	again, force      bool
 	dryRun, yes       bool
 	args              []string
@@ -76,8 +76,8 @@ or if a named topic is unknown or has not been read.`,
 		Example: `  scheduler dlq replay 3f2a91c0 -c scheduler.yaml --dry-run
   scheduler dlq replay payments-dlq/0/42 payments-dlq/0/43
   scheduler dlq replay --topic payments-dlq --class SocketTimeoutException --since 1h --rate 50 --note OPS-1204
-  scheduler dlq replay payments-dlq --to retry --delay 10m --max 1000 --yes
-  scheduler dlq replay payments-dlq --precheck ./worth-it --max 500 --yes -o json
+  scheduler dlq replay payments-dlq --to retry --delay 10m --limit 1000 --yes
+  scheduler dlq replay payments-dlq --precheck ./worth-it --limit 500 --yes -o json
   scheduler dlq replay --resume 20260102-0304-k7xqm -c scheduler.yaml`,
 	}
 	f.add(c, open)
@@ -97,13 +97,13 @@ func (f *replayFlags) add(c *cobra.Command, open Opener) {
 	fs.StringVar(&f.to, "to", "", "destination: original, redelivery:GROUP, retry or a topic; see above")
 	fs.StringVar(&f.delay, "delay", "", "with --to retry: delay before the next attempt, such as 10m")
 	fs.Float64Var(&f.rate, "rate", 0, "records per second; 0 is unlimited")
-	fs.Int64Var(&f.max, "max", 0, "maximum number to replay, oldest first; 0 replays all")
+	command.LimitFlag(c, &f.limit, 0, "maximum number to replay, oldest first")
 	fs.BoolVar(&f.again, "again", false, "include records already replayed, resolved or discarded")
 	fs.BoolVar(&f.force, "force", false, "include records that reached the replay limit")
 	fs.StringVar(&f.precheck, "precheck", "", "shell command that approves or rejects each record; see above")
 	fs.StringVar(&f.resume, "resume", "", "resume the replay with this ID, with its original options")
-	fs.BoolVar(&f.dryRun, "dry-run", false, "show the plan and send nothing")
-	fs.BoolVar(&f.yes, "yes", false, "skip the confirmation prompt")
+	command.DryRunFlag(c, &f.dryRun)
+	command.YesFlag(c, &f.yes)
 	command.OutputFlag(c, &f.output)
 }
 
@@ -179,7 +179,7 @@ func (f *replayFlags) validateResume() error {
 // request builds the replay request from the flags. Every error is a usage error.
 func (f *replayFlags) request(now time.Time) (deadletter.Request, error) {
 	r := deadletter.Request{
-		Again: f.again, Force: f.force, Max: f.max, Rate: f.rate, Precheck: f.precheck, By: f.operator.name(), Note: f.operator.note,
+		Again: f.again, Force: f.force, Max: int64(f.limit), Rate: f.rate, Precheck: f.precheck, By: f.operator.name(), Note: f.operator.note,
 	}
 	var err error
 	if r.Filter, err = f.filters.filter(f.args, f.backend.o.Scan, now); err != nil {
@@ -193,8 +193,6 @@ func (f *replayFlags) request(now time.Time) (deadletter.Request, error) {
 		return r, command.Usagef("nothing selected: name error groups, records or topics, as in %s (--topic '*' selects all)", f.backend.commandLine("replay", "3f2a91c0"))
 	case f.rate < 0:
 		return r, command.Usagef("--rate is %v, must not be negative", f.rate)
-	case f.max < 0:
-		return r, command.Usagef("--max is %d, must not be negative", f.max)
 	case f.backend.o.Scan && !f.again && !f.dryRun:
 		return r, command.Usagef("--scan has no replay history, so records may be sent twice: pass --again to accept that, or remove --scan")
 	case f.precheck != "" && f.backend.o.Server != "":

@@ -23,7 +23,7 @@ func printReplayPlan(w io.Writer, p *deadletter.Plan, r *deadletter.Request) err
 	if p.Total == 0 {
 		fmt.Fprintf(w, "There is nothing to replay: looked for %s.\n", terminal.Escape(describeFilter(&r.Filter)))
 	} else {
-		// Count all matching dead letters from the per-target counts, because the flag --max caps p.Total.
+		// Count all matching dead letters from the per-target counts, because the flag --limit caps p.Total.
 		total, what := max(p.Total, sumOf(p.Targets)), terminal.Count(int(p.Total), "dead letter")
 		if total > p.Total {
 			what = fmt.Sprintf("the oldest %d of %d dead letters", p.Total, total)

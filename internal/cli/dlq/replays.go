@@ -1,9 +1,11 @@
 package dlq
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"strconv"
 	"time"
 
@@ -11,6 +13,7 @@ import (
 
 	"delay-scheduler/app"
 	"delay-scheduler/deadletter"
+	"delay-scheduler/deadletter/api"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/detail"
 	"delay-scheduler/internal/cli/terminal"
@@ -28,20 +31,21 @@ func newReplays(open Opener) *cobra.Command {
 		Long: `List replays, newest first, with operator, start time and selection. The counts are records sent,
 skipped, remaining (LEFT) and dead-lettered again (DIED AGAIN). Replay history never expires.`,
 		Example: `  scheduler dlq replays -c scheduler.yaml
-  scheduler dlq replays --max 100 -o csv
+  scheduler dlq replays --limit 100 -o csv
   scheduler dlq replays show 20260102-0304-k7xqm`,
 	})
 	d.add(c, open)
-	c.Flags().IntVar(&limit, "max", 20, "maximum number to list")
+	command.LimitFlag(c, &limit, 20, "maximum number to list")
 	command.OutputFlag(c, &output, "csv")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		if limit < 1 {
-			return command.Usagef("--max is %d, must be at least 1", limit)
-		}
+		limit = cmp.Or(limit, math.MaxInt32)
 		return d.with(c, func(ctx context.Context, backend deadletter.Operations) error {
 			all, err := backend.Replays(ctx, limit)
 			if err != nil {
 				return err
+			}
+			if d.o.Server != "" && len(all) == api.MostListed && limit > api.MostListed {
+				command.Warn(c, fmt.Sprintf("a server lists only the newest %d replays: for more, remove --server", api.MostListed))
 			}
 			switch {
 			case output == "json":

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 
 	"delay-scheduler/app"
 	"delay-scheduler/deadletter"
+	"delay-scheduler/deadletter/api"
 	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
@@ -75,11 +77,11 @@ records stay in their topic until retention deletes them. "dlq reopen" undoes th
 
 func newStateChange(open Opener, change *stateChange) *cobra.Command {
 	var (
-		d      backendFlags
-		s      filterFlags
-		o      operatorFlags
-		yes    bool
-		output string
+		d           backendFlags
+		s           filterFlags
+		o           operatorFlags
+		yes, dryRun bool
+		output      string
 	)
 	name := string(change.action)
 	c := &cobra.Command{
@@ -92,7 +94,8 @@ func newStateChange(open Opener, change *stateChange) *cobra.Command {
 	d.changes = true
 	s.add(c)
 	o.add(c)
-	c.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	command.YesFlag(c, &yes)
+	command.DryRunFlag(c, &dryRun)
 	command.OutputFlag(c, &output)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		f, err := s.filter(args, false, time.Now())
@@ -103,6 +106,9 @@ func newStateChange(open Opener, change *stateChange) *cobra.Command {
 			return command.Usagef("nothing selected: name error groups, records or topics, as in %s (--topic '*' selects all)", d.commandLine(name, "3f2a91c0"))
 		}
 		return d.with(c, func(ctx context.Context, backend deadletter.Operations) error {
+			if dryRun {
+				return change.preview(ctx, c, backend, f, output)
+			}
 			if !yes && change.action != deadletter.Ack && len(f.Positions) == 0 {
 				if err := change.confirm(ctx, c, backend, f); err != nil {
 					return err
@@ -125,12 +131,36 @@ func newStateChange(open Opener, change *stateChange) *cobra.Command {
 	return c
 }
 
-func (change *stateChange) confirm(ctx context.Context, c *cobra.Command, backend deadletter.Operations, f deadletter.Filter) error {
-	from := f
+// count returns how many of the dead letters that f selects are in a state that the action changes.
+func (change *stateChange) count(ctx context.Context, backend deadletter.Operations, f deadletter.Filter) (int64, error) {
+	asked := f.States
+	f.States = slices.DeleteFunc(slices.Clone(change.from), func(s deadletter.State) bool { return len(asked) > 0 && !slices.Contains(asked, s) })
 	if len(f.States) == 0 {
-		from.States = change.from
+		return 0, nil
 	}
-	n, err := backend.Count(ctx, from)
+	return backend.Count(ctx, f)
+}
+
+// preview prints how many dead letters the action would change. For ack, it counts error groups.
+func (change *stateChange) preview(ctx context.Context, c *cobra.Command, backend deadletter.Operations, f deadletter.Filter, output string) error {
+	noun, field := "dead letter", "incidents"
+	n, err := change.count(ctx, backend, f)
+	if change.action == deadletter.Ack {
+		var groups []deadletter.Group
+		groups, err = backend.Groups(ctx, f, []deadletter.GroupState{deadletter.GroupOpen})
+		noun, field, n = "group", "groups", int64(len(groups))
+	}
+	switch {
+	case err != nil:
+		return err
+	case output == "json":
+		return app.EncodeJSON(c.OutOrStdout(), map[string]any{"dry_run": true, field: n})
+	}
+	return terminal.Lines(c.OutOrStdout(), fmt.Sprintf("%s would be %s: %s (dry run: nothing was changed)", terminal.Count(int(n), noun), change.done, describeFilter(&f)))
+}
+
+func (change *stateChange) confirm(ctx context.Context, c *cobra.Command, backend deadletter.Operations, f deadletter.Filter) error {
+	n, err := change.count(ctx, backend, f)
 	if err != nil || n == 0 {
 		return err
 	}
@@ -170,6 +200,8 @@ dead letter reopens it or it reaches dead_letters.alerts.rate.`,
 	c.Flags().StringVar(&dur, "for", "", "duration of the silence, such as 30m, 4h or 7d")
 	command.TimeVar(c, &until, "until", "end of the silence: a duration from now, "+command.TimeFormats)
 	c.Flags().BoolVar(&off, "off", false, "end the silence now")
+	var output string
+	command.OutputFlag(c, &output)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		end, err := silenceEnd(dur, until, off, time.Now())
 		if err != nil {
@@ -183,6 +215,9 @@ dead letter reopens it or it reaches dead_letters.alerts.rate.`,
 		return d.with(c, func(ctx context.Context, backend deadletter.Operations) error {
 			if err := backend.Silence(ctx, groups, end, o.name(), o.note); err != nil {
 				return err
+			}
+			if output == "json" {
+				return app.EncodeJSON(c.OutOrStdout(), api.Silence{Groups: groups, Until: end, By: o.name(), Note: o.note})
 			}
 			text := "silence ended"
 			if !off {

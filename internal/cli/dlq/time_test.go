@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/deadletter"
@@ -14,7 +13,7 @@ import (
 )
 
 func newFilterFlags(since, until string) *filterFlags {
-	return &filterFlags{since: since, until: until, flags: &pflag.FlagSet{}, stderr: func() io.Writer { return io.Discard }}
+	return &filterFlags{since: since, until: until, stderr: func() io.Writer { return io.Discard }}
 }
 
 func TestFilterTimeWithoutDateMeansToday(t *testing.T) {

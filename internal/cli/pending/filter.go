@@ -32,15 +32,19 @@ func addFilter(c *cobra.Command) *filterFlags {
 	f := &filterFlags{flags: c.Flags()}
 	f.flags.StringArrayVar(&f.form.Sources, "source", nil, "source topic; * and ? are wildcards (repeatable, or a,b)")
 	f.flags.StringArrayVar(&f.form.Targets, "target", nil, "target topic; * and ? are wildcards (repeatable, or a,b)")
-	f.flags.Var(onceValue{&f.form.Key}, "key", "exact record key, as text")
-	f.flags.Var(onceValue{&f.form.KeyHex}, "key-hex", "exact record key, in hexadecimal (6b31 or 0x6b31)")
-	f.flags.Var(onceValue{&f.form.Name}, "name", "exact name (header delay-name)")
-	f.flags.Var(onceValue{&f.form.DelayID}, "id", "exact delay-id, which carrying does not change")
+	f.addIdentity(c)
 	command.FilterTimeVar(c, &f.dueFrom, "due-from", "due at or after this time")
 	command.FilterTimeVar(c, &f.dueBefore, "due-before", "due before this time")
 	f.flags.BoolVar(&f.form.KeyPartitionOnly, "key-partition-only", false,
 		"read only the key's murmur2 partition; faster, but misses records from other partitioners")
 	return f
+}
+
+// addIdentity adds the flags that find a record by its key, name or delay-id.
+func (f *filterFlags) addIdentity(c *cobra.Command) {
+	command.KeyFilterFlags(c, &f.form.Key, &f.form.KeyHex)
+	command.OnceVar(c, &f.form.Name, "name", "exact name (header delay-name), written like a key")
+	command.OnceVar(c, &f.form.DelayID, "id", "exact delay-id, which carrying does not change")
 }
 
 // parse converts the flags to a filter. It does not ignore a flag with an empty value, because an unset shell variable
@@ -69,24 +73,4 @@ func (f *filterFlags) parseForChange(now time.Time) (pending.Filter, error) {
 		}
 	}
 	return filter, err
-}
-
-// onceValue is a string flag that refuses a second value, which would silently replace the first.
-type onceValue struct{ to **string } // *to is nil until the flag is given
-
-func (v onceValue) Type() string { return "string" }
-
-func (v onceValue) String() string {
-	if *v.to == nil {
-		return ""
-	}
-	return **v.to
-}
-
-func (v onceValue) Set(s string) error {
-	if *v.to != nil {
-		return command.Usagef("it can be given only once")
-	}
-	*v.to = &s
-	return nil
 }

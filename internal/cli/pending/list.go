@@ -1,9 +1,11 @@
 package pending
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"strconv"
 	"time"
 
@@ -37,18 +39,15 @@ unknown. Nothing is changed.
 		Args: command.Args(cobra.NoArgs),
 	}
 	filter := addFilter(c)
-	c.Flags().IntVar(&q.Limit, "limit", pending.DefaultLimit, "records per page")
+	command.LimitFlag(c, &q.Limit, pending.DefaultLimit, "maximum number to list")
 	c.Flags().StringVar(&q.Cursor, "cursor", "", "continue after the page that printed this cursor")
 	command.OutputFlag(c, &output, "csv")
 	withSession(c, func(s *session, _ []string) (err error) {
-		if q.Limit < 1 {
-			return command.Usagef("--limit is %d, must be 1 to %d", q.Limit, pending.MaxLimit)
-		}
 		if q.Filter, err = filter.parse(time.Now()); err != nil {
 			return err
 		}
 		l, err := call(s, func(ctx context.Context, tell pending.Progress) (*pending.Listing, error) {
-			return s.List(ctx, q, tell)
+			return s.listPages(ctx, q, tell)
 		})
 		if err != nil {
 			return err
@@ -56,6 +55,23 @@ unknown. Nothing is changed.
 		return printListing(c, l, output)
 	})
 	return c
+}
+
+// listPages returns up to q.Limit records, or all if that is 0. It reads the log once for each pending.MaxLimit of them.
+func (s *session) listPages(ctx context.Context, q pending.Query, tell pending.Progress) (*pending.Listing, error) {
+	limit, all := cmp.Or(q.Limit, math.MaxInt), []pending.Record{}
+	for {
+		q.Limit = min(limit-len(all), pending.MaxLimit)
+		l, err := s.List(ctx, q, tell)
+		if err != nil {
+			return nil, err
+		}
+		if all = append(all, l.Records...); l.Next == "" || len(all) >= limit {
+			l.Records = all
+			return l, nil
+		}
+		q.Cursor = l.Next
+	}
 }
 
 func printListing(c *cobra.Command, l *pending.Listing, output string) (err error) {
