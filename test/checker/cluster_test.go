@@ -35,10 +35,11 @@ func onCluster(t *testing.T, args ...string) Verdict {
 func TestCarrySurvivesClusterFaults(t *testing.T) {
 	for _, delivery := range []string{atLeastOnce, exactlyOnce} {
 		t.Run(delivery, func(t *testing.T) {
-			v := onCluster(t, append(strings.Fields("-n 6000 -rate 1500 -delay 14s -retention 6s -trim -kill 3 -term 1 -freeze 1 -restart 1 -cut 3 -progress exact"), "-delivery", delivery)...)
+			v := onCluster(t, append(strings.Fields("-n 6000 -rate 1500 -delay 14s -retention 6s -trim -kill 3 -term 1 -freeze 1 -restart 1 -cut 3 -changes 6 -progress exact"), "-delivery", delivery)...)
 			require.True(t, v.Kept(), v)
 			require.Positive(t, v.Refused)
 			require.Positive(t, v.Retries)
+			require.Positive(t, v.Rescheduled)
 		})
 	}
 }
@@ -79,6 +80,9 @@ var (
 func (p part) run(t *testing.T) Verdict {
 	t.Helper()
 	args := append(strings.Fields(p.args), "-delivery", p.delivery, "-progress", p.progress)
+	if p.progress == exact {
+		args = append(args, "-changes", "20")
+	}
 	if p.small {
 		args = append(args, "-config", smallMemory, "-used", "delay_scheduler_payloads_read_back_total")
 	}
@@ -113,6 +117,7 @@ func TestFullChaos(t *testing.T) {
 				require.Greater(t, v.Waited, v.Records/5, "too few records waited for their targets to prove anything")
 				require.Greater(t, v.Cancelled, v.Records/40, "too few cancels were in time to prove anything")
 			}
+			require.True(t, part.progress != exact || v.Rescheduled > 0, "no release or reschedule was confirmed")
 			require.True(t, part.progress != exact || v.ProgressRecords > 0, "nothing was written to the progress topic")
 		})
 	}

@@ -29,6 +29,9 @@ func history(w sourceRecord, copies []arrived) string {
 	for _, c := range w.copies {
 		fmt.Fprintf(&b, "; copied to %d at %s", c.offset, clock(c.at))
 	}
+	for _, v := range w.versions[min(1, len(w.versions)):] {
+		fmt.Fprintf(&b, "; change to %s reported as %q", clock(v.due), v.outcome)
+	}
 	if w.deleted > 0 {
 		fmt.Fprintf(&b, "; original deleted by %s", clock(w.deleted))
 	}

@@ -64,8 +64,8 @@ func (r *run) disturb(ctx context.Context) error {
 		return r.follow(os.Stdin, os.Stdout)
 	}
 	var wg sync.WaitGroup
-	var errs [4]error
-	for i, inject := range []func(context.Context) error{r.signalProcesses, r.restartBrokers, r.cutConnections, r.lagTargets} {
+	var errs [5]error
+	for i, inject := range []func(context.Context) error{r.signalProcesses, r.restartBrokers, r.cutConnections, r.lagTargets, r.changeRecords} {
 		wg.Go(func() { errs[i] = inject(ctx) })
 	}
 	wg.Wait()

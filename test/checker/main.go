@@ -1,7 +1,7 @@
 // Command checker runs scheduler processes on a real broker and verifies the delivery guarantees from outside: no
 // record is lost, early or changed, none is duplicated beyond what the delivery mode allows, and none is delivered
-// after a timely cancel. With -cluster it starts three brokers of its own, which it also restarts and disconnects. With
-// -attach it only produces and verifies, for schedulers that something else runs.
+// after a timely cancel or against a confirmed reschedule. With -cluster it starts three brokers of its own, which it
+// also restarts and disconnects. With -attach it only produces and verifies, for schedulers that something else runs.
 //
 // It uses only the product's command line, configuration keys, status and message protocol. It has its own Kafka
 // client, and goes by the broker's append times and its own acknowledgement times. Builds with deliberate faults prove
@@ -48,7 +48,7 @@ type options struct {
 	attach, group         string
 	lagging, backlog      int
 	skewed                float64 // share of records whose producer has a wrong clock
-	rolls                 int
+	rolls, changes        int
 	progress              string
 }
 
@@ -105,6 +105,7 @@ func parse(args []string) (options, error) {
 	f.Float64Var(&o.skewed, "skewed", 0, "share of the records whose producer has a wrong clock, 0 to 1")
 	f.IntVar(&o.backlog, "backlog", 0, "further records that are overdue in random order at the start, half of them for a target with a rate limit")
 	f.IntVar(&o.rolls, "roll", 0, "rolling restarts that change the retry limit and add a source")
+	f.IntVar(&o.changes, "changes", 0, "commands that release or reschedule records, at random moments")
 	f.StringVar(&o.progress, "progress", "", "what every partition must report in the end: exact, or predicted, which also turns the progress topic off")
 	f.BoolVar(&o.jsonOut, "json", false, "print the verdict as JSON")
 	if err := f.Parse(args); err != nil {
@@ -149,8 +150,10 @@ func (o options) validateWorkloads() error {
 	switch {
 	case !(o.skewed >= 0 && o.skewed <= 1):
 		return fmt.Errorf("-skewed is %v: use a share from 0 to 1", o.skewed)
-	case min(o.lagging, o.backlog, o.rolls) < 0:
-		return fmt.Errorf("-lagging is %d, -backlog %d and -roll %d: use 0 or more", o.lagging, o.backlog, o.rolls)
+	case min(o.lagging, o.backlog, o.rolls, o.changes) < 0:
+		return fmt.Errorf("-lagging is %d, -backlog %d, -roll %d and -changes %d: use 0 or more", o.lagging, o.backlog, o.rolls, o.changes)
+	case o.changes > 0 && (o.progress != exact || o.transaction > 0):
+		return errors.New("-changes needs exact progress and a readable log: set -progress exact, and remove -transaction")
 	case o.progress != "" && o.progress != exact && o.progress != predicted:
 		return fmt.Errorf("-progress is %q: use %s or %s", o.progress, exact, predicted)
 	case o.producerTimes() && (o.retention > 0 || o.transaction > 0):

@@ -33,7 +33,7 @@ func (p *process) start() error {
 	if p.listen, err = port.Free(); err != nil {
 		return err
 	}
-	file := filepath.Join(p.o.dir, fmt.Sprintf("scheduler-%d.yaml", p.index))
+	file := p.configFile()
 	if err := os.WriteFile(file, []byte(p.config()), 0o600); err != nil {
 		return err
 	}
@@ -47,6 +47,10 @@ func (p *process) start() error {
 	}
 	p.child = child
 	return nil
+}
+
+func (p *process) configFile() string {
+	return filepath.Join(p.o.dir, fmt.Sprintf("scheduler-%d.yaml", p.index))
 }
 
 func (p *process) config() string {

@@ -49,7 +49,7 @@ func (r *run) readTargets(ctx context.Context, want map[int]sourceRecord, deadli
 		if w.duty() == deliver {
 			missing++
 		} else {
-			lastCancelled = max(lastCancelled, w.due)
+			lastCancelled = max(lastCancelled, w.lastDue())
 		}
 	}
 	topics := append(r.targets(), r.deadLetters())

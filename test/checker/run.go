@@ -43,6 +43,7 @@ type run struct {
 	group   groupLog
 	faults  journal
 	commits commitWatch
+	changes changeLog
 	// detached tells the checker to stop producing. With the flag -attach, it is set when the parent process closes standard input.
 	detached atomic.Bool
 }
@@ -194,6 +195,9 @@ func (r *run) execute(ctx context.Context) (Verdict, error) {
 	if err := <-produced; err != nil {
 		return Verdict{}, fmt.Errorf("produce: %w", err)
 	}
+	if err := r.releaseFar(ctx); err != nil {
+		return Verdict{}, err
+	}
 	if r.o.trim {
 		if err := r.cancelPin(ctx); err != nil {
 			return Verdict{}, err
@@ -203,9 +207,12 @@ func (r *run) execute(ctx context.Context) (Verdict, error) {
 	if err != nil {
 		return Verdict{}, err
 	}
+	if err := r.readVersions(ctx, want); err != nil {
+		return Verdict{}, err
+	}
 	last := time.Now().UnixMilli()
 	for _, w := range want {
-		last = max(last, w.due)
+		last = max(last, w.lastDue())
 	}
 	deadline := time.UnixMilli(last).Add(r.o.grace)
 	unfinished := r.awaitCommits(ctx, deadline)

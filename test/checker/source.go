@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sort"
 	"strconv"
 	"sync"
@@ -26,6 +27,8 @@ type sourceLog struct {
 	mu        sync.Mutex // protects everything below
 	originals map[int]*kgo.Record
 	copies    map[int][]logged
+	changes   map[int][]int64             // the distinct due times in a record's copies
+	numbers   map[string]int              // by position; only with the flag -changes
 	appends   map[topicPartition][]logged // offset and append time of every record
 	starts    map[topicPartition][]logged // each log start offset, and when it was first seen
 	err       error
@@ -33,6 +36,9 @@ type sourceLog struct {
 
 func (r *run) watchSources(ctx context.Context) error {
 	l := &r.log
+	if r.o.changes > 0 {
+		l.changes, l.numbers = map[int][]int64{}, map[string]int{}
+	}
 	err := r.consume(ctx, r.sources(), func(rec *kgo.Record) { l.add(r.number(rec), rec) }, func() bool { return l.err != nil })
 	return errors.Join(err, l.err)
 }
@@ -45,6 +51,12 @@ func (l *sourceLog) add(n int, rec *kgo.Record) {
 	}
 	p, appended := topicPartition{rec.Topic, rec.Partition}, logged{rec.Offset, rec.Timestamp.UnixMilli()}
 	l.appends[p] = append(l.appends[p], appended)
+	if l.numbers != nil {
+		l.numbers[fmt.Sprintf("%v/%d", p, rec.Offset)] = n
+		if due := dueOfCopy(rec); due > 0 && !slices.Contains(l.changes[n], due) {
+			l.changes[n] = append(l.changes[n], due)
+		}
+	}
 	switch first := l.originals[n]; {
 	case n == unnumbered:
 	case has(rec, carryHeader):
@@ -54,6 +66,18 @@ func (l *sourceLog) add(n int, rec *kgo.Record) {
 	case first.Offset != rec.Offset:
 		l.err = fmt.Errorf("%s/%d has record %d at %d and again at %d, without %s", rec.Topic, rec.Partition, n, first.Offset, rec.Offset, carryHeader)
 	}
+}
+
+// reached reports whether every partition has been read up to its end offset.
+func (l *sourceLog) reached(ends map[topicPartition]int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for p, end := range ends {
+		if firstAbove(l.appends[p], end-2) == 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // watchLogStarts polls the sources' log start offsets to learn when records are deleted. With the flag -trim it also deletes the

@@ -22,6 +22,7 @@ type sourceRecord struct {
 	acked     int64         // when Kafka acknowledged it, in epoch ms by the checker's clock
 	endedBy   *sourceRecord // the record that cancels or replaces it, if any
 	copies    []logged      // the copies that the schedulers appended to carry it
+	versions  []version     // its due times, if a command tried to change it
 	deleted   int64         // when its deletion was first seen, in epoch ms; 0: never
 }
 
@@ -75,6 +76,10 @@ type Verdict struct {
 	DeadLetters   int `json:"dead_letters"`          // valid records that were dead-lettered
 	Unfinished    int `json:"unfinished_partitions"` // partitions whose commit never reached the end of the log
 
+	Rescheduled    int `json:"rescheduled"`     // records with a confirmed release or reschedule
+	NotRescheduled int `json:"not_rescheduled"` // records whose changes all came too late or were not confirmed
+	Undone         int `json:"changes_undone"`  // deliveries that contradict what a command reported
+
 	ResidentMiB int     `json:"resident_mib"` // peak resident memory of any process
 	Fat         int     `json:"too_much_resident"`
 	Used        float64 `json:"used"`   // final value of the -used counter
@@ -98,7 +103,7 @@ type Verdict struct {
 // Kept reports whether all guarantees held.
 func (v Verdict) Kept() bool {
 	return v.Lost+v.Early+v.Changed+v.Misplaced+v.Disordered+v.Forbidden+v.OtherID+v.Exits+v.Fat+v.Unused+
-		v.Revived+v.Leaked+v.DeadLetters+v.Unfinished == 0
+		v.Revived+v.Leaked+v.DeadLetters+v.Unfinished+v.Undone == 0
 }
 
 func (v Verdict) String() string {
@@ -109,6 +114,9 @@ func (v Verdict) String() string {
 	}
 	if v.Copies > 0 {
 		cancels += fmt.Sprintf("copies=%d outlived=%d oldest_carried=%dms ", v.Copies, v.Outlived, v.OldestMS)
+	}
+	if v.Rescheduled+v.NotRescheduled > 0 {
+		cancels += fmt.Sprintf("rescheduled=%d not_rescheduled=%d undone=%d ", v.Rescheduled, v.NotRescheduled, v.Undone)
 	}
 	if v.ProgressRecords > 0 {
 		cancels += fmt.Sprintf("progress_records=%d ", v.ProgressRecords)
@@ -139,7 +147,7 @@ func judge(want map[int]sourceRecord, got map[int][]arrived, r rules) Verdict {
 			v.details += history(w, copies) + "\n"
 		}
 		if len(copies) > 0 && !has(w.record, reasonHeader) {
-			late = append(late, copies[0].at-max(w.due, w.acked))
+			late = append(late, copies[0].at-max(w.asDelivered(copies[0]).due, w.acked))
 			if late[len(late)-1] > longWait.Milliseconds() {
 				v.Waited++
 			}
@@ -158,7 +166,12 @@ func (v *Verdict) record(n int, w sourceRecord, copies []arrived, r rules) {
 		v.Named++
 	}
 	v.carried(w)
-	v.checkCancel(n, w, copies)
+	v.checkChanges(n, w, copies, r)
+	if len(copies) > 0 {
+		v.checkCancel(n, w.asDelivered(copies[len(copies)-1]), copies)
+	} else {
+		v.checkCancel(n, w, nil)
+	}
 	if len(copies) == 0 {
 		if w.duty() == deliver {
 			v.fault(&v.Lost, "record %d (%d/%d, due %d) never arrived", n, w.partition, w.offset, w.due)
@@ -172,11 +185,11 @@ func (v *Verdict) record(n int, w sourceRecord, copies []arrived, r rules) {
 	case has(w.record, retryCountHeader):
 		v.Retries++
 	}
-	if w.deleted > 0 && w.deleted < w.due {
+	if w.deleted > 0 && w.deleted < w.asDelivered(copies[0]).due {
 		v.Outlived++
 	}
 	for i, c := range copies {
-		v.checkDelivery(n, w, c, r)
+		v.checkDelivery(n, w.asDelivered(c), c, r)
 		if i > 0 {
 			v.checkDuplicate(n, topicPartition{w.record.Topic, w.partition}, copies[0], c, r)
 		}
@@ -218,20 +231,27 @@ func (v *Verdict) checkDuplicate(n int, from topicPartition, first, c arrived, r
 		v.fault(&v.OtherID, "record %d came again with another delay-id", n)
 		return
 	}
+	if r.repeatable(from, first, c.at) {
+		v.Allowed++
+		return
+	}
+	v.fault(&v.Forbidden, "record %d came again; its first copy is of %s", n, clock(first.at))
+}
+
+// repeatable reports whether a fault may have kept a delivery from being committed before the time again, in epoch ms.
+func (r rules) repeatable(from topicPartition, first arrived, again int64) bool {
 	at := time.UnixMilli(first.at)
 	for _, o := range r.outages {
-		if at.Before(o.to.Add(recovery)) && c.at >= o.from.UnixMilli() {
-			v.Allowed++
-			return
+		if at.Before(o.to.Add(recovery)) && again >= o.from.UnixMilli() {
+			return true
 		}
 	}
 	for _, k := range r.kills {
 		if !at.Before(k.Add(-r.window)) && !at.After(k.Add(r.slack)) || r.commits.missed(from, at, k) {
-			v.Allowed++
-			return
+			return true
 		}
 	}
-	v.fault(&v.Forbidden, "record %d came again; its first copy is of %s", n, at.Format("15:04:05.000"))
+	return false
 }
 
 // order checks that records with the same source partition and due time are first delivered in offset order

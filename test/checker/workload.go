@@ -37,6 +37,9 @@ func (o options) vary(writes []write) []write {
 		if rnd.Float64() < o.skewed && w.reason == "" { // Records that must be dead-lettered get no skew: their timestamp is their due time.
 			w.behind = upTo(rnd, mostBehind+mostAhead) - mostAhead
 		}
+		if o.changes > 0 && w.number%farOneIn == 0 && w.reason == "" {
+			w.delay += farDelay
+		}
 		w.added = o.rolls > 0 && !w.named && !w.cancel && !w.retry && rnd.IntN(addedOneIn) == 0
 	}
 	backlog := make([]write, o.backlog)

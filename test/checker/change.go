@@ -1,0 +1,90 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"os/exec"
+	"strings"
+	"time"
+
+	"delay-scheduler/internal/base/wait"
+)
+
+const (
+	// With the flag -changes, one record in farOneIn has farDelay added to its delay, and arrives only if it is released or
+	// rescheduled. So even a very slow run confirms changes.
+	farOneIn = 50
+	farDelay = time.Hour
+	// changeWindow is the width of the range of due times that one command selects.
+	changeWindow = 200 * time.Millisecond
+)
+
+// changeResult is one result in the output of `pending release` and `pending reschedule`.
+type changeResult struct {
+	Position string    `json:"position"`
+	Outcome  string    `json:"outcome"`
+	NewDue   time.Time `json:"new_due"`
+}
+
+// changeLog is what the commands have reported, in order. Only one command runs at a time.
+type changeLog []changeResult
+
+// changeRecords releases and reschedules records at random moments. Half of the commands select records that fall due
+// while the command runs, so that the change races with the delivery.
+func (r *run) changeRecords(ctx context.Context) error {
+	rnd := rand.New(rand.NewPCG(r.o.seed, 8))
+	for _, at := range r.moments(rnd, r.o.changes) {
+		if !wait.Sleep(ctx, time.Until(at)) || time.Now().After(r.faults.until) {
+			break
+		}
+		from := time.Now().Add(upTo(rnd, r.o.delay/3))
+		before := from.Add(changeWindow)
+		if rnd.IntN(2) == 0 {
+			from = time.Now().Add(farDelay)
+			before = from.Add(upTo(rnd, r.o.delay/3))
+		}
+		args := []string{"release"}
+		if rnd.IntN(3) > 0 {
+			args = []string{"reschedule", "--at", timeFlag(time.Now().Add(r.o.delay/3 + upTo(rnd, r.o.delay/2)))}
+		}
+		_, _ = r.change(ctx, from, before, args...) // A fault may fail the command. The records must then keep one of their times.
+	}
+	return nil
+}
+
+// releaseFar releases the records that are still far from due, until the command finds none.
+func (r *run) releaseFar(ctx context.Context) error {
+	var err error
+	if r.o.changes > 0 && !await(ctx, readWait, func() (none bool) {
+		none, err = r.change(ctx, time.Now().Add(farDelay/2), time.Now().Add(2*farDelay), "release")
+		return none
+	}) {
+		return fmt.Errorf("release the last records: some are still pending after %v (last error: %w)", readWait, err)
+	}
+	return nil
+}
+
+// change runs a command on the records in a range of due times, and keeps its results. It reports whether no record matched.
+func (r *run) change(ctx context.Context, from, before time.Time, args ...string) (none bool, err error) {
+	cmd := exec.CommandContext(ctx, r.o.bin, append(append([]string{"pending"}, args...),
+		"--due-from", timeFlag(from), "--due-before", timeFlag(before), "--yes", "-o", "json", "-c", r.procs[0].configFile())...)
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	out, exit := cmd.Output() // The exit code is 1 unless every record was changed.
+	var answer struct{ Results []changeResult }
+	if json.Unmarshal(out, &answer) != nil || len(answer.Results) == 0 {
+		r.faults.note(nil, "pending %v failed: %v: %s", args, exit, stderr.String())
+		return false, fmt.Errorf("run scheduler pending %v: %w: %s", args, exit, stderr.String())
+	}
+	outcomes := map[string]int{}
+	for _, result := range answer.Results {
+		outcomes[result.Outcome]++
+	}
+	r.faults.note(nil, "pending %v: %v", args, outcomes)
+	r.changes = append(r.changes, answer.Results...)
+	return answer.Results[0] == changeResult{Outcome: "not_found"}, nil
+}
+
+func timeFlag(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }

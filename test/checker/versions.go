@@ -1,0 +1,142 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// version is one due time of a record: its first, or one that a release or reschedule asked for.
+type version struct {
+	due     int64  // epoch ms
+	outcome string // what the command reported; "": nothing
+}
+
+func (v version) confirmed() bool { return v.outcome == "rescheduled" }
+
+// denied reports whether the command said that the change did not take effect.
+func (v version) denied() bool {
+	return v.outcome == "already_sent" || v.outcome == "not_found" || v.outcome == "refused"
+}
+
+// dueOfCopy returns the due time that a release or reschedule has written into a copy, or 0.
+func dueOfCopy(rec *kgo.Record) int64 {
+	due, _ := strconv.ParseInt(value(rec, "deliver-at"), 10, 64)
+	return due
+}
+
+// readVersions gives each record that a command tried to change its due times, in log order, with the reported outcomes.
+// The times come from the log, because a command that fails may have written copies without reporting them.
+func (r *run) readVersions(ctx context.Context, want map[int]sourceRecord) error {
+	if r.o.changes == 0 {
+		return nil
+	}
+	ends, err := r.ends(ctx, r.sources())
+	if err != nil {
+		return err
+	}
+	l := &r.log
+	if !await(ctx, readWait, func() bool { return l.reached(ends) }) {
+		return fmt.Errorf("read %v up to %v: timed out", r.sources(), ends)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for n, dues := range l.changes {
+		w := want[n]
+		w.versions = []version{{due: w.due}}
+		for _, due := range dues {
+			w.versions = append(w.versions, version{due: due})
+		}
+		want[n] = w
+	}
+	for _, result := range r.changes {
+		n, known := l.numbers[result.Position]
+		reported := version{result.NewDue.UnixMilli(), result.Outcome}
+		switch i := want[n].version(reported.due); {
+		case known && i >= 0:
+			if !want[n].versions[i].confirmed() {
+				want[n].versions[i] = reported
+			}
+		case reported.confirmed():
+			return fmt.Errorf("%s is reported as rescheduled to %s, but the log has no such copy", result.Position, clock(reported.due))
+		}
+	}
+	return nil
+}
+
+// version returns the index of the version with a due time, or -1.
+func (a sourceRecord) version(due int64) int {
+	return slices.IndexFunc(a.versions, func(v version) bool { return v.due == due })
+}
+
+// lastConfirmed returns the index of the latest version that a command has confirmed, or 0.
+func (a sourceRecord) lastConfirmed() (last int) {
+	for i, v := range a.versions {
+		if v.confirmed() {
+			last = i
+		}
+	}
+	return last
+}
+
+// asDelivered returns the record with the due time that a delivery claims, if that is one of its versions. Otherwise the
+// record keeps its first due time, and the delivery's delay-due header counts as changed.
+func (a sourceRecord) asDelivered(c arrived) sourceRecord {
+	if due, _ := strconv.ParseInt(value(c.record, "delay-due"), 10, 64); a.version(due) >= 0 {
+		a.due = due
+	}
+	return a
+}
+
+// cancelledAt returns when the record's cancel was acknowledged, or 0.
+func (a sourceRecord) cancelledAt() int64 {
+	if a.endedBy == nil {
+		return 0
+	}
+	return a.endedBy.acked
+}
+
+// lastDue returns the latest time at which the record may fall due during the run, or 0.
+func (a sourceRecord) lastDue() (last int64) {
+	far := time.Now().Add(farDelay / 2).UnixMilli()
+	for _, v := range append([]version{{due: a.due}}, a.versions...) {
+		if v.due < far {
+			last = max(last, v.due)
+		}
+	}
+	return last
+}
+
+// checkChanges checks that the commands told the truth. A record must arrive at its last confirmed due time, or at one
+// that a later, unconfirmed change asked for. A delivery at an earlier version is allowed only if a fault kept it from being
+// committed, and the confirmed version then still has to arrive.
+func (v *Verdict) checkChanges(n int, w sourceRecord, copies []arrived, r rules) {
+	if len(w.versions) == 0 || has(w.record, reasonHeader) {
+		return
+	}
+	current := w.lastConfirmed()
+	if current > 0 {
+		v.Rescheduled++
+	} else {
+		v.NotRescheduled++
+	}
+	arrivedAsConfirmed := false
+	for _, c := range copies {
+		sent := w.version(w.asDelivered(c).due)
+		switch {
+		case w.versions[sent].denied():
+			v.fault(&v.Undone, "record %d arrived with the due time of a change that was reported as %s", n, w.versions[sent].outcome)
+		case sent >= current:
+			arrivedAsConfirmed = true
+		case !r.repeatable(topicPartition{w.record.Topic, w.partition}, c, max(copies[len(copies)-1].at, w.cancelledAt())):
+			v.fault(&v.Undone, "record %d arrived as due %s, but was rescheduled to %s", n, clock(w.versions[sent].due), clock(w.versions[current].due))
+		}
+	}
+	if len(copies) > 0 && !arrivedAsConfirmed && w.endedBy == nil {
+		v.fault(&v.Undone, "record %d never arrived with its confirmed due time %s", n, clock(w.versions[current].due))
+	}
+}
