@@ -34,9 +34,9 @@ type Alerts struct {
 	// Default: empty.
 	TemplateFile string `mapstructure:"template_file"`
 	// Rate is the number of dead letters per minute at which a known error group alerts again. With 0, only new and
-	// reopened groups alert.
+	// reopened groups alert. It may be written with a unit, such as 100/m or 2/s.
 	// Default: 0.
-	Rate int `mapstructure:"rate" range:"0..1000000000"`
+	Rate int `mapstructure:"rate" range:"0..1000000000" rate:"minute"`
 	// Repeat is the minimum time between two alerts about an error group that keeps reaching alerts.rate.
 	// Default: 4h.
 	Repeat time.Duration `mapstructure:"repeat" range:"1m..365d"`

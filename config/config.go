@@ -113,8 +113,9 @@ type Targets struct {
 	// assumes that no target is paused.
 	// Default: empty.
 	StateTopic string `mapstructure:"state_topic"`
-	// Limits caps the records a second for each target, over all sources and members. The first
-	// matching entry applies. Dead letters are not limited. See docs/guides/pending.md.
+	// Limits caps the rate of each target, over all sources and members. The first matching entry applies.
+	// Dead letters are not limited. A flag or SCHEDULER_TARGETS_LIMITS sets the whole list, written as in
+	// the file. See docs/guides/pending.md.
 	Limits []TargetLimit `mapstructure:"limits"`
 }
 

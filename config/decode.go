@@ -22,7 +22,9 @@ type decoder struct {
 // section decodes a map into a struct. It ignores unknown keys, which were reported before decoding.
 func (d *decoder) section(values map[string]any, to reflect.Value, path string) {
 	for _, f := range fieldsOf(to.Type()) {
-		if v, ok := values[f.name]; ok {
+		if v, ok := values[f.name]; ok && f.rate != "" {
+			d.rate(v, to, f, joinPath(path, f.name))
+		} else if ok {
 			d.value(v, to.Field(f.index), f, joinPath(path, f.name))
 		}
 	}
@@ -59,6 +61,11 @@ func (d *decoder) value(v any, to reflect.Value, f field, path string) {
 // list decodes a YAML list, or a comma-separated one from the environment or a flag.
 func (d *decoder) list(v any, to reflect.Value, f field, path string) {
 	items, ok := v.([]any)
+	if !ok && f.typ == limitsType {
+		if items, ok = d.inlineLimits(fmt.Sprint(v), f, path); !ok {
+			return
+		}
+	}
 	if _, objects := objectsOf(f.typ); objects {
 		if !ok {
 			d.problems.add(path, fmt.Sprint(v), "a list of objects can be set in the file only")

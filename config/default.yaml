@@ -1,6 +1,6 @@
 # Every key, with its description and default value. Omitted keys use the default,
 # so keep only the keys that you change. kafka.brokers alone is enough.
-# Durations: 30s, 5m, 1h, 7d. Sizes: 256MiB, 1GB. Variables: ${NAME}. All keys except sources and targets.limits
+# Durations: 30s, 5m, 1h, 7d. Sizes: 256MiB, 1GB. Variables: ${NAME}. All keys except sources
 # can also be set in the environment: SCHEDULER_KAFKA_BROKERS=a:9092,b:9092.
 
 # kafka configures the connection to the cluster.
@@ -277,8 +277,9 @@ targets:
   # group.id. A process that is denied access sends nothing if this key is set, and otherwise
   # assumes that no target is paused.
   state_topic: ""
-  # limits caps the records a second for each target, over all sources and members. The first
-  # matching entry applies. Dead letters are not limited. See docs/guides/pending.md.
+  # limits caps the rate of each target, over all sources and members. The first matching entry applies.
+  # Dead letters are not limited. A flag or SCHEDULER_TARGETS_LIMITS sets the whole list, written as in
+  # the file. See docs/guides/pending.md.
   limits: []
 
 # delivery selects the guarantee. With at-least-once, a crash repeats the records sent since
@@ -462,7 +463,7 @@ dead_letters:
     # template_file is a Go text/template file that builds the webhook's request body when format is json.
     template_file: ""
     # rate is the number of dead letters per minute at which a known error group alerts again. With 0, only new and
-    # reopened groups alert.
+    # reopened groups alert. It may be written with a unit, such as 100/m or 2/s.
     # Range: 0 to 1000000000.
     rate: 0
     # repeat is the minimum time between two alerts about an error group that keeps reaching alerts.rate.

@@ -16,6 +16,7 @@ type field struct {
 	limits   string // the range tag: low..high
 	oneOf    string // the oneof tag: the allowed values
 	optional bool   // a duration or a choice that may be empty
+	rate     string // the rate tag: see rateOfLimit and ratePerMinute
 }
 
 // fieldsOf returns the configuration keys of a struct, in order. It skips fields without a mapstructure tag.
@@ -26,7 +27,7 @@ func fieldsOf(t reflect.Type) []field {
 		if name := f.Tag.Get("mapstructure"); name != "" {
 			fields = append(fields, field{
 				name: name, index: i, typ: f.Type,
-				limits: f.Tag.Get("range"), oneOf: f.Tag.Get("oneof"), optional: f.Tag.Get("optional") != "",
+				limits: f.Tag.Get("range"), oneOf: f.Tag.Get("oneof"), optional: f.Tag.Get("optional") != "", rate: f.Tag.Get("rate"),
 			})
 		}
 	}
@@ -99,6 +100,7 @@ var (
 	configType   = reflect.TypeFor[Config]()
 	durationType = reflect.TypeFor[time.Duration]()
 	bytesType    = reflect.TypeFor[Bytes]()
+	limitsType   = reflect.TypeFor[[]TargetLimit]()
 	secretType   = reflect.TypeFor[Secret]()
 )
 

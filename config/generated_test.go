@@ -75,7 +75,7 @@ func (c comments) defaultYAML() string {
 	told := map[string]bool{}
 	w.WriteString("# Every key, with its description and default value. Omitted keys use the default,\n" +
 		"# so keep only the keys that you change. kafka.brokers alone is enough.\n" +
-		"# Durations: 30s, 5m, 1h, 7d. Sizes: 256MiB, 1GB. Variables: ${NAME}. All keys except sources and targets.limits\n" +
+		"# Durations: 30s, 5m, 1h, 7d. Sizes: 256MiB, 1GB. Variables: ${NAME}. All keys except sources\n" +
 		"# can also be set in the environment: SCHEDULER_KAFKA_BROKERS=a:9092,b:9092.\n\n")
 	w.comment = func(section reflect.Type, f field) string {
 		key := section.Name() + "." + f.name

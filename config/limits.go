@@ -83,6 +83,9 @@ func limit(s string, f field) reflect.Value {
 }
 
 func wantRange(f field) string {
+	if f.rate == rateOfLimit {
+		return limitRange
+	}
 	low, high, _ := strings.Cut(f.limits, "..")
 	return low + " to " + high
 }

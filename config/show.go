@@ -28,7 +28,13 @@ type writer struct {
 
 func (w *writer) section(v reflect.Value, indent string) {
 	for _, f := range fieldsOf(v.Type()) {
-		w.key(v.Type(), f, v.Field(f.index), indent)
+		value := v.Field(f.index)
+		if f.rate == rateOfLimit {
+			if limit := v.Interface().(TargetLimit); limit.Per != 0 {
+				value = reflect.ValueOf(limit.rate())
+			}
+		}
+		w.key(v.Type(), f, value, indent)
 	}
 }
 
@@ -46,7 +52,7 @@ func (w *writer) key(section reflect.Type, f field, v reflect.Value, indent stri
 	}
 	w.WriteString(indent + f.name + ":")
 	switch {
-	case v.Kind() == reflect.Struct:
+	case v.Kind() == reflect.Struct && f.rate == "":
 		w.WriteString("\n")
 		w.section(v, indent+"  ")
 	case v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Struct:

@@ -1,11 +1,14 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"hash/fnv"
 	"strings"
+	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/notation"
 )
 
 // TargetLimit caps the rate of some targets.
@@ -13,10 +16,27 @@ type TargetLimit struct {
 	// Topics lists target names or patterns. Each matching topic is limited separately.
 	// Default: none.
 	Topics []string `mapstructure:"topics"`
-	// Rate is the most records a second that the whole group sends to each of these topics.
+	// Rate is the most records that the whole group sends to each of these topics in any period of the given length,
+	// such as 500/s, 30/m, 100/h, 100/15m or 0.5/s. A number alone is for a second.
 	// Default: 0.
-	Rate int `mapstructure:"rate" range:"1..1000000000"`
+	Rate int `mapstructure:"rate" range:"1..1000000000" rate:"limit"`
+	// Per is the period for which Rate counts, in whole seconds. Zero means one second. The key rate sets both fields.
+	Per time.Duration
 }
+
+// slowestRate is the longest time that a limit may put between two records.
+const slowestRate = 24 * time.Hour
+
+// Period returns Per, or one second if that is zero.
+func (l TargetLimit) Period() time.Duration { return cmp.Or(l.Per, time.Second) }
+
+// PerSecond returns the limit in records a second.
+func (l TargetLimit) PerSecond() float64 { return l.rate().PerSecond() }
+
+// String returns the rate as the configuration accepts it, such as 30/m.
+func (l TargetLimit) String() string { return l.rate().String() }
+
+func (l TargetLimit) rate() notation.Rate { return notation.Rate{Count: l.Rate, Per: l.Period()} }
 
 // LimitFor returns the index of the first entry of Limits that matches a target, or -1.
 func (t *Targets) LimitFor(target string) int {
@@ -68,6 +88,12 @@ func (c *Config) checkTargets(p *problems) {
 			p.add(path, "[]", "want at least one name or pattern")
 		}
 		p.checkGlobs(path, limit.Topics)
+		switch path := indexed("targets.limits", i) + ".rate"; {
+		case limit.Per < 0 || limit.Per%time.Second != 0:
+			p.add(path, limit.Per.String(), "want a period of whole seconds")
+		case limit.Rate > 0 && limit.Per/time.Duration(limit.Rate) > slowestRate:
+			p.add(path, limit.String(), "want "+limitRange)
+		}
 	}
 	c.checkOwnTopic(p, "targets.state_topic", c.Targets.StateTopic)
 }

@@ -12,7 +12,7 @@ import (
 func TestFirstMatchingRateLimitApplies(t *testing.T) {
 	c, err := build("f", []byte(`targets: {limits: [{topics: [sms], rate: 5}, {topics: ["s*", sms], rate: 70}]}`), nil)
 	require.NoError(t, err)
-	require.Equal(t, []TargetLimit{{[]string{"sms"}, 5}, {[]string{"s*", "sms"}, 70}}, c.Targets.Limits)
+	require.Equal(t, []TargetLimit{{Topics: []string{"sms"}, Rate: 5}, {Topics: []string{"s*", "sms"}, Rate: 70}}, c.Targets.Limits)
 	for target, want := range map[string]int{"sms": 0, "shop": 1, "orders": -1} {
 		require.Equal(t, want, c.Targets.LimitFor(target), target)
 	}
@@ -25,7 +25,7 @@ func TestFirstMatchingRateLimitApplies(t *testing.T) {
 func TestBadTargetSettingsNameTheirKey(t *testing.T) {
 	for text, key := range map[string]string{
 		`targets: {limits: [{topics: [a]}]}`:               "targets.limits[0].rate",
-		`targets: {limits: [{topics: [a], rate: 5/s}]}`:    "targets.limits[0].rate",
+		`targets: {limits: [{topics: [a], rate: 5/x}]}`:    "targets.limits[0].rate",
 		`targets: {limits: [{rate: 5}]}`:                   "targets.limits[0].topics",
 		`targets: {limits: [{topics: ["a b"], rate: 5}]}`:  "targets.limits[0].topics[0]",
 		`targets: {state_topic: "a b"}`:                    "targets.state_topic",

@@ -915,7 +915,8 @@ components:
         exists: {type: boolean, description: "The topic exists and may be described"}
         paused: {type: boolean}
         pause: {$ref: "#/components/schemas/Pause"}
-        rate: {type: integer, description: "The limit in records per second for the whole group"}
+        rate: {type: integer, description: "The limit in records per second, rounded up to a whole number"}
+        limit: {type: string, description: "The exact limit for the whole group, such as 500/s, 30/m or 3/10s"}
     Pause:
       type: object
       additionalProperties: false

@@ -14,6 +14,7 @@ import (
 	"delay-scheduler/app"
 	"delay-scheduler/config"
 	"delay-scheduler/internal/admin"
+	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
@@ -71,7 +72,8 @@ The exit code is 0 if no record was early, lost, duplicated or refused.`,
 
 func (f *benchFlags) add(c *cobra.Command) {
 	fs := c.Flags()
-	fs.Float64Var(&f.rate, "rate", 1000, "records per second; 0 is unlimited")
+	f.rate = 1000
+	fs.Var((*notation.RateFlag)(&f.rate), "rate", "records per second, or a rate such as 30/m; 0 is unlimited")
 	fs.IntVar(&f.count, "count", 0, "number of records to write (default: --rate times --duration)")
 	fs.DurationVar(&f.duration, "duration", 0, "how long to write (default: 30s, unless --count is set)")
 	fs.StringVar(&f.delay, "delay", "uniform:1s..10s", "delay distribution; see above")

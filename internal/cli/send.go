@@ -17,6 +17,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/admin"
+	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
 	"delay-scheduler/kafka"
@@ -93,7 +94,7 @@ func (f *sendFlags) add(c *cobra.Command) {
 	f.lifecycle.add(c)
 	f.headers.add(c)
 	fs.IntVar(&f.count, "count", 1, "number of copies to write")
-	fs.Float64Var(&f.rate, "rate", 0, "records per second; 0 is unlimited")
+	fs.Var((*notation.RateFlag)(&f.rate), "rate", "records per second, or a rate such as 30/m; 0 is unlimited")
 	fs.BoolVar(&f.wait, "wait", false, "wait for delivery and report lateness")
 	fs.BoolVar(&f.force, "force", false, "write the record even if the configuration would dead-letter or ignore it")
 	fs.DurationVar(&f.timeout, "timeout", 30*time.Second, "with --wait: how long to wait after a record's due time")

@@ -85,9 +85,7 @@ func printTargets(w io.Writer, list targets.List) error {
 		if !t.Exists {
 			state += " (no such topic)"
 		}
-		if t.Rate > 0 {
-			rate = terminal.Rate(float64(t.Rate))
-		}
+		rate = cmp.Or(t.Limit, rate)
 		rows = append(rows, []string{t.Name, state, rate, since, by, reason})
 	}
 	return terminal.WrappedTable(w, []string{"TARGET", "STATE", "RATE", "SINCE", "BY", "REASON"}, rows)

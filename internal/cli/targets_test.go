@@ -27,7 +27,7 @@ func TestTargetCanBePausedWithoutScheduler(t *testing.T) {
 		require.True(t, testcli.Parse[targets.Change](t, run("resume", name, "-o", "json")).Changed)
 	}
 	list := testcli.Parse[targets.List](t, run("list", "-o", "json")).Targets
-	require.Equal(t, []targets.Target{{Name: "orders", Exists: true, Paused: true, Pause: list[0].Pause}, {Name: "sms", Exists: true, Rate: 50}}, list)
+	require.Equal(t, []targets.Target{{Name: "orders", Exists: true, Paused: true, Pause: list[0].Pause}, {Name: "sms", Exists: true, Rate: 50, Limit: "50/s"}}, list)
 	require.Equal(t, testcli.ControlText, list[0].Pause.Reason)
 
 	for _, args := range [][]string{{"pause"}, {"pause", "orders*"}, {"resume", ""}, {"pause", "a", "--wait", "0s"}, {"pause", "a", "--reason", strings.Repeat("x", 501)}} {

@@ -104,7 +104,7 @@ func (l *Limiter) Take(target string, n int, now time.Duration) (int, scheduler.
 	}
 	if b.share == 0 { // The group's size is not known yet. Return the configured rate, because 0 would mean no limit.
 		b.denied, b.taken = true, now
-		return 0, scheduler.Limit{Rate: float64(l.targets.Limits[limit].Rate)}
+		return 0, scheduler.Limit{Rate: l.targets.Limits[limit].PerSecond()}
 	}
 	return b.take(n, now), scheduler.Limit{Rate: b.share}
 }
@@ -133,7 +133,7 @@ func (l *Limiter) update(b *bucket, target string, now time.Duration) {
 		return
 	}
 	b.refill(now)
-	b.share, b.version, b.computed = l.share(target, float64(l.targets.Limits[b.limit].Rate), now), l.version, now
+	b.share, b.version, b.computed = l.share(target, l.targets.Limits[b.limit].PerSecond(), now), l.version, now
 }
 
 // share returns this member's share of a target's rate limit, computed from the sending rates that members

@@ -36,7 +36,7 @@ func (m *Member) Collect(ch chan<- prometheus.Metric) {
 	shares := m.Limiter.shares(kafka.BootTime())
 	for i, limit := range m.config.Targets.Limits {
 		labels := []string{strconv.Itoa(i), strings.Join(limit.Topics, ",")}
-		gauge(limitDesc, float64(limit.Rate), labels...)
+		gauge(limitDesc, limit.PerSecond(), labels...)
 		gauge(shareDesc, shares[i], labels...)
 	}
 	fallback := 0.0

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math"
 	"slices"
 
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/targets/state"
 	"delay-scheduler/kafka"
@@ -60,7 +62,16 @@ type Target struct {
 	Exists bool         `json:"exists"` // the topic exists, and the ACLs allow describing it
 	Paused bool         `json:"paused"`
 	Pause  *state.Pause `json:"pause,omitempty"`
-	Rate   int          `json:"rate,omitempty"` // records a second for the whole group; 0: no limit
+	Rate   int          `json:"rate,omitempty"`  // the limit in records a second, rounded up; 0: no limit
+	Limit  string       `json:"limit,omitempty"` // the limit for the whole group, such as 30/m
+}
+
+// PerSecond returns the limit in records a second, or 0 if there is none.
+func (t Target) PerSecond() float64 {
+	if v, err := notation.PerSecond(t.Limit); err == nil {
+		return v
+	}
+	return float64(t.Rate)
 }
 
 // List holds the known targets, sorted by name.
@@ -116,7 +127,8 @@ func (c catalog) target(name string, exists bool, pauses state.Pauses) Target {
 		t.Paused, t.Pause = true, &p
 	}
 	if i := c.config.Targets.LimitFor(name); i >= 0 {
-		t.Rate = c.config.Targets.Limits[i].Rate
+		limit := c.config.Targets.Limits[i]
+		t.Rate, t.Limit = int(math.Ceil(limit.PerSecond())), limit.String()
 	}
 	return t
 }

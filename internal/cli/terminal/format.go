@@ -2,9 +2,9 @@ package terminal
 
 import (
 	"fmt"
-	"strconv"
 	"time"
 
+	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/preflight"
 )
 
@@ -51,5 +51,5 @@ func Rate(rate float64) string {
 	if rate == 0 {
 		return "unlimited rate"
 	}
-	return strconv.FormatFloat(rate, 'f', -1, 64) + "/s"
+	return notation.FormatPerSecond(rate)
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"delay-scheduler/config"
 )
@@ -56,6 +57,9 @@ func Announcement(c *config.Config) map[string]string {
 	var limits []any
 	for _, limit := range c.Targets.Limits {
 		limits = append(limits, set(limit.Topics), limit.Rate)
+		if limit.Period() != time.Second { // A rate for one second keeps the digest that 0.2.0 computes.
+			limits = append(limits, limit.Per)
+		}
 	}
 	add("targets.limits", limits)
 	add("forward.timestamp", c.Forward.Timestamp)

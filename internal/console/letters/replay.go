@@ -12,6 +12,7 @@ import (
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/console/web"
 )
 
@@ -56,9 +57,9 @@ func (v *replayPreview) limits() (most int64, rate float64) {
 	if v.Max != "" && (err != nil || most < 1) {
 		v.Errors["max"] = "Enter a whole number of 1 or more, or leave it empty."
 	}
-	rate, err = strconv.ParseFloat(v.Rate, 64)
+	rate, err = notation.PerSecond(v.Rate)
 	if v.Rate != "" && (err != nil || !(rate >= minRate) || math.IsInf(rate, 0)) {
-		v.Errors["rate"] = fmt.Sprintf("Enter a number of %v or more, or leave it empty.", minRate)
+		v.Errors["rate"] = fmt.Sprintf("Enter a number of %v or more, or a rate such as 30/m, or leave it empty.", minRate)
 	}
 	return most, rate
 }

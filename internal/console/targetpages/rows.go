@@ -37,7 +37,11 @@ func (r *row) Limited() bool { return r.Rate > 0 && r.Waiting > 0 && !r.Troubled
 
 // DrainTime returns the minimum time needed to send the waiting records at the rate limit.
 func (r *row) DrainTime() time.Duration {
-	return time.Duration(r.Waiting) * time.Second / time.Duration(max(r.Rate, 1))
+	if r.Rate == 0 {
+		return 0
+	}
+	const century = 100 * 365 * 24 * time.Hour // A longer time could overflow.
+	return time.Duration(min(float64(r.Waiting)/r.PerSecond(), century.Seconds()) * float64(time.Second))
 }
 
 type table struct {

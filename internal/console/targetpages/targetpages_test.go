@@ -49,7 +49,7 @@ func describeTarget(name string, pauses state.Pauses) targets.Target {
 		t.Paused, t.Pause = true, &p
 	}
 	if name == "sms" {
-		t.Rate = 10
+		t.Rate, t.Limit = 10, "10/s"
 	}
 	return t
 }

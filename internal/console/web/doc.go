@@ -9,6 +9,7 @@
 //	link "pending" "key" .Key   a URL with escaped parameters; empty values are left out
 //	text .Key, clip 80 .Key     a string or bytes with invisible characters escaped; shortened
 //	count, short, rate          1,234,567; 1.2 M; 12.5
+//	pace                        records a second as a user writes them: 50/s, 10/m
 //	plural .N "record"          1 record; 2,000 records
 //	size, duration, percent     1.5 MiB; 2 h 5 min; 42 % for 0.42
 //	time, clock, ago            2026-01-02 15:04:05 UTC; 15:04:05 UTC; in 5 min

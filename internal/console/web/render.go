@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"delay-scheduler/internal/base/notation"
 )
 
 //go:embed templates
@@ -42,6 +44,7 @@ func NewTemplate(files fs.FS, names ...string) *Template {
 var functions = template.FuncMap{
 	"link": Link, "text": Text, "clip": Clip, "dict": dict, "nonce": rand.Text,
 	"count": Count, "short": Short, "rate": Rate, "plural": Plural, "size": Size, "duration": Duration, "percent": Percent,
+	"pace":  notation.FormatPerSecond,
 	"time":  func(t time.Time) template.HTML { return timeElement(t, Time(t)) },
 	"clock": func(t time.Time) template.HTML { return timeElement(t, t.UTC().Format("15:04:05 UTC")) },
 	"ago":   func(t time.Time) template.HTML { return timeElement(t, Relative(time.Until(t))) },
