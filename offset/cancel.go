@@ -88,6 +88,7 @@ func (t *Tracker) Cancel(offset int64) bool {
 	}
 	t.cancels.any = true
 	t.holds.held.remove(offset)
+	t.exact.unmarkExpired(offset)
 	t.recordEnd(offset)
 	t.raiseLow(offset)
 	return true

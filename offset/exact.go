@@ -12,7 +12,7 @@ import (
 // exactState holds what a commit with exact progress stores besides the list of completed offsets.
 type exactState struct {
 	// lastDue is the latest record that has fallen due. Records that were completed before they fell due all lie below
-	// the offset unpredictedEnd. Cancelled records and originals of copies are not counted among them.
+	// the offset unpredictedEnd. Cancelled and expired records and originals of copies are not counted among them.
 	lastDue        Key
 	unpredictedEnd int64
 	effectsEnd     int64 // the offset after the last record that can cancel an earlier one
@@ -23,6 +23,8 @@ type exactState struct {
 	// becomes pending again if its offset is at least reopenedFrom and its due time is later than doneUntil.
 	reopened                bool
 	reopenedFrom, doneUntil int64
+
+	expiredRange expiredRange
 }
 
 type exactSet struct {
@@ -57,6 +59,7 @@ type exact struct {
 	readsAll    bool
 
 	open      offsetSet // the pending records that are due
+	expired   offsetSet // the records that are dead-lettered before their due time, or will be; see MarkExpired
 	postponed bool      // the caller has not passed some overdue records to Due, so the field open lacks them; see Postpone
 }
 
@@ -166,6 +169,7 @@ func exactFrom(p *prediction, w *window) *exact {
 func restoredExact(s *Set, start int64, fingerprint uint64) *exact {
 	from := s.exact
 	x := &exact{exactState: from.exactState, segments: s.segments, predictable: from.predictable}
+	x.restoreExpired(s)
 	if !s.sameRules(fingerprint) {
 		x.unpredictedEnd = max(x.unpredictedEnd, from.end)
 	}
@@ -223,6 +227,7 @@ func (x *exact) judge(k Key, isDue bool) (done, reopened bool) {
 	switch {
 	case k.Offset >= x.end, x.restored.has(k.Offset):
 		return false, false
+	case x.isExpired(k):
 	case x.reopened && k.Offset >= x.reopenedFrom && k.Due > x.doneUntil:
 		x.restored.insert(k.Offset)
 		return false, true
@@ -240,10 +245,11 @@ func (x *exact) bytes() int64 {
 	if x == nil {
 		return 0
 	}
-	return x.restored.bytes() + x.open.bytes()
+	return x.restored.bytes() + x.open.bytes() + x.expired.bytes()
 }
 
 func (enc *encoder) exactSet() *exactSet {
+	enc.exact.trimExpired(enc.low, enc.prediction.lastDue)
 	st := enc.exact.exactState
 	st.lastDue, st.effectsEnd, st.reopenedFrom = enc.prediction.lastDue, enc.skips.effectsEnd, max(st.reopenedFrom, enc.next)
 	st.rereadEnd, st.movedEnd = enc.rules.rereadEnd(), enc.rules.movedEnd
@@ -304,6 +310,7 @@ func (x *exactSet) below(end int64) *exactSet {
 	cut := *x
 	cut.end, cut.decoded = min(x.end, end), false
 	cut.unpredictedEnd, cut.effectsEnd = min(x.unpredictedEnd, end), min(x.effectsEnd, end)
+	cut.expiredRange.end = min(x.expiredRange.end, end)
 	return &cut
 }
 

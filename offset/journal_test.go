@@ -99,6 +99,7 @@ type journalModel struct {
 	now, end  int64
 	due       map[int64]int64 // the due time of each record in the log
 	completed map[int64]bool  // true if the record was completed, false if it was cancelled
+	expired   map[int64]bool  // the records that were passed to MarkExpired
 	indexed   []int64
 	open      []int64
 
@@ -123,10 +124,23 @@ func (m *journalModel) read(n int) {
 		_, ended := m.completed[at]
 		if done := m.tr.Read(at, due, 7, false); done != ended {
 			m.t.Fatalf("offset %d: done is %t", at, done)
+		} else if !done && at%50 == 0 && !m.tr.Ordered() { // It is dead-lettered without waiting for its due time.
+			m.tr.MarkExpired(at, due)
+			m.open, m.expired[at] = append(m.open, at), true
 		} else if !done {
+			delete(m.expired, at)
 			m.indexed = append(m.indexed, at)
 		}
 	}
+}
+
+func (m *journalModel) complete(at int64) {
+	due := m.due[at]
+	if m.expired[at] {
+		due = Refused
+		m.tr.Due(at, due, 7)
+	}
+	m.tr.Complete(at, due, 7)
 }
 
 func (m *journalModel) work() {
@@ -144,7 +158,7 @@ func (m *journalModel) work() {
 		if m.tr.IsPending(at) {
 			m.completed[at] = true
 		}
-		m.tr.Complete(at, m.due[at], 7)
+		m.complete(at)
 		return true
 	})
 	for range m.r.IntN(20) {
@@ -181,7 +195,7 @@ func (m *journalModel) tryCommit(j *Journal) {
 		j.Committing()
 		for _, at := range batch {
 			m.completed[at] = true
-			m.tr.Complete(at, m.due[at], 7)
+			m.complete(at)
 		}
 		m.commit, m.saved = enc, maps.Clone(m.completed)
 	} else if enc, ok := j.Checkpoint(m.limit, m.now); ok {
@@ -219,7 +233,7 @@ func TestJournalModel(t *testing.T) {
 	for seed := range testseed.Range(t, 12) {
 		r := rand.New(rand.NewPCG(seed, 33))
 		m := &journalModel{t: t, r: r, limit: MinProgressLimit << r.IntN(4), tr: New(Options{}), due: map[int64]int64{}, completed: map[int64]bool{}, saved: map[int64]bool{}}
-		m.commit = m.tr.Encode(m.limit)
+		m.commit, m.expired = m.tr.Encode(m.limit), map[int64]bool{}
 		for range 300 {
 			m.read(r.IntN(200))
 			m.work()

@@ -13,7 +13,8 @@ import (
 //	version 1, flags 1, the writer's nonce 4,
 //	lastDue: due varint, offset varint, unless it is noKey,
 //	unpredicted end, effects end, reread end, moved end: each - the set's offset, uvarint,
-//	if flagged: the real hold; reopened from uvarint and done until varint; the number of records uvarint and the link to the last
+//	if flagged: the real hold; reopened from uvarint and done until varint; the number of records uvarint and the link to the last;
+//	the end of the expired records - the set's offset uvarint and their latest due time varint
 //
 // While it rebuilds, an old release copies the segment into its own commits. The segment's nonce then
 // differs from the commit's, which shows that the segment is outdated.
@@ -35,6 +36,7 @@ const (
 	pointerLastDue
 	pointerReopened
 	pointerChain
+	pointerExpired
 )
 
 // pointerSegment packs the set's exact progress into a dummy segment (offset range), in which older releases find nothing done.
@@ -62,6 +64,9 @@ func (s *Set) pointerSegment(holds bool) segment {
 	}
 	if flag(pointerChain, x.chain.records > 0) {
 		b = x.last.append(binary.AppendUvarint(b, uint64(x.chain.records)))
+	}
+	if flag(pointerExpired, x.expiredRange.end > s.Offset) {
+		b = binary.AppendVarint(binary.AppendUvarint(b, uint64(x.expiredRange.end-s.Offset)), x.expiredRange.until)
 	}
 	return segment{from: s.Offset, to: x.end, horizon: noKey, pending: x.tail, lanes: lanesOf(b, s.Offset)}
 }
@@ -127,6 +132,9 @@ func (s *Set) readPointer(seg *segment) {
 	}
 	if flags&pointerChain != 0 {
 		x.chain.records, x.last = r.count(maxChainRecords), r.link()
+	}
+	if flags&pointerExpired != 0 {
+		x.expiredRange = expiredRange{end: s.Offset + r.offset(), until: r.varint()}
 	}
 	tooLarge := x.chain.records == 0 && seg.to-seg.from-length(x.tail) > maxPending
 	if !r.bad && !tooLarge && nonce == uint32(s.Nonce) && seg.from == s.Offset && s.exact == nil && x.predictable == (x.rollbackHold == nil) {

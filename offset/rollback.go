@@ -28,8 +28,9 @@ func (enc *encoder) horizonSegment(batch []span, most int) (_ segment, ok bool) 
 	if refusals := enc.holds.appendRefusals(nil, &enc.pending); len(refusals) > 0 {
 		open = union(open, enc.sorter.spans(refusals))
 	}
-	lanes := enc.markerLanes(enc.low)
-	return segment{from: enc.low, to: enc.next, horizon: enc.prediction.lastDue, lanes: lanes, pending: subtract(open, batch)}, true
+	expired, ok := enc.exact.expiredSpans(enc.low, enc.next, most)
+	lanes, pending := enc.markerLanes(enc.low), subtract(open, batch)
+	return segment{from: enc.low, to: enc.next, horizon: enc.prediction.lastDue, lanes: lanes, pending: pending, done: subtract(expired, pending)}, ok
 }
 
 // rollbackSegments describes the completions by horizons, for older releases that cannot read exact progress. It
@@ -43,7 +44,7 @@ func (enc *encoder) rollbackSegments(batch []span, most int) (segments []segment
 	if !ok {
 		return nil, false
 	}
-	if current.from < current.to && current.horizon != noKey {
+	if current.from < current.to && (current.horizon != noKey || len(current.done) > 0) {
 		segments = append(segments, current)
 	}
 	for _, seg := range x.segments {
@@ -54,9 +55,13 @@ func (enc *encoder) rollbackSegments(batch []span, most int) (segments []segment
 	return segments, true
 }
 
-// holdDueBy returns a hold on the set's records that are due by a time, widened to include the set's own hold.
+// holdDueBy returns a hold on the set's records that are due by a time, widened to include the set's own hold
+// and the records that were dead-lettered before their due time.
 func (s *Set) holdDueBy(due int64) *Hold {
 	h := &Hold{From: s.Offset, Below: s.exact.end, Due: max(due, s.exact.lastDue.Due)}
+	if expired := s.exact.expiredRange; expired.end > s.Offset {
+		h.Due = max(h.Due, expired.until)
+	}
 	if own := s.Hold; own != nil {
 		h.From, h.Below, h.Due = min(h.From, own.From), max(h.Below, own.Below), max(h.Due, own.Due)
 	}

@@ -171,7 +171,7 @@ func (t *Tracker) Complete(offset, due int64, lane uint64) {
 
 // markDone records that an earlier owner completed a record that is being read.
 func (t *Tracker) markDone(k Key, lane uint64) {
-	if !t.prediction.isDue(k) {
+	if !t.prediction.isDue(k) && !t.exact.isExpired(k) {
 		t.exact.markUnpredicted(k.Offset)
 	}
 	t.prediction.markDone(k, lane)

@@ -10,8 +10,8 @@ import (
 // dlqTimeout is how long expired records may block their lane while the DLQ accepts none.
 const dlqTimeout = time.Second
 
-// cutAtExpiry returns the longest prefix of batch whose records are all expired or all unexpired. Expiry is checked only
-// here, before a send, so a record that is in flight or in doubt never expires.
+// cutAtExpiry returns the longest prefix of batch whose records are all expired or all unexpired. Only records that
+// the store has can expire, so a record that is in flight or in doubt never does.
 func (s *sender) cutAtExpiry(store *pending.Store, l *pending.Lane, batch []bucket.Entry, now int64) (_ []bucket.Entry, expired bool) {
 	rules := s.source.Rules
 	if l.DLQ || rules.MaxLateness == 0 && !store.HasExpiry() {

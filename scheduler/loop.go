@@ -172,6 +172,7 @@ func (p *partition) sendDue(now int64, boot time.Duration) bool {
 		p.store.RetryRejected()
 	}
 	more := p.store.Pop(now + faultEarly)
+	p.store.ExpireWaiting(p.source.Rules)
 	if p.transactions.lastBatchCut() {
 		p.store.SortLanes()
 	}

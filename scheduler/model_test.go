@@ -79,7 +79,7 @@ func (m *lifecycleModel) produce(n, names int) {
 		}
 		headers := delayHeaders(rec.target, wait)
 		if m.r.IntN(10) == 0 {
-			rec.expires = rec.due + m.r.Int64N(5000)
+			rec.expires = rec.due + m.r.Int64N(6000) - 1000
 			headers = append(headers, header("delay-expires-at", strconv.FormatInt(rec.expires, 10)))
 		}
 		if kind < 80 {
@@ -210,7 +210,8 @@ func (m *lifecycleModel) verify() {
 		}
 		started := m.starts[max(len(slices.DeleteFunc(slices.Clone(m.starts), func(start int64) bool { return start > at }))-1, 0)]
 		previous, repeated := last[s.offset]
-		refused := s.target == "dlq" && rec.tooLong // A record refused for its delay has no due time.
+		// A record that is refused for its delay does not wait for its due time. With exact progress, nor does one that expires first.
+		refused := s.target == "dlq" && (rec.tooLong || m.progress.use && rec.expires < rec.due)
 		var fault string
 		switch {
 		case at > rec.confirmedAt:
@@ -221,7 +222,7 @@ func (m *lifecycleModel) verify() {
 			fault = "was sent early"
 		case s.target != "dlq" && at > rec.expires:
 			fault = "had expired"
-		case s.target == "dlq" && rec.target != "picky" && !rec.tooLong && at <= rec.expires:
+		case s.target == "dlq" && rec.target != "picky" && !refused && at <= rec.expires:
 			fault = "was dead-lettered without a reason"
 		case repeated && !m.mayRepeat(previous):
 			fault = fmt.Sprint("was already sent at ", previous)

@@ -58,7 +58,12 @@ func (p *partition) resetIfDrained(boot time.Duration) {
 }
 
 func (p *partition) rebuildIfAsked(boot time.Duration) {
-	if done := p.progress.rebuildFrom(p.store.Offsets(), boot); done != nil {
+	done := p.progress.rebuildFrom(p.store.Offsets(), boot)
+	if done == nil && p.store.MissedExpiry() {
+		p.log.Info("reading the partition again, to dead-letter the records that are due after they expire")
+		done = (*offset.Tracker).Snapshot
+	}
+	if done != nil {
 		p.drains.begin(forRecorder, boot+drainTimeout, func() { p.reset(done(p.store.Offsets()), p.store.Offsets().Low()) })
 	}
 }

@@ -49,11 +49,12 @@ type Lane struct {
 
 type laneName struct {
 	Target string
-	DLQ    bool // the lane has records that intake refused; the same topic may also be an ordinary target
+	DLQ    bool // the lane has refused or expired records; the same topic may also be an ordinary target
 	// Part is the target partition of an isolated lane. It is zero for the main lane, which serves all other
 	// partitions.
 	Part     delay.Part
 	released bool // the records were released from a hold; the completed set tracks those separately
+	expired  bool // the DLQ lane has valid records that cannot be sent in time; see expiry
 }
 
 // Isolated reports whether the lane is for a single failing partition of its target.

@@ -110,7 +110,9 @@ func (s *Store) Restore(w bucket.Wanted, rec *delay.Record, req *delay.Request, 
 	}
 	l := s.Lane(w.Lane)
 	switch {
-	case l == nil, l.DLQ != (ref != nil),
+	case l != nil && l.expired && ref == nil && req.Expires > 0:
+		ref = req.Expired()
+	case l == nil, l.expired, l.DLQ != (ref != nil),
 		l.DLQ && w.Due != 0 && w.Due != rec.Timestamp,
 		!l.DLQ && (l.Target != req.Target || w.Due != req.Due):
 		return Mismatch

@@ -57,11 +57,11 @@ type Store struct {
 	pauses      pauses
 	evictor     evictor
 	router      router
+	expiry      expiry
 
-	entries  int  // the entries in any state, including those of cancelled records
-	unswept  int  // cancellations since the entries of cancelled records were last removed
-	unpurged int  // records completed or cancelled since stale names were last removed
-	expiry   bool // a record had delay-expires-at
+	entries  int // the entries in any state, including those of cancelled records
+	unswept  int // cancellations since the entries of cancelled records were last removed
+	unpurged int // records completed or cancelled since stale names were last removed
 
 	now      int64         // epoch ms
 	nextPop  time.Duration // boot time; the earliest next pop while the backlog is large
@@ -127,8 +127,11 @@ func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, d
 		s.leaveOut(rec, l)
 		return true
 	}
+	if ref == nil && req.Conflict == nil && req.DueTooLate() {
+		l, due, ref = s.expireOnRead(l, rec.Offset, req)
+	}
 	l.pending++
-	s.expiry = s.expiry || req.Expires > 0
+	s.expiry.seen = s.expiry.seen || req.Expires > 0
 	s.hours.add(due, 1)
 	l.soonest = min(l.soonest, due)
 	e := bucket.Entry{Due: due, Offset: rec.Offset, Lane: l.id}
@@ -153,9 +156,6 @@ func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, d
 	s.index.Add(e)
 	return true
 }
-
-// HasExpiry reports whether a pending record may have delay-expires-at.
-func (s *Store) HasExpiry() bool { return s.expiry }
 
 // SetMessage replaces the payload of an entry that Next returned, and adjusts the memory charge.
 func (s *Store) SetMessage(e *bucket.Entry, m delay.Message) {
