@@ -76,6 +76,7 @@ func TestManyMissingTargetsUseBoundedResources(t *testing.T) {
 			synctest.Wait()
 			require.Equal(t, int(i)+2, other.outcome(delay.Sent))
 			pass(time.Second)
+			synctest.Wait() // The sweep at this instant starts lookups, during which every lane may be in use.
 			w.f.mu.Lock()
 			require.LessOrEqual(t, len(w.f.lanes.byName), lanes)
 			require.LessOrEqual(t, len(w.f.lanes.names.byName), namesPerLane*lanes)
