@@ -20,7 +20,7 @@ type Options struct {
 	// MaxLanes limits how many targets are tracked at the same time. Default 1000.
 	MaxLanes int
 	// GiveUpAfter is how long a target may be missing or forbidden, counted from the first such error,
-	// before its records go to the dead-letter topic. Default 10 min.
+	// before its records go to the dead-letter topic. See also Forwarder.UsePauses. Default 10 min.
 	GiveUpAfter time.Duration
 	// IdleAfter is how long a target without records is remembered. Default 10 min.
 	IdleAfter time.Duration

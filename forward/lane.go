@@ -86,13 +86,14 @@ type health struct {
 	probedAt  time.Duration // when the last probe ended
 	probing   bool
 	quit      chan struct{} // closed when the lane is dropped; nil if no probe goroutine runs
+	hurry     wakeup        // tells the probe goroutine that nextProbe is earlier now
 	refused   refusals
 }
 
 func newLane(target string, at time.Duration) *lane {
 	return &lane{
 		name: target, target: target, state: resolving, since: at, usedAt: at, stuckAt: never,
-		health: health{nextProbe: at, probedAt: never, refused: noRefusals()}, submitting: new(atomic.Int32),
+		health: health{nextProbe: at, probedAt: never, hurry: make(wakeup, 1), refused: noRefusals()}, submitting: new(atomic.Int32),
 	}
 }
 
@@ -106,7 +107,8 @@ func (l *lane) noteError(err *Error, at time.Duration) {
 
 // refusals tracks how long a target has been missing or forbidden.
 type refusals struct {
-	firstAt   time.Duration  // time of the first missing-or-forbidden error since the last successful write
+	firstAt   time.Duration  // time of the first missing-or-forbidden error since the last successful write or pause
+	lastAt    time.Duration  // time of the latest such error
 	probeOKAt time.Duration  // when a probe last succeeded, unless a missing-or-forbidden error has followed
 	verdict   *delay.Refusal // the dead-letter reason, once the target is given up
 }

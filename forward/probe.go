@@ -2,15 +2,12 @@ package forward
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
-
-	"delay-scheduler/delay"
 )
 
 const probeTimeout = 10 * time.Second
@@ -99,6 +96,8 @@ func (pr *prober) run(ctx context.Context, l *lane, quit <-chan struct{}) {
 		if wait := pr.untilProbe(l); wait > 0 {
 			select {
 			case <-time.After(wait):
+				continue
+			case <-l.hurry:
 				continue
 			case <-quit:
 			case <-ctx.Done():
@@ -226,35 +225,6 @@ func (pr *prober) trialAnswered(s *delivery, err *Error, at time.Duration) {
 		l.failed = failed
 	}
 	l.txnTrialFailed = false
-}
-
-// noteRefusal tracks how long a target has been missing or forbidden. After GiveUpAfter, the target's records are dead-lettered.
-// A successful write resets the timer. A successful probe does not, because a forbidden topic may be visible in metadata.
-func (pr *prober) noteRefusal(l *lane, err *Error, at time.Duration) {
-	reason, refuses := refusalOf(err.Class)
-	if !refuses {
-		return
-	}
-	r := &l.refused
-	over := r.probeOKAt != never && at-r.probeOKAt > pr.opts.GiveUpAfter
-	if r.firstAt == never || over {
-		*r = noRefusals()
-		r.firstAt = at
-	}
-	r.probeOKAt = never
-	lasted := at - r.firstAt
-	// An invalid topic name never becomes valid, so its records are dead-lettered without waiting for GiveUpAfter.
-	if lasted < pr.opts.GiveUpAfter && err.Class != Rejected {
-		return
-	}
-	first := r.verdict == nil
-	r.verdict = &delay.Refusal{Reason: reason, Detail: fmt.Sprintf(
-		"target-topic %q: %v; refused since %s, given up after %v",
-		l.target, err.Err, pr.wall(r.firstAt).UTC().Format(time.RFC3339), lasted.Round(time.Millisecond))}
-	if first && !l.isDLQ {
-		pr.log.write(at, "giving up on target: its records go to the dead-letter topic", l, err)
-	}
-	l.waiting.flush(pr.admission.wake)
 }
 
 type laneLog struct {

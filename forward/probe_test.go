@@ -55,7 +55,7 @@ func TestF37_MissingTargetEndsInDLQ(t *testing.T) {
 		require.Equal(t, "a-delay", dead[0].header("original-topic"))
 		// Only the first records wait for GiveUpAfter. Later ones are dead-lettered at once.
 		require.Less(t, o.at[offset-1].Sub(due[offset-1]), time.Second)
-		require.LessOrEqual(t, w.cluster.askedFor("orders-typo"), 660/3, "full jitter up to ten seconds")
+		require.LessOrEqual(t, w.cluster.askedFor("orders-typo"), 660*2/3, "a record every second causes a probe every other second")
 		require.True(t, w.lane("orders-typo").GivenUp)
 	})
 }

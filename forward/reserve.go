@@ -63,7 +63,7 @@ func (f *Forwarder) reserve(p *Port, target string, sizes []int64, at time.Durat
 
 // reserveFor reserves in-flight capacity in l, or in the DLQ's lane if l's records are being dead-lettered. Called with mu held.
 func (f *Forwarder) reserveFor(l *lane, p *Port, sizes []int64, at time.Duration) reservation {
-	if !l.givenUp() {
+	if !f.prober.mayGiveUp(l, at) {
 		return f.reserveIn(l, p, sizes, at)
 	}
 	r := f.reserveDLQLocked(p, sizes, at)

@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"maps"
 	"sync/atomic"
 	"time"
 )
@@ -13,6 +14,7 @@ const lookupInterval = 10 * time.Second
 type laneTable struct {
 	admission *admission
 	dlq       *dlqQueues
+	paused    func(target string) bool // see Forwarder.UsePauses
 
 	limit        int // Options.MaxLanes
 	byName       map[string]*lane
@@ -26,7 +28,8 @@ type laneTable struct {
 func newLaneTable(limit int, a *admission, dlq *dlqQueues) laneTable {
 	return laneTable{
 		admission: a, dlq: dlq, limit: limit, byName: map[string]*lane{},
-		names: newNameCache(namesPerLane * limit), waitingPorts: map[*Port]struct{}{},
+		paused: func(string) bool { return false },
+		names:  newNameCache(namesPerLane * limit), waitingPorts: map[*Port]struct{}{},
 		// This rate allows every lane one topic metadata lookup per lookupInterval, even when Options.MaxLanes is reached.
 		lookups: newTokenBucket(limit, float64(limit)/lookupInterval.Seconds()),
 	}
@@ -64,14 +67,19 @@ func (t *laneTable) parked(topic string) bool {
 	return l != nil && l.state == parked
 }
 
-// sweep drops idle lanes, expires the cached names of unusable topics, and wakes the ports that could not get a lane.
+// sweep drops idle lanes, forgets the refusals of paused targets, expires the cached names of unusable topics, and
+// wakes the ports that could not get a lane.
 func (t *laneTable) sweep(at time.Duration, o *Options) {
 	for _, l := range t.byName {
+		if l.refused.firstAt != never && t.paused(l.target) {
+			l.refused = noRefusals()
+		}
 		// An isolated partition that has passed its probe no longer needs its own lane.
 		if recovered := l.parent != nil && l.state != parked; t.idle(l) && (recovered || at-l.usedAt >= o.IdleAfter) {
 			t.drop(l)
 		}
 	}
+	maps.DeleteFunc(t.names.byName, func(name string, _ refusedName) bool { return t.paused(name) })
 	t.names.sweep(at, o.GiveUpAfter)
 	t.wakePorts()
 }

@@ -1,0 +1,65 @@
+package forward
+
+import (
+	"fmt"
+	"time"
+
+	"delay-scheduler/delay"
+)
+
+// answerLife is how long the brokers' answer that a target is missing or forbidden may be used to dead-letter records.
+// It is also the least time between the probes that waiting records cause.
+const answerLife = time.Second
+
+// UsePauses sets the function that reports whether a target is paused. A pause restarts the target's
+// Options.GiveUpAfter, which does not run until the pause ends. The function must not block.
+func (f *Forwarder) UsePauses(paused func(target string) bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.lanes.paused = paused
+}
+
+// noteRefusal tracks how long a target has been missing or forbidden. After GiveUpAfter, the target's records are dead-lettered.
+// A successful write resets the timer. A successful probe does not, because a forbidden topic may be visible in metadata.
+func (pr *prober) noteRefusal(l *lane, err *Error, at time.Duration) {
+	reason, refuses := refusalOf(err.Class)
+	if !refuses || pr.lanes.paused(l.target) {
+		return
+	}
+	r := &l.refused
+	over := r.probeOKAt != never && at-r.probeOKAt > pr.opts.GiveUpAfter
+	if r.firstAt == never || over {
+		*r = noRefusals()
+		r.firstAt = at
+	}
+	r.lastAt, r.probeOKAt = at, never
+	lasted := at - r.firstAt
+	// An invalid topic name never becomes valid, so its records are dead-lettered without waiting for GiveUpAfter.
+	if lasted < pr.opts.GiveUpAfter && err.Class != Rejected {
+		return
+	}
+	first := r.verdict == nil
+	r.verdict = &delay.Refusal{Reason: reason, Detail: fmt.Sprintf(
+		"target-topic %q: %v; refused since %s, given up after %v",
+		l.target, err.Err, pr.wall(r.firstAt).UTC().Format(time.RFC3339), lasted.Round(time.Millisecond))}
+	if first && !l.isDLQ {
+		pr.log.write(at, "giving up on target: its records go to the dead-letter topic", l, err)
+	}
+	l.waiting.flush(pr.admission.wake)
+}
+
+// mayGiveUp reports whether a lane's records may be dead-lettered now. If the last answer about the target is too
+// old for that, it has the target probed at once, and the answer wakes the waiting ports.
+func (pr *prober) mayGiveUp(l *lane, at time.Duration) bool {
+	if !l.givenUp() {
+		return false
+	}
+	if at-l.refused.lastAt <= answerLife {
+		return true
+	}
+	if !l.probing && pr.lanes.lookups.take(at) {
+		l.probing, l.nextProbe = true, at
+		l.hurry.signal()
+	}
+	return false
+}
