@@ -96,7 +96,7 @@ func (l *verifier) put(headers ...delay.Header) *producedRecord {
 	})
 	req, ref := Source{Rules: l.rules, Policy: l.policy}.Judge(delay.NewParser(r.Topic, l.rules), &r)
 	rec := &producedRecord{
-		original: delay.Pack(&r, &req, ref), target: req.Target, due: req.Due, expires: notEver, refused: ref != nil,
+		original: delay.Pack(&r, &req, ref), target: req.Target, due: req.Due, expires: notEver, refused: ref != nil || req.DueTooLate(),
 		byNameAt: notEver, confirmedAt: notEver,
 	}
 	if req.Expires > 0 {
