@@ -30,6 +30,8 @@ type Filter struct {
 	Positions   []delay.Position `json:"positions,omitempty"`
 	Replay      string           `json:"replay,omitempty"`     // incidents that the replay with this id selected
 	DiedAgain   string           `json:"died_again,omitempty"` // new dead letters of records that the replay with this id sent
+	// NullKey makes an empty Key select the null key instead of the empty one. In JSON, the key is then "<null>".
+	NullKey bool `json:"-"`
 	// Snapshot, a value from Browser.Snapshot, excludes the incidents that were stored after the snapshot was
 	// taken. It is valid only for the store that made it, and is not part of the HTTP API.
 	Snapshot string `json:"-"`
@@ -41,7 +43,7 @@ func (f *Filter) Match(i *Incident) bool {
 	return f.matchTime(i.Died) && f.DiedAgain == "" && f.Snapshot == "" &&
 		(f.Replay == "" || f.Replay == i.Replay) &&
 		(f.TargetGroup == "" || f.TargetGroup == i.TargetGroup) &&
-		(f.Key == nil || i.Key != nil && string(i.Key) == (*f.Key)[:min(len(*f.Key), MaxKey)]) &&
+		(f.matchKey(i.Key) || f.Key != nil && len(i.Key) == MaxKey && strings.HasPrefix(*f.Key, string(i.Key))) &&
 		anyOf(f.Reasons, func(r string) bool { return r == string(i.Reason) }) &&
 		anyOf(f.States, func(s State) bool { return s == i.State }) &&
 		f.matchGroup(i.Group) &&
@@ -86,6 +88,9 @@ const minGroupPrefix = 4
 // Validate returns an error that lists every invalid field.
 func (f *Filter) Validate() error {
 	var errs []error
+	if f.NullKey && (f.Key == nil || *f.Key != "") {
+		errs = append(errs, errors.New("a filter for the null key needs an empty Key"))
+	}
 	for _, glob := range f.Topics {
 		if !delay.ValidGlob(glob) {
 			errs = append(errs, fmt.Errorf("topic %q cannot match the name of any topic", glob))

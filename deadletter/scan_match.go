@@ -38,7 +38,7 @@ func newMatcher(f *Filter, log Log, mask *Mask) *matcher {
 // prefilter makes rec the current record, and checks the filter fields that need no full decoding.
 func (m *matcher) prefilter(rec *delay.Record) bool {
 	f := m.filter
-	if f.Key != nil && (rec.Key == nil || string(rec.Key) != *f.Key) || m.mask == nil && !f.MatchPayload(rec.Value) {
+	if !f.matchKey(rec.Key) || m.mask == nil && !f.MatchPayload(rec.Value) {
 		return false
 	}
 	m.rec = rec

@@ -15,7 +15,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
@@ -130,12 +129,8 @@ func (c *client) Silence(ctx context.Context, groups []deadletter.GroupID, until
 	return err
 }
 
-// sendable checks that a filter is valid and can be sent in a JSON body. JSON would alter a record key that is not
-// UTF-8, and the server would then change or replay the wrong records.
+// sendable checks that a filter is valid and can be sent in a JSON body.
 func sendable(f *deadletter.Filter) error {
-	if f.Key != nil && !utf8.ValidString(*f.Key) {
-		return fmt.Errorf("%w: a key that is not UTF-8 cannot be sent to a server: select by position", deadletter.ErrRequest)
-	}
 	if f.Snapshot != "" {
 		return fmt.Errorf("%w: a snapshot cannot be sent to a server", deadletter.ErrRequest)
 	}

@@ -112,10 +112,13 @@ func TestServerAddressMustBeURL(t *testing.T) {
 }
 
 // JSON would alter a key that is not UTF-8, and the server would replay another key's records.
-func TestClientRefusesNonUTF8Key(t *testing.T) {
-	key := "\xff"
-	_, err := remote(t, stocked()).Replay(t.Context(), deadletter.Request{Filter: deadletter.Filter{Key: &key}, By: "anna"}, nil)
-	require.ErrorIs(t, err, deadletter.ErrRequest)
+func TestClientKeepsKeyBytes(t *testing.T) {
+	client := remote(t, stocked())
+	for _, f := range []deadletter.Filter{{Key: new("\xff")}, {Key: new("hex:ff")}, {Key: new("")}, {Key: new(""), NullKey: true}} {
+		r, err := client.Replay(t.Context(), deadletter.Request{Filter: f, By: "anna"}, nil)
+		require.NoError(t, err)
+		require.Equal(t, f, r.Request.Filter)
+	}
 }
 
 func TestClientVerifiesCertificate(t *testing.T) {

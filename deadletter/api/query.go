@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/dlq/dlqfilter"
 	"delay-scheduler/internal/dlq/dlqops"
 	"delay-scheduler/internal/http/httpapi"
@@ -54,7 +55,10 @@ func queryOf(f *deadletter.Filter) url.Values {
 		}
 	}
 	if f.Key != nil {
-		q.Set("key", *f.Key)
+		// A server of release 0.2.0 takes every key byte for byte, so use the printed form only where it is needed.
+		if q.Set("key", *f.Key); f.NullKey || !notation.IsLiteralKey(*f.Key) {
+			q.Set("key", f.KeyText())
+		}
 	}
 	return q
 }

@@ -76,7 +76,9 @@ func scopeOf(ctx context.Context, t *txn, f *deadletter.Filter) (s scope, err er
 			return scope{}, err
 		}
 	}
-	if f.Key != nil {
+	if f.NullKey {
+		s.rows = append(s.rows, func(q *query) { q.add("i.slot is null") })
+	} else if f.Key != nil {
 		key := cutKey([]byte(*f.Key))
 		s.rows = append(s.rows, func(q *query) { q.add("i.slot = ? and i.key = ?", keySlot(key), key) })
 	}
@@ -86,7 +88,7 @@ func scopeOf(ctx context.Context, t *txn, f *deadletter.Filter) (s scope, err er
 			return scope{}, err
 		}
 	}
-	if f.Key != nil || len(f.Positions) > 0 || f.Replay != "" || f.DiedAgain != "" || s.blocks != nil {
+	if f.Key != nil && !f.NullKey || len(f.Positions) > 0 || f.Replay != "" || f.DiedAgain != "" || s.blocks != nil {
 		s.aside, s.order = "+", "+"
 	}
 	for _, conditionOf := range []func(context.Context, *txn, *deadletter.Filter) (condition, error){

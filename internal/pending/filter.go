@@ -16,6 +16,8 @@ type Filter struct {
 	Key     []byte   // nil: any
 	Name    []byte   // nil: any
 	ID      *ID      // nil: any
+	// NullKey makes an empty Key select the null key. CutKey makes Key select every key that begins with it.
+	NullKey, CutKey bool
 	// DueFrom (inclusive) and DueBefore (exclusive) limit the due time. A zero time means no limit.
 	DueFrom, DueBefore time.Time
 	// KeyPartitionOnly reads only the partition that the Java client's partitioner chooses for Key. It
@@ -29,8 +31,8 @@ func (f *Filter) validate() error {
 		return invalidf("a source or target is empty: give a topic name or a pattern")
 	case f.Name != nil && (len(f.Name) == 0 || len(f.Name) > delay.MaxName):
 		return invalidf("the name has %d bytes: a name has 1 to %d", len(f.Name), delay.MaxName)
-	case f.KeyPartitionOnly && f.Key == nil:
-		return invalidf("reading only the key's partition needs a key")
+	case f.KeyPartitionOnly && (f.Key == nil || f.NullKey || f.CutKey):
+		return invalidf("reading only the key's partition needs a key that is whole and not null")
 	case !f.DueFrom.IsZero() && !f.DueBefore.IsZero() && !f.DueFrom.Before(f.DueBefore):
 		return invalidf("the due range from %s to %s is empty: its start must be before its end", utc(f.DueFrom), utc(f.DueBefore))
 	}
@@ -46,7 +48,15 @@ func (f *Filter) describesRecord() bool {
 }
 
 func (f *Filter) hasKey(key []byte) bool {
-	return f.Key == nil || key != nil && bytes.Equal(key, f.Key)
+	switch {
+	case f.Key == nil:
+		return true
+	case f.NullKey || key == nil:
+		return f.NullKey && key == nil
+	case f.CutKey:
+		return bytes.HasPrefix(key, f.Key)
+	}
+	return bytes.Equal(key, f.Key)
 }
 
 // hasID reports whether a record has the filter's delay-id, if one is set. It compares only the

@@ -2,7 +2,6 @@ package notation
 
 import (
 	"cmp"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"strings"
@@ -76,23 +75,4 @@ func TopicPattern(s string) (string, error) {
 		return "", fmt.Errorf("is %.60q, %s", s, want)
 	}
 	return s, nil
-}
-
-// Key parses a Kafka record key that the user gave either as text or as hexadecimal digits (0x is optional). Text is taken byte
-// for byte. The result is nil if neither was given, and an empty slice for the empty key. An error always refers to digits.
-func Key(text, digits *string) ([]byte, error) {
-	switch {
-	case text != nil && digits != nil:
-		return nil, fmt.Errorf("is %.60q, but a hexadecimal key and a text key exclude each other: use one", *digits)
-	case text != nil:
-		return []byte(*text), nil
-	case digits == nil:
-		return nil, nil
-	}
-	bare := strings.TrimPrefix(strings.ToLower(strings.TrimSpace(*digits)), "0x")
-	key, err := hex.AppendDecode([]byte{}, []byte(bare))
-	if err != nil {
-		return key, fmt.Errorf("is %.60q, must be pairs of hexadecimal digits, such as 6b31 or 0x6b31", *digits)
-	}
-	return key, nil
 }

@@ -38,7 +38,7 @@ func incidentCells(i *deadletter.Incident) []string {
 		attempts = strconv.Itoa(int(i.Attempts))
 	}
 	return []string{
-		i.Position.String(), string(i.Group), string(i.State), terminal.CSVTime(i.Died), keyText(i.Key), string(i.Reason), i.Class, i.Message, i.Detail, attempts, i.TargetGroup,
+		i.Position.String(), string(i.Group), string(i.State), terminal.CSVTime(i.Died), i.KeyText(), string(i.Reason), i.Class, i.Message, i.Detail, attempts, i.TargetGroup,
 		i.Born.String(), i.Previous.String(), terminal.CSVTime(i.FirstFailure), strconv.Itoa(int(i.Replays)), i.ReplayedFrom.String(), terminal.CSVTime(i.ReplayedAt), i.Replay, i.Note, strconv.Itoa(i.Size),
 	}
 }

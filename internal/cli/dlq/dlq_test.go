@@ -93,10 +93,10 @@ func TestListPrintsOneLinePerRecord(t *testing.T) {
 	r := testcli.RequireOK(t, dlq(t, &fakeBackend{incidents: []deadletter.Incident{anIncident(42, 12500*time.Millisecond), null, binary}}, "list", "3f2a"))
 
 	requireTable(t, `
-RECORD             DIED     STATE     KEY         TRIES  ERROR
-payments-dlq/0/42  12s ago  open      order-17    5      TimeoutException: no answer from 10.0.0.7:443 after 3000 ms ...
-payments-dlq/0/41  3m ago   replayed  <null>      ?      TimeoutException: no answer from 10.0.0.7:443 after 3000 ms ...
-payments-dlq/0/7   2d ago   open      0x0000002a  5      delay-ms is 1e3 (MAX_RETRY_EXCEEDED)
+RECORD             DIED     STATE     KEY           TRIES  ERROR
+payments-dlq/0/42  12s ago  open      order-17      5      TimeoutException: no answer from 10.0.0.7:443 after 3000 m...
+payments-dlq/0/41  3m ago   replayed  <null>        ?      TimeoutException: no answer from 10.0.0.7:443 after 3000 m...
+payments-dlq/0/7   2d ago   open      hex:0000002a  5      delay-ms is 1e3 (MAX_RETRY_EXCEEDED)
 
   show details  scheduler dlq show payments-dlq/0/42
 `, r.Stdout)
@@ -158,7 +158,7 @@ func TestAllCommandsShareFilterFlags(t *testing.T) {
 		switch {
 		case len(d.changes) > 0:
 			got = d.changes[0].Filter
-		case len(d.filters) > 0:
+		case name != "replay":
 			got = d.filters[0]
 		}
 		require.Equal(t, want, got, name)

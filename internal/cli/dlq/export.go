@@ -69,12 +69,21 @@ withholds values that it cannot be applied to, and long values are truncated. A 
 		var left omitted
 		defer left.warn(c.ErrOrStderr())
 		return d.with(c, func(ctx context.Context, backend deadletter.Operations) error {
-			return exportTo(c, file, func(w io.Writer, count func()) error {
+			found := false
+			err := exportTo(c, file, func(w io.Writer, progress func()) error {
+				count := func() {
+					found = true
+					progress()
+				}
 				if output == "csv" {
 					return d.exportCSV(ctx, w, backend, f, limit, count)
 				}
 				return d.exportLines(ctx, w, backend, f, limit, records, &left, count)
 			})
+			if err == nil && !found {
+				explainMiss(ctx, c, backend, f)
+			}
+			return err
 		})
 	}
 	return c

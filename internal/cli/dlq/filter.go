@@ -154,7 +154,7 @@ func describeWith(f *deadletter.Filter, timeText func(time.Time) string) string 
 	}
 	add("for consumer group ", f.TargetGroup)
 	if f.Key != nil {
-		add("key ", strconv.Quote(*f.Key))
+		add("key ", `"`+f.KeyText()+`"`)
 	}
 	if f.Text != "" {
 		add("text ", strconv.Quote(f.Text))

@@ -65,6 +65,9 @@ KEYS counts distinct record keys.
 			if err != nil {
 				return err
 			}
+			if len(groups) == 0 {
+				note(c, dlqfilter.ExplainNoGroups(ctx, backend, &f, states))
+			}
 			switch output {
 			case "json":
 				return app.EncodeJSON(c.OutOrStdout(), nonNil(groups))

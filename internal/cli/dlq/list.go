@@ -3,14 +3,10 @@ package dlq
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
 	"fmt"
 	"io"
 	"strconv"
-	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -55,6 +51,9 @@ its state, its key (<null> if it has none), the number of failed attempts (TRIES
 			if err != nil {
 				return err
 			}
+			if len(l.Incidents) == 0 {
+				explainMiss(ctx, c, backend, f)
+			}
 			switch output {
 			case "json":
 				return app.EncodeJSON(c.OutOrStdout(), l)
@@ -74,11 +73,10 @@ its state, its key (<null> if it has none), the number of failed attempts (TRIES
 }
 
 func printIncidents(w io.Writer, all []deadletter.Incident, now time.Time) error {
-	const maxKeyWidth = 24
 	head := []string{"RECORD", "DIED", "STATE", "KEY", "TRIES", "ERROR"}
 	rows := rowsOf(all, func(i *deadletter.Incident) []string {
 		summary := cause(string(i.Reason), i.Class, cmp.Or(i.Message, i.Detail))
-		return []string{i.Position.String(), ago(now.Sub(i.Died)), string(i.State), terminal.Truncate(keyText(i.Key), maxKeyWidth), attemptsCell(i.Attempts), summary}
+		return []string{i.Position.String(), ago(now.Sub(i.Died)), string(i.State), i.KeyText(), attemptsCell(i.Attempts), summary}
 	})
 	return terminal.TruncatedTable(w, head, rows)
 }
@@ -88,19 +86,6 @@ func attemptsCell(n int32) string {
 		return "?"
 	}
 	return strconv.Itoa(int(n))
-}
-
-// keyText formats a key as text, or as hex if it is not printable.
-func keyText(key []byte) string {
-	switch {
-	case key == nil:
-		return "<null>"
-	case len(key) == 0:
-		return "<empty>"
-	case utf8.Valid(key) && strings.IndexFunc(string(key), func(c rune) bool { return !unicode.IsPrint(c) }) < 0:
-		return string(key)
-	}
-	return "0x" + hex.EncodeToString(key)
 }
 
 func (d *backendFlags) printListFooter(ctx context.Context, w io.Writer, backend deadletter.Operations, f deadletter.Filter, l deadletter.Listing) error {

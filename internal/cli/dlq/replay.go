@@ -148,6 +148,9 @@ func (f *replayFlags) replay(ctx, abort context.Context, c *cobra.Command, backe
 		if err != nil {
 			return err
 		}
+		if plan.Total+plan.Taken+plan.Limited == 0 {
+			explainMiss(ctx, c, backend, r.Filter)
+		}
 		if proceed, err := f.confirm(c, &r, &plan); !proceed || err != nil {
 			return err
 		}

@@ -118,6 +118,9 @@ func newStateChange(open Opener, change *stateChange) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if changed == (deadletter.Changed{}) {
+				change.explainMiss(ctx, c, backend, f)
+			}
 			if output == "json" {
 				return app.EncodeJSON(c.OutOrStdout(), changed)
 			}
@@ -149,6 +152,9 @@ func (change *stateChange) preview(ctx context.Context, c *cobra.Command, backen
 		var groups []deadletter.Group
 		groups, err = backend.Groups(ctx, f, []deadletter.GroupState{deadletter.GroupOpen})
 		noun, field, n = "group", "groups", int64(len(groups))
+	}
+	if err == nil && n == 0 {
+		change.explainMiss(ctx, c, backend, f)
 	}
 	switch {
 	case err != nil:

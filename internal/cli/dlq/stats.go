@@ -47,6 +47,9 @@ out patterns, such as mostly temporary failures that longer retries would have c
 			if err != nil {
 				return err
 			}
+			if stats.Total == 0 {
+				explainMiss(ctx, c, backend, f)
+			}
 			switch {
 			case output == "json":
 				return app.EncodeJSON(c.OutOrStdout(), stats)

@@ -31,6 +31,8 @@ import (
 // surfaces is a fixture that serves the same three dead letters through the CLI, the HTTP API and the console.
 type surfaces struct {
 	t       *testing.T
+	broker  testkafka.Broker
+	config  *config.Config
 	desk    *dlqservice.Desk
 	api     http.Handler
 	console *webtest.Client
@@ -52,7 +54,7 @@ func newSurfaces(t *testing.T) *surfaces {
 			{Key: "dlq-time", Value: []byte(strconv.FormatInt(time.Now().Add(-r.age).UnixMilli(), 10))},
 		}})
 	}
-	s, service := &surfaces{t: t}, dlqservice.New(c, nil, zap.NewNop())
+	s, service := &surfaces{t: t, broker: b, config: c}, dlqservice.New(c, nil, zap.NewNop())
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	running.Go(func() { service.Supervise(t.Context(), context.WithoutCancel(t.Context())) })

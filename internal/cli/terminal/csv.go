@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"delay-scheduler/internal/base/notation"
 )
 
 // CSV writes the header row, unless head is nil, and then the rows. A cell that starts like a formula is prefixed
@@ -34,7 +36,7 @@ func CSV(w io.Writer, head []string, rows [][]string) error {
 func escapeCSV(cell string) string {
 	cell = EscapeN(cell, math.MaxInt)
 	first, _ := utf8.DecodeRuneInString(strings.TrimLeft(cell, " "))
-	if strings.ContainsRune("=+-@＝＋－＠", first) {
+	if strings.ContainsRune(notation.FormulaStarts, first) {
 		return "'" + cell
 	}
 	return cell

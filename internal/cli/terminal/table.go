@@ -14,6 +14,10 @@ const (
 	columnGap = "  "
 	// minLastColumn is the minimum width of a table's last column. It keeps that column readable, even if rows then overflow.
 	minLastColumn = 40
+	// maxAligned is the width above which a cell widens only its own row. It is not truncated, because users copy keys.
+	maxAligned = 100
+	// wideCell stands in for such a cell during the layout. No escaped text contains it.
+	wideCell = "\ue000"
 )
 
 // Table prints aligned columns, one line per row.
@@ -59,10 +63,14 @@ func render(head []string, rows [][]string, formatLast func(string) string) stri
 	t.SetStyle(table.Style{Box: table.BoxStyle{PaddingRight: columnGap}})
 	t.SuppressTrailingSpaces()
 	last := len(head) - 1
+	var wide []string
 	for _, cells := range append([][]string{head}, rows...) {
 		var row table.Row
 		for _, cell := range cells[:last] {
-			row = append(row, Escape(cell))
+			if cell = Escape(cell); text.StringWidth(cell) > maxAligned {
+				wide, cell = append(wide, cell), wideCell
+			}
+			row = append(row, cell)
 		}
 		var paragraphs []string
 		for _, cell := range cells[last:] {
@@ -70,7 +78,11 @@ func render(head []string, rows [][]string, formatLast func(string) string) stri
 		}
 		t.AppendRow(append(row, strings.Join(paragraphs, "\n")))
 	}
-	return t.Render()
+	parts := strings.Split(t.Render(), wideCell)
+	for i, cell := range wide {
+		parts[i] += cell
+	}
+	return strings.Join(parts, "")
 }
 
 // lastColumnWidth returns the width left for the last column of a table that is total characters wide.
@@ -78,7 +90,9 @@ func lastColumnWidth(total int, head []string, rows [][]string) int {
 	for i, name := range head[:len(head)-1] {
 		width := len(name)
 		for _, row := range rows {
-			width = max(width, text.StringWidthWithoutEscSequences(Escape(row[i])))
+			if n := text.StringWidth(Escape(row[i])); n <= maxAligned {
+				width = max(width, n)
+			}
 		}
 		total -= width + len(columnGap)
 	}

@@ -143,7 +143,7 @@ func TestCheckboxesSelectRecords(t *testing.T) {
 	}
 	x.produce(x.letter("\xff\n", "A", "no"))
 	fields := x.Get(web.Link(recordsRoute, "key", "\xff\n")).Form(changeRoute)
-	require.Equal(t, "key=%FF%0A", fields.Get("selection"))
+	require.Equal(t, "key=hex%3Aff0a", fields.Get("selection"))
 	require.Contains(t, x.Get(changeRoute+"?action=resolve&pick=all&"+fields.Encode()).Text(), "Resolve 1 dead letter?")
 	require.Contains(t, x.Get(replayRoute+"?pick=group").Text(), "Nothing is selected")
 	require.Equal(t, http.StatusBadRequest, x.Get(changeRoute+"?action=delete").Status)

@@ -22,6 +22,7 @@ type groupList struct {
 	Total, Open int64
 	Groups      []groupRow
 	Pager       pager
+	Miss        string // why a search with a key found nothing
 }
 
 type groupRow struct {
@@ -59,6 +60,9 @@ func showGroups(ctx context.Context, r *request) (web.Response, error) {
 	}
 	if len(found.Groups) == 0 && q.Offset > 0 {
 		return web.Redirect{To: p.With(groupsRoute, "page", "")}, nil // The page number is past the end of the list.
+	}
+	if len(found.Groups) == 0 {
+		list.Miss = dlqfilter.ExplainNoGroups(ctx, r.desk, &q.Filter, q.States)
 	}
 	list.Total, list.Open = found.Total, found.Open
 	list.Pager = p.pager(groupsRoute, "page", q.Offset, pageSize, len(found.Groups), int64(q.Offset+pageSize) < found.Total)

@@ -11,6 +11,7 @@ import (
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/dlq/dlqfilter"
 )
 
 var (
@@ -34,6 +35,7 @@ type recordList struct {
 	Total     int64 // -1: not counted
 	Rows      []deadletter.Incident
 	Next      string
+	Miss      string // why a search with a key found nothing
 }
 
 func showRecords(ctx context.Context, r *request) (web.Response, error) {
@@ -71,6 +73,9 @@ func listRecords(ctx context.Context, r *request, p parameters, route string, gr
 		return nil, err
 	}
 	list.Rows, list.Selection = found.Incidents, encode(&f)
+	if len(list.Rows) == 0 && order.After == "" {
+		list.Miss = dlqfilter.ExplainMiss(ctx, r.desk, &f)
+	}
 	list.Selection.Del("at") // The form would treat "at" parameters as ticked checkboxes.
 	if found.Next != "" {
 		list.Next = p.With(route, "after", found.Next)

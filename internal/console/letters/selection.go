@@ -137,7 +137,7 @@ func encode(f *deadletter.Filter) url.Values {
 		}
 	}
 	if f.Key != nil {
-		values.Set("key", *f.Key)
+		values.Set("key", f.KeyText())
 	}
 	return parametersOf(values).Values
 }
@@ -169,7 +169,7 @@ func describe(f *deadletter.Filter) (terms []term) {
 		}
 	}
 	if f.Key != nil {
-		terms = append(terms, term{Label: "key", Value: *f.Key, Secret: true})
+		terms = append(terms, term{Label: "key", Value: f.KeyText(), Secret: true})
 	}
 	if !f.Since.IsZero() {
 		terms = append(terms, term{Label: "since", Value: web.Time(f.Since)})

@@ -17,7 +17,7 @@ import (
 // Form is a deadletter.Filter as the user wrote it. A nil field was not given.
 //
 // Each value of Topics, Groups, States and Positions may be a comma-separated list. Reasons, Classes
-// and Key are taken as they are, because producers choose them and they may contain commas.
+// and Key are never split, because producers choose them and they may contain commas.
 type Form struct {
 	Topics      []string `json:"topics,omitempty"`
 	Since       *string  `json:"since,omitempty"`
@@ -58,9 +58,12 @@ func (form *Form) Parse(now time.Time) (deadletter.Filter, notation.FieldErrors)
 		Reasons:   form.Reasons, Classes: form.Classes, TargetGroup: form.TargetGroup,
 		Text: form.Text, Payload: form.Payload, Replay: form.Replay, DiedAgain: form.DiedAgain,
 	}
-	key, err := notation.Key(form.Key, form.KeyHex)
+	key, err := notation.KeyOf(form.Key, form.KeyHex)
 	if errs.Add("key_hex", err); key != nil {
-		f.Key = new(string(key))
+		if key.Cut { // A filter with this many bytes selects every key that begins with them.
+			key.Bytes = key.Bytes[:deadletter.MaxKey]
+		}
+		f.Key, f.NullKey = new(string(key.Bytes)), key.Bytes == nil
 	}
 	errs.Add("", f.Validate())
 	return f, errs

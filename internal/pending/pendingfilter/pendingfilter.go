@@ -19,7 +19,7 @@ const ServerPatterns = 100
 // Form is a pending.Filter as the user wrote it. A nil field was not given. An empty value is never
 // ignored, so an unset variable in a script cannot widen a filter.
 //
-// Each value of Sources and Targets may be a comma-separated list. Key and Name are taken as they are.
+// Each value of Sources and Targets may be a comma-separated list. Key and Name are read by notation.ParseKey.
 type Form struct {
 	Sources          []string `json:"sources,omitempty"`
 	Targets          []string `json:"targets,omitempty"`
@@ -41,12 +41,13 @@ func (form *Form) Parse(now time.Time, maxPatterns int) (pending.Filter, notatio
 		Sources: patterns(&errs, "sources", form.Sources, maxPatterns), Targets: patterns(&errs, "targets", form.Targets, maxPatterns),
 		KeyPartitionOnly: form.KeyPartitionOnly,
 	}
-	var err error
-	f.Key, err = notation.Key(form.Key, form.KeyHex)
-	errs.Add("key_hex", err)
+	key, err := notation.KeyOf(form.Key, form.KeyHex)
+	if errs.Add("key_hex", err); key != nil {
+		f.Key, f.NullKey, f.CutKey = append([]byte{}, key.Bytes...), key.Bytes == nil, key.Cut
+	}
 	if form.Name != nil {
-		if f.Name = []byte(*form.Name); len(f.Name) == 0 || len(f.Name) > delay.MaxName {
-			errs.Add("name", fmt.Errorf("is %.40q: the name has %d bytes, must have 1 to %d", f.Name, len(f.Name), delay.MaxName))
+		if f.Name = append([]byte{}, notation.ParseKey(*form.Name).Bytes...); len(f.Name) == 0 || len(f.Name) > delay.MaxName {
+			errs.Add("name", fmt.Errorf("is %.40q: the name has %d bytes, must have 1 to %d", *form.Name, len(f.Name), delay.MaxName))
 		}
 	}
 	if form.DelayID != nil {

@@ -1,0 +1,72 @@
+package deadletter
+
+import (
+	"bytes"
+	"encoding/json"
+	"unicode/utf8"
+
+	"delay-scheduler/internal/base/notation"
+)
+
+// KeyText returns the key in the printed form that every command and filter accepts. A key of MaxKey bytes may be
+// truncated, so it ends in <cut>.
+func (i Incident) KeyText() string {
+	return notation.RecordKey{Bytes: i.Key, Cut: len(i.Key) >= MaxKey}.String()
+}
+
+// KeyText returns the printed form of the key that the filter selects, or "" if it selects any key.
+func (f *Filter) KeyText() string {
+	switch {
+	case f.Key == nil:
+		return ""
+	case f.NullKey:
+		return notation.NullKey
+	}
+	return notation.FormatKey([]byte(*f.Key))
+}
+
+// MarshalJSON writes the key in its printed form if JSON would alter it, or if it would be read as another key.
+func (f Filter) MarshalJSON() ([]byte, error) {
+	type fields Filter
+	if f.Key != nil && (f.NullKey || !utf8.ValidString(*f.Key) || !notation.IsLiteralKey(*f.Key)) {
+		f.Key = new(f.KeyText())
+	}
+	return marshal(fields(f))
+}
+
+// UnmarshalJSON reads what MarshalJSON writes.
+func (f *Filter) UnmarshalJSON(data []byte) error {
+	type fields Filter
+	var read fields
+	if err := json.Unmarshal(data, &read); err != nil {
+		return err
+	}
+	if *f = Filter(read); f.Key != nil {
+		key := notation.ParseKey(*f.Key)
+		f.Key, f.NullKey = new(string(key.Bytes)), key.Bytes == nil
+	}
+	return nil
+}
+
+// marshal is json.Marshal without the escaping of < and >, which is left to the caller's encoder.
+func marshal(v any) ([]byte, error) {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	err := e.Encode(v)
+	return b.Bytes(), err
+}
+
+// matchKey reports whether the filter selects a record's whole key. A filter key of exactly MaxKey bytes also selects
+// longer keys, because that is all that an incident shows of them.
+func (f *Filter) matchKey(key []byte) bool {
+	switch {
+	case f.Key == nil:
+		return true
+	case f.NullKey || key == nil:
+		return f.NullKey && key == nil
+	case len(*f.Key) == MaxKey:
+		key = key[:min(len(key), MaxKey)]
+	}
+	return string(key) == *f.Key
+}

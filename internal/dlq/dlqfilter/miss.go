@@ -1,0 +1,105 @@
+package dlqfilter
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/base/notation"
+)
+
+const (
+	// missLetters is how many of a key's newest dead letters ExplainMiss compares with the filter.
+	missLetters = 100
+	// missTimeout limits ExplainMiss, which reads every topic if there is no store.
+	missTimeout = 20 * time.Second
+)
+
+// Searcher is the part of a deadletter.Querier that explains a miss.
+type Searcher interface {
+	Groups(ctx context.Context, f deadletter.Filter, states []deadletter.GroupState) ([]deadletter.Group, error)
+	List(ctx context.Context, f deadletter.Filter, o deadletter.Order) (deadletter.Listing, error)
+}
+
+// ExplainMiss says why a filter with a key selected nothing: which of its other conditions exclude that key's dead
+// letters, or that there are none. It returns "" for a filter without a key.
+func ExplainMiss(ctx context.Context, from Searcher, f *deadletter.Filter) string {
+	if f.Key == nil {
+		return ""
+	}
+	var all deadletter.Listing
+	others := conditions(f)
+	if len(others) > 0 {
+		ctx, cancel := context.WithTimeout(ctx, missTimeout)
+		defer cancel()
+		var err error
+		if all, err = from.List(ctx, deadletter.Filter{Key: f.Key, NullKey: f.NullKey}, deadletter.Order{Most: missLetters}); err != nil {
+			return fmt.Sprintf("The other filters may exclude dead letters with this key; a search for the key alone failed: %v.", err)
+		}
+	}
+	if len(all.Incidents) == 0 {
+		return strings.TrimSpace("No dead letter has this key, whatever the other filters. " + notation.HexHint([]byte(*f.Key)))
+	}
+	var failed []string
+	for _, c := range others {
+		if c.filter != nil && !slices.ContainsFunc(all.Incidents, func(i deadletter.Incident) bool { return c.filter.Match(&i) }) {
+			failed = append(failed, c.name)
+		}
+	}
+	have, why := fmt.Sprintf("%d dead letters have this key, but none of them matches", len(all.Incidents)), "all the other filters"
+	if all.Next != "" {
+		have = fmt.Sprintf("More than %d dead letters have this key, but none of the newest %[1]d matches", len(all.Incidents))
+	} else if len(all.Incidents) == 1 {
+		have = "1 dead letter has this key, but it does not match"
+	}
+	if len(failed) > 0 {
+		why = "the filter on " + strings.Join(failed, " or ")
+	}
+	newest := &all.Incidents[0]
+	return fmt.Sprintf("%s %s. The newest is %s, which was dead-lettered at %s and is %s.",
+		have, why, newest.Position, newest.Died.UTC().Format(time.RFC3339), newest.State)
+}
+
+// ExplainNoGroups is ExplainMiss for a search of the error groups in the given states, or in any state if that is nil.
+func ExplainNoGroups(ctx context.Context, from Searcher, f *deadletter.Filter, states []deadletter.GroupState) string {
+	if f.Key == nil || states == nil {
+		return ExplainMiss(ctx, from, f)
+	}
+	ctx, cancel := context.WithTimeout(ctx, missTimeout)
+	defer cancel()
+	switch hidden, err := from.Groups(ctx, *f, nil); {
+	case err != nil:
+		return fmt.Sprintf("Error groups in other states may have this key; a search for them failed: %v.", err)
+	case len(hidden) > 0:
+		return fmt.Sprintf("The error group %s has this key, but is left out because it is %s.", hidden[0].ID, hidden[0].State)
+	}
+	return ExplainMiss(ctx, from, f)
+}
+
+type condition struct {
+	name   string
+	filter *deadletter.Filter // nil if an incident alone cannot tell whether it holds
+}
+
+// conditions splits a filter into its conditions other than the key.
+func conditions(f *deadletter.Filter) (all []condition) {
+	add := func(given bool, name string, only *deadletter.Filter) {
+		if given {
+			all = append(all, condition{name, only})
+		}
+	}
+	add(len(f.Topics) > 0, "topic", &deadletter.Filter{Topics: f.Topics})
+	add(!f.Since.IsZero() || !f.Until.IsZero(), "time", &deadletter.Filter{Since: f.Since, Until: f.Until})
+	add(len(f.Reasons) > 0, "reason", &deadletter.Filter{Reasons: f.Reasons})
+	add(len(f.Classes) > 0, "class", &deadletter.Filter{Classes: f.Classes})
+	add(len(f.Groups) > 0, "error group", &deadletter.Filter{Groups: f.Groups})
+	add(f.TargetGroup != "", "consumer group", &deadletter.Filter{TargetGroup: f.TargetGroup})
+	add(f.Text != "", "text", &deadletter.Filter{Text: f.Text})
+	add(len(f.States) > 0, "state", &deadletter.Filter{States: f.States})
+	add(len(f.Positions) > 0, "position", &deadletter.Filter{Positions: f.Positions})
+	add(f.Payload != "" || f.Replay != "" || f.DiedAgain != "" || f.Snapshot != "", "", nil)
+	return all
+}
