@@ -925,6 +925,7 @@ components:
         since: {type: string, format: date-time}
         reason: {type: string}
         by: {type: string}
+        redelivery: {type: boolean, description: "The pause includes the target's redelivery topics"}
     PauseRequest:
       type: object
       description: "wait is how long members have to confirm: 1s to 5m, default 20s."
@@ -935,6 +936,7 @@ components:
         dry_run: {type: boolean, description: "Write nothing"}
         wait: {$ref: "#/components/schemas/Duration"}
         reason: {type: string, maxLength: 500}
+        redelivery: {type: boolean, description: "Also pause the target's redelivery topics, including those that are created later"}
     ResumeRequest:
       type: object
       description: "wait is how long members have to confirm: 1s to 5m, default 20s."
@@ -944,6 +946,7 @@ components:
         by: {$ref: "#/components/schemas/Operator"}
         dry_run: {type: boolean, description: "Write nothing"}
         wait: {$ref: "#/components/schemas/Duration"}
+        redelivery: {type: boolean, description: "Also resume the target's redelivery topics"}
     TargetChange:
       type: object
       additionalProperties: false
@@ -955,6 +958,7 @@ components:
         confirmed: {type: integer, description: "Members"}
         unconfirmed: {type: array, items: {type: string}, description: "The other members"}
         warnings: {type: array, items: {type: string}}
+        redelivery: {type: array, items: {$ref: "#/components/schemas/TargetState"}, description: "The target's redelivery topics, in their state after the change"}
     TargetPreview:
       type: object
       additionalProperties: false
@@ -962,4 +966,5 @@ components:
       properties:
         dry_run: {type: boolean}
         would_change: {type: boolean}
+        redelivery: {type: array, items: {$ref: "#/components/schemas/TargetState"}, description: "The target's redelivery topics, in their state after the change"}
         warnings: {type: array, items: {type: string}}

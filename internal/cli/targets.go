@@ -97,14 +97,19 @@ func newTargetsPause() *cobra.Command {
 		Use:   "pause TARGET",
 		Short: "Stop sending to a target until it is resumed",
 		Long: `Stop every member from sending to a target. Its records wait in their sources, where they can still
-expire or be deleted by retention. Records that are already in flight are delivered.
+expire or be deleted by retention. Records that are already in flight are delivered. Replays to the
+target stop too.
+
+The retries of one consumer group go to TARGET-GROUP-redelivery. --redelivery pauses these topics as
+well, including any that is created later. Without it they keep running, and a warning names them.
+A dead-letter topic, or a topic that no source may send to, cannot be paused.
 
 The pause is stored in the state topic (targets.state_topic), which the first pause creates. It
 survives restarts and never expires. The command refuses if the group has an old member.
 
 The exit code is 1 if a member does not confirm the pause within --wait. It stays stored.`,
 		Example: `  scheduler targets pause orders -c scheduler.yaml
-  scheduler targets pause orders -c scheduler.yaml --reason migration -o json`,
+  scheduler targets pause orders -c scheduler.yaml --redelivery --reason migration -o json`,
 	}
 	c.Flags().StringVar(&r.Reason, "reason", "", "why the target is paused, shown by targets list")
 	return targetChange(c, &r, (*targets.Service).Pause)
@@ -115,7 +120,7 @@ func newTargetsResume() *cobra.Command {
 		Use:   "resume TARGET",
 		Short: "Send to a paused target again",
 		Long: `End a pause. The records that became due meanwhile are sent at once, unless targets.limits caps the
-target's rate.
+target's rate. Its redelivery topics stay paused unless you pass --redelivery.
 
 The exit code is 1 if a member does not confirm the change within --wait. It stays stored.`,
 		Example: `  scheduler targets resume orders -c scheduler.yaml`,
@@ -128,6 +133,7 @@ func targetChange(c *cobra.Command, r *targets.Request, do func(*targets.Service
 	var output string
 	c.Args = command.Args(cobra.ExactArgs(1))
 	s := command.ClusterFlags(c, command.GroupFlag)
+	c.Flags().BoolVar(&r.Redelivery, "redelivery", false, "include the target's redelivery topics, which get the retries of single consumer groups")
 	c.Flags().DurationVar(&r.Wait, "wait", targets.DefaultWait, "how long members have to confirm the change (also --timeout)")
 	command.OutputFlag(c, &output)
 	c.RunE = s.RunE(func(cfg *config.Config, args []string) error {
@@ -153,7 +159,11 @@ func targetChange(c *cobra.Command, r *targets.Request, do func(*targets.Service
 		if output == "json" {
 			err = safejson.Encode(c.OutOrStdout(), change)
 		} else {
-			_, err = fmt.Fprintln(c.OutOrStdout(), terminal.EscapeLines(describeTargetChange(change, cfg.StateTopic())))
+			text := describeTargetChange(change, cfg.StateTopic())
+			if r.Redelivery {
+				text += "\nredelivery topics included: " + cmp.Or(targets.Names(change.RedeliveryNames()), "none exists yet")
+			}
+			_, err = fmt.Fprintln(c.OutOrStdout(), terminal.EscapeLines(text))
 		}
 		if err == nil && !change.InEffect {
 			return command.ErrReported

@@ -21,11 +21,13 @@ func TestTargetCanBePausedWithoutScheduler(t *testing.T) {
 	require.Contains(t, testcli.RequireOK(t, run("pause", "orders", "--reason", testcli.ControlText)).Stdout, "orders is paused: no member is running")
 	require.Contains(t, testcli.RequireOK(t, run("pause", "orders")).Stdout, "has been paused since")
 	require.Contains(t, testcli.RequireOK(t, run("pause", "ordres")).Stderr, "there is no topic ordres")
-	require.Contains(t, testcli.RequireOK(t, run("pause", "orders-delay")).Stderr, "no source may send to orders-delay")
-	testcli.RequirePrintable(t, testcli.RequireOK(t, run("list")).Stdout)
-	for _, name := range []string{"ordres", "orders-delay"} {
-		require.True(t, testcli.Parse[targets.Change](t, run("resume", name, "-o", "json")).Changed)
+	for name, why := range map[string]string{"orders-delay": "no source may send to orders-delay", "orders-dlq": "is a dead-letter topic", "__x": "no effect"} {
+		refused := run("pause", name)
+		require.Equal(t, command.ExitUsage, refused.Code, name)
+		require.Contains(t, refused.Stderr, why)
 	}
+	testcli.RequirePrintable(t, testcli.RequireOK(t, run("list")).Stdout)
+	require.True(t, testcli.Parse[targets.Change](t, run("resume", "ordres", "-o", "json")).Changed)
 	list := testcli.Parse[targets.List](t, run("list", "-o", "json")).Targets
 	require.Equal(t, []targets.Target{{Name: "orders", Exists: true, Paused: true, Pause: list[0].Pause}, {Name: "sms", Exists: true, Rate: 50, Limit: "50/s"}}, list)
 	require.Equal(t, testcli.ControlText, list[0].Pause.Reason)

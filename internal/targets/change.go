@@ -33,6 +33,8 @@ type Request struct {
 	Target string
 	Reason string // stored with a pause
 	By     string // the operator's name, for the log
+	// Redelivery includes the target's redelivery topics. A pause then also covers those that are created later.
+	Redelivery bool
 	// Wait is how long members have to confirm the change; 0 means DefaultWait.
 	Wait time.Duration
 }
@@ -47,6 +49,16 @@ type Change struct {
 	Confirmed   int      `json:"confirmed"`             // the number of members that have confirmed
 	Unconfirmed []string `json:"unconfirmed,omitempty"` // the names of the members that have not confirmed
 	Warnings    []string `json:"warnings,omitempty"`
+	// Redelivery is the state of the target's redelivery topics, whether or not the request included them.
+	Redelivery []Target `json:"redelivery,omitempty"`
+}
+
+// RedeliveryNames returns the names of the target's redelivery topics.
+func (c *Change) RedeliveryNames() (names []string) {
+	for _, t := range c.Redelivery {
+		names = append(names, t.Name)
+	}
+	return names
 }
 
 // Pause stops all members from sending to a target, until Resume. It creates the state topic if
@@ -55,28 +67,34 @@ func (s *Service) Pause(ctx context.Context, r Request) (Change, error) {
 	if err := r.validate(); err != nil {
 		return Change{}, err
 	}
-	limited, cancel := context.WithTimeout(ctx, r.Wait)
-	old, err := inspect.OldMembers(limited, s.topic.Admin, s.config.Group.ID)
-	cancel()
-	if err == nil && len(old) > 0 {
-		err = fmt.Errorf("%w: upgrade or stop %s", ErrOldMembers, strings.Join(old, ", "))
+	var c Change
+	exists, err := existingTopics(ctx, s.topic.Admin)
+	if err == nil {
+		_, err = s.plan(r, r.pause(), exists, nil) // Refuse before the state topic is created.
+	}
+	if err == nil {
+		err = s.checkMembers(ctx, r.Wait)
 	}
 	if err == nil {
 		err = s.prepareTopic(ctx)
 	}
-	if err != nil {
-		return Change{}, fmt.Errorf("pause %s: %w", r.Target, err)
+	if err == nil {
+		c, err = s.change(ctx, r, r.pause(), exists)
 	}
-	c, err := s.change(ctx, r, &state.Pause{Since: time.Now().UTC().Truncate(time.Millisecond), Reason: r.Reason, By: r.By})
 	if err != nil {
 		return c, fmt.Errorf("pause %s: %w", r.Target, err)
 	}
-	if !c.Target.Exists {
-		c.Warnings = append(c.Warnings, fmt.Sprintf("there is no topic %s, or access to it is denied: check the name", r.Target))
-	} else if !s.Permitted(r.Target) {
-		c.Warnings = append(c.Warnings, fmt.Sprintf("no source may send to %s, so the pause has no effect: name the topic that records are delivered to", r.Target))
-	}
 	return c, nil
+}
+
+func (s *Service) checkMembers(ctx context.Context, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	old, err := inspect.OldMembers(ctx, s.topic.Admin, s.config.Group.ID)
+	if err == nil && len(old) > 0 {
+		return fmt.Errorf("%w: upgrade or stop %s", ErrOldMembers, strings.Join(old, ", "))
+	}
+	return err
 }
 
 // Resume ends a pause.
@@ -84,11 +102,19 @@ func (s *Service) Resume(ctx context.Context, r Request) (Change, error) {
 	if err := r.validate(); err != nil {
 		return Change{}, err
 	}
-	c, err := s.change(ctx, r, nil)
+	var c Change
+	exists, err := existingTopics(ctx, s.topic.Admin)
+	if err == nil {
+		c, err = s.change(ctx, r, nil, exists)
+	}
 	if err != nil {
 		return c, fmt.Errorf("resume %s: %w", r.Target, err)
 	}
 	return c, nil
+}
+
+func (r *Request) pause() *state.Pause {
+	return &state.Pause{Since: time.Now().UTC().Truncate(time.Millisecond), Reason: r.Reason, By: r.By}
 }
 
 func (r *Request) validate() error {
@@ -133,13 +159,41 @@ func (s *Service) prepareTopic(ctx context.Context) error {
 	return nil
 }
 
-// change writes a pause to the state topic, or a resume if pause is nil. It writes even if the target is
-// already in that state, so that repeating a command asks the members to confirm again.
-func (s *Service) change(ctx context.Context, r Request, pause *state.Pause) (Change, error) {
+// Preview is a dry run of Pause or Resume. It fills only Change.Target, Changed, Redelivery and Warnings.
+func (s *Service) Preview(ctx context.Context, r Request, paused bool) (Change, error) {
+	if err := r.validate(); err != nil {
+		return Change{}, err
+	}
 	exists, err := existingTopics(ctx, s.topic.Admin)
 	if err != nil {
 		return Change{}, err
 	}
+	var warnings []string
+	pauses, err := s.topic.Pauses(ctx)
+	switch {
+	case errors.Is(err, state.ErrHidden) && s.config.Targets.StateTopic == "":
+		pauses, warnings = state.Pauses{}, []string{"pauses are not shown: " + err.Error()}
+	case errors.Is(err, kafka.ErrUnknownTopic):
+		pauses = state.Pauses{}
+	case err != nil:
+		return Change{}, err
+	}
+	var pause *state.Pause
+	if paused {
+		pause = r.pause()
+	}
+	e, err := s.plan(r, pause, exists, pauses)
+	if err != nil {
+		return Change{}, err
+	}
+	c := s.outcome(r, &e, exists, pauses)
+	c.Warnings = append(warnings, c.Warnings...)
+	return c, nil
+}
+
+// change writes a pause to the state topic, or a resume if pause is nil. It writes even if the target is
+// already in that state, so that repeating a command asks the members to confirm again.
+func (s *Service) change(ctx context.Context, r Request, pause *state.Pause, exists map[string]bool) (Change, error) {
 	reader, err := s.topic.Open(ctx)
 	if pause == nil && errors.Is(err, kafka.ErrUnknownTopic) {
 		return Change{Target: s.target(r.Target, exists[r.Target], nil), InEffect: true}, nil
@@ -152,26 +206,40 @@ func (s *Service) change(ctx context.Context, r Request, pause *state.Pause) (Ch
 	if err := reader.Load(ctx, func(e state.Entry) { pauses.Apply(e) }); err != nil {
 		return Change{}, err
 	}
-	before, was := pauses[r.Target]
-	if was && pause != nil {
-		pause.Since = before.Since
-		if pause.Reason == "" {
-			*pause = before
-		}
-	}
-	entry := state.Entry{Target: r.Target, Pause: pause}
-	writer := state.Writer{Topic: s.topic}
-	defer writer.Close()
-	log := s.log.With(zap.String("target", r.Target), zap.Bool("paused", pause != nil), zap.String("by", r.By), zap.String("reason", r.Reason))
-	if entry.Offset, err = writer.Write(ctx, entry); err != nil {
-		log.Warn("target change not acknowledged") // The change may have been stored anyway, so log it.
+	e, err := s.plan(r, pause, exists, pauses)
+	if err != nil {
 		return Change{}, err
 	}
-	log.Info("target change stored", zap.Int64("offset", entry.Offset))
-	pauses.Apply(entry)
-	c := Change{Target: s.target(r.Target, exists[r.Target], pauses), Changed: was != (pause != nil)}
+	writer := state.Writer{Topic: s.topic}
+	defer writer.Close()
+	var entry state.Entry
+	for _, entry = range e.entries {
+		log := s.log.With(zap.String("target", entry.Target), zap.Bool("paused", entry.Pause != nil), zap.String("by", r.By), zap.String("reason", r.Reason))
+		if entry.Offset, err = writer.Write(ctx, entry); err != nil {
+			log.Warn("target change not acknowledged") // The change may have been stored anyway, so log it.
+			return Change{}, err
+		}
+		log.Info("target change stored", zap.Int64("offset", entry.Offset))
+	}
+	c := s.outcome(r, &e, exists, pauses)
 	limited, cancel := context.WithTimeout(ctx, r.Wait)
 	defer cancel()
-	s.confirm(limited, reader, entry, &c)
+	s.confirm(limited, reader, entry, &c) // A member that has applied the last entry has applied all.
 	return c, nil
+}
+
+// outcome applies an edit to pauses, and describes the result.
+func (c catalog) outcome(r Request, e *edit, exists map[string]bool, pauses state.Pauses) Change {
+	for _, entry := range e.entries {
+		pauses.Apply(entry)
+	}
+	change := Change{Target: c.target(r.Target, exists[r.Target], pauses), Changed: e.changed}
+	for _, name := range e.redelivery {
+		change.Redelivery = append(change.Redelivery, c.target(name, exists[name], pauses))
+	}
+	if change.Target.Paused && !change.Target.Exists {
+		change.Warnings = append(change.Warnings, fmt.Sprintf("there is no topic %s, or access to it is denied: check the name", r.Target))
+	}
+	change.Warnings = append(change.Warnings, e.warnings(r, change.Target.Paused, pauses)...)
+	return change
 }

@@ -75,7 +75,7 @@ func (d *Directory) topics(ctx context.Context, wanted []string) map[string]bool
 // Await waits until this member sees the target in the given state, paused or not, or until ctx ends.
 func (d *Directory) Await(ctx context.Context, target string, paused bool) {
 	for {
-		if _, is := d.member.Pauses()[target]; is == paused || !wait.Sleep(ctx, awaitPoll) {
+		if _, is := d.member.Pauses().Of(target); is == paused || !wait.Sleep(ctx, awaitPoll) {
 			return
 		}
 	}

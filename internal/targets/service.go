@@ -109,7 +109,7 @@ func (c catalog) targets(exists map[string]bool, pauses state.Pauses, also []str
 				names = append(names, business)
 			}
 		}
-		if c.config.Targets.LimitFor(name) >= 0 && c.Permitted(name) {
+		if (c.config.Targets.LimitFor(name) >= 0 || pauses.Covering(name) != "") && c.Permitted(name) {
 			names = append(names, name)
 		}
 	}
@@ -123,7 +123,7 @@ func (c catalog) targets(exists map[string]bool, pauses state.Pauses, also []str
 
 func (c catalog) target(name string, exists bool, pauses state.Pauses) Target {
 	t := Target{Name: name, Exists: exists}
-	if p, ok := pauses[name]; ok {
+	if p, ok := pauses.Of(name); ok {
 		t.Paused, t.Pause = true, &p
 	}
 	if i := c.config.Targets.LimitFor(name); i >= 0 {
@@ -133,7 +133,7 @@ func (c catalog) target(name string, exists bool, pauses state.Pauses) Target {
 	return t
 }
 
-// Permitted reports whether any source may send to a topic. Otherwise a pause has no effect.
+// Permitted reports whether any source may send to a topic.
 func (c catalog) Permitted(target string) bool {
 	return slices.ContainsFunc(c.sources.Rules(), func(r *delay.Rules) bool { return r.Refuses(target) == "" })
 }

@@ -31,7 +31,7 @@ type change struct {
 type changeView struct {
 	table
 
-	Pause                    bool
+	Pause, Redelivery        bool
 	Target, Reason           string
 	TargetError, ReasonError string
 	Row                      *row     // nil: nothing is known of the target
@@ -41,6 +41,7 @@ type changeView struct {
 // read parses the form's target and reason. The target may be empty until the form is posted.
 func (c change) read(r *web.Request) *changeView {
 	v := &changeView{Pause: c.pause, Target: strings.TrimSpace(r.Form.Get("target")), Reason: strings.TrimSpace(r.Form.Get("reason"))}
+	v.Redelivery = r.Form.Get("redelivery") != ""
 	if v.Target != "" && !delay.ValidTopic(v.Target) {
 		v.TargetError = "Name one topic, with at most 249 letters, digits, dots, _ and -."
 	}
@@ -73,14 +74,21 @@ func (c change) page(r *web.Request, v *changeView) web.Page {
 	return web.Page{Template: changeTemplate, Section: web.Targets, Title: title + name, Data: v}
 }
 
-func (c change) ask(r *web.Request) (web.Response, error) { return c.page(r, c.read(r)), nil }
+func (c change) ask(r *web.Request) (web.Response, error) {
+	v := c.read(r)
+	page := c.page(r, v)
+	// Offer to resume all that was paused together.
+	v.Redelivery = v.Redelivery || v.Row != nil && v.Row.Paused && v.Row.Pause.Redelivery
+	return page, nil
+}
 
 func (c change) apply(r *web.Request) (web.Response, error) {
 	v := c.read(r)
 	if !v.Named() || v.ReasonError != "" {
 		return c.page(r, v), nil
 	}
-	done, err := c.service.SetPaused(r.Context(), caller(r), targets.Request{Target: v.Target, Reason: v.Reason, By: r.Viewer.Name}, c.pause)
+	request := targets.Request{Target: v.Target, Reason: v.Reason, By: r.Viewer.Name, Redelivery: v.Redelivery}
+	done, err := c.service.SetPaused(r.Context(), caller(r), request, c.pause)
 	if err != nil {
 		v.Failure = explain(err)
 		return c.page(r, v), nil
@@ -91,6 +99,9 @@ func (c change) apply(r *web.Request) (web.Response, error) {
 		m.Await(ctx, v.Target, c.pause)
 	}
 	notice := describe(&done)
+	if v.Redelivery && len(done.Redelivery) > 0 {
+		notice += " This includes " + web.Clip(400, targets.Names(done.RedeliveryNames())) + "."
+	}
 	if len(done.Warnings) > 0 {
 		notice += " Warning: " + strings.Join(done.Warnings, "; ") + "."
 	}

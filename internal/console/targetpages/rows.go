@@ -24,7 +24,7 @@ type row struct {
 	Partitions       []string            // the partitions that fail while others work
 	LastError        string
 	LastErrorAt      time.Time
-	DeadLettersOnly  bool // no source may use the topic as a target, so a pause has no effect
+	DeadLettersOnly  bool // the topic is a dead-letter topic or no source may send to it, so it cannot be paused
 }
 
 // Troubled reports whether the target is paused or failing. A rate limit does not count.
@@ -84,7 +84,7 @@ func readTable(ctx context.Context, m Member, also ...string) table {
 	t.Warnings = append(t.Warnings, list.Warnings...)
 	for _, target := range list.Targets {
 		r := rows.get(target.Name)
-		r.Target, r.DeadLettersOnly = target, !m.Permitted(target.Name)
+		r.Target, r.DeadLettersOnly = target, !m.Pausable(target.Name)
 		t.Rows = append(t.Rows, r)
 	}
 	return t

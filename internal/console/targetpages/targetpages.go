@@ -36,7 +36,7 @@ type Service interface {
 // Directory lists the targets as this process's scheduler knows them. *targets.Directory implements it.
 type Directory interface {
 	List(ctx context.Context, also []string) (targets.List, error)
-	Permitted(target string) bool
+	Pausable(target string) bool
 	Await(ctx context.Context, target string, paused bool)
 }
 

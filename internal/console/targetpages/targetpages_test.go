@@ -65,7 +65,7 @@ func (f *fake) SetPaused(_ context.Context, _ pendingservice.Caller, r targets.R
 	}
 	_, was := f.stored[r.Target]
 	if delete(f.stored, r.Target); paused {
-		f.stored[r.Target] = state.Pause{Since: noon, By: r.By, Reason: r.Reason}
+		f.stored[r.Target] = state.Pause{Since: noon, By: r.By, Reason: r.Reason, Redelivery: r.Redelivery}
 	}
 	return targets.Change{
 		Target: describeTarget(r.Target, f.stored), Changed: was != paused,
@@ -85,7 +85,7 @@ func (f *fake) Forecast(context.Context) (*figures.Forecast, error) {
 }
 
 func (f *fake) Await(context.Context, string, bool) { f.followed = maps.Clone(f.stored) }
-func (f *fake) Permitted(target string) bool        { return !strings.HasSuffix(target, "-dlq") }
+func (f *fake) Pausable(target string) bool         { return !strings.HasSuffix(target, "-dlq") }
 func (f *fake) Lanes() []forward.LaneStatus         { return f.lanes }
 func (f *fake) Outages() []monitor.Outage           { return f.outages }
 func (f *fake) GroupSize() int                      { return 2 }
@@ -129,6 +129,16 @@ func TestPagesPauseAndResumeTarget(t *testing.T) {
 	require.Contains(t, list.Text(), "stored, but not confirmed by 1 of 2 members: pod-1")
 	require.Contains(t, list.HTML, `class="notice warn"`)
 	require.Empty(t, f.stored)
+}
+
+func TestPauseFormIncludesRedelivery(t *testing.T) {
+	f := newFake()
+	c := webtest.Operator(t, f.routes())
+	require.NotContains(t, c.Get("targets-pause?target=orders").HTML, " checked")
+	c.Submit(c.Get("targets-pause?target=orders"), "targets-pause", url.Values{"redelivery": {"1"}})
+	require.True(t, f.stored["orders"].Redelivery)
+	require.Contains(t, c.Get("targets-resume?target=orders").HTML, `name="redelivery" value="1" checked`)
+	require.Contains(t, c.Get("targets-pause?target=a-dlq").Text(), "a-dlq cannot be paused")
 }
 
 func TestFailedPauseKeepsFormInput(t *testing.T) {

@@ -124,6 +124,15 @@ func TestPauseSupportsDryRunAndIsLogged(t *testing.T) {
 	require.True(t, ok[targets.Change](f, `POST /targets/orders/resume {"by": "anna"}`).Changed)
 }
 
+func TestPauseIncludesRedeliveryOnRequest(t *testing.T) {
+	f := serve(t, admits)
+	f.broker.CreateTopic("orders-billing-redelivery", 1, nil)
+	require.Contains(t, ok[targetPreview](f, `POST /targets/orders/pause {"by": "anna", "dry_run": true}`).Warnings[0], "orders-billing-redelivery")
+	require.True(t, ok[targets.Change](f, `POST /targets/orders/pause {"by": "anna", "redelivery": true}`).Redelivery[0].Paused)
+	require.False(t, ok[targets.Change](f, `POST /targets/orders/resume {"by": "anna", "redelivery": true}`).Redelivery[0].Paused)
+	f.refused(`POST /targets/orders-dlq/pause {"by": "anna", "dry_run": true}`, 400, "request", "dead-letter topic")
+}
+
 func TestOldVersionMemberBlocksCancelAndPause(t *testing.T) {
 	f := serve(t, admits)
 	f.produce(order("a", "a"))

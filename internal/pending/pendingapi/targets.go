@@ -15,7 +15,8 @@ import (
 type resumeRequest struct {
 	operator
 
-	Wait *string `json:"wait,omitempty"`
+	Wait       *string `json:"wait,omitempty"`
+	Redelivery bool    `json:"redelivery,omitempty"`
 }
 
 type pauseRequest struct {
@@ -25,9 +26,10 @@ type pauseRequest struct {
 }
 
 type targetPreview struct {
-	DryRun      bool     `json:"dry_run"`
-	WouldChange bool     `json:"would_change"`
-	Warnings    []string `json:"warnings,omitempty"`
+	DryRun      bool             `json:"dry_run"`
+	WouldChange bool             `json:"would_change"`
+	Warnings    []string         `json:"warnings,omitempty"`
+	Redelivery  []targets.Target `json:"redelivery,omitempty"`
 }
 
 func (s *Server) listTargets(r *http.Request) (any, error) {
@@ -53,7 +55,7 @@ func (s *Server) resume(r *http.Request) (any, error) {
 	return s.changeTarget(r, &body, false)
 }
 
-// parse validates a pause or a resume. It repeats the service's checks, because a dry run does not reach them.
+// parse validates a pause or a resume. It repeats the service's checks, to report all mistakes at once.
 func (b *pauseRequest) parse(target string) (targets.Request, error) {
 	wait, err := parseWait("wait", b.Wait)
 	wrong := []error{b.validate(), err}
@@ -63,7 +65,7 @@ func (b *pauseRequest) parse(target string) (targets.Request, error) {
 	if len(b.Reason) > state.MaxText {
 		wrong = append(wrong, fmt.Errorf("reason: has %d bytes, must have at most %d", len(b.Reason), state.MaxText))
 	}
-	return targets.Request{Target: target, Reason: b.Reason, By: b.By, Wait: cmp.Or(wait, targets.DefaultWait)}, httpapi.Invalid(errors.Join(wrong...))
+	return targets.Request{Target: target, Reason: b.Reason, By: b.By, Redelivery: b.Redelivery, Wait: cmp.Or(wait, targets.DefaultWait)}, httpapi.Invalid(errors.Join(wrong...))
 }
 
 func (s *Server) changeTarget(r *http.Request, body *pauseRequest, pause bool) (any, error) {
@@ -75,5 +77,5 @@ func (s *Server) changeTarget(r *http.Request, body *pauseRequest, pause bool) (
 		return s.service.SetPaused(r.Context(), s.caller(r), request, pause)
 	}
 	preview, err := s.service.PreviewPaused(r.Context(), s.caller(r), request, pause)
-	return targetPreview{DryRun: true, WouldChange: preview.WouldChange, Warnings: preview.Warnings}, err
+	return targetPreview{DryRun: true, WouldChange: preview.WouldChange, Warnings: preview.Warnings, Redelivery: preview.Redelivery}, err
 }

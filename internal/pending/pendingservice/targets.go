@@ -3,7 +3,6 @@ package pendingservice
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"go.uber.org/zap"
 
@@ -14,6 +13,7 @@ import (
 type TargetPreview struct {
 	WouldChange bool
 	Warnings    []string
+	Redelivery  []targets.Target // as they would be afterwards
 }
 
 func (s *Service) openTargets(log *zap.Logger) (*targets.Service, error) {
@@ -42,9 +42,8 @@ func (s *Service) SetPaused(ctx context.Context, c Caller, r targets.Request, pa
 // PreviewPaused is a dry run of SetPaused.
 func (s *Service) PreviewPaused(ctx context.Context, c Caller, r targets.Request, paused bool) (TargetPreview, error) {
 	use := func(ctx context.Context, service *targets.Service) (TargetPreview, error) {
-		list, err := service.List(ctx)
-		is := slices.ContainsFunc(list.Targets, func(t targets.Target) bool { return t.Name == r.Target && t.Paused })
-		return TargetPreview{WouldChange: is != paused, Warnings: list.Warnings}, err
+		change, err := service.Preview(ctx, r, paused)
+		return TargetPreview{WouldChange: change.Changed, Warnings: change.Warnings, Redelivery: change.Redelivery}, err
 	}
 	return changeTarget(ctx, s, c, &r, true, use, func(log *zap.Logger, _ TargetPreview) { log.Info(finishedMessage) })
 }
