@@ -341,7 +341,7 @@ paths:
     servers: *v1
     post:
       operationId: reschedulePending
-      summary: Change the due time of named pending records
+      summary: Change the due time of pending records
       security: [{token: []}]
       requestBody:
         required: true
@@ -355,7 +355,7 @@ paths:
     servers: *v1
     post:
       operationId: releasePending
-      summary: Make named pending records due in 3 seconds
+      summary: Make pending records due now
       security: [{token: []}]
       requestBody:
         required: true
@@ -735,6 +735,7 @@ components:
         position: {$ref: "#/components/schemas/Position"}
         delay_id: {$ref: "#/components/schemas/DelayID"}
         carried: {type: boolean, description: "position is that of a copy. timestamp is still the first record's"}
+        rescheduled: {type: boolean, description: "The position is that of a copy, to which an operator gave another due time"}
         state: {$ref: "#/components/schemas/PendingState"}
         due: {type: string, format: date-time}
         target: {type: string}
@@ -765,6 +766,7 @@ components:
         position: {$ref: "#/components/schemas/Position"}
         delay_id: {$ref: "#/components/schemas/DelayID"}
         carried: {type: boolean, description: "position is that of a copy. timestamp is still the first record's"}
+        rescheduled: {type: boolean, description: "The position is that of a copy, to which an operator gave another due time"}
         state: {$ref: "#/components/schemas/PendingState"}
         due: {type: string, format: date-time}
         target: {type: string}
@@ -877,7 +879,7 @@ components:
         outcomes: {type: object, additionalProperties: {type: integer, format: int64}, description: The number of results by Outcome}
         untouched: {type: integer, format: int64, description: "Matches without a result: the change stopped early, or Kafka deleted them"}
         complete: {type: boolean, description: "Everything that was asked for happened"}
-        unnamed: {type: integer, format: int64, description: "Matches without a name, which can only be cancelled"}
+        unnamed: {type: integer, format: int64, description: "Matches without a name. Only a running group with the progress topic can reschedule or release them"}
         beyond_limit: {type: integer, format: int64, description: "Further matches, which limit left out"}
         sample: {type: array, items: {$ref: "#/components/schemas/PendingRecord"}, description: "The 10 matches that were due first, before the change"}
         results: {type: array, items: {$ref: "#/components/schemas/Result"}, description: "At most 1000, failures first"}
@@ -886,7 +888,7 @@ components:
         error: {$ref: "#/components/schemas/Problem"}
     Result:
       type: object
-      description: "written is the record that the change appended. requested is the position that was asked for, if the record has been carried from there. If a filter matches nothing, there is one result without a position."
+      description: "written is the record that the change appended. requested is the position that was asked for, if the record has been carried or rescheduled from there. If a filter matches nothing, there is one result without a position."
       additionalProperties: false
       required: [outcome]
       properties:
@@ -898,6 +900,7 @@ components:
         target: {type: string}
         new_due: {type: string, format: date-time}
         written: {$ref: "#/components/schemas/Position"}
+        replaced: {type: boolean, description: "No scheduler could reschedule the record, so it was replaced and has a new delay-id"}
     TargetList:
       type: object
       additionalProperties: false

@@ -36,8 +36,8 @@ func (o Outcome) Succeeded() bool { return o == Cancelled || o == Rescheduled ||
 // position.
 type Result struct {
 	Position delay.Position `json:"position,omitzero"`
-	// Requested is the position that the caller asked for. It is set only if carry has since copied the
-	// record to a new offset, which is in Position.
+	// Requested is the position that the caller asked for. It is set only if the record has since been carried or
+	// rescheduled to a new offset, which is in Position.
 	Requested delay.Position `json:"requested,omitzero"`
 	Outcome   Outcome        `json:"outcome"`
 	Detail    string         `json:"detail,omitempty"`
@@ -46,6 +46,8 @@ type Result struct {
 	NewDue    time.Time      `json:"new_due,omitzero"`
 	// Written is the position of the record that was appended to make the change.
 	Written delay.Position `json:"written,omitzero"`
+	// Replaced says that the record was rescheduled without its owner, by a replacement with a new delay-id.
+	Replaced bool `json:"replaced,omitempty"`
 }
 
 // Summary counts the results of a change.
@@ -86,13 +88,11 @@ func (s *Service) Apply(ctx context.Context, plan *Plan, report func(Result), on
 }
 
 func (s *Service) apply(ctx context.Context, plan *Plan, record func(Result, bool), onProgress Progress) error {
-	if err := s.refuseOldMembers(ctx, plan.change.Timeout); err != nil {
-		return err
-	}
-	members, err := s.members(ctx)
+	group, err := s.upgradedGroup(ctx, plan.change.Timeout)
 	if err != nil {
 		return err
 	}
+	began := time.Now()
 	scans := make([]*scan, len(plan.scans))
 	for i, sc := range plan.scans {
 		sc.byRank = plan.change.Action != Cancel
@@ -100,7 +100,8 @@ func (s *Service) apply(ctx context.Context, plan *Plan, record func(Result, boo
 	}
 	return s.withLog(func(log Log) error {
 		return runAll(ctx, log, scans, s.capacity, s.parallel, onProgress, func(ctx context.Context, sc *scan) error {
-			c := &changer{Service: s, Change: &plan.change, p: sc.p, reader: log, listed: sc.offsets, record: record, answering: members > 0}
+			c := &changer{Service: s, Change: &plan.change, p: sc.p, reader: log, listed: sc.offsets, record: record, answering: len(group.Members) > 0}
+			c.owner, c.rejections, c.began = &owner{missing: whyNoOwners(group), first: sc.p.set}, map[int64]int{}, began
 			defer c.close()
 			if c.Action == Reschedule {
 				c.retention = s.retention(ctx, sc.p.topic)
@@ -163,6 +164,10 @@ type changer struct {
 	writer    writer // nil until the first write
 	retention int64  // the topic's retention.ms; 0: unlimited or unknown
 	answering bool   // a scheduler is running and has confirmed every cancel so far
+
+	owner      *owner
+	rejections map[int64]int // how many copies of a record the owner has rejected, by entry.first
+	began      time.Time
 }
 
 func (c *changer) close() {
@@ -183,17 +188,7 @@ func (c *changer) change(ctx context.Context, w *matchSet) error {
 	if c.Action == Cancel {
 		return inBatches(ctx, todo, delay.MaxControlOffsets, func(batch []entry) (int, error) { return c.cancel(ctx, batch) })
 	}
-	// Records with the same due time are sent in offset order, so they are appended in the order of the preview.
-	// That order may jump through the log. Loading several batches at once saves reading it again for each.
-	return inBatches(ctx, c.p.inOrder(todo), loadBytes/recordOverhead, func(next []entry) (int, error) {
-		records, n, err := c.p.load(ctx, c.reader, next)
-		if err != nil {
-			return 0, err
-		}
-		return n, inBatches(ctx, next[:n], delay.MaxControlOffsets, func(batch []entry) (int, error) {
-			return len(batch), c.reschedule(ctx, batch, records)
-		})
-	})
+	return c.reschedule(ctx, todo)
 }
 
 // inBatches calls step with up to size entries at a time, until ctx ends. step returns how many it has handled.
@@ -253,6 +248,14 @@ func (c *changer) requestedAs(at int64) delay.Position {
 		return c.p.position(listed)
 	}
 	return delay.Position{}
+}
+
+// notDue is like Service.notDue, but also knows the reschedules that were read after the scan.
+func (c *changer) notDue(e entry, at time.Time) bool {
+	if now := c.w.find(e.offset); now != nil {
+		e.flags |= now.flags & otherDue
+	}
+	return c.Service.notDue(e, at)
 }
 
 func (c *changer) report(e entry, o Outcome, detail string) { c.record(c.result(e, o, detail), true) }

@@ -6,15 +6,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/offset"
-)
-
-// firstPoll and lastPoll are the shortest and longest interval at which the group's commit is
-// polled after a cancel. Polling starts fast, because a running scheduler commits at once.
-const (
-	firstPoll = 5 * time.Millisecond
-	lastPoll  = 250 * time.Millisecond
 )
 
 // cancel cancels records from the start of a batch, and returns how many it handled. It usually cancels by offset, with
@@ -137,23 +129,14 @@ func (c *changer) awaitReceipt(ctx context.Context, control int64, batch []entry
 	if !c.answering {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
-	for pause := firstPoll; wait.Sleep(ctx, pause); pause = min(pause*3/2, lastPoll) {
-		committed, err := c.admin.LastCommitted(ctx, c.config.Group.ID, c.p.topic)
-		if err != nil {
-			continue // Try again: the group coordinator may be moving.
-		}
-		commit := committed[c.p.topic][c.p.number]
-		if set, _ = offset.Decode(commit.Metadata, c.p.id, commit.Offset); !covers(set, control) {
-			continue
+	set, c.answering = c.awaitCommit(ctx, func(set *offset.Set) bool {
+		if !covers(set, control) {
+			return false
 		}
 		now := time.Now()
-		if _, found := set.Receipt(control); found || !slices.ContainsFunc(batch, func(e entry) bool { return !c.notDue(e, now) }) {
-			return set
-		}
-	}
-	c.answering = false
+		_, found := set.Receipt(control)
+		return found || !slices.ContainsFunc(batch, func(e entry) bool { return !c.notDue(e, now) })
+	})
 	return set
 }
 

@@ -65,6 +65,11 @@ func (c *classifier) entry(rec *delay.Record, effect effect) (e entry, target st
 	case effect.Kind == delay.Replaces:
 		e.flags = named
 	}
+	if effect.rescheduled {
+		if e.flags |= rescheduled; c.p.isUnjudged(rec.Offset, effect) {
+			e.flags |= otherDue
+		}
+	}
 	req, ref := c.p.source.Judge(c.parser, rec)
 	if req.FirstFailure > 0 {
 		e.since = min(e.since, req.FirstFailure)

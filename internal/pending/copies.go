@@ -13,8 +13,8 @@ import (
 // their originals. Further copies are assumed to do so. There are usually few, because a scheduler writes one batch at a time.
 const maxUnjudged = 1 << 18
 
-// verdict says whether a carried copy has replaced its original. With carry, the scheduler appends a copy of a
-// pending record before the topic's retention deletes the original.
+// verdict says whether a copy has replaced its original. Carry appends a copy of a pending record before the topic's
+// retention deletes the original, and a reschedule appends one with another due time.
 type verdict uint8
 
 const (
@@ -29,7 +29,8 @@ const (
 type effect struct {
 	sourcelog.Effect
 
-	verdict verdict
+	verdict     verdict
+	rescheduled bool // the record is a copy with another due time than the producer's
 }
 
 // originHash returns a key that is the same for all copies that carry has made of one record. In a topic mirrored
@@ -48,6 +49,7 @@ type unjudgedCopy struct {
 // carried copy counts as accepted unless the commit rejects it.
 func (p *Partition) effectOf(rec *delay.Record) effect {
 	e := effect{Effect: sourcelog.EffectOf(rec, p.id)}
+	e.rescheduled = e.Copy && delay.IsRescheduled(rec)
 	switch at := rec.Offset; {
 	case !e.Copy:
 	case e.Misplaced:

@@ -83,7 +83,10 @@ func (x *Extent) narrow(scans []*scan) (kept []*scan) {
 		r := x.ranges[i]
 		if sc.offsets == nil {
 			sc.ranks.last = x.last
-			sc.from, sc.wants = max(sc.from, r.from.Offset), func(e entry, _ string) bool { return e.first < r.below }
+			sc.from, sc.wants = max(sc.from, r.from.Offset), func(e entry, _ string) bool {
+				// A record that was rescheduled since may not have been in the preview. With carry, its offset does not tell when that was.
+				return e.place() < r.below || sc.p.source.Carry && e.first < r.below
+			}
 		} else if sc.offsets = slices.DeleteFunc(sc.offsets, func(at int64) bool { return at >= r.below }); len(sc.offsets) == 0 {
 			continue
 		}

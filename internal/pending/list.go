@@ -42,7 +42,7 @@ func (e *TooLongError) Error() string {
 }
 
 // Listing is a page of pending records, sorted by due time and then by the position at which each was first
-// written.
+// written or last rescheduled.
 type Listing struct {
 	Records []Record `json:"records"`
 	// Next is the cursor of the next page, or empty on the last page. It stays valid when records are added or removed.
@@ -84,7 +84,7 @@ func (s *Service) list(ctx context.Context, log Log, snap *snapshot, q Query, on
 	first, scans := newSoonest(limit+1), snap.scans(&q.Filter)
 	for _, sc := range scans {
 		sc.wants = func(e entry, _ string) bool {
-			return e.due <= first.latest.Load() && (after == nil || after.compare(rank{e.due, sc.p.position(e.first)}) < 0)
+			return e.due <= first.latest.Load() && (after == nil || after.compare(rank{e.due, sc.p.position(e.place())}) < 0)
 		}
 	}
 	err = runAll(ctx, log, scans, s.capacity, s.parallel, onProgress, func(ctx context.Context, sc *scan) error {
@@ -144,10 +144,10 @@ type match struct {
 
 func (w *matchSet) match(e entry) match { return match{e, w.p, w.targets[e.target]} }
 
-func (m match) rank() rank { return rank{m.due, m.p.position(m.first)} }
+func (m match) rank() rank { return rank{m.due, m.p.position(m.place())} }
 
-// rank is a record's sort key in a listing. It uses the position at which the record was first
-// written, so a cursor stays valid when the scheduler carries the record.
+// rank is a record's sort key in a listing. It uses entry.place, so a cursor stays valid when the
+// scheduler carries the record.
 type rank struct {
 	due int64
 	at  delay.Position

@@ -19,11 +19,13 @@ const (
 	otherRules       // the scheduler has another configuration, and may compute another due time
 	held
 	done
-	unsent    // completed by a cancel or replacement, and certainly not sent
-	unknown   // may be completed: the commit's progress records cannot be read
-	dropped   // dropped by "scheduler offsets accept"
-	ended     // cancelled, replaced or copied by a later record
-	redundant // a carried copy that the scheduler rejected
+	unsent      // completed by a cancel or replacement, and certainly not sent
+	unknown     // may be completed: the commit's progress records cannot be read
+	dropped     // dropped by "scheduler offsets accept"
+	ended       // cancelled, replaced or copied by a later record
+	redundant   // a carried copy that the scheduler rejected
+	rescheduled // a copy with another due time than the producer's, or a carried copy of one
+	otherDue    // the record may have another due time, because the verdict on a reschedule is not known
 	isCancel
 	isControl
 
@@ -38,6 +40,15 @@ type entry struct {
 	since  int64  // the record's timestamp, or the time of its first failure
 	target uint32 // index into matchSet.targets
 	flags  flags
+}
+
+// place returns the offset that orders records with the same due time. Carry does not change it, unless the record
+// was rescheduled: the offset of that copy is what keeps the order of a bulk change.
+func (e entry) place() int64 {
+	if e.is(rescheduled) {
+		return e.offset
+	}
+	return e.first
 }
 
 func (e entry) is(f flags) bool { return e.flags&f != 0 }
@@ -132,7 +143,7 @@ func (w *matchSet) apply(rec *delay.Record, effect effect) {
 	switch {
 	case w.live == 0, effect.verdict == rejected:
 	case effect.verdict == undecided:
-		w.noteCopy(rec.Offset, effect.Of)
+		w.noteCopy(rec.Offset, effect)
 	case effect.verdict == accepted:
 		w.end(effect.Of, ending{offset: rec.Offset, carried: true})
 		if name := sourcelog.HashName(effect.Name); effect.Name != nil && w.names[name] == effect.Of {
@@ -169,9 +180,12 @@ func (w *matchSet) expectCopies() {
 
 // noteCopy remembers a copy that the scheduler appended after the scan began. Only the scheduler knows yet
 // whether the copy replaces its original, so both records are tracked under the original's offset.
-func (w *matchSet) noteCopy(at, of int64) {
-	if e := w.find(w.entryOf(of)); e != nil && !e.is(ended) {
+func (w *matchSet) noteCopy(at int64, effect effect) {
+	if e := w.find(w.entryOf(effect.Of)); e != nil && !e.is(ended) {
 		w.copies[e.offset], w.copied[at] = append(w.copies[e.offset], at), e.offset
+		if effect.rescheduled {
+			e.flags |= otherDue
+		}
 	}
 }
 

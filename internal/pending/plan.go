@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/cluster/inspect"
+	"delay-scheduler/preflight"
 )
 
 const (
@@ -33,7 +33,7 @@ var ErrUnknownState = errors.New("nothing was changed, because a selected record
 // Action is a kind of change.
 type Action string
 
-// The actions. Reschedule and Release work only on records with a delay-name header.
+// The actions.
 const (
 	Cancel     Action = "cancel"
 	Reschedule Action = "reschedule"
@@ -88,12 +88,23 @@ type Plan struct {
 	Unnamed int64    `json:"unnamed"` // how many of the matched records have no delay-name
 	Sample  []Record `json:"sample"`  // the matched records that are due first
 	Basis   Basis    `json:"basis"`
+	// WhyReplace says why the schedulers cannot do a reschedule or release, and what they need. Named records are then
+	// replaced, which gives them a new delay-id, and the others are refused. It is empty if they can.
+	WhyReplace string `json:"why_replace,omitempty"`
 	// BeyondLimit counts the further matches that Change.Limit leaves out.
 	BeyondLimit int64 `json:"beyond_limit,omitempty"`
 
 	last   *rank // the rank of the last selected record; nil unless the limit leaves matches out
 	change Change
 	scans  []scan // lets Apply find the same records again
+}
+
+// Changeable returns how many of the matched records the action can change at most.
+func (p *Plan) Changeable() int64 {
+	if p.WhyReplace != "" {
+		return p.Matched - p.Unnamed
+	}
+	return p.Matched
 }
 
 // Plan counts the records that a change applies to. It writes nothing.
@@ -110,8 +121,12 @@ func (s *Service) Plan(ctx context.Context, c Change, onProgress Progress) (*Pla
 	if c.Confirmed != nil {
 		scans = c.Confirmed.narrow(scans)
 	}
-	if err := s.refuseOldMembers(ctx, c.Timeout); err != nil {
+	group, err := s.upgradedGroup(ctx, c.Timeout)
+	if err != nil {
 		return nil, err
+	}
+	if c.Action != Cancel {
+		plan.WhyReplace = whyNoOwners(group)
 	}
 	first := newSoonest(max(sampleSize, c.Limit))
 	err = s.withLog(func(log Log) error {
@@ -199,12 +214,13 @@ func (p *Plan) limitTo(first []match) {
 	}
 }
 
-func (s *Service) refuseOldMembers(ctx context.Context, timeout time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout) // OldMembers waits for a rebalance to end, so it needs a deadline.
+// upgradedGroup describes the group's members. It fails if one of them would ignore a change.
+func (s *Service) upgradedGroup(ctx context.Context, timeout time.Duration) (preflight.Group, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout) // stableGroup waits for a rebalance to end, so it needs a deadline.
 	defer cancel()
-	old, err := inspect.OldMembers(ctx, s.admin, s.config.Group.ID)
-	if err == nil && len(old) > 0 {
+	group, err := s.stableGroup(ctx)
+	if old := group.OldMembers(); err == nil && len(old) > 0 {
 		err = fmt.Errorf("%w: upgrade %s first", ErrOldMembers, strings.Join(old, ", "))
 	}
-	return err
+	return group, err
 }

@@ -44,14 +44,16 @@ const (
 type Record struct {
 	Position delay.Position `json:"position"`
 	// DelayID is the delay-id header that the record is forwarded with. It stays the same when the
-	// scheduler carries the record to a new offset.
+	// record is carried or rescheduled to a new offset.
 	DelayID string `json:"delay_id,omitempty"`
 	// Carried says that the record at Position is a copy, which the scheduler appended before
 	// retention could delete the original. Timestamp is still the original's.
-	Carried bool      `json:"carried,omitempty"`
-	State   State     `json:"state"`
-	Due     time.Time `json:"due,omitzero"`
-	Target  string    `json:"target,omitempty"`
+	Carried bool `json:"carried,omitempty"`
+	// Rescheduled says that the record at Position is a copy, to which an operator gave another due time.
+	Rescheduled bool      `json:"rescheduled,omitempty"`
+	State       State     `json:"state"`
+	Due         time.Time `json:"due,omitzero"`
+	Target      string    `json:"target,omitempty"`
 	// Refused is the reason why the record is invalid and goes to the DLQ. For such a record, the field
 	// Due holds its timestamp and the field Target names the DLQ.
 	Refused   string    `json:"refused,omitempty"`
@@ -71,7 +73,7 @@ type Record struct {
 func (s *Service) describe(m match, parser *delay.Parser, rec *delay.Record) Record {
 	effect := m.p.effectOf(rec)
 	r := Record{
-		Position: m.p.position(m.offset), Carried: effect.Copy, State: StatePending, Target: m.to,
+		Position: m.p.position(m.offset), Carried: effect.Copy && !effect.rescheduled, Rescheduled: effect.rescheduled, State: StatePending, Target: m.to,
 		Timestamp: safejson.Time(effect.Origin.Timestamp), Size: len(rec.Value),
 	}
 	switch {

@@ -31,10 +31,10 @@ func (s *Service) retention(ctx context.Context, topic string) int64 {
 	return max(ms, 0)
 }
 
-// whyInvalid returns why a replacement record would not be delivered, or "" if it would.
+// whyInvalid returns why a copy or replacement would not be delivered, or "" if it would.
 func (c *changer) whyInvalid(parser *delay.Parser, original *delay.Record, out *delay.Outgoing) string {
 	timestamps := []int64{out.Timestamp}
-	// The broker will set the replacement's timestamp, so validate the record with the earliest and the
+	// The broker will set the new timestamp, so validate the record with the earliest and the
 	// latest timestamp that clock skew allows.
 	if skew := c.config.Clock.MaxSkew.Milliseconds(); original.AppendTime {
 		timestamps = []int64{out.Timestamp - skew, out.Timestamp + skew}
@@ -47,10 +47,13 @@ func (c *changer) whyInvalid(parser *delay.Parser, original *delay.Record, out *
 			ref = req.Conflict
 		}
 		if ref != nil {
-			return "the replacement would be dead-lettered: " + ref.Detail
+			return "with the new time, the record would be dead-lettered: " + ref.Detail
 		}
 		if c.retention > 0 && !c.p.source.Carry && req.Due-timestamp >= c.retention {
 			return fmt.Sprintf("Kafka may delete the record before it is due: choose an earlier time, raise retention.ms (%d) of %s, or set sources[].carry: true", c.retention, c.p.topic)
+		}
+		if req.Expires > 0 && req.Expires <= out.Timestamp {
+			return fmt.Sprintf("the record expired at %s (%s), and goes to the DLQ", utc(safejson.Time(req.Expires)), delay.HeaderDelayExpiresAt)
 		}
 		if req.Expires > 0 && req.Due >= req.Expires {
 			return fmt.Sprintf("the record expires at %s (%s): choose an earlier time", utc(safejson.Time(req.Expires)), delay.HeaderDelayExpiresAt)
@@ -59,21 +62,15 @@ func (c *changer) whyInvalid(parser *delay.Parser, original *delay.Record, out *
 	return ""
 }
 
-// whyNotReplaceable returns why a record cannot be rescheduled without risking a second delivery, or "" if it
-// can.
+// whyNotReplaceable returns why a record cannot be replaced without risking a second delivery, or "" if it can.
 func (c *changer) whyNotReplaceable(e entry, now time.Time) string {
 	switch {
 	case !e.is(named):
-		return "the record has no " + delay.HeaderDelayName + " header, so it cannot be replaced: cancel it and send a new one"
-	case e.is(held):
-		return "the record is held: send or drop it with scheduler offsets accept"
-	case e.is(refused):
-		return "the record is invalid and goes to the DLQ"
-	case e.is(otherRules):
-		return "the scheduler derives its due time from another configuration: use that file"
-	case !c.notDue(e, now.Add(writeAllowance)):
-		return fmt.Sprintf("the record is due within %v (clock.max_skew plus %v), so it could be delivered twice: cancel it and send a new one",
-			c.config.Clock.MaxSkew+writeAllowance, writeAllowance)
+		return "the record has no " + delay.HeaderDelayName + " header"
+	case c.notDue(e, now.Add(writeAllowance)):
+		return ""
+	case e.due > now.Add(c.config.Clock.MaxSkew+writeAllowance).UnixMilli():
+		return "an earlier reschedule of the record is not confirmed yet"
 	}
-	return ""
+	return fmt.Sprintf("the record is overdue or due within %v (clock.max_skew plus %v)", c.config.Clock.MaxSkew+writeAllowance, writeAllowance)
 }

@@ -9,253 +9,206 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
-	"delay-scheduler/internal/cluster/sourcelog"
+	"delay-scheduler/offset"
 )
 
-const (
-	// writeAllowance is the time allowed for writing a cancel or a replacement. A record that is
-	// due sooner could be sent before the write lands.
-	writeAllowance = 5 * time.Second
-	// releaseAfter is the shortest delay that a rescheduled record gets. If a producer cancels the record during
-	// the reschedule, this delay leaves time to cancel the replacement as well.
-	releaseAfter = 3 * time.Second
-	maxRepairs   = 5 // limits the retries after a race with a producer or the scheduler
-)
+// A reschedule appends a copy of the record with the new due time. The partition's owner accepts the copy only if the
+// record is still pending, so a race with a send, a cancel or a carry changes nothing. Where no owner can do that,
+// a named record is replaced instead; see replace.go.
 
-// move tracks the rescheduling of one named record.
-//
-// The replacement is a single append, so a crash loses nothing. But Kafka has no conditional append: a
-// producer may cancel or replace the record just before our replacement lands, and ours would undo that. So we
-// read the log up to our record afterwards. We restore a producer's cancel by cancelling our record, and a
-// producer's replacement by appending it again.
-type move struct {
-	result Result
-	out    delay.Outgoing
-	name   string
-	ends   entry // the old record, which the rescheduled record replaces
-	due    int64 // the new due time
-
-	ours       int64   // the offset of the rescheduled record
-	before     *ending // another writer's last cancel or replacement between the old and the rescheduled record
-	superseded bool    // another writer has cancelled or replaced the rescheduled record, so no repair is needed
+// reschedule gives records the change's due time. Records with the same due time are sent in offset order, so it appends
+// them in the order of the preview.
+func (c *changer) reschedule(ctx context.Context, todo []entry) error {
+	return inBatches(ctx, c.p.inOrder(todo), loadBytes/recordOverhead, func(next []entry) (int, error) {
+		n, again, err := c.rescheduleSome(ctx, next, false)
+		for view := c; len(again) > 0 && err == nil; {
+			var found []entry
+			if view, found, err = view.lookUp(ctx, again); err != nil || len(found) == 0 {
+				break
+			}
+			var loaded int
+			loaded, again, err = view.rescheduleSome(ctx, found, true)
+			again = append(again, found[loaded:]...)
+		}
+		return n, err
+	})
 }
 
-// reschedule replaces a batch of records, in the order given.
-func (c *changer) reschedule(ctx context.Context, batch []entry, records map[int64]*delay.Record) (err error) {
+// rescheduleSome loads the first n records of next, and reschedules them a batch at a time. Their order may jump through the
+// log, so loading each batch by itself would read the log many times.
+//
+// It stops when a record has moved or a copy is rejected, and returns the records that have no result yet. The
+// caller must look those up again. If it has just done so, fresh makes the first batch go ahead in any case.
+func (c *changer) rescheduleSome(ctx context.Context, next []entry, fresh bool) (n int, again []entry, err error) {
+	records, n, err := c.p.load(ctx, c.reader, next)
+	if err != nil {
+		return 0, nil, err
+	}
+	moved := func(e entry) bool { return len(c.w.copies[e.offset]) > 0 }
+	for todo := next[:n]; len(todo) > 0; fresh = false {
+		if err := c.beginBatch(ctx); err != nil {
+			return n, nil, err
+		}
+		batch, whyNoCopy := c.nextBatch(todo, records)
+		switch {
+		case whyNoCopy != "":
+			err = c.replaceBatch(ctx, batch, records, whyNoCopy)
+		case !fresh && !c.DryRun && slices.ContainsFunc(batch, moved):
+			return n, slices.Clone(todo), nil
+		default:
+			again, err = c.copyBatch(ctx, batch, records)
+		}
+		if todo = todo[len(batch):]; len(again) > 0 || err != nil {
+			return n, append(again, todo...), err
+		}
+	}
+	return n, nil, nil
+}
+
+// beginBatch connects and reads the end of the log. Before the first copy, it also has the owner answer a verdict request:
+// only then do the commits keep the verdicts, without which the next owner could accept the copy of a sent record.
+func (c *changer) beginBatch(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
 	if err := c.connect(ctx); err != nil {
 		return err
 	}
-	if err := c.catchUp(ctx); err != nil {
-		return err
-	}
-	now, parser := time.Now(), delay.NewParser(c.p.topic, c.p.source.Rules)
-	due := max(c.Due.UnixMilli(), now.Add(releaseAfter).UnixMilli())
-	var moves []*move
-	for _, e := range batch {
-		if m := c.prepare(e, records[e.offset], parser, due, now); m != nil {
-			moves = append(moves, m)
+	if !c.DryRun && c.owner.missing == "" && c.owner.answer == nil {
+		if _, err := c.submit(ctx); err != nil {
+			return err
 		}
 	}
-	if !c.DryRun {
-		err = c.replace(context.WithoutCancel(ctx), moves)
-	}
-	for _, m := range moves {
-		c.record(m.result, true)
-	}
-	return err
+	return c.catchUp(ctx)
 }
 
-// prepare builds the replacement for a record. If the record cannot be rescheduled, it reports why and returns
-// nil.
-func (c *changer) prepare(e entry, rec *delay.Record, parser *delay.Parser, due int64, now time.Time) *move {
-	if c.reportIfEnded(e) {
-		return nil
+// nextBatch returns the first records of todo that can be written together. If they cannot be copied, it says why.
+func (c *changer) nextBatch(todo []entry, records map[int64]*delay.Record) (_ []entry, whyNoCopy string) {
+	parser, now := delay.NewParser(c.p.topic, c.p.source.Rules), time.Now()
+	why := func(e entry) string { return c.whyNoCopy(e, records[e.offset], parser, now) }
+	whyNoCopy = why(todo[0])
+	most := offset.MaxCopiesPerRequest
+	if whyNoCopy != "" {
+		most = delay.MaxControlOffsets
 	}
-	if why := c.whyNotReplaceable(e, now); why != "" {
-		c.report(e, Refused, why)
-		return nil
+	n := 1
+	for n < min(most, len(todo)) && why(todo[n]) == whyNoCopy {
+		n++
 	}
-	if rec == nil {
-		c.report(e, NotFound, deletedDetail)
-		return nil
-	}
-	m := &move{result: c.result(e, Rescheduled, ""), out: replacement(rec, due, now), name: string(delay.EffectOf(rec).Name), ends: e, due: due}
-	if why := c.whyInvalid(parser, rec, &m.out); why != "" {
-		c.report(e, Refused, why)
-		return nil
-	}
-	if m.result.NewDue = safejson.Time(due); c.DryRun {
-		m.result.Outcome = WouldChange
-	}
-	return m
+	return todo[:n], whyNoCopy
 }
 
-// replace writes the replacement records and sets each move's result. If a replacement undid a
-// producer's concurrent cancel or replacement, replace repeats the producer's change.
-func (c *changer) replace(ctx context.Context, moves []*move) (failure error) {
-	for round := 0; len(moves) > 0; round++ {
-		written, err := c.writeMoves(ctx, moves)
-		failure = cmp.Or(failure, err)
-		if err := c.verify(ctx, written); err != nil {
-			markUnconfirmed(written, "the replacement is written, but it may have undone a producer's cancel or replacement: "+err.Error())
-			return cmp.Or(failure, err)
-		}
-		var cancelled, replaced []*move
-		for _, m := range written {
-			if m.before == nil {
-				continue
-			}
-			m.result.Outcome, m.result.Detail, m.result.NewDue = NotFound, c.endedMeanwhile(*m.before), time.Time{}
-			switch {
-			case m.superseded:
-				c.noteWithdrawn(m)
-			case m.before.kind == delay.Replaces:
-				replaced = append(replaced, m)
-			default:
-				cancelled = append(cancelled, m)
-			}
-		}
-		failure = cmp.Or(failure, c.withdraw(ctx, cancelled))
-		if round == maxRepairs {
-			markUnconfirmed(replaced, "a producer keeps replacing the record, and an older version of it is now pending: send the latest again")
-			break
-		}
-		moves, err = c.restore(ctx, replaced)
-		failure = cmp.Or(failure, err)
+// whyNoCopy returns why the owner cannot reschedule a record although a replacement may, or "". rec may be nil.
+func (c *changer) whyNoCopy(e entry, rec *delay.Record, parser *delay.Parser, now time.Time) string {
+	switch o := c.owner; {
+	case o.missing != "":
+		return o.missing
+	case o.answer != nil && !o.answer.HasRoomForCopies(c.config.Commit.MetadataLimit):
+		return "the partition's commit is full of rejected copies: wait until its oldest pending record is sent, or reschedule that one first"
+	case c.rejections[e.first] > maxRepairs:
+		return keepsRejecting
+	case rec == nil:
+		return ""
 	}
-	return failure
+	copied := *rec
+	copied.Headers, copied.Timestamp = delay.RescheduledCopyOf(rec, c.p.id, c.newDue(e, now)).Headers, now.UnixMilli()
+	if _, ref := c.p.source.Judge(parser, &copied); ref != nil && ref.Reason == delay.ReasonDelayOutOfRange {
+		return fmt.Sprintf("the new time is more than max_delay (%v) after the record was first produced: choose an earlier time", c.p.source.Rules.MaxDelay)
+	}
+	return ""
 }
 
-// writeMoves appends the replacement records, and returns the moves that Kafka acknowledged, in offset order.
-func (c *changer) writeMoves(ctx context.Context, moves []*move) (written []*move, failure error) {
-	records := make([]delay.Outgoing, len(moves))
-	for i, m := range moves {
-		records[i] = m.out
+// newDue returns the due time of a record's copy, in epoch ms.
+func (c *changer) newDue(e entry, now time.Time) int64 {
+	switch {
+	case c.p.source.Rules.MaxLateness > 0: // A time in the past would use up the record's allowed lateness.
+		return max(c.Due.UnixMilli(), now.UnixMilli())
+	case c.Action == Release: // An overdue record keeps its place before those that fell due later.
+		return min(e.due, c.began.UnixMilli())
 	}
-	results := c.write(ctx, records...)
-	acked := time.Now()
-	for i, m := range moves {
-		if err := results[i].Err; err != nil {
-			markUnconfirmed(moves[i:i+1], err.Error())
-			failure = cmp.Or(failure, err)
+	return c.Due.UnixMilli()
+}
+
+// copyBatch appends a copy of each record, and reports the owner's verdicts. It returns the records whose copies were
+// rejected, without a result.
+func (c *changer) copyBatch(ctx context.Context, batch []entry, records map[int64]*delay.Record) (rejected []entry, err error) {
+	batch, copies, dues := c.prepareCopies(batch, records)
+	if len(batch) == 0 {
+		return nil, nil
+	}
+	written, err := c.submit(ctx, copies...)
+	unanswered := c.owner.missing
+	if err != nil {
+		unanswered = err.Error()
+	}
+	for i, e := range batch {
+		r := c.result(e, NotConfirmed, "")
+		if written[i].Err != nil {
+			r.Detail, err = written[i].Err.Error(), cmp.Or(err, written[i].Err)
+			c.record(r, true)
 			continue
 		}
-		m.ours, m.before, m.result.Written = results[i].Offset, nil, c.p.position(results[i].Offset)
-		if written = append(written, m); !c.notDue(m.ends, acked) {
-			markUnconfirmed(moves[i:i+1], fmt.Sprintf("%s may have been sent before %s replaced it, so both may be delivered", c.p.position(m.ends.offset), m.result.Written))
+		r.Written, r.NewDue = c.p.position(written[i].Offset), safejson.Time(dues[i])
+		switch verdict, known := c.owner.answer.VerdictOn(written[i].Offset); {
+		case !known:
+			r.Detail = "the copy is written, and takes effect if a scheduler reads it before it sends the record; " +
+				cmp.Or(unanswered, "the commit has no verdict on it")
+		case verdict == offset.CopyRejected:
+			c.noteRejection(e)
+			rejected = append(rejected, e)
+			continue
+		case c.owner.answer.Nonce != c.owner.first.Nonce && !c.config.ExactlyOnce() && !c.notDue(e, time.Now()):
+			r.Detail = "the record has its new due time, but the partition has a new owner, and the previous one may have sent the record"
+		default:
+			r.Outcome = Rescheduled
 		}
+		c.w.end(e.offset, ending{offset: written[i].Offset, carried: true})
+		c.record(r, true)
 	}
-	slices.SortFunc(written, func(a, b *move) int { return cmp.Compare(a.ours, b.ours) })
-	return written, failure
+	return rejected, err
 }
 
-// verify reads the log up to our last replacement, and notes the cancels and replacements that other writers
-// made for the same names.
-func (c *changer) verify(ctx context.Context, moves []*move) error {
-	if len(moves) == 0 {
-		return nil
+// prepareCopies returns the records of a batch that are to be copied, with their copies and new due times. It reports a
+// result for each of the others.
+func (c *changer) prepareCopies(batch []entry, records map[int64]*delay.Record) (todo []entry, copies []delay.Outgoing, dues []int64) {
+	parser, now := delay.NewParser(c.p.topic, c.p.source.Rules), time.Now()
+	for _, e := range batch {
+		rec := records[e.offset]
+		if c.reportIfUnchangeable(e, rec) {
+			continue
+		}
+		due := c.newDue(e, now)
+		out := delay.RescheduledCopyOf(rec, c.p.id, due)
+		out.Timestamp = now.UnixMilli()
+		switch why := c.whyInvalid(parser, rec, &out); {
+		case why != "":
+			c.report(e, Refused, why)
+		case c.DryRun:
+			r := c.result(e, WouldChange, "")
+			r.NewDue = safejson.Time(due)
+			c.record(r, true)
+		default:
+			todo, copies, dues = append(todo, e), append(copies, out), append(dues, due)
+		}
 	}
-	byName := map[string]*move{}
-	for _, m := range moves {
-		byName[m.name] = m
-	}
-	return c.follow(ctx, moves[len(moves)-1].ours+1, func(rec *delay.Record, effect sourcelog.Effect) {
-		if m := byName[string(effect.Name)]; m != nil {
-			m.observe(rec.Offset, effect.Kind)
-		}
-		if effect.Kind != delay.Controls {
-			return
-		}
-		for _, m := range moves {
-			if _, hit := slices.BinarySearch(effect.Cancelled, c.w.current(m.holder(rec.Offset))); hit {
-				m.observe(rec.Offset, delay.Controls)
-			}
-		}
-	})
+	return todo, copies, dues
 }
 
-// holder returns the offset of the record that had the rescheduled record's delay-name when the log reached
-// the given offset. That is the record that a cancel by name at that offset would cancel.
-func (m *move) holder(at int64) int64 {
+// reportIfUnchangeable reports a result for a record that cannot get any new due time, and returns whether it did. rec is nil
+// if Kafka has deleted the record.
+func (c *changer) reportIfUnchangeable(e entry, rec *delay.Record) bool {
 	switch {
-	case at > m.ours:
-		return m.ours
-	case m.before != nil:
-		return m.before.offset
+	case c.reportIfEnded(e):
+	case e.is(held):
+		c.report(e, Refused, "the record is held: send or drop it with scheduler offsets accept")
+	case e.is(refused):
+		c.report(e, Refused, "the record is invalid and goes to the DLQ")
+	case e.is(otherRules):
+		c.report(e, Refused, "the scheduler derives its due time from another configuration: use that file")
+	case rec == nil:
+		c.report(e, NotFound, deletedDetail)
+	default:
+		return false
 	}
-	return m.ends.offset
-}
-
-func (m *move) observe(at int64, kind delay.EffectKind) {
-	if at < m.ours {
-		m.before = &ending{offset: at, kind: kind}
-	}
-	m.superseded = m.superseded || at > m.ours
-}
-
-// withdraw cancels each replacement whose original a producer had cancelled just before the replacement was written.
-func (c *changer) withdraw(ctx context.Context, moves []*move) error {
-	if len(moves) == 0 {
-		return nil
-	}
-	offsets := make([]int64, len(moves))
-	for i, m := range moves {
-		offsets[i] = m.ours
-	}
-	if err := c.write(ctx, c.controlRecord(offsets))[0].Err; err != nil {
-		markUnconfirmed(moves, "the replacement has undone a producer's cancel, so cancel it by position: "+err.Error())
-		return err
-	}
-	for _, m := range moves {
-		c.noteWithdrawn(m)
-	}
-	return nil
-}
-
-// noteWithdrawn adds to a reschedule's result that the replacement record was cancelled again. If the
-// replacement may already have been due, the outcome becomes NotConfirmed.
-func (c *changer) noteWithdrawn(m *move) {
-	m.result.Detail += ", and the replacement was withdrawn"
-	if !c.notDue(entry{due: m.due}, time.Now()) {
-		m.result.Outcome = NotConfirmed
-		m.result.Detail += ", but it may have been sent first"
-	}
-}
-
-// restore undoes reschedules that accidentally replaced a newer record, which a producer had just written
-// under the same delay-name. It fetches the producers' records and returns them, ready to be appended again.
-func (c *changer) restore(ctx context.Context, moves []*move) (next []*move, err error) {
-	slices.SortFunc(moves, func(a, b *move) int { return cmp.Compare(a.before.offset, b.before.offset) })
-	offsets := make([]int64, len(moves))
-	for i, m := range moves {
-		offsets[i] = m.before.offset
-	}
-	markUnconfirmed(moves, "the replacement has undone a producer's newer record: send that again")
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
-	now, j := time.Now(), newClassifier(c.p)
-	err = c.p.fetch(ctx, c.reader, offsets, func(rec *delay.Record) bool {
-		i, _ := slices.BinarySearch(offsets, rec.Offset)
-		m := moves[i]
-		newer, _ := j.entry(rec, c.p.effectOf(rec))
-		m.result.Outcome, m.result.Detail = NotFound, c.endedMeanwhile(*m.before)+", and that record was written again with its own due time"
-		if !c.notDue(newer, now) {
-			m.result.Outcome = NotConfirmed
-			m.result.Detail += ": it was nearly due, so it may be delivered twice"
-		}
-		m.ends, m.due = entry{offset: m.ours, due: m.due}, newer.due
-		// If the producer's record is invalid, keep its headers and timestamp, so that it is still dead-lettered.
-		if m.out = replacement(clone(rec), newer.due, now); newer.is(refused) {
-			m.out.Headers, m.out.Timestamp = clone(rec).Headers, rec.Timestamp
-		}
-		next = append(next, m)
-		return true
-	})
-	return next, err
-}
-
-func markUnconfirmed(moves []*move, why string) {
-	for _, m := range moves {
-		m.result.Outcome, m.result.Detail = NotConfirmed, why
-	}
+	return true
 }

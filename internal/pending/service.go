@@ -18,8 +18,10 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/kafka"
+	"delay-scheduler/preflight"
 )
 
 // DefaultCapacity is the default of Options.Capacity. It takes about 200 MB if every record has a delay-name.
@@ -49,7 +51,8 @@ type Service struct {
 	parallel int
 	log      *zap.Logger
 
-	newWriter func(ctx context.Context, topic string) (writer, error)
+	newWriter   func(ctx context.Context, topic string) (writer, error)
+	stableGroup func(ctx context.Context) (preflight.Group, error)
 }
 
 // New returns a service, which connects at its first call.
@@ -65,7 +68,8 @@ func New(c *config.Config, o Options) (*Service, error) {
 	return &Service{
 		config: c, sources: sources, admin: admin, loader: NewLoader(c, admin, o.Cache), mask: deadletter.NewMask(c.DeadLetters.Mask),
 		capacity: cmp.Or(o.Capacity, DefaultCapacity), parallel: cmp.Or(o.Parallel, defaultParallel), log: cmp.Or(o.Log, zap.NewNop()),
-		newWriter: func(ctx context.Context, topic string) (writer, error) { return newKafkaWriter(ctx, c, topic) },
+		newWriter:   func(ctx context.Context, topic string) (writer, error) { return newKafkaWriter(ctx, c, topic) },
+		stableGroup: func(ctx context.Context) (preflight.Group, error) { return inspect.StableGroup(ctx, admin, c.Group.ID) },
 	}, nil
 }
 
@@ -88,5 +92,5 @@ func invalidf(format string, args ...any) error { return &InvalidError{fmt.Sprin
 // notDue reports whether a record is certainly not due at the local time at, even on a scheduler whose clock
 // is ahead.
 func (s *Service) notDue(e entry, at time.Time) bool {
-	return !e.is(refused|otherRules) && at.Add(s.config.Clock.MaxSkew).UnixMilli() < e.due
+	return !e.is(refused|otherRules|otherDue) && at.Add(s.config.Clock.MaxSkew).UnixMilli() < e.due
 }

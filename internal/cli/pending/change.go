@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,9 +21,12 @@ writes to the source topics. It exits with 1 unless every record was changed.
 
 ` + filterHelp
 
-const replaceHelp = `The command appends the record again with a new deliver-at header. That replaces it and gets a new
-delay-id. It refuses a record without delay-name, a held one, and one that is due within
-clock.max_skew plus 5s, which could be delivered twice.`
+const rescheduleHelp = `The command appends a copy with the new time, and the scheduler that owns the partition accepts it unless
+the record was sent first. The record keeps its delay-id and attempt count. Records of one source
+partition that get the same time are sent in the order shown.
+
+That needs a running group that uses the progress topic. Otherwise the command replaces named records,
+which gives them a new delay-id, and refuses unnamed ones and those due within clock.max_skew plus 5s.`
 
 func newCancel() *cobra.Command {
 	return newChange(pending.Cancel, nil, &cobra.Command{
@@ -43,10 +47,11 @@ confirmed stays in the log, and takes effect if a scheduler reads it before it s
 
 func newRelease() *cobra.Command {
 	return newChange(pending.Release, nil, &cobra.Command{
-		Use:     "release [TOPIC/PARTITION/OFFSET...]",
-		Short:   "Send named pending records now",
-		Long:    "Make named pending records due in 3 seconds.\n\n" + replaceHelp + "\n\n" + changeHelp,
-		Example: "  scheduler pending release -c scheduler.yaml --name close-order-42",
+		Use:   "release [TOPIC/PARTITION/OFFSET...]",
+		Short: "Send pending records now",
+		Long:  "Make pending records due now. Pauses and rate limits still apply.\n\n" + rescheduleHelp + "\n\n" + changeHelp,
+		Example: `  scheduler pending release -c scheduler.yaml --name close-order-42
+  scheduler pending release -c scheduler.yaml --source orders-retry --limit 10`,
 	})
 }
 
@@ -54,8 +59,8 @@ func newReschedule() *cobra.Command {
 	var at, after string
 	c := &cobra.Command{
 		Use:   "reschedule [TOPIC/PARTITION/OFFSET...]",
-		Short: "Change the due time of named pending records",
-		Long:  "Change the due time of named pending records.\n\n" + replaceHelp + "\n\n" + changeHelp,
+		Short: "Change the due time of pending records",
+		Long:  "Change the due time of pending records.\n\n" + rescheduleHelp + "\n\n" + changeHelp,
 		Example: `  scheduler pending reschedule -c scheduler.yaml --name close-order-42 --delay 2h
   scheduler pending reschedule -c scheduler.yaml --target newsletter --at 09:00 --dry-run`,
 	}
@@ -90,7 +95,7 @@ func newChange(action pending.Action, due func(now time.Time) (time.Time, error)
 	filter := addFilter(c)
 	c.Flags().Lookup("target").Usage = "target topic; * and ? are wildcards (repeatable)"
 	c.Flags().BoolVar(&change.All, "all", false, "select every pending record of every source")
-	c.Flags().IntVar(&change.Limit, "limit", 0, "maximum number to change, soonest first; 0 changes all")
+	command.LimitFlag(c, &change.Limit, 0, "maximum number to change, soonest first; 0 changes all")
 	c.Flags().BoolVar(&change.DryRun, "dry-run", false, "show what would change, and write nothing")
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	c.Flags().DurationVar(&change.Timeout, "timeout", pending.DefaultTimeout, "time limit for each write and each confirmation")
@@ -128,11 +133,7 @@ func (s *session) change(change pending.Change, yes bool, output string) error {
 		return err
 	}
 	printTimes(messages, &change, time.Now())
-	changeable := plan.Matched
-	if change.Action != pending.Cancel {
-		changeable -= plan.Unnamed
-	}
-	if changeable > 0 && !yes && !change.DryRun {
+	if changeable := plan.Changeable(); changeable > 0 && !yes && !change.DryRun {
 		if err := command.Confirm(s.c, question(&change, changeable)); err != nil {
 			return err
 		}
@@ -166,7 +167,11 @@ func printPlan(w io.Writer, plan *pending.Plan) error {
 		}
 		fmt.Fprintln(w)
 	}
-	return terminal.Lines(w, plan.Basis.Notes...)
+	notes := slices.Clone(plan.Basis.Notes)
+	if plan.WhyReplace != "" && plan.Matched > 0 {
+		notes = append(notes, "Only named records that are not nearly due can be changed, and they get a new delay-id, because "+plan.WhyReplace)
+	}
+	return terminal.Lines(w, notes...)
 }
 
 // printTimes prints the filter's times and the new due time in absolute form, exactly as the command will use them.

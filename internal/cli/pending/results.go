@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -35,7 +36,7 @@ func newResults(w io.Writer, output string) *results {
 	case "json":
 		fmt.Fprint(r.w, "{\n  \"results\": [")
 	case "csv":
-		_ = terminal.CSV(r.w, []string{"position", "outcome", "detail", "due", "target", "new_due", "written", "requested"}, nil)
+		_ = terminal.CSV(r.w, []string{"position", "outcome", "detail", "due", "target", "new_due", "written", "requested", "replaced"}, nil)
 	}
 	return r
 }
@@ -51,7 +52,7 @@ func (r *results) add(res pending.Result) {
 	case "csv":
 		_ = terminal.CSV(struct{ io.Writer }{r.w}, nil, [][]string{{ // The wrapper keeps csv from flushing r.w.
 			res.Position.String(), string(res.Outcome), res.Detail, terminal.CSVTime(res.Due), res.Target, terminal.CSVTime(res.NewDue), res.Written.String(),
-			res.Requested.String(),
+			res.Requested.String(), strconv.FormatBool(res.Replaced),
 		}})
 	default:
 		if rows := r.rows[res.Outcome]; len(rows) < rowsPerOutcome {
@@ -66,10 +67,15 @@ func describe(r *pending.Result) string {
 		return "carried from " + r.Requested.String()
 	case r.Detail != "", r.NewDue.IsZero():
 		return r.Detail
-	case r.Written.IsZero():
-		return "due " + terminal.When(r.NewDue, time.Now())
 	}
-	return fmt.Sprintf("now %s, due %s", r.Written, terminal.When(r.NewDue, time.Now()))
+	text := "due " + terminal.When(r.NewDue, time.Now())
+	if !r.Written.IsZero() {
+		text = fmt.Sprintf("now %s, %s", r.Written, text)
+	}
+	if r.Replaced {
+		text += ", with a new delay-id"
+	}
+	return text
 }
 
 func jsonLine(v any) []byte {

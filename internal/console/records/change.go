@@ -22,7 +22,7 @@ type previewView struct {
 	Plan       *pending.Plan
 	Problem    *problem
 
-	// Changeable counts the matching records that the action can change. A record without a delay-name can only be cancelled.
+	// Changeable counts the matching records that the action can change.
 	Changeable int64
 	More       int64 // the number of matching records that the preview does not list
 	// Selection and Extent are hidden fields of the confirmation form: the records to change, and the offset ranges that the preview
@@ -59,10 +59,7 @@ func (p *pages) preview(r *web.Request) (web.Response, error) {
 }
 
 func (v *previewView) describe(plan *pending.Plan) {
-	v.Plan, v.Changeable, v.More = plan, plan.Matched, plan.Matched-int64(len(plan.Sample))
-	if v.Action != pending.Cancel {
-		v.Changeable -= plan.Unnamed
-	}
+	v.Plan, v.Changeable, v.More = plan, plan.Changeable(), plan.Matched-int64(len(plan.Sample))
 	confirmed := *v.selection
 	// If the preview shows every match, select the records by partition and offset instead of by the filter. The result page can then
 	// name any that are no longer pending. A filter by delay-name is kept, because a name also works in a topic mirrored from another

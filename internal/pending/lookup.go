@@ -1,0 +1,74 @@
+package pending
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wait"
+)
+
+// firstRetry is the wait after a record's copy was first rejected, for a send in flight to end. It doubles with each rejection.
+const firstRetry = 50 * time.Millisecond
+
+// lookUp finds out from a new commit what has become of records that could not be rescheduled. It reports those that
+// are no longer pending. It returns the others at their current offsets, in the same order, and a changer for them.
+func (c *changer) lookUp(ctx context.Context, entries []entry) (view *changer, found []entry, err error) {
+	positions, rejections := make([]delay.Position, len(entries)), 0
+	for i, e := range entries {
+		positions[i], rejections = c.p.position(c.p.judgedPredecessor(e.offset)), max(rejections, c.rejections[e.first])
+	}
+	if rejections > 0 && !wait.Sleep(ctx, firstRetry<<(rejections-1)) {
+		return nil, nil, context.Cause(ctx)
+	}
+	if c.owner.missing == "" {
+		if _, err := c.submit(ctx); err != nil { // The owner commits what it has sent and judged so far.
+			return nil, nil, err
+		}
+	}
+	_, scans, err := c.locate(ctx, positions)
+	if err != nil {
+		return nil, nil, err
+	}
+	sc := scans[0]
+	if sc.p.id != c.p.id {
+		return nil, nil, fmt.Errorf("topic %s was recreated during the change: select the records again", c.p.topic)
+	}
+	view = new(*c)
+	view.p, view.requested = sc.p, map[int64]int64{}
+	sc.log, sc.progress = c.reader, &progress{}
+	if err := sc.run(ctx, func(w *matchSet) error { view.w = w; return nil }); err != nil {
+		return nil, nil, err
+	}
+	view.w.expectCopies()
+	now := time.Now()
+	for i, e := range entries {
+		at := view.w.trail.resolve(positions[i].Offset)
+		switch st, current := c.statusOf(view.w, at, now), view.w.find(at); {
+		case st.state == StatePending, st.state == StateHeld:
+			found = append(found, *current)
+			if listed, carried := c.requested[e.offset]; carried {
+				view.requested[at] = listed
+			} else if at != e.offset {
+				view.requested[at] = e.offset
+			}
+		case st.state == StateDone && !current.is(dropped|redundant):
+			c.report(e, AlreadySent, st.detail)
+		case st.state == StateUnknown && !current.is(ended):
+			c.report(e, Refused, st.detail)
+		default:
+			c.report(e, NotFound, st.detail)
+		}
+	}
+	return view, found, nil
+}
+
+// judgedPredecessor returns the given offset, unless it has a copy on which the commit has no verdict. The owner may yet reject
+// such a copy, so the function then returns the offset of the record that was copied.
+func (p *Partition) judgedPredecessor(at int64) int64 {
+	for c, found := p.unjudged[at]; found; c, found = p.unjudged[at] {
+		at = c.of
+	}
+	return at
+}

@@ -1,0 +1,95 @@
+package pending
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/kafka"
+	"delay-scheduler/offset"
+	"delay-scheduler/preflight"
+)
+
+const (
+	// firstPoll and lastPoll are the shortest and longest interval at which the group's commit is
+	// polled after a write. Polling starts fast, because a running scheduler commits at once.
+	firstPoll = 5 * time.Millisecond
+	lastPoll  = 250 * time.Millisecond
+	// stopGrace is how long a change that is being stopped still waits for the verdicts on its last copies.
+	stopGrace = 2 * time.Second
+)
+
+// owner is what a reschedule knows of the scheduler that owns a partition, which accepts or rejects its copies.
+type owner struct {
+	missing string      // why no owner judges copies, and what to do about it; empty if one does
+	first   *offset.Set // the earliest commit that the change has seen; nil: none yet
+	answer  *offset.Set // the commit that answered the last verdict request; nil: none yet
+	givenUp int         // the number of records whose copies were all rejected
+}
+
+// whyNoOwners returns why a group's schedulers cannot judge rescheduled copies, or "" if they can.
+func whyNoOwners(g preflight.Group) string {
+	if len(g.Members) == 0 {
+		return "no scheduler is running: start one"
+	}
+	for _, m := range g.Members {
+		if !m.Subscription.Progress {
+			return fmt.Sprintf("member %s does not use the progress topic: upgrade it if it runs 0.2.0, or run scheduler check to see why", m.Name())
+		}
+	}
+	return ""
+}
+
+const keepsRejecting = "the scheduler keeps rejecting the change, because the record is being sent or its index is full (degraded reason budget): try again later"
+
+// noteRejection counts a rejected copy. Once a whole batch of records has used up its attempts, no more copies are written:
+// the owner's index is full, and a large backlog would be appended several times in vain.
+func (c *changer) noteRejection(e entry) {
+	if c.rejections[e.first]++; c.rejections[e.first] > maxRepairs {
+		if c.owner.givenUp++; c.owner.givenUp >= offset.MaxCopiesPerRequest {
+			c.owner.missing = keepsRejecting
+		}
+	}
+}
+
+// submit appends copies and a verdict request, and waits for the commit that answers the request. It returns the
+// result of each copy's write. If there is no answer, it sets c.owner.missing.
+func (c *changer) submit(ctx context.Context, copies ...delay.Outgoing) ([]kafka.Written, error) {
+	written := c.write(ctx, append(copies, delay.VerdictRequest(c.p.topic))...)
+	request := written[len(copies)]
+	if request.Err != nil {
+		return written[:len(copies)], request.Err
+	}
+	waiting, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopGrace, cancel) })()
+	set, answered := c.awaitCommit(waiting, func(set *offset.Set) bool { return set.Answers(request.Offset) })
+	if !answered {
+		c.owner.missing = fmt.Sprintf("the scheduler that owns %s has not answered within %v: check its health, or raise the timeout", c.p, c.Timeout)
+		return written[:len(copies)], context.Cause(ctx)
+	}
+	if c.owner.answer = set; c.owner.first == nil {
+		c.owner.first = set
+	}
+	return written[:len(copies)], nil
+}
+
+// awaitCommit polls the partition's commit until its completed set is the wanted one. After the change's timeout, it
+// returns false and the last set that it read. A set may be nil.
+func (c *changer) awaitCommit(ctx context.Context, wanted func(*offset.Set) bool) (set *offset.Set, found bool) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	for pause := firstPoll; wait.Sleep(ctx, pause); pause = min(pause*3/2, lastPoll) {
+		committed, err := c.admin.LastCommitted(ctx, c.config.Group.ID, c.p.topic)
+		if err != nil {
+			continue // Try again: the group coordinator may be moving.
+		}
+		commit := committed[c.p.topic][c.p.number]
+		if set, _ = offset.Decode(commit.Metadata, c.p.id, commit.Offset); wanted(set) {
+			return set, true
+		}
+	}
+	return set, false
+}

@@ -1,0 +1,254 @@
+package pending
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/cluster/sourcelog"
+)
+
+const (
+	// writeAllowance is the time allowed for writing a cancel or a replacement. A record that is
+	// due sooner could be sent before the write lands.
+	writeAllowance = 5 * time.Second
+	// releaseAfter is the shortest delay that a rescheduled record gets. If a producer cancels the record during
+	// the reschedule, this delay leaves time to cancel the replacement as well.
+	releaseAfter = 3 * time.Second
+	maxRepairs   = 5 // limits the retries after a race with a producer or the scheduler
+)
+
+// move tracks the replacement of one named record.
+//
+// The replacement is a single append, so a crash loses nothing. But Kafka has no conditional append: a
+// producer may cancel or replace the record just before our replacement lands, and ours would undo that. So we
+// read the log up to our record afterwards. We restore a producer's cancel by cancelling our record, and a
+// producer's replacement by appending it again.
+type move struct {
+	result Result
+	out    delay.Outgoing
+	name   string
+	ends   entry // the old record, which the rescheduled record replaces
+	due    int64 // the new due time
+
+	ours       int64   // the offset of the rescheduled record
+	before     *ending // another writer's last cancel or replacement between the old and the rescheduled record
+	superseded bool    // another writer has cancelled or replaced the rescheduled record, so no repair is needed
+}
+
+// replaceBatch reschedules named records without their owner, by appending replacements in the order given. whyNoCopy says
+// why the owner cannot do it.
+func (c *changer) replaceBatch(ctx context.Context, batch []entry, records map[int64]*delay.Record, whyNoCopy string) (err error) {
+	now, parser := time.Now(), delay.NewParser(c.p.topic, c.p.source.Rules)
+	due := max(c.Due.UnixMilli(), now.Add(releaseAfter).UnixMilli())
+	var moves []*move
+	for _, e := range batch {
+		if c.reportIfUnchangeable(e, records[e.offset]) {
+			continue
+		}
+		if why := c.whyNotReplaceable(e, now); why != "" {
+			c.report(e, Refused, why+", so only a scheduler can change its time, but "+whyNoCopy)
+		} else if m := c.prepare(e, records[e.offset], parser, due, now); m != nil {
+			moves = append(moves, m)
+		}
+	}
+	if !c.DryRun {
+		err = c.replace(context.WithoutCancel(ctx), moves)
+	}
+	for _, m := range moves {
+		m.result.Replaced = !m.result.NewDue.IsZero()
+		c.record(m.result, true)
+	}
+	return err
+}
+
+// prepare builds the replacement for a record. If the record cannot be rescheduled, it reports why and returns
+// nil.
+func (c *changer) prepare(e entry, rec *delay.Record, parser *delay.Parser, due int64, now time.Time) *move {
+	m := &move{result: c.result(e, Rescheduled, ""), out: replacement(rec, due, now), name: string(delay.EffectOf(rec).Name), ends: e, due: due}
+	if why := c.whyInvalid(parser, rec, &m.out); why != "" {
+		c.report(e, Refused, why)
+		return nil
+	}
+	if m.result.NewDue = safejson.Time(due); c.DryRun {
+		m.result.Outcome = WouldChange
+	}
+	return m
+}
+
+// replace writes the replacement records and sets each move's result. If a replacement undid a
+// producer's concurrent cancel or replacement, replace repeats the producer's change.
+func (c *changer) replace(ctx context.Context, moves []*move) (failure error) {
+	for round := 0; len(moves) > 0; round++ {
+		written, err := c.writeMoves(ctx, moves)
+		failure = cmp.Or(failure, err)
+		if err := c.verify(ctx, written); err != nil {
+			markUnconfirmed(written, "the replacement is written, but it may have undone a producer's cancel or replacement: "+err.Error())
+			return cmp.Or(failure, err)
+		}
+		var cancelled, replaced []*move
+		for _, m := range written {
+			if e := c.w.find(m.ends.offset); m.before == nil && e != nil && e.is(otherDue) {
+				markUnconfirmed([]*move{m}, "another operator changed the record's time at the same moment, so both it and its replacement may be delivered")
+			}
+			if m.before == nil {
+				continue
+			}
+			m.result.Outcome, m.result.Detail, m.result.NewDue = NotFound, c.endedMeanwhile(*m.before), time.Time{}
+			switch {
+			case m.superseded:
+				c.noteWithdrawn(m)
+			case m.before.kind == delay.Replaces:
+				replaced = append(replaced, m)
+			default:
+				cancelled = append(cancelled, m)
+			}
+		}
+		failure = cmp.Or(failure, c.withdraw(ctx, cancelled))
+		if round == maxRepairs {
+			markUnconfirmed(replaced, "a producer keeps replacing the record, and an older version of it is now pending: send the latest again")
+			break
+		}
+		moves, err = c.restore(ctx, replaced)
+		failure = cmp.Or(failure, err)
+	}
+	return failure
+}
+
+// writeMoves appends the replacement records, and returns the moves that Kafka acknowledged, in offset order.
+func (c *changer) writeMoves(ctx context.Context, moves []*move) (written []*move, failure error) {
+	records := make([]delay.Outgoing, len(moves))
+	for i, m := range moves {
+		records[i] = m.out
+	}
+	results := c.write(ctx, records...)
+	acked := time.Now()
+	for i, m := range moves {
+		if err := results[i].Err; err != nil {
+			markUnconfirmed(moves[i:i+1], err.Error())
+			failure = cmp.Or(failure, err)
+			continue
+		}
+		m.ours, m.before, m.result.Written = results[i].Offset, nil, c.p.position(results[i].Offset)
+		if written = append(written, m); !c.notDue(m.ends, acked) {
+			markUnconfirmed(moves[i:i+1], fmt.Sprintf("%s may have been sent before %s replaced it, so both may be delivered", c.p.position(m.ends.offset), m.result.Written))
+		}
+	}
+	slices.SortFunc(written, func(a, b *move) int { return cmp.Compare(a.ours, b.ours) })
+	return written, failure
+}
+
+// verify reads the log up to our last replacement, and notes the cancels and replacements that other writers
+// made for the same names.
+func (c *changer) verify(ctx context.Context, moves []*move) error {
+	if len(moves) == 0 {
+		return nil
+	}
+	byName := map[string]*move{}
+	for _, m := range moves {
+		byName[m.name] = m
+	}
+	return c.follow(ctx, moves[len(moves)-1].ours+1, func(rec *delay.Record, effect sourcelog.Effect) {
+		if m := byName[string(effect.Name)]; m != nil {
+			m.observe(rec.Offset, effect.Kind)
+		}
+		if effect.Kind != delay.Controls {
+			return
+		}
+		for _, m := range moves {
+			if _, hit := slices.BinarySearch(effect.Cancelled, c.w.current(m.holder(rec.Offset))); hit {
+				m.observe(rec.Offset, delay.Controls)
+			}
+		}
+	})
+}
+
+// holder returns the offset of the record that had the rescheduled record's delay-name when the log reached
+// the given offset. That is the record that a cancel by name at that offset would cancel.
+func (m *move) holder(at int64) int64 {
+	switch {
+	case at > m.ours:
+		return m.ours
+	case m.before != nil:
+		return m.before.offset
+	}
+	return m.ends.offset
+}
+
+func (m *move) observe(at int64, kind delay.EffectKind) {
+	if at < m.ours {
+		m.before = &ending{offset: at, kind: kind}
+	}
+	m.superseded = m.superseded || at > m.ours
+}
+
+// withdraw cancels each replacement whose original a producer had cancelled just before the replacement was written.
+func (c *changer) withdraw(ctx context.Context, moves []*move) error {
+	if len(moves) == 0 {
+		return nil
+	}
+	offsets := make([]int64, len(moves))
+	for i, m := range moves {
+		offsets[i] = m.ours
+	}
+	if err := c.write(ctx, c.controlRecord(offsets))[0].Err; err != nil {
+		markUnconfirmed(moves, "the replacement has undone a producer's cancel, so cancel it by position: "+err.Error())
+		return err
+	}
+	for _, m := range moves {
+		c.noteWithdrawn(m)
+	}
+	return nil
+}
+
+// noteWithdrawn adds to a reschedule's result that the replacement record was cancelled again. If the
+// replacement may already have been due, the outcome becomes NotConfirmed.
+func (c *changer) noteWithdrawn(m *move) {
+	m.result.Detail += ", and the replacement was withdrawn"
+	if !c.Service.notDue(entry{due: m.due}, time.Now()) {
+		m.result.Outcome = NotConfirmed
+		m.result.Detail += ", but it may have been sent first"
+	}
+}
+
+// restore undoes reschedules that accidentally replaced a newer record, which a producer had just written
+// under the same delay-name. It fetches the producers' records and returns them, ready to be appended again.
+func (c *changer) restore(ctx context.Context, moves []*move) (next []*move, err error) {
+	slices.SortFunc(moves, func(a, b *move) int { return cmp.Compare(a.before.offset, b.before.offset) })
+	offsets := make([]int64, len(moves))
+	for i, m := range moves {
+		offsets[i] = m.before.offset
+	}
+	markUnconfirmed(moves, "the replacement has undone a producer's newer record: send that again")
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	now, j := time.Now(), newClassifier(c.p)
+	err = c.p.fetch(ctx, c.reader, offsets, func(rec *delay.Record) bool {
+		i, _ := slices.BinarySearch(offsets, rec.Offset)
+		m := moves[i]
+		newer, _ := j.entry(rec, c.p.effectOf(rec))
+		m.result.Outcome, m.result.Detail = NotFound, c.endedMeanwhile(*m.before)+", and that record was written again with its own due time"
+		if !c.notDue(newer, now) {
+			m.result.Outcome = NotConfirmed
+			m.result.Detail += ": it was nearly due, so it may be delivered twice"
+		}
+		m.ends, m.due = entry{offset: m.ours, due: m.due}, newer.due
+		// If the producer's record is invalid, keep its headers and timestamp, so that it is still dead-lettered.
+		if m.out = replacement(clone(rec), newer.due, now); newer.is(refused) {
+			m.out.Headers, m.out.Timestamp = clone(rec).Headers, rec.Timestamp
+		}
+		next = append(next, m)
+		return true
+	})
+	return next, err
+}
+
+func markUnconfirmed(moves []*move, why string) {
+	for _, m := range moves {
+		m.result.Outcome, m.result.Detail = NotConfirmed, why
+	}
+}
