@@ -63,6 +63,8 @@ func (m *writeModel) advanceChanges() {
 func (l *verifier) dueOf(s sent, rec *producedRecord) (due int64, fault string) {
 	due, asked := rec.due, rec.due == s.due
 	for _, c := range rec.changes {
+		// A copy that is due after it expires is dead-lettered when it is read, not at its due time.
+		matches := c.due == s.due || c.due > rec.expires && s.target == "dlq"
 		switch {
 		case s.offset < c.offset:
 			if s.at.UnixMilli() > c.acceptedAt && !l.byZombie(s) {
@@ -71,9 +73,9 @@ func (l *verifier) dueOf(s sent, rec *producedRecord) (due int64, fault string) 
 		case c.acceptedAt != notEver && rec.byNameAt < c.writtenAt:
 			return 0, "a change undid its cancel"
 		case c.acceptedAt != notEver:
-			due, asked = c.due, c.due == s.due
+			due, asked = c.due, matches
 		// Under at-least-once, an owner may send a copy and end before it commits the verdict.
-		case c.due == s.due && (c.rejectedAt == notEver || l.mayRepeat(s, s)):
+		case matches && (c.rejectedAt == notEver || l.mayRepeat(s, s)):
 			due, asked = c.due, true
 		}
 	}

@@ -133,18 +133,19 @@ func (l *verifier) mayRepeat(first, second sent) bool {
 func (l *verifier) fault(s sent, first int64, rec *producedRecord) string {
 	at, deadLetter := s.at.UnixMilli(), s.target == "dlq"
 	due, fault := l.dueOf(s, rec)
+	refused := rec.refused || due > rec.expires
 	switch {
 	case fault != "":
 		return fault
 	case at > rec.confirmedAt && !l.byZombie(s):
 		return "its cancellation had been confirmed"
-	case rec.byNameAt < due && !rec.refused, rec.byNameAt < s.port.opened.UnixMilli():
+	case rec.byNameAt < due && !refused, rec.byNameAt < s.port.opened.UnixMilli():
 		return "it was cancelled in time"
 	case at < rec.heldUntil:
 		return "it was held"
-	case at < due && !rec.refused:
+	case at < due && !refused:
 		return "that is early"
-	case deadLetter && rec.target != "picky" && !rec.refused && at <= rec.expires:
+	case deadLetter && rec.target != "picky" && !refused && at <= rec.expires:
 		return fmt.Sprintf("nothing is wrong with it: %+v", s.message.Refusal())
 	case deadLetter:
 		return ""
