@@ -143,11 +143,7 @@ func printExplanation(w io.Writer, e admin.Explanation, output string, now time.
 	case e.Refused != nil:
 		row("refused", e.Refused.Reason)
 		row("because", e.Refused.Detail)
-		when := "once"
-		if e.Due != nil {
-			when = terminal.Timestamp(*e.Due)
-		}
-		row("goes to", e.DeadLetter+" at "+when)
+		row("goes to", e.DeadLetter+" "+whenDeadLettered(&e))
 	default:
 		row("due", fmt.Sprintf("%s, %s", terminal.Timestamp(*e.Due), terminal.Relative(e.Due.Sub(now))))
 		row("base", fmt.Sprintf("%s, %s", terminal.Timestamp(*e.Base), e.BaseFrom))
@@ -177,6 +173,16 @@ func printExplanation(w io.Writer, e admin.Explanation, output string, now time.
 		row("note", n)
 	}
 	return terminal.Lines(w, rows...)
+}
+
+func whenDeadLettered(e *admin.Explanation) string {
+	switch {
+	case e.Due == nil:
+		return "at once"
+	case e.Expires != nil && e.DueMS > e.ExpiresMS:
+		return "as soon as it is read, or without the progress topic at " + terminal.Timestamp(*e.Due)
+	}
+	return "at " + terminal.Timestamp(*e.Due)
 }
 
 func offsetList(offsets []int64) string {
