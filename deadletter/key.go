@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"unicode/utf8"
 
+	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/notation"
 )
 
@@ -12,6 +13,22 @@ import (
 // truncated, so it ends in <cut>.
 func (i Incident) KeyText() string {
 	return notation.RecordKey{Bytes: i.Key, Cut: len(i.Key) >= MaxKey}.String()
+}
+
+// MarshalJSON adds the field key_text, because the field key is in base64.
+func (i Incident) MarshalJSON() ([]byte, error) {
+	type fields Incident
+	return marshal(struct {
+		fields
+
+		KeyText string `json:"key_text"`
+	}{fields(i), i.KeyText()})
+}
+
+// UnmarshalJSON reads what MarshalJSON writes.
+func (i *Incident) UnmarshalJSON(data []byte) error {
+	type fields Incident
+	return json.Unmarshal(data, (*fields)(i))
 }
 
 // KeyText returns the printed form of the key that the filter selects, or "" if it selects any key.
@@ -69,4 +86,16 @@ func (f *Filter) matchKey(key []byte) bool {
 		key = key[:min(len(key), MaxKey)]
 	}
 	return string(key) == *f.Key
+}
+
+// withKeyText sets Shown.KeyText for a key or a name, unless the mask hides a part of it or Text already has that form.
+func withKeyText(s Shown, key []byte) Shown {
+	if text := notation.FormatKey(key); !s.Masked && !s.Cut && text != s.Text {
+		s.KeyText = text
+	}
+	return s
+}
+
+func holdsName(header string) bool {
+	return header == delay.HeaderDelayName || header == delay.HeaderDelayCancel || header == delay.HeaderDLQName || header == delay.HeaderDLQCancel
 }

@@ -32,6 +32,9 @@ type Shown struct {
 	// Withheld is why the value is hidden entirely instead of field by field, such as "it is not JSON". Masked
 	// is then set and Text is empty.
 	Withheld string `json:"withheld,omitempty"`
+	// KeyText is a key or a name in the printed form that every command and filter accepts. It is empty if Text has
+	// that form, or if the value is masked or truncated.
+	KeyText string `json:"key_text,omitempty"`
 }
 
 // Form is the format of Shown.Text.
@@ -61,9 +64,11 @@ func (m *Mask) Show(rec *delay.Record) (key, value Shown, headers []Shown) {
 	k, v, fields := display.Record(m.rules(), rec)
 	headers = make([]Shown, len(fields))
 	for n, h := range fields {
-		headers[n] = shownOf(h)
+		if headers[n] = shownOf(h); holdsName(h.Name) {
+			headers[n] = withKeyText(headers[n], rec.Headers[n].Value)
+		}
 	}
-	return shownOf(k), shownOf(v), headers
+	return withKeyText(shownOf(k), rec.Key), shownOf(v), headers
 }
 
 func shownOf(f display.Field) Shown {

@@ -80,6 +80,8 @@ type Listing struct {
 	Incidents []Incident `json:"incidents"`
 	// Next is the cursor of the next page; empty: this is the last.
 	Next string `json:"next,omitempty"`
+	// Miss says why a filter with a key selected nothing. Only the HTTP API and the command line set it.
+	Miss string `json:"miss,omitempty"`
 }
 
 // Action is a state change that an operator applies to incidents or error groups.

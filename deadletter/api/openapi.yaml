@@ -432,7 +432,7 @@ components:
     classes: {name: classes, in: query, description: "Error classes: names and patterns; the last part of a dotted name is enough", schema: {type: array, items: {type: string, minLength: 1}}}
     groups: {name: groups, in: query, description: "Error group ids, or prefixes of at least 4 digits", schema: {type: array, items: {$ref: "#/components/schemas/GroupList"}}}
     target_group: {name: target_group, in: query, description: The consumer group that the record was meant for, schema: {type: string}}
-    key: {name: key, in: query, description: "The exact record key as text, even if it has a comma or begins with 0x", schema: {type: string}}
+    key: {name: key, in: query, description: "The exact record key: text, even if it has a comma or begins with 0x, or a printed form (hex:ff00, <empty>, <null>)", schema: {type: string}}
     text: {name: text, in: query, description: "Case-insensitive substring of the error message or detail", schema: {type: string}}
     payload: {name: payload, in: query, description: "Substring of the value. The server rejects it, because the store has no payloads", schema: {type: string}}
     states: {name: states, in: query, description: "Record states: open, replayed, resolved or discarded", schema: {type: array, items: {$ref: "#/components/schemas/StateList"}}}
@@ -442,9 +442,9 @@ components:
     # These are the fields of PendingFilter. Off loopback, key, key_hex and name need a token.
     sources: {name: sources, in: query, description: Source topics, schema: {$ref: "#/components/schemas/Patterns"}}
     targets: {name: targets, in: query, description: Target topics, schema: {$ref: "#/components/schemas/Patterns"}}
-    pending_key: {name: key, in: query, description: "The exact record key as text, even if it has a comma or begins with 0x", schema: {type: string}}
+    pending_key: {name: key, in: query, description: "The exact record key: text, even if it has a comma or begins with 0x, or a printed form (hex:ff00, <empty>, <null>)", schema: {type: string}}
     key_hex: {name: key_hex, in: query, description: "The exact record key in hexadecimal, instead of key", schema: {$ref: "#/components/schemas/Hex"}}
-    name: {name: name, in: query, description: The exact value of delay-name, schema: {type: string, minLength: 1, maxLength: 256}}
+    name: {name: name, in: query, description: The exact value of delay-name, schema: {type: string, minLength: 1, maxLength: 516}}
     delay_id: {name: delay_id, in: query, description: "The record's delay-id, which carrying does not change", schema: {$ref: "#/components/schemas/DelayID"}}
     due_from: {name: due_from, in: query, description: Due at or after this time, schema: {$ref: "#/components/schemas/Due"}}
     due_before: {name: due_before, in: query, description: Due before this time, schema: {$ref: "#/components/schemas/Due"}}
@@ -502,17 +502,19 @@ components:
       required: [incidents]
       properties:
         incidents: {type: array, items: {$ref: "#/components/schemas/Incident"}}
+        miss: {type: string, description: "Why a filter with a key selected nothing. The wording may change"}
         next: {type: string, description: "Pass it as after to get the next page. Absent on the last page"}
     Incident:
       type: object
       additionalProperties: false
-      required: [position, group, state, died, key, size, reason, attempts, replays]
+      required: [position, group, state, died, key, key_text, size, reason, attempts, replays]
       properties:
         position: {$ref: "#/components/schemas/Position"}
         group: {$ref: "#/components/schemas/GroupID"}
         state: {$ref: "#/components/schemas/State"}
         died: {type: string, format: date-time, description: "When the record was dead-lettered: its dlq-time, or else its arrival"}
         key: {type: string, format: byte, nullable: true, description: "Base64, truncated to 256 bytes"}
+        key_text: {type: string, description: "The key in the printed form that filters accept"}
         size: {type: integer, description: "Bytes of key, value and headers"}
         reason: {type: string}
         detail: {type: string}
@@ -556,6 +558,7 @@ components:
             Why dead_letters.mask cannot be applied, such as "it is not JSON". masked is then true and text is absent.
             The wording may change
         cut: {type: boolean, description: The text is truncated}
+        key_text: {type: string, description: "A key or a name in the printed form that filters accept, if text is not that form"}
     IngestStatus:
       type: object
       additionalProperties: false
@@ -603,7 +606,7 @@ components:
         classes: {type: array, items: {type: string, minLength: 1}}
         groups: {type: array, items: {$ref: "#/components/schemas/GroupList"}}
         target_group: {type: string}
-        key: {type: string}
+        key: {type: string, description: "The exact record key: text, even if it has a comma or begins with 0x, or a printed form (hex:ff00, <empty>, <null>)"}
         key_hex: {$ref: "#/components/schemas/Hex"}
         text: {type: string}
         payload: {type: string}
@@ -749,14 +752,41 @@ components:
         key_truncated: {type: boolean, description: "The key has more than 512 bytes"}
         name: {type: string}
         name_encoding: {$ref: "#/components/schemas/Encoding"}
+        key_text: {type: string, description: "The key in the printed form that filters accept, if key is not that form"}
+        name_text: {type: string, description: "The same for the name"}
     PendingListing:
       type: object
       additionalProperties: false
       required: [records, basis]
       properties:
         records: {type: array, items: {$ref: "#/components/schemas/PendingRecord"}}
+        miss: {$ref: "#/components/schemas/Miss"}
         next: {type: string, description: "Pass it as after to get the next page. Absent on the last page"}
         basis: {$ref: "#/components/schemas/Basis"}
+    Miss:
+      type: object
+      description: "Why a filter with a key, a name or a delay-id selected no pending record."
+      additionalProperties: false
+      required: [reason, summary, records, searched, offsets]
+      properties:
+        reason:
+          type: string
+          enum: [filtered, not_pending, not_seen, failed]
+          description: "A record is pending but another filter excludes it; the records' states say what became of them; none is among the searched offsets; or the log could not be searched"
+        summary: {type: string, description: "The wording may change"}
+        records: {type: array, items: {$ref: "#/components/schemas/Seen"}, description: "Up to 10 of the newest. Pending ones come first"}
+        searched: {type: integer, format: int64, description: "How many of the newest offsets were read"}
+        offsets: {type: integer, format: int64, description: "How many offsets the sources have"}
+    Seen:
+      type: object
+      description: "A record that a search did not return. ended_by is the record that cancelled or replaced it."
+      additionalProperties: false
+      required: [record]
+      properties:
+        record: {$ref: "#/components/schemas/PendingRecord"}
+        ended_by: {$ref: "#/components/schemas/Position"}
+        detail: {type: string, description: "Explains the state"}
+        excluded_by: {type: array, items: {type: string, enum: [name, key, delay-id, source, key partition, target, due time]}}
     PendingDetail:
       type: object
       description: "A PendingRecord with more fields. ended_by is the record that cancelled or replaced it."
@@ -780,6 +810,8 @@ components:
         key_truncated: {type: boolean, description: "The key has more than 512 bytes"}
         name: {type: string}
         name_encoding: {$ref: "#/components/schemas/Encoding"}
+        key_text: {type: string, description: "The key in the printed form that filters accept, if key is not that form"}
+        name_text: {type: string, description: "The same for the name"}
         ended_by: {$ref: "#/components/schemas/Position"}
         detail: {type: string, description: "Explains the state"}
         content: {$ref: "#/components/schemas/Content"}
@@ -832,9 +864,9 @@ components:
       properties:
         sources: {$ref: "#/components/schemas/Patterns"}
         targets: {$ref: "#/components/schemas/Patterns"}
-        key: {type: string}
+        key: {type: string, description: "The exact record key: text, even if it has a comma or begins with 0x, or a printed form (hex:ff00, <empty>, <null>)"}
         key_hex: {$ref: "#/components/schemas/Hex"}
-        name: {type: string, minLength: 1, maxLength: 256}
+        name: {type: string, minLength: 1, maxLength: 516}
         delay_id: {$ref: "#/components/schemas/DelayID"}
         due_from: {type: string, format: due, description: Any form of Due, example: now}
         due_before: {type: string, format: due, description: Any form of Due, example: 1d}
@@ -877,6 +909,7 @@ components:
         dry_run: {type: boolean}
         matched: {type: integer, format: int64, description: "Pending records that were selected"}
         outcomes: {type: object, additionalProperties: {type: integer, format: int64}, description: The number of results by Outcome}
+        miss: {$ref: "#/components/schemas/Miss"}
         untouched: {type: integer, format: int64, description: "Matches without a result: the change stopped early, or Kafka deleted them"}
         complete: {type: boolean, description: "Everything that was asked for happened"}
         unnamed: {type: integer, format: int64, description: "Matches without a name. Only a running group with the progress topic can reschedule or release them"}

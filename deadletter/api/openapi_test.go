@@ -35,10 +35,17 @@ func TestOpenAPIHasEveryRoute(t *testing.T) {
 	apitest.RequireRoutes(t, document3(t), New(nil, Options{}, zap.NewNop()).routes())
 }
 
+// incidentJSON has the fields that Incident.MarshalJSON writes.
+type incidentJSON struct {
+	deadletter.Incident
+
+	KeyText string `json:"key_text"`
+}
+
 // schemas maps the schemas of openapi.yaml to their Go types.
 var schemas = map[string]any{
 	"Change": deadletter.Change{}, "Changed": deadletter.Changed{}, "Count": Count{}, "Exhibit": deadletter.DetailView{},
-	"Filter": dlqfilter.Form{}, "Group": deadletter.Group{}, "Incident": deadletter.Incident{}, "Listing": deadletter.Listing{},
+	"Filter": dlqfilter.Form{}, "Group": deadletter.Group{}, "Incident": incidentJSON{}, "Listing": deadletter.Listing{},
 	"IngestStatus": deadletter.IngestStatus{}, "Plan": deadletter.Plan{}, "Problem": Problem{}, "Replay": ReplayStatus{}, "Request": deadletter.Request{}, "Shown": deadletter.Shown{},
 	"Silence": Silence{}, "Stats": deadletter.Stats{}, "Steering": ReplayAction{}, "Tally": deadletter.Tally{}, "Target": deadletter.Target{},
 }

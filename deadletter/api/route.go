@@ -69,6 +69,9 @@ func (s *Server) list(r *http.Request) (any, error) {
 		return nil, err
 	}
 	listing, err := s.desk.List(r.Context(), f, o)
+	if err == nil && len(listing.Incidents) == 0 && o.After == "" {
+		listing.Miss = dlqfilter.ExplainMiss(r.Context(), s.desk, &f)
+	}
 	listing.Incidents = nonNil(listing.Incidents)
 	return listing, err
 }

@@ -59,7 +59,8 @@ type Summary struct {
 	// Untouched counts the matching records that have no Result, because the change stopped early
 	// or Kafka deleted the records.
 	Untouched int64 `json:"untouched"`
-	Complete  bool  `json:"complete"` // every selected record was changed as requested
+	Complete  bool  `json:"complete"`       // every selected record was changed as requested
+	Miss      *Miss `json:"miss,omitempty"` // as in the Plan
 }
 
 // Apply carries out a plan and calls report with each record's result, one call at a time. The summary
@@ -79,7 +80,11 @@ func (s *Service) Apply(ctx context.Context, plan *Plan, report func(Result), on
 	log := s.changeLog(c).With(zap.Int64("matched", plan.Matched))
 	log.Info("changing pending records")
 	if len(plan.scans) == 0 {
-		record(Result{Outcome: NotFound, Detail: "no pending record matches: it was sent, cancelled or never written"}, false)
+		detail := "no pending record matches: it was sent, cancelled or never written"
+		if sum.Miss = plan.Miss; sum.Miss != nil {
+			detail = "no pending record matches. " + sum.Miss.Summary
+		}
+		record(Result{Outcome: NotFound, Detail: detail}, false)
 	}
 	err := s.apply(ctx, plan, record, onProgress)
 	sum.Complete = sum.Complete && err == nil && sum.Untouched == 0
@@ -139,11 +144,14 @@ func (s *Service) changeLog(c *Change) *zap.Logger {
 		fields = append(fields, zap.Stringer("delay_id", f.ID))
 	}
 	var r Record
-	if s.identify(&r, f.Key, f.Name); r.Key != nil {
-		fields = append(fields, zap.String("key", *r.Key))
+	if s.identify(&r, f.Key, f.Name); f.NullKey {
+		r.Key = nil
+	}
+	if f.Key != nil {
+		fields = append(fields, zap.String("key", r.PrintedKey()))
 	}
 	if r.Name != "" {
-		fields = append(fields, zap.String("name", r.Name))
+		fields = append(fields, zap.String("name", r.PrintedName()))
 	}
 	return s.log.With(fields...)
 }

@@ -32,6 +32,8 @@ type Query struct {
 	// MaxRead, if positive, limits the offsets that the query may read. A longer query fails with a
 	// *TooLongError.
 	MaxRead int64
+	// Count asks for Listing.Total, which takes more memory than a page.
+	Count bool
 }
 
 // TooLongError means that a query would read more offsets than its MaxRead allows. Nothing was read.
@@ -48,6 +50,11 @@ type Listing struct {
 	// Next is the cursor of the next page, or empty on the last page. It stays valid when records are added or removed.
 	Next  string `json:"next,omitempty"`
 	Basis Basis  `json:"basis"`
+	Miss  *Miss  `json:"miss,omitempty"` // why a search by key, name or delay-id found nothing
+	// Total counts the matches on all pages, if Query.Count is set. AtLeast means that there were too many to count
+	// in one pass through the log.
+	Total   int64 `json:"-"`
+	AtLeast bool  `json:"-"`
 }
 
 // List returns a page of the records that are due first. It includes held records, and those whose state is
@@ -72,6 +79,9 @@ func (s *Service) List(ctx context.Context, q Query, onProgress Progress) (*List
 		l, err = s.list(ctx, log, snap, q, onProgress)
 		return err
 	})
+	if err == nil && len(l.Records) == 0 && q.Cursor == "" {
+		l.Miss = s.explainMiss(ctx, &q.Filter)
+	}
 	return l, err
 }
 
@@ -82,14 +92,20 @@ func (s *Service) list(ctx context.Context, log Log, snap *snapshot, q Query, on
 	}
 	limit := cmp.Or(q.Limit, DefaultLimit)
 	first, scans := newSoonest(limit+1), snap.scans(&q.Filter)
+	first.after = after
+	var total total
 	for _, sc := range scans {
 		sc.wants = func(e entry, _ string) bool {
 			return e.due <= first.latest.Load() && (after == nil || after.compare(rank{e.due, sc.p.position(e.place())}) < 0)
+		}
+		if q.Count {
+			total.widen(sc)
 		}
 	}
 	err = runAll(ctx, log, scans, s.capacity, s.parallel, onProgress, func(ctx context.Context, sc *scan) error {
 		return sc.run(ctx, func(w *matchSet) error {
 			first.add(w)
+			total.add(w)
 			return nil
 		})
 	})
@@ -97,12 +113,42 @@ func (s *Service) list(ctx context.Context, log Log, snap *snapshot, q Query, on
 		return nil, err
 	}
 	l, page := &Listing{Basis: snap.describe()}, first.matches
+	if q.Count {
+		l.Total, l.AtLeast = total.matches.Load(), total.skipped.Load()
+	}
 	if len(page) > limit {
 		page = page[:limit]
 		l.Next = page[limit-1].rank().cursor()
 	}
 	l.Records, err = s.records(ctx, log, page)
 	return l, err
+}
+
+// total counts the matches of a listing's scans.
+type total struct {
+	matches atomic.Int64
+	skipped atomic.Bool // a scan has left out a record that may match
+}
+
+// widen makes a scan keep every match, and not only those for the page, until half of its memory is used.
+func (t *total) widen(sc *scan) {
+	forPage, kept := sc.wants, 0
+	sc.wants = func(e entry, target string) bool {
+		if e.is(notPending) || !sc.filter.hasRequest(e.due, target) {
+			return false
+		}
+		if kept++; kept <= sc.capacity/2 || forPage(e, target) {
+			return true
+		}
+		t.skipped.Store(true)
+		return false
+	}
+}
+
+func (t *total) add(w *matchSet) {
+	for _, e := range w.entries {
+		t.matches.Add(one(!e.is(notPending)))
+	}
 }
 
 // records fetches the matched records from Kafka and converts them to Records. It leaves out those
@@ -182,6 +228,7 @@ func parseCursor(cursor string) (*rank, error) {
 // soonest collects the pending records that are due first, across all scans. It keeps at most size records.
 type soonest struct {
 	size   int
+	after  *rank        // if not nil, only later records are kept
 	latest atomic.Int64 // the latest due time that can still get into matches
 
 	mu      sync.Mutex // guards matches
@@ -198,7 +245,7 @@ func (s *soonest) add(w *matchSet) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, e := range w.entries {
-		if e.is(notPending) || e.due > s.latest.Load() {
+		if e.is(notPending) || e.due > s.latest.Load() || s.after != nil && s.after.compare(w.match(e).rank()) >= 0 {
 			continue
 		}
 		if s.matches = append(s.matches, w.match(e)); len(s.matches) >= 2*s.size {

@@ -93,6 +93,7 @@ type Plan struct {
 	WhyReplace string `json:"why_replace,omitempty"`
 	// BeyondLimit counts the further matches that Change.Limit leaves out.
 	BeyondLimit int64 `json:"beyond_limit,omitempty"`
+	Miss        *Miss `json:"miss,omitempty"` // why a filter with a key, a name or a delay-id matched nothing
 
 	last   *rank // the rank of the last selected record; nil unless the limit leaves matches out
 	change Change
@@ -172,6 +173,9 @@ func (s *Service) Plan(ctx context.Context, c Change, onProgress Progress) (*Pla
 	})
 	if err != nil {
 		return nil, err
+	}
+	if len(plan.scans) == 0 && c.Confirmed == nil {
+		plan.Miss = s.explainMiss(ctx, &c.Filter)
 	}
 	plan.Basis = snap.describe()
 	return plan, nil

@@ -1,6 +1,7 @@
 package pending
 
 import (
+	"cmp"
 	"encoding/hex"
 	"strings"
 	"time"
@@ -9,6 +10,7 @@ import (
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/base/safejson"
 )
 
@@ -67,6 +69,36 @@ type Record struct {
 	KeyTruncated bool     `json:"key_truncated,omitempty"`
 	Name         string   `json:"name,omitempty"`
 	NameEncoding Encoding `json:"name_encoding,omitempty"`
+	// KeyText and NameText are the printed forms that every command and filter accepts, if Key and Name are not.
+	KeyText  string `json:"key_text,omitempty"`
+	NameText string `json:"name_text,omitempty"`
+}
+
+// PrintedKey returns the key in its printed form, or <masked>.
+func (r Record) PrintedKey() string {
+	if r.Key == nil {
+		return notation.NullKey
+	}
+	return printed(*r.Key, r.KeyText, r.KeyEncoding)
+}
+
+// PrintedName returns the name in its printed form, or <masked>. It is empty if the record has no name.
+func (r Record) PrintedName() string { return printed(r.Name, r.NameText, r.NameEncoding) }
+
+func printed(value, text string, e Encoding) string {
+	if e == EncodingMasked {
+		return "<masked>"
+	}
+	return cmp.Or(text, value)
+}
+
+// textOf returns the printed form of a key or a name, or "" if that is masked or equals the encoded value.
+func textOf(b []byte, value string, e Encoding) string {
+	text := notation.RecordKey{Bytes: b[:min(len(b), notation.MinCutKey)], Cut: len(b) > notation.MinCutKey}.String()
+	if e == EncodingMasked || text == value {
+		return ""
+	}
+	return text
 }
 
 // describe builds the Record for a listing. It sets only the states pending, held and unknown; Service.Show sets the others.
@@ -101,9 +133,13 @@ func (s *Service) identify(r *Record, key, name []byte) {
 	if key != nil {
 		r.Key, r.KeyTruncated = new(string), len(key) > maxKey
 		*r.Key, r.KeyEncoding = s.encode(key, shown)
+		r.KeyText = textOf(key, *r.Key, r.KeyEncoding)
+	} else {
+		r.KeyText = notation.NullKey
 	}
 	if name != nil {
 		r.Name, r.NameEncoding = s.encode(name, headers[0])
+		r.NameText = textOf(name, r.Name, r.NameEncoding)
 	}
 }
 

@@ -58,7 +58,7 @@ func TestPendingPagesEscapeHTML(t *testing.T) {
 	b.follow(link("^Pending$"))
 	b.fill(field("^Key$"), markup("key"))
 	b.follow(button("^Search$"))
-	b.follow(link("^Cancel all matches$"))
+	b.follow(link(`^Cancel all matches \(\d+\)$`))
 	b.staysText("key", "close-key")
 	b.follow(button("^Cancel 1 record$"))
 	b.see("1 record was cancelled")

@@ -13,7 +13,7 @@ import (
 
 // Record prints a record's key, headers and value.
 func Record(w io.Writer, key, value *deadletter.Shown, headers []deadletter.Shown) error {
-	fmt.Fprintf(w, "%-13s %s\n", "key", formatInline(key))
+	fmt.Fprintf(w, "%-13s %s\n", "key", formatKey(key))
 	printHeaders(w, headers)
 	fmt.Fprintf(w, "\nvalue, %s\n", describeValue(value))
 	_, err := io.WriteString(w, formatBlock(value, "  "))
@@ -41,7 +41,7 @@ func printHeaders(w io.Writer, headers []deadletter.Shown) {
 	fmt.Fprintln(w, "\nheaders")
 	for i := range headers {
 		h := &headers[i]
-		if strings.Contains(strings.TrimSpace(h.Text), "\n") { // a stack trace
+		if h.KeyText == "" && strings.Contains(strings.TrimSpace(h.Text), "\n") { // a stack trace
 			fmt.Fprintf(w, "  %s\n%s", terminal.Escape(h.Name), formatBlock(h, "    "))
 			continue
 		}
@@ -49,8 +49,18 @@ func printHeaders(w io.Writer, headers []deadletter.Shown) {
 	}
 }
 
+// formatKey is like formatInline, but never shortens the key, because users copy it.
+func formatKey(s *deadletter.Shown) string {
+	if s.KeyText == "" && s.Form == deadletter.FormText && s.Text != "" && !s.Cut {
+		return terminal.EscapeN(s.Text, math.MaxInt)
+	}
+	return formatInline(s)
+}
+
 func formatInline(s *deadletter.Shown) string {
 	switch {
+	case s.KeyText != "":
+		return terminal.EscapeN(s.KeyText, math.MaxInt)
 	case s.Withheld != "":
 		return "<withheld: dead_letters.mask cannot be applied, because " + terminal.Escape(s.Withheld) + ">"
 	case s.Masked && s.Text == "":

@@ -14,6 +14,7 @@ import (
 	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
+	"delay-scheduler/internal/dlq/dlqfilter"
 )
 
 func newList(open Opener) *cobra.Command {
@@ -52,7 +53,8 @@ its state, its key (<null> if it has none), the number of failed attempts (TRIES
 				return err
 			}
 			if len(l.Incidents) == 0 {
-				explainMiss(ctx, c, backend, f)
+				l.Miss = dlqfilter.ExplainMiss(ctx, backend, &f)
+				note(c, l.Miss)
 			}
 			switch output {
 			case "json":

@@ -78,6 +78,7 @@ func (d *backendFlags) printAfterShow(w io.Writer, e *deadletter.DetailView) err
 func printDetail(w io.Writer, e *deadletter.DetailView, now time.Time) error {
 	detail.Fields(w, incidentFields(&e.Incident, now))
 	if e.Gone != "" {
+		detail.Fields(w, [][2]string{{"key", e.Incident.KeyText()}})
 		_, err := fmt.Fprintf(w, "\nThe record itself cannot be shown: %s\n", terminal.Escape(e.Gone))
 		return err
 	}

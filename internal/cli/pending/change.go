@@ -95,9 +95,9 @@ func newChange(action pending.Action, due func(now time.Time) (time.Time, error)
 	filter := addFilter(c)
 	c.Flags().Lookup("target").Usage = "target topic; * and ? are wildcards (repeatable)"
 	c.Flags().BoolVar(&change.All, "all", false, "select every pending record of every source")
-	command.LimitFlag(c, &change.Limit, 0, "maximum number to change, soonest first; 0 changes all")
-	c.Flags().BoolVar(&change.DryRun, "dry-run", false, "show what would change, and write nothing")
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	command.LimitFlag(c, &change.Limit, 0, "maximum number to change, soonest first")
+	command.DryRunFlag(c, &change.DryRun)
+	command.YesFlag(c, &yes)
 	c.Flags().DurationVar(&change.Timeout, "timeout", pending.DefaultTimeout, "time limit for each write and each confirmation")
 	command.OutputFlag(c, &output, "csv")
 	withSession(c, func(s *session, args []string) (err error) {

@@ -17,9 +17,6 @@ import (
 	"delay-scheduler/internal/pending"
 )
 
-// maxCell limits the characters in a table cell, so that one long key does not widen the whole table.
-const maxCell = 40
-
 func newList() *cobra.Command {
 	var (
 		q      pending.Query
@@ -31,6 +28,8 @@ func newList() *cobra.Command {
 		Long: `List pending and held records, soonest first. The command reads each source partition from its
 committed offset to its end. If a partition's progress cannot be read, its records are listed as
 unknown. Nothing is changed.
+
+If nothing has the --key, --name or --id, the command says what the log shows of such records.
 
 ` + filterHelp,
 		Example: `  scheduler pending list -c scheduler.yaml
@@ -90,6 +89,9 @@ func printListing(c *cobra.Command, l *pending.Listing, output string) (err erro
 	if err != nil {
 		return err
 	}
+	if err := printMiss(w, l.Miss); err != nil {
+		return err
+	}
 	if l.Next != "" {
 		fmt.Fprintf(w, "\nThere are more: repeat the command with --cursor %s\n", l.Next)
 	}
@@ -99,42 +101,36 @@ func printListing(c *cobra.Command, l *pending.Listing, output string) (err erro
 	return printBasis(w, &l.Basis)
 }
 
+// printMiss explains why nothing matched. It lists the records that were seen, if the summary does not name them all.
+func printMiss(w io.Writer, m *pending.Miss) error {
+	if m == nil {
+		return nil
+	}
+	if err := terminal.Lines(w, "", m.Summary); err != nil || len(m.Records) < 2 {
+		return err
+	}
+	var rows [][]string
+	for _, seen := range m.Records {
+		rows = append(rows, []string{seen.Record.Position.String(), string(seen.Record.State), cmp.Or(seen.Record.PrintedName(), "-"), seen.Why()})
+	}
+	fmt.Fprintln(w)
+	return terminal.WrappedTable(w, []string{"POSITION", "STATE", "NAME", "DETAIL"}, rows)
+}
+
 func printRecords(w io.Writer, records []pending.Record, now time.Time) error {
 	rows := make([][]string, len(records))
 	for i := range records {
 		r := &records[i]
-		state, key, name := string(r.State), "<null>", "-"
+		state := string(r.State)
 		if r.Refused != "" {
 			state += ", " + r.Refused
 		}
 		if r.Carried {
 			state += ", carried"
 		}
-		if r.Key != nil {
-			key = cell(*r.Key, r.KeyEncoding)
-		}
-		if r.Name != "" {
-			name = cell(r.Name, r.NameEncoding)
-		}
-		rows[i] = []string{r.Position.String(), terminal.Timestamp(r.Due), terminal.Relative(r.Due.Sub(now)), state, r.Target, key, name}
+		rows[i] = []string{r.Position.String(), terminal.Timestamp(r.Due), terminal.Relative(r.Due.Sub(now)), state, r.Target, r.PrintedKey(), cmp.Or(r.PrintedName(), "-")}
 	}
 	return terminal.Table(w, []string{"POSITION", "DUE", "WHEN", "STATE", "TARGET", "KEY", "NAME"}, rows)
-}
-
-func cell(text string, e pending.Encoding) string {
-	return terminal.Truncate(decorate(text, e), maxCell)
-}
-
-func decorate(text string, e pending.Encoding) string {
-	switch {
-	case e == pending.EncodingMasked:
-		return "<masked>"
-	case e == pending.EncodingHex:
-		return "0x" + text
-	case text == "":
-		return "<empty>"
-	}
-	return text
 }
 
 func printRecordsCSV(w io.Writer, records []pending.Record) error {
@@ -148,11 +144,11 @@ func printRecordsCSV(w io.Writer, records []pending.Record) error {
 		rows[i] = []string{
 			r.Position.String(), string(r.State), terminal.CSVTime(r.Due), r.Target, key, encoding, strconv.FormatBool(r.KeyTruncated), r.Name, string(r.NameEncoding),
 			r.Refused, terminal.CSVTime(r.Timestamp), terminal.CSVTime(r.Expires), strconv.Itoa(int(r.Attempt)), strconv.Itoa(r.Size),
-			r.DelayID, strconv.FormatBool(r.Carried),
+			r.DelayID, strconv.FormatBool(r.Carried), r.PrintedKey(), r.PrintedName(),
 		}
 	}
 	return terminal.CSV(w, []string{
 		"position", "state", "due", "target", "key", "key_encoding", "key_truncated", "name", "name_encoding", "refused", "timestamp", "expires", "attempt", "size",
-		"delay_id", "carried",
+		"delay_id", "carried", "key_text", "name_text",
 	}, rows)
 }

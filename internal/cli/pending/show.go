@@ -2,8 +2,10 @@ package pending
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,10 +20,11 @@ import (
 func newShow() *cobra.Command {
 	var output string
 	c := &cobra.Command{
-		Use:   "show TOPIC/PARTITION/OFFSET | DELAY-ID",
+		Use:   "show TOPIC/PARTITION/OFFSET | DELAY-ID | --key KEY | --name NAME",
 		Short: "Show a source record and what has become of it",
 		Long: `Show a source record and its state. Headers and JSON fields that match dead_letters.mask are masked.
-Of a record that was carried, it shows the latest copy.
+Of a record that was carried, it shows the latest copy. With --key or --name it shows the pending
+record that is due first, or else the newest in the log.
 
   pending, held         it waits for its due time, or for scheduler offsets accept
   done                  it was delivered or dead-lettered
@@ -32,17 +35,29 @@ Of a record that was carried, it shows the latest copy.
   ignored               the scheduler does not read its topic
   deleted               it is no longer in the log`,
 		Example: "  scheduler pending show orders-delay/0/42 -c scheduler.yaml",
-		Args:    command.Args(cobra.ExactArgs(1)),
+		Args:    command.Args(cobra.MaximumNArgs(1)),
 	}
+	filter := &filterFlags{flags: c.Flags()}
+	filter.addIdentity(c)
 	command.OutputFlag(c, &output)
 	withSession(c, func(s *session, args []string) error {
+		f, err := filter.parse(time.Now())
+		if err != nil {
+			return err
+		}
+		if searches := f.Key != nil || f.Name != nil || f.ID != nil; searches == (len(args) > 0) {
+			return command.Usagef("give either a position or a delay-id, or search with --key, --name or --id (see %s --help)", c.CommandPath())
+		}
 		d, err := call(s, func(ctx context.Context, tell pending.Progress) (*pending.Detail, error) {
+			if len(args) == 0 {
+				return s.showMatch(ctx, f, tell)
+			}
 			if id, err := pending.ParseID(args[0]); err == nil {
 				return s.ShowID(ctx, id, tell)
 			}
 			at, err := pendingfilter.Position(args[0])
 			if err != nil {
-				return nil, command.Usage(err)
+				return nil, command.Usagef("%w; to search, use --key or --name", err)
 			}
 			return s.Show(ctx, at, tell)
 		})
@@ -57,17 +72,31 @@ Of a record that was carried, it shows the latest copy.
 	return c
 }
 
+// showMatch returns the pending record that matches f and is due first, or else the record that best explains the miss.
+func (s *session) showMatch(ctx context.Context, f pending.Filter, tell pending.Progress) (*pending.Detail, error) {
+	l, err := s.List(ctx, pending.Query{Filter: f, Limit: 1}, tell)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(l.Records) > 0:
+		if l.Next != "" {
+			command.Warn(s.c, `more than one pending record matches: "scheduler pending list" shows them all`)
+		}
+		return s.Show(ctx, l.Records[0].Position, tell)
+	case len(l.Miss.Records) > 0 && len(l.Miss.Records[0].ExcludedBy) == 0:
+		return s.Show(ctx, l.Miss.Records[0].Record.Position, tell)
+	}
+	return nil, fmt.Errorf("no record matches. %s", l.Miss.Summary)
+}
+
 func printDetail(w io.Writer, d *pending.Detail) error {
-	state, name, attempt, now := string(d.State), "", "", d.Basis.At
+	state, attempt, now := string(d.State), "", d.Basis.At
 	if d.Detail != "" {
 		state += ": " + d.Detail
 	}
 	position := d.Position.String()
 	if d.Carried {
 		position += " (carried)"
-	}
-	if d.Name != "" {
-		name = decorate(d.Name, d.NameEncoding)
 	}
 	if d.Attempt > 0 {
 		attempt = strconv.Itoa(int(d.Attempt))
@@ -82,7 +111,7 @@ func printDetail(w io.Writer, d *pending.Detail) error {
 		{"target", d.Target},
 		{"invalid", d.Refused},
 		{"attempt", attempt},
-		{"name", name},
+		{"name", d.PrintedName()},
 	})
 	if c := d.Content; c != nil {
 		if err := detail.Record(w, &c.Key, &c.Value, c.Headers); err != nil {

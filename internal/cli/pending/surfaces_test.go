@@ -36,6 +36,7 @@ func TestMain(m *testing.M) { testleak.Main(testkafka.Suite(m)) }
 // surfaces is a fixture that serves the same three pending records through the CLI, the HTTP API and the console.
 type surfaces struct {
 	t       *testing.T
+	broker  testkafka.Broker
 	brokers string
 	api     http.Handler
 	console *webtest.Client
@@ -60,7 +61,7 @@ func newSurfaces(t *testing.T) *surfaces {
 	t.Cleanup(func() { require.NoError(t, service.Close(context.Background())) })
 	server := pendingapi.New(service, pendingapi.Options{Admits: func(*http.Request) bool { return true }}, zap.NewNop())
 	return &surfaces{
-		t: t, brokers: strings.Join(b.Addrs(), ","), api: apitest.Described(t, apitest.Load(t, api.OpenAPI(), "/v1"), server),
+		t: t, broker: b, brokers: strings.Join(b.Addrs(), ","), api: apitest.Described(t, apitest.Load(t, api.OpenAPI(), "/v1"), server),
 		console: webtest.Operator(t, records.Routes(service, func() records.Member { return nil })),
 	}
 }

@@ -26,7 +26,7 @@ func TestCancelSkipsRecordsWrittenAfterPreview(t *testing.T) {
 		records = append(records, order("k", fmt.Sprint("close-", i)))
 	}
 	f := serve(t, append(records, order("other", "other"))...)
-	preview := f.Partial(href(t, f.Partial("pending?key=k"), "Cancel all matches"))
+	preview := f.Partial(href(t, f.Partial("pending?key=k"), "Cancel all matches (12)"))
 	require.Contains(t, preview.Text(), "Cancel 12 pending records?")
 	require.Contains(t, preview.Text(), "And 2 more")
 

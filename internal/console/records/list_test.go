@@ -32,7 +32,7 @@ func TestSearchFiltersAndPagesPendingRecords(t *testing.T) {
 	require.Contains(t, first.Text(), "for the whole group")
 	second := f.Partial(href(t, first, "Next page"))
 	require.Contains(t, second.Text(), "2 records on this page")
-	require.Contains(t, second.Text(), "0xff00")
+	require.Contains(t, second.Text(), "hex:ff00")
 	require.NotContains(t, second.Text(), "Next page")
 
 	for query, want := range map[string]string{
@@ -55,7 +55,7 @@ func TestRecordDataIsEscapedAndMasked(t *testing.T) {
 	f := serve(t, hostile, large)
 	list := f.Partial(web.Link("pending", "key", markup))
 	detail := f.Partial(href(t, list, "orders-delay/0/0"))
-	for _, page := range []webtest.Response{list, detail, f.Partial(href(t, list, "Cancel all matches"))} {
+	for _, page := range []webtest.Response{list, detail, f.Partial(href(t, list, "Cancel all matches (1)"))} {
 		require.Contains(t, page.Text(), markup)
 		require.NotContains(t, page.HTML, "<script>alert")
 		require.NotContains(t, page.HTML, "4111-1111")

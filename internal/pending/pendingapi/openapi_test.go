@@ -33,6 +33,7 @@ func TestOpenAPIMatchesServer(t *testing.T) {
 		"TopicCount": pending.TopicCount{}, "Bucket": pending.Bucket{}, "PendingFilter": pendingfilter.Form{}, "PendingChange": changeRequest{},
 		"Reschedule": rescheduleRequest{}, "ChangeReport": changeReport{}, "Result": pending.Result{}, "TargetList": targets.List{},
 		"TargetState": targets.Target{}, "Pause": state.Pause{}, "PauseRequest": pauseRequest{}, "ResumeRequest": resumeRequest{},
+		"Miss": pending.Miss{}, "Seen": pending.Seen{},
 		"TargetChange": targets.Change{}, "TargetPreview": targetPreview{},
 	})
 	apitest.RequireCodes(t, doc, codes, "ambiguous", "running", "no_store", "replaced")

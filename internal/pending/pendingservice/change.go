@@ -43,6 +43,7 @@ func (s *Service) Plan(ctx context.Context, c Caller, change pending.Change) (*p
 		plan, err := service.Plan(ctx, change, nil)
 		if err == nil {
 			c.withholdAll(plan.Sample)
+			c.withholdMiss(plan.Miss)
 		}
 		return plan, err
 	}

@@ -39,6 +39,14 @@ func (c Caller) withholdAll(records []pending.Record) {
 	}
 }
 
+func (c Caller) withholdMiss(m *pending.Miss) {
+	if m != nil && !c.Trusted {
+		for i := range m.Records {
+			m.Records[i].Record = withhold(m.Records[i].Record)
+		}
+	}
+}
+
 func scan[T any](ctx context.Context, s *Service, c Caller, f *pending.Filter, use func(context.Context, Pending) (*T, error)) (*T, error) {
 	if err := c.MayFilter(f); err != nil {
 		return nil, err
@@ -52,6 +60,7 @@ func (s *Service) List(ctx context.Context, c Caller, q pending.Query) (*pending
 		listing, err := service.List(ctx, q, nil)
 		if err == nil {
 			c.withholdAll(listing.Records)
+			c.withholdMiss(listing.Miss)
 		}
 		return listing, err
 	})

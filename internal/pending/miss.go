@@ -1,0 +1,180 @@
+package pending
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/notation"
+)
+
+// missTimeout limits each of the two steps that explain a miss: finding records, and finding their states.
+const missTimeout = 20 * time.Second
+
+// MissReason says why a search by key, name or delay-id found no pending record.
+type MissReason string
+
+// The values of MissReason.
+const (
+	MissFiltered   MissReason = "filtered"    // a record is pending, but another filter excludes it
+	MissNotPending MissReason = "not_pending" // records are in the log, and their states say what became of them
+	MissNotSeen    MissReason = "not_seen"    // no such record is among the searched offsets
+	MissFailed     MissReason = "failed"      // the log could not be searched
+)
+
+// Miss explains why a search by key, name or delay-id found no pending record.
+type Miss struct {
+	Reason  MissReason `json:"reason"`
+	Summary string     `json:"summary"` // the reason and the extent of the search, in sentences
+	// Records has the newest records with the key, name or delay-id. Those that are pending come first.
+	Records []Seen `json:"records"`
+	// Searched is how many of the newest offsets were read, and Offsets how many the sources have.
+	Searched int64 `json:"searched"`
+	Offsets  int64 `json:"offsets"`
+}
+
+// Seen is a record in the log that a search did not return.
+type Seen struct {
+	Record     Record         `json:"record"`
+	EndedBy    delay.Position `json:"ended_by,omitzero"`
+	Detail     string         `json:"detail,omitempty"`      // explains the state
+	ExcludedBy []string       `json:"excluded_by,omitempty"` // the filters that the record fails
+}
+
+func (r Seen) isPending() bool {
+	return r.Record.State == StatePending || r.Record.State == StateHeld || r.Record.State == StateUnknown && r.EndedBy.IsZero()
+}
+
+// Why explains the record's state, and names the filters that exclude it.
+func (r Seen) Why() string {
+	why := cmp.Or(r.Detail, "it is pending")
+	switch {
+	case len(r.ExcludedBy) > 0 && r.isPending():
+		return why + ", but does not match the filter on " + strings.Join(r.ExcludedBy, " and ")
+	case len(r.ExcludedBy) > 0:
+		return why + "; it also does not match the filter on " + strings.Join(r.ExcludedBy, " and ")
+	case r.Record.State == StatePending:
+		return why + ", and was not when the search began"
+	}
+	return why
+}
+
+// explainMiss looks in the log for the records that f identifies, whatever their states. It returns nil if f has no
+// key, name or delay-id. A failure is part of the result, because the search that missed has succeeded.
+func (s *Service) explainMiss(ctx context.Context, f *Filter) *Miss {
+	if f.identity() == 0 {
+		return nil
+	}
+	m, h := &Miss{Records: []Seen{}}, newHistory(f, s.parallel)
+	snap, err := s.snapshot(ctx, &Filter{ID: f.ID})
+	if err != nil { // The operator may lack access to the other sources.
+		snap, err = s.snapshot(ctx, &Filter{ID: f.ID, Sources: f.Sources})
+	}
+	if err == nil {
+		err = s.withLog(func(log Log) error { return s.fillMiss(ctx, log, m, h, snap.partitions) })
+	}
+	m.summarize(h, err)
+	return m
+}
+
+// fillMiss sets the records and the counts of m. With an error, they are as far as the search got.
+func (s *Service) fillMiss(ctx context.Context, log Log, m *Miss, h *history, partitions []*Partition) error {
+	searchErr := h.search(ctx, log, partitions)
+	m.Searched, m.Offsets = h.searched, h.offsets
+	ctx, cancel := context.WithTimeoutCause(ctx, missTimeout, fmt.Errorf("no result within %v", missTimeout))
+	defer cancel()
+	for _, p := range partitions {
+		seen, err := s.statesOf(ctx, log, p, h)
+		if err != nil {
+			return err
+		}
+		m.Records = append(m.Records, seen...)
+	}
+	m.order()
+	return searchErr
+}
+
+// statesOf returns the records that h found in a partition, with the states that Show gives them.
+func (s *Service) statesOf(ctx context.Context, log Log, p *Partition, h *history) (seen []Seen, err error) {
+	offsets := h.offsetsIn(p)
+	if len(offsets) == 0 {
+		return nil, nil
+	}
+	s.loader.Load(ctx, []*Partition{p})
+	scans := []*scan{{p: p, filter: &Filter{}, offsets: offsets, from: max(offsets[0], p.bounds.Start)}}
+	err = runAll(ctx, log, scans, s.capacity, 1, nil, func(ctx context.Context, sc *scan) error {
+		return sc.run(ctx, func(w *matchSet) error {
+			listed := map[int64]bool{}
+			for _, at := range offsets {
+				at = w.trail.resolve(at)
+				// A rejected copy says nothing about its record.
+				if e := w.find(at); e == nil || e.is(redundant) || listed[at] {
+					continue
+				}
+				listed[at] = true
+				d, err := s.detail(ctx, log, w, at)
+				if err != nil {
+					return err
+				}
+				seen = append(seen, Seen{Record: d.Record, EndedBy: d.EndedBy, Detail: d.Detail, ExcludedBy: h.excluding(p, &d.Record)})
+			}
+			return nil
+		})
+	})
+	return seen, err
+}
+
+// order puts the records that explain the most first. It drops the cancels that another record's state already names.
+func (m *Miss) order() {
+	named := map[delay.Position]bool{}
+	for i := range m.Records {
+		named[m.Records[i].EndedBy] = true
+	}
+	isCommand := func(r *Seen) bool { return r.Record.State == StateCancel || r.Record.State == StateControl }
+	m.Records = slices.DeleteFunc(m.Records, func(r Seen) bool { return isCommand(&r) && named[r.Record.Position] })
+	slices.SortFunc(m.Records, func(a, b Seen) int {
+		return cmp.Or(cmp.Compare(one(b.isPending()), one(a.isPending())), cmp.Compare(one(isCommand(&a)), one(isCommand(&b))),
+			b.Record.Timestamp.Compare(a.Record.Timestamp), cmp.Compare(b.Record.Position.Offset, a.Record.Position.Offset))
+	})
+}
+
+func (m *Miss) summarize(h *history, err error) {
+	f := h.filter
+	var sentences []string
+	add := func(format string, args ...any) { sentences = append(sentences, fmt.Sprintf(format, args...)) }
+	switch {
+	case len(m.Records) > 0:
+		first := &m.Records[0]
+		if m.Reason = MissNotPending; first.isPending() {
+			m.Reason = MissFiltered
+		}
+		add("%s has this %s: %s.", first.Record.Position, strings.Join(h.best.names(), " and "), first.Why())
+	case err != nil:
+		m.Reason = MissFailed
+		add("A record with this %s may have been sent or cancelled.", strings.Join(f.identity().names(), " and "))
+	case h.deleted:
+		m.Reason = MissNotSeen
+		add("Kafka has deleted %s, so the outcome of that record is not known.", f.ID.First)
+	default:
+		m.Reason = MissNotSeen
+		add("No record with this %s was seen.", strings.Join(f.identity().names(), " or "))
+		if hint := cmp.Or(notation.HexHint(f.Key), notation.HexHint(f.Name)); hint != "" {
+			add("%s", hint)
+		}
+	}
+	switch {
+	case err != nil:
+		add("The search of the log stopped early: %v.", err)
+	case m.Searched == m.Offsets:
+		add("Searched all %d offsets that Kafka still has.", m.Offsets)
+	case m.Searched > 0:
+		add("Searched the newest %d of %d offsets.", m.Searched, m.Offsets)
+	case len(m.Records) == 0:
+		add("The records are too large to search.")
+	}
+	m.Summary = strings.Join(sentences, " ")
+}
