@@ -170,6 +170,8 @@ type Source struct {
 	Risks []Risk
 	// Commits has an entry for each examined partition that has records above its committed offset.
 	Commits []CommitProgress
+	// Misplaced says why the keys of named records belong to other partitions now, if a sample shows that.
+	Misplaced string
 }
 
 // Risk counts the pending records of a partition that Kafka may delete before they are due.

@@ -74,6 +74,7 @@ const (
 	IDCarry            = "carry"
 	IDCarrySize        = "carry_size"
 	IDCarrySegment     = "carry_segment"
+	IDPlacement        = "key_partitions"
 	IDMemory           = "memory"
 )
 

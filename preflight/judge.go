@@ -23,6 +23,7 @@ func Judge(f Facts) []Finding {
 	j.mirrors()
 	for i := range j.Sources {
 		j.source(&j.Sources[i])
+		j.placement(&j.Sources[i])
 	}
 	j.deadLetters()
 	j.targets()

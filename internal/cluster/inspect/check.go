@@ -139,6 +139,9 @@ func (g *gatherer) gather(ctx context.Context) error {
 			return err
 		}
 		g.otherGroups(ctx)
+		if err := g.samplePlacement(ctx); err != nil {
+			return err
+		}
 		if err := g.scanPending(ctx); err != nil {
 			return err
 		}

@@ -1,0 +1,91 @@
+package inspect
+
+import (
+	"bytes"
+	"context"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/cluster/logread"
+	"delay-scheduler/internal/cluster/placement"
+	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/preflight"
+	"delay-scheduler/scheduler"
+)
+
+// samplePlacement reads the oldest placementOffsets of at most placementPartitions of each source.
+const placementOffsets, placementPartitions = 1000, 8
+
+// samplePlacement finds the sources whose named records are not where their cancels go. It ignores read errors,
+// which other checks report.
+func (g *gatherer) samplePlacement(ctx context.Context) error {
+	fetcher, err := setup.Fetcher(g.config)
+	if err != nil {
+		return err
+	}
+	defer fetcher.Close()
+	ctx, cancel := searchContext(ctx)
+	defer cancel()
+	for i := range g.facts.Sources {
+		s := &g.facts.Sources[i]
+		if len(s.Partitions) < 2 || len(s.Pending) == 0 {
+			continue
+		}
+		bounds, err := g.admin.Bounds(ctx, s.Name)
+		if err != nil {
+			continue
+		}
+		source := g.sources.Of(s.Name)
+		sample := keySample{source: source, parser: delay.NewParser(s.Name, source.Rules), now: g.facts.Now.UnixMilli(), pending: map[placedName]bool{}}
+		for _, oldest := range s.Pending[:min(len(s.Pending), placementPartitions)] {
+			if r := (scheduler.Range{From: oldest.Offset, Below: min(oldest.Offset+placementOffsets, bounds[oldest.Partition].Stable)}); r.From < r.Below {
+				_ = logread.Sample(ctx, fetcher.Recall(s.Name, oldest.Partition, g.states[s.Name].ID, []scheduler.Range{r}), sample.add)
+			}
+		}
+		sample.describe(s)
+	}
+	return nil
+}
+
+// keySample collects the keys of a source's named records that are not due yet, and those of its cancels.
+type keySample struct {
+	source scheduler.Source
+	parser *delay.Parser
+	now    int64
+
+	pending map[placedName]bool
+	cancels []placement.Placed
+}
+
+type placedName struct {
+	key, name string
+	partition int32
+}
+
+func (k *keySample) add(rec *delay.Record) {
+	effect := delay.EffectOf(rec)
+	if effect.Name == nil || delay.IsVerdictRequest(rec) { // A verdict request is not placed by its key.
+		return
+	}
+	name := placedName{string(rec.Key), string(effect.Name), rec.Partition}
+	if delete(k.pending, name); effect.Kind == delay.Cancels {
+		k.cancels = append(k.cancels, placement.Placed{Key: bytes.Clone(rec.Key), Partition: rec.Partition})
+	} else if req, refused := k.source.Judge(k.parser, rec); refused == nil && req.Due > k.now {
+		k.pending[name] = true
+	}
+}
+
+func (k *keySample) describe(s *preflight.Source) {
+	var keys []placement.Placed
+	for n := range k.pending {
+		keys = append(keys, placement.Placed{Key: []byte(n.key), Partition: n.partition})
+	}
+	count := int32(len(s.Partitions))
+	split, found := placement.Detect(keys, count)
+	if !found && len(keys) > 0 { // Cancels show only a second partitioner. A cancel from before partitions were added is harmless.
+		split, found = placement.Detect(append(keys, k.cancels...), count)
+		found = found && !split.Grown()
+	}
+	if found {
+		s.Misplaced = split.String()
+	}
+}

@@ -1,0 +1,37 @@
+package logread
+
+import (
+	"context"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/scheduler"
+)
+
+// sampleBytes is the payload size after which Sample stops, so that large records cost about one fetch.
+const sampleBytes = 1 << 20
+
+// Sample calls yield with the first records of s, a stream that reads fixed ranges, and closes s. A record is
+// valid only during its call.
+func Sample(ctx context.Context, s scheduler.Stream, yield func(*delay.Record)) error {
+	size := 0
+	for b, err := range Batches(ctx, s) {
+		if err != nil {
+			return err
+		}
+		if b.Err != nil {
+			return b.Err
+		}
+		for i := range b.Records {
+			rec := &b.Records[i]
+			yield(rec)
+			size += len(rec.Key) + len(rec.Value)
+			for _, h := range rec.Headers {
+				size += len(h.Key) + len(h.Value)
+			}
+			if size >= sampleBytes {
+				return nil
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,118 @@
+// Package placement works out from record keys and their partitions why one key reaches two partitions of a topic: partitions were
+// added, or producers use different partitioners. It knows the default partitioners of the common clients, and has no state.
+package placement
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"delay-scheduler/delay"
+)
+
+// Partitioners lists the known partitioners, by their names in the configuration.
+func Partitioners() []string { return []string{"murmur2", "crc32", "fnv1a"} }
+
+// rule is a partitioner and the partition count that it was used with.
+type rule struct {
+	partitioner string
+	count       int32
+}
+
+func (r rule) partition(key []byte) int32 {
+	return delay.PartitionerNamed(r.partitioner).Place("", nil).Partition(key, r.count)
+}
+
+// Split is a pair of rules that can put one key into two partitions. The second rule has the topic's current partition count.
+type Split struct{ first, second rule }
+
+// Grown reports whether the rules differ in their partition count, and not in their partitioner.
+func (s Split) Grown() bool { return s.first.count != s.second.count }
+
+func (s Split) String() string {
+	if s.Grown() {
+		// Keys often fit several earlier counts: those of partition 0 of 4 are also in partition 0 of 2.
+		return fmt.Sprintf("the topic grew to %d partitions", s.second.count)
+	}
+	return fmt.Sprintf("producers use different partitioners (%s and %s)", s.first.partitioner, s.second.partitioner)
+}
+
+// splits lists every Split of a topic that has count partitions now.
+func splits(count int32) (all []Split) {
+	known := Partitioners()
+	for i, name := range known {
+		for _, other := range known[i+1:] {
+			all = append(all, Split{rule{name, count}, rule{other, count}})
+		}
+		for before := int32(1); before < count; before++ {
+			all = append(all, Split{rule{name, before}, rule{name, count}})
+		}
+	}
+	return all
+}
+
+// Pair is a key that was written to two partitions.
+type Pair struct {
+	Key  []byte
+	A, B int32
+}
+
+// Cause says why each pair's key reached two partitions of a topic that has count of them. It is as precise as the pairs allow.
+func Cause(pairs []Pair, count int32) string {
+	fitting := slices.DeleteFunc(splits(count), func(s Split) bool {
+		return slices.ContainsFunc(pairs, func(p Pair) bool {
+			a, b := s.first.partition(p.Key), s.second.partition(p.Key)
+			return (a != p.A || b != p.B) && (a != p.B || b != p.A)
+		})
+	})
+	fitting = slices.CompactFunc(fitting, func(a, b Split) bool { return a.String() == b.String() })
+	// A single key often fits a Split by chance.
+	if len(fitting) == 1 && math.Pow(2/math.Pow(float64(count), 2), float64(len(pairs)))*float64(len(splits(count))) < maxChance {
+		return fitting[0].String()
+	}
+	return "partitions were added, or producers use different partitioners"
+}
+
+// maxChance is the highest accepted probability that keys from an unknown partitioner fit some Split.
+const maxChance = 1e-3
+
+// Placed is a key and the partition that it was written to.
+type Placed struct {
+	Key       []byte
+	Partition int32
+}
+
+// Detect returns the Split that placed a sample of keys in a topic that has count partitions. It finds none if one known partitioner
+// with that count placed them all, if an unknown one did, or if the sample is too small to tell.
+func Detect(sample []Placed, count int32) (_ Split, found bool) {
+	for _, name := range Partitioners() {
+		if r := (rule{name, count}); (Split{r, r}).chance(sample) >= 0 {
+			return Split{}, false
+		}
+	}
+	all := splits(count)
+	for _, s := range all {
+		if c := s.chance(sample); c >= 0 && c*float64(len(all)) < maxChance {
+			return s, true
+		}
+	}
+	return Split{}, false
+}
+
+// chance returns the probability that the sample's keys would fit s if they were placed at random, or -1 if a key does not fit.
+func (s Split) chance(sample []Placed) float64 {
+	chance, seen := 1.0, map[string]bool{}
+	for _, p := range sample {
+		a, b := s.first.partition(p.Key), s.second.partition(p.Key)
+		switch {
+		case len(p.Key) == 0, seen[string(p.Key)] && (p.Partition == a || p.Partition == b): // librdkafka does not hash an empty key.
+			continue
+		case p.Partition != a && p.Partition != b:
+			return -1
+		case a != b:
+			chance *= 2
+		}
+		chance, seen[string(p.Key)] = chance/float64(s.second.count), true
+	}
+	return chance
+}
