@@ -33,6 +33,8 @@ type SendOptions struct {
 	Progress func(SendProgress)
 	// Warn, if set, is called before the first write if Kafka may delete the records before they are due.
 	Warn func(string)
+
+	partition *int32 // nil: the key's murmur2 partition
 }
 
 // SendProgress counts the records that a running Send has written and seen delivered so far.
@@ -210,7 +212,10 @@ func (s *sender) record(partition int32, offset, timestamp int64) *delay.Record 
 
 func (s *sender) write(ctx context.Context, w *kafka.Writer) error {
 	defer w.Finish()
-	began := time.Now()
+	began, partition := time.Now(), int32(-1)
+	if s.o.partition != nil {
+		partition = *s.o.partition
+	}
 	for n := range s.o.Count {
 		if s.o.Rate > 0 {
 			at := began.Add(time.Duration(float64(n) / s.o.Rate * float64(time.Second)))
@@ -220,7 +225,7 @@ func (s *sender) write(ctx context.Context, w *kafka.Writer) error {
 		}
 		r := s.o.Record
 		r.Timestamp = time.Now().UnixMilli()
-		if err := w.Write(ctx, r); err != nil {
+		if err := w.WriteTo(ctx, partition, r); err != nil {
 			return err
 		}
 	}

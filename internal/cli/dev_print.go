@@ -80,7 +80,7 @@ Try these in another terminal. Send a record with a 5-second delay:
 Or consume and produce with kcat:
 
   kcat -C -q -u -b %[3]s -t orders -o end -f '%%T %%t %%h %%s\n' &
-  echo hello | kcat -P -b %[3]s -t orders-delay -k order-1 -H target-topic=orders -H delay-ms=5000
+  echo hello | kcat -P -b %[3]s -X partitioner=murmur2_random -t orders-delay -k order-1 -H target-topic=orders -H delay-ms=5000
 
 Send a failed record. The retry policy returns it to orders after 1 to 2 s:
 

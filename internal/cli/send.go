@@ -33,6 +33,7 @@ type sendFlags struct {
 	rate                     float64
 	timeout                  time.Duration
 	lifecycle                lifecycleFlags
+	partitioner              partitionerFlag
 }
 
 func newSend() *cobra.Command {
@@ -45,8 +46,9 @@ A retry topic needs none of them: its retry policy applies. The value comes unch
 argument, --file or standard input.
 
 --name names the record, and replaces the pending record with that name. --cancel writes a record
-that only cancels it. Both need the same --key as that record, which is hashed as Java does. If its
-producer uses another partitioner, use "scheduler pending cancel", which finds the partition.
+that only cancels it. Both need the same --key as that record. They search the topic for it and write
+to its partition, whatever partitioner placed it. Otherwise the key is hashed as Java does (murmur2).
+If you may not read the topic, pass --partitioner, which skips the search.
 
 --wait watches the target and dead-letter topics and reports when each record arrived and how late.
 Arrival is the append time if the target uses LogAppendTime, otherwise the local time of reading.
@@ -57,7 +59,8 @@ A record that the configuration would dead-letter is not written, and the exit c
 scheduler's file with -c, or --force to write the record anyway. With --wait it is written too, and
 the running scheduler's answer is reported.
 
-The exit code is 1 if a record was not written or, with --wait, was not delivered.`,
+The exit code is 1 if a record was not written or, with --wait, was not delivered. It is also 1 if
+--cancel could not search the topic, or found only the record of another key.`,
 		Example: `  scheduler send --topic orders-delay --target orders --delay 30s --key order-1 hello
   scheduler send --topic orders-delay --target orders --at 18:00:00 --file order.json
   scheduler send --topic orders-delay --target orders --delay 30m --key order-1 --name close-order-1 close
@@ -78,7 +81,7 @@ The exit code is 1 if a record was not written or, with --wait, was not delivere
 		if err := f.checkOutcome(c, cfg, s.File, o, time.Now()); err != nil {
 			return command.Usage(err)
 		}
-		return runSend(c, cfg, o, f.output)
+		return runSend(c, cfg, o, admin.Routing{Partitioner: string(f.partitioner), Force: f.force}, f.output)
 	})
 	return c
 }
@@ -92,11 +95,12 @@ func (f *sendFlags) add(c *cobra.Command) {
 	f.key.Add(c)
 	fs.BoolVar(&f.nullValue, "null-value", false, "send a null value (a tombstone)")
 	f.lifecycle.add(c)
+	f.partitioner.add(c)
 	f.headers.add(c)
 	fs.IntVar(&f.count, "count", 1, "number of copies to write")
 	fs.Var((*notation.RateFlag)(&f.rate), "rate", "records per second, or a rate such as 30/m; 0 is unlimited")
 	fs.BoolVar(&f.wait, "wait", false, "wait for delivery and report lateness")
-	fs.BoolVar(&f.force, "force", false, "write the record even if the configuration would dead-letter or ignore it")
+	fs.BoolVar(&f.force, "force", false, "write the record even if the configuration would dead-letter or ignore it, or it would cancel the record of another key")
 	fs.DurationVar(&f.timeout, "timeout", 30*time.Second, "with --wait: how long to wait after a record's due time")
 	fs.StringVar(&f.file, "file", "", "read the value from this file")
 	command.OutputFlag(c, &f.output)
@@ -116,6 +120,9 @@ func (f *sendFlags) options(c *cobra.Command, cfg *config.Config, args []string,
 		return o, fmt.Errorf("--rate is %v, must not be negative", f.rate)
 	case f.timeout < 0:
 		return o, fmt.Errorf("--timeout is %v, must not be negative", f.timeout)
+	}
+	if err := f.partitioner.check(c); err != nil {
+		return o, err
 	}
 	headers, due, err := f.allHeaders(now)
 	if err != nil {
@@ -253,13 +260,17 @@ func createTopicHint(c *cobra.Command, cfg *config.Config, topic string) string 
 	return strings.Join(append(words, "--topic", business, "--partitions 12 --replication 3"), " ")
 }
 
-func runSend(c *cobra.Command, cfg *config.Config, o admin.SendOptions, output string) error {
+func runSend(c *cobra.Command, cfg *config.Config, o admin.SendOptions, how admin.Routing, output string) error {
 	p := terminal.NewProgress(c.ErrOrStderr())
-	o.Warn = func(text string) { command.Warn(c, text) }
+	o.Warn = func(text string) {
+		p.Clear()
+		command.Warn(c, text)
+	}
+	how.Progress = func(read, total int64) { p.Show("searching %s %s", o.Topic, terminal.Bar(read, total)) }
 	o.Progress = func(at admin.SendProgress) { showSend(p, at, o.Wait, time.Now()) }
 	ctx, _, release := command.Signals(c.Context())
 	defer release()
-	result, err := admin.Send(ctx, cfg, o)
+	result, err := admin.SendRouted(ctx, cfg, o, how)
 	p.Clear()
 	if errors.Is(err, kafka.ErrUnknownTopic) {
 		return fmt.Errorf("%w: create it first, for instance\n  %s", err, createTopicHint(c, cfg, o.Topic))

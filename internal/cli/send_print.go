@@ -21,9 +21,8 @@ func printSend(w io.Writer, r admin.SendResult, o admin.SendOptions, output stri
 	switch {
 	case output == "json":
 		return safejson.Encode(w, r)
-	case effectOf(o).Kind == delay.Cancels && r.Written == 1:
-		return terminal.Lines(w, "cancel written to "+positionOf(r.Records[0]),
-			`It cancels the record named "`+notation.FormatKey(effectOf(o).Name)+`" if that is pending in the same partition.`)
+	case effectOf(o).Kind == delay.Cancels && o.Count == 1:
+		return printCancels(w, r, effectOf(o).Name)
 	case !o.Wait:
 		return printWritten(w, r)
 	}
@@ -51,6 +50,14 @@ func printSend(w io.Writer, r admin.SendResult, o admin.SendOptions, output stri
 		}
 	}
 	return nil
+}
+
+func printCancels(w io.Writer, r admin.SendResult, name []byte) error {
+	var lines []string
+	for _, s := range r.Records {
+		lines = append(lines, "cancel written to "+positionOf(s))
+	}
+	return terminal.Lines(w, append(lines, `It cancels the record named "`+notation.FormatKey(name)+`" if that is pending in the same partition.`)...)
 }
 
 func printWritten(w io.Writer, r admin.SendResult) error {
