@@ -1,0 +1,35 @@
+package scheduler
+
+import "context"
+
+// KeyedName is a record's key and its delay-name.
+type KeyedName struct{ Key, Name []byte }
+
+// Holders looks up names in an assigned partition. For each it returns the offset of the pending record that may have that key
+// and name, or -1. Keys are not kept in memory, so the caller must read the record to be sure.
+// The result is nil if the partition is not assigned or ctx ends first. The caller must not change names afterwards.
+func (s *Scheduler) Holders(ctx context.Context, topic string, partitionNumber int32, names []KeyedName) []int64 {
+	p := s.loop(topicPartition{topic, partitionNumber})
+	if p == nil {
+		return nil
+	}
+	answer := make(chan []int64, 1)
+	lookUp := func(p *partition) {
+		offsets := make([]int64, len(names))
+		for i, n := range names {
+			offsets[i] = p.store.Holder(n.Key, n.Name)
+		}
+		answer <- offsets
+	}
+	for commands := p.commands; ; commands = nil {
+		select {
+		case commands <- lookUp:
+		case offsets := <-answer:
+			return offsets
+		case <-p.quit:
+			return nil
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
