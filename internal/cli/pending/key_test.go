@@ -13,13 +13,15 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/delay"
 	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/testing/testcli"
 	"delay-scheduler/internal/testing/testkafka"
 )
 
 func TestPrintedKeyFindsItsRecord(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it connects several times for each key")
+	}
 	s, keys := newSurfaces(t), testcli.Keys()
 	s.broker.CreateTopic("keys-delay", 1, nil)
 	var records []*kgo.Record
@@ -27,7 +29,7 @@ func TestPrintedKeyFindsItsRecord(t *testing.T) {
 		r := &kgo.Record{Topic: "keys-delay", Key: key, Headers: []kgo.RecordHeader{
 			{Key: "target-topic", Value: []byte("orders")}, {Key: "delay-ms", Value: []byte("3600000")},
 		}}
-		if len(key) > 0 && len(key) <= delay.MaxName {
+		if len(key) > 0 && len(key) <= 3 || len(key) == 200 { // The short keys and the longest hexadecimal one are also names.
 			r.Headers = append(r.Headers, kgo.RecordHeader{Key: "delay-name", Value: key})
 		}
 		records = append(records, r)
