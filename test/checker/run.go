@@ -207,6 +207,7 @@ func (r *run) execute(ctx context.Context) (Verdict, error) {
 	if err != nil {
 		return Verdict{}, err
 	}
+	written := len(want)
 	if err := r.readVersions(ctx, want); err != nil {
 		return Verdict{}, err
 	}
@@ -225,6 +226,7 @@ func (r *run) execute(ctx context.Context) (Verdict, error) {
 	}
 	r.log.annotate(want)
 	v := judge(want, got, r.rules())
+	v.Replaced = written - len(want)
 	if v.ProgressRecords, err = r.progressRecords(ctx); err != nil {
 		return v, fmt.Errorf("read the progress topic: %w", err)
 	}

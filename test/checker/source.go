@@ -29,6 +29,7 @@ type sourceLog struct {
 	copies    map[int][]logged
 	changes   map[int][]int64             // the distinct due times in a record's copies
 	numbers   map[string]int              // by position; only with the flag -changes
+	replaced  []int                       // named records that a command replaced, because no scheduler answered it
 	appends   map[topicPartition][]logged // offset and append time of every record
 	starts    map[topicPartition][]logged // each log start offset, and when it was first seen
 	err       error
@@ -63,6 +64,8 @@ func (l *sourceLog) add(n int, rec *kgo.Record) {
 		l.copies[n] = append(l.copies[n], appended)
 	case first == nil:
 		l.originals[n] = rec
+	case first.Offset != rec.Offset && l.changes != nil && has(rec, nameHeader):
+		l.replaced = append(l.replaced, n)
 	case first.Offset != rec.Offset:
 		l.err = fmt.Errorf("%s/%d has record %d at %d and again at %d, without %s", rec.Topic, rec.Partition, n, first.Offset, rec.Offset, carryHeader)
 	}

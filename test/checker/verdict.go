@@ -76,9 +76,10 @@ type Verdict struct {
 	DeadLetters   int `json:"dead_letters"`          // valid records that were dead-lettered
 	Unfinished    int `json:"unfinished_partitions"` // partitions whose commit never reached the end of the log
 
-	Rescheduled    int `json:"rescheduled"`     // records with a confirmed release or reschedule
-	NotRescheduled int `json:"not_rescheduled"` // records whose changes all came too late or were not confirmed
-	Undone         int `json:"changes_undone"`  // deliveries that contradict what a command reported
+	Rescheduled    int `json:"rescheduled"`         // records with a confirmed release or reschedule
+	NotRescheduled int `json:"not_rescheduled"`     // records whose changes all came too late or were not confirmed
+	Replaced       int `json:"replaced_by_command"` // named records that a command replaced instead; they are not checked
+	Undone         int `json:"changes_undone"`      // deliveries that contradict what a command reported
 
 	ResidentMiB int     `json:"resident_mib"` // peak resident memory of any process
 	Fat         int     `json:"too_much_resident"`
@@ -116,7 +117,7 @@ func (v Verdict) String() string {
 		cancels += fmt.Sprintf("copies=%d outlived=%d oldest_carried=%dms ", v.Copies, v.Outlived, v.OldestMS)
 	}
 	if v.Rescheduled+v.NotRescheduled > 0 {
-		cancels += fmt.Sprintf("rescheduled=%d not_rescheduled=%d undone=%d ", v.Rescheduled, v.NotRescheduled, v.Undone)
+		cancels += fmt.Sprintf("rescheduled=%d not_rescheduled=%d replaced=%d undone=%d ", v.Rescheduled, v.NotRescheduled, v.Replaced, v.Undone)
 	}
 	if v.ProgressRecords > 0 {
 		cancels += fmt.Sprintf("progress_records=%d ", v.ProgressRecords)

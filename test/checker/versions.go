@@ -53,8 +53,14 @@ func (r *run) readVersions(ctx context.Context, want map[int]sourceRecord) error
 		}
 		want[n] = w
 	}
+	for _, n := range l.replaced { // A replacement is a new record, with weaker promises than these checks assume.
+		delete(want, n)
+	}
 	for _, result := range r.changes {
 		n, known := l.numbers[result.Position]
+		if known && slices.Contains(l.replaced, n) {
+			continue
+		}
 		reported := version{result.NewDue.UnixMilli(), result.Outcome}
 		switch i := want[n].version(reported.due); {
 		case known && i >= 0:
