@@ -87,7 +87,7 @@ func TestConsoleWorksBehindProxyWithPathPrefix(t *testing.T) {
 
 	b.follow(link("^Dead letters$"))
 	b.follow(link("^GatewayTimeout$"))
-	b.follow(link("^Discard…$"))
+	b.follow(link(`^Discard [\d,]+…$`))
 	b.follow(button("^Discard 2 dead letters$"))
 	b.see("Discarded 2 dead letters")
 	for _, section := range sections {

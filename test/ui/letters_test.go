@@ -52,7 +52,7 @@ func TestDoubleClickReplaysErrorGroupOnce(t *testing.T) {
 	b.logIn("anna")
 	b.follow(link("^Dead letters$"))
 	b.follow(link("^GatewayTimeout$"))
-	b.follow(link("^Replay…$"))
+	b.follow(link(`^Replay [\d,]+…$`))
 	b.see("Replay 20 dead letters?")
 	b.audit("dead-letters-replay")
 	b.navigate(func() {

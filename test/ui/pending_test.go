@@ -71,7 +71,7 @@ func TestConsoleReschedulesAndReleasesRecords(t *testing.T) {
 
 	b.follow(link("^Pending$"))
 	b.click(field("^Select ").in("close-released"))
-	b.follow(button("^Release selected$"))
+	b.follow(button(`^Release selected \(\d+\)$`))
 	b.follow(button("^Release 1 record$"))
 	b.see("1 record was released")
 	require.Equal(t, []string{"released"}, w.delivered("released"))

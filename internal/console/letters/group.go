@@ -35,6 +35,9 @@ type groupDetail struct {
 	Records   *recordList
 }
 
+// Closed counts the group's dead letters that are replayed, resolved or discarded.
+func (g *groupDetail) Closed() int64 { return g.Count - g.Open }
+
 func showGroup(ctx context.Context, r *request) (web.Response, error) {
 	p := parametersOf(r.Form)
 	id := deadletter.GroupID(strings.ToLower(p.Text("id")))

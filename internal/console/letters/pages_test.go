@@ -32,6 +32,7 @@ func TestDeadLetterListsAreFilteredAndPaged(t *testing.T) {
 		others = append(others, x.letter("other", fmt.Sprint("Class", i), "timed out"))
 	}
 	x.produce(others...)
+	require.Contains(t, x.Get(groupRoute+"?id="+string(large)).Text(), "Replay 55… Acknowledge… Resolve 55… Discard 55…")
 
 	for query, want := range map[string]string{
 		"":                             "51 error groups 105 open dead letters",

@@ -111,6 +111,11 @@
   on("change", (e) => {
     const name = e.target.dataset?.all;
     for (const box of name ? all("input[type=checkbox]").filter((b) => b.name === name) : []) box.checked = e.target.checked;
+    // An element with data-ticked="NAME" says how many of them are ticked, after its data-text.
+    for (const label of all("[data-ticked]")) {
+      const n = all("input[type=checkbox]:checked").filter((b) => b.name === label.dataset.ticked).length;
+      label.textContent = `${label.dataset.text ?? ""} ${n ? `(${n})` : ""}`.trim();
+    }
   });
 
   on("keydown", (e) => {
