@@ -39,7 +39,11 @@ func TestCancelsSurviveUpgradeAndRollback(t *testing.T) {
 		await(t, "pending records", 2, s.pending)
 		s.stop()
 
-		require.Equal(t, map[string]int{"ds2": 1}, d.formats())
+		format := "ds2"
+		if from == current { // The commit has the verdict on the rescheduled copy.
+			format = "ds3"
+		}
+		require.Equal(t, map[string]int{format: 1}, d.formats())
 		info, err := offset.Inspect(testkafka.Committed(t, d.broker, d.name, source)[0].Metadata)
 		require.NoError(t, err)
 		require.EqualValues(t, d.written(), info.Floor, "the control record is the last")

@@ -65,9 +65,9 @@ func TestConsoleReschedulesAndReleasesRecords(t *testing.T) {
 	b.audit("pending-reschedule")
 	b.follow(button("^Reschedule 1 record$"))
 	b.see("1 record was rescheduled")
-	replacement := testkafka.ReadExactly(t, w.broker, w.orders+"-delay", 4)[3]
-	require.Equal(t, "moved", string(replacement.Key))
-	require.Contains(t, replacement.Headers, headers("deliver-at", strconv.FormatInt(newDue.UnixMilli(), 10))[0])
+	copied := testkafka.ReadExactly(t, w.broker, w.orders+"-delay", 6)[4] // between two verdict requests
+	require.Equal(t, "moved", string(copied.Key))
+	require.Contains(t, copied.Headers, headers("deliver-at", strconv.FormatInt(newDue.UnixMilli(), 10))[0])
 
 	b.follow(link("^Pending$"))
 	b.click(field("^Select ").in("close-released"))

@@ -64,7 +64,7 @@ func (r *results) add(res pending.Result) {
 func describe(r *pending.Result) string {
 	switch {
 	case r.Detail == "" && r.NewDue.IsZero() && !r.Requested.IsZero():
-		return "carried from " + r.Requested.String()
+		return "copied from " + r.Requested.String()
 	case r.Detail != "", r.NewDue.IsZero():
 		return r.Detail
 	}
