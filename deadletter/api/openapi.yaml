@@ -745,6 +745,7 @@ components:
         refused: {type: string, description: "The reason, if the record is invalid. Then target is its dead-letter topic and due its timestamp"}
         timestamp: {type: string, format: date-time}
         expires: {type: string, format: date-time, description: "If it is not sent by then, it is dead-lettered as EXPIRED"}
+        expired: {type: boolean, description: "It still waits, but is past expires or due after it, so it will not be delivered"}
         attempt: {type: integer}
         size: {type: integer, description: "Bytes of the value"}
         key: {type: string, nullable: true}
@@ -803,6 +804,7 @@ components:
         refused: {type: string, description: "The reason, if the record is invalid. Then target is its dead-letter topic and due its timestamp"}
         timestamp: {type: string, format: date-time}
         expires: {type: string, format: date-time, description: "If it is not sent by then, it is dead-lettered as EXPIRED"}
+        expired: {type: boolean, description: "It still waits, but is past expires or due after it, so it will not be delivered"}
         attempt: {type: integer}
         size: {type: integer, description: "Bytes of the value"}
         key: {type: string, nullable: true}

@@ -74,6 +74,9 @@ func (c *classifier) entry(rec *delay.Record, effect effect) (e entry, target st
 	if req.FirstFailure > 0 {
 		e.since = min(e.since, req.FirstFailure)
 	}
+	if ref == nil && req.Expires > 0 && req.Expires <= c.p.newDue {
+		e.flags |= expiresFirst
+	}
 	due, fromRules := req.Due, req.FromRules
 	if ref == nil {
 		e.due, target = req.Due, req.Target

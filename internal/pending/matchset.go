@@ -19,13 +19,14 @@ const (
 	otherRules       // the scheduler has another configuration, and may compute another due time
 	held
 	done
-	unsent      // completed by a cancel or replacement, and certainly not sent
-	unknown     // may be completed: the commit's progress records cannot be read
-	dropped     // dropped by "scheduler offsets accept"
-	ended       // cancelled, replaced or copied by a later record
-	redundant   // a carried copy that the scheduler rejected
-	rescheduled // a copy with another due time than the producer's, or a carried copy of one
-	otherDue    // the record may have another due time, because the verdict on a reschedule is not known
+	unsent       // completed by a cancel or replacement, and certainly not sent
+	unknown      // may be completed: the commit's progress records cannot be read
+	dropped      // dropped by "scheduler offsets accept"
+	ended        // cancelled, replaced or copied by a later record
+	redundant    // a carried copy that the scheduler rejected
+	rescheduled  // a copy with another due time than the producer's, or a carried copy of one
+	otherDue     // the record may have another due time, because the verdict on a reschedule is not known
+	expiresFirst // the record expires by Partition.newDue
 	isCancel
 	isControl
 

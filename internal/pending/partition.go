@@ -56,6 +56,7 @@ type Partition struct {
 	// unreadable is the reason why the commit's progress records are not loaded, or nil if they are.
 	// Without them, it is unknown which source records were sent.
 	unreadable error
+	newDue     int64 // the due time that a planned change would give the records, in epoch ms; 0: none
 
 	carries  bool                   // the source uses or has used carry, so a deleted record may still be pending as a copy
 	verdicts *offset.Tracker        // says which copies the commit accepts or rejects; never modified

@@ -95,9 +95,10 @@ type Plan struct {
 	BeyondLimit int64 `json:"beyond_limit,omitempty"`
 	Miss        *Miss `json:"miss,omitempty"` // why a filter with a key, a name or a delay-id matched nothing
 
-	last   *rank // the rank of the last selected record; nil unless the limit leaves matches out
-	change Change
-	scans  []scan // lets Apply find the same records again
+	last     *rank // the rank of the last selected record; nil unless the limit leaves matches out
+	expiring int64 // how many of the matched records expire before their new due time
+	change   Change
+	scans    []scan // lets Apply find the same records again
 }
 
 // Changeable returns how many of the matched records the action can change at most.
@@ -128,6 +129,9 @@ func (s *Service) Plan(ctx context.Context, c Change, onProgress Progress) (*Pla
 	}
 	if c.Action != Cancel {
 		plan.WhyReplace = whyNoOwners(group)
+		for _, sc := range scans {
+			sc.p.newDue = cmp.Or(c.Due, time.Now()).UnixMilli()
+		}
 	}
 	first := newSoonest(max(sampleSize, c.Limit))
 	err = s.withLog(func(log Log) error {
@@ -177,7 +181,10 @@ func (s *Service) Plan(ctx context.Context, c Change, onProgress Progress) (*Pla
 	if len(plan.scans) == 0 && c.Confirmed == nil {
 		plan.Miss = s.explainMiss(ctx, &c.Filter)
 	}
-	plan.Basis = snap.describe()
+	if plan.Basis = snap.describe(); plan.expiring > 0 {
+		plan.Basis.Notes = append(plan.Basis.Notes, fmt.Sprintf(
+			"%d of the %d matches would be due after their deadline, and will be refused: scheduler pending show gives a record's deadline", plan.expiring, plan.Matched))
+	}
 	return plan, nil
 }
 
@@ -198,6 +205,7 @@ func (p *Plan) count(w *matchSet) {
 		if !e.is(notPending) {
 			p.Matched++
 			p.Unnamed += one(!e.is(named))
+			p.expiring += one(e.is(expiresFirst))
 		}
 	}
 }
@@ -207,10 +215,11 @@ func (p *Plan) count(w *matchSet) {
 func (p *Plan) limitTo(first []match) {
 	last, partitions := first[len(first)-1].rank(), map[*Partition]bool{}
 	p.last, p.BeyondLimit = &last, p.Matched-int64(len(first))
-	p.Matched, p.Unnamed = int64(len(first)), 0
+	p.Matched, p.Unnamed, p.expiring = int64(len(first)), 0, 0
 	for _, m := range first {
 		partitions[m.p] = true
 		p.Unnamed += one(!m.is(named))
+		p.expiring += one(m.is(expiresFirst))
 	}
 	p.scans = slices.DeleteFunc(p.scans, func(sc scan) bool { return !partitions[sc.p] })
 	for i := range p.scans {

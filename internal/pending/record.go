@@ -61,8 +61,10 @@ type Record struct {
 	Refused   string    `json:"refused,omitempty"`
 	Timestamp time.Time `json:"timestamp,omitzero"`
 	Expires   time.Time `json:"expires,omitzero"`
-	Attempt   int32     `json:"attempt,omitempty"`
-	Size      int       `json:"size"` // the size of the value, in bytes
+	// Expired says that the record still waits, but is past Expires or due after it, and so goes to the DLQ.
+	Expired bool  `json:"expired,omitempty"`
+	Attempt int32 `json:"attempt,omitempty"`
+	Size    int   `json:"size"` // the size of the value, in bytes
 
 	Key          *string  `json:"key"` // nil for a null key
 	KeyEncoding  Encoding `json:"key_encoding,omitempty"`
@@ -122,6 +124,7 @@ func (s *Service) describe(m match, parser *delay.Parser, rec *delay.Record) Rec
 			r.Refused = string(ref.Reason)
 		} else if deadline < delay.LatestTime {
 			r.Expires = safejson.Time(deadline)
+			r.Expired = !m.is(notPending|unknown) && deadline < max(m.due, time.Now().UnixMilli())
 		}
 	}
 	s.identify(&r, rec.Key, effect.Name)

@@ -125,6 +125,9 @@ func printRecords(w io.Writer, records []pending.Record, now time.Time) error {
 		if r.Refused != "" {
 			state += ", " + r.Refused
 		}
+		if r.Expired {
+			state += ", expired"
+		}
 		if r.Carried {
 			state += ", carried"
 		}
@@ -144,11 +147,11 @@ func printRecordsCSV(w io.Writer, records []pending.Record) error {
 		rows[i] = []string{
 			r.Position.String(), string(r.State), terminal.CSVTime(r.Due), r.Target, key, encoding, strconv.FormatBool(r.KeyTruncated), r.Name, string(r.NameEncoding),
 			r.Refused, terminal.CSVTime(r.Timestamp), terminal.CSVTime(r.Expires), strconv.Itoa(int(r.Attempt)), strconv.Itoa(r.Size),
-			r.DelayID, strconv.FormatBool(r.Carried), r.PrintedKey(), r.PrintedName(),
+			r.DelayID, strconv.FormatBool(r.Carried), r.PrintedKey(), r.PrintedName(), strconv.FormatBool(r.Expired),
 		}
 	}
 	return terminal.CSV(w, []string{
 		"position", "state", "due", "target", "key", "key_encoding", "key_truncated", "name", "name_encoding", "refused", "timestamp", "expires", "attempt", "size",
-		"delay_id", "carried", "key_text", "name_text",
+		"delay_id", "carried", "key_text", "name_text", "expired",
 	}, rows)
 }

@@ -91,6 +91,9 @@ func (s *session) showMatch(ctx context.Context, f pending.Filter, tell pending.
 
 func printDetail(w io.Writer, d *pending.Detail) error {
 	state, attempt, now := string(d.State), "", d.Basis.At
+	if d.Expired {
+		state += ", expired (it goes to the DLQ)"
+	}
 	if d.Detail != "" {
 		state += ": " + d.Detail
 	}

@@ -27,7 +27,7 @@ func (c Caller) MayFilter(f *pending.Filter) error {
 func withhold(r pending.Record) pending.Record {
 	return pending.Record{
 		Position: r.Position, DelayID: r.DelayID, Carried: r.Carried, State: r.State, Due: r.Due, Target: r.Target, Refused: r.Refused, Timestamp: r.Timestamp,
-		Expires: r.Expires, Attempt: r.Attempt, Size: r.Size, Key: new("***"), KeyEncoding: Withheld,
+		Expires: r.Expires, Expired: r.Expired, Attempt: r.Attempt, Size: r.Size, Key: new("***"), KeyEncoding: Withheld,
 	}
 }
 
