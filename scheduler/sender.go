@@ -63,12 +63,21 @@ func (s *sender) configure(l *pending.Lane) {
 		l.Admission, l.Excuser = outage, outage
 	}
 	if s.limits != nil && !l.DLQ {
-		l.Limit = admission.NewLimit(s.limits, l.Target, l.Admission)
+		l.Limit = admission.NewLimit(s.limiterOf(l), l.Target, l.Admission)
 		l.Admission = l.Limit
 		if p, ok := s.limits.Limiter.(Pauser); ok {
 			l.Paused = func() bool { return p.Paused(l.Target) }
 		}
 	}
+}
+
+func (s *sender) limiterOf(l *pending.Lane) admission.Limiter {
+	if pacer, ok := s.limits.Limiter.(Pacer); ok {
+		if pace := pacer.Pace(l.Target); pace != nil {
+			return &pacedLane{pace: pace, lane: l, limits: s.limits, clock: s.clock}
+		}
+	}
+	return s.limits
 }
 
 // send offers each lane's ready records to the forwarder. Those it does not accept are offered again in the next turn.
@@ -107,9 +116,11 @@ func (s *sender) sendFirst(store *pending.Store, l *pending.Lane, batch []bucket
 		return n == len(batch)
 	}
 	if batch = admit(l, batch, now, boot); len(batch) == 0 {
+		l.Limit.Sent(0)
 		return false
 	}
 	n := s.offer(l, batch)
+	l.Limit.Sent(n)
 	if faultCommit {
 		for _, e := range batch[:n] {
 			store.Offsets().Complete(e.Offset, e.Due, offset.LaneOf(l.Target))

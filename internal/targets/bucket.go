@@ -1,91 +1,97 @@
 package targets
 
-import (
-	"slices"
-	"time"
-
-	"delay-scheduler/internal/targets/state"
-)
+import "time"
 
 const (
-	// burstTime sets a token bucket's capacity: the tokens that accrue in this time. Partitions ask for tokens
+	// burstTime sets a token bucket's capacity: the tokens that accrue in this time. Lanes ask for tokens
 	// twice in that time, so the bucket does not overflow if a request is late.
 	burstTime = 100 * time.Millisecond
-	// headroom lets a member speed up between two reports of its sending rate to the group. A member without a
-	// backlog may send this many times as fast as it last reported.
-	headroom = 1.5
+	// catchUp is how much faster than its share's rate a member may send, to fill a window whose grant came late.
+	catchUp = 1.5
+	// A lane that has to wait asks again after minRetry to maxRetry. With maxRetry alone, room in the window would
+	// go unused for up to 5% of the time.
+	minRetry = 5 * time.Millisecond
+	maxRetry = burstTime / 2
+	// refusedFor is how long a lane's backlog is not claimed for after the lane could not send what it was allowed.
+	refusedFor = 2 * time.Second
 )
 
-// bucket is this process's token bucket for one rate-limited target. Times are kafka.BootTime values.
+// bucket is this process's state for one rate-limited target. The window's count keeps the ceiling, the tokens spread the
+// records over the window, and the queue spreads them over the lanes. Times are kafka.BootTime values.
 type bucket struct {
-	limit  int     // the index of this target's rate limit in targets.limits
-	share  float64 // this member's share of the limit, in tokens a second
-	tokens float64
-	filled time.Duration
-	taken  time.Duration // when a partition last asked for tokens
+	limit *limit
+	sends sends
+	taken int // records that were allowed, and whose hand-over has not ended yet
+	queue queue
+	// direct is the lane of those who call Limiter.Take.
+	direct pace
 
-	// The next two fields are the time and the Limiter.version at which this member's share of the rate was last computed.
-	computed time.Duration
-	version  uint64
+	tokens  float64
+	filled  time.Duration
+	created time.Duration
+	asked   time.Duration // when a lane last asked
 
-	// unreported counts the sent records that this member has not yet reported to the other members.
-	unreported float64
-	// denied says that records had to wait for tokens since this member's last report to the group.
-	// overflowed says that tokens were discarded in that time, because the bucket was full.
-	denied, overflowed bool
+	grant
+	ticket    int64 // see state.Claim
+	announced bool  // the last report said that this member needs some of the limit
 }
 
-func (b *bucket) capacity() float64 { return 1 + b.share*burstTime.Seconds() }
+func newBucket(lim *limit, now time.Duration) *bucket {
+	return &bucket{limit: lim, filled: never, created: now, asked: never}
+}
 
-func (b *bucket) refill(now time.Duration) {
-	if now > b.filled { // now may be earlier, because partitions read the clock at different times.
-		b.tokens += b.share * (now - b.filled).Seconds()
-		b.filled = now
+// used returns how many records count against the window now.
+func (b *bucket) used(now time.Duration) int {
+	b.sends.expire(now)
+	return b.sends.total + b.taken
+}
+
+// take allows a lane up to n of its waiting records, given how many this process may have in the window. again is
+// when the lane should ask for the rest.
+func (b *bucket) take(p *pace, n, waiting, allowance int, now time.Duration) (may int, again time.Duration) {
+	rate := min(catchUp*b.limit.rate(max(allowance, 1)), b.limit.rate(b.limit.n))
+	burst := rate * burstTime.Seconds()
+	if now > b.filled { // now may be earlier, because lanes read the clock before they get the lock.
+		b.tokens, b.filled = b.tokens+rate*(now-b.filled).Seconds(), now
 	}
-	if b.tokens > b.capacity() {
-		b.tokens, b.overflowed = b.capacity(), true
+	b.tokens, b.asked = min(b.tokens, 1+burst), now
+	room := allowance - b.used(now)
+	may = max(min(n, room, int(b.tokens), b.queue.allow(p, burst, now)), 0)
+	b.queue.serve(p, may, max(waiting, n)-may)
+	if may > 0 {
+		b.tokens -= float64(may)
+		b.taken, p.taken, b.ticket = b.taken+may, may, 0
+	}
+	retry := maxRetry
+	switch {
+	case may < room:
+	case b.later > allowance && b.laterAt > now:
+		retry = b.laterAt - now
+	case allowance > 0:
+		retry = max(b.sends.downTo(allowance-1-b.taken), now) - now
+	case now-b.created < maxRetry: // The first claim is about to be granted.
+		retry = minRetry
+	}
+	// Many lanes ask often enough between them.
+	return may, now + min(max(retry, minRetry, time.Duration(len(b.queue.lanes))*time.Millisecond), maxRetry)
+}
+
+// giveBack returns n of the records that a lane was allowed. The lane loses its place, so that it holds up no other.
+func (b *bucket) giveBack(p *pace, n int, now time.Duration) {
+	if n = min(n, p.taken); n > 0 {
+		b.tokens += float64(n)
+		b.taken, p.taken, p.refusedUntil = b.taken-n, p.taken-n, now+refusedFor
+		b.queue.serve(p, 0, 0)
 	}
 }
 
-func (b *bucket) take(n int, now time.Duration) int {
-	b.refill(now)
-	may := min(n, int(b.tokens))
-	b.tokens -= float64(may)
-	b.unreported += float64(may)
-	b.denied, b.taken = b.denied || may < n, now
-	return may
-}
-
-func (b *bucket) giveBack(n int) {
-	b.tokens += float64(n)
-	b.unreported = max(0, b.unreported-float64(n))
-}
-
-// demand returns this member's sending rate over the interval that just ended, to report to the group. It returns
-// state.Backlog instead if records had to wait for tokens. The result is at most this member's share of the rate limit,
-// because the other members would ignore a higher rate. Records sent above that share are counted in later reports.
-func (b *bucket) demand(interval, now time.Duration) float64 {
-	b.refill(now)
-	covered := min(b.unreported, b.share*interval.Seconds())
-	b.unreported = min(b.unreported-covered, b.capacity())
-	backlog := b.denied && !b.overflowed
-	b.denied, b.overflowed = false, false
-	if backlog {
-		return state.Backlog
+// settle enters the records that a lane was allowed in the window. now must not be before their hand-over.
+func (b *bucket) settle(p *pace, now time.Duration) {
+	if p.taken > 0 {
+		b.sends.add(p.taken, b.limit.end(now))
+		b.taken, p.taken = b.taken-p.taken, 0
 	}
-	return covered / interval.Seconds()
 }
 
-// fairShare returns the max-min fair share of rate for a member with a backlog, given the other members'
-// demands. It sorts others in place.
-func fairShare(rate float64, others []float64) float64 {
-	slices.Sort(others)
-	sharing := float64(len(others) + 1)
-	for _, demand := range others {
-		if demand != state.Backlog && demand < rate/sharing {
-			rate -= demand
-			sharing--
-		}
-	}
-	return rate / sharing
-}
+// idle reports whether the bucket can be deleted without forgetting anything.
+func (b *bucket) idle(now time.Duration) bool { return now-b.asked > idleAfter && b.used(now) == 0 }

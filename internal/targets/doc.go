@@ -3,7 +3,14 @@
 // Operators use a Service, which writes pauses to the group's state topic and waits for the members to confirm them. Each
 // scheduler runs a Member, which reads that topic and updates a Limiter. The partition loops ask the Limiter before they send.
 //
-// Members that send to a rate-limited target report their demand to the state topic five times a second. All
-// members read the same reports in the same order, so the max-min fair shares that they compute add up to the
-// limit. A member that does not read its own reports back uses at most the limit divided by the number of members.
+// A rate limit is enforced as at most n records in any window of a second or more. Each process counts its own records
+// in the window and keeps them within its allowance, and the allowances add up to at most n:
+//
+//   - By default, a member's allowance is its equal part of n (seats.go).
+//   - Members that can use the state topic claim what they need instead (claims.go). A claim is granted when its
+//     writer reads it back, as far as the claims before it leave room. The equal parts of silent members stay free.
+//   - If the members outnumber n and one is silent, they take turns in time slots. Only this depends on their clocks.
+//
+// An allowance falls at once, and rises only when the records of its previous holder have left the window. Within a
+// process, the lanes that wait for a target take turns (queue.go).
 package targets

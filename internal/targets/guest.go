@@ -4,8 +4,11 @@ import (
 	"context"
 	"crypto/rand"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/targets/state"
 	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
@@ -22,16 +25,44 @@ type Guest struct {
 	running sync.WaitGroup
 }
 
-type guestGroup struct{ id string }
+// guestGroup is the group as a Guest sees it from outside.
+type guestGroup struct {
+	id    string
+	seats atomic.Pointer[[]string]
+}
 
-func (g guestGroup) MemberID() string { return g.id }
-func (guestGroup) Size() int          { return 1 }
+func (g *guestGroup) MemberID() string { return g.id }
+
+func (g *guestGroup) Seats() (names []string, own int, known bool) {
+	if p := g.seats.Load(); p != nil {
+		return *p, -1, true
+	}
+	return nil, -1, false
+}
+
+// watch lists the group's members until ctx ends. If they cannot be listed, the Guest knows only those that report.
+func (g *guestGroup) watch(ctx context.Context, admin *kafka.Admin, groupID string) {
+	for {
+		if group, err := inspect.StableGroup(ctx, admin, groupID); err == nil || g.seats.Load() == nil {
+			names, _ := inspect.Seats(group, g.id)
+			g.seats.Store(&names)
+		}
+		if !wait.Sleep(ctx, pollInterval) {
+			return
+		}
+	}
+}
 
 // Join returns a Guest that follows the state topic until it is closed. Close it before the Service.
 func (s *Service) Join() *Guest {
 	ctx, stop := context.WithCancel(context.Background())
-	g := &Guest{member: NewMember(s.config, s.topic.Cluster, s.topic.Admin, guestGroup{"guest-" + rand.Text()}, s.log), stop: stop}
+	group := &guestGroup{id: "guest-" + rand.Text()}
+	g := &Guest{member: NewMember(s.config, s.topic.Cluster, s.topic.Admin, group, s.log), stop: stop}
+	g.member.Limiter.guest = true
 	g.running.Go(func() { g.member.Run(ctx) })
+	if len(s.config.Targets.Limits) > 0 {
+		g.running.Go(func() { group.watch(ctx, s.topic.Admin, s.config.Group.ID) })
+	}
 	return g
 }
 
@@ -47,12 +78,31 @@ func (g *Guest) Ready() (bool, string) { return g.member.Ready() }
 // Pauses returns the paused targets as last read. The caller must not change them.
 func (g *Guest) Pauses() state.Pauses { return g.member.Pauses() }
 
-// Shared reports whether the Guest can use the state topic. Otherwise the group does not know what the Guest sends, and each
-// keeps a limit only for its own records.
+// Shared reports whether the Guest can use the state topic. If it never could, the group does not know what the Guest
+// sends, and each keeps a limit only for its own records.
 func (g *Guest) Shared() bool {
 	g.member.mu.Lock()
-	defer g.member.mu.Unlock()
-	return g.member.reading && !g.member.fallback
+	reading := g.member.reading
+	g.member.mu.Unlock()
+	l := g.member.Limiter
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return reading && !l.fallback
+}
+
+// Silent names the members that do not share their part of the limits, such as those of release 0.2.0. They can
+// leave the Guest nothing. All members are silent in the Guest's first moments.
+func (g *Guest) Silent() (names []string) {
+	l := g.member.Limiter
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := kafka.BootTime()
+	for _, name := range l.seats.names {
+		if !l.hears(name, now) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // Close ends the Guest's share.

@@ -1,7 +1,9 @@
 package targets
 
 import (
-	"maps"
+	"crypto/rand"
+	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,50 +15,54 @@ import (
 )
 
 const (
-	reportInterval = 200 * time.Millisecond
-	// reportLife is how long a member's report of its sending rates stays valid, and so how long a
-	// dead member keeps its share of a rate limit. It outlasts a few slow writes.
-	reportLife = 1500 * time.Millisecond
-	// idleAfter is how long a full token bucket may go unused before it is deleted.
+	// idleAfter is how long a bucket with an empty window may go unused before it is deleted.
 	idleAfter = 5 * time.Second
-	// maxBuckets is the most targets that get their own token bucket. It bounds memory, since
+	// maxBuckets is the most targets that get their own bucket. It bounds memory, since
 	// producers choose the target names. Further targets share one bucket for each rate limit.
 	maxBuckets = state.MaxDemands
-	// maxReports limits the members whose reports are kept. It is far above any group's size.
-	maxReports = 256
+	// never is a time before all others, to which durations can still be added.
+	never = time.Duration(math.MinInt64 / 4)
 )
 
 // Limiter enforces pauses and rate limits, and implements scheduler.Limiter. It lets no record through
 // until the paused targets have been loaded.
 type Limiter struct {
 	targets *config.Targets
-	members func() int // returns the size of the group; 0: unknown
+	group   Group
+	guest   bool // the process is not a member of the group
+	wall    func() time.Time
+	process string // tells this process's claims from those of its predecessor
 	pauses  atomic.Pointer[state.Pauses]
 	behind  atomic.Bool   // the member has joined its group, and may not have read the latest pauses
 	wake    chan struct{} // signalled when this member has something new to report to the group
 
 	mu       sync.Mutex // guards what follows
+	limits   []limit    // one for each entry of targets.limits
 	buckets  map[string]*bucket
-	overflow []bucket // one shared bucket for each limit, for targets beyond maxBuckets
-	self     string   // the member id in this process's reports
-	reports  map[string]received
-	version  uint64 // incremented whenever l.reports changes
-	reported time.Duration
-	scratch  []float64
+	overflow []*bucket // one shared bucket for each limit, for targets beyond maxBuckets
+	seats    seats
+
+	peers    map[string]*peer         // by process
+	silent   []int                    // the indexes in seats.names of the members that make no claims
+	demanded map[string]time.Duration // when such a member last reported that it sends to a target
+	offset   int64                    // that of the last report read
+
+	sequence  int64         // the number of this process's last claims
+	unread    time.Duration // when their writing began; never once they are read back
+	readBack  time.Duration // the same time for the last claims that were read back
+	lentUntil time.Duration // until when other members may use this member's equal parts
+	fallback  bool          // this member cannot write its reports
 }
 
-type received struct {
-	demand map[string]float64
-	at     time.Duration
-}
-
-func newLimiter(targets *config.Targets, members func() int) *Limiter {
+func newLimiter(targets *config.Targets, group Group) *Limiter {
 	l := &Limiter{
-		targets: targets, members: members, wake: make(chan struct{}, 1), version: 1,
-		buckets: map[string]*bucket{}, overflow: make([]bucket, len(targets.Limits)), reports: map[string]received{},
+		targets: targets, group: group, wall: time.Now, process: rand.Text(), wake: make(chan struct{}, 1),
+		limits: make([]limit, len(targets.Limits)), buckets: map[string]*bucket{}, seats: seats{own: -1},
+		peers: map[string]*peer{}, demanded: map[string]time.Duration{}, unread: never, readBack: never, lentUntil: never,
 	}
-	for i := range l.overflow {
-		l.overflow[i].limit = i
+	for i := range l.limits {
+		l.limits[i] = limit{window: windowOf(targets.Limits[i]), raiseAt: never, sharedAt: never}
+		l.overflow = append(l.overflow, newBucket(&l.limits[i], never))
 	}
 	return l
 }
@@ -71,139 +77,139 @@ func (l *Limiter) Paused(target string) (paused bool) {
 	return paused
 }
 
-// Take implements scheduler.Limiter. It takes no lock for a target without a limit.
-func (l *Limiter) Take(target string, n int, now time.Duration) (int, scheduler.Limit) {
+// stopped reports whether nothing may be sent to a target, whatever its rate limit.
+func (l *Limiter) stopped(target string) (scheduler.Limit, bool) {
 	behind := l.behind.Load() // Load this first: it is cleared after the pauses are stored.
 	pauses := l.pauses.Load()
 	if pauses == nil || behind {
 		// It is not known yet which targets are paused, so allow no records. Do not report this target as paused: the
 		// partition would wait longer before asking again, and would switch its commit metadata to a newer format (ds2).
-		return 0, scheduler.Limit{}
+		return scheduler.Limit{}, true
 	}
-	if _, paused := pauses.Of(target); paused {
-		return 0, scheduler.Limit{Paused: true}
+	_, paused := pauses.Of(target)
+	return scheduler.Limit{Paused: paused}, paused
+}
+
+// Take implements scheduler.Limiter. It takes no lock for a target without a limit. All its callers share one
+// turn at a target, and the records count as sent at the next call or report.
+func (l *Limiter) Take(target string, n int, now time.Duration) (int, scheduler.Limit) {
+	if limit, stopped := l.stopped(target); stopped {
+		return 0, limit
 	}
-	limit := l.targets.LimitFor(target)
-	if limit < 0 {
+	lim := l.limitOf(target)
+	if lim == nil {
 		return n, scheduler.Limit{}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	b := l.buckets[target]
-	switch {
-	case b != nil:
-		l.update(b, target, now)
-	case len(l.buckets) < maxBuckets:
-		b = &bucket{limit: limit, filled: now}
-		l.update(b, target, now)
-		b.tokens, l.buckets[target] = b.capacity(), b
-		l.signal()
-	default:
-		b = &l.overflow[limit]
-		l.update(b, "", now)
-	}
-	if b.share == 0 { // The group's size is not known yet. Return the configured rate, because 0 would mean no limit.
-		b.denied, b.taken = true, now
-		return 0, scheduler.Limit{Rate: l.targets.Limits[limit].PerSecond()}
-	}
-	return b.take(n, now), scheduler.Limit{Rate: b.share}
+	b := l.bucket(target, lim, now)
+	b.settle(&b.direct, now)
+	may, limit, _ := l.take(b, &b.direct, n, n, now)
+	return may, limit
 }
 
-// GiveBack implements scheduler.Limiter.
+// GiveBack implements scheduler.Limiter. It refunds only records of the last call of Take.
 func (l *Limiter) GiveBack(target string, n int) {
-	limit := l.targets.LimitFor(target)
-	if limit < 0 {
+	lim := l.limitOf(target)
+	if lim == nil {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	b := l.buckets[target]
 	if b == nil {
-		b = &l.overflow[limit]
+		b = l.overflow[l.targets.LimitFor(target)]
 	}
-	b.giveBack(n)
+	b.giveBack(&b.direct, n, b.asked)
+}
+
+func (l *Limiter) limitOf(target string) *limit {
+	if i := l.targets.LimitFor(target); i >= 0 {
+		return &l.limits[i]
+	}
+	return nil
+}
+
+// bucket returns a target's bucket, which it creates if there is room.
+func (l *Limiter) bucket(target string, lim *limit, now time.Duration) *bucket {
+	b := l.buckets[target]
+	if b != nil {
+		return b
+	}
+	shared := l.overflow[l.targets.LimitFor(target)]
+	if len(l.buckets) >= maxBuckets || shared.taken > 0 {
+		return shared
+	}
+	b = newBucket(lim, now)
+	b.sends, l.buckets[target] = shared.sends, b // The shared window may hold records of this target.
+	b.sends.entries = slices.Clone(b.sends.entries)
+	return b
+}
+
+func (l *Limiter) take(b *bucket, p *pace, n, waiting int, now time.Duration) (int, scheduler.Limit, time.Duration) {
+	l.observe(now)
+	allowance := l.allowance(b, now)
+	may, again := b.take(p, n, waiting, allowance, now)
+	if allowance == 0 && !b.announced {
+		b.announced = true
+		l.signal()
+	}
+	return may, scheduler.Limit{Rate: b.limit.rate(max(allowance, 1))}, again // A rate of 0 would mean no limit.
 }
 
 func (l *Limiter) signal() { wait.Signal(l.wake) }
 
-// update recomputes this member's share of a target's rate limit from the sending rates that the
-// members report. It skips the work if no report has arrived and the last computation is recent.
-func (l *Limiter) update(b *bucket, target string, now time.Duration) {
-	if b.version == l.version && b.share > 0 && now-b.computed < reportInterval {
-		return
-	}
-	b.refill(now)
-	b.share, b.version, b.computed = l.share(target, l.targets.Limits[b.limit].PerSecond(), now), l.version, now
-}
-
-// share returns this member's share of a target's rate limit, computed from the sending rates that members
-// report. Even its own rate is taken from the state topic, so that all members compute from the same data.
-func (l *Limiter) share(target string, rate float64, now time.Duration) float64 {
-	others, own, reported := l.scratch[:0], 0.0, false
-	for member, r := range l.reports {
-		switch demand, ok := r.demand[target]; {
-		case !ok || now-r.at > reportLife:
-		case member == l.self:
-			own, reported = demand, true
-		default:
-			others = append(others, demand)
-		}
-	}
-	l.scratch = others
-	fair := fairShare(rate, others)
-	switch members := l.members(); {
-	case reported && own == state.Backlog:
-		return fair
-	case reported:
-		return min(fair, max(headroom*own, rate/float64(len(others)+1)))
-	case members > 0:
-		return min(fair, rate/float64(members))
-	}
-	return 0
-}
-
-func (l *Limiter) receive(r *state.Report, now time.Duration) {
-	if len(l.targets.Limits) == 0 {
-		return
-	}
+// demand returns this member's sending rate for each limited target, as members of 0.2.0 need it, and deletes the buckets
+// of idle targets. active says whether any buckets are left.
+func (l *Limiter) demand(now time.Duration) (demand map[string]float64, active bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	maps.DeleteFunc(l.reports, func(member string, old received) bool { return member == r.Member || now-old.at > reportLife })
-	if len(r.Demand) > 0 && len(l.reports) < maxReports {
-		l.reports[r.Member] = received{r.Demand, now}
+	if len(l.limits) == 0 {
+		return nil, false
 	}
-	l.version++
-}
-
-// demand returns this member's sending rate for each limited target since the last call, and deletes the
-// buckets of idle targets. active says whether any buckets are left.
-func (l *Limiter) demand(self string, now time.Duration) (demand map[string]float64, active bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	// Cap the time since the last report. Averaging over a long idle time would understate the current sending rate.
-	interval := min(max(now-l.reported, reportInterval), 2*reportInterval)
-	l.self, l.reported = self, now
+	l.observe(now)
+	for _, b := range l.overflow {
+		b.settle(&b.direct, now)
+	}
 	demand = map[string]float64{}
 	for target, b := range l.buckets {
-		l.update(b, target, now)
-		if d := b.demand(interval, now); d != 0 {
-			demand[target] = d
-		} else if now-b.taken > idleAfter && b.tokens >= b.capacity() {
+		b.settle(&b.direct, now)
+		switch used := b.used(now); {
+		case b.idle(now):
 			delete(l.buckets, target)
+		case len(l.buckets) > maxBuckets/2: // A report has no room for both the claims and the rates of so many.
+		case b.queue.waiting(1, now) > 0:
+			demand[target] = state.Backlog
+		case used > 0 && now-b.asked < idleAfter:
+			demand[target] = b.limit.rate(used)
 		}
 	}
 	return demand, len(l.buckets) > 0
 }
 
-// shares returns one rate for each configured rate limit: what this process may send to all active targets under that limit.
-func (l *Limiter) shares(now time.Duration) []float64 {
-	sums := make([]float64, len(l.targets.Limits))
+// setFallback notes whether this member is unable to write its reports.
+func (l *Limiter) setFallback(fallback bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, b := range l.buckets {
-		if now-b.taken < reportLife {
-			sums[b.limit] += b.share
+	if l.fallback = fallback; fallback {
+		l.unread = never
+	}
+}
+
+// shares returns one rate for each configured rate limit: what this process may send to all active targets under that
+// limit. fallback says that a limit is in use and this member cannot write its reports.
+func (l *Limiter) shares(now time.Duration) (rates []float64, fallback bool) {
+	rates = make([]float64, len(l.limits))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for target, b := range l.buckets {
+		switch lim, i := b.limit, l.targets.LimitFor(target); {
+		case now-b.asked > grantTime:
+		case l.usesSlots(lim, now):
+			rates[i] += lim.rate(lim.n) / float64(len(l.seats.names))
+		default:
+			rates[i] += lim.rate(l.allowance(b, now))
 		}
 	}
-	return sums
+	return rates, l.fallback && len(l.buckets) > 0
 }

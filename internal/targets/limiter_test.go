@@ -2,128 +2,47 @@ package targets
 
 import (
 	"math"
-	"slices"
 	"strconv"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/config"
-	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/targets/state"
 	"delay-scheduler/scheduler"
 )
 
-func limiter(rate int, members func() int) *Limiter {
-	l := newLimiter(&config.Targets{Limits: []config.TargetLimit{{Topics: []string{"slow*"}, Rate: rate}}}, members)
+// limiter returns the Limiter of a group's only member, which has been running for a while at time 0.
+func limiter(rate int) *Limiter {
+	l := newLimiter(&config.Targets{Limits: []config.TargetLimit{{Topics: []string{"slow*"}, Rate: rate}}}, alone{})
 	l.pauses.Store(&state.Pauses{})
+	l.observe(-warmUp)
 	return l
 }
 
-const step = 10 * time.Millisecond
-
-// sender is a simulated member whose records become due at a steady rate.
-type sender struct {
-	arrivals    float64       // records that become due each second
-	from, until time.Duration // when the member joins and leaves; until 0: it never leaves
-	limiter     *Limiter
-	waiting     float64
-	sent        int
-}
-
-func (s *sender) runs(now time.Duration) bool {
-	return now >= s.from && (s.until == 0 || now < s.until)
-}
-
-// simulate runs a group for 10 s and returns how many records it sent in each second. The reports by which members share
-// a rate limit arrive after two simulation steps, or never if reports is false.
-func simulate(t *testing.T, rate int, reports bool, group []*sender) (seconds []int) {
-	seconds = make([]int, 10)
-	synctest.Test(t, func(t *testing.T) {
-		began := time.Now()
-		size := func() (n int) {
-			for _, s := range group {
-				if s.runs(time.Since(began)) {
-					n++
-				}
+func TestWindowKeepsTheLimitOfItsPeriod(t *testing.T) {
+	require.Equal(t, window{500, time.Second}, windowOf(limitOf(t, "500/s")))
+	require.Equal(t, window{1, 2 * time.Second}, windowOf(limitOf(t, "30/m")))
+	for _, per := range []time.Duration{time.Second, 7 * time.Second, time.Minute, time.Hour, 24 * time.Hour} {
+		for n := 1; n < 1e9; n += 1 + n/500 {
+			limit := config.TargetLimit{Rate: n, Per: per}
+			w := windowOf(limit)
+			windows := int((per + w.length - 1) / w.length)
+			if windows*w.n > n || w.rate(w.n) < 0.979*limit.PerSecond() || w.length < grantTime || w.n > 1 && w.length >= longWindow {
+				require.Failf(t, "bad window", "%v: %+v", limit, w)
 			}
-			return n
 		}
-		for _, s := range group {
-			s.limiter = limiter(rate, size)
-		}
-		arriving := map[int][]*state.Report{}
-		for n := 0; time.Since(began) < 10*time.Second; n++ {
-			now := time.Since(began)
-			for i, s := range group {
-				if !s.runs(now) {
-					continue
-				}
-				for _, r := range arriving[n] {
-					s.limiter.receive(r, now)
-				}
-				s.waiting += s.arrivals * step.Seconds()
-				if n%5 == i && s.waiting >= 1 {
-					may, _ := s.limiter.Take("slow", int(min(s.waiting, 4096)), now)
-					s.waiting -= float64(may)
-					s.sent += may
-					seconds[now/time.Second] += may
-				}
-				if n%20 == i && reports {
-					demand, _ := s.limiter.demand(strconv.Itoa(i), now)
-					arriving[n+2] = append(arriving[n+2], &state.Report{Member: strconv.Itoa(i), Demand: demand})
-				}
-			}
-			wait.Sleep(t.Context(), step)
-		}
-	})
-	return seconds
-}
-
-func total(seconds []int) (sum float64) {
-	for _, n := range seconds {
-		sum += float64(n)
-	}
-	return sum
-}
-
-const flood = 1e6
-
-func TestMembersTogetherSendAtRateLimit(t *testing.T) {
-	for name, arrivals := range map[string][]float64{
-		"everywhere": {flood, flood, flood}, "on one": {flood, 0, 0}, "on two": {flood, 0, flood},
-		"beside light traffic": {flood, 100, 7}, "uneven": {700, 300, 200}, "just above a third": {flood, 340, 0},
-	} {
-		t.Run(name, func(t *testing.T) {
-			group := []*sender{{arrivals: arrivals[0]}, {arrivals: arrivals[1]}, {arrivals: arrivals[2]}}
-			seconds := simulate(t, 1000, true, group)
-			require.InEpsilon(t, 10_000, total(seconds), 0.02, seconds)
-			require.LessOrEqual(t, slices.Max(seconds), 1150, seconds)
-			for _, s := range group {
-				require.GreaterOrEqual(t, float64(s.sent), 9.5*min(s.arrivals, 1000/3), "its fair share")
-			}
-		})
 	}
 }
 
-func TestMembersTogetherObeyLowRateLimit(t *testing.T) {
-	seconds := simulate(t, 5, true, []*sender{{arrivals: flood}, {arrivals: 1}, {arrivals: 1}})
-	require.InDelta(t, 50, total(seconds), 3, seconds)
-}
-
-func TestRateLimitIsObeyedAsMembersJoinAndLeave(t *testing.T) {
-	seconds := simulate(t, 1000, true, []*sender{
-		{arrivals: flood}, {arrivals: flood, until: 3 * time.Second}, {arrivals: flood, from: 6 * time.Second}, {arrivals: flood, from: 8 * time.Second},
-	})
-	require.LessOrEqual(t, slices.Max(seconds), 1100, seconds)
-	require.InEpsilon(t, 1000, seconds[5], 0.02, "the share of a dead member is taken over: %v", seconds)
-}
-
-func TestRateLimitSplitsEvenlyWithoutStateTopic(t *testing.T) {
-	require.InEpsilon(t, 9000, total(simulate(t, 900, false, []*sender{{arrivals: flood}, {arrivals: flood}, {arrivals: flood}})), 0.02)
-	require.InEpsilon(t, 3000, total(simulate(t, 900, false, []*sender{{arrivals: flood}, {}, {}})), 0.02)
+func TestRecordsCountFromTheirHandOver(t *testing.T) {
+	p := limiter(1).Pace("slow")
+	take := func(now time.Duration) int { may, _, _ := p.Take(1, 1, now); return may }
+	require.Equal(t, 1, take(0))
+	p.Sent(1, 5*time.Second) // The process has stalled.
+	require.Zero(t, take(6*time.Second))
+	require.Equal(t, 1, take(6*time.Second+time.Millisecond))
 }
 
 func TestLimiterAllowsNoSendsUntilPausesAreLoaded(t *testing.T) {
@@ -138,7 +57,7 @@ func TestLimiterAllowsNoSendsUntilPausesAreLoaded(t *testing.T) {
 }
 
 func TestGiveBackRefundsTokens(t *testing.T) {
-	l := limiter(100, func() int { return 1 })
+	l := limiter(100)
 	first, _ := l.Take("slow", 100, 0)
 	require.Equal(t, 11, first)
 	l.GiveBack("slow", 4)
@@ -147,21 +66,21 @@ func TestGiveBackRefundsTokens(t *testing.T) {
 }
 
 func TestUnlimitedTargetNeedsNoLockOrAllocation(t *testing.T) {
-	l := limiter(100, nil)
+	l := limiter(100)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	require.Zero(t, testing.AllocsPerRun(100, func() { l.Take("fast", 1, 0); l.GiveBack("fast", 1) }))
+	require.Zero(t, testing.AllocsPerRun(100, func() { l.Take("fast", 1, 0); l.GiveBack("fast", 1); l.Pace("fast") }))
 }
 
 func TestTokenBucketCountIsBounded(t *testing.T) {
-	l := limiter(100, func() int { return 1 })
+	l := limiter(100)
 	for i := range 3 * maxBuckets {
 		l.Take("slow"+strconv.Itoa(i), 1, 0)
 	}
 	require.Len(t, l.buckets, maxBuckets)
 	may, _ := l.Take("slow-late", math.MaxInt32, time.Second)
 	require.Equal(t, 11, may, "further targets are still limited, and still served")
-	l.demand("m", time.Second)
-	_, active := l.demand("m", 2*idleAfter)
+	l.demand(time.Second)
+	_, active := l.demand(2 * idleAfter)
 	require.False(t, active)
 }

@@ -34,7 +34,8 @@ const (
 // Group is what a Member needs to know of its consumer group. No method may block.
 type Group interface {
 	MemberID() string // empty before the first join
-	Size() int        // 0: unknown
+	// Seats returns the sorted names of the members and this one's index, if they are known for the current generation.
+	Seats() (names []string, own int, known bool)
 }
 
 // Member reads the pauses and rate reports in the state topic for one scheduler process, and writes that
@@ -60,7 +61,6 @@ type Member struct {
 	applied  int64      // the state topic's offset after the last applied pause or resume
 	failure  error      // why the pauses may be out of date
 	degraded bool       // the failure degrades health, because the state topic exists or is required
-	fallback bool       // this member cannot write its reports, so it uses an even share of each rate limit
 }
 
 // NewMember returns a Member that connects when Run is called. The admin client must stay open until Run has
@@ -68,7 +68,7 @@ type Member struct {
 func NewMember(c *config.Config, cluster kafka.Options, admin *kafka.Admin, group Group, log *zap.Logger) *Member {
 	log = log.Named("targets")
 	return &Member{
-		Limiter: newLimiter(&c.Targets, group.Size), config: c, group: group, log: log,
+		Limiter: newLimiter(&c.Targets, group), config: c, group: group, log: log,
 		joined: make(chan struct{}, 1), retry: make(chan struct{}, 1),
 		topic: state.Topic{Name: c.StateTopic(), Cluster: cluster, Admin: admin, Log: log},
 	}
@@ -111,8 +111,8 @@ func (m *Member) follow(ctx context.Context) error {
 		switch {
 		case pauses.Apply(e):
 			applied = e.Offset + 1
-		case loaded || time.Since(time.UnixMilli(e.Timestamp)) < reportLife:
-			m.Limiter.receive(e.Report, kafka.BootTime())
+		default:
+			m.Limiter.receive(e, loaded, kafka.BootTime())
 		}
 	}
 	limited, cancel := context.WithTimeout(ctx, loadTimeout)

@@ -16,8 +16,8 @@ import (
 
 type alone struct{}
 
-func (alone) MemberID() string { return "m" }
-func (alone) Size() int        { return 1 }
+func (alone) MemberID() string             { return "m" }
+func (alone) Seats() ([]string, int, bool) { return []string{"m"}, 0, true }
 
 func member(stateTopic string) *Member {
 	c := config.Default()

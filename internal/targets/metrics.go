@@ -33,17 +33,15 @@ func (m *Member) Collect(ch chan<- prometheus.Metric) {
 	for target := range m.Pauses() {
 		gauge(pausedDesc, 1, target)
 	}
-	shares := m.Limiter.shares(kafka.BootTime())
+	shares, failing := m.Limiter.shares(kafka.BootTime())
 	for i, limit := range m.config.Targets.Limits {
 		labels := []string{strconv.Itoa(i), strings.Join(limit.Topics, ",")}
 		gauge(limitDesc, limit.PerSecond(), labels...)
 		gauge(shareDesc, shares[i], labels...)
 	}
 	fallback := 0.0
-	m.mu.Lock()
-	if m.fallback {
+	if failing {
 		fallback = 1
 	}
-	m.mu.Unlock()
 	gauge(fallbackDesc, fallback)
 }

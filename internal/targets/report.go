@@ -12,67 +12,103 @@ import (
 	"delay-scheduler/kafka"
 )
 
+const (
+	// reportInterval is how often a member reports while it uses a rate limit. Otherwise it reports every pollInterval.
+	reportInterval = 200 * time.Millisecond
+	// reportGap is the shortest time between two reports.
+	reportGap = 20 * time.Millisecond
+	// writeTimeout limits the writing of a report, during which the member cannot return to its equal parts.
+	writeTimeout = 10 * time.Second
+	// failingRetry is the time between reports that keep failing. It is long, because brokers log every denied request.
+	failingRetry = 5 * time.Second
+)
+
 var errNotReading = errors.New("the topic is missing or cannot be read")
 
-// reporter writes a member's sending rates and its confirmations of pauses to the state topic. It
-// writes nothing while the member sends to no rate-limited target and has no pause to confirm.
+// reporter writes a member's claims and its confirmations of pauses to the state topic. It
+// writes nothing while no rate limit is configured and there is no pause to confirm.
 type reporter struct {
 	*Member
-	writer  state.Writer
+	write   func(context.Context, state.Entry) (int64, error)
+	now     func() time.Duration
 	last    state.Report // the last report that was written
 	failing bool
-	retryAt time.Time
+	retryAt time.Duration
 }
 
 func (m *Member) report(ctx context.Context) {
-	r := reporter{Member: m, writer: state.Writer{Topic: m.topic}}
-	defer r.writer.Close()
-	// Wake up regularly even when idle. The member id can change unannounced, and paused targets must then be confirmed again.
-	idle := time.NewTicker(pollInterval)
-	defer idle.Stop()
-	for ctx.Err() == nil {
-		if began := time.Now(); r.turn(ctx) {
-			wait.Sleep(ctx, max(reportInterval-time.Since(began), time.Millisecond))
-			continue
+	writer := state.Writer{Topic: m.topic}
+	defer writer.Close()
+	r := reporter{Member: m, write: writer.Write, now: kafka.BootTime}
+	timer := time.NewTimer(pollInterval)
+	defer timer.Stop()
+	for {
+		began := time.Now()
+		// Wake up regularly even when idle. The member id can change unannounced, and paused targets must then be confirmed again.
+		interval := pollInterval
+		if r.turn(ctx) {
+			interval = reportInterval
+		}
+		if !wait.Sleep(ctx, reportGap) {
+			return
 		}
 		select {
 		case <-m.Limiter.wake:
-		case <-idle.C:
+		case <-wait.Reset(timer, interval-time.Since(began)):
 		case <-ctx.Done():
+			return
 		}
 	}
 }
 
-// turn writes a report to the state topic if one is needed, and returns whether any rate-limited target is in use.
-func (r *reporter) turn(ctx context.Context) (active bool) {
+// turn writes a report to the state topic if one is needed, and returns whether the next is due after reportInterval.
+func (r *reporter) turn(ctx context.Context) (busy bool) {
 	r.mu.Lock()
 	reading := r.reading
 	next := state.Report{Member: r.group.MemberID(), Applied: r.applied}
 	r.mu.Unlock()
-	next.Demand, active = r.Limiter.demand(next.Member, kafka.BootTime())
+	next.Demand, busy = r.Limiter.demand(r.now())
 	if !reading {
 		r.last = state.Report{} // Report again once the state topic can be read, because it may have been recreated.
 	}
 	confirm := reading && next.Applied > 0 && (next.Applied != r.last.Applied || next.Member != r.last.Member)
 	switch {
-	case next.Member == "" || !confirm && len(next.Demand)+len(r.last.Demand) == 0:
+	case next.Member == "":
 	case !reading:
-		r.note(errNotReading)
-	case time.Now().After(r.retryAt):
-		_, err := r.writer.Write(ctx, state.Entry{Report: &next})
-		if err == nil {
-			r.last = next
-		} else {
-			r.retryAt = time.Now().Add(idleAfter)
+		if busy {
+			r.note(errNotReading)
 		}
-		if ctx.Err() == nil {
-			r.note(err)
+	case r.failing:
+		// Try without claims, because writing them gives up the equal parts that the member may be using.
+		if r.now() >= r.retryAt && (confirm || len(r.config.Targets.Limits) > 0) {
+			r.send(ctx, next)
+		}
+	default:
+		if next.Limits, busy = r.Limiter.claims(r.now()); next.Limits != nil || confirm {
+			r.send(ctx, next)
 		}
 	}
-	r.mu.Lock()
-	r.fallback = r.failing && active
-	r.mu.Unlock()
-	return active
+	return busy
+}
+
+func (r *reporter) send(ctx context.Context, next state.Report) {
+	limited, cancel := context.WithTimeout(ctx, writeTimeout)
+	_, err := r.write(limited, state.Entry{Report: &next})
+	cancel()
+	if next.Limits != nil {
+		r.Limiter.written(err != nil, r.now())
+	}
+	switch {
+	case err == nil:
+		r.last = next
+	case r.failing:
+		r.retryAt = r.now() + failingRetry
+	default:
+		r.retryAt = r.now() + pollInterval
+	}
+	if ctx.Err() == nil {
+		r.note(err)
+	}
 }
 
 func (r *reporter) note(err error) {
@@ -84,4 +120,5 @@ func (r *reporter) note(err error) {
 		r.log.Info("reporting to the state topic again", zap.String("topic", r.topic.Name))
 	}
 	r.failing = err != nil
+	r.Limiter.setFallback(r.failing)
 }

@@ -8,6 +8,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/kafka"
 	"delay-scheduler/preflight"
 )
@@ -37,6 +38,8 @@ type verdict struct {
 	generation      int32
 	upgraded        bool
 	withoutProgress []string // the members that cannot use the progress topic
+	seats           []string // see inspect.Seats
+	seat            int
 }
 
 // NewMembers returns a Members that has no data until Set.Run is called.
@@ -49,6 +52,14 @@ func (m *Members) MemberID() string { return m.membership().Member }
 
 // Size returns the last known number of members, or 0.
 func (m *Members) Size() int { return int(m.size.Load()) }
+
+// Seats returns the sorted names of the members and this one's index, if they are known for the current generation.
+func (m *Members) Seats() (names []string, own int, known bool) {
+	if v := m.current(); v != nil && v.seat >= 0 {
+		return v.seats, v.seat, true
+	}
+	return nil, -1, false
+}
 
 // Partitions returns the last known number of partitions that the members own, or 0.
 func (m *Members) Partitions() int { return int(m.partitions.Load()) }
@@ -120,6 +131,7 @@ func (m *Members) observe(st kafka.Status, group preflight.Group) {
 	m.size.Store(int64(len(group.Members)))
 	if st.Joined && group.MembersKnown() {
 		v := &verdict{member: st.Member, generation: st.Generation, upgraded: group.OldMembers() == nil}
+		v.seats, v.seat = inspect.Seats(group, st.Member)
 		partitions := 0
 		for _, member := range group.Members {
 			partitions += member.Subscription.Partitions

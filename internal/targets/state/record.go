@@ -52,8 +52,9 @@ type Report struct {
 	Member string `json:"member"` // the member's id in the consumer group
 	// Applied is the offset in the state topic below which the member obeys every pause and resume.
 	Applied int64 `json:"applied"`
-	// Demand is the member's rate in records a second for each rate-limited target, or Backlog.
+	// Demand is the member's rate in records a second for each rate-limited target, or Backlog. Release 0.2.0 shares limits by it.
 	Demand map[string]float64 `json:"demand,omitempty"`
+	Limits *Limits            `json:"limits,omitempty"`
 }
 
 // Entry is a parsed record of the state topic. It is a report if Report is set, a pause if Pause is set, and
@@ -137,6 +138,9 @@ func parseReport(value []byte) (*Report, error) {
 		if !delay.ValidTopic(target) || demand < 0 && demand != Backlog {
 			return nil, errors.New("the report has an invalid target or demand")
 		}
+	}
+	if err := v.Limits.validate(); err != nil {
+		return nil, err
 	}
 	return &v.Report, nil
 }

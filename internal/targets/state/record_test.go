@@ -11,6 +11,8 @@ import (
 
 func parse(key, value []byte) (Entry, error) { return Parse(&delay.Record{Key: key, Value: value}) }
 
+const claimsReport = `{"v":1,"member":"m","applied":0,"limits":{"process":"p","seat":"s","seq":1,"claims":{"a":{"count":2,"need":3,"over":4,"over_ms":5,"ticket":6}}}}`
+
 func TestStateRecordFormatV1StaysReadable(t *testing.T) {
 	for _, c := range []struct {
 		key   string
@@ -19,7 +21,8 @@ func TestStateRecordFormatV1StaysReadable(t *testing.T) {
 	}{
 		{"pause/a", []byte(`{"v":1,"since_ms":5,"reason":"r","by":"b"}`), Entry{Target: "a", Pause: &Pause{Since: time.UnixMilli(5).UTC(), Reason: "r", By: "b"}}},
 		{"pause/a", nil, Entry{Target: "a"}},
-		{"report", []byte(`{"v":1,"member":"m","applied":7,"demand":{"a":-1,"b":2.5}}`), Entry{Report: &Report{"m", 7, map[string]float64{"a": Backlog, "b": 2.5}}}},
+		{"report", []byte(`{"v":1,"member":"m","applied":7,"demand":{"a":-1,"b":2.5}}`), Entry{Report: &Report{"m", 7, map[string]float64{"a": Backlog, "b": 2.5}, nil}}},
+		{"report", []byte(claimsReport), Entry{Report: &Report{Member: "m", Limits: &Limits{"p", "s", 1, map[string]Claim{"a": {2, 3, 4, 5, 6}}}}}},
 	} {
 		got, err := parse([]byte(c.key), c.value)
 		require.NoError(t, err)
@@ -53,6 +56,7 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte("pause/a"), []byte(`{"v":1,"since_ms":5,"reason":"r","later":true}`))
 	f.Add([]byte("pause/a"), []byte(`{"v":1,"since_ms":5,"redelivery":true,"except":["a-b"]}`))
 	f.Add([]byte("report"), []byte(`{"v":1,"member":"m","applied":7,"demand":{"a":-1}}`))
+	f.Add([]byte("report"), []byte(claimsReport))
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		e, err := parse(key, value)
 		if err != nil {

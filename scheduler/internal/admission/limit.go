@@ -9,9 +9,19 @@ type Limiter interface {
 	GiveBack(target string, n int)
 }
 
+// Pacer is a Limiter for a single lane, which has to know what became of the records that it admitted.
+type Pacer interface {
+	Limiter
+	// Sent says how many of the records that Take last admitted were handed over.
+	Sent(n int)
+	// Again returns the boot time at which to offer the records that Take last denied, or 0.
+	Again() time.Duration
+}
+
 // Limit is an Admission that applies a target's pause and rate limit, and passes what they allow to the next Admission.
 type Limit struct {
 	limiter Limiter
+	pacer   Pacer // the limiter, if it is one
 	target  string
 	next    Admission // decides on the records that this Limit allows; may be nil
 
@@ -22,7 +32,8 @@ type Limit struct {
 
 // NewLimit returns the admission for one lane. next may be nil.
 func NewLimit(l Limiter, target string, next Admission) *Limit {
-	return &Limit{limiter: l, target: target, next: next}
+	pacer, _ := l.(Pacer)
+	return &Limit{limiter: l, pacer: pacer, target: target, next: next}
 }
 
 // Admit implements Admission.
@@ -48,6 +59,21 @@ func (a *Limit) Admit(o Offer, boot time.Duration) int {
 		a.withheldAt = o.Now
 	}
 	return n
+}
+
+// Sent must follow each Admit, with how many of the admitted records were handed over. The receiver may be nil.
+func (a *Limit) Sent(n int) {
+	if a != nil && a.pacer != nil {
+		a.pacer.Sent(n)
+	}
+}
+
+// Again returns the boot time at which the rate limit wants waiting records offered again, or 0. The receiver may be nil.
+func (a *Limit) Again() time.Duration {
+	if a == nil || a.pacer == nil {
+		return 0
+	}
+	return a.pacer.Again()
 }
 
 // Withholding reports whether the lane's records wait for a pause or a rate limit.

@@ -95,7 +95,10 @@ func (s *Store) Idle(wall time.Time, limit time.Duration) time.Duration {
 	}
 	for _, l := range s.due.active {
 		if l.state() == admission.Paced {
-			return min(limit, admission.Tick)
+			limit = min(limit, admission.Tick)
+		}
+		if at := l.Limit.Again(); at > s.due.boot {
+			limit = min(limit, at-s.due.boot)
 		}
 	}
 	return limit

@@ -1,0 +1,59 @@
+package targets
+
+import (
+	"time"
+
+	"delay-scheduler/scheduler"
+)
+
+// pace is one lane's handle on its target's rate limit, and implements scheduler.Pace.
+type pace struct {
+	limiter *Limiter
+	target  string
+	limit   *limit
+
+	// Limiter.mu guards what follows.
+	bucket       *bucket // that of the last call
+	taken        int     // the lane's part of bucket.taken
+	waiting      int     // the records that were left after the last call
+	served       int64   // the lane's position in the queue's count of records
+	queued       bool
+	asked        time.Duration
+	refusedUntil time.Duration
+}
+
+var _ scheduler.Pacer = (*Limiter)(nil)
+
+// Pace implements scheduler.Pacer.
+func (l *Limiter) Pace(target string) scheduler.Pace {
+	if lim := l.limitOf(target); lim != nil {
+		return &pace{limiter: l, target: target, limit: lim}
+	}
+	return nil
+}
+
+// Take implements scheduler.Pace.
+func (p *pace) Take(n, waiting int, now time.Duration) (int, scheduler.Limit, time.Duration) {
+	l := p.limiter
+	if limit, stopped := l.stopped(p.target); stopped {
+		return 0, limit, 0
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	b := l.bucket(p.target, p.limit, now)
+	if old := p.bucket; old != b {
+		if old != nil {
+			old.queue.serve(p, 0, 0)
+		}
+		p.bucket, p.served = b, 0
+	}
+	return l.take(b, p, n, waiting, now)
+}
+
+// Sent implements scheduler.Pace.
+func (p *pace) Sent(n int, now time.Duration) {
+	p.limiter.mu.Lock()
+	defer p.limiter.mu.Unlock()
+	p.bucket.giveBack(p, p.taken-n, now)
+	p.bucket.settle(p, now)
+}

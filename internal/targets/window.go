@@ -1,0 +1,86 @@
+package targets
+
+import (
+	"time"
+
+	"delay-scheduler/config"
+)
+
+// window is the form in which a limit is enforced: at most n records in any time of this length.
+type window struct {
+	n      int
+	length time.Duration
+}
+
+// windowOf divides a limit's period into equal windows of at least a second, so that 30/m becomes 1 in 2 s. That spreads
+// the records evenly, and members need to remember only one window. Rounding costs at most 2% of the rate.
+func windowOf(l config.TargetLimit) window {
+	n, period := max(l.Rate, 1), l.Period()
+	parts := int(max(min(time.Duration(n), period/time.Second), 1))
+	for n%parts > n/50 {
+		parts = n / (n/parts + 1)
+	}
+	return window{n: n / parts, length: (period + time.Duration(parts) - 1) / time.Duration(parts)}
+}
+
+// rate returns the records a second at which n records fill the window.
+func (w window) rate(n int) float64 { return float64(n) / w.length.Seconds() }
+
+// end returns when a record that is sent now leaves the window. It rounds up, so that sends has at most
+// one entry for each millisecond.
+func (w window) end(now time.Duration) time.Duration {
+	return (now + w.length).Truncate(time.Millisecond) + time.Millisecond
+}
+
+// sends counts the records that are still in a window.
+type sends struct {
+	entries []sent // in order of time, from index head
+	head    int
+	total   int
+}
+
+type sent struct {
+	until time.Duration
+	n     int
+}
+
+func (s *sends) add(n int, until time.Duration) {
+	s.total += n
+	if last := len(s.entries) - 1; last >= s.head && s.entries[last].until >= until {
+		s.entries[last].n += n
+		return
+	}
+	if s.head > len(s.entries)/2 {
+		s.entries, s.head = s.entries[:copy(s.entries, s.entries[s.head:])], 0
+	}
+	s.entries = append(s.entries, sent{until, n})
+}
+
+func (s *sends) expire(now time.Duration) {
+	for ; s.head < len(s.entries) && s.entries[s.head].until <= now; s.head++ {
+		s.total -= s.entries[s.head].n
+	}
+}
+
+// leaving returns how many records leave the window by a time.
+func (s *sends) leaving(by time.Duration) (n int) {
+	for _, e := range s.entries[s.head:] {
+		if e.until > by {
+			break
+		}
+		n += e.n
+	}
+	return n
+}
+
+// downTo returns when at most keep records are left, or never if that is so already.
+func (s *sends) downTo(keep int) time.Duration {
+	at, left := never, s.total
+	for _, e := range s.entries[s.head:] {
+		if left <= keep {
+			break
+		}
+		at, left = e.until, left-e.n
+	}
+	return at
+}
