@@ -32,12 +32,13 @@ type bucket struct {
 	asked   time.Duration // when a lane last asked
 
 	grant
-	ticket    int64 // see state.Claim
-	announced bool  // the last report said that this member needs some of the limit
+	inherited time.Duration // until when a process that has ended may have a record in the window
+	ticket    int64         // see state.Claim
+	announced bool          // the last report said that this member needs some of the limit
 }
 
 func newBucket(lim *limit, now time.Duration) *bucket {
-	return &bucket{limit: lim, filled: never, created: now, asked: never}
+	return &bucket{limit: lim, filled: never, created: now, asked: never, inherited: never}
 }
 
 // used returns how many records count against the window now.
@@ -94,4 +95,6 @@ func (b *bucket) settle(p *pace, now time.Duration) {
 }
 
 // idle reports whether the bucket can be deleted without forgetting anything.
-func (b *bucket) idle(now time.Duration) bool { return now-b.asked > idleAfter && b.used(now) == 0 }
+func (b *bucket) idle(now time.Duration) bool {
+	return now-b.asked > idleAfter && b.used(now) == 0 && now >= b.inherited
+}

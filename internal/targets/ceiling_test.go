@@ -89,6 +89,17 @@ func TestSlowLimitIsRememberedThroughRestarts(t *testing.T) {
 	require.Equal(t, 1, s.measure(10*time.Second), "the restarts delay the second record by seconds at most")
 }
 
+func TestStallWithUnusedClaimCostsNoWindow(t *testing.T) {
+	s := newSimulation(t, 1, "1/h", true)
+	s.group(0, 0)
+	p := s.processes[0]
+	for p.lanes[0].waiting = 1; p.writing == nil || p.writing.Report.Limits.Claims["slow"].Count == 0; {
+		s.run(s.step)
+	}
+	p.stalledUntil = s.now + 10*time.Second
+	require.Equal(t, 1, s.measure(15*time.Second))
+}
+
 func TestGuestSharesTheLimit(t *testing.T) {
 	s := newSimulation(t, 1, "100/s", true)
 	s.group(flood, 0)

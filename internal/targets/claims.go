@@ -164,16 +164,16 @@ func (l *Limiter) claim(target string, b *bucket, now time.Duration) (c state.Cl
 	soon = c.Count > 0 || c.Need > 0
 	if lim.n == 1 {
 		// Claim only shortly before sending. If this process ends, the others must assume that it has used its claim.
-		if _, _, until := l.held(target, lim, now); max(until, b.sends.downTo(0), lim.raiseAt) > now+2*pollInterval {
+		if _, _, until := l.held(target, lim, now); max(until, b.sends.downTo(0), b.inherited, lim.raiseAt) > now+2*pollInterval {
 			c.Count, soon = 0, false
 		}
 	}
-	if used > c.Count {
-		until := lim.end(now)
-		if b.taken <= c.Count {
-			until = b.sends.downTo(c.Count - b.taken)
-		}
-		c.Over, c.OverMillis = used-c.Count, (until - now + time.Millisecond - 1).Milliseconds()
+	until := lim.end(now)
+	if b.taken <= c.Count {
+		until = max(b.sends.downTo(c.Count-b.taken), b.inherited)
+	}
+	if until > now {
+		c.Over, c.OverMillis = max(used-c.Count, 1), (until - now + time.Millisecond - 1).Milliseconds()
 	}
 	return c, soon
 }

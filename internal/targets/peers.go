@@ -113,21 +113,24 @@ func (l *Limiter) survey(now time.Duration) {
 			l.silent = append(l.silent, i)
 		}
 	}
+	for _, b := range l.buckets {
+		b.inherited = never // A process that had only stalled has reported again.
+	}
 	maps.DeleteFunc(l.demanded, func(_ string, at time.Duration) bool { return now-at > silentAfter })
 	maps.DeleteFunc(l.peers, func(_ string, p *peer) bool {
 		switch {
 		case now-p.heard < silentAfter && slices.Contains(l.seats.names, p.Seat):
 			p.sending = max(p.sending, now) // A member keeps up to its equal part of an expired grant.
-		case now-p.read > silentAfter:
-			l.inherit(p, now)
+		case now-p.read > silentAfter && l.inherit(p, now):
+			return false
 		}
 		return now-p.sending > longWindow
 	})
 }
 
-// inherit counts the records of a process that has stopped reporting as this member's own, if their window is long. This
-// member's reports then keep them known after compaction has removed that process's last report.
-func (l *Limiter) inherit(p *peer, now time.Duration) {
+// inherit notes the records that a process which has stopped reporting may have in long windows, and returns whether there
+// are any. This member's reports keep them known after compaction has removed that process's last report.
+func (l *Limiter) inherit(p *peer, now time.Duration) (found bool) {
 	for target, c := range p.Claims {
 		lim := l.limitOf(target)
 		if lim == nil || lim.length < longWindow {
@@ -138,10 +141,11 @@ func (l *Limiter) inherit(p *peer, now time.Duration) {
 			until = max(until, lim.end(p.sending))
 		}
 		if until > now {
-			l.bucket(target, lim, now).sends.add(1, until)
+			b := l.bucket(target, lim, now)
+			b.inherited, found = max(b.inherited, until), true
 		}
-		delete(p.Claims, target)
 	}
+	return found
 }
 
 // overUntil returns when the records that the process has in the window beyond its claim have left it.
