@@ -131,6 +131,9 @@ func printRecords(w io.Writer, records []pending.Record, now time.Time) error {
 		if r.Carried {
 			state += ", carried"
 		}
+		if r.Rescheduled {
+			state += ", rescheduled"
+		}
 		rows[i] = []string{r.Position.String(), terminal.Timestamp(r.Due), terminal.Relative(r.Due.Sub(now)), state, r.Target, r.PrintedKey(), cmp.Or(r.PrintedName(), "-")}
 	}
 	return terminal.Table(w, []string{"POSITION", "DUE", "WHEN", "STATE", "TARGET", "KEY", "NAME"}, rows)

@@ -23,7 +23,7 @@ func newShow() *cobra.Command {
 		Use:   "show TOPIC/PARTITION/OFFSET | DELAY-ID | --key KEY | --name NAME",
 		Short: "Show a source record and what has become of it",
 		Long: `Show a source record and its state. Headers and JSON fields that match dead_letters.mask are masked.
-Of a record that was carried, it shows the latest copy. With --key or --name it shows the pending
+Of a record that was carried or rescheduled, it shows the latest copy. With --key or --name it shows the pending
 record that is due first, or else the newest in the log.
 
   pending, held         it waits for its due time, or for scheduler offsets accept
@@ -100,6 +100,9 @@ func printDetail(w io.Writer, d *pending.Detail) error {
 	position := d.Position.String()
 	if d.Carried {
 		position += " (carried)"
+	}
+	if d.Rescheduled {
+		position += " (rescheduled)"
 	}
 	if d.Attempt > 0 {
 		attempt = strconv.Itoa(int(d.Attempt))
