@@ -85,11 +85,12 @@ func (o DevOptions) Config() (*config.Config, error) {
 	if o.Sample {
 		sample.Configure(c)
 	}
-	if !o.Carry {
-		return c, nil
-	}
+	_, ownSources := o.Set["sources"]
 	for i := range c.Sources {
-		c.Sources[i].Carry = true
+		s := &c.Sources[i]
+		if s.Carry = s.Carry || o.Carry; !ownSources {
+			s.Names = "key"
+		}
 	}
 	return c, c.Validate()
 }

@@ -175,6 +175,11 @@ sources:
     # partition again each time half of the retention has passed. It needs Write and
     # DescribeConfigs on the topic, and does not protect against retention.bytes (docs/guides/carry.md).
     carry: false
+    # names is the scope of a delay-name. With key, a record replaces or cancels only a record with the same name and the same
+    # key. With partition, it also ends one with another key in its partition, which is the degraded reason name_collision.
+    # Prefer key. A change applies to the records that are not read yet (docs/guides/pending.md).
+    # One of: partition, key.
+    names: partition
     # max_lateness is how long after its due time a record may still be sent. Then it is dead-lettered as EXPIRED. Time spent
     # waiting for a paused or rate-limited target counts. Empty means no limit (docs/guides/pending.md).
     # Range: 1s to 36500d.
@@ -198,6 +203,7 @@ sources:
       deny: []
     max_delay: 90d
     carry: false
+    names: partition
     max_lateness: ""
     dead_letter_topic: ""
     dialect: ""

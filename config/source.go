@@ -53,6 +53,11 @@ type Source struct {
 	// DescribeConfigs on the topic, and does not protect against retention.bytes (docs/guides/carry.md).
 	// Default: false.
 	Carry bool `mapstructure:"carry"`
+	// Names is the scope of a delay-name. With key, a record replaces or cancels only a record with the same name and the same
+	// key. With partition, it also ends one with another key in its partition, which is the degraded reason name_collision.
+	// Prefer key. A change applies to the records that are not read yet (docs/guides/pending.md).
+	// Default: partition.
+	Names string `mapstructure:"names" oneof:"partition key" optional:"true"`
 	// MaxLateness is how long after its due time a record may still be sent. Then it is dead-lettered as EXPIRED. Time spent
 	// waiting for a paused or rate-limited target counts. Empty means no limit (docs/guides/pending.md).
 	// Default: empty.

@@ -146,7 +146,7 @@ func ReadCopy(rec *Record) (Copy, error) {
 		return Copy{}, errCarryChecksum
 	}
 	for i := range others {
-		if key := others[i].Key; string(key) == HeaderDelayCancel || string(key) == HeaderDelayControl {
+		if h := &others[i]; h.Value != nil && (string(h.Key) == HeaderDelayCancel || string(h.Key) == HeaderDelayControl) {
 			return Copy{}, errCarryCommand
 		}
 	}

@@ -174,7 +174,7 @@ func TestDamagedCarriedCopyIsRefused(t *testing.T) {
 			}),
 		},
 		"not the last": {changed(func(r *delay.Record) { r.Headers = append(r.Headers, headers("added", "1")...) })},
-		"version":      {forged("v1", "v2"), forged("v1", "v10"), changed(func(r *delay.Record) { r.Headers[3].Value = nil })},
+		"version":      {forged("v1", "v2"), forged("v1", "v10"), changed(func(r *delay.Record) { r.Headers[3].Value = []byte{} })},
 		"unreadable": {
 			forged("of=17", "of=-1"), forged("first=17", "first=-1"), forged("of=17", "of=9223372036854775807"), forged("=3", "=2147483648"),
 			forged("=1790000000000", "=-2"), forged("=1790000000000", "=9223372036854775808"), forged("AQID", "AQ"), forged("AQID", "\n\n\n\n"), forged(" first=17", ""),

@@ -47,7 +47,7 @@ func (d Dialect) Annotate(headers []Header) []Header {
 	})
 	var native history
 	for i := range headers {
-		if t := dialect.Lookup(headers[i].Key); t != nil && t.Dialect == dialect.Native {
+		if t := dialect.Lookup(headers[i].Key); t != nil && t.Dialect == dialect.Native && headers[i].Value != nil {
 			native.Add(t, headers[i].Value)
 		}
 	}

@@ -50,7 +50,9 @@ type Effect struct {
 
 // EffectOf returns how a record replaces or cancels earlier records. Call it before Parser.Parse, which
 // refuses cancel records and control records because they have no target.
-func EffectOf(rec *Record) Effect {
+func EffectOf(rec *Record) Effect { return effectOf(rec, false) }
+
+func effectOf(rec *Record, keepsNulls bool) Effect {
 	var f lifecycleFields
 	headers := rec.Headers
 	_, carried := copyIn(rec)
@@ -58,7 +60,9 @@ func EffectOf(rec *Record) Effect {
 		headers = headers[:len(headers)-1]
 	}
 	for i := range headers {
-		f.take(&headers[i])
+		if headers[i].Value != nil || keepsNulls {
+			f.take(&headers[i])
+		}
 	}
 	e, _ := f.effect(rec)
 	e.Copy, e.Extended = carried, e.Extended || carried

@@ -46,16 +46,14 @@ func TestEffectOfRecognisesNamesAndCancels(t *testing.T) {
 
 func TestMalformedNameOrCancelIsRefused(t *testing.T) {
 	for _, h := range []string{"delay-name", "delay-cancel"} {
-		nullKey, nullName := keyed(h, "n"), keyed()
+		nullKey := keyed(h, "n")
 		nullKey.Key = nil
-		nullName.Headers = append(nullName.Headers, delay.Header{Key: []byte(h)})
 		for _, c := range []struct {
 			rec  *delay.Record
 			want string
 		}{
 			{keyed(h, ""), h + " is empty: use a name of 1 to 256 bytes"},
 			{keyed(h, "n", h, ""), h + " is empty"},
-			{nullName, h + " is empty"},
 			{keyed(h, strings.Repeat("n", delay.MaxName+1)), h + " has 257 bytes"},
 			{nullKey, h + " needs a record key"},
 			{keyed("delay-name", "n", "delay-cancel", "n"), "both delay-name and delay-cancel: use one"},

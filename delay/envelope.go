@@ -45,7 +45,7 @@ func (e *Envelope) Take(rec *Record) {
 			known.name = string(h.Key)
 			known.spec = dialect.Lookup(h.Key)
 		}
-		if known.spec != nil {
+		if known.spec != nil && h.Value != nil {
 			e.history.Add(known.spec, h.Value)
 		}
 	}

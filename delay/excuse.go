@@ -44,7 +44,7 @@ func (p parts) excuses() excuses {
 		return past
 	}
 	for p.headers > 0 {
-		if h := p.header(); string(h.Key) == HeaderRetryExcused {
+		if h := p.header(); string(h.Key) == HeaderRetryExcused && h.Value != nil {
 			past = readExcuses(&h, p.attempt)
 		}
 	}

@@ -101,7 +101,7 @@ type priorFailures struct {
 
 func (f *Failure) prior(rec *Record) priorFailures {
 	var h fields
-	h.collect(rec.Headers)
+	h.collect(rec.Headers, false)
 	var m priorFailures
 	if f.Topic != "" && rec.Topic == f.Topic && h.originalTopic != nil && string(h.originalTopic.Value) != f.Topic {
 		m.inherited = true
@@ -116,7 +116,7 @@ func (f *Failure) prior(rec *Record) priorFailures {
 	}
 	for i := range rec.Headers {
 		key := rec.Headers[i].Key
-		if slot := originSlot(key); slot >= 0 {
+		if slot := originSlot(key); slot >= 0 && rec.Headers[i].Value != nil {
 			m.last[slot] = i
 			m.hasOrigin = m.hasOrigin || isOriginHeader(key)
 		}
@@ -144,8 +144,8 @@ func (m *priorFailures) keep(headers []Header, drop func(key []byte) bool) []Hea
 	kept := make([]Header, 0, len(headers)+failureHeaders)
 	for i, h := range headers {
 		switch slot := originSlot(h.Key); {
-		case slot >= 0 && (m.inherited || m.last[slot] != i):
-			// Drop a header such as original-topic if it occurs again later, or if it was copied from another record.
+		case slot >= 0 && (m.inherited || m.last[slot] != i || h.Value == nil):
+			// Drop a header such as original-topic if it is null, if it occurs again later, or if it was copied from another record.
 		case slot < 0 && (isFailure(h.Key) || drop(h.Key)):
 		case m.inherited && string(h.Key) == HeaderRetryExcused:
 		default:

@@ -28,7 +28,7 @@ func (p *Parser) Last() Findings { return p.numbers.Findings }
 func (p *Parser) Released() *Parser {
 	if p.released == nil {
 		p.released = NewParser(p.topic, p.rules)
-		p.released.numbers.released = true
+		p.released.numbers.released, p.released.nullsFrom = true, allOffsets
 	}
 	return p.released
 }

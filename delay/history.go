@@ -18,7 +18,7 @@ func (h *history) readAs(headers []Header, n *numbers) {
 	*h = history{}
 	for i := range headers {
 		t := dialect.Lookup(headers[i].Key)
-		if t == nil || n.released && t.Dialect == dialect.KafkaStreams {
+		if t == nil || n.released && t.Dialect == dialect.KafkaStreams || headers[i].Value == nil && !n.keepsNulls {
 			continue
 		}
 		n.Reread = n.Reread || t.Dialect == dialect.KafkaStreams
@@ -27,7 +27,7 @@ func (h *history) readAs(headers []Header, n *numbers) {
 }
 
 func (h *history) add(header *Header) {
-	if t := dialect.Lookup(header.Key); t != nil {
+	if t := dialect.Lookup(header.Key); t != nil && header.Value != nil {
 		h.Add(t, header.Value)
 	}
 }

@@ -26,16 +26,21 @@ func appendPosition(b []byte, topic string, partition int32, offset int64) []byt
 // RetryIdentity returns a hash that seeds a record's retry jitter. It hashes the original topic, partition
 // and offset from the headers, so all attempts get the same result. Without those headers it hashes the
 // record's own position. Different records may get the same result.
-func RetryIdentity(rec *Record) uint64 { return retryIdentity(rec, false) }
+func RetryIdentity(rec *Record) uint64 { return retryIdentity(rec, new(numbers)) }
 
 // RetryIdentity returns the hash that seeds a record's retry jitter, as the package-level RetryIdentity
 // does. If p emulates release 0.1.0 (see Parser.Released), headers unknown to that release are not hashed.
-func (p *Parser) RetryIdentity(rec *Record) uint64 { return retryIdentity(rec, p.numbers.released) }
+func (p *Parser) RetryIdentity(rec *Record) uint64 {
+	return retryIdentity(rec, &numbers{released: p.numbers.released, keepsNulls: p.KeepsNulls(rec)})
+}
 
-func retryIdentity(rec *Record, released bool) uint64 {
+func retryIdentity(rec *Record, as *numbers) uint64 {
 	var topic, partition, offset []byte
 	for i := range rec.Headers {
 		h := &rec.Headers[i]
+		if h.Value == nil && !as.keepsNulls {
+			continue
+		}
 		switch string(h.Key) {
 		case HeaderOriginalTopic:
 			topic = h.Value
@@ -54,7 +59,7 @@ func retryIdentity(rec *Record, released bool) uint64 {
 		return uint64(h.bytes(topic).bytes(partition).bytes(offset))
 	}
 	var past history
-	past.readAs(rec.Headers, &numbers{released: released})
+	past.readAs(rec.Headers, as)
 	if partition, offset := past.Origin(dialect.OriginPartition), past.Origin(dialect.OriginOffset); partition != nil && offset != nil && len(offset.Bytes) > 0 {
 		return uint64(h.bytes(past.Get(dialect.OriginTopic).Bytes).bytes(partition.Bytes).bytes(offset.Bytes))
 	}

@@ -42,9 +42,10 @@ const (
 
 // numbers parses the numbers and times of one record, and collects Findings about them.
 type numbers struct {
-	order    Integers
-	released bool // parse as release 0.1.0 does
-	binary   bool // a binary value was seen, so the result depends on the byte order
+	keepsNulls bool // a null header is read as an empty one; see Parser.KeepNullsBelow
+	order      Integers
+	released   bool // parse as release 0.1.0 does
+	binary     bool // a binary value was seen, so the result depends on the byte order
 	Findings
 }
 

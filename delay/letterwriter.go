@@ -94,7 +94,7 @@ func (s *letterWriter) value(t *dialect.Spec) []byte {
 // value returns the value of header t, or nil if it is missing or null. The last such header wins, unless t.FirstWins is set.
 func (m Message) value(t *dialect.Spec) (v []byte) {
 	for p := m.parts(); p.headers > 0; {
-		if h := p.header(); string(h.Key) == t.Name {
+		if h := p.header(); string(h.Key) == t.Name && h.Value != nil {
 			if v = h.Value; t.FirstWins {
 				break
 			}

@@ -61,7 +61,7 @@ func allDigits(v []byte) bool {
 func nearMiss(headers []Header, names ...string) string {
 	for _, h := range headers {
 		for _, name := range names {
-			if len(h.Key) <= 2*len(name) && bytes.Equal(letters(h.Key), letters([]byte(name))) {
+			if h.Value != nil && len(h.Key) <= 2*len(name) && bytes.Equal(letters(h.Key), letters([]byte(name))) {
 				return ": it has " + strconv.Quote(string(h.Key)) + ", but header names are exact: write " + name
 			}
 		}

@@ -74,9 +74,9 @@ func TestMalformedHeaderErrorNamesTheDefect(t *testing.T) {
 	}
 }
 
-func TestNullHeaderValueIsMalformed(t *testing.T) {
+func TestKeptNullHeaderIsMalformed(t *testing.T) {
 	hs := append(headers("target-topic", "a"), delay.Header{Key: []byte("delay-ms")})
-	ref := refuse(t, delayRules(), record("a-delay", hs))
+	ref := refuseKeepingNulls(t, record("a-delay", hs))
 	require.Equal(t, delay.ReasonMalformedHeader, ref.Reason)
 	require.Equal(t, "delay-ms null is no integer", ref.Detail)
 }

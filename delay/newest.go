@@ -13,7 +13,7 @@ var consumerHeaders = [...]string{
 	HeaderFirstFailureTime, HeaderTargetGroup,
 }
 
-// keepNewest keeps only the last of each repeated failure header, and truncates error texts. Without this,
+// keepNewest keeps only the last value of each failure header, drops null ones, and truncates error texts. Without this,
 // a consumer that appends new failure headers to the old ones would grow the record at every retry, until
 // no topic accepts it. All other headers are left as they are.
 func keepNewest(headers []Header) []Header {
@@ -21,7 +21,7 @@ func keepNewest(headers []Header) []Header {
 	from := len(headers)
 	for _, h := range slices.Backward(headers) {
 		if r := consumerHeaderIndex(h.Key); r >= 0 {
-			if seen[r] {
+			if seen[r] || h.Value == nil {
 				continue
 			}
 			seen[r] = true

@@ -103,6 +103,7 @@ type Parser struct {
 	history       history // failure history of the current record
 	numbers       numbers // number parser for the current record
 	released      *Parser
+	nullsFrom     int64 // see KeepNullsBelow
 	// untrusted is set if the current record is a carried copy that claims to be older than its original, which
 	// suggests forgery. max_delay is then also measured from copiedAt, the copy's own timestamp.
 	untrusted bool
@@ -128,8 +129,8 @@ func NewParser(topic string, r *Rules) *Parser {
 // original. If a record has several defects, one that no configuration would accept is reported first.
 func (p *Parser) Parse(rec *Record) (Request, *Refusal) {
 	var f fields
-	f.collect(rec.Headers)
-	p.numbers, p.untrusted = numbers{order: p.rules.Integers, released: p.numbers.released}, false
+	p.numbers, p.untrusted = numbers{order: p.rules.Integers, released: p.numbers.released, keepsNulls: p.KeepsNulls(rec)}, false
+	f.collect(rec.Headers, p.numbers.keepsNulls)
 	if f.lifecycle == (lifecycleFields{}) {
 		return p.parse(rec, &f)
 	}
@@ -143,7 +144,7 @@ func (p *Parser) parseCopy(rec *Record, c Copy) (Request, *Refusal) {
 	p.untrusted, p.copiedAt = c.Timestamp-carrySkew > rec.Timestamp, rec.Timestamp
 	first := c.firstOf(rec)
 	var f fields
-	f.collect(first.Headers)
+	f.collect(first.Headers, p.numbers.keepsNulls)
 	q, ref := p.parseLifecycle(&first, &f)
 	if ref == nil && q.HasDue {
 		if ref := p.checkCopyDue(q.Due); ref != nil {
@@ -256,9 +257,12 @@ type fields struct {
 	history                              *dialect.History // nil unless this is a retry source
 }
 
-func (f *fields) collect(headers []Header) {
+func (f *fields) collect(headers []Header, keepsNulls bool) {
 	for i := range headers {
 		h := &headers[i]
+		if h.Value == nil && !keepsNulls {
+			continue
+		}
 		switch string(h.Key) {
 		case HeaderTargetTopic:
 			f.target = h
@@ -421,6 +425,9 @@ func ceilMilliseconds(d time.Duration) int64 {
 func (r *Rules) MeantForUs(headers []Header) bool {
 	ours := r.AcceptBare || r.HasDelay
 	for i := range headers {
+		if headers[i].Value == nil {
+			continue
+		}
 		switch string(headers[i].Key) {
 		case dialect.SpringAttempts, dialect.SmallRyeCount:
 			return false

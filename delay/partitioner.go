@@ -71,6 +71,13 @@ func (m Message) Place(p Partitioner, target string) Placement {
 	return h.placeAtOrigin(target)
 }
 
+// placeKeepingNulls returns the Placement that release 0.2.0, which may have written the commit, has for OriginalPartition.
+func placeKeepingNulls(target string, headers []Header) Placement {
+	var h history
+	h.readAs(headers, &numbers{keepsNulls: true})
+	return h.placeAtOrigin(target)
+}
+
 func (h *history) placeAtOrigin(target string) Placement {
 	if t := h.Origin(dialect.OriginPartition); t != nil && string(h.Get(dialect.OriginTopic).Bytes) == target {
 		if n, ok := partitioner.ParsePartition(t.Bytes); ok {
@@ -139,7 +146,7 @@ func KeyHash(key []byte) int32 {
 func (p Part) MayTake(id uint32, target string, rec *Record) bool {
 	for by := range Partitioner(len(partitionerNames)) {
 		if by.ID() == id {
-			return by.Place(target, rec.Headers).In(p, rec.Key)
+			return by.Place(target, rec.Headers).In(p, rec.Key) || by == OriginalPartition && placeKeepingNulls(target, rec.Headers).In(p, rec.Key)
 		}
 	}
 	return true

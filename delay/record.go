@@ -8,10 +8,10 @@ type Header struct {
 	Value []byte
 }
 
-// Find returns the value of the last header with this name, or nil.
+// Find returns the value of the last header with this name that is not null, or nil.
 func Find(headers []Header, name string) []byte {
 	for _, h := range slices.Backward(headers) {
-		if string(h.Key) == name {
+		if string(h.Key) == name && h.Value != nil {
 			return h.Value
 		}
 	}

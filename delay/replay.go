@@ -43,7 +43,7 @@ func (r Replay) Make(rec *Record) (Outgoing, error) {
 	}
 	headers := make([]Header, 0, len(rec.Headers)+replayHeaders)
 	for _, header := range rec.Headers {
-		if isCommand(header.Key) { // A replayed cancel would be delivered as an ordinary record.
+		if isCommand(header.Key) && header.Value != nil { // A replayed cancel would be delivered as an ordinary record.
 			return Outgoing{}, fmt.Errorf("%w: it is a rejected cancel (%s); cancel the record again", ErrNoRecord, header.Key)
 		}
 		if r.keeps(header.Key, &h) {

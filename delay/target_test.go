@@ -46,9 +46,9 @@ func TestIllegalOrDeniedTargetsAreRefused(t *testing.T) {
 	require.Equal(t, "orders-eu", accept(t, r, record("a-delay", headers("delay-ms", "5", "target-topic", "orders-eu"))).Target)
 }
 
-func TestNullTargetIsRefused(t *testing.T) {
+func TestKeptNullTargetIsRefused(t *testing.T) {
 	hs := append(headers("delay-ms", "5", "target-topic", "a"), delay.Header{Key: []byte("target-topic")})
-	ref := refuse(t, delayRules(), record("a-delay", hs))
+	ref := refuseKeepingNulls(t, record("a-delay", hs))
 	require.Equal(t, delay.ReasonTargetRefused, ref.Reason)
 	require.Equal(t, "target-topic null is not a legal topic name", ref.Detail)
 }

@@ -60,10 +60,11 @@ func Run(ctx context.Context, o Options) (Result, error) {
 }
 
 func (o *Options) settings(string) string {
+	const sources = "sources: [{topics: [" + source + "], names: key}]\n"
 	if o.ExactlyOnce {
-		return "delivery: exactly-once\n"
+		return sources + "delivery: exactly-once\n"
 	}
-	return ""
+	return sources
 }
 
 // delayDemo is the state of one call of Run. Only the goroutine that runs the watch method may use its fields.

@@ -10,6 +10,11 @@ group:
   # With instance_id, this must exceed the container's restart time.
   session_timeout: 30s
 
+sources:
+  # With names: key, a cancel or replacement reaches only its own key's record (docs/guides/pending.md).
+  - {topics: ["*-delay"], names: key}
+  - {topics: ["*-retry"], retry: {}}
+
 targets:
   # Producers choose the target in a header, so list the targets that they may use.
   allow: ["orders"]

@@ -11,7 +11,7 @@ func (t *Tracker) EncodeWhole(limit int, assume func()) (Encoded, bool) {
 	shows := t.prediction.hideLeading()
 	e, whole := t.encoder.encodeWhole(limit)
 	t.prediction.rollBack(before, shows)
-	t.holds.assumedRefusals = nil
+	t.holds.assumedRefusals, t.readings.assumed = nil, nil
 	return e, whole
 }
 
@@ -19,6 +19,9 @@ func (t *Tracker) EncodeWhole(limit int, assume func()) (Encoded, bool) {
 func (t *Tracker) Assume(offset, due int64, lane uint64) {
 	if t.prediction.assume(keyAndLane(offset, due, lane)) {
 		t.holds.assumeRefusal(offset)
+		if offset < t.readings.nullsEnd {
+			t.readings.assumed = append(t.readings.assumed, offset)
+		}
 	}
 }
 

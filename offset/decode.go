@@ -77,6 +77,7 @@ func parse(metadata string) (*Set, []layout, error) {
 	copy(s.TopicID[:], r.bytes(len(s.TopicID)))
 	s.Fingerprint = r.uint64()
 	s.Nonce = r.uint64()
+	s.readings = readingsOfNonce(s.Nonce)
 	s.Offset = r.offset()
 	n := r.count(holdCount + maxSegments)
 	if n >= holdCount {
@@ -110,6 +111,16 @@ func parse(metadata string) (*Set, []layout, error) {
 		due, from = seg.nextDue(due), seg.from
 		if seg.listsSkips() {
 			s.skips, s.skipsDone = union(s.skips, seg.done), seg.greatest()
+			continue
+		}
+		if seg.hasReadings() {
+			if !s.readReadings(&seg) {
+				return nil, nil, fmt.Errorf("%w: segment %d", ErrDamaged, i+1)
+			}
+			continue
+		}
+		if seg.listsForNulls() && s.readings.Known() {
+			s.listing.done = seg.done
 			continue
 		}
 		if seg.isPointer() {

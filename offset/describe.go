@@ -80,6 +80,9 @@ func (enc *encoder) smallest() *Set {
 func (enc *encoder) header() *Set {
 	s := &Set{TopicID: enc.id, Offset: enc.low, Fingerprint: enc.rules.written(enc.low, enc.restoring()), Nonce: enc.nonce, Hold: enc.hold()}
 	s.Floor, s.receipts = enc.cancels.floor, enc.cancels.receipts
+	if enc.readings.Known() {
+		s.readings, s.listing = enc.readings.Readings, enc.listing()
+	}
 	s.skips, s.skipsDone = clip(enc.skips.restored, enc.low, maxOffset), later(enc.prediction.done, enc.skips.done)
 	s.copies, s.judgedAll = enc.copies.verdictsAt(enc.low), enc.copies.judgedAll(&enc.window)
 	return s

@@ -161,7 +161,7 @@ func (p *setPlan) append(dst []byte) []byte {
 	s := p.set
 	dst = append(dst, s.TopicID[:]...)
 	dst = binary.LittleEndian.AppendUint64(dst, s.Fingerprint)
-	dst = binary.LittleEndian.AppendUint64(dst, s.Nonce)
+	dst = binary.LittleEndian.AppendUint64(dst, s.storedNonce())
 	dst = binary.AppendUvarint(dst, uint64(s.Offset))
 	n := 0
 	for n < len(p.segments) && p.segments[n].from < p.cut {
@@ -261,8 +261,8 @@ func (s *segmentPlan) appendHorizon(dst []byte, done Key, offset int64) []byte {
 	return binary.AppendVarint(binary.AppendVarint(dst, s.horizon.Due-done.Due), done.Offset-offset)
 }
 
-// encode returns the set as metadata of at most limit characters, and the offset from which completions were left out to fit.
-func (s *Set) encode(limit int) (string, int64) {
+// encodePlain is like encode, but adds no segments for the set's Readings.
+func (s *Set) encodePlain(limit int) (string, int64) {
 	limit = min(max(limit, len(prefix)), maxMetadata)
 	most := encoding.DecodedLen(limit - len(prefix))
 	if most < minBytes {

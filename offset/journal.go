@@ -263,7 +263,7 @@ func (j *Journal) Finish(w *Write) (changed bool) {
 func (j *Journal) set(limit int, batch []span) *Set {
 	enc := j.enc
 	s := enc.header()
-	s.exact = enc.exactSet()
+	s.exact, s.listing = enc.exactSet(), s.listing.completing(batch)
 	s.segments, s.exact.predictable = enc.rollbackSegments(batch, 2*limit)
 	return enc.format.restrict(s)
 }

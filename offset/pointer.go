@@ -87,6 +87,16 @@ func lanesOf(b []byte, offset int64) (lanes []laneHorizon) {
 	return lanes
 }
 
+// bytesOf unpacks what lanesOf has packed, followed by padding.
+func bytesOf(lanes []laneHorizon, offset int64) (b []byte) {
+	for _, l := range lanes {
+		b = appendBigEndian(b, l.id, idBytes)
+		b = appendBigEndian(b, uint64(l.done.Due-math.MinInt64), numberBytes)
+		b = appendBigEndian(b, uint64(l.done.Offset-offset), numberBytes)
+	}
+	return b
+}
+
 func bigEndian(b []byte) (v uint64) {
 	for _, c := range b {
 		v = v<<8 | uint64(c)
@@ -106,12 +116,7 @@ func (s *segment) isPointer() bool {
 // readPointer unpacks the exact progress that pointerSegment stored in seg, into s. If seg is outdated or
 // invalid, s keeps only what was written for releases without exact progress.
 func (s *Set) readPointer(seg *segment) {
-	var b []byte
-	for _, l := range seg.lanes {
-		b = appendBigEndian(b, l.id, idBytes)
-		b = appendBigEndian(b, uint64(l.done.Due-math.MinInt64), numberBytes)
-		b = appendBigEndian(b, uint64(l.done.Offset-s.Offset), numberBytes)
-	}
+	b := bytesOf(seg.lanes, s.Offset)
 	flags, nonce, r := b[1], binary.LittleEndian.Uint32(b[2:]), reader{rest: b[6:]}
 	x := &exactSet{exactState: exactState{lastDue: noKey}, end: seg.to, tail: seg.pending, decoded: true, predictable: flags&pointerHolds == 0}
 	if flags&pointerLastDue != 0 {

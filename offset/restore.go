@@ -27,8 +27,9 @@ func (t *Tracker) Restore(primary *Set, also ...*Set) {
 		primary = nil
 	}
 	sets := slices.DeleteFunc(append([]*Set{primary}, also...), func(s *Set) bool {
-		return s == nil || !s.TopicID.Matches(t.encoder.id) || !s.agreesWith(primary)
+		return s == nil || !s.TopicID.Matches(t.encoder.id) || !s.agreesWith(primary) || !s.readsLike(primary)
 	})
+	t.readings.restore(primary, len(sets)-1)
 	t.copies.restore(primary, t.start)
 	t.restored.merging = primary != nil && primary.merging
 	if slices.ContainsFunc(sets, func(s *Set) bool { return s.sameRules(t.rules.fingerprint ^ extendedMark) }) {

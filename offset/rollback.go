@@ -62,10 +62,7 @@ func (s *Set) holdDueBy(due int64) *Hold {
 	if expired := s.exact.expiredRange; expired.end > s.Offset {
 		h.Due = max(h.Due, expired.until)
 	}
-	if own := s.Hold; own != nil {
-		h.From, h.Below, h.Due = min(h.From, own.From), max(h.Below, own.Below), max(h.Due, own.Due)
-	}
-	return h
+	return h.including(s.Hold)
 }
 
 // WithoutProgress returns the set to use if the progress records are lost: the less precise data that the commit has for older

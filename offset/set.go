@@ -44,6 +44,8 @@ type Set struct {
 	// send nothing before it has read that far.
 	Floor int64
 
+	readings  Readings
+	listing   listing
 	receipts  []Receipt
 	copies    verdicts
 	judgedAll bool // there is a verdict for every copy below copies.judged
@@ -154,6 +156,7 @@ func (s *Set) Below(end int64) *Set {
 	cut.segments, cut.skips = segmentsBelow(s.segments, end), clip(s.skips, 0, end)
 	cut.Hold, cut.Floor, cut.completedEnd = s.Hold.below(end), min(s.Floor, end), min(s.completedEnd, end)
 	cut.copies, cut.exact = s.copies.below(end), s.exact.below(end)
+	cut.readings, cut.listing = s.readings.below(end), s.listing.below(end)
 	cut.receipts = slices.DeleteFunc(slices.Clone(s.receipts), func(r Receipt) bool { return r.Control >= end })
 	return &cut
 }

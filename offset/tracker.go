@@ -10,7 +10,8 @@ type Options struct {
 	// Fingerprint is a hash of the caller's rules for reading headers. Its lower 32 bits hash the rules for due times
 	// and lanes, and its upper 32 bits hash the rules for refusing records.
 	Fingerprint uint64
-	// Nonce is written into each commit, so that the writer can recognise its own commits.
+	// Nonce is written into each commit, so that the writer can recognise its own commits. After
+	// Tracker.ScopeNames, only its lower half is.
 	Nonce uint64
 }
 
@@ -36,6 +37,7 @@ type state struct {
 	copies     copies       // verdicts on carried copies
 	skips      skips        // ranges that a rebuild does not read
 	rules      rules        // the fingerprint, and records that 0.1.0 reads differently
+	readings   readings     // by offset, the scope of names and the meaning of null headers
 }
 
 // New returns a Tracker that has read nothing.

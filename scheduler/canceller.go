@@ -23,6 +23,7 @@ type canceller struct {
 
 	port       Port
 	copies     *copies
+	collisions collisions
 	commitSoon func()
 
 	// repeating is true while a rebuild rereads cancels, and turns the cancel metrics off. The previous owner has counted most of them
@@ -39,6 +40,7 @@ func newCanceller(sc *scope, port Port, commitSoon func()) *canceller {
 	return &canceller{
 		scope: sc, port: port, copies: &copies{scope: sc, port: port}, commitSoon: commitSoon, repeating: sc.claim.Committed >= 0, receiptAt: sc.clock.Boot(),
 		byName: m.cancelled.WithLabelValues(topic, "name"), byReplacement: m.cancelled.WithLabelValues(topic, "replacement"),
+		collisions: collisions{scope: sc, counter: m.collisions.WithLabelValues(topic)},
 		byPosition: m.cancelled.WithLabelValues(topic, "position"),
 		unmatched:  m.unmatched.WithLabelValues(topic), late: m.lateCancels.WithLabelValues(topic),
 	}
@@ -50,15 +52,15 @@ func (c *canceller) apply(store *pending.Store, rec *delay.Record, e delay.Effec
 	if e.Kind == delay.Cancels && c.answerRequest(store, rec, true) {
 		return true
 	}
+	name := store.NameOf(rec, e)
 	if e.Name != nil && store.Offsets().HasDeleted() {
-		c.copies.names.add(e.Name, rec.Offset)
+		c.copies.names.add(name, rec.Offset)
 	}
 	switch e.Kind {
 	case delay.Replaces:
-		c.count(c.byReplacement, store.Name(e.Name, rec.Offset))
+		c.countEnded(c.byReplacement, store.Name(name, rec.Offset), name, rec.Offset)
 	case delay.Cancels:
-		matched := store.CancelName(e.Name, rec.Offset)
-		c.count(c.byName, matched)
+		matched := c.countEnded(c.byName, store.CancelName(name, rec.Offset), name, rec.Offset)
 		c.count(c.unmatched, !matched && rec.Offset >= c.scannedBelow)
 		return true
 	case delay.Controls:
@@ -76,19 +78,20 @@ func (c *canceller) apply(store *pending.Store, rec *delay.Record, e delay.Effec
 // the same record to canceller.apply later.
 func (c *canceller) applyAhead(store *pending.Store, rec *delay.Record, s *scan) {
 	c.scannedBelow = max(c.scannedBelow, rec.Offset+1)
-	e := delay.EffectOf(rec)
-	if e.Copy && c.copies.applyAhead(store, rec, e.Name, s) {
+	e := c.effectOf(store.Offsets(), rec)
+	name := store.NameOf(rec, e)
+	if e.Copy && c.copies.applyAhead(store, rec, name, s) {
 		return
 	}
 	if e.Kind == delay.Cancels && c.answerRequest(store, rec, !s.blocked) {
 		return
 	}
-	s.noteName(e.Name)
+	s.noteName(name)
 	switch e.Kind {
 	case delay.Replaces:
-		c.count(c.byReplacement, store.CancelName(e.Name, rec.Offset))
+		c.countEnded(c.byReplacement, store.CancelName(name, rec.Offset), name, rec.Offset)
 	case delay.Cancels:
-		c.count(c.byName, store.CancelName(e.Name, rec.Offset))
+		c.countEnded(c.byName, store.CancelName(name, rec.Offset), name, rec.Offset)
 	case delay.Controls:
 		// A new control record can be applied only once the scan knows which of its listed records were replaced by copies.
 		switch offsets, valid := c.controlled(rec); {
@@ -96,10 +99,21 @@ func (c *canceller) applyAhead(store *pending.Store, rec *delay.Record, s *scan)
 		case rec.Offset < store.Offsets().Floor(), !s.blocked && s.knowsMoves(offsets):
 			c.control(store, rec.Offset, offsets, s.answers.moved)
 		default:
-			s.ask(rec.Offset, nil, offsets)
+			s.ask(rec.Offset, pending.Name{}, offsets)
 		}
 	case delay.NoEffect:
 	}
+}
+
+// countEnded counts the records that the replacement or cancel at an offset has ended, and reports whether there are any.
+func (c *canceller) countEnded(counter prometheus.Counter, ended pending.Ended, name pending.Name, at int64) bool {
+	for range ended.Records {
+		c.count(counter, true)
+	}
+	if ended.Collided {
+		c.collisions.add(name, at)
+	}
+	return ended.Records > 0
 }
 
 func (c *canceller) count(counter prometheus.Counter, happened bool) {

@@ -41,7 +41,7 @@ func (c *copies) read(rec *delay.Record) (_ delay.Copy, own bool) {
 
 // judge accepts or rejects a carried copy whose original was in the same partition. It calls add to make the copy pending; add
 // returns false if the copy is already complete or an operator has dropped it.
-func (c *copies) judge(store *pending.Store, rec *delay.Record, cp delay.Copy, name []byte, add func() bool) {
+func (c *copies) judge(store *pending.Store, rec *delay.Record, cp delay.Copy, name pending.Name, add func() bool) {
 	c.freeOriginal(rec, cp.Of)
 	offsets, at := store.Offsets(), rec.Offset
 	verdict := c.verdict(offsets, rec, cp)
@@ -56,14 +56,14 @@ func (c *copies) judge(store *pending.Store, rec *delay.Record, cp delay.Copy, n
 		return
 	}
 	c.accept(store, at, cp.Of, verdict)
-	if added && name != nil { // A copy that is already complete must not take the name from a pending record.
+	if added && name.Name != nil { // A copy that is already complete must not take the name from a pending record.
 		store.Name(name, at)
 	}
 }
 
 // applyAhead accepts or rejects a carried copy that was found by scanning ahead of a stalled reader. Accepting a copy for the first
 // time requires knowing what happened to its original, so the original must have been read before the scan began.
-func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name []byte, s *scan) (own bool) {
+func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pending.Name, s *scan) (own bool) {
 	cp, own := c.read(rec)
 	if !own {
 		return false
@@ -72,8 +72,8 @@ func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name []byte
 	offsets, at := store.Offsets(), rec.Offset
 	verdict := c.verdict(offsets, rec, cp)
 	// The original may have been cancelled or replaced by a record that is not read yet, so the scan must search for its name.
-	needsName := verdict == offset.OriginalUnknown && name != nil && cp.Of < s.below
-	used, answered := s.answers.used[string(name)]
+	needsName := verdict == offset.OriginalUnknown && name.Name != nil && cp.Of < s.below
+	used, answered := s.nameUsed(name)
 	switch {
 	case verdict == offset.CopyRejected:
 	case verdict == offset.CopyAccepted:
@@ -116,7 +116,7 @@ func (c *copies) verdict(offsets *offset.Tracker, rec *delay.Record, cp delay.Co
 	return verdict
 }
 
-func (c *copies) acceptable(store *pending.Store, verdict offset.Verdict, at int64, cp delay.Copy, name []byte) bool {
+func (c *copies) acceptable(store *pending.Store, verdict offset.Verdict, at int64, cp delay.Copy, name pending.Name) bool {
 	offsets := store.Offsets()
 	switch verdict {
 	case offset.CopyAccepted:
@@ -124,7 +124,7 @@ func (c *copies) acceptable(store *pending.Store, verdict offset.Verdict, at int
 	case offset.OriginalPending:
 		return offsets.Hold().Passes(offsets.IsKept(cp.Of), at, cp.Held) && !c.isInFlight(cp.Of)
 	case offset.OriginalUnknown: // Reject the copy if a later record with its name has replaced or cancelled the original.
-		return name == nil || !store.HasName(name) && !c.names.usedAfter(name, cp.Of)
+		return name.Name == nil || !store.HasName(name) && !c.names.usedAfter(name, cp.Of)
 	case offset.CopyRejected, offset.OriginalEnded:
 	}
 	return false
@@ -178,7 +178,7 @@ func (c *copies) holdForeign(store *pending.Store, at int64, cp delay.Copy, logE
 	offsets := store.Offsets()
 	offsets.MarkEffect(at)
 	name := make([]byte, delay.MaxName) // Padding: the generated name must be longer than any that a producer can set.
-	store.Name(binary.AppendVarint(binary.AppendVarint(name, cp.First), cp.Timestamp), at)
+	store.Name(pending.Name{Name: binary.AppendVarint(binary.AppendVarint(name, cp.First), cp.Timestamp)}, at)
 	switch h, below := offsets.Hold(), max(logEnd, at+1); {
 	case h == nil:
 		offsets.SetHold(&offset.Hold{From: at, Below: below})

@@ -43,12 +43,13 @@ const (
 	DegradedRulesChanged  = "rules_changed"
 	DegradedCarry         = "carry"
 	DegradedProgress      = "progress"
+	DegradedNameCollision = "name_collision"
 	DegradedDropped       = "commit_dropped"
 )
 
 // DegradedReasons lists every reason why the scheduler can be degraded, so that a metric can export 0 for the inactive ones.
 func DegradedReasons() []string {
-	return []string{DegradedBudget, DegradedFetch, DegradedCommit, DegradedLease, DegradedGone, DegradedStuck, DegradedJump, DegradedBehind, DegradedHeld, DegradedForeign, DegradedHanging, DegradedGoneRecords, DegradedPayload, DegradedBatchTooLarge, DegradedBarrier, DegradedLanes, DegradedBackoff, DegradedCommitFull, DegradedRulesChanged, DegradedCarry, DegradedProgress, DegradedDropped}
+	return []string{DegradedBudget, DegradedFetch, DegradedCommit, DegradedLease, DegradedGone, DegradedStuck, DegradedJump, DegradedBehind, DegradedHeld, DegradedForeign, DegradedHanging, DegradedGoneRecords, DegradedPayload, DegradedBatchTooLarge, DegradedBarrier, DegradedLanes, DegradedBackoff, DegradedCommitFull, DegradedRulesChanged, DegradedCarry, DegradedProgress, DegradedNameCollision, DegradedDropped}
 }
 
 // Troubles returns the current degraded reasons.
@@ -114,6 +115,9 @@ func (st *PartitionStatus) degradations(subject string) []Trouble {
 	}
 	if st.skipped != "" {
 		out = append(out, Trouble{DegradedBackoff, subject, st.skipped})
+	}
+	if st.collision != "" {
+		out = append(out, Trouble{DegradedNameCollision, subject, st.collision})
 	}
 	if st.commitFull != "" {
 		out = append(out, Trouble{DegradedCommitFull, subject, st.commitFull})

@@ -54,6 +54,9 @@ func (in *intake) accept(store *pending.Store, b *Batch) (truncated bool) {
 	if b.Err == nil {
 		store.SetLogStart(b.LogStart)
 		store.Offsets().ObserveLog(b.LogStart, b.LogEnd)
+		if !store.Offsets().Readings().Known() {
+			in.useReadings(store.Offsets(), b.LogEnd)
+		}
 		in.rebuild.estimate(store.Offsets(), b)
 		if in.candidate.undecided && !in.examine(b) {
 			return false
@@ -133,13 +136,13 @@ func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot t
 	if store.Offsets().SkipTo(rec.Offset) > rec.Offset { // The record is complete: it lies in a skip range.
 		return
 	}
-	effect := delay.EffectOf(rec)
+	effect := in.effectOf(store.Offsets(), rec)
 	in.lifecycle = in.lifecycle || effect.Extended
 	if copies := in.canceller.copies; effect.Copy {
 		in.advanced()
 		cp, own := copies.read(rec)
 		if own {
-			copies.judge(store, rec, cp, effect.Name, func() bool { return in.index(store, rec, effect, now, boot) })
+			copies.judge(store, rec, cp, store.NameOf(rec, effect), func() bool { return in.index(store, rec, effect, now, boot) })
 			return
 		}
 		copies.holdForeign(store, rec.Offset, cp, in.reader.logEnd)

@@ -18,7 +18,7 @@ type metrics struct {
 	swapped, skippedBackoffs                           prometheus.Counter
 	rebuild                                            prometheus.Histogram
 	retries, givenUp                                   *prometheus.CounterVec
-	cancelled, unmatched, lateCancels                  *prometheus.CounterVec
+	cancelled, unmatched, lateCancels, collisions      *prometheus.CounterVec
 	carried, copiesRejected, carryErrors               *prometheus.CounterVec
 }
 
@@ -36,6 +36,7 @@ func newMetrics(s *Scheduler, reg prometheus.Registerer) *metrics {
 	m := &metrics{
 		cancelled:       byTopic("cancelled_records_total", "Pending records cancelled by name, by a replacement or by position.", "by"),
 		unmatched:       byTopic("unmatched_cancels_total", "Cancels that found no pending record with their name in their partition."),
+		collisions:      byTopic("name_collisions_total", "Pending records that a record with the same name and another key has replaced or cancelled."),
 		lateCancels:     byTopic("late_cancels_total", "Records that were cancelled while in flight, and were delivered."),
 		carried:         byTopic("carried_total", "Pending records that a copy has taken the place of."),
 		copiesRejected:  byTopic("copies_rejected_total", "Copies that were ignored because their original was in flight, had ended or had another copy."),
@@ -70,7 +71,7 @@ func newMetrics(s *Scheduler, reg prometheus.Registerer) *metrics {
 	if reg != nil {
 		reg.MustRegister(m.inDoubt, m.skipped, m.lost, m.truncated, m.future, m.swapped, m.skippedBackoffs, m.stalls, m.dropped,
 			m.commitErrors, m.metadataRefused, m.rebalances, m.evicted, m.refetched, m.gone, m.passes, m.rebuild, m.retries, m.givenUp,
-			m.cancelled, m.unmatched, m.lateCancels, m.carried, m.copiesRejected, m.carryErrors, newGauges(s))
+			m.cancelled, m.unmatched, m.lateCancels, m.collisions, m.carried, m.copiesRejected, m.carryErrors, newGauges(s))
 	}
 	return m
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/delay"
 	"delay-scheduler/internal/testing/testseed"
 	"delay-scheduler/offset"
 )
@@ -30,6 +31,14 @@ type modelRecord struct {
 	confirmedAt  int64 // when a receipt called it cancelled
 }
 
+// nameUse is a record with a delay-name or a delay-cancel.
+type nameUse struct {
+	offset, at int64 // at is when it was appended
+	key        string
+	perKey     bool
+	reread     bool // an owner may have read it under another scope, without committing that
+}
+
 // lifecycleModel drives the real loop and codec, and judges what was sent from the log alone.
 type lifecycleModel struct {
 	*harness
@@ -39,7 +48,8 @@ type lifecycleModel struct {
 	graceful bool // no event that allows a duplicate is generated
 	gaps     bool // the log has long runs of offsets without records
 	records  map[int64]*modelRecord
-	names    map[string]*modelRecord
+	names    map[string][]*nameUse
+	rescopes bool              // the scope of names changes, and records have null headers
 	controls map[int64][]int64 // control records without a receipt so far
 	starts   []int64           // start times of the processes
 	crashes  []int64
@@ -54,11 +64,52 @@ func (m *lifecycleModel) millis(below int) time.Duration {
 	return time.Duration(m.r.IntN(below)) * time.Millisecond
 }
 
-func (m *lifecycleModel) endName(name string) {
-	if rec := m.names[name]; rec != nil {
-		rec.cancelledAt, rec.byNameAt = min(rec.cancelledAt, m.now()), m.now()
+// putNamed appends a record that uses a name. Each name has two keys.
+func (m *lifecycleModel) putNamed(name int, kind string, headers []delay.Header) int64 {
+	key, text := strconv.Itoa((name+m.r.IntN(2))%int(m.topic.keys)), strconv.Itoa(name)
+	at := m.topic.putKeyed(key, m.withNulls(append(headers, header(kind, text)))...)
+	m.names[text] = append(m.names[text], &nameUse{offset: at, at: m.now(), key: key, perKey: m.source.NamesPerKey})
+	return at
+}
+
+func (m *lifecycleModel) withNulls(headers []delay.Header) []delay.Header {
+	if m.rescopes && m.r.IntN(4) == 0 {
+		return append(headers, null([]string{"delay-name", "delay-cancel", "deliver-at"}[m.r.IntN(3)]))
 	}
-	delete(m.names, name)
+	return headers
+}
+
+// rescope chooses the next process's scope of names. It applies to the records that the commit leaves open.
+func (m *lifecycleModel) rescope() {
+	perKey := m.r.IntN(2) == 0
+	m.source.NamesPerKey = perKey
+	committed, metadata, _ := m.group.committed()
+	set, _ := offset.Decode(metadata, m.group.topicID, committed) // nil if the commit is lost
+	_, from := set.Readings(perKey, m.topic.end).Scope()
+	for _, uses := range m.names {
+		for _, use := range uses {
+			if use.offset >= max(from, committed) && use.perKey != perKey {
+				use.perKey, use.reread = perKey, true
+			}
+		}
+	}
+}
+
+// endNames notes when each named record was first cancelled or replaced.
+func (m *lifecycleModel) endNames() {
+	for _, uses := range m.names {
+		for i, use := range uses {
+			for _, later := range uses[i+1:] {
+				rec, sameKey := m.records[use.offset], use.key == later.key
+				if rec == nil || !sameKey && (use.perKey || later.perKey) {
+					continue
+				}
+				if rec.cancelledAt = min(rec.cancelledAt, later.at); sameKey || !use.reread && !later.reread {
+					rec.byNameAt = min(rec.byNameAt, later.at)
+				}
+			}
+		}
+	}
 }
 
 func (m *lifecycleModel) produce(n, names int) {
@@ -66,10 +117,9 @@ func (m *lifecycleModel) produce(n, names int) {
 		m.topic.skip(5000) // An offset gap that is long enough for commits to list it as a skip range.
 	}
 	for range n {
-		name, kind := strconv.Itoa(m.r.IntN(names)), m.r.IntN(100)
+		name, kind := m.r.IntN(names), m.r.IntN(100)
 		if kind < 25 {
-			m.topic.cancel(name)
-			m.endName(name)
+			m.putNamed(name, "delay-cancel", nil)
 			continue
 		}
 		wait := m.millis([]int{500, 5000, 30_000}[m.r.IntN(3)])
@@ -83,11 +133,10 @@ func (m *lifecycleModel) produce(n, names int) {
 			headers = append(headers, header("delay-expires-at", strconv.FormatInt(rec.expires, 10)))
 		}
 		if kind < 80 {
-			headers = append(headers, header("delay-name", name))
-			m.endName(name)
-			m.names[name] = rec
+			m.records[m.putNamed(name, "delay-name", headers)] = rec
+		} else {
+			m.records[m.topic.put(m.withNulls(headers)...)] = rec
 		}
-		m.records[m.topic.put(headers...)] = rec
 	}
 }
 
@@ -122,7 +171,9 @@ func (m *lifecycleModel) down(crash bool, meanwhile func()) {
 		m.crashes = append(m.crashes, m.now())
 	}
 	m.crash()
-	meanwhile()
+	if meanwhile(); m.rescopes {
+		m.rescope()
+	}
 	m.produce(m.r.IntN(1500), 2000)
 	m.after(time.Millisecond + m.millis(8000))
 	m.starts = append(m.starts, m.now())
@@ -202,6 +253,7 @@ func (m *lifecycleModel) mayRepeat(at int64) bool {
 }
 
 func (m *lifecycleModel) verify() {
+	m.endNames()
 	t, last := m.t, map[int64]int64{}
 	for _, s := range m.out.all() {
 		rec, at := m.records[s.offset], s.at.UnixMilli()
@@ -248,8 +300,8 @@ func TestCancelModel(t *testing.T) {
 			withHarness(t, func(t *testing.T, w *harness) {
 				r := rand.New(rand.NewPCG(seed, 20))
 				m := &lifecycleModel{
-					harness: w, r: r, limits: w.limits(), graceful: seed%3 == 0, gaps: seed%2 == 1,
-					records: map[int64]*modelRecord{}, names: map[string]*modelRecord{}, controls: map[int64][]int64{},
+					harness: w, r: r, limits: w.limits(), graceful: seed%3 == 0, gaps: seed%2 == 1, rescopes: seed%4 < 3,
+					records: map[int64]*modelRecord{}, names: map[string][]*nameUse{}, controls: map[int64][]int64{},
 				}
 				w.in2003()
 				w.topic.keys, w.limit = 20, []int64{small / 2, small, 2 * small, 64 << 20}[r.IntN(4)]

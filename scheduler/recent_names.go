@@ -1,28 +1,45 @@
 package scheduler
 
-import "hash/maphash"
+import (
+	"hash/maphash"
+
+	"delay-scheduler/scheduler/internal/pending"
+)
 
 // recentNameCount is how many of the latest cancelled or replaced delay-names are remembered, at least. Few suffice, because a
 // carried copy that races with a cancel is near that cancel in the log.
 const recentNameCount = 1 << 10
 
-var nameSeed = maphash.MakeSeed()
+var nameSeed, keySeed = maphash.MakeSeed(), maphash.MakeSeed()
+
+// hashesOf returns the hash of a name with its key, and the hash of the name in its scope. A record ends an earlier one
+// if they have either hash in common.
+func hashesOf(name pending.Name) [2]uint64 {
+	alone := maphash.Bytes(nameSeed, name.Name)
+	withKey := alone ^ maphash.Bytes(keySeed, name.Key)
+	if name.PerKey {
+		return [2]uint64{withKey, withKey}
+	}
+	return [2]uint64{withKey, alone}
+}
 
 // recentNames remembers the delay-names that were most recently cancelled or replaced. A cancel cannot find a record that Kafka has
 // deleted, so these names are used to reject a carried copy of it that arrives later. The zero value is empty.
 type recentNames struct {
-	newer, older map[uint64]int64 // the last offset, by the hash of a name
+	newer, older map[uint64]int64 // the last offset, by each hash of a name
 }
 
-func (r *recentNames) add(name []byte, at int64) {
-	if r.newer == nil || len(r.newer) == recentNameCount {
+func (r *recentNames) add(name pending.Name, at int64) {
+	if r.newer == nil || len(r.newer) >= 2*recentNameCount {
 		r.newer, r.older = map[uint64]int64{}, r.newer
 	}
-	r.newer[maphash.Bytes(nameSeed, name)] = at
+	for _, hash := range hashesOf(name) {
+		r.newer[hash] = at
+	}
 }
 
 // usedAfter reports whether a record after offset at has replaced or cancelled the record with this name.
-func (r *recentNames) usedAfter(name []byte, at int64) bool {
-	hash := maphash.Bytes(nameSeed, name)
-	return max(r.newer[hash], r.older[hash]) > at
+func (r *recentNames) usedAfter(name pending.Name, at int64) bool {
+	h := hashesOf(name)
+	return max(r.newer[h[0]], r.older[h[0]], r.newer[h[1]], r.older[h[1]]) > at
 }

@@ -18,6 +18,8 @@ func (p *partition) reset(done *offset.Set, from int64) {
 	offsets := p.newTracker(from)
 	offsets.Restore(done)
 	offsets.SetHold(done.Hold)
+	p.parser.KeepNullsBelow(offsets.Readings().NullsFrom())
+	p.canceller.collisions.from = offsets.Readings().PinnedEnd()
 	p.store = p.store.Reset(offsets)
 	p.intake.reset()
 	p.progress.reset()

@@ -40,12 +40,12 @@ const maxQuestions = 1 << 14
 // questions are the names and offsets that a read-ahead scan must look up among unread records before it can apply a copy
 // or a control record. A value becomes true when the scan finds a matching record.
 type questions struct {
-	used  map[string]bool // by name: true if an unread record replaces or cancels that name
+	used  map[uint64]bool // by each hash of a name: true if an unread record replaces or cancels that name
 	moved map[int64]bool  // by offset: true if that record has an accepted copy
 	last  int64           // the offset of the last copy or control record that waits for these lookups
 }
 
-func (q *questions) full() bool { return len(q.used)+len(q.moved) >= maxQuestions }
+func (q *questions) full() bool { return len(q.used)/2+len(q.moved) >= maxQuestions }
 
 // unanswered resets every answer to false, so that a new scan can look up the same names and offsets.
 func (q questions) unanswered() questions {
@@ -91,26 +91,41 @@ func (s *scan) outdated(position int64) bool {
 }
 
 // ask notes a record that this read-ahead scan cannot apply, with the name and offsets that the next scan must search for.
-func (s *scan) ask(at int64, name []byte, offsets []int64) {
+func (s *scan) ask(at int64, name pending.Name, offsets []int64) {
 	q := &s.asked
 	if s.block(0); q.full() {
 		return
 	}
 	if q.last == 0 {
-		q.used, q.moved = map[string]bool{}, map[int64]bool{}
+		q.used, q.moved = map[uint64]bool{}, map[int64]bool{}
 	}
-	if q.last = at; name != nil {
-		q.used[string(name)] = false
+	if q.last = at; name.Name != nil {
+		for _, hash := range hashesOf(name) {
+			q.used[hash] = false
+		}
 	}
 	for _, o := range offsets {
 		q.moved[o] = false
 	}
 }
 
-func (s *scan) noteName(name []byte) {
-	if used, asked := s.answers.used[string(name)]; asked && !used {
-		s.answers.used[string(name)] = true
+func (s *scan) noteName(name pending.Name) {
+	if name.Name == nil || len(s.answers.used) == 0 {
+		return
 	}
+	for _, hash := range hashesOf(name) {
+		if _, asked := s.answers.used[hash]; asked {
+			s.answers.used[hash] = true
+		}
+	}
+}
+
+// nameUsed reports whether the scan has found a record that ends one with this name, and whether it searches for such records.
+func (s *scan) nameUsed(name pending.Name) (used, answered bool) {
+	hashes := hashesOf(name)
+	byKey, knowsKey := s.answers.used[hashes[0]]
+	inScope, knowsScope := s.answers.used[hashes[1]]
+	return byKey || inScope, knowsKey && knowsScope
 }
 
 // noteMove records that the scan has found an accepted copy of a record that the reader has not reached yet.

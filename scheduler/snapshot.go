@@ -55,6 +55,9 @@ func (p *partition) describe(now int64, boot time.Duration) *PartitionStatus {
 	p.carrier.describe(st, boot)
 	p.reader.describe(st)
 	p.barrier.describe(st, boot)
+	p.canceller.collisions.describe(st, boot)
+	perKey, from := offsets.Readings().Scope()
+	st.Names, st.NamesFrom = scopeName(perKey), from
 	in.candidate.describe(st)
 	in.producers.describe(st, boot)
 	in.retries.describe(st, now)

@@ -25,6 +25,8 @@ type Source struct {
 	Candidate bool
 	// Carry re-appends pending records to their partition before retention deletes them.
 	Carry bool
+	// NamesPerKey scopes a delay-name to its record's key instead of the partition, from the first record that no owner has read.
+	NamesPerKey bool
 }
 
 // Judge returns a record's due time and target, or why it must be dead-lettered. It depends only on the record and the

@@ -90,4 +90,6 @@ func (in *intake) restore(offsets *offset.Tracker, set *offset.Set, memory []rem
 	if set != nil || len(also) > 0 {
 		offsets.Restore(set, also...)
 	}
+	in.canceller.collisions.from = offsets.Readings().PinnedEnd()
+	in.useReadings(offsets, -1)
 }

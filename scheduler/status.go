@@ -63,12 +63,16 @@ type PartitionStatus struct {
 	UnreadSince int64 `json:"unread_since_ms,omitempty"`
 	// Lifecycle is true once a record with a delay-name, delay-cancel, delay-expires-at or delay-control header was read.
 	Lifecycle bool `json:"lifecycle,omitempty"`
+	// Names is the scope of delay-names, partition or key. NamesFrom is the offset from which it applies, if it has changed.
+	Names     string `json:"names"`
+	NamesFrom int64  `json:"names_from,omitempty"`
 	// Progress says how commits describe the completed records: exact, predicted, or loading while
 	// the progress topic is read.
 	Progress          string `json:"progress"`
 	progress          string // detail text of DegradedProgress
 	barrier           string // detail text of DegradedBarrier
 	commitFull, carry string // detail texts of DegradedCommitFull and DegradedCarry
+	collision         string // detail text of DegradedNameCollision
 	rulesChanged      bool
 	retries           bool // the topic is a retry source
 	stalled           bool

@@ -22,9 +22,10 @@ config:
   # progress: {enabled: true}
   # No duplicates for read_committed consumers (docs/guides/exactly-once.md):
   # delivery: exactly-once
-  # Delays longer than the topic's retention (docs/guides/carry.md). The list replaces the default sources.
+  # names: key scopes a delay-name to its record's key, and is recommended (docs/guides/pending.md). carry allows
+  # delays longer than the topic's retention (docs/guides/carry.md). The list replaces the default sources.
   # sources:
-  #   - {topics: ["*-delay"], carry: true}
+  #   - {topics: ["*-delay"], names: key, carry: true}
   #   - {topics: ["*-retry"], retry: {}}
   memory:
     # Raise `resources` along with these (docs/operate/memory.md).

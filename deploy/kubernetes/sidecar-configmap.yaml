@@ -16,6 +16,7 @@ data:
     # services, and a topic that two groups read is delivered twice.
     sources:
       - topics: [orders-delay]
+        names: key
       - topics: [orders-retry]
         retry: {}
     targets:

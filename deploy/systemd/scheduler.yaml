@@ -3,6 +3,11 @@
 kafka:
   brokers: [localhost:9092]
 
+# With names: key, a cancel or replacement reaches only its own key's record.
+# sources:
+#   - {topics: ["*-delay"], names: key}
+#   - {topics: ["*-retry"], retry: {}}
+
 # Producers choose the target in a header, so list the targets that they may use.
 # targets:
 #   allow: ["orders"]

@@ -307,7 +307,7 @@ func jittered(src *config.Source, rec *delay.Record) bool {
 }
 
 func hasHeader(rec *delay.Record, name string) bool {
-	return slices.ContainsFunc(rec.Headers, func(h delay.Header) bool { return string(h.Key) == name })
+	return slices.ContainsFunc(rec.Headers, func(h delay.Header) bool { return string(h.Key) == name && h.Value != nil })
 }
 
 func sourcePatterns(c *config.Config) string {

@@ -18,13 +18,14 @@ type CancelledBy struct {
 // nameWatch follows one source partition, to find the records that cancel or replace a record with a given name.
 type nameWatch struct {
 	name    []byte
-	pending int64 // offset of the pending record with that name, or -1
+	key     []byte // nil: the name is scoped to the partition
+	pending int64  // offset of the pending record with that name, or -1
 }
 
 // recognise returns the earlier record that rec cancels or replaces, if any. A copy written by carry counts as neither.
 func (w *nameWatch) recognise(rec *delay.Record, now time.Time) (delivery, bool) {
 	effect := delay.EffectOf(rec)
-	if effect.Copy || !bytes.Equal(effect.Name, w.name) {
+	if effect.Copy || !bytes.Equal(effect.Name, w.name) || w.key != nil && !bytes.Equal(rec.Key, w.key) {
 		return delivery{}, false
 	}
 	d := delivery{

@@ -109,6 +109,9 @@ func (s *sender) watch(ctx context.Context, c *config.Config) (stop func(), err 
 		}
 		for p, b := range bounds {
 			watch := &nameWatch{name: effect.Name, pending: -1}
+			if s.explain.sources.Of(s.o.Topic).NamesPerKey {
+				watch.key = s.o.Record.Key
+			}
 			readers.Go(func() { s.read(ctx, fetcher.Open(s.o.Topic, p, b.End), watch.recognise) })
 		}
 	}
@@ -172,7 +175,9 @@ func recognise(rec *delay.Record, now time.Time) (delivery, bool) {
 	d := delivery{arrival: Arrival{Topic: rec.Topic, Partition: rec.Partition, Offset: rec.Offset, At: at}}
 	h := map[string]string{}
 	for i := range rec.Headers {
-		h[string(rec.Headers[i].Key)] = string(rec.Headers[i].Value)
+		if rec.Headers[i].Value != nil {
+			h[string(rec.Headers[i].Key)] = string(rec.Headers[i].Value)
+		}
 	}
 	if reason, dead := h[delay.HeaderDLQReason]; dead {
 		d.arrival.Refused = &Refused{Reason: reason, Detail: h[delay.HeaderDLQDetail]}

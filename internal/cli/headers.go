@@ -69,5 +69,5 @@ func (h *headerFlags) parse() ([]delay.Header, error) {
 }
 
 func hasHeader(headers []delay.Header, names ...string) bool {
-	return slices.ContainsFunc(headers, func(h delay.Header) bool { return slices.Contains(names, string(h.Key)) })
+	return slices.ContainsFunc(headers, func(h delay.Header) bool { return h.Value != nil && slices.Contains(names, string(h.Key)) })
 }

@@ -22,7 +22,7 @@ type classifier struct {
 func newClassifier(p *Partition) *classifier { return newClassifierOf(p, p.set) }
 
 func newClassifierOf(p *Partition, set *offset.Set) *classifier {
-	c := &classifier{p: p, parser: delay.NewParser(p.topic, p.source.Rules), commit: p.rebuild(set)}
+	c := &classifier{p: p, parser: p.newParser(), commit: p.rebuild(set)}
 	if set != nil {
 		c.reached = set.Reached()
 	}

@@ -33,12 +33,6 @@ type effect struct {
 	rescheduled bool // the record is a copy with another due time than the producer's
 }
 
-// originHash returns a key that is the same for all copies that carry has made of one record. In a topic mirrored
-// from another cluster, offsets differ, so a copy uses this key to find the earlier copy that it replaces.
-func (e *effect) originHash() sourcelog.NameHash {
-	return sourcelog.NameHash{uint64(e.Origin.Offset), uint64(e.Origin.Timestamp)}
-}
-
 // unjudgedCopy is a carried copy that the commit neither accepts nor rejects. judgeCopies decides it by reading the log.
 type unjudgedCopy struct {
 	of       int64
@@ -48,7 +42,7 @@ type unjudgedCopy struct {
 // effectOf returns which earlier records rec cancels or replaces. Until judgeCopies has run, a
 // carried copy counts as accepted unless the commit rejects it.
 func (p *Partition) effectOf(rec *delay.Record) effect {
-	e := effect{Effect: sourcelog.EffectOf(rec, p.id)}
+	e := effect{Effect: p.reader.EffectOf(rec)}
 	e.rescheduled = e.Copy && delay.IsRescheduled(rec)
 	switch at := rec.Offset; {
 	case !e.Copy:
@@ -83,13 +77,13 @@ func (p *Partition) isUnjudged(at int64, e effect) bool {
 // judgeCopies decides which carried copies replace their originals, as a restarted scheduler would.
 // It handles only the copies that the scheduler had not read at its last commit.
 func (p *Partition) judgeCopies(ctx context.Context, log Log) error {
-	unjudged, predecessors, names := map[int64]unjudgedCopy{}, map[int64]bool{}, map[sourcelog.NameHash]bool{}
+	unjudged, predecessors, names := map[int64]unjudgedCopy{}, map[int64]bool{}, map[sourcelog.Name]bool{}
 	_, err := p.read(ctx, log, max(p.from, p.judged), p.end, func(records []delay.Record, _ int64) bool {
 		for i := range records {
 			if e := p.effectOf(&records[i]); p.isUnjudged(records[i].Offset, e) && len(unjudged) < maxUnjudged {
 				unjudged[records[i].Offset], predecessors[e.Of] = unjudgedCopy{of: e.Of}, true
 				if e.Name != nil {
-					names[sourcelog.HashName(e.Name)] = true
+					names[e.Scoped.Unscoped()] = true
 				}
 			}
 		}
@@ -107,7 +101,7 @@ func (p *Partition) judgeCopies(ctx context.Context, log Log) error {
 			if _, found := unjudged[rec.Offset]; found && !w.accepts(tracker, rec.Offset, eff) {
 				unjudged[rec.Offset], eff.verdict = unjudgedCopy{of: eff.Of, rejected: true}, rejected
 			}
-			if w.apply(rec, eff); predecessors[rec.Offset] || eff.Name != nil && names[sourcelog.HashName(eff.Name)] {
+			if w.apply(rec, eff); predecessors[rec.Offset] || eff.Name != nil && names[eff.Scoped.Unscoped()] {
 				e, target := j.entry(rec, eff)
 				w.hasCapacity(math.MaxInt) // Called only for its side effect, which frees the cancelled and replaced entries.
 				w.add(e, target, eff)
@@ -126,8 +120,10 @@ func (w *matchSet) accepts(t *offset.Tracker, at int64, eff effect) bool {
 		// The original is still pending. The copy cannot replace it if a restarted scheduler would skip the copy's offset.
 		ok = w.p.hold.Passes(before.is(held), at, eff.Held) && t.SkipTo(at) == at
 	} else if t.Verdict(at, eff.Of) == offset.OriginalUnknown {
-		holder, taken := w.names[sourcelog.HashName(eff.Name)]
-		ok = eff.Name == nil || !taken || w.find(holder) == nil || w.find(holder).is(notPending)
+		ok = true
+		for holder := range w.names.Holders(eff.Scoped) {
+			ok = ok && (w.find(holder) == nil || w.find(holder).is(notPending))
+		}
 	}
 	if ok {
 		t.AcceptCopy(at, eff.Of)

@@ -166,7 +166,7 @@ func (s *Service) records(ctx context.Context, log Log, matches []match) ([]Reco
 	g.SetLimit(s.parallel)
 	for p, index := range indexes {
 		g.Go(func() error {
-			parser := delay.NewParser(p.topic, p.source.Rules)
+			parser := p.newParser()
 			return p.fetch(ctx, log, slices.Sorted(maps.Keys(index)), func(rec *delay.Record) bool {
 				i := index[rec.Offset]
 				all[i] = s.describe(matches[i], parser, rec)

@@ -69,7 +69,7 @@ type matchSet struct {
 	p       *Partition
 	entries []entry // in offset order
 	live    int     // the number of entries without the ended flag
-	names   map[sourcelog.NameHash]int64
+	names   sourcelog.Names
 	// endings maps an entry's offset to the later record that cancelled, replaced or copied the entry.
 	// If the map is nil, the caller does not need such entries, and they may be removed to save memory.
 	endings map[int64]ending
@@ -88,7 +88,7 @@ type matchSet struct {
 }
 
 func newMatchSet(p *Partition) *matchSet {
-	return &matchSet{p: p, names: map[sourcelog.NameHash]int64{}, targetIDs: map[string]uint32{}, copies: map[int64][]int64{}, copied: map[int64]int64{}}
+	return &matchSet{p: p, targetIDs: map[string]uint32{}, copies: map[int64][]int64{}, copied: map[int64]int64{}}
 }
 
 // hasCapacity reports whether another entry fits in memory. It first removes the cancelled and
@@ -97,7 +97,7 @@ func (w *matchSet) hasCapacity(capacity int) bool {
 	if n := len(w.entries); n >= min(capacity, cap(w.entries)) && n-w.live > n/4 {
 		w.compact()
 	}
-	return len(w.entries) < capacity && len(w.names) < capacity && len(w.targets)*targetCost < capacity
+	return len(w.entries) < capacity && w.names.Len() < capacity && len(w.targets)*targetCost < capacity
 }
 
 func (w *matchSet) compact() {
@@ -111,10 +111,10 @@ func (w *matchSet) add(e entry, target string, effect effect) {
 	w.entries = append(w.entries, e)
 	w.live++
 	if e.is(named) && !e.is(redundant) {
-		w.names[sourcelog.HashName(effect.Name)] = e.offset
+		w.names.Set(effect.Scoped, e.offset)
 	}
 	if effect.verdict == misplaced {
-		w.names[effect.originHash()] = e.offset
+		w.names.Set(effect.Origin.Name(), e.offset)
 	}
 }
 
@@ -139,7 +139,7 @@ func (w *matchSet) find(at int64) *entry {
 func (w *matchSet) apply(rec *delay.Record, effect effect) {
 	by := ending{offset: rec.Offset, timestamp: rec.Timestamp, kind: effect.Kind, appendTime: rec.AppendTime}
 	if effect.verdict == misplaced { // Of several mirrored copies of one record, only the last counts.
-		w.endName(effect.originHash(), ending{offset: rec.Offset, timestamp: rec.Timestamp, kind: delay.Replaces})
+		w.endName(effect.Origin.Name(), ending{offset: rec.Offset, timestamp: rec.Timestamp, kind: delay.Replaces})
 	}
 	switch {
 	case w.live == 0, effect.verdict == rejected:
@@ -147,25 +147,20 @@ func (w *matchSet) apply(rec *delay.Record, effect effect) {
 		w.noteCopy(rec.Offset, effect)
 	case effect.verdict == accepted:
 		w.end(effect.Of, ending{offset: rec.Offset, carried: true})
-		if name := sourcelog.HashName(effect.Name); effect.Name != nil && w.names[name] == effect.Of {
-			delete(w.names, name)
-		}
+		w.names.Remove(effect.Scoped, effect.Of)
 	case effect.Kind == delay.Controls:
 		for i, at := range effect.Cancelled {
 			if by.index = i; w.current(w.entryOf(at)) == at {
 				w.end(w.entryOf(at), by)
 			}
 		}
-	case effect.Kind != delay.NoEffect && len(w.names) > 0:
-		w.endName(sourcelog.HashName(effect.Name), by)
+	case effect.Kind != delay.NoEffect && w.names.Len() > 0:
+		w.endName(effect.Scoped, by)
 	}
 }
 
-func (w *matchSet) endName(name sourcelog.NameHash, by ending) {
-	if at, found := w.names[name]; found {
-		delete(w.names, name)
-		w.end(at, by)
-	}
+func (w *matchSet) endName(name sourcelog.Name, by ending) {
+	w.names.End(name, func(at int64) { w.end(at, by) })
 }
 
 // expectCopies prepares for records that the scheduler copies a second time. Call it before applying newer records.

@@ -1,11 +1,6 @@
 package pending
 
-import (
-	"maps"
-	"slices"
-
-	"delay-scheduler/internal/cluster/sourcelog"
-)
+import "slices"
 
 // rankRange selects the records that a listing shows after one rank, up to and including another. A nil
 // rank means no limit.
@@ -32,7 +27,7 @@ func (w *matchSet) keepFirstHalf() {
 	w.ranks.last = &last
 	w.entries = slices.DeleteFunc(w.entries, func(e entry) bool { return !w.ranks.has(w.p, e) })
 	w.live = len(w.entries)
-	maps.DeleteFunc(w.names, func(_ sourcelog.NameHash, at int64) bool { return w.find(at) == nil })
+	w.names.RemoveFunc(func(at int64) bool { return w.find(at) == nil })
 	targets := w.targets
 	w.targets, w.targetIDs = nil, map[string]uint32{}
 	for i, e := range w.entries {

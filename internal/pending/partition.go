@@ -46,6 +46,7 @@ type Partition struct {
 	source scheduler.Source
 	bounds kafka.Bounds
 	commit kafka.Committed
+	reader sourcelog.Reader
 
 	from, end int64        // the offset range that a restarted scheduler would read
 	set       *offset.Set  // the commit's completed records above from; nil if it has none
@@ -69,6 +70,7 @@ type Partition struct {
 func NewPartition(source scheduler.Source, t kafka.TopicInfo, number int32, b kafka.Bounds, commit kafka.Committed, now time.Time) *Partition {
 	p := &Partition{topic: t.Name, id: t.ID, number: number, source: source, bounds: b, commit: commit, from: max(b.Start, commit.Offset), end: b.Stable}
 	p.interpret(commit, now)
+	p.reader = sourcelog.Reader{TopicID: p.id, Readings: p.set.Readings(source.NamesPerKey, b.End)}
 	p.use(p.set)
 	p.carries = source.Carry || offset.Version(commit.Metadata) >= 3
 	return p
@@ -153,6 +155,8 @@ func (p *Partition) position(at int64) delay.Position {
 }
 
 func (p *Partition) String() string { return fmt.Sprintf("%s/%d", p.topic, p.number) }
+
+func (p *Partition) newParser() *delay.Parser { return p.reader.NewParser(p.topic, p.source.Rules) }
 
 func (p *Partition) rebuild(set *offset.Set) *sourcelog.Rebuild {
 	return &sourcelog.Rebuild{TopicID: p.id, Fingerprint: p.source.Fingerprint, Set: set}

@@ -31,7 +31,7 @@ const (
 type move struct {
 	result Result
 	out    delay.Outgoing
-	name   string
+	name   sourcelog.Name
 	ends   entry // the old record, which the rescheduled record replaces
 	due    int64 // the new due time
 
@@ -69,7 +69,11 @@ func (c *changer) replaceBatch(ctx context.Context, batch []entry, records map[i
 // prepare builds the replacement for a record. If the record cannot be rescheduled, it reports why and returns
 // nil.
 func (c *changer) prepare(e entry, rec *delay.Record, parser *delay.Parser, due int64, now time.Time) *move {
-	m := &move{result: c.result(e, Rescheduled, ""), out: replacement(rec, due, now), name: string(delay.EffectOf(rec).Name), ends: e, due: due}
+	m := &move{result: c.result(e, Rescheduled, ""), out: replacement(rec, due, now), name: c.p.effectOf(rec).Scoped, ends: e, due: due}
+	if perKey, _ := c.p.reader.Readings.Scope(); !perKey && c.p.reader.Readings.PerKey(e.first) {
+		c.report(e, Refused, "its name is scoped to its key, but a replacement could end another key's record: set sources[].names to key again")
+		return nil
+	}
 	if why := c.whyInvalid(parser, rec, &m.out); why != "" {
 		c.report(e, Refused, why)
 		return nil
@@ -148,13 +152,15 @@ func (c *changer) verify(ctx context.Context, moves []*move) error {
 	if len(moves) == 0 {
 		return nil
 	}
-	byName := map[string]*move{}
+	byName := map[sourcelog.Name][]*move{}
 	for _, m := range moves {
-		byName[m.name] = m
+		byName[m.name.Unscoped()] = append(byName[m.name.Unscoped()], m)
 	}
 	return c.follow(ctx, moves[len(moves)-1].ours+1, func(rec *delay.Record, effect sourcelog.Effect) {
-		if m := byName[string(effect.Name)]; m != nil {
-			m.observe(rec.Offset, effect.Kind)
+		for _, m := range byName[effect.Scoped.Unscoped()] {
+			if effect.Scoped.Ends(m.name) {
+				m.observe(rec.Offset, effect.Kind)
+			}
 		}
 		if effect.Kind != delay.Controls {
 			return

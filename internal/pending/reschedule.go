@@ -84,7 +84,7 @@ func (c *changer) beginBatch(ctx context.Context) error {
 
 // nextBatch returns the first records of todo that can be written together. If they cannot be copied, it says why.
 func (c *changer) nextBatch(todo []entry, records map[int64]*delay.Record) (_ []entry, whyNoCopy string) {
-	parser, now := delay.NewParser(c.p.topic, c.p.source.Rules), time.Now()
+	parser, now := c.p.newParser(), time.Now()
 	why := func(e entry) string { return c.whyNoCopy(e, records[e.offset], parser, now) }
 	whyNoCopy = why(todo[0])
 	most := offset.MaxCopiesPerRequest
@@ -171,7 +171,7 @@ func (c *changer) copyBatch(ctx context.Context, batch []entry, records map[int6
 // prepareCopies returns the records of a batch that are to be copied, with their copies and new due times. It reports a
 // result for each of the others.
 func (c *changer) prepareCopies(batch []entry, records map[int64]*delay.Record) (todo []entry, copies []delay.Outgoing, dues []int64) {
-	parser, now := delay.NewParser(c.p.topic, c.p.source.Rules), time.Now()
+	parser, now := c.p.newParser(), time.Now()
 	for _, e := range batch {
 		rec := records[e.offset]
 		if c.reportIfUnchangeable(e, rec) {

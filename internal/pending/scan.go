@@ -169,5 +169,5 @@ func (s *scan) isFinal(w *matchSet, next int64) bool {
 	if s.offsets != nil {
 		return w.live == 0 && len(w.trail.deleted) == 0 && (len(s.offsets) == 0 || next > s.offsets[len(s.offsets)-1])
 	}
-	return s.surveyed && next > w.upTo && (w.live == 0 || next > s.lastByOffset && (len(w.names) == 0 || next > s.lastByName))
+	return s.surveyed && next > w.upTo && (w.live == 0 || next > s.lastByOffset && (w.names.Len() == 0 || next > s.lastByName))
 }

@@ -94,7 +94,7 @@ func (s *Service) detail(ctx context.Context, log Log, w *matchSet, at int64) (*
 		return d, nil
 	}
 	return d, p.fetch(ctx, log, []int64{at}, func(rec *delay.Record) bool {
-		d.Record = s.describe(w.match(*w.find(at)), delay.NewParser(p.topic, p.source.Rules), rec)
+		d.Record = s.describe(w.match(*w.find(at)), p.newParser(), rec)
 		d.State, d.EndedBy, d.Detail, d.Content = status.state, status.endedBy, status.detail, &Content{}
 		d.Content.Key, d.Content.Value, d.Content.Headers = s.mask.Show(rec)
 		return false

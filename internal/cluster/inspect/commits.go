@@ -3,10 +3,12 @@ package inspect
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
 	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/internal/cluster/sourcelog"
 	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
 	"delay-scheduler/preflight"
@@ -17,6 +19,7 @@ import (
 type ownCommit struct {
 	partition int32
 	start     int64 // the offset at which a restarted scheduler begins to read
+	end       int64 // the log's end offset
 	set       *offset.Set
 	info      offset.Info
 }
@@ -30,8 +33,17 @@ func (g *gatherer) keepCommit(topic string, partition int32, c kafka.Committed, 
 		return
 	}
 	if info, err := offset.Inspect(c.Metadata); err == nil {
-		g.commits[topic] = append(g.commits[topic], ownCommit{partition, start, set, info})
+		g.commits[topic] = append(g.commits[topic], ownCommit{partition, start, b.End, set, info})
 	}
+}
+
+// readerOf returns how a restarted scheduler would read a partition.
+func (g *gatherer) readerOf(topic string, partition int32) sourcelog.Reader {
+	var own ownCommit
+	if i := slices.IndexFunc(g.commits[topic], func(c ownCommit) bool { return c.partition == partition }); i >= 0 {
+		own = g.commits[topic][i]
+	}
+	return sourcelog.Reader{TopicID: g.states[topic].ID, Readings: own.set.Readings(g.sources.Of(topic).NamesPerKey, own.end)}
 }
 
 // examineCommits checks whether a restarted scheduler could use each commit: whether its progress records can

@@ -13,6 +13,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/internal/cluster/sourcelog"
 	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
 	"delay-scheduler/preflight"
@@ -23,6 +24,8 @@ import (
 type Backlog struct {
 	id    offset.TopicID
 	first map[int32]delay.Record
+	sets  map[int32]*offset.Set // the decoded commits
+	ends  map[int32]int64
 }
 
 // ReadBacklog reads the record at each committed offset, or at the log start if there is no usable commit. It
@@ -43,11 +46,13 @@ func ReadBacklog(ctx context.Context, admin *kafka.Admin, group, topic string) (
 	if err != nil {
 		return Backlog{}, err
 	}
-	b, from := Backlog{id: states[topic].ID}, map[int32]int64{}
+	b, from := Backlog{id: states[topic].ID, sets: map[int32]*offset.Set{}, ends: map[int32]int64{}}, map[int32]int64{}
 	for p, log := range bounds {
 		at := int64(-1)
 		if c, ok := committed[topic][p]; ok && c.Offset <= log.End {
 			at = inspectCommit(&preflight.Source{}, p, b.id, c)
+			b.sets[p], _ = offset.Decode(c.Metadata, b.id, c.Offset) // A scheduler ignores unusable metadata too.
+			b.ends[p] = log.End
 		}
 		if at = max(at, log.Start); at < log.End {
 			from[p] = at
@@ -96,7 +101,8 @@ func (b Backlog) LongestDelay(ctx context.Context, c *config.Config, topic strin
 	running.SetLimit(parallelScans)
 	var scans []*scan
 	for p, first := range b.first {
-		one := &scan{source: source, parser: delay.NewParser(topic, source.Rules), id: b.id, retention: src.MaxDelay, now: time.Now().UnixMilli()}
+		reader := sourcelog.Reader{TopicID: b.id, Readings: b.sets[p].Readings(source.NamesPerKey, b.ends[p])}
+		one := &scan{source: source, parser: reader.NewParser(topic, source.Rules), reader: reader, retention: src.MaxDelay, now: time.Now().UnixMilli()}
 		scans = append(scans, one)
 		running.Go(func() error {
 			if why := one.read(ctx, fetcher.Open(topic, p, first.Offset)); why != "" {

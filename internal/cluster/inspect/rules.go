@@ -15,14 +15,16 @@ import (
 // due times. A scheduler that loses track of a record sends it again, or stops the partition under exactly-once.
 type ruleScan struct {
 	source scheduler.Source
+	reader sourcelog.Reader
 	parser *delay.Parser
 	set    *offset.Set
 	commit sourcelog.Rebuild
 }
 
 func newRuleScan(topic string, source scheduler.Source, set *offset.Set) *ruleScan {
+	reader := sourcelog.Reader{TopicID: set.TopicID, Readings: set.Readings(source.NamesPerKey, set.Reached())}
 	return &ruleScan{
-		source: source, parser: delay.NewParser(topic, source.Rules), set: set,
+		source: source, reader: reader, parser: reader.NewParser(topic, source.Rules), set: set,
 		commit: sourcelog.Rebuild{TopicID: set.TopicID, Fingerprint: source.Fingerprint, Set: set},
 	}
 }
@@ -56,7 +58,7 @@ func (s *ruleScan) run(ctx context.Context, stream scheduler.Stream) (unsure boo
 
 // unsure reports whether the commit leaves it unknown if rec was sent. It looks rec up as a restarted scheduler would.
 func (s *ruleScan) unsure(rec *delay.Record) bool {
-	effect := sourcelog.EffectOf(rec, s.set.TopicID)
+	effect := s.reader.EffectOf(rec)
 	if effect.IsCommand() {
 		return false
 	}

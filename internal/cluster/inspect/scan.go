@@ -13,7 +13,6 @@ import (
 	"delay-scheduler/internal/cluster/logread"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/cluster/sourcelog"
-	"delay-scheduler/offset"
 	"delay-scheduler/preflight"
 	"delay-scheduler/scheduler"
 )
@@ -41,8 +40,9 @@ func (g *gatherer) scanPending(ctx context.Context) error {
 			continue
 		}
 		for _, oldest := range s.Pending {
+			reader := g.readerOf(s.Name, oldest.Partition)
 			one := &scan{
-				source: source, parser: delay.NewParser(s.Name, source.Rules), id: g.states[s.Name].ID,
+				source: source, parser: reader.NewParser(s.Name, source.Rules), reader: reader,
 				retention: retention, now: g.facts.Now.UnixMilli(), risk: preflight.Risk{Partition: oldest.Partition},
 			}
 			scans[s] = append(scans[s], one)
@@ -99,7 +99,7 @@ func (g *gatherer) useScans(s *preflight.Source, scans []*scan) {
 type scan struct {
 	source    scheduler.Source
 	parser    *delay.Parser
-	id        offset.TopicID
+	reader    sourcelog.Reader
 	retention time.Duration
 	now       int64
 
@@ -145,14 +145,14 @@ func readStream(ctx context.Context, stream scheduler.Stream, yield func(*delay.
 }
 
 func (s *scan) add(rec *delay.Record) {
-	effect := sourcelog.EffectOf(rec, s.id)
+	effect := s.reader.EffectOf(rec)
 	s.extended = s.extended || effect.Extended
 	s.first.apply(&effect)
 	s.atRisk.apply(&effect)
 	if effect.IsCommand() {
 		return
 	}
-	name := sourcelog.HashName(effect.Name)
+	name := effect.Scoped
 	req, refused := s.source.Judge(s.parser, rec)
 	if s.oldest == nil {
 		p := preflight.Pending{Partition: rec.Partition, Offset: rec.Offset, Timestamp: safejson.Time(rec.Timestamp)}
@@ -178,7 +178,7 @@ func (s *scan) count(wait int64) {
 // was not read to its end, records with a delay-name are not counted, because the unread part may cancel them.
 func (s *scan) finish() {
 	for _, r := range s.atRisk.records {
-		if s.risk.Err == "" || r.name == (sourcelog.NameHash{}) {
+		if s.risk.Err == "" || r.name == (sourcelog.Name{}) {
 			s.count(r.value)
 		}
 	}

@@ -8,19 +8,17 @@ const maxTracked = 50_000
 // uncancelled holds a value of type T for each record of one partition that no later record has cancelled or replaced.
 type uncancelled[T any] struct {
 	records map[int64]tracked[T] // by offset
-	names   map[sourcelog.NameHash]int64
+	names   sourcelog.Names
 }
 
 type tracked[T any] struct {
-	name  sourcelog.NameHash
+	name  sourcelog.Name
 	value T
 }
 
 // apply removes the records that a later record cancels or replaces.
 func (u *uncancelled[T]) apply(e *sourcelog.Effect) {
-	if at, ok := u.names[sourcelog.HashName(e.Name)]; ok {
-		u.remove(at)
-	}
+	u.names.End(e.Scoped, u.remove)
 	if e.Copy && !e.Misplaced {
 		u.remove(e.Of)
 	}
@@ -30,21 +28,19 @@ func (u *uncancelled[T]) apply(e *sourcelog.Effect) {
 }
 
 func (u *uncancelled[T]) remove(at int64) {
-	delete(u.names, u.records[at].name)
+	u.names.Remove(u.records[at].name, at)
 	delete(u.records, at)
 }
 
 // add tracks a record. It returns false if maxTracked records are already tracked.
-func (u *uncancelled[T]) add(at int64, name sourcelog.NameHash, value T) bool {
+func (u *uncancelled[T]) add(at int64, name sourcelog.Name, value T) bool {
 	if u.records == nil {
-		u.records, u.names = map[int64]tracked[T]{}, map[sourcelog.NameHash]int64{}
+		u.records = map[int64]tracked[T]{}
 	}
 	if len(u.records) >= maxTracked {
 		return false
 	}
 	u.records[at] = tracked[T]{name, value}
-	if name != (sourcelog.NameHash{}) {
-		u.names[name] = at
-	}
+	u.names.Set(name, at)
 	return true
 }

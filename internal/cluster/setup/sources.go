@@ -23,7 +23,7 @@ func NewSources(c *config.Config) (*Sources, error) {
 	s := &Sources{config: c, byConfig: map[*config.Source]scheduler.Source{}}
 	for i := range c.Sources {
 		src := &c.Sources[i]
-		source := scheduler.Source{Rules: s.rules(src), Carry: src.Carry}
+		source := scheduler.Source{Rules: s.rules(src), Carry: src.Carry, NamesPerKey: src.Names == "key"}
 		var policy retry.Policy
 		if src.Retry != nil {
 			p, err := newPolicy(src.Retry)

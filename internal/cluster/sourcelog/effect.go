@@ -3,8 +3,6 @@
 package sourcelog
 
 import (
-	"hash/maphash"
-
 	"delay-scheduler/delay"
 	"delay-scheduler/offset"
 )
@@ -13,6 +11,8 @@ import (
 type Effect struct {
 	delay.Effect
 
+	// Scoped is the record's delay-name or delay-cancel, with its scope.
+	Scoped Name
 	// Cancelled lists the offsets that a valid control record cancels. It is nil for other records.
 	Cancelled []int64
 	// Origin is the offset and timestamp with which the record was first written. They differ from
@@ -28,9 +28,23 @@ type Effect struct {
 // Origin is the offset and the timestamp in a record's delay-id.
 type Origin struct{ Offset, Timestamp int64 }
 
-// EffectOf returns the effect of a record that was read from the topic with the given id.
-func EffectOf(rec *delay.Record, id offset.TopicID) Effect {
-	e := Effect{Effect: delay.EffectOf(rec), Origin: Origin{rec.Offset, rec.Timestamp}}
+// Reader reads the records of one partition as its owner does.
+type Reader struct {
+	TopicID  offset.TopicID
+	Readings offset.Readings // from offset.Set.Readings
+}
+
+// NewParser returns a parser for the partition's records.
+func (r Reader) NewParser(topic string, rules *delay.Rules) *delay.Parser {
+	p := delay.NewParser(topic, rules)
+	p.KeepNullsBelow(r.Readings.NullsFrom())
+	return p
+}
+
+// EffectOf returns the effect of a record.
+func (r Reader) EffectOf(rec *delay.Record) Effect {
+	id := r.TopicID
+	e := Effect{Effect: delay.EffectKeepingNulls(rec, r.Readings.NullsFrom()), Origin: Origin{rec.Offset, rec.Timestamp}}
 	switch {
 	case e.Copy:
 		c, _ := delay.ReadCopy(rec) // This cannot fail: e.Copy is set only if the header is valid.
@@ -40,6 +54,9 @@ func EffectOf(rec *delay.Record, id offset.TopicID) Effect {
 		if c, err := delay.ReadControl(rec); err == nil && c.For(id.String()) {
 			e.Cancelled = c.Offsets
 		}
+	}
+	if e.Name != nil {
+		e.Scoped = newName(e.Name, rec.Key, r.Readings.PerKey(min(e.Origin.Offset, rec.Offset)))
 	}
 	return e
 }
@@ -55,17 +72,3 @@ func OriginOf(rec *delay.Record) Origin {
 // IsCommand reports whether the record is a cancel or a valid control record. The scheduler neither
 // forwards nor dead-letters those.
 func (e *Effect) IsCommand() bool { return e.Kind == delay.Cancels || e.Cancelled != nil }
-
-// NameHash stands for a delay-name in memory. It has 128 bits and random seeds, so no producer can
-// make two names collide.
-type NameHash [2]uint64
-
-var seeds = [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
-
-// HashName returns the hash of a name, or zero for the nil name of an unnamed record.
-func HashName(name []byte) NameHash {
-	if name == nil {
-		return NameHash{}
-	}
-	return NameHash{maphash.Bytes(seeds[0], name), maphash.Bytes(seeds[1], name)}
-}

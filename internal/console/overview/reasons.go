@@ -129,6 +129,10 @@ var explanations = map[string]explanation{
 		warn, "Retries for a target keep failing, so its circuit breaker is open",
 		"Check the consumer and the services that it calls. Retries resume when the probes succeed.", toTargets,
 	},
+	"name_collision": {
+		bad, "Records were replaced or cancelled by records with the same name and another key",
+		"Set `sources[].names` to `key`, or give a record, its replacements and its cancel the same key. Send the lost records again.", toPartitions,
+	},
 	"payload_late": {
 		bad, "Due records wait for their payloads to be read again",
 		"Fix the broker's error, if there is one. Otherwise the brokers are slow, or `memory.budget` is too small for the records that fall due together.", toPartitions,

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"delay-scheduler/bucket"
+	"delay-scheduler/delay"
 )
 
 // Removing cancelled records means visiting every record, so Store.Sweep waits until 1/sweepDivisor of them are cancelled. When
@@ -13,17 +14,59 @@ const (
 	sweepDivisorFull = 64
 )
 
+// Name is the value of a delay-name or delay-cancel header, with its scope. A record ends an earlier one with the same
+// name if they have the same key, or if both names are scoped to the partition.
+type Name struct {
+	Name, Key []byte // Name is nil if the record has none
+	PerKey    bool
+}
+
+// NameOf returns the name of a record with this effect. A copy has the scope of its first record.
+func (s *Store) NameOf(rec *delay.Record, e delay.Effect) Name {
+	if e.Name == nil {
+		return Name{}
+	}
+	readings := s.offsets.Readings()
+	perKey, changedAt := readings.Scope()
+	if perKey || changedAt > 0 {
+		s.offsets.PinReadings(rec.Offset)
+	}
+	if changedAt > 0 {
+		perKey = readings.PerKey(delay.FirstOffset(rec))
+	}
+	return Name{e.Name, rec.Key, perKey}
+}
+
+// Ended says what a name has cancelled.
+type Ended struct {
+	Records  int  // at most one of each scope
+	Collided bool // one of them had another key
+}
+
 // Name registers the name (the delay-name header) of the record about to be read at an offset, even if that record will
-// not be pending. It cancels the pending record that had the name before, and reports whether there was one.
-func (s *Store) Name(name []byte, offset int64) (replaced bool) {
-	return s.Cancel(s.names.swap(name, offset, s.offsets.IsPending))
+// not be pending. It cancels the pending record that had the name before.
+func (s *Store) Name(name Name, offset int64) Ended {
+	return s.cancelHolders(name, offset, s.names.get(name, !name.PerKey), s.names.swap(name, offset, s.offsets.IsPending))
 }
 
 // CancelName cancels the pending record with this name, if its offset is less than below.
-func (s *Store) CancelName(name []byte, below int64) bool {
-	offset := s.names.get(name)
-	return offset < below && s.Cancel(offset)
+func (s *Store) CancelName(name Name, below int64) Ended {
+	return s.cancelHolders(name, below, s.names.get(name, true), s.names.get(name, false))
 }
+
+func (s *Store) cancelHolders(name Name, by int64, holders ...holder) (e Ended) {
+	for _, h := range holders {
+		if h.offset < by && name.reaches(h) && s.Cancel(h.offset) {
+			e.Records, e.Collided = e.Records+1, e.Collided || !h.sameKey
+		}
+	}
+	if e.Collided { // Under the other scope, a rebuild would revive the record.
+		s.offsets.PinReadings(by)
+	}
+	return e
+}
+
+func (n Name) reaches(h holder) bool { return h.offset != noOffset && (h.sameKey || !n.PerKey) }
 
 // Cancel cancels a pending or held record, and reports whether there was one. The watermark moves at once. The index
 // entry stays until Sweep runs or the record falls due, because the index cannot be searched by offset. A record in
@@ -37,10 +80,16 @@ func (s *Store) Cancel(offset int64) bool {
 	return true
 }
 
-// HasName reports whether a pending record has this name.
-func (s *Store) HasName(name []byte) bool {
-	offset := s.names.get(name)
-	return offset != noOffset && s.offsets.IsPending(offset)
+// HasName reports whether a record with this name would end a pending one.
+func (s *Store) HasName(name Name) bool { return s.pendingHolder(name) != noOffset }
+
+func (s *Store) pendingHolder(name Name) int64 {
+	for _, perKey := range [...]bool{true, false} {
+		if h := s.names.get(name, perKey); name.reaches(h) && s.offsets.IsPending(h.offset) {
+			return h.offset
+		}
+	}
+	return noOffset
 }
 
 // HasNames reports whether any pending record may have a name.

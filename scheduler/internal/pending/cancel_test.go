@@ -12,10 +12,11 @@ import (
 func TestCancelSparesLaterRecordWithSameName(t *testing.T) {
 	m := newModel(t, 1<<20)
 	m.add("a", 1000, 10)
-	m.Name([]byte("n"), 1)
+	name := Name{Name: []byte("n")}
+	m.Name(name, 1)
 	m.add("a", 1000, 10)
-	require.False(t, m.CancelName([]byte("n"), 1))
-	require.True(t, m.CancelName([]byte("n"), 2))
+	require.Zero(t, m.CancelName(name, 1))
+	require.Equal(t, Ended{Records: 1}, m.CancelName(name, 2))
 }
 
 func TestRecordCancelledDuringPrefetchIsSkipped(t *testing.T) {

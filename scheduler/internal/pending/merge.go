@@ -14,7 +14,7 @@ const neverPending = math.MaxInt64 - 1
 // copies, because a cancel of that name may decide whether a copy is accepted.
 func (s *Store) leaveOut(rec *delay.Record, l *Lane) {
 	s.due.lanes.removeIfEmpty(l)
-	if e := delay.EffectOf(rec); e.Kind == delay.Replaces && !s.offsets.HasCopies() {
-		s.names.swap(e.Name, neverPending, s.offsets.IsPending)
+	if e := delay.EffectKeepingNulls(rec, s.offsets.Readings().NullsFrom()); e.Kind == delay.Replaces && !s.offsets.HasCopies() {
+		s.names.swap(s.NameOf(rec, e), neverPending, s.offsets.IsPending)
 	}
 }

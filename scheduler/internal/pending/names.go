@@ -19,9 +19,14 @@ const (
 // nameIndex maps a delay-name to the offset of the last record that had it. An entry is valid only while that record is pending;
 // invalid entries stay until their shard is rehashed. The zero value is empty.
 //
-// Names are stored as 96-bit hashes, and 8 more hash bits pick the shard. Random seeds keep a producer from forcing collisions.
+// Names are stored as 80-bit hashes, and 8 more hash bits pick the shard. The hash of a name that is scoped to its key covers
+// that key. Random seeds keep a producer from forcing collisions.
 type nameIndex struct {
-	seeds   [2]maphash.Seed
+	seeds [4]maphash.Seed
+	base  int64 // slots store offsets relative to this one
+	// These fields say which scopes the index has seen, to save the lookup of the other.
+	hasPerKey, hasPerPartition bool
+
 	shards  []nameShard
 	entries int
 	slots   int
@@ -33,59 +38,84 @@ type nameShard struct {
 	used  int
 }
 
-type nameHash [3]uint32
+type nameHash [5]uint16
 
-// nameSlot is a hash table slot. It stores offset+1, so that zero means free, as two uint32s to avoid struct padding.
+// nameSlot is a hash table slot. It stores offset-base+1, so that zero means free, in two parts to avoid struct padding.
 type nameSlot struct {
-	hash      nameHash
-	low, high uint32
+	hash nameHash
+	high uint16
+	low  uint32
+	key  uint32 // the hash of the record's key
 }
 
-func (s *nameSlot) offset() int64 { return int64(s.high)<<32 | int64(s.low) - 1 }
+// maxSlotOffset is the most that a slot's 48 bits can store. No process reads so many offsets of one partition.
+const maxSlotOffset = 1<<48 - 1
 
-func (s *nameSlot) free() bool { return s.low|s.high == 0 }
+// holder is the last record that had a name.
+type holder struct {
+	offset  int64 // noOffset: none
+	sameKey bool
+}
+
+func (x *nameIndex) holderIn(s *nameSlot, key uint32) holder {
+	if s.free() {
+		return holder{offset: noOffset}
+	}
+	return holder{x.base + (int64(s.high)<<32 | int64(s.low)) - 1, s.key == key}
+}
+
+func (s *nameSlot) free() bool { return s.low == 0 && s.high == 0 }
 
 func (x *nameIndex) bytes() int64 {
 	return int64(len(x.shards))*nameShardBytes + int64(x.slots)*nameSlotBytes
 }
 
-func (x *nameIndex) locate(name []byte) (*nameShard, nameHash) {
-	a, b := maphash.Bytes(x.seeds[0], name), maphash.Bytes(x.seeds[1], name)
-	return &x.shards[(b>>32)%nameShards], nameHash{uint32(a), uint32(a >> 32), uint32(b)}
+func (x *nameIndex) locate(name Name, perKey bool) (_ *nameShard, _ nameHash, key uint32) {
+	a, b, k := maphash.Bytes(x.seeds[0], name.Name), maphash.Bytes(x.seeds[1], name.Name), maphash.Bytes(x.seeds[2], name.Key)
+	if perKey {
+		a, b = a^k, b^maphash.Bytes(x.seeds[3], name.Key)
+	}
+	return &x.shards[(b>>32)%nameShards], nameHash{uint16(a), uint16(a >> 16), uint16(a >> 32), uint16(a >> 48), uint16(b)}, uint32(k)
 }
 
-func (x *nameIndex) get(name []byte) int64 {
-	if x.entries == 0 {
-		return noOffset
+// get returns the holder of a name among the records of one scope, which may differ from the name's own.
+func (x *nameIndex) get(name Name, perKey bool) holder {
+	if x.entries == 0 || perKey && !x.hasPerKey || !perKey && !x.hasPerPartition {
+		return holder{offset: noOffset}
 	}
-	shard, hash := x.locate(name)
+	shard, hash, key := x.locate(name, perKey)
 	if shard.used == 0 {
-		return noOffset
+		return holder{offset: noOffset}
 	}
-	return shard.find(hash).offset()
+	return x.holderIn(shard.find(hash), key)
 }
 
-// swap assigns a name to an offset, and returns the name's previous offset or noOffset.
-func (x *nameIndex) swap(name []byte, offset int64, pending func(int64) bool) (previous int64) {
+// swap assigns a name to an offset, and returns its previous holder in the name's scope.
+func (x *nameIndex) swap(name Name, offset int64, pending func(int64) bool) (previous holder) {
 	if x.shards == nil {
-		x.seeds, x.shards = [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, make([]nameShard, nameShards)
+		x.base, x.shards = max(offset-maxSlotOffset/2, 0), make([]nameShard, nameShards)
+		for i := range x.seeds {
+			x.seeds[i] = maphash.MakeSeed()
+		}
 	}
-	shard, hash := x.locate(name)
+	x.hasPerKey, x.hasPerPartition = x.hasPerKey || name.PerKey, x.hasPerPartition || !name.PerKey
+	shard, hash, key := x.locate(name, name.PerKey)
 	if (shard.used+1)*100 > len(shard.slots)*maxLoad && (shard.used == 0 || shard.find(hash).free()) {
 		x.rehash(shard, 1, pending)
 	}
 	slot := shard.find(hash)
-	if previous = slot.offset(); previous == noOffset {
+	if previous = x.holderIn(slot, key); previous.offset == noOffset {
 		shard.used++
 		x.entries++
 	}
-	*slot = nameSlot{hash, uint32(offset + 1), uint32((offset + 1) >> 32)}
+	stored := min(offset-x.base+1, maxSlotOffset)
+	*slot = nameSlot{hash, uint16(stored >> 32), uint32(stored), key}
 	return previous
 }
 
 // find returns the slot that has a hash, or the free one where it belongs.
 func (s *nameShard) find(hash nameHash) *nameSlot {
-	for i := int(uint64(hash[0]) * uint64(len(s.slots)) >> 32); ; i++ {
+	for i := int((uint64(hash[0]) | uint64(hash[1])<<16) * uint64(len(s.slots)) >> 32); ; i++ {
 		if i == len(s.slots) {
 			i = 0
 		}
@@ -100,7 +130,7 @@ func (s *nameShard) find(hash nameHash) *nameSlot {
 func (x *nameIndex) rehash(shard *nameShard, extra int, pending func(int64) bool) {
 	x.entries, x.slots = x.entries-shard.used, x.slots-len(shard.slots)
 	before := len(shard.slots)
-	valid := slices.DeleteFunc(shard.slots, func(s nameSlot) bool { return s.free() || !pending(s.offset()) })
+	valid := slices.DeleteFunc(shard.slots, func(s nameSlot) bool { return s.free() || !pending(x.holderIn(&s, 0).offset) })
 	*shard = nameShard{used: len(valid)}
 	if n := len(valid) + extra; n > 0 {
 		size := n*100/newLoad + minNameSlots

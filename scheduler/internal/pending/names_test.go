@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"testing"
+	"unsafe"
 
 	"github.com/stretchr/testify/require"
 
@@ -16,13 +17,17 @@ func TestNameIndexFindsPendingRecord(t *testing.T) {
 		var x nameIndex
 		last, live := map[string]int64{}, map[int64]bool{}
 		pending := func(offset int64) bool { return live[offset] }
-		first := int64(seed) * (1<<32 - 10_000)
+		first := int64(seed%4)*(1<<32-10_000) + int64(seed%4/2)<<55
 		for offset := first; offset < first+40_000; offset++ {
 			name := strconv.Itoa(r.IntN(10_000))
 			want, known := last[name]
-			got := x.get([]byte(name))
+			scoped := Name{Name: []byte(name[:1]), Key: []byte(name[1:]), PerKey: true}
+			if seed%2 == 0 {
+				scoped = Name{Name: []byte(name), Key: strconv.AppendInt(nil, offset, 10)}
+			}
+			got := x.get(scoped, scoped.PerKey).offset
 			if r.IntN(3) > 0 {
-				got, last[name], live[offset] = x.swap([]byte(name), offset, pending), offset, true
+				got, last[name], live[offset] = x.swap(scoped, offset, pending).offset, offset, true
 			}
 			if valid := known && live[want]; valid && got != want || !valid && live[got] {
 				t.Fatalf("seed %d: name %s has offset %d, want %d", seed, name, got, want)
@@ -43,9 +48,10 @@ func TestNameIndexFindsPendingRecord(t *testing.T) {
 }
 
 func TestNameIndexUsesAtMost32BytesPerName(t *testing.T) {
+	require.EqualValues(t, nameSlotBytes, unsafe.Sizeof(nameSlot{}))
 	var x nameIndex
 	for offset := range int64(300_000) {
-		x.swap(strconv.AppendInt(nil, offset, 10), offset, func(int64) bool { return true })
+		x.swap(Name{Name: strconv.AppendInt(nil, offset, 10)}, offset, func(int64) bool { return true })
 		if offset > 50_000 && x.bytes() > 32*offset {
 			t.Fatalf("%d names take %d bytes", offset, x.bytes())
 		}
@@ -58,7 +64,7 @@ func TestNameIndexGrowsOnlyForNewNames(t *testing.T) {
 	const n = 20_000
 	var before int64
 	for offset := range int64(2 * n) {
-		if x.swap(strconv.AppendInt(nil, offset%n, 10), offset, pending); offset < n {
+		if x.swap(Name{Name: strconv.AppendInt(nil, offset%n, 10)}, offset, pending); offset < n {
 			before = x.bytes()
 		}
 	}

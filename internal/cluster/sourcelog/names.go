@@ -1,0 +1,107 @@
+package sourcelog
+
+import (
+	"hash/maphash"
+	"iter"
+)
+
+// Name stands for a delay-name, its record's key and its scope in memory. A record ends an earlier one with the same name
+// if they have the same key, or if both names are scoped to the partition. The zero value is that of an unnamed record.
+type Name struct {
+	alone, withKey nameHash
+	perKey         bool
+}
+
+// nameHash has 128 bits and random seeds, so no producer can make two names collide.
+type nameHash [2]uint64
+
+var seeds = [4]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed(), maphash.MakeSeed(), maphash.MakeSeed()}
+
+func newName(name, key []byte, perKey bool) Name {
+	alone := nameHash{maphash.Bytes(seeds[0], name), maphash.Bytes(seeds[1], name)}
+	return Name{alone, nameHash{alone[0] ^ maphash.Bytes(seeds[2], key), alone[1] ^ maphash.Bytes(seeds[3], key)}, perKey}
+}
+
+// Name returns a name that all copies of one record share, and that no producer can use.
+func (o Origin) Name() Name {
+	return Name{withKey: nameHash{uint64(o.Offset), uint64(o.Timestamp)}, perKey: true}
+}
+
+// Unscoped returns a value that is equal for equal delay-names, whatever their keys and scopes.
+func (n Name) Unscoped() Name { return Name{alone: n.alone} }
+
+// Ends reports whether a record with the name n replaces or cancels an earlier one with the other name.
+func (n Name) Ends(other Name) bool {
+	return n != Name{} && (n.withKey == other.withKey || n.alone == other.alone && !n.perKey && !other.perKey)
+}
+
+func (n Name) inScope() nameHash {
+	if n.perKey {
+		return n.withKey
+	}
+	return n.alone
+}
+
+// Names maps each name to the offset of the last record that had it. The zero value is empty.
+type Names struct{ holders map[nameHash]holder }
+
+type holder struct {
+	offset  int64
+	withKey uint64
+}
+
+// Len returns the number of names.
+func (n *Names) Len() int { return len(n.holders) }
+
+// Set gives a name to the record at an offset. It ignores the name of an unnamed record.
+func (n *Names) Set(name Name, at int64) {
+	if name == (Name{}) {
+		return
+	}
+	if n.holders == nil {
+		n.holders = map[nameHash]holder{}
+	}
+	n.holders[name.inScope()] = holder{at, name.withKey[0]}
+}
+
+// Holders yields the offsets of the records that a record with this name would end: at most one of each scope.
+func (n *Names) Holders(name Name) iter.Seq[int64] {
+	return func(yield func(int64) bool) {
+		for _, hash := range [...]nameHash{name.withKey, name.alone} {
+			if h, found := n.reached(name, hash); found && !yield(h.offset) {
+				return
+			}
+		}
+	}
+}
+
+// End removes the names of the records that Holders yields, and calls ended with the offset of each.
+func (n *Names) End(name Name, ended func(at int64)) {
+	for _, hash := range [...]nameHash{name.withKey, name.alone} {
+		if h, found := n.reached(name, hash); found {
+			delete(n.holders, hash)
+			ended(h.offset)
+		}
+	}
+}
+
+func (n *Names) reached(name Name, hash nameHash) (holder, bool) {
+	h, found := n.holders[hash]
+	return h, found && name != Name{} && (!name.perKey || h.withKey == name.withKey[0])
+}
+
+// Remove removes a name if the record at the offset has it.
+func (n *Names) Remove(name Name, at int64) {
+	if h, found := n.holders[name.inScope()]; found && h.offset == at {
+		delete(n.holders, name.inScope())
+	}
+}
+
+// RemoveFunc removes the names of the records for whose offsets gone returns true.
+func (n *Names) RemoveFunc(gone func(at int64) bool) {
+	for hash, h := range n.holders {
+		if gone(h.offset) {
+			delete(n.holders, hash)
+		}
+	}
+}

@@ -1,0 +1,104 @@
+package offset
+
+import (
+	"encoding/binary"
+	"slices"
+)
+
+// A commit stores its Readings in two places that old releases ignore. The upper half of the nonce is readingsTag, plus
+// 1 if the latest scope is the key. That is all, unless a record above the watermark depends on more. The first segment
+// then covers one offset and lists it as pending, and its lanes are containers, as in pointer.go, for:
+//
+//	readingsVersion 1, flags 1, pinned end uvarint, nulls from uvarint, nulls end uvarint, nulls time varint,
+//	number of changes uvarint, and each: its distance from the one before uvarint,
+//	if flagged: the real hold
+//
+// An old release writes its own nonce, which shows that a segment it has copied is outdated.
+
+const (
+	readingsTag     = 0x72656164 // even
+	readingsVersion = 0x81       // differs from every pointerVersion
+)
+
+const (
+	readingsHolds = 1 << iota // the commit's hold is only for old releases; see rollback_nulls.go
+	readingsRealHold
+)
+
+// storedNonce returns the nonce to write into a commit.
+func (s *Set) storedNonce() uint64 {
+	if !s.readings.Known() {
+		return s.Nonce
+	}
+	tag := uint64(readingsTag)
+	if s.readings.perKey {
+		tag++
+	}
+	return tag<<32 | uint64(uint32(s.Nonce))
+}
+
+// readingsOfNonce returns the Readings of a commit that has no segment for them.
+func readingsOfNonce(nonce uint64) Readings {
+	if nonce>>33 != readingsTag>>1 {
+		return Readings{}
+	}
+	return Readings{writer: currentWriter, perKey: nonce>>32&1 == 1}
+}
+
+// withReadings returns the set with a first segment for its Readings, if it needs one. rollback, if not nil, becomes
+// the hold that old releases see, and the real hold moves into the segment.
+func (s *Set) withReadings(rollback *Hold) *Set {
+	r := &s.readings
+	if max(r.pinnedEnd, r.nullsFrom, r.nullsEnd) <= s.Offset {
+		return s
+	}
+	b := []byte{readingsVersion, 0}
+	for _, offset := range [...]int64{r.pinnedEnd, r.nullsFrom, r.nullsEnd} {
+		b = binary.AppendUvarint(b, uint64(offset))
+	}
+	b = binary.AppendUvarint(binary.AppendVarint(b, r.nullsTime), uint64(len(r.changes)))
+	var last int64
+	for _, at := range r.changes {
+		b, last = binary.AppendUvarint(b, uint64(at-last)), at
+	}
+	with := *s
+	if rollback != nil {
+		if with.Hold, b[1] = rollback, readingsHolds; s.Hold != nil {
+			b[1] |= readingsRealHold
+			b = s.Hold.append(b, s.Offset)
+		}
+	}
+	first := span{s.Offset, s.Offset + 1}
+	seg := segment{from: first.from, to: first.to, horizon: noKey, pending: []span{first}, lanes: lanesOf(b, s.Offset)}
+	with.segments = slices.Concat([]segment{seg}, s.segments)
+	return &with
+}
+
+func (s *segment) hasReadings() bool {
+	return s.horizon == noKey && !s.whole && len(s.done) == 0 && len(s.lanes) > 0 &&
+		s.lanes[0].id>>(8*idBytes-8) == pointerLane<<8|readingsVersion
+}
+
+// readReadings unpacks the segment that withReadings wrote, unless it is outdated. It reports whether the segment is valid.
+func (s *Set) readReadings(seg *segment) bool {
+	if !s.readings.Known() {
+		return true
+	}
+	b := bytesOf(seg.lanes, s.Offset)
+	flags, r, into := b[1], reader{rest: b[2:]}, &s.readings
+	into.pinnedEnd, into.nullsFrom, into.nullsEnd, into.nullsTime = r.offset(), r.offset(), r.offset(), r.varint()
+	into.changes = nil
+	var at int64
+	for range r.count(maxScopeChanges + 1) {
+		if at += r.offset(); at > into.pinnedEnd {
+			return false
+		}
+		into.changes = append(into.changes, at)
+	}
+	if flags&readingsHolds != 0 {
+		if s.Hold, s.listing.partial = nil, true; flags&readingsRealHold != 0 {
+			s.Hold = r.hold(s.Offset)
+		}
+	}
+	return !r.bad
+}

@@ -1,0 +1,55 @@
+package scheduler
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+
+	"delay-scheduler/internal/base/notation"
+	"delay-scheduler/scheduler/internal/pending"
+)
+
+// collisionReportedFor is how long the process reports itself degraded after a collision of names.
+const collisionReportedFor = 15 * time.Minute
+
+// collisions reports the replacements and cancels that end the record of another key, which the partition scope of names allows.
+type collisions struct {
+	*scope
+
+	counter prometheus.Counter
+	from    int64 // an earlier owner has reported the collisions below this offset
+
+	count  int
+	latest int64  // the offset of the replacement or cancel
+	name   []byte // its delay-name
+	at     time.Duration
+}
+
+// add reports that the record at an offset has ended the record of another key.
+func (c *collisions) add(name pending.Name, at int64) {
+	if at < c.from {
+		return
+	}
+	c.counter.Inc()
+	c.latest, c.name, c.at = at, append(c.name[:0], name.Name...), c.clock.Boot()
+	if c.count++; c.count == 1 {
+		c.log.Warn("a record has replaced or cancelled one with the same delay-name and another key: "+collisionFix,
+			zap.Int64("offset", at), zap.String("name", notation.FormatKey(name.Name)))
+	}
+}
+
+const collisionFix = "set sources[].names to key, or give a record, its replacements and its cancel the same key"
+
+func (c *collisions) describe(st *PartitionStatus, boot time.Duration) {
+	switch {
+	case c.count == 0 || boot-c.at >= collisionReportedFor:
+	case c.source.NamesPerKey:
+		st.collision = fmt.Sprintf("records from before the change of sources[].names to key have replaced or cancelled %d with the same delay-name "+
+			"and another key, the latest at offset %d for the name %s: send those again", c.count, c.latest, notation.FormatKey(c.name))
+	default:
+		st.collision = fmt.Sprintf("records have replaced or cancelled %d with the same delay-name and another key, the latest at offset %d for the name %s: %s",
+			c.count, c.latest, notation.FormatKey(c.name), collisionFix)
+	}
+}
