@@ -125,6 +125,7 @@ func TestOwnerReschedulesAnyPendingRecord(t *testing.T) {
 		require.True(t, due.Equal(r.Due))
 		require.Equal(t, r, f.show(before[i].Position.Offset).Record)
 	}
+	require.Contains(t, f.show(3).Detail, "ask the scheduler for a commit")
 }
 
 func TestRescheduleThatLosesARace(t *testing.T) {

@@ -39,7 +39,7 @@ type Content struct {
 	Headers []deadletter.Shown `json:"headers"`
 }
 
-// Show returns the record at a position, in any state. If the scheduler has carried the record,
+// Show returns the record at a position, in any state. If the record was carried or rescheduled,
 // Show returns the latest copy.
 func (s *Service) Show(ctx context.Context, at delay.Position, onProgress Progress) (*Detail, error) {
 	snap, scans, err := s.locate(ctx, []delay.Position{at})
@@ -96,6 +96,9 @@ func (s *Service) detail(ctx context.Context, log Log, w *matchSet, at int64) (*
 	return d, p.fetch(ctx, log, []int64{at}, func(rec *delay.Record) bool {
 		d.Record = s.describe(w.match(*w.find(at)), p.newParser(), rec)
 		d.State, d.EndedBy, d.Detail, d.Content = status.state, status.endedBy, status.detail, &Content{}
+		if delay.IsVerdictRequest(rec) {
+			d.Detail = "a reschedule or release wrote it to ask the scheduler for a commit; it is never forwarded"
+		}
 		d.Content.Key, d.Content.Value, d.Content.Headers = s.mask.Show(rec)
 		return false
 	})
