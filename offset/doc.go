@@ -16,6 +16,8 @@
 // In both forms a commit has the verdicts on carried copies, and the Hold, which stops some records from
 // being sent until an operator has decided about them.
 //
+// It also has the Readings, which say by offset how names and null headers are read.
+//
 // To read the code, start at the type state in tracker.go, which lists a Tracker's parts. The encoder reads
 // those parts and builds Sets; encode.go, pointer.go and chain.go define the stored formats.
 //
