@@ -78,7 +78,7 @@ func (c *canceller) apply(store *pending.Store, rec *delay.Record, e delay.Effec
 // the same record to canceller.apply later.
 func (c *canceller) applyAhead(store *pending.Store, rec *delay.Record, s *scan) {
 	c.scannedBelow = max(c.scannedBelow, rec.Offset+1)
-	e := c.effectOf(store.Offsets(), rec)
+	e := c.effectOf(store.Offsets(), rec, true)
 	name := store.NameOf(rec, e)
 	if e.Copy && c.copies.applyAhead(store, rec, name, s) {
 		return

@@ -136,7 +136,7 @@ func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot t
 	if store.Offsets().SkipTo(rec.Offset) > rec.Offset { // The record is complete: it lies in a skip range.
 		return
 	}
-	effect := in.effectOf(store.Offsets(), rec)
+	effect := in.effectOf(store.Offsets(), rec, false)
 	in.lifecycle = in.lifecycle || effect.Extended
 	if copies := in.canceller.copies; effect.Copy {
 		in.advanced()

@@ -24,15 +24,18 @@ func (sc *scope) useReadings(offsets *offset.Tracker, logEnd int64) {
 }
 
 // effectOf returns how a record ends earlier ones. If the record has a null header, it tells the tracker how that was read.
-func (sc *scope) effectOf(offsets *offset.Tracker, rec *delay.Record) delay.Effect {
+func (sc *scope) effectOf(offsets *offset.Tracker, rec *delay.Record, ahead bool) delay.Effect {
 	switch {
 	case !delay.HasNull(rec.Headers):
 	case sc.parser.KeepsNulls(rec):
 		offsets.PinReadings(rec.Offset)
 	default:
 		offsets.MarkNull(rec.Offset, rec.Timestamp)
-		// Release 0.2.0 would set this mark on refusing the record, and would then doubt a commit without it.
-		offsets.MarkExtended()
+		// Release 0.2.0 would set this mark on refusing the record, and would then doubt a commit without it. A scan ahead of
+		// the reader must not set it, because that discredits the unread part of a restored prediction.
+		if !ahead {
+			offsets.MarkExtended()
+		}
 	}
 	return sc.parser.EffectOf(rec)
 }
