@@ -144,7 +144,12 @@ func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
 	name := fmt.Sprintf("%s (%s)", inspect.SourcePath(c, src), strings.Join(src.Topics, ", "))
 	e := Explanation{Topic: rec.Topic, Source: name, DeadLetter: rules.Rules.DeadLetter(rec.Topic), Notes: slices.Clone(x.notes)}
 	first := e.setPosition(rec, x.topicID)
-	e.setEffect(rec, x.topicID)
+	if e.setEffect(rec, x.topicID); e.Name != "" && rules.NamesPerKey {
+		e.Notes = append(e.Notes, "the name reaches only a record with the same key, because sources[].names is key")
+	}
+	if delay.HasNull(rec.Headers) {
+		e.Notes = append(e.Notes, "its null headers count as absent, unless release 0.2.0 or older has read the record")
+	}
 	if e.Name = maskedName(c, e.Name); e.Effect == EffectCancel || e.Effect == EffectControl {
 		return e, nil
 	}

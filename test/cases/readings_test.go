@@ -108,4 +108,6 @@ func TestF66NullHeadersAreAbsent(t *testing.T) {
 	}
 	explained := s.ok("explain", "--topic", w.topic("delay"), "--header", "target-topic="+w.topic("a"), "--header", "delay-ms=5", "--header", "delay-name")
 	require.NotContains(t, explained, "MALFORMED_HEADER")
+	require.Contains(t, explained, "null headers count as absent")
+	require.Contains(t, s.ok("explain", "--topic", w.topic("delay"), "--key", "k", "--header", "delay-cancel=n"), "only a record with the same key")
 }

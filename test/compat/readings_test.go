@@ -76,6 +76,8 @@ func TestUpgradeToKeyScopeRevivesNothing(t *testing.T) {
 	s.stop()
 
 	d = d.with("-delay]}", "-delay], names: key}")
+	_, err := output("", releases[1].binary, "config", "validate", "-c", d.config)
+	require.ErrorContains(t, err, "names", "0.2.0 must refuse a scope that it would ignore")
 	s = d.start(current, "run")
 	await(t, "offsets read", 3, s.position)
 	d.produce(remind("ann"), remind("bob"))
