@@ -142,7 +142,7 @@ func (f *lifecycleFields) read(rec *Record, order Integers) (named bool, expires
 	return named, expires, nil
 }
 
-// isLifecycle reports whether key is delay-name, delay-cancel, delay-expires-at, delay-control or delay-carry.
+// isLifecycle reports whether key is a header that dead letters rename, such as delay-name or delay-carry.
 func isLifecycle(key []byte) bool { return deadLetterKey(key) != "" }
 
 // isCommand reports whether a header key marks a dead letter as a rejected cancel record or control record.
@@ -168,6 +168,8 @@ func deadLetterKey(key []byte) string {
 		return HeaderDLQControl
 	case HeaderDelayCarry:
 		return HeaderDLQCarry
+	case HeaderDelayRescheduled:
+		return HeaderDLQRescheduled
 	}
 	return ""
 }

@@ -85,7 +85,7 @@ func (r *Replay) keeps(key []byte, h *history) bool {
 		return r.Retry || h.neverForwarded(r.To)
 	case HeaderDelayMS, HeaderNextRetryTime, HeaderDeliverAt:
 		return !r.Retry && h.neverForwarded(r.To)
-	case HeaderDelayID, HeaderDelayDue, HeaderDelayHops, HeaderDLQName, HeaderDLQExpiresAt, HeaderDLQCarry:
+	case HeaderDelayID, HeaderDelayDue, HeaderDelayHops, HeaderDLQName, HeaderDLQExpiresAt, HeaderDLQCarry, HeaderDLQRescheduled:
 		return false
 	case HeaderDelayDeadline, HeaderDelayDeadlineFor: // Whoever replays a record has decided that it is still wanted.
 		return false

@@ -39,6 +39,7 @@ func TestRescheduledCopyChangesOnlyDueTime(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, delay.Copy{TopicID: [16]byte{1}, Partition: 3, Of: of, First: 17, Timestamp: base}, c)
 			require.True(t, delay.IsRescheduled(rec))
+			require.Equal(t, of != 40, c.ChangesDue(rec))
 			q := accept(t, rules, rec)
 			require.Equal(t, due, q.Due, timing)
 			require.EqualValues(t, 2, q.Excused)

@@ -86,10 +86,10 @@ func (d *deleted) addUnread(s *state, start int64) {
 }
 
 // MayHaveSent reports whether an earlier owner may have sent the original of a copy whose verdict is
-// OriginalUnknown. due is the copy's due time, or Refused. It says nothing about the original's if records are being rescheduled.
+// OriginalUnknown. due is the copy's due time, or Refused.
 func (t *Tracker) MayHaveSent(offset, original, due int64) bool {
 	c := &t.copies
-	return !c.doubts(offset, original) && contains(c.deleted.predicted, original) && (due <= c.deleted.sentUntil || t.HasRequest())
+	return !c.doubts(offset, original) && contains(c.deleted.predicted, original) && due <= c.deleted.sentUntil
 }
 
 // verdictsAt returns the verdicts on copies for a commit whose watermark is low. They also store the last range of

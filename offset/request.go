@@ -24,8 +24,8 @@ func (t *Tracker) AnswerRequest(offset int64) bool {
 	return true
 }
 
-// HasRequest reports whether the log has a verdict request, so that a copy may have another due time than its original.
-func (t *Tracker) HasRequest() bool { return t.copies.requestEnd > 0 }
+// VerdictLost reports whether an earlier owner may have accepted the copy at an offset, although no commit says so.
+func (t *Tracker) VerdictLost(offset, original int64) bool { return t.copies.doubts(offset, original) }
 
 // Answers reports whether the commit answers the verdict request at an offset. If so, it has a verdict on every copy below
 // that offset. s may be nil.

@@ -42,7 +42,7 @@ func (c *copies) read(rec *delay.Record) (_ delay.Copy, own bool) {
 // judge accepts or rejects a carried copy whose original was in the same partition. It calls add to make the copy pending; add
 // returns false if the copy is already complete or an operator has dropped it.
 func (c *copies) judge(store *pending.Store, rec *delay.Record, cp delay.Copy, name pending.Name, add func() bool) {
-	c.freeOriginal(rec, cp.Of)
+	c.freeOriginal(rec, cp)
 	offsets, at := store.Offsets(), rec.Offset
 	verdict := c.verdict(offsets, rec, cp)
 	ok, added := c.acceptable(store, verdict, at, cp, name), false
@@ -68,7 +68,7 @@ func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pendin
 	if !own {
 		return false
 	}
-	c.freeOriginal(rec, cp.Of)
+	c.freeOriginal(rec, cp)
 	offsets, at := store.Offsets(), rec.Offset
 	verdict := c.verdict(offsets, rec, cp)
 	// The original may have been cancelled or replaced by a record that is not read yet, so the scan must search for its name.
@@ -105,6 +105,10 @@ func (c *copies) verdict(offsets *offset.Tracker, rec *delay.Record, cp delay.Co
 	verdict := offsets.Verdict(rec.Offset, cp.Of)
 	if verdict != offset.OriginalUnknown {
 		return verdict
+	}
+	// A client may copy a record that was sent long ago, and the new due time does not tell whether it was.
+	if cp.ChangesDue(rec) && !offsets.VerdictLost(rec.Offset, cp.Of) {
+		return offset.OriginalEnded
 	}
 	req, ref := c.source.Judge(c.parser, rec)
 	if ref != nil {

@@ -22,8 +22,8 @@ func (c *canceller) answerRequest(store *pending.Store, rec *delay.Record, judge
 
 // freeOriginal takes a rescheduled copy's original back from the forwarder, if it only waits there. Call it before asking for
 // the verdict, which it may change: it also applies the outcomes of finished sends.
-func (c *copies) freeOriginal(rec *delay.Record, original int64) {
-	if c.tookBack || !delay.IsRescheduled(rec) || !c.isInFlight(original) {
+func (c *copies) freeOriginal(rec *delay.Record, cp delay.Copy) {
+	if c.tookBack || !cp.ChangesDue(rec) || !c.isInFlight(cp.Of) {
 		return
 	}
 	c.takeBack()

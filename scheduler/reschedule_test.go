@@ -263,3 +263,60 @@ func TestPostponedCopyOfDeletedSentRecordIsRejected(t *testing.T) {
 		w.verify()
 	})
 }
+
+// After a truncation, the owner must assume that the deleted records were pending.
+func TestChangeOfDeletedSentRecordIsRejectedAfterTruncation(t *testing.T) {
+	withChanges(t, func(t *testing.T, w *verifier) {
+		sent, other := w.add("", time.Second), w.add("", 3*time.Second)
+		stale := w.recordAt(sent)
+		w.start()
+		w.after(5 * time.Second)
+		w.ask()
+		w.topic.cut(other)
+		w.topic.truncate(w.land(w.copyOf(other)))
+		w.after(2 * time.Second)
+		c := w.writeChange(stale, time.Minute)
+		w.ask()
+		require.False(t, c.accepted(w.committedSet()))
+		w.finish(2 * time.Minute)
+	})
+}
+
+func TestCarriedCopySavesDeletedPostponedRecord(t *testing.T) {
+	withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
+		original := w.add("", time.Minute)
+		w.start()
+		w.after(2 * time.Second)
+		require.True(t, w.reschedule(original, 2*time.Minute))
+		w.crash()
+		w.topic.cut(w.topic.land([]delay.Record{w.copyOf(w.records[original].changes[0].offset)}) - 1)
+		w.start()
+		w.finish(3 * time.Minute)
+	})
+}
+
+func TestPostponementSurvivesLostProgress(t *testing.T) {
+	for lost, lose := range map[string]func(*verifier){
+		"records":  func(w *verifier) { w.loseProgress() },
+		"metadata": func(w *verifier) { w.setMetadata(func(string) string { return "" }) },
+	} {
+		t.Run(lost, func(t *testing.T) {
+			withChanges(t, func(t *testing.T, w *verifier) {
+				w.metadataLimit = offset.MinProgressLimit
+				original := w.add("", 10*time.Second)
+				w.start()
+				w.after(2 * time.Second)
+				require.True(t, w.reschedule(original, time.Minute))
+				for i := range 8000 {
+					w.add("", time.Duration(i*i%11%2)*time.Minute)
+				}
+				w.after(15 * time.Second)
+				w.stopCleanly()
+				lose(w)
+				w.forgot = nowMilli()
+				w.start()
+				w.finish(2 * time.Minute)
+			})
+		})
+	}
+}
