@@ -46,6 +46,8 @@ type Cluster struct {
 	Chart OffsetLister
 	// Partitioner returns the partitioner for a replay's target topic. The default is delay.Murmur2.
 	Partitioner func(target string) delay.Partitioner
+	// Controls makes replays obey pauses and rate limits. If it is nil, there are none.
+	Controls Controls
 	// Close closes the connections. If it is nil, the caller must close them.
 	Close func()
 }

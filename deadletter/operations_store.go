@@ -82,7 +82,7 @@ func (d *storeOperations) Plan(ctx context.Context, r Request) (Plan, error) {
 	if err := d.checkTopics(ctx, &r.Filter, planOf(d.opts.Layouts, r, bundles).Total == 0); err != nil {
 		return Plan{}, err
 	}
-	return d.opts.plan(ctx, d.cluster.Topics, r, bundles)
+	return d.opts.plan(ctx, d.cluster, r, bundles)
 }
 
 // Replay implements Operations.

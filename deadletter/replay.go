@@ -71,7 +71,7 @@ type ReplayState string
 const (
 	ReplayRunning ReplayState = "running"
 	ReplayDone    ReplayState = "done"
-	ReplayStopped ReplayState = "stopped" // stopped by a user, a crash or an error; can be resumed
+	ReplayStopped ReplayState = "stopped" // stopped by a user, a pause, a crash or an error; can be resumed
 )
 
 // Replay is the status of a replay. A store keeps it forever.
@@ -92,6 +92,8 @@ type Replay struct {
 	// DiedAgainUnknown is set if the count in DiedAgain may be too low, because some new dead letters can neither be
 	// linked to this replay nor ruled out.
 	DiedAgainUnknown bool `json:"died_again_unknown,omitempty"`
+	// Warnings say why the replay waits, and which pauses or limits it cannot obey. Only the process that runs it knows them.
+	Warnings []string `json:"warnings,omitempty"`
 	// Resumes counts how often the replay was resumed; only a SharedJournal sets it. It is a fencing token: a
 	// process that holds an older count no longer owns the replay.
 	Resumes int64 `json:"-"`

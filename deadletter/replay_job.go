@@ -35,6 +35,7 @@ type replayJob struct {
 	resumed  bool      // the replay was resumed, so another process may have sent some records
 	resumes  int64     // Replay.Resumes when this process took over; if it grows, another process has taken over
 	nextSend time.Time // when the rate allows the next batch; owned by the sender
+	throttle Throttle  // nil without Cluster.Controls; owned by the sender
 	// check runs the user's command that accepts or rejects each record. It is nil without Request.Precheck.
 	check *precheck.Process
 	// unrecorded is set while Kafka may have records of this replay that the journal still lists as unsent. The replay
@@ -61,6 +62,7 @@ func (j *replayJob) run(ctx context.Context, watch func(Replay)) (Replay, error)
 	err := j.sendAll(ctx)
 	stop()
 	a, err := j.end(ctx, err)
+	a.Warnings = j.snapshot().Warnings
 	if watch != nil {
 		watch(a)
 	}
@@ -142,6 +144,10 @@ func (j *replayJob) sendAll(ctx context.Context) error {
 		}
 		defer check.Close(stopGrace)
 		j.check = check
+	}
+	if j.cluster.Controls != nil {
+		j.throttle = j.cluster.Controls.Throttle()
+		defer j.throttle.Close()
 	}
 	topics, err := j.topics(ctx)
 	if err != nil {
@@ -325,6 +331,7 @@ func (j *replayJob) end(ctx context.Context, err error) (Replay, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopGrace)
 	defer cancel()
 	state, why := ReplayStopped, ""
+	pause, paused := errors.AsType[pausedError](err)
 	switch {
 	case errors.Is(err, ErrReplaced):
 		return j.snapshot(), j.replaced(ctx, err)
@@ -334,6 +341,8 @@ func (j *replayJob) end(ctx context.Context, err error) (Replay, error) {
 		state = ReplayDone
 	case stopped:
 		why, err = "stopped by "+cmp.Or(string(by), j.req.By, "its user"), nil
+	case paused:
+		why, err = string(pause), nil
 	default:
 		why = err.Error()
 	}

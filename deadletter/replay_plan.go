@@ -21,10 +21,10 @@ type Plan struct {
 	// counts the incidents that are left out because they are already replayed, resolved or discarded (see Request.Again).
 	Limited int64 `json:"limited"`
 	Taken   int64 `json:"taken"`
-	// Problems lists what prevents the replay, such as a target topic that is missing or is a dead-letter
+	// Problems lists what prevents the replay, such as a target topic that is missing, paused or a dead-letter
 	// topic.
 	Problems []string `json:"problems,omitempty"`
-	// Warnings describe the records that would be skipped, or whose target topic is uncertain.
+	// Warnings describe the records that would be skipped, or whose target topic is uncertain or has a rate limit.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
@@ -49,14 +49,15 @@ const doubtfulTarget = "(none: target uncertain)"
 
 const maxWarnings = 20
 
-func (o *Options) plan(ctx context.Context, topics Topics, r Request, bundles []Bundle) (Plan, error) {
+func (o *Options) plan(ctx context.Context, c Cluster, r Request, bundles []Bundle) (Plan, error) {
 	made := planOf(o.Layouts, r, bundles)
-	problems, err := o.problems(ctx, topics, r, made)
+	problems, err := o.problems(ctx, c.Topics, r, made)
 	if err != nil {
 		return made, fmt.Errorf("check the replay's target topics: %w", brokerError{err})
 	}
 	made.Problems = problems
-	return made, nil
+	err = made.addControls(ctx, c.Controls)
+	return made, err
 }
 
 // planOf totals the selected incidents by topic, error class and target.

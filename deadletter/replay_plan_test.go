@@ -76,7 +76,7 @@ func TestPlanReportsInvalidTargets(t *testing.T) {
 		{Target{Topic: "__consumer_offsets"}, "pay", "__consumer_offsets is an internal topic"},
 		{Target{Topic: "a b"}, "pay", "a b is not a legal topic name"},
 	} {
-		p, err := places.plan(t.Context(), topics, Request{To: c.to}, []Bundle{{Topic: "pay-dlq", Born: c.born, State: Open, Count: 1}})
+		p, err := places.plan(t.Context(), Cluster{Topics: topics}, Request{To: c.to}, []Bundle{{Topic: "pay-dlq", Born: c.born, State: Open, Count: 1}})
 		require.NoError(t, err)
 		if c.want == "" {
 			require.Empty(t, p.Problems)

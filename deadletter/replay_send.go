@@ -30,8 +30,14 @@ func (s *sender) run(ctx context.Context, batches <-chan *replayBatch) error {
 			if err := s.pace(ctx, len(b.records)); err != nil {
 				return err
 			}
-			if err := s.send(ctx, b); err != nil {
-				return err
+			for len(b.records) > 0 {
+				n, err := s.admit(ctx, b)
+				if err == nil {
+					err = s.send(ctx, b.cut(n))
+				}
+				if err != nil {
+					return err
+				}
 			}
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -83,6 +89,9 @@ func (s *sender) send(ctx context.Context, b *replayBatch) error {
 		}
 		wait.Sleep(ctx, backoff)
 		backoff = min(2*backoff, 2*time.Second)
+		if err := s.checkTargets(b, len(b.records)); err != nil {
+			return err
+		}
 	}
 	return nil
 }

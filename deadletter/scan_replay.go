@@ -58,7 +58,7 @@ func (d *scanOperations) Plan(ctx context.Context, r Request) (Plan, error) {
 		b.Count = n
 		bundles = append(bundles, b)
 	}
-	return d.opts.plan(ctx, d.cluster.Topics, r, bundles)
+	return d.opts.plan(ctx, d.cluster, r, bundles)
 }
 
 // Replay implements Operations.

@@ -677,8 +677,8 @@ components:
         targets: *tallies
         limited: {type: integer, format: int64, description: "Excluded by the replay limit; force includes them"}
         taken: {type: integer, format: int64, description: "Excluded as replayed, resolved or discarded; again includes them"}
-        problems: {type: array, items: {type: string}, description: Problems that would prevent the replay}
-        warnings: {type: array, items: {type: string}, description: "Records that would be skipped, or whose target is uncertain"}
+        problems: {type: array, items: {type: string}, description: "Problems that would prevent the replay, such as a paused target"}
+        warnings: {type: array, items: {type: string}, description: "Records that would be skipped, or whose target is uncertain or has a rate limit"}
     Steering:
       type: object
       additionalProperties: false
@@ -697,6 +697,7 @@ components:
         began: {type: string, format: date-time}
         ended: {type: string, format: date-time}
         why: {type: string, description: Why the replay stopped}
+        warnings: {type: array, items: {type: string}, description: "Why the replay waits, and which pauses or limits it cannot obey. Only the process that runs it knows them"}
         selected: {type: integer, format: int64}
         sent: {type: integer, format: int64}
         skipped: {type: integer, format: int64}

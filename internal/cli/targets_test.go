@@ -44,6 +44,7 @@ func TestACLsIncludePauseTopicOnlyIfUsed(t *testing.T) {
 	}
 	require.NotContains(t, acls(), "__delay-scheduler-targets")
 	require.Contains(t, acls("--pause"), "Read --topic __delay-scheduler-targets")
+	require.Contains(t, acls("--set", "dead_letters.enabled=true"), "Write --topic __delay-scheduler-targets")
 	operator := acls("--operator")
 	for _, rule := range []string{"Describe --group delay-scheduler", "Write --topic orders-delay", "Create --topic __delay-scheduler-targets"} {
 		require.Contains(t, operator, rule)

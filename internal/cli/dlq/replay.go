@@ -16,6 +16,7 @@ import (
 	"delay-scheduler/app"
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
 )
@@ -31,6 +32,7 @@ type replayFlags struct {
 	again, force      bool
 	dryRun, yes       bool
 	args              []string
+	warned            []string // the warnings that have been printed
 }
 
 func newReplay(open Opener) *cobra.Command {
@@ -44,6 +46,9 @@ see records from aborted transactions. Keys, values and application headers are 
 dead-lettered after the replay starts are not included.
 
 The command shows a plan and asks for confirmation. --dry-run only shows the plan.
+
+A replay to a paused target is refused, and a pause stops one that is running. A replay shares a
+target's rate limit (targets.limits) with the schedulers.
 
 Destination (--to):
   (default)         the record's target-topic, else the redelivery topic of its target-group, else
@@ -96,7 +101,7 @@ func (f *replayFlags) add(c *cobra.Command, open Opener) {
 	fs := c.Flags()
 	fs.StringVar(&f.to, "to", "", "destination: original, redelivery:GROUP, retry or a topic; see above")
 	fs.StringVar(&f.delay, "delay", "", "with --to retry: delay before the next attempt, such as 10m")
-	fs.Float64Var(&f.rate, "rate", 0, "records per second; 0 is unlimited")
+	fs.Var((*notation.RateFlag)(&f.rate), "rate", "records per second, or a rate such as 30/m; 0 is unlimited")
 	command.LimitFlag(c, &f.limit, 0, "maximum number to replay, oldest first")
 	fs.BoolVar(&f.again, "again", false, "include records already replayed, resolved or discarded")
 	fs.BoolVar(&f.force, "force", false, "include records that reached the replay limit")
@@ -151,6 +156,7 @@ func (f *replayFlags) replay(ctx, abort context.Context, c *cobra.Command, backe
 		if plan.Total+plan.Taken+plan.Limited == 0 {
 			explainMiss(ctx, c, backend, r.Filter)
 		}
+		f.warned = plan.Warnings
 		if proceed, err := f.confirm(c, &r, &plan); !proceed || err != nil {
 			return err
 		}
@@ -320,9 +326,11 @@ func (f *replayFlags) runWithProgress(ctx, abort context.Context, stderr io.Writ
 	for {
 		select {
 		case r := <-seen:
+			f.warn(stderr, bar, r.Warnings)
 			bar.show(r, time.Now())
 		case e := <-ended:
 			bar.Clear()
+			f.warn(stderr, bar, e.replay.Warnings)
 			if e.replay.ID == "" {
 				e.replay = *last.Load()
 			}

@@ -67,6 +67,9 @@ func planError(p *deadletter.Plan) error {
 	if slices.ContainsFunc(p.Problems, func(why string) bool { return strings.HasSuffix(why, "-redelivery does not exist") }) {
 		hint = "create the redelivery topic with scheduler topics create --topic TOPIC --group GROUP"
 	}
+	if !slices.ContainsFunc(p.Problems, func(why string) bool { return !strings.Contains(why, " is paused since ") }) {
+		hint = "repeat the command after the pause"
+	}
 	return fmt.Errorf("cannot start the replay:\n  %s\nChoose another destination with --to, or %s", strings.Join(p.Problems, "\n  "), hint)
 }
 
@@ -84,6 +87,17 @@ func (b *replayBar) show(r deadletter.Replay, now time.Time) {
 		b.began, b.done = now, done
 	}
 	b.Show("%s", replayLine(r, done-b.done, now.Sub(b.began)))
+}
+
+// warn prints a running replay's warnings, each once.
+func (f *replayFlags) warn(w io.Writer, bar *replayBar, warnings []string) {
+	for _, warning := range warnings {
+		if !slices.Contains(f.warned, warning) {
+			f.warned = append(f.warned, warning)
+			bar.Clear()
+			fmt.Fprintln(w, "warning:", terminal.Escape(warning))
+		}
+	}
 }
 
 // replayLine formats a replay's progress line. It estimates the speed and the time left from the last two arguments: a

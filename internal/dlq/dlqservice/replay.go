@@ -12,6 +12,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/internal/targets"
 	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 )
@@ -21,6 +22,11 @@ func replayCluster(c *config.Config, group string, log *zap.Logger) (deadletter.
 	cluster := setup.Cluster(c, log)
 	clients, err := newClients(kafka.FetchOptions{Options: cluster}, log)
 	if err != nil {
+		return deadletter.Cluster{}, err
+	}
+	service, err := targets.NewService(c, zap.NewNop()) // no logger: a replay logs its own warnings
+	if err != nil {
+		clients.close()
 		return deadletter.Cluster{}, err
 	}
 	rules := delay.Rules{
@@ -39,7 +45,11 @@ func replayCluster(c *config.Config, group string, log *zap.Logger) (deadletter.
 			admin:   clients.admin, name: setup.ReplayGroup(c), group: group, log: log,
 		},
 		Partitioner: rules.PartitionerFor,
-		Close:       clients.close,
+		Controls:    controls{service},
+		Close: func() {
+			service.Close()
+			clients.close()
+		},
 	}, nil
 }
 

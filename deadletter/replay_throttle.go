@@ -1,0 +1,145 @@
+package deadletter
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/internal/base/wait"
+)
+
+// throttlePoll is how often a replay that waits for a target's rate limit asks again.
+const throttlePoll = 20 * time.Millisecond
+
+// Controls gives replays the operators' pauses and rate limits.
+type Controls interface {
+	// Read returns the current rules, for a plan.
+	Read(ctx context.Context) (TargetRules, error)
+	// Throttle returns a Throttle for one replay, which must close it.
+	Throttle() Throttle
+}
+
+// TargetRules describes the pauses and rate limits of targets.
+type TargetRules interface {
+	// Paused describes a target's pause, or returns "".
+	Paused(target string) string
+	// Warnings says why a replay to a target is slow, and what it cannot obey.
+	Warnings(target string) []string
+}
+
+// Throttle applies pauses and rate limits to one replay. One goroutine at a time uses it.
+type Throttle interface {
+	// Take returns how many of n waiting records may be sent to a target now, and counts them as sent.
+	Take(ctx context.Context, target string, n int) (int, error)
+	// Current returns the rules that Take applies.
+	Current() TargetRules
+	Close()
+}
+
+// pausedError stops a replay that has reached a record for a paused target. It describes the pause.
+type pausedError string
+
+func (e pausedError) Error() string { return string(e) }
+
+// addControls adds the pauses of a plan's targets to its problems, and their rate limits to its warnings.
+func (p *Plan) addControls(ctx context.Context, c Controls) error {
+	if c == nil || p.Total == 0 {
+		return nil
+	}
+	rules, err := c.Read(ctx)
+	if err != nil {
+		return fmt.Errorf("check for paused targets: %w", brokerError{err})
+	}
+	var warnings []string
+	for _, t := range p.Targets {
+		if t.Name == unknownTarget || t.Name == doubtfulTarget {
+			continue
+		}
+		if why := rules.Paused(t.Name); why != "" {
+			p.Problems = append(p.Problems, why)
+		}
+		warnings = addWarnings(warnings, rules.Warnings(t.Name))
+	}
+	p.Warnings = append(p.Warnings, warnings...)
+	return nil
+}
+
+// addWarnings appends the warnings that are new, up to maxWarnings. It does not write to the array of all.
+func addWarnings(all, more []string) []string {
+	for _, w := range more {
+		if len(all) < maxWarnings && !slices.Contains(all, w) {
+			all = append(slices.Clip(all), w)
+		}
+	}
+	return all
+}
+
+// admit waits until the targets' limits allow the start of a batch, and returns how many records that is. Only
+// the start can be sent, because a checkpoint is a single offset.
+func (s *sender) admit(ctx context.Context, b *replayBatch) (int, error) {
+	if s.throttle == nil {
+		return len(b.records), nil
+	}
+	for {
+		n := 0
+		for n < len(b.records) {
+			target, run := b.records[n].Topic, 1
+			for n+run < len(b.records) && b.records[n+run].Topic == target {
+				run++
+			}
+			may, err := s.throttle.Take(ctx, target, run)
+			if err != nil {
+				return 0, err
+			}
+			if n += may; may < run {
+				break
+			}
+		}
+		if err := s.checkTargets(b, max(n, 1)); err != nil || n > 0 {
+			return n, err
+		}
+		if !wait.Sleep(ctx, throttlePoll) {
+			return 0, context.Cause(ctx)
+		}
+	}
+}
+
+// checkTargets fails if one of a batch's first n records has a paused target. It adds the targets' warnings to the replay's status.
+func (s *sender) checkTargets(b *replayBatch, n int) error {
+	if s.throttle == nil {
+		return nil
+	}
+	rules, seen := s.throttle.Current(), map[string]bool{}
+	for i := range n {
+		target := b.records[i].Topic
+		if seen[target] {
+			continue
+		}
+		seen[target] = true
+		if why := rules.Paused(target); why != "" {
+			return pausedError(why)
+		}
+		s.warn(rules.Warnings(target))
+	}
+	return nil
+}
+
+func (j *replayJob) warn(warnings []string) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	known := len(j.status.Warnings)
+	j.status.Warnings = addWarnings(j.status.Warnings, warnings)
+	for _, w := range j.status.Warnings[known:] {
+		j.log.Warn("replay warning", zap.String("replay", j.id), zap.String("warning", w))
+	}
+}
+
+// cut removes the first n records from a batch, and returns them as a batch of their own.
+func (b *replayBatch) cut(n int) *replayBatch {
+	head := &replayBatch{log: b.log, records: b.records[:n], offsets: b.offsets[:n]}
+	b.records, b.offsets = b.records[n:], b.offsets[n:]
+	return head
+}

@@ -1,0 +1,120 @@
+package deadletter
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// fakeControls lets one record a second through to the target a, and can pause it.
+type fakeControls struct {
+	paused atomic.Bool
+	next   time.Time
+	open   int
+}
+
+func (c *fakeControls) Read(context.Context) (TargetRules, error) { return c, nil }
+func (c *fakeControls) Current() TargetRules                      { return c }
+func (c *fakeControls) Close()                                    { c.open-- }
+
+func (c *fakeControls) Throttle() Throttle {
+	c.open++
+	return c
+}
+
+func (c *fakeControls) Paused(target string) string {
+	if target == "a" && c.paused.Load() {
+		return "a is paused"
+	}
+	return ""
+}
+
+func (c *fakeControls) Warnings(target string) []string {
+	if target == "a" {
+		return []string{"a is limited"}
+	}
+	return nil
+}
+
+func (c *fakeControls) Take(_ context.Context, target string, n int) (int, error) {
+	switch {
+	case target != "a":
+		return n, nil
+	case c.paused.Load() || time.Now().Before(c.next):
+		return 0, nil
+	}
+	c.next = time.Now().Add(time.Second)
+	return 1, nil
+}
+
+func (w *replayEnv) controlled() (*Replayer, *fakeControls) {
+	p, _ := w.process(0)
+	c := &fakeControls{}
+	p.cluster.Controls = c
+	return p, c
+}
+
+func TestReplayWaitsForTargetLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newReplayEnv()
+		w.brokers.addDeadLetters("a-dlq", 1, "b", 1) // One batch has both targets.
+		w.brokers.addDeadLetters("a-dlq", 1, "a", 1)
+		w.journal = newFakeJournal(w.brokers)
+		p, c := w.controlled()
+		began := time.Now()
+		done, err := p.Replay(t.Context(), Request{}, func(Replay) {
+			require.LessOrEqual(t, len(w.brokers.values("a")), 1+int(time.Since(began).Seconds()))
+		})
+		require.NoError(t, err)
+		require.InDelta(t, 15, time.Since(began).Seconds(), 0.5)
+		require.Equal(t, []string{"a is limited"}, done.Warnings)
+		require.Len(t, w.brokers.values("a"), 16)
+		require.Len(t, w.brokers.values("b"), 6)
+		require.Equal(t, map[State]int{Replayed: 22}, w.journal.states())
+		require.Zero(t, c.open)
+	})
+}
+
+func TestPauseStopsReplay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newReplayEnv()
+		p, c := w.controlled()
+		time.AfterFunc(3500*time.Millisecond, func() { c.paused.Store(true) })
+		r, err := p.Replay(t.Context(), Request{}, nil)
+		for range 2 { // A resume during the pause sends nothing either.
+			require.NoError(t, err)
+			require.Equal(t, ReplayStopped, r.State)
+			require.Equal(t, "a is paused", r.Why)
+			require.EqualValues(t, 4, r.Sent)
+			require.Len(t, w.brokers.values("a"), 4)
+			r, err = p.Resume(t.Context(), r.ID, nil)
+		}
+		c.paused.Store(false)
+		r, err = p.Resume(t.Context(), r.ID, nil)
+		require.NoError(t, err)
+		require.Equal(t, ReplayDone, r.State)
+		w.requireOnce(t)
+	})
+}
+
+func TestPauseStopsRetriesOfTransaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newReplayEnv()
+		p, c := w.controlled()
+		w.brokers.fail = func() error {
+			if !c.paused.Swap(true) {
+				return errors.New("no leader")
+			}
+			return nil
+		}
+		r, err := p.Replay(t.Context(), Request{}, nil)
+		require.NoError(t, err)
+		require.Equal(t, "a is paused", r.Why)
+		require.Empty(t, w.brokers.values("a"))
+	})
+}

@@ -1,0 +1,176 @@
+package targets
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/targets/state"
+	"delay-scheduler/kafka"
+)
+
+// recheckAfter is how long a replay trusts that there is no state topic. A pause does not wait for replays, so
+// pollInterval would let many records through after the first pause.
+const recheckAfter = 100 * time.Millisecond
+
+// starvedAfter is how long a replay may get no share of a limit before it names the members that may be the cause.
+const starvedAfter = 5 * time.Second
+
+// Rules says how pauses and rate limits apply to a replay's targets, at one moment.
+type Rules struct {
+	catalog
+	pauses state.Pauses
+	denied bool     // the ACLs do not allow reading the state topic
+	shared bool     // the replay and the group can share a limit through the state topic
+	silent []string // the members that keep their parts of a limit while the replay gets nothing
+}
+
+// Rules reads the pauses. Missing ACLs on the state topic are no error, because a replay works without them.
+func (s *Service) Rules(ctx context.Context) (Rules, error) {
+	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
+	defer cancel()
+	pauses, err := s.topic.Pauses(ctx)
+	r := Rules{catalog: s.catalog, pauses: pauses, denied: isDenied(err), shared: err == nil}
+	if err != nil && !r.denied && !errors.Is(err, kafka.ErrUnknownTopic) {
+		return r, err
+	}
+	if r.shared && len(s.config.Targets.Limits) > 0 {
+		states, _ := s.topic.Admin.DescribeTopics(ctx, s.topic.Name) // Ignore errors: the replay notices if it cannot write.
+		operations := states[s.topic.Name].Operations
+		r.shared = operations == nil || slices.Contains(operations, "WRITE")
+	}
+	return r, nil
+}
+
+func isDenied(err error) bool { return errors.Is(err, state.ErrHidden) || kafka.IsForbidden(err) }
+
+// governs reports whether pauses and limits apply to a replay into a topic. What is replayed into a source
+// meets them when the scheduler forwards it.
+func (c catalog) governs(topic string) bool { return !c.sources.IsSource(topic) || c.Permitted(topic) }
+
+// Paused describes a target's pause, or returns "".
+func (r Rules) Paused(target string) string {
+	p, paused := r.pauses.Of(target)
+	if !paused || !r.governs(target) {
+		return ""
+	}
+	text := target + " is paused since " + p.Since.Format(time.RFC3339)
+	if p.By != "" {
+		text += " by " + p.By
+	}
+	if p.Reason != "" {
+		text += " (" + p.Reason + ")"
+	}
+	return text + ": resume it with scheduler targets resume"
+}
+
+// Warnings says why a replay to a target is slow, and what it cannot obey.
+func (r Rules) Warnings(target string) (warnings []string) {
+	if !r.governs(target) {
+		return nil
+	}
+	topic := r.config.StateTopic()
+	if r.denied {
+		warnings = append(warnings, "the replay cannot see pauses, and ignores them: grant READ and WRITE on "+topic+" (scheduler topics acls --pause)")
+	}
+	i := r.config.Targets.LimitFor(target)
+	if i < 0 {
+		return warnings
+	}
+	limit := r.config.Targets.Limits[i].String()
+	warnings = append(warnings, fmt.Sprintf("%s is limited to %s (targets.limits), so the replay waits to stay within that", target, limit))
+	if !r.shared {
+		warnings = append(warnings, fmt.Sprintf("the replay cannot share limits with the schedulers, so together they may exceed them: "+
+			"it needs READ and WRITE on the topic %s (scheduler topics create --pause, scheduler topics acls --pause)", topic))
+	}
+	if len(r.silent) > 0 {
+		warnings = append(warnings, fmt.Sprintf("the replay waits for members that do not share limits (%s): "+
+			"upgrade them and grant them READ and WRITE on %s, or replay with --to retry", Names(r.silent), topic))
+	}
+	return warnings
+}
+
+// Throttle applies pauses and rate limits to one running replay. It is not safe for concurrent use.
+type Throttle struct {
+	catalog
+	guest   *Guest
+	denied  bool      // the ACLs did not allow reading the state topic
+	checked time.Time // when refresh last asked the brokers
+	granted time.Time // when Take last allowed a record
+}
+
+// Throttle returns a Throttle, which follows the state topic until it is closed.
+func (s *Service) Throttle() *Throttle {
+	return &Throttle{catalog: s.catalog, guest: s.Join(), granted: time.Now()}
+}
+
+// Take returns how many of n waiting records may be sent to a target now, and counts them as sent. It does not wait for the
+// limit, and allows none for a paused target. It fails if the pauses stay unknown for a minute.
+func (t *Throttle) Take(ctx context.Context, target string, n int) (int, error) {
+	if !t.governs(target) {
+		return n, nil
+	}
+	if err := t.refresh(ctx); err != nil {
+		return 0, err
+	}
+	may, _ := t.guest.Take(target, n)
+	if may > 0 {
+		t.granted = time.Now()
+	}
+	return may, nil
+}
+
+// Rules returns the rules as last read.
+func (t *Throttle) Rules() Rules {
+	reading, _ := t.guest.member.readState()
+	r := Rules{catalog: t.catalog, pauses: t.guest.Pauses(), denied: t.denied && !reading, shared: t.guest.Shared()}
+	if r.shared && time.Since(t.granted) > starvedAfter {
+		r.silent = t.guest.Silent()
+	}
+	return r
+}
+
+// Close gives up the replay's share of the limits.
+func (t *Throttle) Close() { t.guest.Close() }
+
+// refresh waits until the state topic is being read, or is known to be missing or forbidden.
+func (t *Throttle) refresh(ctx context.Context) error {
+	if time.Since(t.checked) < recheckAfter || t.denied {
+		return nil
+	}
+	m := t.guest.member
+	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
+	defer cancel()
+	for {
+		reading, err := m.readState()
+		if reading {
+			t.checked = time.Now()
+			return nil
+		}
+		if !isDenied(err) {
+			_, err = m.topic.Bounds(ctx)
+		}
+		if t.denied = isDenied(err); t.denied || errors.Is(err, kafka.ErrUnknownTopic) {
+			m.Limiter.pauses.CompareAndSwap(nil, &state.Pauses{})
+			t.checked = time.Now()
+			return nil
+		}
+		if err == nil {
+			wait.Signal(m.retry)
+		}
+		if !wait.Sleep(ctx, recheckAfter/2) {
+			_, failure := m.readState()
+			return fmt.Errorf("read the paused targets: %w", errors.Join(failure, context.Cause(ctx)))
+		}
+	}
+}
+
+// readState reports whether the member follows the state topic, and the last failure to do so.
+func (m *Member) readState() (reading bool, failure error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.reading, m.failure
+}
