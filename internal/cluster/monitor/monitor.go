@@ -28,11 +28,13 @@ const (
 	reasonOtherGroup = "other_group"
 	reasonOutage     = "outage"
 	reasonOldMember  = "old_member"
+
+	reasonMissedCancel = "missed_cancel"
 )
 
 // TroubleReasons lists every reason for which the monitors can report the process as degraded.
 func TroubleReasons() []string {
-	return []string{reasonPreflight, reasonRetention, reasonRules, reasonOtherGroup, reasonOutage, reasonOldMember}
+	return []string{reasonPreflight, reasonRetention, reasonRules, reasonOtherGroup, reasonOutage, reasonOldMember, reasonMissedCancel}
 }
 
 // Scheduler is the monitored scheduler.
@@ -40,6 +42,7 @@ type Scheduler interface {
 	Partitions() []scheduler.PartitionStatus
 	EachPartition(yield func(scheduler.PartitionStatus) bool) // cheaper than Partitions, for frequent polls
 	Decide(topic string, partition int32, d offset.Decision) bool
+	Holders(ctx context.Context, topic string, partition int32, names []scheduler.KeyedName) []int64
 }
 
 // Options are the inputs of the monitors.
@@ -65,6 +68,7 @@ type Set struct {
 	preflight *preflightMonitor
 	retention *retentionMonitor
 	group     *groupMonitor
+	missed    *missedMonitor
 	history   pendingHistory
 }
 
@@ -84,6 +88,7 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) *Set {
 		},
 		retention: &retentionMonitor{sources: o.Sources, partitions: o.Scheduler.EachPartition, cache: o.Retention, carries: c.Carries(), log: log.Named("retention")},
 		group:     newGroupMonitor(c, partitions, o.AnyPaused, log),
+		missed:    &missedMonitor{partitions: o.Scheduler.EachPartition, holders: o.Scheduler.Holders, source: o.Sources.Of, log: log.Named("cancels")},
 		Stages:    stage.NewMonitor(c, o.Sources, partitions, log),
 	}
 	reg.MustRegister(s.preflight, s.retention, s.Stages)
@@ -111,6 +116,7 @@ func (s *Set) Run(ctx context.Context, skipPreflight bool) {
 	start(s.group.search)
 	start(func(ctx context.Context, a *kafka.Admin) { s.group.watch(ctx, a, s.o.Members) })
 	start(s.Stages.Run)
+	start(func(ctx context.Context, a *kafka.Admin) { s.missed.runOn(ctx, a, s.o.Config) })
 	start(decisionMonitor{s.o.DecisionGroup, s.o.Scheduler, s.log}.run)
 	start(func(ctx context.Context, a *kafka.Admin) { s.o.Retention.run(ctx, a, s.o.Config, s.retention.log) })
 	if skipPreflight {
@@ -138,5 +144,5 @@ func (s *Set) RetentionMargin(topic string, partition int32, now time.Time) (mar
 
 // Troubles lists why the process is degraded.
 func (s *Set) Troubles() []scheduler.Trouble {
-	return slices.Concat(outageTroubles(s.o.Sources.Guards, s.o.Scheduler), s.preflight.troubles(), s.retention.troubles(time.Now()), s.group.troubles())
+	return slices.Concat(outageTroubles(s.o.Sources.Guards, s.o.Scheduler), s.preflight.troubles(), s.retention.troubles(time.Now()), s.group.troubles(), s.missed.troubles())
 }

@@ -129,6 +129,10 @@ var explanations = map[string]explanation{
 		warn, "Retries for a target keep failing, so its circuit breaker is open",
 		"Check the consumer and the services that it calls. Retries resume when the probes succeed.", toTargets,
 	},
+	"missed_cancel": {
+		bad, "Cancels or replacements go to other partitions than their records, which stay pending",
+		"Give all producers one partitioner. If partitions were added, cancel in each key's old partition too. Then repeat the missed cancels; `scheduler send --cancel` finds the partition.", toPartitions,
+	},
 	"name_collision": {
 		bad, "Records were replaced or cancelled by records with the same name and another key",
 		"Set `sources[].names` to `key`, or give a record, its replacements and its cancel the same key. Send the lost records again.", toPartitions,

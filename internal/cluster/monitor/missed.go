@@ -1,0 +1,341 @@
+package monitor
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/cluster/placement"
+	"delay-scheduler/internal/cluster/sourcelog"
+	"delay-scheduler/kafka"
+	"delay-scheduler/scheduler"
+)
+
+const (
+	missedInterval = 4 * time.Second
+	missedTimeout  = 30 * time.Second
+	// missedSettle is the time that a producer has to cancel in the record's partition too, and the partition's loop to read that.
+	missedSettle = time.Second
+	// One poll reads the last tailOffsets of at most maxTails partitions.
+	tailOffsets, maxTails = 256, 16
+	// maxSuspectBytes limits the keys and names that are kept for one topic. Each suspect counts suspectBytes more.
+	maxSuspectBytes, suspectBytes = 256 << 10, 128
+	// maxProven is how many suspects of one topic are verified. Each costs a fetch, and so many are enough to tell the cause.
+	maxProven = 16
+	// missedReportedFor is how long a miss is still reported after its record was sent.
+	missedReportedFor = 10 * time.Minute
+)
+
+// sourceReader reads source topics for the missedMonitor.
+type sourceReader interface {
+	// bounds omits the topics whose bounds cannot be read.
+	bounds(ctx context.Context, topics []string) (map[string]map[int32]kafka.Bounds, error)
+	// sample calls yield with the first records at offsets [from, below).
+	sample(ctx context.Context, topic string, partition int32, from, below int64, yield func(*delay.Record)) error
+}
+
+// missedMonitor finds cancels and replacements that went to another partition than their pending record.
+//
+// A partition's loop cannot tell such a cancel from a late one, and the record may belong to another member. So the record's owner
+// reads the newest records of all partitions of the topic, and looks their names up in its own partitions. It reports a miss
+// only after it has read the pending record, so the result is exact for any partitioner. On a busy topic it sees only a sample.
+//
+// The goroutine of run owns all fields but reported.
+type missedMonitor struct {
+	partitions func(yield func(scheduler.PartitionStatus) bool)
+	holders    func(ctx context.Context, topic string, partition int32, names []scheduler.KeyedName) []int64
+	source     func(topic string) scheduler.Source
+	log        *zap.Logger
+
+	topics   map[string]*watchedTopic
+	polls    int
+	reported atomic.Pointer[[]scheduler.Trouble]
+}
+
+// watchedTopic is a source in which this process has named records.
+type watchedTopic struct {
+	name     string
+	named    []int32 // the local partitions with named records
+	count    int32   // all partitions
+	tails    map[int32]tail
+	suspects []suspect
+}
+
+// tail says how far a partition was sampled, and in which poll.
+type tail struct {
+	next int64
+	poll int
+}
+
+// request is a cancel or a named record. Either should end the pending record with its key and name.
+type request struct {
+	scheduler.KeyedName
+
+	at        delay.Position
+	timestamp int64
+	kind      delay.EffectKind
+}
+
+// suspect is a request whose name a pending record in another partition has.
+type suspect struct {
+	request
+
+	record delay.Position
+	proven bool      // the record has the request's key, and is older
+	due    time.Time // the record's due time, once proven
+	sent   time.Time // when the record was first found to be due and no longer pending
+}
+
+func (m *missedMonitor) troubles() []scheduler.Trouble {
+	if list := m.reported.Load(); list != nil {
+		return *list
+	}
+	return nil
+}
+
+// run polls until ctx ends. It sends no request while no local partition has named records.
+func (m *missedMonitor) run(ctx context.Context, r sourceReader, interval time.Duration) {
+	m.topics = map[string]*watchedTopic{}
+	for wait.Sleep(ctx, interval) {
+		limited, cancel := context.WithTimeout(ctx, missedTimeout)
+		m.poll(limited, r)
+		cancel()
+		var list []scheduler.Trouble
+		for _, t := range m.topics {
+			if detail := t.describe(); detail != "" {
+				list = append(list, scheduler.Trouble{Reason: reasonMissedCancel, Subject: t.name, Detail: detail})
+			}
+		}
+		m.reported.Store(&list)
+	}
+}
+
+func (m *missedMonitor) poll(ctx context.Context, r sourceReader) {
+	m.polls++
+	active := m.watch(time.Now())
+	if len(active) == 0 {
+		return
+	}
+	bounds, err := r.bounds(ctx, active)
+	if err != nil || !wait.Sleep(ctx, missedSettle) {
+		m.log.Debug("the ends of the sources cannot be read", zap.Error(err))
+		return
+	}
+	for st := range m.partitions { // A partition that lags may not have read a record, or the cancel that did reach it.
+		if (st.NameBytes > 0 || st.Rebuilding) && st.Position < bounds[st.Topic][st.Partition].Stable {
+			delete(bounds, st.Topic)
+		}
+	}
+	requests := m.readTails(ctx, r, bounds)
+	for name, partitions := range bounds {
+		t := m.topics[name]
+		t.count = int32(len(partitions))
+		m.lookUp(ctx, t, requests[name], time.Now())
+		m.verify(ctx, r, t)
+	}
+}
+
+// watch updates m.topics from the local partitions, and returns the topics that have named records here.
+func (m *missedMonitor) watch(now time.Time) []string {
+	named, local := map[string][]int32{}, map[delay.Position]bool{}
+	for st := range m.partitions {
+		if st.NameBytes > 0 {
+			named[st.Topic] = append(named[st.Topic], st.Partition)
+		}
+		if t := m.topics[st.Topic]; t != nil && len(t.suspects) > 0 {
+			local[delay.Position{Topic: st.Topic, Partition: st.Partition}] = true
+		}
+	}
+	for name := range named {
+		if m.topics[name] == nil {
+			m.topics[name] = &watchedTopic{name: name, tails: map[int32]tail{}}
+		}
+	}
+	for name, t := range m.topics {
+		if slices.ContainsFunc(named[name], func(p int32) bool { return !slices.Contains(t.named, p) }) {
+			for p, was := range t.tails { // Read them again, because their names were not looked up in that partition.
+				t.tails[p] = tail{poll: was.poll}
+			}
+		}
+		t.named = named[name]
+		t.keep(func(s *suspect) bool {
+			switch {
+			case !s.sent.IsZero():
+				return now.Sub(s.sent) < missedReportedFor
+			case slices.Contains(t.named, s.record.Partition):
+				return true
+			}
+			return local[delay.Position{Topic: name, Partition: s.record.Partition}] && s.end(now)
+		})
+		if len(t.named)+len(t.suspects) == 0 {
+			delete(m.topics, name)
+		}
+	}
+	return slices.Collect(maps.Keys(named))
+}
+
+// keep removes the suspects for which wanted returns false. wanted may change them.
+func (t *watchedTopic) keep(wanted func(*suspect) bool) {
+	var kept []suspect
+	for _, s := range t.suspects {
+		if wanted(&s) {
+			kept = append(kept, s)
+		}
+	}
+	t.suspects = kept
+}
+
+// end notes that the record is no longer pending, and reports whether it may have been sent in spite of the request.
+func (s *suspect) end(now time.Time) bool {
+	s.sent = now
+	return s.proven && !now.Before(s.due)
+}
+
+// readTails returns, by topic, the newest requests of the partitions that have waited longest to be read.
+func (m *missedMonitor) readTails(ctx context.Context, r sourceReader, bounds map[string]map[int32]kafka.Bounds) map[string][]request {
+	var unread []delay.Position
+	for name, partitions := range bounds {
+		for p, b := range partitions {
+			next := m.topics[name].tails[p].next
+			if next > b.Stable { // The log was truncated, or the topic recreated.
+				next = 0
+			}
+			if from := max(next, b.Start, b.Stable-tailOffsets); from < b.Stable {
+				unread = append(unread, delay.Position{Topic: name, Partition: p, Offset: from})
+			}
+		}
+	}
+	slices.SortFunc(unread, func(a, b delay.Position) int {
+		return cmp.Compare(m.topics[a.Topic].tails[a.Partition].poll, m.topics[b.Topic].tails[b.Partition].poll)
+	})
+	requests := map[string][]request{}
+	for _, from := range unread[:min(len(unread), maxTails)] {
+		next := bounds[from.Topic][from.Partition].Stable
+		err := r.sample(ctx, from.Topic, from.Partition, from.Offset, next, func(rec *delay.Record) {
+			if e := delay.EffectOf(rec); e.Name != nil && !e.Copy {
+				requests[from.Topic] = append(requests[from.Topic], request{
+					KeyedName: scheduler.KeyedName{Key: bytes.Clone(rec.Key), Name: bytes.Clone(e.Name)},
+					at:        delay.Position{Topic: from.Topic, Partition: from.Partition, Offset: rec.Offset}, timestamp: rec.Timestamp, kind: e.Kind,
+				})
+			}
+		})
+		if err != nil {
+			m.log.Debug("a source cannot be searched for missed cancels", zap.Stringer("from", from), zap.Error(err))
+			next = from.Offset
+		}
+		m.topics[from.Topic].tails[from.Partition] = tail{next, m.polls}
+	}
+	return requests
+}
+
+// lookUp drops the suspects whose records have ended, and adds one for each request whose name is pending in another partition.
+func (m *missedMonitor) lookUp(ctx context.Context, t *watchedTopic, requests []request, now time.Time) {
+	names := make([]scheduler.KeyedName, len(requests))
+	for i := range requests {
+		names[i] = requests[i].KeyedName
+	}
+	for _, p := range t.named {
+		open := func(s *suspect) bool { return s.record.Partition == p && s.sent.IsZero() }
+		asked := slices.Clip(names)
+		for i := range t.suspects {
+			if s := &t.suspects[i]; open(s) {
+				asked = append(asked, s.KeyedName)
+			}
+		}
+		if len(asked) == 0 {
+			continue
+		}
+		offsets := m.holders(ctx, t.name, p, asked)
+		if offsets == nil {
+			continue
+		}
+		rest := offsets[len(requests):]
+		t.keep(func(s *suspect) bool {
+			if !open(s) {
+				return true
+			}
+			at := rest[0]
+			if rest = rest[1:]; at < 0 {
+				return s.end(now)
+			}
+			// At another offset, the record was carried or replaced. Verifying it again tells which.
+			s.record.Offset, s.proven = at, s.proven && at == s.record.Offset
+			return true
+		})
+		for i, req := range requests {
+			if offsets[i] >= 0 && req.at.Partition != p {
+				t.suspects = append(t.suspects, suspect{request: req, record: delay.Position{Topic: t.name, Partition: p, Offset: offsets[i]}})
+			}
+		}
+		t.trim()
+	}
+}
+
+// trim keeps one suspect for each record, within maxSuspectBytes. It puts the proven ones first and then the newest, because
+// only a request that is newer than the record counts.
+func (t *watchedTopic) trim() {
+	unproven := slices.DeleteFunc(slices.Clone(t.suspects), func(s suspect) bool { return s.proven })
+	slices.SortStableFunc(unproven, func(a, b suspect) int { return cmp.Compare(b.timestamp, a.timestamp) })
+	t.suspects = append(t.proven(), unproven...)
+	size, seen := 0, map[delay.Position]bool{}
+	t.keep(func(s *suspect) bool {
+		if seen[s.record] || size >= maxSuspectBytes {
+			return false
+		}
+		seen[s.record], size = true, size+len(s.Key)+len(s.Name)+suspectBytes
+		return true
+	})
+}
+
+// verify reads the records of some suspects, and drops those that the request was not meant for.
+func (m *missedMonitor) verify(ctx context.Context, r sourceReader, t *watchedTopic) {
+	source := m.source(t.name)
+	parser, left := delay.NewParser(t.name, source.Rules), maxProven-len(t.proven())
+	t.keep(func(s *suspect) bool {
+		if s.proven || left <= 0 {
+			return true
+		}
+		left--
+		err := r.sample(ctx, t.name, s.record.Partition, s.record.Offset, s.record.Offset+1, func(rec *delay.Record) {
+			req, _ := source.Judge(parser, rec)
+			s.proven, s.due = bytes.Equal(rec.Key, s.Key) && sourcelog.OriginOf(rec).Timestamp < s.timestamp, time.UnixMilli(req.Due)
+		})
+		return s.proven || err != nil
+	})
+}
+
+func (t *watchedTopic) proven() []suspect {
+	return slices.DeleteFunc(slices.Clone(t.suspects), func(s suspect) bool { return !s.proven })
+}
+
+// describe returns the detail of the degraded reason, or "" if nothing was missed. It has no key or name, which may be confidential.
+func (t *watchedTopic) describe() string {
+	misses := t.proven()
+	if len(misses) == 0 {
+		return ""
+	}
+	var pairs []placement.Pair
+	for _, s := range misses {
+		pairs = append(pairs, placement.Pair{Key: s.Key, A: s.record.Partition, B: s.at.Partition})
+	}
+	// Prefer an example that the operator can still cancel.
+	s := misses[max(slices.IndexFunc(misses, func(s suspect) bool { return s.sent.IsZero() }), 0)]
+	what, state := "cancel", "is still pending"
+	if s.kind == delay.Replaces {
+		what = "replacement"
+	}
+	if !s.sent.IsZero() {
+		state = "may have been sent"
+	}
+	return fmt.Sprintf("%s, so cancels and replacements miss their records: the %s at %s was meant for %s, which %s. "+
+		"Others are likely: see docs/guides/partitions.md", placement.Cause(pairs, t.count), what, s.at, s.record, state)
+}
