@@ -32,10 +32,10 @@ func checksumsOf(key, value []byte) (c checksums) {
 	return c
 }
 
-// resembles reports whether the keys or the values are equal. One is enough, because frameworks such as Spring Kafka
-// serialise a failed record again, which may change its bytes.
-func (c checksums) resembles(o checksums) bool {
-	return [2]byte(c[:2]) == [2]byte(o[:2]) || [2]byte(c[2:]) == [2]byte(o[2:])
+// resembles reports whether rec has the same key or the same value. An empty one does not count, because many records share it.
+func (c checksums) resembles(rec *Record) bool {
+	o := checksumsOf(rec.Key, rec.Value)
+	return len(rec.Key) > 0 && [2]byte(c[:2]) == [2]byte(o[:2]) || len(rec.Value) > 0 && [2]byte(c[2:]) == [2]byte(o[2:])
 }
 
 // deliveredDeadline is the parsed delay-deadline and delay-deadline-for headers. It shares memory with the record.
@@ -85,7 +85,7 @@ func withoutGroup(topic string, group []byte) string {
 // returns false if there is none, or if rec has only inherited the headers from another record.
 func DeadlineOf(rec *Record) (time.Time, bool) {
 	d, ok := readDeadline(rec.Headers)
-	if !ok || !d.covers(rec.Topic) || !d.sums.resembles(checksumsOf(rec.Key, rec.Value)) {
+	if !ok || !d.covers(rec.Topic) || d.sums != checksumsOf(rec.Key, rec.Value) {
 		return time.Time{}, false
 	}
 	return time.UnixMilli(d.at), true
@@ -99,7 +99,8 @@ func retryDeadline(rec *Record, h *dialect.History, target string) int64 {
 		return 0
 	}
 	sums := checksumsOf(rec.Key, rec.Value)
-	if (d.covers(target) || d.covers(rec.Topic)) && d.sums.resembles(sums) {
+	// Frameworks such as Spring Kafka serialise a failed record again, which may change its bytes.
+	if (d.covers(target) || d.covers(rec.Topic)) && (d.sums == sums || h.Foreign && d.sums.resembles(rec)) {
 		return d.at
 	}
 	// The consumer has chosen another target. The header that says where the record failed may be inherited as well,

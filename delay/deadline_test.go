@@ -84,6 +84,15 @@ func TestDeadlineFollowsReserialisedValue(t *testing.T) {
 	require.Equal(t, deadline, accept(t, retryRules(), retry).Expires)
 }
 
+func TestNullKeysDoNotIdentifyRecord(t *testing.T) {
+	code := record("orders-delay", headers("target-topic", "orders", "delay-ms", "0", "delay-expires-at", strconv.FormatInt(deadline, 10)))
+	code.Key, code.Value = nil, []byte("123456")
+	retry := copiedTo("orders-retry", forwardedAs(t, delayRules(), code), "kafka_dlt-original-topic", "orders")
+	require.Equal(t, deadline, accept(t, retryRules(), retry).Expires)
+	retry.Value = []byte("welcome")
+	require.Zero(t, accept(t, retryRules(), retry).Expires)
+}
+
 func TestEarlierOwnExpiryWins(t *testing.T) {
 	q := accept(t, retryRules(), copiedTo("orders-retry", deliveredCode(t), "retry-count", "1", "delay-expires-at", strconv.FormatInt(deadline-1, 10)))
 	require.Equal(t, deadline-1, q.Expires)
@@ -97,7 +106,10 @@ func TestInheritedDeadlineIsIgnored(t *testing.T) {
 	other.Key, other.Value = []byte("bob"), []byte("welcome")
 	receipt := *retried
 	receipt.Value = []byte("receipt")
+	next := *code
+	next.Value = []byte("password changed")
 	for name, rec := range map[string]*delay.Record{
+		"same key":         copiedTo("orders-retry", &next, "original-topic", "orders"),
 		"delay topic":      copiedTo("orders-delay", code, "target-topic", "orders", "delay-ms", "5"),
 		"its own retry":    copiedTo("invoices-retry", code, "retry-count", "1"),
 		"shared topic":     copiedTo("all-retry", code, "kafka_dlt-original-topic", "invoices"),
@@ -116,7 +128,7 @@ func TestInheritedDeadlineIsIgnored(t *testing.T) {
 		require.Zero(t, accept(t, rules, rec).Expires, name)
 		requireNoHeader(t, forwardedAs(t, rules, rec).Headers, "delay-deadline", "delay-deadline-for")
 	}
-	for _, rec := range []*delay.Record{copiedTo("invoices", code), &other} {
+	for _, rec := range []*delay.Record{copiedTo("invoices", code), &other, &next} {
 		_, ok := delay.DeadlineOf(rec)
 		require.False(t, ok)
 	}
