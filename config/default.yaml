@@ -342,6 +342,7 @@ forward:
   partitioner: murmur2
   # give_up_after is how long a target may be missing or deny access before its records are dead-lettered. A lower value
   # exposes a mistyped name sooner; a higher one leaves more time to create the topic or grant access.
+  # A pause of the target stops the timer, which starts from zero after the pause or a restart.
   # Range: 0s to 365d.
   give_up_after: 10m
   # max_lanes limits the number of lanes, the send queues for target topics. Records for

@@ -23,6 +23,7 @@ type Forward struct {
 	Partitioner string `mapstructure:"partitioner" oneof:"murmur2 crc32 fnv1a original" optional:"true"`
 	// GiveUpAfter is how long a target may be missing or deny access before its records are dead-lettered. A lower value
 	// exposes a mistyped name sooner; a higher one leaves more time to create the topic or grant access.
+	// A pause of the target stops the timer, which starts from zero after the pause or a restart.
 	// Default: 10m.
 	GiveUpAfter time.Duration `mapstructure:"give_up_after" range:"0s..365d"`
 	// MaxLanes limits the number of lanes, the send queues for target topics. Records for
