@@ -115,7 +115,7 @@ type Targets struct {
 	StateTopic string `mapstructure:"state_topic"`
 	// Limits caps the rate of each target, over all sources and members. The first matching entry applies.
 	// Dead letters are not limited. A flag or SCHEDULER_TARGETS_LIMITS sets the whole list, written as in
-	// the file. See docs/guides/pending.md.
+	// the file. See docs/guides/rate-limits.md.
 	Limits []TargetLimit `mapstructure:"limits"`
 }
 

@@ -285,7 +285,7 @@ targets:
   state_topic: ""
   # limits caps the rate of each target, over all sources and members. The first matching entry applies.
   # Dead letters are not limited. A flag or SCHEDULER_TARGETS_LIMITS sets the whole list, written as in
-  # the file. See docs/guides/pending.md.
+  # the file. See docs/guides/rate-limits.md.
   limits: []
 
 # delivery selects the guarantee. With at-least-once, a crash repeats the records sent since

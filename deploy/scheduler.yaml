@@ -18,8 +18,8 @@ sources:
 targets:
   # Producers choose the target in a header, so list the targets that they may use.
   allow: ["orders"]
-  # Caps the records a second that the whole group sends to a target (docs/guides/pending.md).
-  # limits: [{topics: [orders], rate: 500}]
+  # Caps what the whole group sends to a target, such as 500/s or 30/m (docs/guides/rate-limits.md).
+  # limits: [{topics: [orders], rate: 500/s}]
 
 memory:
   # Raise mem_limit in compose.yaml along with these (docs/operate/memory.md).

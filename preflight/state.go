@@ -29,7 +29,7 @@ const (
 	keySegment   = "segment.ms"
 
 	grantState = "grant READ and WRITE on it (scheduler topics acls --pause)"
-	evenSplit  = "each member sends at most its equal part of a rate limit, even if the others are idle"
+	evenSplit  = "each member sends at most its equal part of a rate limit, even if the others are idle, and waits one window of the limit after each start (an hour at 1/h)"
 )
 
 // PlanStateTopic plans the topic that stores pauses and rate limits. Pass nil for existing if the topic is missing.

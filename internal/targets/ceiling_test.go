@@ -237,3 +237,24 @@ func (s *simulation) dropDead() {
 		}
 	}
 }
+
+// A window of minutes outlasts the processes. Their successors need their reports, or else must have no state topic.
+func TestSlowCeilingModel(t *testing.T) {
+	for seed := range testseed.Range(t, 4) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			topic := seed%4 > 0
+			s := newSimulation(t, seed, "1/2m", topic)
+			s.step = maxRetry
+			s.start("0", flood, flood)
+			for range 25 {
+				s.disturb()
+				s.topic = topic
+				for _, p := range s.processes {
+					p.cannotWrite = false
+				}
+				s.run(s.upTo(time.Minute))
+			}
+			s.requireCeiling()
+		})
+	}
+}

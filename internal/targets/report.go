@@ -114,7 +114,7 @@ func (r *reporter) send(ctx context.Context, next state.Report) {
 func (r *reporter) note(err error) {
 	switch {
 	case err != nil && !r.failing:
-		r.log.Warn("cannot report to the state topic: each rate limit is divided by the number of members, and this member cannot confirm pauses (scheduler check names the fix)",
+		r.log.Warn("cannot report to the state topic: each rate limit is divided by the number of members and allows nothing for one window after a start (an hour at 1/h), and this member cannot confirm pauses (scheduler check names the fix)",
 			zap.String("topic", r.topic.Name), zap.Error(err))
 	case err == nil && r.failing:
 		r.log.Info("reporting to the state topic again", zap.String("topic", r.topic.Name))

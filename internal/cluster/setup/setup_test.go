@@ -69,6 +69,16 @@ func TestEachSettingIsHashedSeparately(t *testing.T) {
 	}
 }
 
+func TestAnnouncementTellsPeriodsApart(t *testing.T) {
+	digest := func(per time.Duration) map[string]string {
+		c := config.Default()
+		c.Targets.Limits = []config.TargetLimit{{Topics: []string{"a"}, Rate: 5, Per: per}}
+		return Announcement(c)
+	}
+	require.Equal(t, digest(0), digest(time.Second))
+	require.NotEqual(t, digest(0), digest(time.Minute))
+}
+
 func TestConfigHashIgnoresExpiryAndRateLimits(t *testing.T) {
 	of := func(c *config.Config) scheduler.Source {
 		all, err := NewSources(c)
