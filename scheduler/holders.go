@@ -6,7 +6,7 @@ import "context"
 type KeyedName struct{ Key, Name []byte }
 
 // Holders looks up names in an assigned partition. For each it returns the offset of the pending record that may have that key
-// and name, or -1. Keys are not kept in memory, so the caller must read the record to be sure.
+// and name, or -1. Only a short hash of each key is kept, so the caller must read the record to be sure.
 // The result is nil if the partition is not assigned or ctx ends first. The caller must not change names afterwards.
 func (s *Scheduler) Holders(ctx context.Context, topic string, partitionNumber int32, names []KeyedName) []int64 {
 	p := s.loop(topicPartition{topic, partitionNumber})

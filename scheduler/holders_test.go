@@ -21,6 +21,7 @@ func TestHoldersFindOnlyPendingRecords(t *testing.T) {
 			names = append(names, KeyedName{Key: w.topic.key(pending), Name: []byte(name)})
 		}
 		require.Equal(t, []int64{-1, -1, pending, -1}, w.s.Holders(t.Context(), "a-delay", 0, names))
+		require.Equal(t, []int64{-1}, w.s.Holders(t.Context(), "a-delay", 0, []KeyedName{{Key: []byte("another"), Name: []byte("pending")}}))
 		require.Nil(t, w.s.Holders(t.Context(), "a-delay", 9, names), "not assigned")
 	})
 }
