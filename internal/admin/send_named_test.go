@@ -12,14 +12,16 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/pending"
+	"delay-scheduler/internal/testing/testcli"
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-// namedSource is a topic with four partitions that is not a configured source. Its records have the name n.
+// namedSource is a topic with four partitions that is no configured source by default. Its records have the name n.
 type namedSource struct {
 	*testkafka.FakeCluster
 
 	t        *testing.T
+	sources  string // YAML
 	warnings []string
 }
 
@@ -37,8 +39,9 @@ func (*namedSource) record(partition int32, key string) *kgo.Record {
 
 // send writes a record with the key k, and returns the partitions of the result.
 func (s *namedSource) send(header string, how Routing) (partitions []int32, _ error) {
-	c := config.Default()
-	c.Kafka.Brokers, s.warnings = s.Addrs(), nil
+	c, err := config.Load(testcli.File(s.t, "c.yaml", "kafka: {brokers: [\""+s.Addrs()[0]+"\"]}\n"+s.sources), nil)
+	require.NoError(s.t, err)
+	s.warnings = nil
 	r, err := SendRouted(s.t.Context(), c, SendOptions{
 		Topic: "timers", Count: 1, Record: delay.Outgoing{Key: []byte("k"), Headers: []delay.Header{{Key: []byte(header), Value: []byte("n")}}},
 		Warn: func(text string) { s.warnings = append(s.warnings, text) },
@@ -86,6 +89,19 @@ func TestSendCancelSparesAnotherKey(t *testing.T) {
 
 	testkafka.ProduceTo(t, s, s.record(homeOfK, "other"))
 	s.requireSent(delay.HeaderDelayName, Routing{}, "same name but another key", homeOfK)
+}
+
+func TestSendCancelFollowsScopeOfNames(t *testing.T) {
+	s := newNamedSource(t)
+	elsewhere := (homeOfK + 1) % 4
+	testkafka.ProduceTo(t, s, s.record(elsewhere, "k"), s.record(elsewhere, "beside k"))
+	_, err := s.send(delay.HeaderDelayCancel, Routing{})
+	require.ErrorContains(t, err, "with -c", "neither a commit nor the configuration gives the scope")
+
+	s.sources = "sources: [{topics: [timers], names: key}]"
+	testkafka.ProduceTo(t, s, s.record(homeOfK, "other"))
+	s.requireSent(delay.HeaderDelayCancel, Routing{}, "", elsewhere)
+	s.requireSent(delay.HeaderDelayCancel, Routing{}, "no record with this key", homeOfK)
 }
 
 func TestSendCancelFailsWithoutReadAccess(t *testing.T) {

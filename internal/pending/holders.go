@@ -30,6 +30,9 @@ type Holder struct {
 	Position delay.Position
 	// SafeUntil is the local time until which no scheduler can send the record. It is zero if the due time is unknown.
 	SafeUntil time.Time
+	// ScopeAssumed says that no commit confirms that names are scoped to the partition. If they are scoped to keys,
+	// the records that this one seems to have replaced are still pending.
+	ScopeAssumed bool
 }
 
 // Holders reads every partition of a topic, because no partitioner tells where another producer has put a key. It needs only the Read ACL
@@ -48,7 +51,7 @@ func (s *Service) Holders(ctx context.Context, topic string, key, name []byte, o
 				return err
 			}
 			return sc.p.fetch(ctx, log, slices.Sorted(maps.Keys(hit)), func(rec *delay.Record) bool {
-				holder := Holder{Position: sc.p.position(rec.Offset)}
+				holder := Holder{Position: sc.p.position(rec.Offset), ScopeAssumed: sc.p.commit.Offset < 0 && !sc.p.source.NamesPerKey}
 				if e := hit[rec.Offset]; !e.is(refused | otherRules) {
 					holder.SafeUntil = time.UnixMilli(e.due).Add(-s.config.Clock.MaxSkew)
 				}
