@@ -38,7 +38,7 @@ const (
 )
 
 // Effect is how a record replaces or cancels earlier records. It depends only on the key and headers,
-// never on the configuration, so every reader of a log derives the same cancellations.
+// never on the configuration. Which records a name reaches is a matter of its scope, which commits store.
 type Effect struct {
 	Kind EffectKind
 	Name []byte // aliases the record
