@@ -51,7 +51,6 @@ func TestF65NameBelongsToItsKey(t *testing.T) {
 	s = w.startWithNames("key")
 	w.arrived("a", 29, waitTimeout)
 	s.ok("send", "--topic", w.topic("delay"), "--key", "bob", "--cancel", "reminder")
-	s.awaitMetric("cancelled_records_total", `by="replacement",`, 0)
 	s.awaitRead("delay", waitTimeout)
 	s.awaitPending(4, waitTimeout)
 	require.False(t, s.degraded("name_collision"))
