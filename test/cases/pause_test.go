@@ -116,6 +116,19 @@ func TestF67PausedMissingTargetKeepsItsBacklog(t *testing.T) {
 	p.requireCount("dlq", 1)
 }
 
+// The member may be at any point of its start when the pause creates the state topic.
+func TestFirstPauseHoldsForStartingMember(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t, testkafka.Need(t))
+	w.create("delay", "dlq", "orders", "other")
+	p := w.startUnready()
+	w.cli("targets", "pause", w.topic("orders"), "--wait", waitTimeout.String())
+	w.produce(w.later("orders", 0), w.later("other", 1))
+	w.arrived("other", 1, waitTimeout)
+	p.stop()
+	w.requireCount("orders", 0)
+}
+
 func TestF69PauseIncludesRedeliveryTopics(t *testing.T) {
 	t.Parallel()
 	const billing, later = "orders-billing-redelivery", "orders-later-redelivery"

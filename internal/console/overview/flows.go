@@ -113,7 +113,7 @@ func newStep(s *State, st *stage.Stage) step {
 		} else if st.EndOffset != nil {
 			p.Count, p.Unit = st.EndOffset, "written"
 		}
-		if _, paused := s.Scheduler.Pauses[st.Topic]; paused {
+		if _, paused := s.Scheduler.Pauses.Of(st.Topic); paused {
 			p.Severity, p.Badge = warn, "paused"
 		}
 	}

@@ -179,7 +179,7 @@ var explanations = map[string]explanation{
 	},
 	"target_state": {
 		warn, "The topic that stores pauses cannot be read",
-		"Fix the error; usually an ACL is missing. The last known pauses stay in force. A process that has never read them sends nothing.", toChecks,
+		"Fix the error; usually an ACL is missing. The last known pauses stay in force. A process that has not read them since it joined the group sends nothing.", toChecks,
 	},
 	"topic_deleted": {
 		bad, "A source topic was deleted with records pending",

@@ -198,7 +198,7 @@ func limits(s *Scheduler, t totals, now time.Time, trusted bool) (problems []pro
 		Remedy: "If they fall due faster than the limit allows, raise the rate in `targets.limits`.",
 	}
 	for _, target := range slices.Sorted(maps.Keys(t.limited)) {
-		if _, is := s.Pauses[target]; !is && t.limited[target] > 0 && s.late() {
+		if _, is := s.Pauses.Of(target); !is && t.limited[target] > 0 && s.late() {
 			limited.add(target, web.Plural(t.limited[target], "due record waits", "due records wait"))
 		}
 	}
