@@ -11,13 +11,14 @@ import (
 	"delay-scheduler/internal/base/safejson"
 )
 
-// replacement returns a copy of a record with another due time. It drops delay-carry, and the headers that
+// replacement returns a copy of a record with another due time. It drops the marks of a copy, and the headers that
 // would override or contradict deliver-at. The timestamp is new, so that the topic's retention counts from
 // now.
 func replacement(rec *delay.Record, due int64, now time.Time) delay.Outgoing {
 	headers := slices.DeleteFunc(slices.Clone(rec.Headers), func(h delay.Header) bool {
 		key := string(h.Key)
-		return key == delay.HeaderNextRetryTime || key == delay.HeaderDeliverAt || key == delay.HeaderDelayMS || key == delay.HeaderDelayCarry
+		return key == delay.HeaderNextRetryTime || key == delay.HeaderDeliverAt || key == delay.HeaderDelayMS ||
+			key == delay.HeaderDelayCarry || key == delay.HeaderDelayRescheduled
 	})
 	headers = append(headers, delay.Header{Key: []byte(delay.HeaderDeliverAt), Value: strconv.AppendInt(nil, due, 10)})
 	return delay.Outgoing{Topic: rec.Topic, Key: rec.Key, Value: rec.Value, Headers: headers, Timestamp: now.UnixMilli()}
