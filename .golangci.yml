@@ -100,6 +100,7 @@ linters:
             - $gostd
             - go.uber.org/zap
             - github.com/prometheus/client_golang
+            - delay-scheduler/internal/base/notation$
             - delay-scheduler/internal/base/wait$
             - delay-scheduler/delay$
             - delay-scheduler/bucket$
@@ -117,6 +118,7 @@ linters:
             - go.uber.org/zap
             - github.com/prometheus/client_golang
             - golang.org/x/sync
+            - delay-scheduler/internal/base/notation$
             - delay-scheduler/internal/base/wait$
             - delay-scheduler/delay$
             - delay-scheduler/offset$
@@ -212,6 +214,7 @@ linters:
             - $gostd
             - github.com/jedib0t/go-pretty
             - golang.org/x/term
+            - delay-scheduler/internal/base/notation$
             - delay-scheduler/preflight$
         cli:
           list-mode: lax

@@ -17,7 +17,10 @@ func TestRescheduledCopyChangesOnlyDueTime(t *testing.T) {
 	const due = base + 5
 	later := strconv.FormatInt(base+3_600_000, 10)
 	for _, timing := range [][]string{
-		nil, {"delay-ms", "60000"}, {"deliver-at", later}, {"next-retry-time", later, "delay-ms", "1"},
+		nil,
+		{"delay-ms", "60000"},
+		{"deliver-at", later},
+		{"next-retry-time", later, "delay-ms", "1"},
 		{"retry_topic-backoff-timestamp", be64(base + 60_000)},
 	} {
 		rules := retryRules()

@@ -105,7 +105,7 @@ func (r *rescheduler) confirm(query, done string) {
 	require.Equal(r.t, http.StatusSeeOther, c.Do(http.MethodPost, "login", url.Values{"token": {reschedulerToken}, "name": {"test"}}).Status)
 	page := c.Submit(c.Partial("pending-change?"+query), "pending-change", nil)
 	for deadline := time.Now().Add(waitTimeout); !strings.Contains(page.Text(), "records: result") && time.Now().Before(deadline); {
-		time.Sleep(50 * time.Millisecond) // A slow change shows its progress first.
+		<-time.After(50 * time.Millisecond) // A slow change shows its progress first.
 		page = c.Get(page.URL)
 	}
 	require.Contains(r.t, page.Text(), done)

@@ -37,7 +37,7 @@ func withFakeSource(t *testing.T, partitions int, test func(*testing.T, *fakeSou
 		}}
 		defer start(t, func(ctx context.Context) { m.run(ctx, f, missedInterval) })()
 		test(t, f, func() string {
-			time.Sleep(2 * (missedInterval + missedSettle))
+			<-time.After(2 * (missedInterval + missedSettle))
 			synctest.Wait()
 			for _, trouble := range m.troubles() {
 				require.Equal(t, scheduler.Trouble{Reason: "missed_cancel", Subject: "a-delay", Detail: trouble.Detail}, trouble)
@@ -56,7 +56,7 @@ func (f *fakeSource) do(change func()) {
 
 // write appends a cancel or a named record that is due in an hour.
 func (f *fakeSource) write(partition int32, header, key, name string) {
-	time.Sleep(time.Millisecond)
+	<-time.After(time.Millisecond)
 	f.do(func() {
 		at := int64(len(f.logs[partition]))
 		f.logs[partition] = append(f.logs[partition], delay.Record{
@@ -154,10 +154,10 @@ func TestSentMissIsReportedForTenMinutes(t *testing.T) {
 			}
 			f.write(0, delay.HeaderDelayName, "k", "n")
 			f.write(1, delay.HeaderDelayCancel, "k", "n")
-			time.Sleep(time.Hour)
+			<-time.After(time.Hour)
 			f.do(func() { delete(f.pending, "n") })
 			require.Contains(t, detail(), "may have been sent")
-			time.Sleep(missedReportedFor)
+			<-time.After(missedReportedFor)
 			require.Empty(t, detail())
 		})
 	}
