@@ -147,7 +147,8 @@ func TestWaitingLanesTakeTurns(t *testing.T) {
 		n := float64(s.measure(30 * time.Second))
 		require.GreaterOrEqual(t, n, 0.97*30*perSecond, rate)
 		for _, l := range p.lanes {
-			require.InDelta(t, n/float64(len(p.lanes)), l.sent, 2+perSecond/5, rate)
+			// The first lane has two turns before those that queue behind it, and the last round is incomplete.
+			require.InDelta(t, n/float64(len(p.lanes)), l.sent, 3+perSecond/5, rate)
 		}
 	}
 }
