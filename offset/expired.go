@@ -15,9 +15,21 @@ func (t *Tracker) MarkExpired(offset, due int64) {
 	x := t.exact
 	x.markOpen(offset) // The horizon may pass its due time while the DLQ is unavailable.
 	if !t.prediction.isDue(Key{Due: due, Offset: offset}) {
-		x.expired.insert(offset)
-		x.expiredRange = expiredRange{end: max(x.expiredRange.end, offset+1), until: max(x.expiredRange.until, due)}
+		x.addExpired(offset, due)
 	}
+}
+
+// ExpectExpired tells the tracker that the record about to be given to Read is due after it expires. If that record is
+// complete, it stays so after a truncation, which makes other records that are not due yet pending again.
+func (t *Tracker) ExpectExpired(offset, due int64) {
+	if x := t.exact; x.rereads() && x.reopened && offset < x.end && !x.restored.has(offset) {
+		x.addExpired(offset, due)
+	}
+}
+
+func (x *exact) addExpired(offset, due int64) {
+	x.expired.insert(offset)
+	x.expiredRange = expiredRange{end: max(x.expiredRange.end, offset+1), until: max(x.expiredRange.until, due)}
 }
 
 // unmarkExpired undoes MarkExpired for a cancelled record, so that commits do not show it as dead-lettered.

@@ -166,3 +166,30 @@ func TestWaitingRecordExpiresOutOfTurn(t *testing.T) {
 		})
 	}
 }
+
+// The truncation removes a cancel, so the log is read again from its start.
+func TestExpiredRecordStaysDeadLetteredAfterTruncation(t *testing.T) {
+	for _, when := range []string{"running", "down"} {
+		t.Run(when, func(t *testing.T) {
+			withBothModes(t, func(t *testing.T, w *harness) {
+				belowWatermark := w.topic.addExpiring(time.Hour, time.Minute)
+				w.topic.add("a", time.Hour)
+				aboveWatermark := w.topic.addExpiring(time.Hour, time.Minute)
+				end := w.topic.cancel("other")
+				w.start()
+				w.after(10 * time.Second)
+				w.crashAndRestart(10 * time.Second)
+				if when == "down" {
+					w.crash()
+				}
+				if w.topic.truncate(end); when == "down" {
+					w.start()
+				}
+				w.after(10 * time.Second)
+				w.crashAndRestart(2 * time.Hour)
+				require.Equal(t, []int64{belowWatermark, aboveWatermark}, w.sentTo("dlq"))
+				w.once(3)
+			})
+		})
+	}
+}

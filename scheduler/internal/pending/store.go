@@ -117,6 +117,10 @@ func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, d
 	if ref != nil {
 		name.Target, name.DLQ, fromRules = s.cfg.DLQ, true, fromRules || ref.FromRules
 	}
+	tooLate := ref == nil && req.Conflict == nil && req.DueTooLate()
+	if tooLate {
+		s.offsets.ExpectExpired(rec.Offset, due)
+	}
 	l, done := s.router.track(rec, s.due.lanes.get(name), due, fromRules)
 	if done {
 		s.due.lanes.removeIfEmpty(l)
@@ -127,7 +131,7 @@ func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, d
 		s.leaveOut(rec, l)
 		return true
 	}
-	if ref == nil && req.Conflict == nil && req.DueTooLate() {
+	if tooLate {
 		l, due, ref = s.expireOnRead(l, rec.Offset, req)
 	}
 	l.pending++
