@@ -71,9 +71,20 @@ func readStatus(ctx context.Context, r *request) (dlqops.Status, error) {
 	return s, err
 }
 
+// reachReplay has the request repeated if another replica may run the replay, because only that one can stop it.
+func (r *request) reachReplay(s *dlqops.Status) error {
+	if s.Local || s.State != deadletter.ReplayRunning || !r.service.SharesStore() {
+		return nil
+	}
+	return r.Elsewhere()
+}
+
 func showProgress(ctx context.Context, r *request) (web.Response, error) {
 	s, err := readStatus(ctx, r)
 	if err != nil {
+		return nil, err
+	}
+	if err := r.reachReplay(&s); err != nil {
 		return nil, err
 	}
 	if s.Local { // A running replay knows only what it sent, so ask the store how many records failed again.
@@ -103,6 +114,9 @@ func showProgress(ctx context.Context, r *request) (web.Response, error) {
 func stopReplay(ctx context.Context, r *request) (web.Response, error) {
 	s, err := readStatus(ctx, r)
 	if err != nil {
+		return nil, err
+	}
+	if err := r.reachReplay(&s); err != nil {
 		return nil, err
 	}
 	to := web.Redirect{To: progressLink(s.ID)}

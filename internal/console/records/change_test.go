@@ -125,7 +125,9 @@ func TestSlowCancelShowsProgressAndCanBeStopped(t *testing.T) {
 		service := pendingservice.New(config.Default(), zap.NewNop())
 		service.OpenPending = func(*zap.Logger) (pendingservice.Pending, error) { return slow{}, nil }
 		c := webtest.Operator(t, Routes(service, noMember))
+		c.Balance(webtest.Operator(t, Routes(service, noMember)), webtest.Operator(t, Routes(service, noMember)))
 		progress := c.Submit(c.Partial("pending-change?action=cancel&matching=1"), "pending-change", nil)
+		progress.URL, _, _ = strings.Cut(progress.URL, "&try=")
 		require.Contains(t, progress.Text(), "1 of 2 records done")
 		c.Submit(progress, "pending-progress", nil)
 		synctest.Wait()

@@ -1,8 +1,10 @@
 package records
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
+	"net/http"
 	"slices"
 	"sync"
 
@@ -23,8 +25,9 @@ var (
 	resultTemplate   = newTemplate("result")
 )
 
-var errUnknownRun = web.NotFound(errors.New(
-	"this process does not have that change: another member runs it, or the process has restarted; search for the records to see their state"))
+var errUnknownRun = &web.Problem{Status: http.StatusNotFound, Title: "The change was not reached", Err: errors.New(
+	"only the process that runs a change can show or stop it, and this request did not reach that process. The change may still be running: " +
+		"reload this page. If its process has restarted, search for the records to see their state")}
 
 // run is a cancel, reschedule or release that an operator confirmed and that runs in the background.
 type run struct {
@@ -71,7 +74,7 @@ func (rs *runs) find(request *web.Request) (*run, error) {
 	case !request.Viewer.Trusted:
 		return nil, web.ErrWithheld
 	case i < 0:
-		return nil, errUnknownRun
+		return nil, cmp.Or[error](request.Elsewhere(), errUnknownRun)
 	}
 	return rs.all[i], nil
 }

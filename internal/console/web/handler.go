@@ -73,6 +73,8 @@ func (h *Handler) answer(w http.ResponseWriter, r *Request) (Response, error) {
 	if err := readForm(w, r.Request); err != nil {
 		return nil, err
 	}
+	r.takeMember()
+	r.takeTries()
 	route, known := h.routes[r.URL.Path]
 	get := r.Method == http.MethodGet || r.Method == http.MethodHead
 	switch post := r.Method == http.MethodPost; {
@@ -123,6 +125,10 @@ func (h *Handler) post(r *Request, action Action) (Response, error) {
 func (r *Request) here() string { return LinkQuery(r.URL.Path, r.URL.Query()) }
 
 func (h *Handler) respond(w http.ResponseWriter, r *Request, response Response, err error) {
+	if errors.Is(err, errElsewhere) {
+		repeatRequest(w, r)
+		return
+	}
 	if err != nil {
 		response = problemPage(r, err)
 	}
@@ -131,6 +137,7 @@ func (h *Handler) respond(w http.ResponseWriter, r *Request, response Response, 
 		h.render(w, r, response)
 	case Redirect:
 		setNotice(w, r.Request, response)
+		response.To = withMember(response.To, r.Member)
 		if r.Partial {
 			w.Header().Set("HX-Redirect", response.To)
 			return

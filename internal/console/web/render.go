@@ -114,9 +114,10 @@ func (h *Handler) render(w http.ResponseWriter, r *Request, page Page) {
 		http.Error(w, "cannot render this page: the process's log has the cause", http.StatusInternalServerError)
 		return
 	}
+	content := keepMember(body.Bytes(), r.Member)
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	w.Header().Set("Content-Length", strconv.Itoa(body.Len()))
+	w.Header().Set("Content-Length", strconv.Itoa(len(content)))
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(clientTimeout)) // Not every ResponseWriter supports deadlines.
 	w.WriteHeader(cmp.Or(page.Status, http.StatusOK))
-	_, _ = w.Write(body.Bytes()) // fails only if the browser is gone
+	_, _ = w.Write(content) // fails only if the browser is gone
 }

@@ -27,6 +27,10 @@ type Request struct {
 	// Partial is set when the browser fetches only a part of a page that it already shows. A page with
 	// slow content first shows a loading indicator, and computes the content only when Partial is set.
 	Partial bool
+	// Member names the member of the group that the user selected. It is empty for the whole group. See MemberParameter.
+	Member string
+
+	tries int // how often the request was repeated; see Elsewhere
 }
 
 // Viewer holds the name and the permissions of the user who sent a request.

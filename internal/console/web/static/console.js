@@ -5,6 +5,13 @@
   const all = (selector, within = document) => [...within.querySelectorAll(selector)];
   const on = (name, listener) => document.addEventListener(name, listener);
 
+  // The server counts in "try" how often it had a request repeated. Refreshes and reloads start from zero.
+  const address = new URL(location.href);
+  if (address.searchParams.has("try")) {
+    address.searchParams.delete("try");
+    history.replaceState(null, "", address);
+  }
+
   // A browser may forbid storage. The theme then follows the system.
   const stored = (use) => {
     try {

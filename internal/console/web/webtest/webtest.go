@@ -100,7 +100,7 @@ func (r Response) Form(action string) url.Values {
 }
 
 // Get opens a relative URL.
-func (c *Client) Get(link string) Response { return c.follow(c.Do(http.MethodGet, link, nil)) }
+func (c *Client) Get(link string) Response { return c.follow(http.MethodGet, link, nil) }
 
 // Partial is like Get, but sends the header with which the browser fetches a part of a page.
 func (c *Client) Partial(link string) Response {
@@ -115,14 +115,30 @@ func (c *Client) Submit(page Response, action string, fields url.Values) Respons
 	all := page.Form(action)
 	require.NotNil(c.t, all, "no form with the action %q in: %s", action, page.Text())
 	maps.Copy(all, fields)
-	return c.follow(c.Do(http.MethodPost, action, all))
+	return c.follow(http.MethodPost, action, all)
 }
 
-func (c *Client) follow(r Response) Response {
-	for r.Status == http.StatusSeeOther {
-		r = c.Do(http.MethodGet, r.Header.Get("Location"), nil)
+func (c *Client) follow(method, link string, fields url.Values) Response {
+	r := c.Do(method, link, fields)
+	switch r.Status {
+	case http.StatusSeeOther:
+		return c.follow(http.MethodGet, r.Header.Get("Location"), nil)
+	case http.StatusTemporaryRedirect:
+		return c.follow(method, r.Header.Get("Location"), fields)
 	}
 	return r
+}
+
+// Balance makes the client send its requests to its own console and to those of the other clients in turn.
+func (c *Client) Balance(others ...*Client) {
+	handlers, turn := []http.Handler{c.Handler}, 0
+	for _, other := range others {
+		handlers = append(handlers, other.Handler)
+	}
+	c.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		turn++
+		handlers[turn%len(handlers)].ServeHTTP(w, r)
+	})
 }
 
 // Do sends one request.
