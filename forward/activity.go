@@ -27,6 +27,7 @@ type reading struct {
 // history holds the latest snapshots of the metrics, oldest first, for Activity. It is never empty.
 type history struct {
 	mu       sync.Mutex
+	start    time.Duration // when the first snapshot was taken
 	readings []reading
 }
 
@@ -49,7 +50,9 @@ func (h *history) update(m *metrics, at time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	n := len(h.readings)
-	if n > 0 && at-h.readings[n-1].at < readingEvery {
+	if n == 0 {
+		h.start = at
+	} else if at-h.readings[n-1].at < readingEvery {
 		return
 	}
 	h.readings = append(slices.Delete(h.readings, 0, max(n+1-readingsKept, 0)), m.read(at))
@@ -68,23 +71,15 @@ func (f *Forwarder) Activity() figures.Activity {
 			from = r
 		}
 	}
-	a.Recent = period(from, now)
+	a.Recent, a.Total = period(from, now), period(reading{at: f.history.start}, now)
 	return a
 }
 
 func (r reading) since(from reading, end time.Time) figures.Period {
 	p := figures.Period{End: end, Length: r.at - from.at, Forwarded: r.forwarded - from.forwarded, DeadLettered: r.deadLettered - from.deadLettered}
-	percentile := func(percent int64) (l figures.Lateness) {
-		for i, bound := range latenessBuckets {
-			l.Bound = time.Duration(bound*1000) * time.Millisecond
-			if l.Above = (r.within[i]-from.within[i])*100 < p.Forwarded*percent; !l.Above {
-				break
-			}
-		}
-		return l
+	for i := range p.Within {
+		p.Within[i] = r.within[i] - from.within[i]
 	}
-	if p.Forwarded > 0 {
-		p.P50, p.P99, p.Max = percentile(50), percentile(99), percentile(100)
-	}
+	p.SetPercentiles()
 	return p
 }

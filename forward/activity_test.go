@@ -36,9 +36,11 @@ func TestActivityReportsRatesAndLatenessPerPeriod(t *testing.T) {
 		want := figures.Period{
 			End: time.Now().UTC(), Length: 61 * time.Second, Forwarded: 300, DeadLettered: 1,
 			P50: figures.Lateness{Bound: 5 * time.Millisecond}, P99: figures.Lateness{Bound: 200 * time.Millisecond},
-			Max: figures.Lateness{Bound: time.Hour, Above: true},
+			Max:    figures.Lateness{Bound: time.Hour, Above: true},
+			Within: [...]int64{0, 0, 150, 150, 150, 150, 150, 298, 298, 298, 298, 298, 298, 298, 298, 298, 298, 298},
 		}
 		require.Equal(t, want, a.Recent)
+		require.Equal(t, want, a.Total)
 		require.InDelta(t, 300.0/61, a.Recent.ForwardedPerSecond(), 0.001)
 		require.Len(t, a.History, 6)
 		second := a.History[1]

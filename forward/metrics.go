@@ -4,12 +4,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/figures"
 )
 
 const namespace = "delay_scheduler"
 
 // latenessBuckets are the upper bounds of the lateness histogram, in seconds.
-var latenessBuckets = [...]float64{.001, .002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5, 10, 30, 60, 300, 900, 3600}
+var latenessBuckets = figures.LatenessBuckets
 
 // metrics holds the forwarder's Prometheus metrics. No label value comes from a record, so cardinality is bounded.
 type metrics struct {

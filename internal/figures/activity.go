@@ -6,6 +6,7 @@ import "time"
 type Activity struct {
 	// Recent covers the last 60 to 70 seconds, or the time since the start if that is shorter.
 	Recent Period
+	Total  Period // the time since the start
 	// History has up to 60 complete periods of about 10 seconds, oldest first.
 	History []Period
 }
@@ -18,6 +19,25 @@ type Period struct {
 	DeadLettered int64 // dead letters written by the scheduler, not by consumers
 	// P50, P99 and Max describe the lateness of the forwarded records. They are zero if none was forwarded.
 	P50, P99, Max Lateness
+	// Within is the histogram of lateness: for each of LatenessBuckets, the forwarded records that were at most that late.
+	Within [len(LatenessBuckets)]int64
+}
+
+// LatenessBuckets are the bounds of the metric delay_scheduler_lateness_seconds. Status reports depend on them.
+var LatenessBuckets = [...]float64{.001, .002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5, 10, 30, 60, 300, 900, 3600}
+
+// SetPercentiles computes P50, P99 and Max from Forwarded and Within.
+func (p *Period) SetPercentiles() {
+	percentile := func(percent int64) (l Lateness) {
+		for i := 0; i < len(LatenessBuckets) && p.Forwarded > 0; i++ {
+			l.Bound = time.Duration(LatenessBuckets[i]*1000) * time.Millisecond
+			if l.Above = p.Within[i]*100 < p.Forwarded*percent; !l.Above {
+				break
+			}
+		}
+		return l
+	}
+	p.P50, p.P99, p.Max = percentile(50), percentile(99), percentile(100)
 }
 
 // ForwardedPerSecond is the average rate of forwarded records.

@@ -1,0 +1,76 @@
+package status
+
+import (
+	"time"
+
+	"delay-scheduler/forward"
+	"delay-scheduler/internal/cluster/monitor"
+	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/targets/state"
+	"delay-scheduler/scheduler"
+)
+
+const (
+	// Interval is the time between two reports of a process. A change of its health is reported at once.
+	Interval = 2 * time.Second
+	// SilentAfter is the age at which a report stops counting. It allows for two missed reports.
+	SilentAfter = 6 * time.Second
+)
+
+// Report is what one process says about itself. It has no keys, delay-names or payloads. Its text comes from another
+// process and is not to be trusted.
+type Report struct {
+	Group      string
+	Process    string // random, and new at each start
+	Member     string // the id in the consumer group; empty until the process has joined
+	Generation int32
+	DLQOnly    bool // the process runs the DLQ service and no scheduler
+	Stopped    bool // the process has stopped cleanly, and this is its last report
+
+	Host    string // the host name, which in Kubernetes is the pod's name
+	Version string
+	Started time.Time
+	// Store identifies the process's dead-letter store, and is empty if it has none. Processes that share a store have the same.
+	Store string
+
+	Ready     bool
+	NotReady  string // why Ready is false, as in /readyz
+	NoSources bool   // no topic matches the configured sources
+	Troubles  []scheduler.Trouble
+
+	Used, Budget int64 // the use of memory.budget and its limit, in bytes
+	Partitions   []Partition
+	Forecast     *figures.Forecast // nil: not known
+	// Recent covers about the last minute, and Total the time since the start.
+	Recent, Total figures.Period
+	Lanes         []forward.LaneStatus // only those with a current or past error
+	Outages       []monitor.Outage
+	Limited       map[string]int // by target, the due records that wait for a pause or a rate limit
+	Pauses        state.Pauses
+
+	// Truncated says what was left out to bound the report's size, such as "1200 of 1400 targets".
+	Truncated []string
+}
+
+// Partition is the state of a source partition. The fields mean the same as in scheduler.PartitionStatus.
+type Partition struct {
+	Topic     string
+	Partition int32
+	Owner     string // the owner's Member.ID; set only in a View
+
+	Phase, Progress   string
+	Pending           int
+	Overdue           int
+	OverdueFor        time.Duration // how late the oldest overdue record was at the time of the report
+	Limited           int
+	Bytes             int64
+	Committed, LogEnd int64
+	AtRisk            int64
+	// Margin is the time until Kafka may delete the oldest pending record. It is valid if MarginKnown.
+	Margin       time.Duration
+	MarginKnown  bool
+	Rebuilding   bool
+	RebuildShare float64
+	RebuildLeft  time.Duration
+	Held         *scheduler.Held
+}
