@@ -46,3 +46,23 @@ func TestDirectoryListsPausesFromMemory(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, stored.Targets, list.Targets)
 }
+
+func TestDirectoryWorksWithoutScheduler(t *testing.T) {
+	b, c := testkafka.Fake(t), config.Default()
+	c.Kafka.Brokers = b.Addrs()
+	b.CreateTopic("orders", 1, nil)
+	service, err := NewService(c, zap.NewNop())
+	require.NoError(t, err)
+	defer service.Close()
+	d := service.Directory()
+	list, err := d.List(t.Context(), []string{"orders"})
+	require.NoError(t, err)
+	require.Equal(t, []Target{{Name: "orders", Exists: true}}, list.Targets)
+
+	_, err = service.Pause(t.Context(), Request{Target: "orders", Reason: "migration"})
+	require.NoError(t, err)
+	d.Await(t.Context(), "orders", true)
+	list, err = d.List(t.Context(), nil)
+	require.NoError(t, err)
+	require.Equal(t, "migration", list.Targets[0].Pause.Reason)
+}

@@ -89,15 +89,24 @@ func (s *Service) List(ctx context.Context) (List, error) {
 	if err != nil {
 		return list, err
 	}
+	pauses, warnings, err := s.readPauses(ctx)
+	if err != nil {
+		return list, err
+	}
+	list.Targets, list.Warnings = s.targets(exists, pauses, nil), warnings
+	return list, nil
+}
+
+// readPauses reads the state topic. If the ACLs hide it and the configuration does not name it, that is only a warning.
+func (s *Service) readPauses(ctx context.Context) (_ state.Pauses, warnings []string, _ error) {
 	pauses, err := s.topic.Pauses(ctx)
 	switch {
 	case errors.Is(err, state.ErrHidden) && s.config.Targets.StateTopic == "":
-		list.Warnings = append(list.Warnings, "pauses are not shown: "+err.Error())
+		warnings = append(warnings, "pauses are not shown: "+err.Error())
 	case err != nil && !errors.Is(err, kafka.ErrUnknownTopic):
-		return list, err
+		return nil, nil, err
 	}
-	list.Targets = s.targets(exists, pauses, nil)
-	return list, nil
+	return pauses, warnings, nil
 }
 
 // targets lists, by name, the paused and rate-limited targets, the sources' business topics and any that the caller adds.
