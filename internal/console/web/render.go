@@ -33,7 +33,7 @@ type Template struct {
 // NewTemplate returns a Template that parses the files on first use, so that an unused console takes no memory.
 func NewTemplate(files fs.FS, names ...string) *Template {
 	return &Template{sync.OnceValues(func() (*template.Template, error) {
-		t, err := template.New("layout.html").Funcs(functions).ParseFS(templates, "templates/layout.html", "templates/partials.html")
+		t, err := template.New("layout.html").Funcs(functions).ParseFS(templates, "templates/layout.html", "templates/partials.html", "templates/scope.html")
 		if err != nil {
 			return nil, err
 		}

@@ -107,6 +107,7 @@
   Idiomorph.defaults.callbacks.beforeAttributeUpdated = (name, node) => !(name === "checked" || (name === "open" && node.matches("details")));
 
   on("click", (e) => {
+    for (const picker of all(".picker[open]")) picker.open = picker.contains(e.target);
     if (e.target.closest("#theme")) switchTheme();
     if (e.target.closest("#updates")) {
       paused = !paused;
@@ -126,6 +127,11 @@
   });
 
   on("keydown", (e) => {
+    const picker = e.key === "Escape" && e.target.closest(".picker");
+    if (picker) {
+      picker.open = false;
+      picker.querySelector("summary").focus();
+    }
     const step = { ArrowLeft: -1, ArrowRight: 1 }[e.key];
     if (!step || !e.target.matches(".bar")) return;
     const bars = all(".bar[href]", e.target.parentNode);
