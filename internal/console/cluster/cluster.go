@@ -18,10 +18,10 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-//go:embed cluster.html
+//go:embed *.html
 var files embed.FS
 
-var pageTemplate = web.NewTemplate(files, "cluster.html")
+var pageTemplate = web.NewTemplate(files, "cluster.html", "holds.html")
 
 // State is the data of the cluster page: the consumer group as Kafka last described it, and this process's own status.
 type State struct {
