@@ -14,6 +14,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"delay-scheduler/deadletter"
@@ -36,12 +37,13 @@ type client struct {
 	base    string
 	options ClientOptions
 	http    *http.Client
+	store   atomic.Pointer[string] // the StoreHeader of the last successful response
 }
 
 var _ deadletter.Operations = (*client)(nil)
 
 // NewClient returns a deadletter.Operations that calls the server at base, such as http://scheduler:8080. It does
-// not connect before the first call.
+// not connect before the first call. A change is refused if it reaches another incident store than the call before it.
 func NewClient(base string, o ClientOptions) (deadletter.Operations, error) {
 	u, err := url.Parse(base)
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
@@ -193,6 +195,7 @@ func (c *client) ask(ctx context.Context, method, path string, body, into any) e
 	if c.options.Token != "" {
 		r.Header.Set("Authorization", "Bearer "+c.options.Token)
 	}
+	c.bindStore(r, path)
 	answer, err := c.http.Do(r)
 	if err != nil {
 		return c.unreachable(err)
@@ -204,7 +207,9 @@ func (c *client) ask(ctx context.Context, method, path string, body, into any) e
 		return c.unreachable(err)
 	case answer.StatusCode >= 300:
 		return c.refused(answer, got)
-	case answer.StatusCode == http.StatusNoContent:
+	}
+	c.store.Store(new(answer.Header.Get(StoreHeader)))
+	if answer.StatusCode == http.StatusNoContent {
 		return nil
 	}
 	if err := json.Unmarshal(got, into); err != nil {

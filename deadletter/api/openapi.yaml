@@ -32,7 +32,9 @@ paths:
       responses:
         "200":
           description: The status, at most a few seconds old
-          headers: &warning {Dead-Letters-Warning: {$ref: "#/components/headers/DeadLettersWarning"}}
+          headers: &warning
+            Dead-Letters-Warning: {$ref: "#/components/headers/DeadLettersWarning"}
+            Dead-Letters-Store: {$ref: "#/components/headers/DeadLettersStore"}
           content: {application/json: {schema: {$ref: "#/components/schemas/IngestStatus"}}}
         default: {$ref: "#/components/responses/Problem"}
   /groups:
@@ -410,6 +412,11 @@ components:
   securitySchemes:
     token: {type: http, scheme: bearer, description: http.token of the server}
   headers:
+    DeadLettersStore:
+      description: >-
+        The id of the server's incident store. Send it back in the same header with any request below /v1/dead-letters,
+        and a server with another store refuses that with status 409 and the code other_store.
+      schema: {type: string}
     DeadLettersWarning:
       description: >-
         Sent below /v1/dead-letters while the state of /ingest is not current: dead letters may be missing
@@ -472,7 +479,7 @@ components:
       properties:
         code:
           type: string
-          enum: [token, no_token, host, path, method, too_large, content_type, ambiguous, unknown, running, no_store, unavailable, replaced, brokers, slow, request, internal, busy, old_members, progress]
+          enum: [token, no_token, host, path, method, too_large, content_type, ambiguous, unknown, running, other_store, no_store, unavailable, replaced, brokers, slow, request, internal, busy, old_members, progress]
         message: {type: string, description: The error and its fix}
         problems: {type: array, items: {type: string}, description: "The individual errors, if there are several"}
     Group:

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/dlq/dlqops"
 	"delay-scheduler/internal/http/httpapi"
 )
 
@@ -45,6 +46,7 @@ var codes = httpapi.NewCodes(
 	httpapi.NewCode("ambiguous", http.StatusBadRequest, deadletter.ErrAmbiguous),
 	httpapi.NewCode("unknown", http.StatusNotFound, deadletter.ErrUnknown),
 	httpapi.NewCode("running", http.StatusConflict, deadletter.ErrRunning),
+	httpapi.NewCode("other_store", http.StatusConflict, dlqops.ErrOtherStore),
 	httpapi.NewCode("no_store", http.StatusNotImplemented, deadletter.ErrNoStore),
 	httpapi.NewCode("unavailable", http.StatusServiceUnavailable, deadletter.ErrUnavailable),
 	httpapi.NewCode("replaced", http.StatusConflict, deadletter.ErrReplaced),

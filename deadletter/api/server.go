@@ -36,6 +36,8 @@ type Options struct {
 	// Ingest reports whether the store has all dead letters. It is called for every request, so it should
 	// cache. Nil: no response has a WarningHeader.
 	Ingest func(context.Context) deadletter.IngestStatus
+	// StoreID identifies the incident store in the StoreHeader. Empty: no response has that header.
+	StoreID string
 }
 
 func (o *Options) setDefaults() {
@@ -65,8 +67,8 @@ type Server struct {
 func New(desk deadletter.Operations, o Options, log *zap.Logger) *Server {
 	o.setDefaults()
 	s := &Server{desk: dlqops.New(desk, log), options: o}
-	s.handler = httpapi.New(s.routes(), httpapi.Options{
-		Base: Base, Admits: o.Admits, Encode: o.Encode, Headers: s.warn,
+	s.handler = httpapi.New(s.checkStore(s.routes()), httpapi.Options{
+		Base: Base, Admits: o.Admits, Encode: o.Encode, Headers: s.headers,
 		ClientTimeout: o.Timeout, Codes: codes, ErrSlow: errSlow, Log: log.Named("dead-letters"),
 	})
 	return s

@@ -48,6 +48,8 @@ type engine interface {
 	open(ctx context.Context) (*sql.DB, error)
 	close() error // called after the sql.DB is closed
 	migrations() migrations
+	// seedQuery returns SQL that selects a number which differs between databases, or 0 if none is set yet.
+	seedQuery() string
 	// begin starts a transaction that excludes other writers until it ends. The parameter "free" is the time since
 	// this process last wrote, so that begin can pause to give other processes a chance at the lock.
 	begin(ctx context.Context, db *sql.DB, free time.Duration) (*sql.Tx, error)

@@ -43,16 +43,22 @@ func newFixture(t *testing.T, b testkafka.Broker, mask ...string) *fixture {
 	x.dlq = x.topic + "-dlq"
 	b.CreateTopic(x.topic, 1, nil)
 	b.CreateTopic(x.dlq, 1, nil)
-	c := config.Default()
-	c.Kafka.Brokers, c.Group.ID = b.Addrs(), x.topic
+	x.start(mask...)
+	return x
+}
+
+// start runs a DLQ service with a new store, and logs in to its console.
+func (x *fixture) start(mask ...string) {
+	t, c := x.t, config.Default()
+	c.Kafka.Brokers, c.Group.ID = x.broker.Addrs(), x.topic
 	c.DeadLetters.DataDir, c.DeadLetters.Topics, c.DeadLetters.Mask = t.TempDir(), []string{x.dlq}, mask
-	x.service = dlqservice.New(c, nil, zap.NewNop())
+	service := dlqservice.New(c, nil, zap.NewNop())
+	x.service = service
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
-	running.Go(func() { x.service.Supervise(t.Context(), context.WithoutCancel(t.Context())) })
+	running.Go(func() { service.Supervise(t.Context(), context.WithoutCancel(t.Context())) })
 	x.eventually(func() bool { x.desk, _ = x.service.Desk(); return x.desk != nil })
 	x.Client = webtest.Operator(t, x.routes())
-	return x
 }
 
 func (x *fixture) routes() []web.Route { return Routes(x.service) }

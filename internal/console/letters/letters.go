@@ -3,6 +3,7 @@
 //
 // Every action first shows a preview, which notes how far the store has read each dead-letter topic. The action
 // changes only the dead letters stored by then. It is refused if more of them match than the preview counted.
+// Forms, and links to dead letters, error groups and replays, name their store. A process with another store refuses them.
 package letters
 
 import (
@@ -108,7 +109,14 @@ func serve(s Service, timeout time.Duration, h handler) web.Action {
 		var response web.Response
 		err := r.open(timeout)
 		if err == nil {
+			err = r.checkStore()
+		}
+		if err == nil {
 			response, err = h(ctx, r)
+		}
+		if to, ok := response.(web.Redirect); ok {
+			to.To = r.store().Bind(to.To)
+			response = to
 		}
 		switch {
 		case err != nil:
@@ -178,12 +186,13 @@ func isInvalid(err error) bool {
 type frame struct {
 	Body     any
 	Ingest   deadletter.IngestStatus
+	Store    storeID
 	OwnStore bool
 }
 
 func (r *request) page(t *web.Template, title string, body any) web.Page {
 	return web.Page{Template: t, Section: web.DeadLetters, Title: title, Data: frame{
-		Body: body, Ingest: r.ingest, OwnStore: !r.service.SharesStore(),
+		Body: body, Ingest: r.ingest, Store: r.store(), OwnStore: !r.service.SharesStore(),
 	}}
 }
 

@@ -56,11 +56,11 @@ func listRecords(ctx context.Context, r *request, p parameters, route string, gr
 		return nil, err
 	}
 	list := &recordList{
-		Query: p, Route: route, InGroup: group != "", Topics: r.topics(), Kept: p.only("id", "range", "group", "at", "replay", "again"), Invalid: p.End(),
+		Query: p, Route: route, InGroup: group != "", Topics: r.topics(), Kept: p.only("id", "range", "group", "at", "replay", "again", storeParameter), Invalid: p.End(),
 		Terms: describe(&deadletter.Filter{Groups: f.Groups, Positions: f.Positions, Replay: f.Replay, DiedAgain: f.DiedAgain}), Total: -1,
 	}
 	if len(describe(&f)) > 0 || list.Invalid != nil {
-		list.Clear = web.Link(route, "id", string(group))
+		list.Clear = r.store().Bind(web.Link(route, "id", string(group)))
 	}
 	if list.InGroup {
 		f.Groups = []deadletter.GroupID{group}

@@ -34,7 +34,9 @@ func parametersOf(form url.Values) parameters {
 			}
 		}
 	}
-	return parameters{httpapi.ParseQuery(values.Encode()), values}
+	p := parameters{httpapi.ParseQuery(values.Encode()), values}
+	p.Take(storeParameter) // request.checkStore reads it.
+	return p
 }
 
 // With returns a link to route, with p as its query. The optional arguments are pairs of name and value that override query

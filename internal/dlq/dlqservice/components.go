@@ -55,6 +55,10 @@ func newComponents(ctx context.Context, c *config.Config, verify func(*http.Requ
 		return p, err
 	}
 	p.closers.Add("incident store", func(context.Context) error { return desk.Close() })
+	storeID, err := incidents.ID(ctx)
+	if err != nil {
+		return p, err
+	}
 	cluster := setup.Cluster(c, log)
 	clients, err := newClients(kafka.FetchOptions{Options: cluster, MaxBytes: maxFetchBytes, PartitionBytes: maxPartitionBytes}, log)
 	if err != nil {
@@ -79,8 +83,8 @@ func newComponents(ctx context.Context, c *config.Config, verify func(*http.Requ
 	p.closers.AddFunc("count of open dead letters", p.backlog.stop)
 	p.ingest = startIngestCheck(desk.(deadletter.IngestChecker), p.troubles)
 	p.closers.AddFunc("ingest check", p.ingest.stop)
-	p.desk = &Desk{Operations: dlqops.New(desk, log), Browser: desk.(deadletter.Browser)}
-	p.api = api.New(p.desk.Operations, api.Options{Admits: verify, Encode: safejson.Encode, Ingest: p.ingest.status}, log)
+	p.desk = &Desk{Operations: dlqops.New(desk, log), Browser: desk.(deadletter.Browser), StoreID: storeID}
+	p.api = api.New(p.desk.Operations, api.Options{Admits: verify, Encode: safejson.Encode, Ingest: p.ingest.status, StoreID: storeID}, log)
 	p.closers.Add("replays", p.api.Close)
 	p.assigner = &assigner{config: c, admin: clients.admin, reader: p.reader, store: incidents, history: history, log: log.Named("deadletter")}
 	if sqlitePath(c) != "" {

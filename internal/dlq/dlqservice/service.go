@@ -129,6 +129,7 @@ func (s *Service) Ready() (bool, string) {
 type Desk struct {
 	*dlqops.Operations
 	deadletter.Browser
+	StoreID string // tells this incident store from others
 }
 
 // Desk returns the console's access to the store and replays, or deadletter.ErrUnavailable while the store is not
@@ -147,6 +148,14 @@ func (s *Service) Backlog() (Backlog, error) {
 		return c.backlog.get()
 	}
 	return Backlog{}, s.notOpen()
+}
+
+// StoreID returns the id of the incident store, or "" while the store is not open.
+func (s *Service) StoreID() string {
+	if c := s.current.Load(); c != nil {
+		return c.desk.StoreID
+	}
+	return ""
 }
 
 // SharesStore reports whether other replicas can use the same store. With SQLite, each replica has its own.
