@@ -15,6 +15,7 @@ import (
 	"delay-scheduler/internal/base/lifecycle"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/dlq/dlqservice"
+	"delay-scheduler/internal/http/access"
 	"delay-scheduler/internal/http/httpserver"
 	"delay-scheduler/internal/pending/pendingservice"
 	"delay-scheduler/kafka"
@@ -29,7 +30,7 @@ type App struct {
 	registry *prometheus.Registry
 	health   *health
 	server   *httpserver.Server
-	auth     *httpserver.Auth
+	guard    *access.Guard
 	dlq      *dlqservice.Service
 	pending  *pendingservice.Service
 	state    *consoleState
@@ -56,10 +57,11 @@ func (a *App) open() (*App, error) {
 	a.started, a.registry, a.health = time.Now(), prometheus.NewRegistry(), newHealth(a.log)
 	a.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), newHealthGauges(a.health))
 	var err error
-	if a.auth, err = httpserver.NewAuth(&a.config.HTTP, a.log); err != nil {
+	if a.guard, err = httpserver.NewGuard(a.config, a.log); err != nil {
 		return nil, err
 	}
-	a.dlq = dlqservice.New(a.config, a.auth.Verifier(), a.log)
+	a.registry.MustRegister(a.guard.Metrics())
+	a.dlq = dlqservice.New(a.config, httpserver.Admits(a.guard), a.log)
 	a.pending = pendingservice.New(a.config, a.log)
 	a.state = newConsoleState(a)
 	if a.server, err = httpserver.Listen(&a.config.HTTP, a.routes(), a.log); err != nil {

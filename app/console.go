@@ -29,11 +29,11 @@ func (a *App) consoleDeadLetters() letters.Service {
 
 func (a *App) consoleAccess() web.Options {
 	o := web.Options{
-		Token: a.auth.Token(), Public: !a.config.HTTP.Guarded(), Hosts: a.config.Console.Hosts,
+		Guard: a.guard, Public: !a.guard.Enabled(),
 		Group: a.config.Group.ID, Version: a.version, Log: a.log.Named("console"),
 	}
-	if o.Token == nil && a.consoleToken != "" {
-		o.Token = func() string { return a.consoleToken }
+	if a.consoleToken != "" {
+		o.Guard = a.guard.WithToken(a.consoleToken)
 	}
 	return o
 }

@@ -15,7 +15,7 @@ import (
 // devConsoleToken returns the login token for the console of "scheduler dev", or "" if none is needed. It stores the
 // token at path, if given, so that browsers stay logged in after a restart.
 func devConsoleToken(c *config.Config, path string) (string, error) {
-	if !c.Console.Enabled || c.HTTP.Guarded() {
+	if !c.Console.Enabled || c.HTTP.Guarded() || c.Access.HasRoles() {
 		return "", nil
 	}
 	if path == "" {

@@ -11,6 +11,8 @@ import (
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/console"
 	"delay-scheduler/internal/dlq/dlqservice"
+	"delay-scheduler/internal/http/httpapi"
+	"delay-scheduler/internal/http/httpserver"
 	"delay-scheduler/internal/pending/pendingapi"
 )
 
@@ -21,7 +23,7 @@ func (a *App) routes() http.Handler {
 	mux.HandleFunc("GET /v1/status", a.status)
 	mux.HandleFunc(dlqservice.Path, a.deadLetters)
 	mux.HandleFunc(dlqservice.Path+"/", a.deadLetters)
-	pending := pendingapi.New(a.pending, pendingapi.Options{Admits: a.auth.Verifier(), OpenAPI: api.OpenAPI()}, a.log)
+	pending := pendingapi.New(a.pending, pendingapi.Options{Admits: httpserver.Admits(a.guard), OpenAPI: api.OpenAPI()}, a.log)
 	for _, path := range pendingapi.Paths() {
 		mux.Handle(path, pending)
 		mux.Handle(path+"/", pending)
@@ -37,18 +39,18 @@ func (a *App) routes() http.Handler {
 	if a.config.HTTP.PublicMetrics {
 		public = append(public, "/metrics")
 	}
-	return console.Wrap(a.auth.Wrap(mux, append(pendingapi.Paths(), dlqservice.Path), public...), a.consoleOptions())
+	return console.Wrap(httpserver.Protect(a.guard, mux, append(pendingapi.Paths(), dlqservice.Path), public...), a.consoleOptions())
 }
 
 // readyz responds with 503 if the process is not ready, and with ?strict=1 also if it is degraded. The reasons for
-// being degraded are shown only to requests with the API token.
+// being degraded are shown only to viewers and operators.
 func (a *App) readyz(w http.ResponseWriter, r *http.Request) {
 	h := a.health.now()
 	code := http.StatusOK
 	if !h.Ready || (r.URL.Query().Get("strict") == "1" && len(h.Degraded) > 0) {
 		code = http.StatusServiceUnavailable
 	}
-	if !a.auth.Allows(r) {
+	if a.guard.Enabled() && httpapi.IdentityOf(r).Role == httpapi.NoRole {
 		h.Degraded = nil
 	}
 	safejson.Respond(w, code, h)

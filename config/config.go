@@ -43,6 +43,9 @@ type Config struct {
 	DeadLetters DeadLetters `mapstructure:"dead_letters"`
 	// HTTP configures the server for health, metrics and status.
 	HTTP HTTP `mapstructure:"http"`
+	// Access gives roles in the console and the APIs to the users of an authenticating proxy, such as
+	// oauth2-proxy (docs/guides/console.md). Once anybody has a role, every request needs a user or a token.
+	Access Access `mapstructure:"access"`
 	// Console configures the web console.
 	Console Console `mapstructure:"console"`
 	// Log configures logging to standard error.

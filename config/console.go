@@ -4,7 +4,7 @@ import "regexp"
 
 // Console configures the web console, which the HTTP server serves at /ui/.
 type Console struct {
-	// Enabled serves the console. It is read-only unless http.token_file or http.token is set.
+	// Enabled serves the console. It is read-only unless http.token_file, http.token or access.operators is set.
 	// Default: true.
 	Enabled bool `mapstructure:"enabled"`
 	// Prefix also serves the console at PREFIX/ui/, for a proxy that forwards its path unchanged,
@@ -12,7 +12,8 @@ type Console struct {
 	// Default: empty.
 	Prefix string `mapstructure:"prefix"`
 	// Hosts lists the names that a proxy on the same machine sends in the Host header. On loopback the
-	// console answers only to these, localhost and IP addresses, which prevents DNS rebinding.
+	// console answers only to these, localhost and IP addresses, which prevents DNS rebinding. So do the
+	// APIs for the users of a proxy.
 	// Default: none.
 	Hosts []string `mapstructure:"hosts"`
 }

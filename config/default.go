@@ -33,6 +33,7 @@ func Default() *Config {
 		Clock:       Clock{MaxSkew: time.Minute, OnJump: "hold"},
 		DeadLetters: defaultDeadLetters(),
 		HTTP:        HTTP{Listen: "127.0.0.1:8080", MetricsPer: "partition"},
+		Access:      Access{UserHeader: "X-Forwarded-User", GroupsHeader: "X-Forwarded-Groups"},
 		Console:     Console{Enabled: true},
 		Log:         Log{Level: "info", Format: "json"},
 		Shutdown:    Shutdown{DrainTimeout: 20 * time.Second},

@@ -488,12 +488,17 @@ http:
     cert_file: ""
     # key_file is the unencrypted PEM private key for cert_file.
     key_file: ""
-  # token is required as "Authorization: Bearer TOKEN" on all routes except /livez and /readyz. To
-  # callers without it, /readyz shows only readiness, its reason and the number of degraded parts.
-  # Empty disables authentication.
+  # token is the operators' token, sent as "Authorization: Bearer TOKEN". If a token or a role in access is
+  # set, all routes except /livez and /readyz need one. To callers without, /readyz shows only readiness,
+  # its reason and the number of degraded parts.
   token: ""
   # token_file is a file containing the token. It is reread for every request.
   token_file: ""
+  # read_token is the viewers' token. It reads everything, payloads included, and changes nothing. It must
+  # differ from token.
+  read_token: ""
+  # read_token_file is a file containing the viewers' token. It is reread for every request.
+  read_token_file: ""
   # public_metrics serves /metrics without the token, for a Prometheus that cannot send one.
   # Metrics have topic names, error classes and counts, but no keys or payloads.
   public_metrics: false
@@ -502,19 +507,44 @@ http:
   # does not grow with partitions (docs/reference/metrics.md).
   # One of: partition, topic.
   metrics_per: partition
-  # pprof serves Go profiles under /debug/pprof. Profiles reveal what is in memory, so keep
+  # pprof serves Go profiles under /debug/pprof, but not to viewers. Profiles reveal what is in memory, so keep
   # untrusted clients away.
   pprof: false
 
+# access gives roles in the console and the APIs to the users of an authenticating proxy, such as
+# oauth2-proxy (docs/guides/console.md). Once anybody has a role, every request needs a user or a token.
+access:
+  # proxies lists the IP addresses or CIDR networks of trusted proxies. Only the TCP peer is compared.
+  # Anything at such an address can act as any user. Their X-Forwarded-For names the client for the limit
+  # on login attempts; if no user or group has a role, that is all they are trusted for.
+  proxies: []
+  # user_header is the header in which the proxy sends the user's name. The proxy must remove it from
+  # the requests of clients.
+  user_header: X-Forwarded-User
+  # groups_header is the header in which the proxy sends the user's groups, separated by commas. The
+  # proxy must remove it from the requests of clients.
+  groups_header: X-Forwarded-Groups
+  # operators may read and change everything.
+  operators:
+    # users lists names exactly as the proxy sends them. "*" is every user.
+    users: []
+    # groups lists groups exactly as the proxy sends them.
+    groups: []
+  # viewers may read everything, payloads included, and change nothing.
+  viewers:
+    users: []
+    groups: []
+
 # console configures the web console.
 console:
-  # enabled serves the console. It is read-only unless http.token_file or http.token is set.
+  # enabled serves the console. It is read-only unless http.token_file, http.token or access.operators is set.
   enabled: true
   # prefix also serves the console at PREFIX/ui/, for a proxy that forwards its path unchanged,
   # such as /ops/scheduler. A proxy that removes its prefix needs no setting.
   prefix: ""
   # hosts lists the names that a proxy on the same machine sends in the Host header. On loopback the
-  # console answers only to these, localhost and IP addresses, which prevents DNS rebinding.
+  # console answers only to these, localhost and IP addresses, which prevents DNS rebinding. So do the
+  # APIs for the users of a proxy.
   hosts: []
 
 # log configures logging to standard error.

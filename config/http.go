@@ -13,14 +13,21 @@ type HTTP struct {
 	Listen string `mapstructure:"listen"`
 	// TLS enables HTTPS when a certificate is set.
 	TLS HTTPTLS `mapstructure:"tls"`
-	// Token is required as "Authorization: Bearer TOKEN" on all routes except /livez and /readyz. To
-	// callers without it, /readyz shows only readiness, its reason and the number of degraded parts.
-	// Empty disables authentication.
+	// Token is the operators' token, sent as "Authorization: Bearer TOKEN". If a token or a role in access is
+	// set, all routes except /livez and /readyz need one. To callers without, /readyz shows only readiness,
+	// its reason and the number of degraded parts.
 	// Default: empty.
 	Token Secret `mapstructure:"token"`
 	// TokenFile is a file containing the token. It is reread for every request.
 	// Default: empty.
 	TokenFile string `mapstructure:"token_file"`
+	// ReadToken is the viewers' token. It reads everything, payloads included, and changes nothing. It must
+	// differ from token.
+	// Default: empty.
+	ReadToken Secret `mapstructure:"read_token"`
+	// ReadTokenFile is a file containing the viewers' token. It is reread for every request.
+	// Default: empty.
+	ReadTokenFile string `mapstructure:"read_token_file"`
 	// PublicMetrics serves /metrics without the token, for a Prometheus that cannot send one.
 	// Metrics have topic names, error classes and counts, but no keys or payloads.
 	// Default: false.
@@ -30,7 +37,7 @@ type HTTP struct {
 	// does not grow with partitions (docs/reference/metrics.md).
 	// Default: partition.
 	MetricsPer string `mapstructure:"metrics_per" oneof:"partition topic" optional:"true"`
-	// PProf serves Go profiles under /debug/pprof. Profiles reveal what is in memory, so keep
+	// PProf serves Go profiles under /debug/pprof, but not to viewers. Profiles reveal what is in memory, so keep
 	// untrusted clients away.
 	// Default: false.
 	PProf bool `mapstructure:"pprof"`
@@ -49,8 +56,10 @@ type HTTPTLS struct {
 // Enabled reports whether the server uses HTTPS.
 func (t HTTPTLS) Enabled() bool { return t.CertFile != "" }
 
-// Guarded reports whether the server requires a token.
-func (h HTTP) Guarded() bool { return h.Token != "" || h.TokenFile != "" }
+// Guarded reports whether the server has a token.
+func (h HTTP) Guarded() bool {
+	return h.Token != "" || h.TokenFile != "" || h.ReadToken != "" || h.ReadTokenFile != ""
+}
 
 // Loopback reports whether only this machine can reach the listen address.
 func (h HTTP) Loopback() bool {
@@ -63,9 +72,9 @@ func (h HTTP) Loopback() bool {
 }
 
 // Unprotected describes the data that other machines can read because no token is set. It returns "" if the
-// server has a token or listens only on loopback.
+// server has a token or roles, or listens only on loopback.
 func (c *Config) Unprotected() string {
-	if c.HTTP.Loopback() || c.HTTP.Guarded() {
+	if c.HTTP.Loopback() || c.HTTP.Guarded() || c.Access.HasRoles() {
 		return ""
 	}
 	// Keys, names, headers and payloads are not listed here: without a token, /v1/pending hides them from remote clients.
@@ -86,7 +95,7 @@ func (c *Config) exposed() []string {
 	if what := c.Unprotected(); what != "" {
 		return []string{reachable + ", and without http.token_file anyone can read " + what}
 	}
-	if !c.HTTP.Loopback() && !c.HTTP.TLS.Enabled() {
+	if c.HTTP.Guarded() && !c.HTTP.Loopback() && !c.HTTP.TLS.Enabled() {
 		return []string{reachable + ", and without http.tls the token can be read on the network"}
 	}
 	return nil

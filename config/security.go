@@ -58,10 +58,26 @@ func (c *Config) checkSecurity(p *problems) {
 	c.checkSASL(p)
 	h := c.HTTP
 	p.checkPair("http.tls", h.TLS.CertFile, h.TLS.KeyFile)
-	p.checkSecret("http.token", h.Token, h.TokenFile)
-	if strings.ContainsFunc(h.Token.Reveal(), func(c rune) bool { return c <= ' ' || c > '~' }) {
-		p.add("http.token", "", "want printable ASCII characters without spaces")
+	token := p.checkToken("http.token", h.Token, h.TokenFile)
+	if read := p.checkToken("http.read_token", h.ReadToken, h.ReadTokenFile); read != "" && read == token {
+		key := "http.read_token"
+		if h.ReadTokenFile != "" {
+			key += "_file"
+		}
+		p.add(key, h.ReadTokenFile, "want another token than the operators' (openssl rand -hex 32 makes one)")
 	}
+}
+
+// checkToken checks an HTTP token, and returns it as a client would send it.
+func (p *problems) checkToken(path string, token Secret, file string) string {
+	p.checkSecret(path, token, file)
+	if strings.ContainsFunc(token.Reveal(), func(c rune) bool { return c <= ' ' || c > '~' }) {
+		p.add(path, "", "want printable ASCII characters without spaces")
+	}
+	if f, err := credential.OpenSecret(file, nil); err == nil {
+		return strings.TrimSpace(f.Now())
+	}
+	return token.Reveal()
 }
 
 func (c *Config) checkKafkaTLS(p *problems) {

@@ -33,6 +33,7 @@ func (c *Config) check() problems {
 	c.checkProgress(&p)
 	c.checkDelivery(&p)
 	c.checkDeadLetters(&p)
+	c.checkAccess(&p)
 	c.checkConsole(&p)
 	if !validAddress(c.HTTP.Listen, true) {
 		p.add("http.listen", c.HTTP.Listen, "want host:port, such as 127.0.0.1:8080")

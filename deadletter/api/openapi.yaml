@@ -10,7 +10,7 @@ info:
 # Paths with their own servers entry are below /v1, and need no DLQ service.
 servers:
   - url: /v1/dead-letters
-# If the server has a token, every request needs it. Without one the API is read-only.
+# If the server has a token or roles, every request needs a token or a trusted proxy's user. Otherwise the API is read-only.
 security:
   - token: []
   - {}
@@ -410,7 +410,12 @@ paths:
         default: {$ref: "#/components/responses/Problem"}
 components:
   securitySchemes:
-    token: {type: http, scheme: bearer, description: http.token of the server}
+    token:
+      type: http
+      scheme: bearer
+      description: >-
+        http.token of the server, or http.read_token, with which changes get 403 read_only. Too many wrong tokens get 429 attempts.
+        A request needs no token if a proxy in access.proxies names its user. That name then replaces the field by.
   headers:
     DeadLettersStore:
       description: >-
@@ -479,7 +484,7 @@ components:
       properties:
         code:
           type: string
-          enum: [token, no_token, host, path, method, too_large, content_type, ambiguous, unknown, running, other_store, no_store, unavailable, replaced, brokers, slow, request, internal, busy, old_members, progress]
+          enum: [token, no_token, read_only, no_role, cross_origin, attempts, host, path, method, too_large, content_type, ambiguous, unknown, running, other_store, no_store, unavailable, replaced, brokers, slow, request, internal, busy, old_members, progress]
         message: {type: string, description: The error and its fix}
         problems: {type: array, items: {type: string}, description: "The individual errors, if there are several"}
     Group:

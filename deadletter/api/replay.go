@@ -73,6 +73,7 @@ func (s *Server) request(r *http.Request) (deadletter.Request, error) {
 	var errs notation.FieldErrors
 	var err error
 	q := body.Request
+	q.By = httpapi.IdentityOf(r).By(q.By)
 	q.Filter, err = parseFilter(&body.Filter, s.options.Now())
 	errs.Add("", err)
 	if q.To = body.To.Target; body.To.Delay != nil {
@@ -105,12 +106,12 @@ func (s *Server) steerReplay(r *http.Request) (any, error) {
 	if err := httpapi.ReadBody(r, &do, "action"); err != nil {
 		return nil, err
 	}
-	id := r.PathValue("id")
+	id, by := r.PathValue("id"), httpapi.IdentityOf(r).By("")
 	switch do.Action {
 	case stop:
-		return statusOf(s.desk.StopReplay(r.Context(), id, ""))
+		return statusOf(s.desk.StopReplay(r.Context(), id, by))
 	case resume:
-		return statusOf(s.desk.ResumeReplay(r.Context(), id, ""))
+		return statusOf(s.desk.ResumeReplay(r.Context(), id, by))
 	}
 	return nil, badRequest(fmt.Errorf("action: is %q, must be stop or resume", do.Action))
 }

@@ -127,6 +127,7 @@ func (s *Server) change(r *http.Request) (any, error) {
 	if body.Change.Filter, err = parseFilter(&body.Filter, s.options.Now()); err != nil {
 		return nil, httpapi.Invalid(err)
 	}
+	body.By = httpapi.IdentityOf(r).By(body.By)
 	return s.desk.Change(r.Context(), body.Change)
 }
 
@@ -151,7 +152,7 @@ func (s *Server) silence(r *http.Request) (any, error) {
 	if len(errs) > 0 {
 		return nil, httpapi.Invalid(errs.Join(nil))
 	}
-	return nil, s.desk.Silence(r.Context(), groups, until, body.By, body.Note)
+	return nil, s.desk.Silence(r.Context(), groups, until, httpapi.IdentityOf(r).By(body.By), body.Note)
 }
 
 // onlyFilter parses a URL query as a filter, and rejects any other parameter.

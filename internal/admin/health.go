@@ -67,6 +67,9 @@ func OwnHealth(c *config.Config) (HealthQuery, error) {
 		q.URL = "https://" + net.JoinHostPort(host, port)
 	}
 	token, err := setup.Secret("http.token", c.HTTP.Token, c.HTTP.TokenFile, zap.NewNop())
+	if err == nil && token == nil {
+		token, err = setup.Secret("http.read_token", c.HTTP.ReadToken, c.HTTP.ReadTokenFile, zap.NewNop())
+	}
 	if err != nil {
 		return HealthQuery{}, err
 	}

@@ -31,7 +31,8 @@ type Options struct {
 	TargetsMember func() targetpages.Member
 }
 
-func (o *Options) routes() []web.Route {
+// Routes returns the pages of all sections.
+func (o *Options) Routes() []web.Route {
 	return slices.Concat(
 		overview.Routes(o.Overview),
 		cluster.Routes(o.Cluster, o.Config),
@@ -47,7 +48,7 @@ func Wrap(next http.Handler, o Options) http.Handler {
 	if !c.Enabled {
 		return next
 	}
-	pages := web.New(o.routes(), o.Web)
+	pages := web.New(o.Routes(), o.Web)
 	mux := http.NewServeMux()
 	mux.Handle("/", next)
 	for _, prefix := range slices.Compact([]string{"", c.Prefix}) {

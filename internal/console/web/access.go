@@ -4,9 +4,8 @@ import (
 	"crypto/hmac"
 	"errors"
 	"net/http"
-	"slices"
-	"strings"
 
+	"delay-scheduler/internal/http/access"
 	"delay-scheduler/internal/http/httpapi"
 )
 
@@ -17,36 +16,50 @@ var (
 		"you are not logged in, or the login has expired: log in and try again")}
 	errReadOnly = &Problem{Status: http.StatusForbidden, Title: "Nothing was changed", Err: errors.New(
 		"the console is read-only because the process has no token: set http.token_file and log in")}
+	errViewer = &Problem{Status: http.StatusForbidden, Title: "Nothing was changed", Err: httpapi.ErrViewer}
 )
 
-// allowsHost checks a request's Host header. To stop DNS rebinding, a loopback request must use a local or configured name.
-func (h *Handler) allowsHost(r *http.Request) bool {
-	name := httpapi.HostName(r.Host)
-	return !httpapi.Loopback(r) || httpapi.IsLocalName(r.Host) ||
-		slices.ContainsFunc(h.options.Hosts, func(host string) bool { return strings.EqualFold(host, name) })
+// identify sets r.Viewer, or refuses the request.
+func (h *Handler) identify(w http.ResponseWriter, r *Request) error {
+	who, err := h.options.Guard.Visitor(r.Request)
+	if errors.Is(err, httpapi.ErrAttempts) {
+		r.Viewer.CanLogIn = true
+		access.SetRetryAfter(w.Header(), err)
+		return &Problem{Status: http.StatusTooManyRequests, Title: "Too many attempts", Err: err}
+	}
+	if err != nil {
+		r.Viewer.Proxied = true
+		return &Problem{Status: http.StatusForbidden, Title: "Access denied", Err: err}
+	}
+	v := Viewer{
+		Name: who.By(""), ReadOnly: who.Role == httpapi.Viewer, Proxied: who.User != "", CanLogIn: h.options.Guard.HasTokens(),
+		Trusted: who.Role != httpapi.NoRole || h.options.Public && httpapi.Local(r.Request), session: who.Session,
+	}
+	if v.session != nil {
+		v.Name = who.By(v.session.Name)
+	}
+	v.CanChange = who.Role == httpapi.Operator && (v.Proxied || v.session != nil) // A bearer token has no name to record.
+	r.Viewer = v
+	return nil
 }
 
-func (h *Handler) viewer(r *http.Request) Viewer {
-	v := Viewer{Trusted: h.options.Public && httpapi.Local(r)}
-	if h.options.Token == nil {
-		return v
-	}
-	token := h.options.Token()
-	v.CanLogIn, v.Trusted = true, v.Trusted || httpapi.HasToken(r, token)
-	if s, ok := readSession(r, token); ok {
-		v.Name, v.CanChange, v.Trusted, v.csrf = s.name, true, true, s.csrf
-	}
-	return v
-}
-
-// checkChange refuses a POST unless the sender is logged in and the form came from the same session (CSRF).
+// checkChange refuses a POST unless the sender is an operator and the form came from the console.
 func checkChange(r *Request) error {
-	switch {
-	case !r.Viewer.CanLogIn:
-		return errReadOnly
-	case !r.Viewer.CanChange:
+	switch v := &r.Viewer; {
+	case v.CanChange:
+		return checkForm(r)
+	case v.ReadOnly:
+		return errViewer
+	case v.CanLogIn:
 		return errLoggedOut
-	case !hmac.Equal([]byte(r.PostForm.Get("csrf")), []byte(r.Viewer.csrf)):
+	}
+	return errReadOnly
+}
+
+// checkForm refuses a form that did not come from the sender's session (CSRF). A proxy's user has no session: the
+// guard has checked the origin of their request.
+func checkForm(r *Request) error {
+	if !r.Viewer.Proxied && !hmac.Equal([]byte(r.PostForm.Get("csrf")), []byte(r.Viewer.CSRF())) {
 		return errForged
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/http/access"
 	"delay-scheduler/internal/http/httpapi"
 )
 
@@ -21,12 +22,10 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 
 // Options configure a Handler.
 type Options struct {
-	// Token returns the secret with which operators log in. If it is nil, nobody can change anything.
-	Token func() string
+	// Guard identifies visitors. If it is nil, nobody has a role.
+	Guard *access.Guard
 	// Public lets visitors read without a login.
 	Public bool
-	// Hosts lists the allowed Host headers of requests over loopback. localhost and IP addresses are always allowed.
-	Hosts []string
 	// Group and Version are the scheduler's consumer group id and its version. Every page shows them.
 	Group, Version string
 	Log            *zap.Logger
@@ -41,6 +40,9 @@ type Handler struct {
 
 // New returns a handler for the routes, the login and the static files.
 func New(routes []Route, o Options) *Handler {
+	if o.Guard == nil {
+		o.Guard = access.New(access.Options{})
+	}
 	h := &Handler{options: o, routes: map[string]Route{}}
 	for _, r := range routes {
 		h.routes[r.Name] = r
@@ -57,19 +59,22 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header.Set("Cross-Origin-Opener-Policy", "same-origin")
 	header.Set("Cache-Control", "no-store")
 	switch name := r.URL.Path; {
-	case !h.allowsHost(r):
+	case !h.options.Guard.AllowsHost(r):
 		http.Error(w, fmt.Sprintf("the console does not answer to the host %.100q on loopback: use localhost or an IP address, "+
 			"or add the name to console.hosts", r.Host), http.StatusForbidden)
 	case strings.Contains(name, "/"):
 		serveStatic(w, r)
 	default:
-		request := &Request{Request: r, Viewer: h.viewer(r), Partial: r.Header.Get("HX-Request") == "true"}
+		request := &Request{Request: r, Partial: r.Header.Get("HX-Request") == "true"}
 		response, err := h.answer(w, request)
 		h.respond(w, request, response, err)
 	}
 }
 
 func (h *Handler) answer(w http.ResponseWriter, r *Request) (Response, error) {
+	if err := h.identify(w, r); err != nil {
+		return nil, err
+	}
 	if err := readForm(w, r.Request); err != nil {
 		return nil, err
 	}
@@ -78,12 +83,14 @@ func (h *Handler) answer(w http.ResponseWriter, r *Request) (Response, error) {
 	route, known := h.routes[r.URL.Path]
 	get := r.Method == http.MethodGet || r.Method == http.MethodHead
 	switch post := r.Method == http.MethodPost; {
+	case r.URL.Path == loginRoute && r.Viewer.Proxied:
+		return Redirect{To: h.next(r)}, nil
 	case r.URL.Path == loginRoute && get:
-		return h.loginPage(r, false), nil
+		return h.loginPage(r, nil), nil
 	case r.URL.Path == loginRoute && post:
 		return h.logIn(w, r), nil
 	case r.URL.Path == logoutRoute && post:
-		return h.logOut(w, r)
+		return logOut(w, r)
 	case get && !h.options.Public && !r.Viewer.Trusted:
 		return Redirect{To: Link(loginRoute, "next", r.here())}, nil
 	case !known:

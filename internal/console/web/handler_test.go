@@ -23,6 +23,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/console/web/webtest"
+	"delay-scheduler/internal/http/access"
 )
 
 func page(content string, data any) web.Page {
@@ -45,10 +46,10 @@ func counting(n *atomic.Int64) web.Action {
 	}
 }
 
-func token(s string) func() string { return func() string { return s } }
+func token(s string) *access.Guard { return access.New(access.Options{}).WithToken(s) }
 
 func TestLoginRedirectsAndSetsCookie(t *testing.T) {
-	c := webtest.New(t, site(nil), web.Options{Token: token("right"), Group: "payments-group"})
+	c := webtest.New(t, site(nil), web.Options{Guard: token("right"), Group: "payments-group"})
 	login := c.Get("list?key=a%26b")
 	require.NotContains(t, login.Text(), "secret")
 	require.NotContains(t, login.Text(), "payments-group")
@@ -74,7 +75,7 @@ func TestLoginRedirectsAndSetsCookie(t *testing.T) {
 
 func TestLoginHasNoOpenRedirect(t *testing.T) {
 	for _, next := range []string{"https://example.com/", "//example.com", `/\example.com`, "../metrics", "javascript:alert(1)", "change", "list?%zz"} {
-		c := webtest.New(t, site(nil), web.Options{Token: token("right")})
+		c := webtest.New(t, site(nil), web.Options{Guard: token("right")})
 		require.Equal(t, "./", c.Do(http.MethodPost, "login", url.Values{"token": {"right"}, "next": {next}}).Header.Get("Location"), next)
 	}
 }
@@ -82,7 +83,7 @@ func TestLoginHasNoOpenRedirect(t *testing.T) {
 func TestSessionEndsOnExpiryOrNewToken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		current := "first"
-		c := webtest.New(t, site(nil), web.Options{Token: func() string { return current }})
+		c := webtest.New(t, site(nil), web.Options{Guard: access.New(access.Options{Token: func() string { return current }})})
 		logIn := func() {
 			require.Contains(t, c.Submit(c.Get("list"), "login", url.Values{"token": {current}}).Text(), "secret")
 		}
@@ -99,7 +100,7 @@ func TestSessionEndsOnExpiryOrNewToken(t *testing.T) {
 }
 
 func FuzzOnlyASignedCookieLogsIn(f *testing.F) {
-	options := web.Options{Token: token("right")}
+	options := web.Options{Guard: token("right")}
 	login := webtest.New(f, site(nil), options).Do(http.MethodPost, "login", url.Values{"token": {"right"}})
 	cookie, err := http.ParseSetCookie(login.Header.Get("Set-Cookie"))
 	require.NoError(f, err)
@@ -129,11 +130,11 @@ func TestOnlyTrustedViewersSeeRecordData(t *testing.T) {
 		"another machine":           {web.Options{Public: true}, "192.0.2.1", nil, 200, false},
 		"through a local proxy":     {web.Options{Public: true}, "127.0.0.1", http.Header{"X-Forwarded-For": {"192.0.2.1"}}, 200, false},
 		"rebound name":              {web.Options{Public: true}, "127.0.0.1", http.Header{"Host": {"other.example:8080"}}, 403, false},
-		"rebound name with a token": {web.Options{Token: token("t")}, "::1", http.Header{"Host": {"other.example"}}, 403, false},
-		"allowed name":              {web.Options{Public: true, Hosts: []string{"ops.example"}}, "127.0.0.1", http.Header{"Host": {"OPS.example:443"}}, 200, false},
-		"loopback needs the token":  {web.Options{Token: token("t")}, "127.0.0.1", nil, 303, false},
-		"bearer token":              {web.Options{Token: token("t")}, "192.0.2.1", http.Header{"Authorization": {"Bearer t"}}, 200, true},
-		"empty token":               {web.Options{Token: token("")}, "192.0.2.1", http.Header{"Authorization": {"Bearer "}}, 303, false},
+		"rebound name with a token": {web.Options{Guard: token("t")}, "::1", http.Header{"Host": {"other.example"}}, 403, false},
+		"allowed name":              {web.Options{Public: true, Guard: access.New(access.Options{Hosts: []string{"ops.example"}})}, "127.0.0.1", http.Header{"Host": {"OPS.example:443"}}, 200, false},
+		"loopback needs the token":  {web.Options{Guard: token("t")}, "127.0.0.1", nil, 303, false},
+		"bearer token":              {web.Options{Guard: token("t")}, "192.0.2.1", http.Header{"Authorization": {"Bearer t"}}, 200, true},
+		"empty token":               {web.Options{Guard: token("")}, "192.0.2.1", http.Header{"Authorization": {"Bearer "}}, 303, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := webtest.New(t, site(nil), test.options)
@@ -157,7 +158,7 @@ func TestPostNeedsLoginAndCSRFToken(t *testing.T) {
 	}
 	reader := webtest.Reader(t, routes)
 	refused(reader.Submit(reader.Get("list"), "change", nil), "read-only")
-	visitor := webtest.New(t, routes, web.Options{Public: true, Token: token("t")})
+	visitor := webtest.New(t, routes, web.Options{Public: true, Guard: token("t")})
 	refused(visitor.Submit(visitor.Get("list"), "change", nil), "not logged in")
 
 	c := webtest.Operator(t, routes)
@@ -229,7 +230,7 @@ func TestBadRequestsGetErrorPage(t *testing.T) {
 }
 
 func TestPageLoadsNoExternalAssets(t *testing.T) {
-	c := webtest.New(t, site(nil), web.Options{Token: token("t")})
+	c := webtest.New(t, site(nil), web.Options{Guard: token("t")})
 	links := regexp.MustCompile(`<(?:link|script|img)[^>]* (?:href|src)="([^"]*)"`).FindAllStringSubmatch(c.Get("").HTML, -1)
 	require.Len(t, links, 4)
 	for _, link := range links {

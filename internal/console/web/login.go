@@ -2,6 +2,7 @@ package web
 
 import (
 	"cmp"
+	"errors"
 	"net/http"
 	"net/url"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/http/access"
 	"delay-scheduler/internal/http/httpapi"
 )
 
@@ -22,15 +24,22 @@ const (
 
 var loginTemplate = NewTemplate(templates, "templates/login.html")
 
-func (h *Handler) loginPage(r *Request, refused bool) Page {
-	page := Page{Template: loginTemplate, Title: "Log in", Data: struct {
-		Next, Name string
-		Refused    bool
-	}{h.next(r), r.PostForm.Get("name"), refused}}
-	if refused {
-		page.Status = http.StatusForbidden
+// loginPage returns the login form. If refusal is not nil, the page says why the last attempt failed.
+func (h *Handler) loginPage(r *Request, refusal error) Page {
+	data := struct {
+		Next, Name, Limit, Peer string
+		Refused, Public         bool
+	}{Next: h.next(r), Name: r.PostForm.Get("name"), Peer: httpapi.HostName(r.RemoteAddr), Public: h.options.Public}
+	status := http.StatusOK
+	switch {
+	case errors.Is(refusal, httpapi.ErrAttempts):
+		status, data.Limit = http.StatusTooManyRequests, refusal.Error()
+	case refusal != nil:
+		status, data.Refused = http.StatusForbidden, true
+	case !h.options.Public && !r.Viewer.CanLogIn:
+		status = http.StatusForbidden
 	}
-	return page
+	return Page{Template: loginTemplate, Title: "Log in", Status: status, Data: data}
 }
 
 // next returns the page to open after the login. It is always a page of the console, never another site.
@@ -47,26 +56,30 @@ func (h *Handler) next(r *Request) string {
 }
 
 func (h *Handler) logIn(w http.ResponseWriter, r *Request) Response {
-	if h.options.Token == nil {
-		return h.loginPage(r, true)
-	}
-	token := h.options.Token()
-	if !httpapi.IsToken(strings.TrimSpace(r.PostForm.Get("token")), token) {
-		h.options.Log.Debug("login refused", zap.String("remote", r.RemoteAddr)) // Debug level, so that clients cannot flood the log.
-		return h.loginPage(r, true)
+	if !r.Viewer.CanLogIn {
+		return h.loginPage(r, httpapi.ErrToken)
 	}
 	name := cmp.Or(Clip(maxName, strings.Join(strings.Fields(r.PostForm.Get("name")), " ")), defaultName)
-	h.options.Log.Info("logged in", zap.String("operator", name), zap.String("remote", r.RemoteAddr))
-	writeSession(w, r.Request, token, name)
+	v, err := h.options.Guard.LogIn(r.Request, strings.TrimSpace(r.PostForm.Get("token")), name)
+	if err != nil {
+		h.options.Log.Debug("login refused", zap.String("remote", r.RemoteAddr)) // Debug level, so that clients cannot flood the log.
+		access.SetRetryAfter(w.Header(), err)
+		return h.loginPage(r, err)
+	}
+	h.options.Log.Info("logged in", zap.String("operator", v.By(name)), zap.Bool("read_only", v.Role == httpapi.Viewer), zap.String("remote", r.RemoteAddr))
+	if old := r.Viewer.session; old != nil && old.Cookie != v.Session.Cookie {
+		setCookie(w, r.Request, old.Cookie, "", -time.Second) // Each token has its own cookie.
+	}
+	setCookie(w, r.Request, v.Session.Cookie, v.Session.Value, access.SessionLife)
 	return Redirect{To: h.next(r)}
 }
 
-func (h *Handler) logOut(w http.ResponseWriter, r *Request) (Response, error) {
-	if r.Viewer.CanChange {
-		if err := checkChange(r); err != nil {
+func logOut(w http.ResponseWriter, r *Request) (Response, error) {
+	if s := r.Viewer.session; s != nil {
+		if err := checkForm(r); err != nil {
 			return nil, err
 		}
-		setCookie(w, r.Request, sessionCookie(h.options.Token()), "", -time.Second)
+		setCookie(w, r.Request, s.Cookie, "", -time.Second)
 	}
 	return Redirect{To: Link("")}, nil
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+
+	"delay-scheduler/internal/http/access"
 )
 
 // Route is one page of the console, with its GET and POST handlers.
@@ -12,8 +14,8 @@ type Route struct {
 	// Name is the last element of the URL path. It is empty for the overview page.
 	Name string
 	Get  Action
-	// Post handles the page's form, which must include the template "guard" (the CSRF fields). The user must be logged
-	// in. Post runs only once if the form is sent twice, and its context does not end when the browser disconnects.
+	// Post handles the page's form, which must include the template "guard" (the CSRF fields). The user must be an
+	// operator. Post runs only once if the form is sent twice, and its context does not end when the browser disconnects.
 	Post Action
 }
 
@@ -35,16 +37,23 @@ type Request struct {
 
 // Viewer holds the name and the permissions of the user who sent a request.
 type Viewer struct {
-	Name      string // the operator, for the audit log; empty without a login
+	Name      string // as changes record it, see httpapi.Identity.By; empty without a login
 	CanChange bool
+	ReadOnly  bool // has the role viewer, so pages show no actions, not even disabled ones
+	Proxied   bool // a trusted proxy has named the user, so there is no login or logout
 	CanLogIn  bool // a token is configured, so a login is possible
 	Trusted   bool // may see keys, names, headers, payloads and error messages
 
-	csrf string
+	session *access.Session // nil without a login by token
 }
 
 // CSRF returns the token that proves that a form came from this session.
-func (v Viewer) CSRF() string { return v.csrf }
+func (v Viewer) CSRF() string {
+	if v.session == nil {
+		return ""
+	}
+	return v.session.CSRF
+}
 
 // Response is a Page or a Redirect.
 type Response interface{ response() }

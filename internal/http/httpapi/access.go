@@ -1,26 +1,11 @@
 package httpapi
 
 import (
-	"crypto/sha256"
-	"crypto/subtle"
 	"net"
 	"net/http"
 	"slices"
 	"strings"
 )
-
-// IsToken reports whether given equals token. It compares hashes, so the time taken reveals neither the token
-// nor its length.
-func IsToken(given, token string) bool {
-	want, got := sha256.Sum256([]byte(token)), sha256.Sum256([]byte(given))
-	return subtle.ConstantTimeCompare(want[:], got[:]) == 1 && token != ""
-}
-
-// HasToken reports whether a request has the bearer token.
-func HasToken(r *http.Request, token string) bool {
-	scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	return IsToken(given, token) && strings.EqualFold(scheme, "Bearer")
-}
 
 // Loopback reports whether a request arrived on a loopback address.
 func Loopback(r *http.Request) bool {

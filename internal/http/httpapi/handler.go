@@ -26,7 +26,7 @@ type Route struct {
 	// Answer handles the request. It returns a value to encode as JSON, a value of type YAML, or nil for no body.
 	Answer  func(*http.Request) (any, error)
 	Status  int           // the HTTP status of a success; 0 means 200
-	Changes bool          // the route changes data, so it always needs a token
+	Changes bool          // the route changes data, so it always needs an operator
 	Timeout time.Duration // the time limit of Answer; 0: as long as the client waits
 }
 
@@ -36,7 +36,7 @@ type YAML []byte
 // Options configure a Handler. Only Admits and Headers may be empty.
 type Options struct {
 	Base string // the prefix of all paths
-	// Admits reports whether a request has the token. It is nil if no token is configured.
+	// Admits reports whether a request's sender has a role. It is nil if the server authenticates nobody.
 	Admits func(*http.Request) bool
 	Encode func(io.Writer, any) error
 	// Headers adds response headers after the token check, before the route runs.
@@ -75,7 +75,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header.Set("X-Content-Type-Options", "nosniff")
 	switch admits := h.options.Admits; {
 	case admits == nil && Loopback(r) && !IsLocalName(r.Host):
-		h.refuse(w, errHost)
+		h.refuse(w, ErrHost)
 	case admits != nil && !admits(r):
 		header.Set("WWW-Authenticate", "Bearer")
 		h.refuse(w, ErrToken)
@@ -128,6 +128,9 @@ func (h *Handler) choose(w http.ResponseWriter, r *http.Request, routes []Route)
 func (h *Handler) admit(w http.ResponseWriter, r *http.Request, route *Route) error {
 	if route.Changes && h.options.Admits == nil {
 		return ErrNoToken
+	}
+	if route.Changes && IdentityOf(r).Role == Viewer {
+		return ErrViewer
 	}
 	if route.Method != http.MethodPost {
 		return nil

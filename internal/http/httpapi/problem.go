@@ -17,11 +17,15 @@ type Problem struct {
 
 // The errors that all the JSON APIs can return.
 var (
-	ErrToken   = errors.New("the token is missing or wrong: send it as Authorization: Bearer TOKEN (see http.token_file)")
-	ErrNoToken = errors.New("the API is read-only because the server has no token: set http.token_file, and send the token as Authorization: Bearer TOKEN")
-	ErrRequest = errors.New("invalid request")
+	ErrToken    = errors.New("the token is missing or wrong: send it as Authorization: Bearer TOKEN (see http.token_file)")
+	ErrNoToken  = errors.New("the API is read-only because the server has no token: set http.token_file, and send the token as Authorization: Bearer TOKEN")
+	ErrRequest  = errors.New("invalid request")
+	ErrHost     = errors.New("the Host header must be localhost or an IP address: set http.token_file to allow other names")
+	ErrViewer   = errors.New("a viewer may only read: use the token in http.token_file, or have your user or group added to access.operators")
+	ErrNoRole   = errors.New("the user has no role")
+	ErrOrigin   = errors.New("the request came from a page of another site: if it did not, make the proxy forward the Host header")
+	ErrAttempts = errors.New("too many wrong tokens came from this address")
 
-	errHost        = errors.New("the Host header must be localhost or an IP address: set http.token_file to allow other names")
 	errPath        = errors.New("unknown path: openapi.yaml lists the routes")
 	errMethod      = errors.New("method not allowed: see the Allow header")
 	errTooLarge    = errors.New("the body is larger than 1 MiB: send fewer positions, or use another filter")
@@ -49,7 +53,11 @@ func NewCodes(own ...Code) Codes {
 	return slices.Concat(Codes{
 		{"token", http.StatusUnauthorized, ErrToken},
 		{"no_token", http.StatusForbidden, ErrNoToken},
-		{"host", http.StatusForbidden, errHost},
+		{"read_only", http.StatusForbidden, ErrViewer},
+		{"no_role", http.StatusForbidden, ErrNoRole},
+		{"cross_origin", http.StatusForbidden, ErrOrigin},
+		{"attempts", http.StatusTooManyRequests, ErrAttempts},
+		{"host", http.StatusForbidden, ErrHost},
 		{"path", http.StatusNotFound, errPath},
 		{"method", http.StatusMethodNotAllowed, errMethod},
 		{"too_large", http.StatusRequestEntityTooLarge, errTooLarge},

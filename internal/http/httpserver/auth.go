@@ -1,6 +1,8 @@
 package httpserver
 
 import (
+	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -10,51 +12,74 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/internal/http/access"
 	"delay-scheduler/internal/http/httpapi"
 )
 
-// Auth checks the bearer token of requests.
-type Auth struct {
-	token func() string // nil: authentication is off
-}
+var codes = httpapi.NewCodes()
 
-// NewAuth returns an Auth for the token in the setting http.token or http.token_file.
-func NewAuth(c *config.HTTP, log *zap.Logger) (*Auth, error) {
-	token, err := setup.Secret("http.token", c.Token, c.TokenFile, log)
-	if err != nil {
+// NewGuard returns the guard for the tokens, proxies and roles of a configuration.
+func NewGuard(c *config.Config, log *zap.Logger) (*access.Guard, error) {
+	token, err := setup.Secret("http.token", c.HTTP.Token, c.HTTP.TokenFile, log)
+	read, readErr := setup.Secret("http.read_token", c.HTTP.ReadToken, c.HTTP.ReadTokenFile, log)
+	if err = errors.Join(err, readErr); err != nil {
 		return nil, err
 	}
-	return &Auth{token}, nil
+	return access.New(access.Options{Token: token, ReadToken: read, Proxy: c.Access, Hosts: c.Console.Hosts, Log: log.Named("http")}), nil
 }
 
-// Allows reports whether a request has the token or none is required.
-func (a *Auth) Allows(r *http.Request) bool { return a.token == nil || httpapi.HasToken(r, a.token()) }
-
-// Token returns a function that gives the current token, or nil if none is configured.
-func (a *Auth) Token() func() string { return a.token }
-
-// Verifier returns the method a.Allows as a function, or nil if no token is configured.
-func (a *Auth) Verifier() func(*http.Request) bool {
-	if a.token == nil {
+// Admits returns the option Admits of an API that is served behind Protect.
+func Admits(g *access.Guard) func(*http.Request) bool {
+	if !g.Enabled() {
 		return nil
 	}
-	return a.Allows
+	return func(r *http.Request) bool { return httpapi.IdentityOf(r).Role != httpapi.NoRole }
 }
 
-// Wrap requires the token on all but the public paths, so a new route is protected by default. For
-// paths that start with one of apiPaths, the error response is JSON.
-func (a *Auth) Wrap(next http.Handler, apiPaths []string, public ...string) http.Handler {
+// Protect requires a role on all but the public paths, so a new route is protected by default. It adds the sender to
+// the request, for httpapi.IdentityOf. A path that starts with one of apiPaths must be served by an httpapi.Handler,
+// which knows what a viewer may post. Its error response is JSON.
+func Protect(g *access.Guard, next http.Handler, apiPaths []string, public ...string) http.Handler {
+	if !g.Enabled() {
+		return next
+	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !slices.Contains(public, r.URL.Path) && !a.Allows(r) {
+		who, err := g.Identify(r)
+		api := slices.ContainsFunc(apiPaths, func(p string) bool { return strings.HasPrefix(r.URL.Path, p) })
+		switch {
+		case slices.Contains(public, r.URL.Path):
+			err = nil
+		case err != nil:
+			access.SetRetryAfter(w.Header(), err)
+		case who.Role == httpapi.NoRole:
 			w.Header().Set("WWW-Authenticate", "Bearer")
-			why := httpapi.ErrToken.Error()
-			if slices.ContainsFunc(apiPaths, func(p string) bool { return strings.HasPrefix(r.URL.Path, p) }) {
-				safejson.Respond(w, http.StatusUnauthorized, httpapi.Problem{Code: "token", Message: why})
-				return
-			}
-			http.Error(w, why, http.StatusUnauthorized)
+			err = anonymous(g, r)
+		case who.Role == httpapi.Viewer && !api && !viewerMay(r):
+			err = httpapi.ErrViewer
+		}
+		if err == nil {
+			next.ServeHTTP(w, httpapi.WithIdentity(r, who))
 			return
 		}
-		next.ServeHTTP(w, r)
+		problem, status := codes.Problem(err)
+		if api {
+			safejson.Respond(w, status, problem)
+			return
+		}
+		http.Error(w, problem.Message, status)
 	})
+}
+
+// viewerMay reports whether a request only reads. Profiles do not count, because they slow the process.
+func viewerMay(r *http.Request) bool {
+	return (r.Method == http.MethodGet || r.Method == http.MethodHead) && !strings.HasPrefix(r.URL.Path, "/debug/")
+}
+
+// anonymous returns the error for a request without credentials.
+func anonymous(g *access.Guard, r *http.Request) error {
+	if g.HasTokens() {
+		return httpapi.ErrToken
+	}
+	return httpapi.Mark(fmt.Errorf("the request has no user from a trusted proxy: send it through the proxy, "+
+		"or check access.user_header and that access.proxies has %s", httpapi.HostName(r.RemoteAddr)), httpapi.ErrToken)
 }

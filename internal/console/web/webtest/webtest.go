@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/http/access"
 )
 
 const (
@@ -48,9 +49,17 @@ func New(t testing.TB, routes []web.Route, o web.Options) *Client {
 // Operator returns a client that is logged in.
 func Operator(t testing.TB, routes []web.Route) *Client {
 	t.Helper()
-	c := New(t, routes, web.Options{Token: func() string { return Token }})
+	c := New(t, routes, web.Options{Guard: access.New(access.Options{}).WithToken(Token)})
 	login := c.Do(http.MethodPost, "login", url.Values{"token": {Token}, "name": {Name}})
 	require.Equal(t, http.StatusSeeOther, login.Status)
+	return c
+}
+
+// Viewer returns a client that is logged in with the read-only token.
+func Viewer(t testing.TB, routes []web.Route) *Client {
+	t.Helper()
+	c := New(t, routes, web.Options{Guard: access.New(access.Options{ReadToken: func() string { return Token }})})
+	require.Equal(t, http.StatusSeeOther, c.Do(http.MethodPost, "login", url.Values{"token": {Token}}).Status)
 	return c
 }
 
