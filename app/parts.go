@@ -82,6 +82,7 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 	p.members = monitor.NewMembers(c, func() kafka.Status { return p.group.Status() })
 	p.targets = targets.NewMember(c, cluster, adminClient, p.members, log)
 	p.forwarder.UsePauses(p.targets.Withholds)
+	p.forwarder.UseMeters(p.targets.Limiter.Meter)
 	p.directory = targets.NewDirectory(p.targets, p.sources)
 	reg.MustRegister(p.targets)
 	progressLog, err := setup.ProgressLog(c, cluster, reg)

@@ -35,6 +35,9 @@ func (s *sender) run(ctx context.Context, batches <-chan *replayBatch) error {
 				if err == nil {
 					err = s.send(ctx, b.cut(n))
 				}
+				if s.throttle != nil {
+					s.throttle.Settle()
+				}
 				if err != nil {
 					return err
 				}

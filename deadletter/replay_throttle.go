@@ -32,8 +32,10 @@ type TargetRules interface {
 
 // Throttle applies pauses and rate limits to one replay. One goroutine at a time uses it.
 type Throttle interface {
-	// Take returns how many of n waiting records may be sent to a target now, and counts them as sent.
+	// Take returns how many of n waiting records may be sent to a target now, and counts them as in flight.
 	Take(ctx context.Context, target string, n int) (int, error)
+	// Settle says that the transaction with the records in flight has ended.
+	Settle()
 	// Current returns the rules that Take applies.
 	Current() TargetRules
 	Close()

@@ -11,10 +11,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// fakeControls lets one record a second through to the target a, and can pause it.
+// fakeControls lets a record through to the target a one second after the last one's outcome, and can pause it.
 type fakeControls struct {
 	paused atomic.Bool
 	next   time.Time
+	taken  bool
 	open   int
 }
 
@@ -45,11 +46,17 @@ func (c *fakeControls) Take(_ context.Context, target string, n int) (int, error
 	switch {
 	case target != "a":
 		return n, nil
-	case c.paused.Load() || time.Now().Before(c.next):
+	case c.paused.Load() || c.taken || time.Now().Before(c.next):
 		return 0, nil
 	}
-	c.next = time.Now().Add(time.Second)
+	c.taken = true
 	return 1, nil
+}
+
+func (c *fakeControls) Settle() {
+	if c.taken {
+		c.taken, c.next = false, time.Now().Add(time.Second)
+	}
 }
 
 func (w *replayEnv) controlled() (*Replayer, *fakeControls) {
@@ -77,6 +84,25 @@ func TestReplayWaitsForTargetLimit(t *testing.T) {
 		require.Len(t, w.brokers.values("b"), 6)
 		require.Equal(t, map[State]int{Replayed: 22}, w.journal.states())
 		require.Zero(t, c.open)
+	})
+}
+
+func TestSlowTransactionCountsUntilItsEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newReplayEnv()
+		p, c := w.controlled()
+		failures := 6 // Their backoffs add up to 3 s.
+		w.brokers.fail = func() error {
+			if failures--; failures >= 0 {
+				require.True(t, c.taken)
+				return errors.New("no leader")
+			}
+			return nil
+		}
+		_, err := p.Replay(t.Context(), Request{}, nil)
+		require.NoError(t, err)
+		require.Negative(t, failures)
+		require.False(t, c.taken)
 	})
 }
 

@@ -91,6 +91,9 @@ func (f *Forwarder) acknowledged(acks []Ack, now int64) success {
 		}
 	}
 	p.mu.Unlock()
+	if meter := head.lane.meter; meter != nil && forwarded > 0 {
+		meter.End(forwarded, true)
+	}
 	p.ready.signal()
 	f.metrics.forwarded.Add(float64(forwarded))
 	return got
@@ -108,6 +111,7 @@ func (f *Forwarder) rejected(a Ack, at time.Duration) {
 		return
 	}
 	f.admission.release(l, s.second, 1, s.bytes)
+	s.endMetering(true)
 	current := s.epoch == l.epoch.Load()
 	if current && l.state == halfOpen {
 		l.trial--

@@ -170,6 +170,7 @@ func (p *Port) unsend(records []*delivery) {
 	for _, s := range records {
 		s.lane.batched.add(p, -s.bytes)
 		f.admission.release(s.lane, unsealed, 1, s.bytes)
+		s.endMetering(false)
 		if s.queued {
 			f.queueDeadLetter(s, s.refusal, 0)
 		} else {

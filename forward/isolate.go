@@ -113,7 +113,7 @@ func (t *laneTable) isolate(l *lane, err *Error, at time.Duration) *lane {
 func (t *laneTable) addPartition(l *lane, part delay.Part, at time.Duration) *lane {
 	own := newLane(l.target, at)
 	own.name = l.target + "/" + strconv.Itoa(int(part.Index)) // cannot collide with a topic name
-	own.state, own.parent, own.partition = open, l, part
+	own.state, own.parent, own.partition, own.meter = open, l, part, l.meter
 	l.parts = append(l.parts, own) // Append first, so that t.evict below cannot drop the target's lane.
 	if t.partitions >= maxIsolated || len(t.byName) >= t.limit && !t.evict() {
 		l.parts = l.parts[:len(l.parts)-1]

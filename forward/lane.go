@@ -37,7 +37,8 @@ type lane struct {
 	state  laneState
 	since  time.Duration
 	usedAt time.Duration
-	isDLQ  bool // the topic is a source's dead-letter topic
+	isDLQ  bool  // the topic is a source's dead-letter topic
+	meter  Meter // nil unless the target has a rate limit; it never changes, and needs no lock
 
 	used       int64 // bytes in flight
 	inFlight   int

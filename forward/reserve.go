@@ -142,6 +142,9 @@ func (p *Port) submit(r reservation, entries []bucket.Entry) bool {
 		b.add(s)
 	}
 	handed := p.leased(p.f.boot()) && r.lane.epoch.Load() == r.epoch && p.f.lanes.isolated.Load() == r.isolated && !p.hasReturned() // recheck after building
+	if handed && r.lane.meter != nil && !r.toDLQ {
+		r.lane.meter.Begin(n)
+	}
 	switch {
 	case !handed:
 		p.f.cancelReservation(r, p)

@@ -14,7 +14,8 @@ const lookupInterval = 10 * time.Second
 type laneTable struct {
 	admission *admission
 	dlq       *dlqQueues
-	paused    func(target string) bool // see Forwarder.UsePauses
+	paused    func(target string) bool  // see Forwarder.UsePauses
+	meter     func(target string) Meter // see Forwarder.UseMeters
 
 	limit        int // Options.MaxLanes
 	byName       map[string]*lane
@@ -29,6 +30,7 @@ func newLaneTable(limit int, a *admission, dlq *dlqQueues) laneTable {
 	return laneTable{
 		admission: a, dlq: dlq, limit: limit, byName: map[string]*lane{},
 		paused: func(string) bool { return false },
+		meter:  func(string) Meter { return nil },
 		names:  newNameCache(namesPerLane * limit), waitingPorts: map[*Port]struct{}{},
 		// This rate allows every lane one topic metadata lookup per lookupInterval, even when Options.MaxLanes is reached.
 		lookups: newTokenBucket(limit, float64(limit)/lookupInterval.Seconds()),
@@ -51,7 +53,7 @@ func (t *laneTable) create(target string, p *Port, at time.Duration) *lane {
 		return nil
 	}
 	l := newLane(target, at)
-	l.nextProbe = askAt
+	l.nextProbe, l.meter = askAt, t.meter(target)
 	if isKnown {
 		t.names.remove(target)
 		l.noteError(known.err, known.probedAt)

@@ -6,8 +6,7 @@ import (
 	"delay-scheduler/scheduler/internal/pending"
 )
 
-// Pacer is an optional interface of a Limiter. It lets partitions take turns at a rate-limited target, and counts their
-// records when they are handed over.
+// Pacer is an optional interface of a Limiter. It lets partitions take turns at a rate-limited target.
 type Pacer interface {
 	// Pace returns a handle for one lane of one partition, or nil if the target has no rate limit.
 	Pace(target string) Pace
@@ -19,12 +18,12 @@ type Pace interface {
 	// Take returns how many of n records may be sent now; waiting counts all of the lane's due records. If again is
 	// not zero, the other records are offered again by that time.
 	Take(n, waiting int, now time.Duration) (may int, limit Limit, again time.Duration)
-	// Sent follows each Take that allowed records, when n of them have been passed to the Port.
+	// Sent follows each Take that allowed records, when the Port has accepted n of them.
 	Sent(n int, now time.Duration)
 }
 
 // pacedLane adapts a Pace to admission.Pacer. It reads the clock itself, because a turn's time is too early if the
-// process has stalled since, and the records would leave the limit's window too soon.
+// process has stalled since, and its share of the limit may have expired.
 type pacedLane struct {
 	pace   Pace
 	lane   *pending.Lane
@@ -45,7 +44,7 @@ func (p *pacedLane) Take(_ string, n int, _ time.Duration) (admitted int, paused
 	return p.taken, limit.Paused, limit.Rate
 }
 
-// GiveBack does nothing. Sent reports what was not handed over, and a record that comes back later has counted.
+// GiveBack does nothing. Sent reports what was not handed over, and the forwarder what comes back later.
 func (*pacedLane) GiveBack(string, int) {}
 
 func (p *pacedLane) Sent(n int) {

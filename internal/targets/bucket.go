@@ -20,8 +20,8 @@ const (
 // records over the window, and the queue spreads them over the lanes. Times are kafka.BootTime values.
 type bucket struct {
 	limit *limit
-	sends sends
-	taken int // records that were allowed, and whose hand-over has not ended yet
+	sends sends // records whose outcome is less than a window ago
+	taken int   // records that were allowed, and have no outcome yet
 	queue queue
 	// direct is the lane of those who call Limiter.Take.
 	direct pace
@@ -47,28 +47,28 @@ func (b *bucket) used(now time.Duration) int {
 	return b.sends.total + b.taken
 }
 
-// take allows a lane up to n of its waiting records, given how many this process may have in the window. again is
-// when the lane should ask for the rest.
-func (b *bucket) take(p *pace, n, waiting, allowance int, now time.Duration) (may int, again time.Duration) {
+// take allows a lane up to n of its waiting records, given how many this process may have in the window, and how many
+// of those in flight. again is when the lane should ask for the rest.
+func (b *bucket) take(p *pace, n, waiting, allowance, maxInFlight int, now time.Duration) (may int, again time.Duration) {
 	rate := min(catchUp*b.limit.rate(max(allowance, 1)), b.limit.rate(b.limit.n))
 	burst := rate * burstTime.Seconds()
 	if now > b.filled { // now may be earlier, because lanes read the clock before they get the lock.
 		b.tokens, b.filled = b.tokens+rate*(now-b.filled).Seconds(), now
 	}
 	b.tokens, b.asked = min(b.tokens, 1+burst), now
-	room := allowance - b.used(now)
+	room := min(allowance-b.used(now), maxInFlight-b.taken)
 	may = max(min(n, room, int(b.tokens), b.queue.allow(p, burst, now)), 0)
 	b.queue.serve(p, may, max(waiting, n)-may)
 	if may > 0 {
 		b.tokens -= float64(may)
-		b.taken, p.taken, b.ticket = b.taken+may, may, 0
+		b.taken, p.taken, b.ticket = b.taken+may, p.taken+may, 0
 	}
 	retry := maxRetry
 	switch {
 	case may < room:
 	case b.later > allowance && b.laterAt > now:
 		retry = b.laterAt - now
-	case allowance > 0:
+	case allowance > b.taken:
 		retry = max(b.sends.downTo(allowance-1-b.taken), now) - now
 	case now-b.created < maxRetry: // The first claim is about to be granted.
 		retry = minRetry
@@ -86,9 +86,9 @@ func (b *bucket) giveBack(p *pace, n int, now time.Duration) {
 	}
 }
 
-// settle enters the records that a lane was allowed in the window. now must not be before their hand-over.
-func (b *bucket) settle(p *pace, now time.Duration) {
-	if p.taken > 0 {
+// settle enters the records of Limiter.Take in the window. now must not be before their outcome.
+func (b *bucket) settle(now time.Duration) {
+	if p := &b.direct; p.taken > 0 {
 		b.sends.add(p.taken, b.limit.end(now))
 		b.taken, p.taken = b.taken-p.taken, 0
 	}

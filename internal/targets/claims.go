@@ -56,6 +56,12 @@ func (l *Limiter) allowance(b *bucket, now time.Duration) int {
 	}
 }
 
+// maxInFlight returns how many records without an outcome this process may have for a target. A member keeps to its equal
+// part, because the others leave only that free if a slow broker delays its reports along with its records.
+func (l *Limiter) maxInFlight(lim *limit) int {
+	return cmp.Or(lim.part(l.seats.own, len(l.seats.names)), lim.n)
+}
+
 // alone reports whether this is a guest that has never been able to use the state topic.
 func (l *Limiter) alone() bool { return l.guest && l.fallback && l.readBack == never }
 
@@ -88,7 +94,8 @@ func (l *Limiter) claims(now time.Duration) (r *state.Limits, busy bool) {
 		if b.later = min(b.later, c.Count); now >= b.laterAt || now >= l.readBack+grantTime {
 			b.later = 0
 		}
-		if busy = busy || soon; c != (state.Claim{}) {
+		c = b.addUsed(c, now)
+		if busy = busy || soon || b.taken > 0; c != (state.Claim{}) {
 			r.Claims[target] = c
 		}
 	}
@@ -168,14 +175,17 @@ func (l *Limiter) claim(target string, b *bucket, now time.Duration) (c state.Cl
 			c.Count, soon = 0, false
 		}
 	}
-	until := lim.end(now)
-	if b.taken <= c.Count {
-		until = max(b.sends.downTo(c.Count-b.taken), b.inherited)
-	}
-	if until > now {
-		c.Over, c.OverMillis = max(used-c.Count, 1), (until - now + time.Millisecond - 1).Milliseconds()
-	}
 	return c, soon
+}
+
+// addUsed adds to a claim the records that this process has beyond it. Those in flight raise its count, because nobody
+// knows yet when they will leave the window.
+func (b *bucket) addUsed(c state.Claim, now time.Duration) state.Claim {
+	c.Count = max(c.Count, b.taken)
+	if until := max(b.sends.downTo(c.Count-b.taken), b.inherited); until > now {
+		c.Over, c.OverMillis = max(b.used(now)-c.Count, 1), (until - now + time.Millisecond - 1).Milliseconds()
+	}
+	return c
 }
 
 // held returns how much of a target's limit other processes have claimed, and how many records they have in the

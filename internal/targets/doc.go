@@ -3,8 +3,9 @@
 // Operators use a Service, which writes pauses to the group's state topic and waits for the members to confirm them. Each
 // scheduler runs a Member, which reads that topic and updates a Limiter. The partition loops ask the Limiter before they send.
 //
-// A rate limit is enforced as at most n records in any window of a second or more. Each process counts its own records
-// in the window and keeps them within its allowance, and the allowances add up to at most n:
+// A rate limit is enforced as at most n records in any window of a second or more. A record counts from its hand-over
+// until one window after its outcome, so that the limit holds in the target's log whatever the latency. Each process
+// counts its own records and keeps them within its allowance, and the allowances add up to at most n:
 //
 //   - By default, a member's allowance is its equal part of n (seats.go).
 //   - Members that can use the state topic claim what they need instead (claims.go). A claim is granted when its

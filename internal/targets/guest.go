@@ -66,11 +66,14 @@ func (s *Service) Join() *Guest {
 	return g
 }
 
-// Take returns how many of n waiting records may be sent now, and counts them as sent. It does not block, and
-// allows nothing until the Guest is Ready.
+// Take returns how many of n waiting records may be sent now, and counts them as in flight until Settle. It does not
+// block, and allows nothing until the Guest is Ready.
 func (g *Guest) Take(target string, n int) (int, scheduler.Limit) {
 	return g.member.Limiter.Take(target, n, kafka.BootTime())
 }
+
+// Settle says that all records that Take has allowed are written or have failed. They count for one more window.
+func (g *Guest) Settle() { g.member.Limiter.settle(kafka.BootTime()) }
 
 // Ready reports whether the paused targets are loaded, and if not, why.
 func (g *Guest) Ready() (bool, string) { return g.member.Ready() }

@@ -11,6 +11,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/targets/state"
+	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 )
 
@@ -31,6 +32,7 @@ type Limiter struct {
 	group   Group
 	guest   bool // the process is not a member of the group
 	wall    func() time.Time
+	boot    func() time.Duration
 	process string // tells this process's claims from those of its predecessor
 	pauses  atomic.Pointer[state.Pauses]
 	behind  atomic.Bool   // the member has joined its group, and may not have read the latest pauses
@@ -56,7 +58,7 @@ type Limiter struct {
 
 func newLimiter(targets *config.Targets, group Group) *Limiter {
 	l := &Limiter{
-		targets: targets, group: group, wall: time.Now, process: rand.Text(), wake: make(chan struct{}, 1),
+		targets: targets, group: group, wall: time.Now, boot: kafka.BootTime, process: rand.Text(), wake: make(chan struct{}, 1),
 		limits: make([]limit, len(targets.Limits)), buckets: map[string]*bucket{}, seats: seats{own: -1},
 		peers: map[string]*peer{}, demanded: map[string]time.Duration{}, unread: never, readBack: never, lentUntil: never,
 	}
@@ -91,7 +93,7 @@ func (l *Limiter) stopped(target string) (scheduler.Limit, bool) {
 }
 
 // Take implements scheduler.Limiter. It takes no lock for a target without a limit. All its callers share one
-// turn at a target, and the records count as sent at the next call or report.
+// turn at a target, and the records count as in flight until settle.
 func (l *Limiter) Take(target string, n int, now time.Duration) (int, scheduler.Limit) {
 	if limit, stopped := l.stopped(target); stopped {
 		return 0, limit
@@ -103,12 +105,23 @@ func (l *Limiter) Take(target string, n int, now time.Duration) (int, scheduler.
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	b := l.bucket(target, lim, now)
-	b.settle(&b.direct, now)
 	may, limit, _ := l.take(b, &b.direct, n, n, now)
 	return may, limit
 }
 
-// GiveBack implements scheduler.Limiter. It refunds only records of the last call of Take.
+// settle notes that all records that Take has allowed have their outcome.
+func (l *Limiter) settle(now time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, b := range l.buckets {
+		b.settle(now)
+	}
+	for _, b := range l.overflow {
+		b.settle(now)
+	}
+}
+
+// GiveBack implements scheduler.Limiter. It refunds only records that are not settled.
 func (l *Limiter) GiveBack(target string, n int) {
 	lim := l.limitOf(target)
 	if lim == nil {
@@ -149,7 +162,7 @@ func (l *Limiter) bucket(target string, lim *limit, now time.Duration) *bucket {
 func (l *Limiter) take(b *bucket, p *pace, n, waiting int, now time.Duration) (int, scheduler.Limit, time.Duration) {
 	l.observe(now)
 	allowance := l.allowance(b, now)
-	may, again := b.take(p, n, waiting, allowance, now)
+	may, again := b.take(p, n, waiting, allowance, l.maxInFlight(b.limit), now)
 	if allowance == 0 && !b.announced {
 		b.announced = true
 		l.signal()
@@ -168,12 +181,8 @@ func (l *Limiter) demand(now time.Duration) (demand map[string]float64, active b
 		return nil, false
 	}
 	l.observe(now)
-	for _, b := range l.overflow {
-		b.settle(&b.direct, now)
-	}
 	demand = map[string]float64{}
 	for target, b := range l.buckets {
-		b.settle(&b.direct, now)
 		switch used := b.used(now); {
 		case b.idle(now):
 			delete(l.buckets, target)

@@ -36,13 +36,34 @@ func TestWindowKeepsTheLimitOfItsPeriod(t *testing.T) {
 	}
 }
 
-func TestRecordsCountFromTheirHandOver(t *testing.T) {
-	p := limiter(1).Pace("slow")
-	take := func(now time.Duration) int { may, _, _ := p.Take(1, 1, now); return may }
-	require.Equal(t, 1, take(0))
-	p.Sent(1, 5*time.Second) // The process has stalled.
-	require.Zero(t, take(6*time.Second))
-	require.Equal(t, 1, take(6*time.Second+time.Millisecond))
+func TestRecordCountsUntilWindowAfterOutcome(t *testing.T) {
+	l, now := limiter(1), time.Duration(0)
+	l.boot = func() time.Duration { return now }
+	p, m := l.Pace("slow"), l.Meter("slow")
+	send := func(at time.Duration) int {
+		now = at
+		may, _, _ := p.Take(1, 1, now)
+		m.Begin(may)
+		p.Sent(may, now)
+		return may
+	}
+	require.Equal(t, 1, send(0))
+	l.demand(time.Minute)
+	require.Zero(t, send(time.Minute))
+	m.End(1, true)
+	require.Zero(t, send(61*time.Second))
+	require.Equal(t, 1, send(61*time.Second+time.Millisecond))
+	now = 70 * time.Second
+	m.End(1, false)
+	require.Equal(t, 1, send(now), "a record that was never produced does not count")
+}
+
+func TestDirectRecordsCountUntilSettled(t *testing.T) {
+	l := limiter(2)
+	take := func(now time.Duration) int { may, _ := l.Take("slow", 1, now); return may }
+	require.Equal(t, []int{1, 1, 0}, []int{take(0), take(time.Second), take(time.Minute)})
+	l.settle(time.Minute)
+	require.Equal(t, []int{0, 1, 1}, []int{take(61 * time.Second), take(62 * time.Second), take(62*time.Second + 500*time.Millisecond)})
 }
 
 func TestLimiterAllowsNoSendsUntilPausesAreLoaded(t *testing.T) {
@@ -70,6 +91,7 @@ func TestUnlimitedTargetNeedsNoLockOrAllocation(t *testing.T) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	require.Zero(t, testing.AllocsPerRun(100, func() { l.Take("fast", 1, 0); l.GiveBack("fast", 1); l.Pace("fast") }))
+	require.Nil(t, l.Meter("fast"))
 }
 
 func TestTokenBucketCountIsBounded(t *testing.T) {
@@ -78,9 +100,10 @@ func TestTokenBucketCountIsBounded(t *testing.T) {
 		l.Take("slow"+strconv.Itoa(i), 1, 0)
 	}
 	require.Len(t, l.buckets, maxBuckets)
+	l.settle(0)
 	may, _ := l.Take("slow-late", math.MaxInt32, time.Second)
 	require.Equal(t, 11, may, "further targets are still limited, and still served")
-	l.demand(time.Second)
+	l.settle(time.Second)
 	_, active := l.demand(2 * idleAfter)
 	require.False(t, active)
 }

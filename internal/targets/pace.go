@@ -3,10 +3,12 @@ package targets
 import (
 	"time"
 
+	"delay-scheduler/forward"
 	"delay-scheduler/scheduler"
 )
 
-// pace is one lane's handle on its target's rate limit, and implements scheduler.Pace.
+// pace is one lane's handle on its target's rate limit, and implements scheduler.Pace. The forwarder must use
+// Limiter.Meter, or the records do not count.
 type pace struct {
 	limiter *Limiter
 	target  string
@@ -55,5 +57,40 @@ func (p *pace) Sent(n int, now time.Duration) {
 	p.limiter.mu.Lock()
 	defer p.limiter.mu.Unlock()
 	p.bucket.giveBack(p, p.taken-n, now)
-	p.bucket.settle(p, now)
+	p.bucket.taken, p.taken = p.bucket.taken-p.taken, 0 // The meter counts those that the forwarder has sent to the target.
+}
+
+// meter counts a target's records in flight, and implements forward.Meter.
+type meter struct {
+	limiter *Limiter
+	target  string
+	limit   *limit
+}
+
+// Meter returns what the forwarder must report a target's records to, or nil if the target has no rate limit.
+func (l *Limiter) Meter(target string) forward.Meter {
+	if lim := l.limitOf(target); lim != nil {
+		return &meter{l, target, lim}
+	}
+	return nil
+}
+
+// Begin implements forward.Meter.
+func (m *meter) Begin(n int) {
+	l := m.limiter
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.bucket(m.target, m.limit, l.boot()).taken += n
+}
+
+// End implements forward.Meter. The bucket is that of Begin: a target keeps its bucket while that has records in flight.
+func (m *meter) End(n int, produced bool) {
+	l := m.limiter
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := l.boot()
+	b := l.bucket(m.target, m.limit, now)
+	if b.taken -= n; produced {
+		b.sends.add(n, m.limit.end(now))
+	}
 }

@@ -107,7 +107,7 @@ func (s *Service) Throttle() *Throttle {
 	return &Throttle{catalog: s.catalog, guest: s.Join(), granted: time.Now()}
 }
 
-// Take returns how many of n waiting records may be sent to a target now, and counts them as sent. It does not wait for the
+// Take returns how many of n waiting records may be sent to a target now, and counts them until Settle. It does not wait for the
 // limit, and allows none for a paused target. It fails if the pauses stay unknown for a minute.
 func (t *Throttle) Take(ctx context.Context, target string, n int) (int, error) {
 	if !t.governs(target) {
@@ -122,6 +122,9 @@ func (t *Throttle) Take(ctx context.Context, target string, n int) (int, error) 
 	}
 	return may, nil
 }
+
+// Settle says that all records that Take has allowed are written or have failed.
+func (t *Throttle) Settle() { t.guest.Settle() }
 
 // Rules returns the rules as last read.
 func (t *Throttle) Rules() Rules {

@@ -45,15 +45,16 @@ type simulation struct {
 
 	topic     bool          // the state topic exists
 	latency   time.Duration // the longest time that a write or a read takes
+	produce   time.Duration // the longest time from a record's hand-over to its outcome
 	log       []state.Entry
 	compacted int // a new reader starts at this index of log
 
 	seats     []string
 	processes []*process
-	sent      []handOver
+	sent      []batch // the target's log
 }
 
-type handOver struct {
+type batch struct {
 	at time.Duration
 	n  int
 }
@@ -67,6 +68,8 @@ type process struct {
 	seats                []string      // the group as this process knows it
 	noticesAt, knowsAt   time.Duration // when it notices the last change of the group, and learns the new members
 	stalledUntil         time.Duration
+	blockedUntil         time.Duration // the broker appends none of the process's records and reports before this time
+	inFlight, answered   []batch       // the first have the time at which they are appended
 	cannotWrite          bool
 	position             int
 	readAt               time.Duration
@@ -98,6 +101,7 @@ func (s *simulation) start(name string, arrivals ...float64) *process {
 	m := NewMember(s.config, kafka.Options{}, nil, p, zap.NewNop())
 	skew := s.upTo(minSlot / 4)
 	m.Limiter.guest, m.Limiter.process, m.Limiter.wall = name == "", p.id, func() time.Time { return epoch.Add(s.now + skew) }
+	m.Limiter.boot = func() time.Duration { return s.now }
 	m.Limiter.pauses.Store(&state.Pauses{})
 	p.reporter = reporter{Member: m, write: p.write, now: func() time.Duration { return s.now }}
 	for p.position = s.compacted; p.position < len(s.log); p.position++ {
@@ -164,9 +168,8 @@ func (p *process) receive(live bool) {
 func (s *simulation) run(d time.Duration) {
 	for end := s.now + d; s.now < end; s.now += s.step {
 		for _, p := range s.processes {
-			if p.writing != nil && s.now >= p.writtenAt {
-				p.writing.Offset = int64(len(s.log))
-				s.log, p.writing = append(s.log, *p.writing), nil
+			if s.now >= p.blockedUntil {
+				p.appendWrites()
 			}
 			for _, l := range p.lanes {
 				l.waiting += l.arrivals * s.step.Seconds()
@@ -178,13 +181,35 @@ func (s *simulation) run(d time.Duration) {
 	}
 }
 
+// appendWrites appends the process's report and records that have reached the broker.
+func (p *process) appendWrites() {
+	s := p.s
+	if p.writing != nil && s.now >= p.writtenAt {
+		p.writing.Offset = int64(len(s.log))
+		s.log, p.writing = append(s.log, *p.writing), nil
+	}
+	p.inFlight = slices.DeleteFunc(p.inFlight, func(b batch) bool {
+		if s.now >= b.at {
+			s.sent, p.answered = append(s.sent, batch{s.now, b.n}), append(p.answered, b)
+		}
+		return s.now >= b.at
+	})
+}
+
 func (p *process) turn() {
 	s := p.s
 	for _, l := range p.lanes { // first, so that a process that has stalled sends before it has caught up
 		if l.waiting >= 1 && s.now >= l.askAt {
-			l.ask(s)
+			l.ask(p)
 		}
 	}
+	if s.now >= p.blockedUntil && s.produce == 0 {
+		p.appendWrites()
+	}
+	for _, b := range p.answered {
+		p.reporter.Limiter.Meter("slow").End(b.n, true)
+	}
+	p.answered = p.answered[:0]
 	if s.now >= p.readAt {
 		for p.readAt = s.now + s.upTo(s.latency); p.position < len(s.log); p.position++ {
 			p.receive(true)
@@ -203,8 +228,8 @@ func (p *process) turn() {
 	}
 }
 
-func (l *lane) ask(s *simulation) {
-	n := int(min(l.waiting, 4096))
+func (l *lane) ask(p *process) {
+	s, n := p.s, int(min(l.waiting, 4096))
 	may, _, again := l.pace.Take(n, int(l.waiting), s.now)
 	if may < n {
 		l.askAt = again
@@ -215,8 +240,10 @@ func (l *lane) ask(s *simulation) {
 		l.pace.Sent(0, s.now)
 		l.askAt = s.now + maxRetry
 	default:
+		p.reporter.Limiter.Meter("slow").Begin(may)
 		l.pace.Sent(may, s.now)
-		l.waiting, l.sent, s.sent = l.waiting-float64(may), l.sent+may, append(s.sent, handOver{s.now, may})
+		l.waiting, l.sent = l.waiting-float64(may), l.sent+may
+		p.inFlight = append(p.inFlight, batch{s.now + s.upTo(s.produce+1), may})
 	}
 }
 

@@ -26,7 +26,7 @@ func windowOf(l config.TargetLimit) window {
 // rate returns the records a second at which n records fill the window.
 func (w window) rate(n int) float64 { return float64(n) / w.length.Seconds() }
 
-// end returns when a record that is sent now leaves the window. It rounds up, so that sends has at most
+// end returns when a record whose outcome is known now leaves the window. It rounds up, so that sends has at most
 // one entry for each millisecond.
 func (w window) end(now time.Duration) time.Duration {
 	return (now + w.length).Truncate(time.Millisecond) + time.Millisecond

@@ -13,13 +13,13 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-// The targets keep CreateTime, so a record's timestamp is the time of its hand-over. A slow machine can only spread those out.
+// The limited target uses LogAppendTime, so the ceiling is measured at the broker. A slow machine can only spread the records out.
 func TestLimitIsCeilingAndFairForTwoMembers(t *testing.T) {
 	t.Parallel()
 	const partitions, perSecond = 6, 20
 	w := newTestEnv(t, testkafka.Need(t))
 	w.createWith("delay", partitions, nil)
-	w.createWith("sms", 1, nil)
+	w.createWith("sms", 1, testkafka.LogAppendTime())
 	w.create("report", "dlq")
 	limits := fmt.Sprintf("[{topics: [%s], rate: %d/s}, {topics: [%s], rate: 1/h}]", w.topic("sms"), perSecond, w.topic("report"))
 	member := func(name string) *process {
