@@ -31,7 +31,8 @@ type Report struct {
 	Version string
 	Started time.Time
 	// Store identifies the process's dead-letter store, and is empty if it has none. Processes that share a store have the same.
-	Store string
+	Store       string
+	DeadLetters *DeadLetters // nil if the process does not run the DLQ service
 
 	Ready     bool
 	NotReady  string // why Ready is false, as in /readyz
@@ -50,6 +51,13 @@ type Report struct {
 
 	// Truncated says what was left out to bound the report's size, such as "1200 of 1400 targets".
 	Truncated []string
+}
+
+// DeadLetters counts the open dead letters in a process's store.
+type DeadLetters struct {
+	Open, Groups int64
+	Err          string // why they cannot be counted
+	Behind       string // what the store has yet to ingest, if it is behind
 }
 
 // Partition is the state of a source partition. The fields mean the same as in scheduler.PartitionStatus.

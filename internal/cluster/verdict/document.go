@@ -1,0 +1,225 @@
+package verdict
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"delay-scheduler/internal/cluster/status"
+	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/targets"
+)
+
+// Document is the JSON of GET /v1/group and "scheduler status". deadletter/api/openapi.yaml describes its fields.
+type Document struct {
+	Group    string    `json:"group"`
+	Member   string    `json:"member,omitempty"`
+	Time     time.Time `json:"time"`
+	Verdict  string    `json:"verdict"`
+	Complete bool      `json:"complete"`
+	Title    string    `json:"title"`
+	Text     string    `json:"text"`
+	Cause    string    `json:"cause,omitempty"`
+
+	Problems []ProblemDocument `json:"problems"`
+
+	// These figures are nil if no scheduler reports, because zeros would look like an idle group.
+	Totals     *Totals   `json:"totals,omitempty"`
+	LastMinute *Activity `json:"last_minute,omitempty"`
+	Due        *Due      `json:"due,omitempty"`
+
+	OpenDeadLetters *int64 `json:"open_dead_letters,omitempty"`
+
+	Targets   []Target         `json:"targets"`
+	Members   []MemberDocument `json:"members"`
+	Uncovered []string         `json:"uncovered_partitions,omitempty"`
+}
+
+// ProblemDocument is a Problem in a Document.
+type ProblemDocument struct {
+	Severity string   `json:"severity"`
+	Title    string   `json:"title"`
+	Reason   string   `json:"reason,omitempty"`
+	Remedy   string   `json:"remedy"`
+	Members  []string `json:"members,omitempty"`
+	Parts    []Part   `json:"parts,omitempty"`
+	More     int      `json:"more,omitempty"`
+}
+
+// Totals sums the partitions that current reports cover.
+type Totals struct {
+	Partitions    int     `json:"partitions"`
+	Pending       int     `json:"pending"`
+	Overdue       int     `json:"overdue"`
+	OldestOverdue float64 `json:"oldest_overdue_seconds"`
+	Limited       int     `json:"limited"`
+	Held          int64   `json:"held"`
+	Rebuilding    int     `json:"rebuilding_partitions"`
+}
+
+// Activity is the rates and the lateness of a period.
+type Activity struct {
+	Forwarded             int64     `json:"forwarded"`
+	ForwardedPerSecond    float64   `json:"forwarded_per_second"`
+	DeadLettered          int64     `json:"dead_lettered"`
+	DeadLetteredPerSecond float64   `json:"dead_lettered_per_second"`
+	P50                   *Lateness `json:"lateness_p50,omitempty"`
+	P99                   *Lateness `json:"lateness_p99,omitempty"`
+}
+
+// Lateness is a figures.Lateness in a Document.
+type Lateness struct {
+	Seconds float64 `json:"seconds"`
+	Above   bool    `json:"above,omitempty"`
+}
+
+// Due counts pending records by due time.
+type Due struct {
+	Now    int   `json:"now"`
+	Minute Range `json:"minute"`
+	Hour   Range `json:"hour"`
+	Day    Range `json:"day"`
+	Month  Range `json:"month"`
+	// Incomplete is the number of partitions with records that are not counted.
+	Incomplete int `json:"incomplete_partitions"`
+}
+
+// Range is a figures.Range in a Document.
+type Range struct {
+	Start     time.Time `json:"start"`
+	Step      float64   `json:"step_seconds"`
+	Counts    []int     `json:"counts"`
+	Total     int       `json:"total"`
+	Later     int       `json:"later"`
+	Estimated bool      `json:"estimated,omitempty"`
+}
+
+// Target is a topic that has a backlog, an error or a pause.
+type Target struct {
+	Name   string `json:"name"`
+	Paused bool   `json:"paused"`
+	targets.Status
+}
+
+// MemberDocument is a scheduler or a DLQ service in a Document.
+type MemberDocument struct {
+	Name      string   `json:"name"`
+	ID        string   `json:"id"`
+	Role      string   `json:"role"`
+	State     string   `json:"state"`
+	Why       string   `json:"why,omitempty"`
+	Verdict   string   `json:"verdict"`
+	Summary   string   `json:"summary"`
+	Assigned  int      `json:"assigned_partitions"`
+	Version   string   `json:"version,omitempty"`
+	ReportAge *float64 `json:"report_age_seconds,omitempty"`
+	Truncated []string `json:"truncated,omitempty"`
+
+	// These fields are set only while the member reports.
+	Degraded   []string  `json:"degraded,omitempty"`
+	Totals     *Totals   `json:"totals,omitempty"`
+	LastMinute *Activity `json:"last_minute,omitempty"`
+}
+
+// ErrNoMember is the error for a name that no member has.
+var ErrNoMember = errors.New("unknown member")
+
+// Describe judges v and returns its Document. If member is not empty, the document covers only that member.
+func Describe(v *status.View, member string, o Observer) (*Document, error) {
+	if member != "" {
+		one := v.Select(member)
+		if one == nil && !v.Loading && v.Unreachable == "" {
+			return nil, noMember(v, member)
+		}
+		if one == nil { // The member may well exist.
+			one = &status.View{Group: v.Group, Now: v.Now, Loading: v.Loading, Unreachable: v.Unreachable}
+		}
+		v = one
+	}
+	j := Judge(v, o)
+	d := &Document{
+		Group: v.Group, Member: member, Time: v.Now.UTC(), Verdict: j.Severity.verdict(), Complete: isComplete(v) && !o.Kafka.Lost,
+		Title: j.Title, Text: string(j.Text), Cause: j.Cause, Problems: []ProblemDocument{}, Targets: []Target{}, Members: []MemberDocument{},
+	}
+	for _, p := range slices.Concat(j.Problems, j.Consequences) {
+		d.Problems = append(d.Problems, ProblemDocument{p.Severity.Name(), p.Title, p.Reason, string(p.Remedy), p.Members, p.Parts, p.More})
+	}
+	if slices.ContainsFunc(reporting(v), func(m *status.Member) bool { return !isService(m) }) {
+		d.Totals, d.LastMinute, d.Due = newTotals(v.Totals), newActivity(v.Recent), newDue(v.Forecast)
+	}
+	if letters := OpenDeadLetters(v); letters != nil {
+		d.OpenDeadLetters = &letters.Open
+	}
+	for i := range v.Targets {
+		t := &v.Targets[i]
+		d.Targets = append(d.Targets, Target{t.Name, t.Paused, targets.StatusOf(t, o.Trusted)})
+	}
+	for _, m := range processes(v) {
+		d.Members = append(d.Members, newMember(v, m))
+	}
+	for _, u := range v.Uncovered {
+		d.Uncovered = append(d.Uncovered, fmt.Sprintf("%s/%d", u.Topic, u.Partition))
+	}
+	return d, nil
+}
+
+// verdict returns the name of a headline's severity. A note is no fault.
+func (s Severity) verdict() string {
+	if s == Info {
+		return OK.Name()
+	}
+	return s.Name()
+}
+
+func noMember(v *status.View, member string) error {
+	var names []string
+	for _, m := range processes(v) {
+		names = append(names, m.Name)
+	}
+	if names == nil {
+		return fmt.Errorf("%w %.100q: the group %s has no members", ErrNoMember, member, v.Group)
+	}
+	return fmt.Errorf("%w %.100q: the group %s has %s", ErrNoMember, member, v.Group, strings.Join(names, ", "))
+}
+
+func newMember(v *status.View, m *status.Member) MemberDocument {
+	severity, summary := Member(v, m)
+	d := MemberDocument{
+		Name: m.Name, ID: m.ID, Role: "scheduler", State: string(m.State), Why: m.Why, Verdict: severity.verdict(), Summary: summary, Assigned: m.Assigned,
+	}
+	if m.Report != nil {
+		d.Version, d.ReportAge, d.Truncated = m.Report.Version, new(m.Age.Round(time.Millisecond).Seconds()), m.Report.Truncated
+	}
+	if isService(m) {
+		d.Role = "dlq"
+	} else if m.State == status.Reporting {
+		d.Totals, d.LastMinute = newTotals(m.Totals), newActivity(m.Report.Recent)
+	}
+	for _, t := range v.Troubles {
+		if t.Member == m.Name && !slices.Contains(d.Degraded, t.Reason) {
+			d.Degraded = append(d.Degraded, t.Reason)
+		}
+	}
+	return d
+}
+
+func newTotals(t status.Totals) *Totals {
+	return &Totals{t.Partitions, t.Pending, t.Overdue, t.OverdueFor.Round(time.Millisecond).Seconds(), t.Limited, t.Held, t.Rebuilding}
+}
+
+func newActivity(p figures.Period) *Activity {
+	a := &Activity{Forwarded: p.Forwarded, ForwardedPerSecond: p.ForwardedPerSecond(), DeadLettered: p.DeadLettered, DeadLetteredPerSecond: p.DeadLetteredPerSecond()}
+	if p.Forwarded > 0 {
+		a.P50, a.P99 = &Lateness{p.P50.Bound.Seconds(), p.P50.Above}, &Lateness{p.P99.Bound.Seconds(), p.P99.Above}
+	}
+	return a
+}
+
+func newDue(f *figures.Forecast) *Due {
+	convert := func(r figures.Range) Range {
+		return Range{r.Start, r.Step.Seconds(), r.Counts, r.Total(), r.Later, r.Estimated}
+	}
+	return &Due{f.Due, convert(f.Minute), convert(f.Hour), convert(f.Day), convert(f.Month), f.Incomplete}
+}

@@ -1,0 +1,108 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+
+	"delay-scheduler/internal/base/human"
+	"delay-scheduler/internal/cluster/status"
+)
+
+// absences explains each state in which a member's condition is unknown. The title follows "1 member" or "2 members".
+var absences = []struct {
+	state     status.MemberState
+	one, many string
+	remedy    Prose
+}{
+	{
+		status.Silent, "is silent", "are silent",
+		"Check that it runs, reaches Kafka and may write to the status topic. If it has crashed, its partitions move after `group.session_timeout`.",
+	},
+	{
+		status.Old, "runs a version that does not report", "run a version that does not report",
+		"Finish the upgrade. Until then, ask that member with `scheduler health --url`.",
+	},
+	{
+		status.Unreadable, "sends reports that cannot be read", "send reports that cannot be read",
+		"If it runs a newer version, ask with that version. Otherwise check who else writes to the status topic.",
+	},
+	{
+		status.Stopped, "has stopped", "have stopped",
+		"Its partitions wait until it returns or they move. After scaling down members with a `group.instance_id`, run `scheduler leave`.",
+	},
+}
+
+// gaps returns the problems that say which parts of the group are unknown, and why.
+func gaps(v *status.View) (problems []Problem) {
+	if v.Local != "" {
+		p := Problem{
+			Severity: Unknown, Title: "The status topic is not available", Link: toMembers, Parts: []Part{{Detail: v.Local}},
+			Remedy: "Members report through that topic. Without it, each process knows only its own health and figures.",
+		}
+		if isComplete(v) {
+			p.Severity = Info
+		}
+		return []Problem{p} // It explains every silent member and uncovered partition.
+	}
+	if v.Unreachable == "" { // Otherwise the reader is at fault, not the members.
+		problems = slices.Concat(absent(v), uncovered(v))
+	}
+	ignored := Problem{
+		Severity: Info, Title: "Some records of the status topic are ignored", Link: toMembers,
+		Remedy: "They do not affect the figures. If this lasts, grant Write on the status topic only to the scheduler.",
+	}
+	for _, i := range v.Ignored {
+		ignored.add(Part{Subject: i.Member, Detail: human.Plural(i.Count, "record") + ": " + i.Reason})
+	}
+	return append(problems, affecting(ignored)...)
+}
+
+func absent(v *status.View) (problems []Problem) {
+	// A replaced DLQ service is of no interest once another process has a store.
+	ingests := slices.ContainsFunc(reporting(v), func(m *status.Member) bool { return m.Report.DeadLetters != nil })
+	for _, a := range absences {
+		p := Problem{Severity: Unknown, Remedy: a.remedy, Link: toMembers}
+		for _, m := range processes(v) {
+			if m.State == a.state && (!isService(m) || v.Selected != "" || !ingests && m.State != status.Stopped) {
+				p.add(Part{Member: m.Name, Detail: m.Why})
+			}
+		}
+		p.Title = human.Plural(len(p.Members), "member "+a.one, "members "+a.many)
+		problems = append(problems, p)
+	}
+	return affecting(problems...)
+}
+
+func isService(m *status.Member) bool { return m.Report != nil && m.Report.DLQOnly }
+
+func uncovered(v *status.View) []Problem {
+	p := Problem{
+		Severity: Unknown, Link: toPartitions, Title: "No report covers " + human.Plural(len(v.Uncovered), "partition"),
+		Remedy: "Their records may be late, and are not in the figures. A rebalance causes this for a moment. If it lasts, check their owners.",
+	}
+	names := map[string]string{}
+	for i := range v.Members {
+		names[v.Members[i].ID] = v.Members[i].Name
+	}
+	for _, u := range v.Uncovered {
+		part := Part{Member: names[u.Owner], Subject: fmt.Sprintf("%s/%d", u.Topic, u.Partition)}
+		if part.Member == "" {
+			part.Detail = "has no owner"
+		}
+		p.add(part)
+	}
+	return affecting(p)
+}
+
+// unreadable returns a problem if the last attempt to read the group failed.
+func unreadable(v *status.View) []Problem {
+	if v.Unreachable == "" {
+		return nil
+	}
+	return []Problem{{Severity: Unknown, Title: cannotRead, Remedy: checkConnection, Link: toChecks, Parts: []Part{{Detail: v.Unreachable}}}}
+}
+
+const (
+	cannotRead      = "The group cannot be read from Kafka"
+	checkConnection = "Check the brokers, the network, the `kafka` settings and the ACLs. `scheduler check` tests them."
+)

@@ -1,0 +1,167 @@
+package verdict
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"delay-scheduler/deadletter"
+	"delay-scheduler/forward"
+	"delay-scheduler/internal/base/human"
+	"delay-scheduler/internal/cluster/monitor"
+	"delay-scheduler/internal/cluster/status"
+	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/targets"
+	"delay-scheduler/scheduler"
+)
+
+// followFromOutage lists the degraded reasons that a Kafka outage can cause. While no broker answers, they are
+// symptoms of the outage instead of separate problems.
+var followFromOutage = []string{
+	scheduler.DegradedFetch, scheduler.DegradedCommit, scheduler.DegradedLease, scheduler.DegradedPayload, scheduler.DegradedBarrier,
+	forward.DegradedLane, deadletter.DegradedUnread, targets.ReasonState,
+}
+
+// IsOverdue reports whether a record has been due for longer than monitor.LateAfter.
+func IsOverdue(t status.Totals) bool { return t.Overdue > 0 && t.OverdueFor > monitor.LateAfter }
+
+// IsLate reports whether over 1 % of a period's records were later than monitor.LateAfter.
+func IsLate(p figures.Period) bool { return p.P99.Bound > monitor.LateAfter }
+
+// degraded returns one problem for each degraded reason.
+func degraded(v *status.View) (problems []Problem) {
+	troubles := slices.Clip(v.Troubles)
+	for _, m := range reporting(v) {
+		// Treat a failed count of dead letters as a store outage. The DLQ service may not report one yet: it notices only on a write.
+		reported := func(t status.Trouble) bool { return t.Member == m.Name && t.Reason == deadletter.DegradedStore }
+		if d := m.Report.DeadLetters; d != nil && d.Err != "" && !slices.ContainsFunc(troubles, reported) {
+			troubles = append(troubles, status.Trouble{Member: m.Name, Reason: deadletter.DegradedStore, Detail: d.Err})
+		}
+	}
+	index := map[string]int{}
+	for _, t := range troubles {
+		if _, known := index[t.Reason]; !known {
+			e := explain(t.Reason)
+			index[t.Reason] = len(problems)
+			problems = append(problems, Problem{Severity: e.severity, Title: e.title, Reason: t.Reason, Remedy: e.remedy, Link: e.link})
+		}
+		problems[index[t.Reason]].add(Part{t.Member, t.Subject, t.Detail})
+	}
+	return problems
+}
+
+// lateness returns the problems of overdue, unread and late records. It judges each member, because the percentile of a
+// busy group can hide a member whose records are all late.
+func lateness(v *status.View) (problems []Problem) {
+	t := v.Totals
+	list := func(p Problem, inGroup bool, has func(*status.Member) bool) {
+		for _, m := range reporting(v) {
+			if has(m) {
+				p.on(m.Name)
+			}
+		}
+		if inGroup || p.Members != nil {
+			problems = append(problems, p)
+		}
+	}
+	list(Problem{
+		Severity: Bad, Link: toTargets,
+		Title: human.Plural(t.Overdue, "record is", "records are") + " overdue, the oldest by " + human.Duration(t.OverdueFor.Round(time.Second)),
+		Remedy: "Fix the other problems first. If there are none, records fall due faster than the brokers accept them. " +
+			"The list of targets shows whose records wait.",
+	}, IsOverdue(t), func(m *status.Member) bool { return IsOverdue(m.Totals) })
+
+	title := fmt.Sprintf("%s reading pending records again, %s done", human.Plural(t.Rebuilding, "partition is", "partitions are"), human.Percent(t.RebuildShare))
+	if t.RebuildLeft >= time.Second {
+		title += ", about " + human.Duration(t.RebuildLeft.Round(time.Second)) + " left"
+	}
+	list(Problem{
+		Severity: Warn, Title: title, Link: toPartitions,
+		Remedy: "This rebuild follows a start or a rebalance. Until it ends, the counts are incomplete. Do not restart: it would begin again.",
+	}, t.Rebuilding > 0, func(m *status.Member) bool { return m.Totals.Rebuilding > 0 })
+
+	list(Problem{
+		Severity: Warn, Link: toTargets,
+		Title: "Over 1 % of the records of the last minute were more than " + human.Duration(monitor.LateAfter) + " late",
+		Remedy: "This is expected after downtime, a pause or a rate limit, and clears by itself. " +
+			"Otherwise look for slow brokers, a CPU limit or a failing target.",
+	}, IsLate(v.Recent), func(m *status.Member) bool { return IsLate(m.Report.Recent) })
+	return problems
+}
+
+func wasLate(v *status.View) bool {
+	return IsLate(v.Recent) || slices.ContainsFunc(reporting(v), func(m *status.Member) bool { return IsLate(m.Report.Recent) })
+}
+
+// limits returns the notices about paused and rate-limited targets. A rate limit is listed only while records are late.
+// Otherwise each short burst would make its notice appear and vanish between refreshes.
+func limits(v *status.View, trusted bool) []Problem {
+	limited := Problem{
+		Severity: Info, Title: "Due records wait for a rate limit", Link: toTargets,
+		Remedy: "If they fall due faster than the limit allows, raise the rate in `targets.limits`.",
+	}
+	waiting, late := map[string]int{}, wasLate(v)
+	for i := range v.Targets {
+		t := &v.Targets[i]
+		waiting[t.Name] = t.Limited
+		if !t.Paused && t.Limited > 0 && late {
+			limited.add(Part{Subject: t.Name, Detail: dueRecordsWait(t.Limited)})
+		}
+	}
+	paused := Problem{
+		Severity: Warn, Title: human.Plural(len(v.Pauses), "target is", "targets are") + " paused", Link: toTargets,
+		Remedy: "Records wait until the target is resumed, and the source's retention still applies.",
+	}
+	for _, target := range slices.Sorted(maps.Keys(v.Pauses)) {
+		pause := v.Pauses[target]
+		detail := dueRecordsWait(waiting[target]) + "; paused " + human.Relative(pause.Since.Sub(v.Now))
+		if trusted && pause.By != "" {
+			detail += " by " + pause.By
+		}
+		if trusted && pause.Reason != "" {
+			detail += ": " + pause.Reason
+		}
+		paused.add(Part{Subject: target, Detail: detail})
+	}
+	return affecting(paused, limited)
+}
+
+func dueRecordsWait(n int) string { return human.Plural(n, "due record waits", "due records wait") }
+
+// affecting returns the problems that have parts.
+func affecting(problems ...Problem) []Problem {
+	return slices.DeleteFunc(problems, func(p Problem) bool { return p.Parts == nil })
+}
+
+// OpenDeadLetters returns the count of the process that has the most open dead letters, or nil if none can count them.
+// Counts are not added, because every store ingests the same topics.
+func OpenDeadLetters(v *status.View) (most *status.DeadLetters) {
+	for _, m := range reporting(v) {
+		if d := m.Report.DeadLetters; d != nil && d.Err == "" && (most == nil || d.Open > most.Open) {
+			most = d
+		}
+	}
+	return most
+}
+
+func deadLetters(v *status.View) []Problem {
+	behind := Problem{
+		Severity: Warn, Link: toLetters, Title: "Dead letters are missing from the count",
+		Remedy: "They wait in their topics. If this lasts, check the health of every DLQ service.",
+	}
+	for _, m := range reporting(v) {
+		if d := m.Report.DeadLetters; d != nil && d.Behind != "" { // A failing ingest is already among the degraded reasons.
+			behind.add(Part{Member: m.Name, Detail: d.Behind})
+		}
+	}
+	problems := affecting(behind)
+	if d := OpenDeadLetters(v); d != nil && d.Open > 0 {
+		problems = append(problems, Problem{
+			Severity: Info, Link: toLetters,
+			Title:  human.Plural(d.Open, "dead letter is", "dead letters are") + " open, in " + human.Plural(d.Groups, "error group"),
+			Remedy: "Fix the cause, then replay, resolve or discard them.",
+		})
+	}
+	return problems
+}

@@ -1,0 +1,179 @@
+package verdict
+
+// Link leads to the console's page about a problem. URL is relative to /ui/.
+type Link struct{ Text, URL string }
+
+var (
+	toTargets    = Link{"See the targets", "targets"}
+	toLetters    = Link{"See the error groups", "dead-letters"}
+	toMembers    = Link{"See the members", "cluster#members"}
+	toPartitions = Link{"See the partitions", "cluster?show=attention#partitions"}
+	toChecks     = Link{"See the checks", "cluster#checks"}
+	toHolds      = Link{"Decide on the held records", "cluster#holds"}
+)
+
+// explanation is the text for one cause of degraded health, with the remedy. docs/alerts.md has the same facts.
+type explanation struct {
+	severity Severity
+	title    string
+	remedy   Prose
+	link     Link
+}
+
+func explain(reason string) explanation {
+	if e, ok := explanations[reason]; ok {
+		return e
+	}
+	return explanation{Warn, "Part of the process is failing", "Look up the reason in docs/alerts.md.", toChecks}
+}
+
+var explanations = map[string]explanation{
+	"backoff_skipped": {
+		Warn, "Retries waited too little, because their timestamps were old",
+		"Set `message.timestamp.type=LogAppendTime` on the retry topic.", toChecks,
+	},
+	"batch_too_large": {
+		Bad, "A partition has stopped reading at a batch that is too large",
+		"Raise `kafka.max_decompressed_batch` and restart before retention deletes the batch. Then lower the producer's batch size.", toPartitions,
+	},
+	"budget": {
+		Bad, "Memory is used up, so new records are not read",
+		"Raise `memory.budget` or add members. A failing target also fills the budget, because its records stay pending.", toPartitions,
+	},
+	"carry": {
+		Bad, "Pending records cannot be carried, so Kafka may delete them",
+		"Grant Write on the source, raise its `max.message.bytes`, or finish the upgrade, as the detail says. Raise `retention.ms` meanwhile.", toPartitions,
+	},
+	"clock_behind": {
+		Bad, "This machine's clock is behind the brokers', so records are late",
+		"Fix this machine's time synchronisation (NTP).", toChecks,
+	},
+	"clock_jump": {
+		Bad, "This machine's clock jumped forward, and the jump is not confirmed",
+		"This usually clears in seconds. If the clock is wrong, fix its time synchronisation. If it is right and this stays, restart or set `clock.on_jump: send`.", toChecks,
+	},
+	"commit": {
+		Warn, "Kafka rejects commits",
+		"Check the group coordinator and the group's ACL. Sending stops after 0.7 of the session timeout without a commit.", toPartitions,
+	},
+	"commit_dropped": {
+		Warn, "A restart would send records again, because the commit has no room to list them as sent",
+		"Use the progress topic; the checks say what it needs. Until then, avoid restarts and resume or repair targets.", toChecks,
+	},
+	"commit_full": {
+		Bad, "Due records wait, because the commit has no room to list them as sent",
+		"Use the progress topic, or resume or repair targets. Or raise both the brokers' `offset.metadata.max.bytes` and `commit.metadata_limit`.", toPartitions,
+	},
+	"dead_letter_topic": {
+		Bad, "A dead-letter topic rejects records, so they stay pending",
+		"Create the topic, grant Write on it, or raise its `max.message.bytes`.", toTargets,
+	},
+	"dead_letters_unread": {
+		Warn, "The DLQ service cannot read dead letters, so its counts miss new ones",
+		"Fix the broker's error before the topic's retention expires. Usually the Read ACL is missing.", toLetters,
+	},
+	"fetch": {
+		Bad, "A source partition cannot be read, so its new records wait",
+		"Restore the partition's leader or grant Read, as the error says. Reading resumes at the same offset.", toPartitions,
+	},
+	"foreign_topic": {
+		Warn, "A topic matches a source pattern but is ignored",
+		"Its records are not meant for the scheduler. Narrow the pattern, or list the topic by name in `sources` to schedule it.", toPartitions,
+	},
+	"gone_records": {
+		Bad, "Kafka deleted pending records, so they cannot be sent",
+		"Raise the source's `retention.ms` above `max_delay` or set `sources[].carry: true`, and unset `retention.bytes`. Have the producers send the records again; the log has their offsets.", toChecks,
+	},
+	"hanging_transaction": {
+		Bad, "An open transaction blocks all later records of a source",
+		"Fix the producer that opened it, or run `kafka-transactions.sh abort`.", toPartitions,
+	},
+	"held": {
+		Bad, "Records that may have been delivered before wait for your decision",
+		"Send or drop them with `scheduler offsets accept`. Other records are sent on time.", toHolds,
+	},
+	"incident_store": {
+		Warn, "The dead-letter store is unavailable",
+		"Fix the database before the dead-letter topics' retention expires. Dead letters wait in their topics, and the DLQ service catches up.", toLetters,
+	},
+	"lagging_lanes": {
+		Warn, "So many targets are paused, limited or failing that a crash would repeat more records",
+		"Use the progress topic, or resume or repair targets. Or raise both the brokers' `offset.metadata.max.bytes` and `commit.metadata_limit`.", toTargets,
+	},
+	"lane": {
+		Bad, "A target does not accept records",
+		"Create the topic, grant Write on it, or restore its leader. Records for a missing or forbidden target are dead-lettered after `forward.give_up_after`.", toTargets,
+	},
+	"lease": {
+		Bad, "Sending is suspended, because no recent commit succeeded",
+		"Check the group coordinator and the network. Sending resumes when a commit succeeds or the partition moves.", toPartitions,
+	},
+	"old_member": {
+		Bad, "A member runs version 0.1.0, which ignores cancels, expiry, pauses and rate limits",
+		"Finish the upgrade, or stop that member.", toMembers,
+	},
+	"other_group": {
+		Bad, "Another scheduler group reads the same sources, so records are delivered twice",
+		"Stop one of the groups, or give them sources that do not overlap.", toChecks,
+	},
+	"outage": {
+		Warn, "Retries for a target keep failing, so its circuit breaker is open",
+		"Check the consumer and the services that it calls. Retries resume when the probes succeed.", toTargets,
+	},
+	"missed_cancel": {
+		Bad, "Cancels or replacements go to other partitions than their records, which stay pending",
+		"Give all producers one partitioner. If partitions were added, cancel in each key's old partition too. Then repeat the missed cancels; `scheduler send --cancel` finds the partition.", toPartitions,
+	},
+	"name_collision": {
+		Bad, "Records were replaced or cancelled by records with the same name and another key",
+		"Set `sources[].names` to `key`, or give a record, its replacements and its cancel the same key. Send the lost records again.", toPartitions,
+	},
+	"payload_late": {
+		Bad, "Due records wait for their payloads to be read again",
+		"Fix the broker's error, if there is one. Otherwise the brokers are slow, or `memory.budget` is too small for the records that fall due together.", toPartitions,
+	},
+	"preflight": {
+		Warn, "The cluster check failed",
+		"Apply the fix in the finding, then check again.", toChecks,
+	},
+	"producer": {
+		Bad, "The producer has a fatal error, so nothing is sent",
+		"Fix the error and restart. Usually an ACL is missing, such as IdempotentWrite on old brokers.", toChecks,
+	},
+	"progress": {
+		Bad, "The progress topic cannot be read or written",
+		"Create the topic, grant Read and Write on it, or restore its leaders, as the detail says. Until then a partition may send nothing, and a restart may repeat records.", toPartitions,
+	},
+	"quota": {
+		Warn, "A broker throttles the scheduler, so records may be late",
+		"Raise the `producer_byte_rate`, `consumer_byte_rate` or `request_percentage` quota of the scheduler's user or client id.", toTargets,
+	},
+	"read_barrier": {
+		Bad, "Due records wait, because their cancels may be unread",
+		"End the open transaction, restore the partition's leader, or wait for the rebuild, as the detail says.", toPartitions,
+	},
+	"retention": {
+		Bad, "Kafka may delete pending records before they are sent",
+		"Raise the topic's `retention.ms` now. For delays that are longer than the retention, set `sources[].carry: true`.", toPartitions,
+	},
+	"rules_changed": {
+		Bad, "A partition sends nothing, because changed settings hide which records were sent",
+		"Restore the source's previous settings. Or start once with `delivery: at-least-once`, which may repeat records.", toPartitions,
+	},
+	"rules_mismatch": {
+		Warn, "Members have different settings for the same source",
+		"Finish the rollout, or give each service its own `group.id` and sources. Replay records that were wrongly dead-lettered.", toMembers,
+	},
+	"stuck": {
+		Bad, "A partition has made no progress for 10 seconds",
+		"Check whether the process gets enough CPU. Otherwise save `/debug/pprof/goroutine?debug=2` (needs `http.pprof`) and restart.", toPartitions,
+	},
+	"target_state": {
+		Warn, "The topic that stores pauses cannot be read",
+		"Fix the error; usually an ACL is missing. The last known pauses stay in force. A process that has not read them since it joined the group sends nothing.", toChecks,
+	},
+	"topic_deleted": {
+		Bad, "A source topic was deleted with records pending",
+		"Have the producers send the records again. The log gives their number.", toPartitions,
+	},
+}
