@@ -29,7 +29,7 @@ func (m Message) DeadLetter(r *Rules, o Origin, topic string, ref Refusal, now i
 	for p.headers > 0 {
 		h := p.header()
 		past.add(&h)
-		if !isDLQHeader(h.Key) {
+		if !isDLQHeader(h.Key) && !isChange(h.Key) {
 			headers = append(headers, onDeadLetter(h))
 		}
 	}
@@ -75,7 +75,7 @@ func (m Message) Pointer(o Origin, topic string, ref Refusal, now int64) Outgoin
 		h := p.header()
 		past.add(&h)
 		size := len(h.Key) + len(h.Value)
-		if isDLQHeader(h.Key) || size > maxPointerHeader || size > room {
+		if isDLQHeader(h.Key) || isChange(h.Key) || size > maxPointerHeader || size > room {
 			continue
 		}
 		room -= size

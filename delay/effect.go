@@ -142,8 +142,8 @@ func (f *lifecycleFields) read(rec *Record, order Integers) (named bool, expires
 	return named, expires, nil
 }
 
-// isLifecycle reports whether key is a header that dead letters rename, such as delay-name or delay-carry.
-func isLifecycle(key []byte) bool { return deadLetterKey(key) != "" }
+// isLifecycle reports whether key is a header that has a meaning only in a source, such as delay-name or delay-carry.
+func isLifecycle(key []byte) bool { return deadLetterKey(key) != "" || isChange(key) }
 
 // isCommand reports whether a header key marks a dead letter as a rejected cancel record or control record.
 // The key is normally dlq-cancel or dlq-control, but dead letters of release 0.1.0 keep delay-cancel or delay-control.

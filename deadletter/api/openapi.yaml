@@ -721,7 +721,7 @@ components:
     Hex: {type: string, pattern: "^\\s*(0[xX])?([0-9a-fA-F]{2})*\\s*$", description: "Pairs of hexadecimal digits, with or without 0x"}
     Duration: {type: string, pattern: "[0-9]", description: "Such as 500ms, 30s, 1h30m, 7d, 1w, 5 minutes or PT5M. Not months or years", example: 30s}
     Due: {type: string, minLength: 1, description: "A duration from now (30m, -1h, 1w, in 2h), now, RFC 3339, a date (2026-12-24), a date and time (2026-12-24 10:00), a time of day (10:00; today in a filter) or epoch milliseconds. A time without a zone is in UTC", example: 30m}
-    Operator: {type: string, minLength: 1, maxLength: 500, description: "The operator's name, which is logged"}
+    Operator: {type: string, minLength: 1, maxLength: 500, description: "The operator's name, which is logged and stored with the change"}
     Encoding:
       type: string
       description: "Absent for text. masked: dead_letters.mask hides it. withheld: the request came off loopback and the server has no token."
@@ -800,6 +800,7 @@ components:
         record: {$ref: "#/components/schemas/PendingRecord"}
         ended_by: {$ref: "#/components/schemas/Position"}
         detail: {type: string, description: "Explains the state"}
+        changes: {$ref: "#/components/schemas/OperatorChanges"}
         excluded_by: {type: array, items: {type: string, enum: [name, key, delay-id, source, key partition, target, due time]}}
     PendingDetail:
       type: object
@@ -829,8 +830,21 @@ components:
         name_text: {type: string, description: "The same for the name"}
         ended_by: {$ref: "#/components/schemas/Position"}
         detail: {type: string, description: "Explains the state"}
+        changes: {$ref: "#/components/schemas/OperatorChanges"}
         content: {$ref: "#/components/schemas/Content"}
         basis: {$ref: "#/components/schemas/Basis"}
+    OperatorChanges:
+      type: array
+      description: "The record's latest reschedules and releases and its cancel, oldest first. Whoever may write to the source can write any name. Absent if the key is withheld."
+      items:
+        type: object
+        additionalProperties: false
+        required: [action, by, at]
+        properties:
+          action: {type: string, example: cancel}
+          by: {type: string}
+          reason: {type: string}
+          at: {type: string, format: date-time}
     Content:
       type: object
       description: "Absent if the record is deleted or its key is withheld."
@@ -892,6 +906,7 @@ components:
       additionalProperties: false
       required: [by]
       properties:
+        reason: {type: string, maxLength: 500, description: "Why. It is written with the change, as is by"}
         by: {$ref: "#/components/schemas/Operator"}
         dry_run: {type: boolean, description: "Write nothing"}
         positions: {type: array, minItems: 1, maxItems: 100000, items: {$ref: "#/components/schemas/PlaceList"}}
@@ -905,6 +920,7 @@ components:
       additionalProperties: false
       required: [by]
       properties:
+        reason: {type: string, maxLength: 500, description: "Why. It is written with the change, as is by"}
         by: {$ref: "#/components/schemas/Operator"}
         dry_run: {type: boolean, description: "Write nothing"}
         positions: {type: array, minItems: 1, maxItems: 100000, items: {$ref: "#/components/schemas/PlaceList"}}

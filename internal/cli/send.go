@@ -135,6 +135,9 @@ func (f *sendFlags) options(c *cobra.Command, cfg *config.Config, args []string,
 	if err := f.lifecycle.addName(c, &o); err != nil {
 		return o, err
 	}
+	if err := f.lifecycle.addAuthor(c, &o, now); err != nil {
+		return o, err
+	}
 	if o.Wait && effectOf(o).Kind == delay.Cancels {
 		return o, errWaitForCancel
 	}

@@ -11,6 +11,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/admin"
+	"delay-scheduler/internal/base/audit"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
 )
@@ -19,12 +20,16 @@ var errWaitForCancel = errors.New(`--wait cannot wait for a cancel, which is nev
 
 // lifecycleFlags are the flags of "scheduler send" that name, cancel or expire a record. The command always rejects values that
 // would get the record dead-lettered. It is less strict about the same headers when they are set with --header.
-type lifecycleFlags struct{ name, cancel, expiresAt, expiresIn string }
+type lifecycleFlags struct {
+	name, cancel, expiresAt, expiresIn string
+	author                             command.Author
+}
 
 func (f *lifecycleFlags) add(c *cobra.Command) {
 	fs := c.Flags()
 	fs.StringVar(&f.name, "name", "", "name the record, and replace a pending one with that name; needs --key (header delay-name)")
 	fs.StringVar(&f.cancel, "cancel", "", "cancel the pending record with this name; needs its --key (header delay-cancel)")
+	f.author.Add(c)
 	command.TimeVar(c, &f.expiresAt, "expires-at", "dead-letter the record if it is not sent by this time; formats as for --at (header delay-expires-at)")
 	fs.StringVar(&f.expiresIn, "expires-in", "", "like --expires-at, but a duration from now, such as 10m")
 }
@@ -59,6 +64,23 @@ func (f *lifecycleFlags) addName(c *cobra.Command, o *admin.SendOptions) error {
 		return fmt.Errorf("%s cannot be combined with a header delay-name, delay-cancel or delay-control: remove the header", flag)
 	}
 	o.Record.Headers = append(o.Record.Headers, delay.Header{Key: []byte(header), Value: name})
+	return nil
+}
+
+// addAuthor adds the operator's name and reason to the record of --cancel.
+func (f *lifecycleFlags) addAuthor(c *cobra.Command, o *admin.SendOptions, now time.Time) error {
+	if !c.Flags().Changed("cancel") {
+		if f.author.Given() {
+			return errors.New("--by and --reason are recorded only with --cancel: remove them")
+		}
+		return nil
+	}
+	by, reason, err := f.author.Get()
+	if err != nil {
+		return err
+	}
+	entry := audit.Entry{Action: "cancel", By: by, Reason: reason, At: now}
+	o.Record.Headers = append(o.Record.Headers, delay.Header{Key: []byte(delay.HeaderDelayChange), Value: entry.Encode()})
 	return nil
 }
 

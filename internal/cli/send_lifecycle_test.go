@@ -25,6 +25,7 @@ func TestSendRejectsBadNameOrExpiry(t *testing.T) {
 		later + "--key k --name n --count 2":                     "each copy would replace the one before",
 		later + "--key k --name n --header delay-cancel=n":       "remove the header",
 		later + "--key k --cancel n":                             "--cancel cannot be combined with --target",
+		later + "--reason paid":                                  "recorded only with --cancel",
 		"--topic a-delay --cancel n":                             "--cancel needs --key",
 		"--topic a-delay --key k --cancel=":                      "--cancel is empty",
 		"--topic a-delay --key k --cancel n x":                   "takes no value",
@@ -57,13 +58,15 @@ func TestSendWritesCancelToPartitionOfRecord(t *testing.T) {
 	send := []string{"send", "--brokers", brokers, "--topic", "a-delay", "--key", "k"}
 
 	testcli.RequireOK(t, scheduler(t, append(send, "--target", "a", "--delay", "1h", "--name", "n", "--expires-at", "2100-01-01T00:00:00Z", "x")...))
-	r := testcli.RequireOK(t, schedulerWith(t, "not read", append(send, "--cancel", "n")...))
+	r := testcli.RequireOK(t, schedulerWith(t, "not read", append(send, "--cancel", "n", "--by", "ann", "--note", "paid")...))
 
 	named := readUntil(t, brokers, "a-delay", func(r *kgo.Record) bool { return r.Offset == 0 })
 	require.Equal(t, "n", header(named, "delay-name"))
 	require.Equal(t, "4102444800000", header(named, "delay-expires-at"))
 	cancel := readUntil(t, brokers, "a-delay", func(r *kgo.Record) bool { return r.Offset == 1 })
-	require.Equal(t, []kgo.RecordHeader{{Key: "delay-cancel", Value: []byte("n")}}, cancel.Headers)
+	require.Len(t, cancel.Headers, 2)
+	require.Equal(t, "n", header(cancel, "delay-cancel"))
+	require.Contains(t, header(cancel, "delay-change"), `{"action":"cancel","by":"ann","reason":"paid","at":`)
 	require.Nil(t, cancel.Value)
 	require.Contains(t, r.Stdout, fmt.Sprintf("cancel written to a-delay/%d/1", named.Partition))
 	require.Empty(t, r.Stderr, "a cancel is not refused")

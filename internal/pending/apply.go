@@ -137,6 +137,9 @@ func (s *Service) changeLog(c *Change) *zap.Logger {
 			fields = append(fields, zap.Time(name, t))
 		}
 	}
+	if c.Reason != "" {
+		fields = append(fields, zap.String("reason", c.Reason))
+	}
 	if c.Limit > 0 {
 		fields = append(fields, zap.Int("limit", c.Limit))
 	}
@@ -171,6 +174,7 @@ type changer struct {
 	w         *matchSet
 	writer    writer // nil until the first write
 	retention int64  // the topic's retention.ms; 0: unlimited or unknown
+	fitted    int    // the size of the largest record that the topic has taken; see writeAudited
 	answering bool   // a scheduler is running and has confirmed every cancel so far
 
 	owner      *owner

@@ -1,6 +1,7 @@
 package pending
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -68,7 +69,7 @@ func (c *changer) cancelOnce(ctx context.Context, batch, missed []entry) ([]entr
 	if err != nil {
 		return missed, err
 	}
-	written := c.write(ctx, out)[0]
+	written := c.writeAudited(ctx, out)[0]
 	if written.Err != nil {
 		for _, e := range batch {
 			c.report(e, NotConfirmed, written.Err.Error())
@@ -88,7 +89,7 @@ func (c *changer) cancelOnce(ctx context.Context, batch, missed []entry) ([]entr
 			continue
 		}
 		outcome, detail := c.outcome(&a, e)
-		r := c.result(e, outcome, detail)
+		r := c.result(e, outcome, cmp.Or(detail, written.omitted))
 		r.Written = c.p.position(a.offset)
 		c.record(r, true)
 	}

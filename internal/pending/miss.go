@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/audit"
 	"delay-scheduler/internal/base/notation"
 )
 
@@ -43,6 +44,8 @@ type Seen struct {
 	EndedBy    delay.Position `json:"ended_by,omitzero"`
 	Detail     string         `json:"detail,omitempty"`      // explains the state
 	ExcludedBy []string       `json:"excluded_by,omitempty"` // the filters that the record fails
+	// Changes is as in Detail. Why and Miss.Summary leave it out, because untrusted callers see those.
+	Changes []audit.Entry `json:"changes,omitempty"`
 }
 
 func (r Seen) isPending() bool {
@@ -120,7 +123,7 @@ func (s *Service) statesOf(ctx context.Context, log Log, p *Partition, h *histor
 				if err != nil {
 					return err
 				}
-				seen = append(seen, Seen{Record: d.Record, EndedBy: d.EndedBy, Detail: d.Detail, ExcludedBy: h.excluding(p, &d.Record)})
+				seen = append(seen, Seen{Record: d.Record, EndedBy: d.EndedBy, Detail: d.Detail, Changes: d.Changes, ExcludedBy: h.excluding(p, &d.Record)})
 			}
 			return nil
 		})

@@ -7,7 +7,6 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
 	"delay-scheduler/preflight"
 )
@@ -56,11 +55,11 @@ func (c *changer) noteRejection(e entry) {
 
 // submit appends copies and a verdict request, and waits for the commit that answers the request. It returns the
 // result of each copy's write. If there is no answer, it sets c.owner.missing.
-func (c *changer) submit(ctx context.Context, copies ...delay.Outgoing) ([]kafka.Written, error) {
-	written := c.write(ctx, append(copies, delay.VerdictRequest(c.p.topic))...)
-	request := written[len(copies)]
+func (c *changer) submit(ctx context.Context, copies ...delay.Outgoing) ([]auditedWrite, error) {
+	written := c.writeAudited(ctx, copies...)
+	request := c.write(ctx, delay.VerdictRequest(c.p.topic))[0]
 	if request.Err != nil {
-		return written[:len(copies)], request.Err
+		return written, request.Err
 	}
 	waiting, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
@@ -68,12 +67,12 @@ func (c *changer) submit(ctx context.Context, copies ...delay.Outgoing) ([]kafka
 	set, answered := c.awaitCommit(waiting, func(set *offset.Set) bool { return set.Answers(request.Offset) })
 	if !answered {
 		c.owner.missing = fmt.Sprintf("the scheduler that owns %s has not answered within %v: check its health, or raise the timeout", c.p, c.Timeout)
-		return written[:len(copies)], context.Cause(ctx)
+		return written, context.Cause(ctx)
 	}
 	if c.owner.answer = set; c.owner.first == nil {
 		c.owner.first = set
 	}
-	return written[:len(copies)], nil
+	return written, nil
 }
 
 // awaitCommit polls the partition's commit until its completed set is the wanted one. After the change's timeout, it

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/audit"
 	"delay-scheduler/preflight"
 )
 
@@ -53,7 +54,8 @@ type Change struct {
 	DryRun bool      // write nothing
 	// Timeout limits each write, and each wait for the scheduler. Default: DefaultTimeout.
 	Timeout time.Duration
-	By      string // the operator's name, for the log
+	// By and Reason are the operator's name and reason. They are logged, and written into the records that make the change.
+	By, Reason string
 	// Confirmed, if not nil, limits the change to the records that an earlier Plan counted and showed to the operator.
 	Confirmed *Extent
 }
@@ -78,6 +80,9 @@ func (c *Change) validate(now time.Time) error {
 		return invalidf("reschedule needs a due time, and only reschedule takes one")
 	case c.Action == Reschedule && c.Due.Before(now.Add(-releaseAfter)):
 		return invalidf("the due time %s is in the past: use release to send records now", utc(c.Due))
+	}
+	if err := audit.Check(c.By, c.Reason); err != nil {
+		return invalidf("%v", err)
 	}
 	return c.Filter.validate()
 }

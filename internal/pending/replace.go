@@ -88,7 +88,7 @@ func (c *changer) prepare(e entry, rec *delay.Record, parser *delay.Parser, due 
 // producer's concurrent cancel or replacement, replace repeats the producer's change.
 func (c *changer) replace(ctx context.Context, moves []*move) (failure error) {
 	for round := 0; len(moves) > 0; round++ {
-		written, err := c.writeMoves(ctx, moves)
+		written, err := c.writeMoves(ctx, moves, round > 0)
 		failure = cmp.Or(failure, err)
 		if err := c.verify(ctx, written); err != nil {
 			markUnconfirmed(written, "the replacement is written, but it may have undone a producer's cancel or replacement: "+err.Error())
@@ -124,12 +124,20 @@ func (c *changer) replace(ctx context.Context, moves []*move) (failure error) {
 }
 
 // writeMoves appends the replacement records, and returns the moves that Kafka acknowledged, in offset order.
-func (c *changer) writeMoves(ctx context.Context, moves []*move) (written []*move, failure error) {
+// restored says that the records are a producer's, and so not the operator's change.
+func (c *changer) writeMoves(ctx context.Context, moves []*move, restored bool) (written []*move, failure error) {
 	records := make([]delay.Outgoing, len(moves))
 	for i, m := range moves {
 		records[i] = m.out
 	}
-	results := c.write(ctx, records...)
+	var results []auditedWrite
+	if restored {
+		for _, w := range c.write(ctx, records...) {
+			results = append(results, auditedWrite{Written: w})
+		}
+	} else {
+		results = c.writeAudited(ctx, records...)
+	}
 	acked := time.Now()
 	for i, m := range moves {
 		if err := results[i].Err; err != nil {
@@ -138,6 +146,7 @@ func (c *changer) writeMoves(ctx context.Context, moves []*move) (written []*mov
 			continue
 		}
 		m.ours, m.before, m.result.Written = results[i].Offset, nil, c.p.position(results[i].Offset)
+		m.result.Detail = cmp.Or(m.result.Detail, results[i].omitted)
 		if written = append(written, m); !c.notDue(m.ends, acked) {
 			markUnconfirmed(moves[i:i+1], fmt.Sprintf("%s may have been sent before %s replaced it, so both may be delivered", c.p.position(m.ends.offset), m.result.Written))
 		}

@@ -160,7 +160,7 @@ func (c *changer) copyBatch(ctx context.Context, batch []entry, records map[int6
 		case c.owner.answer.Nonce != c.owner.first.Nonce && !c.config.ExactlyOnce() && !c.notDue(e, time.Now()):
 			r.Detail = "the record has its new due time, but the partition has a new owner, and the previous one may have sent the record"
 		default:
-			r.Outcome = Rescheduled
+			r.Outcome, r.Detail = Rescheduled, written[i].omitted
 		}
 		c.w.end(e.offset, ending{offset: written[i].Offset, carried: true})
 		c.record(r, true)

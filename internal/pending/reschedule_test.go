@@ -44,7 +44,7 @@ func (f *fixture) own() *fakeOwner {
 }
 
 func (o *fakeOwner) write(ctx context.Context, partition int32, records []delay.Outgoing) []kafka.Written {
-	if before := o.beforeCopies; before != nil && len(records) > 1 {
+	if before := o.beforeCopies; before != nil && delay.IsRescheduled(&delay.Record{Headers: records[0].Headers}) {
 		o.beforeCopies = nil
 		before()
 	}

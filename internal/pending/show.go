@@ -10,6 +10,7 @@ import (
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/audit"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/offset"
 )
@@ -28,8 +29,10 @@ type Detail struct {
 	// EndedBy is the first later record that cancels or replaces this one.
 	EndedBy delay.Position `json:"ended_by,omitzero"`
 	Detail  string         `json:"detail,omitempty"` // explains the state
-	Content *Content       `json:"content,omitempty"`
-	Basis   Basis          `json:"basis"`
+	// Changes has the operators' latest reschedules and releases of the record and its cancel, oldest first.
+	Changes []audit.Entry `json:"changes,omitempty"`
+	Content *Content      `json:"content,omitempty"`
+	Basis   Basis         `json:"basis"`
 }
 
 // Content is a record as the DLQ commands show it, with dead_letters.mask applied.
@@ -93,15 +96,20 @@ func (s *Service) detail(ctx context.Context, log Log, w *matchSet, at int64) (*
 	if status.state == StateDeleted {
 		return d, nil
 	}
-	return d, p.fetch(ctx, log, []int64{at}, func(rec *delay.Record) bool {
+	err := p.fetch(ctx, log, []int64{at}, func(rec *delay.Record) bool {
 		d.Record = s.describe(w.match(*w.find(at)), p.newParser(), rec)
 		d.State, d.EndedBy, d.Detail, d.Content = status.state, status.endedBy, status.detail, &Content{}
 		if delay.IsVerdictRequest(rec) {
 			d.Detail = "a reschedule or release wrote it to ask the scheduler for a commit; it is never forwarded"
 		}
 		d.Content.Key, d.Content.Value, d.Content.Headers = s.mask.Show(rec)
+		d.Changes = audit.Of(rec.Headers)
 		return false
 	})
+	if err != nil {
+		return nil, err
+	}
+	return d, d.addEnding(ctx, log, p)
 }
 
 func (s *Service) locate(ctx context.Context, positions []delay.Position) (*snapshot, []*scan, error) {

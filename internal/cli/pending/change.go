@@ -18,6 +18,7 @@ import (
 
 const changeHelp = `Select records by position, by filter or with --all. The command shows their number and asks before it
 writes to the source topics. It exits with 1 unless every record was changed.
+Your name and --reason are written with the change, and "scheduler pending show" prints them.
 
 ` + filterHelp
 
@@ -39,7 +40,7 @@ running. For any other record, a running scheduler must confirm the cancel. A ca
 confirmed stays in the log, and takes effect if a scheduler reads it before it sends the record.
 
 ` + changeHelp,
-		Example: `  scheduler pending cancel -c scheduler.yaml --name close-order-42
+		Example: `  scheduler pending cancel -c scheduler.yaml --name close-order-42 --reason "OPS-1204, paid by invoice"
   scheduler pending cancel -c scheduler.yaml orders-delay/0/42 orders-delay/3/7 --yes
   scheduler pending cancel -c scheduler.yaml --target newsletter --due-before 1d --dry-run`,
 	})
@@ -89,6 +90,7 @@ func parseDue(at, after string, now time.Time) (time.Time, error) {
 func newChange(action pending.Action, due func(now time.Time) (time.Time, error), c *cobra.Command) *cobra.Command {
 	var (
 		change = pending.Change{Action: action}
+		author command.Author
 		yes    bool
 		output string
 	)
@@ -96,6 +98,7 @@ func newChange(action pending.Action, due func(now time.Time) (time.Time, error)
 	c.Flags().Lookup("target").Usage = "target topic; * and ? are wildcards (repeatable)"
 	c.Flags().BoolVar(&change.All, "all", false, "select every pending record of every source")
 	command.LimitFlag(c, &change.Limit, 0, "maximum number to change, soonest first")
+	author.Add(c)
 	command.DryRunFlag(c, &change.DryRun)
 	command.YesFlag(c, &yes)
 	c.Flags().DurationVar(&change.Timeout, "timeout", pending.DefaultTimeout, "time limit for each write and each confirmation")
@@ -107,6 +110,9 @@ func newChange(action pending.Action, due func(now time.Time) (time.Time, error)
 		}
 		if change.Positions, err = pendingfilter.Positions(args); err != nil {
 			return command.Usage(err)
+		}
+		if change.By, change.Reason, err = author.Get(); err != nil {
+			return err
 		}
 		if due != nil {
 			if change.Due, err = due(now); err != nil {

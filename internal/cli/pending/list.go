@@ -13,6 +13,7 @@ import (
 
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/detail"
 	"delay-scheduler/internal/cli/terminal"
 	"delay-scheduler/internal/pending"
 )
@@ -106,7 +107,13 @@ func printMiss(w io.Writer, m *pending.Miss) error {
 	if m == nil {
 		return nil
 	}
-	if err := terminal.Lines(w, "", m.Summary); err != nil || len(m.Records) < 2 {
+	lines := []string{"", m.Summary}
+	for _, seen := range m.Records {
+		for _, e := range seen.Changes {
+			lines = append(lines, fmt.Sprintf("%s: %s %s", seen.Record.Position, e.Action, detail.Change(e)))
+		}
+	}
+	if err := terminal.Lines(w, lines...); err != nil || len(m.Records) < 2 {
 		return err
 	}
 	var rows [][]string

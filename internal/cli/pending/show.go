@@ -24,7 +24,8 @@ func newShow() *cobra.Command {
 		Short: "Show a source record and what has become of it",
 		Long: `Show a source record and its state. Headers and JSON fields that match dead_letters.mask are masked.
 Of a record that was carried or rescheduled, it shows the latest copy. With --key or --name it shows the pending
-record that is due first, or else the newest in the log.
+record that is due first, or else the newest in the log. It says who cancelled, rescheduled or released the
+record, as the log has it: whoever may write to the source can write any name there.
 
   pending, held         it waits for its due time, or for scheduler offsets accept
   done                  it was delivered or dead-lettered
@@ -119,6 +120,9 @@ func printDetail(w io.Writer, d *pending.Detail) error {
 		{"attempt", attempt},
 		{"name", d.PrintedName()},
 	})
+	for _, e := range d.Changes {
+		detail.Fields(w, [][2]string{{e.Action, detail.Change(e)}})
+	}
 	if c := d.Content; c != nil {
 		if err := detail.Record(w, &c.Key, &c.Value, c.Headers); err != nil {
 			return err

@@ -2,9 +2,12 @@ package records
 
 import (
 	"errors"
+	"fmt"
 	"net/url"
+	"strings"
 	"time"
 
+	"delay-scheduler/internal/base/audit"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/pending"
 )
@@ -88,6 +91,10 @@ func (p *pages) apply(r *web.Request) (web.Response, error) {
 	change := s.change(r.Viewer.Name)
 	if change.Confirmed, err = pending.ParseExtent(r.PostForm.Get("extent")); err != nil {
 		return nil, web.Invalid(err)
+	}
+	change.Reason = strings.TrimSpace(r.PostForm.Get("reason"))
+	if err := audit.CheckText(change.Reason); err != nil {
+		return nil, web.Invalid(fmt.Errorf("nothing was changed, because the reason %w: go back and correct it", err))
 	}
 	run := &run{Run: p.service.Start(caller(r), change), selection: s, Confirmed: change.Confirmed.Matched}
 	timer := time.NewTimer(resultWait)

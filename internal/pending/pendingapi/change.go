@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"delay-scheduler/internal/base/audit"
 	"delay-scheduler/internal/http/httpapi"
 	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/pending/pendingfilter"
@@ -13,6 +14,7 @@ import (
 type changeRequest struct {
 	operator
 
+	Reason    string              `json:"reason,omitempty"`
 	Positions []string            `json:"positions,omitempty"`
 	Filter    *pendingfilter.Form `json:"filter,omitempty"`
 	All       bool                `json:"all,omitempty"`
@@ -47,7 +49,7 @@ func (s *Server) release(r *http.Request) (any, error) { return s.plainChange(r,
 
 func (s *Server) plainChange(r *http.Request, action pending.Action) (any, error) {
 	var body changeRequest
-	if err := httpapi.ReadBody(r, &body, "by"); err != nil {
+	if err := body.read(r, &body); err != nil {
 		return nil, err
 	}
 	change, err := body.parse(action)
@@ -59,7 +61,7 @@ func (s *Server) plainChange(r *http.Request, action pending.Action) (any, error
 
 func (s *Server) reschedule(r *http.Request) (any, error) {
 	var body rescheduleRequest
-	if err := httpapi.ReadBody(r, &body, "by"); err != nil {
+	if err := body.read(r, &body); err != nil {
 		return nil, err
 	}
 	change, err := body.parse(pending.Reschedule)
@@ -72,7 +74,7 @@ func (s *Server) reschedule(r *http.Request) (any, error) {
 }
 
 func (b *changeRequest) parse(action pending.Action) (pending.Change, error) {
-	c := pending.Change{Action: action, All: b.All, Limit: b.Limit, DryRun: b.DryRun, By: b.By}
+	c := pending.Change{Action: action, All: b.All, Limit: b.Limit, DryRun: b.DryRun, By: b.By, Reason: b.Reason}
 	var selection, timeout error
 	switch {
 	case b.Positions != nil && len(b.Positions) == 0:
@@ -85,7 +87,7 @@ func (b *changeRequest) parse(action pending.Action) (pending.Change, error) {
 		c.Positions, selection = pendingfilter.Positions(b.Positions)
 	}
 	c.Timeout, timeout = parseWait("timeout", b.Timeout)
-	return c, errors.Join(b.validate(), selection, timeout)
+	return c, errors.Join(b.validate(), inField("reason", audit.CheckText(b.Reason)), selection, timeout)
 }
 
 func (b *rescheduleRequest) due(now time.Time) (time.Time, error) {

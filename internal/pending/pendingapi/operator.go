@@ -3,6 +3,7 @@ package pendingapi
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 
 	"delay-scheduler/internal/http/httpapi"
@@ -13,6 +14,13 @@ import (
 type operator struct {
 	By     string `json:"by"`
 	DryRun bool   `json:"dry_run,omitempty"`
+}
+
+// read decodes a request into body, which embeds o. The user that a trusted proxy has verified replaces the name in the body.
+func (o *operator) read(r *http.Request, body any) error {
+	err := httpapi.ReadBody(r, body, "by")
+	o.By = httpapi.IdentityOf(r).By(o.By)
+	return err
 }
 
 func (o *operator) validate() error {

@@ -41,7 +41,7 @@ func (s *Server) listTargets(r *http.Request) (any, error) {
 
 func (s *Server) pause(r *http.Request) (any, error) {
 	var body pauseRequest
-	if err := httpapi.ReadBody(r, &body, "by"); err != nil {
+	if err := body.read(r, &body); err != nil {
 		return nil, err
 	}
 	return s.changeTarget(r, &body, true)
@@ -49,7 +49,7 @@ func (s *Server) pause(r *http.Request) (any, error) {
 
 func (s *Server) resume(r *http.Request) (any, error) {
 	var body pauseRequest
-	if err := httpapi.ReadBody(r, &body.resumeRequest, "by"); err != nil {
+	if err := body.read(r, &body.resumeRequest); err != nil {
 		return nil, err
 	}
 	return s.changeTarget(r, &body, false)

@@ -1,0 +1,25 @@
+package delay
+
+import "slices"
+
+// HeaderDelayChange says who cancelled, rescheduled or released a record, and why. The scheduler does not read it, and leaves
+// it out of the records that it forwards or dead-letters.
+const HeaderDelayChange = "delay-change"
+
+// WithChanges returns the record with the given values in place of its delay-change headers. A copy gets a new checksum.
+func (o Outgoing) WithChanges(values ...[]byte) Outgoing {
+	rec := &Record{Key: o.Key, Value: o.Value, Headers: o.Headers}
+	c, isCopy := copyIn(rec)
+	o.Headers = make([]Header, 0, len(values)+len(rec.Headers))
+	for _, v := range values { // They come first, because the headers that mark a copy must be last.
+		o.Headers = append(o.Headers, Header{Key: []byte(HeaderDelayChange), Value: v})
+	}
+	o.Headers = append(o.Headers, slices.DeleteFunc(slices.Clone(rec.Headers), func(h Header) bool { return isChange(h.Key) })...)
+	if isCopy {
+		signed := c.record(rec, o.Headers[:len(o.Headers)-1])
+		o.Key, o.Value, o.Headers = signed.Key, signed.Value, signed.Headers
+	}
+	return o
+}
+
+func isChange(key []byte) bool { return string(key) == HeaderDelayChange }

@@ -1,0 +1,102 @@
+// Package audit is the format in which an operator's name and reason are stored with a change to pending or held records.
+//
+// Whoever may write to the topic or the group can write an entry, so an entry proves nothing and its text is untrusted.
+package audit
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"delay-scheduler/delay"
+)
+
+const (
+	// MaxText limits a name and a reason, in bytes, as for a pause.
+	MaxText = 500
+	// MaxEntries is how many of its latest changes a record keeps.
+	MaxEntries = 5
+	// maxEncoded allows for a name and a reason in which JSON escapes every byte.
+	maxEncoded = 13 * MaxText
+)
+
+var actions = []string{"cancel", "reschedule", "release", "accept"}
+
+// Entry says who made a change, when and why.
+type Entry struct {
+	Action string    `json:"action"`
+	By     string    `json:"by"`
+	Reason string    `json:"reason,omitempty"`
+	At     time.Time `json:"at"` // by the clock of the process that made the change
+}
+
+// CheckText returns why s cannot be a name or a reason, or nil.
+func CheckText(s string) error {
+	switch {
+	case len(s) > MaxText:
+		return fmt.Errorf("has %d bytes, must have at most %d", len(s), MaxText)
+	case !utf8.ValidString(s) || strings.ContainsRune(s, 0):
+		return fmt.Errorf("%.40q must be valid UTF-8 without NUL characters", s)
+	}
+	return nil
+}
+
+// Check returns an error unless both the name and the reason pass CheckText.
+func Check(by, reason string) error {
+	if err := CheckText(by); err != nil {
+		return fmt.Errorf("the operator name %w", err)
+	}
+	if err := CheckText(reason); err != nil {
+		return fmt.Errorf("the reason %w", err)
+	}
+	return nil
+}
+
+// Encode returns the entry as one line of JSON.
+func (e Entry) Encode() []byte {
+	var b bytes.Buffer
+	enc := json.NewEncoder(&b)
+	enc.SetEscapeHTML(false)
+	e.At = e.At.UTC().Truncate(time.Millisecond)
+	_ = enc.Encode(e) // It fails only for a year that Parse rejects.
+	return bytes.TrimSpace(b.Bytes())
+}
+
+// Parse decodes an entry, and reports whether it is valid. It ignores unknown fields.
+func Parse(b []byte) (e Entry, ok bool) {
+	if len(b) > maxEncoded || json.Unmarshal(b, &e) != nil {
+		return Entry{}, false
+	}
+	e.At = e.At.UTC().Truncate(time.Millisecond)
+	if !slices.Contains(actions, e.Action) || e.By == "" || Check(e.By, e.Reason) != nil || e.At.Year() < 1970 || e.At.Year() > 9999 {
+		return Entry{}, false
+	}
+	return e, true
+}
+
+// Of returns the latest valid entries in a record's headers, at most MaxEntries and oldest first.
+func Of(headers []delay.Header) (entries []Entry) {
+	for _, h := range slices.Backward(headers) {
+		if string(h.Key) != delay.HeaderDelayChange || len(entries) == MaxEntries {
+			continue
+		}
+		if e, ok := Parse(h.Value); ok {
+			entries = append(entries, e)
+		}
+	}
+	slices.Reverse(entries)
+	return entries
+}
+
+// Write returns a record with the latest MaxEntries of the entries in place of those that it has.
+func Write(out delay.Outgoing, entries ...Entry) delay.Outgoing {
+	var values [][]byte
+	for _, e := range entries[max(0, len(entries)-MaxEntries):] {
+		values = append(values, e.Encode())
+	}
+	return out.WithChanges(values...)
+}

@@ -1,0 +1,34 @@
+package command
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"delay-scheduler/internal/base/audit"
+)
+
+// Author holds the flags that say who makes a change, and why.
+type Author struct{ by, reason string }
+
+// Add adds --by and --reason. It also accepts --note for the reason, as the dlq commands call it.
+func (a *Author) Add(c *cobra.Command) {
+	fs := c.Flags()
+	fs.StringVar(&a.by, "by", "", "operator name to record (default: "+OperatorVariable+", else the OS user)")
+	fs.StringVar(&a.reason, "reason", "", "reason to record, such as a ticket (also --note)")
+	fs.StringVar(&a.reason, "note", "", "same as --reason")
+	fs.Lookup("note").Hidden = true
+}
+
+// Given reports whether one of the flags has a value.
+func (a *Author) Given() bool { return *a != Author{} }
+
+// Get returns the operator's name and reason, or a usage error.
+func (a *Author) Get() (by, reason string, err error) {
+	by = cmp.Or(strings.TrimSpace(a.by), Operator(), "unknown")
+	if err := audit.Check(by, a.reason); err != nil {
+		return "", "", Usagef("%w: check --by, %s and --reason", err, OperatorVariable)
+	}
+	return by, a.reason, nil
+}
