@@ -34,6 +34,11 @@ type DeadLetters struct {
 	// locks are unreliable on network file systems. An incident uses about 0.5 KB.
 	// Default: data.
 	DataDir string `mapstructure:"data_dir"`
+	// Server is the URL of a DLQ service, such as http://scheduler-dlq:8080. The dlq commands then
+	// query it with http.token instead of opening the store, as with --server. The service ignores
+	// this key.
+	// Default: empty.
+	Server string `mapstructure:"server"`
 	// Retention is how long an incident is kept after its record arrived. Keep it at least as
 	// long as the retention of the dead-letter topics, because a replay from the store selects
 	// incidents. Replay history does not expire.
@@ -77,6 +82,7 @@ func (c *Config) checkDeadLetters(p *problems) {
 	c.checkDeadLetterTopics(p)
 	p.checkSecret("dead_letters.store", d.Store, d.StoreFile)
 	p.checkURL("dead_letters.store", d.Store, d.StoreFile, "postgres://user:password@host/database", "postgres", "postgresql")
+	p.checkURL("dead_letters.server", Secret(d.Server), "", "http://scheduler-dlq:8080", "http", "https")
 	if d.DataDir == "" {
 		p.add("dead_letters.data_dir", "", "want a directory, such as data")
 	}

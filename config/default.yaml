@@ -435,6 +435,10 @@ dead_letters:
   # data_dir is the directory for dead-letters.db, created if missing. Use a local disk:
   # locks are unreliable on network file systems. An incident uses about 0.5 KB.
   data_dir: data
+  # server is the URL of a DLQ service, such as http://scheduler-dlq:8080. The dlq commands then
+  # query it with http.token instead of opening the store, as with --server. The service ignores
+  # this key.
+  server: ""
   # retention is how long an incident is kept after its record arrived. Keep it at least as
   # long as the retention of the dead-letter topics, because a replay from the store selects
   # incidents. Replay history does not expire.

@@ -223,6 +223,7 @@ func unknownEnvironment(environment []string) []string {
 	for _, variable := range environment {
 		name, _, _ := strings.Cut(variable, "=")
 		rest, ours := strings.CutPrefix(name, envPrefix+"_")
+		rest = strings.TrimPrefix(rest, "CONSOLE_") // The Helm chart also has the Service NAME-console.
 		if !ours || strings.HasPrefix(rest, "PORT") || strings.HasPrefix(rest, "SERVICE_") || rest == "OPERATOR" || rest == "CONFIG" {
 			continue
 		}

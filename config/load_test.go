@@ -141,7 +141,7 @@ func TestEnvSetsEveryScalarKey(t *testing.T) {
 		"forward.partitioner": "crc32", "forward.request_timeout": "30s", "forward.max_request_size": "1000000",
 		"commit.interval": "2s", "commit.metadata_limit": "1000", "commit.format": "ds1", "clock.max_skew": "2s", "clock.on_jump": "send",
 		"dead_letters.enabled": "true", "dead_letters.topics": "a-dlq,b", "dead_letters.store": "postgres://db/x", "dead_letters.data_dir": "/x",
-		"dead_letters.retention": "7d", "dead_letters.replay_limit": "1", "dead_letters.mask": "authorization,*card*",
+		"dead_letters.server": "http://dlq:8080", "dead_letters.retention": "7d", "dead_letters.replay_limit": "1", "dead_letters.mask": "authorization,*card*",
 		"dead_letters.alerts.webhook": "https://chat/x", "dead_letters.alerts.secret": "x", "dead_letters.alerts.rate": "100", "dead_letters.alerts.repeat": "1h",
 		"console.enabled": "false", "console.prefix": "/ops/scheduler", "console.hosts": "ops.example,b",
 		"http.listen": "localhost:1", "http.token": "x", "http.pprof": "true", "http.public_metrics": "true", "http.metrics_per": "topic", "log.level": "warn", "log.format": "console", "shutdown.drain_timeout": "1s",
@@ -160,7 +160,7 @@ func TestEnvSetsEveryScalarKey(t *testing.T) {
 			}
 		})
 	}
-	require.Len(t, settable(configType, ""), 104, "14 connection settings, 9 in the test of access, 60 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
+	require.Len(t, settable(configType, ""), 105, "14 connection settings, 9 in the test of access, 61 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
 }
 
 func TestEnvSecretOverridesSecretFile(t *testing.T) {
@@ -215,6 +215,7 @@ func TestUnknownEnvVariableWarns(t *testing.T) {
 	t.Setenv("SCHEDULER_KAFKA_BROKER", "a:1")
 	t.Setenv("SCHEDULER_PORT_8080_TCP", "tcp://10.0.0.1:8080")
 	t.Setenv("SCHEDULER_SERVICE_HOST", "10.0.0.1")
+	t.Setenv("SCHEDULER_CONSOLE_SERVICE_HOST", "10.0.0.2")
 	t.Setenv("SCHEDULER_OPERATOR", "ann")
 	c, err := Load("", nil)
 	require.NoError(t, err)

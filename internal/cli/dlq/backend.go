@@ -35,7 +35,7 @@ func (d *backendFlags) add(c *cobra.Command, open Opener) {
 	d.opener, d.flags = open, c.Flags()
 	d.notFoundHint = d.groupsHint
 	d.config = command.ClusterFlags(c)
-	c.Flags().StringVar(&d.o.Server, "server", "", "URL of a running DLQ service, such as http://10.0.0.7:8080; uses http.token (SCHEDULER_HTTP_TOKEN)")
+	c.Flags().StringVar(&d.o.Server, "server", "", "URL of a running DLQ service, such as http://10.0.0.7:8080 (default: dead_letters.server); uses http.token (SCHEDULER_HTTP_TOKEN)")
 }
 
 // addScan adds the flag --scan, which makes a command read the dead-letter topics instead of the incident store.
@@ -50,6 +50,9 @@ func (d *backendFlags) open(ctx context.Context) (deadletter.Operations, error) 
 	cfg, err := d.config.Load()
 	if err != nil {
 		return nil, err
+	}
+	if !d.o.Scan && !d.flags.Changed("server") {
+		d.o.Server = cfg.DeadLetters.Server
 	}
 	if d.o.Server != "" {
 		own, err := app.OwnHealth(cfg)

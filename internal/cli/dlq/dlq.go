@@ -20,8 +20,8 @@ dead_letters.topics (*-dlq), whichever program writes it. Dead letters with the 
 error group (GROUP). A RECORD is written TOPIC/PARTITION/OFFSET.
 
 By default the commands query the store that the DLQ service fills ("scheduler dlq run", or
-dead_letters.enabled). --server queries a running service over HTTP. --scan reads the topics
-directly; it is slower and does not know which records were replayed or closed.
+dead_letters.enabled). --server or dead_letters.server queries a running service over HTTP. --scan
+reads the topics directly; it is slower and does not know which records were replayed or closed.
 If the store may lack dead letters, every command warns on standard error.
 
 In an incident:

@@ -129,6 +129,10 @@ func (f *replayFlags) run(c *cobra.Command) error {
 	if err != nil {
 		return f.backend.withHint(ctx, err)
 	}
+	if f.precheck != "" && f.backend.o.Server != "" {
+		return errors.Join(command.Usagef("--precheck runs locally, but dead_letters.server is %s: run the command where the incident store is, "+
+			"with --server=''", f.backend.o.Server), backend.Close())
+	}
 	f.backend.warnIngest(c)
 	err = f.backend.withHint(ctx, f.replay(ctx, abort, c, backend, r))
 	if abort.Err() != nil {

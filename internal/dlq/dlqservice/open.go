@@ -23,7 +23,8 @@ func OpenStore(ctx context.Context, c *config.Config, log *zap.Logger) (deadlett
 		if abs, err := filepath.Abs(path); err == nil {
 			path = abs // Show the absolute path, because the usual cause is a wrong working directory.
 		}
-		return nil, fmt.Errorf("there is no incident store at %s (dead_letters.data_dir): create it with scheduler dlq run, or read the topics directly with --scan", path)
+		return nil, fmt.Errorf("there is no incident store at %s (dead_letters.data_dir): create it with scheduler dlq run, "+
+			"name a running service with --server or dead_letters.server, or read the topics directly with --scan", path)
 	}
 	_, desk, err := openDesk(ctx, c, true, log)
 	return desk, err
