@@ -9,7 +9,7 @@
 # Needs docker-compose 1.29 or later. KAFKA_IMAGE must follow the official image's conventions
 # (KAFKA_* variables, KRaft). SCHEDULER_IMAGE names the image that is built, and BUILDER_IMAGE
 # replaces the Dockerfile's Go image. On the host, the broker is at localhost:9092 (KAFKA_PORT)
-# and HTTP at 127.0.0.1:8080 (HTTP_PORT).
+# and the console at http://127.0.0.1:8080/ui/ (HTTP_PORT), where you log in with the token.
 
 services:
   kafka:

@@ -15,9 +15,11 @@ render() {
 	printf '# Generated from deploy/helm by manifests.sh. Edit a copy, or change the chart.\n#\n%s\n' "$text" >"$out/$file"
 }
 
-for name in configmap service deployment poddisruptionbudget networkpolicy desk desk-service replay topics; do
+for name in configmap service deployment poddisruptionbudget networkpolicy console-service console-networkpolicy desk desk-service replay topics; do
 	render "$name.yaml"
 done
 render statefulset.yaml --set kind=StatefulSet
+render console-ingress.yaml --set 'ingress.enabled=true,ingress.hosts={scheduler.example.com},ingress.tlsSecret=scheduler-tls' \
+	--set 'networkPolicy.enabled=false'
 render hpa.yaml --set autoscaling.enabled=true
 render desk-sqlite.yaml --set dlq.postgresSecret= --set replay.enabled=false

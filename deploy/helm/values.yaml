@@ -16,7 +16,7 @@ config:
   group:
     # All processes that share the work have the same id.
     id: delay-scheduler
-    # The pods create the progress topic, __GROUP-progress. With false, only the Job of `topics` does.
+    # The pods create __GROUP-progress and __GROUP-status. With false, only the Job of `topics` does.
     # create_topics: false
   # Without the progress topic, a restart can repeat records (docs/operate/progress.md). To require it:
   # progress: {enabled: true}
@@ -27,6 +27,11 @@ config:
   # sources:
   #   - {topics: ["*-delay"], names: key, carry: true}
   #   - {topics: ["*-retry"], retry: {}}
+  # Users that a proxy such as oauth2-proxy has logged in, and their roles (docs/operate/security.md):
+  # access:
+  #   proxies: [10.42.0.0/16]
+  #   operators: {groups: [on-call]}
+  #   viewers: {users: ["*"]}
   memory:
     # Raise `resources` along with these (docs/operate/memory.md).
     budget: 256MiB
@@ -39,7 +44,7 @@ restartOnConfigChange: true
 # The schedulers are not ready until one of their source topics exists.
 topics:
   # Business topics. At an installation, and at an upgrade that changes `config` or this list, a Job
-  # creates them and their delay, retry and dead-letter topics, and the group's progress topic.
+  # creates them and their delay, retry and dead-letter topics, and the group's progress and status topics.
   # It changes no topic that exists.
   # The keys are the flags of "scheduler topics create" (docs/operate/operations.md#topics):
   #   - {name: orders, partitions: 12, replication: 3, groups: [billing], ladder: [30s], maxDelay: 7d, pause: true}
@@ -59,11 +64,31 @@ token:
   # keeps it across upgrades. Set it with Argo CD or "helm template", which would get a new token
   # at each run.
   existingSecret: ""
+  # A Secret whose key "token" is a second token, which can only read. Empty: there is none.
+  readSecret: ""
+
+# The console's Service, NAME-console. It leads to the DLQ service if that is enabled, or else to the schedulers.
+service:
+  # Any other type also exposes the API and /metrics.
+  type: ClusterIP
+  annotations: {}
+
+# An Ingress for the console. It does not route the API or /metrics.
+ingress:
+  enabled: false
+  className: ""
+  annotations: {}
+  # Such as [scheduler.example.com].
+  hosts: []
+  # With /ops/scheduler, the console is at /ops/scheduler/ui/. The controller need not rewrite paths.
+  path: ""
+  # A Secret of type kubernetes.io/tls for the hosts.
+  tlsSecret: ""
 
 metrics:
   # Serves /metrics without the token, and adds the prometheus.io annotations.
   public: true
-  # For the Prometheus Operator. It sends the token.
+  # For the Prometheus Operator. It sends the read-only token if there is one, or else the token.
   podMonitor:
     enabled: false
     labels: {}
@@ -126,6 +151,9 @@ replay:
 # Adjust the namespaces and ports, and add your webhook, token issuer and API clients.
 networkPolicy:
   enabled: false
+  # Who else may reach the console's pods: your ingress controller or login proxy. An Ingress needs it.
+  #   - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: ingress-nginx}}
+  console: []
   ingress:
     - from:
         - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}

@@ -1,6 +1,6 @@
 # Generated from deploy/helm by manifests.sh. Edit a copy, or change the chart.
 #
-# The address of the dead-letter API, for `scheduler dlq --server`. Requests need the token.
+# The addresses of the DLQ service's ready pods, and the StatefulSet's governing service.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,6 +1,6 @@
 # Generated from deploy/helm by manifests.sh. Edit a copy, or change the chart.
 #
-# Ingress: Prometheus. Egress: brokers, DNS, and PostgreSQL for the DLQ service. Adjust the
+# Ingress: Prometheus. Egress: brokers, DNS, PostgreSQL and the DLQ service. Adjust the
 # namespaces and ports, and add your webhook. Kubelet probes come from the node and need no rule.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -47,3 +47,10 @@ spec:
       - namespaceSelector:
           matchLabels:
             kubernetes.io/metadata.name: kube-system
+    - ports:
+      - port: 8080
+        protocol: TCP
+      to:
+      - podSelector:
+          matchLabels:
+            app.kubernetes.io/name: delay-scheduler-desk

@@ -46,6 +46,8 @@ spec:
           image: "registry.example.com/delay-scheduler:VERSION"
           args: [run, -c, /etc/delay-scheduler/scheduler.yaml]
           env:
+            # This pod has no incident store, so `scheduler dlq` commands ask the DLQ service.
+            - {name: SCHEDULER_DEAD_LETTERS_SERVER, value: "http://delay-scheduler-console:8080"}
             - {name: SCHEDULER_HTTP_TOKEN_FILE, value: /run/secrets/http/token}
             - {name: SCHEDULER_HTTP_PUBLIC_METRICS, value: "true"}
             - name: SCHEDULER_GROUP_INSTANCE_ID

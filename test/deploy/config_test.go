@@ -34,12 +34,18 @@ type effective struct {
 	HTTP struct {
 		Listen        string
 		TokenFile     string `json:"token_file"`
+		ReadTokenFile string `json:"read_token_file"`
 		PublicMetrics bool   `json:"public_metrics"`
 	}
 	DeadLetters struct {
 		Enabled bool
 		DataDir string `json:"data_dir"`
+		Server  string
 	} `json:"dead_letters"`
+	Console struct {
+		Prefix string
+		Hosts  []string
+	}
 	Shutdown struct {
 		DrainTimeout string `json:"drain_timeout"`
 	}
@@ -60,6 +66,10 @@ func install(t *testing.T, text string, env []string) (path string, localEnv []s
 		switch filepath.Base(mounted) {
 		case "url":
 			content = "postgres://user:password@127.0.0.1:1/incidents"
+		case "token":
+			if strings.Contains(mounted, "http-read") {
+				content += "-to-read" // The two tokens must differ.
+			}
 		case "webhook":
 			content = "https://127.0.0.1:1/hook"
 		case "ca.crt", "tls.crt", "tls.key":

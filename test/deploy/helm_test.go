@@ -80,6 +80,7 @@ func render(t *testing.T, name string, flags ...string) (r release) {
 			"batch/v1 Job":                           &batchv1.Job{},
 			"policy/v1 PodDisruptionBudget":          &policyv1.PodDisruptionBudget{},
 			"networking.k8s.io/v1 NetworkPolicy":     &networkingv1.NetworkPolicy{},
+			"networking.k8s.io/v1 Ingress":           &networkingv1.Ingress{},
 			"autoscaling/v2 HorizontalPodAutoscaler": &autoscalingv2.HorizontalPodAutoscaler{},
 			"monitoring.coreos.com/v1 PodMonitor":    &podMonitor{},
 		}[kindOf(t, []byte(text))]

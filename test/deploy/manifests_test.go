@@ -96,7 +96,7 @@ func TestEveryManifestIsDecodedStrictly(t *testing.T) {
 		"configmap.yaml": true, "deployment.yaml": true, "sidecar.yaml": true, "statefulset.yaml": true, "service.yaml": true,
 		"poddisruptionbudget.yaml": true, "networkpolicy.yaml": true, "hpa.yaml": true, "README.md": true,
 		"desk.yaml": true, "desk-service.yaml": true, "desk-sqlite.yaml": true, "replay.yaml": true, "sidecar-configmap.yaml": true,
-		"topics.yaml": true,
+		"topics.yaml": true, "console-service.yaml": true, "console-ingress.yaml": true, "console-networkpolicy.yaml": true,
 	}
 	for _, e := range entries {
 		require.True(t, known[e.Name()], "%s is not tested", e.Name())

@@ -30,7 +30,7 @@ func TestDLQPodStoresBurstOfDeadLetters(t *testing.T) {
 	volume := filepath.Join(nodeDir, "incidents")
 	require.NoError(t, os.Mkdir(volume, 0o755))
 	n.apply(fmt.Sprintf(localVolume, volume))
-	n.helm(append(n.values("payments"), quickDiscovery, "{replicas: 1, dlq: {enabled: true}}"), wait...)
+	notes := n.helm(append(n.values("payments"), quickDiscovery, "{replicas: 1, dlq: {enabled: true}}"), wait...)
 
 	n.step("burst")
 	want := map[string]int{}
@@ -59,8 +59,18 @@ func TestDLQPodStoresBurstOfDeadLetters(t *testing.T) {
 	requireOpen(burst)
 	require.Empty(t, readValues(t, "payments"))
 
-	n.step("replay")
-	n.kubectl("exec", desk, "--", "scheduler", "dlq", "replay", "payments-dlq", "--by", "test", "--yes")
+	n.step("console")
+	member := n.pods(release)[0].Metadata.Name
+	n.scheduler(member, "send", "--topic", "payments-delay", "--target", "payments", "--delay", "1h", "--key", "invoice-4711", "later")
+	console := n.openConsole(notes)
+	n.awaitPage(console, "pending", "invoice-4711")
+	n.awaitPage(console, "dead-letters-records?key=1999", "payments-dlq/")
+	n.awaitPage(console, "cluster", member)
+
+	n.step("replay from a scheduler's pod")
+	n.resolveService(release + "-console")
+	require.Contains(t, n.scheduler(member, "dlq", "groups"), "payments-dlq")
+	n.kubectl("exec", member, "--", "scheduler", "dlq", "replay", "payments-dlq", "--by", "test", "--yes")
 	require.Equal(t, want, readValues(t, "payments"))
 	requireOpen(0)
 	require.Zero(t, n.pods(release + "-desk")[0].restarts())

@@ -2,7 +2,8 @@
 # Starts Kubernetes and Apache Kafka, and runs a command against them. run.sh starts it as process 1
 # of new network, mount and process namespaces, so everything ends with it.
 #
-# Pods reach each other and the broker on the node's address. There is no DNS, kube-proxy or route out.
+# Pods reach each other and the broker on the node's address. There is no kube-proxy or route out,
+# and DNS only while a test answers on that address.
 set -euo pipefail
 if [ $$ -ne 1 ]; then
 	echo "node.sh changes mounts and the network: start it with run.sh" >&2
@@ -160,6 +161,8 @@ controllers_and_kubelet() {
 		authentication: {anonymous: {enabled: true}, webhook: {enabled: false}}
 		authorization: {mode: AlwaysAllow}
 		resolvConf: ""
+		clusterDNS: [$NODE_IP]
+		clusterDomain: cluster.local
 		localStorageCapacityIsolation: false
 		makeIPTablesUtilChains: false
 		volumePluginDir: $dir/plugins

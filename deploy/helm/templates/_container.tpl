@@ -43,9 +43,24 @@
     - {name: SCHEDULER_DEAD_LETTERS_STORE_FILE, value: /run/secrets/incidents/url}
     {{- else if .sqlite }}
     - {name: SCHEDULER_DEAD_LETTERS_DATA_DIR, value: /var/lib/delay-scheduler}
+    {{- else if and .server (not .console) (not (include "delay-scheduler.setting" (list $root "dead_letters.server"))) }}
+    # This pod has no incident store, so `scheduler dlq` commands ask the DLQ service.
+    - {name: SCHEDULER_DEAD_LETTERS_SERVER, value: "{{ include "delay-scheduler.scheme" $root }}://{{ include "delay-scheduler.consoleService" $root }}:8080"}
+    {{- end }}
+    {{- if and .console ($v.ingress).enabled }}
+    {{- with include "delay-scheduler.consolePrefix" $root }}
+    - {name: SCHEDULER_CONSOLE_PREFIX, value: {{ quote . }}}
+    {{- end }}
+    {{- if not (include "delay-scheduler.setting" (list $root "console.hosts")) }}
+    # For a service mesh whose sidecar forwards over loopback.
+    - {name: SCHEDULER_CONSOLE_HOSTS, value: {{ join "," $v.ingress.hosts | quote }}}
+    {{- end }}
     {{- end }}
     {{- if .server }}
     - {name: SCHEDULER_HTTP_TOKEN_FILE, value: /run/secrets/http/token}
+    {{- if $v.token.readSecret }}
+    - {name: SCHEDULER_HTTP_READ_TOKEN_FILE, value: /run/secrets/http-read/token}
+    {{- end }}
     - {name: SCHEDULER_HTTP_PUBLIC_METRICS, value: {{ $v.metrics.public | default false | quote }}}
     {{- else if eq .role "replay" }}
     - {name: SCHEDULER_OPERATOR, value: cron}

@@ -56,11 +56,14 @@ prometheus.io/scheme: {{ include "delay-scheduler.scheme" . }}
   "http.listen" "the pods listen on 0.0.0.0:8080: remove it"
   "http.token" "the token comes from a Secret: set token.existingSecret instead"
   "http.token_file" "the token comes from a Secret: set token.existingSecret instead"
+  "http.read_token" "the token comes from a Secret: set token.readSecret instead"
+  "http.read_token_file" "the token comes from a Secret: set token.readSecret instead"
   "http.public_metrics" "the annotations depend on it: set metrics.public instead"
   "dead_letters.store" "the URL comes from a Secret: set dlq.postgresSecret instead"
   "dead_letters.store_file" "the URL comes from a Secret: set dlq.postgresSecret instead" -}}
 {{- if include "delay-scheduler.setting" (list $ $key) }}{{ fail (printf "config.%s is set, but %s" $key $fix) }}{{ end -}}
 {{- end -}}
+{{- if ($v.ingress).enabled }}{{ include "delay-scheduler.validateIngress" . }}{{ end -}}
 {{- if and $v.autoscaling.enabled (ne $v.kind "Deployment") -}}
 {{- fail "autoscaling.enabled needs kind Deployment: the partitions of a removed static member stay unread" -}}
 {{- end -}}

@@ -12,8 +12,12 @@
 {{- $_ := set $secrets $dir $secret }}
 {{- end }}
 {{- if $server }}{{ $_ := set $secrets "http" (include "delay-scheduler.tokenSecret" $root) }}{{ end }}
+{{- if and $server $v.token.readSecret }}
+{{- if hasKey $secrets "http-read" }}{{ fail "secrets.http-read: token.readSecret uses /run/secrets/http-read: choose another name" }}{{ end }}
+{{- $_ := set $secrets "http-read" $v.token.readSecret }}
+{{- end }}
 {{- if $postgres }}{{ $_ := set $secrets "incidents" $v.dlq.postgresSecret }}{{ end }}
-{{- $container := dict "root" $root "role" .role "server" $server "postgres" $postgres "sqlite" $sqlite "secrets" $secrets -}}
+{{- $container := dict "root" $root "role" .role "server" $server "console" (eq .name (include "delay-scheduler.consoleWorkload" $root)) "postgres" $postgres "sqlite" $sqlite "secrets" $secrets -}}
 {{- $annotations := dict -}}
 {{- if eq .role "dlq" }}{{ $annotations = include "delay-scheduler.scrapeAnnotations" $root | fromYaml }}{{ end -}}
 {{- if and $server $v.restartOnConfigChange }}{{ $_ := set $annotations "checksum/config" (toYaml $v.config | sha256sum) }}{{ end -}}

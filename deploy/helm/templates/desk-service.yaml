@@ -1,6 +1,6 @@
 {{- if .Values.dlq.enabled -}}
 {{- $name := printf "%s-desk" (include "delay-scheduler.name" .) -}}
-# The address of the dead-letter API, for `scheduler dlq --server`. Requests need the token.
+# The addresses of the DLQ service's ready pods, and the StatefulSet's governing service.
 apiVersion: v1
 kind: Service
 {{ include "delay-scheduler.metadata" $name }}

@@ -1,6 +1,11 @@
 {{- if .Values.networkPolicy.enabled -}}
 {{- $name := include "delay-scheduler.name" . -}}
-# Ingress: Prometheus. Egress: brokers, DNS, and PostgreSQL for the DLQ service. Adjust the
+{{- $egress := .Values.networkPolicy.egress | default list -}}
+{{- if .Values.dlq.enabled -}}
+{{- $desk := dict "podSelector" (dict "matchLabels" (dict "app.kubernetes.io/name" (printf "%s-desk" $name))) -}}
+{{- $egress = append $egress (dict "to" (list $desk) "ports" (list (dict "protocol" "TCP" "port" 8080))) -}}
+{{- end -}}
+# Ingress: Prometheus. Egress: brokers, DNS, PostgreSQL and the DLQ service. Adjust the
 # namespaces and ports, and add your webhook. Kubelet probes come from the node and need no rule.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -13,5 +18,5 @@ spec:
   ingress:
     {{- toYaml .Values.networkPolicy.ingress | nindent 4 }}
   egress:
-    {{- toYaml .Values.networkPolicy.egress | nindent 4 }}
+    {{- toYaml $egress | nindent 4 }}
 {{- end }}

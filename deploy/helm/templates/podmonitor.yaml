@@ -14,7 +14,7 @@ spec:
     - port: http
       scheme: {{ include "delay-scheduler.scheme" . }}
       authorization:
-        credentials: {name: {{ include "delay-scheduler.tokenSecret" . | quote }}, key: token}
+        credentials: {name: {{ .Values.token.readSecret | default (include "delay-scheduler.tokenSecret" .) | quote }}, key: token}
       {{- with .Values.metrics.podMonitor.tlsConfig }}
       tlsConfig:
         {{- toYaml . | nindent 8 }}
