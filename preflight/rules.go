@@ -45,6 +45,8 @@ type AccessRequest struct {
 	Old bool
 	// Decisions is the consumer group that stores decisions about held records.
 	Decisions string
+	// DecisionAuthors is the consumer group that stores who made them.
+	DecisionAuthors string
 	// Checks adds the ACLs for four optional tasks: running the command "scheduler check", reading each source's
 	// retention, reading the broker clock after a clock jump, and storing decisions about held records.
 	Checks bool
@@ -138,6 +140,9 @@ func Access(r AccessRequest) []AccessRule {
 		}
 		if r.Decisions != "" {
 			add(Resource{"group", r.Decisions, literal}, "Read", "offsets accept writes decisions about held records, and the service reads them")
+		}
+		if r.DecisionAuthors != "" {
+			add(Resource{"group", r.DecisionAuthors, literal}, "Read", "offsets accept and the console record who decided on held records")
 		}
 	}
 	rules = dropRedundant(rules)

@@ -3,10 +3,12 @@ package admin
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/base/audit"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/cluster/inspect"
@@ -81,24 +83,37 @@ func newHeldPartition(topic string, partition int32, h *offset.Hold) HeldPartiti
 	return held
 }
 
-// Accept stores an operator's decision about held records: drop those that are due before the given time (epoch ms),
-// and send the others. Each partition's scheduler applies the decision within seconds, or at its next start.
-func Accept(ctx context.Context, c *config.Config, held []HeldPartition, since int64) error {
+// Accept stores an operator's decision about held records. Each partition's scheduler applies it within seconds, or at its
+// next start. If the error wraps ErrUnrecorded, the decision is stored all the same.
+func Accept(ctx context.Context, c *config.Config, held []HeldPartition, choice Choice) error {
 	admin, err := setup.Admin(c)
 	if err != nil {
 		return err
 	}
 	defer admin.Close()
-	commits := map[string]map[int32]kafka.Committed{}
-	for _, h := range held {
-		if commits[h.Topic] == nil {
-			commits[h.Topic] = map[int32]kafka.Committed{}
+	commit := func(group, prefix string) error {
+		commits := map[string]map[int32]kafka.Committed{}
+		for _, h := range held {
+			if commits[h.Topic] == nil {
+				commits[h.Topic] = map[int32]kafka.Committed{}
+			}
+			d := offset.Decision{Below: h.Below, Due: h.due, Since: h.DropBefore(choice)}
+			commits[h.Topic][h.Partition] = kafka.Committed{Offset: h.Below, Metadata: prefix + d.String()}
 		}
-		d := offset.Decision{Below: h.Below, Due: h.due, Since: h.dropBefore(since, time.Now())}
-		commits[h.Topic][h.Partition] = kafka.Committed{Offset: h.Below, Metadata: d.String()}
+		return admin.Commit(ctx, group, commits)
 	}
-	return admin.Commit(ctx, DecisionGroup(c), commits)
+	if err := commit(DecisionGroup(c), ""); err != nil || choice.By == "" {
+		return err
+	}
+	author := audit.Entry{Action: "accept", By: choice.By, Reason: choice.Reason, At: time.Now()}
+	if err := commit(authorGroup(c), string(author.Encode())+" "); err != nil {
+		return fmt.Errorf("%w: %w; that needs the ACL Read on the group", ErrUnrecorded, err)
+	}
+	return nil
 }
+
+// DropBefore returns the due time, in epoch ms, before which a choice drops the partition's held records.
+func (h HeldPartition) DropBefore(c Choice) int64 { return h.dropBefore(c.Since, c.Now) }
 
 // dropBefore returns the due time before which held records are dropped, normally the time that the operator asked for. A request
 // to drop everything spares the records that are not due yet, unless records of every due time are held.

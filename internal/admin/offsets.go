@@ -60,6 +60,8 @@ type PartitionOffsets struct {
 	CopiesRejected int64 `json:"copies_rejected,omitempty"`
 
 	Held *HeldPartition `json:"held,omitempty"` // the records that wait for an operator's decision
+	// Decision is the latest decision about held records, if one is stored and can be read.
+	Decision *Decision `json:"decision,omitempty"`
 
 	Counted *Counted `json:"counted,omitempty"` // nil if the partition was not read
 }
@@ -138,6 +140,12 @@ func Offsets(ctx context.Context, c *config.Config, o OffsetsOptions) ([]Partiti
 	var all []PartitionOffsets
 	for _, p := range partitions {
 		all = append(all, describePartition(p))
+	}
+	decisions, _ := readDecisions(ctx, admin, c, inspect.TopicNames(topics)) // The operator may lack access to their group.
+	for i := range all {
+		if k := slices.IndexFunc(decisions, func(d Decision) bool { return d.Topic == all[i].Topic && d.Partition == all[i].Partition }); k >= 0 {
+			all[i].Decision = &decisions[k]
+		}
 	}
 	if o.Read > 0 {
 		err = countAll(ctx, c, partitions, all, o)

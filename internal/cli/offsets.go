@@ -15,6 +15,7 @@ import (
 	"delay-scheduler/internal/admin"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/detail"
 	"delay-scheduler/internal/cli/terminal"
 	"delay-scheduler/internal/pending"
 )
@@ -172,6 +173,13 @@ func offsetsNotes(p *admin.PartitionOffsets, limit int) []string {
 			due = " if due by " + terminal.Timestamp(*h.DueBy)
 		}
 		out = append(out, fmt.Sprintf("%s: offsets %d to %d are held%s: send or drop them with scheduler offsets accept", name, h.From, h.Below-1, due))
+	}
+	if d := p.Decision; d != nil {
+		note := fmt.Sprintf("%s: the decision on the held records below offset %d is to %s", name, d.Below, d.Choice)
+		if d.By != nil {
+			note += ", " + detail.Change(*d.By)
+		}
+		out = append(out, note)
 	}
 	for _, l := range p.Lanes {
 		target := cmp.Or(l.Target, "a target ("+l.Lane+")")

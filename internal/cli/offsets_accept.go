@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -20,6 +21,7 @@ type acceptFlags struct {
 	topics  []string
 	overdue string
 	since   string
+	author  command.Author
 	yes     bool
 	dryRun  bool
 	wait    time.Duration
@@ -44,7 +46,8 @@ already delivered. It holds:
     --overdue drop keeps those that are not due yet.
 
 Choose --overdue send, --overdue drop or --since TIME. The decision is committed to the consumer
-group <group.id>-accepted. The scheduler applies it within seconds, or at its next start.`,
+group <group.id>-accepted. The scheduler applies it within seconds, or at its next start.
+Your name and --reason go to the group <group.id>-accepted-by, and "scheduler offsets show" prints them.`,
 		Example: `  scheduler offsets accept -c scheduler.yaml --overdue drop
   scheduler offsets accept -c scheduler.yaml --since 2026-01-02T15:04:05Z --topic orders-delay --yes`,
 		Args: command.Args(cobra.NoArgs),
@@ -54,6 +57,7 @@ group <group.id>-accepted. The scheduler applies it within seconds, or at its ne
 	c.Flags().StringVar(&a.overdue, "overdue", "", "action for all held records: send or drop")
 	command.Choices(c, "overdue", "send", "drop")
 	command.PastVar(c, &a.since, "since", "send records due at or after this time and drop the rest: an age (1h), "+command.TimeFormats)
+	a.author.Add(c)
 	command.YesFlag(c, &a.yes)
 	command.DryRunFlag(c, &a.dryRun)
 	c.Flags().DurationVar(&a.wait, "wait", 30*time.Second, "how long to wait for the scheduler to apply the decision; 0 does not wait (also --timeout)")
@@ -86,6 +90,10 @@ func (a *acceptFlags) run(c *cobra.Command, s *command.Config) error {
 	if err != nil {
 		return err
 	}
+	by, reason, err := a.author.Get()
+	if err != nil {
+		return err
+	}
 	cfg, err := s.Load()
 	if err != nil {
 		return err
@@ -115,7 +123,9 @@ func (a *acceptFlags) run(c *cobra.Command, s *command.Config) error {
 			return err
 		}
 	}
-	if err := admin.Accept(ctx, cfg, held, since); err != nil {
+	if err := admin.Accept(ctx, cfg, held, admin.Choice{Since: since, Now: time.Now(), By: by, Reason: reason}); errors.Is(err, admin.ErrUnrecorded) {
+		command.Warn(c, err.Error())
+	} else if err != nil {
 		return err
 	}
 	left := held

@@ -99,7 +99,8 @@ func TestCommandsReportUnknownIfProgressIsLost(t *testing.T) {
 	refused := run("pending", "cancel", "--all", "--yes")
 	require.Equal(t, command.ExitFailure, refused.Code)
 	require.Contains(t, refused.Stderr, "nothing was changed")
-	decided := testcli.Parse[[]admin.HeldPartition](t, testcli.RequireOK(t, run("offsets", "accept", "--overdue", "drop", "--yes", "--wait", "0", "-o", "json")))
+	decided := testcli.Parse[[]admin.HeldPartition](t, testcli.RequireOK(t, run("offsets", "accept", "--overdue", "drop", "--by", "ann", "--reason", "sent before", "--yes", "--wait", "0", "-o", "json")))
 	require.Len(t, decided, 1)
 	require.EqualValues(t, 1, decided[0].Below, "the hold for old releases is not the one to decide")
+	require.Regexp(t, `below offset 1 is to drop all, by ann at .*: sent before`, testcli.RequireOK(t, run("offsets", "show")).Stdout)
 }

@@ -7,6 +7,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/console/cluster"
+	"delay-scheduler/internal/console/holdpages"
 	"delay-scheduler/internal/console/letters"
 	"delay-scheduler/internal/console/overview"
 	"delay-scheduler/internal/console/records"
@@ -36,6 +37,7 @@ func (o *Options) Routes() []web.Route {
 	return slices.Concat(
 		overview.Routes(o.Overview),
 		cluster.Routes(o.Cluster, o.Config),
+		holdpages.Routes(o.Pending),
 		letters.Routes(o.DeadLetters),
 		records.Routes(o.Pending, o.RecordsMember),
 		targetpages.Routes(o.Pending, o.TargetsMember),

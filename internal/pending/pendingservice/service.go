@@ -85,7 +85,7 @@ type Service struct {
 	log    *zap.Logger
 
 	// Reads and changes have separate concurrency limits, so that no reader can block a cancel or a pause.
-	scans, changes, targetReads, targetChanges *slots
+	scans, changes, targetReads, targetChanges, holdReads, decisions *slots
 
 	mu       sync.Mutex // guards the fields below
 	stopped  bool
@@ -103,6 +103,7 @@ func New(c *config.Config, log *zap.Logger) *Service {
 		},
 		scans: newSlots("scans", 1, ReadTimeout), changes: newSlots("changes of pending records", 1, changeTimeout),
 		targetReads: newSlots("target listings", 2, targetsTimeout), targetChanges: newSlots("pauses and resumes", 2, changeTimeout),
+		holdReads: newSlots("listings of holds", 2, targetsTimeout), decisions: newSlots("decisions on holds", 1, targetsTimeout),
 		cancels: map[*context.CancelCauseFunc]struct{}{}, finished: make(chan struct{}),
 	}
 }
@@ -127,8 +128,8 @@ func (s *Service) Close(ctx context.Context) error {
 	case <-s.finished:
 	case <-ctx.Done():
 	}
-	if n := len(s.changes.used) + len(s.targetChanges.used); n > 0 {
-		return fmt.Errorf("%d changes are unfinished: check their outcome with scheduler pending list and scheduler targets list", n)
+	if n := len(s.changes.used) + len(s.targetChanges.used) + len(s.decisions.used); n > 0 {
+		return fmt.Errorf("%d changes are unfinished: check their outcome with scheduler pending list, targets list and offsets show", n)
 	}
 	return nil
 }

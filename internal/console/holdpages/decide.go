@@ -1,0 +1,103 @@
+package holdpages
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/admin"
+	"delay-scheduler/internal/base/audit"
+	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/pending/pendingservice"
+	"delay-scheduler/offset"
+)
+
+type decideView struct {
+	view
+
+	Choice admin.Choice
+	Since  time.Time // zero if all records are sent or dropped
+	// Send and Drop count the records of the partitions that were counted. Uncounted is the number of other partitions.
+	Send, Drop int64
+	Uncounted  int
+	Offsets    int64 // in the held ranges of those other partitions
+	CountErr   error
+	Replaces   bool // an earlier decision is stored, and not applied yet
+}
+
+// Sends and Drops report whether the choice can send and drop records.
+func (v *decideView) Sends() bool {
+	return v.Send > 0 || v.Uncounted > 0 && v.Choice.Since != offset.Everything
+}
+func (v *decideView) Drops() bool { return v.Drop > 0 || v.Uncounted > 0 && v.Choice.Since > 0 }
+
+func (p pages) preview(r *web.Request) (_ web.Response, err error) {
+	v := &decideView{}
+	if v.view, err = newView(r); err != nil {
+		return nil, err
+	}
+	if v.Choice, err = readChoice(r.Form, time.Now()); err != nil {
+		return web.Redirect{To: v.Back(), Notice: "Nothing was decided: " + err.Error() + ".", Warn: true}, nil
+	}
+	if r.Form.Get("overdue") == "since" {
+		v.Since = time.UnixMilli(v.Choice.Since)
+	}
+	if r.Viewer.CanChange && v.read(r, p.service) {
+		counts, err := p.service.CountHeld(r.Context(), caller(r), v.Holds.Held, v.Choice)
+		v.count(counts)
+		v.CountErr = err
+	}
+	return web.Page{Template: decideTemplate, Section: web.Cluster, Title: "Decide on held records", Data: v}, nil
+}
+
+func (v *decideView) count(counts pendingservice.HeldCounts) {
+	v.Counted = true
+	for i, h := range v.Holds.Held {
+		n, counted := counts[delay.Position{Topic: h.Topic, Partition: h.Partition}]
+		if v.Send, v.Drop = v.Send+n.Send, v.Drop+n.Drop; !counted {
+			v.Uncounted, v.Offsets = v.Uncounted+1, v.Offsets+max(h.Below-h.From, 0)
+		}
+		if i < len(v.Rows) {
+			v.Rows[i].Counted, v.Rows[i].Send, v.Rows[i].Drop = counted, n.Send, n.Drop
+		}
+	}
+	for _, d := range v.Holds.Decisions {
+		v.Replaces = v.Replaces || v.Holds.Waits(d)
+	}
+}
+
+// decide takes its times from the preview, so that it drops no record that the preview counted as sent.
+func (p pages) decide(r *web.Request) (web.Response, error) {
+	v, err := newView(r)
+	if err != nil {
+		return nil, err
+	}
+	since, sinceErr := strconv.ParseInt(r.PostForm.Get("drop_before"), 10, 64)
+	now, nowErr := strconv.ParseInt(r.PostForm.Get("previewed"), 10, 64)
+	if sinceErr != nil || nowErr != nil || since < 0 || now <= 0 {
+		return nil, web.Invalid(errors.New("the confirmation is incomplete: preview the decision again"))
+	}
+	choice := admin.Choice{Since: since, Now: time.UnixMilli(now), By: r.Viewer.Name, Reason: strings.TrimSpace(r.PostForm.Get("reason"))}
+	if err := audit.Check(choice.By, choice.Reason); err != nil {
+		return nil, web.Invalid(fmt.Errorf("nothing was decided, because %w: go back and correct it", err))
+	}
+	done, err := p.service.Decide(r.Context(), caller(r), v.topics(), r.PostForm.Get("version"), choice)
+	switch {
+	case errors.Is(err, pendingservice.ErrHoldsChanged):
+		return web.Redirect{To: v.Back(), Notice: "Nothing was changed, because " + pendingservice.ErrHoldsChanged.Error() + ". This is their state now.", Warn: true}, nil
+	case err != nil:
+		return nil, fmt.Errorf("%w; see under Held records whether the decision is stored, and check the ACLs with scheduler topics acls --checks", err)
+	}
+	notice := "The decision is applied in " + web.Plural(done.Partitions, "partition") + "."
+	if done.Waiting > 0 {
+		notice = fmt.Sprintf("The decision is stored, and not applied yet in %d of %s. Their current or next scheduler will apply it.",
+			done.Waiting, web.Plural(done.Partitions, "partition"))
+	}
+	if done.Unrecorded != nil {
+		notice += " Warning: " + done.Unrecorded.Error() + "."
+	}
+	return web.Redirect{To: v.Back(), Notice: notice, Warn: done.Waiting > 0 || done.Unrecorded != nil}, nil
+}

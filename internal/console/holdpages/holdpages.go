@@ -1,0 +1,143 @@
+// Package holdpages is the console's pages that list held records and decide on them. It has no state: it reads the
+// group's commits and stores decisions as "scheduler offsets accept" does, so any process can serve any request.
+package holdpages
+
+import (
+	"context"
+	"embed"
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/admin"
+	"delay-scheduler/internal/base/notation"
+	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/pending/pendingservice"
+	"delay-scheduler/offset"
+)
+
+const (
+	listRoute   = "holds"
+	decideRoute = "holds-decide"
+	// maxRows shortens the lists. After a failover, every partition has a hold.
+	maxRows = 50
+)
+
+//go:embed templates
+var templates embed.FS
+
+var (
+	listTemplate   = web.NewTemplate(templates, "templates/shared.html", "templates/list.html")
+	decideTemplate = web.NewTemplate(templates, "templates/shared.html", "templates/decide.html")
+)
+
+// Service reads and decides the holds of the whole group. *pendingservice.Service implements it.
+type Service interface {
+	Holds(ctx context.Context, c pendingservice.Caller, topics []string) (*admin.Holds, error)
+	CountHeld(context.Context, pendingservice.Caller, []admin.HeldPartition, admin.Choice) (pendingservice.HeldCounts, error)
+	Decide(ctx context.Context, c pendingservice.Caller, topics []string, version string, choice admin.Choice) (pendingservice.Decided, error)
+}
+
+type pages struct{ service Service }
+
+// Routes returns the pages.
+func Routes(service Service) []web.Route {
+	p := pages{service}
+	return []web.Route{{Name: listRoute, Get: p.list}, {Name: decideRoute, Get: p.preview, Post: p.decide}}
+}
+
+func caller(r *web.Request) pendingservice.Caller {
+	return pendingservice.Caller{Remote: r.RemoteAddr, Path: "/ui/" + r.URL.Path, Trusted: r.Viewer.Trusted, Interactive: true}
+}
+
+// view is what both pages show: the holds of one topic or of all.
+type view struct {
+	Topic   string
+	Holds   *admin.Holds // nil until they are read
+	Rows    []row
+	Counted bool // the rows have columns for their counts
+	Err     error
+	Retry   string
+}
+
+func newView(r *web.Request) (view, error) {
+	v := view{Topic: r.Form.Get("topic"), Retry: web.LinkQuery(r.URL.Path, r.Form)}
+	if v.Topic != "" && !delay.ValidTopic(v.Topic) {
+		return v, web.Invalid(fmt.Errorf("%.60q is not a topic name: name one source topic, or none for all", v.Topic))
+	}
+	return v, nil
+}
+
+func (v *view) topics() []string { return strings.Fields(v.Topic) }
+
+// Back links to the list.
+func (v *view) Back() string { return web.Link(listRoute, "topic", v.Topic) }
+
+// More returns the number of holds that have no row.
+func (v *view) More() int { return len(v.Holds.Held) - len(v.Rows) }
+
+// read reads the holds, and reports whether there are any. It leaves that to the request that follows the page's.
+func (v *view) read(r *web.Request, s Service) bool {
+	if !r.Partial {
+		return false
+	}
+	holds, err := s.Holds(r.Context(), caller(r), v.topics())
+	if v.Err = err; err != nil {
+		return false
+	}
+	v.Holds = holds
+	for _, h := range holds.Held[:min(len(holds.Held), maxRows)] {
+		v.Rows = append(v.Rows, row{HeldPartition: h, Last: h.Below - 1})
+	}
+	return len(v.Rows) > 0
+}
+
+type row struct {
+	admin.HeldPartition
+
+	Last       int64
+	Counted    bool
+	Send, Drop int64
+}
+
+type listView struct {
+	view
+
+	Decisions     []admin.Decision
+	MoreDecisions int
+}
+
+func (p pages) list(r *web.Request) (_ web.Response, err error) {
+	v := &listView{}
+	if v.view, err = newView(r); err != nil {
+		return nil, err
+	}
+	if v.read(r, p.service); v.Holds != nil {
+		all := v.Holds.Decisions
+		v.Decisions, v.MoreDecisions = all[:min(len(all), maxRows)], max(0, len(all)-maxRows)
+	}
+	return web.Page{Template: listTemplate, Section: web.Cluster, Title: "Held records", Data: v}, nil
+}
+
+// readChoice parses the fields "overdue" and "since", which are like the flags of "scheduler offsets accept".
+func readChoice(form url.Values, now time.Time) (admin.Choice, error) {
+	switch form.Get("overdue") {
+	case "send":
+		return admin.Choice{Now: now}, nil
+	case "drop":
+		return admin.Choice{Since: offset.Everything, Now: now}, nil
+	case "since":
+		t, err := notation.AgeOrLastTime(strings.TrimSpace(form.Get("since")), now.UTC())
+		if err != nil {
+			return admin.Choice{}, fmt.Errorf("the time %w", err)
+		}
+		if t.Year() < 1970 || t.Year() > 9999 {
+			return admin.Choice{}, errors.New("the time must be in the years 1970 to 9999")
+		}
+		return admin.Choice{Since: t.Add(time.Millisecond - 1).UnixMilli(), Now: now}, nil
+	}
+	return admin.Choice{}, errors.New("choose whether to send or drop the records")
+}
