@@ -100,6 +100,19 @@ func TestStallWithUnusedClaimCostsNoWindow(t *testing.T) {
 	require.Equal(t, 1, s.measure(15*time.Second))
 }
 
+// The others still hear the member, and go back to claims when the one that kept all in time slots leaves.
+func TestMemberLeavesSlotsWhenItsReportsStop(t *testing.T) {
+	for offset := range 4 {
+		s := newSimulation(t, 1, "1/s", true)
+		s.seats = []string{"dead"}
+		s.group(flood, flood)
+		s.run(time.Duration(offset) * time.Second)
+		s.processes[1].cannotWrite = true
+		s.leave("dead")
+		s.measure(10 * time.Second)
+	}
+}
+
 func TestGuestSharesTheLimit(t *testing.T) {
 	s := newSimulation(t, 1, "100/s", true)
 	s.group(flood, 0)

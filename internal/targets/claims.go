@@ -39,17 +39,19 @@ func (g *grant) at(now time.Duration) int {
 // allowance returns how many records this process may have in the target's window now. The allowances of all
 // processes, or their counts where those are higher, never add up to more than the limit.
 func (l *Limiter) allowance(b *bucket, now time.Duration) int {
-	switch lim := b.limit; {
+	lim := b.limit
+	reporting, lent := now < l.readBack+grantTime, now < l.lentUntil+lim.length
+	switch {
 	case l.alone():
 		return lim.n
 	case l.usesSlots(lim, now):
-		if l.inSlot(lim) {
+		if l.inSlot(lim) && (reporting || !lent) { // While the others still hear this member, they may return to claims.
 			return 1
 		}
 		return 0
-	case now < l.readBack+grantTime:
+	case reporting:
 		return b.at(now)
-	case now < l.lentUntil+lim.length:
+	case lent:
 		return min(b.at(now), l.ownPart(lim, now))
 	default:
 		return l.ownPart(lim, now)
