@@ -89,6 +89,21 @@ func TestSlowLimitIsRememberedThroughRestarts(t *testing.T) {
 	require.Equal(t, 1, s.measure(10*time.Second), "the restarts delay the second record by seconds at most")
 }
 
+func TestSlowLimitWaitsForReports(t *testing.T) {
+	s := newSimulation(t, 1, "1/m", true)
+	s.step = maxRetry
+	p := s.start("a", flood)
+	p.cannotWrite = true
+	s.run(90 * time.Second)
+	troubles := p.reporter.Troubles()
+	s.kill(p)
+	p = s.start("a", flood)
+	require.Equal(t, 1, s.measure(10*time.Second))
+	require.Len(t, troubles, 1)
+	require.Contains(t, troubles[0].Detail, "nothing is sent to slow")
+	require.Empty(t, p.reporter.Troubles())
+}
+
 func TestStallWithUnusedClaimCostsNoWindow(t *testing.T) {
 	s := newSimulation(t, 1, "1/h", true)
 	s.group(0, 0)
@@ -263,9 +278,6 @@ func TestSlowCeilingModel(t *testing.T) {
 			for range 25 {
 				s.disturb()
 				s.topic = topic
-				for _, p := range s.processes {
-					p.cannotWrite = false
-				}
 				s.run(s.upTo(time.Minute))
 			}
 			s.requireCeiling()

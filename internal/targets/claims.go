@@ -44,6 +44,8 @@ func (l *Limiter) allowance(b *bucket, now time.Duration) int {
 	switch {
 	case l.alone():
 		return lim.n
+	case !reporting && lim.needsReports() && (lent || l.unreported):
+		return 0
 	case l.usesSlots(lim, now):
 		if l.inSlot(lim) && (reporting || !lent) { // While the others still hear this member, they may return to claims.
 			return 1
@@ -57,6 +59,9 @@ func (l *Limiter) allowance(b *bucket, now time.Duration) int {
 		return l.ownPart(lim, now)
 	}
 }
+
+// needsReports says that a new process does not wait out the window, and so relies on its predecessor's reports.
+func (w window) needsReports() bool { return w.length > startWait }
 
 // maxInFlight returns how many records without an outcome this process may have for a target. A member keeps to its equal
 // part, because the others leave only that free if a slow broker delays its reports along with its records.

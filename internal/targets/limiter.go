@@ -49,11 +49,12 @@ type Limiter struct {
 	demanded map[string]time.Duration // when such a member last reported that it sends to a target
 	offset   int64                    // that of the last report read
 
-	sequence  int64         // the number of this process's last claims
-	unread    time.Duration // when their writing began; never once they are read back
-	readBack  time.Duration // the same time for the last claims that were read back
-	lentUntil time.Duration // until when other members may use this member's equal parts
-	fallback  bool          // this member cannot write its reports
+	sequence   int64         // the number of this process's last claims
+	unread     time.Duration // when their writing began; never once they are read back
+	readBack   time.Duration // the same time for the last claims that were read back
+	lentUntil  time.Duration // until when other members may use this member's equal parts
+	fallback   bool          // this member cannot write its reports
+	unreported bool          // it cannot although the state topic exists, so a successor would trust reports that are incomplete
 }
 
 func newLimiter(targets *config.Targets, group Group) *Limiter {
@@ -196,13 +197,26 @@ func (l *Limiter) demand(now time.Duration) (demand map[string]float64, active b
 	return demand, len(l.buckets) > 0
 }
 
-// setFallback notes whether this member is unable to write its reports.
-func (l *Limiter) setFallback(fallback bool) {
+// setFallback notes whether this member is unable to write its reports, and whether it knows that the state topic exists.
+func (l *Limiter) setFallback(fallback, exists bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.fallback = fallback; fallback {
+	if l.fallback, l.unreported = fallback, fallback && exists; fallback {
 		l.unread = never
 	}
+}
+
+// awaitingReports returns the targets, in order, whose records wait until this member can write its reports.
+func (l *Limiter) awaitingReports() (targets []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for target, b := range l.buckets {
+		if l.unreported && b.limit.needsReports() && len(b.queue.lanes) > 0 {
+			targets = append(targets, target)
+		}
+	}
+	slices.Sort(targets)
+	return targets
 }
 
 // shares returns one rate for each configured rate limit: what this process may send to all active targets under that

@@ -15,7 +15,8 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// ReasonState is the code with which a member reports itself degraded when it cannot read the state topic.
+// ReasonState is the code with which a member reports itself degraded when it cannot read the state topic, or
+// withholds records because it cannot write to it.
 const ReasonState = "target_state"
 
 const (
@@ -211,10 +212,15 @@ func (m *Member) Ready() (bool, string) {
 
 // Troubles lists why the process is degraded.
 func (m *Member) Troubles() []scheduler.Trouble {
+	waiting := m.Limiter.awaitingReports()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.degraded {
-		return nil
+		if len(waiting) == 0 {
+			return nil
+		}
+		return []scheduler.Trouble{{Reason: ReasonState, Subject: m.topic.Name, Detail: "the topic cannot be written, so nothing is sent to " + Names(waiting) +
+			": a rate limit this slow needs reports to hold through a restart (scheduler check names the fix)"}}
 	}
 	effect := "the last known pauses stay in force"
 	if m.unknown() {

@@ -120,5 +120,8 @@ func (r *reporter) note(err error) {
 		r.log.Info("reporting to the state topic again", zap.String("topic", r.topic.Name))
 	}
 	r.failing = err != nil
-	r.Limiter.setFallback(r.failing)
+	r.mu.Lock()
+	exists := r.reading || r.degraded
+	r.mu.Unlock()
+	r.Limiter.setFallback(r.failing, exists)
 }
