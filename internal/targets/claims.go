@@ -125,6 +125,7 @@ func (l *Limiter) noteSharing(lim *limit, now time.Duration) {
 	lim.blocked = lim.n < len(l.seats.names) && len(l.silent) > 0
 	switch {
 	case lim.blocked && l.sequence > 0:
+		lim.sharedAt = max(lim.sharedAt, l.silentSince()) // After a stall, this member finds another silent before the others do.
 		return
 	case l.usesSlots(lim, now):
 		lim.raiseAt = now + lim.length + settleMargin

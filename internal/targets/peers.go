@@ -105,6 +105,21 @@ func (l *Limiter) hears(name string, now time.Duration) bool {
 	return false
 }
 
+// silentSince returns a time after which at least one of the silent members has written no report.
+func (l *Limiter) silentSince() time.Duration {
+	since := -never
+	for _, i := range l.silent {
+		last := never
+		for _, p := range l.peers {
+			if p.Seat == l.seats.names[i] {
+				last = max(last, p.read)
+			}
+		}
+		since = min(since, last)
+	}
+	return since
+}
+
 // survey lists the members that do not take part in the claims, and forgets reports that no longer matter.
 func (l *Limiter) survey(now time.Duration) {
 	l.silent = l.silent[:0]
