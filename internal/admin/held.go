@@ -107,7 +107,7 @@ func Accept(ctx context.Context, c *config.Config, held []HeldPartition, choice 
 	}
 	author := audit.Entry{Action: "accept", By: choice.By, Reason: choice.Reason, At: time.Now()}
 	if err := commit(authorGroup(c), string(author.Encode())+" "); err != nil {
-		return fmt.Errorf("%w: %w; that needs the ACL Read on the group", ErrUnrecorded, err)
+		return fmt.Errorf("%w: %w; check the ACL Read on that group", ErrUnrecorded, err)
 	}
 	return nil
 }

@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
@@ -32,6 +34,7 @@ type fixture struct {
 	*pendingservice.Service
 
 	t        *testing.T
+	broker   *testkafka.FakeCluster
 	config   *config.Config
 	countErr error
 }
@@ -45,7 +48,7 @@ func newFixture(t *testing.T) *fixture {
 			{Key: "target-topic", Value: []byte("orders")}, {Key: "deliver-at", Value: []byte(time.Now().Add(hours * time.Hour).Format(time.RFC3339))},
 		}})
 	}
-	f := &fixture{Service: pendingservice.New(c, zap.NewNop()), t: t, config: c}
+	f := &fixture{Service: pendingservice.New(c, zap.NewNop()), t: t, broker: b, config: c}
 	t.Cleanup(func() { require.NoError(t, f.Close(context.Background())) })
 	f.hold(time.Now().UnixMilli())
 	return f
@@ -100,6 +103,20 @@ func TestPreviewCountsEachChoice(t *testing.T) {
 	require.Contains(t, page.Text(), "1 partition are not counted, and are among 4 offsets. The cause: too slow")
 	require.NotNil(t, page.Form(decideRoute))
 	require.Empty(t, f.holds().Decisions)
+}
+
+func TestDecisionStandsIfNameCannotBeStored(t *testing.T) {
+	f := newFixture(t)
+	f.broker.ControlKey(int16(kmsg.OffsetCommit), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		f.broker.KeepControl()
+		denied := r.ResponseKind().(*kmsg.OffsetCommitResponse)
+		denied.Topics = []kmsg.OffsetCommitResponseTopic{{
+			Topic: "orders-delay", Partitions: []kmsg.OffsetCommitResponseTopicPartition{{ErrorCode: kerr.GroupAuthorizationFailed.Code}},
+		}}
+		return denied, nil, r.(*kmsg.OffsetCommitRequest).Group == "delay-scheduler-accepted-by"
+	})
+	require.ErrorIs(t, admin.Accept(t.Context(), f.config, f.holds().Held, admin.Choice{By: "ann"}), admin.ErrUnrecorded)
+	require.Contains(t, webtest.Reader(t, Routes(f)).Partial("holds").Text(), "send all not applied yet – not known")
 }
 
 func TestBadOrStaleFormDecidesNothing(t *testing.T) {

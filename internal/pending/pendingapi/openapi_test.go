@@ -36,7 +36,7 @@ func TestOpenAPIMatchesServer(t *testing.T) {
 		"Miss": pending.Miss{}, "Seen": pending.Seen{},
 		"TargetChange": targets.Change{}, "TargetPreview": targetPreview{},
 	})
-	apitest.RequireCodes(t, doc, codes, "ambiguous", "running", "no_store", "replaced")
+	apitest.RequireCodes(t, doc, codes, "ambiguous", "running", "no_store", "other_store", "replaced")
 
 	names, _ := apitest.Fields(reflect.TypeFor[pendingfilter.Form]())
 	for _, path := range []string{"/pending", "/pending/stats"} {
