@@ -14,6 +14,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/lifecycle"
 	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/internal/cluster/status"
 	"delay-scheduler/internal/dlq/dlqservice"
 	"delay-scheduler/internal/http/access"
 	"delay-scheduler/internal/http/httpserver"
@@ -34,6 +35,8 @@ type App struct {
 	dlq      *dlqservice.Service
 	pending  *pendingservice.Service
 	state    *consoleState
+	reporter *reporter
+	group    *status.Reader        // the view of the whole group
 	parts    atomic.Pointer[parts] // nil until the scheduler runs
 	closers  *lifecycle.Closers    // a pointer, so that App stays comparable, as in earlier releases
 
@@ -63,6 +66,8 @@ func (a *App) open() (*App, error) {
 	a.registry.MustRegister(a.guard.Metrics())
 	a.dlq = dlqservice.New(a.config, httpserver.Admits(a.guard), a.log)
 	a.pending = pendingservice.New(a.config, a.log)
+	a.reporter = newReporter(a)
+	a.group = status.NewReader(a.config, a.reporter.writer)
 	a.state = newConsoleState(a)
 	if a.server, err = httpserver.Listen(&a.config.HTTP, a.routes(), a.log); err != nil {
 		return nil, err
@@ -88,11 +93,13 @@ func (a *App) Run(ctx, hurry context.Context) error {
 	}
 	setup.LimitMemory(memory, a.log)
 	defer context.AfterFunc(ctx, a.pending.Stop)() // stops a running cancel or reschedule early, so its batch ends during the drain
+	stopReports := a.reporter.start(hurry)
 	err := a.state.start(ctx)
 	if err == nil {
 		err = work(ctx, hurry)
 	}
 	a.health.set("stopping")
+	stopReports()
 	err = errors.Join(err, a.closers.Close(hurry, a.log))
 	a.log.Info("stopped", zap.Error(err))
 	return err
@@ -112,7 +119,7 @@ func (a *App) runScheduler(ctx, hurry context.Context) error {
 	defer background.Wait()
 	ctx, cancel := context.WithCancel(ctx) // Stops the background goroutines on return, even if ctx has not ended.
 	defer cancel()
-	background.Go(func() { a.health.watch(ctx) })
+	background.Go(func() { a.health.watch(ctx, a.reporter.notice) })
 	background.Go(func() { p.targets.Run(ctx) })
 	draining, drained := context.WithCancel(context.WithoutCancel(ctx)) // Outlives ctx: the last commits may need the progress topic.
 	defer drained()
@@ -138,6 +145,6 @@ func (a *App) runDLQ(ctx, hurry context.Context) error {
 	defer background.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	background.Go(func() { a.health.watch(ctx) })
+	background.Go(func() { a.health.watch(ctx, a.reporter.notice) })
 	return a.dlq.Run(ctx, hurry)
 }

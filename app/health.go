@@ -77,15 +77,17 @@ func (h *health) now() Health {
 	return out
 }
 
-func (h *health) watch(ctx context.Context) {
+// watch polls the components until ctx ends. It logs what has changed, and passes each result to the function each.
+func (h *health) watch(ctx context.Context, each func(Health)) {
 	for wait.Sleep(ctx, healthInterval) {
-		h.logChanges()
+		current := h.now()
+		h.logChanges(current)
+		each(current)
 	}
 }
 
 // logChanges logs each reason why the process is degraded: once when it appears, and once when it clears.
-func (h *health) logChanges() {
-	current := h.now()
+func (h *health) logChanges(current Health) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	seen := map[Trouble]bool{}

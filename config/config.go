@@ -36,6 +36,9 @@ type Config struct {
 	// Progress configures the progress topic, which stores exactly which records are complete, so
 	// that a clean restart repeats nothing (docs/operate/progress.md).
 	Progress Progress `mapstructure:"progress"`
+	// Status configures the status topic, through which every console and scheduler status show the
+	// whole group (docs/operate/status-topic.md).
+	Status Status `mapstructure:"status"`
 	// Clock configures the response to clock skew and clock jumps.
 	Clock Clock `mapstructure:"clock"`
 	// DeadLetters configures the DLQ service, which stores each dead letter as an incident and
@@ -87,8 +90,8 @@ type Group struct {
 	// is slow. It must be below rebalance_timeout.
 	// Default: 5s.
 	RebalanceDrain time.Duration `mapstructure:"rebalance_drain" range:"0s..1h"`
-	// CreateTopics lets a member create the progress topic, and no other. With false, run scheduler
-	// topics create.
+	// CreateTopics lets a member create the progress topic and the status topic, and no other. With
+	// false, run scheduler topics create.
 	// Default: true.
 	CreateTopics bool `mapstructure:"create_topics"`
 }

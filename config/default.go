@@ -30,6 +30,7 @@ func Default() *Config {
 		Memory:      Memory{Budget: 256 * mib, MaxInFlight: 32 * mib},
 		Forward:     defaultForward(),
 		Commit:      Commit{Interval: time.Second, MetadataLimit: 4096, Format: "auto"},
+		Status:      Status{Enabled: true},
 		Clock:       Clock{MaxSkew: time.Minute, OnJump: "hold"},
 		DeadLetters: defaultDeadLetters(),
 		HTTP:        HTTP{Listen: "127.0.0.1:8080", MetricsPer: "partition"},

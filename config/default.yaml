@@ -122,8 +122,8 @@ group:
   # is slow. It must be below rebalance_timeout.
   # Range: 0s to 1h.
   rebalance_drain: 5s
-  # create_topics lets a member create the progress topic, and no other. With false, run scheduler
-  # topics create.
+  # create_topics lets a member create the progress topic and the status topic, and no other. With
+  # false, run scheduler topics create.
   create_topics: true
 
 # sources lists the delay and retry topics to read. The first matching source applies. A topic
@@ -401,6 +401,16 @@ progress:
   # topic names the progress topic. It is never a source or a target. Empty means
   # __GROUP-progress, where GROUP is group.id. After a change, keep the old topic and its ACLs
   # until every member has run for a day, because commits still refer to it.
+  topic: ""
+
+# status configures the status topic, through which every console and scheduler status show the
+# whole group (docs/operate/status-topic.md).
+status:
+  # enabled makes this process write and read reports. With false, its console shows only itself,
+  # and other consoles show it as unknown. Delivery never depends on the topic.
+  enabled: true
+  # topic names the status topic, and must be the same on all processes of a group. It is never a
+  # source or a target. Empty means __GROUP-status, where GROUP is group.id.
   topic: ""
 
 # clock configures the response to clock skew and clock jumps.

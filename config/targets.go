@@ -59,7 +59,7 @@ func (c *Config) StateTopic() string {
 	return c.groupTopic("targets")
 }
 
-// groupTopic returns the default name of the group's state or progress topic, __GROUP-suffix. A group
+// groupTopic returns the default name of the group's state, progress or status topic, __GROUP-suffix. A group
 // id that cannot be part of a topic name is hashed.
 func (c *Config) groupTopic(suffix string) string {
 	if name := internalPrefix + c.Group.ID + "-" + suffix; delay.ValidTopic(name) {
@@ -98,7 +98,7 @@ func (c *Config) checkTargets(p *problems) {
 	c.checkOwnTopic(p, "targets.state_topic", c.Targets.StateTopic)
 }
 
-// checkOwnTopic validates the configured name of the state or progress topic. That topic must have no other use.
+// checkOwnTopic validates the configured name of the state, progress or status topic. That topic must have no other use.
 func (c *Config) checkOwnTopic(p *problems, path, name string) {
 	switch {
 	case name == "":
@@ -109,10 +109,10 @@ func (c *Config) checkOwnTopic(p *problems, path, name string) {
 	}
 }
 
-// deniedOwnTopics returns the configured state and progress topics, which records must not be forwarded to. It
+// deniedOwnTopics returns the configured state, progress and status topics, which records must not be forwarded to. It
 // leaves out a name that begins with __, because such targets are always denied.
 func (c *Config) deniedOwnTopics() (names []string) {
-	for _, name := range []string{c.Targets.StateTopic, c.Progress.Topic} {
+	for _, name := range []string{c.Targets.StateTopic, c.Progress.Topic, c.Status.Topic} {
 		if name != "" && !strings.HasPrefix(name, internalPrefix) {
 			names = append(names, name)
 		}

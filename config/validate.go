@@ -31,6 +31,7 @@ func (c *Config) check() problems {
 	c.checkForward(&p)
 	c.checkCommit(&p)
 	c.checkProgress(&p)
+	c.checkStatus(&p)
 	c.checkDelivery(&p)
 	c.checkDeadLetters(&p)
 	c.checkAccess(&p)

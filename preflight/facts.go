@@ -29,6 +29,7 @@ type Facts struct {
 	OtherGroups *GroupSearch    // other schedulers' groups on the sources; nil if there was no search
 	State       *StateTopic     // nil if the topic is neither configured nor visible
 	Progress    *ProgressTopic  // nil if the topic was not examined
+	Status      *StatusTopic    // nil if status.enabled is false
 
 	Transactions *Transactions // nil under at-least-once delivery
 }

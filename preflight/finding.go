@@ -61,6 +61,7 @@ const (
 	IDMirror           = "mirrored_topic"
 	IDTopicIDs         = "topic_ids"
 	IDState            = "state_topic"
+	IDStatus           = "status_topic"
 	IDProgress         = "progress_topic"
 	IDProgressSettings = "progress_settings"
 	IDProgressMembers  = "progress_members"

@@ -29,6 +29,7 @@ func Judge(f Facts) []Finding {
 	j.targets()
 	j.stateTopic()
 	j.progressTopic()
+	j.statusTopic()
 	j.offsets()
 	j.transactions()
 	j.access()

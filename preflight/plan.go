@@ -65,7 +65,7 @@ type TopicPlan struct {
 // PlannedTopic is one topic of a plan.
 type PlannedTopic struct {
 	Name        string            `json:"name"`
-	Role        string            `json:"role"` // business, delay, retry, dead letters, redelivery, target state, progress
+	Role        string            `json:"role"` // business, delay, retry, dead letters, redelivery, target state, progress, status
 	Exists      bool              `json:"exists"`
 	Partitions  int32             `json:"partitions"`
 	Replication int16             `json:"replication"`

@@ -106,7 +106,7 @@ func selfConfig(c *config.Config, topics measure.Topics) *config.Config {
 	// Name the progress topic like the benchmark's other topics, so that the same prefix ACLs cover it.
 	own.Progress.Topic, own.Group.CreateTopics = topics.Source+"-progress", true
 	own.HTTP = config.HTTP{Listen: "127.0.0.1:0"}
-	own.DeadLetters.Enabled = false
+	own.DeadLetters.Enabled, own.Status.Enabled = false, false
 	return &own
 }
 

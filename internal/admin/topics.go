@@ -72,6 +72,9 @@ func PlanTopics(ctx context.Context, c *config.Config, o TopicsOptions) (preflig
 	if c.UsesProgressTopic() {
 		err = planProgress(ctx, admin, c, &plan)
 	}
+	if c.Status.Enabled && err == nil {
+		err = planStatus(ctx, admin, c.StatusTopic(), request.Brokers, &plan)
+	}
 	return plan, err
 }
 

@@ -133,6 +133,9 @@ func (g *gatherer) gather(ctx context.Context) error {
 	if err := g.progressTopic(ctx); err != nil {
 		return err
 	}
+	if err := g.statusTopic(ctx); err != nil {
+		return err
+	}
 	g.delivery(ctx)
 	if g.full {
 		if err := g.examineCommits(ctx); err != nil {

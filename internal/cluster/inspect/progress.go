@@ -30,19 +30,8 @@ func (g *gatherer) progressTopic(ctx context.Context) error {
 	}
 	settings, why := ExistingConfigs(ctx, g.admin, states)
 	p.Topic, p.Hidden = topicOf(name, states[name], settings[name], why[name]), errors.Is(states[name].Err, kafka.ErrForbidden)
-	if !p.Missing {
-		return nil
-	}
-	if !c.Group.CreateTopics {
-		p.NotCreated = "group.create_topics is false"
-		return nil
-	}
-	switch err := g.admin.ValidateTopic(ctx, name, wanted.Partitions, wanted.Replication, wanted.Configs); {
-	case err == nil, errors.Is(err, kafka.ErrTopicExists): // ErrTopicExists means that a member has just created the topic.
-	case errors.Is(err, kafka.ErrForbidden):
-		p.NotCreated = "CREATE on it is not allowed"
-	default:
-		p.NotCreated = "it cannot be created (" + ErrText(err) + ")"
+	if p.Missing {
+		p.NotCreated = g.notCreated(ctx, name, wanted.Partitions, wanted.Replication, wanted.Configs)
 	}
 	return nil
 }

@@ -24,7 +24,11 @@ const (
 	// canProgress announces access to the progress topic. A member without it still counts as upgraded, because a
 	// missing ACL would otherwise force the whole group back to the oldest commit format.
 	canProgress = "can.progress" // the member has written a record to the progress topic and read it back
+	canStatus   = "can.status"   // the member's version writes reports to the status topic
 )
+
+// WritesStatus reports whether a member is of a version that writes status reports.
+func WritesStatus(pairs map[string]string) bool { return pairs[canStatus] != "" }
 
 // UsesProgress reports whether a member announces that it can use the progress topic. A group uses
 // the topic only while every member does.
@@ -88,7 +92,7 @@ func Announcement(c *config.Config) map[string]string {
 		}
 		add("sources[].retry", policy)
 	}
-	pairs := map[string]string{canDS2: "1", canDS3: "1"}
+	pairs := map[string]string{canDS2: "1", canDS3: "1", canStatus: "1"}
 	for key, list := range values {
 		// If all sources have the same value for this setting, hash the value once. Adding a source then keeps the hash.
 		if len(set(list)) == 1 {

@@ -28,8 +28,10 @@ type Report struct {
 	Stopped    bool // the process has stopped cleanly, and this is its last report
 
 	Host    string // the host name, which in Kubernetes is the pod's name
+	Listen  string // the HTTP server's address, as bound
 	Version string
 	Started time.Time
+	At      time.Time // when the report was made, by the process's clock; it never decides the report's age
 	// Store identifies the process's dead-letter store, and is empty if it has none. Processes that share a store have the same.
 	Store       string
 	DeadLetters *DeadLetters // nil if the process does not run the DLQ service
@@ -53,11 +55,12 @@ type Report struct {
 	Truncated []string
 }
 
-// DeadLetters counts the open dead letters in a process's store.
+// DeadLetters is the state of a process's dead-letter store.
 type DeadLetters struct {
-	Open, Groups int64
-	Err          string // why they cannot be counted
-	Behind       string // what the store has yet to ingest, if it is behind
+	Open   int64  `json:"open"`
+	Groups int64  `json:"groups"`           // error groups with open dead letters
+	Err    string `json:"error,omitempty"`  // why they cannot be counted
+	Behind string `json:"behind,omitempty"` // which topics the store has not read to their end
 }
 
 // Partition is the state of a source partition. The fields mean the same as in scheduler.PartitionStatus.
@@ -75,10 +78,29 @@ type Partition struct {
 	Committed, LogEnd int64
 	AtRisk            int64
 	// Margin is the time until Kafka may delete the oldest pending record. It is valid if MarginKnown.
-	Margin       time.Duration
-	MarginKnown  bool
-	Rebuilding   bool
-	RebuildShare float64
-	RebuildLeft  time.Duration
-	Held         *scheduler.Held
+	Margin         time.Duration
+	MarginKnown    bool
+	Rebuilding     bool
+	RebuildShare   float64
+	RebuildRecords int64
+	RebuildLeft    time.Duration
+	Held           *scheduler.Held
+}
+
+// PartitionOf returns the part of a partition's status that is reported, without the retention margin.
+func PartitionOf(st *scheduler.PartitionStatus, now time.Time) Partition {
+	p := Partition{
+		Topic: st.Topic, Partition: st.Partition, Phase: st.Phase, Progress: st.Progress,
+		Pending: st.Pending, Overdue: st.Overdue, Bytes: st.Bytes, Committed: st.Committed, LogEnd: st.LogEnd, AtRisk: st.AtRisk, Held: st.Held,
+	}
+	if st.OldestOverdue != 0 {
+		p.OverdueFor = max(now.Sub(time.UnixMilli(st.OldestOverdue)), 0)
+	}
+	for _, n := range st.Limited {
+		p.Limited += n
+	}
+	if st.Rebuilding {
+		p.Rebuilding, p.RebuildShare, p.RebuildRecords, p.RebuildLeft = true, st.RebuildShare, st.RebuildRecords, st.RebuildLeft
+	}
+	return p
 }

@@ -2,6 +2,7 @@ package status
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"delay-scheduler/forward"
@@ -24,7 +25,7 @@ type View struct {
 
 	// Loading is true until the first read of the group and of the status topic has ended.
 	Loading bool
-	// Unreachable is the error from reading the group or the status topic, if the last attempt failed.
+	// Unreachable says why the coordinator's description of the group is missing or out of date.
 	Unreachable string
 	// Local is set if there is no usable status topic, so that at most the process's own report is known. It says why,
 	// and how to get the rest. The view of a group with one member is still Complete.
@@ -32,10 +33,10 @@ type View struct {
 	// Selected is the Member.ID to which Select has narrowed the view.
 	Selected string
 
-	// Members has the schedulers, sorted by name: the coordinator's members, this process, and each former member
-	// whose partitions nobody else covers yet.
+	// Members has the schedulers, sorted by name: the coordinator's members, and this process.
 	Members []Member
 	// Services has the processes that run only the DLQ service. They own no partitions and do not affect Complete.
+	// No coordinator vouches for them. One that is silent stays for a minute.
 	Services []Member
 	// Partitions has each partition that a current report covers, once. Uncovered has the other source partitions.
 	// Both are sorted by topic and number.
@@ -53,6 +54,8 @@ type View struct {
 	Targets  []Target          // sorted by name
 	Pauses   state.Pauses
 	Troubles []Trouble // those of Members and Services, sorted by reason, subject and member
+
+	history *history
 }
 
 // Complete reports whether the view is current and covers every member and partition.
@@ -87,7 +90,10 @@ func (v *View) Select(id string) *View {
 		return nil
 	}
 	one := *v
-	one.Selected, one.Members = m.ID, []Member{*m}
+	one.Selected, one.Members, one.Services = m.ID, []Member{*m}, nil
+	one.Partitions = slices.DeleteFunc(slices.Clone(v.Partitions), func(p Partition) bool { return p.Owner != m.ID })
+	one.Uncovered = slices.DeleteFunc(slices.Clone(v.Uncovered), func(p Uncovered) bool { return p.Owner != m.ID })
+	one.Sum()
 	return &one
 }
 
@@ -106,13 +112,13 @@ const (
 // Member is one process.
 type Member struct {
 	ID         string // the member id, or Report.Process if it has none
-	Name       string // short and unique in the view: the instance id, or else the host name or member id
+	Name       string // short and unique in the view: the instance id or member id, or else the host name
 	InstanceID string
 	Address    string // the client's address, as the coordinator sees it
 	Self       bool   // it is the process that made the view
 
 	State MemberState
-	Why   string        // explains a State other than Reporting
+	Why   string        // explains a State other than Reporting; for Self, why its reports cannot be written
 	Age   time.Duration // of Report
 	// Report is the latest readable report, or nil. It is out of date unless State is Reporting. For partitions use
 	// View.Partitions, because Report.Partitions may have some that another member has taken over.
@@ -126,7 +132,7 @@ type Member struct {
 type Uncovered struct {
 	Topic     string
 	Partition int32
-	Owner     string // the Member.ID of its last known owner; empty if there is none
+	Owner     string // the Member.ID of its owner; empty if there is none
 }
 
 // Ignored counts the records that were ignored for one reason.

@@ -1,0 +1,44 @@
+package inspect
+
+import (
+	"context"
+	"errors"
+
+	"delay-scheduler/kafka"
+	"delay-scheduler/preflight"
+)
+
+// statusTopic describes the status topic, and asks whether a member could create a missing one.
+func (g *gatherer) statusTopic(ctx context.Context) error {
+	c, name := g.config, g.config.StatusTopic()
+	if !c.Status.Enabled {
+		return nil
+	}
+	states, err := g.admin.DescribeTopics(ctx, name)
+	if err != nil {
+		return err
+	}
+	settings, why := ExistingConfigs(ctx, g.admin, states)
+	s := &preflight.StatusTopic{Topic: topicOf(name, states[name], settings[name], why[name]), Hidden: errors.Is(states[name].Err, kafka.ErrForbidden)}
+	if g.facts.Status = s; s.Missing {
+		plan := preflight.PlanStatusTopic(name, len(g.facts.Brokers), nil)
+		delete(plan.Configs, "segment.ms") // A member leaves it out if the cluster refuses it.
+		s.NotCreated = g.notCreated(ctx, name, plan.Partitions, plan.Replication, plan.Configs)
+	}
+	return nil
+}
+
+// notCreated returns why a member cannot create a topic, or "" if it can.
+func (g *gatherer) notCreated(ctx context.Context, name string, partitions int32, replication int16, configs map[string]string) string {
+	if !g.config.Group.CreateTopics {
+		return "group.create_topics is false"
+	}
+	switch err := g.admin.ValidateTopic(ctx, name, partitions, replication, configs); {
+	case err == nil, errors.Is(err, kafka.ErrTopicExists): // ErrTopicExists means that a member has just created the topic.
+		return ""
+	case errors.Is(err, kafka.ErrForbidden):
+		return "CREATE on it is not allowed"
+	default:
+		return "it cannot be created (" + ErrText(err) + ")"
+	}
+}

@@ -1,0 +1,168 @@
+package status
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"time"
+
+	"delay-scheduler/forward"
+	"delay-scheduler/internal/figures"
+	"delay-scheduler/scheduler"
+)
+
+// These are the longest lists of a report. Encode halves them until the report fits.
+const (
+	maxTargets      = figures.MaxTargets
+	maxFailing      = 256 // lanes, outages and pauses
+	maxSameTroubles = 64  // with the same reason
+	// partitionsShrinkAt is the number of halvings after which partitions are left out too. They come last, because
+	// each of them is then unknown.
+	partitionsShrinkAt = 6
+)
+
+// collidingName matches the delay-name in the detail of a name collision. No other text of a report quotes a record.
+var collidingName = regexp.MustCompile(`(?s) for the name .*: `)
+
+// Encode returns a report as a record value of at most MaxReport bytes.
+func Encode(r *Report) ([]byte, error) {
+	for shrink := range partitionsShrinkAt + 16 {
+		var value bytes.Buffer
+		lines := json.NewEncoder(&value)
+		lines.SetEscapeHTML(false)
+		if err := cmp.Or(lines.Encode(headOf(r)), lines.Encode(bodyOf(r, shrink))); err != nil {
+			return nil, fmt.Errorf("encode the status report: %w", err)
+		}
+		if value.Len() <= MaxReport {
+			return value.Bytes(), nil
+		}
+	}
+	return nil, fmt.Errorf("encode the status report: it exceeds %d bytes even without its lists", MaxReport)
+}
+
+func headOf(r *Report) *head {
+	h := &head{
+		Version: formatVersion, Group: clean(r.Group, maxName), Process: clean(r.Process, maxName), Member: clean(r.Member, maxName),
+		Generation: r.Generation, DLQOnly: r.DLQOnly, Stopped: r.Stopped, Total: periodRow(&r.Total),
+	}
+	for i := range r.Partitions {
+		h.Pending += int64(r.Partitions[i].Pending)
+	}
+	return h
+}
+
+// first returns a copy of the first n items, and notes in b what that leaves out.
+func first[T any](b *body, what string, items []T, n int) []T {
+	if len(items) > n {
+		b.Truncated = append(b.Truncated, fmt.Sprintf("%d of %d %s", len(items)-n, len(items), what))
+	}
+	return slices.Clone(items[:min(len(items), n)])
+}
+
+// bodyOf returns a body that shares no text field with r. Its lists are halved shrink times.
+func bodyOf(r *Report, shrink int) *body {
+	b := &body{
+		Host: r.Host, Listen: r.Listen, Version: r.Version, Started: r.Started.UTC(), At: r.At.UTC(), Store: r.Store,
+		Ready: r.Ready, NotReady: r.NotReady, NoSources: r.NoSources, Used: max(r.Used, 0), Budget: min(r.Budget, maxTotal), Recent: periodRow(&r.Recent),
+		Limited: map[string]int{}, Pauses: map[string]pauseBody{},
+	}
+	if r.DeadLetters != nil {
+		b.DeadLetters = new(*r.DeadLetters)
+	}
+	b.addTroubles(r.Troubles, max(maxSameTroubles>>shrink, 1))
+	b.addPartitions(first(b, "partitions", r.Partitions, maxPartitions>>max(shrink-partitionsShrinkAt, 0)))
+	b.addForecast(r.Forecast, maxTargets>>shrink)
+	failingFirst := func(a, b forward.LaneStatus) int { return min(len(b.Error), 1) - min(len(a.Error), 1) }
+	b.Lanes = first(b, "targets with errors", slices.SortedStableFunc(slices.Values(r.Lanes), failingFirst), maxFailing>>shrink)
+	b.Outages = first(b, "outages", r.Outages, maxFailing>>shrink)
+	largestFirst := func(a, b string) int { return cmp.Or(r.Limited[b]-r.Limited[a], cmp.Compare(a, b)) }
+	for _, target := range first(b, "paused or limited backlogs", slices.SortedFunc(maps.Keys(r.Limited), largestFirst), maxTargets>>shrink) {
+		b.Limited[target] = r.Limited[target]
+	}
+	for _, target := range first(b, "pauses", slices.Sorted(maps.Keys(r.Pauses)), maxFailing>>shrink) {
+		b.Pauses[target] = pauseBody{r.Pauses[target], r.Pauses[target].Except}
+	}
+	b.cleanText()
+	return b
+}
+
+// addTroubles keeps at most limit troubles of each reason, so that a frequent reason hides no other.
+func (b *body) addTroubles(all []scheduler.Trouble, limit int) {
+	seen := map[string]int{}
+	for _, t := range all {
+		if seen[t.Reason]++; seen[t.Reason] > limit {
+			continue
+		}
+		if t.Reason == scheduler.DegradedNameCollision {
+			t.Detail = collidingName.ReplaceAllString(t.Detail, ": ")
+		}
+		b.Troubles = append(b.Troubles, t)
+	}
+	first(b, "degraded parts", all, len(b.Troubles))
+}
+
+func (b *body) addPartitions(all []Partition) {
+	index := map[[3]string]int{}
+	for i := range all {
+		p := &all[i]
+		key := [3]string{p.Topic, p.Phase, p.Progress}
+		at, ok := index[key]
+		if !ok {
+			at, index[key] = len(b.Partitions), len(b.Partitions)
+			b.Partitions = append(b.Partitions, partitionRows{Topic: p.Topic, Phase: p.Phase, Progress: p.Progress})
+		}
+		b.Partitions[at].Rows = append(b.Partitions[at].Rows, p.row())
+	}
+}
+
+func (p *Partition) row() []int64 {
+	row := [columns]int64{
+		colNumber: int64(p.Partition), colPending: int64(p.Pending), colBytes: p.Bytes, colCommitted: p.Committed, colLogEnd: p.LogEnd,
+		colMarginSeconds: int64(p.Margin / time.Second), colOverdue: int64(p.Overdue), colOverdueMillis: p.OverdueFor.Milliseconds(),
+		colLimited: int64(p.Limited), colAtRisk: p.AtRisk,
+		colRebuildPermille: int64(p.RebuildShare * 1000), colRebuildMillis: p.RebuildLeft.Milliseconds(), colRebuildRecords: p.RebuildRecords,
+	}
+	if p.MarginKnown {
+		row[colFlags] |= flagMargin
+	}
+	if p.Rebuilding {
+		row[colFlags] |= flagRebuilding
+	}
+	if h := p.Held; h != nil {
+		row[colFlags] |= flagHeld
+		row[colHeldRecords], row[colHeldFrom], row[colHeldBelow], row[colHeldDue] = h.Records, h.From, h.Below, h.Due
+	}
+	for i, bounds := range columnBounds {
+		row[i] = min(max(row[i], bounds[0]), bounds[1])
+	}
+	return trimZeros(row[:])
+}
+
+// trimZeros returns a copy of row without the zeros at its end.
+func trimZeros[T int | int64](row []T) []T {
+	for len(row) > 0 && row[len(row)-1] == 0 {
+		row = row[:len(row)-1]
+	}
+	return append([]T{}, row...)
+}
+
+func (b *body) addForecast(f *figures.Forecast, targets int) {
+	if f == nil {
+		return
+	}
+	b.Forecast = &forecastBody{At: f.At, Incomplete: f.Incomplete, Pending: max(f.Pending, 0), Due: f.Due, Estimated: f.TargetsEstimated || len(f.Targets) > targets}
+	for i, r := range f.Ranges() {
+		b.Forecast.Ranges[i] = rangeBody{trimZeros(r.Counts), max(r.Later, 0), r.Estimated}
+	}
+	backlogs := f.Targets
+	if len(backlogs) > targets {
+		backlogs = slices.SortedStableFunc(slices.Values(backlogs), func(a, b figures.Backlog) int { return cmp.Or(b.Waiting-a.Waiting, b.Pending-a.Pending) })
+	}
+	for _, t := range first(b, "targets", backlogs, targets) {
+		b.Forecast.Targets = append(b.Forecast.Targets, backlogBody{t.Target, max(t.Pending, 0), max(t.Waiting, 0)})
+	}
+}

@@ -1,0 +1,173 @@
+package status
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/targets/state"
+	"delay-scheduler/scheduler"
+)
+
+// These errors say why a record is ignored. They quote nothing, so that a forger cannot choose their text or number.
+var (
+	errHuge      = fmt.Errorf("the record has more than %d bytes", MaxReport)
+	errMalformed = errors.New("the record is not a status report")
+	errNewer     = errors.New("the report has a newer format: upgrade this process")
+	errGroup     = errors.New("the report is for another group: give each group its own status.topic")
+	errRange     = errors.New("the report has an impossible number or name")
+)
+
+// parseHead returns a value's head, its Total and its body. After an error, the head still has the member id if that was readable.
+func parseHead(value []byte, group string) (h head, total figures.Period, rest []byte, err error) {
+	line, rest, _ := bytes.Cut(value, []byte("\n"))
+	if err = errMalformed; len(line) <= maxHead {
+		err = json.Unmarshal(line, &h) // It fills the other fields even if one has changed its type.
+	}
+	h.Member = clean(h.Member, maxName)
+	var bounds validator
+	total = bounds.period(h.Total)
+	bounds.within(h.Pending, maxTotal)
+	switch {
+	case h.Version > formatVersion:
+		err = errNewer
+	case len(value) > MaxReport:
+		err = errHuge
+	case err != nil || h.Version != formatVersion || h.Process == "" || h.Process != clean(h.Process, maxName) || h.DLQOnly != (h.Member == ""):
+		err = errMalformed
+	case h.Group != clean(group, maxName):
+		err = errGroup
+	case bounds.failed:
+		err = errRange
+	}
+	return h, total, rest, err
+}
+
+// parseBody returns the report of a valid head and its body.
+func parseBody(h *head, total figures.Period, line []byte) (*Report, error) {
+	var b body
+	if err := json.Unmarshal(line, &b); err != nil {
+		return nil, errMalformed
+	}
+	b.cleanText()
+	var v validator
+	r := &Report{
+		Group: h.Group, Process: h.Process, Member: h.Member, Generation: h.Generation, DLQOnly: h.DLQOnly, Stopped: h.Stopped,
+		Host: b.Host, Listen: b.Listen, Version: b.Version, Started: v.time(b.Started), At: v.time(b.At), Store: b.Store, DeadLetters: b.DeadLetters,
+		Ready: b.Ready, NotReady: b.NotReady, NoSources: b.NoSources, Troubles: b.Troubles,
+		Used: v.within(b.Used, maxTotal), Budget: v.within(b.Budget, maxTotal), Recent: v.period(b.Recent), Total: total,
+		Partitions: v.partitions(b.Partitions), Forecast: v.forecast(b.Forecast),
+		Lanes: b.Lanes, Outages: b.Outages, Limited: b.Limited, Truncated: b.Truncated,
+	}
+	if d := r.DeadLetters; d != nil {
+		v.within(d.Open, maxTotal)
+		v.within(d.Groups, maxTotal)
+	}
+	for _, o := range r.Outages {
+		v.count(o.Waiting)
+		v.require(o.Share >= 0 && o.Share <= 1)
+	}
+	for target, n := range r.Limited {
+		v.require(target == clean(target, maxName))
+		v.count(n)
+	}
+	for target, p := range b.Pauses {
+		v.require(delay.ValidTopic(target))
+		if p.Pause.Except = p.Except; r.Pauses == nil {
+			r.Pauses = state.Pauses{}
+		}
+		r.Pauses[target] = p.Pause
+	}
+	if r.Forecast != nil {
+		r.Forecast.Partitions = len(r.Partitions)
+	}
+	// Nobody vouches for a DLQ service, so it must not add to the group's figures.
+	v.require(!r.DLQOnly || len(r.Partitions)+len(r.Lanes)+len(r.Outages)+len(r.Limited)+len(r.Pauses) == 0 && h.Pending+total.Forwarded == 0)
+	if v.failed {
+		return nil, errRange
+	}
+	return r, nil
+}
+
+// validator converts the parts of a report, and remembers whether any was out of bounds.
+type validator struct{ failed bool }
+
+func (v *validator) require(ok bool) { v.failed = v.failed || !ok }
+
+func (v *validator) within(n, limit int64) int64 {
+	v.require(n >= 0 && n <= limit)
+	return n
+}
+
+func (v *validator) count(n int) int { return int(v.within(int64(n), maxCount)) }
+
+func (v *validator) time(t time.Time) time.Time {
+	v.require(t.IsZero() || t.Year() >= 1970 && t.Year() < 2200)
+	return t.UTC()
+}
+
+func (v *validator) period(row []int64) (p figures.Period) {
+	if v.require(len(row) >= 3+len(p.Within)); v.failed {
+		return p
+	}
+	p.Length = time.Duration(v.within(row[0], maxMillis)) * time.Millisecond
+	p.Forwarded, p.DeadLettered = v.within(row[1], maxTotal), v.within(row[2], maxTotal)
+	for i := range p.Within {
+		p.Within[i] = v.within(row[3+i], p.Forwarded)
+	}
+	p.SetPercentiles()
+	return p
+}
+
+func (v *validator) partitions(sets []partitionRows) (all []Partition) {
+	for _, set := range sets {
+		if v.require(delay.ValidTopic(set.Topic) && len(all)+len(set.Rows) <= maxPartitions); v.failed {
+			return nil
+		}
+		for _, short := range set.Rows {
+			var row [columns]int64
+			copy(row[:], short)
+			for i, bounds := range columnBounds {
+				v.require(row[i] >= bounds[0] && row[i] <= bounds[1])
+			}
+			p := Partition{
+				Topic: set.Topic, Partition: int32(row[colNumber]), Phase: set.Phase, Progress: set.Progress,
+				Pending: int(row[colPending]), Bytes: row[colBytes], Committed: row[colCommitted], LogEnd: row[colLogEnd],
+				Margin: time.Duration(row[colMarginSeconds]) * time.Second, MarginKnown: row[colFlags]&flagMargin != 0,
+				Overdue: int(row[colOverdue]), OverdueFor: time.Duration(row[colOverdueMillis]) * time.Millisecond,
+				Limited: int(row[colLimited]), AtRisk: row[colAtRisk],
+				Rebuilding: row[colFlags]&flagRebuilding != 0, RebuildShare: float64(row[colRebuildPermille]) / 1000,
+				RebuildLeft: time.Duration(row[colRebuildMillis]) * time.Millisecond, RebuildRecords: row[colRebuildRecords],
+			}
+			if row[colFlags]&flagHeld != 0 {
+				p.Held = &scheduler.Held{Records: row[colHeldRecords], From: row[colHeldFrom], Below: row[colHeldBelow], Due: row[colHeldDue]}
+			}
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+func (v *validator) forecast(b *forecastBody) *figures.Forecast {
+	if b == nil {
+		return nil
+	}
+	f := figures.NewForecast(v.time(b.At))
+	f.Incomplete, f.Pending, f.Due, f.TargetsEstimated = v.count(b.Incomplete), v.count(b.Pending), v.count(b.Due), b.Estimated
+	for i, r := range f.Ranges() {
+		from := b.Ranges[i]
+		v.require(copy(r.Counts, from.Counts) == len(from.Counts))
+		r.Later, r.Estimated = v.count(from.Later), from.Estimated
+		for _, n := range r.Counts {
+			v.count(n)
+		}
+	}
+	for _, t := range b.Targets {
+		f.Targets = append(f.Targets, figures.Backlog{Target: t.Target, Pending: v.count(t.Pending), Waiting: v.count(t.Waiting)})
+	}
+	return f
+}

@@ -1,0 +1,253 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/config"
+	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/cluster/inspect"
+	"delay-scheduler/internal/cluster/logread"
+	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/kafka"
+	"delay-scheduler/offset"
+	"delay-scheduler/scheduler"
+)
+
+const (
+	describeInterval = time.Second
+	topicsInterval   = 10 * time.Second
+	readTimeout      = 10 * time.Second
+
+	// The topic is loaded backwards, in chunks that double from firstChunk to lastChunk records. Loading ends early after
+	// these amounts of recent reports and of history; the next reports then fill the view.
+	firstChunk, lastChunk     = 64, 4096
+	recentBytes, historyBytes = 8 << 20, 64 << 20
+	// recordOverhead makes a flood of tiny records count too.
+	recordOverhead = 512
+)
+
+// watch reads the group's description and the status topic for as long as somebody asks for the view.
+type watch struct {
+	config     *config.Config
+	self       *Writer // may be nil
+	recentOnly bool
+	began      time.Time
+
+	mu          sync.Mutex // guards the fields below, and every inbox
+	description description
+	inbox       *inbox // nil until the recent reports are loaded
+	topicErr    error
+}
+
+func (w *watch) view(self *Report) *View {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	in := inputs{group: w.config.Group.ID, description: w.description, inbox: w.inbox, local: inspect.ErrText(w.topicErr), self: self}
+	if w.self != nil {
+		in.selfHistory = w.self.history
+		if why := w.self.failure.Load(); why != nil {
+			in.selfErr = *why
+		}
+	}
+	return merge(in)
+}
+
+// failed reports whether the last attempt to describe the group has failed.
+func (w *watch) failed() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.description.err != ""
+}
+
+func (w *watch) update(change func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	change()
+}
+
+func (w *watch) run(ctx context.Context) {
+	admin, err := setup.Admin(w.config)
+	if err != nil {
+		w.update(func() { w.description.err = err.Error() })
+		return
+	}
+	defer admin.Close()
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { w.describe(ctx, admin) })
+	if !w.config.Status.Enabled {
+		w.update(func() { w.topicErr = errors.New("status.enabled is false; set it to true on every process") })
+		return
+	}
+	for ctx.Err() == nil {
+		if err := w.follow(ctx, admin); err != nil && ctx.Err() == nil {
+			w.update(func() { w.inbox, w.topicErr = nil, explain(w.config.StatusTopic(), err) })
+			wait.Sleep(ctx, describeInterval)
+		}
+	}
+}
+
+// describe keeps the group's description current.
+func (w *watch) describe(ctx context.Context, admin *kafka.Admin) {
+	var topics []kafka.TopicInfo
+	var listed time.Time
+	var subscribed map[string]bool
+	for ; ctx.Err() == nil; wait.Sleep(ctx, describeInterval) {
+		limited, cancel := context.WithTimeout(ctx, readTimeout)
+		var err error
+		if time.Since(listed) >= topicsInterval {
+			if topics, err = admin.Topics(limited); err == nil {
+				listed = time.Now()
+			}
+		}
+		d := description{asked: time.Now(), sources: map[string]int{}}
+		if err == nil {
+			d.GroupState, err = admin.DescribeGroup(limited, w.config.Group.ID)
+		}
+		cancel()
+		if err != nil {
+			w.update(func() { w.description.err = inspect.ErrText(err) })
+			continue
+		}
+		// The members know the sources better than this process, which may have only the default configuration.
+		if now := subscriptions(d.Members); len(now) > 0 {
+			subscribed = now
+		}
+		for _, t := range topics {
+			if _, configured := w.config.SourceFor(t.Name); subscribed[t.Name] || subscribed == nil && configured {
+				d.sources[t.Name] = t.Partitions
+			}
+		}
+		w.update(func() { w.description = d })
+	}
+}
+
+func subscriptions(members []kafka.GroupMember) map[string]bool {
+	topics := map[string]bool{}
+	for _, m := range members {
+		for _, topic := range cmp.Or(m.Subscription, &kafka.Subscription{}).Topics {
+			topics[topic] = true
+		}
+	}
+	return topics
+}
+
+// follow reads the status topic into a new inbox. It returns nil if the topic must be read afresh.
+func (w *watch) follow(ctx context.Context, admin *kafka.Admin) error {
+	name := w.config.StatusTopic()
+	limited, cancel := context.WithTimeout(ctx, readTimeout)
+	bounds, err := admin.Bounds(limited, name)
+	cancel()
+	if err != nil {
+		return err
+	}
+	if len(bounds) != 1 {
+		return refusal{fmt.Errorf("the status topic %s has %d partitions; delete it, and create it again with one (scheduler topics create)", name, len(bounds))}
+	}
+	fetcher, err := kafka.NewFetcher(kafka.FetchOptions{Options: setup.Cluster(w.config, zap.NewNop()), MaxBytes: 2 * MaxReport}, zap.NewNop(), nil)
+	if err != nil {
+		return err
+	}
+	defer fetcher.Close()
+	if w.self != nil {
+		w.self.Wake() // A new record tells the broker's time.
+	}
+	in := newInbox(w.config.Group.ID, bounds[0].End)
+	var loading sync.WaitGroup
+	defer loading.Wait()
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	loading.Go(func() {
+		if err := w.load(ctx, fetcher, in, bounds[0]); err != nil {
+			stop(err)
+		}
+	})
+	healthy := time.Now()
+	for b, err := range logread.Batches(ctx, fetcher.Open(name, 0, in.end)) {
+		switch {
+		case err != nil:
+			return err
+		case b.Truncated:
+			return nil
+		case b.Err == nil:
+			healthy = time.Now()
+			w.add(in, b)
+		case kafka.Refused(b.Err) || time.Since(healthy) > SilentAfter: // Until then, the stream's own retries may succeed.
+			return b.Err
+		}
+	}
+	return logread.ErrEnd
+}
+
+func (w *watch) add(in *inbox, b *scheduler.Batch) {
+	for i := range b.Records {
+		w.update(func() { in.add(&b.Records[i]) })
+	}
+}
+
+// load reads the records that were there before: first the recent ones, which make the inbox usable, then the history.
+func (w *watch) load(ctx context.Context, fetcher *kafka.Fetcher, in *inbox, bounds kafka.Bounds) error {
+	log := backwardReader{fetcher: fetcher, topic: w.config.StatusTopic(), bounds: bounds, chunk: firstChunk, each: func(b *scheduler.Batch) { w.add(in, b) }}
+	if err := log.read(ctx, recentFor, recentBytes); err != nil {
+		return err
+	}
+	w.update(func() { w.inbox, w.topicErr = in, nil })
+	if !w.recentOnly {
+		_ = log.read(ctx, historyFor, historyBytes) // The charts are then shorter.
+	}
+	return nil
+}
+
+// backwardReader reads a partition in chunks, from its end towards its start.
+type backwardReader struct {
+	fetcher *kafka.Fetcher
+	topic   string
+	bounds  kafka.Bounds // of what is not read yet
+	chunk   int64
+	each    func(*scheduler.Batch)
+
+	bytes          int
+	oldest, newest int64 // timestamps
+}
+
+// read continues until all that was read spans the given time, or has the given size.
+func (r *backwardReader) read(ctx context.Context, span time.Duration, size int) error {
+	for r.bounds.End > r.bounds.Start && r.newest-r.oldest < span.Milliseconds() && r.bytes < size {
+		chunk := scheduler.Range{From: max(r.bounds.End-r.chunk, r.bounds.Start), Below: r.bounds.End}
+		if err := r.readChunk(ctx, chunk, size); err != nil {
+			return err
+		}
+		r.bounds.End, r.chunk = chunk.From, min(2*r.chunk, lastChunk)
+	}
+	return nil
+}
+
+func (r *backwardReader) readChunk(ctx context.Context, chunk scheduler.Range, size int) error {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	for b, err := range logread.Batches(ctx, r.fetcher.Recall(r.topic, 0, offset.TopicID{}, []scheduler.Range{chunk})) {
+		if err == nil && kafka.Refused(b.Err) {
+			err = b.Err
+		}
+		if err != nil {
+			return err
+		}
+		r.each(b)
+		for i := range b.Records {
+			rec := &b.Records[i]
+			r.bytes += len(rec.Value) + recordOverhead
+			r.oldest, r.newest = min(cmp.Or(r.oldest, rec.Timestamp), rec.Timestamp), max(r.newest, rec.Timestamp)
+		}
+		if r.bytes >= 2*size { // Normally a chunk is finished, because its newest records come last.
+			break
+		}
+	}
+	return nil
+}

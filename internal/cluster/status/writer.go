@@ -1,0 +1,150 @@
+package status
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	"go.uber.org/zap"
+
+	"delay-scheduler/config"
+	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/figures"
+)
+
+const (
+	// leastGap is the shortest time between two reports, however often the health changes.
+	leastGap     = 200 * time.Millisecond
+	writeTimeout = 10 * time.Second
+	// stopTimeout is the longest that the last report delays a shutdown.
+	stopTimeout = time.Second
+	// refusedRetry is the longest pause after an error that lasts until an operator acts.
+	refusedRetry = time.Minute
+)
+
+// Process is the process that a Writer reports on.
+type Process interface {
+	// Report returns a new report from memory, without Group, Process, At and Forecast.
+	Report() *Report
+	// Forecast counts the pending records. It is called only after a report with pending records.
+	Forecast(context.Context) (*figures.Forecast, error)
+}
+
+// appender writes to the status topic, one record at a time.
+type appender interface {
+	append(ctx context.Context, key, value []byte) error
+	close()
+}
+
+// Writer makes a process's reports and writes them to the status topic. Its failures affect nothing else.
+type Writer struct {
+	group, id string
+	process   Process
+	topic     appender // nil if status.enabled is false
+	retry     time.Duration
+	log       *zap.Logger
+
+	forecaster      *forecaster
+	history         *history // of this process alone, for a view without the topic
+	wake            chan struct{}
+	failure         atomic.Pointer[string] // why the last write failed
+	written, failed prometheus.Counter
+}
+
+// NewWriter returns a Writer that is not running yet. reg may be nil.
+func NewWriter(c *config.Config, p Process, log *zap.Logger, reg prometheus.Registerer) *Writer {
+	reports := promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
+		Name: "delay_scheduler_status_reports_total", Help: "Attempts to write a report to the status topic.",
+	}, []string{"result"})
+	w := &Writer{
+		group: c.Group.ID, id: rand.Text()[:12], process: p, retry: min(c.Kafka.MetadataRefresh, refusedRetry), log: log.Named("status"),
+		forecaster: newForecaster(p.Forecast), history: newHistory(), wake: make(chan struct{}, 1),
+		written: reports.WithLabelValues("written"), failed: reports.WithLabelValues("failed"),
+	}
+	if c.Status.Enabled {
+		w.topic = &topicWriter{config: c, log: w.log}
+	}
+	return w
+}
+
+// Wake asks for a report now. It does not wait.
+func (w *Writer) Wake() { wait.Signal(w.wake) }
+
+// report returns the current report. watched says that somebody waits to see it.
+func (w *Writer) report(ctx context.Context, watched bool) *Report {
+	r := w.process.Report()
+	r.Group, r.Process, r.At = w.group, w.id, time.Now().UTC()
+	r.Forecast = w.forecaster.get(ctx, r.Partitions, watched)
+	return r
+}
+
+// Run reports until ctx ends, and then that the process has stopped, unless hurry has ended too.
+func (w *Writer) Run(ctx, hurry context.Context) {
+	var background sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() { w.forecaster.run(ctx) })
+	if w.topic != nil {
+		defer w.topic.close()
+	}
+	writing, cancel := context.WithCancel(hurry)
+	defer cancel()
+	background.Go(func() {
+		<-ctx.Done()
+		wait.Sleep(writing, stopTimeout)
+		cancel()
+	})
+	var last *Report // nil after a failure
+	var retryAt time.Time
+	for timer := time.NewTimer(0); ctx.Err() == nil; {
+		r := w.report(ctx, false)
+		timer.Reset(Interval)
+		w.history.add(r.reporter(), r.At, sample{r.Total, headOf(r).Pending, r.Generation})
+		// Readers ignore a scheduler that has no member id.
+		if w.topic != nil && (r.Member != "" || r.DLQOnly) && !time.Now().Before(retryAt) {
+			last = r
+			if err := w.write(writing, r); err != nil {
+				if last = nil; errors.As(err, new(refusal)) {
+					retryAt = time.Now().Add(w.retry)
+				}
+			}
+		}
+		wait.Sleep(ctx, leastGap)
+		select {
+		case <-timer.C:
+		case <-w.wake:
+		case <-ctx.Done():
+		}
+	}
+	if last != nil {
+		_ = w.write(writing, &Report{ // Without this report, the process is silent instead.
+			Group: last.Group, Process: last.Process, Member: last.Member, Generation: last.Generation, DLQOnly: last.DLQOnly, Stopped: true,
+			Host: last.Host, Version: last.Version, Started: last.Started, At: time.Now(), NotReady: "stopped",
+		})
+	}
+}
+
+// write writes one report. It logs when writes begin to fail, and when they work again.
+func (w *Writer) write(ctx context.Context, r *Report) error {
+	value, err := Encode(r)
+	if err == nil {
+		limited, cancel := context.WithTimeout(ctx, writeTimeout)
+		defer cancel()
+		err = w.topic.append(limited, []byte(r.Process), value)
+	}
+	switch {
+	case err == nil:
+		if w.written.Inc(); w.failure.Swap(nil) != nil {
+			w.log.Info("status reports are written again")
+		}
+	case ctx.Err() == nil:
+		if w.failed.Inc(); w.failure.Swap(new(err.Error())) == nil {
+			w.log.Warn("cannot write status reports, so other consoles show this process as unknown; delivery is not affected", zap.Error(err))
+		}
+	}
+	return err
+}
