@@ -47,7 +47,7 @@ services:
       retries: 150
     restart: unless-stopped
 
-  # Creates the topics and exits. The scheduler creates its progress topic itself.
+  # Creates the topics and exits. The scheduler creates its progress and status topics itself.
   topics:
     image: ${KAFKA_IMAGE:-apache/kafka:4.1.1}
     depends_on:

@@ -63,6 +63,9 @@ type AccessRequest struct {
 	Progress string
 	// CreateProgress adds Create on the progress topic.
 	CreateProgress bool
+	// Status is the status topic, or empty to leave it out. CreateStatus adds Create on it.
+	Status       string
+	CreateStatus bool
 	// Carried lists the source topics that have carry turned on.
 	Carried []Resource
 	// Transactions is the prefix of the transactional ids, or empty under at-least-once delivery.
@@ -106,7 +109,7 @@ func Access(r AccessRequest) []AccessRule {
 		add(Resource{"topic", r.State, literal}, "Read", why)
 		add(Resource{"topic", r.State, literal}, "Write", why)
 	}
-	rules = append(rules, r.progressRules()...)
+	rules = slices.Concat(rules, r.progressRules(), r.statusRules())
 	if r.Desk != "" {
 		add(Resource{"group", r.Desk, literal}, "Read", "the DLQ service reads dead letters")
 		for _, d := range r.DeadLetters {
@@ -182,6 +185,9 @@ func OperatorAccess(r AccessRequest) []AccessRule {
 	}
 	if r.Progress != "" {
 		add(Resource{"topic", r.Progress, literal}, "Read", "pending reads which records are complete")
+	}
+	if r.Status != "" {
+		add(Resource{"topic", r.Status, literal}, "Read", "status and targets list read the members' reports")
 	}
 	for _, s := range r.Sources {
 		add(s, "Write", "pending cancel, reschedule and release append to the sources")

@@ -71,3 +71,18 @@ func (j *judge) statusTopic() {
 		j.add(IDStatus, Pass, s.Name, "the status topic exists", "")
 	}
 }
+
+// statusRules returns a member's ACLs on the status topic.
+func (r AccessRequest) statusRules() (rules []AccessRule) {
+	operations := []string{"Read", "Write", "DescribeConfigs"}
+	switch {
+	case r.Status == "":
+		return nil
+	case r.CreateStatus:
+		operations = append(operations, "Create")
+	}
+	for _, operation := range operations {
+		rules = append(rules, AccessRule{Resource{"topic", r.Status, literal}, operation, "members report their status, so that every console shows the whole group"})
+	}
+	return rules
+}

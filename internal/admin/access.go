@@ -36,6 +36,9 @@ func Access(ctx context.Context, c *config.Config, o AccessOptions) ([]preflight
 		a.request.State = c.StateTopic()
 	}
 	a.request.Progress, a.request.CreateProgress = c.ProgressTopic(), c.UsesProgressTopic() && c.Group.CreateTopics
+	if c.Status.Enabled {
+		a.request.Status, a.request.CreateStatus = c.StatusTopic(), c.Group.CreateTopics
+	}
 	if c.ExactlyOnce() {
 		a.request.Transactions = c.TransactionalIDPrefix()
 	}

@@ -97,8 +97,8 @@ func newTopicsPlan() *cobra.Command {
 		Short: "Show the required topics and how existing ones differ",
 		Long: `Show the topics that a business topic needs: itself and its delay, retry and dead-letter topics.
 Their names come from the configuration: by default orders-delay, orders-retry and orders-dlq, or the
-topics of the sources that have it as business_topic. The group's progress topic is included,
-unless it is turned off.
+topics of the sources that have it as business_topic. The group's progress and status topics are
+included, unless they are turned off.
 Existing topics are compared with the plan. Nothing is changed, and drift still gives exit code 0.
 
 --group adds a redelivery topic (orders-billing-redelivery), which receives the retries of one
@@ -141,8 +141,8 @@ existing topics are changed only with --fix-drift. Partition counts and replicat
 never changed, and a retention is never lowered (see "topics retention"). The command is safe to repeat.
 
 The exit code is 1 if a step failed or a topic still differs from the plan. segment.ms does not
-count: it only saves disk, and is left out if the cluster refuses it. So is the progress topic,
-unless progress.enabled is true.`,
+count: it only saves disk, and is left out if the cluster refuses it. So are the status topic and
+the progress topic, unless progress.enabled is true.`,
 		Example: `  scheduler topics create -c scheduler.yaml --topic orders --partitions 12 --replication 3
   scheduler topics create -c scheduler.yaml --topic orders --group billing --fix-drift --yes`,
 		Args: command.Args(cobra.NoArgs),

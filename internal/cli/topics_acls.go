@@ -36,7 +36,8 @@ only to expand patterns that an ACL cannot express, such as *-delay. Nothing is 
 The ACLs follow the configuration: delivery: exactly-once adds a prefix of transactional ids and
 DescribeConfigs on the written topics. carry adds Write and DescribeConfigs on its sources.
 The progress topic needs Create only with group.create_topics. Its other ACLs are printed even if it
-is turned off, because members use it as long as a commit refers to it.
+is turned off, because members use it as long as a commit refers to it. The status topic needs the
+same ACLs, unless status.enabled is false.
 
 Add --pause if you will pause targets: a scheduler without access to the state topic ignores pauses.
 --operator prints the ACLs for a user of "pending" and "targets" instead.

@@ -46,9 +46,9 @@ func newLeast(t *testing.T, b *testkafka.Cluster) (l *least, c *config.Config) {
 	return l, c
 }
 
-// withoutProgress leaves out the rules for the progress topic, which delivery does not depend on.
+// withoutProgress leaves out the rules for the progress and status topics, which delivery does not depend on.
 func withoutProgress(c *config.Config, rules []preflight.AccessRule) []preflight.AccessRule {
-	return slices.DeleteFunc(rules, func(r preflight.AccessRule) bool { return r.Name == c.ProgressTopic() })
+	return slices.DeleteFunc(rules, func(r preflight.AccessRule) bool { return r.Name == c.ProgressTopic() || r.Name == c.StatusTopic() })
 }
 
 // access converts a printed rule to an ACL for the test broker.

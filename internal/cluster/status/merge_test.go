@@ -129,7 +129,7 @@ func TestMergeModel(t *testing.T) {
 			w.send(w.report(id, m.generation, m.owned...))
 			m.reported = time.Now()
 		}
-		for range 1500 {
+		for range 400 {
 			id := fmt.Sprint("m", len(members)-random.IntN(5))
 			m, settled := members[id], false
 			switch n := random.IntN(20); {

@@ -101,7 +101,7 @@ func (w *Writer) Run(ctx, hurry context.Context) {
 	var last *Report // nil after a failure
 	var retryAt time.Time
 	for timer := time.NewTimer(0); ctx.Err() == nil; {
-		r := w.report(ctx, false)
+		began, r := time.Now(), w.report(ctx, false)
 		timer.Reset(Interval)
 		w.history.add(r.reporter(), r.At, sample{r.Total, headOf(r).Pending, r.Generation})
 		// Readers ignore a scheduler that has no member id.
@@ -113,10 +113,10 @@ func (w *Writer) Run(ctx, hurry context.Context) {
 				}
 			}
 		}
-		wait.Sleep(ctx, leastGap)
 		select {
 		case <-timer.C:
 		case <-w.wake:
+			wait.Sleep(ctx, leastGap-time.Since(began))
 		case <-ctx.Done():
 		}
 	}
