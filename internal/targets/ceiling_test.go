@@ -131,12 +131,13 @@ func TestMemberLeavesSlotsWhenItsReportsStop(t *testing.T) {
 // The stalled member cannot tell how old the last report of the dead one is, which the others still hear.
 func TestStalledMemberDoesNotUseSlotsEarly(t *testing.T) {
 	for offset := range 4 {
-		s := newSimulation(t, 1, "2/s", true)
-		s.group(flood, flood, 0)
+		s := newSimulation(t, 1, "1/s", true)
+		s.group(0, flood, 0)
 		s.run(time.Duration(offset) * 700 * time.Millisecond)
 		s.processes[0].stalledUntil = s.now + 6*time.Second
 		s.run(6*time.Second - 2*s.step)
 		s.kill(s.processes[2])
+		s.processes[0].lanes[0].arrivals = flood
 		s.measure(10 * time.Second)
 	}
 }
