@@ -26,6 +26,8 @@ type Controls interface {
 type TargetRules interface {
 	// Paused describes a target's pause, or returns "".
 	Paused(target string) string
+	// Unshared says why a replay can get no share of a target's rate limit, or returns "".
+	Unshared(target string) string
 	// Warnings says why a replay to a target is slow, and what it cannot obey.
 	Warnings(target string) []string
 }
@@ -46,7 +48,7 @@ type pausedError string
 
 func (e pausedError) Error() string { return string(e) }
 
-// addControls adds the pauses of a plan's targets to its problems, and their rate limits to its warnings.
+// addControls adds to a plan's problems the pauses of its targets and the limits that it cannot share. Other limits are warnings.
 func (p *Plan) addControls(ctx context.Context, c Controls) error {
 	if c == nil || p.Total == 0 {
 		return nil
@@ -61,6 +63,9 @@ func (p *Plan) addControls(ctx context.Context, c Controls) error {
 			continue
 		}
 		if why := rules.Paused(t.Name); why != "" {
+			p.Problems = append(p.Problems, why)
+		}
+		if why := rules.Unshared(t.Name); why != "" {
 			p.Problems = append(p.Problems, why)
 		}
 		warnings = addWarnings(warnings, rules.Warnings(t.Name))
@@ -125,6 +130,9 @@ func (s *sender) checkTargets(b *replayBatch, n int) error {
 			return pausedError(why)
 		}
 		s.warn(rules.Warnings(target))
+		if why := rules.Unshared(target); why != "" { // Wait, because one failed report is enough to cause this.
+			s.warn([]string{"the replay waits while " + why})
+		}
 	}
 	return nil
 }

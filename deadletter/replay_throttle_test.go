@@ -13,10 +13,11 @@ import (
 
 // fakeControls lets a record through to the target a one second after the last one's outcome, and can pause it.
 type fakeControls struct {
-	paused atomic.Bool
-	next   time.Time
-	taken  bool
-	open   int
+	paused   atomic.Bool
+	unshared atomic.Bool
+	next     time.Time
+	taken    bool
+	open     int
 }
 
 func (c *fakeControls) Read(context.Context) (TargetRules, error) { return c, nil }
@@ -35,6 +36,13 @@ func (c *fakeControls) Paused(target string) string {
 	return ""
 }
 
+func (c *fakeControls) Unshared(target string) string {
+	if target == "a" && c.unshared.Load() {
+		return "a is unshared"
+	}
+	return ""
+}
+
 func (c *fakeControls) Warnings(target string) []string {
 	if target == "a" {
 		return []string{"a is limited"}
@@ -46,7 +54,7 @@ func (c *fakeControls) Take(_ context.Context, target string, n int) (int, error
 	switch {
 	case target != "a":
 		return n, nil
-	case c.paused.Load() || c.taken || time.Now().Before(c.next):
+	case c.paused.Load() || c.unshared.Load() || c.taken || time.Now().Before(c.next):
 		return 0, nil
 	}
 	c.taken = true
@@ -103,6 +111,23 @@ func TestSlowTransactionCountsUntilItsEnd(t *testing.T) {
 		require.NoError(t, err)
 		require.Negative(t, failures)
 		require.False(t, c.taken)
+	})
+}
+
+func TestReplayNeedsShareOfLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newReplayEnv()
+		p, c := w.controlled()
+		c.unshared.Store(true)
+		plan := Plan{Total: 2, Targets: []Tally{{Name: "a"}, {Name: "b"}}}
+		require.NoError(t, plan.addControls(t.Context(), c))
+		require.Equal(t, []string{"a is unshared"}, plan.Problems)
+
+		time.AfterFunc(time.Minute, func() { c.unshared.Store(false) })
+		r, err := p.Replay(t.Context(), Request{}, nil)
+		require.NoError(t, err)
+		require.Contains(t, r.Warnings, "the replay waits while a is unshared")
+		w.requireOnce(t)
 	})
 }
 

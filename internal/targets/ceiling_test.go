@@ -152,7 +152,16 @@ func TestGuestSharesTheLimit(t *testing.T) {
 
 	s = newSimulation(t, 1, "100/s", false)
 	s.start("", flood)
-	require.InEpsilon(t, 500, s.measure(5*time.Second), 0.02, "without the state topic it keeps the limit for its own records")
+	require.Zero(t, s.measure(5*time.Second), "without the state topic it cannot know what the group sends")
+
+	s = newSimulation(t, 1, "100/s", true)
+	s.group(flood)
+	guest = s.start("", flood)
+	guest.cannotWrite = true
+	s.measure(5 * time.Second)
+	guest.cannotWrite = false
+	s.measure(10 * time.Second)
+	require.Positive(t, guest.lanes[0].sent)
 }
 
 func TestOldMemberKeepsItsPart(t *testing.T) {
@@ -255,7 +264,7 @@ func (s *simulation) disturb() {
 	case 5:
 		p.stalledUntil = s.now + s.upTo(10*time.Second)
 	case 6:
-		p.cannotWrite = !p.cannotWrite && p.name != ""
+		p.cannotWrite = !p.cannotWrite
 	case 7:
 		s.latency = []time.Duration{s.step, 100 * time.Millisecond, 700 * time.Millisecond}[s.r.IntN(3)]
 	case 8:

@@ -42,8 +42,6 @@ func (l *Limiter) allowance(b *bucket, now time.Duration) int {
 	lim := b.limit
 	reporting, lent := now < l.readBack+grantTime, now < l.lentUntil+lim.length
 	switch {
-	case l.alone():
-		return lim.n
 	case !reporting && lim.needsReports() && (lent || l.unreported):
 		return 0
 	case l.usesSlots(lim, now):
@@ -68,9 +66,6 @@ func (w window) needsReports() bool { return w.length > startWait }
 func (l *Limiter) maxInFlight(lim *limit) int {
 	return cmp.Or(lim.part(l.seats.own, len(l.seats.names)), lim.n)
 }
-
-// alone reports whether this is a guest that has never been able to use the state topic.
-func (l *Limiter) alone() bool { return l.guest && l.fallback && l.readBack == never }
 
 // claims returns the claims for the next report, and lowers this member's grants to them. It returns nil if the member cannot
 // take part now. busy says that the claims need renewing within reportInterval.

@@ -58,7 +58,6 @@ func (s *Service) Join() *Guest {
 	ctx, stop := context.WithCancel(context.Background())
 	group := &guestGroup{id: "guest-" + rand.Text()}
 	g := &Guest{member: NewMember(s.config, s.topic.Cluster, s.topic.Admin, group, s.log), stop: stop}
-	g.member.Limiter.guest = true
 	g.running.Go(func() { g.member.Run(ctx) })
 	if len(s.config.Targets.Limits) > 0 {
 		g.running.Go(func() { group.watch(ctx, s.topic.Admin, s.config.Group.ID) })
@@ -81,8 +80,7 @@ func (g *Guest) Ready() (bool, string) { return g.member.Ready() }
 // Pauses returns the paused targets as last read. The caller must not change them.
 func (g *Guest) Pauses() state.Pauses { return g.member.Pauses() }
 
-// Shared reports whether the Guest can use the state topic. If it never could, the group does not know what the Guest
-// sends, and each keeps a limit only for its own records.
+// Shared reports whether the Guest can use the state topic. Otherwise it gets no share of any limit.
 func (g *Guest) Shared() bool {
 	g.member.mu.Lock()
 	reading := g.member.reading

@@ -30,7 +30,6 @@ const (
 type Limiter struct {
 	targets *config.Targets
 	group   Group
-	guest   bool // the process is not a member of the group
 	wall    func() time.Time
 	boot    func() time.Duration
 	process string // tells this process's claims from those of its predecessor

@@ -28,7 +28,7 @@ type Rules struct {
 	silent []string // the members that keep their parts of a limit while the replay gets nothing
 }
 
-// Rules reads the pauses. Missing ACLs on the state topic are no error, because a replay works without them.
+// Rules reads the pauses. Missing ACLs on the state topic are no error, because a replay to unlimited targets works without them.
 func (s *Service) Rules(ctx context.Context) (Rules, error) {
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
@@ -67,6 +67,15 @@ func (r Rules) Paused(target string) string {
 	return text + ": resume it with scheduler targets resume"
 }
 
+// Unshared says why a replay can get no share of a target's rate limit, or returns "".
+func (r Rules) Unshared(target string) string {
+	if r.shared || !r.governs(target) || r.config.Targets.LimitFor(target) < 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s has a rate limit that the replay cannot share with the schedulers: it needs READ and WRITE on the topic %s "+
+		"(scheduler topics create --pause, scheduler topics acls --pause)", target, r.config.StateTopic())
+}
+
 // Warnings says why a replay to a target is slow, and what it cannot obey.
 func (r Rules) Warnings(target string) (warnings []string) {
 	if !r.governs(target) {
@@ -82,10 +91,6 @@ func (r Rules) Warnings(target string) (warnings []string) {
 	}
 	limit := r.config.Targets.Limits[i].String()
 	warnings = append(warnings, fmt.Sprintf("%s is limited to %s (targets.limits), so the replay waits to stay within that", target, limit))
-	if !r.shared {
-		warnings = append(warnings, fmt.Sprintf("the replay cannot share limits with the schedulers, so together they may exceed them: "+
-			"it needs READ and WRITE on the topic %s (scheduler topics create --pause, scheduler topics acls --pause)", topic))
-	}
 	if len(r.silent) > 0 {
 		warnings = append(warnings, fmt.Sprintf("the replay waits for members that do not share limits (%s): "+
 			"upgrade them and grant them READ and WRITE on %s, or replay with --to retry", Names(r.silent), topic))

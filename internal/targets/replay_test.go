@@ -41,7 +41,8 @@ func TestThrottleNoticesFirstPause(t *testing.T) {
 	require.Equal(t, 1000, mayTake(t, throttle, "orders"))
 	require.Equal(t, 1000, mayTake(t, throttle, "sms-retry"), "the scheduler limits what it forwards from a source")
 	require.Empty(t, throttle.Rules().Warnings("orders"))
-	require.Contains(t, throttle.Rules().Warnings("sms")[1], "cannot share")
+	require.Contains(t, throttle.Rules().Unshared("sms"), "topics create --pause")
+	require.Empty(t, throttle.Rules().Unshared("orders")+throttle.Rules().Unshared("sms-retry"))
 
 	_, err := s.Pause(t.Context(), Request{Target: "orders", By: "anna", Redelivery: true})
 	require.NoError(t, err)
@@ -50,15 +51,17 @@ func TestThrottleNoticesFirstPause(t *testing.T) {
 	require.Contains(t, throttle.Rules().Paused("orders-billing-redelivery"), "by anna")
 }
 
-func TestReplayWorksWithReadOnlyStateTopic(t *testing.T) {
+func TestReadOnlyReplayGetsNoShare(t *testing.T) {
 	t.Parallel()
 	s, b := limitedService(t)
 	b.CreateTopic(s.topic.Name, 1, nil)
 	b.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: s.topic.Name, Err: kerr.TopicAuthorizationFailed, Count: -1})
 	throttle := s.Throttle()
 	defer throttle.Close()
-	require.Eventually(t, func() bool { return mayTake(t, throttle, "sms") > 0 }, time.Minute, GuestPoll)
-	require.Contains(t, throttle.Rules().Warnings("sms")[1], "cannot share")
+	require.Equal(t, 1000, mayTake(t, throttle, "orders"))
+	require.Eventually(t, func() bool { return mayTake(t, throttle, "sms") > 0 || throttle.Rules().Unshared("sms") != "" }, time.Minute, GuestPoll)
+	require.Zero(t, mayTake(t, throttle, "sms"))
+	require.Contains(t, throttle.Rules().Unshared("sms"), "READ and WRITE")
 }
 
 func TestReplayWorksWithoutStateTopicACLs(t *testing.T) {
@@ -75,14 +78,11 @@ func TestReplayWorksWithoutStateTopicACLs(t *testing.T) {
 			require.NoError(t, err)
 
 			require.Equal(t, 1000, mayTake(t, throttle, "orders"))
-			may := 0
-			require.Eventually(t, func() bool {
-				may = mayTake(t, throttle, "sms")
-				return may > 0
-			}, time.Minute, GuestPoll)
-			require.LessOrEqual(t, may, 10)
+			require.Zero(t, mayTake(t, throttle, "sms"))
 			for _, rules := range []Rules{planned, throttle.Rules()} {
-				require.Regexp(t, "cannot see pauses.*limited to 10/s.*cannot share", strings.Join(rules.Warnings("sms"), " "))
+				require.Regexp(t, "cannot see pauses.*limited to 10/s", strings.Join(rules.Warnings("sms"), " "))
+				require.Contains(t, rules.Unshared("sms"), "cannot share")
+				require.Empty(t, rules.Unshared("orders"))
 			}
 		})
 	}

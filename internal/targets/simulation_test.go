@@ -100,7 +100,7 @@ func (s *simulation) start(name string, arrivals ...float64) *process {
 	p := &process{s: s, name: name, id: name + "-" + strconv.Itoa(s.r.Int())}
 	m := NewMember(s.config, kafka.Options{}, nil, p, zap.NewNop())
 	skew := s.upTo(minSlot / 4)
-	m.Limiter.guest, m.Limiter.process, m.Limiter.wall = name == "", p.id, func() time.Time { return epoch.Add(s.now + skew) }
+	m.Limiter.process, m.Limiter.wall = p.id, func() time.Time { return epoch.Add(s.now + skew) }
 	m.Limiter.boot = func() time.Duration { return s.now }
 	m.Limiter.pauses.Store(&state.Pauses{})
 	p.reporter = reporter{Member: m, write: p.write, now: func() time.Duration { return s.now }}

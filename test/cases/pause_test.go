@@ -171,7 +171,8 @@ func TestF68ReplayObeysLimitAndPause(t *testing.T) {
 		w.topic("sms"), rate, w.topic("sms-dlq"), t.TempDir()))}
 	p.create("delay", "dlq", "sms", "sms-dlq")
 	p.writeDeadLetters("sms", letters)
-	p.change("pause", "sms", "--reason", "provider down")
+	require.Contains(t, p.fails(1, "dlq", "replay", p.topic("sms-dlq"), "--scan", "--again", "--yes"), "cannot share with the schedulers")
+	p.change("pause", "sms", "--reason", "provider down") // This also creates the state topic.
 	p.run(0)
 	p.due("sms", backlog)
 	require.Eventually(t, func() bool {
@@ -204,6 +205,7 @@ func TestF68ReplayObeysLimitAndPause(t *testing.T) {
 	progress := c.Submit(preview("is limited to 10/s"), "dead-letters-replay", nil)
 	_, id, started := strings.Cut(progress.URL, "id=")
 	require.True(t, started, progress.Text())
+	id, _, _ = strings.Cut(id, "&")
 	var replay deadletter.Replay
 	await := func(done func() bool) {
 		require.Eventually(t, func() bool {
