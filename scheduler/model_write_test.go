@@ -179,7 +179,9 @@ func (m *writeModel) down(crash bool) {
 	}
 	// Change the rules' fingerprint but no due time, so that the next owner distrusts the committed horizons. The change is never
 	// undone: an owner whose rebuild stalls commits the new fingerprint, so restoring the old one would not help.
-	if (m.exact || m.exactlyOnce && !m.switches && !m.toggles && m.limit >= 2*small) && m.r.IntN(3) == 0 {
+	set := m.committedSet()
+	exact := m.exact && (set == nil || set.IsExact()) // A partition's first commit is a prediction.
+	if (exact || m.exactlyOnce && !m.exact && !m.switches && !m.toggles && m.limit >= 2*small) && m.r.IntN(3) == 0 {
 		m.source.Fingerprint++
 	}
 	m.produce(m.r.IntN(600))
@@ -299,7 +301,7 @@ func (m *writeModel) disturb() {
 	if m.toggles && m.r.IntN(12) == 0 {
 		m.progress.allow(m.r.IntN(3) > 0)
 	}
-	if m.r.IntN(5) == 0 {
+	if m.r.IntN(5) == 0 && m.metadataLimit >= offset.MinProgressLimit { // The commands need the progress topic.
 		m.beginChange()
 	}
 	m.advanceChanges() // Copies are written just before a fault, so that they race it.
