@@ -241,13 +241,13 @@ func (c *carrier) copyOf(rec *delay.Record, held, cautious bool, now int64) (_ d
 	req, ref := c.source.Judge(c.parser, rec)
 	half := rec.Timestamp + c.retention/2
 	dueSoon := ref != nil || req.Due <= now+time.Second.Milliseconds()
-	write := delay.CopyOf
+	late, write := now >= half+c.retention/4, delay.CopyOf
 	switch {
 	case held:
 		write = delay.HeldCopyOf
 	case now < half && (ref != nil || req.Due <= half),
-		cautious && dueSoon && now < half+c.retention/4,
-		c.copies.isInFlight(rec.Offset):
+		!late && (cautious && dueSoon || c.copies.isInFlight(rec.Offset)),
+		late && !c.copies.free(rec.Offset): // A record can wait in the forwarder for ever, if its transactions fail.
 		c.round.againAt = min(c.round.againAt, half)
 		return delay.Outgoing{}, false
 	}

@@ -319,3 +319,24 @@ func TestCopyAtReusedOffsetIsRechecked(t *testing.T) {
 		w.finish(2 * time.Minute)
 	})
 }
+
+// Commits without records succeed, as when the metadata has no room for the record.
+func TestCarrySavesRecordThatWaitsForTransaction(t *testing.T) {
+	withTransactions(t, func(t *testing.T, h *harness) {
+		h.carrying(time.Minute)
+		w := newVerifier(h)
+		w.group.transact(func(records int) (f txnOutcome) {
+			if records > 0 {
+				f.err = ErrUnavailable
+			}
+			return f
+		})
+		w.add("", time.Second)
+		w.start()
+		w.after(2 * time.Minute)
+		require.Empty(t, w.offsets())
+		w.group.transact(nil)
+		w.crashAndRestart(0)
+		w.finish(time.Minute)
+	})
+}

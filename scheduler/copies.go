@@ -42,7 +42,7 @@ func (c *copies) read(rec *delay.Record) (_ delay.Copy, own bool) {
 // judge accepts or rejects a carried copy whose original was in the same partition. It calls add to make the copy pending; add
 // returns false if the copy is already complete or an operator has dropped it.
 func (c *copies) judge(store *pending.Store, rec *delay.Record, cp delay.Copy, name pending.Name, add func() bool) {
-	c.freeOriginal(rec, cp)
+	c.free(cp.Of)
 	offsets, at := store.Offsets(), rec.Offset
 	verdict := c.verdict(offsets, rec, cp)
 	ok, added := c.acceptable(store, verdict, at, cp, name), false
@@ -68,7 +68,7 @@ func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pendin
 	if !own {
 		return false
 	}
-	c.freeOriginal(rec, cp)
+	c.free(cp.Of)
 	offsets, at := store.Offsets(), rec.Offset
 	verdict := c.verdict(offsets, rec, cp)
 	// The original may have been cancelled or replaced by a record that is not read yet, so the scan must search for its name.
@@ -160,6 +160,26 @@ func (c *copies) count(counter *prometheus.Counter, of *prometheus.CounterVec) {
 		*counter = of.WithLabelValues(c.claim.Topic)
 	}
 	(*counter).Inc()
+}
+
+// free takes a record back from the forwarder if it only waits there, and reports whether the record is no longer in flight.
+// Call it before asking for a verdict, which it may change: it also applies the outcomes of finished sends.
+func (c *copies) free(at int64) bool {
+	if !c.tookBack && c.isInFlight(at) {
+		c.takeBack()
+		c.forgetInFlight()
+		c.tookBack = true
+	}
+	return !c.isInFlight(at)
+}
+
+// takeBack returns to the store the records that wait in the forwarder for a transaction or for the DLQ.
+func (p *partition) takeBack() {
+	if p.phase.sends() && !p.drains.resetting() { // Otherwise they are withdrawn already, and the port must stay stopped.
+		p.port.Withdraw()
+		p.port.Resume()
+	}
+	p.sender.collect(p.store)
 }
 
 func (c *copies) isInFlight(at int64) bool {

@@ -119,6 +119,28 @@ func TestCarryCopiesRecordsThatAreOnHold(t *testing.T) {
 	require.Len(t, copies(w.complete("a", n, waitTimeout)), n)
 }
 
+func TestCarryCopiesRecordsThatWaitForDLQ(t *testing.T) {
+	t.Parallel()
+	const n = 20
+	w := newTestEnv(t, testkafka.Need(t))
+	w.createForOld()
+	w.setRetention(20 * time.Minute)
+	p := w.start(w.carried(""))
+	w.broker.DeleteTopic(w.topic("dlq"))
+	w.stream(n, func(i int) *kgo.Record {
+		r := w.record("delay", "a", text("delay-ms", "soon"))
+		r.Value, r.Timestamp = []byte(strconv.Itoa(i)), time.Now().Add(-15*time.Minute)
+		return r
+	})
+	require.Eventually(t, func() bool { return w.committed().At >= n }, waitTimeout, 100*time.Millisecond)
+	w.deleteBelow(n)
+	p.kill()
+
+	w.create("dlq")
+	w.start(w.carried(""))
+	require.Len(t, copies(w.complete("dlq", n, waitTimeout)), n)
+}
+
 func TestRuleChangeDuringCarryLosesNothing(t *testing.T) {
 	t.Parallel()
 	const n = 100
