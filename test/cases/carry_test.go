@@ -2,6 +2,7 @@ package cases
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -123,10 +124,8 @@ func TestCarryCopiesRecordsThatWaitForDLQ(t *testing.T) {
 	t.Parallel()
 	const n = 20
 	w := newTestEnv(t, testkafka.Need(t))
-	w.createForOld()
-	w.setRetention(20 * time.Minute)
+	w.createWith("delay", 1, map[string]string{"retention.ms": "1200000"})
 	p := w.start(w.carried(""))
-	w.broker.DeleteTopic(w.topic("dlq"))
 	w.stream(n, func(i int) *kgo.Record {
 		r := w.record("delay", "a", text("delay-ms", "soon"))
 		r.Value, r.Timestamp = []byte(strconv.Itoa(i)), time.Now().Add(-15*time.Minute)
@@ -138,7 +137,8 @@ func TestCarryCopiesRecordsThatWaitForDLQ(t *testing.T) {
 
 	w.create("dlq")
 	w.start(w.carried(""))
-	require.Len(t, copies(w.complete("dlq", n, waitTimeout)), n)
+	w.arrived("dlq", n, waitTimeout)
+	require.Len(t, slices.Compact(slices.Sorted(slices.Values(w.values("dlq")))), n)
 }
 
 func TestRuleChangeDuringCarryLosesNothing(t *testing.T) {
