@@ -61,24 +61,49 @@ func TestGoConsumerKeepsItsMetrics(t *testing.T) {
 
 var (
 	commandList = regexp.MustCompile(`(?m)^[A-Z].*:\n((?:  [a-z-]+ +[A-Z].*\n)+)`)
-	flagLine    = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+(?: \w+)?)  `)
+	flagLine    = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+)(?: (\S+))?  `)
 )
 
-// flags lists a command, its flags with type and shorthand, and the same of its subcommands.
-func flags(t *testing.T, v version, command ...string) []string {
+type flag struct{ command, short, long, kind string }
+
+// flags lists the flags in the help of a command and its subcommands. Every command has at least --help.
+func flags(t *testing.T, v version, command ...string) (all []flag) {
 	_, usage, found := strings.Cut(v.run(t, slices.Concat(command, []string{"--help"})...), "\nUsage:\n")
 	require.True(t, found, "no usage in the help of %v", command)
-	name := strings.Join(command, " ")
-	facts := []string{name}
 	for _, m := range flagLine.FindAllStringSubmatch(usage, -1) {
-		facts = append(facts, name+" "+m[2])
-		if m[1] != "" {
-			facts = append(facts, name+" "+m[1]+" "+m[2])
-		}
+		all = append(all, flag{strings.Join(command, " "), m[1], m[2], m[3]})
 	}
 	for _, m := range commandList.FindAllStringSubmatch(usage, -1) {
 		for line := range strings.Lines(m[1]) {
-			facts = append(facts, flags(t, v, slices.Concat(command, strings.Fields(line)[:1])...)...)
+			all = append(all, flags(t, v, slices.Concat(command, strings.Fields(line)[:1])...)...)
+		}
+	}
+	return all
+}
+
+// samples has values for each type of flag that a narrower type would refuse. No flag takes a negative number.
+var samples = map[string][]string{
+	"string": {"some text"}, "stringArray": {"a,b", "c"}, "strings": {"a,b", "c"}, "k=v": {"k=v", "k"}, "k=HEX": {"k=ff", "k=00"},
+	"int": {"5000000000", "0x10"}, "int32": {"2000000000"}, "int16": {"30000"}, "float": {"0.25", "1e3"}, "duration": {"1h2m3.5s", "0"},
+}
+
+// args uses the flag under one of its names.
+func (f flag) args(t *testing.T, name string) (args []string) {
+	if f.kind == "" {
+		return []string{name}
+	}
+	require.Contains(t, samples, f.kind, "add a sample for %+v", f)
+	for _, value := range samples[f.kind] {
+		args = append(args, name+"="+value)
+	}
+	return args
+}
+
+// shape lists what parsing cannot prove: that a command exists, and which flags keep several values or take none.
+func shape(flags []flag) (facts []string) {
+	for _, f := range flags {
+		if f.kind == "" || f.kind == "stringArray" || f.kind == "strings" {
+			facts = append(facts, f.command+" "+f.long+" "+f.kind)
 		}
 	}
 	return facts
@@ -87,11 +112,25 @@ func flags(t *testing.T, v version, command ...string) []string {
 func TestReleasedCommandsAndFlagsStillExist(t *testing.T) {
 	t.Parallel()
 	is := flags(t, current)
+	_, err := output("", current.binary, "dlq", "list", "--help", "--max=many")
+	require.Error(t, err, "--help must not skip the parsing of other flags")
 	for _, release := range releases {
 		t.Run(release.name, func(t *testing.T) {
 			was := flags(t, release)
-			require.Subset(t, was, []string{"run -c --config string", "dlq replay --dry-run", "dlq replays show --server string", "version"}, "the help was not parsed")
-			requireKept(t, was, is)
+			require.Subset(t, was, []flag{
+				{"run", "-c", "--config", "string"}, {"dlq replay", "", "--dry-run", ""}, {"dlq replay", "", "--rate", "float"},
+				{"dlq replays show", "", "--server", "string"}, {"version", "-h", "--help", ""},
+			}, "the help was not parsed")
+			requireKept(t, shape(was), shape(is))
+			args := map[string][]string{}
+			for _, f := range was {
+				if args[f.command] = append(args[f.command], f.args(t, f.long)...); f.short != "" {
+					args[f.command] = append(args[f.command], f.args(t, f.short)...)
+				}
+			}
+			for command, all := range args {
+				current.run(t, slices.Concat(strings.Fields(command), []string{"--help"}, all)...) // It parses the flags and does nothing.
+			}
 		})
 	}
 }

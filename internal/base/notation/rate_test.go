@@ -1,6 +1,8 @@
 package notation
 
 import (
+	"math"
+	"strconv"
 	"testing"
 	"time"
 
@@ -41,6 +43,22 @@ func TestRateFlag(t *testing.T) {
 		require.Equal(t, want, FormatPerSecond(float64(f)))
 	}
 	require.ErrorContains(t, new(RateFlag).Set("5/x"), "want a rate such as")
+}
+
+// Release 0.2.0 parsed --rate as a float.
+func FuzzRateFlagKeepsFloats(f *testing.F) {
+	for _, text := range []string{"0", "-0", "50", "1.000", "2.500", ".5", "5.", "+7", "-1", "010", "1e3", "1E-12", "1e300", "0x1p-2", "0x_1p4", "Inf", "NaN"} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		want, err := strconv.ParseFloat(text, 64)
+		if err != nil {
+			return
+		}
+		var got RateFlag
+		require.NoError(t, got.Set(text))
+		require.Equal(t, math.Float64bits(want), math.Float64bits(float64(got)))
+	})
 }
 
 func FuzzRate(f *testing.F) {
