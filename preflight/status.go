@@ -66,7 +66,7 @@ func (j *judge) statusTopic() {
 	case len(s.Partitions) > 1:
 		warn(fmt.Sprintf("the status topic has %d partitions instead of one", len(s.Partitions)), "delete it, and create it again (scheduler topics create)")
 	case stamps != "" && stamps != "LogAppendTime":
-		warn(keyTimestamp+" of the status topic is "+stamps, alter(s.Name, keyTimestamp, "LogAppendTime"))
+		j.add(IDStatus, Warn, s.Name, keyTimestamp+" of the status topic is "+stamps+": a report that is read late looks current", alter(s.Name, keyTimestamp, "LogAppendTime"))
 	default:
 		j.add(IDStatus, Pass, s.Name, "the status topic exists", "")
 	}

@@ -49,6 +49,7 @@ func TestStatusTopicCoversGroup(t *testing.T) {
 		return w.startUnready(fmt.Sprintf("group: {id: %s, instance_id: %s, session_timeout: 10m}", w.name, name))
 	}
 	one, two := member("one"), member("two")
+	await("both members", func() bool { return v.Complete() && len(v.Members) == 2 && v.Members[0].Assigned == partitions/2 })
 	var records []*kgo.Record
 	for partition := range int32(partitions) {
 		for _, key := range []string{"a", "b"} { // The second replaces the first, which is a name collision.
@@ -61,18 +62,15 @@ func TestStatusTopicCoversGroup(t *testing.T) {
 	await("the whole group", func() bool {
 		failing := slices.ContainsFunc(v.Targets, func(t groupstatus.Target) bool { return t.Failing != nil && len(t.FailingOn) == 1 && t.Pending == 1 })
 		collision := slices.ContainsFunc(v.Troubles, func(t groupstatus.Trouble) bool { return t.Reason == "name_collision" })
-		return v.Complete() && len(v.Members) == 2 && v.Members[0].Assigned == partitions/2 && failing && collision &&
-			v.Totals.Pending == partitions+1 && v.Forecast.Day.Total() == partitions
+		return v.Complete() && failing && collision && v.Totals.Pending == partitions+1 && v.Forecast.Day.Total() == partitions
 	})
 	reports := testkafka.ReadAll(t, w.broker, c.StatusTopic(), 2, waitTimeout)
-	encoded, err := groupstatus.Encode(v.Members[0].Report)
-	require.NoError(t, err)
-	require.NotContains(t, string(encoded), secret)
+	require.NotContains(t, fmt.Sprint(v.Troubles, v.Targets), secret)
 	require.EqualValues(t, 1, reports[0].Attrs.TimestampType(), "LogAppendTime")
 
 	forged := *v.Members[0].Report
 	forged.Process, forged.Member = "forger", "nobody"
-	encoded, err = groupstatus.Encode(&forged)
+	encoded, err := groupstatus.Encode(&forged)
 	require.NoError(t, err)
 	await("forged reports", func() bool {
 		w.produce(&kgo.Record{Topic: c.StatusTopic(), Value: encoded}, &kgo.Record{Topic: c.StatusTopic(), Value: []byte("junk")})

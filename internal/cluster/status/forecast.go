@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// forecastWait is how long a report waits for a new forecast before it takes the previous one.
-	forecastWait    = 50 * time.Millisecond
+	// A report waits this long for a new forecast before it takes the previous one; less if a page waits for it.
+	forecastWait, watchedWait = 500 * time.Millisecond, 50 * time.Millisecond
+
 	forecastTimeout = 10 * time.Second
 	// While records come and go, counting takes at most one part in forecastShare of the time, unless somebody watches.
 	forecastShare      = 500
@@ -74,10 +75,13 @@ func (f *forecaster) get(ctx context.Context, partitions []Partition, watched bo
 	}
 	counting := f.counting
 	f.mu.Unlock()
-	if counting != nil {
+	if limit := forecastWait; counting != nil {
+		if watched {
+			limit = watchedWait
+		}
 		select {
 		case <-counting:
-		case <-time.After(forecastWait):
+		case <-time.After(limit):
 		case <-ctx.Done():
 		}
 	}
@@ -121,5 +125,6 @@ func (f *forecaster) run(ctx context.Context) {
 		close(f.counting)
 		f.counting = nil
 		f.mu.Unlock()
+		wait.Sleep(ctx, leastForecastGap) // The scheduler would return the same count, even after a rebalance.
 	}
 }

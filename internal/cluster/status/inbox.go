@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"maps"
 	"time"
 
@@ -25,8 +26,6 @@ type inbox struct {
 	history *history
 	// end is the log end offset when reading began. The records from there on are read as soon as they are written.
 	end int64
-	// createTime is true if the topic's timestamps are the producers', and so say nothing about age.
-	createTime bool
 
 	latest   map[string]*received // by reporter
 	bytes    int
@@ -37,6 +36,7 @@ type inbox struct {
 type received struct {
 	*Report
 	at            time.Time // the broker's timestamp
+	untimed       bool      // at is only the producer's timestamp, which does not prove that the report is current
 	offset, first int64     // of this report, and of the process's earliest
 	bytes         int
 	verified      bool // the coordinator has listed its member id
@@ -61,11 +61,11 @@ func newInbox(group string, end int64) *inbox {
 // add takes one record of the status topic.
 func (in *inbox) add(rec *delay.Record) {
 	live, at := rec.Offset >= in.end, time.UnixMilli(rec.Timestamp).UTC()
-	if live || rec.Offset == in.end-1 && !in.clock.live {
-		in.createTime = !rec.AppendTime
-	}
 	if !rec.AppendTime {
-		return
+		// The timestamp is the producer's, as on the embedded broker. A record is then as old as its arrival says.
+		if now := cmp.Or(in.clock.now(), time.Now().UTC()); live || at.After(now) {
+			at = now
+		}
 	}
 	if back := in.clock.observe(at, live); back > 0 {
 		for _, r := range in.latest {
@@ -82,7 +82,7 @@ func (in *inbox) add(rec *delay.Record) {
 	case recent:
 		var r *Report
 		if r, err = parseBody(&h, total, line); err == nil {
-			in.keep(&received{Report: r, at: at, offset: rec.Offset, first: rec.Offset, bytes: len(rec.Value) + len(r.Partitions)*partitionBytes})
+			in.keep(&received{Report: r, at: at, untimed: !live && !rec.AppendTime, offset: rec.Offset, first: rec.Offset, bytes: len(rec.Value) + len(r.Partitions)*partitionBytes})
 		}
 	}
 	switch {
@@ -163,6 +163,8 @@ func (c *brokerClock) observe(at time.Time, live bool) (back time.Duration) {
 		now = at
 	case !live:
 		return 0
+	case !c.live:
+		now = at
 	case c.last.Sub(at) > time.Second:
 		back, now = now.Sub(at), at
 	default:

@@ -56,9 +56,6 @@ func merge(in inputs) *View {
 	if age := time.Since(d.asked); d.err == "" && !d.asked.IsZero() && age >= SilentAfter {
 		v.Unreachable = fmt.Sprintf("the coordinator of group %s has not answered for %v", in.group, age.Round(time.Second))
 	}
-	if in.inbox != nil && in.inbox.createTime {
-		in.inbox, in.local = nil, "the status topic has the producers' timestamps; set its message.timestamp.type to LogAppendTime (scheduler check prints the command)"
-	}
 	if v.Unreachable == "" {
 		v.Local, v.Loading = in.local, d.asked.IsZero() || in.inbox == nil && in.local == ""
 	}
@@ -119,7 +116,7 @@ func (m *merger) addReports() {
 			m.ignored[rejection{"", fmt.Sprintf("more than %d DLQ services report", maxServices)}]++
 		case r.DLQOnly:
 			v.Services = append(v.Services, Member{ID: r.Process, Name: r.Host})
-			m.attach(&v.Services[len(v.Services)-1], r.Report, age)
+			m.attach(&v.Services[len(v.Services)-1], r, age)
 		case member == nil:
 			// A member that has only just joined is not in the description yet, and one that has left is no surprise.
 			if !r.verified && !r.Stopped && r.at.Before(described) {
@@ -133,7 +130,7 @@ func (m *merger) addReports() {
 			strangers[r.reporter()] = true
 		default:
 			r.verified = true
-			m.attach(member, r.Report, age)
+			m.attach(member, r, age)
 		}
 	}
 	if len(strangers) > 0 {
@@ -147,15 +144,15 @@ func (m *merger) addReports() {
 	}
 }
 
-func (m *merger) attach(member *Member, r *Report, age time.Duration) {
-	member.Report, member.Age = r, age
+func (m *merger) attach(member *Member, r *received, age time.Duration) {
+	member.Report, member.Age = r.Report, age
 	switch {
 	case r.Stopped:
 		member.State, member.Why = Stopped, "it has stopped; the group waits up to group.session_timeout for its restart"
 	case age >= SilentAfter:
 		member.State = Silent
 		member.Why = fmt.Sprintf("its last report is %v old: it has crashed, hangs, or cannot reach Kafka", age.Round(time.Second))
-	case !m.inbox.clock.live:
+	case !m.inbox.clock.live || r.untimed:
 		// The report is among the topic's newest, but all may be old. The next record tells, or else the lack of one.
 		member.State, member.Why, m.view.Loading = Silent, "the age of its report is not known yet", m.view.Unreachable == ""
 	default:

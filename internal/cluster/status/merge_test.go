@@ -273,13 +273,30 @@ func TestAgeFollowsBrokerClock(t *testing.T) {
 	})
 }
 
-func TestViewWithoutTopic(t *testing.T) {
+func TestProducerTimestampsProveNothing(t *testing.T) {
 	twoMembers(t, func(w *world, a, b *Report) {
-		w.inbox.add(&delay.Record{Value: encode(t, b), Timestamp: time.Now().UnixMilli()})
+		w.inbox.end = 1
+		send := func(r *Report, skew time.Duration) {
+			w.inbox.add(&delay.Record{Offset: w.offset, Value: encode(t, r), Timestamp: time.Now().Add(skew).UnixMilli()})
+			w.offset++
+		}
+		send(b, time.Hour)
+		send(a, -time.Hour)
+		require.True(t, w.view().Loading)
+		require.Equal(t, Silent, w.view().Member("b").State)
+		send(b, time.Hour)
+		require.True(t, w.view().Complete())
+		pass(SilentAfter)
+		require.Len(t, w.view().Uncovered, partitions)
+	})
+}
+
+func TestViewWithoutTopic(t *testing.T) {
+	twoMembers(t, func(w *world, a, _ *Report) {
 		in := w.inputs()
-		in.self = a
+		in.self, in.inbox, in.local = a, nil, "denied"
 		v := merge(in)
-		require.Contains(t, v.Local, "LogAppendTime")
+		require.Equal(t, "denied", v.Local)
 		require.False(t, v.Complete())
 		require.Equal(t, 1<<6-1, v.Totals.Pending)
 

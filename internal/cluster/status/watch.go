@@ -89,7 +89,7 @@ func (w *watch) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		if err := w.follow(ctx, admin); err != nil && ctx.Err() == nil {
 			w.update(func() { w.inbox, w.topicErr = nil, explain(w.config.StatusTopic(), err) })
-			wait.Sleep(ctx, describeInterval)
+			wait.Sleep(ctx, Interval)
 		}
 	}
 }
@@ -164,11 +164,16 @@ func (w *watch) follow(ctx context.Context, admin *kafka.Admin) error {
 	defer loading.Wait()
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	loading.Go(func() {
-		if err := w.load(ctx, fetcher, in, bounds[0]); err != nil {
-			stop(err)
-		}
+	load := sync.OnceFunc(func() {
+		loading.Go(func() {
+			if err := w.load(ctx, fetcher, in, bounds[0]); err != nil {
+				stop(err)
+			}
+		})
 	})
+	if bounds[0].Start < bounds[0].End { // Loading an empty topic would not reveal a missing ACL, so that waits for a fetch.
+		load()
+	}
 	healthy := time.Now()
 	for b, err := range logread.Batches(ctx, fetcher.Open(name, 0, in.end)) {
 		switch {
@@ -179,6 +184,7 @@ func (w *watch) follow(ctx context.Context, admin *kafka.Admin) error {
 		case b.Err == nil:
 			healthy = time.Now()
 			w.add(in, b)
+			load()
 		case kafka.Refused(b.Err) || time.Since(healthy) > SilentAfter: // Until then, the stream's own retries may succeed.
 			return b.Err
 		}

@@ -53,6 +53,7 @@ type Writer struct {
 	history         *history // of this process alone, for a view without the topic
 	wake            chan struct{}
 	failure         atomic.Pointer[string] // why the last write failed
+	warned          bool                   // the failure is logged; only Run uses it
 	written, failed prometheus.Counter
 }
 
@@ -138,11 +139,17 @@ func (w *Writer) write(ctx context.Context, r *Report) error {
 	}
 	switch {
 	case err == nil:
-		if w.written.Inc(); w.failure.Swap(nil) != nil {
+		if w.warned {
 			w.log.Info("status reports are written again")
 		}
+		w.warned = false
+		w.failure.Store(nil)
+		w.written.Inc()
 	case ctx.Err() == nil:
-		if w.failed.Inc(); w.failure.Swap(new(err.Error())) == nil {
+		w.failed.Inc()
+		// One failure is no news: the brokers may not know a new topic or leader yet.
+		if again := w.failure.Swap(new(err.Error())) != nil; !w.warned && (again || errors.As(err, new(refusal))) {
+			w.warned = true
 			w.log.Warn("cannot write status reports, so other consoles show this process as unknown; delivery is not affected", zap.Error(err))
 		}
 	}
