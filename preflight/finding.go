@@ -67,6 +67,7 @@ const (
 	IDProgressMembers  = "progress_members"
 	IDProgressCommits  = "progress_commits"
 	IDRollback         = "rollback"
+	IDRollbackNames    = "rollback_names"
 	IDChangedRules     = "changed_rules"
 	IDPaused           = "paused_target"
 	IDTransactions     = "transactions"

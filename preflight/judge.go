@@ -39,6 +39,7 @@ func Judge(f Facts) []Finding {
 	j.otherGroups()
 	j.commits()
 	j.progressCommits()
+	j.keyedNames()
 	j.changedRules()
 	j.startPositions()
 	j.memory()

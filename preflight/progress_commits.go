@@ -16,6 +16,8 @@ type CommitProgress struct {
 	Gone          bool // LoadErr is permanent: the records are deleted or damaged
 	Unfinished    bool // LoadErr means that the check timed out
 	RollbackHolds bool // after a rollback to 0.2.0 or older, the overdue records would be held
+	// KeyedNames means that records above the committed offset may have names that are scoped to their keys.
+	KeyedNames bool
 
 	// OtherRules means that the commit's prediction of completed records was made under different scheduler settings, and
 	// is wrong under the current settings.
@@ -67,6 +69,14 @@ func (j *judge) progressCommits() {
 	if names, _ := j.commitsWhere(func(c CommitProgress) bool { return c.RollbackHolds }); len(names) > 0 {
 		j.add(IDRollback, Pass, group, "after a rollback to 0.2.0 or older, the overdue records of "+listNames(names)+" would be held",
 			"only before a rollback: run this version with progress.enabled: false until this line is gone (docs/operate/upgrade.md)")
+	}
+}
+
+// keyedNames says where a rollback would lose records: 0.2.0 applies every name to the partition, even to held records.
+func (j *judge) keyedNames() {
+	if names, _ := j.commitsWhere(func(c CommitProgress) bool { return c.KeyedNames }); len(names) > 0 {
+		j.add(IDRollbackNames, Pass, j.Settings.Group, "a rollback to 0.2.0 would drop the pending records of "+listNames(names)+" whose name another key also uses",
+			"only before a rollback, helm rollback too: make new names unique across keys, and wait until the older records are delivered (docs/operate/upgrade.md)")
 	}
 }
 

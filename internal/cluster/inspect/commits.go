@@ -12,6 +12,7 @@ import (
 	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
 	"delay-scheduler/preflight"
+	"delay-scheduler/scheduler"
 )
 
 // ownCommit is a decoded commit that a scheduler wrote for a source partition. Commits for a
@@ -75,11 +76,20 @@ func (g *gatherer) examineCommits(ctx context.Context) error {
 				} else if scan := newRuleScan(s.Name, g.sources.Of(s.Name), c.set); scan.needed(c.info) {
 					found.OtherRules, found.RulesErr = scan.run(ctx, fetcher.Open(s.Name, c.partition, c.start))
 				}
+				found.KeyedNames = c.hasKeyedNames(g.sources.Of(s.Name))
 				return nil
 			})
 		}
 	}
 	return running.Wait()
+}
+
+// hasKeyedNames reports whether a restarted scheduler may read a name that is scoped to its key. A carried copy keeps the
+// scope of its original.
+func (c ownCommit) hasKeyedNames(source scheduler.Source) bool {
+	r := c.set.Readings(source.NamesPerKey, c.end)
+	perKey, changedAt := r.Scope()
+	return r.PinnedEnd() > c.start && (perKey || changedAt > c.start || changedAt > 0 && source.Carry)
 }
 
 // load reads the progress records that a commit refers to, as a restarted scheduler would.
