@@ -18,11 +18,11 @@ func TestCreateTopicsCreatesMissingAndFixesDrift(t *testing.T) {
 		o := TopicsOptions{Topic: base, Partitions: 3, Replication: 1, Groups: []string{"billing"}, MaxDelay: 7 * 24 * time.Hour}
 		plan, err := PlanTopics(t.Context(), c, o)
 		require.NoError(t, err)
-		require.Len(t, plan.Missing(), 6)
+		require.Len(t, plan.Missing(), 7)
 		require.Len(t, plan.Notes, 1) // the configuration's max_delay is longer than the plan's
 		var told []string
 		require.NoError(t, CreateTopics(t.Context(), c, plan, false, func(s string) { told = append(told, s) }))
-		require.Len(t, told, 6)
+		require.Len(t, told, 7)
 		require.NoError(t, CreateTopics(t.Context(), c, plan, false, func(string) {})) // topics that exist by now are no error
 
 		o.Partitions, o.Replication = 0, 0
@@ -85,7 +85,7 @@ func TestPlanNeedsSourceWithDelayOfEachRetryTopic(t *testing.T) {
 	o.Ladder = o.Ladder[:1]
 	plan, err := PlanTopics(t.Context(), c, o)
 	require.NoError(t, err)
-	require.Len(t, plan.Missing(), 6) // the retry topics share one dead-letter topic
+	require.Len(t, plan.Missing(), 7) // the retry topics share one dead-letter topic
 	require.Equal(t, "orders.retry.30s", plan.Topics[3].Name)
 }
 
@@ -95,7 +95,7 @@ func TestTopicPlanWarnsIfRedeliveryTopicIsNotAllowed(t *testing.T) {
 	c.Targets.Allow = []string{"orders", "orders-ledger-*"}
 	plan, err := PlanTopics(t.Context(), c, TopicsOptions{Topic: "orders", Partitions: 1, Replication: 1, Groups: []string{"billing", "ledger", "billing"}})
 	require.NoError(t, err)
-	require.Len(t, plan.Topics, 7)
+	require.Len(t, plan.Topics, 8)
 	require.Equal(t, []string{"retries that go back to orders-billing-redelivery will end in the dead-letter topic: it matches nothing in targets.allow"}, plan.Notes)
 }
 
@@ -115,7 +115,9 @@ func TestACLsExpandSuffixPatterns(t *testing.T) {
 	// The topic b-dlq needs no ACL of its own, because the ACL for the prefix "b-" covers it.
 	require.Equal(t, []string{"Read " + c.Group.ID + " literal", "Read a-delay literal", "Read b-retry literal", "Write a literal", "Write b- prefixed", "Write a-dlq literal"}, said[:6])
 	own := " " + c.ProgressTopic() + " literal"
-	require.Equal(t, []string{"Read" + own, "Write" + own, "DescribeConfigs" + own, "Create" + own}, said[6:])
+	require.Equal(t, []string{"Read" + own, "Write" + own, "DescribeConfigs" + own, "Create" + own}, said[6:10])
+	own = " " + c.StatusTopic() + " literal"
+	require.Equal(t, []string{"Read" + own, "Write" + own, "DescribeConfigs" + own, "Create" + own}, said[10:])
 	require.Len(t, notes, 1)
 	require.Contains(t, notes[0], "run this again for new ones")
 

@@ -42,7 +42,7 @@ func TestBenchMeasuresRunningScheduler(t *testing.T) {
 	svg, err := os.ReadFile(chart)
 	require.NoError(t, err)
 	require.Contains(t, string(svg), "400 records, uniform 100ms to 600ms, 500/s")
-	require.Equal(t, "__delay-scheduler-progress orders-delay orders-dlq", topicNames(t, brokers))
+	require.Equal(t, "__delay-scheduler-progress __delay-scheduler-status orders-delay orders-dlq", topicNames(t, brokers))
 }
 
 func topicNames(t *testing.T, brokers string) string {

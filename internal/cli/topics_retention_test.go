@@ -211,7 +211,7 @@ func TestTopicIsCreatedEvenIfSegmentMsIsRefused(t *testing.T) {
 	})
 	create := []string{"topics", "create", "-c", a.config("carry: true"), "--topic", "orders", "--partitions", "1", "--replication", "1", "--pause", "--yes", "--fix-drift"}
 	r := testcli.RequireOK(t, scheduler(t, create...))
-	require.Equal(t, 5, strings.Count(r.Stdout, "\ncreated "), r.Stdout)
+	require.Equal(t, 6, strings.Count(r.Stdout, "\ncreated "), r.Stdout)
 	require.Regexp(t, `left out segment.ms=302400000.*not here`, r.Stdout)
 	require.Equal(t, "1209600000", a.setting("orders-delay", "retention.ms"))
 

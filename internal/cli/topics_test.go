@@ -18,17 +18,17 @@ func TestTopicsCreateConfirmsAndIsIdempotent(t *testing.T) {
 	args := []string{"--brokers", brokers, "--topic", "orders", "--partitions", "3", "--replication", "1", "--group", "billing", "--max-delay", "7d"}
 
 	plan := testcli.Parse[preflight.TopicPlan](t, testcli.RequireOK(t, scheduler(t, append([]string{"topics", "plan", "-o", "json"}, args...)...)))
-	require.Len(t, plan.Missing(), 6)
+	require.Len(t, plan.Missing(), 7)
 	require.Equal(t, "1209600000", plan.Topics[1].Configs["retention.ms"])
 
 	// Without a terminal or --yes, nothing is created.
 	asked := scheduler(t, append([]string{"topics", "create"}, args...)...)
 	require.Equal(t, command.ExitUsage, asked.Code)
 	require.Contains(t, asked.Stderr, "pass --yes")
-	require.Len(t, testcli.Parse[preflight.TopicPlan](t, scheduler(t, append([]string{"topics", "plan", "-o", "json"}, args...)...)).Missing(), 6)
+	require.Len(t, testcli.Parse[preflight.TopicPlan](t, scheduler(t, append([]string{"topics", "plan", "-o", "json"}, args...)...)).Missing(), 7)
 
 	done := testcli.RequireOK(t, scheduler(t, append([]string{"topics", "create", "--yes"}, args...)...))
-	require.Equal(t, 6, strings.Count(done.Stdout, "\ncreated "), done.Stdout)
+	require.Equal(t, 7, strings.Count(done.Stdout, "\ncreated "), done.Stdout)
 	require.Contains(t, done.Stdout, "all topics exist and match the plan")
 
 	// With nothing left to create, the command needs no confirmation.
@@ -124,6 +124,11 @@ kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:sched
 kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Write --topic __delay-scheduler-progress --resource-pattern-type literal
 kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation DescribeConfigs --topic __delay-scheduler-progress --resource-pattern-type literal
 kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Create --topic __delay-scheduler-progress --resource-pattern-type literal
+# members report their status, so that every console shows the whole group
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Read --topic __delay-scheduler-status --resource-pattern-type literal
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Write --topic __delay-scheduler-status --resource-pattern-type literal
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation DescribeConfigs --topic __delay-scheduler-status --resource-pattern-type literal
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Create --topic __delay-scheduler-status --resource-pattern-type literal
 `, r.Stdout)
 	require.Len(t, rules, 10)
 	require.Equal(t, "User:scheduler", rules[0].Principal)
@@ -158,9 +163,9 @@ func TestTopicCommandsUseConfiguredBusinessTopic(t *testing.T) {
 		return names, p.Notes
 	}
 	names, _ := plan("--topic", "pay.v1", "--ladder", "30s")
-	require.Equal(t, []string{"pay.v1", "pay.retry.30s", "pay.slow", "pay.dlq", "__delay-scheduler-progress"}, names)
+	require.Equal(t, []string{"pay.v1", "pay.retry.30s", "pay.slow", "pay.dlq", "__delay-scheduler-progress", "__delay-scheduler-status"}, names)
 	names, notes := plan("--topic", "mail.v1")
-	require.Equal(t, []string{"mail.v1", "mail.later", "mail.latest", "mail.v1-dlq", "__delay-scheduler-progress"}, names)
+	require.Equal(t, []string{"mail.v1", "mail.later", "mail.latest", "mail.v1-dlq", "__delay-scheduler-progress", "__delay-scheduler-status"}, names)
 	require.Equal(t, []string{"no retry topic is planned, because the configuration reads none for mail.v1"}, notes)
 
 	access := testcli.RequireOK(t, scheduler(t, append([]string{"topics", "acls", "--principal", "User:x", "--topic", "pay.v1"}, args...)...))
@@ -176,5 +181,5 @@ func TestACLsGrantWriteEvenIfProgressTopicIsDisabled(t *testing.T) {
 	t.Setenv("SCHEDULER_PROGRESS_ENABLED", "false")
 	r := testcli.RequireOK(t, scheduler(t, "topics", "acls", "--brokers", "kafka-1:9092", "--principal", "User:scheduler", "--topic", "orders"))
 	require.Contains(t, r.Stdout, "--operation Write --topic __delay-scheduler-progress ")
-	require.NotContains(t, r.Stdout, "--operation Create")
+	require.NotContains(t, r.Stdout, "--operation Create --topic __delay-scheduler-progress")
 }
