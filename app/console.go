@@ -9,6 +9,7 @@ import (
 // consoleOptions connects the console to the services of this process.
 func (a *App) consoleOptions() console.Options {
 	return console.Options{
+		Group:    a.state,
 		Config:   a.config,
 		Web:      a.consoleAccess(),
 		Overview: a.state,
@@ -16,7 +17,7 @@ func (a *App) consoleOptions() console.Options {
 
 		DeadLetters: a.consoleDeadLetters(),
 
-		Pending: a.pending, RecordsMember: a.recordsMember, TargetsMember: a.targetsMember,
+		Pending: a.pending, Directory: a.state.directory,
 	}
 }
 

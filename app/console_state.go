@@ -3,6 +3,7 @@ package app
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"delay-scheduler/internal/base/cached"
@@ -10,37 +11,37 @@ import (
 	"delay-scheduler/internal/cluster/monitor"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/cluster/stage"
+	"delay-scheduler/internal/cluster/status"
 	"delay-scheduler/internal/console/cluster"
 	"delay-scheduler/internal/console/overview"
-	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/console/targetpages"
+	"delay-scheduler/internal/targets"
 	"delay-scheduler/kafka"
-	"delay-scheduler/scheduler"
 )
 
 const (
-	// These intervals say how often the console's data is refreshed while a page is open. Data from Kafka is refreshed
-	// less often, because each read opens connections.
-	forecastInterval = time.Second
-	groupInterval    = 5 * time.Second
-	surveyInterval   = 10 * time.Second
-	stateTimeout     = 10 * time.Second
+	// These intervals say how often the console's data is refreshed while a page is open. Each read opens connections.
+	groupInterval  = 5 * time.Second
+	surveyInterval = 10 * time.Second
+	stateTimeout   = 10 * time.Second
 
-	// These limits say how long a console page waits for fresh data before it shows the previous data, or "loading".
-	forecastWait = 50 * time.Millisecond
-	groupWait    = 250 * time.Millisecond
+	// groupWait is how long a console page waits for fresh data before it shows the previous data, or "loading".
+	groupWait = 250 * time.Millisecond
 )
 
-// consoleState gives the console's Overview and Cluster pages the state of the process.
+// consoleState gives the console's pages the group's view, and what they read from Kafka besides.
 type consoleState struct {
 	app *App
 	// probeAdmin is used only to check that the brokers answer. It is a separate client, so that a slow request on the
 	// other client does not look like a broker outage.
 	admin, probeAdmin *kafka.Admin
 
-	probe    *monitor.BrokerProbe
-	forecast *cached.Value[*figures.Forecast]
-	survey   *cached.Value[[]stage.Stage]
-	group    *cached.Value[inspect.Assignment]
+	probe   *monitor.BrokerProbe
+	survey  *cached.Value[[]stage.Stage]
+	group   *cached.Value[inspect.Assignment]
+	sources *setup.Sources
+	// stored lists the targets while no scheduler runs. It is nil until start.
+	stored atomic.Pointer[targets.Directory]
 }
 
 func newConsoleState(a *App) *consoleState {
@@ -52,13 +53,9 @@ func newConsoleState(a *App) *consoleState {
 	c.group = cached.New(groupInterval, stateTimeout, func(ctx context.Context) (inspect.Assignment, error) {
 		return inspect.ReadAssignment(ctx, c.admin, a.config)
 	})
-	// a.parts is not nil in the next two callbacks: the Overview method triggers them only while a scheduler runs.
-	c.forecast = cached.New(forecastInterval, stateTimeout, func(ctx context.Context) (*figures.Forecast, error) {
-		return a.parts.Load().scheduler.Forecast(ctx)
-	})
 	var survey stage.Survey
 	c.survey = cached.New(surveyInterval, stateTimeout, func(ctx context.Context) ([]stage.Stage, error) {
-		return survey.Read(ctx, c.admin, a.parts.Load().sources)
+		return survey.Read(ctx, c.admin, c.sources)
 	})
 	return c
 }
@@ -75,9 +72,18 @@ func (c *consoleState) start(ctx context.Context) (err error) {
 		}
 		a.closers.AddFunc("console client", (*admin).Close)
 	}
+	if c.sources, err = setup.NewSources(a.config); err != nil {
+		return err
+	}
+	service, err := targets.NewService(a.config, a.log)
+	if err != nil {
+		return err
+	}
+	a.closers.AddFunc("console targets", service.Close)
+	c.stored.Store(service.Directory())
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // outlives ctx, so that the console works during shutdown
 	var running sync.WaitGroup
-	for _, run := range []func(context.Context){c.probe.Run, c.forecast.Run, c.survey.Run, c.group.Run} {
+	for _, run := range []func(context.Context){c.probe.Run, c.survey.Run, c.group.Run} {
 		running.Go(func() { run(ctx) })
 	}
 	a.closers.AddFunc("console reads", func() {
@@ -87,11 +93,16 @@ func (c *consoleState) start(ctx context.Context) (err error) {
 	return nil
 }
 
+// View implements scope.Source.
+func (c *consoleState) View(ctx context.Context) *status.View { return c.app.group.View(ctx) }
+
+// Contact implements scope.Source.
+func (c *consoleState) Contact() monitor.Contact { return c.probe.Contact() }
+
 // Overview implements overview.Process.
 func (c *consoleState) Overview(ctx context.Context) overview.State {
 	a := c.app
-	h := a.health.now()
-	s := overview.State{Ready: h.Ready, NotReady: h.Why, Troubles: consoleTroubles(h), Kafka: c.probe.Contact(), DLQOnly: a.dlqOnly}
+	s := overview.State{Survey: c.survey.Get()}
 	if a.dlqOnly || a.config.DeadLetters.Enabled {
 		brief, cancel := context.WithTimeout(ctx, groupWait)
 		s.DeadLetters = &overview.DeadLetters{Ingest: a.dlq.CheckIngest(brief)}
@@ -99,25 +110,17 @@ func (c *consoleState) Overview(ctx context.Context) overview.State {
 		s.DeadLetters.Backlog, s.DeadLetters.Err = a.dlq.Backlog()
 	}
 	if p := a.parts.Load(); p != nil {
-		s.Scheduler = &overview.Scheduler{
-			Survey: c.survey.Get(), Forecast: c.forecast.Await(ctx, forecastWait),
-			Partitions: p.scheduler.Partitions(), Members: p.members.Size(), GroupPartitions: p.members.Partitions(), NoSources: p.group.Status().Idle,
-			Pauses: p.targets.Pauses(), Activity: p.forwarder.Activity(), PendingHistory: p.monitors.PendingHistory(), Stages: p.monitors.Stages.Stages(),
-		}
+		s.Stages = p.monitors.Stages.Stages()
 	}
-	s.Now = time.Now()
 	return s
 }
 
 // Cluster implements cluster.Process.
 func (c *consoleState) Cluster(ctx context.Context) cluster.State {
 	a := c.app
-	s := cluster.State{Group: c.group.Await(ctx, groupWait), Kafka: c.probe.Contact(), Now: time.Now(), DLQOnly: a.dlqOnly}
+	s := cluster.State{Assignment: c.group.Await(ctx, groupWait), DLQOnly: a.dlqOnly}
 	if p := a.parts.Load(); p != nil {
-		s.Local = &cluster.Local{
-			MemberID: p.members.MemberID(), Partitions: p.scheduler.Partitions(), Troubles: consoleTroubles(a.health.now()),
-			Used: p.budget.Used(), Budget: p.budget.Limit(), Margin: p.monitors.RetentionMargin, Check: p.monitors.Check(), Development: a.skipPreflight,
-		}
+		s.Local = &cluster.Local{Check: p.monitors.Check(), Development: a.skipPreflight}
 	}
 	return s
 }
@@ -129,9 +132,13 @@ func (c *consoleState) CheckAgain() {
 	}
 }
 
-func consoleTroubles(h Health) (all []scheduler.Trouble) {
-	for _, t := range h.Degraded {
-		all = append(all, scheduler.Trouble(t))
+// directory returns the list of targets for the Targets pages, or nil before the start.
+func (c *consoleState) directory() targetpages.Directory {
+	if p := c.app.parts.Load(); p != nil {
+		return p.directory
 	}
-	return all
+	if d := c.stored.Load(); d != nil {
+		return d
+	}
+	return nil
 }

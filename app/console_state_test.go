@@ -43,8 +43,9 @@ func TestConsoleShowsPartitionsAndOutage(t *testing.T) {
 		t.Cleanup(func() { r.hush(); r.stop(); _ = r.ended() })
 	}
 
-	one.awaitPage("", "It owns 1 of 2 partitions", "1 record on this member", "dead-letters?topic=a-dlq", "Offsets as of")
-	one.awaitPage("cluster", `<td data-label="Owner">two</td>`, `one</span> <span class="badge info">this member`, "checked at")
+	one.awaitPage("", "In 2 partitions", "<p>2 records", "dead-letters?topic=a-dlq", "Offsets as of")
+	one.awaitPage("?member=two", "In 1 partition", "<p>1 record on two")
+	one.awaitPage("cluster", `<td data-label="Owner">two</td>`, `one</a> <span class="badge info">served this page`, "checked by one at")
 
 	b.Close()
 	one.awaitPage("", ">Kafka does not answer</h1>")

@@ -11,6 +11,7 @@ import (
 	"delay-scheduler/internal/console/letters"
 	"delay-scheduler/internal/console/overview"
 	"delay-scheduler/internal/console/records"
+	"delay-scheduler/internal/console/scope"
 	"delay-scheduler/internal/console/targetpages"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/pending/pendingservice"
@@ -22,25 +23,30 @@ const directory = "/ui/"
 type Options struct {
 	Config   *config.Config
 	Web      web.Options
+	Group    scope.Source
 	Overview overview.Process
 	Cluster  cluster.Process
 	// DeadLetters is nil if the process does not run the DLQ service.
 	DeadLetters letters.Service
 
-	Pending       *pendingservice.Service
-	RecordsMember func() records.Member
-	TargetsMember func() targetpages.Member
+	Pending *pendingservice.Service
+	// Directory returns nil until the process has started.
+	Directory func() targetpages.Directory
 }
 
 // Routes returns the pages of all sections.
 func (o *Options) Routes() []web.Route {
+	deadLetters := letters.RoutesWithoutStore(o.Group)
+	if o.DeadLetters != nil {
+		deadLetters = letters.Routes(o.DeadLetters)
+	}
 	return slices.Concat(
-		overview.Routes(o.Overview),
-		cluster.Routes(o.Cluster, o.Config),
+		overview.Routes(o.Overview, o.Group),
+		cluster.Routes(o.Cluster, o.Group, o.Config),
 		holdpages.Routes(o.Pending),
-		letters.Routes(o.DeadLetters),
-		records.Routes(o.Pending, o.RecordsMember),
-		targetpages.Routes(o.Pending, o.TargetsMember),
+		deadLetters,
+		records.Routes(o.Pending, o.Group),
+		targetpages.Routes(o.Pending, o.Directory, o.Group),
 	)
 }
 

@@ -23,6 +23,7 @@ import (
 	"delay-scheduler/deadletter/api"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/console/records"
+	"delay-scheduler/internal/console/scope/scopetest"
 	"delay-scheduler/internal/console/web/webtest"
 	"delay-scheduler/internal/http/httpapi/apitest"
 	"delay-scheduler/internal/pending/pendingapi"
@@ -62,7 +63,7 @@ func newSurfaces(t *testing.T) *surfaces {
 	server := pendingapi.New(service, pendingapi.Options{Admits: func(*http.Request) bool { return true }}, zap.NewNop())
 	return &surfaces{
 		t: t, broker: b, brokers: strings.Join(b.Addrs(), ","), api: apitest.Described(t, apitest.Load(t, api.OpenAPI(), "/v1"), server),
-		console: webtest.Operator(t, records.Routes(service, func() records.Member { return nil })),
+		console: webtest.Operator(t, records.Routes(service, scopetest.New(time.Now()))),
 	}
 }
 

@@ -169,8 +169,8 @@ var explanations = map[string]explanation{
 		"Check whether the process gets enough CPU. Otherwise save `/debug/pprof/goroutine?debug=2` (needs `http.pprof`) and restart.", toPartitions,
 	},
 	"target_state": {
-		Warn, "The topic that stores pauses cannot be read",
-		"Fix the error; usually an ACL is missing. The last known pauses stay in force. A process that has not read them since it joined the group sends nothing.", toChecks,
+		Warn, "The topic that stores pauses cannot be read or written",
+		"Fix the error; usually an ACL is missing. The last known pauses stay in force. A process that has not read them since it joined the group sends nothing. One that cannot write sends nothing under a slow rate limit.", toChecks,
 	},
 	"topic_deleted": {
 		Bad, "A source topic was deleted with records pending",

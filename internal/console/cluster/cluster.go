@@ -7,6 +7,7 @@ import (
 	"context"
 	"embed"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,8 +15,8 @@ import (
 	"delay-scheduler/internal/base/cached"
 	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/monitor"
+	"delay-scheduler/internal/console/scope"
 	"delay-scheduler/internal/console/web"
-	"delay-scheduler/scheduler"
 )
 
 //go:embed *.html
@@ -23,24 +24,16 @@ var files embed.FS
 
 var pageTemplate = web.NewTemplate(files, "cluster.html", "holds.html")
 
-// State is the data of the cluster page: the consumer group as Kafka last described it, and this process's own status.
+// State is what the cluster page shows besides the members' reports.
 type State struct {
-	Now     time.Time
-	Kafka   monitor.Contact
-	Group   cached.Result[inspect.Assignment]
-	Local   *Local // nil if DLQOnly, or until the scheduler has started
-	DLQOnly bool
+	Assignment cached.Result[inspect.Assignment] // the consumer group as Kafka last described it
+	Local      *Local                            // nil if DLQOnly, or until the scheduler has started
+	DLQOnly    bool
 }
 
-// Local is the status of the scheduler in this process.
+// Local is the cluster check of the scheduler in this process.
 type Local struct {
-	MemberID     string
-	Partitions   []scheduler.PartitionStatus
-	Troubles     []scheduler.Trouble
-	Used, Budget int64 // memory use and its limit, in bytes
-	// Margin returns the time until Kafka may delete a partition's oldest pending record. See monitor.Set.RetentionMargin.
-	Margin func(topic string, partition int32, now time.Time) (time.Duration, bool)
-	Check  monitor.Check
+	Check monitor.Check
 	// Development is set in development mode, where the cluster check runs only on request.
 	Development bool
 }
@@ -53,10 +46,10 @@ type Process interface {
 }
 
 // Routes returns the route of the cluster page. A POST to it checks the cluster again.
-func Routes(p Process, c *config.Config) []web.Route {
+func Routes(p Process, group scope.Source, c *config.Config) []web.Route {
 	return []web.Route{{
 		Name: "cluster",
-		Get:  func(r *web.Request) (web.Response, error) { return show(r, p, c) },
+		Get:  func(r *web.Request) (web.Response, error) { return show(r, p, group, c) },
 		Post: func(*web.Request) (web.Response, error) {
 			p.CheckAgain()
 			return web.Redirect{To: "cluster#checks"}, nil
@@ -66,8 +59,10 @@ func Routes(p Process, c *config.Config) []web.Route {
 
 type page struct {
 	State
-	Current    bool // Group has loaded without an error
-	Stable     bool // the group is not rebalancing, so the partitions' owners are known
+	Scope      *scope.Scope
+	Self       string // the name of this process
+	Current    bool   // Assignment has loaded without an error
+	Stable     bool   // the group is not rebalancing, so the partitions' owners are known
 	Members    []member
 	Partitions partitionList
 	Holds      holds
@@ -76,61 +71,61 @@ type page struct {
 	Carried    []string // the source topics and patterns that have carry turned on
 }
 
-func show(r *web.Request, p Process, c *config.Config) (web.Response, error) {
+func show(r *web.Request, p Process, group scope.Source, c *config.Config) (web.Response, error) {
 	f, err := parseFilter(r.Form)
 	if err != nil {
 		return nil, web.Invalid(err)
 	}
-	data := page{State: p.Cluster(r.Context())}
+	data := page{State: p.Cluster(r.Context()), Scope: scope.Of(r, group)}
 	data.Delivery = c.Delivery
 	for i := range c.Sources {
 		if c.Sources[i].Carry {
 			data.Carried = append(data.Carried, c.Sources[i].Topics...)
 		}
 	}
-	if data.Kafka.Lost {
-		data.Group = cached.Result[inspect.Assignment]{Err: errors.New(cmp.Or(data.Kafka.Why, "no broker answers")), At: data.Now}
+	if kafka := data.Scope.Kafka; kafka.Lost {
+		data.Assignment = cached.Result[inspect.Assignment]{Err: errors.New(cmp.Or(kafka.Why, "no broker answers")), At: time.Now()}
 	}
-	data.Current = !data.Group.Loading() && data.Group.Err == nil
-	data.Stable = data.Current && (data.Group.Value.State == "Stable" || len(data.Group.Value.Members) == 0)
-	data.Members = members(&data.State)
-	all := partitions(&data.State, data.Members, data.Stable)
-	data.Partitions, data.Holds = f.apply(all), newHolds(all, c)
+	a := &data.Assignment
+	data.Current = !a.Loading() && a.Err == nil
+	data.Stable = data.Current && (a.Value.State == "Stable" || len(a.Value.Members) == 0)
+	data.Members = members(&data.State, data.Scope)
+	if i := slices.IndexFunc(data.Members, func(m member) bool { return m.Self }); i >= 0 {
+		data.Self = data.Members[i].Name
+	}
+	all := partitions(&a.Value, data.Scope, data.Stable)
+	data.Partitions, data.Holds = f.apply(all, data.Scope.Selected), newHolds(all, c)
 	if l := data.Local; l != nil {
 		if l.Check.At.IsZero() && l.Check.Err == nil {
 			p.CheckAgain()
 			l.Check.Running = true
 		}
-		data.Checks = newChecks(l.Check.Findings, data.Kafka.Lost)
+		data.Checks = newChecks(l.Check.Findings, data.Scope.Kafka.Lost)
 	}
 	return web.Page{Template: pageTemplate, Section: web.Cluster, Title: "Cluster", Data: data}, nil
 }
 
 type member struct {
-	inspect.Member
-	Name string // short, for lists
-	This bool
+	scope.Member
+	Host    string
+	Service bool           // it runs only the DLQ service
+	Joined  inspect.Member // what it announced to the group; zero if that is not known
 }
 
-func members(s *State) (all []member) {
-	for _, m := range s.Group.Value.Members {
-		m.Host = strings.TrimPrefix(m.Host, "/") // Kafka reports a host as "/10.0.0.1"
+func members(s *State, in *scope.Scope) (all []member) {
+	joined := map[string]inspect.Member{}
+	for _, m := range s.Assignment.Value.Members {
 		if s.Local == nil {
 			m.Differs = nil // a DLQ service need not have the schedulers' settings
 		}
-		all = append(all, member{Member: m, Name: shortName(m), This: s.Local != nil && m.ID == s.Local.MemberID})
+		joined[m.ID] = m
+	}
+	for _, p := range in.Processes {
+		m := member{Member: p, Joined: joined[p.ID], Host: strings.TrimPrefix(p.Address, "/")} // Kafka reports a host as "/10.0.0.1"
+		if p.Report != nil {
+			m.Host, m.Service = cmp.Or(m.Host, p.Report.Host), p.Report.DLQOnly
+		}
+		all = append(all, m)
 	}
 	return all
-}
-
-// shortName returns a member's name for lists: its instance id, or its member id with the UUID cut to eight digits.
-func shortName(m inspect.Member) string {
-	const uuidTail = len("-0000-0000-0000-000000000000")
-	switch {
-	case m.InstanceID != "":
-		return m.InstanceID
-	case len(m.ID) > uuidTail && m.ID[len(m.ID)-uuidTail] == '-':
-		return m.ID[:len(m.ID)-uuidTail]
-	}
-	return m.ID
 }

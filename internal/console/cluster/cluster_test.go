@@ -15,6 +15,8 @@ import (
 	"delay-scheduler/internal/base/cached"
 	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/monitor"
+	"delay-scheduler/internal/cluster/status"
+	"delay-scheduler/internal/console/scope/scopetest"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/console/web/webtest"
 	"delay-scheduler/offset"
@@ -22,11 +24,13 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-const other = "scheduler-0a1b2c3d-0000-4000-8000-123456789abc"
+const me, other = "id-pod-0", "id-pod-1"
 
 type process struct {
 	State
-	checks int
+	*scopetest.Group
+	own, remote *status.Report
+	checks      int
 }
 
 func (p *process) Cluster(context.Context) State { return p.State }
@@ -35,7 +39,7 @@ func (p *process) CheckAgain()                   { p.checks++ }
 func (p *process) routes() []web.Route {
 	c := config.Default()
 	c.Kafka.Brokers, c.Group.ID = []string{"a:9092", "b:9092"}, "ada's $group"
-	return Routes(p, c)
+	return Routes(p, p.Group, c)
 }
 
 func (p *process) get(t *testing.T, query string) webtest.Response {
@@ -47,26 +51,28 @@ func (p *process) get(t *testing.T, query string) webtest.Response {
 
 func twoMembers() *process {
 	now := time.Now()
-	return &process{State: State{
-		Now: now,
-		Group: cached.Result[inspect.Assignment]{At: now, Value: inspect.Assignment{
-			State: "Stable",
-			Members: []inspect.Member{
-				{ID: "me", InstanceID: "pod-0", Host: "/10.0.0.1", Partitions: 1, Known: true, Upgraded: true},
-				{ID: other, Host: "/10.0.0.2", Partitions: 1, Known: true, Upgraded: true},
-			},
+	p := &process{Group: scopetest.New(now), State: State{
+		Assignment: cached.Result[inspect.Assignment]{At: now, Value: inspect.Assignment{
+			State:   "Stable",
+			Members: []inspect.Member{{ID: me, Known: true, Upgraded: true}, {ID: other, Known: true, Upgraded: true}},
 			Partitions: []inspect.Partition{
-				{Topic: "orders-delay", Owner: "me", Committed: 10, End: 500},
+				{Topic: "orders-delay", Owner: me, Committed: 10, End: 500},
 				{Topic: "orders-delay", Number: 1, Owner: other, Committed: 77, End: 88},
 			},
 		}},
-		Local: &Local{
-			MemberID: "me", Used: 1 << 20, Budget: 1 << 28,
-			Partitions: []scheduler.PartitionStatus{{Topic: "orders-delay", Phase: "running", Progress: "exact", Pending: 1234, Bytes: 2048, Committed: 12, LogEnd: 501}},
-			Margin:     func(string, int32, time.Time) (time.Duration, bool) { return 50 * time.Hour, true },
-			Check:      monitor.Check{At: now, Findings: []preflight.Finding{{ID: preflight.IDBrokers, Severity: preflight.Pass, Found: "3 brokers answer"}}},
-		},
+		Local: &Local{Check: monitor.Check{At: now, Findings: []preflight.Finding{{ID: preflight.IDBrokers, Severity: preflight.Pass, Found: "3 brokers answer"}}}},
 	}}
+	p.own, p.remote = p.Add("pod-0", 1234), p.Add("pod-1", 5)
+	p.Base.Members[0].InstanceID, p.Base.Members[0].Address, p.Base.Members[1].Address = "pod-0", "10.0.0.1", "10.0.0.2"
+	own := &p.own.Partitions[0]
+	own.Bytes, own.Committed, own.LogEnd, own.Margin, own.MarginKnown = 2048, 12, 501, 50*time.Hour, true
+	p.own.Version, p.remote.Partitions[0].Committed = "0.3.0", 77
+	return p
+}
+
+// silence leaves the other member without a current report.
+func (p *process) silence() {
+	p.Base.Members[1].State, p.Base.Members[1].Why = status.Silent, "<b>no report"
 }
 
 func requireText(t *testing.T, r webtest.Response, want ...string) {
@@ -78,45 +84,57 @@ func requireText(t *testing.T, r webtest.Response, want ...string) {
 
 func TestClusterPageListsMembersAndPartitions(t *testing.T) {
 	requireText(t, twoMembers().get(t, ""),
-		"pod-0 this member static 10.0.0.1 Compatible – 1",
-		"scheduler-0a1b2c3d 10.0.0.2 Compatible Same as this member 1",
-		"orders-delay/0 This member running 12 501 exact 1,234 2 KiB 2 d 2 h",
-		"orders-delay/1 scheduler-0a1b2c3d – 77 88",
-		"Every check passed", "No record waits for a decision")
+		"pod-0 served this page static healthy 10.0.0.1 0.3.0 – 1 1 MiB of 256 MiB",
+		"pod-1 healthy 10.0.0.2 Compatible Same as pod-0 1",
+		"orders-delay/0 pod-0 running 12 501 exact 1,234 2 KiB 2 d 2 h",
+		"orders-delay/1 pod-1 running 77 88 exact 5 0 B –",
+		"Memory 2 MiB Of a budget of 512 MiB", "Every check passed", "No record waits for a decision")
 }
 
 func TestUnhealthyPartitionsAreFlagged(t *testing.T) {
-	for want, change := range map[string]func(*scheduler.PartitionStatus, *inspect.Partition, *process){
-		"rebuilding, 40 % 900 records read, about 5 s left": func(st *scheduler.PartitionStatus, _ *inspect.Partition, _ *process) {
+	for want, change := range map[string]func(*status.Partition, *process){
+		"rebuilding, 40 % 900 records read, about 5 s left": func(st *status.Partition, _ *process) {
 			st.Rebuilding, st.RebuildShare, st.RebuildRecords, st.RebuildLeft = true, 0.4, 900, 5*time.Second
 		},
-		"waiting for a rebalance":    func(st *scheduler.PartitionStatus, _ *inspect.Partition, _ *process) { st.Phase = "held" },
-		"reading the progress topic": func(st *scheduler.PartitionStatus, _ *inspect.Partition, _ *process) { st.Progress = "loading" },
-		"up to 5 at risk":            func(st *scheduler.PartitionStatus, _ *inspect.Partition, _ *process) { st.AtRisk = 5 },
-		"3 overdue": func(st *scheduler.PartitionStatus, _ *inspect.Partition, _ *process) {
-			st.Overdue, st.OldestOverdue = 3, 1
+		"waiting for a rebalance":    func(st *status.Partition, _ *process) { st.Phase = "held" },
+		"reading the progress topic": func(st *status.Partition, _ *process) { st.Progress = "loading" },
+		"up to 5 at risk":            func(st *status.Partition, _ *process) { st.AtRisk = 5 },
+		"3 overdue":                  func(st *status.Partition, _ *process) { st.Overdue, st.OverdueFor = 3, time.Minute },
+		"pod-1 unknown 77 88 – – –":  func(_ *status.Partition, p *process) { p.silence() },
+		"no owner": func(_ *status.Partition, p *process) {
+			p.remote.Partitions, p.Assignment.Value.Partitions[1].Owner = nil, ""
 		},
-		"no owner": func(_ *scheduler.PartitionStatus, remote *inspect.Partition, _ *process) { remote.Owner = "" },
-		"fetch <no leader>": func(_ *scheduler.PartitionStatus, _ *inspect.Partition, p *process) {
-			p.Local.Troubles = []scheduler.Trouble{{Reason: "fetch", Subject: "orders-delay/0", Detail: "<no leader>"}}
+		"fetch <no leader>": func(_ *status.Partition, p *process) {
+			p.remote.Troubles = []scheduler.Trouble{{Reason: "fetch", Subject: "orders-delay/1", Detail: "<no leader>"}}
 		},
 	} {
 		p := twoMembers()
-		change(&p.Local.Partitions[0], &p.Group.Value.Partitions[1], p)
+		change(&p.remote.Partitions[0], p)
 		r := p.get(t, "?show=attention")
 		requireText(t, r, want, "Need attention (1)")
 		require.Equal(t, 1, strings.Count(r.HTML, `data-label="Owner"`))
 	}
 }
 
+func TestUnknownPartsAreListedWithReasons(t *testing.T) {
+	p := twoMembers()
+	p.silence()
+	p.own.Truncated, p.Base.Ignored = []string{"<b>9 targets"}, []status.Ignored{{Member: "<b>forger", Reason: "<b>too large", Count: 2}}
+	r := p.get(t, "")
+	requireText(t, r, "pod-1 silent <b>no report", "Part of the group is unknown", "Not counted: 1 of 2 partitions", "256 MiB (incomplete)",
+		"Its report leaves out <b>9 targets", "2 records as <b>forger : <b>too large")
+	require.NotContains(t, r.HTML, "<b>no")
+	require.NotContains(t, r.HTML, "<b>too")
+}
+
 func TestDifferingMemberSettingsAreMarked(t *testing.T) {
 	p := twoMembers()
-	m := &p.Group.Value.Members[1]
+	m := &p.Assignment.Value.Members[1]
 	m.Differs = []string{"targets.allow"}
 	requireText(t, p.get(t, ""), "different targets.allow")
 	m.Upgraded = false
 	requireText(t, p.get(t, ""), "older It ignores cancels")
-	m.Known, p.Group.Value.State, p.Group.Value.Partitions[1].Owner = false, "PreparingRebalance", ""
+	m.Known, p.Assignment.Value.State, p.Assignment.Value.Partitions[1].Owner, p.remote.Partitions = false, "PreparingRebalance", "", nil
 	r := p.get(t, "")
 	requireText(t, r, "The group is rebalancing", "orders-delay/1 rebalancing")
 	require.NotContains(t, r.Text(), "older")
@@ -124,37 +142,42 @@ func TestDifferingMemberSettingsAreMarked(t *testing.T) {
 
 func TestHeldRecordsShowAcceptCommand(t *testing.T) {
 	p := twoMembers()
-	p.Local.Partitions[0].Held = &scheduler.Held{Records: 40, From: 12, Below: 60, Due: 1767225600000}
-	p.Group.Value.Partitions[1].Hold = &offset.Hold{From: 0, Below: 88, Due: offset.Everything}
+	p.own.Partitions[0].Held = &scheduler.Held{Records: 40, From: 12, Below: 60, Due: 1767225600000}
+	p.silence()
+	p.Assignment.Value.Partitions[1].Hold = &offset.Hold{From: 0, Below: 88, Due: offset.Everything}
 	const flags = ` --brokers a:9092,b:9092 --group 'ada'\''s $group' --topic orders-delay`
 	requireText(t, p.get(t, ""),
-		"orders-delay/0 12 to 59 Until 2026-01-01 00:00:00 UTC 40", "orders-delay/1 0 to 87 At any time on another member",
+		"orders-delay/0 12 to 59 Until 2026-01-01 00:00:00 UTC 40", "orders-delay/1 0 to 87 At any time not known",
 		"scheduler offsets show"+flags, "scheduler offsets accept"+flags+" --overdue send", "scheduler offsets accept"+flags+" --overdue drop")
 }
 
 func TestClusterPageHidesStaleDataInKafkaOutage(t *testing.T) {
-	for want, change := range map[string]func(*process){
-		"Reading the group from Kafka": func(p *process) { p.Group = cached.Result[inspect.Assignment]{} },
-		"denied":                       func(p *process) { p.Group = cached.Result[inspect.Assignment]{At: p.Now, Err: errors.New("denied")} },
-		"The findings are from before": func(p *process) { p.Kafka = monitor.Contact{Lost: true, Last: p.Now} },
-	} {
+	p := twoMembers()
+	p.Kafka = monitor.Contact{Lost: true, Last: p.Base.Now}
+	r := p.get(t, "")
+	requireText(t, r, "The findings are from before", "Only this member's partitions are listed", "orders-delay/0 pod-0 running 12 – exact 1,234")
+	for _, stale := range []string{"orders-delay/1", "10.0.0.2", "stable", "No record waits", "healthy"} {
+		require.NotContains(t, r.Text(), stale)
+	}
+}
+
+func TestClusterPageShowsReportsWithoutOffsets(t *testing.T) {
+	for want, assignment := range map[string]cached.Result[inspect.Assignment]{"Holds – Not known": {}, "denied": {At: time.Now(), Err: errors.New("denied")}} {
 		p := twoMembers()
-		change(p)
+		p.Assignment = assignment
 		r := p.get(t, "")
-		requireText(t, r, want, "Only this member's partitions are listed", "orders-delay/0 This member running 12 – exact 1,234")
-		for _, stale := range []string{"orders-delay/1", "10.0.0.2", "stable", "No record waits"} {
-			require.NotContains(t, r.Text(), stale)
-		}
+		requireText(t, r, want, "orders-delay/1 pod-1 running 77 – exact 5")
+		require.NotRegexp(t, "stable|No record waits", r.Text())
 	}
 }
 
 func TestPartitionListIsPagedAndFiltered(t *testing.T) {
 	p := twoMembers()
 	for i := range 998 {
-		p.Group.Value.Partitions = append(p.Group.Value.Partitions,
+		p.Assignment.Value.Partitions = append(p.Assignment.Value.Partitions,
 			inspect.Partition{Topic: fmt.Sprintf("t%02d-delay", i/20), Number: int32(i % 20), Owner: other, Hold: &offset.Hold{}})
 	}
-	for query, rows := range map[string]int{"": 50, "?page=99": 50, "?topic=T07": 20, "?show=local": 1, "?member=me": 1, "?topic=%3Cb%3E": 0} {
+	for query, rows := range map[string]int{"": 50, "?page=99": 50, "?topic=T07": 20, "?show=local": 1, "?member=pod-0": 1, "?member=" + me: 1, "?topic=%3Cb%3E": 0} {
 		r := p.get(t, query)
 		require.Equal(t, rows, strings.Count(r.HTML, `data-label="Owner"`), query)
 		require.Less(t, len(r.HTML), 100<<10)
@@ -196,9 +219,9 @@ func TestClusterCheckRunsOnDemand(t *testing.T) {
 
 func TestClusterPageWorksInDLQOnlyProcess(t *testing.T) {
 	p := twoMembers()
-	p.Local, p.DLQOnly, p.Group.Value.Members[0].Differs = nil, true, []string{"sources"}
+	p.Local, p.DLQOnly, p.Assignment.Value.Members[0].Differs = nil, true, []string{"sources"}
 	r := p.get(t, "")
-	requireText(t, r, "runs only the DLQ service", "orders-delay/0 pod-0 – 10 500")
+	requireText(t, r, "runs only the DLQ service", "orders-delay/0 pod-0 running 12 501")
 	require.NotContains(t, r.Text(), "different")
 	require.Zero(t, p.checks)
 }
@@ -207,5 +230,5 @@ func TestPageShowsDeliverySettings(t *testing.T) {
 	p, c := twoMembers(), config.Default()
 	requireText(t, p.get(t, ""), "at-least-once", "must cover its longest delay")
 	c.Delivery, c.Sources[0].Carry = "exactly-once", true
-	requireText(t, webtest.Reader(t, Routes(p, c)).Get("cluster"), "sees no record twice", c.Sources[0].Topics[0], "copied after half")
+	requireText(t, webtest.Reader(t, Routes(p, p.Group, c)).Get("cluster"), "sees no record twice", c.Sources[0].Topics[0], "copied after half")
 }

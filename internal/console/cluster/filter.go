@@ -12,14 +12,13 @@ import (
 const partitionsPerPage = 50
 
 type filter struct {
-	Show   string // empty, local or attention
-	Topic  string // a substring of the partition's name
-	Member string // the member id of the partition's owner
-	page   int
+	Show  string // empty, local or attention
+	Topic string // a substring of the partition's name
+	page  int
 }
 
 func parseFilter(form url.Values) (filter, error) {
-	f := filter{Show: form.Get("show"), Topic: strings.TrimSpace(form.Get("topic")), Member: form.Get("member"), page: 1}
+	f := filter{Show: form.Get("show"), Topic: strings.TrimSpace(form.Get("topic")), page: 1}
 	if f.Show != "" && f.Show != "local" && f.Show != "attention" {
 		return f, fmt.Errorf("show is %.40q, must be local, attention or empty", f.Show)
 	}
@@ -37,23 +36,25 @@ type partitionList struct {
 	Rows                 []partition
 	First, Last, Matches int
 	Previous, Next       string
-	// These counts ignore the page's filter: all partitions, those of this process, and those that need attention.
-	Total, Local, Attention int
+	// These counts ignore the page's filter, except for the selected member.
+	Total, Attention int
 }
 
-func (f filter) apply(all []partition) partitionList {
-	l := partitionList{Filter: f, Total: len(all)}
+// apply returns one page of the partitions. If member is not empty, they are those of the member with that id.
+func (f filter) apply(all []partition, member string) partitionList {
+	l := partitionList{Filter: f}
 	var matches []partition
 	for _, p := range all {
-		local, attention := p.Local != nil, p.NeedsAttention()
-		if local {
-			l.Local++
+		if member != "" && p.Owner != member {
+			continue
 		}
+		l.Total++
+		local, attention := p.Member != nil && p.Member.Self, p.NeedsAttention()
 		if attention {
 			l.Attention++
 		}
 		shown := f.Show == "" || f.Show == "local" && local || f.Show == "attention" && attention
-		if shown && strings.Contains(strings.ToLower(p.Name), strings.ToLower(f.Topic)) && (f.Member == "" || p.Owner == f.Member) {
+		if shown && strings.Contains(strings.ToLower(p.Name), strings.ToLower(f.Topic)) {
 			matches = append(matches, p)
 		}
 	}
@@ -71,5 +72,5 @@ func (f filter) apply(all []partition) partitionList {
 }
 
 func (f filter) link(page int) string {
-	return web.Link("cluster", "show", f.Show, "topic", f.Topic, "member", f.Member, "page", strconv.Itoa(page)) + "#partitions"
+	return web.Link("cluster", "show", f.Show, "topic", f.Topic, "page", strconv.Itoa(page)) + "#partitions"
 }

@@ -36,7 +36,7 @@ type heldPartition struct {
 	First, Last int64     // the range of held offsets, inclusive
 	DueBy       time.Time // only records due by this time are held; zero: all are
 	CopiesOnly  bool
-	Records     *int64 // the number of held records; nil unless this process owns the partition
+	Records     *int64 // the number of held records; nil without a report from the partition's owner
 }
 
 // newHolds groups the partitions that have held records by topic. all must be sorted by topic.
@@ -58,8 +58,8 @@ func newHolds(all []partition, c *config.Config) (h holds) {
 		if !pending.HoldsAnyDue(p.Hold, time.Now()) {
 			held.DueBy = safejson.Time(p.Hold.Due)
 		}
-		if p.Local != nil {
-			held.Records = &p.Local.Held.Records
+		if p.Report != nil {
+			held.Records = &p.Report.Held.Records
 		}
 		t.Partitions = append(t.Partitions, held)
 	}

@@ -2,53 +2,61 @@ package cluster
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"time"
+	"strconv"
 
 	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/monitor"
+	"delay-scheduler/internal/cluster/status"
+	"delay-scheduler/internal/console/scope"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
 
 type partition struct {
 	inspect.Partition
-	Name     string // topic/number
-	Member   *member
+	Name     string         // topic/number
+	Member   *status.Member // the owner; nil if it is not known
 	Unowned  bool
-	Local    *scheduler.PartitionStatus
-	Margin   *time.Duration
+	Report   *status.Partition // nil if no current report covers the partition
 	Overdue  bool
-	Troubles []scheduler.Trouble
+	Troubles []status.Trouble
 }
 
-// partitions returns the page's partition rows: Kafka's view of the group, updated with this process's newer status.
-func partitions(s *State, members []member, stable bool) []partition {
-	byID := map[string]*member{}
-	for i := range members {
-		byID[members[i].ID] = &members[i]
+// partitions returns the page's partition rows: Kafka's view of the group, updated with the members' newer reports.
+func partitions(a *inspect.Assignment, s *scope.Scope, stable bool) []partition {
+	members := map[string]*status.Member{}
+	for _, m := range s.Processes {
+		members[m.ID] = m.Member
 	}
-	var all []partition
-	index := map[string]int{}
-	for _, p := range s.Group.Value.Partitions {
-		name := partitionName(p.Topic, p.Number)
-		index[name] = len(all)
-		all = append(all, partition{Partition: p, Name: name, Member: byID[p.Owner], Unowned: stable && p.Owner == ""})
-	}
-	if s.Local == nil {
-		return all
-	}
-	for i := range s.Local.Partitions {
-		st := &s.Local.Partitions[i]
-		name := partitionName(st.Topic, st.Partition)
+	all := make([]partition, 0, len(a.Partitions))
+	index := make(map[string]int, len(a.Partitions))
+	row := func(topic string, number int32) *partition {
+		name := topic + "/" + strconv.Itoa(int(number))
 		if _, listed := index[name]; !listed {
 			index[name] = len(all)
-			all = append(all, partition{Partition: inspect.Partition{Topic: st.Topic, Number: st.Partition, Committed: -1, End: -1}, Name: name})
+			all = append(all, partition{Partition: inspect.Partition{Topic: topic, Number: number, Committed: -1, End: -1}, Name: name})
 		}
-		all[index[name]].addLocal(st, s)
+		return &all[index[name]]
 	}
-	for _, t := range s.Local.Troubles {
+	for _, known := range a.Partitions {
+		p := row(known.Topic, known.Number)
+		p.Partition, p.Unowned = known, stable && known.Owner == ""
+	}
+	for i := range s.Whole.Partitions {
+		r := &s.Whole.Partitions[i]
+		if m := members[r.Owner]; !s.Kafka.Lost || m != nil && m.Self { // Without Kafka, the others' reports are out of date.
+			row(r.Topic, r.Partition).addReport(r)
+		}
+	}
+	for _, u := range s.Whole.Uncovered {
+		if !s.Kafka.Lost {
+			p := row(u.Topic, u.Partition)
+			p.Owner = cmp.Or(u.Owner, p.Owner)
+			p.Unowned = p.Unowned && p.Owner == ""
+		}
+	}
+	for _, t := range s.Whole.Troubles {
 		if i, ok := index[t.Subject]; ok && t.Reason != scheduler.DegradedHeld { // The page lists held records separately.
 			if s.Kafka.Lost {
 				t.Detail = "" // The page shows the connection error once, not in every row.
@@ -56,37 +64,35 @@ func partitions(s *State, members []member, stable bool) []partition {
 			all[i].Troubles = append(all[i].Troubles, t)
 		}
 	}
+	for i := range all {
+		all[i].Member = members[all[i].Owner]
+	}
 	slices.SortFunc(all, func(a, b partition) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
 	})
 	return all
 }
 
-func partitionName(topic string, number int32) string { return fmt.Sprintf("%s/%d", topic, number) }
-
-func (p *partition) addLocal(st *scheduler.PartitionStatus, s *State) {
-	p.Local, p.Unowned, p.Hold = st, false, nil
-	if st.Committed >= 0 {
-		p.Committed = st.Committed
+func (p *partition) addReport(r *status.Partition) {
+	p.Report, p.Owner, p.Unowned, p.Hold = r, r.Owner, false, nil
+	if r.Committed >= 0 {
+		p.Committed = r.Committed
 	}
 	if p.End >= 0 {
-		p.End = max(p.End, st.LogEnd)
+		p.End = max(p.End, r.LogEnd)
 	}
-	if h := st.Held; h != nil {
+	if h := r.Held; h != nil {
 		p.Hold = &offset.Hold{From: h.From, Below: h.Below, Due: h.Due}
 	}
-	if margin, known := s.Local.Margin(st.Topic, st.Partition, s.Now); known && st.Pending > 0 {
-		p.Margin = &margin
-	}
-	p.Overdue = st.OldestOverdue != 0 && s.Now.Sub(time.UnixMilli(st.OldestOverdue)) > monitor.LateAfter
+	p.Overdue = r.Overdue > 0 && r.OverdueFor > monitor.LateAfter
 }
 
-// NeedsAttention reports whether the partition has any problem, such as no owner, overdue records or a rebuild in progress.
+// NeedsAttention reports whether the partition has any problem, such as no report, overdue records or a rebuild in progress.
 func (p partition) NeedsAttention() bool {
-	if l := p.Local; l != nil && (l.Rebuilding || p.Phase() != "" || l.AtRisk > 0) {
+	if r := p.Report; r == nil || r.Rebuilding || p.Phase() != "" || r.AtRisk > 0 {
 		return true
 	}
-	return p.Unowned || p.Overdue || p.Hold != nil || p.Problem != "" || len(p.Troubles) > 0
+	return p.Overdue || p.Hold != nil || p.Problem != "" || len(p.Troubles) > 0
 }
 
 // phases maps the values of scheduler.PartitionStatus.Phase to the words that the page shows.
@@ -98,15 +104,15 @@ var phases = map[string]string{
 	"gone":      "topic deleted",
 }
 
-// Phase returns the words for the phase of a partition that this process owns. It is empty if the partition runs normally.
+// Phase returns the words for the partition's phase. It is empty if the partition runs normally, or has no report.
 func (p partition) Phase() string {
 	switch {
-	case p.Local == nil:
+	case p.Report == nil:
 		return ""
-	case p.Local.Progress == "loading":
+	case p.Report.Progress == "loading":
 		return "reading the progress topic"
-	case p.Local.Phase == "running":
+	case p.Report.Phase == "running":
 		return ""
 	}
-	return cmp.Or(phases[p.Local.Phase], p.Local.Phase)
+	return cmp.Or(phases[p.Report.Phase], p.Report.Phase)
 }

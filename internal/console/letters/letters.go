@@ -54,7 +54,7 @@ type Service interface {
 	SharesStore() bool
 }
 
-// Routes returns the pages. s is nil if the process does not run the DLQ service.
+// Routes returns the pages.
 func Routes(s Service) []web.Route {
 	quick := func(h handler) web.Action { return serve(s, quickTimeout, h) }
 	slow := func(h handler) web.Action { return serve(s, slowTimeout, h) }
@@ -80,10 +80,7 @@ func newTemplate(name string) *web.Template {
 	return web.NewTemplate(templates, "templates/partials.html", "templates/"+name+".html")
 }
 
-var (
-	disabledTemplate = newTemplate("disabled")
-	outageTemplate   = newTemplate("outage")
-)
+var outageTemplate = newTemplate("outage")
 
 type request struct {
 	*web.Request
@@ -100,9 +97,6 @@ const outageRegion = "outage"
 // serve adapts a handler to a web.Action. It supplies the DLQ service and a timeout, and turns errors into pages.
 func serve(s Service, timeout time.Duration, h handler) web.Action {
 	return func(w *web.Request) (web.Response, error) {
-		if s == nil {
-			return web.Page{Template: disabledTemplate, Section: web.DeadLetters, Title: "Dead letters"}, nil
-		}
 		r := &request{Request: w, service: s, ingest: checkIngest(w.Context(), s)}
 		ctx, cancel := context.WithTimeout(r.Context(), timeout)
 		defer cancel()

@@ -16,6 +16,7 @@ import (
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/console/scope/scopetest"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/console/web/webtest"
 	"delay-scheduler/internal/dlq/dlqops"
@@ -149,9 +150,18 @@ func TestRecordDataIsEscapedAndHiddenIfUntrusted(t *testing.T) {
 }
 
 func TestDisabledDLQServiceShowsSetupHelp(t *testing.T) {
-	page := webtest.Reader(t, Routes(nil)).Get(groupsRoute).Text()
+	group := scopetest.New(time.Now())
+	group.Add("pod-0")
+	c := webtest.Operator(t, RoutesWithoutStore(group))
+	page := c.Get(groupsRoute).Text()
 	require.Contains(t, page, "This process does not run the DLQ service")
 	require.Contains(t, page, "scheduler dlq run")
+
+	group.AddService("<i>dlq-0", 9)
+	require.Regexp(t, "on another process.* <i>dlq-0 8080 9", c.Get(recordRoute+"?at=orders-dlq/0/1").Text())
+	posted := c.Do(http.MethodPost, replayRoute, c.Get(groupsRoute).Form("logout"))
+	require.Equal(t, http.StatusConflict, posted.Status)
+	require.Contains(t, posted.Text(), "Nothing was changed")
 }
 
 // faultyService has a store and brokers that fail on demand.

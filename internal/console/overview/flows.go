@@ -8,6 +8,8 @@ import (
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/cluster/stage"
+	"delay-scheduler/internal/cluster/status"
+	"delay-scheduler/internal/cluster/verdict"
 	"delay-scheduler/internal/console/web"
 )
 
@@ -47,14 +49,14 @@ type step struct {
 	Count             *int64
 	Unit              string // the word after Count, such as "pending", or why Count is nil
 	Rate              *float64
-	Severity          severity
+	Severity          verdict.Severity
 	Badge             string
 }
 
-func newFlows(s *State, number int, chosenRange string) flows {
+func newFlows(s *page, number int, chosenRange string) flows {
 	var f flows
-	survey := s.Scheduler.Survey
-	stages := s.Scheduler.Stages
+	survey := s.Survey
+	stages, counts := s.Stages, countSources(s.View)
 	if f.Err = survey.Err; f.Err == nil && !survey.Loading() && !s.Kafka.Lost {
 		f.Read, stages = survey.At, survey.Value
 	}
@@ -84,9 +86,9 @@ func newFlows(s *State, number int, chosenRange string) flows {
 			case len(one.Steps) >= maxSteps && st.Stage != stage.DeadLetters:
 				one.More++
 			case f.Read.IsZero():
-				one.Steps = append(one.Steps, newStep(s, &stage.Stage{Stage: st.Stage, Topic: st.Topic}))
+				one.Steps = append(one.Steps, newStep(s, counts, &stage.Stage{Stage: st.Stage, Topic: st.Topic}))
 			default:
-				one.Steps = append(one.Steps, newStep(s, st))
+				one.Steps = append(one.Steps, newStep(s, counts, st))
 			}
 		}
 		f.Flows = append(f.Flows, one)
@@ -94,14 +96,39 @@ func newFlows(s *State, number int, chosenRange string) flows {
 	return f
 }
 
-// newStep builds one topic's entry in the overview's diagram, from the topic's offsets and this process's count of pending records.
-func newStep(s *State, st *stage.Stage) step {
+// sourceCount is the number of pending records in one source topic.
+type sourceCount struct {
+	pending            int64
+	covered, uncovered bool // some of its partitions have a current report; some have none
+}
+
+func countSources(v *status.View) map[string]sourceCount {
+	counts := map[string]sourceCount{}
+	for i := range v.Partitions {
+		p := &v.Partitions[i]
+		counts[p.Topic] = sourceCount{pending: counts[p.Topic].pending + int64(p.Pending), covered: true}
+	}
+	for _, p := range v.Uncovered {
+		c := counts[p.Topic]
+		c.uncovered = true
+		counts[p.Topic] = c
+	}
+	return counts
+}
+
+// newStep builds one topic's entry in the overview's diagram, from the topic's offsets and the members' counts of pending records.
+func newStep(s *page, counts map[string]sourceCount, st *stage.Stage) step {
 	p := step{Kind: stageNames[st.Stage], Topic: st.Topic, Rate: st.Rate}
 	switch st.Stage {
 	case stage.Delay, stage.Retry:
-		p.Link, p.Unit = web.Link("pending", "source", st.Topic), "no partition here"
-		if i := slices.IndexFunc(s.Scheduler.Stages, func(l stage.Stage) bool { return l.Topic == st.Topic }); i >= 0 && s.Scheduler.Stages[i].Waiting != nil {
-			p.Count, p.Unit = s.Scheduler.Stages[i].Waiting, "pending"
+		p.Link = web.Link("pending", "source", st.Topic)
+		switch c := counts[st.Topic]; {
+		case c.covered && c.uncovered:
+			p.Count, p.Unit = &c.pending, "or more pending"
+		case c.covered:
+			p.Count, p.Unit = &c.pending, "pending"
+		case !c.uncovered && s.Member != nil:
+			p.Unit = "no partition here"
 		}
 	case stage.DeadLetters:
 		p.Link = web.Link("dead-letters", "topic", st.Topic)
@@ -113,12 +140,12 @@ func newStep(s *State, st *stage.Stage) step {
 		} else if st.EndOffset != nil {
 			p.Count, p.Unit = st.EndOffset, "written"
 		}
-		if _, paused := s.Scheduler.Pauses.Of(st.Topic); paused {
-			p.Severity, p.Badge = warn, "paused"
+		if _, paused := s.Pauses.Of(st.Topic); paused {
+			p.Severity, p.Badge = verdict.Warn, "paused"
 		}
 	}
 	if st.Missing {
-		p.Severity, p.Badge, p.Count, p.Unit = warn, "missing", nil, "no such topic"
+		p.Severity, p.Badge, p.Count, p.Unit = verdict.Warn, "missing", nil, "no such topic"
 	}
 	p.Unit = cmp.Or(p.Unit, "not known")
 	return p
@@ -131,7 +158,7 @@ func (p *step) countDeadLetters(d *DeadLetters, st *stage.Stage) {
 		for _, t := range d.Topics {
 			if t.Topic == st.Topic {
 				if p.Count, p.Unit = &t.Open, "open"; t.Open > 0 {
-					p.Severity = warn
+					p.Severity = verdict.Warn
 				}
 				return
 			}

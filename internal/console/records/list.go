@@ -1,14 +1,14 @@
 package records
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"time"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/console/duechart"
+	"delay-scheduler/internal/console/scope"
 	"delay-scheduler/internal/console/web"
-	"delay-scheduler/internal/figures"
 	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/pending/pendingfilter"
 )
@@ -24,8 +24,7 @@ const (
 	searchParameter = "search"
 	cursorParameter = "after"
 
-	chartRegion     = "due-chart"
-	forecastTimeout = 2 * time.Second
+	chartRegion = "due-chart"
 )
 
 var (
@@ -51,10 +50,9 @@ type listView struct {
 type chartView struct {
 	duechart.View
 
-	Forecast *figures.Forecast
-	Members  int
-	DueLink  string // the link to the records that are already due
-	Problem  *problem
+	Scope   *scope.Scope
+	DueLink string // the link to the records that are already due
+	Problem *problem
 }
 
 func (p *pages) list(r *web.Request) (web.Response, error) {
@@ -64,7 +62,7 @@ func (p *pages) list(r *web.Request) (web.Response, error) {
 	}
 	// The chart and the search results are fetched from the same URL. When the browser only refreshes the chart, skip the search.
 	if !r.Partial || r.Header.Get("HX-Target") == chartRegion {
-		v.Chart = p.chart(r.Context(), v)
+		v.Chart = p.chart(r, v)
 	} else if v.Search.Valid() {
 		p.search(r, v)
 	}
@@ -98,23 +96,15 @@ func (p *pages) search(r *web.Request, v *listView) {
 	}
 }
 
-// chart builds the chart of records by due time. It returns nil if this process has no scheduler.
-func (p *pages) chart(ctx context.Context, v *listView) *chartView {
-	m := p.member()
-	if m == nil {
-		return nil
-	}
-	if err := m.KafkaError(); err != nil {
-		return &chartView{Problem: &problem{Title: "Kafka does not answer", Text: err.Error(), Fix: "The chart returns when a broker does."}}
-	}
-	ctx, cancel := context.WithTimeout(ctx, forecastTimeout)
-	defer cancel()
-	f, err := m.Forecast(ctx)
-	if err != nil {
-		return &chartView{Problem: &problem{Title: "The records cannot be counted", Text: err.Error(), Fix: "The Cluster page shows the state of each partition."}}
+// chart builds the chart of records by due time.
+func (p *pages) chart(r *web.Request, v *listView) *chartView {
+	s := scope.Of(r, p.group)
+	if s.Kafka.Lost {
+		why := cmp.Or(s.Kafka.Why, "no broker has answered in the last seconds")
+		return &chartView{Problem: &problem{Title: "Kafka does not answer", Text: why, Fix: "The chart returns when a broker does."}}
 	}
 	query := with(v.Search.Query(), duechart.RangeParameter, v.Range)
-	c := &chartView{View: duechart.New(f, listRoute, query), Forecast: f, Members: m.GroupSize()}
+	c := &chartView{View: duechart.New(s.Forecast, listRoute, query), Scope: s}
 	query.Del(duechart.FromParameter)
 	c.DueLink = web.LinkQuery(listRoute, with(query, duechart.BeforeParameter, "now"))
 	return c

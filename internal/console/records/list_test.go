@@ -2,7 +2,6 @@ package records
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -13,9 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"delay-scheduler/internal/console/scope/scopetest"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/console/web/webtest"
-	"delay-scheduler/internal/figures"
 	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/pending/pendingservice"
 )
@@ -90,16 +89,16 @@ func (l *lister) List(_ context.Context, _ pendingservice.Caller, q pending.Quer
 }
 
 func TestLargeBacklogIsListedOnlyOnRequest(t *testing.T) {
-	l, m := &lister{err: &pending.TooLongError{Offsets: 10_000_000}}, &member{forecast: figures.NewForecast(noon), size: 3}
-	m.forecast.Hour.Counts[5], m.forecast.Partitions = 1200, 2
-	c := webtest.Reader(t, Routes(l, func() Member { return m }))
+	l, m := &lister{err: &pending.TooLongError{Offsets: 10_000_000}}, scopetest.New(noon)
+	m.Add("pod-0", 1000).Forecast.Hour.Counts[5], m.Add("pod-1", 200).Forecast.Hour.Counts[5] = 1000, 200
+	c := webtest.Reader(t, Routes(l, m))
 	page := c.Get("pending?target=orders")
 	require.Contains(t, page.Text(), "1,200 records, and 0 later")
-	require.Contains(t, page.Text(), "only this member’s 2 partitions; the group has 3 members")
+	require.Regexp(t, " 200 records, and 0 later.*covers only pod-1", c.Get("pending?member=pod-1").Text())
 	require.Contains(t, page.HTML, `href="pending?due_before=2026-01-02T12%3A06%3A00Z&amp;due_from=2026-01-02T12%3A05%3A00Z&amp;range=hour&amp;target=orders"`)
 	c.Header.Set("HX-Target", chartRegion)
 	require.Contains(t, c.Partial("pending").Text(), "1,200 records")
-	m.lost = errors.New("connection refused")
+	m.Kafka.Lost = true
 	require.NotContains(t, c.Partial("pending").Text(), "1,200")
 	require.Empty(t, l.queries)
 

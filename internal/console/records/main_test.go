@@ -13,9 +13,9 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/console/scope/scopetest"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/console/web/webtest"
-	"delay-scheduler/internal/figures"
 	"delay-scheduler/internal/pending/pendingservice"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testleak"
@@ -23,17 +23,8 @@ import (
 
 func TestMain(m *testing.M) { testleak.Main(testkafka.Suite(m)) }
 
-type member struct {
-	forecast *figures.Forecast
-	size     int
-	lost     error
-}
-
-func (m *member) Forecast(context.Context) (*figures.Forecast, error) { return m.forecast, nil }
-func (m *member) GroupSize() int                                      { return m.size }
-func (m *member) KafkaError() error                                   { return m.lost }
-
-func noMember() Member { return nil }
+// noMember is a group without a scheduler.
+var noMember = scopetest.New(noon)
 
 // fixture is an operator's browser and the embedded broker, without a scheduler.
 type fixture struct {

@@ -10,8 +10,8 @@ import (
 	"errors"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/console/scope"
 	"delay-scheduler/internal/console/web"
-	"delay-scheduler/internal/figures"
 	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/pending/pendingservice"
 )
@@ -38,23 +38,15 @@ type Service interface {
 	Start(pendingservice.Caller, pending.Change) *pendingservice.Run
 }
 
-// Member provides the statistics that this process's scheduler has in memory.
-type Member interface {
-	Forecast(context.Context) (*figures.Forecast, error)
-	GroupSize() int // the number of members in the consumer group; 0: unknown
-	// KafkaError returns why no broker answers, or nil if one does.
-	KafkaError() error
-}
-
 type pages struct {
 	service Service
-	member  func() Member
+	group   scope.Source
 	runs    runs
 }
 
-// Routes returns the pages. member returns nil while the process runs no scheduler.
-func Routes(service Service, member func() Member) []web.Route {
-	p := &pages{service: service, member: member}
+// Routes returns the pages.
+func Routes(service Service, group scope.Source) []web.Route {
+	p := &pages{service: service, group: group}
 	return []web.Route{
 		{Name: listRoute, Get: p.list},
 		{Name: detailRoute, Get: p.detail},

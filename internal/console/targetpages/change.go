@@ -65,8 +65,10 @@ func (c change) page(r *web.Request, v *changeView) web.Page {
 	if v.Named() {
 		name = v.Target
 	}
-	if m := c.member(); m != nil && v.Named() {
-		v.table = readTable(r.Context(), m, v.Target)
+	if v.Named() {
+		whole := *r
+		whole.Member = "" // A pause applies to the whole group, so its preview counts every member's records.
+		v.table = c.readTable(&whole, v.Target)
 		if i := slices.IndexFunc(v.Rows, func(r *row) bool { return r.Name == v.Target }); i >= 0 {
 			v.Row = v.Rows[i]
 		}
@@ -93,10 +95,10 @@ func (c change) apply(r *web.Request) (web.Response, error) {
 		v.Failure = explain(err)
 		return c.page(r, v), nil
 	}
-	if m := c.member(); m != nil {
+	if d := c.directory(); d != nil {
 		ctx, cancel := context.WithTimeout(r.Context(), ownWait)
 		defer cancel()
-		m.Await(ctx, v.Target, c.pause)
+		d.Await(ctx, v.Target, c.pause)
 	}
 	notice := describe(&done)
 	if v.Redelivery && len(done.Redelivery) > 0 {

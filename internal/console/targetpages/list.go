@@ -19,8 +19,6 @@ var listTemplate = newTemplate("list")
 type listView struct {
 	table
 
-	Live           bool // the table comes from this process's scheduler
-	Loading        bool
 	Name           string // the search text: a substring of the target's name
 	Searchable     bool
 	Matches        int
@@ -28,15 +26,7 @@ type listView struct {
 }
 
 func (p *pages) list(r *web.Request) (web.Response, error) {
-	v := &listView{Name: strings.TrimSpace(r.Form.Get("name"))}
-	switch m := p.member(); {
-	case m != nil:
-		v.table, v.Live = readTable(r.Context(), m), true
-	case r.Partial && r.Header.Get("HX-Target") != "targets": // Read Kafka for the page's first load, but not for its periodic refresh.
-		v.table = p.readKafka(r)
-	default:
-		v.Loading = true
-	}
+	v := &listView{table: p.readTable(r), Name: strings.TrimSpace(r.Form.Get("name"))}
 	v.Searchable = len(v.Rows) >= searchFrom || v.Name != ""
 	v.Rows = slices.DeleteFunc(v.Rows, func(r *row) bool { return !strings.Contains(strings.ToLower(r.Name), strings.ToLower(v.Name)) })
 	slices.SortStableFunc(v.Rows, func(a, b *row) int { return a.rank() - b.rank() })
@@ -67,18 +57,4 @@ func (v *listView) turnTo(page int) {
 	if page < last {
 		v.Next = web.Link(listRoute, "name", v.Name, "page", strconv.Itoa(page+1))
 	}
-}
-
-// readKafka builds the page's list of targets from Kafka, for a process that runs no scheduler. That list shows only pauses and
-// rate limits.
-func (p *pages) readKafka(r *web.Request) table {
-	list, err := p.service.Targets(r.Context(), caller(r))
-	if err != nil {
-		return table{Problem: &problem{Title: "The targets cannot be read", Text: err.Error(), Fix: checkKafka, Retry: web.LinkQuery(listRoute, r.Form)}}
-	}
-	t := table{Warnings: list.Warnings}
-	for _, target := range list.Targets {
-		t.Rows = append(t.Rows, &row{Target: target})
-	}
-	return t
 }

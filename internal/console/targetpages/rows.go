@@ -1,39 +1,32 @@
 package targetpages
 
 import (
-	"context"
-	"maps"
-	"slices"
-	"strings"
+	"cmp"
 	"time"
 
-	"delay-scheduler/forward"
-	"delay-scheduler/internal/cluster/monitor"
-	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/cluster/status"
+	"delay-scheduler/internal/console/scope"
+	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/targets"
 )
-
-const forecastTimeout = 2 * time.Second
 
 type row struct {
 	targets.Target
 
-	Pending, Waiting int
-	Outage           *monitor.Outage
-	Failing          *forward.LaneStatus // set if sends to the whole target fail
-	Partitions       []string            // the partitions that fail while others work
-	LastError        string
-	LastErrorAt      time.Time
-	DeadLettersOnly  bool // the topic is a dead-letter topic or no source may send to it, so it cannot be paused
+	Reported        status.Target // zero if no member reports a backlog or an error
+	DeadLettersOnly bool          // the topic is a dead-letter topic or no source may send to it, so it cannot be paused
 }
 
 // Troubled reports whether the target is paused or failing. A rate limit does not count.
 func (r *row) Troubled() bool {
-	return r.Paused || r.Outage != nil || r.Failing != nil || r.Partitions != nil
+	return r.Paused || r.Reported.Outage != nil || r.Reported.Failing != nil || r.Reported.Partitions != nil
 }
 
+// FailingOn names the members whose sends to the target fail.
+func (r *row) FailingOn() string { return scope.Names(r.Reported.FailingOn) }
+
 // Limited reports whether records wait for the rate limit.
-func (r *row) Limited() bool { return r.Rate > 0 && r.Waiting > 0 && !r.Troubled() }
+func (r *row) Limited() bool { return r.Rate > 0 && r.Reported.Waiting > 0 && !r.Troubled() }
 
 // DrainTime returns the minimum time needed to send the waiting records at the rate limit.
 func (r *row) DrainTime() time.Duration {
@@ -41,78 +34,54 @@ func (r *row) DrainTime() time.Duration {
 		return 0
 	}
 	const century = 100 * 365 * 24 * time.Hour // A longer time could overflow.
-	return time.Duration(min(float64(r.Waiting)/r.PerSecond(), century.Seconds()) * float64(time.Second))
+	return time.Duration(min(float64(r.Reported.Waiting)/r.PerSecond(), century.Seconds()) * float64(time.Second))
 }
 
 type table struct {
+	Scope    *scope.Scope
 	Rows     []*row
 	Warnings []string
-	Forecast *figures.Forecast // nil: the backlogs are unknown
-	Members  int
-	Problem  *problem // why there are no rows
+	// Known is false if no member reports. Complete is false if the rows may miss records or failures.
+	Known, Complete bool
+	Problem         *problem // why there are no rows
 }
 
-// readTable builds the page's list of targets from the memory of this process's scheduler. The last argument adds more targets.
-func readTable(ctx context.Context, m Member, also ...string) table {
-	if err := m.KafkaError(); err != nil {
-		return table{Problem: &problem{Title: "Kafka does not answer", Text: err.Error(), Fix: "Nothing is sent meanwhile, and stored pauses stay in force. " + checkKafka}}
+// readTable joins the members' reports with the pauses and the rate limits. The last argument adds more targets.
+func (p *pages) readTable(r *web.Request, also ...string) table {
+	s := scope.Of(r, p.group)
+	t := table{Scope: s, Known: s.Known(), Complete: s.Gap() == ""}
+	d := p.directory()
+	switch {
+	case s.Kafka.Lost:
+		t.Problem = &problem{
+			Title: "Kafka does not answer", Text: cmp.Or(s.Kafka.Why, "no broker has answered in the last seconds"),
+			Fix: "Stored pauses stay in force. " + checkKafka,
+		}
+		return t
+	case d == nil:
+		t.Problem = &problem{Title: "This process is starting", Fix: "The targets appear in a moment."}
+		return t
 	}
-	t, rows := table{Members: m.GroupSize()}, rowsByName{}
-	limited, cancel := context.WithTimeout(ctx, forecastTimeout)
-	defer cancel()
-	if f, err := m.Forecast(limited); err != nil {
-		t.Warnings = append(t.Warnings, "the backlogs are unknown: "+err.Error())
-	} else {
-		t.Forecast = f
-		for _, b := range f.Targets {
-			r := rows.get(b.Target)
-			r.Pending, r.Waiting = b.Pending, b.Waiting
+	reported := make(map[string]status.Target, len(s.Targets))
+	for _, target := range s.Targets {
+		reported[target.Name], also = target, append(also, target.Name)
+	}
+	list, err := d.List(r.Context(), also)
+	if err != nil && len(s.Targets) == 0 {
+		t.Problem = &problem{Title: "The pauses are not known yet", Text: err.Error(), Fix: "If this lasts, run scheduler check, which names the fix."}
+		return t
+	} else if err != nil { // Failing targets must show all the same.
+		list.Warnings = []string{"idle targets and rate limits are not shown: " + err.Error()}
+		for _, target := range s.Targets {
+			list.Targets = append(list.Targets, targets.Target{Name: target.Name, Exists: true})
 		}
 	}
-	for _, o := range m.Outages() {
-		if r := rows.get(o.Target); r.Outage == nil || o.Out {
-			r.Outage = &o
-		}
-	}
-	for _, lane := range m.Lanes() {
-		rows.addLane(&lane)
-	}
-	list, err := m.List(ctx, slices.AppendSeq(also, maps.Keys(rows)))
-	if err != nil {
-		return table{Problem: &problem{Title: "The pauses are not known yet", Text: err.Error(), Fix: "If this lasts, run scheduler check, which names the fix."}}
-	}
-	t.Warnings = append(t.Warnings, list.Warnings...)
+	t.Warnings = list.Warnings
 	for _, target := range list.Targets {
-		r := rows.get(target.Name)
-		r.Target, r.DeadLettersOnly = target, !m.Pausable(target.Name)
-		t.Rows = append(t.Rows, r)
+		if pause, is := s.Pauses.Of(target.Name); is && t.Warnings != nil && !target.Paused { // This process may be unable to read the pauses.
+			target.Paused, target.Pause = true, &pause
+		}
+		t.Rows = append(t.Rows, &row{Target: target, Reported: reported[target.Name], DeadLettersOnly: !d.Pausable(target.Name)})
 	}
 	return t
-}
-
-type rowsByName map[string]*row
-
-func (rows rowsByName) get(target string) *row {
-	if rows[target] == nil {
-		rows[target] = &row{}
-	}
-	return rows[target]
-}
-
-func (rows rowsByName) addLane(lane *forward.LaneStatus) {
-	target, partition, isolated := strings.Cut(lane.Target, "/")
-	r := rows.get(target)
-	switch {
-	case lane.Error == "":
-	case isolated:
-		r.Partitions = append(r.Partitions, partition)
-	default:
-		r.Failing = lane
-	}
-	if at := lane.LastErrorAt; at != nil && at.After(r.LastErrorAt) {
-		r.LastError, r.LastErrorAt = lane.LastError, *at
-	}
-	if lane.Error != "" && lane.State != "parked" && lane.Error != lane.LastError { // The error is ongoing, as when a broker does not answer.
-		r.LastError, r.LastErrorAt = lane.Error, time.Now()
-	}
 }

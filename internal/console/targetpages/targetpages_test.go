@@ -15,6 +15,8 @@ import (
 
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/cluster/monitor"
+	"delay-scheduler/internal/cluster/status"
+	"delay-scheduler/internal/console/scope/scopetest"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/console/web/webtest"
 	"delay-scheduler/internal/figures"
@@ -29,19 +31,22 @@ var noon = time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
 // scheduler has seen.
 type fake struct {
 	stored, followed state.Pauses
-	backlogs         []figures.Backlog
-	lanes            []forward.LaneStatus
-	outages          []monitor.Outage
 	unconfirmed      []string
-	lost             error
-	reads            int // the number of calls of Targets
+	lost, unlisted   error
+
+	group  *scopetest.Group
+	report *status.Report // of a member that does not serve the pages
 }
 
 func newFake(backlogs ...figures.Backlog) *fake {
-	return &fake{stored: state.Pauses{}, followed: state.Pauses{}, backlogs: backlogs}
+	f := &fake{stored: state.Pauses{}, followed: state.Pauses{}, group: scopetest.New(noon)}
+	f.group.Add("pod-0", 0)
+	f.report = f.group.Add("pod-1", 0)
+	f.report.Forecast.Targets = backlogs
+	return f
 }
 
-func (f *fake) routes() []web.Route { return Routes(f, func() Member { return f }) }
+func (f *fake) routes() []web.Route { return Routes(f, func() Directory { return f }, f.group) }
 
 func describeTarget(name string, pauses state.Pauses) targets.Target {
 	t := targets.Target{Name: name, Exists: name != "misspelt"}
@@ -52,11 +57,6 @@ func describeTarget(name string, pauses state.Pauses) targets.Target {
 		t.Rate, t.Limit = 10, "10/s"
 	}
 	return t
-}
-
-func (f *fake) Targets(context.Context, pendingservice.Caller) (targets.List, error) {
-	f.reads++
-	return targets.List{Targets: []targets.Target{describeTarget("orders", f.stored)}}, f.lost
 }
 
 func (f *fake) SetPaused(_ context.Context, _ pendingservice.Caller, r targets.Request, paused bool) (targets.Change, error) {
@@ -74,27 +74,22 @@ func (f *fake) SetPaused(_ context.Context, _ pendingservice.Caller, r targets.R
 }
 
 func (f *fake) List(_ context.Context, also []string) (list targets.List, _ error) {
+	if f.unlisted != nil {
+		return list, f.unlisted
+	}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(also))) {
 		list.Targets = append(list.Targets, describeTarget(name, f.followed))
 	}
 	return list, nil
 }
 
-func (f *fake) Forecast(context.Context) (*figures.Forecast, error) {
-	return &figures.Forecast{Partitions: 3, Targets: f.backlogs}, nil
-}
-
 func (f *fake) Await(context.Context, string, bool) { f.followed = maps.Clone(f.stored) }
 func (f *fake) Pausable(target string) bool         { return !strings.HasSuffix(target, "-dlq") }
-func (f *fake) Lanes() []forward.LaneStatus         { return f.lanes }
-func (f *fake) Outages() []monitor.Outage           { return f.outages }
-func (f *fake) GroupSize() int                      { return 2 }
-func (f *fake) KafkaError() error                   { return f.lost }
 
 func TestTargetListSaysWhyRecordsWait(t *testing.T) {
 	f := newFake(figures.Backlog{Target: "orders", Pending: 1500}, figures.Backlog{Target: "sms", Pending: 900, Waiting: 600})
-	f.outages = []monitor.Outage{{Target: "payments", Out: true, Since: &noon, Share: 0.9}}
-	f.lanes = []forward.LaneStatus{
+	f.report.Outages = []monitor.Outage{{Target: "payments", Out: true, Since: &noon, Share: 0.9}}
+	f.report.Lanes = []forward.LaneStatus{
 		{Target: "misspelt", State: "parked", Error: "<b>unknown", LastError: "<b>unknown", LastErrorAt: &noon},
 		{Target: "mail/3", State: "parked", Error: "no leader", LastError: "no leader", LastErrorAt: &noon},
 		{Target: "idle", State: "open"},
@@ -104,15 +99,14 @@ func TestTargetListSaysWhyRecordsWait(t *testing.T) {
 	require.Regexp(t, `mail Failing in part Records wait for partition 3.* no leader 12:00:00 UTC.*`+
 		`misspelt no such topic Failing .*<b>unknown.*payments Circuit breaker open Since 2026-01-02 12:00:00 UTC : 90 %.*`+
 		`idle Idle 0 0 .*orders Sending 1,500 0 .*sms Rate limited The due records take at least 1 min. 900 600 10/s.*a-dlq Dead letters only`, page.Text())
-	require.Contains(t, page.Text(), "only this member’s 3 partitions; the group has 2 members")
+	require.Contains(t, page.Text(), "Its records wait. Reported by pod-1.")
 	require.NotRegexp(t, `<b>unknown|Pause a-dlq`, page.HTML)
-	require.NotRegexp(t, `unknown|no leader|href="targets-pause`, webtest.Stranger(t, f.routes()).Get("targets").HTML)
+	require.NotRegexp(t, `;unknown|no leader|href="targets-pause`, webtest.Stranger(t, f.routes()).Get("targets").HTML)
 
-	f.lost = errors.New("connection refused")
+	f.group.Kafka.Lost = true
 	text := webtest.Reader(t, f.routes()).Partial("targets").Text()
 	require.Contains(t, text, "Kafka does not answer")
 	require.NotContains(t, text, "1,500")
-	require.Zero(t, f.reads)
 }
 
 func TestPagesPauseAndResumeTarget(t *testing.T) {
@@ -123,7 +117,7 @@ func TestPagesPauseAndResumeTarget(t *testing.T) {
 	require.Contains(t, list.Text(), "Paused By on-call, since 2026-01-02 12:00:00 UTC : <i>migration")
 
 	ask := c.Get("targets-resume?target=orders")
-	require.Contains(t, ask.Text(), "This releases at least 1,200 waiting records. The target has no rate limit")
+	require.Contains(t, ask.Text(), "This releases 1,200 waiting records. The target has no rate limit")
 	f.unconfirmed = []string{"pod-1"}
 	list = c.Submit(ask, "targets-resume", nil)
 	require.Contains(t, list.Text(), "stored, but not confirmed by 1 of 2 members: pod-1")
@@ -162,7 +156,7 @@ func TestFailedPauseKeepsFormInput(t *testing.T) {
 func TestManyTargetsArePagedAndSearched(t *testing.T) {
 	f := newFake()
 	for i := range 2*pageSize + 1 {
-		f.backlogs = append(f.backlogs, figures.Backlog{Target: fmt.Sprintf("tenant-%03d", i), Pending: 1})
+		f.report.Forecast.Targets = append(f.report.Forecast.Targets, figures.Backlog{Target: fmt.Sprintf("tenant-%03d", i), Pending: 1})
 	}
 	c := webtest.Reader(t, f.routes())
 	for query, rows := range map[string]int{"": pageSize, "page=x": pageSize, "page=3": 1, "page=99": 1, "name=TENANT-01": 10, "name=none": 0} {
@@ -170,13 +164,32 @@ func TestManyTargetsArePagedAndSearched(t *testing.T) {
 	}
 }
 
-func TestTargetsPageWorksWithoutScheduler(t *testing.T) {
+func TestTargetListFollowsSelectedMember(t *testing.T) {
+	f := newFake(figures.Backlog{Target: "orders", Pending: 1500, Waiting: 1200})
+	f.group.Base.Members[0].Report.Forecast.Targets = []figures.Backlog{{Target: "orders", Pending: 7, Waiting: 7}}
+	c := webtest.Operator(t, f.routes())
+	require.Contains(t, c.Get("targets").Text(), "orders Sending 1,507 1,207")
+	require.Regexp(t, "orders Sending 7 7 .*cover only pod-0", c.Get("targets?member=pod-0").Text())
+	f.followed["orders"] = state.Pause{Since: noon}
+	require.Contains(t, c.Get("targets-resume?target=orders&member=pod-0").Text(), "This releases 1,207 waiting records")
+}
+
+func TestTargetIsNotGreenWhileMemberIsSilent(t *testing.T) {
+	f := newFake(figures.Backlog{Target: "orders", Pending: 1500, Waiting: 1200})
+	f.group.Base.Members[0].State = status.Silent
+	c := webtest.Operator(t, f.routes())
+	require.Regexp(t, "no current report from pod-0.*orders Not paused ≥ 1,500 ≥ 1,200 none none known", c.Get("targets").Text())
+	f.followed["orders"] = state.Pause{Since: noon}
+	require.Contains(t, c.Get("targets-resume?target=orders").Text(), "This releases at least 1,200 waiting records")
+	f.group.Base.Members[1].State = status.Silent
+	require.NotContains(t, c.Get("targets-resume?target=orders").Text(), "0 records")
+}
+
+func TestFailingTargetShowsWithoutStateTopic(t *testing.T) {
 	f := newFake()
-	f.stored["orders"] = state.Pause{Since: noon}
-	c := webtest.Reader(t, Routes(f, func() Member { return nil }))
-	require.Contains(t, c.Get("targets").Text(), "Reading the pauses")
-	page := c.Partial("targets")
-	require.Regexp(t, `orders Paused .*runs no scheduler`, page.Text())
-	require.NotContains(t, page.HTML, "data-live")
-	require.Equal(t, 1, f.reads)
+	f.unlisted = errors.New("access denied")
+	c := webtest.Reader(t, f.routes())
+	require.Contains(t, c.Get("targets").Text(), "The pauses are not known yet access denied")
+	f.report.Lanes, f.report.Pauses = []forward.LaneStatus{{Target: "mail", Error: "no leader"}}, state.Pauses{"orders": {Since: noon}}
+	require.Regexp(t, "not shown: access denied.*mail Failing.*orders Paused", c.Get("targets").Text())
 }

@@ -1,0 +1,44 @@
+package letters
+
+import (
+	"net"
+	"net/http"
+
+	"delay-scheduler/internal/cluster/status"
+	"delay-scheduler/internal/console/scope"
+	"delay-scheduler/internal/console/web"
+)
+
+// maxStores is how many processes with a store the page lists.
+const maxStores = 10
+
+var disabledTemplate = newTemplate("disabled")
+
+// storeHost is a process that serves the dead letters.
+type storeHost struct {
+	*status.Member
+	Port  string
+	Local bool // it listens only on loopback
+}
+
+// RoutesWithoutStore returns the pages of a process that does not run the DLQ service. They say which processes do.
+func RoutesWithoutStore(group scope.Source) []web.Route {
+	show := func(r *web.Request) (web.Response, error) {
+		var hosts []storeHost
+		stores := scope.Of(r, group).Stores()
+		for _, m := range stores[:min(len(stores), maxStores)] {
+			host, port, _ := net.SplitHostPort(m.Report.Listen) // Without a port, the page names only the process.
+			hosts = append(hosts, storeHost{Member: m, Port: port, Local: net.ParseIP(host).IsLoopback()})
+		}
+		page := web.Page{Template: disabledTemplate, Section: web.DeadLetters, Title: "Dead letters", Data: hosts}
+		if r.Method == http.MethodPost {
+			page.Status, page.Title = http.StatusConflict, "Nothing was changed"
+		}
+		return page, nil
+	}
+	routes := Routes(nil)
+	for i, route := range routes {
+		routes[i] = web.Route{Name: route.Name, Get: show, Post: show}
+	}
+	return routes
+}
