@@ -1,14 +1,19 @@
 package app
 
 import (
+	"context"
 	"net/http"
 	"net/http/pprof"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"delay-scheduler/deadletter/api"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/cluster/monitor"
+	"delay-scheduler/internal/cluster/status"
 	"delay-scheduler/internal/console"
 	"delay-scheduler/internal/dlq/dlqservice"
 	"delay-scheduler/internal/http/httpapi"
@@ -23,7 +28,7 @@ func (a *App) routes() http.Handler {
 	mux.HandleFunc("GET /v1/status", a.status)
 	mux.HandleFunc(dlqservice.Path, a.deadLetters)
 	mux.HandleFunc(dlqservice.Path+"/", a.deadLetters)
-	pending := pendingapi.New(a.pending, pendingapi.Options{Admits: httpserver.Admits(a.guard), OpenAPI: api.OpenAPI()}, a.log)
+	pending := pendingapi.New(a.pending, pendingapi.Options{Admits: httpserver.Admits(a.guard), OpenAPI: api.OpenAPI(), Group: a.groupView}, a.log)
 	for _, path := range pendingapi.Paths() {
 		mux.Handle(path, pending)
 		mux.Handle(path+"/", pending)
@@ -58,6 +63,20 @@ func (a *App) readyz(w http.ResponseWriter, r *http.Request) {
 
 func (a *App) status(w http.ResponseWriter, _ *http.Request) {
 	safejson.Respond(w, http.StatusOK, a.Status())
+}
+
+// groupView gives the API what the console's verdict is made from. The brokers are probed only if the console is enabled.
+func (a *App) groupView(ctx context.Context) (*status.View, monitor.Contact) {
+	// A page refreshes itself, but a script that asks rarely would always find the reader starting.
+	const loadingWait, loadingPoll = 5 * time.Second, 50 * time.Millisecond
+	view := a.group.View(ctx)
+	for end := time.Now().Add(loadingWait); view.Loading && time.Now().Before(end) && wait.Sleep(ctx, loadingPoll); {
+		view = a.group.View(ctx)
+	}
+	if !a.config.Console.Enabled {
+		return view, monitor.Contact{}
+	}
+	return view, a.state.probe.Contact()
 }
 
 func (a *App) deadLetters(w http.ResponseWriter, r *http.Request) {

@@ -4,7 +4,7 @@ info:
   version: "1"
   description: >-
     Inspect, replay and close dead letters. An incident is a dead letter's metadata, without its payload.
-    Find, cancel and reschedule pending records. Pause and resume targets.
+    Find, cancel and reschedule pending records. Pause and resume targets. Read the verdict on the whole group.
     Times in responses are RFC 3339; the schemas When and Due list the other forms that requests may use.
     A position is topic/partition/offset.
 # Paths with their own servers entry are below /v1, and need no DLQ service.
@@ -367,11 +367,23 @@ paths:
           description: The outcomes. Check complete, because a change that failed for some records also has this status.
           content: {application/json: {schema: {$ref: "#/components/schemas/ChangeReport"}}}
         default: {$ref: "#/components/responses/Problem"}
+  /group:
+    servers: *v1
+    get:
+      operationId: group
+      summary: Say whether the whole group delivers on time, as the console and scheduler status do
+      parameters:
+        - {name: member, in: query, description: "Cover only the member with this name or id.", schema: {type: string, minLength: 1}}
+      responses:
+        "200":
+          description: The state of the group, whatever the verdict
+          content: {application/json: {schema: {$ref: "#/components/schemas/GroupStatus"}}}
+        default: {$ref: "#/components/responses/Problem"}
   /targets:
     servers: *v1
     get:
       operationId: listTargets
-      summary: List paused targets, targets with a rate limit, and the business topics of the sources
+      summary: List the targets with a backlog, a failure, a pause or a rate limit, and the business topics of the sources
       responses:
         "200":
           description: The targets, by name
@@ -973,6 +985,7 @@ components:
         state_topic: {type: string}
         targets: {type: array, items: {$ref: "#/components/schemas/TargetState"}}
         warnings: {type: array, items: {type: string}}
+        note: {type: string, description: "Why the targets' status is missing or incomplete"}
     TargetState:
       type: object
       additionalProperties: false
@@ -984,6 +997,153 @@ components:
         pause: {$ref: "#/components/schemas/Pause"}
         rate: {type: integer, description: "The limit in records per second, rounded up to a whole number"}
         limit: {type: string, description: "The exact limit for the whole group, such as 500/s, 30/m or 3/10s"}
+        status: {$ref: "#/components/schemas/TargetStatus"}
+    TargetStatus:
+      type: object
+      description: "What the members report about a target."
+      additionalProperties: false
+      required: [pending, waiting, limited]
+      properties:
+        pending: {type: integer}
+        waiting: {type: integer, description: "Pending records that are due and not in flight"}
+        limited: {type: integer, description: "Due records that wait for a pause or a rate limit"}
+        failure: {type: string, enum: [failing, failing_in_part, breaker_open]}
+        failing_on: {type: array, items: {type: string}, description: "The members that see the failure"}
+        failing_partitions: {type: array, items: {type: string}}
+        last_error: {type: string, description: "Withheld from callers who may not see record data"}
+        last_error_at: {type: string, format: date-time}
+    GroupStatus:
+      type: object
+      description: "The figures cover only members that report, and are absent if none does. Titles, texts, remedies and summaries are for people, and may change."
+      additionalProperties: false
+      required: [group, time, verdict, complete, title, text, problems, targets, members]
+      properties:
+        group: {type: string}
+        member: {type: string, description: "The selected member"}
+        time: {type: string, format: date-time}
+        verdict: {$ref: "#/components/schemas/Verdict"}
+        complete: {type: boolean, description: "Current reports cover every member and partition"}
+        title: {type: string}
+        text: {type: string}
+        cause: {type: string, description: "The underlying error"}
+        problems: {type: array, items: {$ref: "#/components/schemas/GroupProblem"}}
+        totals: {$ref: "#/components/schemas/GroupTotals"}
+        last_minute: {$ref: "#/components/schemas/GroupActivity"}
+        due: {$ref: "#/components/schemas/GroupDue"}
+        open_dead_letters: {type: integer, format: int64, description: "Absent if no DLQ service reports a count"}
+        targets: {type: array, items: {$ref: "#/components/schemas/GroupTarget"}}
+        members: {type: array, items: {$ref: "#/components/schemas/GroupMember"}}
+        uncovered_partitions: {type: array, items: {type: string}, description: "topic/partition of each source partition that no current report covers"}
+    Verdict:
+      type: string
+      description: A known problem outranks an unknown part. The verdict is never ok if a part is unknown.
+      enum: [ok, unknown, warning, critical]
+    GroupProblem:
+      type: object
+      additionalProperties: false
+      required: [severity, title, remedy]
+      properties:
+        severity: {type: string, enum: [critical, warning, unknown, note]}
+        title: {type: string}
+        reason: {type: string, description: "The degraded reason, as in /readyz and the metrics"}
+        remedy: {type: string}
+        members: {type: array, items: {type: string}, description: "All members that have the problem"}
+        parts: {type: array, items: {$ref: "#/components/schemas/GroupProblemPart"}}
+        more: {type: integer, description: "The number of parts that are not listed"}
+    GroupProblemPart:
+      type: object
+      additionalProperties: false
+      properties:
+        member: {type: string}
+        subject: {type: string, description: "A partition or a target"}
+        detail: {type: string}
+    GroupTotals:
+      type: object
+      additionalProperties: false
+      required: [partitions, pending, overdue, oldest_overdue_seconds, limited, held, rebuilding_partitions]
+      properties:
+        partitions: {type: integer}
+        pending: {type: integer}
+        overdue: {type: integer, description: "Due records that are not sent, apart from limited ones"}
+        oldest_overdue_seconds: {type: number}
+        limited: {type: integer, description: "Due records that wait for a pause or a rate limit"}
+        held: {type: integer, format: int64, description: "Records that wait for an operator's decision"}
+        rebuilding_partitions: {type: integer}
+    GroupActivity:
+      type: object
+      description: "The last 60 to 70 seconds. Lateness is absent if nothing was forwarded."
+      additionalProperties: false
+      required: [forwarded, forwarded_per_second, dead_lettered, dead_lettered_per_second]
+      properties:
+        forwarded: {type: integer, format: int64}
+        forwarded_per_second: {type: number}
+        dead_lettered: {type: integer, format: int64, description: "By the scheduler, not by consumers"}
+        dead_lettered_per_second: {type: number}
+        lateness_p50: {$ref: "#/components/schemas/Lateness"}
+        lateness_p99: {$ref: "#/components/schemas/Lateness"}
+    Lateness:
+      type: object
+      additionalProperties: false
+      required: [seconds]
+      properties:
+        seconds: {type: number, description: "An upper bound, which is a bucket of delay_scheduler_lateness_seconds"}
+        above: {type: boolean, description: "The lateness exceeds the highest bucket"}
+    GroupDue:
+      type: object
+      additionalProperties: false
+      required: [now, minute, hour, day, month, incomplete_partitions]
+      properties:
+        now: {type: integer, description: "Pending records that are already due"}
+        minute: {$ref: "#/components/schemas/DueRange"}
+        hour: {$ref: "#/components/schemas/DueRange"}
+        day: {$ref: "#/components/schemas/DueRange"}
+        month: {$ref: "#/components/schemas/DueRange"}
+        incomplete_partitions: {type: integer, description: "Partitions with records that are not counted"}
+    DueRange:
+      type: object
+      additionalProperties: false
+      required: [start, step_seconds, counts, total, later]
+      properties:
+        start: {type: string, format: date-time}
+        step_seconds: {type: number}
+        counts: {type: array, items: {type: integer}, description: "Records that fall due in each step"}
+        total: {type: integer}
+        later: {type: integer, description: "Records that fall due after the last step"}
+        estimated: {type: boolean}
+    GroupTarget:
+      type: object
+      additionalProperties: false
+      required: [name, paused, pending, waiting, limited]
+      properties:
+        name: {type: string}
+        paused: {type: boolean}
+        pending: {type: integer}
+        waiting: {type: integer, description: "Pending records that are due and not in flight"}
+        limited: {type: integer, description: "Due records that wait for a pause or a rate limit"}
+        failure: {type: string, enum: [failing, failing_in_part, breaker_open]}
+        failing_on: {type: array, items: {type: string}, description: "The members that see the failure"}
+        failing_partitions: {type: array, items: {type: string}}
+        last_error: {type: string, description: "Withheld from callers who may not see record data"}
+        last_error_at: {type: string, format: date-time}
+    GroupMember:
+      type: object
+      additionalProperties: false
+      required: [name, id, role, state, verdict, summary, assigned_partitions]
+      properties:
+        name: {type: string}
+        id: {type: string}
+        role: {type: string, enum: [scheduler, dlq]}
+        state: {type: string, enum: [reporting, silent, old, unreadable, stopped]}
+        why: {type: string, description: "Explains a state other than reporting"}
+        verdict: {$ref: "#/components/schemas/Verdict"}
+        summary: {type: string}
+        assigned_partitions: {type: integer}
+        version: {type: string}
+        report_age_seconds: {type: number}
+        truncated: {type: array, items: {type: string}, description: "What its report leaves out to bound its size"}
+        degraded: {type: array, items: {type: string}, description: "Its degraded reasons"}
+        totals: {$ref: "#/components/schemas/GroupTotals"}
+        last_minute: {$ref: "#/components/schemas/GroupActivity"}
     Pause:
       type: object
       additionalProperties: false

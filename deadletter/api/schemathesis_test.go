@@ -16,6 +16,9 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/cluster/monitor"
+	"delay-scheduler/internal/cluster/status"
+	"delay-scheduler/internal/figures"
 	"delay-scheduler/internal/pending/pendingapi"
 	"delay-scheduler/internal/pending/pendingservice"
 	"delay-scheduler/internal/testing/testkafka"
@@ -42,7 +45,7 @@ func TestWhateverIsAskedIsAnsweredAsDescribed(t *testing.T) {
 	require.NoError(t, server.Close(t.Context()))
 }
 
-// withPendingRecords serves the routes for pending records and targets, on the embedded broker.
+// withPendingRecords serves the routes for the group, pending records and targets, on the embedded broker.
 func withPendingRecords(t *testing.T) http.Handler {
 	b, c := testkafka.Fake(t), config.Default()
 	c.Kafka.Brokers = b.Addrs()
@@ -53,5 +56,10 @@ func withPendingRecords(t *testing.T) http.Handler {
 			{Key: "target-topic", Value: []byte("orders")}, {Key: "delay-ms", Value: []byte("3600000")}, {Key: "delay-name", Value: []byte(name)},
 		}})
 	}
-	return pendingapi.New(pendingservice.New(c, zap.NewNop()), pendingapi.Options{Admits: admits}, zap.NewNop())
+	view := &status.View{
+		Members:  []status.Member{{ID: "a", Name: "a", State: status.Reporting, Report: &status.Report{Ready: true}}, {ID: "b", Name: "b", State: status.Silent}},
+		Forecast: figures.NewForecast(time.Now()), Targets: []status.Target{{Name: "orders", Pending: 3}},
+	}
+	group := func(context.Context) (*status.View, monitor.Contact) { return view, monitor.Contact{} }
+	return pendingapi.New(pendingservice.New(c, zap.NewNop()), pendingapi.Options{Admits: admits, Group: group}, zap.NewNop())
 }

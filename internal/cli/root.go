@@ -33,15 +33,16 @@ a *-retry topic. The scheduler delivers it when it is due: never early, and at l
 crash it resends records sent since the last commit, with the same delay-id header. Pending records
 are stored only in Kafka and can be lost if Kafka deletes or loses them; see "scheduler check".
 
-Exit codes: 0 success, 1 failure, 2 invalid flags, arguments or configuration.`,
+Exit codes: 0 success, 1 failure, 2 invalid flags, arguments or configuration, 3 unknown (status).`,
 		Example: `  scheduler demo                      # see it work in 20 seconds, nothing to install
   scheduler dev                       # an embedded broker and a scheduler on this machine
-  scheduler run -c scheduler.yaml     # the service`,
+  scheduler run -c scheduler.yaml     # the service
+  scheduler status -c scheduler.yaml  # is the whole group on time?`,
 	})
 	root.SetIn(stdin)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
-	root.AddCommand(newRun(version), newDev(version), newDemo(), newSend(), newExplain(), pending.New(), newTargets(), newStages(), newOffsets(), newLeave(),
+	root.AddCommand(newRun(version), newDev(version), newDemo(), newStatus(), newSend(), newExplain(), pending.New(), newTargets(), newStages(), newOffsets(), newLeave(),
 		dlq.New(version, app.OpenDesk), newCheck(), newTopics(), newBench(version), newHealth(), newConfig(), newVersion(version))
 	addVersionFlag(root, version)
 	addBuiltins(root)

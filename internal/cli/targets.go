@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/base/human"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
@@ -38,10 +40,11 @@ func newTargetsList() *cobra.Command {
 	var output string
 	c := &cobra.Command{
 		Use:   "list",
-		Short: "Show the targets with their pauses and rate limits",
-		Long: `Show the paused targets, the topics that match targets.limits and the business topics of the
-sources. Pauses are read from Kafka, and rate limits from this command's configuration. No scheduler
-needs to be running.`,
+		Short: "Show the targets with their backlogs, failures, pauses and rate limits",
+		Long: `Show the targets that have pending records, fail, are paused or match targets.limits, and the
+business topics of the sources. Pauses are read from Kafka, and rate limits from this command's
+configuration. Backlogs and failures cover the whole group. They come from the members' reports, as
+in "scheduler status", and are left out if no scheduler reports.`,
 		Example: `  scheduler targets list -c scheduler.yaml
   scheduler targets list -c scheduler.yaml -o json`,
 		Args: command.Args(cobra.NoArgs),
@@ -56,13 +59,18 @@ needs to be running.`,
 		defer service.Close()
 		ctx, cancel := command.Context(c, targetsTimeout)
 		defer cancel()
-		list, err := service.List(ctx)
+		brief, cancelRead := context.WithTimeout(ctx, statusTimeout)
+		defer cancelRead()
+		list, err := service.ListWith(ctx, readGroup(brief, cfg), true)
 		if err != nil {
 			return err
 		}
 		command.Warn(c, list.Warnings...)
 		if output == "json" {
 			return safejson.Encode(c.OutOrStdout(), list)
+		}
+		if list.Note != "" {
+			defer fmt.Fprintln(c.ErrOrStderr(), "note:", terminal.Escape(list.Note))
 		}
 		return printTargets(c.OutOrStdout(), list)
 	})
@@ -74,21 +82,37 @@ func printTargets(w io.Writer, list targets.List) error {
 		_, err := fmt.Fprintln(w, "no target is paused or limited, and no source has a business topic")
 		return err
 	}
+	head := []string{"TARGET", "STATE", "RATE", "SINCE", "BY", "REASON"}
+	const backlogColumn = 3
+	if list.Targets[0].Status != nil {
+		head = slices.Insert(head, backlogColumn, "PENDING", "DUE")
+	}
 	var rows [][]string
+	var failures []string
 	for _, t := range list.Targets {
-		state, rate, since, by, reason := "active", "-", "-", "-", "-"
+		state, since, by, reason := "active", "-", "-", "-"
 		if p := t.Pause; p != nil {
-			state, since, by, reason = "paused", terminal.Timestamp(p.Since), cmp.Or(p.By, by), cmp.Or(p.Reason, reason)
+			since, by, reason = terminal.Timestamp(p.Since), cmp.Or(p.By, by), cmp.Or(p.Reason, reason)
 		} else if len(list.Warnings) > 0 {
 			state = "unknown"
 		}
-		if !t.Exists {
+		s := cmp.Or(t.Status, &targets.Status{})
+		if state = cmp.Or(s.State(t.Paused), state); !t.Exists {
 			state += " (no such topic)"
 		}
-		rate = cmp.Or(t.Limit, rate)
-		rows = append(rows, []string{t.Name, state, rate, since, by, reason})
+		row := []string{t.Name, state, cmp.Or(t.Limit, "-"), since, by, reason}
+		if t.Status != nil {
+			row = slices.Insert(row, backlogColumn, human.Count(s.Pending), human.Count(s.Waiting))
+		}
+		rows = append(rows, row)
+		if notes := targetNotes(*s, time.Now()); notes != nil {
+			failures = append(failures, "", t.Name+": "+strings.Join(notes, "; "))
+		}
 	}
-	return terminal.WrappedTable(w, []string{"TARGET", "STATE", "RATE", "SINCE", "BY", "REASON"}, rows)
+	if err := terminal.WrappedTable(w, head, rows); err != nil {
+		return err
+	}
+	return terminal.Lines(w, failures...)
 }
 
 func newTargetsPause() *cobra.Command {

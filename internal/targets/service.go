@@ -64,6 +64,8 @@ type Target struct {
 	Pause  *state.Pause `json:"pause,omitempty"`
 	Rate   int          `json:"rate,omitempty"`  // the limit in records a second, rounded up; 0: no limit
 	Limit  string       `json:"limit,omitempty"` // the limit for the whole group, such as 30/m
+	// Status is nil if the members' reports are not known.
+	Status *Status `json:"status,omitempty"`
 }
 
 // PerSecond returns the limit in records a second, or 0 if there is none.
@@ -79,11 +81,12 @@ type List struct {
 	StateTopic string   `json:"state_topic"`
 	Targets    []Target `json:"targets"`
 	Warnings   []string `json:"warnings,omitempty"`
+	Note       string   `json:"note,omitempty"` // why Target.Status is missing or incomplete
 }
 
 // List returns the paused targets, the topics with a rate limit, and the business topics of the sources.
-// Producers may name other targets, which it cannot know.
-func (s *Service) List(ctx context.Context) (List, error) {
+// Producers may name other targets, which it knows only from also.
+func (s *Service) List(ctx context.Context, also ...string) (List, error) {
 	list := List{StateTopic: s.topic.Name, Targets: []Target{}}
 	exists, err := existingTopics(ctx, s.topic.Admin)
 	if err != nil {
@@ -93,7 +96,7 @@ func (s *Service) List(ctx context.Context) (List, error) {
 	if err != nil {
 		return list, err
 	}
-	list.Targets, list.Warnings = s.targets(exists, pauses, nil), warnings
+	list.Targets, list.Warnings = s.targets(exists, pauses, also), warnings
 	return list, nil
 }
 

@@ -21,6 +21,7 @@ const (
 	ExitOK      = 0
 	ExitFailure = 1 // the operation failed
 	ExitUsage   = 2 // flags, arguments or configuration are wrong; nothing was tried
+	ExitUnknown = 3 // only "scheduler status": part of the group is unknown, and no problem is known
 )
 
 // Root prepares the top-level command: it stops cobra from printing errors and usage, because Execute prints the errors.
@@ -40,6 +41,9 @@ func Execute(ctx context.Context, root *cobra.Command, stderr io.Writer) int {
 	}
 	if errors.Is(err, ErrReported) {
 		return ExitFailure
+	}
+	if errors.Is(err, ErrUnknown) {
+		return ExitUnknown
 	}
 	fmt.Fprintln(stderr, "scheduler:", terminal.EscapeLines(err.Error()))
 	if _, ok := errors.AsType[usageError](err); ok {
@@ -82,6 +86,9 @@ func UsageList(subject, prefix string, err error) error {
 
 // ErrReported makes a command exit with ExitFailure and no message, because its output already shows the failure.
 var ErrReported = errors.New("exit code 1")
+
+// ErrUnknown is like ErrReported, for ExitUnknown.
+var ErrUnknown = errors.New("exit code 3")
 
 // Args turns cobra's argument errors into usage errors.
 func Args(check cobra.PositionalArgs) cobra.PositionalArgs {

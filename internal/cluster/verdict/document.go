@@ -123,26 +123,30 @@ type MemberDocument struct {
 	LastMinute *Activity `json:"last_minute,omitempty"`
 }
 
+// The values of MemberDocument.Role.
+const (
+	RoleScheduler = "scheduler"
+	RoleDLQ       = "dlq"
+)
+
 // ErrNoMember is the error for a name that no member has.
 var ErrNoMember = errors.New("unknown member")
 
 // Describe judges v and returns its Document. If member is not empty, the document covers only that member.
 func Describe(v *status.View, member string, o Observer) (*Document, error) {
 	if member != "" {
-		one := v.Select(member)
-		if one == nil && !v.Loading && v.Unreachable == "" {
+		switch one := v.Select(member); {
+		case one != nil:
+			v = one
+		case v.Loading || v.Unreachable != "": // The member may well exist.
+			return Absent(v, member), nil
+		default:
 			return nil, noMember(v, member)
 		}
-		if one == nil { // The member may well exist.
-			one = &status.View{Group: v.Group, Now: v.Now, Loading: v.Loading, Unreachable: v.Unreachable}
-		}
-		v = one
 	}
 	j := Judge(v, o)
-	d := &Document{
-		Group: v.Group, Member: member, Time: v.Now.UTC(), Verdict: j.Severity.verdict(), Complete: isComplete(v) && !o.Kafka.Lost,
-		Title: j.Title, Text: string(j.Text), Cause: j.Cause, Problems: []ProblemDocument{}, Targets: []Target{}, Members: []MemberDocument{},
-	}
+	d := newDocument(v, member, j.Headline)
+	d.Complete = isComplete(v) && !o.Kafka.Lost
 	for _, p := range slices.Concat(j.Problems, j.Consequences) {
 		d.Problems = append(d.Problems, ProblemDocument{p.Severity.Name(), p.Title, p.Reason, string(p.Remedy), p.Members, p.Parts, p.More})
 	}
@@ -163,6 +167,22 @@ func Describe(v *status.View, member string, o Observer) (*Document, error) {
 		d.Uncovered = append(d.Uncovered, fmt.Sprintf("%s/%d", u.Topic, u.Partition))
 	}
 	return d, nil
+}
+
+// Absent returns the Document about a member that v does not have.
+func Absent(v *status.View, member string) *Document {
+	h, is := unavailable(&status.View{Loading: v.Loading, Unreachable: v.Unreachable}, Observer{})
+	if !is {
+		h = Headline{Unknown, "This member has left the group", "If it has restarted, it may have a new name.", ""}
+	}
+	return newDocument(v, member, h)
+}
+
+func newDocument(v *status.View, member string, h Headline) *Document {
+	return &Document{
+		Group: v.Group, Member: member, Time: v.Now.UTC(), Verdict: h.Severity.verdict(), Title: h.Title, Text: string(h.Text), Cause: h.Cause,
+		Problems: []ProblemDocument{}, Targets: []Target{}, Members: []MemberDocument{},
+	}
 }
 
 // verdict returns the name of a headline's severity. A note is no fault.
@@ -187,13 +207,13 @@ func noMember(v *status.View, member string) error {
 func newMember(v *status.View, m *status.Member) MemberDocument {
 	severity, summary := Member(v, m)
 	d := MemberDocument{
-		Name: m.Name, ID: m.ID, Role: "scheduler", State: string(m.State), Why: m.Why, Verdict: severity.verdict(), Summary: summary, Assigned: m.Assigned,
+		Name: m.Name, ID: m.ID, Role: RoleScheduler, State: string(m.State), Why: m.Why, Verdict: severity.verdict(), Summary: summary, Assigned: m.Assigned,
 	}
 	if m.Report != nil {
 		d.Version, d.ReportAge, d.Truncated = m.Report.Version, new(m.Age.Round(time.Millisecond).Seconds()), m.Report.Truncated
 	}
 	if isService(m) {
-		d.Role = "dlq"
+		d.Role = RoleDLQ
 	} else if m.State == status.Reporting {
 		d.Totals, d.LastMinute = newTotals(m.Totals), newActivity(m.Report.Recent)
 	}

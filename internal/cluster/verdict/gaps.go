@@ -45,7 +45,7 @@ func gaps(v *status.View) (problems []Problem) {
 		return []Problem{p} // It explains every silent member and uncovered partition.
 	}
 	if v.Unreachable == "" { // Otherwise the reader is at fault, not the members.
-		problems = slices.Concat(absent(v), uncovered(v))
+		problems = slices.Concat(absent(v), unheard(v), uncovered(v))
 	}
 	ignored := Problem{
 		Severity: Info, Title: "Some records of the status topic are ignored", Link: toMembers,
@@ -71,6 +71,21 @@ func absent(v *status.View) (problems []Problem) {
 		problems = append(problems, p)
 	}
 	return affecting(problems...)
+}
+
+// unheard returns a problem if this process cannot write its reports. It knows its own state, but the others find it
+// silent, and all must give one verdict.
+func unheard(v *status.View) []Problem {
+	p := Problem{
+		Severity: Unknown, Title: "This process cannot report to the others", Link: toChecks,
+		Remedy: "Until it can write to the status topic, its state is unknown everywhere else.",
+	}
+	for _, m := range reporting(v) {
+		if m.Self && m.Why != "" {
+			p.add(Part{Member: m.Name, Detail: m.Why})
+		}
+	}
+	return affecting(p)
 }
 
 func isService(m *status.Member) bool { return m.Report != nil && m.Report.DLQOnly }

@@ -154,7 +154,10 @@ func isComplete(v *status.View) bool {
 
 // Member returns a severity and a few words about one member or service of v, for a table of members.
 func Member(v *status.View, m *status.Member) (Severity, string) {
-	if m.State != status.Reporting {
+	switch {
+	case m.State == status.Silent && (v.Local != "" || v.Unreachable != "" || v.Loading): // It may well be reporting.
+		return Unknown, "unknown"
+	case m.State != status.Reporting:
 		return Unknown, string(m.State)
 	}
 	severity, text := OK, "healthy"

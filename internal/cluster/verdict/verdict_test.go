@@ -207,6 +207,14 @@ func TestEveryDegradedReasonIsExplained(t *testing.T) {
 	}
 }
 
+func TestProcessThatCannotReportIsNotOK(t *testing.T) {
+	v := healthy()
+	v.Members[0].Self, v.Members[0].Why = true, "access is denied"
+	got := Judge(v, Observer{})
+	require.Equal(t, Unknown, got.Severity)
+	require.Equal(t, []Part{{Member: "a", Detail: "access is denied"}}, got.Problems[0].Parts)
+}
+
 func TestOutageExplainsItsSymptoms(t *testing.T) {
 	v := healthy()
 	all(trouble(scheduler.DegradedFetch), trouble(scheduler.DegradedHeld), lose(status.Silent))(v)

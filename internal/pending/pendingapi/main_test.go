@@ -16,6 +16,8 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/deadletter/api"
+	"delay-scheduler/internal/cluster/monitor"
+	"delay-scheduler/internal/cluster/status"
 	"delay-scheduler/internal/http/httpapi"
 	"delay-scheduler/internal/http/httpapi/apitest"
 	"delay-scheduler/internal/pending/pendingservice"
@@ -39,6 +41,7 @@ type fixture struct {
 	broker  *testkafka.FakeCluster
 	checked http.Handler
 	logs    *observer.ObservedLogs
+	view    *status.View
 
 	local, host, token string // the next request's local address, Host header and bearer token
 }
@@ -51,10 +54,12 @@ func serve(t *testing.T, admits func(*http.Request) bool) *fixture {
 	b.CreateTopic("orders-delay", 1, nil)
 	core, logs := observer.New(zap.InfoLevel)
 	service := pendingservice.New(c, zap.New(core))
-	s := New(service, Options{Admits: admits, OpenAPI: api.OpenAPI()}, zap.New(core))
+	view := &status.View{Group: c.Group.ID}
+	group := func(context.Context) (*status.View, monitor.Contact) { return view, monitor.Contact{} }
+	s := New(service, Options{Admits: admits, OpenAPI: api.OpenAPI(), Group: group}, zap.New(core))
 	t.Cleanup(func() { require.NoError(t, service.Close(context.Background())) })
 	checked := apitest.Described(t, apitest.Load(t, api.OpenAPI(), base), s)
-	return &fixture{Server: s, t: t, broker: b, checked: checked, logs: logs, local: "127.0.0.1", host: "localhost", token: token}
+	return &fixture{Server: s, t: t, broker: b, checked: checked, logs: logs, view: view, local: "127.0.0.1", host: "localhost", token: token}
 }
 
 // order returns a record that is due in an hour. An empty name omits the delay-name header.

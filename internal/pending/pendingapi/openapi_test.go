@@ -13,6 +13,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/deadletter"
 	"delay-scheduler/deadletter/api"
+	"delay-scheduler/internal/cluster/verdict"
 	"delay-scheduler/internal/http/httpapi"
 	"delay-scheduler/internal/http/httpapi/apitest"
 	"delay-scheduler/internal/pending"
@@ -34,7 +35,10 @@ func TestOpenAPIMatchesServer(t *testing.T) {
 		"Reschedule": rescheduleRequest{}, "ChangeReport": changeReport{}, "Result": pending.Result{}, "TargetList": targets.List{},
 		"TargetState": targets.Target{}, "Pause": state.Pause{}, "PauseRequest": pauseRequest{}, "ResumeRequest": resumeRequest{},
 		"Miss": pending.Miss{}, "Seen": pending.Seen{},
-		"TargetChange": targets.Change{}, "TargetPreview": targetPreview{},
+		"TargetChange": targets.Change{}, "TargetPreview": targetPreview{}, "TargetStatus": targets.Status{},
+		"GroupStatus": verdict.Document{}, "GroupProblem": verdict.ProblemDocument{}, "GroupProblemPart": verdict.Part{}, "GroupTotals": verdict.Totals{},
+		"GroupActivity": verdict.Activity{}, "Lateness": verdict.Lateness{}, "GroupDue": verdict.Due{}, "DueRange": verdict.Range{},
+		"GroupTarget": verdict.Target{}, "GroupMember": verdict.MemberDocument{},
 	})
 	apitest.RequireCodes(t, doc, codes, "ambiguous", "running", "no_store", "other_store", "replaced")
 

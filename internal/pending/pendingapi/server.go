@@ -3,6 +3,7 @@
 package pendingapi
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -11,6 +12,9 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/cluster/monitor"
+	"delay-scheduler/internal/cluster/status"
+	"delay-scheduler/internal/cluster/verdict"
 	"delay-scheduler/internal/http/httpapi"
 	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/pending/pendingservice"
@@ -23,13 +27,16 @@ const (
 )
 
 // Paths returns the path prefixes that a Server handles.
-func Paths() []string { return []string{base + "/pending", base + "/targets", base + "/openapi.yaml"} }
+func Paths() []string {
+	return []string{base + "/pending", base + "/targets", base + "/group", base + "/openapi.yaml"}
+}
 
 var codes = httpapi.NewCodes(
 	httpapi.NewCode("busy", http.StatusTooManyRequests, pendingservice.ErrBusy),
 	httpapi.NewCode("unavailable", http.StatusServiceUnavailable, pendingservice.ErrStopping),
 	httpapi.NewCode("slow", http.StatusServiceUnavailable, pendingservice.ErrSlow),
 	httpapi.NewCode("unknown", http.StatusNotFound, pending.ErrNoRecord),
+	httpapi.NewCode("unknown", http.StatusNotFound, verdict.ErrNoMember),
 	httpapi.NewCode("old_members", http.StatusConflict, pending.ErrOldMembers),
 	httpapi.NewCode("old_members", http.StatusConflict, targets.ErrOldMembers),
 	httpapi.NewCode("progress", http.StatusConflict, pending.ErrUnknownState),
@@ -42,9 +49,11 @@ type Options struct {
 	// Admits reports whether a request has the API's access token. It is nil if no token is configured.
 	Admits  func(*http.Request) bool
 	OpenAPI []byte
+	// Group returns the view of the group, and whether the brokers answer this process.
+	Group func(context.Context) (*status.View, monitor.Contact)
 }
 
-// Server serves the HTTP API for pending records and targets, under the prefixes that Paths returns.
+// Server serves the HTTP API for the group, pending records and targets, under the prefixes that Paths returns.
 type Server struct {
 	http.Handler
 
@@ -71,6 +80,7 @@ func (s *Server) routes() []httpapi.Route {
 	}
 	return []httpapi.Route{
 		route(http.MethodGet, "/openapi.yaml", func(*http.Request) (any, error) { return httpapi.YAML(s.options.OpenAPI), nil }),
+		route(http.MethodGet, "/group", s.group),
 		route(http.MethodGet, "/pending", s.list),
 		route(http.MethodGet, "/pending/stats", s.stats),
 		route(http.MethodGet, "/pending/{topic}/{partition}/{offset}", s.show),

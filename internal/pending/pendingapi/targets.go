@@ -36,7 +36,8 @@ func (s *Server) listTargets(r *http.Request) (any, error) {
 	if err := httpapi.NoQuery(r); err != nil {
 		return nil, err
 	}
-	return s.service.Targets(r.Context(), s.caller(r))
+	view, _ := s.options.Group(r.Context())
+	return s.service.TargetsWith(r.Context(), s.caller(r), view)
 }
 
 func (s *Server) pause(r *http.Request) (any, error) {

@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/cluster/status"
 	"delay-scheduler/internal/targets"
 )
 
@@ -22,7 +23,17 @@ func (s *Service) openTargets(log *zap.Logger) (*targets.Service, error) {
 
 // Targets reads the targets and their pauses from Kafka.
 func (s *Service) Targets(ctx context.Context, c Caller) (targets.List, error) {
-	use := func(ctx context.Context, service *targets.Service) (targets.List, error) { return service.List(ctx) }
+	return s.listTargets(ctx, c, func(ctx context.Context, service *targets.Service) (targets.List, error) { return service.List(ctx) })
+}
+
+// TargetsWith is like Targets, and adds the backlogs and failures that the members report in v.
+func (s *Service) TargetsWith(ctx context.Context, c Caller, v *status.View) (targets.List, error) {
+	return s.listTargets(ctx, c, func(ctx context.Context, service *targets.Service) (targets.List, error) {
+		return service.ListWith(ctx, v, c.Trusted)
+	})
+}
+
+func (s *Service) listTargets(ctx context.Context, c Caller, use func(context.Context, *targets.Service) (targets.List, error)) (targets.List, error) {
 	return call[*targets.Service, targets.List]{Caller: c, slots: s.targetReads, log: s.log, open: s.openTargets, use: use}.run(ctx, s)
 }
 

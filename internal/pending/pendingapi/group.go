@@ -1,0 +1,24 @@
+package pendingapi
+
+import (
+	"errors"
+	"net/http"
+	"time"
+
+	"delay-scheduler/internal/cluster/verdict"
+	"delay-scheduler/internal/http/httpapi"
+)
+
+// group answers with 200 whatever the verdict, so that a client can tell a failing group from a failing request.
+func (s *Server) group(r *http.Request) (any, error) {
+	q := httpapi.ParseQuery(r.URL.RawQuery)
+	member := q.Text("member")
+	if member == "" && r.URL.Query().Has("member") {
+		q.Complain("member", errors.New("is empty: give a member's name, or remove the parameter"))
+	}
+	if err := q.End(); err != nil {
+		return nil, err
+	}
+	view, contact := s.options.Group(r.Context())
+	return verdict.Describe(view, member, verdict.Observer{Trusted: s.caller(r).Trusted, Kafka: contact, Now: time.Now()})
+}

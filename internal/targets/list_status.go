@@ -1,0 +1,46 @@
+package targets
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"delay-scheduler/internal/cluster/status"
+)
+
+// ListWith is like List. It adds the targets that the members report in v, and each target's Status.
+func (s *Service) ListWith(ctx context.Context, v *status.View, trusted bool) (List, error) {
+	reported := map[string]Status{}
+	var names []string
+	note, known := coverage(v)
+	for i := 0; known && i < len(v.Targets); i++ {
+		t := &v.Targets[i]
+		reported[t.Name], names = StatusOf(t, trusted), append(names, t.Name)
+	}
+	list, err := s.List(ctx, names...)
+	list.Note = note
+	for i := 0; known && i < len(list.Targets); i++ {
+		list.Targets[i].Status = new(reported[list.Targets[i].Name])
+	}
+	return list, err
+}
+
+// coverage says what v lacks, and whether it has any figures for the group.
+func coverage(v *status.View) (note string, known bool) {
+	const none = "backlogs and failures are not shown: "
+	switch {
+	case v.Complete() && (v.Forecast == nil || v.Forecast.Incomplete == 0 && !v.Forecast.TargetsEstimated):
+		return "", true
+	case v.Complete():
+		return "backlogs are estimates, or leave out records that are not read yet", true
+	case v.Unreachable != "":
+		return none + v.Unreachable, false
+	case v.Local != "":
+		return none + v.Local, false
+	case v.Loading:
+		return none + "the members' reports are being read", false
+	case !slices.ContainsFunc(v.Members, func(m status.Member) bool { return m.State == status.Reporting }):
+		return fmt.Sprintf("%sno member of the group %s reports (see scheduler status)", none, v.Group), false
+	}
+	return "backlogs and failures are incomplete, because part of the group is unknown (see scheduler status)", true
+}
