@@ -16,6 +16,7 @@ import (
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/cluster/status"
 	"delay-scheduler/internal/dlq/dlqservice"
+	"delay-scheduler/internal/dlq/storecheck"
 	"delay-scheduler/internal/http/access"
 	"delay-scheduler/internal/http/httpserver"
 	"delay-scheduler/internal/pending/pendingservice"
@@ -33,6 +34,7 @@ type App struct {
 	server   *httpserver.Server
 	guard    *access.Guard
 	dlq      *dlqservice.Service
+	stores   storecheck.Check
 	pending  *pendingservice.Service
 	state    *consoleState
 	reporter *reporter
@@ -113,7 +115,7 @@ func (a *App) runScheduler(ctx, hurry context.Context) error {
 	}
 	a.parts.Store(p)
 	a.health.attach(p.ready, troubles(p.scheduler.Troubles), troubles(p.forwarder.Degraded), troubles(p.monitors.Troubles),
-		troubles(p.targets.Troubles), troubles(p.progress.Troubles), troubles(p.quotas), troubles(a.dlq.Troubles))
+		troubles(p.targets.Troubles), troubles(p.progress.Troubles), troubles(p.quotas), troubles(a.dlq.Troubles), troubles(a.stores.Troubles))
 	a.health.set("running")
 	var background sync.WaitGroup
 	defer background.Wait()
@@ -127,6 +129,7 @@ func (a *App) runScheduler(ctx, hurry context.Context) error {
 	background.Go(func() { p.monitors.Run(ctx, a.skipPreflight) })
 	if a.config.DeadLetters.Enabled {
 		background.Go(func() { a.dlq.Supervise(ctx, hurry) })
+		background.Go(func() { a.compareStores(ctx) })
 	}
 	m := lifecycle.Membership{
 		Name: a.config.Group.ID, Group: p.group, DrainTimeout: a.config.Shutdown.DrainTimeout, Log: a.log,
@@ -139,12 +142,18 @@ func (a *App) runScheduler(ctx, hurry context.Context) error {
 }
 
 func (a *App) runDLQ(ctx, hurry context.Context) error {
-	a.health.attach(a.dlq.Ready, troubles(a.dlq.Troubles))
+	a.health.attach(a.dlq.Ready, troubles(a.dlq.Troubles), troubles(a.stores.Troubles))
 	a.health.set("running")
 	var background sync.WaitGroup
 	defer background.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	background.Go(func() { a.health.watch(ctx, a.reporter.notice) })
+	background.Go(func() { a.compareStores(ctx) })
 	return a.dlq.Run(ctx, hurry)
+}
+
+// compareStores does not use App.group, which would then read the status topic without a break.
+func (a *App) compareStores(ctx context.Context) {
+	a.stores.Run(ctx, a.dlq, func(ctx context.Context) (*status.View, error) { return status.Read(ctx, a.config) }, a.log.Named("deadletter"))
 }

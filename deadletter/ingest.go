@@ -248,10 +248,14 @@ type Degradation struct{ Reason, Subject, Detail string }
 const (
 	DegradedStore  = "incident_store"
 	DegradedUnread = "dead_letters_unread"
+	// DegradedSeparateStores means that another process of the group has another incident store.
+	DegradedSeparateStores = "separate_stores"
 )
 
 // DegradedReasons lists every value of Degradation.Reason.
-func DegradedReasons() []string { return []string{DegradedStore, DegradedUnread} }
+func DegradedReasons() []string {
+	return []string{DegradedStore, DegradedUnread, DegradedSeparateStores}
+}
 
 // Degradations lists the current failures.
 func (r *Reader) Degradations() (all []Degradation) {

@@ -164,6 +164,10 @@ var explanations = map[string]explanation{
 		Warn, "Members have different settings for the same source",
 		"Finish the rollout, or give each service its own `group.id` and sources. Replay records that were wrongly dead-lettered.", toMembers,
 	},
+	"separate_stores": {
+		Warn, "Processes of this group have separate dead-letter stores",
+		"Give them one PostgreSQL store (`dead_letters.store_file`), or run the DLQ service in one process. Until then each knows only its own replays and decisions.", toMembers,
+	},
 	"stuck": {
 		Bad, "A partition has made no progress for 10 seconds",
 		"Check whether the process gets enough CPU. Otherwise save `/debug/pprof/goroutine?debug=2` (needs `http.pprof`) and restart.", toPartitions,

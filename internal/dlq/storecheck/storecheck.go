@@ -1,0 +1,92 @@
+// Package storecheck finds processes of one group that run the DLQ service with separate incident stores. It compares
+// the store ids in their status reports. Check.Run is the only writer of the result.
+package storecheck
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/cluster/status"
+)
+
+const (
+	// The pause between comparisons doubles from minPause. So processes that start together soon find each other,
+	// and later the reads cost little. A process that starts later warns at once by itself.
+	minPause = time.Second
+	maxPause = time.Minute
+	// degradedPause is the longest pause while the stores differ, so that the warning ends soon after the fix.
+	degradedPause = 5 * time.Second
+	// maxNamed is how many processes the warning names.
+	maxNamed = 3
+)
+
+// Service is the part of the DLQ service that a Check uses.
+type Service interface {
+	StoreID() string // empty while the store is closed
+	SharesStore() bool
+}
+
+// Check holds the result of the latest comparison. The zero value is ready to use.
+type Check struct {
+	found atomic.Pointer[[]deadletter.Degradation] // nil until the first comparison
+}
+
+// Run compares the stores until ctx ends. While the reports cannot be read, the last result stands.
+func (c *Check) Run(ctx context.Context, s Service, read func(context.Context) (*status.View, error), log *zap.Logger) {
+	warned := false
+	for pause := minPause; wait.Sleep(ctx, pause); {
+		own := s.StoreID()
+		if own == "" {
+			continue
+		}
+		pause = min(2*pause, maxPause)
+		v, err := read(ctx)
+		if err != nil {
+			log.Debug("cannot compare the incident stores of the group", zap.Error(err))
+			continue
+		}
+		if v.Local != "" && len(v.Members) > 1 && !s.SharesStore() && !warned {
+			warned = true
+			log.Warn("cannot tell whether the group has other SQLite incident stores than this one: "+
+				"if several processes run the DLQ service, give all the same dead_letters.store_file", zap.String("why", v.Local))
+		}
+		found := compare(v, own)
+		if c.found.Store(&found); len(found) > 0 {
+			pause = min(pause, degradedPause)
+		}
+	}
+}
+
+// Troubles returns the degraded reason, if another process has another store.
+func (c *Check) Troubles() []deadletter.Degradation {
+	if found := c.found.Load(); found != nil {
+		return *found
+	}
+	return nil
+}
+
+func compare(v *status.View, own string) []deadletter.Degradation {
+	var others []string
+	for _, m := range slices.Concat(v.Members, v.Services) {
+		if m.State == status.Reporting && m.Report.Store != "" && m.Report.Store != own {
+			others = append(others, fmt.Sprintf("%.60q has %.20q", m.Name, m.Report.Store))
+		}
+	}
+	if len(others) == 0 {
+		return nil
+	}
+	if more := len(others) - maxNamed; more > 0 {
+		others = append(others[:maxNamed], fmt.Sprintf("and %d more differ", more))
+	}
+	return []deadletter.Degradation{{Reason: deadletter.DegradedSeparateStores, Detail: fmt.Sprintf(
+		"this process has the incident store %q, but %s. Each store knows only its own replays and decisions: "+
+			"give all the same dead_letters.store_file, or run the DLQ service in one process", own, strings.Join(others, ", "))}}
+}
