@@ -88,7 +88,7 @@ func TestClusterPageListsMembersAndPartitions(t *testing.T) {
 		"pod-1 healthy 10.0.0.2 Compatible Same as pod-0 1",
 		"orders-delay/0 pod-0 running 12 501 exact 1,234 2 KiB 2 d 2 h",
 		"orders-delay/1 pod-1 running 77 88 exact 5 0 B –",
-		"Memory 2 MiB Of a budget of 512 MiB", "Every check passed", "No record waits for a decision")
+		"Memory 2 MiB Of a budget of 512 MiB", "Every check passed", "No record waits for a decision · Past decisions")
 }
 
 func TestUnhealthyPartitionsAreFlagged(t *testing.T) {
