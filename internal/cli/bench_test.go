@@ -27,6 +27,7 @@ func TestBenchMeasuresRunningScheduler(t *testing.T) {
 	url := "http://" + listen
 	start(t, "run", "--brokers", brokers, "--http-listen", listen, "--set", "kafka.metadata_refresh=1s")
 	require.Eventually(t, func() bool { return scheduler(t, "health", "--url", url).Code == command.ExitOK }, testTimeout, 50*time.Millisecond)
+	require.Eventually(t, func() bool { return strings.Contains(topicNames(t, brokers), "-status") }, testTimeout, 50*time.Millisecond)
 	chart := filepath.Join(t.TempDir(), "late.svg")
 
 	r := testcli.RequireOK(t, scheduler(t, "bench", "--brokers", brokers, "--metrics", url, "--rate", "500", "--count", "400", "--delay", "uniform:100ms..600ms",

@@ -130,7 +130,7 @@ kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:sched
 kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation DescribeConfigs --topic __delay-scheduler-status --resource-pattern-type literal
 kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Create --topic __delay-scheduler-status --resource-pattern-type literal
 `, r.Stdout)
-	require.Len(t, rules, 10)
+	require.Len(t, rules, 14)
 	require.Equal(t, "User:scheduler", rules[0].Principal)
 	require.Contains(t, r.Stdout, rules[5].Command)
 }
