@@ -34,6 +34,7 @@ type fixture struct {
 	service    *dlqservice.Service
 	desk       *dlqservice.Desk
 	topic, dlq string
+	dir        string // of the store
 	produced   int64
 }
 
@@ -51,7 +52,8 @@ func newFixture(t *testing.T, b testkafka.Broker, mask ...string) *fixture {
 func (x *fixture) start(mask ...string) {
 	t, c := x.t, config.Default()
 	c.Kafka.Brokers, c.Group.ID = x.broker.Addrs(), x.topic
-	c.DeadLetters.DataDir, c.DeadLetters.Topics, c.DeadLetters.Mask = t.TempDir(), []string{x.dlq}, mask
+	x.dir = t.TempDir()
+	c.DeadLetters.DataDir, c.DeadLetters.Topics, c.DeadLetters.Mask = x.dir, []string{x.dlq}, mask
 	service := dlqservice.New(c, nil, zap.NewNop())
 	x.service = service
 	var running sync.WaitGroup

@@ -1,5 +1,5 @@
 // Package overview is the console's first page: whether records are on time, and if not, what to
-// do. It keeps no state and waits for neither Kafka nor the store.
+// do. It keeps no state and waits only briefly for Kafka.
 package overview
 
 import (
