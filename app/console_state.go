@@ -47,6 +47,9 @@ type consoleState struct {
 func newConsoleState(a *App) *consoleState {
 	c := &consoleState{app: a}
 	c.probe = monitor.NewBrokerProbe(func(ctx context.Context) error {
+		if a.group.Quiet() { // The status reports prove the same, so an idle process saves the request.
+			return nil
+		}
 		_, err := c.probeAdmin.ClusterID(ctx)
 		return err
 	})

@@ -12,7 +12,7 @@ import (
 
 const (
 	readingEvery = 10 * time.Second
-	readingsKept = 61 // enough snapshots to cover ten minutes
+	readingsKept = 8 // enough snapshots to cover recentFor
 	recentFor    = time.Minute
 )
 
@@ -58,21 +58,18 @@ func (h *history) update(m *metrics, at time.Duration) {
 	h.readings = append(slices.Delete(h.readings, 0, max(n+1-readingsKept, 0)), m.read(at))
 }
 
-// Activity returns the rates and the lateness of the last minute and of the last ten minutes.
+// Activity returns the rates and the lateness of the last minute and since the start.
 func (f *Forwarder) Activity() figures.Activity {
 	f.history.mu.Lock()
 	defer f.history.mu.Unlock()
 	readings, now, wall := f.history.readings, f.metrics.read(f.boot()), f.now().UTC()
-	period := func(from, to reading) figures.Period { return to.since(from, wall.Add(to.at-now.at)) }
-	a, from := figures.Activity{History: make([]figures.Period, 0, len(readings)-1)}, readings[0]
-	for i, r := range readings[1:] {
-		a.History = append(a.History, period(readings[i], r))
+	from := readings[0]
+	for _, r := range readings[1:] {
 		if now.at-r.at >= recentFor {
 			from = r
 		}
 	}
-	a.Recent, a.Total = period(from, now), period(reading{at: f.history.start}, now)
-	return a
+	return figures.Activity{Recent: now.since(from, wall), Total: now.since(reading{at: f.history.start}, wall)}
 }
 
 func (r reading) since(from reading, end time.Time) figures.Period {

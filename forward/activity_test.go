@@ -42,12 +42,7 @@ func TestActivityReportsRatesAndLatenessPerPeriod(t *testing.T) {
 		require.Equal(t, want, a.Recent)
 		require.Equal(t, want, a.Total)
 		require.InDelta(t, 300.0/61, a.Recent.ForwardedPerSecond(), 0.001)
-		require.Len(t, a.History, 6)
-		second := a.History[1]
-		require.WithinDuration(t, w.start.Add(20*time.Second), second.End, tick)
-		want.End, want.Length = second.End, second.End.Sub(a.History[0].End)
-		require.Equal(t, want, second)
-		require.InDelta(t, 0.1, second.DeadLetteredPerSecond(), 0.01)
+		require.InDelta(t, 1.0/61, a.Recent.DeadLetteredPerSecond(), 0.001)
 
 		pass(20 * time.Second)
 		a = w.f.Activity()
@@ -55,8 +50,8 @@ func TestActivityReportsRatesAndLatenessPerPeriod(t *testing.T) {
 		require.Equal(t, figures.Period{End: time.Now().UTC(), Length: a.Recent.Length}, a.Recent)
 		pass(time.Hour)
 		a = w.f.Activity()
-		require.Len(t, a.History, 60)
-		require.WithinDuration(t, time.Now().Add(-590*time.Second), a.History[0].End, readingEvery)
+		require.InDelta(t, 65, a.Recent.Length.Seconds(), 5)
+		require.Equal(t, want.Within, a.Total.Within)
 	})
 }
 

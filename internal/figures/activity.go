@@ -7,8 +7,6 @@ type Activity struct {
 	// Recent covers the last 60 to 70 seconds, or the time since the start if that is shorter.
 	Recent Period
 	Total  Period // the time since the start
-	// History has up to 60 complete periods of about 10 seconds, oldest first.
-	History []Period
 }
 
 // Period counts the records that were acknowledged in a period of time.

@@ -32,6 +32,9 @@ const (
 	reasonMissedCancel = "missed_cancel"
 )
 
+// LateAfter is how overdue a record must be to count as late, as in the alert DelaySchedulerLate.
+const LateAfter = 5 * time.Second
+
 // TroubleReasons lists every reason for which the monitors can report the process as degraded.
 func TroubleReasons() []string {
 	return []string{reasonPreflight, reasonRetention, reasonRules, reasonOtherGroup, reasonOutage, reasonOldMember, reasonMissedCancel}
@@ -69,7 +72,6 @@ type Set struct {
 	retention *retentionMonitor
 	group     *groupMonitor
 	missed    *missedMonitor
-	history   pendingHistory
 }
 
 // New creates the monitors and registers their metrics.
@@ -111,7 +113,6 @@ func (s *Set) Run(ctx context.Context, skipPreflight bool) {
 			run(ctx, admin)
 		})
 	}
-	running.Go(func() { s.history.run(ctx, s.o.Scheduler.Partitions) })
 	start(s.retention.run)
 	start(s.group.search)
 	start(func(ctx context.Context, a *kafka.Admin) { s.group.watch(ctx, a, s.o.Members) })
@@ -126,9 +127,6 @@ func (s *Set) Run(ctx context.Context, skipPreflight bool) {
 	}
 	running.Wait()
 }
-
-// PendingHistory returns the number of pending records over the last ten minutes, oldest sample first.
-func (s *Set) PendingHistory() []int { return s.history.get() }
 
 // Check returns the latest check of the cluster.
 func (s *Set) Check() Check { return s.preflight.report() }

@@ -80,6 +80,14 @@ func (r *Reader) View(ctx context.Context) *View {
 	}
 }
 
+// Quiet reports whether nobody asks for the view, and a broker has acknowledged the process's latest report.
+func (r *Reader) Quiet() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	last := r.self.acknowledged.Load()
+	return r.watch == nil && last != nil && time.Since(*last) < Interval+leastGap
+}
+
 // Run does the reading that View asks for, until ctx ends.
 func (r *Reader) Run(ctx context.Context) {
 	for {

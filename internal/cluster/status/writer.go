@@ -52,8 +52,9 @@ type Writer struct {
 	forecaster      *forecaster
 	history         *history // of this process alone, for a view without the topic
 	wake            chan struct{}
-	failure         atomic.Pointer[string] // why the last write failed
-	warned          bool                   // the failure is logged; only Run uses it
+	failure         atomic.Pointer[string]    // why the last write failed
+	acknowledged    atomic.Pointer[time.Time] // when the last write succeeded
+	warned          bool                      // the failure is logged; only Run uses it
 	written, failed prometheus.Counter
 }
 
@@ -144,6 +145,7 @@ func (w *Writer) write(ctx context.Context, r *Report) error {
 		}
 		w.warned = false
 		w.failure.Store(nil)
+		w.acknowledged.Store(new(time.Now()))
 		w.written.Inc()
 	case ctx.Err() == nil:
 		w.failed.Inc()
