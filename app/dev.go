@@ -137,6 +137,10 @@ func (o DevOptions) broker(c *config.Config, log *zap.Logger) devbroker.Options 
 		}
 	}
 	b.Topics = append(b.Topics, []devbroker.Topic{{Name: DevDelayTopic}, {Name: DevRetryTopic}, {Name: DevDeadLetters, Partitions: 1}, {Name: DevTarget}}...)
+	if c.Status.Enabled { // An auto-created topic would keep its reports for a week, and retention frees only whole segments.
+		b.Topics = append(b.Topics, devbroker.Topic{Name: c.StatusTopic(), Partitions: 1})
+		b.TopicConfigs[c.StatusTopic()] = map[string]string{"message.timestamp.type": "LogAppendTime", "retention.ms": "3600000", "segment.bytes": "4194304"}
+	}
 	for _, t := range o.Topics {
 		b.Topics = append(b.Topics, devbroker.Topic{Name: t})
 	}

@@ -21,6 +21,7 @@ func TestViewRecoversFromStatusTopicFaults(t *testing.T) {
 	b := testkafka.Fake(t, kfake.SeedTopics(2, "a-delay", "a-dlq"))
 	c := testConfig(t, b.Addrs()...)
 	c.Sources[0].MaxDelay = time.Hour
+	b.CreateTopic(c.StatusTopic(), 3, nil) // by hand, with the cluster's defaults
 	deny := func(key kmsg.Key) func() {
 		return b.Fault(kfake.Fault{Keys: []kmsg.Key{key}, Topic: c.StatusTopic(), Err: kerr.TopicAuthorizationFailed, Count: -1}).Remove
 	}

@@ -1,7 +1,6 @@
 package preflight
 
 import (
-	"fmt"
 	"strconv"
 	"time"
 )
@@ -28,16 +27,12 @@ func PlanStatusTopic(name string, brokers int, existing *ExistingTopic) PlannedT
 		configs[keyCleanup], configs[keySize] = "delete", strconv.Itoa(defaultSize)
 		configs[keyRetention], configs[keySegment] = millis(statusRetention), millis(statusSegment)
 	} else {
-		p.Existing, p.Replication = map[string]ExistingTopic{name: *existing}, existing.Replication
+		// Any layout works, because only partition 0 is used.
+		p.Existing, p.Partitions, p.Replication = map[string]ExistingTopic{name: *existing}, existing.Partitions, existing.Replication
 	}
 	t := p.topic(name, "status", configs)
 	if t.Optional = true; existing == nil {
 		t.RetentionReason = "the console's charts show the last hour"
-	}
-	for i := range t.Drift {
-		if t.Drift[i].Setting == "partitions" {
-			t.Drift[i].Do = "delete the topic and create it again"
-		}
 	}
 	return t
 }
@@ -63,8 +58,6 @@ func (j *judge) statusTopic() {
 		j.add(IDStatus, Unknown, s.Name, "the status topic cannot be described: "+s.Err, "check again")
 	case s.Rights.Known && (!s.Rights.Has(opRead) || !s.Rights.Has(opWrite)):
 		warn("READ or WRITE on the status topic is not allowed", grant)
-	case len(s.Partitions) > 1:
-		warn(fmt.Sprintf("the status topic has %d partitions instead of one", len(s.Partitions)), "delete it, and create it again (scheduler topics create)")
 	case stamps != "" && stamps != "LogAppendTime":
 		j.add(IDStatus, Warn, s.Name, keyTimestamp+" of the status topic is "+stamps+": a report that is read late looks current", alter(s.Name, keyTimestamp, "LogAppendTime"))
 	default:

@@ -16,7 +16,6 @@ func TestCheckReportsStatusTopicProblems(t *testing.T) {
 		"create_topics": {func(s *StatusTopic) { s.Missing, s.NotCreated = true, "group.create_topics is false" }, Warn},
 		"denied":        {func(s *StatusTopic) { s.Hidden = true }, Warn},
 		"WRITE":         {func(s *StatusTopic) { s.Rights = Rights{Known: true, Operations: []string{opRead}} }, Warn},
-		"2 partitions":  {func(s *StatusTopic) { s.Partitions = make([]Partition, 2) }, Warn},
 		"CreateTime":    {func(s *StatusTopic) { s.Configs[keyTimestamp] = "CreateTime" }, Warn},
 	} {
 		s := &StatusTopic{Topic: Topic{Name: "s", Partitions: make([]Partition, 1), Configs: PlanStatusTopic("s", 3, nil).Configs}}
@@ -36,6 +35,7 @@ func TestCheckReportsStatusTopicProblems(t *testing.T) {
 }
 
 func TestPlanFixesOnlyStatusTopicTimestamps(t *testing.T) {
-	is := &ExistingTopic{Partitions: 1, Replication: 1, Configs: map[string]string{keyTimestamp: "CreateTime", keyRetention: "1000", keyMinInSync: "1"}}
+	is := &ExistingTopic{Partitions: 3, Replication: 1, Configs: map[string]string{keyTimestamp: "CreateTime", keyRetention: "1000", keyMinInSync: "1"}}
+	require.Len(t, PlanStatusTopic("s", 3, is).Drift, 1)
 	require.Equal(t, map[string]string{keyTimestamp: "LogAppendTime"}, PlanStatusTopic("s", 3, is).Fixes())
 }

@@ -63,7 +63,8 @@ func (in *inbox) add(rec *delay.Record) {
 	live, at := rec.Offset >= in.end, time.UnixMilli(rec.Timestamp).UTC()
 	if !rec.AppendTime {
 		// The timestamp is the producer's, as on the embedded broker. A record is then as old as its arrival says.
-		if now := cmp.Or(in.clock.now(), time.Now().UTC()); live || at.After(now) {
+		now := cmp.Or(in.clock.now(), time.Now().UTC())
+		if in.clock.observe(now, false); live || at.After(now) {
 			at = now
 		}
 	}

@@ -275,13 +275,15 @@ func TestAgeFollowsBrokerClock(t *testing.T) {
 
 func TestProducerTimestampsProveNothing(t *testing.T) {
 	twoMembers(t, func(w *world, a, b *Report) {
-		w.inbox.end = 1
+		w.inbox.end = 2
 		send := func(r *Report, skew time.Duration) {
 			w.inbox.add(&delay.Record{Offset: w.offset, Value: encode(t, r), Timestamp: time.Now().Add(skew).UnixMilli()})
 			w.offset++
 		}
+		send(b, -time.Hour)
 		send(b, time.Hour)
 		send(a, -time.Hour)
+		require.Equal(t, time.Now().UTC(), w.view().Now)
 		require.True(t, w.view().Loading)
 		require.Equal(t, Silent, w.view().Member("b").State)
 		send(b, time.Hour)

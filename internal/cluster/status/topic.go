@@ -32,7 +32,7 @@ func explain(topic string, err error) error {
 	return fmt.Errorf("the status topic %s is unavailable: %w", topic, err)
 }
 
-// topicWriter appends to the status topic on connections of its own, and creates the topic if it is missing.
+// topicWriter appends to partition 0 of the status topic on connections of its own, and creates the topic if it is missing.
 type topicWriter struct {
 	config *config.Config
 	log    *zap.Logger
@@ -42,7 +42,7 @@ type topicWriter struct {
 func (t *topicWriter) append(ctx context.Context, key, value []byte) error {
 	err := t.connect(ctx)
 	if err == nil {
-		err = t.open.Write(ctx, delay.Outgoing{Key: key, Value: value})
+		err = t.open.WriteTo(ctx, 0, delay.Outgoing{Key: key, Value: value})
 	}
 	if err == nil {
 		select {

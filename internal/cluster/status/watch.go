@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
@@ -147,9 +146,6 @@ func (w *watch) follow(ctx context.Context, admin *kafka.Admin) error {
 	cancel()
 	if err != nil {
 		return err
-	}
-	if len(bounds) != 1 {
-		return refusal{fmt.Errorf("the status topic %s has %d partitions; delete it, and create it again with one (scheduler topics create)", name, len(bounds))}
 	}
 	fetcher, err := kafka.NewFetcher(kafka.FetchOptions{Options: setup.Cluster(w.config, zap.NewNop()), MaxBytes: 2 * MaxReport}, zap.NewNop(), nil)
 	if err != nil {

@@ -39,7 +39,6 @@ type Topic struct {
 func Topics(c *config.Config) []Topic {
 	all := []Topic{
 		{c.StateTopic(), 1, map[string]string{"cleanup.policy": "compact", "segment.bytes": strconv.Itoa(segmentBytes)}},
-		{c.StatusTopic(), 1, map[string]string{"message.timestamp.type": "LogAppendTime", "retention.ms": "3600000", "segment.bytes": strconv.Itoa(segmentBytes)}},
 		topic(newsletter, 2, 6*time.Hour),
 	}
 	for _, s := range services {
