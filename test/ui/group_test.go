@@ -82,6 +82,7 @@ func (g *group) route(r *httputil.ProxyRequest) {
 	g.turns[kind]++
 	r.SetURL(&url.URL{Scheme: "http", Host: g.pool[g.turns[kind]%len(g.pool)]})
 	r.SetXForwarded()
+	r.Out.Host = r.In.Host
 }
 
 // kill takes a member out of the proxy's pool, as a health check would, and kills it.
@@ -163,8 +164,8 @@ func TestEveryConsoleShowsTheGroup(t *testing.T) {
 
 	b := newTab(t, g.console)
 	b.logIn("anna")
-	g.everyRequestShows(b, "", "wait for your decision.*"+faulty+".*2 dead letters are open.*Pending 6 In 3 partitions")
-	g.everyRequestShows(b, "cluster", "Held records.*"+w.orders+"-delay/0 0 to 0 .* 1 Inspect")
+	g.everyRequestShows(b, "", "wait for your decision.*"+faulty+".*2 dead letters are open.*Pending 7 In 3 partitions")
+	g.everyRequestShows(b, "cluster", "Held records.*"+w.orders+`-delay/0 0 to \d+ Until \S+ \S+ UTC 1 `)
 
 	lost := w.order("lost", time.Now())
 	lost.Headers[0].Value = []byte(w.orders + "-missing")

@@ -22,6 +22,14 @@ func (r *row) Troubled() bool {
 	return r.Paused || r.Reported.Outage != nil || r.Reported.Failing != nil || r.Reported.Partitions != nil
 }
 
+// NextTry returns the time of the next probe of a failing target. It is nil if the probe that the report names is over.
+func (r *row) NextTry() *time.Time {
+	if at := r.Reported.Failing.NextProbe; at != nil && at.After(time.Now()) {
+		return at
+	}
+	return nil
+}
+
 // FailingOn names the members whose sends to the target fail.
 func (r *row) FailingOn() string { return scope.Names(r.Reported.FailingOn) }
 
