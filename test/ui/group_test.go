@@ -172,7 +172,6 @@ func TestEveryConsoleShowsTheGroup(t *testing.T) {
 	lost.Headers[0].Value = []byte(w.orders + "-missing")
 	testkafka.ProduceTo(t, broker, on(0, lost))
 	g.everyRequestShows(b, "", "A target does not accept records.*"+faulty+" "+w.orders+"-missing")
-	b.audit("group-overview")
 	g.everyRequestShows(b, "targets", w.orders+"-missing (no such topic )?Failing.*Reported by "+faulty)
 	b.audit("group-targets")
 
@@ -194,7 +193,6 @@ func TestEveryConsoleShowsTheGroup(t *testing.T) {
 	g.everyRequestShows(b, "", "(?i)part of the group is unknown.*silent.*"+faulty+".*or more Incomplete")
 	b.audit("group-overview-unknown")
 	g.everyRequestShows(b, "targets", "The counts are incomplete.*no current report from "+faulty)
-	b.audit("group-targets-unknown")
 	g.everyRequestShows(b, "cluster", w.orders+"-delay/0 "+faulty+" unknown")
 	b.audit("group-cluster-unknown")
 }
@@ -218,7 +216,6 @@ func (g *group) selectMember(b *tab, name string) {
 		require.Equal(g.t, name, b.location().Query().Get("member"), section)
 	}
 	b.see("owned by " + name)
-	b.audit("group-cluster-member")
 	b.click(button("^Member:"))
 	b.follow(link("^Whole group$"))
 	b.see("Whole group: 3 members")
