@@ -78,7 +78,8 @@ func (p *pages) readTable(r *web.Request, also ...string) table {
 	if err != nil && len(s.Targets) == 0 {
 		t.Problem = &problem{Title: "The pauses are not known yet", Text: err.Error(), Fix: "If this lasts, run scheduler check, which names the fix."}
 		return t
-	} else if err != nil { // Failing targets must show all the same.
+	}
+	if err != nil { // Failing targets must show all the same.
 		list.Warnings = []string{"idle targets and rate limits are not shown: " + err.Error()}
 		for _, target := range s.Targets {
 			list.Targets = append(list.Targets, targets.Target{Name: target.Name, Exists: true})
