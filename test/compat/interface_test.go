@@ -118,8 +118,11 @@ func TestReleasedCommandsAndFlagsStillExist(t *testing.T) {
 		t.Run(release.name, func(t *testing.T) {
 			was := flags(t, release)
 			require.Subset(t, was, []flag{
-				{"run", "-c", "--config", "string"}, {"dlq replay", "", "--dry-run", ""}, {"dlq replay", "", "--rate", "float"},
-				{"dlq replays show", "", "--server", "string"}, {"version", "-h", "--help", ""},
+				{"run", "-c", "--config", "string"},
+				{"dlq replay", "", "--dry-run", ""},
+				{"dlq replay", "", "--rate", "float"},
+				{"dlq replays show", "", "--server", "string"},
+				{"version", "-h", "--help", ""},
 			}, "the help was not parsed")
 			requireKept(t, shape(was), shape(is))
 			args := map[string][]string{}
