@@ -65,7 +65,7 @@ func TestDLQPodStoresBurstOfDeadLetters(t *testing.T) {
 	console := n.openConsole(notes)
 	n.awaitPage(console, "pending", "invoice-4711")
 	n.awaitPage(console, "dead-letters-records?key=1999", "payments-dlq/")
-	n.awaitPage(console, "cluster", member)
+	n.awaitPage(console, "cluster", "healthy "+n.kubectl("get", "pod", member, "-o", "jsonpath={.status.podIP}"))
 
 	n.step("replay from a scheduler's pod")
 	n.resolveService(release + "-console")
