@@ -1,6 +1,6 @@
 //go:build clients
 
-package api
+package api_test
 
 import (
 	"context"
@@ -16,6 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
+	"delay-scheduler/deadletter/api"
 	"delay-scheduler/internal/cluster/monitor"
 	"delay-scheduler/internal/cluster/status"
 	"delay-scheduler/internal/figures"
@@ -28,16 +29,16 @@ import (
 func TestWhateverIsAskedIsAnsweredAsDescribed(t *testing.T) {
 	program, err := filepath.Abs("../../.cache/schemathesis/bin/st")
 	require.NoError(t, err)
-	server := New(stored(t), Options{Admits: admits}, zap.NewNop())
+	server := api.New(api.StoredForTest(t), api.Options{Admits: api.AdmitsTestToken}, zap.NewNop())
 	mux := http.NewServeMux()
-	mux.Handle(Base+"/", server)
+	mux.Handle(api.Base+"/", server)
 	mux.Handle("/", withPendingRecords(t))
 	web := httptest.NewServer(mux)
 	defer web.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 150*time.Second)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, program, "run", web.URL+Base+"/openapi.yaml",
-		"--header", "Authorization: Bearer "+token, "--seed", "7", "--max-examples", "50", "--max-time", "30",
+	cmd := exec.CommandContext(ctx, program, "run", web.URL+api.Base+"/openapi.yaml",
+		"--header", "Authorization: Bearer "+api.TestToken, "--seed", "7", "--max-examples", "50", "--max-time", "30",
 		"--exclude-checks", "positive_data_acceptance") // the schema allows an empty time range, which the server refuses
 	cmd.Dir = t.TempDir() // Schemathesis leaves files in its working directory
 	out, err := cmd.CombinedOutput()
@@ -61,5 +62,5 @@ func withPendingRecords(t *testing.T) http.Handler {
 		Forecast: figures.NewForecast(time.Now()), Targets: []status.Target{{Name: "orders", Pending: 3}},
 	}
 	group := func(context.Context) (*status.View, monitor.Contact) { return view, monitor.Contact{} }
-	return pendingapi.New(pendingservice.New(c, zap.NewNop()), pendingapi.Options{Admits: admits, Group: group}, zap.NewNop())
+	return pendingapi.New(pendingservice.New(c, zap.NewNop()), pendingapi.Options{Admits: api.AdmitsTestToken, Group: group}, zap.NewNop())
 }

@@ -20,6 +20,8 @@ func TestDocumentedCurlExamplesSucceed(t *testing.T) {
 	require.NotEmpty(t, examples)
 	f := serve(t, admits)
 	f.produce(order("order-42", "close-order-42"))
+	*f.view = failingGroup()
+	f.view.Members, f.view.Uncovered = f.view.Members[:1], nil // Every member reports.
 	web := httptest.NewServer(f.checked)
 	defer web.Close()
 	for _, e := range examples {
