@@ -151,7 +151,7 @@ type statusWatcher struct {
 	json bool
 
 	printed time.Time
-	gist    string // what the last update in a pipe said, without its figures
+	gist    []byte // what the last update in a pipe said, without its figures
 }
 
 func (s *statusWatcher) show(d *verdict.Document, now time.Time) error {
@@ -169,11 +169,11 @@ func (s *statusWatcher) show(d *verdict.Document, now time.Time) error {
 	if terminal.IsTerminal(s.w) {
 		return terminal.Redraw(s.w, text)
 	}
-	gist := d.Verdict + d.Title
+	gist := []byte(d.Verdict + d.Title)
 	for _, p := range d.Problems {
-		gist += fmt.Sprint(p.Reason, p.Remedy, p.Members) // Titles contain counts.
+		gist = fmt.Append(gist, p.Reason, p.Remedy, p.Members) // Titles contain counts.
 	}
-	if gist == s.gist && now.Sub(s.printed) < time.Minute {
+	if bytes.Equal(gist, s.gist) && now.Sub(s.printed) < time.Minute {
 		return nil
 	}
 	s.gist, s.printed = gist, now
