@@ -48,7 +48,8 @@ func TestWarningLastsWhileStoresDiffer(t *testing.T) {
 		go c.Run(t.Context(), service{}, read, zap.New(core))
 		harmless := []status.Member{
 			member("shares", "a", status.Reporting), member("no service", "", status.Reporting),
-			member("stopped", "b", status.Stopped), member("dead", "b", status.Silent), {Name: "old", State: status.Old},
+			member("stopped", "b", status.Stopped), member("dead", "b", status.Silent),
+			{Name: "old", State: status.Old},
 		}
 		other := []status.Member{member("two", "b", status.Reporting)}
 
