@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -29,10 +28,7 @@ func TestViewRecoversFromStatusTopicFaults(t *testing.T) {
 	one := runMember(t, c, zap.NewNop())
 	await := func(what string, is func(*status.View) bool) {
 		t.Helper()
-		require.EventuallyWithT(t, func(c *assert.CollectT) {
-			v := one.group.View(t.Context())
-			assert.True(c, is(v), "%s: %+v", what, v)
-		}, waitLimit, 50*time.Millisecond)
+		require.Eventually(t, func() bool { return is(one.group.View(t.Context())) }, waitLimit, 50*time.Millisecond, what)
 	}
 	await("a lone member is complete, and names the fix", func(v *status.View) bool {
 		return v.Complete() && strings.Contains(v.Local, "grant Read") && strings.Contains(v.Members[0].Why, "is denied")

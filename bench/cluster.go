@@ -81,7 +81,7 @@ func (c *cluster) createTopic(ctx context.Context, suffix string) string {
 	return name
 }
 
-// deleteTopic deletes a topic, even if ctx has ended. For a delay topic it also deletes the two internal topics of the scheduler
+// deleteTopic deletes a topic, even if ctx has ended. For a delay topic it also deletes the internal topics of the scheduler
 // that read it. Errors are ignored: leftover topics are easy to find by "bench-" in their names.
 func (c *cluster) deleteTopic(ctx context.Context, name string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), adminWait)
@@ -90,6 +90,7 @@ func (c *cluster) deleteTopic(ctx context.Context, name string) {
 	if strings.HasSuffix(name, "delay") {
 		_ = c.admin.DeleteTopic(ctx, progressTopic(name))
 		_ = c.admin.DeleteTopic(ctx, stateTopic(name))
+		_ = c.admin.DeleteTopic(ctx, statusTopic(name))
 	}
 }
 
@@ -98,6 +99,9 @@ func progressTopic(group string) string { return "__" + group + "-progress" }
 
 // stateTopic returns the default value of the scheduler setting targets.state_topic for a group.
 func stateTopic(group string) string { return "__" + group + "-targets" }
+
+// statusTopic returns the default value of the scheduler setting status.topic for a group.
+func statusTopic(group string) string { return "__" + group + "-status" }
 
 // fixture owns the topics and processes of one run. Defer its close method.
 type fixture struct {

@@ -79,6 +79,7 @@ var (
 	goalPausedBytes = goal{must: 10, aim: 8, unit: " B"}
 
 	goalPage         = goal{must: 300, aim: 100, unit: " ms"}
+	goalFaultShown   = goal{must: 10, aim: 3, unit: " s"}
 	goalPageReads    = goal{must: 1, unit: " %"}
 	goalOpenConsoles = goal{must: 1.5, aim: 1.1}
 

@@ -57,6 +57,7 @@ var measurements = []struct {
 	{"limit", (*bench).limited},
 	{"pause", (*bench).paused},
 	{"console", (*bench).console},
+	{"group", (*bench).groupView},
 	{"partitions", (*bench).manyPartitions},
 	{"exactly-once-burst", (*bench).exactBurst},
 	{"exactly-once-steady", (*bench).exactSteady},
