@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/cluster/status"
 	"delay-scheduler/internal/testing/testkafka"
 )
@@ -28,7 +29,11 @@ func TestViewRecoversFromStatusTopicFaults(t *testing.T) {
 	one := runMember(t, c, zap.NewNop())
 	await := func(what string, is func(*status.View) bool) {
 		t.Helper()
-		require.Eventually(t, func() bool { return is(one.group.View(t.Context())) }, waitLimit, 50*time.Millisecond, what)
+		deadline := time.Now().Add(waitLimit)
+		for v := one.group.View(t.Context()); !is(v); v = one.group.View(t.Context()) {
+			require.True(t, time.Now().Before(deadline), "%s: %+v", what, v)
+			wait.Sleep(t.Context(), 50*time.Millisecond)
+		}
 	}
 	await("a lone member is complete, and names the fix", func(v *status.View) bool {
 		return v.Complete() && strings.Contains(v.Local, "grant Read") && strings.Contains(v.Members[0].Why, "is denied")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -170,7 +171,9 @@ func (w *watch) follow(ctx context.Context, admin *kafka.Admin) error {
 	if bounds[0].Start < bounds[0].End { // Loading an empty topic would not reveal a missing ACL, so that waits for a fetch.
 		load()
 	}
-	healthy := time.Now()
+	// The stream retries by itself, but may report a lasting error only once, and does not follow a recreated topic.
+	stalled := time.AfterFunc(readTimeout, func() { stop(fmt.Errorf("no fetch has succeeded for %v", readTimeout)) })
+	defer stalled.Stop()
 	for b, err := range logread.Batches(ctx, fetcher.Open(name, 0, in.end)) {
 		switch {
 		case err != nil:
@@ -178,10 +181,10 @@ func (w *watch) follow(ctx context.Context, admin *kafka.Admin) error {
 		case b.Truncated:
 			return nil
 		case b.Err == nil:
-			healthy = time.Now()
+			stalled.Reset(readTimeout)
 			w.add(in, b)
 			load()
-		case kafka.Refused(b.Err) || time.Since(healthy) > SilentAfter: // Until then, the stream's own retries may succeed.
+		case kafka.Refused(b.Err):
 			return b.Err
 		}
 	}
