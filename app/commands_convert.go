@@ -78,8 +78,15 @@ func toPartitionOffsets(p admin.PartitionOffsets) PartitionOffsets {
 		HorizonOffset: p.HorizonOffset, Lanes: convertAll(p.Lanes, func(v admin.LaneMark) LaneMark { return LaneMark(v) }),
 		PendingExceptions: p.PendingExceptions, DoneExceptions: p.DoneExceptions, Skippable: p.Skippable, Encoding: p.Encoding,
 		CopiesJudged: p.CopiesJudged, CopiesRejected: p.CopiesRejected, Held: (*HeldPartition)(p.Held),
-		Counted: (*Counted)(p.Counted),
+		Decision: toDecision(p.Decision), Counted: (*Counted)(p.Counted),
 	}
+}
+
+func toDecision(d *admin.Decision) *Decision {
+	if d == nil {
+		return nil
+	}
+	return &Decision{Below: d.Below, Choice: d.Choice, By: (*Operator)(d.By)}
 }
 
 func toStage(s admin.Stage) Stage {

@@ -115,7 +115,23 @@ type PartitionOffsets struct {
 	CopiesJudged       int64          `json:"copies_judged_below,omitempty"`
 	CopiesRejected     int64          `json:"copies_rejected,omitempty"`
 	Held               *HeldPartition `json:"held,omitempty"`
+	Decision           *Decision      `json:"decision,omitempty"`
 	Counted            *Counted       `json:"counted,omitempty"`
+}
+
+// Decision is the latest stored decision about a partition's held records. By is nil if its author is not known.
+type Decision struct {
+	Below  int64     `json:"below"`
+	Choice string    `json:"choice"`
+	By     *Operator `json:"operator,omitempty"`
+}
+
+// Operator says who made a decision, when and why.
+type Operator struct {
+	Action string    `json:"action"`
+	By     string    `json:"by"`
+	Reason string    `json:"reason,omitempty"`
+	At     time.Time `json:"at"`
 }
 
 // Estimate returns the number of pending records in the partition. The number is exact if every record was read, or if the commit
