@@ -13,12 +13,8 @@ import (
 	"delay-scheduler/preflight"
 )
 
-const (
-	// generationPoll is how often Members checks whether the group has a new generation.
-	generationPoll = 250 * time.Millisecond
-	// describeGap is the shortest time between two DescribeGroups requests.
-	describeGap = 50 * time.Millisecond
-)
+// describeGap is the shortest time between two DescribeGroups requests.
+const describeGap = 50 * time.Millisecond
 
 // Members tracks the size of the consumer group and the capabilities of its members. No exported method
 // blocks.
@@ -102,11 +98,9 @@ func (m *Members) verdictFor(st kafka.Status) *verdict {
 	return nil
 }
 
-// run sends a DescribeGroups request after each rebalance. It also sends one at every interval,
+// run sends a DescribeGroups request after each rebalance, which Refresh announces. It also sends one at every interval,
 // because a static member can restart without a rebalance.
 func (m *Members) run(ctx context.Context, interval time.Duration, describe func(context.Context) preflight.Group) {
-	tick := time.NewTicker(generationPoll)
-	defer tick.Stop()
 	for last := time.Now(); ctx.Err() == nil; {
 		if st := m.membership(); st.Joined && m.verdictFor(st) == nil || time.Since(last) >= interval {
 			m.observe(st, describe(ctx))
@@ -116,7 +110,7 @@ func (m *Members) run(ctx context.Context, interval time.Duration, describe func
 		}
 		select {
 		case <-m.wake:
-		case <-tick.C:
+		case <-time.After(interval - time.Since(last)):
 		case <-ctx.Done():
 		}
 	}
