@@ -3,11 +3,15 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os/exec"
 	"strings"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"delay-scheduler/internal/base/wait"
 )
@@ -54,16 +58,39 @@ func (r *run) changeRecords(ctx context.Context) error {
 	return nil
 }
 
-// releaseFar releases the records that are still far from due, until the command finds none.
-func (r *run) releaseFar(ctx context.Context) error {
-	var err error
-	if r.o.changes > 0 && !await(ctx, readWait, func() (none bool) {
+// releaseFar releases the records that are still far from due, until the command finds none in a log that stands still.
+func (r *run) releaseFar(ctx context.Context) (err error) {
+	if r.o.changes == 0 {
+		return nil
+	}
+	done := func() (none bool) {
+		if err = r.stopCarrying(ctx); err != nil {
+			return false
+		}
+		before, beforeErr := r.ends(ctx, r.sources())
 		none, err = r.change(ctx, time.Now().Add(farDelay/2), time.Now().Add(2*farDelay), "release")
-		return none
-	}) {
-		return fmt.Errorf("release the last records: some are still pending after %v (last error: %w)", readWait, err)
+		after, afterErr := r.ends(ctx, r.sources())
+		err = errors.Join(err, beforeErr, afterErr)
+		return none && err == nil && maps.Equal(before, after)
+	}
+	if !await(ctx, readWait, done) {
+		return errors.Join(fmt.Errorf("release the last records: some are still pending after %v", readWait), err)
 	}
 	return nil
+}
+
+// stopCarrying raises the sources' retention. On a slow machine, a record is otherwise carried and deleted faster than a
+// command can select and change it.
+func (r *run) stopCarrying(ctx context.Context) error {
+	if r.o.retention == 0 {
+		return nil
+	}
+	unlimited := []kadm.AlterConfig{{Name: "retention.ms", Value: new("-1")}}
+	answers, err := kadm.NewClient(r.client).AlterTopicConfigs(ctx, unlimited, r.sources()...)
+	for _, a := range answers {
+		err = errors.Join(err, a.Err)
+	}
+	return err
 }
 
 // change runs a command on the records in a range of due times, and keeps its results. It reports whether no record matched.

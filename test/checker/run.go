@@ -195,13 +195,13 @@ func (r *run) execute(ctx context.Context) (Verdict, error) {
 	if err := <-produced; err != nil {
 		return Verdict{}, fmt.Errorf("produce: %w", err)
 	}
-	if err := r.releaseFar(ctx); err != nil {
-		return Verdict{}, err
-	}
 	if r.o.trim {
 		if err := r.cancelPin(ctx); err != nil {
 			return Verdict{}, err
 		}
+	}
+	if err := r.releaseFar(ctx); err != nil {
+		return Verdict{}, err
 	}
 	want, err := r.readSources(ctx, acked)
 	if err != nil {
