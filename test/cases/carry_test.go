@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -155,6 +156,8 @@ func TestRuleChangeDuringCarryLosesNothing(t *testing.T) {
 	p := start("1s")
 	w.arrived("a", 1, waitTimeout)
 	p.awaitPending(1, waitTimeout)
+	// The first commits have an older format, until the member knows that the whole group can read this one.
+	require.Eventually(t, func() bool { return strings.HasPrefix(w.committed().Metadata, "ds3") }, waitTimeout, 100*time.Millisecond)
 	p.kill()
 	w.stream(n, func(int) *kgo.Record { return w.old("a", 4*day, time.Hour) })
 	w.setRetention(5 * day)
