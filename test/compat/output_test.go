@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -58,7 +59,12 @@ func (e exercised) printed(t *testing.T, v version, command string) []string {
 func compareCommands(t *testing.T, release version, was, is exercised) {
 	for _, o := range outputs {
 		if release.since(o.since) {
-			requireKept(t, withoutDegraded(was.printed(t, release, o.command)), is.printed(t, current, o.command))
+			old, now := withoutDegraded(was.printed(t, release, o.command)), is.printed(t, current, o.command)
+			// A command leaves out what a slow broker does not tell it in time.
+			for began := time.Now(); missing(old, now) != "" && time.Since(began) < timeout; {
+				now = is.printed(t, current, o.command)
+			}
+			requireKept(t, old, now)
 		}
 	}
 }
