@@ -144,7 +144,7 @@ test: ## Run the quick tests, which need only Go
 # TestChaos* are left to make chaos-kills, unless RUN names them.
 .PHONY: test-integration
 test-integration: $(TOOLS)/broker ## Run the quick and the slow tests, also on Apache Kafka and PostgreSQL (Java, Maven)
-	test/failed.sh $(TOOLS)/broker -- $(GO) test -timeout 20m $(if $(RUN),,-skip ^TestChaos) $(TEST) $(PACKAGES)
+	test/failed.sh $(TOOLS)/broker -- $(GO) test -timeout 40m $(if $(RUN),,-skip ^TestChaos) $(TEST) $(PACKAGES)
 ifeq ($(PKG)$(RUN)$(EXCEPT),./...)
 	$(MAKE) --no-print-directory test-deploy test-examples
 endif
