@@ -1,0 +1,174 @@
+// Package calendar finds the instants at which a cron expression fires in a time zone.
+//
+// The cron library only evaluates wall-clock values, as if they were UTC. This package maps them
+// to instants, because the library's own mapping repeats a run when clocks go back and misses
+// one when they go forward at midnight.
+package calendar
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+	_ "time/tzdata" // the image has no zone database
+
+	cron "github.com/netresearch/go-cron"
+)
+
+const (
+	// searchYears covers the rarest day that can be expressed, a fifth Monday in February.
+	searchYears = 40
+	// maxLength bounds the work of parsing, and what an error message repeats.
+	maxLength = 256
+)
+
+var parser = cron.MustNewParser(cron.SecondOptional | cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow |
+	cron.DomL | cron.DomW | cron.DowNth | cron.DowLast).WithMaxSearchYears(searchYears)
+
+var descriptors = map[string]string{
+	"@yearly":   "0 0 1 1 *",
+	"@annually": "0 0 1 1 *",
+	"@monthly":  "0 0 1 * *",
+	"@weekly":   "0 0 * * 0",
+	"@daily":    "0 0 * * *",
+	"@midnight": "0 0 * * *",
+	"@hourly":   "0 * * * *",
+}
+
+// Cron is a cron expression in a time zone. It is immutable.
+type Cron struct {
+	wall cron.Schedule
+	zone *time.Location
+	// fixed is set if the time fields have no wildcard, range or step. Such a time runs only once
+	// when clocks go back.
+	fixed bool
+}
+
+// Parse reads an expression of five fields, six with leading seconds, or a descriptor such as
+// @daily. An empty zone is UTC.
+func Parse(expr, zone string) (*Cron, error) {
+	location, err := Zone(zone)
+	if err != nil {
+		return nil, err
+	}
+	fields, err := split(expr)
+	if err != nil {
+		return nil, err
+	}
+	clock, date := fields[:len(fields)-3], fields[len(fields)-3:]
+	wall, err := parser.Parse(strings.Join(fields, " "))
+	if err != nil {
+		return nil, fmt.Errorf("cron expression %q: %w", expr, err)
+	}
+	if day, weekday := date[0], date[2]; restricts(day) && restricts(weekday) {
+		return nil, fmt.Errorf("cron expression %q is ambiguous: some dialects run on day %s or weekday %s, others only when both match: put * in one of the two fields",
+			expr, day, weekday)
+	}
+	if wall.Next(time.Unix(0, 0).UTC()).IsZero() {
+		return nil, fmt.Errorf("cron expression %q never fires: its months have no such day", expr)
+	}
+	return &Cron{wall: wall, zone: location, fixed: !strings.ContainsAny(strings.Join(clock, ""), "*?-/")}, nil
+}
+
+// split returns the five or six fields of an expression.
+func split(expr string) ([]string, error) {
+	if len(expr) > maxLength {
+		return nil, fmt.Errorf("cron expression has %d bytes: use at most %d", len(expr), maxLength)
+	}
+	expanded, isDescriptor := descriptors[strings.ToLower(strings.TrimSpace(expr))]
+	fields := strings.Fields(expr)
+	switch {
+	case isDescriptor:
+		return strings.Fields(expanded), nil
+	case strings.Contains(expr, "="):
+		return nil, fmt.Errorf("cron expression %q sets a variable: give the time zone separately", expr)
+	case strings.Contains(expr, "@"):
+		return nil, fmt.Errorf("cron expression %q is not @yearly, @monthly, @weekly, @daily or @hourly: use one of those, five fields, or an interval", expr)
+	case len(fields) != 5 && len(fields) != 6:
+		return nil, fmt.Errorf("cron expression %q has %d fields: give minute, hour, day, month and weekday, optionally after seconds", expr, len(fields))
+	}
+	return fields, nil
+}
+
+func restricts(field string) bool { return field != "*" && field != "?" }
+
+var (
+	// zoneName excludes the files of a zone directory that differ between machines, such as localtime.
+	zoneName = regexp.MustCompile(`^[A-Z][\w+-]{0,30}(/[A-Z][\w+-]{0,30}){0,2}$`)
+	// zones has a *time.Location by name, so that schedules share its few kilobytes.
+	zones sync.Map
+)
+
+// Zone returns the IANA time zone of that name. An empty name is UTC.
+func Zone(name string) (*time.Location, error) {
+	if name == "" {
+		return time.UTC, nil
+	}
+	cached, _ := zones.Load(name)
+	if location, ok := cached.(*time.Location); ok {
+		return location, nil
+	}
+	if name != "Local" && zoneName.MatchString(name) {
+		if location, err := time.LoadLocation(name); err == nil {
+			zones.Store(name, location)
+			return location, nil
+		}
+	}
+	return nil, fmt.Errorf("time zone %.64q is unknown: use an IANA name, such as Europe/Berlin", name)
+}
+
+// Next returns the first run after the given time. Both are in epoch milliseconds.
+//
+// A wall-clock time that does not exist runs at the first instant that does. A time that occurs
+// twice runs only the first time if the expression is fixed, and otherwise both times.
+func (c *Cron) Next(afterMillis int64) (millis int64, ok bool) {
+	// Each turn searches one period with a constant UTC offset, from the second after last.
+	last := time.UnixMilli(afterMillis).Unix()
+	for current := c.periodAt(last); ; {
+		from := last + current.offset
+		if c.fixed {
+			from = max(from, c.latestWallBefore(current))
+		}
+		next := c.wall.Next(time.Unix(from, 0).UTC())
+		if next.IsZero() {
+			return 0, false
+		}
+		wall := next.Unix()
+		if at := wall - current.offset; at < current.end {
+			return at * 1000, true
+		}
+		following := c.periodAt(current.end)
+		if wall < current.end+following.offset { // the clocks skip it
+			return current.end * 1000, true
+		}
+		last, current = current.end-1, following
+	}
+}
+
+// period is a range of epoch seconds, [start, end), in which a zone's UTC offset is constant.
+type period struct{ start, end, offset int64 }
+
+// never is later than any run. An offset can be added to it without overflow.
+const never = 1 << 62
+
+func (c *Cron) periodAt(second int64) period {
+	t := time.Unix(second, 0).In(c.zone)
+	_, offset := t.Zone()
+	start, end := t.ZoneBounds()
+	p := period{start: start.Unix(), end: end.Unix(), offset: int64(offset)}
+	switch {
+	case end.IsZero():
+		p.end = never
+	case p.end <= second:
+		// Beyond a zone's table of changes, ZoneBounds ends a leap year one day early.
+		p.end += 24 * 60 * 60
+	}
+	return p
+}
+
+// latestWallBefore returns the last wall-clock second that was shown before p began.
+func (c *Cron) latestWallBefore(p period) int64 {
+	_, offset := time.Unix(p.start-1, 0).In(c.zone).Zone()
+	return p.start - 1 + int64(offset)
+}
