@@ -32,23 +32,42 @@ kafka:
   tls:
     # enabled turns on TLS, version 1.2 or later.
     enabled: false
-    # ca_file is a PEM file of CA certificates for verifying the brokers. Empty means the system's
-    # CAs. All TLS files are reread for every connection.
+    # ca_file is a PEM file of CA certificates for verifying the servers. Without it or truststore_file, the
+    # system's CAs are used. All TLS files are reread for every connection.
     ca_file: ""
     # cert_file is the PEM client certificate chain for mutual TLS. It requires key_file.
     cert_file: ""
-    # key_file is the unencrypted PEM private key for cert_file.
+    # key_file is the PEM private key for cert_file. If it is encrypted, it requires key_password_file or key_password.
     key_file: ""
-    # server_name is the host name expected in broker certificates. Empty means the host used to
-    # connect to each broker.
+    # server_name is the host name expected in the servers' certificates. Empty means the host used to
+    # connect to each server.
     server_name: ""
+    # truststore_file is a PKCS#12, JKS or PEM trust store, instead of ca_file. The type is found from the content.
+    truststore_file: ""
+    # truststore_password is the password of truststore_file. A JKS trust store can be read without it.
+    truststore_password: ""
+    # truststore_password_file is a file containing the password of truststore_file.
+    truststore_password_file: ""
+    # keystore_file is a PKCS#12, JKS or PEM key store for mutual TLS, instead of cert_file and key_file.
+    keystore_file: ""
+    # keystore_password is the password of keystore_file.
+    keystore_password: ""
+    # keystore_password_file is a file containing the password of keystore_file.
+    keystore_password_file: ""
+    # key_alias selects one of several keys in keystore_file. Empty means the first valid one from a CA that the server asks for.
+    key_alias: ""
+    # key_password is the password of the private key in key_file or keystore_file. Empty means the key store's password.
+    key_password: ""
+    # key_password_file is a file containing the password of the private key.
+    key_password_file: ""
   # sasl configures authentication to the brokers.
   sasl:
     # mechanism selects the SASL mechanism. Use plain only with TLS, because it sends the password
     # in clear text. Use none with mutual TLS alone.
-    # One of: none, plain, scram-sha-256, scram-sha-512, oauthbearer, aws-msk-iam.
+    # One of: none, plain, scram-sha-256, scram-sha-512, oauthbearer, aws-msk-iam, gssapi.
     mechanism: none
-    # username is the SASL user, the principal in the cluster's ACLs.
+    # username is the SASL user, the principal in the cluster's ACLs. For gssapi it is the Kerberos principal,
+    # such as scheduler@EXAMPLE.COM.
     username: ""
     # password is the SASL password. Prefer password_file, which fewer people can usually read.
     password: ""
@@ -92,6 +111,17 @@ kafka:
       profile: ""
       # role_arn is an IAM role to assume with those credentials, for example in another account.
       role_arn: ""
+    # kerberos configures the mechanism gssapi.
+    kerberos:
+      # keytab_file is a keytab with the keys of the principal in kafka.sasl.username, instead of a password.
+      # It is reread for every login.
+      keytab_file: ""
+      # service_name is the first part of the brokers' principals, as in their sasl.kerberos.service.name. Empty means kafka.
+      service_name: ""
+      # kdcs lists the KDCs of the principal's realm as host or host:port, separated by commas. With it, no krb5.conf is needed.
+      kdcs: ""
+      # config_file is a krb5.conf, instead of kdcs. Without either, the file in KRB5_CONFIG or /etc/krb5.conf is read.
+      config_file: ""
 
 # group configures the consumer group. All members need the same settings, except for
 # instance_id.

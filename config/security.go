@@ -7,34 +7,14 @@ import (
 	"delay-scheduler/credential"
 )
 
-// KafkaTLS encrypts the connections to brokers.
-type KafkaTLS struct {
-	// Enabled turns on TLS, version 1.2 or later.
-	// Default: false.
-	Enabled bool `mapstructure:"enabled"`
-	// CAFile is a PEM file of CA certificates for verifying the brokers. Empty means the system's
-	// CAs. All TLS files are reread for every connection.
-	// Default: empty.
-	CAFile string `mapstructure:"ca_file"`
-	// CertFile is the PEM client certificate chain for mutual TLS. It requires key_file.
-	// Default: empty.
-	CertFile string `mapstructure:"cert_file"`
-	// KeyFile is the unencrypted PEM private key for cert_file.
-	// Default: empty.
-	KeyFile string `mapstructure:"key_file"`
-	// ServerName is the host name expected in broker certificates. Empty means the host used to
-	// connect to each broker.
-	// Default: empty.
-	ServerName string `mapstructure:"server_name"`
-}
-
 // SASL configures authentication to the brokers.
 type SASL struct {
 	// Mechanism selects the SASL mechanism. Use plain only with TLS, because it sends the password
 	// in clear text. Use none with mutual TLS alone.
 	// Default: none.
-	Mechanism string `mapstructure:"mechanism" oneof:"none plain scram-sha-256 scram-sha-512 oauthbearer aws-msk-iam"`
-	// Username is the SASL user, the principal in the cluster's ACLs.
+	Mechanism string `mapstructure:"mechanism" oneof:"none plain scram-sha-256 scram-sha-512 oauthbearer aws-msk-iam gssapi"`
+	// Username is the SASL user, the principal in the cluster's ACLs. For gssapi it is the Kerberos principal,
+	// such as scheduler@EXAMPLE.COM.
 	// Default: empty.
 	Username string `mapstructure:"username"`
 	// Password is the SASL password. Prefer password_file, which fewer people can usually read.
@@ -51,6 +31,8 @@ type SASL struct {
 	OAuth OAuth `mapstructure:"oauth"`
 	// AWS configures the mechanism aws-msk-iam, for Amazon MSK with IAM access control.
 	AWS AWS `mapstructure:"aws"`
+	// Kerberos configures the mechanism gssapi.
+	Kerberos Kerberos `mapstructure:"kerberos"`
 }
 
 func (c *Config) checkSecurity(p *problems) {
@@ -80,24 +62,6 @@ func (p *problems) checkToken(path string, token Secret, file string) string {
 	return token.Reveal()
 }
 
-func (c *Config) checkKafkaTLS(p *problems) {
-	t := c.Kafka.TLS
-	if !t.Enabled {
-		p.checkUnused("kafka.tls", "TLS is off: set kafka.tls.enabled to true, or remove this key",
-			setting{"ca_file", t.CAFile}, setting{"cert_file", t.CertFile}, setting{"key_file", t.KeyFile}, setting{"server_name", t.ServerName})
-		return
-	}
-	if t.CAFile != "" {
-		if _, err := credential.OpenAuthorities(t.CAFile, nil); err != nil {
-			p.add("kafka.tls.ca_file", t.CAFile, "want a file with PEM certificates: "+err.Error())
-		}
-	}
-	p.checkPair("kafka.tls", t.CertFile, t.KeyFile)
-	if strings.ContainsAny(t.ServerName, " /:@") {
-		p.add("kafka.tls.server_name", t.ServerName, "want a host name, or an empty value")
-	}
-}
-
 func (c *Config) checkSASL(p *problems) {
 	s := c.Kafka.SASL
 	p.checkSecret("kafka.sasl.password", s.Password, s.PasswordFile)
@@ -114,7 +78,7 @@ func (c *Config) checkSASL(p *problems) {
 	if s.Username == "" || strings.ContainsFunc(s.Username, unprintable) {
 		p.add("kafka.sasl.username", s.Username, "want the name of a user, since kafka.sasl.mechanism is "+s.Mechanism)
 	}
-	if s.Password == "" && s.PasswordFile == "" {
+	if s.Password == "" && s.PasswordFile == "" && s.Mechanism != mechanismGSSAPI {
 		p.add("kafka.sasl.password_file", "", "want a file with the password, since kafka.sasl.mechanism is "+s.Mechanism+" (or kafka.sasl.password)")
 	}
 }

@@ -1,0 +1,91 @@
+package config
+
+import (
+	"strings"
+
+	"delay-scheduler/credential"
+)
+
+// KafkaTLS configures the client's side of TLS connections.
+type KafkaTLS struct {
+	// Enabled turns on TLS, version 1.2 or later.
+	// Default: false.
+	Enabled bool `mapstructure:"enabled"`
+	// CAFile is a PEM file of CA certificates for verifying the servers. Without it or truststore_file, the
+	// system's CAs are used. All TLS files are reread for every connection.
+	// Default: empty.
+	CAFile string `mapstructure:"ca_file"`
+	// CertFile is the PEM client certificate chain for mutual TLS. It requires key_file.
+	// Default: empty.
+	CertFile string `mapstructure:"cert_file"`
+	// KeyFile is the PEM private key for cert_file. If it is encrypted, it requires key_password_file or key_password.
+	// Default: empty.
+	KeyFile string `mapstructure:"key_file"`
+	// ServerName is the host name expected in the servers' certificates. Empty means the host used to
+	// connect to each server.
+	// Default: empty.
+	ServerName string `mapstructure:"server_name"`
+	// TruststoreFile is a PKCS#12, JKS or PEM trust store, instead of ca_file. The type is found from the content.
+	// Default: empty.
+	TruststoreFile string `mapstructure:"truststore_file"`
+	// TruststorePassword is the password of truststore_file. A JKS trust store can be read without it.
+	// Default: empty.
+	TruststorePassword Secret `mapstructure:"truststore_password"`
+	// TruststorePasswordFile is a file containing the password of truststore_file.
+	// Default: empty.
+	TruststorePasswordFile string `mapstructure:"truststore_password_file"`
+	// KeystoreFile is a PKCS#12, JKS or PEM key store for mutual TLS, instead of cert_file and key_file.
+	// Default: empty.
+	KeystoreFile string `mapstructure:"keystore_file"`
+	// KeystorePassword is the password of keystore_file.
+	// Default: empty.
+	KeystorePassword Secret `mapstructure:"keystore_password"`
+	// KeystorePasswordFile is a file containing the password of keystore_file.
+	// Default: empty.
+	KeystorePasswordFile string `mapstructure:"keystore_password_file"`
+	// KeyAlias selects one of several keys in keystore_file. Empty means the first valid one from a CA that the server asks for.
+	// Default: empty.
+	KeyAlias string `mapstructure:"key_alias"`
+	// KeyPassword is the password of the private key in key_file or keystore_file. Empty means the key store's password.
+	// Default: empty.
+	KeyPassword Secret `mapstructure:"key_password"`
+	// KeyPasswordFile is a file containing the password of the private key.
+	// Default: empty.
+	KeyPasswordFile string `mapstructure:"key_password_file"`
+}
+
+// settings returns the keys that have an effect only if TLS is on.
+func (t KafkaTLS) settings() []setting {
+	all := []setting{
+		{"ca_file", t.CAFile}, {"cert_file", t.CertFile}, {"key_file", t.KeyFile}, {"server_name", t.ServerName},
+		{"truststore_file", t.TruststoreFile}, {"keystore_file", t.KeystoreFile}, {"key_alias", t.KeyAlias},
+	}
+	all = append(all, secretSettings("truststore_password", t.TruststorePassword, t.TruststorePasswordFile)...)
+	all = append(all, secretSettings("keystore_password", t.KeystorePassword, t.KeystorePasswordFile)...)
+	return append(all, secretSettings("key_password", t.KeyPassword, t.KeyPasswordFile)...)
+}
+
+func secretSettings(name string, secret Secret, file string) []setting {
+	return []setting{{name, secret.String()}, {name + "_file", file}}
+}
+
+func (c *Config) checkKafkaTLS(p *problems) {
+	if t := c.Kafka.TLS; t.Enabled {
+		p.checkTLS("kafka.tls", t)
+	} else {
+		p.checkUnused("kafka.tls", "TLS is off: set kafka.tls.enabled to true, or remove this key", t.settings()...)
+	}
+}
+
+// checkTLS checks the keys of a client's TLS section, and that its files can be used.
+func (p *problems) checkTLS(section string, t KafkaTLS) {
+	if t.CAFile != "" {
+		if _, err := credential.OpenAuthorities(t.CAFile, nil); err != nil {
+			p.add(section+".ca_file", t.CAFile, "want a file with PEM certificates: "+err.Error())
+		}
+	}
+	p.checkPair(section, t.CertFile, t.KeyFile)
+	if strings.ContainsAny(t.ServerName, " /:@") {
+		p.add(section+".server_name", t.ServerName, "want a host name, or an empty value")
+	}
+}
