@@ -5,7 +5,6 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-confluent_kafka=2.14.2
 kafkajs=2.2.4
 spring_kafka=4.2.0
 
@@ -35,13 +34,13 @@ need python3 python3 python3-venv
 # A directory is named after what is in it; the file in it says that nothing is missing.
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/delay-scheduler/clients
 mkdir -p "$cache" .cache/clients
-venv=$cache/venv-$confluent_kafka
+venv=$cache/venv-$(cksum <test/clients/requirements.txt | cut -d" " -f1)
 if [ ! -e "$venv/complete" ]; then
-	echo "installing confluent-kafka $confluent_kafka into $venv"
+	echo "installing test/clients/requirements.txt into $venv"
 	python3 -c 'import ensurepip' 2>/dev/null || need python3-venv python3-venv
 	rm -rf "$venv"
 	python3 -m venv "$venv"
-	"$venv/bin/pip" install -q --disable-pip-version-check "confluent-kafka==$confluent_kafka"
+	"$venv/bin/pip" install -q --disable-pip-version-check --no-compile -r test/clients/requirements.txt
 	touch "$venv/complete"
 fi
 node=$cache/node-$kafkajs
