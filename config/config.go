@@ -19,6 +19,8 @@ type Config struct {
 	// Targets restricts the topics that records may be sent to, and how fast. A source can
 	// override allow and deny.
 	Targets Targets `mapstructure:"targets"`
+	// Schedules configures recurring schedules, which are off unless topics is set.
+	Schedules Schedules `mapstructure:"schedules"`
 	// Delivery selects the guarantee. With at-least-once, a crash repeats the records sent since
 	// the last commit. With exactly-once, records, dead letters and commits share a transaction, so
 	// a consumer with isolation.level=read_committed never sees a record twice. It costs latency

@@ -73,6 +73,7 @@ func defaultRetry() Retry {
 func (c *Config) fill() {
 	c.Transaction.Interval = cmp.Or(c.Transaction.Interval, defaultTransaction().Interval)
 	c.Transaction.Timeout = cmp.Or(c.Transaction.Timeout, defaultTransaction().Timeout)
+	c.Schedules = c.Schedules.WithDefaults()
 	for i := range c.Sources {
 		c.Sources[i].fillLadder()
 		if r := c.Sources[i].Retry; r != nil {

@@ -318,6 +318,28 @@ targets:
   # the file. See docs/guides/rate-limits.md.
   limits: []
 
+# schedules configures recurring schedules, which are off unless topics is set.
+schedules:
+  # topics lists the schedule topics by name or pattern, such as *-schedule. Their names end in -schedule:
+  # the runs of orders-schedule go to the source orders-delay. A schedule topic is never a source.
+  topics: []
+  # max_count limits the schedules in each partition of a schedule topic. A further schedule is
+  # dead-lettered and has no runs. Each takes about 200 bytes of memory besides its record.
+  # Range: 1 to 100000000.
+  max_count: 100000
+  # max_bytes limits the keys, values and headers of the schedules in each partition. They stay in
+  # memory, in addition to memory.budget. A schedule that does not fit is dead-lettered and has no runs.
+  # Range: 1KiB to 1TiB.
+  max_bytes: 64MiB
+  # missed_after is the shortest interruption that counts as downtime, to which schedule-missed applies.
+  # After a shorter one, such as a failover, every run is sent late.
+  # Range: 2s to 1d.
+  missed_after: 1m
+  # max_missed is the most runs that a schedule with schedule-missed: all makes up for after downtime.
+  # The older ones are skipped.
+  # Range: 1 to 100000.
+  max_missed: 1000
+
 # delivery selects the guarantee. With at-least-once, a crash repeats the records sent since
 # the last commit. With exactly-once, records, dead letters and commits share a transaction, so
 # a consumer with isolation.level=read_committed never sees a record twice. It costs latency

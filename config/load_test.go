@@ -134,6 +134,7 @@ func TestEnvSetsEveryScalarKey(t *testing.T) {
 		"group.id": "x", "group.instance_id": "x", "group.derive_instance_id": "false", "group.session_timeout": "9s", "group.rebalance_timeout": "20s", "group.rebalance_drain": "1s",
 		"targets.allow": "a*,b", "targets.deny": "c", "targets.allow_sources": "true", "targets.max_hops": "2", "targets.state_topic": "x",
 		"progress.enabled": "true", "progress.topic": "x", "group.create_topics": "false", "status.enabled": "false", "status.topic": "x",
+		"schedules.topics": "*-schedule", "schedules.max_count": "9", "schedules.max_bytes": "1GiB", "schedules.missed_after": "5s", "schedules.max_missed": "9",
 		"delivery": "exactly-once", "transaction.interval": "100ms", "transaction.timeout": "10s",
 		"memory.budget": "1GiB", "memory.max_in_flight": "1MiB",
 		"forward.timestamp": "source", "forward.keep_scheduling_headers": "false", "forward.give_up_after": "1d",
@@ -160,7 +161,7 @@ func TestEnvSetsEveryScalarKey(t *testing.T) {
 			}
 		})
 	}
-	require.Len(t, settable(configType, ""), 120, "27 connection settings, 9 in the test of access, 63 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
+	require.Len(t, settable(configType, ""), 125, "27 connection settings, 9 in the test of access, 68 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
 }
 
 func TestEnvSecretOverridesSecretFile(t *testing.T) {

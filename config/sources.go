@@ -14,9 +14,9 @@ const (
 )
 
 // SourceFor returns the first source with a pattern that matches topic. It returns false for dead-letter
-// topics, internal topics and the scheduler's own state, progress and status topics.
+// topics, schedule topics, internal topics and the scheduler's own state, progress and status topics.
 func (c *Config) SourceFor(topic string) (*Source, bool) {
-	if strings.HasPrefix(topic, internalPrefix) || c.isDeadLetterTopic(topic) || topic == c.Targets.StateTopic || topic == c.Progress.Topic || topic == c.Status.Topic {
+	if strings.HasPrefix(topic, internalPrefix) || c.isDeadLetterTopic(topic) || c.IsScheduleTopic(topic) || topic == c.Targets.StateTopic || topic == c.Progress.Topic || topic == c.Status.Topic {
 		return nil, false
 	}
 	for i := range c.Sources {

@@ -22,6 +22,7 @@ func (c *Config) check() problems {
 	c.checkGroup(&p)
 	c.checkSources(&p)
 	c.checkTargets(&p)
+	c.checkSchedules(&p)
 	if c.Memory.Budget < leastBudget {
 		p.add("memory.budget", c.Memory.Budget.String(), fmt.Sprintf("want at least %v to hold the payloads of records that are due together", Bytes(leastBudget)))
 	}

@@ -1,0 +1,141 @@
+// Package spec defines the records of a schedule topic, the times of a schedule's runs, and the progress that the
+// runner commits. It does no I/O. Times are epoch milliseconds.
+package spec
+
+import (
+	"strconv"
+	"time"
+
+	"delay-scheduler/delay"
+)
+
+// The headers that define a schedule. Its runs do not have them.
+const (
+	HeaderCron   = "schedule-cron"
+	HeaderEvery  = "schedule-every"
+	HeaderZone   = "schedule-zone"
+	HeaderStart  = "schedule-start"
+	HeaderEnd    = "schedule-end"
+	HeaderMissed = "schedule-missed"
+	HeaderJitter = "schedule-jitter"
+	HeaderPaused = "schedule-paused"
+)
+
+// The headers that a run gets.
+const (
+	HeaderTime    = "schedule-time"
+	HeaderSkipped = "schedule-skipped"
+)
+
+// Notice is how long before a run's nominal time Kafka must have acknowledged a change for it to apply to that run.
+const Notice = 2 * time.Second
+
+// Missed says which runs are made up for after downtime.
+type Missed string
+
+// The values of schedule-missed.
+const (
+	MissedLatest Missed = "latest"
+	MissedAll    Missed = "all"
+	MissedNone   Missed = "none"
+)
+
+// Keeps returns how many of a downtime's last runs are sent. maxMissed is schedules.max_missed.
+func (m Missed) Keeps(maxMissed int) int {
+	switch m {
+	case MissedAll:
+		return maxMissed
+	case MissedNone:
+		return 0
+	}
+	return 1
+}
+
+// Definition is one version of a schedule, as its record states it. A zero field is an absent header.
+type Definition struct {
+	Name       string
+	Target     string
+	Cron, Zone string
+	Every      time.Duration
+	Start, End int64 // both inclusive
+	Missed     Missed
+	Jitter     time.Duration
+	Paused     bool
+	Value      []byte
+	// Headers are the record's other headers, which every run has.
+	Headers []delay.Header
+}
+
+// Record returns the record that creates or replaces the schedule. It does not validate d; Compile does.
+func (d *Definition) Record(topic string) delay.Outgoing {
+	out := delay.Outgoing{Topic: topic, Key: []byte(d.Name), Value: d.Value}
+	if out.Value == nil {
+		out.Value = []byte{} // A null value would delete the schedule.
+	}
+	add := func(set bool, name, value string) {
+		if set {
+			out.Headers = append(out.Headers, delay.Header{Key: []byte(name), Value: []byte(value)})
+		}
+	}
+	add(d.Target != "", delay.HeaderTargetTopic, d.Target)
+	add(d.Cron != "", HeaderCron, d.Cron)
+	add(d.Every != 0, HeaderEvery, d.Every.String())
+	add(d.Zone != "", HeaderZone, d.Zone)
+	add(d.Start != 0, HeaderStart, strconv.FormatInt(d.Start, 10))
+	add(d.End != 0, HeaderEnd, strconv.FormatInt(d.End, 10))
+	add(d.Missed != "", HeaderMissed, string(d.Missed))
+	add(d.Jitter != 0, HeaderJitter, d.Jitter.String())
+	add(d.Paused, HeaderPaused, "true")
+	out.Headers = append(out.Headers, d.Headers...)
+	return out
+}
+
+// Tombstone returns the record that deletes a schedule.
+func Tombstone(topic, name string) delay.Outgoing {
+	return delay.Outgoing{Topic: topic, Key: []byte(name)}
+}
+
+// Size returns the bytes that the schedule counts against schedules.max_bytes.
+func (d *Definition) Size() int {
+	n := len(d.Name) + len(d.Target) + len(d.Value)
+	for _, h := range d.Headers {
+		n += len(h.Key) + len(h.Value)
+	}
+	return n
+}
+
+// Compile validates d as the runner would, and returns the times of its runs.
+func (d *Definition) Compile() (*Timing, error) {
+	out := d.Record("")
+	_, t, err := new(Parser).Parse(&delay.Record{Key: out.Key, Value: out.Value, Headers: out.Headers})
+	return t, err
+}
+
+// Run returns the delayed record of one run, for the source topic. It shares memory with d.
+func (d *Definition) Run(source string, nominal, due, skipped int64) delay.Outgoing {
+	text := make([]byte, 0, len(d.Name)+len(d.Target)+32) // one allocation for the key and the added values
+	take := func(b []byte) []byte {
+		part := b[len(text):len(b):len(b)]
+		text = b
+		return part
+	}
+	out := delay.Outgoing{Topic: source, Key: take(append(text, d.Name...)), Value: d.Value}
+	if out.Value == nil {
+		out.Value = []byte{}
+	}
+	out.Headers = append(append(make([]delay.Header, 0, len(d.Headers)+3), d.Headers...),
+		delay.Header{Key: keyTarget, Value: take(append(text, d.Target...))},
+		delay.Header{Key: keyDeliverAt, Value: take(strconv.AppendInt(text, due, 10))},
+		delay.Header{Key: keyTime, Value: take(strconv.AppendInt(text, nominal, 10))})
+	if skipped > 0 {
+		out.Headers = append(out.Headers, delay.Header{Key: keySkipped, Value: strconv.AppendInt(nil, skipped, 10)})
+	}
+	return out
+}
+
+var (
+	keyTarget    = []byte(delay.HeaderTargetTopic)
+	keyDeliverAt = []byte(delay.HeaderDeliverAt)
+	keyTime      = []byte(HeaderTime)
+	keySkipped   = []byte(HeaderSkipped)
+)

@@ -1,0 +1,109 @@
+package spec
+
+import (
+	"delay-scheduler/internal/schedules/calendar"
+)
+
+// Timing gives the times of a schedule's runs. It is immutable.
+type Timing struct {
+	cron               *expression // nil for an interval
+	every              int64
+	start, end, jitter int64
+	missed             Missed
+	paused             bool
+}
+
+type expression struct {
+	*calendar.Cron
+	text [2]string // the expression and its zone
+}
+
+// Paused reports whether the schedule is paused.
+func (t *Timing) Paused() bool { return t.paused }
+
+// Missed returns the schedule's policy for downtime.
+func (t *Timing) Missed() Missed { return t.missed }
+
+// Equal reports whether two timings have the same settings. Either may be nil.
+func (t *Timing) Equal(o *Timing) bool {
+	if t == o || t == nil || o == nil {
+		return t == o
+	}
+	a := *t
+	if a.cron != nil && o.cron != nil && a.cron.text == o.cron.text {
+		a.cron = o.cron
+	}
+	return a == *o
+}
+
+// Next returns the first nominal time that is later than after. A paused or ended schedule has none.
+func (t *Timing) Next(after int64) (at int64, ok bool) {
+	if t.paused || after >= t.end {
+		return 0, false
+	}
+	switch after = max(after, t.start-1); {
+	case t.cron != nil:
+		at, ok = t.cron.Next(after)
+	case after < t.start:
+		at, ok = t.start, true
+	default:
+		at, ok = after+t.every-(after-t.start)%t.every, true
+	}
+	return at, ok && at <= t.end
+}
+
+// Due returns when a run is delivered: its nominal time plus its jitter.
+func (t *Timing) Due(name string, nominal int64) int64 {
+	if t.jitter == 0 {
+		return nominal
+	}
+	return nominal + int64(mix(Hash(name)^uint64(nominal))%uint64(t.jitter+1))
+}
+
+// Hash returns a hash of a schedule's name. It must never change: commits refer to it.
+func Hash(name string) uint64 {
+	h := uint64(14695981039346656037) // FNV-1a, without the allocation of hash/fnv
+	for i := range len(name) {
+		h = (h ^ uint64(name[i])) * 1099511628211
+	}
+	return mix(h)
+}
+
+// mix makes every bit of the result depend on every bit of h.
+func mix(h uint64) uint64 {
+	h = (h ^ h>>30) * 0xbf58476d1ce4e5b9
+	h = (h ^ h>>27) * 0x94d049bb133111eb
+	return h ^ h>>31
+}
+
+// Between counts the nominal times in (after, upTo], and returns the last keep of them in ascending order.
+func (t *Timing) Between(after, upTo int64, keep int) (total int64, last []int64) {
+	at, ok := t.Next(after)
+	if ok && at <= upTo && t.cron == nil {
+		total = max((min(upTo, t.end)-at)/t.every+1-int64(keep), 0)
+		at, ok = t.Next(at + total*t.every - 1)
+	}
+	for ; ok && at <= upTo; at, ok = t.Next(at) {
+		total++
+		if last = append(last, at); len(last) > keep {
+			last = last[1:]
+		}
+	}
+	return total, last
+}
+
+// Last returns the last nominal time in (after, upTo].
+func (t *Timing) Last(after, upTo int64) (at int64, ok bool) {
+	if at, ok = t.Next(after); !ok || at > upTo {
+		return 0, false
+	}
+	for at < upTo { // Bisect: at is a nominal time, and none after upTo is wanted.
+		middle := at + (upTo-at)/2
+		if next, ok := t.Next(middle); ok && next <= upTo {
+			at = next
+		} else {
+			upTo = middle
+		}
+	}
+	return at, true
+}

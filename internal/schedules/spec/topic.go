@@ -1,0 +1,41 @@
+package spec
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// CompactionLag is how long a schedule topic keeps replaced versions. After downtime, the runner needs the versions
+// that were in force meanwhile.
+const CompactionLag = 7 * 24 * time.Hour
+
+// TopicSettings returns the settings that a schedule topic needs.
+func TopicSettings() map[string]string {
+	return map[string]string{
+		"cleanup.policy": "compact", "message.timestamp.type": "LogAppendTime",
+		"min.compaction.lag.ms": strconv.FormatInt(CompactionLag.Milliseconds(), 10),
+	}
+}
+
+// CheckTopic returns what is wrong with a schedule topic's settings, with the fix. Absent settings are not judged.
+// If stops is set, the topic's schedules have no runs until it is fixed.
+func CheckTopic(settings map[string]string) (problems []string, stops bool) {
+	want := TopicSettings()
+	add := func(name, why string) {
+		problems = append(problems, fmt.Sprintf("%s is %s, so %s: set it to %s", name, settings[name], why, want[name]))
+	}
+	if policy, ok := settings["cleanup.policy"]; ok && policy != "compact" {
+		stops = !strings.Contains(policy, "compact")
+		add("cleanup.policy", "retention deletes schedules")
+	}
+	if kind, ok := settings["message.timestamp.type"]; ok && kind != "LogAppendTime" {
+		stops = true
+		add("message.timestamp.type", "the time of a change is unknown")
+	}
+	if lag, err := strconv.ParseInt(settings["min.compaction.lag.ms"], 10, 64); err == nil && lag < CompactionLag.Milliseconds() {
+		add("min.compaction.lag.ms", "a longer downtime can lose runs")
+	}
+	return problems, stops
+}
