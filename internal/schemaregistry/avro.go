@@ -1,0 +1,175 @@
+package schemaregistry
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+
+	"github.com/twmb/avro"
+)
+
+// avroCodec leaves the binary encoding to the library and has its own JSON form. The library's forms either drop
+// the branch of a union or wrap every optional field, and they show a decimal as bytes.
+type avroCodec struct {
+	root  *avroType
+	wire  *avro.Schema // without logical types, so that values pass through unconverted
+	count sync.Mutex   // guards values, and so is held while wire decodes
+	// values counts what the running decode has produced.
+	values int
+}
+
+// avroType is a schema node whose references are resolved.
+type avroType struct {
+	kind, logical    string
+	name             string // the tag in a union: the full name, or else the kind
+	precision, scale int
+	size             int
+	symbols          []string
+	fields           []avroField
+	element          *avroType // of an array or map
+	branches         []*avroType
+}
+
+type avroField struct {
+	name string
+	*avroType
+}
+
+func compileAvro(text string, references []source) (func(frame) (codec, []byte, error), error) {
+	var cache avro.SchemaCache
+	for _, r := range references {
+		if _, err := cache.Parse(r.text); err != nil {
+			return nil, fmt.Errorf("reference %q: %w", r.name, err)
+		}
+	}
+	parsed, err := cache.Parse(text)
+	if err != nil {
+		return nil, err
+	}
+	c, node := &avroCodec{}, parsed.Root()
+	if c.root, err = resolveAvro(node, "", map[string]*avroType{}); err != nil {
+		return nil, err
+	}
+	c.wire, err = node.Schema(avro.CustomType{Decode: func(v any, _ *avro.SchemaNode) (any, error) {
+		if c.values++; c.values > maxValues {
+			return nil, errTooMany
+		}
+		return v, nil
+	}})
+	return only(c), err
+}
+
+// resolveAvro returns the type of n, and removes logical types and defaults from n.
+func resolveAvro(n *avro.SchemaNode, namespace string, named map[string]*avroType) (t *avroType, err error) {
+	t = &avroType{kind: n.Type, name: n.Type, logical: n.LogicalType, precision: n.Precision, scale: n.Scale, size: n.Size, symbols: n.Symbols}
+	n.LogicalType, n.Precision, n.Scale, n.Props = "", 0, 0, nil
+	switch n.Type {
+	case "null", "boolean", "int", "long", "float", "double", "string", "bytes":
+	case "array":
+		t.element, err = resolveAvro(n.Items, namespace, named)
+	case "map":
+		t.element, err = resolveAvro(n.Values, namespace, named)
+	case "union":
+		t.branches = make([]*avroType, len(n.Branches))
+		for i := 0; i < len(n.Branches) && err == nil; i++ {
+			t.branches[i], err = resolveAvro(&n.Branches[i], namespace, named)
+		}
+	case "record", "error", "enum", "fixed":
+		t.kind, t.name = strings.Replace(n.Type, "error", "record", 1), fullName(n.Namespace, n.Name)
+		named[t.name] = t
+		t.fields = make([]avroField, len(n.Fields))
+		for i := 0; i < len(n.Fields) && err == nil; i++ {
+			f := &n.Fields[i]
+			f.Props, f.Default, f.HasDefault, t.fields[i].name = nil, nil, false, f.Name
+			t.fields[i].avroType, err = resolveAvro(&f.Type, t.name[:max(0, strings.LastIndex(t.name, "."))], named)
+		}
+	default:
+		for _, name := range []string{fullName(namespace, n.Type), n.Type} {
+			if known := named[name]; known != nil {
+				return known, nil
+			}
+		}
+		err = fmt.Errorf("unknown type %q", n.Type)
+	}
+	return t, err
+}
+
+func fullName(namespace, name string) string {
+	if namespace == "" || strings.Contains(name, ".") {
+		return strings.TrimPrefix(name, ".")
+	}
+	return namespace + "." + name
+}
+
+// optional returns the other branch of a union with null, or nil if t is not such a union of two. Only other unions
+// need a tag in JSON.
+func (t *avroType) optional() *avroType {
+	for i, b := range t.branches {
+		if len(t.branches) == 2 && b.kind == "null" {
+			return t.branches[1-i]
+		}
+	}
+	return nil
+}
+
+func (t *avroType) branch(name string) *avroType {
+	for _, b := range t.branches {
+		if b.name == name {
+			return b
+		}
+	}
+	return nil
+}
+
+func (c *avroCodec) name() string {
+	if c.root.name == c.root.kind {
+		return ""
+	}
+	return c.root.name
+}
+
+func (c *avroCodec) decode(payload []byte) ([]byte, string, error) {
+	v, err := c.read(payload)
+	if err != nil {
+		return nil, "", err
+	}
+	var w avroWriter
+	if err := w.value(c.root, v, 0); err != nil {
+		return nil, "", err
+	}
+	return w.out, w.lost, nil
+}
+
+func (c *avroCodec) read(payload []byte) (v any, err error) {
+	if c.root.kind == "bytes" {
+		return payload, nil // Confluent's serializers write this schema without a length.
+	}
+	c.count.Lock()
+	defer c.count.Unlock()
+	c.values = 0
+	rest, err := c.wire.Decode(payload, &v, avro.TaggedUnions())
+	if _, short := errors.AsType[*avro.ShortBufferError](err); short {
+		return nil, errors.New("the data ends too early")
+	}
+	switch {
+	case c.values > maxValues:
+		return nil, errTooMany
+	case err != nil: // The library's text may quote the data.
+		return nil, errors.New("the data does not match the schema, or is nested too deeply")
+	case len(rest) > 0:
+		return nil, fmt.Errorf("%d bytes are left over", len(rest))
+	}
+	return v, nil
+}
+
+func (c *avroCodec) encode(_ []byte, tree any) ([]byte, error) {
+	v, err := c.root.fromJSON("", tree)
+	if err != nil {
+		return nil, err
+	}
+	if raw, ok := v.([]byte); ok && c.root.kind == "bytes" {
+		return raw, nil
+	}
+	return c.wire.Encode(v, avro.TaggedUnions())
+}

@@ -1,0 +1,161 @@
+// Package schemaregistry converts Avro, Protobuf and JSON Schema keys and values to JSON and back, with the schemas of a
+// Schema Registry. It serves display, search and editing: forwarding, ingest and plain replays never call it.
+//
+// A Client owns the cache of schemas and starts no goroutine. A nil Client stands for no registry.
+package schemaregistry
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"delay-scheduler/delay"
+)
+
+// These limits bound the time and memory that one key or value can cost.
+const (
+	maxSize   = 1 << 20 // of the encoded bytes; Kafka's default limit for a record
+	maxJSON   = 8 << 20
+	maxValues = 250_000 // needed beside maxSize, because a null or an empty record takes no bytes
+	maxDepth  = 100     // Protobuf's own default
+)
+
+var (
+	errTooMany = fmt.Errorf("it has more than %d values", maxValues)
+	errTooDeep = fmt.Errorf("it is nested more than %d levels deep", maxDepth)
+	errTooLong = fmt.Errorf("it is larger than %d MiB as JSON", maxJSON>>20)
+)
+
+// Decoded is a key or value that has a schema id.
+type Decoded struct {
+	ID     int    // zero if the schema is named by GUID
+	GUID   string // set only for an id in a header
+	Format string // avro, protobuf or json; empty if the schema is unknown
+	Name   string // the full name of the Avro type or Protobuf message, if it has one
+	JSON   []byte // compact and not masked; nil if Err is set
+	Err    error  // why it was not decoded; never quotes the record
+}
+
+// codec converts between the payloads of one type and JSON. It is safe for concurrent use.
+type codec interface {
+	name() string
+	// decode returns the payload as JSON. If that lacks something, lost says what.
+	decode(payload []byte) (text []byte, lost string, err error)
+	// encode is given the same JSON twice: as text, and as parseJSON returns it.
+	encode(text []byte, tree any) ([]byte, error)
+}
+
+// schema is a compiled schema.
+type schema struct {
+	format string
+	size   int // of its text, with references
+	// open returns the codec for a frame, and the frame's payload.
+	open func(frame) (codec, []byte, error)
+}
+
+func only(c codec) func(frame) (codec, []byte, error) {
+	return func(f frame) (codec, []byte, error) { return c, f.body, nil }
+}
+
+// Decode returns a key or value as JSON, or nil if it has no schema id.
+func (c *Client) Decode(ctx context.Context, p Part, data []byte, headers []delay.Header) *Decoded {
+	f, ok := frameOf(p, data, headers)
+	if !ok {
+		return nil
+	}
+	d := &Decoded{ID: f.id.number, GUID: f.id.guid}
+	d.Err = c.withSchema(ctx, f, func(s *schema) error {
+		d.Format = s.format
+		codec, payload, err := s.open(f)
+		if err == nil {
+			d.Name = codec.name()
+			d.JSON, _, err = codec.decode(payload)
+		}
+		if err != nil {
+			return fmt.Errorf("cannot decode with %v: %w", f.id, err)
+		}
+		return nil
+	})
+	return d
+}
+
+// Encode encodes edited, which has the form that Decode returns, with the schema and framing of original. It returns
+// an error rather than drop or round anything. If the JSON is unchanged, it returns original.
+func (c *Client) Encode(ctx context.Context, p Part, original []byte, headers []delay.Header, edited []byte) ([]byte, error) {
+	f, ok := frameOf(p, original, headers)
+	if !ok {
+		return nil, fmt.Errorf("the %s has no schema id", p)
+	}
+	var out []byte
+	err := c.withSchema(ctx, f, func(s *schema) error {
+		codec, payload, err := s.open(f)
+		if err != nil {
+			return fmt.Errorf("cannot decode with %v: %w", f.id, err)
+		}
+		encoded, err := reencode(codec, payload, edited)
+		if err != nil {
+			return fmt.Errorf("cannot encode the %s with %v: %w", p, f.id, err)
+		}
+		// Not nil even if empty: a null value is a tombstone.
+		out = append([]byte{}, slices.Concat(original[:len(original)-len(payload)], encoded)...)
+		return nil
+	})
+	return out, err
+}
+
+// withSchema calls use with the schema of f, in one of the slots that limit concurrent conversions.
+func (c *Client) withSchema(ctx context.Context, f frame, use func(*schema) error) error {
+	if c == nil {
+		return ErrNotConfigured
+	}
+	if len(f.body) > maxSize {
+		return fmt.Errorf("it is larger than %d MiB, the limit for decoding", maxSize>>20)
+	}
+	s, err := c.schema(ctx, f.id)
+	if err != nil {
+		return err
+	}
+	select {
+	case c.converting <- struct{}{}:
+		defer func() { <-c.converting }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	return use(s)
+}
+
+func reencode(c codec, original, edited []byte) ([]byte, error) {
+	tree, err := parseJSON(edited)
+	if err != nil {
+		return nil, err
+	}
+	before, lost, err := c.decode(original)
+	if err != nil {
+		return nil, fmt.Errorf("the original cannot be decoded: %w", err)
+	}
+	if old, err := parseJSON(before); err == nil && reflect.DeepEqual(old, tree) {
+		return original, nil
+	}
+	if lost != "" {
+		return nil, errors.New("the original has " + lost + ", which an edit would lose")
+	}
+	encoded, err := c.encode(edited, tree)
+	if err != nil {
+		return nil, err
+	}
+	if len(encoded) > maxSize {
+		return nil, fmt.Errorf("the result is larger than %d MiB", maxSize>>20)
+	}
+	// The libraries round floating-point numbers silently, so the result is read back and compared.
+	after, _, err := c.decode(encoded)
+	if err != nil {
+		return nil, err
+	}
+	stored, err := parseJSON(after)
+	if err != nil {
+		return nil, err
+	}
+	return encoded, checkKept("", tree, stored)
+}

@@ -1,0 +1,78 @@
+package schemaregistry
+
+import (
+	"errors"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"delay-scheduler/delay"
+)
+
+// Part is a record's key or its value.
+type Part string
+
+// The parts of a record that can have a schema.
+const (
+	Key   Part = "key"
+	Value Part = "value"
+)
+
+// Header returns the name of the header in which a serializer may put the part's schema id.
+func (p Part) Header() string { return "__" + string(p) + "_schema_id" }
+
+// schemaID names a schema by its number or by its GUID.
+type schemaID struct {
+	number int
+	guid   string
+}
+
+func (id schemaID) String() string {
+	if id.guid != "" {
+		return "schema " + id.guid
+	}
+	return "schema " + strconv.Itoa(id.number)
+}
+
+// frame is a key or value split at the end of its schema id.
+type frame struct {
+	id       schemaID
+	body     []byte // with the id in a prefix, Protobuf's message indexes come first
+	inHeader bool
+	indexes  []byte // what follows the id in a header
+}
+
+// frameOf finds the schema id of a key or value. As in Confluent's deserializers, a header takes precedence over a
+// prefix. ok is false if there is no id.
+func frameOf(p Part, data []byte, headers []delay.Header) (f frame, ok bool) {
+	if data == nil {
+		return frame{}, false
+	}
+	var wire sr.ConfluentHeader
+	if h := delay.Find(headers, p.Header()); h != nil {
+		if number, guid, rest, err := wire.DecodeIDOrGUID(h); err == nil {
+			return frame{id: schemaID{number, guid}, body: data, inHeader: true, indexes: rest}, true
+		}
+	}
+	// Ids are positive, so a small big-endian number is not taken for a prefix.
+	number, rest, err := wire.DecodeID(data)
+	return frame{id: schemaID{number: number}, body: rest}, err == nil && int32(number) > 0
+}
+
+// message splits off the indexes that lead to a Protobuf message in its file.
+func (f frame) message() (indexes []int, payload []byte, err error) {
+	var wire sr.ConfluentHeader
+	switch {
+	case !f.inHeader:
+		indexes, payload, err = wire.DecodeIndex(f.body, maxDepth)
+	case len(f.indexes) == 0:
+		indexes, payload = []int{0}, f.body
+	default:
+		indexes, _, err = wire.DecodeIndex(f.indexes, maxDepth)
+		payload = f.body
+	}
+	if err != nil {
+		return nil, nil, errors.New("the message indexes are invalid")
+	}
+	return indexes, payload, nil
+}

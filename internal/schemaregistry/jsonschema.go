@@ -1,0 +1,115 @@
+package schemaregistry
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+	"github.com/santhosh-tekuri/jsonschema/v6/kind"
+)
+
+// jsonBase is the address against which a schema without $id resolves references. It is never fetched.
+const jsonBase = "registry://schemas/"
+
+// jsonCodec handles JSON Schema. Only edits are validated: a dead letter that violates its schema must be readable.
+type jsonCodec struct {
+	text       string
+	references []source
+}
+
+func (*jsonCodec) name() string { return "" }
+
+func (*jsonCodec) decode(payload []byte) ([]byte, string, error) {
+	text, err := compact(payload)
+	return text, "", err
+}
+
+func (c *jsonCodec) encode(text []byte, tree any) ([]byte, error) {
+	if err := c.validate(tree); err != nil {
+		return nil, err
+	}
+	return compact(text)
+}
+
+// Load implements jsonschema.URLLoader with the registered references only, so that no $ref reads a file or URL.
+func (c *jsonCodec) Load(url string) (any, error) {
+	text, longest := "", 0
+	for _, r := range c.references {
+		// A relative name was resolved against the $id of the schema that uses it.
+		if name := strings.TrimLeft(r.name, "./"); len(name) > longest && (url == name || strings.HasSuffix(url, "/"+name)) {
+			text, longest = r.text, len(name)
+		}
+	}
+	if longest == 0 {
+		return nil, errors.New("it is not among the schema's references")
+	}
+	return parseJSON([]byte(text))
+}
+
+func (c *jsonCodec) validate(tree any) (err error) {
+	doc, err := parseJSON([]byte(c.text))
+	if err != nil {
+		return fmt.Errorf("the schema is invalid: %w", err)
+	}
+	var steps stepLimit
+	compiler := jsonschema.NewCompiler()
+	compiler.DefaultDraft(jsonschema.Draft7) // as in Confluent's serializers
+	compiler.UseLoader(c)
+	compiler.AssertVocabs()
+	compiler.RegisterVocabulary(&jsonschema.Vocabulary{
+		URL:     jsonBase + "steps",
+		Compile: func(*jsonschema.CompilerContext, map[string]any) (jsonschema.SchemaExt, error) { return &steps, nil },
+	})
+	if err := compiler.AddResource(jsonBase+"-", doc); err != nil {
+		return fmt.Errorf("the schema is invalid: %w", err)
+	}
+	compiled, err := compiler.Compile(jsonBase + "-")
+	if err != nil {
+		return fmt.Errorf("the schema is invalid: %w", err)
+	}
+	defer func() {
+		if steps > maxValues && recover() != nil {
+			err = fmt.Errorf("validation takes more than %d steps", maxValues)
+		}
+	}()
+	err = compiled.Validate(tree)
+	if e, ok := errors.AsType[*jsonschema.ValidationError](err); ok {
+		return violation(e)
+	}
+	return err
+}
+
+// stepLimit is run for every subschema. Nested alternatives take exponential time, and a panic is the only way to
+// stop the library.
+type stepLimit int
+
+func (s *stepLimit) Validate(*jsonschema.ValidatorContext, any) {
+	if *s++; *s > maxValues {
+		panic("too many steps")
+	}
+}
+
+// violation describes the innermost cause of e. It quotes no value, which might be masked.
+func violation(e *jsonschema.ValidationError) error {
+	for len(e.Causes) > 0 {
+		deepest := e.Causes[0]
+		for _, cause := range e.Causes {
+			if len(cause.InstanceLocation) > len(deepest.InstanceLocation) {
+				deepest = cause
+			}
+		}
+		e = deepest
+	}
+	path := strings.Join(e.InstanceLocation, ".")
+	switch k := e.ErrorKind.(type) {
+	case *kind.Required:
+		return errorAt(child(path, k.Missing[0]), "the field is missing")
+	case *kind.AdditionalProperties:
+		return errorAt(child(path, k.Properties[0]), "the schema has no such field")
+	case *kind.Type:
+		return errorAt(path, "expected a value of type %s", strings.Join(k.Want, " or "))
+	}
+	rule := strings.Join(append([]string{e.SchemaURL}, e.ErrorKind.KeywordPath()...), "/")
+	return errorAt(path, "the value violates the schema at %s", strings.TrimPrefix(strings.TrimPrefix(rule, jsonBase+"-"), jsonBase))
+}

@@ -1,0 +1,148 @@
+package schemaregistry
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/bufbuild/protocompile"
+	"github.com/bufbuild/protocompile/parser"
+	"github.com/bufbuild/protocompile/reporter"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/descriptorpb"
+	"google.golang.org/protobuf/types/dynamicpb"
+)
+
+const protoRoot = "<schema>"
+
+func compileProtobuf(ctx context.Context, text string, references []source) (func(frame) (codec, []byte, error), error) {
+	texts := map[string]string{}
+	for _, r := range references {
+		texts[r.name] = r.text
+	}
+	texts[protoRoot] = text
+	find := func(name string) (protocompile.SearchResult, error) {
+		text, ok := texts[name]
+		if !ok {
+			text, ok = builtinProto(name)
+		}
+		if !ok {
+			return protocompile.SearchResult{}, errors.New("the import " + name + " is not among the schema's references")
+		}
+		file, err := parseProto(name, text)
+		return protocompile.SearchResult{Proto: file}, err
+	}
+	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(protocompile.ResolverFunc(find)), MaxParallelism: 1}
+	compiled, err := compiler.Compile(ctx, protoRoot)
+	if err != nil {
+		return nil, err
+	}
+	var files protoregistry.Files
+	if err := register(&files, compiled[0]); err != nil {
+		return nil, err
+	}
+	types := dynamicpb.NewTypes(&files)
+	return func(f frame) (codec, []byte, error) {
+		indexes, payload, err := f.message()
+		if err != nil {
+			return nil, nil, err
+		}
+		message, err := findMessage(compiled[0], indexes)
+		return protoCodec{message, types}, payload, err
+	}, nil
+}
+
+func register(files *protoregistry.Files, file protoreflect.FileDescriptor) error {
+	if _, err := files.FindFileByPath(file.Path()); err == nil {
+		return nil
+	}
+	for i := range file.Imports().Len() {
+		if err := register(files, file.Imports().Get(i).FileDescriptor); err != nil {
+			return err
+		}
+	}
+	return files.RegisterFile(file)
+}
+
+// parseProto reads a .proto file, or the Base64 of its descriptor, which some serializers register instead.
+func parseProto(name, text string) (*descriptorpb.FileDescriptorProto, error) {
+	file := &descriptorpb.FileDescriptorProto{}
+	if raw, err := base64.StdEncoding.DecodeString(text); err == nil && proto.Unmarshal(raw, file) == nil {
+		file.Name = &name
+		return file, nil
+	}
+	handler := reporter.NewHandler(nil)
+	tree, err := parser.Parse(name, strings.NewReader(text), handler)
+	if err != nil {
+		return nil, err
+	}
+	// Not validated, because registries print what protoc would refuse: see simplifyOptions.
+	result, err := parser.ResultFromAST(tree, false, handler)
+	if err != nil {
+		return nil, err
+	}
+	file = result.FileDescriptorProto()
+	simplifyOptions(file.ProtoReflect())
+	return file, nil
+}
+
+// simplifyOptions drops custom options, which do not affect the encoding and whose definitions a registry may have
+// built in. It also applies "option map_entry = true", with which Confluent's registry spells out a map.
+func simplifyOptions(m protoreflect.Message) {
+	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		switch {
+		case f.Message() == nil:
+		case f.Name() == "uninterpreted_option":
+			kept := 0
+			for i := range v.List().Len() {
+				o, _ := v.List().Get(i).Message().Interface().(*descriptorpb.UninterpretedOption)
+				if message, ok := m.Interface().(*descriptorpb.MessageOptions); ok && o.GetName()[0].GetNamePart() == "map_entry" {
+					message.MapEntry = new(o.GetIdentifierValue() == "true")
+				} else if !slices.ContainsFunc(o.GetName(), (*descriptorpb.UninterpretedOption_NamePart).GetIsExtension) {
+					v.List().Set(kept, v.List().Get(i))
+					kept++
+				}
+			}
+			v.List().Truncate(kept)
+		case f.IsList():
+			for i := range v.List().Len() {
+				simplifyOptions(v.List().Get(i).Message())
+			}
+		default:
+			simplifyOptions(v.Message())
+		}
+		return true
+	})
+}
+
+// builtinProto returns a file that Confluent's registry has built in, and that serializers therefore do not register.
+func builtinProto(name string) (string, bool) {
+	body, ok := builtinTypes[name]
+	pkg := strings.ReplaceAll(name[:max(0, strings.LastIndex(name, "/"))], "/", ".")
+	return `syntax = "proto3"; package ` + pkg + "; " + body, ok
+}
+
+var builtinTypes = map[string]string{
+	"confluent/meta.proto":         "", // only options
+	"confluent/type/decimal.proto": "message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }",
+	"google/type/date.proto":       "message Date { int32 year = 1; int32 month = 2; int32 day = 3; }",
+	"google/type/datetime.proto": `import "google/protobuf/duration.proto"; message TimeZone { string id = 1; string version = 2; }
+		message DateTime { int32 year = 1; int32 month = 2; int32 day = 3; int32 hours = 4; int32 minutes = 5; int32 seconds = 6; int32 nanos = 7;
+		oneof time_offset { google.protobuf.Duration utc_offset = 8; TimeZone time_zone = 9; } }`,
+	"google/type/dayofweek.proto": `enum DayOfWeek { DAY_OF_WEEK_UNSPECIFIED = 0; MONDAY = 1; TUESDAY = 2; WEDNESDAY = 3; THURSDAY = 4;
+		FRIDAY = 5; SATURDAY = 6; SUNDAY = 7; }`,
+	"google/type/decimal.proto":  "message Decimal { string value = 1; }",
+	"google/type/fraction.proto": "message Fraction { int64 numerator = 1; int64 denominator = 2; }",
+	"google/type/interval.proto": `import "google/protobuf/timestamp.proto";
+		message Interval { google.protobuf.Timestamp start_time = 1; google.protobuf.Timestamp end_time = 2; }`,
+	"google/type/latlng.proto": "message LatLng { double latitude = 1; double longitude = 2; }",
+	"google/type/money.proto":  "message Money { string currency_code = 1; int64 units = 2; int32 nanos = 3; }",
+	"google/type/postal_address.proto": `message PostalAddress { int32 revision = 1; string region_code = 2; string language_code = 3;
+		string postal_code = 4; string sorting_code = 5; string administrative_area = 6; string locality = 7; string sublocality = 8;
+		repeated string address_lines = 9; repeated string recipients = 10; string organization = 11; }`,
+	"google/type/timeofday.proto": "message TimeOfDay { int32 hours = 1; int32 minutes = 2; int32 seconds = 3; int32 nanos = 4; }",
+}

@@ -1,0 +1,85 @@
+package schemaregistry
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/sr"
+)
+
+func httpClient(o Options) *http.Client {
+	t := &http.Transport{IdleConnTimeout: 30 * time.Second}
+	if o.TLS == nil {
+		t.Proxy = http.ProxyFromEnvironment
+	} else {
+		// The configuration is asked for at each connection, so that rotated certificates are used. net/http would
+		// ignore it behind a proxy, so there is none.
+		t.DialTLSContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			host, _, _ := net.SplitHostPort(addr)
+			config, err := o.TLS(host)
+			if err != nil {
+				return nil, err
+			}
+			return (&tls.Dialer{NetDialer: &net.Dialer{Timeout: o.Timeout}, Config: config}).DialContext(ctx, network, addr)
+		}
+	}
+	return &http.Client{
+		Transport: limitedTransport{t}, Timeout: o.Timeout,
+		// Requests and credentials go to the configured URLs only.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+}
+
+// limitedTransport limits the size of responses.
+type limitedTransport struct{ http.RoundTripper }
+
+func (t limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := t.RoundTripper.RoundTrip(r)
+	if err == nil {
+		resp.Body = http.MaxBytesReader(nil, resp.Body, 2*maxSchemaText) // The text is escaped in JSON.
+	}
+	return resp, err
+}
+
+// requestError explains why a request for what failed. It wraps ErrUnavailable if other schemas would fail too.
+func requestError(what string, err error) error {
+	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return fmt.Errorf("%s is larger than %d MiB", what, maxSchemaText>>20)
+	}
+	if e, ok := errors.AsType[*sr.ResponseError](err); ok {
+		switch e.StatusCode {
+		case http.StatusNotFound:
+			return fmt.Errorf("the Schema Registry does not have %s", what)
+		case http.StatusBadRequest, http.StatusForbidden, http.StatusUnprocessableEntity: // Permissions are by subject.
+			return fmt.Errorf("the Schema Registry refuses to send %s: %s", what, describe(err))
+		}
+	}
+	return fmt.Errorf("%w: %s", ErrUnavailable, describe(err))
+}
+
+// describe explains a failed request. It leaves out the response's body, in which a proxy may repeat credentials.
+func describe(err error) string {
+	if e, ok := errors.AsType[*sr.ResponseError](err); ok {
+		status := fmt.Sprintf("it answered %d %s", e.StatusCode, http.StatusText(e.StatusCode))
+		switch {
+		case e.StatusCode == http.StatusUnauthorized || e.StatusCode == http.StatusForbidden:
+			return status + "; check the credentials in schema_registry"
+		case e.StatusCode < http.StatusInternalServerError && e.StatusCode != http.StatusTooManyRequests:
+			return status + "; check schema_registry.url"
+		}
+		return status
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return "it did not answer within schema_registry.timeout"
+	}
+	if e, ok := errors.AsType[*url.Error](err); ok {
+		return e.Err.Error()
+	}
+	return err.Error()
+}
