@@ -202,6 +202,7 @@ linters:
             - delay-scheduler/credential$
             - delay-scheduler/internal/base/notation$
             - delay-scheduler/internal/base/bearer$
+            - delay-scheduler/config/internal/
             - github.com/spf13/viper
             - github.com/spf13/pflag
             - go.yaml.in/yaml

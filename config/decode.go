@@ -15,8 +15,9 @@ import (
 type decoder struct {
 	problems, warnings problems
 	expansions         []expansion
-	given              map[string]bool // paths of the single values that were set
-	ignoreBare         bool            // treat a "retry:" key without a value as absent, as release 0.1.0 does
+	given              map[string]bool   // paths of the values and lists that were set
+	origins            map[string]string // for the keys that kafka.properties_file set, its line and property
+	ignoreBare         bool              // treat a "retry:" key without a value as absent, as release 0.1.0 does
 }
 
 // section decodes a map into a struct. It ignores unknown keys, which were reported before decoding.
@@ -49,6 +50,7 @@ func (d *decoder) value(v any, to reflect.Value, f field, path string) {
 			d.section(m, to, path)
 		}
 	case to.Kind() == reflect.Slice:
+		d.given[path] = true
 		d.list(v, to, f, path)
 	default:
 		d.given[path] = true

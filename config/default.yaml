@@ -8,6 +8,13 @@ kafka:
   # brokers lists the bootstrap brokers as host:port. With two or three, the process can start
   # while one is down.
   brokers: [localhost:9092]
+  # properties_file is a Java client.properties or a librdkafka file, which gives the brokers and the TLS and SASL
+  # settings. Keys that are set here override it (docs/operate/connecting.md).
+  properties_file: ""
+  # properties_format is the format of properties_file, which decides what a backslash means. Empty means that the
+  # names of the properties show it.
+  # One of: java, librdkafka.
+  properties_format: ""
   # client_id identifies the process in broker logs and quotas. Each connection role (group,
   # fetch, produce) appends a suffix.
   client_id: delay-scheduler

@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -35,6 +36,8 @@ type document struct {
 	// reported as errors if the configuration has other errors, and otherwise as warnings.
 	lookalikes problems
 	nodes      int
+	merging    int                 // the depth of merge keys at the current node
+	referenced map[*yaml.Node]bool // the nodes that aliases refer to
 }
 
 // bareSection is the value of an optional section with nothing after its colon, such as "retry:".
@@ -49,6 +52,7 @@ func parseDocument(file string, text []byte) (*document, error) {
 		return nil, d.syntaxError(err, text)
 	}
 	if root != nil {
+		d.referenced = referencedNodes(root, map[*yaml.Node]bool{})
 		d.section(root, configType, "", d.values)
 	}
 	if d.nodes > maxNodes {
@@ -112,10 +116,8 @@ func setsAnything(values map[string]any) bool {
 func (d *document) resolve(n *yaml.Node, path string) (*yaml.Node, bool) {
 	d.lines[path] = n.Line
 	d.nodes++
-	if n.Kind == yaml.AliasNode {
-		n = n.Alias
-	}
-	return n, n != nil && n.Tag != nullTag && d.nodes <= maxNodes
+	n = aliased(n)
+	return n, n.Tag != nullTag && d.nodes <= maxNodes
 }
 
 // value converts a YAML node to the raw value of a setting of type t. It returns false if the node is empty or invalid.
@@ -129,7 +131,7 @@ func (d *document) value(n *yaml.Node, t reflect.Type, path string) (any, bool) 
 			return values, true
 		})
 	}
-	if t.Kind() == reflect.Slice && n.Kind != yaml.ScalarNode {
+	if t.Kind() == reflect.Slice && aliased(n).Kind != yaml.ScalarNode {
 		return d.list(n, path, "a list, such as [a, b]", d.scalar)
 	}
 	return d.scalar(n, path)
@@ -149,26 +151,44 @@ func (d *document) section(n *yaml.Node, t reflect.Type, path string, values map
 		d.report(path, value, "want a mapping of keys to values")
 		return false
 	}
-	for i := 0; i+1 < len(n.Content); i += 2 {
-		key := n.Content[i]
+	d.mapping(n, t, path, values)
+	return true
+}
+
+// mapping adds the keys of a mapping node to values, and then those of its merge keys.
+func (d *document) mapping(n *yaml.Node, t reflect.Type, path string, values map[string]any) {
+	var merged []*yaml.Node
+	seen := map[string]bool{}
+	for i := 0; i+1 < len(n.Content) && d.nodes <= maxNodes; i += 2 {
+		key, value := aliased(n.Content[i]), n.Content[i+1]
 		p := joinPath(path, key.Value)
 		switch end := strings.IndexAny(key.Value, ":="); {
+		case key.Tag == mergeTag:
+			merged = append(merged, value)
 		case end >= 0: // a key and its value ran together; omit the value, which may be a secret
 			p = joinPath(path, key.Value[:end])
 			d.lines[p] = key.Line
 			d.report(p, "", "want a colon and a space after the key")
 		case !isKey(t, key.Value):
-			d.lines[p] = key.Line
-			d.unknown(p)
-		case d.written[p]:
+			if path != "" || !d.onlyDefinesAnchors(key.Value, value) {
+				d.lines[p] = key.Line
+				d.unknown(p, value)
+			}
+		case seen[p] || d.written[p] && d.merging == 0:
 			d.lines[p] = key.Line
 			d.report(p, "", "duplicate key")
-		default:
+		case !d.written[p]:
 			d.written[p] = true
-			d.key(key.Value, n.Content[i+1], t, path, values)
+			d.key(key.Value, value, t, path, values)
+		}
+		seen[p] = true
+		if d.merging > 0 {
+			d.nodes++ // A merged key that is skipped takes time too.
 		}
 	}
-	return true
+	for _, m := range merged {
+		d.merge(m, t, path, values)
+	}
 }
 
 // isKey reports whether a section has a key, which may be dotted, such as tls.enabled.
@@ -257,9 +277,9 @@ func (d *document) scalar(n *yaml.Node, path string) (any, bool) {
 	return n.Value, true
 }
 
-func (d *document) unknown(path string) {
+func (d *document) unknown(path string, value *yaml.Node) {
 	if len(d.problems) < maxProblems { // finding the nearest key is slow
-		d.report(path, "", unknownKey(path))
+		d.report(path, "", cmp.Or(nestedPropertyAdvice(path, value, new(maxProblems)), unknownKey(path)))
 	}
 }
 

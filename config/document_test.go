@@ -37,7 +37,7 @@ func TestUnknownKeySuggestsNearest(t *testing.T) {
 		"transactions: {}":                                  "transactions (scheduler.yaml:1): unknown key, the nearest known one is transaction",
 		"sources: [{topics: [a], fixed: true}]":             "sources[0].fixed (scheduler.yaml:1): unknown key, the nearest known one is ",
 		"sources: [{topics: [a], dialects: dotted}]":        "sources[0].dialects (scheduler.yaml:1): unknown key, the nearest known one is sources[0].dialect",
-		"base: &b {id: x}\ngroup:\n  <<: *b":                "group.<< (scheduler.yaml:3): unknown key",
+		"base: &b {id: x}\ngroup: {id: y}":                  "base (scheduler.yaml:1): unknown key",
 		strings.Repeat("x", 100) + ": 1":                    "unknown key",
 		"group: {id: a}\nhttp: {}\nlog: {}\ngroup: {id: b}": "group (scheduler.yaml:4): duplicate key",
 	} {

@@ -12,6 +12,14 @@ type Kafka struct {
 	// while one is down.
 	// Default: [localhost:9092].
 	Brokers []string `mapstructure:"brokers"`
+	// PropertiesFile is a Java client.properties or a librdkafka file, which gives the brokers and the TLS and SASL
+	// settings. Keys that are set here override it (docs/operate/connecting.md).
+	// Default: empty.
+	PropertiesFile string `mapstructure:"properties_file"`
+	// PropertiesFormat is the format of properties_file, which decides what a backslash means. Empty means that the
+	// names of the properties show it.
+	// Default: empty.
+	PropertiesFormat string `mapstructure:"properties_format" oneof:"java librdkafka" optional:"true"`
 	// ClientID identifies the process in broker logs and quotas. Each connection role (group,
 	// fetch, produce) appends a suffix.
 	// Default: delay-scheduler.

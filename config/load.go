@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -38,7 +39,7 @@ func Overridden(overrides map[string]string) (*Config, error) {
 	}
 	c, found := new(decoder).decode(v.AllSettings(), unknownOverrides(overrides))
 	for _, e := range found {
-		e.Where = "flag"
+		e.Where = cmp.Or(e.Where, "flag")
 	}
 	if len(found) > 0 {
 		return nil, found.err()
@@ -48,6 +49,9 @@ func Overridden(overrides map[string]string) (*Config, error) {
 
 func build(path string, text []byte, overrides map[string]string) (*Config, error) {
 	doc, err := parseDocument(path, text)
+	if err != nil || len(doc.problems) > 0 {
+		err = cmp.Or(mistakenProperties(path, text), err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -87,12 +91,18 @@ func (d *decoder) decode(values map[string]any, known problems) (*Config, proble
 	d.given = map[string]bool{}
 	d.section(values, valueOf(c), "")
 	c.fill()
+	usable := d.readProperties(c)
 	found := slices.Concat(known, d.problems)
 	c.Kafka.readBrokers(&found, d.given["kafka.tls.enabled"])
 	for _, e := range c.check() {
-		if !found.concern(e.Path) {
+		// If the properties file failed, the security settings are incomplete and their errors would mislead.
+		follows := !usable && (strings.HasPrefix(e.Path, "kafka.tls.") || strings.HasPrefix(e.Path, "kafka.sasl."))
+		if !found.concern(e.Path) && !follows {
 			found = append(found, e)
 		}
+	}
+	for _, e := range found {
+		e.Where = cmp.Or(e.Where, d.origin(e.Path))
 	}
 	for _, x := range d.expansions {
 		x.conceal(found)
@@ -203,6 +213,9 @@ func unknownOverrides(overrides map[string]string) problems {
 				value = "" // hide the value: the key is probably a misspelled secret
 			}
 			want := unknownKey(path)
+			if advice := propertyAdvice(path); advice != "" {
+				value, want = "", advice
+			}
 			if list, _, item := strings.Cut(path, "["); item && slices.Contains(known, list) {
 				want = "a flag cannot set one item of a list: set " + list + " in the file"
 			}
@@ -228,6 +241,10 @@ func unknownEnvironment(environment []string) []string {
 			continue
 		}
 		if slices.ContainsFunc(known, func(path string) bool { return envName(path) == name }) {
+			continue
+		}
+		if advice := propertyAdvice(name); advice != "" {
+			w = append(w, fmt.Sprintf("environment variable %s is unknown and ignored; %s", name, advice))
 			continue
 		}
 		w = append(w, fmt.Sprintf("environment variable %s is unknown and ignored, the nearest known one is %s", name, nearestVariable(name, known)))

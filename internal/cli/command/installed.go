@@ -42,7 +42,7 @@ func (s *Config) findFile(overrides map[string]string) error {
 		return nil
 	}
 	// Skip the system-wide configuration file if a flag names a broker or server, so that the file's credentials do not go there.
-	if _, brokers := overrides["kafka.brokers"]; brokers || slices.ContainsFunc([]string{"server", "url"}, flags.Changed) {
+	if _, brokers := overrides["kafka.brokers"]; brokers || overrides["kafka.properties_file"] != "" || slices.ContainsFunc([]string{"server", "url"}, flags.Changed) {
 		return nil
 	}
 	service, byEnvironment := s.command.Name() == "run", os.Getenv(brokersVariable) != ""

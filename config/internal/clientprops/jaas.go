@@ -1,0 +1,106 @@
+package clientprops
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+)
+
+// module is the login module of a sasl.jaas.config.
+type module struct {
+	class   string
+	options []option
+}
+
+type option struct {
+	name, value string
+	// attached is set if the name directly follows a quote, so that it may be the rest of a password with a quote in it.
+	attached bool
+}
+
+// token is a word, a quoted string, = or ;.
+type token struct {
+	text     string
+	symbol   bool
+	attached bool // no space is before it
+}
+
+// The lexical rules are those of Java's StreamTokenizer, as Kafka sets it up. Unlike there, a word may begin with a digit.
+var (
+	jaasSpace  = regexp.MustCompile(`^(?:[\x00- ]|//[^\r\n]*|/\*(?s:.*?)\*/)+`)
+	jaasWord   = regexp.MustCompile(`^[\w$.\x{a0}-\x{10ffff}-]+`)
+	jaasQuoted = regexp.MustCompile(`^(?:"(?:[^"\\\r\n]|\\(?s:.))*"|'(?:[^'\\\r\n]|\\(?s:.))*')`)
+	jaasEscape = regexp.MustCompile(`\\(?:[0-3][0-7]{2}|[0-7]{1,2}|(?s:.))`)
+)
+
+// parseJAAS parses CLASS FLAG NAME=VALUE ... ; and never quotes the text in an error.
+func parseJAAS(text string) (m module, err error) {
+	tokens, err := tokenize(text)
+	if err != nil {
+		return m, err
+	}
+	flags := []string{"required", "requisite", "sufficient", "optional"}
+	if len(tokens) < 2 || tokens[0].symbol || !slices.Contains(flags, strings.ToLower(tokens[1].text)) {
+		return m, errors.New("it must begin with the class of a login module and the word required, without quotes around the whole")
+	}
+	m.class, tokens = tokens[0].text, tokens[2:]
+	for len(tokens) > 0 && !tokens[0].is(";") {
+		if len(tokens) < 3 || tokens[0].symbol || !tokens[1].is("=") || tokens[2].symbol {
+			return module{}, fmt.Errorf(`option %d is not name="value"; %s`, len(m.options)+1, quoteAdvice)
+		}
+		m.options = append(m.options, option{tokens[0].text, tokens[2].text, tokens[0].attached})
+		tokens = tokens[3:]
+	}
+	switch len(tokens) {
+	case 0:
+		return module{}, errors.New("it must end with a semicolon; if it has several lines, end all but the last with a backslash and no space")
+	case 1:
+		return m, nil
+	}
+	return module{}, errors.New("text follows the semicolon: want one login module")
+}
+
+const quoteAdvice = `in the file, write a quote inside a value as \\"`
+
+func (t token) is(symbol string) bool { return t.symbol && t.text == symbol }
+
+func tokenize(text string) (tokens []token, err error) {
+	for rest := text; ; {
+		space := jaasSpace.FindString(rest)
+		if rest = rest[len(space):]; rest == "" {
+			return tokens, nil
+		}
+		t, written := token{attached: space == ""}, ""
+		switch rest[0] {
+		case '=', ';':
+			written = rest[:1]
+			t.text, t.symbol = written, true
+		case '"', '\'':
+			if written = jaasQuoted.FindString(rest); written == "" {
+				return nil, errors.New("a quote is not closed; " + quoteAdvice)
+			}
+			t.text = jaasEscape.ReplaceAllStringFunc(written[1:len(written)-1], unescape)
+		default:
+			if written = jaasWord.FindString(rest); written == "" {
+				return nil, fmt.Errorf(`character %d is a symbol outside quotes: write each value as "value"`, utf8.RuneCountInString(text[:len(text)-len(rest)])+1)
+			}
+			t.text = written
+		}
+		tokens, rest = append(tokens, t), rest[len(written):]
+	}
+}
+
+func unescape(s string) string {
+	s = s[1:]
+	if code, err := strconv.ParseUint(s, 8, 8); err == nil {
+		return string(rune(code))
+	}
+	if i := strings.Index("abfnrtv", s); i >= 0 {
+		return "\a\b\f\n\r\t\v"[i : i+1]
+	}
+	return s
+}
