@@ -34,12 +34,19 @@ linters:
           files:
             - "**/delay/internal/**/*.go"
             - "**/offset/*.go"
-            - "**/credential/*.go"
             # The checker uses it, and must stay independent of the product.
             - "**/internal/dev/proc/*.go"
             - "!$test"
           allow:
             - $gostd
+        credential:
+          list-mode: strict
+          files:
+            - "**/credential/*.go"
+            - "!$test"
+          allow:
+            - $gostd
+            - delay-scheduler/credential/internal/
         delay:
           list-mode: strict
           files:
@@ -200,6 +207,7 @@ linters:
             - delay-scheduler/delay$
             - delay-scheduler/offset$
             - delay-scheduler/credential$
+            - delay-scheduler/internal/auth/kerberos$
             - delay-scheduler/internal/base/notation$
             - delay-scheduler/internal/base/bearer$
             - delay-scheduler/config/internal/

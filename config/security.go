@@ -97,16 +97,22 @@ func (p *problems) checkUnused(section, want string, settings ...setting) {
 
 // checkPair checks that a certificate and its key are set together and match.
 func (p *problems) checkPair(section, cert, key string) {
+	p.checkBoth(section, cert, key)
+	if cert == "" || key == "" {
+		return
+	}
+	if _, err := credential.OpenPair(cert, key, nil); err != nil {
+		p.add(section+".cert_file", cert, "want a PEM certificate whose key is in key_file: "+err.Error())
+	}
+}
+
+// checkBoth checks that a certificate and its key are set together.
+func (p *problems) checkBoth(section, cert, key string) {
 	switch {
-	case cert == "" && key == "":
-	case key == "":
+	case cert != "" && key == "":
 		p.add(section+".key_file", "", "want the private key of "+section+".cert_file")
-	case cert == "":
+	case cert == "" && key != "":
 		p.add(section+".cert_file", "", "want the certificate of "+section+".key_file")
-	default:
-		if _, err := credential.OpenPair(cert, key, nil); err != nil {
-			p.add(section+".cert_file", cert, "want a PEM certificate whose key is in key_file: "+err.Error())
-		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"strings"
 
 	"delay-scheduler/credential"
@@ -77,15 +78,71 @@ func (c *Config) checkKafkaTLS(p *problems) {
 	}
 }
 
+// Files returns the files and passwords, for credential.OpenTLS.
+func (t KafkaTLS) Files() credential.TLSFiles {
+	return credential.TLSFiles{
+		CAFile: t.CAFile, CertFile: t.CertFile, KeyFile: t.KeyFile, ServerName: t.ServerName,
+		Stores: credential.Stores{
+			TruststoreFile: t.TruststoreFile, KeystoreFile: t.KeystoreFile, KeyAlias: t.KeyAlias,
+			TruststorePassword: credential.Password{Value: t.TruststorePassword.Reveal, File: t.TruststorePasswordFile},
+			KeystorePassword:   credential.Password{Value: t.KeystorePassword.Reveal, File: t.KeystorePasswordFile},
+			KeyPassword:        credential.Password{Value: t.KeyPassword.Reveal, File: t.KeyPasswordFile},
+		},
+	}
+}
+
 // checkTLS checks the keys of a client's TLS section, and that its files can be used.
 func (p *problems) checkTLS(section string, t KafkaTLS) {
-	if t.CAFile != "" {
-		if _, err := credential.OpenAuthorities(t.CAFile, nil); err != nil {
-			p.add(section+".ca_file", t.CAFile, "want a file with PEM certificates: "+err.Error())
-		}
+	before := len(*p)
+	p.checkTLSKeys(section, t)
+	if len(*p) == before {
+		_, err := credential.OpenTLS(section, t.Files(), nil)
+		p.addCredentials(err, map[string]fileSetting{
+			section + ".ca_file":         {t.CAFile, "want a file with PEM certificates: "},
+			section + ".cert_file":       {t.CertFile, "want a PEM certificate whose key is in key_file: "},
+			section + ".truststore_file": {t.TruststoreFile, ""},
+			section + ".keystore_file":   {t.KeystoreFile, ""},
+		})
 	}
-	p.checkPair(section, t.CertFile, t.KeyFile)
 	if strings.ContainsAny(t.ServerName, " /:@") {
 		p.add(section+".server_name", t.ServerName, "want a host name, or an empty value")
+	}
+}
+
+// checkTLSKeys checks that the keys of a TLS section fit together.
+func (p *problems) checkTLSKeys(section string, t KafkaTLS) {
+	needs := func(key string) string { return "it has no effect: set " + section + "." + key + ", or remove this key" }
+	if t.TruststoreFile == "" {
+		p.checkUnused(section, needs("truststore_file"), secretSettings("truststore_password", t.TruststorePassword, t.TruststorePasswordFile)...)
+	} else {
+		p.checkUnused(section, "the CAs come from "+section+".truststore_file: remove one of the two keys", setting{"ca_file", t.CAFile})
+	}
+	if t.KeystoreFile == "" {
+		p.checkUnused(section, needs("keystore_file"),
+			append(secretSettings("keystore_password", t.KeystorePassword, t.KeystorePasswordFile), setting{"key_alias", t.KeyAlias})...)
+		p.checkBoth(section, t.CertFile, t.KeyFile)
+	} else {
+		p.checkUnused(section, "the client certificate comes from "+section+".keystore_file: remove one of the two keys",
+			setting{"cert_file", t.CertFile}, setting{"key_file", t.KeyFile})
+	}
+	if t.KeystoreFile == "" && t.KeyFile == "" {
+		p.checkUnused(section, needs("key_file or keystore_file"), secretSettings("key_password", t.KeyPassword, t.KeyPasswordFile)...)
+	}
+	p.checkSecret(section+".truststore_password", t.TruststorePassword, t.TruststorePasswordFile)
+	p.checkSecret(section+".keystore_password", t.KeystorePassword, t.KeystorePasswordFile)
+	p.checkSecret(section+".key_password", t.KeyPassword, t.KeyPasswordFile)
+}
+
+// fileSetting is the value of a key, and the text that goes before the reason why its file cannot be used.
+type fileSetting struct{ value, want string }
+
+// addCredentials adds a problem for each credential.SettingError in err. settings describes their keys.
+func (p *problems) addCredentials(err error, settings map[string]fileSetting) {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		for _, err := range joined.Unwrap() {
+			p.addCredentials(err, settings)
+		}
+	} else if e, ok := errors.AsType[*credential.SettingError](err); ok {
+		p.add(e.Key, settings[e.Key].value, settings[e.Key].want+e.Err.Error())
 	}
 }

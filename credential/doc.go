@@ -1,4 +1,4 @@
-// Package credential reads passwords, tokens, certificates and CA bundles from files. It rereads a file
+// Package credential reads passwords, tokens, certificates, CA bundles and key stores from files. It rereads a file
 // on every use, so that a rotated credential takes effect without a restart.
 //
 // Errors name the file and the problem, never the content. The package starts no goroutine and watches

@@ -2,6 +2,7 @@ package credential
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -20,14 +21,16 @@ type File[T any] struct {
 	report func(error)
 
 	mu      sync.Mutex // guards the fields below
-	last    [][]byte   // the file contents that value was parsed from
+	last    [][]byte   // the file contents that were parsed last
+	invalid error      // why they could not be parsed; decrypting a store is too slow to repeat for every connection
 	value   T
 	lastErr string // the text of the last reported error, or ""
 }
 
-// open reads and parses the credential files for the first time. Later, when File.Now rereads the files, it calls
+// Open reads and parses the credential files for the first time. An error of parse is said to be about the last file.
+// Later, when File.Now rereads the files, it calls
 // report once for each new error, and with nil when the files are valid again.
-func open[T any](report func(error), parse func(...[]byte) (T, error), paths ...string) (*File[T], error) {
+func Open[T any](report func(error), parse func(...[]byte) (T, error), paths ...string) (*File[T], error) {
 	f := &File[T]{paths: paths, parse: parse, report: report}
 	contents, err := f.read()
 	if err != nil {
@@ -47,14 +50,14 @@ func (f *File[T]) Now() T {
 	defer f.mu.Unlock()
 	contents, err := f.read()
 	if err == nil && !slices.EqualFunc(contents, f.last, bytes.Equal) {
-		var value T
-		if value, err = f.parse(contents...); err == nil {
-			f.value, f.last = value, contents
+		f.last, f.invalid = contents, nil
+		if value, err := f.parse(contents...); err == nil {
+			f.value = value
 		} else {
-			err = fmt.Errorf("read %s: %w", f.paths[len(f.paths)-1], err)
+			f.invalid = fmt.Errorf("read %s: %w", f.paths[len(f.paths)-1], err)
 		}
 	}
-	f.reportChange(err)
+	f.reportChange(cmp.Or(err, f.invalid))
 	return f.value
 }
 

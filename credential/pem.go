@@ -4,42 +4,36 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
+	"slices"
+
+	"delay-scheduler/credential/internal/keystore"
 )
 
-// OpenAuthorities reads a PEM file of CA certificates.
+// OpenAuthorities reads CA certificates from a PEM file, or from a trust store that needs no password.
 func OpenAuthorities(path string, report func(error)) (*File[*x509.CertPool], error) {
-	return open(report, parseAuthorities, path)
+	return Open(report, refuseTruncated(func(contents ...[]byte) (*x509.CertPool, error) {
+		return keystore.Authorities(contents[0], "")
+	}), path)
 }
 
-func parseAuthorities(contents ...[]byte) (*x509.CertPool, error) {
-	pool, found := x509.NewCertPool(), 0
-	for rest := contents[0]; ; {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			break
+// refuseTruncated makes a reload fail on a half-written PEM file, whose first blocks would be valid by themselves.
+// The first read accepts such a file, because there is nothing better to use.
+func refuseTruncated[T any](parse func(...[]byte) (T, error)) func(...[]byte) (T, error) {
+	reload := false // guarded by the mutex of the File
+	return func(contents ...[]byte) (none T, _ error) {
+		if reload && slices.ContainsFunc(contents, keystore.Truncated) {
+			return none, errors.New("a PEM block is incomplete: write the whole file")
 		}
-		if block.Type != "CERTIFICATE" {
-			continue
-		}
-		certificate, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
-			return nil, fmt.Errorf("certificate %d: %w", found+1, err)
-		}
-		pool.AddCert(certificate)
-		found++
+		reload = true
+		return parse(contents...)
 	}
-	if found == 0 {
-		return nil, errors.New("there is no PEM certificate in it")
-	}
-	return pool, nil
 }
 
 // OpenPair reads a PEM certificate chain and its private key.
 func OpenPair(cert, key string, report func(error)) (*File[*tls.Certificate], error) {
-	return open(report, parsePair, cert, key)
+	return Open(report, refuseTruncated(parsePair), cert, key)
 }
 
 func parsePair(contents ...[]byte) (*tls.Certificate, error) {
@@ -55,7 +49,7 @@ func parsePair(contents ...[]byte) (*tls.Certificate, error) {
 
 // OpenSecret reads a password or token: the whole file, without trailing line breaks.
 func OpenSecret(path string, report func(error)) (*File[string], error) {
-	return open(report, parseSecret, path)
+	return Open(report, parseSecret, path)
 }
 
 func parseSecret(contents ...[]byte) (string, error) {

@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/credential"
 	"delay-scheduler/kafka/internal/connection"
 )
 
@@ -73,6 +74,8 @@ type SecurityOptions struct {
 	CertFile, KeyFile string
 	// ServerName is the name to verify in the brokers' certificates. Default: each broker's host name.
 	ServerName string
+	// Stores are PKCS#12 or JKS stores to use instead of the PEM files, and the password of an encrypted KeyFile.
+	Stores credential.Stores
 
 	// Mechanism is plain, scram-sha-256, scram-sha-512, oauthbearer or aws-msk-iam, which is
 	// oauthbearer with tokens from AWS's signer. None or empty disables SASL.
@@ -107,6 +110,9 @@ type Security connection.Security
 func NewSecurity(o SecurityOptions, log *zap.Logger) *Security {
 	return (*Security)(connection.NewSecurity(connection.SecurityOptions(o), log))
 }
+
+// Err returns why the options of NewSecurity are invalid, or nil.
+func (s *Security) Err() error { return (*connection.Security)(s).Err() }
 
 // SetLogger sends sarama's log to a logger, at debug level. It applies to the whole process.
 func SetLogger(to *zap.Logger) { connection.SetLogger(to) }

@@ -11,18 +11,9 @@ import (
 
 // Cluster returns the Kafka client options for a configuration. Reloads of credential files are logged to log.
 func Cluster(c *config.Config, log *zap.Logger) kafka.Options {
-	t, s := c.Kafka.TLS, c.Kafka.SASL
-	security := kafka.SecurityOptions{
-		TLS: t.Enabled, CAFile: t.CAFile, CertFile: t.CertFile, KeyFile: t.KeyFile, ServerName: t.ServerName,
-		Mechanism: s.Mechanism, Username: s.Username, PasswordFile: s.PasswordFile, LoginTimeout: s.Timeout,
-		Tokens: tokens(s), TokenFile: s.OAuth.TokenFile, Extensions: s.OAuth.Extensions,
-	}
-	if s.PasswordFile == "" {
-		security.Password = s.Password.Reveal
-	}
 	return kafka.Options{
 		Brokers: c.Kafka.Brokers, ClientID: c.Kafka.ClientID, Version: c.Kafka.Version,
-		MetadataRefresh: c.Kafka.MetadataRefresh, Security: kafka.NewSecurity(security, log),
+		MetadataRefresh: c.Kafka.MetadataRefresh, Security: security(c.Kafka, log),
 		MaxDecompressedBatch: int64(c.Kafka.MaxDecompressedBatch),
 		ProduceTimeout:       c.Forward.RequestTimeout, MaxRequestBytes: int(c.Forward.MaxRequestSize),
 		ConnectTimeout: c.Kafka.ConnectTimeout,

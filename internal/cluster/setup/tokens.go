@@ -2,18 +2,13 @@ package setup
 
 import (
 	"strings"
-	"sync"
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/auth/token"
 	"delay-scheduler/kafka"
 )
 
-// tokenCaches maps config.SASL to *token.Cache, so that all Kafka clients of the process share one token.
-// Clients are created in many places, some periodically, and token issuers limit or bill requests.
-var tokenCaches sync.Map
-
-// tokens returns the process's shared source of SASL tokens. It returns nil if the mechanism uses no tokens,
+// tokens returns a source of SASL tokens. It returns nil if the mechanism uses no tokens,
 // or reads them from a file.
 func tokens(s config.SASL) kafka.TokenSource {
 	var fetch token.Fetch
@@ -28,6 +23,5 @@ func tokens(s config.SASL) kafka.TokenSource {
 	default:
 		return nil
 	}
-	cache, _ := tokenCaches.LoadOrStore(s, token.NewCache(fetch))
-	return cache.(*token.Cache)
+	return token.NewCache(fetch)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -23,6 +22,7 @@ type SecurityOptions struct {
 	CAFile            string
 	CertFile, KeyFile string
 	ServerName        string
+	Stores            credential.Stores
 	Mechanism         string
 	Username          string
 	Password          func() string
@@ -35,13 +35,12 @@ type SecurityOptions struct {
 
 // Security holds the credentials that all connections share.
 type Security struct {
-	opts        SecurityOptions
-	mechanism   sarama.SASLMechanism // "": no SASL
-	authorities *credential.File[*x509.CertPool]
-	pair        *credential.File[*tls.Certificate]
-	password    func() string
-	err         error // why the options are invalid; Options.Validate reports it
-	log         *zap.Logger
+	opts      SecurityOptions
+	mechanism sarama.SASLMechanism // "": no SASL
+	tls       *credential.TLS      // nil: no TLS
+	password  func() string
+	err       error // why the options are invalid; Options.Validate reports it
+	log       *zap.Logger
 
 	loginTimeout   time.Duration
 	tokens         TokenSource // nil unless the mechanism is OAUTHBEARER
@@ -74,13 +73,10 @@ func NewSecurity(o SecurityOptions, log *zap.Logger) *Security {
 	if s.mechanism, known = mechanisms[o.Mechanism]; !known {
 		errs = append(errs, fmt.Errorf("unknown SASL mechanism %q: check kafka.sasl.mechanism", o.Mechanism))
 	}
-	if o.TLS && o.CAFile != "" {
-		s.authorities, err = credential.OpenAuthorities(o.CAFile, logReload(log, "kafka.tls.ca_file"))
-		errs = append(errs, withKey("kafka.tls.ca_file", err))
-	}
-	if o.TLS && o.CertFile != "" {
-		s.pair, err = credential.OpenPair(o.CertFile, o.KeyFile, logReload(log, "kafka.tls.cert_file"))
-		errs = append(errs, withKey("kafka.tls.cert_file", err))
+	if o.TLS {
+		files := credential.TLSFiles{CAFile: o.CAFile, CertFile: o.CertFile, KeyFile: o.KeyFile, ServerName: o.ServerName, Stores: o.Stores}
+		s.tls, err = credential.OpenTLS("kafka.tls", files, s.reloaded)
+		errs = append(errs, err)
 	}
 	if o.LoginTimeout < 0 {
 		errs = append(errs, fmt.Errorf("login timeout %v is negative: check kafka.sasl.timeout", o.LoginTimeout))
@@ -100,6 +96,16 @@ func NewSecurity(o SecurityOptions, log *zap.Logger) *Security {
 	s.err = errors.Join(errs...)
 	return s
 }
+
+// Err returns why the options are invalid, or nil.
+func (s *Security) Err() error {
+	if s == nil {
+		return nil
+	}
+	return s.err
+}
+
+func (s *Security) reloaded(key string, err error) { logReload(s.log, key)(err) }
 
 func withKey(key string, err error) error {
 	if err == nil {
@@ -143,21 +149,6 @@ func (s *Security) login(c *sarama.Config, tokens sarama.AccessTokenProvider) {
 	}
 }
 
-// config returns a TLS configuration with the current contents of the certificate files.
-func (s *Security) config(host string) *tls.Config {
-	c := &tls.Config{ServerName: s.opts.ServerName, MinVersion: tls.VersionTLS12}
-	c.ServerName = cmp.Or(c.ServerName, host)
-	if s.authorities != nil {
-		c.RootCAs = s.authorities.Now()
-	}
-	if s.pair != nil {
-		// Send our certificate even if the broker asks for one from another CA. A rejection is a clearer error than "no certificate".
-		pair := s.pair.Now()
-		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return pair, nil }
-	}
-	return c
-}
-
 type contextDialer interface {
 	DialContext(ctx context.Context, network, address string) (net.Conn, error)
 }
@@ -194,7 +185,7 @@ func (d *securedDialer) DialContext(ctx context.Context, network, address string
 	if err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
-	encrypted := tls.Client(conn, d.security.config(host))
+	encrypted := tls.Client(conn, d.security.tls.Config(host))
 	if err := encrypted.HandshakeContext(ctx); err != nil {
 		_ = conn.Close() // the handshake error matters more
 		return nil, &handshakeError{err}

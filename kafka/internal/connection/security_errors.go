@@ -92,19 +92,20 @@ func (s *Security) explainTLS(err error) string {
 	var header tls.RecordHeaderError
 	var remote *net.OpError
 	refused := errors.As(err, &remote) && remote.Op == "remote error"
+	key, file := s.identity()
 	switch closed := closedByBroker(err); {
 	case (refused || closed) && s.expired() != "":
 		return s.expired()
-	case refused && s.pair == nil:
-		return fmt.Sprintf("the broker ended the TLS handshake (%v): if it requires a client certificate, set kafka.tls.cert_file and kafka.tls.key_file", remote.Err)
+	case refused && file == "":
+		return fmt.Sprintf("the broker ended the TLS handshake (%v): if it requires a client certificate, set kafka.tls.cert_file and kafka.tls.key_file, or kafka.tls.keystore_file", remote.Err)
 	case refused:
-		return fmt.Sprintf("the broker rejected the client certificate (%v): check kafka.tls.cert_file and kafka.tls.key_file", remote.Err)
+		return fmt.Sprintf("the broker rejected the client certificate (%v): check %s (%s)", remote.Err, key, file)
 	case errors.As(err, &header), closed && errors.As(err, &handshake):
 		return "the listener does not use TLS: check kafka.tls.enabled and the port in kafka.brokers"
-	case closed && s.pair == nil:
-		return "the broker closed the connection after the TLS handshake: if it requires a client certificate, set kafka.tls.cert_file and kafka.tls.key_file"
+	case closed && file == "":
+		return "the broker closed the connection after the TLS handshake: if it requires a client certificate, set kafka.tls.cert_file and kafka.tls.key_file, or kafka.tls.keystore_file"
 	case closed:
-		return "the broker closed the connection after the TLS handshake: check whether it trusts the certificate in kafka.tls.cert_file"
+		return "the broker closed the connection after the TLS handshake: check whether it trusts the certificate in " + key
 	}
 	return ""
 }
@@ -114,33 +115,48 @@ func (s *Security) explainCertificate(err error) string {
 	var unknown x509.UnknownAuthorityError
 	var invalid x509.CertificateInvalidError
 	var other *tls.CertificateVerificationError
+	key, file := s.trust()
 	switch {
 	case errors.As(err, &name):
 		return fmt.Sprintf("the broker's certificate is valid for %s, not for %q: set kafka.tls.server_name, or use one of those names in kafka.brokers", namesOf(name.Certificate), name.Host)
-	case errors.As(err, &unknown) && s.authorities == nil:
-		return "the broker's certificate is not signed by a CA that this system trusts: set kafka.tls.ca_file"
+	case errors.As(err, &unknown) && file == "":
+		return "the broker's certificate is not signed by a CA that this system trusts: set kafka.tls.ca_file or kafka.tls.truststore_file"
 	case errors.As(err, &unknown):
-		return "the broker's certificate is not signed by a CA in kafka.tls.ca_file: check " + s.opts.CAFile
+		return "the broker's certificate is not signed by a CA in " + key + ": check " + file
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && invalid.Cert.IsCA:
-		return fmt.Sprintf("the broker's CA certificate is valid only from %s to %s: check kafka.tls.ca_file and the clock of this machine", formatTime(invalid.Cert.NotBefore), formatTime(invalid.Cert.NotAfter))
+		return fmt.Sprintf("the broker's CA certificate is valid only from %s to %s: check %s and the clock of this machine", formatTime(invalid.Cert.NotBefore), formatTime(invalid.Cert.NotAfter), key)
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return fmt.Sprintf("the broker's certificate is valid only from %s to %s: renew it on the broker (kafka.tls.ca_file is not the cause), or check the clock of this machine", formatTime(invalid.Cert.NotBefore), formatTime(invalid.Cert.NotAfter))
+		return fmt.Sprintf("the broker's certificate is valid only from %s to %s: renew it on the broker (%s is not the cause), or check the clock of this machine", formatTime(invalid.Cert.NotBefore), formatTime(invalid.Cert.NotAfter), key)
 	case errors.As(err, &other):
-		return fmt.Sprintf("the broker's certificate cannot be accepted (%v): check kafka.tls.ca_file", other.Err)
+		return fmt.Sprintf("the broker's certificate cannot be accepted (%v): check %s", other.Err, key)
 	}
 	return ""
 }
 
 // expired returns a message if the client certificate has expired.
 func (s *Security) expired() string {
-	if s.pair == nil {
+	expiry := s.tls.Expiry()
+	if expiry.IsZero() || time.Now().Before(expiry) {
 		return ""
 	}
-	leaf := s.pair.Now().Leaf
-	if leaf == nil || time.Now().Before(leaf.NotAfter) {
-		return ""
+	key, file := s.identity()
+	return fmt.Sprintf("the client certificate expired at %s: renew %s (%s)", formatTime(expiry), key, file)
+}
+
+// trust returns the configuration key and the file of the CAs.
+func (s *Security) trust() (key, file string) {
+	if file := s.opts.Stores.TruststoreFile; file != "" {
+		return "kafka.tls.truststore_file", file
 	}
-	return fmt.Sprintf("the client certificate expired at %s: renew kafka.tls.cert_file (%s)", formatTime(leaf.NotAfter), s.opts.CertFile)
+	return "kafka.tls.ca_file", s.opts.CAFile
+}
+
+// identity returns the configuration key and the file of the client certificate.
+func (s *Security) identity() (key, file string) {
+	if file := s.opts.Stores.KeystoreFile; file != "" {
+		return "kafka.tls.keystore_file", file
+	}
+	return "kafka.tls.cert_file", s.opts.CertFile
 }
 
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -1,0 +1,74 @@
+package keystore
+
+import (
+	"bytes"
+	"crypto"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"unicode"
+
+	jks "github.com/pavlo-v-chernykh/keystore-go/v4"
+)
+
+func decodeJKS(data []byte, password string) (store, error) {
+	file := jks.New(jks.WithOrderedAliases(), jks.WithCaseExactAliases())
+	encoded, err := latin1(password)
+	if err != nil {
+		return store{}, err
+	}
+	// The password only protects the digest at the file's end. Like Java, skip that check without a password.
+	switch err := file.Load(bytes.NewReader(data), encoded); {
+	case err != nil && !wrongDigest(err):
+		return store{}, errDamaged
+	case err != nil && password != "":
+		return store{}, ErrStorePassword
+	}
+	var s store
+	for _, alias := range file.Aliases() {
+		chain, err := file.GetPrivateKeyEntryCertificateChain(alias)
+		if err == nil {
+			s.keys = append(s.keys, key{alias, func(password string) (crypto.PrivateKey, error) { return jksKey(file, alias, password) }})
+		} else if trusted, err := file.GetTrustedCertificateEntry(alias); err == nil {
+			chain = []jks.Certificate{trusted.Certificate}
+		}
+		for _, c := range chain {
+			// Copies of Java's cacerts have old CAs that Go cannot parse. They must not make the others unusable.
+			if parsed, err := x509.ParseCertificate(c.Content); err == nil {
+				s.certificates = append(s.certificates, parsed)
+			}
+		}
+	}
+	return s, nil
+}
+
+func jksKey(file jks.KeyStore, alias, password string) (crypto.PrivateKey, error) {
+	encoded, err := latin1(password)
+	if err != nil {
+		return nil, err
+	}
+	entry, err := file.GetPrivateKeyEntry(alias, encoded)
+	if err != nil {
+		return nil, ErrKeyPassword
+	}
+	private, err := x509.ParsePKCS8PrivateKey(entry.PrivateKey)
+	if err != nil {
+		return nil, fmt.Errorf("the key %q cannot be used (%w): use an RSA, EC or Ed25519 key", alias, err)
+	}
+	return private, nil
+}
+
+// wrongDigest reports whether a whole file was read but its digest differs. The library has no error value for that.
+func wrongDigest(err error) bool { return err.Error() == "got invalid digest" }
+
+// latin1 encodes a password with one byte for each character, because the library widens each byte to a Java char.
+func latin1(password string) ([]byte, error) {
+	var encoded []byte
+	for _, c := range password {
+		if c > unicode.MaxLatin1 {
+			return nil, errors.New("a JKS password with characters outside Latin-1 is not supported: change it with keytool")
+		}
+		encoded = append(encoded, byte(c))
+	}
+	return encoded, nil
+}

@@ -1,0 +1,74 @@
+package setup
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+
+	"delay-scheduler/config"
+	"delay-scheduler/kafka"
+)
+
+// securities maps a securityKey to its *sharedSecurity. Clients are created in many places, some periodically. They
+// share the last good contents of each file, and the tokens and tickets, whose issuers limit or bill requests.
+var securities sync.Map
+
+type securityKey struct {
+	tls  config.KafkaTLS
+	sasl config.SASL
+}
+
+type sharedSecurity struct {
+	security *kafka.Security
+	log      *latestCore
+}
+
+// security returns the process's credentials for a configuration. They log to the latest logger that is not a no-op.
+func security(k config.Kafka, log *zap.Logger) *kafka.Security {
+	key := securityKey{k.TLS, k.SASL}
+	found, ok := securities.Load(key)
+	if !ok {
+		core := &latestCore{Core: zapcore.NewNopCore()}
+		s := kafka.NewSecurity(securityOptions(k.TLS, k.SASL), zap.New(core))
+		if s == nil || s.Err() != nil {
+			return s
+		}
+		found, _ = securities.LoadOrStore(key, &sharedSecurity{s, core})
+	}
+	shared := found.(*sharedSecurity)
+	if log.Core().Enabled(zap.FatalLevel) {
+		shared.log.to.Store(log)
+	}
+	return shared.security
+}
+
+func securityOptions(t config.KafkaTLS, s config.SASL) kafka.SecurityOptions {
+	o := kafka.SecurityOptions{
+		TLS: t.Enabled, CAFile: t.CAFile, CertFile: t.CertFile, KeyFile: t.KeyFile, ServerName: t.ServerName, Stores: t.Files().Stores,
+		Mechanism: s.Mechanism, Username: s.Username, PasswordFile: s.PasswordFile, LoginTimeout: s.Timeout,
+		Tokens: tokens(s), TokenFile: s.OAuth.TokenFile, Extensions: s.OAuth.Extensions,
+	}
+	if s.PasswordFile == "" {
+		o.Password = s.Password.Reveal
+	}
+	return o
+}
+
+// latestCore passes log entries to a logger that can be replaced. It does not support With.
+type latestCore struct {
+	zapcore.Core // a no-op
+	to           atomic.Pointer[zap.Logger]
+}
+
+// Enabled implements zapcore.Core.
+func (c *latestCore) Enabled(zapcore.Level) bool { return c.to.Load() != nil }
+
+// Check implements zapcore.Core.
+func (c *latestCore) Check(entry zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.CheckedEntry {
+	if to := c.to.Load(); to != nil {
+		return to.Core().Check(entry, checked)
+	}
+	return checked
+}
