@@ -31,7 +31,7 @@ func (a *App) consoleDeadLetters() letters.Service {
 func (a *App) consoleAccess() web.Options {
 	o := web.Options{
 		Guard: a.guard, Public: !a.guard.Enabled(),
-		Group: a.config.Group.ID, Version: a.version, Log: a.log.Named("console"),
+		Group: a.config.Group.ID, Version: a.version, TraceURL: a.config.Console.TraceURL, Log: a.log.Named("console"),
 	}
 	if a.consoleToken != "" {
 		o.Guard = a.guard.WithToken(a.consoleToken)

@@ -1,6 +1,10 @@
 package config
 
-import "regexp"
+import (
+	"regexp"
+
+	"delay-scheduler/internal/base/tracelink"
+)
 
 // Console configures the web console, which the HTTP server serves at /ui/.
 type Console struct {
@@ -16,6 +20,10 @@ type Console struct {
 	// APIs for the users of a proxy.
 	// Default: none.
 	Hosts []string `mapstructure:"hosts"`
+	// TraceURL is the address of a trace in your tracing system, such as https://jaeger.example.com/trace/{trace_id}.
+	// The page of a record with a traceparent header links to it, with {trace_id} and {span_id} filled in.
+	// Default: empty.
+	TraceURL string `mapstructure:"trace_url"`
 }
 
 var (
@@ -26,6 +34,9 @@ var (
 func (c *Config) checkConsole(p *problems) {
 	if !pathPrefix.MatchString(c.Console.Prefix) {
 		p.add("console.prefix", c.Console.Prefix, "want a path of letters, digits and -_.~ without a slash at the end, such as /ops/scheduler")
+	}
+	if err := tracelink.Check(c.Console.TraceURL); err != nil {
+		p.add("console.trace_url", "", err.Error()) // The value is left out, because it may have a password.
 	}
 	for _, host := range c.Console.Hosts {
 		if !hostName.MatchString(host) {

@@ -48,6 +48,10 @@ type DeadLetters struct {
 	// header. Further replays must be forced.
 	// Default: 3.
 	ReplayLimit int `mapstructure:"replay_limit" range:"1..1000"`
+	// AllowEdits lets operators change a dead letter's value and headers for a replay: in the console,
+	// through the API and with --precheck (docs/guides/fix-and-replay.md).
+	// Default: false.
+	AllowEdits bool `mapstructure:"allow_edits"`
 	// Mask lists names or patterns of headers and JSON fields whose values are hidden in output,
 	// such as [authorization, "*card*"]. With a mask, a record value that is not a JSON object or
 	// array is withheld entirely (docs/guides/dlq-service.md#masking). Replays keep the real bytes.

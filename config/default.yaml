@@ -517,6 +517,9 @@ dead_letters:
   # header. Further replays must be forced.
   # Range: 1 to 1000.
   replay_limit: 3
+  # allow_edits lets operators change a dead letter's value and headers for a replay: in the console,
+  # through the API and with --precheck (docs/guides/fix-and-replay.md).
+  allow_edits: false
   # mask lists names or patterns of headers and JSON fields whose values are hidden in output,
   # such as [authorization, "*card*"]. With a mask, a record value that is not a JSON object or
   # array is withheld entirely (docs/guides/dlq-service.md#masking). Replays keep the real bytes.
@@ -619,6 +622,9 @@ console:
   # console answers only to these, localhost and IP addresses, which prevents DNS rebinding. So do the
   # APIs for the users of a proxy.
   hosts: []
+  # trace_url is the address of a trace in your tracing system, such as https://jaeger.example.com/trace/{trace_id}.
+  # The page of a record with a traceparent header links to it, with {trace_id} and {span_id} filled in.
+  trace_url: ""
 
 # log configures logging to standard error.
 log:

@@ -144,7 +144,7 @@ func TestEnvSetsEveryScalarKey(t *testing.T) {
 		"dead_letters.enabled": "true", "dead_letters.topics": "a-dlq,b", "dead_letters.store": "postgres://db/x", "dead_letters.data_dir": "/x",
 		"dead_letters.server": "http://dlq:8080", "dead_letters.retention": "7d", "dead_letters.replay_limit": "1", "dead_letters.mask": "authorization,*card*",
 		"dead_letters.alerts.webhook": "https://chat/x", "dead_letters.alerts.secret": "x", "dead_letters.alerts.rate": "100", "dead_letters.alerts.repeat": "1h",
-		"console.enabled": "false", "console.prefix": "/ops/scheduler", "console.hosts": "ops.example,b",
+		"console.enabled": "false", "console.prefix": "/ops/scheduler", "console.hosts": "ops.example,b", "console.trace_url": "https://traces.example/{trace_id}", "dead_letters.allow_edits": "true",
 		"http.listen": "localhost:1", "http.token": "x", "http.pprof": "true", "http.public_metrics": "true", "http.metrics_per": "topic", "log.level": "warn", "log.format": "console", "shutdown.drain_timeout": "1s",
 	} {
 		t.Run(path, func(t *testing.T) {
@@ -161,7 +161,7 @@ func TestEnvSetsEveryScalarKey(t *testing.T) {
 			}
 		})
 	}
-	require.Len(t, settable(configType, ""), 127, "29 connection settings, 9 in the test of access, 68 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
+	require.Len(t, settable(configType, ""), 129, "29 connection settings, 9 in the test of access, 70 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
 }
 
 func TestEnvSecretOverridesSecretFile(t *testing.T) {

@@ -122,7 +122,11 @@ func (d *storeOperations) Snapshot(ctx context.Context) (string, error) {
 
 // Outcomes implements Browser.
 func (d *storeOperations) Outcomes(ctx context.Context, p delay.Position, limit int) ([]Outcome, error) {
-	return browse(d, func(b Browser) ([]Outcome, error) { return b.Outcomes(ctx, p, limit) })
+	all, err := browse(d, func(b Browser) ([]Outcome, error) { return b.Outcomes(ctx, p, limit) })
+	for n := range all {
+		all[n].Replay = d.maskReplay(all[n].Replay)
+	}
+	return all, err
 }
 
 // Decisions implements Browser.

@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/deadletter/internal/edit"
 	"delay-scheduler/deadletter/internal/refetch"
 	"delay-scheduler/delay"
 )
@@ -36,12 +37,15 @@ type storeOperations struct {
 var (
 	_ Operations = (*storeOperations)(nil)
 	_ BulkViewer = (*storeOperations)(nil)
+	_ Drafter    = (*storeOperations)(nil)
 )
 
 // NewOperations returns Operations on an incident store. Closing them closes the store and the cluster.
 func NewOperations(o Options, s Store, c Cluster, log *zap.Logger) Operations {
 	o.ReplayerOptions = o.withDefaults()
-	return &storeOperations{Querier: s, store: s, cluster: c, replayer: NewReplayer(o.ReplayerOptions, s, c, log), opts: o, mask: NewMask(o.Mask)}
+	d := &storeOperations{Querier: s, store: s, cluster: c, replayer: NewReplayer(o.ReplayerOptions, s, c, log), opts: o, mask: NewMask(o.Mask)}
+	d.replayer.editor = edit.Editor{Mask: d.mask.rules()}
+	return d
 }
 
 // Get implements Querier. It masks the incident again, because the incident may have been stored before the mask was configured.
@@ -74,20 +78,29 @@ func (d *storeOperations) maskGroup(g *Group) {
 }
 
 // Plan implements Operations.
-func (d *storeOperations) Plan(ctx context.Context, r Request) (Plan, error) {
-	bundles, err := d.store.Bundles(ctx, r, d.opts.Limit)
+func (d *storeOperations) Plan(ctx context.Context, r Request) (Plan, error) { return d.plan(ctx, &r) }
+
+// plan also seals the request's edit, if it has one.
+func (d *storeOperations) plan(ctx context.Context, r *Request) (Plan, error) {
+	differences, err := d.sealEdit(ctx, r)
+	if err != nil {
+		return Plan{}, err
+	}
+	bundles, err := d.store.Bundles(ctx, *r, d.opts.Limit)
 	if err != nil {
 		return Plan{}, fmt.Errorf("plan a replay: %w", err)
 	}
-	if err := d.checkTopics(ctx, &r.Filter, planOf(d.opts.Layouts, r, bundles).Total == 0); err != nil {
+	if err := d.checkTopics(ctx, &r.Filter, planOf(d.opts.Layouts, *r, bundles).Total == 0); err != nil {
 		return Plan{}, err
 	}
-	return d.opts.plan(ctx, d.cluster, r, bundles)
+	p, err := d.opts.plan(ctx, d.cluster, *r, bundles)
+	p.Differences = differences
+	return p, err
 }
 
 // Replay implements Operations.
 func (d *storeOperations) Replay(ctx context.Context, r Request, watch func(Replay)) (Replay, error) {
-	p, err := d.Plan(ctx, r)
+	p, err := d.plan(ctx, &r)
 	if err == nil {
 		err = problemsError(p.Problems)
 	}
@@ -99,17 +112,27 @@ func (d *storeOperations) Replay(ctx context.Context, r Request, watch func(Repl
 
 // Resume implements Operations.
 func (d *storeOperations) Resume(ctx context.Context, id string, watch func(Replay)) (Replay, error) {
-	return d.replayer.Resume(ctx, id, watch)
+	a, err := d.replayer.Resume(ctx, id, func(a Replay) {
+		if watch != nil {
+			watch(d.maskReplay(a))
+		}
+	})
+	return d.maskReplay(a), err
 }
 
 // Replays implements Operations.
 func (d *storeOperations) Replays(ctx context.Context, limit int) ([]Replay, error) {
-	return d.store.Replays(ctx, limit)
+	all, err := d.store.Replays(ctx, limit)
+	for n := range all {
+		all[n] = d.maskReplay(all[n])
+	}
+	return all, err
 }
 
 // ReplayOf implements Operations.
 func (d *storeOperations) ReplayOf(ctx context.Context, id string) (Replay, error) {
-	return d.store.Replay(ctx, id)
+	a, err := d.store.Replay(ctx, id)
+	return d.maskReplay(a), err
 }
 
 // Close implements Operations.

@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/deadletter/internal/edit"
 	"delay-scheduler/internal/base/wait"
 )
 
@@ -50,8 +51,12 @@ type Request struct {
 	Rate   float64 `json:"rate,omitempty"`  // records per second; 0: no limit
 	By     string  `json:"by"`
 	Note   string  `json:"note,omitempty"`
-	// Precheck is a local command that accepts or rejects each record. The HTTP API refuses it.
+	// Precheck is a local command that accepts, rejects or edits each record. The HTTP API refuses it.
 	Precheck string `json:"precheck,omitempty"`
+	// Edit changes the record before it is sent. Filter must then have exactly one position. Operations replace Edit by
+	// Sealed, so a Replay's request never has it.
+	Edit   *Edit       `json:"edit,omitempty"`
+	Sealed *SealedEdit `json:"-"`
 }
 
 // PrecheckHelp documents the protocol of Request.Precheck. Its value is part of the released API.
@@ -92,6 +97,10 @@ type Replay struct {
 	// DiedAgainUnknown is set if the count in DiedAgain may be too low, because some new dead letters can neither be
 	// linked to this replay nor ruled out.
 	DiedAgainUnknown bool `json:"died_again_unknown,omitempty"`
+	// Edited counts the records that an operator or a precheck has edited, whether or not they are sent yet. Edits has
+	// the first MaxEditedRecords of them.
+	Edited int64          `json:"edited,omitempty"`
+	Edits  []EditedRecord `json:"edits,omitempty"`
 	// Warnings say why the replay waits, and which pauses or limits it cannot obey. Only the process that runs it knows them.
 	Warnings []string `json:"warnings,omitempty"`
 	// Resumes counts how often the replay was resumed; only a SharedJournal sets it. It is a fencing token: a
@@ -118,6 +127,8 @@ type ReplayerOptions struct {
 	Layouts Layouts
 	// Prechecks allows Request.Precheck, which runs a command on this machine.
 	Prechecks bool
+	// Edits allows Request.Edit, and edits by a precheck. The journal must be an EditJournal.
+	Edits bool
 	// Patience is the timeout for the store, the brokers and the precheck. The default is a minute.
 	Patience time.Duration
 	// Batch is the most records in one transaction. The default is 30,000: large enough to make commits cheap, and
@@ -155,6 +166,7 @@ type Replayer struct {
 	opts    ReplayerOptions
 	journal Journal
 	cluster Cluster
+	editor  edit.Editor
 	log     *zap.Logger
 }
 
@@ -170,14 +182,27 @@ func (r *Replayer) Replay(ctx context.Context, req Request, watch func(Replay)) 
 }
 
 func (r *Replayer) replayAs(ctx context.Context, id string, req Request, watch func(Replay)) (Replay, error) {
-	if req.Precheck != "" && !r.opts.Prechecks {
-		return Replay{}, errPrecheck
+	if err := r.permit(&req); err != nil {
+		return Replay{}, err
 	}
 	a, err := r.begin(ctx, id, req)
 	if err != nil {
 		return Replay{}, err
 	}
 	return newReplayJob(r, a).run(ctx, watch)
+}
+
+// permit fails if a request has a precheck or an edit that this Replayer must not run.
+func (r *Replayer) permit(req *Request) error {
+	switch {
+	case req.Precheck != "" && !r.opts.Prechecks:
+		return errPrecheck
+	case req.Edit != nil: // Only the operations on a store can seal it.
+		return errEditStore
+	case req.Sealed != nil:
+		return r.checkEdits()
+	}
+	return nil
 }
 
 // Resume continues a stopped or crashed replay.
@@ -188,8 +213,9 @@ func (r *Replayer) Resume(ctx context.Context, id string, watch func(Replay)) (R
 		return Replay{}, err
 	case a.State == ReplayDone:
 		return a, nil
-	case a.Request.Precheck != "" && !r.opts.Prechecks:
-		return a, errPrecheck
+	}
+	if err := r.permit(&a.Request); err != nil {
+		return a, err
 	}
 	if a, err = r.journal.Resume(ctx, id); err != nil {
 		return a, err

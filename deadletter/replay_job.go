@@ -36,7 +36,7 @@ type replayJob struct {
 	resumes  int64     // Replay.Resumes when this process took over; if it grows, another process has taken over
 	nextSend time.Time // when the rate allows the next batch; owned by the sender
 	throttle Throttle  // nil without Cluster.Controls; owned by the sender
-	// check runs the user's command that accepts or rejects each record. It is nil without Request.Precheck.
+	// check runs the user's command that accepts, rejects or edits each record. It is nil without Request.Precheck.
 	check *precheck.Process
 	// unrecorded is set while Kafka may have records of this replay that the journal still lists as unsent. The replay
 	// must then stay in the running state, or another replay could select those records and send them again.

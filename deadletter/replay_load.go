@@ -27,6 +27,12 @@ type replayBatch struct {
 	offsets []int64 // the offset of each record's dead letter
 	bytes   int
 	skips   []Skip
+	edits   []EditedRecord // by the precheck
+}
+
+func (b *replayBatch) add(out delay.Outgoing, offset int64) {
+	b.records, b.offsets = append(b.records, out), append(b.offsets, offset)
+	b.bytes += sizeOf(out.Key, out.Value, out.Headers)
 }
 
 func (b *replayBatch) below() int64 { return b.offsets[len(b.offsets)-1] + 1 }
@@ -113,14 +119,16 @@ func (l *loader) add(ctx context.Context, rec *delay.Record) error {
 	}
 	how := delay.Replay{To: to, From: positionIn(l.log, rec.Offset), At: l.opts.Now().UnixMilli(), Retry: l.req.To.Retry, Delay: time.Duration(l.req.To.Delay)}
 	out, err := how.Make(rec)
+	if err == nil {
+		err = l.applySealed(rec, &out)
+	}
 	if err != nil {
 		l.skip(rec.Offset, err.Error())
 		return nil
 	}
 	out.Placement = l.place(rec, to)
 	b := l.next
-	b.records, b.offsets = append(b.records, out), append(b.offsets, rec.Offset)
-	b.bytes += sizeOf(out.Key, out.Value, out.Headers)
+	b.add(out, rec.Offset)
 	if len(b.records) >= l.batchSize() || b.bytes >= maxBatchBytes {
 		return l.flush(ctx)
 	}
@@ -139,22 +147,28 @@ func (l *loader) skip(offset int64, why string) {
 	l.next.skips = append(l.next.skips, Skip{Position: positionIn(l.log, offset), Why: why})
 }
 
-// flush hands the current batch over for sending. It first records the skipped dead letters in the journal.
-// Otherwise they would count as sent as soon as the batch's transaction commits a higher offset.
+// flush hands the records of the current batch that pass the precheck over for sending.
 func (l *loader) flush(ctx context.Context) error {
-	b := l.next
-	if l.check != nil && len(b.records) > 0 {
-		rejected, err := l.check.Check(ctx, b.records, b.position)
-		if err != nil {
+	if l.check != nil && len(l.next.records) > 0 {
+		if err := l.precheck(ctx); err != nil {
 			return err
 		}
-		b.skips = append(b.skips, b.reject(rejected)...)
 	}
+	return l.handOver(ctx)
+}
+
+// handOver passes the current batch to the sender. It first records the skipped dead letters in the journal.
+// Otherwise they would count as sent as soon as the batch's transaction commits a higher offset.
+func (l *loader) handOver(ctx context.Context) error {
+	b := l.next
 	if err := l.flushSkips(ctx); err != nil {
 		return err
 	}
 	if len(b.records) == 0 {
 		return nil
+	}
+	if err := l.recordEdits(ctx, b); err != nil {
+		return err
 	}
 	l.next = &replayBatch{log: b.log}
 	select {

@@ -26,6 +26,8 @@ type Plan struct {
 	Problems []string `json:"problems,omitempty"`
 	// Warnings describe the records that would be skipped, or whose target topic is uncertain or has a rate limit.
 	Warnings []string `json:"warnings,omitempty"`
+	// Differences lists what Request.Edit changes.
+	Differences []Difference `json:"differences,omitempty"`
 }
 
 // Places identifies the topics that a replay must not send to.

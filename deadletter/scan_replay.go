@@ -35,6 +35,9 @@ func NewScanOperations(o Options, s *Scanner, c Cluster, log *zap.Logger) Operat
 
 // Plan implements Operations.
 func (d *scanOperations) Plan(ctx context.Context, r Request) (Plan, error) {
+	if r.Edit != nil {
+		return Plan{}, errEditStore
+	}
 	counts := map[Bundle]int64{}
 	var mu sync.Mutex // protects counts
 	err := d.Read(ctx, r.Filter, func(_ *delay.Record, i *Incident) error {

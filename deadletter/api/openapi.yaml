@@ -194,6 +194,7 @@ paths:
     post:
       operationId: plan
       summary: Plan a replay without sending anything
+      description: A request with an edit needs an operator. Its plan lists the differences.
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/Request"}}}
@@ -496,7 +497,7 @@ components:
       properties:
         code:
           type: string
-          enum: [token, no_token, read_only, no_role, cross_origin, attempts, host, path, method, too_large, content_type, ambiguous, unknown, running, other_store, no_store, unavailable, replaced, brokers, slow, request, internal, busy, old_members, progress]
+          enum: [token, no_token, read_only, no_role, cross_origin, attempts, host, path, method, too_large, content_type, ambiguous, unknown, running, other_store, no_store, unavailable, schema_registry, replaced, brokers, slow, request, internal, busy, old_members, progress]
         message: {type: string, description: The error and its fix}
         problems: {type: array, items: {type: string}, description: "The individual errors, if there are several"}
     Group:
@@ -690,6 +691,40 @@ components:
         by: {type: string, description: "The operator's name, which is stored"}
         note: {type: string}
         precheck: {type: string, readOnly: true, description: "The precheck command of a command-line replay. Rejected in requests"}
+        edit: {$ref: "#/components/schemas/Edit"}
+    Edit:
+      type: object
+      description: >-
+        Changes one dead letter before it is sent. It needs dead_letters.allow_edits, and a filter with exactly one position.
+        A replay's request does not repeat it: the replay has the differences in edits.
+      additionalProperties: false
+      properties:
+        value:
+          type: string
+          description: >-
+            The new value. If the old one is JSON or has a schema, this is its JSON as /record shows it, with changes.
+            A field that is still "***" keeps its masked content
+          example: '{"amount": 1390}'
+        headers: {type: object, additionalProperties: {type: string}, description: "Headers to add or replace, by name. The scheduler's own are refused"}
+        remove_headers: {type: array, items: {type: string}}
+    Difference:
+      type: object
+      description: One thing that an edit changes. before and after are masked, and absent if empty.
+      additionalProperties: false
+      required: [field, change]
+      properties:
+        field: {type: string, description: "Such as value.items[0].sku, value line 3 or header type"}
+        change: {type: string, enum: [added, removed, changed]}
+        before: {type: string}
+        after: {type: string}
+    EditedRecord:
+      type: object
+      additionalProperties: false
+      required: [position, differences]
+      properties:
+        position: {$ref: "#/components/schemas/Position"}
+        differences: {type: array, items: {$ref: "#/components/schemas/Difference"}, description: "The first 20, with each side cut to 200 bytes"}
+        more: {type: integer, description: Differences that are not listed}
     Plan:
       type: object
       additionalProperties: false
@@ -703,6 +738,7 @@ components:
         taken: {type: integer, format: int64, description: "Excluded as replayed, resolved or discarded; again includes them"}
         problems: {type: array, items: {type: string}, description: "Problems that would prevent the replay, such as a paused target"}
         warnings: {type: array, items: {type: string}, description: "Records that would be skipped, or whose target is uncertain or has a rate limit"}
+        differences: {type: array, items: {$ref: "#/components/schemas/Difference"}, description: What the request's edit changes}
     Steering:
       type: object
       additionalProperties: false
@@ -721,6 +757,8 @@ components:
         began: {type: string, format: date-time}
         ended: {type: string, format: date-time}
         why: {type: string, description: Why the replay stopped}
+        edited: {type: integer, format: int64, description: "Records that an operator or a precheck has edited, whether or not they are sent yet"}
+        edits: {type: array, items: {$ref: "#/components/schemas/EditedRecord"}, description: The first 10 of them}
         warnings: {type: array, items: {type: string}, description: "Why the replay waits, and which pauses or limits it cannot obey. Only the process that runs it knows them"}
         selected: {type: integer, format: int64}
         sent: {type: integer, format: int64}

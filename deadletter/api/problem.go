@@ -49,6 +49,7 @@ var codes = httpapi.NewCodes(
 	httpapi.NewCode("other_store", http.StatusConflict, dlqops.ErrOtherStore),
 	httpapi.NewCode("no_store", http.StatusNotImplemented, deadletter.ErrNoStore),
 	httpapi.NewCode("unavailable", http.StatusServiceUnavailable, deadletter.ErrUnavailable),
+	httpapi.NewCode("schema_registry", http.StatusServiceUnavailable, deadletter.ErrSchemas),
 	httpapi.NewCode("replaced", http.StatusConflict, deadletter.ErrReplaced),
 	httpapi.NewCode("brokers", http.StatusServiceUnavailable, deadletter.ErrBrokers),
 	httpapi.NewCode("brokers", http.StatusServiceUnavailable, deadletter.ErrStuck),

@@ -70,6 +70,14 @@ func (s *Server) request(r *http.Request) (deadletter.Request, error) {
 	if err := httpapi.ReadBody(r, &body, "filter", "by"); err != nil {
 		return deadletter.Request{}, err
 	}
+	// Even the plan of an edit needs an operator, because it tests the edit against the real record.
+	switch {
+	case body.Edit == nil:
+	case s.options.Admits == nil:
+		return deadletter.Request{}, httpapi.ErrNoToken
+	case httpapi.IdentityOf(r).Role == httpapi.Viewer:
+		return deadletter.Request{}, httpapi.ErrViewer
+	}
 	var errs notation.FieldErrors
 	var err error
 	q := body.Request

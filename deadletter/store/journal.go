@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"database/sql"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -18,12 +17,7 @@ type storedReplay struct {
 	deadletter.Replay
 	id    int64
 	alive int64
-}
-
-// storedRequest is the JSON in the column replay.request. Older releases ignore the field Resumes.
-type storedRequest struct {
-	deadletter.Request
-	Resumes int64 `json:"resumes,omitempty"`
+	edits precheckEdits
 }
 
 const selectReplay = `select r.id, r.name, r.request, r.state, r.began, r.ended, r.alive, r.why, r.selected, r.sent, r.skipped,
@@ -38,11 +32,9 @@ func scanReplay(row *sql.Rows) (a storedReplay, err error) {
 	}
 	a.DiedAgainUnknown = a.DiedAgain < a.Sent && (unlinked == withoutPosition || unlinked == withPosition && traced < a.Sent)
 	a.Began, a.Ended = moment(began), moment(ended)
-	var stored storedRequest
-	if err := json.Unmarshal(request, &stored); err != nil {
+	if err := a.decodeRequest(request); err != nil {
 		return storedReplay{}, fmt.Errorf("read the request of replay %s: %w", a.ID, err)
 	}
-	a.Request, a.Resumes = stored.Request, stored.Resumes
 	return a, nil
 }
 
@@ -121,13 +113,13 @@ func (s *Store) Begin(ctx context.Context, id string, r deadletter.Request, limi
 }
 
 func begin(ctx context.Context, t *txn, name string, r deadletter.Request, limit int32) error {
-	request, err := json.Marshal(r)
+	request, err := storedRequest{Request: r}.encode()
 	if err != nil {
 		return err
 	}
 	var id int64
 	err = one(ctx, t, sqlf("insert into replay (name, request, changed_by, note, state, began, alive, selected) values (?, ?, ?, ?, ?, ?, ?, 0) returning id",
-		name, string(request), clean(r.By), clean(r.Note), string(deadletter.ReplayRunning), millis(t.now), millis(t.now)), &id)
+		name, request, clean(r.By), clean(r.Note), string(deadletter.ReplayRunning), millis(t.now), millis(t.now)), &id)
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"database/sql"
-	"encoding/json"
 	"fmt"
 
 	"delay-scheduler/deadletter"
@@ -34,12 +33,12 @@ func (s *Store) Resume(ctx context.Context, id string) (r deadletter.Replay, err
 		if err := refuseOverlap(ctx, t, a.id); err != nil {
 			return err
 		}
-		request, err := json.Marshal(storedRequest{a.Request, a.Resumes + 1})
-		if err != nil {
+		a.Resumes++
+		if err := a.saveRequest(ctx, t); err != nil {
 			return err
 		}
-		_, err = do(ctx, t, sqlf("update replay set state = ?, ended = 0, why = '', alive = ?, request = ? where id = ?",
-			string(deadletter.ReplayRunning), millis(t.now), string(request), a.id))
+		_, err = do(ctx, t, sqlf("update replay set state = ?, ended = 0, why = '', alive = ? where id = ?",
+			string(deadletter.ReplayRunning), millis(t.now), a.id))
 		if err != nil {
 			return err
 		}
@@ -84,6 +83,10 @@ func end(ctx context.Context, t *txn, id string, state deadletter.ReplayState, w
 		return deadletter.Replay{}, err
 	}
 	a, err := loadReplay(ctx, t, id)
+	if err == nil && state == deadletter.ReplayDone && a.Request.Sealed != nil {
+		a.Request.Sealed.Patch = nil // The store keeps no payloads, and this one is no longer needed.
+		err = a.saveRequest(ctx, t)
+	}
 	return a.Replay, err
 }
 

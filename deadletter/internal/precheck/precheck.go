@@ -1,4 +1,4 @@
-// Package precheck runs the user's command that accepts or rejects each record of a replay. The
+// Package precheck runs the user's command that accepts, rejects or edits each record of a replay. The
 // protocol is one line of JSON per record in each direction (see deadletter.PrecheckHelp).
 package precheck
 
@@ -23,14 +23,11 @@ import (
 const (
 	// maxLine limits a line of the command's output. maxReason limits the text kept of a rejection reason or
 	// of standard error.
-	maxLine   = 64 << 10
+	maxLine   = 16 << 20
 	maxReason = 500
 )
 
-var (
-	errTimeout   = errors.New("the precheck does not answer")
-	errNoVerdict = errors.New(`want {"ok":true} or {"ok":false,"reason":"..."}`)
-)
+var errTimeout = errors.New("the precheck does not answer")
 
 // Process is a running precheck command. It is not safe for concurrent use.
 type Process struct {
@@ -58,7 +55,7 @@ func Start(ctx context.Context, command string, timeout time.Duration) (*Process
 		kill()
 		return nil, fmt.Errorf("start the precheck: %w", err)
 	}
-	c.lines = bufio.NewReaderSize(c.out, maxLine)
+	c.lines = bufio.NewReaderSize(c.out, 64<<10)
 	return c, nil
 }
 
@@ -71,35 +68,40 @@ func (c *Process) Close(grace time.Duration) {
 	c.kill()
 }
 
-// Check passes records to the command, and returns the reason for each rejected record, by its index. The callback maps
-// an index to the position of that record's dead letter. If Check returns an error, the command is no longer running.
-func (c *Process) Check(ctx context.Context, records []delay.Outgoing, position func(int) delay.Position) (map[int]string, error) {
+// Question is a record that the command is asked about.
+type Question struct {
+	Position delay.Position // of the dead letter
+	Record   delay.Outgoing
+	JSON     []byte // the value, if it was decoded with a schema
+}
+
+// Check asks the command about n records, and passes each answer to a callback, in order. It calls question on
+// another goroutine. If Check returns an error, the command is no longer running.
+func (c *Process) Check(ctx context.Context, n int, question func(int) Question, answered func(int, Answer) error) error {
 	silent := time.AfterFunc(c.timeout, c.abort)
 	defer silent.Stop()
 	defer context.AfterFunc(ctx, c.abort)()
 	var writing sync.WaitGroup
-	writing.Go(func() { c.write(records, position) })
-	rejected := map[int]string{}
-	var err error
-	for i := 0; i < len(records) && err == nil; i++ {
-		var v verdict
-		if v, err = c.readVerdict(); err == nil && !v.passes() {
-			rejected[i] = v.reason()
-		}
-		if !silent.Reset(c.timeout) {
+	defer writing.Wait()
+	writing.Go(func() { c.write(n, question) })
+	for i := range n {
+		a, err := c.readAnswer()
+		if !silent.Stop() { // The callback may wait for the brokers, which is not the command's fault.
 			err = errTimeout
 		}
-	}
-	if err != nil {
-		c.abort() // Close the pipes, so that the writing goroutine ends.
-		writing.Wait()
-		if ctx.Err() != nil {
-			return nil, context.Cause(ctx)
+		if err == nil {
+			err = answered(i, a)
 		}
-		return nil, c.failed(err)
+		if err != nil {
+			c.abort() // Close the pipes, so that the writing goroutine ends.
+			if ctx.Err() != nil {
+				return context.Cause(ctx)
+			}
+			return c.failed(err)
+		}
+		silent.Reset(c.timeout)
 	}
-	writing.Wait()
-	return rejected, nil
+	return nil
 }
 
 func (c *Process) abort() {
@@ -121,41 +123,30 @@ func (c *Process) failed(err error) error {
 }
 
 // write sends the records to the command's input. It ignores write errors, which show up as a missing answer.
-func (c *Process) write(records []delay.Outgoing, position func(int) delay.Position) {
+func (c *Process) write(n int, question func(int) Question) {
 	w := bufio.NewWriter(c.in)
 	e := json.NewEncoder(w)
 	e.SetEscapeHTML(false)
-	for i := range records {
-		if e.Encode(newRequest(position(i), &records[i])) != nil {
+	for i := range n {
+		if e.Encode(newRequest(question(i))) != nil {
 			return
 		}
 	}
 	_ = w.Flush()
 }
 
-func (c *Process) readVerdict() (v verdict, err error) {
-	line, err := c.lines.ReadSlice('\n')
-	if err != nil {
-		return v, err
+func (c *Process) readAnswer() (Answer, error) {
+	var line []byte
+	for len(line) <= maxLine {
+		part, err := c.lines.ReadSlice('\n')
+		switch line = append(line, part...); {
+		case err == nil:
+			return parseAnswer(line)
+		case !errors.Is(err, bufio.ErrBufferFull):
+			return Answer{}, err
+		}
 	}
-	if json.Unmarshal(line, &v) != nil || v.OK == nil {
-		return v, fmt.Errorf("the precheck printed %q: %w", oneLine(string(line)), errNoVerdict)
-	}
-	return v, nil
-}
-
-type verdict struct {
-	OK     *bool  `json:"ok"`
-	Reason string `json:"reason"`
-}
-
-func (v verdict) passes() bool { return *v.OK }
-
-func (v verdict) reason() string {
-	if why := oneLine(v.Reason); why != "" {
-		return "precheck: " + why
-	}
-	return "it did not pass the precheck"
+	return Answer{}, fmt.Errorf("the precheck printed a line of more than %d MiB", maxLine>>20)
 }
 
 type request struct {
@@ -165,6 +156,7 @@ type request struct {
 	KeyBase64   []byte          `json:"key_base64,omitempty"`
 	Value       *string         `json:"value"`
 	ValueBase64 []byte          `json:"value_base64,omitempty"`
+	ValueJSON   json.RawMessage `json:"value_json,omitempty"`
 	Headers     []requestHeader `json:"headers"`
 }
 
@@ -174,8 +166,9 @@ type requestHeader struct {
 	ValueBase64 []byte  `json:"value_base64,omitempty"`
 }
 
-func newRequest(at delay.Position, r *delay.Outgoing) request {
-	q := request{Position: at, Topic: r.Topic, Headers: make([]requestHeader, len(r.Headers))}
+func newRequest(about Question) request {
+	r := &about.Record
+	q := request{Position: about.Position, Topic: r.Topic, ValueJSON: about.JSON, Headers: make([]requestHeader, len(r.Headers))}
 	q.Key, q.KeyBase64 = textOrBytes(r.Key)
 	q.Value, q.ValueBase64 = textOrBytes(r.Value)
 	for i, h := range r.Headers {

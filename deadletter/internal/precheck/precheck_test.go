@@ -16,13 +16,12 @@ func TestPrecheckCommandReceivesRecordToReplay(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "questions")
 	c, err := Start(t.Context(), "tee "+file+` | sed 's/.*/{"ok":true}/'`, time.Minute)
 	require.NoError(t, err)
-	records := []delay.Outgoing{{
+	q := Question{Position: delay.Position{Topic: "a-dlq", Offset: 7}, Record: delay.Outgoing{
 		Topic: "a", Value: []byte{0xff}, Headers: []delay.Header{{Key: []byte("type"), Value: []byte("<order>")}},
 	}}
 	over := make(chan error)
 	go func() {
-		_, err := c.Check(t.Context(), records, func(int) delay.Position { return delay.Position{Topic: "a-dlq", Offset: 7} })
-		over <- err
+		over <- c.Check(t.Context(), 1, func(int) Question { return q }, func(int, Answer) error { return nil })
 	}()
 	// Wait for the file, because sed buffers its output until its input ends.
 	require.Eventually(t, func() bool { b, _ := os.ReadFile(file); return strings.HasSuffix(string(b), "\n") }, time.Minute, time.Millisecond)

@@ -42,8 +42,8 @@ func newReplay(open Opener) *cobra.Command {
 		Short: "Send dead letters back for processing",
 		Long: `Replay dead letters, oldest first, each one once. After Ctrl-C or a crash, --resume continues without
 repeating or skipping a record. Consumers must use isolation.level=read_committed, or they may also
-see records from aborted transactions. Keys, values and application headers are unchanged. Records
-dead-lettered after the replay starts are not included.
+see records from aborted transactions. Keys, values and application headers are unchanged, unless
+--precheck edits them. Records dead-lettered after the replay starts are not included.
 
 The command shows a plan and asks for confirmation. --dry-run only shows the plan.
 
@@ -70,6 +70,9 @@ position locates the dead letter; topic is its destination. Data that is not UTF
 or value_base64; null stays null. The command must write and flush one line per record, in order:
   {"ok":true}
   {"ok":false,"reason":"total must not be negative"}
+  {"edit":{"value_json":{"total":4},"headers":{"type":"order.v2","legacy":null}}}
+An edit has no "ok", and needs dead_letters.allow_edits. It may have one of value, value_json and
+value_base64; null removes a header. A value with a schema is in value_json too, and is encoded with it.
 A rejected record stays open, with the reason as its note. If the command exits, writes anything
 else or does not respond for a minute, the replay stops and shows the command's standard error.
 
@@ -105,7 +108,7 @@ func (f *replayFlags) add(c *cobra.Command, open Opener) {
 	command.LimitFlag(c, &f.limit, 0, "maximum number to replay, oldest first")
 	fs.BoolVar(&f.again, "again", false, "include records already replayed, resolved or discarded")
 	fs.BoolVar(&f.force, "force", false, "include records that reached the replay limit")
-	fs.StringVar(&f.precheck, "precheck", "", "shell command that approves or rejects each record; see above")
+	fs.StringVar(&f.precheck, "precheck", "", "shell command that approves, rejects or edits each record; see above")
 	fs.StringVar(&f.resume, "resume", "", "resume the replay with this ID, with its original options")
 	command.DryRunFlag(c, &f.dryRun)
 	command.YesFlag(c, &f.yes)

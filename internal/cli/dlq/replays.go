@@ -166,6 +166,7 @@ func (d *backendFlags) printReplay(ctx context.Context, w io.Writer, backend dea
 		{"what", describeFilter(&r.Request.Filter)},
 		{"to", targetText(r.Request.To)},
 		{"precheck", r.Request.Precheck},
+		{"edited", editedText(r)},
 		{"selected", strconv.FormatInt(r.Selected, 10)},
 		{"skipped", strconv.FormatInt(r.Skipped, 10)},
 		{"left", strconv.FormatInt(r.Left, 10)},
@@ -173,6 +174,7 @@ func (d *backendFlags) printReplay(ctx context.Context, w io.Writer, backend dea
 		{"  died again", diedAgainText(r)},
 		{"  still quiet", quiet},
 	})
+	printEdits(w, r)
 	if r.Skipped > 0 {
 		if err := d.printSkipped(ctx, w, backend, r); err != nil {
 			return err

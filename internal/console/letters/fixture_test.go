@@ -36,6 +36,7 @@ type fixture struct {
 	topic, dlq string
 	dir        string // of the store
 	produced   int64
+	configure  func(*config.Config) // changes the configuration of the next start
 }
 
 func newFixture(t *testing.T, b testkafka.Broker, mask ...string) *fixture {
@@ -54,6 +55,9 @@ func (x *fixture) start(mask ...string) {
 	c.Kafka.Brokers, c.Group.ID = x.broker.Addrs(), x.topic
 	x.dir = t.TempDir()
 	c.DeadLetters.DataDir, c.DeadLetters.Topics, c.DeadLetters.Mask = x.dir, []string{x.dlq}, mask
+	if x.configure != nil {
+		x.configure(c)
+	}
 	service := dlqservice.New(c, nil, zap.NewNop())
 	x.service = service
 	var running sync.WaitGroup

@@ -27,6 +27,7 @@ const (
 	recordRoute   = "dead-letters-record"
 	changeRoute   = "dead-letters-change"
 	replayRoute   = "dead-letters-replay"
+	editRoute     = "dead-letters-edit"
 	progressRoute = "dead-letters-progress"
 	stopRoute     = "dead-letters-stop"
 	resumeRoute   = "dead-letters-resume"
@@ -66,6 +67,7 @@ func Routes(s Service) []web.Route {
 		{Name: recordRoute, Get: quick(showRecord)},
 		{Name: changeRoute, Get: slow(previewChange), Post: long(applyChange)},
 		{Name: replayRoute, Get: slow(previewReplay), Post: long(startReplay)},
+		{Name: editRoute, Get: slow(showEdit), Post: long(postEdit)},
 		{Name: progressRoute, Get: quick(showProgress)},
 		{Name: stopRoute, Post: long(stopReplay)},
 		{Name: resumeRoute, Get: slow(previewResume), Post: long(resumeReplay)},
@@ -160,6 +162,8 @@ func (r *request) failure(err error) (web.Response, error) {
 		return nil, &web.Problem{Status: http.StatusConflict, Title: "A replay is running", Err: err}
 	case errors.Is(err, deadletter.ErrBrokers):
 		o.Title, o.Fix = "The brokers do not answer", "A replay needs Kafka. Check the brokers and the network."
+	case errors.Is(err, deadletter.ErrSchemas):
+		o.Title, o.Fix = "The Schema Registry does not answer", "An edit needs the record's schema. Check schema_registry.url and the network."
 	case errors.Is(err, context.DeadlineExceeded):
 		o.Title, o.Fix = "The incident store did not answer in time", "Check the database. If this is a search, narrow it to a shorter time or one topic."
 	default:

@@ -100,6 +100,7 @@ const (
 
 type recordDetail struct {
 	deadletter.Incident
+	CanEdit  bool
 	Outcomes []deadletter.Outcome
 	Fetched  *fetched // nil at first; the browser loads it in a second request
 }
@@ -122,7 +123,7 @@ func showRecord(ctx context.Context, r *request) (web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &recordDetail{Incident: incident}
+	d := &recordDetail{Incident: incident, CanEdit: r.desk.CanEdit()}
 	if d.Outcomes, err = r.desk.Outcomes(ctx, at, maxOutcomes); err != nil {
 		return nil, err
 	}

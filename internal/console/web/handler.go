@@ -28,7 +28,9 @@ type Options struct {
 	Public bool
 	// Group and Version are the scheduler's consumer group id and its version. Every page shows them.
 	Group, Version string
-	Log            *zap.Logger
+	// TraceURL is the address of a trace, with the placeholders of package tracelink. If it is empty, nothing links to traces.
+	TraceURL string
+	Log      *zap.Logger
 }
 
 // Handler serves the console's pages. It expects paths without the prefix /ui/, such as "pending".

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/notation"
+	"delay-scheduler/internal/base/tracelink"
 )
 
 //go:embed templates
@@ -33,7 +34,7 @@ type Template struct {
 // NewTemplate returns a Template that parses the files on first use, so that an unused console takes no memory.
 func NewTemplate(files fs.FS, names ...string) *Template {
 	return &Template{sync.OnceValues(func() (*template.Template, error) {
-		t, err := template.New("layout.html").Funcs(functions).ParseFS(templates, "templates/layout.html", "templates/partials.html", "templates/scope.html")
+		t, err := template.New("layout.html").Funcs(functions).ParseFS(templates, "templates/layout.html", "templates/partials.html", "templates/scope.html", "templates/trace.html")
 		if err != nil {
 			return nil, err
 		}
@@ -85,6 +86,13 @@ type View struct {
 	Group, Version, Assets string
 	Navigation             []Entry
 	Notice                 *Notice
+
+	traceURL string
+}
+
+// Trace returns the trace that a record's header names, or nil.
+func (v View) Trace(header, value string) *tracelink.Link {
+	return tracelink.For(v.traceURL, header, value)
 }
 
 // Entry is a link in the navigation bar.
@@ -97,7 +105,7 @@ var navigation = []Entry{{Overview, "Overview"}, {Pending, "Pending"}, {Targets,
 
 // render writes a page. It executes the template into a buffer first, so that an error never leaves half a page.
 func (h *Handler) render(w http.ResponseWriter, r *Request, page Page) {
-	view := View{Page: page, Viewer: r.Viewer, Now: time.Now(), Assets: assets().version, Notice: takeNotice(w, r)}
+	view := View{Page: page, Viewer: r.Viewer, Now: time.Now(), Assets: assets().version, Notice: takeNotice(w, r), traceURL: h.options.TraceURL}
 	if r.URL.Path != loginRoute {
 		view.Login = Link(loginRoute, "next", r.here())
 	}

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/deadletter"
+	"delay-scheduler/delay"
 )
 
 // Operations wraps a deadletter.Operations for the API and the console. It validates and logs changes, and runs
@@ -72,6 +73,20 @@ func (o *Operations) Plan(ctx context.Context, r deadletter.Request) (deadletter
 	return o.Operations.Plan(ctx, r)
 }
 
+// CanEdit implements deadletter.Drafter.
+func (o *Operations) CanEdit() bool {
+	d, ok := o.Operations.(deadletter.Drafter)
+	return ok && d.CanEdit()
+}
+
+// Draft implements deadletter.Drafter.
+func (o *Operations) Draft(ctx context.Context, p delay.Position) (deadletter.Draft, error) {
+	if d, ok := o.Operations.(deadletter.Drafter); ok {
+		return d.Draft(ctx, p)
+	}
+	return deadletter.Draft{}, deadletter.ErrNoStore
+}
+
 // StartReplay starts a replay in the background and returns once it has an id. The replay outlives ctx.
 func (o *Operations) StartReplay(ctx context.Context, r deadletter.Request) (Status, error) {
 	err := checkRequest(&r)
@@ -85,7 +100,8 @@ func (o *Operations) StartReplay(ctx context.Context, r deadletter.Request) (Sta
 		return o.Replay(ctx, r, watch)
 	})
 	if err == nil {
-		o.log.Info("replay started", zap.String("replay", s.ID), zap.String("by", r.By), zap.Int64("selected", s.Selected))
+		o.log.Info("replay started", zap.String("replay", s.ID), zap.String("by", r.By), zap.Int64("selected", s.Selected),
+			zap.Bool("edited", r.Edit != nil))
 	}
 	return s, err
 }

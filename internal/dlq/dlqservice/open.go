@@ -70,7 +70,7 @@ func openDesk(ctx context.Context, c *config.Config, local bool, log *zap.Logger
 // API. Only the command line allows a precheck, which is a program of the user's choice that a replay runs.
 func deskOptions(c *config.Config, local bool) deadletter.Options {
 	return deadletter.Options{
-		ReplayerOptions: deadletter.ReplayerOptions{Limit: int32(c.DeadLetters.ReplayLimit), Prechecks: local, Layouts: c},
+		ReplayerOptions: deadletter.ReplayerOptions{Limit: int32(c.DeadLetters.ReplayLimit), Prechecks: local, Edits: c.DeadLetters.AllowEdits, Layouts: c},
 		Places: deadletter.Places{
 			IsDeadLetter: c.IsDeadLetter,
 			IsSource: func(topic string) bool {

@@ -1,0 +1,185 @@
+package deadletter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"delay-scheduler/deadletter/internal/edit"
+	"delay-scheduler/deadletter/internal/refetch"
+	"delay-scheduler/delay"
+)
+
+// Edit changes the value or the headers of the one dead letter that a Request selects.
+type Edit struct {
+	// Value is the new value. If the old one is JSON or has a schema, it is the JSON that Show returns, with changes.
+	// A field that is still masked keeps its content.
+	Value         *string           `json:"value,omitempty"`
+	Headers       map[string]string `json:"headers,omitempty"` // to add or replace
+	RemoveHeaders []string          `json:"remove_headers,omitempty"`
+}
+
+// Difference is one thing that an edit changes. Before and After are masked.
+type Difference struct {
+	Field  string `json:"field"`  // such as value.items[0].sku, value line 3 or header type
+	Change string `json:"change"` // added, removed or changed
+	Before string `json:"before,omitempty"`
+	After  string `json:"after,omitempty"`
+}
+
+// EditedRecord is what the history keeps of one edit.
+type EditedRecord struct {
+	Position    delay.Position `json:"position"`
+	Differences []Difference   `json:"differences"`
+	More        int            `json:"more,omitempty"` // differences that are not listed
+}
+
+// These limit the history of one replay, which never expires.
+const (
+	// MaxEditedRecords is the most records in Replay.Edits.
+	MaxEditedRecords = 10
+	maxDifferences   = 20
+	maxDifference    = 200
+)
+
+// SealedEdit is an Edit as a journal stores it.
+type SealedEdit struct {
+	Record EditedRecord `json:"record"`
+	// Patch has the bytes to send, encrypted with the dead letter. A journal drops it once the replay is done.
+	Patch []byte `json:"patch,omitempty"`
+}
+
+// EditJournal is an optional interface of a Journal, without which nothing can be edited. Such a journal keeps
+// Request.Sealed, and reports it in Replay.Edits.
+type EditJournal interface {
+	// Edited records the edits of a precheck, in offset order, before they are sent. It is idempotent.
+	Edited(ctx context.Context, id string, log Log, records []EditedRecord) error
+}
+
+// Draft is a dead letter as an operator may edit it.
+type Draft = edit.Draft
+
+// Drafter is an optional interface of Operations for a form that edits a dead letter.
+type Drafter interface {
+	// CanEdit reports whether editing is configured.
+	CanEdit() bool
+	Draft(ctx context.Context, p delay.Position) (Draft, error)
+}
+
+// ErrSchemas reports that an edit needs the Schema Registry, which gave no usable response.
+var ErrSchemas = edit.ErrUnavailable
+
+var (
+	errEditsOff  = fmt.Errorf("%w: editing is off: set dead_letters.allow_edits to true", ErrRequest)
+	errEditStore = fmt.Errorf("%w: an edit is kept in the history, so it needs the incident store and does not work with --scan", ErrRequest)
+	errEditOne   = fmt.Errorf("%w: an edit is for one dead letter: give exactly one position, such as orders-dlq/0/42, and no precheck", ErrRequest)
+	errNoChange  = fmt.Errorf("%w: the edit changes nothing: change the value or a header, or replay without an edit", ErrRequest)
+)
+
+// checkEdits fails unless this Replayer may send edited records.
+func (r *Replayer) checkEdits() error {
+	if !r.opts.Edits {
+		return errEditsOff
+	}
+	if _, ok := r.journal.(EditJournal); !ok {
+		return errEditStore
+	}
+	return nil
+}
+
+// CanEdit implements Drafter.
+func (d *storeOperations) CanEdit() bool { return d.replayer.checkEdits() == nil }
+
+// Draft implements Drafter.
+func (d *storeOperations) Draft(ctx context.Context, p delay.Position) (Draft, error) {
+	rec, err := d.readForEdit(ctx, p)
+	if err != nil {
+		return Draft{}, err
+	}
+	return d.replayer.editor.Draft(ctx, rec.Value, rec.Headers), nil
+}
+
+func (d *storeOperations) readForEdit(ctx context.Context, p delay.Position) (*delay.Record, error) {
+	if err := d.replayer.checkEdits(); err != nil {
+		return nil, err
+	}
+	i, err := d.store.Get(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	var found *delay.Record
+	gone := refetch.WhyRecreated
+	r := d.cluster.refetcher(i.Log(), showTimeout)
+	r.Found = func(_ context.Context, rec *delay.Record) error { found = rec; return nil }
+	r.Missing = func(_ int64, why string) { gone = why }
+	recreated, err := d.cluster.recreated(ctx, i.Log())
+	if err == nil && !recreated {
+		err = r.Read(ctx, []int64{p.Offset}, true)
+	}
+	switch {
+	case err != nil && !errors.Is(err, refetch.ErrRecreated):
+		return nil, fmt.Errorf("read %s: %w", p, brokerError{err})
+	case found == nil:
+		return nil, fmt.Errorf("%w: cannot edit %s: %s", ErrRequest, p, gone)
+	}
+	if _, err := (delay.Replay{}).Make(found); err != nil {
+		return nil, fmt.Errorf("%w: cannot edit %s: %w", ErrRequest, p, err)
+	}
+	return found, nil
+}
+
+// sealEdit replaces a request's Edit, if it has one, by the bytes to send, and returns the differences.
+func (d *storeOperations) sealEdit(ctx context.Context, r *Request) ([]Difference, error) {
+	if r.Sealed = nil; r.Edit == nil {
+		return nil, nil
+	}
+	if len(r.Filter.Positions) != 1 || r.Filter.Positions[0].Offset < 0 || r.Precheck != "" {
+		return nil, errEditOne
+	}
+	at := r.Filter.Positions[0]
+	rec, err := d.readForEdit(ctx, at)
+	if err != nil {
+		return nil, err
+	}
+	change := edit.Change{Text: r.Edit.Value, Set: r.Edit.Headers, Remove: r.Edit.RemoveHeaders}
+	patch, found, err := d.replayer.editor.Prepare(ctx, rec.Value, rec.Headers, &change)
+	if _, refused := errors.AsType[edit.Refusal](err); refused {
+		return nil, fmt.Errorf("%w: %w", ErrRequest, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(found) == 0 {
+		return nil, errNoChange
+	}
+	r.Edit, r.Sealed = nil, &SealedEdit{Record: editedRecord(at, found)}
+	r.Sealed.Patch, err = patch.Seal(rec)
+	all := make([]Difference, len(found))
+	for i := range found {
+		all[i] = Difference(found[i])
+	}
+	return all, err
+}
+
+// editedRecord shortens differences for the history.
+func editedRecord(at delay.Position, all []edit.Difference) EditedRecord {
+	r := EditedRecord{Position: at, More: max(len(all)-maxDifferences, 0)}
+	for _, d := range all[:len(all)-r.More] {
+		r.Differences = append(r.Differences, Difference(d.Clip(maxDifference)))
+	}
+	return r
+}
+
+// maskReplay masks a replay's edits again, because they may have been stored before the mask was configured.
+func (d *storeOperations) maskReplay(r Replay) Replay {
+	r.Edits = slices.Clone(r.Edits)
+	for n := range r.Edits {
+		all := slices.Clone(r.Edits[n].Differences)
+		for i := range all {
+			all[i] = Difference(edit.Difference(all[i]).Masked(d.mask.rules()))
+		}
+		r.Edits[n].Differences = all
+	}
+	return r
+}

@@ -1,0 +1,125 @@
+package edit
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"delay-scheduler/deadletter/internal/mask"
+	"delay-scheduler/delay"
+)
+
+const maxHeaderName = 256
+
+// checkName fails unless an edit may set or remove the header.
+func checkName(name string) error {
+	switch {
+	case name == "" || len(name) > maxHeaderName || !printable(name):
+		return refuse("header %.40q: want a name of 1 to %d bytes without control characters", name, maxHeaderName)
+	case delay.IsReserved(name):
+		return refuse("header %s: it belongs to the scheduler or to a framework's failure handling, and cannot be edited", name)
+	case name == "__value_schema_id" || name == "__key_schema_id":
+		return refuse("header %s: it names the record's schema, and cannot be edited", name)
+	}
+	return nil
+}
+
+func printable(text string) bool {
+	return utf8.ValidString(text) && !strings.ContainsFunc(text, func(c rune) bool { return !unicode.IsPrint(c) })
+}
+
+// Header is one of a record's header names, with its value as an editor sees it.
+type Header struct {
+	Name   string
+	Text   string // the value, Stars, or a description if Opaque is set
+	Masked bool
+	Opaque bool // the value is no single line of text
+}
+
+// showHeader describes all headers of one name. ok is false if there is none.
+func (e Editor) showHeader(headers []delay.Header, name string) (h Header, ok bool) {
+	var values [][]byte
+	for _, other := range headers {
+		if string(other.Key) == name {
+			values = append(values, other.Value)
+		}
+	}
+	h.Name = name
+	switch {
+	case len(values) == 0:
+		return h, false
+	case slices.ContainsFunc(values, func(v []byte) bool { return e.hidesHeader(name, v) }):
+		h.Text, h.Masked = Stars, true
+	case len(values) > 1:
+		h.Text, h.Opaque = fmt.Sprintf("(%d values)", len(values)), true
+	case values[0] == nil:
+		h.Text, h.Opaque = "(null)", true
+	case !printable(string(values[0])) || len(values[0]) > maxHeaderText:
+		h.Text, h.Opaque = fmt.Sprintf("(%d bytes)", len(values[0])), true
+	default:
+		h.Text = string(values[0])
+	}
+	return h, true
+}
+
+// maxHeaderText keeps a form with all of a record's headers below the size limit of a request.
+const maxHeaderText = 1 << 10
+
+// hidesHeader reports whether the mask hides a header's value or a part of it.
+func (e Editor) hidesHeader(name string, value []byte) bool {
+	if e.Mask.Matches(name) || e.Mask.OccursIn(string(value)) || e.Mask.WithholdsHeader(value) != "" {
+		return true
+	}
+	if e.Mask == nil || !mask.LooksLikeJSON(value) {
+		return false
+	}
+	_, masked, _ := e.Mask.JSON(value, math.MaxInt, "")
+	return masked
+}
+
+// editHeaders adds to p the changes of headers that have an effect, and returns their differences.
+func (e Editor) editHeaders(headers []delay.Header, c *Change, p *Patch) (all []Difference, _ error) {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(c.Remove))) {
+		if err := checkName(name); err != nil {
+			return nil, err
+		}
+		if _, set := c.Set[name]; set {
+			return nil, refuse("header %s: it is both set and removed: choose one", name)
+		}
+		if old, found := e.showHeader(headers, name); found {
+			p.Remove = append(p.Remove, name)
+			all = append(all, Difference{Field: headerField + name, Change: Removed, Before: old.Text})
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Set)) {
+		if err := checkName(name); err != nil {
+			return nil, err
+		}
+		value := c.Set[name]
+		old, found := e.showHeader(headers, name)
+		// An author who sees only the mask's text must not learn whether a new value equals the old one.
+		same := found && (c.Unmasked || !old.Masked) && !slices.ContainsFunc(headers, func(h delay.Header) bool {
+			return string(h.Key) == name && (h.Value == nil || string(h.Value) != value)
+		})
+		switch {
+		case same, old.Masked && value == Stars:
+			continue
+		case old.Masked && addsStars("", value), addsStars(old.Text, value):
+			return nil, errStars(headerField + name)
+		}
+		p.Set = append(p.Set, delay.Header{Key: []byte(name), Value: append([]byte{}, value...)})
+		d := Difference{Field: headerField + name, Change: Added, Before: old.Text, After: value}
+		if found {
+			d.Change = Changed
+		}
+		if e.hidesHeader(name, []byte(value)) {
+			d.After = Stars
+		}
+		all = append(all, d)
+	}
+	return all, nil
+}

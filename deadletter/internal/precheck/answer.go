@@ -1,0 +1,84 @@
+package precheck
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"delay-scheduler/deadletter/internal/edit"
+)
+
+var (
+	errNoVerdict = errors.New(`want {"ok":true}, {"ok":false,"reason":"..."} or {"edit":{...}}`)
+	errNoEdit    = errors.New(`want "headers" as an object of strings, with null to remove one, and at most one of "value" (a string), "value_json" and "value_base64"`)
+)
+
+// Answer is the command's decision on one record. The zero Answer sends the record as it is.
+type Answer struct {
+	Rejected    string // why the record is not sent
+	Edit        *edit.Change
+	IgnoredEdit bool // the answer has both "ok" and "edit"
+}
+
+// parseAnswer reads a line of the command's output. An edit has no field "ok": releases up to 0.2.0 ignore anything beside
+// that field, so such an answer must keep its meaning, and they stop at an answer without it instead of sending the original.
+func parseAnswer(line []byte) (Answer, error) {
+	var v struct {
+		OK     *bool           `json:"ok"`
+		Reason string          `json:"reason"`
+		Edit   json.RawMessage `json:"edit"`
+	}
+	switch err := json.Unmarshal(line, &v); {
+	case err != nil && bytes.Contains(line, []byte(`"edit"`)): // Do not quote an edit, which has record data.
+		return Answer{}, fmt.Errorf("the precheck printed an edit that is not one line of JSON: %w", errNoVerdict)
+	case err != nil, v.OK == nil && v.Edit == nil:
+		return Answer{}, fmt.Errorf("the precheck printed %q: %w", oneLine(string(line)), errNoVerdict)
+	case v.OK == nil:
+		change, err := parseEdit(v.Edit)
+		if err != nil {
+			return Answer{}, fmt.Errorf("the precheck printed an invalid edit: %w", err)
+		}
+		return Answer{Edit: change}, nil
+	case *v.OK:
+		return Answer{IgnoredEdit: bytes.HasPrefix(v.Edit, []byte("{"))}, nil
+	}
+	if why := oneLine(v.Reason); why != "" {
+		return Answer{Rejected: "precheck: " + why}, nil
+	}
+	return Answer{Rejected: "it did not pass the precheck"}, nil
+}
+
+func parseEdit(text []byte) (*edit.Change, error) {
+	var v struct {
+		Value   *string            `json:"value"`
+		JSON    *json.RawMessage   `json:"value_json"`
+		Bytes   []byte             `json:"value_base64"`
+		Headers map[string]*string `json:"headers"`
+	}
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.DisallowUnknownFields()
+	// Decode would replace invalid UTF-8 silently.
+	if d.Decode(&v) != nil || !bytes.Equal(text, bytes.ToValidUTF8(text, nil)) {
+		return nil, errNoEdit
+	}
+	// A null value is refused, because it could mean either no change or a tombstone.
+	var given map[string]json.RawMessage
+	_ = json.Unmarshal(text, &given) // cannot fail after Decode
+	delete(given, "headers")
+	if given == nil || len(given) > 1 || len(given) == 1 && v.Value == nil && v.JSON == nil && v.Bytes == nil {
+		return nil, errNoEdit
+	}
+	c := &edit.Change{Text: v.Value, Bytes: v.Bytes, Set: map[string]string{}, Unmasked: true}
+	if v.JSON != nil {
+		c.Text = new(string(*v.JSON))
+	}
+	for name, value := range v.Headers {
+		if value == nil {
+			c.Remove = append(c.Remove, name)
+		} else {
+			c.Set[name] = *value
+		}
+	}
+	return c, nil
+}

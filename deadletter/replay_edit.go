@@ -1,0 +1,85 @@
+package deadletter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"delay-scheduler/deadletter/internal/edit"
+	"delay-scheduler/deadletter/internal/precheck"
+	"delay-scheduler/delay"
+)
+
+// applySealed applies the request's edit, if it has one, to the record that replays rec.
+func (l *loader) applySealed(rec *delay.Record, out *delay.Outgoing) error {
+	if l.req.Sealed == nil {
+		return nil
+	}
+	patch, err := edit.Open(l.req.Sealed.Patch, rec)
+	if err == nil {
+		patch.Apply(out, l.id)
+	}
+	return err
+}
+
+const warnIgnoredEdit = `the precheck answered with both "ok" and "edit", so the edit was ignored: leave out "ok" to edit a record`
+
+// precheck passes the current batch through the user's command, and rebuilds it from the answers.
+func (l *loader) precheck(ctx context.Context) error {
+	asked := l.next
+	l.next = &replayBatch{log: l.log, skips: asked.skips}
+	question := func(i int) precheck.Question {
+		q := precheck.Question{Position: asked.position(i), Record: asked.records[i]}
+		if l.checkEdits() == nil { // Only an edit may make a replay wait for the Schema Registry.
+			q.JSON = l.editor.Decoded(ctx, q.Record.Value, q.Record.Headers)
+		}
+		return q
+	}
+	return l.check.Check(ctx, len(asked.records), question, func(i int, a precheck.Answer) (err error) {
+		b, out, at := l.next, asked.records[i], asked.position(i)
+		if a.IgnoredEdit {
+			l.warn([]string{warnIgnoredEdit})
+		}
+		if a.Edit != nil {
+			if a.Rejected, err = l.applyAnswer(ctx, at, &out, a.Edit); err != nil {
+				return fmt.Errorf("apply the precheck's edit of %s: %w", at, err)
+			}
+		}
+		if a.Rejected != "" {
+			b.skips = append(b.skips, Skip{Position: at, Why: a.Rejected})
+			return nil
+		}
+		if b.add(out, at.Offset); b.bytes >= maxBatchBytes { // Edits can make the records much larger.
+			return l.handOver(ctx)
+		}
+		return nil
+	})
+}
+
+// applyAnswer applies a precheck's edit to out. If the edit is invalid, it returns why the record is skipped.
+func (l *loader) applyAnswer(ctx context.Context, at delay.Position, out *delay.Outgoing, c *edit.Change) (refused string, _ error) {
+	if err := l.checkEdits(); err != nil {
+		return "", err
+	}
+	patch, found, err := l.editor.Prepare(ctx, out.Value, out.Headers, c)
+	if why, ok := errors.AsType[edit.Refusal](err); ok {
+		return "the precheck's edit was refused: " + string(why), nil
+	}
+	if err == nil && len(found) > 0 {
+		patch.Apply(out, l.id)
+		if len(l.next.edits) >= MaxEditedRecords {
+			found = nil // The journal only counts this one.
+		}
+		l.next.edits = append(l.next.edits, editedRecord(at, found))
+	}
+	return "", err
+}
+
+// recordEdits writes a batch's edits to the history, so that no edited record is sent without an entry.
+func (l *loader) recordEdits(ctx context.Context, b *replayBatch) error {
+	journal, ok := l.journal.(EditJournal)
+	if !ok || len(b.edits) == 0 {
+		return nil
+	}
+	return l.retryStore(ctx, func(ctx context.Context) error { return journal.Edited(ctx, l.id, b.log, b.edits) })
+}

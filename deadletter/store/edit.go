@@ -1,0 +1,106 @@
+package store
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"delay-scheduler/deadletter"
+)
+
+// editGuard begins the precheck under which an operator's edit is stored; the edit follows in Base64, as a comment.
+// Releases up to 0.2.0 drop unknown fields when they take a replay over, and would then send the original. They do keep
+// a precheck: their servers refuse to resume it, and their commands run this one, which fails. Do not change the text.
+const editGuard = `echo 'this replay sends an edited record: resume it with a release after 0.2.0' >&2; exit 1 # edit `
+
+// storedRequest is the JSON in the column replay.request. Older releases ignore the fields beside Request.
+type storedRequest struct {
+	deadletter.Request
+	Resumes int64         `json:"resumes,omitempty"`
+	Edits   precheckEdits `json:"edits,omitzero"`
+}
+
+// precheckEdits is the history of what a precheck has edited.
+type precheckEdits struct {
+	Count   int64                     `json:"count"`
+	Below   map[int64]int64           `json:"below"` // by the row id of a partition: edits below this offset are counted
+	Records []deadletter.EditedRecord `json:"records"`
+}
+
+func (s storedRequest) encode() (string, error) {
+	if s.Sealed != nil {
+		sealed, err := json.Marshal(s.Sealed)
+		if err != nil {
+			return "", err
+		}
+		s.Precheck = editGuard + base64.StdEncoding.EncodeToString(sealed)
+	}
+	text, err := json.Marshal(s)
+	return string(text), err
+}
+
+// decodeRequest fills in a replay from the column replay.request.
+func (a *storedReplay) decodeRequest(text []byte) error {
+	var s storedRequest
+	if err := json.Unmarshal(text, &s); err != nil {
+		return err
+	}
+	a.Request, a.Resumes, a.edits = s.Request, s.Resumes, s.Edits
+	a.Edited, a.Edits = s.Edits.Count, s.Edits.Records
+	// An edit that cannot be read stays a precheck, which sends nothing.
+	if encoded, ok := strings.CutPrefix(s.Precheck, editGuard); ok {
+		var e deadletter.SealedEdit
+		if sealed, err := base64.StdEncoding.DecodeString(encoded); err == nil && json.Unmarshal(sealed, &e) == nil {
+			a.Request.Precheck, a.Request.Sealed = "", &e
+			a.Edited, a.Edits = 1, []deadletter.EditedRecord{e.Record}
+		}
+	}
+	return nil
+}
+
+func (a *storedReplay) saveRequest(ctx context.Context, t *txn) error {
+	request, err := storedRequest{a.Request, a.Resumes, a.edits}.encode()
+	if err == nil {
+		_, err = do(ctx, t, sqlf("update replay set request = ? where id = ?", request, a.id))
+	}
+	return err
+}
+
+var _ deadletter.EditJournal = (*Store)(nil)
+
+// Edited implements deadletter.EditJournal.
+func (s *Store) Edited(ctx context.Context, id string, log deadletter.Log, records []deadletter.EditedRecord) error {
+	return s.write(ctx, "record a replay's edits", func(t *txn) error {
+		a, err := loadReplay(ctx, t, id)
+		if err != nil {
+			return err
+		}
+		partition, _, err := position(ctx, t, log)
+		if err != nil {
+			return err
+		}
+		a.edits.add(partition, records)
+		return a.saveRequest(ctx, t)
+	})
+}
+
+// add counts the records that are new. After a resume, the precheck edits again what was not sent.
+func (e *precheckEdits) add(partition int64, records []deadletter.EditedRecord) {
+	if e.Below == nil {
+		e.Below = map[int64]int64{}
+	}
+	for _, r := range records {
+		if r.Position.Offset >= e.Below[partition] {
+			e.Count, e.Below[partition] = e.Count+1, r.Position.Offset+1
+		}
+		switch i := slices.IndexFunc(e.Records, func(known deadletter.EditedRecord) bool { return known.Position == r.Position }); {
+		case len(r.Differences) == 0:
+		case i >= 0:
+			e.Records[i] = r
+		case len(e.Records) < deadletter.MaxEditedRecords:
+			e.Records = append(e.Records, r)
+		}
+	}
+}

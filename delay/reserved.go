@@ -1,0 +1,17 @@
+package delay
+
+import "delay-scheduler/delay/internal/dialect"
+
+// HeaderReplayEdited marks a record whose value or headers were changed for a replay, and has that replay's id.
+// It stays on the record through later failures and replays, as the change does.
+const HeaderReplayEdited = "replay-edited"
+
+// IsReserved reports whether a header belongs to the scheduler, or is a failure header of a framework that it reads.
+func IsReserved(name string) bool {
+	key := []byte(name)
+	switch name {
+	case HeaderReplayEdited, HeaderOriginTime, HeaderDLQName, HeaderDLQCancel, HeaderDLQExpiresAt, HeaderDLQControl, HeaderDLQCarry, HeaderDLQRescheduled:
+		return true
+	}
+	return dialect.Lookup(key) != nil || consumed(key, &Rules{})
+}

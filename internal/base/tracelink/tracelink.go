@@ -1,0 +1,55 @@
+// Package tracelink turns a W3C traceparent header into a link to a tracing system. Its functions are pure.
+package tracelink
+
+import (
+	"errors"
+	"net/url"
+	"regexp"
+	"strings"
+)
+
+const traceID, spanID = "{trace_id}", "{span_id}"
+
+var (
+	errTemplate = errors.New("want an http or https URL without a password, with " + traceID + " after the host, such as https://jaeger.example.com/trace/" + traceID)
+	// A version after 00 may append fields.
+	traceparent = regexp.MustCompile(`^([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-[0-9a-f]{2}(-.*)?$`)
+)
+
+// Check fails unless template is empty or a URL in which only the path, the query or the fragment depends on the record.
+func Check(template string) error {
+	if template == "" {
+		return nil
+	}
+	a, errA := url.Parse(fill(template, "1", "1"))
+	b, errB := url.Parse(fill(template, "2", "2"))
+	if errA != nil || errB != nil || a.Scheme != "http" && a.Scheme != "https" || a.Host == "" || a.Host != b.Host || a.User != nil ||
+		!strings.Contains(template, traceID) {
+		return errTemplate
+	}
+	return nil
+}
+
+func fill(template, trace, span string) string {
+	return strings.NewReplacer(traceID, trace, spanID, span).Replace(template)
+}
+
+// Link is a trace with its address.
+type Link struct{ ID, URL string }
+
+// For returns the link for a record's header. It returns nil without a template, and unless the header is a valid
+// traceparent, so only hexadecimal digits of a record ever reach a URL.
+func For(template, header, value string) *Link {
+	if template == "" || !strings.EqualFold(header, "traceparent") {
+		return nil
+	}
+	m := traceparent.FindStringSubmatch(strings.Trim(value, " \t"))
+	if m == nil {
+		return nil
+	}
+	version, trace, span, more := m[1], m[2], m[3], m[4]
+	if version == "ff" || version == "00" && more != "" || strings.Trim(trace, "0") == "" || strings.Trim(span, "0") == "" {
+		return nil
+	}
+	return &Link{ID: trace, URL: fill(template, trace, span)}
+}

@@ -1,0 +1,227 @@
+package letters
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+
+	"delay-scheduler/deadletter"
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/console/web"
+)
+
+var editTemplate = newTemplate("edit")
+
+// The values of the edit form's parameter "step". Any other shows the form.
+const (
+	stepReview = "review"
+	stepSend   = "send"
+)
+
+// editForm is the data of edit.html: a dead letter's draft with the operator's changes. The page is the form, or
+// the differences with the form's fields hidden.
+type editForm struct {
+	At    delay.Position
+	Draft deadletter.Draft
+
+	Text              string
+	Headers           []headerField
+	NewName, NewValue string
+	To, Note          string
+	Force             bool
+
+	Plan    *deadletter.Plan // nil on the form
+	Problem string
+	MaxNote int
+}
+
+// headerField is a header of the draft with what the operator has made of it.
+type headerField struct {
+	Name, Text     string
+	Masked, Opaque bool
+	Value          string
+	Remove         bool
+}
+
+// Rows returns the height of the text area.
+func (f *editForm) Rows() int { return min(max(strings.Count(f.Text, "\n")+2, 5), 24) }
+
+func openEdit(ctx context.Context, r *request, p parameters) (*editForm, error) {
+	if !r.Viewer.Trusted {
+		return nil, web.ErrWithheld
+	}
+	f := &editForm{At: p.position(p.Text("at")), MaxNote: maxNote}
+	if err := p.End(); err != nil {
+		return nil, err
+	}
+	var err error
+	f.Draft, err = r.desk.Draft(ctx, f.At)
+	f.Text = f.Draft.Text
+	for _, h := range f.Draft.Headers {
+		f.Headers = append(f.Headers, headerField{Name: h.Name, Text: h.Text, Masked: h.Masked, Opaque: h.Opaque, Value: h.Text})
+	}
+	return f, err
+}
+
+func showEdit(ctx context.Context, r *request) (web.Response, error) {
+	f, err := openEdit(ctx, r, parametersOf(r.Form))
+	if err != nil {
+		return nil, err
+	}
+	return f.page(r, http.StatusOK), nil
+}
+
+func (f *editForm) page(r *request, status int) web.Page {
+	page := r.page(editTemplate, "Edit dead letter "+f.At.String(), f)
+	page.Status = status
+	return page
+}
+
+// read takes the operator's input from the request, and returns what it changes. Unlike other forms, this one has
+// fields whose empty value means something.
+func (f *editForm) read(r *request, p parameters) *deadletter.Edit {
+	e := &deadletter.Edit{Headers: map[string]string{}}
+	if r.Form.Has("value") {
+		if f.Text = keepLineEndings(f.Draft.Text, r.Form.Get("value")); f.Text != f.Draft.Text || f.Draft.Locked != "" {
+			e.Value = &f.Text
+		}
+		f.Draft.Locked = "" // Keep the operator's text on the page, even if the registry has failed since the form was opened.
+	}
+	for i := range f.Headers {
+		h := &f.Headers[i]
+		if typed := r.Form[headerParameter+h.Name]; len(typed) > 0 {
+			h.Value = typed[0]
+		}
+		switch h.Remove = slices.Contains(p.Values["remove"], h.Name); {
+		case h.Remove:
+			e.RemoveHeaders = append(e.RemoveHeaders, h.Name)
+		case h.Value != h.Text:
+			e.Headers[h.Name] = h.Value
+		}
+	}
+	if f.NewName != "" || f.NewValue != "" {
+		e.Headers[f.NewName] = f.NewValue
+	}
+	return e
+}
+
+// headerParameter, followed by a header's name, is the name of that header's input field.
+const headerParameter = "header:"
+
+func postEdit(ctx context.Context, r *request) (web.Response, error) {
+	p := parametersOf(r.Form)
+	for name := range r.Form {
+		if name == "value" || name == "remove" || strings.HasPrefix(name, headerParameter) {
+			p.Take(name) // editForm.read has these.
+		}
+	}
+	step, to, note, force := p.Text("step"), strings.TrimSpace(p.Text("to")), p.Text("note"), p.Text("force") == "true"
+	name, value := strings.TrimSpace(p.Text("new_name")), p.Text("new_value")
+	if len([]rune(note)) > maxNote {
+		p.Complain("note", errors.New("is too long: keep it to "+web.Plural(maxNote, "character")))
+	}
+	f, err := openEdit(ctx, r, p)
+	if err != nil {
+		return nil, err
+	}
+	f.To, f.Note, f.Force, f.NewName, f.NewValue = to, note, force, name, value
+	request := deadletter.Request{
+		Filter: deadletter.Filter{Positions: []delay.Position{f.At}}, To: deadletter.Target{Topic: to}, Force: force,
+		By: r.Viewer.Name, Note: note, Edit: f.read(r, p),
+	}
+	if step != stepReview && step != stepSend {
+		return f.page(r, http.StatusOK), nil
+	}
+	response, err := f.replay(ctx, r, request, step == stepSend)
+	// Show these errors above the form, so that the operator's text is not lost.
+	switch {
+	case isInvalid(err):
+		f.Plan, f.Problem = nil, strings.TrimPrefix(err.Error(), deadletter.ErrRequest.Error()+": ")
+		return f.page(r, http.StatusBadRequest), nil
+	case errors.Is(err, deadletter.ErrSchemas):
+		f.Plan, f.Problem = nil, err.Error()
+		return f.page(r, http.StatusServiceUnavailable), nil
+	case errors.Is(err, deadletter.ErrRunning):
+		f.Problem = err.Error() + ". Wait for it or stop it"
+		return f.page(r, http.StatusConflict), nil
+	}
+	return response, err
+}
+
+// replay shows the differences, or sends the edited record.
+func (f *editForm) replay(ctx context.Context, r *request, request deadletter.Request, send bool) (web.Response, error) {
+	plan, err := r.desk.Plan(ctx, request)
+	if err == nil && plan.Limited > 0 { // The page says so, and sending it confirms that the limit is ignored.
+		request.Force, f.Force, send = true, true, false
+		plan, err = r.desk.Plan(ctx, request)
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case plan.Total == 0:
+		f.Problem = "this dead letter is already replayed, resolved or discarded. Reopen it to replay it"
+	case len(plan.Problems) > 0:
+		f.Problem = strings.Join(plan.Problems, "; ")
+	case !delay.ValidTopic(plan.Targets[0].Name):
+		f.Problem = "the record has no known target. Name a topic below"
+	case send:
+		f.Plan = &plan
+		status, err := r.desk.StartReplay(ctx, request)
+		return web.Redirect{To: progressLink(status.ID)}, err
+	default:
+		f.Plan = &plan
+		return f.page(r, http.StatusOK), nil
+	}
+	return f.page(r, http.StatusConflict), nil
+}
+
+// keepLineEndings undoes a browser's conversion of every line ending to CRLF. The lines before the first change and
+// after the last keep their own endings, and the others take the usual one of the original.
+func keepLineEndings(original, posted string) string {
+	old, now := splitLines(original), splitLines(posted)
+	same := func(a, b line) bool { return a.text == b.text && (a.ending == "") == (b.ending == "") }
+	usual := "\n"
+	if 2*strings.Count(original, "\r\n") > strings.Count(original, "\n") {
+		usual = "\r\n"
+	}
+	start, end := 0, 0
+	for start < min(len(old), len(now)) && same(old[start], now[start]) {
+		start++
+	}
+	for start+end < min(len(old), len(now)) && same(old[len(old)-1-end], now[len(now)-1-end]) {
+		end++
+	}
+	var b strings.Builder
+	for i, l := range now {
+		switch {
+		case i < start:
+			l = old[i]
+		case i >= len(now)-end:
+			l = old[i+len(old)-len(now)]
+		case l.ending != "":
+			l.ending = usual
+		}
+		b.WriteString(l.text + l.ending)
+	}
+	return b.String()
+}
+
+type line struct{ text, ending string }
+
+// splitLines splits a text at CRLF, LF and CR, all of which a browser takes for the end of a line.
+func splitLines(text string) (lines []line) {
+	for text != "" {
+		from := strings.IndexAny(text, "\r\n")
+		if from < 0 {
+			return append(lines, line{text: text})
+		}
+		to := from + 1
+		if strings.HasPrefix(text[from:], "\r\n") {
+			to++
+		}
+		lines, text = append(lines, line{text[:from], text[from:to]}), text[to:]
+	}
+	return lines
+}
