@@ -67,6 +67,7 @@ func (c *Config) checkSASL(p *problems) {
 	p.checkSecret("kafka.sasl.password", s.Password, s.PasswordFile)
 	c.checkOAuth(p)
 	c.checkAWS(p)
+	c.checkKerberos(p)
 	if s.Mechanism == "none" || s.Mechanism == mechanismOAuth || s.Mechanism == mechanismMSK {
 		want := "SASL is off: set kafka.sasl.mechanism, or remove this key"
 		if s.Mechanism != "none" {

@@ -77,7 +77,7 @@ type SecurityOptions struct {
 	// Stores are PKCS#12 or JKS stores to use instead of the PEM files, and the password of an encrypted KeyFile.
 	Stores credential.Stores
 
-	// Mechanism is plain, scram-sha-256, scram-sha-512, oauthbearer or aws-msk-iam, which is
+	// Mechanism is plain, scram-sha-256, scram-sha-512, gssapi, oauthbearer or aws-msk-iam, which is
 	// oauthbearer with tokens from AWS's signer. None or empty disables SASL.
 	Mechanism string
 	Username  string
@@ -85,6 +85,8 @@ type SecurityOptions struct {
 	// PasswordFile is used.
 	Password     func() string
 	PasswordFile string
+	// Kerberos configures gssapi, whose principal is Username. It needs a keytab or the password.
+	Kerberos KerberosOptions
 
 	// Tokens supplies the tokens of oauthbearer and aws-msk-iam. If it is nil, TokenFile is used.
 	Tokens    TokenSource
@@ -93,6 +95,18 @@ type SecurityOptions struct {
 	Extensions string
 	// LoginTimeout bounds the SASL login, including the wait for a token. Default: 15 s.
 	LoginTimeout time.Duration
+}
+
+// KerberosOptions configure the SASL mechanism gssapi.
+type KerberosOptions = struct {
+	// KeytabFile holds the principal's keys.
+	KeytabFile string
+	// ServiceName is the first part of the brokers' principals. Default: kafka.
+	ServiceName string
+	// KDCs lists the realm's KDCs as host or host:port, separated by commas. If it is empty, ConfigFile is used.
+	KDCs string
+	// ConfigFile is a krb5.conf. Default: $KRB5_CONFIG, or /etc/krb5.conf.
+	ConfigFile string
 }
 
 // TokenSource returns an unexpired bearer token. Every login and reauthentication calls it, from

@@ -12,7 +12,12 @@ import (
 
 func TestSchedulerWorksWithTLSAndSASLAndACLs(t *testing.T) {
 	issuer := testkafka.NewIssuer(t, password, tokenLifetime)
-	b := start(t, issuer)
+	testkafka.NeedLaunch(t)
+	var kdc *testkafka.KDC
+	if testkafka.HasKDC() {
+		kdc = testkafka.NewKDC(t, testkafka.Realm)
+	}
+	b := start(t, issuer, kdc)
 	for _, mechanism := range []string{"plain", "scram-sha-256", "scram-sha-512"} {
 		t.Run("delivers by TLS and "+mechanism, func(t *testing.T) {
 			w := newWorld(t, b, user)
@@ -26,6 +31,10 @@ func TestSchedulerWorksWithTLSAndSASLAndACLs(t *testing.T) {
 	t.Run("OAuth loses nothing through refreshes and an outage of the issuer", func(t *testing.T) { clientCredentials(t, b, issuer) })
 	t.Run("OAuth follows a token file", func(t *testing.T) { tokenFile(t, b, issuer) })
 	t.Run("OAuth connections of every kind reauthenticate", func(t *testing.T) { reauthentication(t, b, issuer) })
+	t.Run("Kerberos loses nothing through expiry, an outage of the KDC and a new key", func(t *testing.T) { ticketExpiry(t, b, kdc) })
+	t.Run("Kerberos takes a password", func(t *testing.T) { kerberosPassword(t, b, kdc) })
+	t.Run("Kerberos refusals of the broker are explained", func(t *testing.T) { kerberosRefusals(t, b, kdc) })
+	t.Run("keytool stores are rotated while it runs", func(t *testing.T) { storesRotate(t, b) })
 	t.Run("delivers by mutual TLS", func(t *testing.T) { deliversByMutualTLS(t, b) })
 	t.Run("password and certificate are renewed while it runs", func(t *testing.T) { renewals(t, b) })
 	t.Run("what is wrong at the start is said and can be mended", func(t *testing.T) { mended(t, b) })

@@ -42,6 +42,7 @@ const (
 	unsafe    = "UNSAFE"    // any mechanism without TLS
 	tokens    = "TOKENS"    // TLS and OAUTHBEARER
 	readable  = "READABLE"  // OAUTHBEARER without TLS
+	tickets   = "TICKETS"   // TLS and GSSAPI, if there is a KDC
 )
 
 // Passwords of users. None of them may be printed anywhere.
@@ -51,9 +52,10 @@ const (
 	changed  = "Geheim-4711"
 )
 
-func start(t *testing.T, issuer *testkafka.Issuer) *testkafka.Cluster {
+// start starts the broker. kdc is nil if none is installed.
+func start(t *testing.T, issuer *testkafka.Issuer, kdc *testkafka.KDC) *testkafka.Cluster {
 	all := []string{testkafka.Plain, testkafka.ScramSHA256, testkafka.ScramSHA512}
-	return testkafka.Start(t,
+	options := []testkafka.Option{
 		testkafka.WithProxy(), testkafka.WithClientCert(), testkafka.WithSASL(testkafka.ScramSHA512), testkafka.WithACLs(),
 		// A short session lifetime forces reauthentication during the tests.
 		testkafka.WithProperty("listener.name.client.connections.max.reauth.ms", "3000"),
@@ -67,7 +69,12 @@ func start(t *testing.T, issuer *testkafka.Issuer) *testkafka.Cluster {
 		testkafka.WithIssuer(issuer),
 		testkafka.WithListener(tokens, testkafka.Listener{TLS: true, SASL: []string{testkafka.OAuthBearer}}),
 		testkafka.WithListener(readable, testkafka.Listener{SASL: []string{testkafka.OAuthBearer}}),
-	)
+	}
+	if kdc != nil {
+		options = append(options, testkafka.WithKDC(kdc), testkafka.WithSASL(testkafka.ScramSHA512, testkafka.GSSAPI),
+			testkafka.WithListener(tickets, testkafka.Listener{TLS: true, SASL: []string{testkafka.GSSAPI}}))
+	}
+	return testkafka.Start(t, options...)
 }
 
 // world is one test's fixture: its own topics, group and files on the shared broker.

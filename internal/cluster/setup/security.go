@@ -49,6 +49,7 @@ func securityOptions(t config.KafkaTLS, s config.SASL) kafka.SecurityOptions {
 		TLS: t.Enabled, CAFile: t.CAFile, CertFile: t.CertFile, KeyFile: t.KeyFile, ServerName: t.ServerName, Stores: t.Files().Stores,
 		Mechanism: s.Mechanism, Username: s.Username, PasswordFile: s.PasswordFile, LoginTimeout: s.Timeout,
 		Tokens: tokens(s), TokenFile: s.OAuth.TokenFile, Extensions: s.OAuth.Extensions,
+		Kerberos: kafka.KerberosOptions(s.Kerberos),
 	}
 	if s.PasswordFile == "" {
 		o.Password = s.Password.Reveal

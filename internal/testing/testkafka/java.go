@@ -31,6 +31,9 @@ func (d *distribution) java(s settings, class string, args ...string) *exec.Cmd 
 	if s.jwksURL != "" {
 		flags = append(flags, "-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls="+s.jwksURL)
 	}
+	if s.krb5Config != "" {
+		flags = append(flags, "-Djava.security.krb5.conf="+s.krb5Config)
+	}
 	if !s.optimized {
 		flags = append(flags, "-XX:TieredStopAtLevel=1")
 	}

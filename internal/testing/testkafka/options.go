@@ -50,6 +50,8 @@ type settings struct {
 	listeners  map[string]Listener // client listeners, by name
 	users      map[string]string   // password by name
 	jwksURL    string              // set by WithIssuer
+
+	krb5Config, kerberosLogin string // set by WithKDC
 }
 
 // WithBrokers starts n nodes, 1 to 3. Their ids are 0 to n-1.

@@ -20,6 +20,7 @@ const (
 	ScramSHA256 = "SCRAM-SHA-256"
 	ScramSHA512 = "SCRAM-SHA-512"
 	OAuthBearer = "OAUTHBEARER" // needs WithIssuer
+	GSSAPI      = "GSSAPI"      // needs WithKDC
 )
 
 // Listener describes the security settings of a client listener.
@@ -166,6 +167,9 @@ func (s settings) sasl(l Listener, prefix string) map[string]string {
 		p[key] = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
 		if mechanism == OAuthBearer {
 			maps.Copy(p, s.oauthProperties(prefix))
+		}
+		if mechanism == GSSAPI {
+			p[key], p["sasl.kerberos.service.name"] = s.kerberosLogin, "kafka"
 		}
 		if mechanism == Plain {
 			var users strings.Builder

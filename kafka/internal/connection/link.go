@@ -56,7 +56,7 @@ func NewLink(config *sarama.Config, addr string) *Link {
 	l.config.Net.Proxy.Enable, l.config.Net.Proxy.Dialer = true, l
 	if l.security != nil {
 		l.tokens.link = l
-		l.security.login(&l.config, &l.tokens)
+		l.security.login(l)
 	}
 	return l
 }
@@ -127,6 +127,9 @@ func (l *Link) Dial(network, address string) (net.Conn, error) {
 		conn = l.wrap(conn)
 	}
 	l.conn = conn
+	if l.security != nil && l.security.kerberos != nil {
+		conn = gssapiConn{conn}
+	}
 	return &trackedConn{Conn: conn, link: l}, nil
 }
 

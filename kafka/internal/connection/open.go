@@ -59,13 +59,17 @@ func (l *Link) dialled() {
 // It relies on sarama writing each request in one call. A SaslHandshake proves that the broker has answered ApiVersions.
 // Merely receiving bytes would not: they could be a TLS alert.
 func (l *Link) sending(request []byte) {
-	if len(request) < 6 || binary.BigEndian.Uint16(request[4:]) != saslHandshakeKey {
+	if !isHandshake(request) {
 		return
 	}
 	l.loginBegun.Store(true)
 	timeout := max(l.security.loginTimeout, l.connectTimeout)
 	l.beginStep(timeout, loginFailure(
 		fmt.Sprintf("the broker answers, but the SASL login did not finish within %v: check the broker's log, or raise kafka.sasl.timeout", timeout), ErrAborted))
+}
+
+func isHandshake(request []byte) bool {
+	return len(request) >= 6 && binary.BigEndian.Uint16(request[4:]) == saslHandshakeKey
 }
 
 // step holds the timer for the current stage of connecting: the dial, the broker's first response or the login.

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/credential"
+	"delay-scheduler/internal/auth/kerberos"
 )
 
 // SecurityOptions mirrors kafka.SecurityOptions, which documents the fields.
@@ -27,6 +28,7 @@ type SecurityOptions struct {
 	Username          string
 	Password          func() string
 	PasswordFile      string
+	Kerberos          KerberosOptions
 	Tokens            TokenSource
 	TokenFile         string
 	Extensions        string
@@ -45,7 +47,8 @@ type Security struct {
 	loginTimeout   time.Duration
 	tokens         TokenSource // nil unless the mechanism is OAUTHBEARER
 	extensions     map[string]string
-	refreshFailing atomic.Bool // a failed token refresh was logged
+	kerberos       *kerberos.Client // nil unless the mechanism is GSSAPI
+	refreshFailing atomic.Bool      // a failed refresh of a token or a ticket was logged
 }
 
 // mechanismMSK names Amazon MSK's IAM login. It works like OAUTHBEARER, but its error messages have advice specific to MSK.
@@ -58,6 +61,7 @@ var mechanisms = map[string]sarama.SASLMechanism{
 	"scram-sha-512": sarama.SASLTypeSCRAMSHA512,
 	"oauthbearer":   sarama.SASLTypeOAuth,
 	mechanismMSK:    sarama.SASLTypeOAuth,
+	"gssapi":        sarama.SASLTypeGSSAPI,
 }
 
 // NewSecurity implements kafka.NewSecurity.
@@ -84,14 +88,18 @@ func NewSecurity(o SecurityOptions, log *zap.Logger) *Security {
 	if o.Mechanism == mechanismMSK && !o.TLS {
 		errs = append(errs, errors.New("SASL mechanism aws-msk-iam requires TLS: set kafka.tls.enabled"))
 	}
+	keytab := s.mechanism == sarama.SASLTypeGSSAPI && o.Kerberos.KeytabFile != ""
 	if s.mechanism == sarama.SASLTypeOAuth {
 		errs = append(errs, s.openTokens())
-	} else if s.mechanism != "" && s.password == nil {
+	} else if s.mechanism != "" && s.password == nil && !keytab {
 		var file *credential.File[string]
 		file, err = credential.OpenSecret(o.PasswordFile, logReload(log, "kafka.sasl.password_file"))
 		if errs = append(errs, withKey("kafka.sasl.password_file", err)); err == nil {
 			s.password = file.Now
 		}
+	}
+	if s.mechanism == sarama.SASLTypeGSSAPI {
+		errs = append(errs, s.openKerberos())
 	}
 	s.err = errors.Join(errs...)
 	return s
@@ -132,17 +140,23 @@ func (s *Security) apply(c *sarama.Config, base Dialer) {
 	c.Net.Proxy.Dialer = &securedDialer{security: s, base: base}
 }
 
-func (s *Security) login(c *sarama.Config, tokens sarama.AccessTokenProvider) {
+func (s *Security) login(l *Link) {
+	c := &l.config
 	if s.mechanism == "" {
 		return
 	}
 	c.Net.SASL.Enable = true
 	c.Net.SASL.Mechanism = s.mechanism
 	if s.mechanism == sarama.SASLTypeOAuth {
-		c.Net.SASL.TokenProvider = tokens
+		c.Net.SASL.TokenProvider = &l.tokens
 		return
 	}
 	c.Net.SASL.User = s.opts.Username
+	if s.kerberos != nil {
+		c.Net.SASL.Mechanism, c.Net.SASL.Password = gssapiCarrier, "unused"
+		c.Net.SASL.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient { return &gssapiClient{link: l} }
+		return
+	}
 	c.Net.SASL.Password = s.password()
 	c.Net.SASL.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient {
 		return &scramClient{hash: scramHashes[s.mechanism], password: s.password}

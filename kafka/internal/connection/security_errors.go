@@ -65,6 +65,8 @@ func (l *Link) explainLogin(err error) string {
 		return noToken.Error()
 	case errors.Is(err, sarama.ErrSASLAuthenticationFailed) && s.tokens != nil:
 		return l.tokens.rejected(err)
+	case errors.Is(err, sarama.ErrSASLAuthenticationFailed) && s.kerberos != nil:
+		return l.ticketRejected(err)
 	case errors.Is(err, sarama.ErrSASLAuthenticationFailed):
 		return fmt.Sprintf("SASL authentication failed for %q: check kafka.sasl.username and %s", s.opts.Username, s.passwordKey())
 	case errors.Is(err, sarama.ErrUnsupportedSASLMechanism):

@@ -17,9 +17,9 @@ import (
 
 func TestSecurityErrorsNameConfigKeys(t *testing.T) {
 	err := Options{Brokers: []string{"a:1"}, Security: NewSecurity(SecurityOptions{
-		TLS: true, CAFile: "/none/ca", CertFile: "/none/cert", KeyFile: "/none/key", Mechanism: "gssapi",
+		TLS: true, CAFile: "/none/ca", CertFile: "/none/cert", KeyFile: "/none/key", Mechanism: "digest",
 	}, zap.NewNop())}.Validate()
-	for _, want := range []string{`SASL mechanism "gssapi"`, "kafka.tls.ca_file: read /none/ca: ", "kafka.tls.cert_file: read /none/cert: "} {
+	for _, want := range []string{`SASL mechanism "digest"`, "kafka.tls.ca_file: read /none/ca: ", "kafka.tls.cert_file: read /none/cert: "} {
 		require.ErrorContains(t, err, want)
 	}
 	err = Options{Brokers: []string{"a:1"}, Security: NewSecurity(SecurityOptions{Mechanism: "plain", PasswordFile: "/none/pw"}, zap.NewNop())}.Validate()

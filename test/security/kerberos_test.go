@@ -1,0 +1,89 @@
+package security
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/config"
+	"delay-scheduler/internal/testing/testkafka"
+)
+
+// kerberosSettings returns a configuration for a listener with TLS and GSSAPI. It has neither a keytab nor a password.
+func (w *world) kerberosSettings(listener string, kdc *testkafka.KDC, name string) *config.Config {
+	c := w.settings(listener)
+	c.Kafka.TLS.CertFile, c.Kafka.TLS.KeyFile = w.broker.Authority().Issue(w.t, name).Files(w.t)
+	c.Kafka.SASL = config.SASL{Mechanism: "gssapi", Username: name + "@" + kdc.Realm, Kerberos: config.Kerberos{KDCs: kdc.Addr}}
+	return c
+}
+
+// ticketExpiry uses the default listener, whose sessions last 3 s and whose connections a proxy can drop.
+func ticketExpiry(t *testing.T, b *testkafka.Cluster, kdc *testkafka.KDC) {
+	testkafka.NeedKDC(t)
+	w := newWorld(t, b, "brief")
+	c := w.kerberosSettings("", kdc, "brief")
+	c.Kafka.SASL.Kerberos.KeytabFile = kdc.Keytab("brief", "-maxlife", "4s")
+	p := w.run(c)
+	w.delivers(1)
+	issued := func() int { return strings.Count(kdc.Log(), "brief@"+kdc.Realm+" for "+testkafka.BrokerPrincipal) }
+	first := issued()
+
+	w.ask(5000) // The delay outlasts the ticket and the session.
+	w.arrived(2)
+	b.Proxy(0).Drop()
+	w.delivers(3)
+	require.Greater(t, issued(), first)
+
+	kdc.Stop()
+	w.ask(6000)
+	p.unready("cannot reach a KDC of " + kdc.Realm + " (" + kdc.Addr + ": connection refused): check kafka.sasl.kerberos.kdcs")
+	w.ask(1)
+	kdc.Start()
+	w.arrived(5)
+
+	// A half-written keytab leaves the last good one in use, also for the next ticket.
+	keytab := c.Kafka.SASL.Kerberos.KeytabFile
+	require.NoError(t, os.Truncate(keytab, 40))
+	first = issued()
+	require.Eventually(t, func() bool { return issued() > first+1 }, patience, 50*time.Millisecond)
+	require.Contains(t, p.log.String(), "read "+keytab+": it is not a keytab, or is incomplete")
+
+	kdc.Admin("ktadd", "-k", keytab+".new", "brief") // It changes the key.
+	p.unready("the KDC does not accept the key in " + keytab)
+	require.NoError(t, os.Rename(keytab+".new", keytab))
+	w.delivers(6)
+}
+
+func kerberosPassword(t *testing.T, b *testkafka.Cluster, kdc *testkafka.KDC) {
+	testkafka.NeedKDC(t)
+	kdc.Admin("addprinc", "+requires_preauth", "-pw", password, "typed")
+	w := newWorld(t, b, "typed")
+	c := w.kerberosSettings(tickets, kdc, "typed")
+	c.Kafka.SASL.Username, c.Kafka.SASL.Kerberos = "typed", config.Kerberos{ConfigFile: kdc.ConfigFile}
+	c.Kafka.SASL.PasswordFile = w.file("password", changed)
+	p := w.run(c)
+	p.unready("the Kerberos login of typed@" + kdc.Realm + " failed: the KDC does not accept the password: check kafka.sasl.password_file")
+	w.file("password", password)
+	w.delivers(1)
+	require.Equal(t, 1, strings.Count(kdc.Log(), "typed@"+kdc.Realm+" for "+testkafka.BrokerPrincipal), "all connections share one ticket")
+}
+
+func kerberosRefusals(t *testing.T, b *testkafka.Cluster, kdc *testkafka.KDC) {
+	testkafka.NeedKDC(t)
+	w := newWorld(t, b, "refused")
+	keytab := kdc.Keytab("refused")
+	kdc.Keytab("other/127.0.0.1")
+	for _, tt := range []struct{ listener, service, why string }{
+		{logins, "", "does not support SASL mechanism gssapi: check kafka.sasl.mechanism"},
+		{tickets, "other", "check that the broker's keytab has the current key of other/127.0.0.1"},
+	} {
+		c := w.kerberosSettings(tt.listener, kdc, "refused")
+		c.Kafka.SASL.Kerberos.KeytabFile, c.Kafka.SASL.Kerberos.ServiceName = keytab, tt.service
+		p := w.run(c)
+		p.unready(tt.why)
+		p.end()
+	}
+}
