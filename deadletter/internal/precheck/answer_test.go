@@ -1,0 +1,51 @@
+package precheck
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestAnswerWithOKNeverEdits(t *testing.T) {
+	for line, want := range map[string]Answer{
+		`{"ok":true,"value":"x","headers":[{"name":"a","value":"b"}]}`: {},
+		`{"ok":true,"edit":5}`:              {},
+		`{"ok":true,"edit":{"value":"x"}}`:  {IgnoredEdit: true},
+		`{"ok":false,"edit":{"value":"x"}}`: {Rejected: "it did not pass the precheck"},
+	} {
+		got, err := parseAnswer([]byte(line))
+		require.NoError(t, err)
+		require.Equal(t, want, got, line)
+	}
+}
+
+func TestInvalidEditIsAnError(t *testing.T) {
+	for _, edit := range []string{
+		`null`, `"4111"`, `{"key":"4111"}`, `{"value":null}`, `{"value":{"card":4111}}`, `{"value":"4111","value_json":{}}`,
+		`{"value_base64":"4111!"}`, `{"headers":[{"name":"a","value":"4111"}]}`, `{"value":"4111`, "{\"value\":\"\xff\"}",
+	} {
+		_, err := parseAnswer([]byte(`{"edit":` + edit + `}`))
+		require.Error(t, err, edit)
+		require.NotContains(t, err.Error(), "4111")
+	}
+}
+
+func FuzzAnswer(f *testing.F) {
+	f.Add(`{"edit":{"value_json":{"a":1},"headers":{"a":"b","c":null}}}`)
+	f.Add(`{"ok":true,"edit":{"value_base64":"AA=="}}`)
+	f.Fuzz(func(t *testing.T, line string) {
+		var released struct { // what 0.2.0 reads
+			OK     *bool
+			Reason string
+		}
+		a, err := parseAnswer([]byte(line))
+		if json.Unmarshal([]byte(line), &released) != nil || released.OK == nil {
+			require.True(t, err != nil || a.Edit != nil)
+			return
+		}
+		require.NoError(t, err)
+		require.Nil(t, a.Edit)
+		require.Equal(t, *released.OK, a.Rejected == "")
+	})
+}
