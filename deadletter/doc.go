@@ -10,9 +10,10 @@
 //	browse.go            paged queries for the console (Browser)
 //	scan*.go             queries and replays on the topics alone (Scanner, NewScanOperations)
 //	replay*.go           dead letters to their targets (Replayer)
+//	edit.go              changes to a record before its replay (Edit)
 //	store.go             interfaces that package store implements
 //	cluster.go           interfaces to Kafka
-//	internal/            fingerprint, mask, display, refetch, precheck; none imports this package
+//	internal/            fingerprint, mask, display, refetch, precheck, edit; none imports this package
 //
 // Package api serves Operations over HTTP, and package alert reports error groups.
 //
