@@ -79,7 +79,8 @@ group: {id: %[2]s, instance_id: only, session_timeout: 60s}
 sources:
   - {topics: [%[2]s-delay]}
   - {topics: [%[2]s-retry], retry: {}}
-dead_letters: {enabled: true, topics: [%[2]s-dlq], data_dir: %[3]q, store: %[4]q}
+dead_letters: {enabled: true, topics: [%[2]s-dlq], data_dir: %[3]q, store: %[4]q, allow_edits: true}
+console: {trace_url: "https://traces.example/trace/{trace_id}"}
 http: {listen: %[5]q, token: %[6]q}
 log: {format: console}
 `, strings.Join(w.broker.Addrs(), ", "), w.orders, dir, w.store, w.listen, w.token), 0o600))
