@@ -25,6 +25,8 @@ var required = map[string]string{
 	"dlq show": "a/0/0", "dlq replay": "a", "dlq replays show": "r", "dlq silence": "3f2a --off",
 	"dlq ack": "3f2a", "dlq resolve": "3f2a", "dlq discard": "3f2a", "dlq reopen": "3f2a",
 	"topics acls": "--principal User:a",
+
+	"schedules set": "a", "schedules show": "a", "schedules pause": "a", "schedules resume": "a", "schedules trigger": "a", "schedules delete": "a",
 }
 
 func TestAllCommandsApplySetFlag(t *testing.T) {

@@ -102,7 +102,7 @@ func (f *sendFlags) add(c *cobra.Command) {
 	fs.BoolVar(&f.wait, "wait", false, "wait for delivery and report lateness")
 	fs.BoolVar(&f.force, "force", false, "write the record even if the configuration would dead-letter or ignore it, or it would cancel the record of another key")
 	fs.DurationVar(&f.timeout, "timeout", 30*time.Second, "with --wait: how long to wait after a record's due time")
-	fs.StringVar(&f.file, "file", "", "read the value from this file")
+	fs.StringVarP(&f.file, "file", "f", "", "read the value from this file")
 	command.OutputFlag(c, &f.output)
 }
 

@@ -24,7 +24,7 @@ const (
 	maxEncoded = 13 * MaxText
 )
 
-var actions = []string{"cancel", "reschedule", "release", "accept"}
+var actions = []string{"cancel", "reschedule", "release", "accept", "set", "pause", "resume", "trigger", "delete"}
 
 // Entry says who made a change, when and why.
 type Entry struct {

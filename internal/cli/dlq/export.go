@@ -45,7 +45,7 @@ withholds values that it cannot be applied to, and long values are truncated. A 
 	d.add(c, open)
 	d.addScan(c)
 	s.add(c)
-	c.Flags().StringVar(&file, "file", "", "file to write (default: standard output)")
+	c.Flags().StringVarP(&file, "file", "f", "", "file to write (default: standard output)")
 	c.Flags().BoolVar(&records, "records", false, "include each record's key, headers and value")
 	command.LimitFlag(c, &limit, 0, "maximum number to export")
 	c.Flags().StringVarP(&output, "output", "o", "json", "output format: json (one object per line) or csv; a --file that ends in .csv selects csv")

@@ -1,0 +1,119 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/base/human"
+	"delay-scheduler/internal/cli/detail"
+	"delay-scheduler/internal/cli/terminal"
+	"delay-scheduler/internal/schedules/manage"
+	"delay-scheduler/internal/schedules/spec"
+)
+
+// previewedSchedules is how many changes of a plan are printed with their runs. Further ones get a line each.
+const previewedSchedules = 20
+
+func runTime(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.Format("Mon 2006-01-02 15:04:05 MST")
+}
+
+func duplicateNote(s *manage.Schedule) string {
+	if s.AlsoIn == nil {
+		return ""
+	}
+	return fmt.Sprintf("also in partitions %v, so it runs more than once: set it again to keep one", s.AlsoIn)
+}
+
+func printSchedules(w io.Writer, list *manage.Listing) error {
+	if len(list.Schedules) == 0 {
+		return terminal.Lines(w, "no schedules")
+	}
+	var rows, notes [][]string
+	for _, s := range list.Schedules {
+		next := "-"
+		if len(s.NextRuns) > 0 {
+			next = runTime(s.NextRuns[0])
+		}
+		rows = append(rows, []string{s.Topic, s.Name, s.State, s.When(), cmp.Or(s.Target, "-"), cmp.Or(runTime(s.LastRun), "-"), next, human.Count(s.Skipped)})
+		var note []string
+		for _, text := range []string{s.Problem, duplicateNote(&s)} {
+			if text != "" {
+				note = append(note, text)
+			}
+		}
+		notes = append(notes, note)
+	}
+	err := terminal.AnnotatedTable(w, []string{"TOPIC", "NAME", "STATE", "WHEN", "TARGET", "LAST RUN", "NEXT RUN", "SKIPPED"}, rows, notes)
+	if list.Next != "" {
+		fmt.Fprintf(w, "\n%d of %s; --limit 0 lists all\n", len(rows), human.Plural(list.Matched, "schedule"))
+	}
+	return err
+}
+
+func printSchedule(w io.Writer, s *manage.Schedule) error {
+	fields := [][2]string{
+		{"topic", fmt.Sprintf("%s, partition %d", s.Topic, s.Partition)}, {"warning", duplicateNote(s)}, {"state", s.State}, {"problem", s.Problem},
+		{"when", s.When()}, {"target", s.Target}, {"start", runTime(s.Start)}, {"end", runTime(s.End)}, {"jitter", s.Jitter}, {"missed", s.Missed},
+		{"last run", cmp.Or(runTime(s.LastRun), "none")}, {"skipped runs", human.Count(s.Skipped)},
+	}
+	for _, e := range s.Changes {
+		fields = append(fields, [2]string{e.Action, detail.Change(e)})
+	}
+	detail.Fields(w, fields)
+	fmt.Fprintln(w, "\nnext runs")
+	printRuns(w, s)
+	fmt.Fprintln(w)
+	return detail.Record(w, &deadletter.Shown{KeyText: s.Name}, s.Value, s.Headers)
+}
+
+func printRuns(w io.Writer, s *manage.Schedule) {
+	if len(s.NextRuns) == 0 {
+		fmt.Fprintf(w, "  no runs (%s)\n", s.State)
+	}
+	for _, t := range s.NextRuns {
+		if fmt.Fprint(w, "  ", runTime(t)); s.Zone != "UTC" {
+			fmt.Fprint(w, "   ", runTime(t.UTC()))
+		}
+		fmt.Fprintln(w)
+	}
+}
+
+func printSchedulePlan(w io.Writer, p *manage.Plan) {
+	for i, c := range p.Changes {
+		s := &c.Schedule
+		line := fmt.Sprintf("%s %s: %s to %s", c.Action, s.Name, s.When(), cmp.Or(s.Target, "-"))
+		if c.Fields != nil {
+			line += "; changed: " + strings.Join(c.Fields, ", ")
+		}
+		if fmt.Fprintln(w, terminal.Escape(line)); i >= previewedSchedules {
+			continue
+		}
+		switch {
+		case c.Action == manage.Trigger:
+			fmt.Fprintln(w, "  one extra run now, and then:")
+		case c.Action == manage.Delete && s.NextRuns != nil:
+			fmt.Fprintln(w, "  these and all later runs will not be sent:")
+		}
+		printRuns(w, s)
+	}
+	fmt.Fprintf(w, "%s: %s, %s unchanged\n", p.Topic, human.Plural(len(p.Changes), "change"), human.Count(p.Unchanged))
+}
+
+func printScheduleOutcome(w io.Writer, p *manage.Plan) {
+	switch {
+	case !p.Written:
+		fmt.Fprintln(w, "nothing was written")
+	case p.Changes[0].Action == manage.Trigger:
+		fmt.Fprintln(w, "the run was written")
+	default:
+		fmt.Fprintf(w, "written; it applies to every run that is %v or more from now\n", spec.Notice)
+	}
+}

@@ -1,0 +1,147 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/http/httpapi"
+	"delay-scheduler/kafka"
+)
+
+const (
+	// settleTimeout limits the check after a pause or a resume, which goes on if the caller gives up.
+	settleTimeout = time.Minute
+	maxRestores   = 5
+)
+
+// Apply makes the changes of a plan. It writes nothing if one of its schedules has changed since Plan.
+func (s *Service) Apply(ctx context.Context, p *Plan) error {
+	if len(p.writes) == 0 {
+		return nil
+	}
+	if err := s.checkUnchanged(ctx, p); err != nil {
+		return err
+	}
+	var err error
+	switch p.request.Action {
+	case Trigger:
+		run := p.run(time.Now().UnixMilli())
+		_, err = s.write(ctx, run.Topic, write{partition: -1, record: run})
+	case Pause, Resume:
+		for _, w := range p.writes {
+			err = errors.Join(err, s.rewrite(ctx, p, w))
+		}
+	default:
+		_, err = s.write(ctx, p.Topic, p.writes...)
+	}
+	p.Written = err == nil
+	return err
+}
+
+// checkUnchanged reads what was appended since the plan was made, and moves each partition's end past it.
+func (s *Service) checkUnchanged(ctx context.Context, p *Plan) error {
+	bounds, err := s.admin.Bounds(ctx, p.Topic)
+	if err != nil {
+		return err
+	}
+	for i, part := range p.topic.partitions {
+		index, bases, changed := int32(i), map[string]*delay.Record{}, map[string]bool{}
+		for _, w := range p.writes {
+			if w.partition == index {
+				bases[string(w.record.Key)] = w.base
+			}
+		}
+		err := s.read(ctx, p.Topic, index, part.end, bounds[index].Stable, func(rec *delay.Record) {
+			if base, planned := bases[string(rec.Key)]; planned && differences(base, rec) != nil {
+				changed[string(rec.Key)] = true
+			} else {
+				delete(changed, string(rec.Key))
+			}
+		})
+		if err != nil {
+			return err
+		}
+		if len(changed) > 0 {
+			return conflictf("someone else has changed or deleted %d of the schedules since the preview, so nothing was written: try again", len(changed))
+		}
+		part.end = bounds[index].Stable
+	}
+	return nil
+}
+
+func conflictf(format string, args ...any) error {
+	return httpapi.Mark(fmt.Errorf(format, args...), ErrConflict)
+}
+
+// rewrite writes a paused or resumed copy of a version. Kafka has no conditional write, so it then reads what others
+// appended just before that copy, and writes their last record again.
+func (s *Service) rewrite(ctx context.Context, p *Plan, w write) error {
+	if err := context.Cause(ctx); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), settleTimeout)
+	defer cancel()
+	action, own, from := p.request.Action, recordOf(w.record), p.topic.partitions[w.partition].end
+	for restores := range maxRestores {
+		offset, err := s.write(ctx, p.Topic, w)
+		last := w.base
+		if err == nil {
+			err = s.read(ctx, p.Topic, w.partition, from, offset, func(rec *delay.Record) {
+				// A record like our own is the same request of another operator, and as stale as ours.
+				if string(rec.Key) == string(own.Key) && differences(own, rec) != nil {
+					last = clone(rec)
+				}
+			})
+		}
+		switch {
+		case err != nil:
+			return fmt.Errorf("%s the schedule: %w: check it with scheduler schedules show, because a simultaneous change may be undone", action, err)
+		case differences(w.base, last) != nil:
+			from, w.base = offset+1, last
+			w.record = delay.Outgoing{Key: last.Key, Value: last.Value, Headers: last.Headers}
+		case restores > 0:
+			return conflictf("someone else changed or deleted the schedule at the same moment: that was restored, and the %s is not in effect: check the schedule and try again", action)
+		default:
+			return nil
+		}
+	}
+	return conflictf("the schedule keeps changing, and the %s may have undone a change: check it with scheduler schedules show", action)
+}
+
+// write appends records in order, and returns the highest offset.
+func (s *Service) write(ctx context.Context, topic string, writes ...write) (offset int64, err error) {
+	s.beforeWrite()
+	largest := 0
+	for _, w := range writes {
+		largest = max(largest, len(w.record.Key)+len(w.record.Value))
+	}
+	writer, err := kafka.NewWriter(ctx, s.cluster, topic, largest)
+	if err != nil {
+		return 0, err
+	}
+	defer writer.Close()
+	var sending sync.WaitGroup
+	var unsent error
+	sending.Go(func() {
+		defer writer.Finish()
+		for i := 0; i < len(writes) && unsent == nil; i++ {
+			unsent = writer.WriteTo(ctx, writes[i].partition, writes[i].record)
+		}
+	})
+	written := 0
+	for result := range writer.Results() {
+		if err = cmp.Or(err, result.Err); result.Err == nil {
+			written, offset = written+1, max(offset, result.Offset)
+		}
+	}
+	sending.Wait()
+	if err = cmp.Or(err, unsent); err != nil && len(writes) > 1 {
+		err = fmt.Errorf("%d of %d records were written, and it is safe to repeat the request: %w", written, len(writes), err)
+	}
+	return offset, err
+}

@@ -1,0 +1,258 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"delay-scheduler/deadletter"
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/audit"
+	"delay-scheduler/internal/base/notation"
+	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/http/httpapi"
+	"delay-scheduler/internal/schedules/calendar"
+	"delay-scheduler/internal/schedules/spec"
+)
+
+// shownRuns is how many next runs a preview or a detail view has.
+const shownRuns = 5
+
+// States lists the values of Schedule.State.
+var States = []string{"active", "paused", "ended", "invalid"}
+
+// Schedule describes one schedule.
+type Schedule struct {
+	Topic     string `json:"topic"`
+	Name      string `json:"name"` // in the printed form of a key
+	Partition int32  `json:"partition"`
+	// AlsoIn lists other partitions that have the name, so that it runs more than once.
+	AlsoIn  []int32   `json:"also_in,omitempty"`
+	State   string    `json:"state"`
+	Problem string    `json:"problem,omitempty"` // why it is invalid
+	Target  string    `json:"target,omitempty"`
+	Cron    string    `json:"cron,omitempty"`
+	Every   string    `json:"every,omitempty"`
+	Zone    string    `json:"zone"`
+	Start   time.Time `json:"start,omitzero"`
+	End     time.Time `json:"end,omitzero"`
+	Missed  string    `json:"missed"`
+	Jitter  string    `json:"jitter,omitempty"`
+	// LastRun and NextRuns are nominal times in the schedule's zone.
+	LastRun  time.Time   `json:"last_run,omitzero"`
+	NextRuns []time.Time `json:"next_runs,omitempty"`
+	Skipped  int64       `json:"skipped"` // in the latest spec.MaxDowntimes downtimes
+
+	// Only Show sets these. dead_letters.mask applies.
+	Value   *deadletter.Shown  `json:"value,omitempty"`
+	Headers []deadletter.Shown `json:"headers,omitempty"`
+	Changes []audit.Entry      `json:"changes,omitempty"`
+}
+
+// When returns the expression or the interval.
+func (s Schedule) When() string {
+	switch {
+	case s.Cron != "":
+		return s.Cron + " (" + s.Zone + ")"
+	case s.Every != "":
+		return "every " + s.Every
+	}
+	return "-"
+}
+
+// Query selects schedules. Empty fields select all.
+type Query struct {
+	Topic, Text string
+	States      []string
+	After       string // Listing.Next of the previous page
+	Limit       int
+}
+
+// Listing is one page of schedules, by topic and name.
+type Listing struct {
+	Schedules []Schedule     `json:"schedules"`
+	Matched   int            `json:"matched"`
+	States    map[string]int `json:"states"` // counts, whatever Query.States is
+	Next      string         `json:"next,omitempty"`
+	Warnings  []string       `json:"warnings,omitempty"`
+}
+
+// List returns the schedules that match q, each with its next run.
+func (s *Service) List(ctx context.Context, q Query) (*Listing, error) {
+	states := notation.Split(strings.ToLower(strings.Join(q.States, ",")))
+	for _, state := range states {
+		if !slices.Contains(States, state) {
+			return nil, invalidf("the state %.40q is unknown: want %s", state, strings.Join(States, ", "))
+		}
+	}
+	topics, _, err := s.topics(ctx, q.Topic)
+	if err != nil {
+		return nil, err
+	}
+	l, text := &Listing{Schedules: []Schedule{}, States: map[string]int{}}, strings.ToLower(q.Text)
+	if len(topics) == 0 {
+		l.Warnings = []string{"no schedule topic exists: " + createTopic}
+	}
+	afterTopic, afterName, _ := strings.Cut(q.After, "/")
+	for _, info := range topics {
+		t, err := s.load(ctx, info, func(string) bool { return false })
+		if err != nil {
+			return nil, err
+		}
+		l.Warnings = append(l.Warnings, t.warnings...)
+		now := time.Now().UnixMilli()
+		for _, row := range s.sorted(t, text) {
+			found := t.find(row.name)
+			state := found[0].state(now)
+			if l.States[state]++; len(states) > 0 && !slices.Contains(states, state) {
+				continue
+			}
+			switch l.Matched++; {
+			case cmp.Or(strings.Compare(t.name, afterTopic), strings.Compare(row.printed, afterName)) <= 0:
+			case q.Limit == 0 || len(l.Schedules) < q.Limit:
+				l.Schedules = append(l.Schedules, s.describe(t, found, now, 1))
+			case l.Next == "":
+				l.Next = l.Schedules[q.Limit-1].Topic + "/" + l.Schedules[q.Limit-1].Name
+			}
+		}
+	}
+	return l, nil
+}
+
+type row struct{ printed, name string }
+
+// sorted searches and orders by printed name, so that neither a search nor a page link reveals a masked one.
+func (s *Service) sorted(t *topic, text string) (rows []row) {
+	for _, name := range t.names() {
+		if printed := s.printed(t.find(name)[0]); strings.Contains(strings.ToLower(printed), text) {
+			rows = append(rows, row{printed, name})
+		}
+	}
+	slices.SortFunc(rows, func(a, b row) int { return strings.Compare(a.printed, b.printed) })
+	return rows
+}
+
+func (s *Service) printed(v *version) string {
+	if s.mask != nil {
+		if key, _, _ := s.mask.Show(&delay.Record{Key: []byte(v.Name)}); key.Masked || key.Cut && key.Form == deadletter.FormJSON {
+			return fmt.Sprintf("<masked %d/%d>", v.partition, v.offset)
+		}
+	}
+	return notation.FormatKey([]byte(v.Name))
+}
+
+// Detail is one schedule with its content.
+type Detail struct {
+	Schedule
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// Show returns the schedule with the given printed name.
+func (s *Service) Show(ctx context.Context, topic, printed string) (*Detail, error) {
+	info, _, err := s.oneTopic(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	name := parseName(printed)
+	t, err := s.load(ctx, info, func(n string) bool { return n == name })
+	if err != nil {
+		return nil, err
+	}
+	found := t.find(name)
+	if found == nil {
+		return nil, notFound(t, printed)
+	}
+	d := &Detail{s.describe(t, found, time.Now().UnixMilli(), shownRuns), t.warnings}
+	rec := *found[0].record
+	d.Changes, rec.Headers = audit.Of(rec.Headers), without(rec.Headers, delay.HeaderDelayChange)
+	_, value, headers := s.mask.Show(&rec)
+	d.Value, d.Headers = &value, headers
+	return d, nil
+}
+
+func parseName(printed string) string { return string(notation.ParseKey(printed).Bytes) }
+
+func notFound(t *topic, printed string) error {
+	return httpapi.Mark(fmt.Errorf("%s has no schedule %.100q: see scheduler schedules list", t.name, printed), ErrNotFound)
+}
+
+func without(headers []delay.Header, name string) []delay.Header {
+	return slices.DeleteFunc(slices.Clone(headers), func(h delay.Header) bool { return string(h.Key) == name })
+}
+
+func (v *version) state(now int64) string {
+	switch {
+	case v.problem != nil:
+		return "invalid"
+	case v.Paused:
+		return "paused"
+	case v.End != 0:
+		if _, more := v.timing.Next(now); !more {
+			return "ended"
+		}
+	}
+	return "active"
+}
+
+// describe describes the first of a name's versions, with its next runs after now.
+func (s *Service) describe(t *topic, found []*version, now int64, runs int) Schedule {
+	v := found[0]
+	zone, err := calendar.Zone(v.Zone)
+	if err != nil {
+		zone = time.UTC
+	}
+	at := func(ms int64) time.Time {
+		if ms == 0 {
+			return time.Time{}
+		}
+		return safejson.Time(ms).In(zone)
+	}
+	d := Schedule{
+		Topic: t.name, Name: s.printed(v), Partition: v.partition, State: v.state(now), Target: v.Target, Cron: v.Cron, Every: duration(v.Every),
+		Zone: cmp.Or(v.Zone, "UTC"), Start: at(v.Start), End: at(v.End), Missed: string(cmp.Or(v.Missed, spec.MissedLatest)), Jitter: duration(v.Jitter),
+	}
+	for _, other := range found[1:] {
+		d.AlsoIn = append(d.AlsoIn, other.partition)
+	}
+	last, skipped := v.history(t.partitions[v.partition].progress, now, s.limits.MaxMissed)
+	if d.LastRun, d.Skipped = at(last), skipped; v.problem != nil {
+		d.Problem = v.problem.Error()
+	}
+	for next, more := now, v.timing != nil && !t.stopped; more && len(d.NextRuns) < runs; {
+		if next, more = v.timing.Next(next); more {
+			d.NextRuns = append(d.NextRuns, at(next))
+		}
+	}
+	return d
+}
+
+// history returns the last run and the number of skipped runs, over the schedule's latest timings.
+func (v *version) history(progress *spec.Progress, until int64, maxMissed int) (last, skipped int64) {
+	if progress == nil {
+		return 0, 0
+	}
+	p := *progress
+	p.Downtimes = slices.Clone(p.Downtimes)
+	for _, period := range slices.Backward(v.periods) {
+		for i := range p.Downtimes {
+			p.Downtimes[i].To = min(p.Downtimes[i].To, until)
+		}
+		if period.timing != nil {
+			l, n := p.History(period.timing, period.since, until, maxMissed)
+			last, skipped = max(last, l), skipped+n
+		}
+		until = min(until, period.since)
+	}
+	return last, skipped
+}
+
+// duration formats d without zero minutes and seconds. It returns "" for 0.
+func duration(d time.Duration) string {
+	if d == 0 {
+		return ""
+	}
+	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.String())
+}

@@ -1,0 +1,222 @@
+package manage
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/cluster/logread"
+	"delay-scheduler/internal/schedules/spec"
+	"delay-scheduler/kafka"
+)
+
+const (
+	// maxPeriods is how many earlier timings of a schedule are kept, so that its last run survives a pause or a change.
+	maxPeriods = 4
+	// minInvalid is how many invalid schedules a partition may list, however low schedules.max_count is.
+	minInvalid = 10_000
+	// idleAfter is the age of the runner's commit from which it counts as stopped. It commits every 5 s.
+	idleAfter = 30 * time.Second
+)
+
+// version is the latest record of a name in one partition.
+type version struct {
+	spec.Definition // without the value and the other headers
+
+	partition int32
+	offset    int64
+	written   int64
+	size      int
+	timing    *spec.Timing // nil if the version is invalid
+	problem   error
+	periods   []period      // oldest first; the last is that of timing
+	record    *delay.Record // only for the names that were asked for
+}
+
+// period is a timing with the time from which it was in force.
+type period struct {
+	timing *spec.Timing
+	since  int64
+}
+
+type partition struct {
+	versions map[string]*version
+	quota    spec.Quota
+	end      int64
+	progress *spec.Progress // nil if no runner has started
+}
+
+// topic is the state of a schedule topic.
+type topic struct {
+	name       string
+	partitions []*partition
+	maxRecord  int  // 0 if unknown
+	stopped    bool // its configuration prevents all runs
+	warnings   []string
+}
+
+// load reads a topic. It keeps the whole record of the names for which whole is true, and no other payload.
+func (s *Service) load(ctx context.Context, info kafka.TopicInfo, whole func(name string) bool) (*topic, error) {
+	bounds, err := s.admin.Bounds(ctx, info.Name)
+	if err != nil {
+		return nil, err
+	}
+	t, parser, omitted := &topic{name: info.Name}, &spec.Parser{}, 0
+	for i := range int32(len(bounds)) {
+		p := &partition{versions: map[string]*version{}, end: bounds[i].Stable, quota: spec.Quota{MaxCount: s.limits.MaxCount, MaxBytes: int64(s.limits.MaxBytes)}}
+		t.partitions = append(t.partitions, p)
+		err := s.read(ctx, t.name, i, bounds[i].Start, p.end, func(rec *delay.Record) {
+			name := string(rec.Key)
+			switch v := p.apply(parser, i, rec); {
+			case v == nil:
+			case whole(name):
+				v.record = clone(rec)
+			case v.problem != nil && len(p.versions) > s.limits.MaxCount+minInvalid: // The quota bounds only the valid ones.
+				delete(p.versions, name)
+				omitted++
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	if omitted > 0 {
+		t.warnf("%d more invalid records are not listed: see its dead letters", omitted)
+	}
+	s.readSettings(ctx, t)
+	s.readProgress(ctx, t, info.ID.String())
+	return t, context.Cause(ctx)
+}
+
+// apply takes in the partition's next record as the runner does. It returns nil for a deletion.
+func (p *partition) apply(parser *spec.Parser, index int32, rec *delay.Record) *version {
+	if len(rec.Key) == 0 { // It names no schedule. The runner dead-letters it.
+		return nil
+	}
+	old := cmp.Or(p.versions[string(rec.Key)], &version{})
+	if old.timing != nil {
+		p.quota.Release(old.size)
+	}
+	if rec.Value == nil {
+		delete(p.versions, string(rec.Key))
+		return nil
+	}
+	v := &version{partition: index, offset: rec.Offset, written: rec.Timestamp, periods: old.periods}
+	v.Definition, v.timing, v.problem = parser.Parse(rec)
+	if v.size = v.Size(); v.problem == nil {
+		v.problem = p.quota.Admit(v.size)
+	}
+	if v.Value, v.Headers = nil, nil; v.problem != nil {
+		v.timing = nil
+	}
+	if !v.timing.Equal(old.timing) {
+		v.periods = append(v.periods[max(0, len(v.periods)-maxPeriods):], period{v.timing, rec.Timestamp})
+	}
+	p.versions[v.Name] = v
+	return v
+}
+
+// read calls each for the records in [from, below). A record is valid only during its call.
+func (s *Service) read(ctx context.Context, topic string, partition int32, from, below int64, each func(*delay.Record)) error {
+	if from >= below {
+		return nil
+	}
+	for b, err := range logread.Batches(ctx, s.fetcher.Open(topic, partition, from)) {
+		if err == nil {
+			if err = b.Err; b.Truncated {
+				err = errors.New("the log was truncated: try again")
+			}
+		}
+		if err != nil {
+			return fmt.Errorf("read %s/%d: %w", topic, partition, err)
+		}
+		for _, rec := range logread.Below(b.Records, below) {
+			each(&rec)
+		}
+		if b.Next >= below {
+			return nil
+		}
+	}
+	return fmt.Errorf("read %s/%d: %w", topic, partition, logread.ErrEnd)
+}
+
+func clone(rec *delay.Record) *delay.Record {
+	c := *rec
+	c.Key, c.Value, c.Headers = bytes.Clone(rec.Key), bytes.Clone(rec.Value), make([]delay.Header, len(rec.Headers))
+	for i, h := range rec.Headers {
+		c.Headers[i] = delay.Header{Key: bytes.Clone(h.Key), Value: bytes.Clone(h.Value)}
+	}
+	return &c
+}
+
+func (t *topic) warnf(format string, args ...any) {
+	t.warnings = append(t.warnings, t.name+": "+fmt.Sprintf(format, args...))
+}
+
+func (s *Service) readSettings(ctx context.Context, t *topic) {
+	configs, err := s.admin.TopicConfigs(ctx, t.name)
+	if err != nil {
+		t.warnf("its settings were not checked: %v", err)
+	}
+	settings := map[string]string{}
+	for name, v := range configs[t.name] {
+		settings[name] = v.Value
+	}
+	t.maxRecord, _ = strconv.Atoi(settings["max.message.bytes"])
+	problems, stops := spec.CheckTopic(settings)
+	if source, read := s.config.ScheduleSource(t.name); !read {
+		problems, stops = append(problems, "no source reads "+source+": add it to sources"), true
+	}
+	if t.stopped = stops; stops {
+		t.warnf("its schedules have no runs: %s", strings.Join(problems, "; "))
+	} else if len(problems) > 0 {
+		t.warnf("%s", strings.Join(problems, "; "))
+	}
+}
+
+func (s *Service) readProgress(ctx context.Context, t *topic, id string) {
+	commits, err := s.admin.LastCommitted(ctx, s.config.ScheduleGroup(), t.name)
+	oldest := time.Now().UnixMilli()
+	for i, p := range t.partitions {
+		if err == nil {
+			p.progress, err = spec.ReadProgress(commits[t.name][int32(i)].Metadata, id)
+		}
+		oldest = min(oldest, cmp.Or(p.progress, &spec.Progress{}).Time)
+	}
+	switch at := time.UnixMilli(oldest); {
+	case err != nil:
+		t.warnf("last and skipped runs are unknown: %v", err)
+	case oldest == 0:
+		t.warnf("no scheduler has started on it yet, and runs begin only then")
+	case time.Since(at) > idleAfter:
+		t.warnf("no runs were written since %s: check that a scheduler is running (scheduler status)", at.UTC().Format(time.RFC3339))
+	}
+}
+
+// names returns the topic's schedules in order.
+func (t *topic) names() (names []string) {
+	for _, p := range t.partitions {
+		names = slices.AppendSeq(names, maps.Keys(p.versions))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// find returns a name's version in each partition that has one, the most recently written first.
+func (t *topic) find(name string) (found []*version) {
+	for _, p := range t.partitions {
+		if v := p.versions[name]; v != nil {
+			found = append(found, v)
+		}
+	}
+	slices.SortStableFunc(found, func(a, b *version) int { return cmp.Compare(b.written, a.written) })
+	return found
+}

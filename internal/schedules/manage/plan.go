@@ -1,0 +1,307 @@
+package manage
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/audit"
+	"delay-scheduler/internal/http/httpapi"
+	"delay-scheduler/internal/schedules/spec"
+)
+
+const (
+	maxProblems = 50
+	// recordOverhead allows for the framing of a record and its batch.
+	recordOverhead = 128
+)
+
+// The actions of a Request.
+const (
+	Set     = "set"
+	Pause   = "pause"
+	Resume  = "resume"
+	Trigger = "trigger"
+	Delete  = "delete"
+)
+
+// Request asks for a change.
+type Request struct {
+	Action, Topic string
+	Name          string  // printed; for every action but Set
+	Forms         []*Form // for Set
+	// Prune makes Set delete the topic's other schedules. AllowEmpty permits a Set without forms.
+	Prune, AllowEmpty bool
+	By, Reason        string
+}
+
+// Change is what happens to one schedule.
+type Change struct {
+	Action string   `json:"action"`           // create, change, or that of the Request
+	Fields []string `json:"fields,omitempty"` // what a change alters
+	// Schedule is as it will be, or as it was before a deletion.
+	Schedule Schedule `json:"schedule"`
+}
+
+// Plan lists the changes of a Request. Service.Apply makes them.
+type Plan struct {
+	Topic     string   `json:"topic"`
+	Changes   []Change `json:"changes"`
+	Unchanged int      `json:"unchanged"`
+	Written   bool     `json:"written"`
+	Warnings  []string `json:"warnings,omitempty"`
+
+	request Request
+	topic   *topic
+	writes  []write
+	now     int64
+	parser  spec.Parser
+	run     func(now int64) delay.Outgoing // set for Trigger, which makes none of the writes
+}
+
+// write is a record for the schedule topic.
+type write struct {
+	partition int32
+	record    delay.Outgoing
+	base      *delay.Record // the version that it replaces, or nil
+}
+
+// Plan validates the whole request and works out its changes. It writes nothing.
+func (s *Service) Plan(ctx context.Context, r Request) (*Plan, error) {
+	if err := audit.Check(r.By, r.Reason); err != nil {
+		return nil, invalidf("%w", err)
+	}
+	definitions, wanted, err := r.validate()
+	if err != nil {
+		return nil, err
+	}
+	info, exists, err := s.oneTopic(ctx, r.Topic)
+	if err != nil {
+		return nil, err
+	}
+	t, err := s.load(ctx, info, func(name string) bool { return wanted[name] || r.Prune })
+	if err != nil {
+		return nil, err
+	}
+	p := &Plan{Topic: t.name, Changes: []Change{}, request: r, topic: t, now: time.Now().UnixMilli()}
+	if r.Action != Set {
+		err = s.planAction(p, t.find(parseName(r.Name)))
+	} else {
+		for _, name := range t.names() { // Deletions come first, because they free the quota.
+			if r.Prune && !wanted[name] {
+				s.planDelete(p, t.find(name))
+			}
+		}
+		err = s.planForms(p, definitions, exists)
+	}
+	p.Warnings = t.warnings
+	return p, err
+}
+
+func (r *Request) validate() (definitions []spec.Definition, wanted map[string]bool, _ error) {
+	if r.Action != Set {
+		return nil, map[string]bool{parseName(r.Name): true}, nil
+	}
+	if len(r.Forms) == 0 && !r.AllowEmpty {
+		return nil, nil, invalidf("there are no schedules to apply: if that is intended, pass --allow-empty (allow_empty in the API)")
+	}
+	var problems []error
+	wanted = map[string]bool{}
+	for i, f := range r.Forms {
+		d, err := cmp.Or(f, &Form{}).definition()
+		if err == nil && wanted[d.Name] {
+			err = errors.New("the name is used twice: rename one")
+		}
+		if err != nil {
+			problems = append(problems, r.problem(i, err))
+		}
+		definitions, wanted[d.Name] = append(definitions, d), true
+	}
+	return definitions, wanted, join(problems)
+}
+
+func (r *Request) problem(i int, err error) error {
+	if f := r.Forms[i]; f != nil && f.Name != "" {
+		return fmt.Errorf("schedule %.100q: %w", f.Name, err)
+	}
+	return fmt.Errorf("schedule number %d: %w", i+1, err)
+}
+
+func join(problems []error) error {
+	if n := len(problems) - maxProblems; n > 0 {
+		problems = append(problems[:maxProblems], fmt.Errorf("and %d more", n))
+	}
+	return httpapi.Mark(errors.Join(problems...), ErrInvalid)
+}
+
+func (s *Service) planForms(p *Plan, definitions []spec.Definition, exists map[string]bool) error {
+	source, _ := s.config.ScheduleSource(p.Topic)
+	var problems []error
+	for i := range definitions {
+		d := &definitions[i]
+		if found := p.topic.find(d.Name); found != nil && p.request.Forms[i].Paused == nil {
+			d.Paused = found[0].Paused
+		}
+		if !exists[d.Target] {
+			exists[d.Target] = true // Warn once.
+			p.topic.warnf("the target %s does not exist, or access to it is denied", d.Target)
+		}
+		err := s.planSet(p, d)
+		if s.sources.IsSource(source) {
+			if why := s.sources.Of(source).Rules.Refuses(d.Target); why != "" {
+				err = fmt.Errorf("%s may not send to %s: %s", source, d.Target, why)
+			}
+		}
+		if err != nil {
+			problems = append(problems, p.request.problem(i, err))
+		}
+	}
+	return join(problems)
+}
+
+// planSet writes a schedule where it already lives, and otherwise where Java's partitioner puts it.
+func (s *Service) planSet(p *Plan, d *spec.Definition) error {
+	out, found := d.Record(p.Topic), p.topic.find(d.Name)
+	old, change := &version{partition: delay.Placement{}.Partition(out.Key, int32(len(p.topic.partitions)))}, Change{Action: "create"}
+	if found != nil {
+		old, change = found[0], Change{Action: "change", Fields: differences(found[0].record, recordOf(out))}
+		for _, other := range found[1:] {
+			p.remove(other)
+			change.Fields = append(change.Fields, fmt.Sprintf("deletes its copy in partition %d", other.partition))
+		}
+		if change.Fields == nil && old.problem == nil {
+			p.Unchanged++
+			return nil
+		}
+	}
+	return s.planVersion(p, change, old, out)
+}
+
+// planVersion adds a change that replaces old with a record.
+func (s *Service) planVersion(p *Plan, change Change, old *version, out delay.Outgoing) error {
+	size := recordOverhead + len(out.Key) + len(out.Value)
+	out = p.sign(out, old.record)
+	for _, h := range out.Headers {
+		size += len(h.Key) + len(h.Value) + 8
+	}
+	if limit := p.topic.maxRecord; limit > 0 && size > limit {
+		return fmt.Errorf("it has %d bytes, and max.message.bytes of %s is %d: shorten the value", size, p.Topic, limit)
+	}
+	rec := recordOf(out)
+	rec.Timestamp = p.now
+	v := p.topic.partitions[old.partition].apply(&p.parser, old.partition, rec)
+	if v.problem != nil {
+		return v.problem
+	}
+	change.Schedule = s.describe(p.topic, []*version{v}, p.now, shownRuns)
+	p.Changes, p.writes = append(p.Changes, change), append(p.writes, write{old.partition, out, old.record})
+	return nil
+}
+
+func (s *Service) planDelete(p *Plan, found []*version) {
+	p.Changes = append(p.Changes, Change{Action: Delete, Schedule: s.describe(p.topic, found, p.now, shownRuns)})
+	for _, v := range found {
+		p.remove(v)
+	}
+}
+
+func (p *Plan) remove(v *version) {
+	out := audit.Write(spec.Tombstone(p.Topic, v.Name), p.entry(Delete))
+	p.topic.partitions[v.partition].apply(&p.parser, v.partition, recordOf(out))
+	p.writes = append(p.writes, write{v.partition, out, v.record})
+}
+
+func (s *Service) planAction(p *Plan, found []*version) error {
+	action := p.request.Action
+	switch {
+	case found == nil:
+		return notFound(p.topic, p.request.Name)
+	case action == Delete:
+		s.planDelete(p, found)
+		return nil
+	}
+	for _, v := range found {
+		if v.problem != nil {
+			return invalidf("cannot %s an invalid schedule: %w", action, v.problem)
+		}
+		d, _, _ := p.parser.Parse(v.record) // It was valid when it was loaded.
+		if action == Trigger {
+			return s.planTrigger(p, &d, found)
+		}
+		if d.Paused == (action == Pause) {
+			p.Unchanged++
+			continue
+		}
+		d.Paused = !d.Paused
+		if err := s.planVersion(p, Change{Action: action}, v, d.Record(p.Topic)); err != nil {
+			return invalidf("cannot %s the schedule: %w", action, err)
+		}
+	}
+	return nil
+}
+
+func (s *Service) planTrigger(p *Plan, d *spec.Definition, found []*version) error {
+	source, read := s.config.ScheduleSource(p.Topic)
+	if !read {
+		return invalidf("no source reads %s, so the run would not be delivered: add it to sources", source)
+	}
+	p.run = func(now int64) delay.Outgoing {
+		if next, _ := found[0].timing.Next(now - 1); next == now {
+			now++ // Consumers would take it for a duplicate of the regular run.
+		}
+		return audit.Write(d.Run(source, now, now, 0), p.entry(Trigger))
+	}
+	p.Changes = append(p.Changes, Change{Action: Trigger, Schedule: s.describe(p.topic, found, p.now, shownRuns)})
+	p.writes = append(p.writes, write{found[0].partition, d.Record(p.Topic), found[0].record})
+	return nil
+}
+
+func (p *Plan) entry(action string) audit.Entry {
+	return audit.Entry{Action: action, By: p.request.By, Reason: p.request.Reason, At: time.UnixMilli(p.now)}
+}
+
+// sign adds this change to those that the replaced version lists.
+func (p *Plan) sign(out delay.Outgoing, base *delay.Record) delay.Outgoing {
+	return audit.Write(out, append(audit.Of(cmp.Or(base, &delay.Record{}).Headers), p.entry(p.request.Action))...)
+}
+
+func recordOf(out delay.Outgoing) *delay.Record {
+	return &delay.Record{Key: out.Key, Value: out.Value, Headers: out.Headers}
+}
+
+// differences names what differs between two records of a schedule. nil and a tombstone are the same.
+func differences(a, b *delay.Record) (fields []string) {
+	if gone := func(r *delay.Record) bool { return r == nil || r.Value == nil }; gone(a) && gone(b) {
+		return nil
+	} else if gone(a) || gone(b) {
+		return []string{"existence"}
+	}
+	var parser spec.Parser
+	x, _, xErr := parser.Parse(a)
+	y, _, yErr := parser.Parse(b)
+	add := func(field string, same bool) {
+		if !same {
+			fields = append(fields, field)
+		}
+	}
+	add("validity", fmt.Sprint(xErr) == fmt.Sprint(yErr))
+	add("target", x.Target == y.Target)
+	add("cron", x.Cron == y.Cron)
+	add("every", x.Every == y.Every)
+	add("zone", x.Zone == y.Zone)
+	add("start", x.Start == y.Start)
+	add("end", x.End == y.End)
+	add("missed", x.Missed == y.Missed)
+	add("jitter", x.Jitter == y.Jitter)
+	add("paused", x.Paused == y.Paused)
+	add("value", bytes.Equal(x.Value, y.Value))
+	add("headers", slices.EqualFunc(x.Headers, y.Headers, func(g, h delay.Header) bool {
+		return bytes.Equal(g.Key, h.Key) && bytes.Equal(g.Value, h.Value) && (g.Value == nil) == (h.Value == nil)
+	}))
+	return fields
+}
