@@ -43,6 +43,8 @@ func ticketExpiry(t *testing.T, b *testkafka.Cluster, kdc *testkafka.KDC) {
 	w.ask(1)
 	kdc.Start()
 	w.arrived(5)
+	require.Contains(t, p.log.String(), "cannot get a new Kerberos ticket")
+	require.Contains(t, p.log.String(), "got a new Kerberos ticket again")
 
 	// A half-written keytab leaves the last good one in use, also for the next ticket.
 	keytab := c.Kafka.SASL.Kerberos.KeytabFile

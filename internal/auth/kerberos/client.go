@@ -43,6 +43,8 @@ type Options struct {
 
 	// Reloaded is told when a file becomes unusable, and with nil when it is valid again. It may be nil.
 	Reloaded func(key string, err error)
+	// Fetched is told the outcome of each request for a ticket. It may be nil.
+	Fetched func(err error)
 }
 
 // Client gets and keeps service tickets. It is safe for concurrent use.
@@ -137,13 +139,13 @@ func (c *Client) secret() secret {
 }
 
 // Begin starts a login to the broker on host. It asks the KDC if there is no ticket for that broker, or an old one.
-// If the old one is still valid, a failure of the KDC is not an error but is returned as Exchange.RenewalErr.
+// While the old one is valid, only Options.Fetched is told of a failure of the KDC.
 func (c *Client) Begin(ctx context.Context, host string) (*Exchange, error) {
 	t, err := c.tickets.get(ctx, c.Service(host), c.secret())
 	if t == nil {
 		return nil, err
 	}
-	return &Exchange{client: c, ticket: t, RenewalErr: err}, nil
+	return &Exchange{client: c, ticket: t}, nil
 }
 
 // Rejected tells the client that the broker on host refused its ticket, so that it gets a new one soon.

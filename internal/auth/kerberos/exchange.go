@@ -18,9 +18,6 @@ import (
 // Exchange is the client's side of one SASL login. The client sends Request, the broker sends a challenge, and the
 // client sends Respond's answer.
 type Exchange struct {
-	// RenewalErr is why the ticket, which is still valid, could not be replaced. It is usually nil.
-	RenewalErr error
-
 	client *Client
 	ticket *ticket
 }

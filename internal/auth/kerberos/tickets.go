@@ -34,7 +34,11 @@ func (c *Client) fetch(ctx context.Context, service string, s secret) (t *ticket
 	if t, err = c.logIn(ctx, &config, s); err == nil {
 		t, err = c.serviceTicket(ctx, &config, t, service)
 	}
-	return t, c.explain(err, service)
+	err = c.explain(err, service)
+	if c.o.Fetched != nil && !errors.Is(ctx.Err(), context.Canceled) {
+		c.o.Fetched(err)
+	}
+	return t, err
 }
 
 // encryptionTypes returns those for which there is a key.

@@ -28,10 +28,21 @@ type KerberosOptions = struct{ KeytabFile, ServiceName, KDCs, ConfigFile string 
 func (s *Security) openKerberos() (err error) {
 	k := s.opts.Kerberos
 	s.kerberos, err = kerberos.Open(kerberos.Options{
-		Principal: s.opts.Username, Password: s.password, PasswordKey: s.passwordKey(), Reloaded: s.reloaded,
+		Principal: s.opts.Username, Password: s.password, PasswordKey: s.passwordKey(), Reloaded: s.reloaded, Fetched: s.ticketFetched,
 		KeytabFile: k.KeytabFile, ServiceName: k.ServiceName, KDCs: k.KDCs, ConfigFile: k.ConfigFile,
 	})
 	return err
+}
+
+// ticketFetched logs when requests to the KDC begin to fail, and when they work again.
+func (s *Security) ticketFetched(err error) {
+	switch failing := err != nil; {
+	case s.refreshFailing.Swap(failing) == failing:
+	case failing:
+		s.log.Warn("cannot get a new Kerberos ticket: retrying; logins fail without an unexpired one", zap.Error(err))
+	default:
+		s.log.Info("got a new Kerberos ticket again")
+	}
 }
 
 // nameGSSAPI returns a SaslHandshake request with GSSAPI as its mechanism, and any other request as it is.
@@ -83,13 +94,6 @@ func (c *gssapiClient) Begin(_, _, _ string) (err error) {
 		return ErrAborted
 	case err != nil:
 		return c.failure(err)
-	}
-	switch failing := c.exchange.RenewalErr != nil; {
-	case s.refreshFailing.Swap(failing) == failing:
-	case failing:
-		s.log.Warn("cannot renew a Kerberos ticket: retrying; logins fail when it expires", zap.Error(c.exchange.RenewalErr))
-	default:
-		s.log.Info("got a new Kerberos ticket again")
 	}
 	return nil
 }
