@@ -115,7 +115,7 @@ func (a *App) runScheduler(ctx, hurry context.Context) error {
 	}
 	a.parts.Store(p)
 	a.health.attach(p.ready, troubles(p.scheduler.Troubles), troubles(p.forwarder.Degraded), troubles(p.monitors.Troubles),
-		troubles(p.targets.Troubles), troubles(p.progress.Troubles), troubles(p.quotas), troubles(a.dlq.Troubles), troubles(a.stores.Troubles))
+		troubles(p.targets.Troubles), troubles(p.progress.Troubles), troubles(p.quotas), troubles(p.scheduleTroubles), troubles(a.dlq.Troubles), troubles(a.stores.Troubles))
 	a.health.set("running")
 	var background sync.WaitGroup
 	defer background.Wait()
@@ -127,6 +127,13 @@ func (a *App) runScheduler(ctx, hurry context.Context) error {
 	defer drained()
 	background.Go(func() { p.progress.Run(draining) })
 	background.Go(func() { p.monitors.Run(ctx, a.skipPreflight) })
+	if p.schedules != nil {
+		background.Go(func() {
+			if err := p.schedules.Run(ctx, hurry); err != nil { // Its troubles say so too, and delayed records are still delivered.
+				a.log.Error("schedules have stopped", zap.Error(err))
+			}
+		})
+	}
 	if a.config.DeadLetters.Enabled {
 		background.Go(func() { a.dlq.Supervise(ctx, hurry) })
 		background.Go(func() { a.compareStores(ctx) })

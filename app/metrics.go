@@ -9,6 +9,7 @@ import (
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/cluster/monitor"
 	"delay-scheduler/internal/http/topicmetrics"
+	"delay-scheduler/internal/schedules/runner"
 	"delay-scheduler/internal/targets"
 	"delay-scheduler/scheduler"
 )
@@ -51,7 +52,7 @@ func (g *healthGauges) Collect(ch chan<- prometheus.Metric) {
 	}
 	ch <- prometheus.MustNewConstMetric(g.ready, prometheus.GaugeValue, ready)
 	counts := map[string]float64{targets.ReasonState: 0}
-	for _, reason := range slices.Concat(scheduler.DegradedReasons(), forward.DegradedReasons(), deadletter.DegradedReasons(), monitor.TroubleReasons()) {
+	for _, reason := range slices.Concat(scheduler.DegradedReasons(), forward.DegradedReasons(), deadletter.DegradedReasons(), monitor.TroubleReasons(), runner.DegradedReasons()) {
 		counts[reason] = 0
 	}
 	for _, t := range now.Degraded {

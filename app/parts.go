@@ -17,6 +17,7 @@ import (
 	"delay-scheduler/internal/cluster/monitor"
 	"delay-scheduler/internal/cluster/progress"
 	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/internal/schedules/runner"
 	"delay-scheduler/internal/targets"
 	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
@@ -36,7 +37,8 @@ type parts struct {
 	progress  *progress.Member
 	targets   *targets.Member
 	directory *targets.Directory
-	joined    atomic.Bool // the process has joined the group at least once
+	schedules *runner.Runner // nil without schedules.topics
+	joined    atomic.Bool    // the process has joined the group at least once
 }
 
 // newParts creates and connects a scheduler's components. No broker has to be reachable yet. The caller must call
@@ -127,7 +129,24 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 		Config: c, Sources: p.sources, Retention: retention, Members: p.members, AnyPaused: func() bool { return len(p.targets.Pauses()) > 0 },
 		Scheduler: p.scheduler, Membership: p.group.Status, DecisionGroup: admin.DecisionGroup(c), ProgressWarned: p.progress.Warned,
 	}, log, reg)
-	return p, nil
+	return p, p.addSchedules(c, cluster, clock, closers, log, reg)
+}
+
+func (p *parts) addSchedules(c *config.Config, cluster kafka.Options, clock *scheduler.Clock, closers *lifecycle.Closers, log *zap.Logger, reg prometheus.Registerer) (err error) {
+	if !c.UsesSchedules() {
+		return nil
+	}
+	if p.schedules, err = runner.New(c, cluster, p.sources, clock.Now, closers, log); err != nil {
+		return err
+	}
+	return reg.Register(p.schedules)
+}
+
+func (p *parts) scheduleTroubles() []scheduler.Trouble {
+	if p.schedules == nil {
+		return nil
+	}
+	return p.schedules.Troubles()
 }
 
 // newAppender returns the producer that writes copies of pending records for carry, or nil if no source enables carry.

@@ -20,6 +20,13 @@ const outsideHeap = 36 << 20
 // dlqMemory is the memory for the DLQ service's fetch responses, buffered incidents and store.
 const dlqMemory = 96 << 20
 
+// The memory for schedules is that of one full partition: scheduleMemory for each schedule besides its record, and
+// scheduleBuffers for fetch responses and a batch of runs.
+const (
+	scheduleMemory  = 200
+	scheduleBuffers = 32 << 20
+)
+
 // DLQMemoryNeed is the peak memory of a process that runs only the DLQ service.
 const DLQMemoryNeed = fixedMemory + dlqMemory
 
@@ -56,6 +63,10 @@ func MemoryNeed(c *config.Config) int64 {
 	need := budget + budget/5 + int64(c.Memory.MaxInFlight) + fixedMemory
 	if c.DeadLetters.Enabled {
 		need += dlqMemory
+	}
+	if c.UsesSchedules() {
+		limits := c.Schedules.WithDefaults()
+		need += scheduleBuffers + int64(limits.MaxBytes) + int64(limits.MaxCount)*scheduleMemory
 	}
 	return need
 }

@@ -164,6 +164,26 @@ var explanations = map[string]explanation{
 		Warn, "Members have different settings for the same source",
 		"Finish the rollout, or give each service its own `group.id` and sources. Replay records that were wrongly dead-lettered.", toMembers,
 	},
+	"schedule_dead_letters": {
+		Warn, "Invalid schedules cannot be dead-lettered",
+		"Create the dead-letter topic or grant Write on it. The other schedules run on.", toChecks,
+	},
+	"schedule_duplicate": {
+		Bad, "A schedule is in two partitions, so it runs twice or its deletion has no effect",
+		"Give all producers one partitioner. Write a tombstone to each partition that has the name, and then the schedule again.", toChecks,
+	},
+	"schedule_limit": {
+		Bad, "Schedules are over a limit and have no runs",
+		"Raise `schedules.max_count` or `schedules.max_bytes` and restart. Or delete schedules, and write the refused ones again.", toChecks,
+	},
+	"schedule_runner": {
+		Bad, "The runs of schedules are not being written",
+		"Create the source topic, grant the missing ACL or end the open transaction, as the detail says.", toChecks,
+	},
+	"schedule_topic": {
+		Bad, "A schedule topic is missing or has the wrong settings",
+		"Create the topic or change the setting, as the detail says. No restart is needed.", toChecks,
+	},
 	"separate_stores": {
 		Warn, "Processes of this group have separate dead-letter stores",
 		"Give them one PostgreSQL store (`dead_letters.store_file`), or run the DLQ service in one process. Until then each knows only its own replays and decisions.", toMembers,

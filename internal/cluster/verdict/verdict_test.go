@@ -18,6 +18,7 @@ import (
 	"delay-scheduler/internal/cluster/monitor"
 	"delay-scheduler/internal/cluster/status"
 	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/schedules/runner"
 	"delay-scheduler/internal/targets"
 	"delay-scheduler/internal/targets/state"
 	"delay-scheduler/scheduler"
@@ -189,7 +190,7 @@ func TestUnknownIsNeverOKAndHidesNothing(t *testing.T) {
 }
 
 func TestEveryDegradedReasonIsExplained(t *testing.T) {
-	reasons := slices.Concat(scheduler.DegradedReasons(), forward.DegradedReasons(), deadletter.DegradedReasons(), monitor.TroubleReasons(), []string{targets.ReasonState})
+	reasons := slices.Concat(scheduler.DegradedReasons(), forward.DegradedReasons(), deadletter.DegradedReasons(), monitor.TroubleReasons(), runner.DegradedReasons(), []string{targets.ReasonState})
 	require.ElementsMatch(t, reasons, slices.Collect(maps.Keys(explanations)))
 	docs, err := os.ReadFile("../../../docs/alerts.md")
 	require.NoError(t, err)

@@ -1,0 +1,241 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/schedules/spec"
+	"delay-scheduler/offset"
+	"delay-scheduler/scheduler"
+)
+
+const (
+	// minRound is the shortest time between two rounds, each of which costs a commit.
+	minRound = 200 * time.Millisecond
+	// maxRound is the longest. An idle partition commits too, so that its next owner can tell how long it had none.
+	maxRound = 5 * time.Second
+	// watermarkTimeout bounds a request for the end of the log.
+	watermarkTimeout = 5 * time.Second
+)
+
+var (
+	errReload  = errors.New("the log must be read again")
+	errStopped = errors.New("the partition is given up")
+)
+
+// partition runs the schedules of one partition. The goroutine of run owns it, except for status.
+type partition struct {
+	*clients
+	topic   string
+	id      int32
+	topicID offset.TopicID
+	source  string
+	rules   *delay.Rules
+	log     *zap.Logger
+	status  status
+
+	session scheduler.Session
+	stop    <-chan struct{} // closed to end run after the current batch
+	stream  scheduler.Stream
+
+	table     *table // nil until the first load
+	letters   letters
+	position  int64 // the next offset to read
+	reached   offset.Position
+	committed int64
+}
+
+// continues reports whether the state in memory is what the claim's commit describes, so that it need not be loaded again.
+func (p *partition) continues(c scheduler.Claim) bool {
+	return p.table != nil && p.table.step == nil && c.TopicID == p.topicID && c.Committed == p.committed && c.Metadata == p.table.progress.Encode()
+}
+
+// run works until stop is closed or the generation ends.
+func (p *partition) run(ctx context.Context, c scheduler.Claim) {
+	err := p.start(ctx, c)
+	for err == nil {
+		p.stream = p.fetcher.Resume(p.topic, p.id, p.topicID, p.position, p.reached)
+		err = p.loop(ctx)
+		p.stream.Close()
+		if errors.Is(err, errReload) {
+			p.reset(p.table.progress, p.letters.doneBelow(p.position))
+			err = nil
+		}
+	}
+	if ctx.Err() == nil && !errors.Is(err, errStopped) {
+		p.status.fail(err)
+		p.log.Warn("no runs are written until the partition is assigned again", zap.Error(err))
+	}
+}
+
+// start restores the progress from the commit. Without one it commits the present time before it writes any run,
+// so that a successor does not start later.
+func (p *partition) start(ctx context.Context, c scheduler.Claim) error {
+	if err := p.awaitTopic(ctx); err != nil || p.table != nil {
+		return err
+	}
+	progress, err := spec.ReadProgress(c.Metadata, p.topicID.String())
+	if err != nil {
+		return err
+	}
+	if progress != nil {
+		p.committed = c.Committed
+		p.reset(*progress, c.Committed)
+		return nil
+	}
+	now := p.now()
+	p.log.Warn("the partition has no commit, so its schedules start now and have no earlier runs", zap.Bool("foreign_commit", c.Committed >= 0))
+	p.reset(spec.Progress{TopicID: p.topicID.String(), Began: now, Time: now}, 0)
+	return p.write(ctx, batch{})
+}
+
+func (p *partition) reset(progress spec.Progress, lettersFrom int64) {
+	p.table, p.letters = newTable(p.limits, p.source, progress), letters{from: lettersFrom, overflow: never}
+	p.position, p.reached = 0, offset.Position{}
+	p.status.update(func(s *state) { s.next = progress.Time })
+}
+
+// awaitTopic waits until the topic's settings allow runs.
+func (p *partition) awaitTopic(ctx context.Context) error {
+	for !p.status.get().usable {
+		select {
+		case <-p.status.checked:
+		case <-p.stop:
+			return errStopped
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}
+
+// loop alternates between a round and reading the log until the next one is due.
+func (p *partition) loop(ctx context.Context) error {
+	timer := time.NewTimer(maxRound)
+	defer timer.Stop()
+	for {
+		if err := p.awaitTopic(ctx); err != nil {
+			return err
+		}
+		began := time.Now()
+		if err := p.round(ctx); err != nil {
+			return err
+		}
+		for waiting := true; waiting; {
+			left := min(maxRound, p.limits.MissedAfter/4) - time.Since(began)
+			if ahead := p.table.next() - lead - p.now(); ahead < left.Milliseconds() {
+				left = max(time.Duration(max(ahead, 0))*time.Millisecond, minRound-time.Since(began))
+			}
+			read, err := p.read(ctx, wait.Reset(timer, max(left, time.Millisecond)))
+			if err != nil {
+				return err
+			}
+			waiting = read && left > 0
+		}
+	}
+}
+
+// round reads the log to its end, and then writes the runs that are due soon. Kafka acknowledges any unread
+// version after now, so that version need not apply to them.
+func (p *partition) round(ctx context.Context) error {
+	p.status.begin()
+	now := p.now()
+	asking, cancel := context.WithTimeout(ctx, watermarkTimeout)
+	end, err := p.fetcher.HighWatermark(asking, p.topic, p.id, p.topicID)
+	cancel()
+	if err != nil {
+		p.status.fail(err)
+		return nil
+	}
+	p.letters.from = min(p.letters.from, end) // The log may have been truncated below the commit.
+	for p.position < end {
+		if _, err := p.read(ctx, nil); err != nil {
+			return err
+		}
+	}
+	if err := p.advance(ctx, now, never); err != nil {
+		return err
+	}
+	if err := p.sendLetters(ctx); err != nil {
+		return err
+	}
+	if p.letters.overflow != never && len(p.letters.waiting) == 0 {
+		return errReload
+	}
+	p.status.update(func(s *state) {
+		s.busySince, s.err, s.counts, s.next = time.Time{}, nil, p.table.counts, p.table.next()
+	})
+	return nil
+}
+
+// advance writes the steps that table.begin gives for these arguments.
+func (p *partition) advance(ctx context.Context, now, limit int64) error {
+	for p.table.step != nil || p.table.begin(now, limit) {
+		select {
+		case <-p.stop:
+			return errStopped
+		default:
+		}
+		p.status.update(func(s *state) { s.next = p.table.next() })
+		if err := p.write(ctx, p.table.take()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// read applies the stream's next batch. It returns false if timeout fires first.
+func (p *partition) read(ctx context.Context, timeout <-chan time.Time) (bool, error) {
+	select {
+	case b := <-p.stream.Batches():
+		defer b.GiveBack()
+		return true, p.apply(ctx, &b)
+	case <-timeout:
+		return false, nil
+	case <-p.stop:
+		return false, errStopped
+	case <-ctx.Done():
+		return false, context.Cause(ctx)
+	}
+}
+
+func (p *partition) apply(ctx context.Context, b *scheduler.Batch) error {
+	switch {
+	case b.Truncated:
+		p.log.Warn("the log was truncated: reading it again", zap.Int64("offset", b.Next))
+		p.position, p.letters.from = b.Next, min(p.letters.from, b.Next)
+		return errReload
+	case b.Err != nil:
+		p.status.fail(fmt.Errorf("read the schedules: %w", b.Err))
+		return nil
+	case b.Hanging != nil:
+		p.status.fail(fmt.Errorf("an open transaction at offset %d may hide changes: end it, or run kafka-transactions.sh abort", b.Hanging.Offset))
+	}
+	now := p.now()
+	var from int64
+	for i := range b.Records {
+		rec := &b.Records[i]
+		from = min(rec.Timestamp, now+lead) // A broker's clock that is ahead must not put off a deletion.
+		if why := p.table.apply(rec, from); why != nil && rec.Offset >= p.letters.from {
+			p.metrics.invalid.Inc()
+			p.log.Warn("a schedule is invalid and has no runs", zap.Int64("offset", rec.Offset), zap.Error(why))
+			p.letters.add(rec, letter{why: *why, offset: rec.Offset})
+		}
+	}
+	p.position, p.reached = b.Next, b.Reached
+	if p.table.replacedBytes > int64(p.limits.MaxBytes) { // Writing their runs frees the replaced versions.
+		if err := p.advance(ctx, now, from); err != nil {
+			return err
+		}
+	}
+	if p.letters.bytes < maxLetterBytes/2 {
+		return nil
+	}
+	return p.sendLetters(ctx)
+}

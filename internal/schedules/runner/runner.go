@@ -1,0 +1,192 @@
+// Package runner writes the runs of recurring schedules to their source topics, as ordinary delayed records
+// (docs/internals/adr/0020-runs-are-a-function-of-the-log.md).
+//
+// The members share the schedule topics in a consumer group of their own. One goroutine owns each partition. In a round it
+// reads the log to its end into a table, writes the runs of the next 1.5 seconds, and commits the time up to which all
+// runs are written. Under exactly-once the runs and the commit share a transaction.
+package runner
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/config"
+	"delay-scheduler/forward"
+	"delay-scheduler/internal/base/lifecycle"
+	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/kafka"
+	"delay-scheduler/scheduler"
+)
+
+// fetchBytes limits a fetch response.
+const fetchBytes = 4 << 20
+
+// clients is what the partitions share. All of it is safe for concurrent use.
+type clients struct {
+	config   *config.Config
+	limits   config.Schedules
+	now      func() int64 // epoch ms
+	admin    *kafka.Admin
+	fetcher  *kafka.Fetcher
+	producer forward.Producer
+	metrics  *metrics
+}
+
+// Runner is one member of the schedules' group. It is a prometheus.Collector.
+type Runner struct {
+	clients
+	sources *setup.Sources
+	group   *kafka.Group
+	log     *zap.Logger
+	started time.Time
+
+	mu         sync.Mutex   // guards the fields below
+	partitions []*partition // replaced, never changed
+	current    *generation  // nil before the first assignment
+	draining   bool
+	missing    []scheduler.Trouble
+}
+
+// generation is the goroutines of one assignment.
+type generation struct {
+	stop   func() // lets the partitions finish their batches
+	cancel func()
+	done   chan struct{}
+}
+
+// New returns a runner that is not connected yet, and adds its clients to closers, even if it fails.
+// now is the clock by which records fall due.
+func New(c *config.Config, cluster kafka.Options, sources *setup.Sources, now func() time.Time, closers *lifecycle.Closers, log *zap.Logger) (*Runner, error) {
+	log = log.Named("schedules")
+	r := &Runner{sources: sources, log: log, started: time.Now(), clients: clients{
+		config: c, limits: c.Schedules.WithDefaults(), now: func() int64 { return now().UnixMilli() }, metrics: newMetrics(),
+	}}
+	var err error
+	if r.admin, err = kafka.NewAdmin(cluster); err != nil {
+		return nil, err
+	}
+	closers.AddFunc("schedules' admin client", r.admin.Close)
+	// The clients get no registerer, because their metrics have the names of the scheduler's own.
+	if r.fetcher, err = kafka.NewFetcher(kafka.FetchOptions{Options: cluster, MaxBytes: fetchBytes, HangingAfter: stalledAfter}, log, nil); err != nil {
+		return nil, err
+	}
+	closers.AddFunc("schedules' fetcher", r.fetcher.Close)
+	group := kafka.GroupOptions{
+		Options: cluster, ID: c.ScheduleGroup(), InstanceID: c.Group.InstanceID, DeriveInstanceID: c.Group.DeriveInstanceID,
+		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout, RebalanceDrain: c.Group.RebalanceDrain,
+		Match: c.IsScheduleTopic,
+	}
+	o := kafka.ProducerOptions{Options: cluster, Compression: c.Forward.Compression}
+	if c.ExactlyOnce() {
+		exact := kafka.ExactlyOnceOptions{ProducerOptions: o, IDPrefix: c.ScheduleTransactionalIDPrefix(), Timeout: c.Transaction.Timeout}
+		if group.ExactlyOnce, err = kafka.NewExactlyOnce(exact, acknowledge, log, nil); err != nil {
+			return nil, err
+		}
+		r.producer = group.ExactlyOnce
+		closers.AddFunc("schedules' producer", group.ExactlyOnce.Close)
+	} else {
+		plain, err := kafka.NewProducer(o, acknowledge, log, nil)
+		if err != nil {
+			return nil, err
+		}
+		r.producer = plain
+		closers.AddFunc("schedules' producer", func() {
+			over, cancel := context.WithCancel(context.Background())
+			cancel()
+			_ = plain.Close(over) // What is still in flight is not committed, so the next owner writes it.
+		})
+	}
+	r.group, err = kafka.NewGroup(group, (*handler)(r), log, nil)
+	return r, err
+}
+
+// Run stays in the group until ctx ends, and then commits and leaves. Cancelling hurry cuts that short.
+// An error means that the membership cannot continue.
+func (r *Runner) Run(ctx, hurry context.Context) error {
+	var background sync.WaitGroup
+	defer background.Wait()
+	watching, cancel := context.WithCancel(ctx)
+	background.Go(func() { r.watchNamed(watching) })
+	drain := func(ctx context.Context) {
+		r.mu.Lock()
+		r.draining = true
+		r.mu.Unlock()
+		(*handler)(r).Release(ctx)
+	}
+	defer drain(watching)
+	defer cancel() // first, so that the deferred drain does not wait
+	m := lifecycle.Membership{Name: r.config.ScheduleGroup(), Group: r.group, Drain: drain, DrainTimeout: r.config.Shutdown.DrainTimeout, Log: r.log}
+	return m.Run(ctx, hurry)
+}
+
+// handler receives the group's events.
+type handler Runner
+
+// Assign implements scheduler.Handler.
+func (h *handler) Assign(s scheduler.Session, claims []scheduler.Claim) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.draining {
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	running, stop := context.WithCancel(ctx)
+	g := &generation{stop: stop, cancel: cancel, done: make(chan struct{})}
+	var wg sync.WaitGroup
+	var partitions []*partition
+	for _, c := range claims {
+		p := h.partition(c)
+		p.session, p.stop = s, running.Done()
+		p.status.begin()
+		partitions = append(partitions, p)
+		wg.Go(func() { p.watchTopic(running) })
+		wg.Go(func() { p.run(ctx, c) })
+	}
+	h.partitions, h.current = partitions, g
+	go func() {
+		wg.Wait()
+		close(g.done)
+	}()
+}
+
+// partition returns the previous generation's partition if its schedules are still current, or else a new one.
+func (h *handler) partition(c scheduler.Claim) *partition {
+	i := slices.IndexFunc(h.partitions, func(p *partition) bool { return p.topic == c.Topic && p.id == c.Partition })
+	if i >= 0 && h.partitions[i].continues(c) {
+		return h.partitions[i]
+	}
+	source, _ := h.config.ScheduleSource(c.Topic)
+	return &partition{
+		clients: &h.clients, topic: c.Topic, id: c.Partition, topicID: c.TopicID, source: source, rules: h.sources.Of(source).Rules,
+		log:    h.log.With(zap.String("topic", c.Topic), zap.Int32("partition", c.Partition)),
+		status: status{checked: make(chan struct{}, 1)},
+	}
+}
+
+// Release implements scheduler.Handler.
+func (h *handler) Release(ctx context.Context) {
+	h.mu.Lock()
+	g := h.current
+	h.mu.Unlock()
+	if g == nil {
+		return
+	}
+	g.stop()
+	select {
+	case <-g.done:
+	case <-ctx.Done():
+	}
+	g.cancel()
+	<-g.done
+}
+
+// Quiesce implements scheduler.Handler.
+func (h *handler) Quiesce(ctx context.Context) {
+	now, cancel := context.WithCancel(ctx)
+	cancel()
+	h.Release(now)
+}

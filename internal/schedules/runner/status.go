@@ -1,0 +1,109 @@
+package runner
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"delay-scheduler/internal/base/lifecycle"
+	"delay-scheduler/scheduler"
+)
+
+// The reasons for which the runner reports the process as degraded.
+const (
+	ReasonRunner    = "schedule_runner"
+	ReasonTopic     = "schedule_topic"
+	ReasonLimit     = "schedule_limit"
+	ReasonDuplicate = "schedule_duplicate"
+	ReasonLetters   = "schedule_dead_letters"
+)
+
+// DegradedReasons lists the runner's reasons.
+func DegradedReasons() []string {
+	return []string{ReasonRunner, ReasonTopic, ReasonLimit, ReasonDuplicate, ReasonLetters}
+}
+
+// stalledAfter is how long a partition may go without finishing a round before it is reported.
+const stalledAfter = 10 * time.Second
+
+// state is what a partition shows of itself.
+type state struct {
+	usable    bool   // the topic's settings allow runs
+	stopped   bool   // they were read, and do not
+	deleted   bool   // the brokers no longer know the topic
+	settings  string // what is wrong with them
+	twice     int    // names in more than one partition
+	letters   string // why dead letters wait
+	busySince time.Time
+	err       error // the last failure since a round was finished
+	counts    counts
+	next      int64 // the earliest nominal time that may be unwritten; 0 if unknown
+}
+
+// status shares a partition's state between goroutines.
+type status struct {
+	checked chan struct{} // signalled after each check of the topic
+	mu      sync.Mutex    // guards state
+	state   state
+}
+
+func (s *status) get() state {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.state
+}
+
+func (s *status) update(change func(*state)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change(&s.state)
+}
+
+// begin starts the wait for a finished round, unless it has started.
+func (s *status) begin() {
+	s.update(func(s *state) {
+		if s.busySince.IsZero() {
+			s.busySince = time.Now()
+		}
+	})
+}
+
+func (s *status) fail(err error) {
+	s.begin()
+	s.update(func(s *state) { s.err = err })
+}
+
+// Troubles lists the reasons why schedules may not run as they should.
+func (r *Runner) Troubles() []scheduler.Trouble {
+	r.mu.Lock()
+	all, partitions := slices.Clone(r.missing), r.partitions
+	r.mu.Unlock()
+	add := func(applies bool, reason, subject, detail string) {
+		if t := (scheduler.Trouble{Reason: reason, Subject: subject, Detail: detail}); applies && !slices.Contains(all, t) {
+			all = append(all, t)
+		}
+	}
+	if g := r.group.Status(); !g.Joined && time.Since(r.started) > stalledAfter {
+		add(g.LastError != "", ReasonRunner, r.config.ScheduleGroup(), "not a member of the group: "+g.LastError)
+		add(g.LastError == "" && !g.Idle && time.Since(g.Since) > 2*lifecycle.RejoinGrace, ReasonRunner, r.config.ScheduleGroup(), "still joining the group")
+	}
+	for _, p := range partitions {
+		s, subject := p.status.get(), fmt.Sprintf("%s/%d", p.topic, p.id)
+		if s.deleted {
+			continue
+		}
+		why := "the schedules are still being read, or a broker does not answer"
+		if s.err != nil {
+			why = s.err.Error()
+		}
+		add(!s.stopped && !s.busySince.IsZero() && time.Since(s.busySince) > stalledAfter, ReasonRunner, subject, "runs are waiting: "+why)
+		add(s.settings != "", ReasonTopic, p.topic, s.settings)
+		add(s.letters != "", ReasonLetters, subject, s.letters)
+		add(s.counts.overLimit > 0, ReasonLimit, subject,
+			fmt.Sprintf("%d schedules are over schedules.max_count or schedules.max_bytes, and have no runs", s.counts.overLimit))
+		add(s.twice > 0, ReasonDuplicate, p.topic,
+			fmt.Sprintf("%d names are in more than one partition, so they run twice or their deletion has no effect", s.twice))
+	}
+	return all
+}

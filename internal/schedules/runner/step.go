@@ -1,0 +1,188 @@
+package runner
+
+import (
+	"cmp"
+	"container/heap"
+	"math"
+	"slices"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/schedules/spec"
+)
+
+const (
+	// lead is how far ahead runs are written, in ms. The rest of spec.Notice allows for clock skew.
+	lead = 1500
+	// maxStep limits the nominal times of one step, in ms, so that late runs are written roughly in order.
+	maxStep = 10_000
+	// A batch ends with the schedule that takes it to batchRuns or batchBytes.
+	batchRuns  = 20_000
+	batchBytes = 8 << 20
+)
+
+// step writes the runs in (progress.Time, until]. It takes the schedules in the order of their hashes, so that one
+// number in the commit says which are done.
+type step struct {
+	until    int64
+	missed   bool
+	earliest int64
+	due      []hashed
+	spans    map[spanKey]span // shared by schedules with one timing, because counting a cron's runs visits each
+	segments []segment        // a buffer
+}
+
+type hashed struct {
+	hash uint64
+	*entry
+}
+
+type spanKey struct {
+	timing      *spec.Timing
+	after, upTo int64
+	keep        int
+}
+
+// span is the result of spec.Timing.Between.
+type span struct {
+	total int64
+	last  []int64
+}
+
+// batch is a part of a step, which is written together with a commit of table.progress.
+type batch struct {
+	runs    []delay.Outgoing // each Tag is a *ticket
+	bytes   int
+	skipped int64
+}
+
+// begin starts a step, or returns false if there is nothing to write or commit. The caller must have applied every
+// record that was appended before now, or else before limit.
+func (t *table) begin(now, limit int64) bool {
+	p := &t.progress
+	s := &step{earliest: t.next(), spans: map[spanKey]span{}}
+	switch {
+	case p.Step != nil && limit < p.Step.Until:
+		return false
+	case p.Step != nil:
+		s.until, s.missed = p.Step.Until, p.Step.Missed
+	case now-p.Time > t.limits.MissedAfter.Milliseconds():
+		s.until, s.missed = min(now, limit), true
+	case s.earliest <= now+lead:
+		s.until = min(now+lead, s.earliest+maxStep, limit)
+	default:
+		s.until = min(now, limit) // Not ahead, so that a new schedule can have a run at once.
+	}
+	if s.until <= p.Time {
+		return false
+	}
+	for t.next() <= s.until {
+		e := heap.Pop(&t.queue).(*entry)
+		if hash := spec.Hash(e.name); p.Step == nil || hash > p.Step.Hash {
+			s.due = append(s.due, hashed{hash, e})
+		} else {
+			t.requeue(e, s.until)
+		}
+	}
+	slices.SortFunc(s.due, func(a, b hashed) int { return cmp.Compare(a.hash, b.hash) })
+	t.step = s
+	return true
+}
+
+// take returns the step's next batch, and moves t.progress past it.
+func (t *table) take() batch {
+	s, p := t.step, &t.progress
+	b := batch{runs: make([]delay.Outgoing, 0, min(len(s.due), batchRuns))}
+	var hash uint64
+	for len(s.due) > 0 && (len(b.runs) < batchRuns && b.bytes < batchBytes || s.due[0].hash == hash) {
+		e := s.due[0].entry
+		hash, s.due = s.due[0].hash, s.due[1:]
+		s.segments = t.segments(s.segments[:0], e)
+		if s.missed {
+			t.addMissed(&b, e.name)
+		} else {
+			t.addRuns(&b, e.name)
+		}
+		t.requeue(e, s.until)
+	}
+	if n := len(p.Downtimes); b.skipped > 0 && (n == 0 || p.Downtimes[n-1].To != s.until) {
+		kept := slices.Clip(p.Downtimes[max(n+1-spec.MaxDowntimes, 0):])
+		p.Downtimes = append(kept, spec.Downtime{From: p.Time, To: s.until})
+	}
+	if len(s.due) > 0 {
+		p.Step = &spec.Step{Until: s.until, Hash: hash, Missed: s.missed}
+	} else {
+		p.Time, p.Step, t.step = s.until, nil, nil
+	}
+	return b
+}
+
+// addRuns adds all runs of the schedule whose versions are in step.segments.
+func (t *table) addRuns(b *batch, name string) {
+	for i := range t.step.segments {
+		v := &t.step.segments[i]
+		for _, at := range t.between(v.timing, max(v.from, t.progress.Time), min(v.until, t.step.until), math.MaxInt32).last {
+			t.add(b, name, &v.version, at, t.skippedBefore(&v.version, at))
+		}
+	}
+}
+
+// addMissed is like addRuns, for a downtime. The runs of later versions count against what an earlier one may keep.
+func (t *table) addMissed(b *batch, name string) {
+	spans := make([]span, len(t.step.segments))
+	kept := 0
+	for i, v := range slices.Backward(t.step.segments) {
+		if v.timing != nil {
+			keep := max(v.timing.Missed().Keeps(t.limits.MaxMissed)-kept, 0)
+			spans[i] = t.between(v.timing, max(v.from, t.progress.Time), min(v.until, t.step.until), keep)
+			kept += len(spans[i].last)
+		}
+	}
+	var skipped int64
+	for i, s := range spans {
+		n := s.total - int64(len(s.last))
+		skipped, b.skipped = skipped+n, b.skipped+n
+		for _, at := range s.last {
+			t.add(b, name, &t.step.segments[i].version, at, skipped)
+			skipped = 0
+		}
+	}
+}
+
+// skippedBefore counts the runs that schedule-missed: none left out since the last run before at. It is derived from the
+// commit's downtimes, because the next run may be days and several restarts later.
+func (t *table) skippedBefore(v *version, at int64) (n int64) {
+	if v.timing.Missed() != spec.MissedNone {
+		return 0
+	}
+	upTo := at - 1
+	for _, d := range slices.Backward(t.progress.Downtimes) {
+		if ran, ok := v.timing.Next(max(d.To, v.since)); ok && ran <= upTo {
+			break
+		}
+		n, upTo = n+t.between(v.timing, max(d.From, v.since), d.To, 0).total, d.From
+	}
+	return n
+}
+
+func (t *table) between(timing *spec.Timing, after, upTo int64, keep int) span {
+	const maxSpans = 1024
+	key := spanKey{timing, after, upTo, keep}
+	s, known := t.step.spans[key]
+	if !known && timing != nil {
+		if len(t.step.spans) == maxSpans {
+			clear(t.step.spans)
+		}
+		s.total, s.last = timing.Between(after, upTo, keep)
+		t.step.spans[key] = s
+	}
+	return s
+}
+
+func (t *table) add(b *batch, name string, v *version, nominal, skipped int64) {
+	rec := v.body.Record()
+	d := spec.Definition{Name: name, Target: string(rec.Key), Value: rec.Value, Headers: rec.Headers}
+	due := v.timing.Due(name, nominal)
+	run := d.Run(t.source, nominal, due, skipped)
+	run.Tag = &ticket{offset: v.offset, due: due}
+	b.runs, b.bytes = append(b.runs, run), b.bytes+len(name)+len(v.body)
+}

@@ -1,0 +1,220 @@
+package runner
+
+import (
+	"bytes"
+	"container/heap"
+	"math"
+
+	"delay-scheduler/config"
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/schedules/spec"
+)
+
+const (
+	never = math.MaxInt64
+	// reasonOverLimit is the dead-letter reason of a version over schedules.max_count or schedules.max_bytes.
+	reasonOverLimit delay.Reason = "SCHEDULE_LIMIT"
+	// segmentBytes is the memory of a replaced version, besides its record.
+	segmentBytes = 160
+)
+
+// version is a schedule as one record defined it.
+type version struct {
+	body   delay.Message // the value and headers, with the target as the key
+	timing *spec.Timing  // nil if the schedule is deleted, invalid or over a limit
+	from   int64         // the version applies to nominal times after this
+	since  int64         // from, of the first of the consecutive versions with this timing
+	offset int64
+}
+
+// segment is a version with the last nominal time to which it applies.
+type segment struct {
+	version
+	until int64
+}
+
+// first returns the segment's first nominal time that is later than after, or never.
+func (s *segment) first(after int64) int64 {
+	if s.timing != nil {
+		if at, ok := s.timing.Next(max(after, s.from)); ok && at <= s.until {
+			return at
+		}
+	}
+	return never
+}
+
+// entry is a name with its latest version.
+type entry struct {
+	version
+	name  string
+	next  int64 // the first nominal time that is not written
+	index int32 // in table.queue, or -1
+	size  int32 // spec.Definition.Size
+}
+
+// table derives the runs of one partition from its log. It does no I/O, and one goroutine owns it.
+type table struct {
+	limits   config.Schedules
+	source   string
+	progress spec.Progress
+	parser   spec.Parser
+	quota    spec.Quota
+
+	entries map[string]*entry
+	queue   queue
+	// replaced has the earlier versions that still have a run to write, oldest first.
+	replaced      map[*entry][]segment
+	replacedBytes int64
+	// refused has the hashes of up to MaxCount names whose latest version has no runs. The value is true if it is over a limit.
+	refused map[uint64]bool
+	counts  counts
+	step    *step // nil between steps
+}
+
+// counts has the number of schedules in each state. invalid includes overLimit.
+type counts struct{ valid, paused, invalid, overLimit int }
+
+func newTable(limits config.Schedules, source string, progress spec.Progress) *table {
+	return &table{
+		limits: limits, source: source, progress: progress,
+		quota:   spec.Quota{MaxCount: limits.MaxCount, MaxBytes: int64(limits.MaxBytes)},
+		entries: map[string]*entry{}, replaced: map[*entry][]segment{}, refused: map[uint64]bool{},
+	}
+}
+
+// apply takes the partition's next record, which applies to nominal times after from. It returns why the
+// version has no runs, if it is invalid or over a limit. It must not be called during a step.
+func (t *table) apply(rec *delay.Record, from int64) *delay.Refusal {
+	e := t.entries[string(rec.Key)]
+	if e == nil {
+		e = &entry{name: string(rec.Key), index: -1}
+	}
+	if e.timing != nil {
+		t.quota.Release(int(e.size))
+		t.count(e.timing, -1)
+	}
+	v := version{from: max(from, e.from), offset: rec.Offset}
+	why := t.admit(rec, e, &v)
+	if v.since = v.from; e.timing.Equal(v.timing) {
+		v.since = e.since
+		if bytes.Equal(e.body, v.body) {
+			e.offset = v.offset
+			return why
+		}
+	}
+	if old := (segment{e.version, v.from}); old.first(t.progress.Time) != never {
+		t.replaced[e] = append(t.replaced[e], old)
+		t.replacedBytes += int64(len(old.body)) + segmentBytes
+	}
+	e.version = v
+	t.entries[e.name] = e
+	t.requeue(e, t.progress.Time)
+	return why
+}
+
+// admit fills in v from a record, and counts the schedule in its new state.
+func (t *table) admit(rec *delay.Record, e *entry, v *version) *delay.Refusal {
+	hash := spec.Hash(e.name)
+	if overLimit, was := t.refused[hash]; was {
+		delete(t.refused, hash)
+		t.countRefused(overLimit, -1)
+	}
+	if rec.Value == nil && len(rec.Key) > 0 {
+		return nil
+	}
+	d, timing, err := t.parser.Parse(rec)
+	valid, reason := err == nil, delay.ReasonMalformedHeader
+	if valid {
+		err, reason = t.quota.Admit(d.Size()), reasonOverLimit
+	}
+	if err != nil {
+		if len(rec.Key) > 0 && len(t.refused) < t.limits.MaxCount {
+			t.refused[hash] = valid
+			t.countRefused(valid, 1)
+		}
+		return &delay.Refusal{Reason: reason, Detail: err.Error()}
+	}
+	v.timing, e.size = timing, int32(d.Size())
+	v.body = delay.Pack(&delay.Record{Key: []byte(d.Target), Value: d.Value, Headers: d.Headers}, nil, nil)
+	t.count(timing, 1)
+	return nil
+}
+
+func (t *table) count(timing *spec.Timing, n int) {
+	if timing.Paused() {
+		t.counts.paused += n
+	} else {
+		t.counts.valid += n
+	}
+}
+
+func (t *table) countRefused(overLimit bool, n int) {
+	if t.counts.invalid += n; overLimit {
+		t.counts.overLimit += n
+	}
+}
+
+// requeue sets e's next run to its first after the time done, and forgets what has no further use.
+func (t *table) requeue(e *entry, done int64) {
+	old := t.replaced[e]
+	for len(old) > 0 && old[0].first(done) == never {
+		t.replacedBytes -= int64(len(old[0].body)) + segmentBytes
+		old[0], old = segment{}, old[1:]
+	}
+	if len(old) > 0 {
+		t.replaced[e], e.next = old, old[0].first(done)
+	} else {
+		delete(t.replaced, e)
+		e.next = (&segment{e.version, never}).first(done)
+		if e.timing == nil {
+			delete(t.entries, e.name)
+		}
+	}
+	switch {
+	case e.index >= 0 && e.next == never:
+		heap.Remove(&t.queue, int(e.index))
+	case e.index >= 0:
+		heap.Fix(&t.queue, int(e.index))
+	case e.next != never:
+		heap.Push(&t.queue, e)
+	}
+}
+
+// segments appends e's versions to dst, oldest first.
+func (t *table) segments(dst []segment, e *entry) []segment {
+	return append(append(dst, t.replaced[e]...), segment{e.version, never})
+}
+
+// next returns the earliest nominal time that is not written, or never. During a step it is a lower bound.
+func (t *table) next() int64 {
+	switch {
+	case t.step != nil:
+		return t.step.earliest
+	case len(t.queue) == 0:
+		return never
+	}
+	return t.queue[0].next
+}
+
+// queue is a heap of the entries that have a next run, the earliest first.
+type queue []*entry
+
+func (q queue) Len() int           { return len(q) }
+func (q queue) Less(i, j int) bool { return q[i].next < q[j].next }
+
+func (q queue) Swap(i, j int) {
+	q[i], q[j] = q[j], q[i]
+	q[i].index, q[j].index = int32(i), int32(j)
+}
+
+func (q *queue) Push(x any) {
+	e := x.(*entry)
+	e.index, *q = int32(len(*q)), append(*q, e)
+}
+
+func (q *queue) Pop() any {
+	last := len(*q) - 1
+	e := (*q)[last]
+	(*q)[last], *q, e.index = nil, (*q)[:last], -1
+	return e
+}

@@ -1,0 +1,155 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/cluster/logread"
+	"delay-scheduler/internal/schedules/spec"
+	"delay-scheduler/kafka"
+	"delay-scheduler/scheduler"
+)
+
+const (
+	// checkTimeout bounds one check of a topic.
+	checkTimeout = 30 * time.Second
+	// recheckAfter is the time between checks while the runs wait for one.
+	recheckAfter = time.Second
+)
+
+// watchTopic checks the topic until ctx ends. It runs beside the partition's goroutine, and shares only status with it.
+func (p *partition) watchTopic(ctx context.Context) {
+	names := placements{limit: p.limits.MaxCount, twice: map[uint64]bool{}}
+	for pause := time.Duration(0); pause == 0 || wait.Sleep(ctx, pause); {
+		checking, cancel := context.WithTimeout(ctx, checkTimeout)
+		if pause = p.config.Kafka.MetadataRefresh; !p.checkSettings(checking) {
+			pause = recheckAfter
+		}
+		if p.id == 0 && p.status.get().usable { // The owner of one partition does this for the whole topic.
+			names.read(checking, p)
+			p.status.update(func(s *state) { s.twice = len(names.twice) })
+		}
+		cancel()
+	}
+}
+
+// checkSettings updates the status from the topic's settings. It returns false if the brokers did not give them.
+func (p *partition) checkSettings(ctx context.Context) bool {
+	defer wait.Signal(p.status.checked)
+	all, err := p.admin.TopicConfigs(ctx, p.topic)
+	if err != nil && !errors.Is(err, kafka.ErrForbidden) {
+		p.status.update(func(s *state) {
+			if s.deleted = errors.Is(err, kafka.ErrUnknownTopic); !s.usable && s.err == nil {
+				s.err = err
+			}
+		})
+		return false
+	}
+	settings := map[string]string{}
+	for name, v := range all[p.topic] {
+		settings[name] = v.Value
+	}
+	problems, stops := spec.CheckTopic(settings)
+	if err != nil {
+		problems = append(problems, "its settings cannot be checked: grant DescribeConfigs on it")
+	}
+	if _, read := p.config.ScheduleSource(p.topic); !read {
+		problems, stops = append(problems, "its runs would go to "+p.source+", which is not a source: add that topic to sources"), true
+	}
+	detail := strings.Join(problems, "; ")
+	if stops {
+		detail = "no runs are written: " + detail
+	}
+	p.status.update(func(s *state) { s.usable, s.deleted, s.settings, s.stopped = !stops, false, detail, stops })
+	return true
+}
+
+// placements finds the names that are in more than one partition of a topic. It keeps only their hashes.
+type placements struct {
+	limit      int
+	partitions []placement
+	twice      map[uint64]bool
+}
+
+type placement struct {
+	next int64
+	// written has the append time of each name. It is negative for a tombstone that deleted nothing in this partition.
+	written map[uint64]int64
+}
+
+// read reads what is new in every partition. After a failure the next call continues.
+func (n *placements) read(ctx context.Context, p *partition) {
+	bounds, err := p.admin.Bounds(ctx, p.topic)
+	if err != nil || len(bounds) < 2 {
+		return
+	}
+	for len(n.partitions) < len(bounds) {
+		n.partitions = append(n.partitions, placement{written: map[uint64]int64{}})
+	}
+	for id, b := range bounds {
+		part := &n.partitions[id]
+		if part.next = max(part.next, b.Start); part.next >= b.End {
+			continue
+		}
+		for batch, err := range logread.Batches(ctx, p.fetcher.Recall(p.topic, id, p.topicID, []scheduler.Range{{From: part.next, Below: b.End}})) {
+			if err != nil || batch.Err != nil {
+				return
+			}
+			for i := range batch.Records {
+				n.add(part, &batch.Records[i])
+			}
+			part.next = min(batch.Next, b.End)
+		}
+	}
+}
+
+func (n *placements) add(part *placement, rec *delay.Record) {
+	hash := spec.Hash(string(rec.Key))
+	at, known := part.written[hash]
+	switch {
+	case rec.Value == nil && at > 0:
+		delete(part.written, hash)
+	case !known && len(part.written) >= 2*n.limit:
+	case rec.Value == nil:
+		part.written[hash] = -rec.Timestamp
+	default:
+		part.written[hash] = rec.Timestamp
+	}
+	var live, written, deleted int64
+	for _, other := range n.partitions {
+		at := other.written[hash]
+		if written, deleted = max(written, at), max(deleted, -at); at > 0 {
+			live++
+		}
+	}
+	if delete(n.twice, hash); live > 1 || live == 1 && deleted > written {
+		n.twice[hash] = true
+	}
+}
+
+// watchNamed reports the schedule topics that the configuration lists by name and that do not exist.
+func (r *Runner) watchNamed(ctx context.Context) {
+	named := slices.DeleteFunc(slices.Clone(r.config.Schedules.Topics), func(name string) bool { return !delay.ValidTopic(name) })
+	for more := len(named) > 0; more; more = wait.Sleep(ctx, r.config.Kafka.MetadataRefresh) {
+		topics, err := r.admin.Topics(ctx)
+		if err != nil {
+			continue // The group's status shows an unreachable cluster.
+		}
+		var missing []scheduler.Trouble
+		for _, name := range named {
+			if !slices.ContainsFunc(topics, func(t kafka.TopicInfo) bool { return t.Name == name }) {
+				detail := fmt.Sprintf("%s does not exist, or Describe is not granted on it: run scheduler topics create", name)
+				missing = append(missing, scheduler.Trouble{Reason: ReasonTopic, Subject: name, Detail: detail})
+			}
+		}
+		r.mu.Lock()
+		r.missing = missing
+		r.mu.Unlock()
+	}
+}

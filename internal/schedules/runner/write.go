@@ -1,0 +1,148 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/forward"
+	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/scheduler"
+)
+
+const (
+	minBackoff = 50 * time.Millisecond
+	maxBackoff = 2 * time.Second
+)
+
+var errUncertain = errors.New("the broker did not answer")
+
+// ticket is the Tag of a record that the runner writes.
+type ticket struct {
+	offset int64 // of the version in the schedule topic
+	due    int64
+	// The producer sets err, and then counts the record off in acks.
+	err  *forward.Error
+	acks *acks
+}
+
+type acks struct {
+	pending atomic.Int64
+	done    chan struct{}
+}
+
+// acknowledge is the producer's forward.Sink.
+func acknowledge(all []forward.Ack) {
+	for _, a := range all {
+		t := a.Tag.(*ticket)
+		if t.err = a.Err; a.Uncertain {
+			t.err = &forward.Error{Class: forward.Transient, Err: errUncertain}
+		}
+		if waiting := t.acks; waiting.pending.Add(-1) == 0 {
+			close(waiting.done)
+		}
+	}
+}
+
+// send makes one attempt to write records to a topic and to commit the table's progress with an offset. After an error,
+// again has the records that are not written. rejected has those that the topic will never take.
+func (p *partition) send(ctx context.Context, topic string, records []delay.Outgoing, offset int64) (again, rejected []delay.Outgoing, err error) {
+	waiting := &acks{done: make(chan struct{})}
+	waiting.pending.Store(int64(len(records)))
+	for i := range records {
+		t := records[i].Tag.(*ticket)
+		t.err, t.acks = nil, waiting
+	}
+	result := make(chan error, 1)
+	commit := scheduler.Commit{
+		Topic: p.topic, Partition: p.id, TopicID: p.topicID, Offset: offset, Metadata: p.table.progress.Encode(),
+		Done: func(err error) { result <- err },
+	}
+	if transactor, ok := p.session.(scheduler.Transactor); ok {
+		transactor.Transact(commit, records)
+	} else {
+		if len(records) > 0 {
+			p.producer.Produce(topic, records)
+			select {
+			case <-waiting.done:
+			case <-ctx.Done():
+				return nil, nil, context.Cause(ctx)
+			}
+			if again, rejected, err = failures(records); err != nil {
+				return again, rejected, err
+			}
+		}
+		p.session.Commit([]scheduler.Commit{commit})
+	}
+	select {
+	case err = <-result:
+	case <-ctx.Done():
+		return nil, nil, context.Cause(ctx)
+	}
+	if err == nil {
+		p.committed = offset
+		return nil, nil, nil
+	}
+	again, rejected, _ = failures(records)
+	return again, rejected, err
+}
+
+// failures returns the records that were not written, and the first one's error.
+func failures(records []delay.Outgoing) (again, rejected []delay.Outgoing, first error) {
+	for _, r := range records {
+		err := r.Tag.(*ticket).err
+		switch {
+		case err == nil:
+			continue
+		case isPermanent(err):
+			rejected = append(rejected, r)
+		default:
+			again = append(again, r)
+		}
+		if first == nil {
+			first = err
+		}
+	}
+	return again, rejected, first
+}
+
+// ended reports whether err means that nothing more can be committed in this generation of the group.
+func ended(ctx context.Context, err error) bool {
+	return ctx.Err() != nil || errors.Is(err, scheduler.ErrFenced) || errors.Is(err, scheduler.ErrInDoubt) || errors.Is(err, scheduler.ErrGone)
+}
+
+// write writes a batch and commits it. It retries until that succeeds or the generation has ended.
+func (p *partition) write(ctx context.Context, b batch) error {
+	records := b.runs
+	for backoff := minBackoff; ; {
+		again, rejected, err := p.send(ctx, p.source, records, p.letters.doneBelow(p.position))
+		if err != nil && ended(ctx, err) {
+			return err
+		}
+		for i := range rejected {
+			p.rejectRun(&rejected[i])
+		}
+		if err == nil {
+			break
+		}
+		if records = again; len(rejected) > 0 {
+			continue
+		}
+		p.status.fail(fmt.Errorf("write runs to %s and commit them: %w", p.source, err))
+		if !wait.Sleep(ctx, backoff) {
+			return context.Cause(ctx)
+		}
+		backoff = min(2*backoff, maxBackoff)
+		_ = p.producer.Resolve(ctx, p.source) // This lets the producer try again; the next attempt reports any error.
+	}
+	p.metrics.wrote(&b, p.now())
+	if b.skipped > 0 {
+		p.log.Warn("runs were skipped after downtime, as schedule-missed says", zap.Int64("runs", b.skipped))
+	}
+	return nil
+}
