@@ -53,10 +53,6 @@ func TestEditJSON(t *testing.T) {
 		{"keeps stars that are data", `{"s":"a *** b"}`, `{"s":"c *** b"}`, `{"s":"c *** b"}`, `changed value.s: "a *** b" > "c *** b"`},
 		{"edits an item", two, `[{"id":1,"n":0,"card":"***"},{"id":2,"n":5,"card":"***"}]`, `[{"id":1,"n":0,"card":"4111"},{"id":2,"n":5,"card":"4222"}]`, `changed value[1].n: 0 > 5`},
 		{"removes an item", two, `[{"id":2,"n":0,"card":"***"}]`, `[{"id":2,"n":0,"card":"4222"}]`, `removed value[0]: {"id":1,"n":0,"card":"***"} > `},
-		{
-			"swaps items", two, `[{"id":2,"n":0,"card":"***"},{"id":1,"n":0,"card":"***"}]`, `[{"id":2,"n":0,"card":"4222"},{"id":1,"n":0,"card":"4111"}]`,
-			`changed value[0].id: 1 > 2; changed value[1].id: 2 > 1`,
-		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			out, differences, err := apply(t, masked, delay.Outgoing{Value: []byte(c.old)}, Change{Text: &c.edited})
@@ -75,6 +71,8 @@ func TestEditIsRefused(t *testing.T) {
 		{`{"a":{"card":"4111"}}`, `{"b":{"card":"***"}}`, "value.b: *** stands for"},
 		{`{"unmasked":"4111"}`, `{"unmasked":"***"}`, "*** stands for"},
 		{`{"s":"{\"card\":4111,\"n\":1}"}`, `{"s":"{\"card\":\"***\",\"n\":2}"}`, "value.s: *** stands for"},
+		{two, `[{"id":2,"card":"***"},{"id":1,"card":"***"}]`, "whose masked content"}, // The items were swapped, or only their ids.
+		{two, `[{"id":2,"card":"***"},{"id":2,"card":"***"}]`, "whose masked content"},
 		{two, `[{"id":3,"card":"***"}]`, "whose masked content"},
 		{two, `[{"id":2,"n":1,"card":"***"},{"id":1,"n":1,"card":"***"}]`, "whose masked content"},
 		{`[{"card":"4111"},{"card":"4222"}]`, `[{"card":"***"}]`, "whose masked content"},

@@ -91,7 +91,7 @@ func (m *merger) object(path string, from source, edited *node) error {
 }
 
 // array merges the items by index if they have stayed in place. Otherwise it gives masked content only to an item that
-// looks like exactly one of the original's, so that no item gets the content of another.
+// looks like exactly one of the original's, and in their order, so that no item gets the content of another.
 func (m *merger) array(path string, from source, edited *node) error {
 	const several = -1
 	byID := map[int]int{}
@@ -103,13 +103,16 @@ func (m *merger) array(path string, from source, edited *node) error {
 	}
 	inPlace := len(edited.children) == len(from.shown.children) && (!from.hides() || !moved(from.shown.children, edited.children))
 	m.out = append(m.out, '[')
+	next := 0 // Swapped items look the same as items whose visible fields were swapped.
 	for n, item := range edited.children {
 		var child source
 		switch i, found := byID[item.id]; {
 		case inPlace:
 			child = from.child(n)
-		case found && i != several:
+		case found && i != several && !from.child(i).hides():
 			child = from.child(i)
+		case found && i >= next:
+			child, next = from.child(i), i+1
 		case item.starred && from.hides():
 			return refuse("%s: items were added, removed or moved, and it is not clear whose masked content this one has: "+
 				"keep the items in place, or write its masked fields in full", itemPath(path, n))
