@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"syscall"
 	"time"
 
@@ -12,8 +13,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"delay-scheduler/config"
+	"delay-scheduler/delay"
 	"delay-scheduler/devbroker"
 	"delay-scheduler/internal/dev/sample"
+	"delay-scheduler/internal/schedules/spec"
 )
 
 // DevOptions configure scheduler dev, which runs a broker and a scheduler in one process.
@@ -40,6 +43,7 @@ const (
 )
 
 const (
+	devScheduleTopic = DevTarget + config.ScheduleSuffix
 	// devReadyInterval is how often "scheduler dev" checks whether its scheduler is ready.
 	devReadyInterval = 20 * time.Millisecond
 	// devReadyWarnAfter is how long "scheduler dev" waits before it logs why its scheduler is not ready.
@@ -67,6 +71,9 @@ func (o DevOptions) Config() (*config.Config, error) {
 		"clock.on_jump":          "send", // the broker shares our clock, so it cannot confirm the time after a jump
 		"log.level":              "warn",
 		"log.format":             "console",
+	}
+	if _, own := o.Set["sources"]; !own { // Other sources may not include orders-delay, which gets the runs.
+		settings["schedules.topics"] = devScheduleTopic
 	}
 	if o.Data != "" {
 		settings["dead_letters.enabled"] = "true"
@@ -141,6 +148,11 @@ func (o DevOptions) broker(c *config.Config, log *zap.Logger) devbroker.Options 
 		b.Topics = append(b.Topics, devbroker.Topic{Name: c.StatusTopic(), Partitions: 1})
 		b.TopicConfigs[c.StatusTopic()] = map[string]string{"message.timestamp.type": "LogAppendTime", "retention.ms": "3600000", "segment.bytes": "4194304"}
 	}
+	for _, name := range slices.Concat([]string{devScheduleTopic}, c.Schedules.Topics, o.Topics) {
+		if delay.ValidTopic(name) && c.IsScheduleTopic(name) && b.TopicConfigs[name] == nil {
+			b.Topics, b.TopicConfigs[name] = append(b.Topics, devbroker.Topic{Name: name, Partitions: 1}), spec.TopicSettings()
+		}
+	}
 	for _, t := range o.Topics {
 		b.Topics = append(b.Topics, devbroker.Topic{Name: t})
 	}
@@ -175,6 +187,9 @@ func (d *Dev) Run(ctx, hurry context.Context, ready func()) error {
 	g.Go(func() error { return d.app.Run(ctx, hurry) })
 	if d.awaitReady(ctx) {
 		if d.sample != nil {
+			if err := sample.SetSchedules(ctx, d.app.config); err != nil && ctx.Err() == nil {
+				d.app.log.Error("cannot create the sample schedules", zap.Error(err))
+			}
 			g.Go(func() error { return sample.Run(ctx, *d.sample) })
 		}
 		ready()

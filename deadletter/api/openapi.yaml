@@ -4,7 +4,7 @@ info:
   version: "1"
   description: >-
     Inspect, replay and close dead letters. An incident is a dead letter's metadata, without its payload.
-    Find, cancel and reschedule pending records. Pause and resume targets. Read the verdict on the whole group.
+    Find, cancel and reschedule pending records. Pause and resume targets. List and change recurring schedules. Read the verdict on the whole group.
     Times in responses are RFC 3339; the schemas When and Due list the other forms that requests may use.
     A position is topic/partition/offset.
 # Paths with their own servers entry are below /v1, and need no DLQ service.
@@ -421,6 +421,111 @@ paths:
           description: The stored change, or a preview for a dry run. Check in_effect.
           content: {application/json: {schema: {oneOf: [{$ref: "#/components/schemas/TargetChange"}, {$ref: "#/components/schemas/TargetPreview"}]}}}
         default: {$ref: "#/components/responses/Problem"}
+  /schedules:
+    servers: *v1
+    get:
+      operationId: listSchedules
+      summary: List recurring schedules, by topic and name
+      parameters:
+        - {name: topic, in: query, description: One schedule topic, schema: {$ref: "#/components/schemas/Topic"}}
+        - {name: text, in: query, description: Case-insensitive part of the name, schema: {type: string}}
+        - {name: states, in: query, description: "active, paused, ended or invalid", schema: {type: array, items: {$ref: "#/components/schemas/StateList"}}}
+        - {name: most, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
+        - {name: after, in: query, description: next of the previous page, schema: {type: string}}
+      responses:
+        "200":
+          description: One page. A caller who may not see keys gets only the counts
+          content: {application/json: {schema: {$ref: "#/components/schemas/ScheduleListing"}}}
+        default: {$ref: "#/components/responses/Problem"}
+  /schedules/{topic}:
+    servers: *v1
+    parameters:
+      - &scheduleTopic {name: topic, in: path, required: true, example: orders-schedule, schema: {$ref: "#/components/schemas/Topic"}}
+    post:
+      operationId: setSchedules
+      summary: Create or replace schedules. Nothing is written if one is invalid
+      security: [{token: []}]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/SetSchedules"}}}
+      responses:
+        "200":
+          description: The changes, which a dry run does not write
+          content: {application/json: {schema: {$ref: "#/components/schemas/SchedulePlan"}}}
+        default: {$ref: "#/components/responses/Problem"}
+  /schedules/{topic}/{name}:
+    servers: *v1
+    parameters: &schedule
+      - *scheduleTopic
+      - {name: name, in: path, required: true, example: report, description: "The name as it is listed, URL-encoded", schema: {type: string, minLength: 1}}
+    get:
+      operationId: showSchedule
+      summary: Show a schedule with its next five runs and its content
+      responses:
+        "200":
+          description: The schedule
+          content: {application/json: {schema: {$ref: "#/components/schemas/ScheduleDetail"}}}
+        default: {$ref: "#/components/responses/Problem"}
+  /schedules/{topic}/{name}/pause:
+    servers: *v1
+    parameters: *schedule
+    post:
+      operationId: pauseSchedule
+      summary: Stop a schedule's runs
+      security: [{token: []}]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/ScheduleRequest"}}}
+      responses:
+        "200":
+          description: The changes, which a dry run does not write
+          content: {application/json: {schema: {$ref: "#/components/schemas/SchedulePlan"}}}
+        default: {$ref: "#/components/responses/Problem"}
+  /schedules/{topic}/{name}/resume:
+    servers: *v1
+    parameters: *schedule
+    post:
+      operationId: resumeSchedule
+      summary: End a schedule's pause
+      security: [{token: []}]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/ScheduleRequest"}}}
+      responses:
+        "200":
+          description: The changes, which a dry run does not write
+          content: {application/json: {schema: {$ref: "#/components/schemas/SchedulePlan"}}}
+        default: {$ref: "#/components/responses/Problem"}
+  /schedules/{topic}/{name}/trigger:
+    servers: *v1
+    parameters: *schedule
+    post:
+      operationId: triggerSchedule
+      summary: Send one extra run now
+      security: [{token: []}]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/ScheduleRequest"}}}
+      responses:
+        "200":
+          description: The changes, which a dry run does not write
+          content: {application/json: {schema: {$ref: "#/components/schemas/SchedulePlan"}}}
+        default: {$ref: "#/components/responses/Problem"}
+  /schedules/{topic}/{name}/delete:
+    servers: *v1
+    parameters: *schedule
+    post:
+      operationId: deleteSchedule
+      summary: Delete a schedule
+      security: [{token: []}]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/ScheduleRequest"}}}
+      responses:
+        "200":
+          description: The changes, which a dry run does not write
+          content: {application/json: {schema: {$ref: "#/components/schemas/SchedulePlan"}}}
+        default: {$ref: "#/components/responses/Problem"}
 components:
   securitySchemes:
     token:
@@ -497,7 +602,7 @@ components:
       properties:
         code:
           type: string
-          enum: [token, no_token, read_only, no_role, cross_origin, attempts, host, path, method, too_large, content_type, ambiguous, unknown, running, other_store, no_store, unavailable, schema_registry, replaced, brokers, slow, request, internal, busy, old_members, progress]
+          enum: [token, no_token, read_only, no_role, cross_origin, attempts, host, path, method, too_large, content_type, ambiguous, unknown, running, other_store, no_store, unavailable, schema_registry, replaced, brokers, slow, request, internal, busy, old_members, conflict, progress]
         message: {type: string, description: The error and its fix}
         problems: {type: array, items: {type: string}, description: "The individual errors, if there are several"}
     Group:
@@ -1191,6 +1296,102 @@ components:
         reason: {type: string}
         by: {type: string}
         redelivery: {type: boolean, description: "The pause includes the target's redelivery topics"}
+    Schedule:
+      type: object
+      additionalProperties: false
+      required: [topic, name, partition, state, zone, missed, skipped]
+      properties:
+        topic: {type: string}
+        name: {type: string, description: "In the printed form of a key"}
+        partition: {type: integer}
+        also_in: {type: array, items: {type: integer}, description: "Other partitions with this name, which then runs more than once"}
+        state: {type: string, enum: [active, paused, ended, invalid]}
+        problem: {type: string, description: "Why it is invalid"}
+        target: {type: string}
+        cron: {type: string}
+        every: {type: string}
+        zone: {type: string}
+        start: {type: string, format: date-time}
+        end: {type: string, format: date-time}
+        missed: {type: string}
+        jitter: {type: string}
+        last_run: {type: string, format: date-time}
+        next_runs: {type: array, items: {type: string, format: date-time}, description: "Without jitter, in the schedule's zone. A listing has one, other answers five"}
+        skipped: {type: integer, description: "Runs that the latest 16 downtimes left out"}
+        value: {$ref: "#/components/schemas/Shown"}
+        headers: {type: array, items: {$ref: "#/components/schemas/Shown"}}
+        changes: {$ref: "#/components/schemas/OperatorChanges"}
+    ScheduleListing:
+      type: object
+      additionalProperties: false
+      required: [schedules, matched, states]
+      properties:
+        schedules: {type: array, items: {$ref: "#/components/schemas/Schedule"}}
+        matched: {type: integer}
+        states: {type: object, additionalProperties: {type: integer}, description: "Counts by state, whatever the parameter states is"}
+        next: {type: string}
+        warnings: {type: array, items: {type: string}}
+    ScheduleDetail:
+      type: object
+      additionalProperties: false
+      required: [schedule]
+      properties:
+        schedule: {$ref: "#/components/schemas/Schedule"}
+        warnings: {type: array, items: {type: string}}
+    ScheduleForm:
+      type: object
+      additionalProperties: false
+      required: [name, target]
+      properties:
+        name: {type: string, minLength: 1}
+        target: {$ref: "#/components/schemas/Topic"}
+        cron: {type: string, description: "Give either cron or every"}
+        every: {type: string}
+        zone: {type: string}
+        start: {type: string}
+        end: {type: string}
+        missed: {type: string, description: "latest, all or none"}
+        jitter: {type: string}
+        paused: {type: boolean, description: "If absent, a paused schedule stays paused"}
+        value: {type: string}
+        headers: {type: object, additionalProperties: {type: string}}
+    ScheduleRequest:
+      type: object
+      additionalProperties: false
+      required: [by]
+      properties:
+        by: {$ref: "#/components/schemas/Operator"}
+        dry_run: {type: boolean, description: "Write nothing"}
+        reason: {type: string, maxLength: 500}
+    SetSchedules:
+      type: object
+      additionalProperties: false
+      required: [by, schedules]
+      properties:
+        by: {$ref: "#/components/schemas/Operator"}
+        dry_run: {type: boolean, description: "Write nothing"}
+        reason: {type: string, maxLength: 500}
+        schedules: {type: array, items: {$ref: "#/components/schemas/ScheduleForm"}}
+        prune: {type: boolean, description: "Delete the topic's other schedules"}
+        allow_empty: {type: boolean, description: "Accept an empty list"}
+    SchedulePlan:
+      type: object
+      additionalProperties: false
+      required: [topic, changes, unchanged, written]
+      properties:
+        topic: {type: string}
+        changes: {type: array, items: {$ref: "#/components/schemas/ScheduleChange"}}
+        unchanged: {type: integer}
+        written: {type: boolean}
+        warnings: {type: array, items: {type: string}}
+    ScheduleChange:
+      type: object
+      additionalProperties: false
+      required: [action, schedule]
+      properties:
+        action: {type: string, enum: [create, change, pause, resume, trigger, delete]}
+        fields: {type: array, items: {type: string}, description: "What a change alters"}
+        schedule: {$ref: "#/components/schemas/Schedule"}
     PauseRequest:
       type: object
       description: "wait is how long members have to confirm: 1s to 5m, default 20s."

@@ -24,13 +24,15 @@ develop producers and consumers without a cluster. The data survives restarts an
 stops the process; delete the data directory to start over.
 
 The broker starts with a delay topic (orders-delay), a retry topic (orders-retry), a dead-letter
-topic (orders-dlq) and a target (orders). Other topics are created on first use.
+topic (orders-dlq), a schedule topic (orders-schedule) and a target (orders). Other topics are
+created on first use.
 
 dev prints a login link for the console, and a configuration file for other commands. With -c FILE,
 the dlq, pending and targets commands see the same state as the console.
 
---sample generates the traffic of a sample shop, with delays, cancels, retries, dead letters and a
-rate limit. It uses a separate data directory. With --data, it adds its records to that directory.`,
+--sample generates the traffic of a sample shop, with delays, cancels, retries, dead letters,
+schedules and a rate limit. It uses a separate data directory. With --data, it adds its records to
+that directory.`,
 		Example: `  scheduler dev
   scheduler dev --sample
   scheduler dev --topic payments-delay --topic payments

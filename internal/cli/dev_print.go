@@ -16,6 +16,9 @@ import (
 func printDev(out io.Writer, d *app.Dev, o app.DevOptions, cfg *config.Config) {
 	w := &strings.Builder{} // Buffer the text, so that no log line lands in the middle of it.
 	topics := append([]string{app.DevDelayTopic, app.DevRetryTopic, app.DevDeadLetters, app.DevTarget}, o.Topics...)
+	if cfg.UsesSchedules() {
+		topics = append(topics, cfg.Schedules.Topics...)
+	}
 	if o.Sample {
 		topics = append([]string{"those of the sample shop"}, o.Topics...)
 	}
@@ -44,6 +47,9 @@ func printDev(out io.Writer, d *app.Dev, o app.DevOptions, cfg *config.Config) {
 		fmt.Fprint(w, sampleSteps)
 	}
 	fmt.Fprintf(w, "\nPass the configuration of dev to commands that find or change records:\n\n  %s pending stats -c %s\n", self, file)
+	if cfg.UsesSchedules() {
+		fmt.Fprintf(w, "  %s schedules list -c %s\n", self, file)
+	}
 	if cfg.DeadLetters.Enabled {
 		fmt.Fprintf(w, "  %s dlq groups -c %s\n", self, file)
 	}
@@ -54,6 +60,7 @@ const sampleSteps = `
 A sample shop is writing orders, payments, emails and subscriptions. Log in and try these:
 
   Pending       Find an order by its key, and cancel it.
+  Schedules     See when sales-report runs next in Berlin, and trigger it now.
   Targets       Pause payments, watch its backlog grow, and resume it. newsletter has a rate limit.
   Dead letters  Replay an error group. DESERIALIZE_FAILED fails again, and the others succeed.
 `

@@ -11,6 +11,7 @@ import (
 	"delay-scheduler/internal/console/letters"
 	"delay-scheduler/internal/console/overview"
 	"delay-scheduler/internal/console/records"
+	"delay-scheduler/internal/console/schedulepages"
 	"delay-scheduler/internal/console/scope"
 	"delay-scheduler/internal/console/targetpages"
 	"delay-scheduler/internal/console/web"
@@ -46,6 +47,7 @@ func (o *Options) Routes() []web.Route {
 		holdpages.Routes(o.Pending),
 		deadLetters,
 		records.Routes(o.Pending, o.Group),
+		schedulepages.Routes(o.Pending),
 		targetpages.Routes(o.Pending, o.Directory, o.Group),
 	)
 }

@@ -101,7 +101,7 @@ type Entry struct {
 	Label   string
 }
 
-var navigation = []Entry{{Overview, "Overview"}, {Pending, "Pending"}, {Targets, "Targets"}, {DeadLetters, "Dead letters"}, {Cluster, "Cluster"}}
+var navigation = []Entry{{Overview, "Overview"}, {Pending, "Pending"}, {Schedules, "Schedules"}, {Targets, "Targets"}, {DeadLetters, "Dead letters"}, {Cluster, "Cluster"}}
 
 // render writes a page. It executes the template into a buffer first, so that an error never leaves half a page.
 func (h *Handler) render(w http.ResponseWriter, r *Request, page Page) {

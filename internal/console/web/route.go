@@ -65,6 +65,7 @@ type Section string
 const (
 	Overview    Section = "./"
 	Pending     Section = "pending"
+	Schedules   Section = "schedules"
 	Targets     Section = "targets"
 	DeadLetters Section = "dead-letters"
 	Cluster     Section = "cluster"

@@ -19,6 +19,7 @@ import (
 	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/pending/pendingfilter"
 	"delay-scheduler/internal/pending/pendingservice"
+	"delay-scheduler/internal/schedules/manage"
 	"delay-scheduler/internal/targets"
 	"delay-scheduler/internal/targets/state"
 )
@@ -34,13 +35,15 @@ func TestOpenAPIMatchesServer(t *testing.T) {
 		"TopicCount": pending.TopicCount{}, "Bucket": pending.Bucket{}, "PendingFilter": pendingfilter.Form{}, "PendingChange": changeRequest{},
 		"Reschedule": rescheduleRequest{}, "ChangeReport": changeReport{}, "Result": pending.Result{}, "TargetList": targets.List{},
 		"TargetState": targets.Target{}, "Pause": state.Pause{}, "PauseRequest": pauseRequest{}, "ResumeRequest": resumeRequest{},
+		"Schedule": manage.Schedule{}, "ScheduleListing": manage.Listing{}, "ScheduleDetail": manage.Detail{}, "ScheduleForm": manage.Form{},
+		"ScheduleRequest": scheduleRequest{}, "SetSchedules": applyRequest{}, "SchedulePlan": manage.Plan{}, "ScheduleChange": manage.Change{},
 		"Miss": pending.Miss{}, "Seen": pending.Seen{},
 		"TargetChange": targets.Change{}, "TargetPreview": targetPreview{}, "TargetStatus": targets.Status{},
 		"GroupStatus": verdict.Document{}, "GroupProblem": verdict.ProblemDocument{}, "GroupProblemPart": verdict.Part{}, "GroupTotals": verdict.Totals{},
 		"GroupActivity": verdict.Activity{}, "Lateness": verdict.Lateness{}, "GroupDue": verdict.Due{}, "DueRange": verdict.Range{},
 		"GroupTarget": verdict.Target{}, "GroupMember": verdict.MemberDocument{},
 	})
-	apitest.RequireCodes(t, doc, codes, "ambiguous", "running", "no_store", "other_store", "replaced")
+	apitest.RequireCodes(t, doc, codes, "ambiguous", "running", "no_store", "other_store", "replaced", "schema_registry")
 
 	names, _ := apitest.Fields(reflect.TypeFor[pendingfilter.Form]())
 	for _, path := range []string{"/pending", "/pending/stats"} {

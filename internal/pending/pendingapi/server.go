@@ -18,6 +18,7 @@ import (
 	"delay-scheduler/internal/http/httpapi"
 	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/pending/pendingservice"
+	"delay-scheduler/internal/schedules/manage"
 	"delay-scheduler/internal/targets"
 )
 
@@ -28,7 +29,7 @@ const (
 
 // Paths returns the path prefixes that a Server handles.
 func Paths() []string {
-	return []string{base + "/pending", base + "/targets", base + "/group", base + "/openapi.yaml"}
+	return []string{base + "/pending", base + "/targets", base + "/schedules", base + "/group", base + "/openapi.yaml"}
 }
 
 var codes = httpapi.NewCodes(
@@ -41,6 +42,9 @@ var codes = httpapi.NewCodes(
 	httpapi.NewCode("old_members", http.StatusConflict, targets.ErrOldMembers),
 	httpapi.NewCode("progress", http.StatusConflict, pending.ErrUnknownState),
 	httpapi.NewCode("request", http.StatusBadRequest, targets.ErrInvalid),
+	httpapi.NewCode("request", http.StatusBadRequest, manage.ErrInvalid),
+	httpapi.NewCode("unknown", http.StatusNotFound, manage.ErrNotFound),
+	httpapi.NewCode("conflict", http.StatusConflict, manage.ErrConflict),
 	httpapi.NewCode("brokers", http.StatusServiceUnavailable, pendingservice.ErrKafka),
 )
 
@@ -90,6 +94,13 @@ func (s *Server) routes() []httpapi.Route {
 		route(http.MethodGet, "/targets", s.listTargets),
 		route(http.MethodPost, "/targets/{topic}/pause", s.pause),
 		route(http.MethodPost, "/targets/{topic}/resume", s.resume),
+		route(http.MethodGet, "/schedules", s.listSchedules),
+		route(http.MethodPost, "/schedules/{topic}", s.applySchedules),
+		route(http.MethodGet, "/schedules/{topic}/{name}", s.showSchedule),
+		route(http.MethodPost, "/schedules/{topic}/{name}/pause", s.scheduleAction(manage.Pause)),
+		route(http.MethodPost, "/schedules/{topic}/{name}/resume", s.scheduleAction(manage.Resume)),
+		route(http.MethodPost, "/schedules/{topic}/{name}/trigger", s.scheduleAction(manage.Trigger)),
+		route(http.MethodPost, "/schedules/{topic}/{name}/delete", s.scheduleAction(manage.Delete)),
 	}
 }
 

@@ -1,4 +1,4 @@
-// Package pendingservice runs pending.Service and targets.Service inside a scheduler process, for the
+// Package pendingservice runs pending.Service, targets.Service and manage.Service inside a scheduler process, for the
 // HTTP API and the console. It limits concurrent calls and their duration, withholds record data from
 // untrusted callers, logs every change, and interrupts calls when the process stops.
 //
@@ -19,6 +19,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/http/httpapi"
 	"delay-scheduler/internal/pending"
+	"delay-scheduler/internal/schedules/manage"
 )
 
 const (
@@ -85,7 +86,7 @@ type Service struct {
 	log    *zap.Logger
 
 	// Reads and changes have separate concurrency limits, so that no reader can block a cancel or a pause.
-	scans, changes, targetReads, targetChanges, holdReads, decisions *slots
+	scans, changes, targetReads, targetChanges, holdReads, decisions, scheduleReads, scheduleChanges *slots
 
 	mu       sync.Mutex // guards the fields below
 	stopped  bool
@@ -104,6 +105,7 @@ func New(c *config.Config, log *zap.Logger) *Service {
 		scans: newSlots("scans", 1, ReadTimeout), changes: newSlots("changes of pending records", 1, changeTimeout),
 		targetReads: newSlots("target listings", 2, targetsTimeout), targetChanges: newSlots("pauses and resumes", 2, changeTimeout),
 		holdReads: newSlots("listings of holds", 2, targetsTimeout), decisions: newSlots("decisions on holds", 1, targetsTimeout),
+		scheduleReads: newSlots("reads of schedules", 2, ReadTimeout), scheduleChanges: newSlots("changes of schedules", 1, ReadTimeout),
 		cancels: map[*context.CancelCauseFunc]struct{}{}, finished: make(chan struct{}),
 	}
 }
@@ -128,8 +130,8 @@ func (s *Service) Close(ctx context.Context) error {
 	case <-s.finished:
 	case <-ctx.Done():
 	}
-	if n := len(s.changes.used) + len(s.targetChanges.used) + len(s.decisions.used); n > 0 {
-		return fmt.Errorf("%d changes are unfinished: check their outcome with scheduler pending list, targets list and offsets show", n)
+	if n := len(s.changes.used) + len(s.targetChanges.used) + len(s.decisions.used) + len(s.scheduleChanges.used); n > 0 {
+		return fmt.Errorf("%d changes are unfinished: check their outcome with scheduler pending list, targets list, schedules list and offsets show", n)
 	}
 	return nil
 }
@@ -218,7 +220,7 @@ func ping(ctx context.Context, c connection) error {
 // marks the error with ErrKafka, because pending.Service and targets.Service can fail in no other way.
 func classify(ctx context.Context, err error) error {
 	switch _, invalid := errors.AsType[*pending.InvalidError](err); {
-	case err == nil, invalid:
+	case err == nil, invalid, errors.Is(err, manage.ErrConflict):
 		return err
 	case errors.Is(context.Cause(ctx), context.Canceled):
 		return fmt.Errorf("the client has disconnected: %w", err)

@@ -146,7 +146,7 @@ func (s *Service) printed(v *version) string {
 
 // Detail is one schedule with its content.
 type Detail struct {
-	Schedule
+	Schedule Schedule `json:"schedule"`
 	Warnings []string `json:"warnings,omitempty"`
 }
 
@@ -167,9 +167,9 @@ func (s *Service) Show(ctx context.Context, topic, printed string) (*Detail, err
 	}
 	d := &Detail{s.describe(t, found, time.Now().UnixMilli(), shownRuns), t.warnings}
 	rec := *found[0].record
-	d.Changes, rec.Headers = audit.Of(rec.Headers), without(rec.Headers, delay.HeaderDelayChange)
+	d.Schedule.Changes, rec.Headers = audit.Of(rec.Headers), without(rec.Headers, delay.HeaderDelayChange)
 	_, value, headers := s.mask.Show(&rec)
-	d.Value, d.Headers = &value, headers
+	d.Schedule.Value, d.Schedule.Headers = &value, headers
 	return d, nil
 }
 

@@ -141,7 +141,7 @@ func RequireSchemas(t *testing.T, doc *openapi3.T, types map[string]any) {
 func Fields(of reflect.Type) (all, always []string) {
 	for _, f := range reflect.VisibleFields(of) {
 		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if f.Anonymous || name == "-" {
+		if f.Anonymous || !f.IsExported() || name == "-" {
 			continue
 		}
 		all = append(all, name)

@@ -1,0 +1,63 @@
+package cli
+
+import (
+	"path/filepath"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/schedules/manage"
+	"delay-scheduler/internal/testing/testcli"
+)
+
+func devSchedules(t *testing.T) (run func(args ...string) testcli.Result, brokers string) {
+	t.Helper()
+	data := t.TempDir()
+	_, brokers, _ = dev(t, data)
+	return func(args ...string) testcli.Result {
+		return scheduler(t, append([]string{"schedules", "-c", filepath.Join(data, "dev-config.yaml")}, args...)...)
+	}, brokers
+}
+
+func TestScheduleDeliversRuns(t *testing.T) {
+	t.Parallel()
+	run, brokers := devSchedules(t)
+	testcli.RequireOK(t, run("set", "tick", "hello", "--target", "orders", "--every", "1s", "--header", "trace=abc", "-y"))
+
+	r := readUntil(t, brokers, "orders", func(*kgo.Record) bool { return true })
+	require.Equal(t, []string{"tick", "hello", "abc", ""}, []string{string(r.Key), string(r.Value), header(r, "trace"), header(r, "delay-change")})
+	first, err := strconv.ParseInt(header(r, "schedule-time"), 10, 64)
+	require.NoError(t, err)
+	require.Eventually(t, func() bool {
+		return testcli.Parse[manage.Listing](t, run("list", "-o", "json")).Schedules[0].LastRun.UnixMilli() >= first
+	}, testTimeout, 200*time.Millisecond)
+}
+
+func TestScheduleChangesArePreviewed(t *testing.T) {
+	t.Parallel()
+	run, brokers := devSchedules(t)
+	file := testcli.File(t, "s.yaml", `schedules: [{name: report, target: orders, cron: "30 2 * * *", zone: Europe/Berlin, start: 2090-03-25}]`)
+	unconfirmed := run("apply", "-f", file)
+	require.Equal(t, command.ExitUsage, unconfirmed.Code)
+	require.Contains(t, unconfirmed.Stdout, "Sun 2090-03-26 03:00:00 CEST   Sun 2090-03-26 01:00:00 UTC")
+	require.Contains(t, run("apply", "-f", file, "-y", "--dry-run").Stdout, "nothing was written")
+	require.True(t, testcli.Parse[manage.Plan](t, run("apply", "-f", file, "-y", "-o", "json")).Written)
+	require.Contains(t, testcli.RequireOK(t, run("apply", "-f", file)).Stdout, "0 changes, 1 unchanged")
+
+	empty := testcli.File(t, "empty.yaml", "# nothing\n")
+	for _, path := range []string{empty, empty + ".missing"} {
+		require.Equal(t, command.ExitUsage, run("apply", "-f", path, "--prune", "-y").Code)
+	}
+	testcli.RequireOK(t, run("trigger", "report", "-y", "--by", "ann"))
+	require.Equal(t, "report", string(readUntil(t, brokers, "orders", func(*kgo.Record) bool { return true }).Key))
+	testcli.RequireOK(t, run("pause", "report", "-y", "--by", "ann", "--reason", testcli.ControlText[:12]))
+	shown := testcli.RequireOK(t, run("show", "report")).Stdout
+	require.Contains(t, shown, "by ann")
+	testcli.RequirePrintable(t, shown)
+	require.Contains(t, run("apply", "-f", empty, "--prune", "--allow-empty", "-y").Stdout, "delete report")
+	require.Equal(t, "no schedules\n", run("list").Stdout)
+}
