@@ -1,0 +1,21 @@
+"""Delayed records, retries and dead letters for confluent-kafka, through the Delay Scheduler."""
+
+from ._consumer import RetryConsumer
+from ._errors import BatchError, PermanentError, TemporaryError, UndecodableError
+from ._headers import new_event_headers
+from ._producer import DelayProducer, SendOptions
+from ._record import Record
+from ._schedule import Schedule
+
+__all__ = [
+    "BatchError",
+    "DelayProducer",
+    "PermanentError",
+    "Record",
+    "RetryConsumer",
+    "Schedule",
+    "SendOptions",
+    "TemporaryError",
+    "UndecodableError",
+    "new_event_headers",
+]

@@ -1,0 +1,63 @@
+"""The librdkafka settings that the guarantees depend on."""
+
+from collections.abc import Mapping
+from typing import Any
+
+Config = Mapping[str, Any]
+
+# librdkafka warns about each of these in a producer's configuration.
+_CONSUMER_ONLY = (
+    "auto.commit.",
+    "auto.offset.",
+    "check.crcs",
+    "consume.",
+    "coordinator.",
+    "enable.auto.",
+    "enable.partition.eof",
+    "fetch.",
+    "group.",
+    "heartbeat.",
+    "isolation.level",
+    "max.partition.fetch.",
+    "max.poll.",
+    "on_commit",
+    "partition.assignment.",
+    "queued.",
+    "session.",
+)
+
+
+def for_producer(config: Config) -> dict[str, Any]:
+    for key in ("acks", "request.required.acks"):
+        if str(config.get(key, "all")) not in ("all", "-1"):
+            raise ValueError(f"{key}={config[key]} can lose an acknowledged record: remove it, or set 'all'")
+    defaults = {"enable.idempotence": True, "partitioner": "murmur2_random"}
+    return {**defaults, **config, "delivery.report.only.error": False}
+
+
+def for_failures(consumer_config: Config, overrides: Config) -> dict[str, Any]:
+    """Return the configuration of the producer that writes a consumer's retries and dead letters."""
+    shared = {key: value for key, value in consumer_config.items() if not key.startswith(_CONSUMER_ONLY)}
+    if "transactional.id" in {**shared, **overrides}:
+        raise ValueError("failed records are not written in transactions: remove transactional.id")
+    # Only the broker knows a topic's size limit, and a record may have met it only because it was compressed.
+    sizes = {"message.max.bytes": 100 << 20, "compression.type": "gzip"}
+    # The broker rejects a whole batch, so one oversized record would take its neighbours with it.
+    return for_producer({**shared, **sizes, **overrides, "batch.num.messages": 1})
+
+
+def for_consumer(config: Config) -> dict[str, Any]:
+    reset = config.get("auto.offset.reset", "earliest")
+    if reset not in ("earliest", "smallest", "beginning"):
+        raise ValueError(
+            f"auto.offset.reset={reset} would skip retries in a redelivery partition that has no commit yet: "
+            "remove it, and set the group's offsets if it must skip old records"
+        )
+    defaults = {
+        "auto.offset.reset": "earliest",
+        "isolation.level": "read_committed",
+        "auto.commit.interval.ms": 1000,
+        "topic.metadata.refresh.interval.ms": 30_000,  # finds a redelivery topic that is created later
+    }
+    # librdkafka commits only the offsets that the loop has stored: periodically, at a rebalance and on close.
+    return {**defaults, **config, "enable.auto.commit": True, "enable.auto.offset.store": False}

@@ -1,0 +1,64 @@
+"""The errors that a handler raises, and how errors are classified."""
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from ._record import Record
+
+
+class TemporaryError(Exception):
+    """The record is retried. That is the default for a handler's errors, but not for a deserializer's."""
+
+
+class PermanentError(Exception):
+    """The record goes to the dead-letter topic at once, as NON_RETRYABLE."""
+
+
+class UndecodableError(PermanentError):
+    """The record goes to the dead-letter topic at once, as DESERIALIZE_FAILED."""
+
+
+class BatchError(Exception):
+    """Some records of a batch failed, each with its own error. All the others succeeded."""
+
+    def __init__(self, failures: Mapping[Record[Any, Any], Exception]) -> None:
+        super().__init__(f"{len(failures)} records failed")
+        self.failures = dict(failures)
+
+
+def handler_reason(error: Exception, permanent: tuple[type[Exception], ...]) -> str | None:
+    """Return the dead-letter reason for a handler's error, or None if the record is retried."""
+    if isinstance(error, TemporaryError):
+        return None
+    if isinstance(error, UndecodableError):
+        return "DESERIALIZE_FAILED"
+    return "NON_RETRYABLE" if isinstance(error, (PermanentError, *permanent)) else None
+
+
+def deserializer_reason(error: Exception) -> str | None:
+    """Return the dead-letter reason for a deserializer's error, or None if the record's bytes are not at fault."""
+    for cause in _causes(error):
+        if isinstance(cause, PermanentError):
+            break
+        if isinstance(cause, TemporaryError | OSError | MemoryError) or _is_registry_outage(cause):
+            return None
+    return "DESERIALIZE_FAILED"
+
+
+def _causes(error: BaseException | None) -> Iterator[BaseException]:
+    seen = set()
+    while error is not None and id(error) not in seen:
+        seen.add(id(error))
+        yield error
+        error = error.__cause__ or error.__context__
+
+
+def _is_registry_outage(error: BaseException) -> bool:
+    # Classes are matched by name, because the registry client and its HTTP libraries are optional.
+    for kind in type(error).__mro__:
+        if kind.__name__ == "SchemaRegistryError":
+            # Codes such as 40403 are the registry's own answer that it has no such schema. A proxy's 404 has none.
+            return getattr(error, "error_code", None) not in range(40400, 40500)
+        if kind.__name__ == "OAuthTokenError" or kind.__module__.startswith(("httpx", "httpcore", "authlib")):
+            return True
+    return False

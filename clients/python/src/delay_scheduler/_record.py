@@ -1,0 +1,60 @@
+"""The records that the library reads and writes."""
+
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Generic
+
+from ._headers import Header, find, find_number
+
+if TYPE_CHECKING:  # typing.TypeVar has no default before Python 3.13
+    from typing_extensions import TypeVar
+
+    K = TypeVar("K", default=bytes | None)
+    V = TypeVar("V", default=bytes | None)
+else:
+    from typing import TypeVar
+
+    K = TypeVar("K")
+    V = TypeVar("V")
+
+
+@dataclass(frozen=True, eq=False)
+class Record(Generic[K, V]):
+    """A consumed record. Records compare by identity, so they can be the keys of a BatchError."""
+
+    topic: str
+    """The business topic, also for a retry."""
+    key: K
+    value: V = field(repr=False)
+    headers: tuple[Header, ...] = field(default=(), repr=False)
+    read_from: str = ""
+    """The topic that partition and offset refer to: the business topic, or the group's redelivery topic."""
+    partition: int = 0
+    offset: int = 0
+    timestamp: int = 0
+    """Epoch milliseconds."""
+
+    def header(self, name: str) -> bytes | None:
+        """Return the last value of a header, or None."""
+        return find(self.headers, name)
+
+    @property
+    def inherits_failure(self) -> bool:
+        """Whether the failure headers were copied from a record of another topic."""
+        return self.read_from == self.topic and self.header("original-topic") not in (None, self.topic.encode())
+
+    @property
+    def attempt(self) -> int:
+        """The number of this retry, or 0 for a first delivery. Retries in place do not count."""
+        if self.inherits_failure:
+            return 0
+        return max(find_number(self.headers, "retry-count"), find_number(self.headers, "retry-attempt"))
+
+
+@dataclass(frozen=True)
+class Outgoing:
+    """A record to produce."""
+
+    topic: str
+    key: bytes | None
+    value: bytes | None
+    headers: list[Header]

@@ -1,0 +1,76 @@
+"""Recurring schedules."""
+
+from dataclasses import KW_ONLY, dataclass
+from datetime import datetime, timedelta
+from typing import Any, Literal
+from zoneinfo import ZoneInfo, available_timezones
+
+from ._headers import Header, Headers, duration_ms, epoch_ms
+
+
+@dataclass(frozen=True)
+class Schedule:
+    """Sends value to topic repeatedly, with name as the key. Set either cron or every."""
+
+    topic: str
+    name: str
+    value: Any = None
+    _: KW_ONLY
+    cron: str | None = None
+    """Five fields, six with leading seconds, or a descriptor such as @daily."""
+    every: timedelta | None = None
+    zone: str | None = None
+    """An IANA name. The default is UTC."""
+    start: datetime | None = None
+    end: datetime | None = None
+    missed: Literal["latest", "all", "none"] | None = None
+    """Which runs to send after downtime. The default is latest."""
+    jitter: timedelta | None = None
+    paused: bool = False
+    headers: Headers | None = None
+    source: str | None = None
+    """The schedule topic. The default is <topic>-schedule."""
+
+
+def schedule_headers(s: Schedule) -> list[Header]:
+    """Return the schedule-* headers. An invalid version would stop a running schedule, so mistakes raise here."""
+    if (s.cron is None) == (s.every is None):
+        raise ValueError(f"the schedule {s.name!r} needs either cron or every: set exactly one")
+    if s.cron is not None:
+        _check_cron(s.cron)
+    if s.zone is not None:
+        _check_zone(s.zone)
+    every = None if s.every is None else duration_ms("the interval", s.every)
+    if every is not None and every < 1000:
+        raise ValueError(f"the interval of {every} ms is too short: use 1 s or more")
+    start = None if s.start is None else epoch_ms("the start", s.start)
+    end = None if s.end is None else epoch_ms("the end", s.end, round_up=False)
+    if start is not None and end is not None and end < start:
+        raise ValueError(f"the end {s.end} is before the start {s.start}: the schedule would never run")
+    if s.missed not in (None, "latest", "all", "none"):
+        raise ValueError(f"missed {s.missed!r} is unknown: use 'latest', 'all' or 'none'")
+    values = {
+        "cron": s.cron,
+        "every": None if every is None else f"{every}ms",
+        "zone": s.zone,
+        "start": start,
+        "end": end,
+        "missed": s.missed,
+        "jitter": None if s.jitter is None else f"{duration_ms('the jitter', s.jitter)}ms",
+        "paused": "true" if s.paused else None,
+    }
+    return [(f"schedule-{name}", str(value).encode()) for name, value in values.items() if value is not None]
+
+
+def _check_cron(cron: str) -> None:
+    fields = cron.split()
+    if len(fields) not in (5, 6) and not (len(fields) == 1 and fields[0].startswith("@")):
+        raise ValueError(f"cron {cron!r} has {len(fields)} fields: use five, six with leading seconds, or '@daily'")
+
+
+def _check_zone(zone: str) -> None:
+    try:
+        ZoneInfo(zone)
+    except (KeyError, OSError, ValueError):
+        if available_timezones():  # Without a zone database, only the scheduler can tell.
+            raise ValueError(f"the zone {zone!r} is unknown: use an IANA name such as 'Europe/Berlin'") from None

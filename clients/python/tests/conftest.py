@@ -1,0 +1,102 @@
+"""Stand-ins for librdkafka's clients and for the clock. test/clients runs the package against real brokers."""
+
+import time
+
+import confluent_kafka
+import pytest
+from confluent_kafka import KafkaError, Message, TopicPartition
+
+
+class Kafka:
+    """A producer and a consumer in one. The script holds what each poll does, and the run stops at its end."""
+
+    def __init__(self):
+        self.now = 1_790_000_000.0
+        self.script, self.queued, self.written = [], [], []
+        self.stored, self.paused = {}, set()
+        self.refuse = lambda record: None
+        self.closed = False
+
+    def sleep(self, seconds):
+        self.now += seconds
+
+    def add(self, *values, topic="payments", partition=0, headers=None):
+        for value in values:
+            offset = sum(isinstance(m, Message) and m.partition() == partition for m in self.script)
+            self.script.append(Message(topic, partition, offset, b"key", value, headers, timestamp=(1, 1)))
+
+    def revoke(self, partition=0):
+        self.on_revoke(FakeConsumer(self), [TopicPartition("payments", partition)])
+
+    def run(self, consumer, handler, size=None):
+        self.stop = consumer.stop
+        consumer.run(handler) if size is None else consumer.run_batches(handler, size=size)
+        assert self.closed
+
+    def outcomes(self):
+        return [(r["value"], r["topic"], dict(r["headers"]).get("dlq-reason")) for r in self.written]
+
+
+class FakeProducer:
+    def __init__(self, kafka):
+        self.kafka = kafka
+
+    def produce(self, topic, value, key, headers, on_delivery):
+        self.kafka.queued.append(({"topic": topic, "key": key, "value": value, "headers": headers}, on_delivery))
+
+    def poll(self, timeout):
+        self.kafka.sleep(timeout)
+        queued, self.kafka.queued = self.kafka.queued, []
+        for record, report in queued:
+            code = self.kafka.refuse(record)
+            if code is None:
+                self.kafka.written.append(record)
+            report(code and KafkaError(code), None)
+
+    def purge(self, **_):
+        self.kafka.queued = []
+
+
+class FakeConsumer:
+    def __init__(self, kafka):
+        self.kafka = kafka
+
+    def subscribe(self, topics, on_revoke, on_lost):
+        self.kafka.topics, self.kafka.on_revoke = topics, on_revoke
+
+    def poll(self, timeout):
+        script = self.kafka.script
+        if not script:
+            if timeout:
+                self.kafka.stop()
+            return None
+        for i, step in enumerate(script):
+            if not isinstance(step, Message):
+                script.pop(i)()
+                return None
+            if step.partition() not in self.kafka.paused:
+                return script.pop(i)
+        return None
+
+    def pause(self, partitions):
+        self.kafka.paused |= {p.partition for p in partitions}
+
+    def resume(self, partitions):
+        self.kafka.paused -= {p.partition for p in partitions}
+
+    def store_offsets(self, message):
+        self.kafka.stored[message.partition()] = message.offset() + 1
+
+    def close(self):
+        self.kafka.closed = True
+
+
+@pytest.fixture
+def kafka(monkeypatch):
+    kafka = Kafka()
+    monkeypatch.setattr(confluent_kafka, "Producer", lambda _: FakeProducer(kafka))
+    monkeypatch.setattr(confluent_kafka, "Consumer", lambda _: FakeConsumer(kafka))
+    monkeypatch.setattr(time, "time", lambda: kafka.now)
+    monkeypatch.setattr(time, "monotonic", lambda: kafka.now)
+    monkeypatch.setattr(time, "sleep", kafka.sleep)
+    return kafka

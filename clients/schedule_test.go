@@ -1,0 +1,52 @@
+package clients
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/internal/schedules/spec"
+)
+
+type schedule struct {
+	Call struct {
+		Topic, Name, Cron, Zone string
+		Missed                  spec.Missed
+		Every                   int64 `json:"every_ms"`
+		Jitter                  int64 `json:"jitter_ms"`
+		Start                   int64 `json:"start_ms"`
+		End                     int64 `json:"end_ms"`
+		Paused, Delete          bool
+		Headers                 headers
+	}
+	Want record
+}
+
+func (v schedule) definition() spec.Definition {
+	c := v.Call
+	return spec.Definition{
+		Name: c.Name, Target: c.Topic, Cron: c.Cron, Zone: c.Zone, Start: c.Start, End: c.End, Missed: c.Missed, Paused: c.Paused,
+		Every: time.Duration(c.Every) * time.Millisecond, Jitter: time.Duration(c.Jitter) * time.Millisecond,
+	}
+}
+
+func TestSchedule(t *testing.T) {
+	each(t, "schedule", func(t *testing.T, v schedule) {
+		require.Equal(t, v.Call.Delete, v.Want.Value == nil)
+		require.Equal(t, v.Call.Name, string(v.Want.Key))
+		if v.Call.Delete {
+			return
+		}
+		got, _, err := new(spec.Parser).Parse(v.Want.read())
+		require.NoError(t, err)
+		got.Value, got.Headers = nil, nil
+		require.Equal(t, v.definition(), got)
+	})
+	each(t, "bad_schedule", func(t *testing.T, v schedule) {
+		d := v.definition()
+		d.Headers = v.Call.Headers.list()
+		_, err := d.Compile()
+		require.Error(t, err)
+	})
+}
