@@ -111,7 +111,9 @@ func (p *problems) checkTLS(section string, t KafkaTLS) {
 
 // checkTLSKeys checks that the keys of a TLS section fit together.
 func (p *problems) checkTLSKeys(section string, t KafkaTLS) {
-	needs := func(key string) string { return "it has no effect: set " + section + "." + key + ", or remove this key" }
+	needs := func(key string) string {
+		return "it has no effect: set " + section + "." + key + ", or remove this key"
+	}
 	if t.TruststoreFile == "" {
 		p.checkUnused(section, needs("truststore_file"), secretSettings("truststore_password", t.TruststorePassword, t.TruststorePasswordFile)...)
 	} else {

@@ -74,7 +74,11 @@ func hasEqual(list []Property, p Property) bool {
 // formatOf returns a format if list has names that only it knows, and none that only the other knows.
 func formatOf(list []Property) (format string) {
 	for _, p := range list {
-		switch only := known[p.Name].format; {
+		only := known[p.Name].format
+		if p.Name == "bootstrap.servers" && strings.Contains(p.value, `\`) {
+			only = Java // as in host\:9092, which Properties.store writes
+		}
+		switch {
 		case only == "":
 		case format == "":
 			format = only

@@ -120,6 +120,10 @@ func (t *translator) brokers(protocolGiven bool) {
 		t.set("kafka.brokers", p) // refuses it
 		return
 	}
+	if strings.ContainsAny(p.value, `"'#`) {
+		t.refuse(p, "want host:port,host:port, without quotes or a comment")
+		return
+	}
 	addresses := strings.FieldsFunc(p.value, func(c rune) bool { return c == ',' || c <= ' ' })
 	for i, address := range addresses {
 		if _, rest, prefixed := strings.Cut(address, "://"); prefixed && protocolGiven {
