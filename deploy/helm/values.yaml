@@ -13,6 +13,8 @@ fullnameOverride: ""
 config:
   kafka:
     brokers: [kafka-bootstrap.kafka.svc:9092]
+    # A client.properties in one of `secrets`. It replaces the default above (docs/operate/connecting.md).
+    # properties_file: /run/secrets/kafka/client.properties
   group:
     # All processes that share the work have the same id.
     id: delay-scheduler

@@ -70,6 +70,8 @@ func install(t *testing.T, text string, env []string) (path string, localEnv []s
 			if strings.Contains(mounted, "http-read") {
 				content += "-to-read" // The two tokens must differ.
 			}
+		case "client.properties":
+			content = "bootstrap.servers=given:9093\nsecurity.protocol=SSL\n"
 		case "webhook":
 			content = "https://127.0.0.1:1/hook"
 		case "ca.crt", "tls.crt", "tls.key":

@@ -1,5 +1,10 @@
 {{- include "delay-scheduler.validate" . -}}
 {{- $name := include "delay-scheduler.name" . -}}
+{{- $config := deepCopy (.Values.config | default dict) -}}
+{{- /* Helm merges the default of values.yaml into the user's values, where it would override the properties file. */ -}}
+{{- if and (include "delay-scheduler.setting" (list . "kafka.properties_file")) (eq (toJson ($config.kafka).brokers) `["kafka-bootstrap.kafka.svc:9092"]`) -}}
+{{- $_ := unset $config.kafka "brokers" -}}
+{{- end -}}
 # The configuration of all workloads. `scheduler config default` prints all keys and defaults.
 #
 # - All processes that share the work have the same group.id.
@@ -10,4 +15,4 @@ kind: ConfigMap
 {{ include "delay-scheduler.metadata" $name }}
 data:
   scheduler.yaml: |
-    {{- toYaml .Values.config | nindent 4 }}
+    {{- toYaml $config | nindent 4 }}
