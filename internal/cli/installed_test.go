@@ -59,14 +59,15 @@ func TestFlagsAndEnvironmentOverrideInstalledConfig(t *testing.T) {
 		args            []string
 		group           string
 	}{
-		"installed":        {group: "installed"},
-		"key by variable":  {"SCHEDULER_GROUP_ID", "key", nil, "key"},
-		"brokers variable": {"SCHEDULER_KAFKA_BROKERS", "a:1", nil, "installed"},
-		"file variable":    {"SCHEDULER_CONFIG", byVariable, []string{"--brokers", "a:1"}, "variable"},
-		"flag":             {"SCHEDULER_CONFIG", byVariable, []string{"-c", byFlag}, "flag"},
-		"empty flag":       {"SCHEDULER_CONFIG", byVariable, []string{"-c", ""}, "delay-scheduler"},
-		"other brokers":    {args: []string{"--brokers", "a:1"}, group: "delay-scheduler"},
-		"brokers by set":   {args: []string{"--set", "kafka.brokers=a:1"}, group: "delay-scheduler"},
+		"installed":         {group: "installed"},
+		"key by variable":   {"SCHEDULER_GROUP_ID", "key", nil, "key"},
+		"brokers variable":  {"SCHEDULER_KAFKA_BROKERS", "a:1", nil, "installed"},
+		"file variable":     {"SCHEDULER_CONFIG", byVariable, []string{"--brokers", "a:1"}, "variable"},
+		"flag":              {"SCHEDULER_CONFIG", byVariable, []string{"-c", byFlag}, "flag"},
+		"empty flag":        {"SCHEDULER_CONFIG", byVariable, []string{"-c", ""}, "delay-scheduler"},
+		"other brokers":     {args: []string{"--brokers", "a:1"}, group: "delay-scheduler"},
+		"brokers by set":    {args: []string{"--set", "kafka.brokers=a:1"}, group: "delay-scheduler"},
+		"properties by set": {args: []string{"--set", "kafka.properties_file=" + configFile(t, "bootstrap.servers=a:1")}, group: "delay-scheduler"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if c.variable != "" {
