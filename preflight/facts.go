@@ -30,6 +30,7 @@ type Facts struct {
 	State       *StateTopic     // nil if the topic is neither configured nor visible
 	Progress    *ProgressTopic  // nil if the topic was not examined
 	Status      *StatusTopic    // nil if status.enabled is false
+	Schedules   *Schedules      // nil if schedules.topics is empty
 
 	Transactions *Transactions // nil under at-least-once delivery
 }

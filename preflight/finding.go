@@ -62,6 +62,7 @@ const (
 	IDTopicIDs         = "topic_ids"
 	IDState            = "state_topic"
 	IDStatus           = "status_topic"
+	IDSchedules        = "schedule_topic"
 	IDProgress         = "progress_topic"
 	IDProgressSettings = "progress_settings"
 	IDProgressMembers  = "progress_members"

@@ -30,6 +30,7 @@ func Judge(f Facts) []Finding {
 	j.stateTopic()
 	j.progressTopic()
 	j.statusTopic()
+	j.schedules()
 	j.offsets()
 	j.transactions()
 	j.access()

@@ -65,7 +65,7 @@ type TopicPlan struct {
 // PlannedTopic is one topic of a plan.
 type PlannedTopic struct {
 	Name        string            `json:"name"`
-	Role        string            `json:"role"` // business, delay, retry, dead letters, redelivery, target state, progress, status
+	Role        string            `json:"role"` // business, delay, retry, dead letters, redelivery, target state, progress, status, schedules
 	Exists      bool              `json:"exists"`
 	Partitions  int32             `json:"partitions"`
 	Replication int16             `json:"replication"`
@@ -353,7 +353,7 @@ func fits(key, is, want string) bool {
 	switch key {
 	case keyRetention: // -1 means unlimited
 		return err == nil && (n < 0 || least >= 0 && n >= least)
-	case keySize, keyMinInSync:
+	case keySize, keyMinInSync, keyCompactionLag:
 		return err == nil && n >= least
 	}
 	return false

@@ -70,6 +70,8 @@ type AccessRequest struct {
 	Carried []Resource
 	// Transactions is the prefix of the transactional ids, or empty under at-least-once delivery.
 	Transactions string
+	// Schedules is nil without recurring schedules.
+	Schedules *ScheduleAccess
 }
 
 // AccessRule is one ACL to grant, with the reason.
@@ -109,7 +111,7 @@ func Access(r AccessRequest) []AccessRule {
 		add(Resource{"topic", r.State, literal}, "Read", why)
 		add(Resource{"topic", r.State, literal}, "Write", why)
 	}
-	rules = slices.Concat(rules, r.progressRules(), r.statusRules())
+	rules = slices.Concat(rules, r.progressRules(), r.statusRules(), r.Schedules.rules())
 	if r.Desk != "" {
 		add(Resource{"group", r.Desk, literal}, "Read", "the DLQ service reads dead letters")
 		for _, d := range r.DeadLetters {
@@ -195,6 +197,7 @@ func OperatorAccess(r AccessRequest) []AccessRule {
 	for _, t := range r.Targets {
 		add(t, "Describe", "targets checks that a target exists")
 	}
+	rules = append(rules, r.Schedules.operatorRules()...)
 	for _, operation := range []string{"Read", "Write", "Create", "DescribeConfigs"} {
 		add(Resource{"topic", r.State, literal}, operation, "targets pause creates and checks the state topic, and stores pauses in it")
 	}

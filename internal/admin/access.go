@@ -58,6 +58,7 @@ func Access(ctx context.Context, c *config.Config, o AccessOptions) ([]preflight
 			return nil, nil, err
 		}
 	}
+	a.addSchedules()
 	a.request.DecisionAuthors = authorGroup(c)
 	if o.Operator {
 		return preflight.OperatorAccess(a.request), a.notes, nil

@@ -62,6 +62,9 @@ func PlanTopics(ctx context.Context, c *config.Config, o TopicsOptions) (preflig
 		return plan, fmt.Errorf("%w: %w", ErrTopics, err)
 	}
 	plan.Notes = append(notes, plan.Notes...)
+	if err := planSchedules(ctx, admin, c, request.Delay, &plan); err != nil {
+		return plan, err
+	}
 	var state *preflight.ExistingTopic
 	if e, ok := request.Existing[c.StateTopic()]; ok {
 		state = &e

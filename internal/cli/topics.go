@@ -98,7 +98,7 @@ func newTopicsPlan() *cobra.Command {
 		Long: `Show the topics that a business topic needs: itself and its delay, retry and dead-letter topics.
 Their names come from the configuration: by default orders-delay, orders-retry and orders-dlq, or the
 topics of the sources that have it as business_topic. The group's progress and status topics are
-included, unless they are turned off.
+included, unless they are turned off. So is orders-schedule, if schedules.topics matches it.
 Existing topics are compared with the plan. Nothing is changed, and drift still gives exit code 0.
 
 --group adds a redelivery topic (orders-billing-redelivery), which receives the retries of one

@@ -37,10 +37,11 @@ The ACLs follow the configuration: delivery: exactly-once adds a prefix of trans
 DescribeConfigs on the written topics. carry adds Write and DescribeConfigs on its sources.
 The progress topic needs Create only with group.create_topics. Its other ACLs are printed even if it
 is turned off, because members use it as long as a commit refers to it. The status topic needs the
-same ACLs, unless status.enabled is false.
+same ACLs, unless status.enabled is false. schedules.topics adds the schedule topics, their consumer
+group, and Write on the sources that get their runs.
 
 Add --pause if you will pause targets: a scheduler without access to the state topic ignores pauses.
---operator prints the ACLs for a user of "pending" and "targets" instead.
+--operator prints the ACLs for a user of "pending", "targets" and "schedules" instead.
 
 --msk-cluster prints the same access as an IAM policy for Amazon MSK, in JSON.`,
 		Example: `  scheduler topics acls -c scheduler.yaml --principal User:scheduler --topic orders
@@ -58,7 +59,7 @@ Add --pause if you will pause targets: a scheduler without access to the state t
 	f.retries.add(c)
 	c.Flags().BoolVar(&f.access.Checks, "checks", false, "include the ACLs for check, stages, offsets accept and the retention margin")
 	c.Flags().BoolVar(&f.access.Pause, "pause", false, "include the state topic, which stores paused targets (implied by targets.limits and targets.state_topic)")
-	c.Flags().BoolVar(&f.access.Operator, "operator", false, "print the ACLs for the pending and targets commands instead of the scheduler's")
+	c.Flags().BoolVar(&f.access.Operator, "operator", false, "print the ACLs for the pending, targets and schedules commands instead of the scheduler's")
 	c.Flags().BoolVar(&f.access.Old, "before-3.0", false, "include IdempotentWrite on the cluster, for brokers older than 3.0")
 	command.OutputFlag(c, &f.output)
 	c.RunE = func(c *cobra.Command, _ []string) error {

@@ -136,6 +136,9 @@ func (g *gatherer) gather(ctx context.Context) error {
 	if err := g.statusTopic(ctx); err != nil {
 		return err
 	}
+	if err := g.schedules(ctx, topics); err != nil {
+		return err
+	}
 	g.delivery(ctx)
 	if g.full {
 		if err := g.examineCommits(ctx); err != nil {

@@ -1,0 +1,74 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"delay-scheduler/config"
+	"delay-scheduler/internal/cluster/inspect"
+	"delay-scheduler/internal/schedules/spec"
+	"delay-scheduler/kafka"
+	"delay-scheduler/preflight"
+)
+
+// scheduleTopicOf returns the schedule topic whose runs go to a source, if schedules.topics has one.
+func scheduleTopicOf(c *config.Config, source string) (string, bool) {
+	business, _ := c.Locate(source)
+	name := business + config.ScheduleSuffix
+	feeds, read := c.ScheduleSource(name)
+	return name, read && feeds == source && c.IsScheduleTopic(name)
+}
+
+// planSchedules adds to a plan the schedule topic whose runs go to source, if there is one.
+func planSchedules(ctx context.Context, admin *kafka.Admin, c *config.Config, source string, plan *preflight.TopicPlan) error {
+	name, used := scheduleTopicOf(c, source)
+	if !used {
+		return nil
+	}
+	existing, err := describeTopic(ctx, admin, name)
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(plan.Topics, func(t preflight.PlannedTopic) bool { return t.Name == source })
+	plan.Topics = append(plan.Topics, preflight.PlanScheduleTopic(name, plan.Topics[i], spec.TopicSettings(), existing))
+	return nil
+}
+
+// describeTopic returns a topic's layout and settings, or nil if it does not exist.
+func describeTopic(ctx context.Context, admin *kafka.Admin, name string) (*preflight.ExistingTopic, error) {
+	states, err := admin.DescribeTopics(ctx, name)
+	switch state := states[name]; {
+	case err != nil:
+		return nil, err
+	case errors.Is(state.Err, kafka.ErrUnknownTopic):
+		return nil, nil
+	case state.Err != nil:
+		return nil, fmt.Errorf("describe topic %s: %w", name, state.Err)
+	}
+	settings, _ := inspect.ExistingConfigs(ctx, admin, states)
+	return new(existingTopic(states[name], settings[name])), nil
+}
+
+// addSchedules adds the ACL resources of the schedule topics that feed the listed sources.
+func (a *accessList) addSchedules() {
+	c := a.config
+	if !c.UsesSchedules() {
+		return
+	}
+	s := &preflight.ScheduleAccess{Group: c.ScheduleGroup()}
+	if c.ExactlyOnce() {
+		s.Transactions = c.ScheduleTransactionalIDPrefix()
+	}
+	for _, source := range a.request.Sources {
+		topic := source // A prefix such as orders- covers orders-schedule too.
+		if name, used := scheduleTopicOf(c, source.Name); used {
+			topic, _ = preflight.TopicResource(name)
+		} else if source.Pattern == "literal" {
+			continue
+		}
+		s.Topics, s.Sources = append(s.Topics, topic), append(s.Sources, source)
+	}
+	a.request.Schedules = s
+}

@@ -1,0 +1,48 @@
+package inspect
+
+import (
+	"context"
+	"fmt"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/schedules/spec"
+	"delay-scheduler/kafka"
+	"delay-scheduler/preflight"
+)
+
+// schedules describes the schedule topics among all, and the runner's group.
+func (g *gatherer) schedules(ctx context.Context, all []kafka.TopicInfo) error {
+	c := g.config
+	if !c.UsesSchedules() {
+		return nil
+	}
+	var names []string
+	for _, t := range all {
+		if c.IsScheduleTopic(t.Name) {
+			names = append(names, t.Name)
+		}
+	}
+	s := &preflight.Schedules{GroupID: c.ScheduleGroup(), Group: Group(ctx, g.admin, c.ScheduleGroup())}
+	for i, pattern := range c.Schedules.Topics {
+		p := preflight.Pattern{Path: fmt.Sprintf("schedules.topics[%d]", i), Pattern: pattern}
+		for _, name := range names {
+			if delay.MatchGlob(pattern, name) {
+				p.Topics = append(p.Topics, name)
+			}
+		}
+		s.Patterns = append(s.Patterns, p)
+	}
+	states, err := g.admin.DescribeTopics(ctx, names...)
+	if err != nil {
+		return err
+	}
+	settings, why := ExistingConfigs(ctx, g.admin, states)
+	for _, name := range names {
+		t := preflight.ScheduleTopic{Topic: topicOf(name, states[name], settings[name], why[name])}
+		t.Source, _ = c.ScheduleSource(name)
+		t.Problems, t.Stopped = spec.CheckTopic(t.Configs)
+		s.Topics = append(s.Topics, t)
+	}
+	g.facts.Schedules = s
+	return nil
+}
