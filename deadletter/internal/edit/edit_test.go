@@ -43,8 +43,10 @@ func TestEditJSON(t *testing.T) {
 	const two = `[{"id":1,"n":0,"card":"4111"},{"id":2,"n":0,"card":"4222"}]`
 	for _, c := range []struct{ name, old, edited, want, differences string }{
 		{"keeps masked content", `{"total":-3,"card":{"n":"4111"}}`, `{"total": 3, "card": "***"}`, `{"total":3,"card":{"n":"4111"}}`, `changed value.total: -3 > 3`},
-		{"keeps digits and escapes", `{"id":9007199254740993,"p":1.10,"s":"\u00e9\ud800","n":1}`, `{"id":9007199254740993,"p":1.10,"s":"é\ufffd","n":2}`,
-			`{"id":9007199254740993,"p":1.10,"s":"\u00e9\ud800","n":2}`, `changed value.n: 1 > 2`},
+		{
+			"keeps digits and escapes", `{"id":9007199254740993,"p":1.10,"s":"\u00e9\ud800","n":1}`, `{"id":9007199254740993,"p":1.10,"s":"é\ufffd","n":2}`,
+			`{"id":9007199254740993,"p":1.10,"s":"\u00e9\ud800","n":2}`, `changed value.n: 1 > 2`,
+		},
 		{"ignores layout and order", `{ "a":1, "card":"4111" }`, "{\r\n\"card\":\"***\",\"a\":1}", `{ "a":1, "card":"4111" }`, ``},
 		{"replaces masked content", `{"card":"4111"}`, `{"card":"4222"}`, `{"card":"4222"}`, `changed value.card: *** > ***`},
 		{"confirms no guess", `{"card":"4111"}`, `{"card":"4111"}`, `{"card":"4111"}`, `changed value.card: *** > ***`},
