@@ -235,8 +235,8 @@ chaos: ## Kill, freeze, reconfigure and cut off schedulers on three restarting b
 	$(GO) test -count=1 -vet=off -v -timeout 60m -run ^TestFullChaos$$ ./test/checker -chaos.part $(PART) $(FLAGS)
 
 .PHONY: chaos-kills
-chaos-kills: build $(TOOLS)/broker ## Kill consumers and schedulers on Apache Kafka, with failures, delays and cancels (7 minutes)
-	$(TOOLS)/broker -- $(GO) test -tags chaos -count=1 -v -timeout 30m -p 1 -run ^TestChaos $(FLAGS) ./test/cases ./test/checker
+chaos-kills: build $(TOOLS)/broker ## Kill consumers and schedulers on Apache Kafka, with failures, delays, cancels and schedules (10 minutes)
+	$(TOOLS)/broker -- $(GO) test -tags chaos -count=1 -v -timeout 30m -p 1 -run ^TestChaos $(FLAGS) ./test/cases ./test/checker ./test/schedules
 	$(TOOLS)/broker -- $(SHELL) -c '$(GO) run ./test/checker -bin $(BIN)/scheduler -brokers $$TEST_KAFKA_BROKERS -n 300000 -delay 90s -kill 30'
 
 .PHONY: soak

@@ -391,3 +391,21 @@ groups:
           summary: Producers' clocks are ahead
           description: A delay counts from the record's timestamp, so their records are late. Set LogAppendTime on the source.
           runbook_url: docs/alerts.md#delayschedulerfuturetimestamps
+
+      - alert: DelaySchedulerRunsLate
+        expr: max by (job) (delay_scheduler_schedule_lag_seconds) > 60
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Runs of recurring schedules are not being written
+          description: Look for the degraded reasons schedule_runner and schedule_topic.
+          runbook_url: docs/alerts.md#delayschedulerrunslate
+
+      # Not a counter: runs are skipped at a start, before the first scrape.
+      - alert: DelaySchedulerRunsSkipped
+        expr: time() - max by (job) (delay_scheduler_schedule_last_skipped_timestamp_seconds > 0) < 900
+        labels: {severity: warning}
+        annotations:
+          summary: Runs of recurring schedules were skipped or rejected
+          description: See scheduler schedules list and the dead-letter topic.
+          runbook_url: docs/alerts.md#delayschedulerrunsskipped

@@ -551,3 +551,29 @@ tests:
       - expr: 'ALERTS'
         eval_time: 30m
         exp_samples: []
+
+  - name: runs are late, and then skipped
+    interval: 1m
+    input_series:
+      - {series: 'delay_scheduler_schedule_lag_seconds{job="ds",instance="a"}', values: '0 0 30 90 150 210 0x30'}
+      - {series: 'delay_scheduler_schedule_last_skipped_timestamp_seconds{job="ds",instance="a"}', values: '0x5 350x30'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: DelaySchedulerRunsLate, exp_alerts: []}
+      - eval_time: 5m
+        alertname: DelaySchedulerRunsLate
+        exp_alerts:
+          - exp_labels: {job: ds, severity: critical}
+            exp_annotations:
+              summary: Runs of recurring schedules are not being written
+              description: Look for the degraded reasons schedule_runner and schedule_topic.
+              runbook_url: docs/alerts.md#delayschedulerrunslate
+      - {eval_time: 5m, alertname: DelaySchedulerRunsSkipped, exp_alerts: []}
+      - eval_time: 7m
+        alertname: DelaySchedulerRunsSkipped
+        exp_alerts:
+          - exp_labels: {job: ds, severity: warning}
+            exp_annotations:
+              summary: Runs of recurring schedules were skipped or rejected
+              description: See scheduler schedules list and the dead-letter topic.
+              runbook_url: docs/alerts.md#delayschedulerrunsskipped
+      - {eval_time: 22m, alertname: DelaySchedulerRunsSkipped, exp_alerts: []}

@@ -68,10 +68,11 @@ func scrape(dir string) (families map[string]*dto.MetricFamily, err error) {
 	if err := writeUncarriable(ctx, broker); err != nil {
 		return nil, err
 	}
-	// Pauses, rate limits, transactions and carry have metrics only while they are in use.
+	// Pauses, rate limits, transactions, carry and schedules have metrics only while they are in use.
 	const settings = `
 targets: {limits: [{topics: [orders], rate: 100}]}
 delivery: exactly-once
+schedules: {topics: ["*-schedule"]}
 sources: [{topics: ["*-delay"], carry: true}, {topics: ["*-retry"], retry: {}}]
 `
 	limits := filepath.Join(dir, "limits.yaml")
