@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -177,5 +178,11 @@ func Leave(ctx context.Context, c *config.Config, instance string) error {
 		return err
 	}
 	defer admin.Close()
-	return admin.RemoveInstance(ctx, c.Group.ID, instance)
+	err = admin.RemoveInstance(ctx, c.Group.ID, instance)
+	// The member is in the schedules' group only if it runs schedules, which a command without its file cannot know.
+	other := admin.RemoveInstance(ctx, c.ScheduleGroup(), instance)
+	if c.UsesSchedules() && !errors.Is(other, kafka.ErrNoInstance) {
+		err = errors.Join(err, other)
+	}
+	return err
 }
