@@ -1,0 +1,114 @@
+package delayscheduler;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.math.BigInteger;
+import java.time.Instant;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.regex.Pattern;
+import org.apache.kafka.common.header.Header;
+import org.apache.kafka.common.header.Headers;
+import org.apache.kafka.common.header.internals.RecordHeaders;
+
+/** Reads the scheduler's headers, and keeps them out of new events. */
+public final class EventHeaders {
+    /** These describe an earlier delivery or failure. In a new event they would misroute it, or make it early. */
+    static final Set<String> DROPPED = Set.of(
+            "target-topic", "delay-ms", "deliver-at", "next-retry-time",
+            "delay-id", "delay-due", "delay-deadline", "delay-deadline-for", "delay-hops", "retry-attempt", "retry-excused",
+            "target-group", "retry-count", "first-failure-time", "original-topic", "original-partition", "original-offset",
+            "initial-offset", "previous-topic", "last-error-class", "last-error-msg", "error-stack",
+            "dlq-reason", "dlq-detail", "dlq-time", "dlq-pointer", "dlq-name", "dlq-cancel", "dlq-expires-at", "dlq-control",
+            "dlq-carry", "dlq-rescheduled", "replay-count", "replay-time", "replayed-from", "replay-edited",
+            "schedule-time", "schedule-skipped",
+            "original.topic", "original.partition", "original.offset", "retry.count", "error.timestamp", "error.class",
+            "error.message", "x-original-topic", "x-original-partition", "x-original-offset");
+
+    /** The failure headers of other frameworks, which the scheduler also reads. */
+    static final List<String> DROPPED_PREFIXES = List.of(
+            "kafka_dlt-", "kafka_original-", "kafka_exception-", "retry_topic-", "springDeserializerException", "x-exception-",
+            "__connect.errors.", "__streams.errors.", "__dlq.errors.", "dead-letter-", "delayed-retry-");
+
+    /** These are requests. Dropping one silently would hide that it has no effect. */
+    static final Set<String> REFUSED = Set.of(
+            "delay-name", "delay-cancel", "delay-expires-at", "delay-control", "delay-carry", "delay-rescheduled", "delay-change",
+            "schedule-cron", "schedule-every", "schedule-zone", "schedule-start", "schedule-end", "schedule-missed",
+            "schedule-jitter", "schedule-paused");
+
+    private static final Pattern DECIMAL = Pattern.compile("[0-9]{1,64}");
+
+    private EventHeaders() { }
+
+    /** Returns the headers of a consumed record that a new event may inherit: the application's own, and the trace. */
+    public static Headers forNewEvent(Iterable<Header> consumed) {
+        Headers kept = new RecordHeaders();
+        for (Header header : consumed) {
+            if (!isDropped(header.key()) && !REFUSED.contains(header.key()) && !"origin-time".equals(header.key())) {
+                kept.add(header);
+            }
+        }
+        return kept;
+    }
+
+    /** Returns the number of this retry, or 0 for a first delivery. */
+    public static int attempt(Headers headers) {
+        return (int) Math.min(number(headers, "retry-attempt"), Integer.MAX_VALUE);
+    }
+
+    /** Returns the time at which the record and its retries expire, if they do. */
+    public static Optional<Instant> deadline(Headers headers) {
+        long at = number(headers, "delay-deadline");
+        return at < Checks.FIRST_TIME ? Optional.empty() : Optional.of(Instant.ofEpochMilli(at));
+    }
+
+    /** Returns the headers that a caller may put on a delayed record or a schedule. */
+    static List<Header> own(Iterable<Header> headers) {
+        Headers kept = new RecordHeaders();
+        for (Header header : headers) {
+            Checks.require(!REFUSED.contains(header.key()), "the header " + header.key() + " is a request to the scheduler: "
+                    + "use the method that sets it, or copy headers with EventHeaders.forNewEvent");
+            if (!isDropped(header.key())) {
+                kept.add(header);
+            }
+        }
+        return List.of(kept.toArray());
+    }
+
+    private static boolean isDropped(String name) {
+        return DROPPED.contains(name) || DROPPED_PREFIXES.stream().anyMatch(name::startsWith);
+    }
+
+    /** Returns the header that applies, or null. A header with a null value is absent, so it hides no earlier one. */
+    static Header last(Iterable<Header> headers, String name) {
+        Header last = null;
+        for (Header header : headers) {
+            if (header.key().equals(name) && header.value() != null) {
+                last = header;
+            }
+        }
+        return last;
+    }
+
+    static String text(Iterable<Header> headers, String name) {
+        Header header = last(headers, name);
+        return header == null ? null : new String(header.value(), UTF_8);
+    }
+
+    /** Reads decimal text. The result is 0 if the header is absent or unreadable, and stops at Long.MAX_VALUE. */
+    static long number(Iterable<Header> headers, String name) {
+        String text = text(headers, name);
+        if (text == null || !DECIMAL.matcher(text.strip()).matches()) {
+            return 0;
+        }
+        return new BigInteger(text.strip()).min(BigInteger.valueOf(Long.MAX_VALUE)).longValue();
+    }
+
+    /** Adds a header as text, unless the value is null or empty. */
+    static void add(Headers headers, String name, Object value) {
+        if (value != null && !value.toString().isEmpty()) {
+            headers.add(name, value.toString().getBytes(UTF_8));
+        }
+    }
+}

@@ -1,0 +1,87 @@
+package delayscheduler;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+
+/**
+ * Describes a failed attempt at a record. Long texts are cut to the limits of their headers.
+ *
+ * @param type the error's class
+ * @param message the error's message
+ * @param stack the stack trace
+ * @param time when the attempt failed
+ */
+public record Failure(String type, String message, String stack, Instant time) {
+    private static final int MAX_TYPE = 256;
+    private static final int MAX_MESSAGE = 1024;
+    private static final int MAX_STACK = 8192;
+    private static final int MAX_DETAIL = 512;
+    private static final int BRIEF_MESSAGE = 256;
+    private static final int MAX_CAUSES = 32;
+    /** A whole stack trace of a framework would use up the header before the root cause. */
+    private static final int MAX_FRAMES = 12;
+
+    /** Takes null texts as empty. */
+    public Failure {
+        type = cut(Objects.toString(type, ""), MAX_TYPE);
+        message = cut(Objects.toString(message, ""), MAX_MESSAGE);
+        stack = cut(Objects.toString(stack, ""), MAX_STACK);
+        Objects.requireNonNull(time, "time");
+    }
+
+    /** Describes an error that has just happened. */
+    public static Failure of(Throwable error) {
+        StringBuilder stack = new StringBuilder();
+        for (Throwable cause : causes(error)) {
+            stack.append(cause == error ? "" : "Caused by: ").append(cut(cause.toString(), MAX_MESSAGE)).append('\n');
+            StackTraceElement[] frames = cause.getStackTrace();
+            for (int i = 0; i < Math.min(frames.length, MAX_FRAMES); i++) {
+                stack.append("\tat ").append(frames[i]).append('\n');
+            }
+            if (frames.length > MAX_FRAMES) {
+                stack.append("\t... ").append(frames.length - MAX_FRAMES).append(" more\n");
+            }
+        }
+        return new Failure(error.getClass().getName(), error.getMessage(), stack.toString(), Instant.now());
+    }
+
+    /** Returns an error and its causes, outermost first. The list ends even if the causes form a cycle. */
+    public static List<Throwable> causes(Throwable error) {
+        List<Throwable> causes = new ArrayList<>();
+        for (Throwable cause = error; cause != null && !causes.contains(cause) && causes.size() < MAX_CAUSES; cause = cause.getCause()) {
+            causes.add(cause);
+        }
+        return causes;
+    }
+
+    /** Returns this failure with a short message and no stack trace, for a record that was too large with them. */
+    public Failure brief() {
+        return new Failure(type, cut(message, BRIEF_MESSAGE), "", time);
+    }
+
+    /** Returns the class and the message as one line, for dlq-detail. */
+    String detail() {
+        String line = type.isEmpty() || message.isEmpty() ? type + message : type + ": " + message;
+        if (line.getBytes(UTF_8).length > MAX_DETAIL) {
+            line = cut(line, MAX_DETAIL - 3) + "...";
+        }
+        return line.replace('\uFFFD', '?').replaceAll("[\\p{C}\\p{Z}]", " ");
+    }
+
+    /** Cuts text to a number of bytes, between characters. */
+    private static String cut(String text, int limit) {
+        byte[] bytes = text.getBytes(UTF_8);
+        if (bytes.length <= limit) {
+            return text;
+        }
+        int end = limit;
+        while ((bytes[end] & 0xC0) == 0x80) {
+            end--;
+        }
+        return new String(bytes, 0, end, UTF_8);
+    }
+}

@@ -1,0 +1,131 @@
+package delayscheduler;
+
+import java.util.Collection;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.stream.Stream;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.header.Header;
+import org.apache.kafka.common.header.Headers;
+import org.apache.kafka.common.header.internals.RecordHeaders;
+
+/** Lists the topics of a consumer group, and builds its retries and dead letters. It is immutable. */
+public final class Subscription {
+    /** The dead-letter reason for a permanent error. */
+    public static final String NON_RETRYABLE = "NON_RETRYABLE";
+    /** The dead-letter reason for a key or value that cannot be decoded. */
+    public static final String DESERIALIZE_FAILED = "DESERIALIZE_FAILED";
+
+    /** Headers of an earlier failure, and requests that the scheduler would act on again. */
+    private static final Set<String> REPLACED = Set.of(
+            "retry-count", "retry-attempt", "last-error-class", "last-error-msg", "error-stack", "previous-topic",
+            "first-failure-time", "target-group", "target-topic", "delay-ms", "next-retry-time", "deliver-at",
+            "delay-name", "delay-cancel", "delay-expires-at", "delay-control", "delay-carry", "delay-rescheduled", "delay-change");
+    private static final Set<String> DEAD_LETTER = Set.of("dlq-reason", "dlq-detail", "dlq-time", "dlq-pointer");
+    private static final Set<String> ORIGIN = Set.of("original-topic", "original-partition", "original-offset");
+
+    private final String group;
+    private final Map<String, String> businessTopics = new LinkedHashMap<>();
+
+    /** Throws IllegalArgumentException if the group or a topic cannot be part of a topic name. */
+    public Subscription(Collection<String> topics, String group) {
+        this.group = Checks.name("group", group);
+        Checks.require(!topics.isEmpty(), "the subscription has no topic: name at least one");
+        for (String topic : topics) {
+            businessTopics.put(Checks.topic(topic), topic);
+            businessTopics.put(Checks.topic(redelivery(topic)), topic);
+        }
+        for (String topic : topics) {
+            Checks.require(!topics.contains(redelivery(topic)), "the topic " + redelivery(topic) + " is added for you: remove it");
+        }
+        for (String topic : writes()) {
+            Checks.require(!topics.contains(topic), "the topic " + topic + " receives this consumer's failures: do not subscribe to it");
+        }
+    }
+
+    /** Returns the topics to subscribe to: each business topic, and its redelivery topic for this group. */
+    public List<String> reads() {
+        return List.copyOf(businessTopics.keySet());
+    }
+
+    /** Returns the retry and dead-letter topics. */
+    public List<String> writes() {
+        return businessTopics.values().stream().distinct().flatMap(topic -> Stream.of(topic + "-retry", topic + "-dlq")).toList();
+    }
+
+    /** Returns the business topic for one of {@link #reads()}. */
+    public String businessTopic(String topic) {
+        String business = businessTopics.get(topic);
+        if (business == null) {
+            throw new IllegalArgumentException("the topic " + topic + " is not one of " + reads());
+        }
+        return business;
+    }
+
+    /** Returns the record for the retry topic. Commit the consumed record only after Kafka has acknowledged this one. */
+    public ProducerRecord<byte[], byte[]> retry(ConsumerRecord<byte[], byte[]> record, Failure failure) {
+        return republish(record, failure, null);
+    }
+
+    /** Returns the record for the dead-letter topic. Commit the consumed record only after Kafka has acknowledged this one. */
+    public ProducerRecord<byte[], byte[]> deadLetter(ConsumerRecord<byte[], byte[]> record, Failure failure, String reason) {
+        Checks.require(reason != null && !reason.isEmpty(), "the dead letter has no reason: give one, such as " + NON_RETRYABLE);
+        return republish(record, failure, reason);
+    }
+
+    private String redelivery(String topic) {
+        return topic + "-" + group + "-redelivery";
+    }
+
+    private ProducerRecord<byte[], byte[]> republish(ConsumerRecord<byte[], byte[]> record, Failure failure, String reason) {
+        String business = businessTopic(record.topic());
+        String origin = EventHeaders.text(record.headers(), "original-topic");
+        // A record on the business topic that names another origin has copied these headers from another record.
+        boolean inherited = record.topic().equals(business) && origin != null && !origin.equals(business);
+        Iterable<Header> earlier = inherited ? List.of() : record.headers();
+
+        Headers headers = kept(record.headers(), inherited, reason != null);
+        long failed = Math.max(EventHeaders.number(earlier, "retry-count"), EventHeaders.number(earlier, "retry-attempt"));
+        long first = EventHeaders.number(earlier, "first-failure-time");
+        long now = failure.time().toEpochMilli();
+        EventHeaders.add(headers, "retry-count", Math.min(failed, Integer.MAX_VALUE - 1L) + 1);
+        EventHeaders.add(headers, "last-error-class", failure.type());
+        EventHeaders.add(headers, "last-error-msg", failure.message());
+        EventHeaders.add(headers, "error-stack", failure.stack());
+        EventHeaders.add(headers, "previous-topic", record.topic());
+        EventHeaders.add(headers, "first-failure-time", first < Checks.FIRST_TIME || first == Long.MAX_VALUE ? now : first);
+        EventHeaders.add(headers, "target-group", group);
+        if (reason != null) {
+            EventHeaders.add(headers, "dlq-reason", reason);
+            EventHeaders.add(headers, "dlq-detail", failure.detail());
+            EventHeaders.add(headers, "dlq-time", now);
+        }
+        // All three or none, because a mix of old and new values would point at an unrelated record.
+        if (ORIGIN.stream().allMatch(name -> headers.lastHeader(name) == null)) {
+            EventHeaders.add(headers, "original-topic", record.topic());
+            EventHeaders.add(headers, "original-partition", record.partition());
+            EventHeaders.add(headers, "original-offset", record.offset());
+        }
+        if (!business.equals(EventHeaders.text(headers, "original-topic"))) {
+            EventHeaders.add(headers, "target-topic", redelivery(business));
+        }
+        return new ProducerRecord<>(business + (reason == null ? "-retry" : "-dlq"), null, record.key(), record.value(), headers);
+    }
+
+    private static Headers kept(Headers consumed, boolean inherited, boolean deadLetter) {
+        Headers kept = new RecordHeaders();
+        for (Header header : consumed) {
+            String name = header.key();
+            boolean dropped = ORIGIN.contains(name) || "initial-offset".equals(name)
+                    ? inherited || header != EventHeaders.last(consumed, name)
+                    : REPLACED.contains(name) || deadLetter && DEAD_LETTER.contains(name) || inherited && "retry-excused".equals(name);
+            if (!dropped) {
+                kept.add(header);
+            }
+        }
+        return kept;
+    }
+}

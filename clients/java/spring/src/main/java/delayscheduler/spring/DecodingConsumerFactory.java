@@ -1,0 +1,88 @@
+package delayscheduler.spring;
+
+import delayscheduler.Subscription;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Properties;
+import org.apache.kafka.clients.consumer.Consumer;
+import org.apache.kafka.clients.consumer.ConsumerConfig;
+import org.apache.kafka.common.serialization.ByteArrayDeserializer;
+import org.apache.kafka.common.serialization.Deserializer;
+import org.springframework.aop.framework.AopProxyUtils;
+import org.springframework.beans.DirectFieldAccessor;
+import org.springframework.kafka.core.ConsumerFactory;
+import org.springframework.kafka.core.ConsumerPostProcessor;
+import org.springframework.kafka.core.DefaultKafkaConsumerFactory;
+
+/** Creates {@link DecodingConsumer}s with the settings, deserializers, listeners and post-processors of the application's factory. */
+final class DecodingConsumerFactory implements ConsumerFactory<Object, Object> {
+    private final ConsumerFactory<Object, Object> original;
+    private final Subscription subscription;
+
+    DecodingConsumerFactory(ConsumerFactory<Object, Object> original, Subscription subscription) {
+        this.original = original;
+        this.subscription = subscription;
+    }
+
+    /** Returns the factory's settings with a listener's overrides. */
+    Map<String, Object> settings(Properties overrides) {
+        Map<String, Object> settings = new HashMap<>(original.getConfigurationProperties());
+        if (overrides != null) {
+            overrides.stringPropertyNames().forEach(name -> settings.put(name, overrides.getProperty(name)));
+            overrides.forEach((name, value) -> settings.put(name.toString(), value));
+        }
+        return settings;
+    }
+
+    @Override
+    public Consumer<Object, Object> createConsumer(String group, String clientIdPrefix, String clientIdSuffix, Properties overrides) {
+        Map<String, Object> settings = settings(overrides);
+        settings.put(ConsumerConfig.GROUP_ID_CONFIG, group);
+        // Replays and exactly-once retries are written in transactions, which may abort.
+        settings.put(ConsumerConfig.ISOLATION_LEVEL_CONFIG, "read_committed");
+        settings.put(ConsumerConfig.ENABLE_AUTO_COMMIT_CONFIG, false);
+        Deserializer<Object> keys = deserializer(original.getKeyDeserializer(), settings, true);
+        Deserializer<Object> values = deserializer(original.getValueDeserializer(), settings, false);
+
+        var raw = new DefaultKafkaConsumerFactory<Object, Object>(settings, bytes(), bytes());
+        raw.setBeanName("scheduledRetry");
+        original.getListeners().forEach(raw::addListener);
+        Consumer<Object, Object> consumer =
+                DecodingConsumer.wrap(raw.createConsumer(group, clientIdPrefix, clientIdSuffix), subscription, keys, values);
+        for (ConsumerPostProcessor<Object, Object> processor : original.getPostProcessors()) {
+            consumer = processor.apply(consumer);
+        }
+        return consumer;
+    }
+
+    @SuppressWarnings("unchecked")
+    private static Deserializer<Object> bytes() {
+        return (Deserializer<Object>) (Deserializer<?>) new ByteArrayDeserializer();
+    }
+
+    @SuppressWarnings("unchecked")
+    private Deserializer<Object> deserializer(Deserializer<Object> given, Map<String, Object> settings, boolean isKey) {
+        String name = isKey ? ConsumerConfig.KEY_DESERIALIZER_CLASS_CONFIG : ConsumerConfig.VALUE_DESERIALIZER_CLASS_CONFIG;
+        Deserializer<Object> deserializer = given != null ? given : Clients.instantiate(settings, name, Deserializer.class);
+        if (given == null || configuresDeserializers()) {
+            deserializer.configure(settings, isKey);
+        }
+        return deserializer;
+    }
+
+    /** Spring has a setter for this, but no getter. */
+    private boolean configuresDeserializers() {
+        Object target = AopProxyUtils.getSingletonTarget(original);
+        return Boolean.TRUE.equals(new DirectFieldAccessor(target == null ? original : target).getPropertyValue("configureDeserializers"));
+    }
+
+    @Override
+    public boolean isAutoCommit() {
+        return false;
+    }
+
+    @Override
+    public Map<String, Object> getConfigurationProperties() {
+        return original.getConfigurationProperties();
+    }
+}

@@ -1,0 +1,153 @@
+package delayscheduler.spring;
+
+import delayscheduler.Delayed;
+import delayscheduler.Schedule;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import org.apache.kafka.clients.producer.ProducerConfig;
+import org.apache.kafka.clients.producer.ProducerInterceptor;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.clients.producer.RecordMetadata;
+import org.apache.kafka.common.serialization.Serializer;
+import org.springframework.beans.factory.DisposableBean;
+import org.springframework.context.ApplicationContext;
+import org.springframework.context.ApplicationContextAware;
+import org.springframework.kafka.KafkaException;
+import org.springframework.kafka.core.DefaultKafkaProducerFactory;
+import org.springframework.kafka.core.KafkaTemplate;
+import org.springframework.kafka.core.ProducerFactory;
+import org.springframework.kafka.support.SendResult;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+
+/**
+ * Sends delayed records, cancels and schedules, with the connection and the serializers of a producer factory. It is thread-safe.
+ *
+ * <p>Every topic is the target, such as "orders". A call returns once all in-sync replicas have the record, so that a listener's
+ * offset is not committed earlier. It throws IllegalArgumentException before sending, or KafkaException if the write failed.
+ */
+public final class DelayTemplate implements ApplicationContextAware, DisposableBean {
+    private final ProducerFactory<?, ?> original;
+    private final List<Serializer<?>> owned = new ArrayList<>();
+    private final Serializer<Object> keys;
+    private final Serializer<Object> values;
+    private final DefaultKafkaProducerFactory<byte[], byte[]> producers;
+    private final KafkaTemplate<byte[], byte[]> template;
+
+    /** Opens a producer of its own at the first call. It always uses acks=all, idempotence and Kafka's default partitioner. */
+    public DelayTemplate(ProducerFactory<?, ?> factory) {
+        original = factory;
+        Map<String, Object> settings = factory.getConfigurationProperties();
+        Clients.requireUntypedInterceptors(settings, ProducerInterceptor.class, "give the DelayTemplate a producer factory without it");
+        keys = serializer(factory.getKeySerializer(), settings, true);
+        values = serializer(factory.getValueSerializer(), settings, false);
+        Map<String, Object> own = Clients.producerSettings(settings);
+        own.computeIfPresent(ProducerConfig.CLIENT_ID_CONFIG, (name, id) -> id + "-delay");
+        producers = new DefaultKafkaProducerFactory<>(own);
+        template = new KafkaTemplate<>(producers);
+        template.setProducerListener(null); // The default logs the key and the value of a failed write.
+    }
+
+    /** Delivers a record to the topic once the delay has passed. */
+    public RecordMetadata sendAfter(String topic, Object key, Object value, Duration delay) {
+        return send(Delayed.after(topic, key, value, delay));
+    }
+
+    /** Delivers a record to the topic at a time. */
+    public RecordMetadata sendAt(String topic, Object key, Object value, Instant time) {
+        return send(Delayed.at(topic, key, value, time));
+    }
+
+    /** Sends a named record, which replaces the pending one with this key and name, if there is one. */
+    public RecordMetadata replace(String topic, Object key, String name, Object value, Duration delay) {
+        return send(Delayed.after(topic, key, value, delay).named(name));
+    }
+
+    /** Sends a named record, which replaces the pending one with this key and name, if there is one. */
+    public RecordMetadata replace(String topic, Object key, String name, Object value, Instant time) {
+        return send(Delayed.at(topic, key, value, time).named(name));
+    }
+
+    /** Cancels the pending record with this key and name, if there is one. */
+    public RecordMetadata cancel(String topic, Object key, String name) {
+        return send(Delayed.cancel(topic, key, name));
+    }
+
+    /** Sends a record with headers, an expiry or another source. In a listener, it continues the trace of the consumed record. */
+    public RecordMetadata send(Delayed<?, ?> delayed) {
+        return await(sendAsync(delayed));
+    }
+
+    /** Sends without waiting. The record may be lost unless the result completes normally. */
+    public CompletableFuture<RecordMetadata> sendAsync(Delayed<?, ?> delayed) {
+        return write(delayed.causedBy(Polled.cause()).toRecord(keys, values));
+    }
+
+    /** Creates, changes or resumes a schedule. Writing the same schedule again neither adds nor loses a run. */
+    public RecordMetadata schedule(Schedule<?> schedule) {
+        return await(write(schedule.toRecord(values)));
+    }
+
+    /** Pauses a schedule. It takes the whole schedule, because the record replaces the earlier version. */
+    public RecordMetadata pause(Schedule<?> schedule) {
+        return schedule(schedule.paused());
+    }
+
+    /** Deletes the topic's schedule with this name. */
+    public RecordMetadata deleteSchedule(String topic, String name) {
+        return await(write(Schedule.delete(topic, name)));
+    }
+
+    private CompletableFuture<RecordMetadata> write(ProducerRecord<byte[], byte[]> record) {
+        if (TransactionSynchronizationManager.hasResource(original)) {
+            throw new IllegalStateException("cannot write to " + record.topic() + " in a Kafka transaction, whose rollback would not "
+                    + "undo it: send the result of toRecord() with a transactional KafkaTemplate<byte[], byte[]> instead");
+        }
+        return template.send(record).thenApply(SendResult::getRecordMetadata);
+    }
+
+    private static RecordMetadata await(CompletableFuture<RecordMetadata> sent) {
+        try {
+            return sent.get();
+        } catch (ExecutionException e) {
+            throw new KafkaException("the record was not acknowledged, and may or may not be written", e.getCause());
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new KafkaException("interrupted before the record was acknowledged; it may or may not be written", e);
+        }
+    }
+
+    @SuppressWarnings("unchecked")
+    private Serializer<Object> serializer(Serializer<?> given, Map<String, Object> settings, boolean isKey) {
+        String name = isKey ? ProducerConfig.KEY_SERIALIZER_CLASS_CONFIG : ProducerConfig.VALUE_SERIALIZER_CLASS_CONFIG;
+        Serializer<?> serializer = given != null ? given : Clients.instantiate(settings, name, Serializer.class);
+        if (given == null) {
+            owned.add(serializer);
+        }
+        if (given == null || original instanceof DefaultKafkaProducerFactory<?, ?> factory && factory.isConfigureSerializers()) {
+            serializer.configure(settings, isKey);
+        }
+        return (Serializer<Object>) serializer;
+    }
+
+    /** Observes sends if the application's KafkaTemplate does, so that they carry the current span. */
+    @Override
+    public void setApplicationContext(ApplicationContext context) {
+        template.setApplicationContext(context);
+        template.setBeanName("delayTemplate");
+        template.setObservationEnabled(
+                context.getEnvironment().getProperty("spring.kafka.template.observation-enabled", Boolean.class, false));
+        template.afterSingletonsInstantiated();
+    }
+
+    @Override
+    public void destroy() {
+        template.destroy();
+        producers.destroy();
+        owned.forEach(Serializer::close);
+    }
+}

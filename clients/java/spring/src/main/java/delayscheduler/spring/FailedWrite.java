@@ -1,0 +1,63 @@
+package delayscheduler.spring;
+
+import delayscheduler.Failure;
+import delayscheduler.Subscription;
+import java.util.concurrent.Future;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.clients.producer.Producer;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.InvalidRecordException;
+import org.apache.kafka.common.errors.RecordBatchTooLargeException;
+import org.apache.kafka.common.errors.RecordTooLargeException;
+
+/** The write of one failed record to its retry or dead-letter topic, which may take several tries. */
+final class FailedWrite {
+    private final ConsumerRecord<byte[], byte[]> original;
+    private Failure failure;
+    private String reason;
+    private boolean brief;
+    private String topic;
+    private Future<?> inFlight;
+
+    FailedWrite(ConsumerRecord<byte[], byte[]> original, Verdict verdict) {
+        this.original = original;
+        this.failure = Failure.of(verdict.error());
+        this.reason = verdict.reason();
+    }
+
+    /** Sends the record, unless an earlier send has no outcome yet: a second one would be a duplicate. */
+    Future<?> send(Subscription subscription, Producer<byte[], byte[]> producer) {
+        if (inFlight == null) {
+            ProducerRecord<byte[], byte[]> record =
+                    reason == null ? subscription.retry(original, failure) : subscription.deadLetter(original, failure, reason);
+            topic = record.topic();
+            inFlight = producer.send(record);
+        }
+        return inFlight;
+    }
+
+    /** Ends a failed try. Returns true if the record now has a form or a topic that may be accepted. */
+    boolean rejected(Throwable error) {
+        inFlight = null;
+        boolean large = error instanceof RecordTooLargeException || error instanceof RecordBatchTooLargeException;
+        if (large && !brief) {
+            brief = true;
+            failure = failure.brief();
+            return true;
+        }
+        if (reason == null && (large || error instanceof InvalidRecordException)) {
+            reason = large ? "RECORD_TOO_LARGE" : "TARGET_REFUSED";
+            failure = new Failure(failure.type(), topic + " does not take it; it failed with: " + failure.message(),
+                    failure.stack(), failure.time());
+            return true;
+        }
+        return false;
+    }
+
+    /** Names the record, the topic and the error's class. It leaves out the error's message, which may quote the payload. */
+    @Override
+    public String toString() {
+        return original.topic() + "/" + original.partition() + "/" + original.offset() + " (" + failure.type() + ")"
+                + (topic == null ? "" : " to " + topic);
+    }
+}

@@ -1,0 +1,27 @@
+package delayscheduler.spring;
+
+import java.lang.annotation.Documented;
+import java.lang.annotation.ElementType;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
+import java.lang.annotation.Target;
+
+/**
+ * Gives the failed records of a {@code @KafkaListener} to the Delay Scheduler. On a class, it applies to all of its listeners.
+ *
+ * <p>A listener of "payments" in the group "billing" also reads "payments-billing-redelivery". A record that fails is tried
+ * again in place, and then written to "payments-retry". A permanent failure is written to "payments-dlq" at once.
+ */
+@Documented
+@Retention(RetentionPolicy.RUNTIME)
+@Target({ElementType.METHOD, ElementType.TYPE})
+public @interface ScheduledRetry {
+    /** The errors that are not retried. A subclass or a cause also matches. */
+    Class<? extends Throwable>[] permanent() default {};
+
+    /** How often a record is tried in place, including the first call. */
+    int quickAttempts() default 2;
+
+    /** The pause between those attempts, in milliseconds. It blocks the consumer. */
+    long quickPauseMs() default 300;
+}
