@@ -193,6 +193,7 @@ test-security: ## Run the product against a secured Apache Kafka (a part of make
 .PHONY: test-clients
 test-clients: ## Run the examples of the documents as printed: kcat, Python, Java, Go, Node.js
 	test/clients/install.sh
+	test/clients/maven.sh
 	test/clients/python.sh
 	$(GO) test -tags clients -count=1 -timeout 10m -run '$(RUN)' $(FLAGS) ./test/clients
 
