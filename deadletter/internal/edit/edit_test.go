@@ -196,3 +196,20 @@ func FuzzEdit(f *testing.F) {
 		require.NotContains(t, string(out.Value), Stars)
 	})
 }
+
+func TestEditProtobuf(t *testing.T) {
+	r := testregistry.Start(t)
+	id := r.Add(t, "p", sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax = "proto3"; message P { int32 total = 1; string card = 2; }`})
+	e := masked
+	var err error
+	e.Schemas, err = schemaregistry.New(schemaregistry.Options{URLs: []string{r.URL}})
+	require.NoError(t, err)
+	old := delay.Outgoing{Value: testregistry.Frame(id, []byte("\x00\x08\x01\x12\x044111"))}
+	require.JSONEq(t, `{"total":1,"card":"4111"}`, string(e.Decoded(t.Context(), old.Value, nil)))
+	for _, c := range []Change{{Text: new(`{"total":2,"card":"***"}`)}, {Text: new(`{"total":2,"card":"4111"}`), Unmasked: true}} {
+		out, differences, err := apply(t, e, old, c)
+		require.NoError(t, err)
+		require.Equal(t, testregistry.Frame(id, []byte("\x00\x08\x02\x12\x044111")), out.Value)
+		require.Equal(t, "changed value.total: 1 > 2", differences)
+	}
+}
