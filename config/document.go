@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"delay-scheduler/internal/base/yamltext"
 )
 
 // maxNodes limits the values in a file after alias expansion, which can turn a few lines into millions.
@@ -58,7 +60,7 @@ func parseDocument(file string, text []byte) (*document, error) {
 	if d.nodes > maxNodes {
 		return nil, fmt.Errorf("read %s: the YAML expands to more than %d values", file, maxNodes)
 	}
-	d.lookalikes = d.located(lookalikes(codeLines(text)))
+	d.lookalikes = d.located(yamltext.Lookalikes(yamltext.CodeLines(text)))
 	if file != "" && !setsAnything(d.values) {
 		d.warnings = append(d.warnings, &FieldError{Path: wholeFile, Where: file, Want: "it is empty or sets no key, so the defaults apply"})
 	}
@@ -87,7 +89,7 @@ func parseYAML(text []byte) (root *yaml.Node, err error) {
 // syntaxError explains a YAML parse error. If the text has a common mistake, it reports that mistake's line
 // and fix instead of the parser's message.
 func (d *document) syntaxError(err error, text []byte) error {
-	if found := d.located(syntaxMistakes(codeLines(text))); len(found) > 0 {
+	if found := d.located(yamltext.SyntaxMistakes(yamltext.CodeLines(text))); len(found) > 0 {
 		return found.err()
 	}
 	if strings.Contains(err.Error(), "unknown anchor") { // the parser's message quotes the value, which may be a secret
@@ -96,9 +98,9 @@ func (d *document) syntaxError(err error, text []byte) error {
 	return fmt.Errorf("read %s: %w", d.file, err)
 }
 
-func (d *document) located(mistakes []mistake) (p problems) {
+func (d *document) located(mistakes []yamltext.Mistake) (p problems) {
 	for _, m := range mistakes {
-		p = append(p, &FieldError{Path: wholeFile, Where: d.file + ":" + strconv.Itoa(m.line), Want: m.text})
+		p = append(p, &FieldError{Path: wholeFile, Where: d.file + ":" + strconv.Itoa(m.Line), Want: m.Text})
 	}
 	return p
 }

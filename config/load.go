@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/spf13/viper"
+
+	"delay-scheduler/internal/base/yamltext"
 )
 
 const (
@@ -118,7 +120,7 @@ func (p problems) explain(lookalikes problems) problems {
 		if slices.ContainsFunc(lookalikes, func(l *FieldError) bool { return l.Where == e.Where }) {
 			continue
 		}
-		if text := lookalike(e.Value); text != "" {
+		if text := yamltext.Lookalike(e.Value); text != "" {
 			e.Want += "; " + text
 		}
 		all = append(all, e)

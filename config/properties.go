@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"delay-scheduler/config/internal/clientprops"
+	"delay-scheduler/internal/base/yamltext"
 )
 
 const propertiesKey = "kafka.properties_file"
@@ -65,7 +66,7 @@ func (d *decoder) readProperties(c *Config) bool {
 // propertiesText returns a file's bytes, or UTF-8 with a byte order mark if they are UTF-16.
 func propertiesText(text []byte) string {
 	if bytes.HasPrefix(text, []byte{0xff, 0xfe}) || bytes.HasPrefix(text, []byte{0xfe, 0xff}) {
-		return fromUTF16(text)
+		return yamltext.FromUTF16(text)
 	}
 	return string(text)
 }

@@ -18,6 +18,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/notation"
+	"delay-scheduler/internal/base/yamltext"
 	"delay-scheduler/internal/schedules/calendar"
 	"delay-scheduler/internal/schedules/spec"
 )
@@ -127,7 +128,7 @@ func ReadFile(r io.Reader) (*File, error) {
 		case errors.Is(err, io.EOF):
 			return cmp.Or(found, &File{}), nil
 		case err != nil:
-			return nil, explainYAML(err)
+			return nil, explainYAML(err, text)
 		case f != nil && found != nil:
 			return nil, errors.New("it has more than one YAML document: put all schedules in one list")
 		case f != nil:
@@ -149,19 +150,23 @@ var yamlWords = []struct {
 	{regexp.MustCompile(`cannot unmarshal .* into .*manage.*`), `want "schedules:" with a list whose entries begin with "- name:"`},
 }
 
-func explainYAML(err error) error {
-	wrong, ok := errors.AsType[*yaml.TypeError](err)
-	switch {
-	case strings.Contains(err.Error(), "UTF-") || strings.Contains(err.Error(), "control characters"):
+func explainYAML(err error, file []byte) error {
+	if wrong, ok := errors.AsType[*yaml.TypeError](err); ok {
+		text := strings.Join(wrong.Errors[:min(len(wrong.Errors), maxProblems)], "\n")
+		for _, w := range yamlWords {
+			text = w.pattern.ReplaceAllString(text, w.text)
+		}
+		return errors.New(text)
+	}
+	if strings.Contains(err.Error(), "control characters") { // such as UTF-16 without a byte order mark
 		return fmt.Errorf("%w: save the file as UTF-8", err)
-	case strings.Contains(err.Error(), "unknown anchor"):
-		return errors.New("YAML reads an unquoted * as an alias: put the value in quotes")
-	case !ok:
-		return fmt.Errorf(`%w: indent with plain spaces, not tabs, and quote values that begin with a symbol, as in cron: "*/5 * * * *"`, err)
 	}
-	text := strings.Join(wrong.Errors[:min(len(wrong.Errors), maxProblems)], "\n")
-	for _, w := range yamlWords {
-		text = w.pattern.ReplaceAllString(text, w.text)
+	var lines []string
+	for _, m := range yamltext.SyntaxMistakes(yamltext.CodeLines(file)) {
+		lines = append(lines, fmt.Sprintf("line %d: %s", m.Line, m.Text))
 	}
-	return errors.New(text)
+	if !strings.Contains(err.Error(), "unknown anchor") { // That message quotes the value.
+		lines = append(lines, err.Error()) // A mistake above may be harmless text in a value.
+	}
+	return errors.New(cmp.Or(strings.Join(lines, "\n"), "YAML reads an unquoted * as an alias: put the value in quotes"))
 }

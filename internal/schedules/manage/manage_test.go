@@ -259,7 +259,9 @@ func TestFileErrorsNameTheFix(t *testing.T) {
 		sampleFile + "---\n" + sampleFile:  "more than one",
 		sampleFile + "    timezone: UTC\n": `line 8: the key "timezone" is unknown`,
 		"schedules: [{value: {a: b}}]":     "single quotes",
-		"schedules:\n- cron: */5 * * * *":  "quote values",
+		"schedules:\n- cron: */5 * * * *":  "put the value in quotes",
+		"```yaml\n" + sampleFile:           "code fence",
+		"topic:\u00a0a\nschedules: []":     "non-breaking space",
 		"- name: a":                        `"schedules:"`,
 		"topic: gr\xfc\xdf":                "save the file as UTF-8",
 	} {

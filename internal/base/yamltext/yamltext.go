@@ -1,4 +1,5 @@
-package config
+// Package yamltext finds the typing errors in a YAML file for which the parser gives no cause. It has no state.
+package yamltext
 
 import (
 	"bytes"
@@ -11,10 +12,13 @@ import (
 	"unicode/utf8"
 )
 
-// mistake is a typing error in the file. Its text never quotes the line, which may hold a secret.
-type mistake struct {
-	line int
-	text string
+// maxMistakes limits what is reported. A file with more is probably not YAML.
+const maxMistakes = 100
+
+// Mistake is a typing error in the file. Its text never quotes the line, which may hold a secret.
+type Mistake struct {
+	Line int
+	Text string
 }
 
 var (
@@ -28,9 +32,9 @@ var (
 	flowReference = regexp.MustCompile(`(?:^|\s)[\[{].*\$\{`)
 )
 
-// codeLines returns the lines of a file without quoted text and comments.
-func codeLines(text []byte) []string {
-	all := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimPrefix(fromUTF16(text), "\ufeff"))
+// CodeLines returns the lines of a file without quoted text and comments.
+func CodeLines(text []byte) []string {
+	all := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimPrefix(FromUTF16(text), "\ufeff"))
 	lines := strings.Split(all, "\n")
 	for i, line := range lines {
 		if utf8.ValidString(line) {
@@ -40,8 +44,8 @@ func codeLines(text []byte) []string {
 	return lines
 }
 
-// fromUTF16 decodes UTF-16 with a byte order mark, as Windows PowerShell writes it. Other text is returned unchanged.
-func fromUTF16(text []byte) string {
+// FromUTF16 decodes UTF-16 with a byte order mark, as Windows PowerShell writes it. Other text is returned unchanged.
+func FromUTF16(text []byte) string {
 	var order binary.ByteOrder
 	switch {
 	case bytes.HasPrefix(text, []byte{0xff, 0xfe}):
@@ -58,15 +62,15 @@ func fromUTF16(text []byte) string {
 	return string(utf16.Decode(units))
 }
 
-// syntaxMistakes finds the usual causes of a YAML error, to give a line and a fix where the YAML parser does not.
-func syntaxMistakes(lines []string) (found []mistake) {
+// SyntaxMistakes finds the usual causes of a YAML error, to give a line and a fix where the YAML parser does not.
+func SyntaxMistakes(lines []string) (found []Mistake) {
 	anchors := map[string]bool{}
 	for i, line := range lines {
 		for _, m := range anchor.FindAllStringSubmatch(line, -1) {
 			anchors[m[1]] = true
 		}
-		if text := syntaxMistake(line, anchors); text != "" && len(found) < maxProblems {
-			found = append(found, mistake{i + 1, text})
+		if text := syntaxMistake(line, anchors); text != "" && len(found) < maxMistakes {
+			found = append(found, Mistake{i + 1, text})
 		}
 	}
 	return found
@@ -76,7 +80,7 @@ func syntaxMistake(line string, anchors map[string]bool) string {
 	if !utf8.ValidString(line) {
 		return "the line is not UTF-8: save the file as UTF-8"
 	}
-	if text := lookalike(line); text != "" {
+	if text := Lookalike(line); text != "" {
 		return text
 	}
 	if strings.HasPrefix(strings.TrimSpace(line), "```") {
@@ -99,18 +103,18 @@ func syntaxMistake(line string, anchors map[string]bool) string {
 	return ""
 }
 
-// lookalikes finds Unicode characters, such as typographic quotes, that were meant as YAML syntax but are read as text.
-func lookalikes(lines []string) (found []mistake) {
+// Lookalikes finds Unicode characters, such as typographic quotes, that were meant as YAML syntax but are read as text.
+func Lookalikes(lines []string) (found []Mistake) {
 	for i, line := range lines {
-		if text := lookalike(line); text != "" && len(found) < maxProblems {
-			found = append(found, mistake{i + 1, text})
+		if text := Lookalike(line); text != "" && len(found) < maxMistakes {
+			found = append(found, Mistake{i + 1, text})
 		}
 	}
 	return found
 }
 
-// lookalike describes the first character in s that resembles an ASCII one, as pasted from a word processor, or returns "".
-func lookalike(s string) string {
+// Lookalike describes the first character in s that resembles an ASCII one, as pasted from a word processor, or returns "".
+func Lookalike(s string) string {
 	for _, c := range s {
 		var what, fix string
 		switch {
