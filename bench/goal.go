@@ -83,6 +83,10 @@ var (
 	goalPageReads    = goal{must: 1, unit: " %"}
 	goalOpenConsoles = goal{must: 1.5, aim: 1.1}
 
+	goalRunLate  = goal{must: 2, aim: 1.1}
+	goalRunBurst = goal{must: 3, aim: 1.5}
+	goalSchedule = goal{must: 400, aim: 200, unit: " B"}
+
 	goalSteadyP50     = goal{must: 2, aim: 0.5, unit: " ms"}
 	goalSteadyP99     = goal{must: 3, aim: 1.5}
 	goalSkip          = goal{must: 0.2, aim: 0.02}

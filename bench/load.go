@@ -23,6 +23,7 @@ const (
 )
 
 const (
+	traceHeader = "trace-id"
 	// linger is how long the benchmark's producers wait to fill a batch. It equals the scheduler's default for forward.linger.
 	linger = 5 * time.Millisecond
 	// farAhead is the delay of records that must stay pending for the whole run.
@@ -100,7 +101,7 @@ func (r recipe) make(first, n int) []delay.Outgoing {
 		value := take(load.Noise(append(free, due...), uint64(number), r.valueBytes(number)-len(due)))
 		start := len(headers)
 		headers = append(headers,
-			delay.Header{Key: []byte("trace-id"), Value: take(load.Noise(free, ^uint64(number), traceBytes))},
+			delay.Header{Key: []byte(traceHeader), Value: take(load.Noise(free, ^uint64(number), traceBytes))},
 			delay.Header{Key: []byte(delay.HeaderTargetTopic), Value: target},
 			delay.Header{Key: []byte(delay.HeaderDeliverAt), Value: due})
 		if r.named {

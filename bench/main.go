@@ -62,6 +62,7 @@ var measurements = []struct {
 	{"exactly-once-burst", (*bench).exactBurst},
 	{"exactly-once-steady", (*bench).exactSteady},
 	{"carry", (*bench).carrying},
+	{"schedules", (*bench).schedules},
 	{"baseline-burst", (*bench).baselineBurst},
 	{"baseline-steady", (*bench).baselineSteady},
 	{"baseline-restart", (*bench).baselineRestart},

@@ -43,6 +43,8 @@ type settings struct {
 	dlq     string // the topic that the DLQ service reads; "": no service
 	backlog int    // how many records stay pending after the traffic is delivered
 
+	schedules string // the schedule topic; "": none
+
 	defaultGroup bool // leave group.instance_id unset
 	exactlyOnce  bool
 	carry        bool
@@ -128,6 +130,9 @@ http:
 	}
 	if p.limits != "" {
 		text += "targets:\n  limits: " + p.limits + "\n"
+	}
+	if p.schedules != "" {
+		text += fmt.Sprintf("schedules: {topics: [%q], max_count: 2000000, max_bytes: 1GiB}\n", p.schedules)
 	}
 	if p.dlq != "" {
 		text += fmt.Sprintf("dead_letters:\n  enabled: true\n  topics: [%q]\n  data_dir: %q\n", p.dlq, p.Files+".data")
