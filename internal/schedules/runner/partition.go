@@ -89,8 +89,11 @@ func (p *partition) start(ctx context.Context, c scheduler.Claim) error {
 		p.reset(*progress, c.Committed)
 		return nil
 	}
-	now := p.now()
-	p.log.Warn("the partition has no commit, so its schedules start now and have no earlier runs", zap.Bool("foreign_commit", c.Committed >= 0))
+	now, level := p.now(), zap.WarnLevel
+	if end, err := p.logEnd(ctx); err == nil && end == 0 {
+		level = zap.InfoLevel // A new topic has had no runs to lose.
+	}
+	p.log.Log(level, "the partition has no commit, so its schedules start now and have no earlier runs", zap.Bool("foreign_commit", c.Committed >= 0))
 	p.reset(spec.Progress{TopicID: p.topicID.String(), Began: now, Time: now}, 0)
 	return p.write(ctx, batch{})
 }
@@ -98,7 +101,7 @@ func (p *partition) start(ctx context.Context, c scheduler.Claim) error {
 func (p *partition) reset(progress spec.Progress, lettersFrom int64) {
 	p.table, p.letters = newTable(p.limits, p.source, progress), letters{from: lettersFrom, overflow: never}
 	p.position, p.reached = 0, offset.Position{}
-	p.status.update(func(s *state) { s.next = progress.Time })
+	p.status.update(func(s *state) { s.next, s.counts = progress.Time, counts{} })
 }
 
 // awaitTopic waits until the topic's settings allow runs.
@@ -146,9 +149,7 @@ func (p *partition) loop(ctx context.Context) error {
 func (p *partition) round(ctx context.Context) error {
 	p.status.begin()
 	now := p.now()
-	asking, cancel := context.WithTimeout(ctx, watermarkTimeout)
-	end, err := p.fetcher.HighWatermark(asking, p.topic, p.id, p.topicID)
-	cancel()
+	end, err := p.logEnd(ctx)
 	if err != nil {
 		p.status.fail(err)
 		return nil
@@ -169,9 +170,15 @@ func (p *partition) round(ctx context.Context) error {
 		return errReload
 	}
 	p.status.update(func(s *state) {
-		s.busySince, s.err, s.counts, s.next = time.Time{}, nil, p.table.counts, p.table.next()
+		s.busySince, s.err, s.next = time.Time{}, nil, p.table.next()
 	})
 	return nil
+}
+
+func (p *partition) logEnd(ctx context.Context) (int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, watermarkTimeout)
+	defer cancel()
+	return p.fetcher.HighWatermark(ctx, p.topic, p.id, p.topicID)
 }
 
 // advance writes the steps that table.begin gives for these arguments.
@@ -183,7 +190,7 @@ func (p *partition) advance(ctx context.Context, now, limit int64) error {
 		default:
 		}
 		p.status.update(func(s *state) { s.next = p.table.next() })
-		if err := p.write(ctx, p.table.take()); err != nil {
+		if err := p.write(ctx, p.table.take(batchRuns)); err != nil {
 			return err
 		}
 	}
@@ -229,6 +236,7 @@ func (p *partition) apply(ctx context.Context, b *scheduler.Batch) error {
 		}
 	}
 	p.position, p.reached = b.Next, b.Reached
+	p.status.update(func(s *state) { s.counts = p.table.counts })
 	if p.table.replacedBytes > int64(p.limits.MaxBytes) { // Writing their runs frees the replaced versions.
 		if err := p.advance(ctx, now, from); err != nil {
 			return err

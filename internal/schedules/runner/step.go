@@ -27,25 +27,13 @@ type step struct {
 	missed   bool
 	earliest int64
 	due      []hashed
-	spans    map[spanKey]span // shared by schedules with one timing, because counting a cron's runs visits each
-	segments []segment        // a buffer
+	counter  spec.Counter
+	segments []segment // a buffer
 }
 
 type hashed struct {
 	hash uint64
 	*entry
-}
-
-type spanKey struct {
-	timing      *spec.Timing
-	after, upTo int64
-	keep        int
-}
-
-// span is the result of spec.Timing.Between.
-type span struct {
-	total int64
-	last  []int64
 }
 
 // batch is a part of a step, which is written together with a commit of table.progress.
@@ -59,7 +47,7 @@ type batch struct {
 // record that was appended before now, or else before limit.
 func (t *table) begin(now, limit int64) bool {
 	p := &t.progress
-	s := &step{earliest: t.next(), spans: map[spanKey]span{}}
+	s := &step{earliest: t.next()}
 	switch {
 	case p.Step != nil && limit < p.Step.Until:
 		return false
@@ -89,11 +77,11 @@ func (t *table) begin(now, limit int64) bool {
 }
 
 // take returns the step's next batch, and moves t.progress past it.
-func (t *table) take() batch {
+func (t *table) take(maxRuns int) batch {
 	s, p := t.step, &t.progress
-	b := batch{runs: make([]delay.Outgoing, 0, min(len(s.due), batchRuns))}
+	b := batch{runs: make([]delay.Outgoing, 0, min(len(s.due), maxRuns))}
 	var hash uint64
-	for len(s.due) > 0 && (len(b.runs) < batchRuns && b.bytes < batchBytes || s.due[0].hash == hash) {
+	for len(s.due) > 0 && (len(b.runs) < maxRuns && b.bytes < batchBytes || s.due[0].hash == hash) {
 		e := s.due[0].entry
 		hash, s.due = s.due[0].hash, s.due[1:]
 		s.segments = t.segments(s.segments[:0], e)
@@ -120,7 +108,7 @@ func (t *table) take() batch {
 func (t *table) addRuns(b *batch, name string) {
 	for i := range t.step.segments {
 		v := &t.step.segments[i]
-		for _, at := range t.between(v.timing, max(v.from, t.progress.Time), min(v.until, t.step.until), math.MaxInt32).last {
+		for _, at := range t.step.counter.Between(v.timing, max(v.from, t.progress.Time), min(v.until, t.step.until), math.MaxInt32).Last {
 			t.add(b, name, &v.version, at, t.skippedBefore(&v.version, at))
 		}
 	}
@@ -128,20 +116,20 @@ func (t *table) addRuns(b *batch, name string) {
 
 // addMissed is like addRuns, for a downtime. The runs of later versions count against what an earlier one may keep.
 func (t *table) addMissed(b *batch, name string) {
-	spans := make([]span, len(t.step.segments))
+	spans := make([]spec.Span, len(t.step.segments))
 	kept := 0
 	for i, v := range slices.Backward(t.step.segments) {
 		if v.timing != nil {
 			keep := max(v.timing.Missed().Keeps(t.limits.MaxMissed)-kept, 0)
-			spans[i] = t.between(v.timing, max(v.from, t.progress.Time), min(v.until, t.step.until), keep)
-			kept += len(spans[i].last)
+			spans[i] = t.step.counter.Between(v.timing, max(v.from, t.progress.Time), min(v.until, t.step.until), keep)
+			kept += len(spans[i].Last)
 		}
 	}
 	var skipped int64
 	for i, s := range spans {
-		n := s.total - int64(len(s.last))
+		n := s.Total - int64(len(s.Last))
 		skipped, b.skipped = skipped+n, b.skipped+n
-		for _, at := range s.last {
+		for _, at := range s.Last {
 			t.add(b, name, &t.step.segments[i].version, at, skipped)
 			skipped = 0
 		}
@@ -159,23 +147,9 @@ func (t *table) skippedBefore(v *version, at int64) (n int64) {
 		if ran, ok := v.timing.Next(max(d.To, v.since)); ok && ran <= upTo {
 			break
 		}
-		n, upTo = n+t.between(v.timing, max(d.From, v.since), d.To, 0).total, d.From
+		n, upTo = n+t.step.counter.Between(v.timing, max(d.From, v.since), d.To, 0).Total, d.From
 	}
 	return n
-}
-
-func (t *table) between(timing *spec.Timing, after, upTo int64, keep int) span {
-	const maxSpans = 1024
-	key := spanKey{timing, after, upTo, keep}
-	s, known := t.step.spans[key]
-	if !known && timing != nil {
-		if len(t.step.spans) == maxSpans {
-			clear(t.step.spans)
-		}
-		s.total, s.last = timing.Between(after, upTo, keep)
-		t.step.spans[key] = s
-	}
-	return s
 }
 
 func (t *table) add(b *batch, name string, v *version, nominal, skipped int64) {

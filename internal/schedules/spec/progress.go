@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -30,6 +31,8 @@ type Progress struct {
 	Step *Step `json:"step,omitempty"`
 	// Downtimes lists the latest downtimes in which a run was skipped, oldest first.
 	Downtimes []Downtime `json:"down,omitempty"`
+
+	counter *Counter // for History; copies share it
 }
 
 // Step says that the runs in (Progress.Time, Until] are done for the schedules whose Hash is at most Hash.
@@ -61,7 +64,7 @@ func ReadProgress(metadata, topicID string) (*Progress, error) {
 		}
 		return nil, nil
 	}
-	p := &Progress{}
+	p := &Progress{counter: &Counter{}}
 	if json.Unmarshal([]byte("{"+text), p) != nil || p.TopicID != topicID || p.Time <= 0 || p.Step != nil && p.Step.Until <= p.Time {
 		return nil, nil
 	}
@@ -72,10 +75,10 @@ func ReadProgress(metadata, topicID string) (*Progress, error) {
 // downtimes skipped. since is the append time of the first of its latest consecutive versions with an Equal timing.
 func (p *Progress) History(t *Timing, since, now int64, maxMissed int) (last, skipped int64) {
 	since, keep := max(since, p.Began), int64(t.missed.Keeps(maxMissed))
+	counter := cmp.Or(p.counter, &Counter{})
 	last, _ = t.Last(since, min(p.Time, now))
 	for _, d := range slices.Backward(p.Downtimes) {
-		total, _ := t.Between(max(since, d.From), d.To, 0)
-		skipped += max(total-keep, 0)
+		skipped += max(counter.Between(t, max(since, d.From), d.To, 0).Total-keep, 0)
 		if keep == 0 && last > d.From && last <= d.To {
 			last, _ = t.Last(since, d.From)
 		}

@@ -1,0 +1,46 @@
+package spec
+
+import "sync"
+
+// maxCounted limits a Counter's memory, in words of 8 bytes.
+const maxCounted = 1 << 20
+
+// Span is the result of Timing.Between. Last must not be changed.
+type Span struct {
+	Total int64
+	Last  []int64
+}
+
+// Counter remembers results of Timing.Between, which visits each run of a cron expression. Schedules with one
+// expression and zone then count a downtime once. The zero value is ready.
+type Counter struct {
+	mu    sync.Mutex // guards the fields below
+	spans map[spanKey]Span
+	words int
+}
+
+type spanKey struct {
+	cron        *expression
+	after, upTo int64
+	keep        int
+}
+
+// Between is like Timing.Between. A nil timing has no runs.
+func (c *Counter) Between(t *Timing, after, upTo int64, keep int) (s Span) {
+	if t == nil || t.paused {
+		return s
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	key := spanKey{t.cron, max(after, t.start-1), min(upTo, t.end), keep}
+	if known, ok := c.spans[key]; ok {
+		return known
+	}
+	if s.Total, s.Last = t.Between(after, upTo, keep); t.cron != nil {
+		if c.spans == nil || c.words > maxCounted {
+			c.spans, c.words = map[spanKey]Span{}, 0
+		}
+		c.spans[key], c.words = s, c.words+cap(s.Last)+16
+	}
+	return s
+}
