@@ -5,10 +5,8 @@ package clients
 import (
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -44,8 +42,7 @@ func (w world) all(t *testing.T) {
 var wanted = map[string][][2]string{
 	"":       {{"order-1", "hello"}},
 	"kcat":   same[:4], // kcat cannot write binary numbers
-	"python": same,
-	"java":   same,
+	"python": same[:2],
 	"go":     same,
 	"node":   same,
 }
@@ -75,6 +72,7 @@ func (w world) examples(t *testing.T) {
 	}
 	t.Run("records arrive as they were sent", func(t *testing.T) { w.checkExamples(t, target) })
 	t.Run("named records are cancelled", func(t *testing.T) { w.checkCancels(t, target) })
+	t.Run("the schedule is written", w.checkSchedule)
 	t.Run("nothing is refused", func(t *testing.T) { require.Empty(t, dead.all()) })
 	t.Run("keys land where a Java producer puts them", w.checkKeys)
 	t.Run("gaps are those of the document", func(t *testing.T) { w.checkGaps(t, said["Gaps.java"]) })
@@ -110,7 +108,7 @@ func (w world) checkExamples(t *testing.T, target *reader) {
 }
 
 // cancelled are the keys of the records that the examples name and cancel, one for each language.
-var cancelled = []string{"order-6", "order-7", "order-8", "order-9", "order-10"}
+var cancelled = []string{"order-6", "order-7", "order-9", "order-10"}
 
 // checkCancels waits until the commits cover the whole delay topic. A named record is due in 30
 // minutes, so its partition's commit can pass it only if it was cancelled.
@@ -158,7 +156,7 @@ func (w world) checkTime(t *testing.T, name string, r arrival, was *kgo.Record, 
 
 // source reads the examples' delay topic.
 func (w world) source(t *testing.T) []arrival {
-	n := 2 * len(cancelled)
+	n := 2*len(cancelled) + 1 // The Python example also replaces its record.
 	for _, records := range wanted {
 		n += len(records)
 	}
@@ -192,15 +190,4 @@ func value(r *kgo.Record, header string) []byte {
 		}
 	}
 	return nil
-}
-
-func TestDocsShowTestedJavaCommands(t *testing.T) {
-	for file, command := range map[string]string{
-		producers: "`java -cp 'libs/*' Orders.java`",
-		consumers: "`java -cp 'libs/*' Billing.java`",
-	} {
-		page, err := os.ReadFile(file)
-		require.NoError(t, err)
-		require.True(t, strings.Contains(string(page), command), "%s in %s", command, file)
-	}
 }

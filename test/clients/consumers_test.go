@@ -3,9 +3,7 @@
 package clients
 
 import (
-	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -18,68 +16,30 @@ import (
 	"delay-scheduler/internal/testing/testproc"
 )
 
-// service is a consumer program of docs/guides/consumers.md. Each has its own consumer group.
-type service struct {
-	language, group string
-	says            string // prefix of its output for a handled payment
-	permanent       string // class of its permanent error
-}
+// receipts is the group of the Python guide's consumer.
+const receipts = "receipts"
 
-var services = []service{
-	{"java", "billing", "charged ", "java.lang.IllegalArgumentException"},
-	{"python", "receipts", "receipt for ", "PermissionError"},
-}
-
-// command returns the command that runs a consumer example. On Apache Kafka only, it first tests the guide's command
-// that downloads the Java libraries.
-func (w world) command(t *testing.T, s service, dir string) *exec.Cmd {
-	t.Helper()
-	program := printed(t, s.language, "")
-	if s.language != "java" || !w.real {
-		return runnable[s.language](t, dir, program)
-	}
-	shell(t, dir, "dependency:copy")
-	write(t, dir, "Billing.java", program)
-	return exec.Command("java", "-cp", "libs/*", "Billing.java")
-}
-
-// consumers runs both programs on the page's payments, and checks each payment's outcome.
+// consumers runs the Python guide's consumer on the payments of docs/guides/consumers.md, and checks each payment's outcome.
 func (w world) consumers(t *testing.T) {
-	ended := make(chan outcome, len(services))
-	running := map[string]*exec.Cmd{}
-	for _, s := range services {
-		dir := t.TempDir()
-		running[s.group] = w.command(t, s, dir)
-		launch(t, s.group, dir, running[s.group], ended)
-	}
+	ended, dir := make(chan outcome, 1), t.TempDir()
+	cmd := runnable["python"](t, dir, pythonExample(t, "receipts.py").text)
+	launch(t, receipts, dir, cmd, ended)
 	shell(t, t.TempDir(), "pay()")
 	testkafka.Produce(t, w, burdened())
-	dead := w.read(t, "payments-dlq").exactly(3*len(services), patience)
-	for _, cmd := range running {
-		require.NoError(t, cmd.Process.Signal(syscall.SIGTERM))
-	}
-	said := map[string]string{}
-	for range services {
-		o := <-ended
-		var exit *exec.ExitError
-		if errors.As(o.err, &exit) && exit.ExitCode() == 128+int(syscall.SIGTERM) {
-			o.err = nil // A JVM exits with this code after a clean shutdown on SIGTERM.
-		}
-		require.NoError(t, o.err, "%s said:\n%s", o.name, o.output)
-		said[o.name] = o.output
-	}
+	dead := w.read(t, "payments-dlq").exactly(3, patience)
+	require.NoError(t, cmd.Process.Signal(syscall.SIGTERM))
+	o := <-ended
+	require.NoError(t, o.err, "%s said:\n%s", o.name, o.output)
 	payments := w.read(t, "payments").exactly(6, patience)
-	for _, s := range services {
-		t.Run(s.group+" gets its own back", func(t *testing.T) {
-			require.Equal(t, 3, strings.Count(said[s.group], s.says), said[s.group])
-			for _, payment := range []string{"fine-1", "flaky-1", "flaky-2"} {
-				require.Contains(t, said[s.group], s.says+payment+": 1250 cents\n")
-			}
-			w.checkBack(t, s)
-			w.checkCommitted(t, s)
-		})
-		t.Run(s.group+" gives up with a reason", func(t *testing.T) { checkDead(t, s, payments, dead) })
-	}
+	t.Run("the group gets its own back", func(t *testing.T) {
+		require.Equal(t, 3, strings.Count(o.output, "receipt for "), o.output)
+		for _, payment := range []string{"fine-1", "flaky-1", "flaky-2"} {
+			require.Contains(t, o.output, "receipt for "+payment+": 1250 cents\n")
+		}
+		w.checkBack(t)
+		w.checkCommitted(t)
+	})
+	t.Run("the group gives up with a reason", func(t *testing.T) { checkDead(t, payments, dead) })
 	t.Run("the page shows the dead letters", func(t *testing.T) {
 		list := shell(t, t.TempDir(), "payments-dlq -e")
 		require.Equal(t, len(dead), strings.Count(list, "dlq-reason="), list)
@@ -99,12 +59,12 @@ func burdened() *kgo.Record {
 }
 
 // checkBack checks a group's redelivery topic: one retry of each flaky payment, and five of down-1.
-func (w world) checkBack(t *testing.T, s service) {
+func (w world) checkBack(t *testing.T) {
 	t.Helper()
 	times := map[string]int{}
-	for _, r := range w.read(t, "payments-"+s.group+"-redelivery").exactly(7, patience) {
+	for _, r := range w.read(t, "payments-"+receipts+"-redelivery").exactly(7, patience) {
 		times[string(r.Key)]++
-		require.Equal(t, s.group, string(value(r.Record, "target-group")))
+		require.Equal(t, receipts, string(value(r.Record, "target-group")))
 		require.Equal(t, "1250", string(r.Value))
 		require.Equal(t, "payments", string(value(r.Record, "original-topic")))
 		if string(r.Key) == "flaky-2" {
@@ -116,11 +76,11 @@ func (w world) checkBack(t *testing.T, s service) {
 }
 
 // checkCommitted checks that the group has committed every record that it handled or republished.
-func (w world) checkCommitted(t *testing.T, s service) {
+func (w world) checkCommitted(t *testing.T) {
 	t.Helper()
-	for topic, want := range map[string]int64{"payments": 6, "payments-" + s.group + "-redelivery": 7} {
+	for topic, want := range map[string]int64{"payments": 6, "payments-" + receipts + "-redelivery": 7} {
 		var done int64
-		for _, c := range testkafka.Committed(t, w, s.group, topic) {
+		for _, c := range testkafka.Committed(t, w, receipts, topic) {
 			done += c.Offset
 		}
 		require.Equal(t, want, done, topic)
@@ -128,18 +88,16 @@ func (w world) checkCommitted(t *testing.T, s service) {
 }
 
 // checkDead checks the reasons, headers and values of a group's dead letters.
-func checkDead(t *testing.T, s service, payments, dead []arrival) {
+func checkDead(t *testing.T, payments, dead []arrival) {
 	t.Helper()
 	reasons := map[string]string{}
 	for _, r := range dead {
-		if string(value(r.Record, "target-group")) != s.group {
-			continue
-		}
+		require.Equal(t, receipts, string(value(r.Record, "target-group")))
 		key := string(r.Key)
 		reasons[key] = string(value(r.Record, "dlq-reason"))
 		for _, name := range []string{
 			"dlq-detail", "dlq-time", "last-error-class", "last-error-msg", "original-topic", "original-partition", "original-offset",
-			"first-failure-time", "retry-attempt",
+			"first-failure-time", "retry-count",
 		} {
 			require.NotEmpty(t, value(r.Record, name), "%s of %s", name, key)
 		}
@@ -191,10 +149,4 @@ func devFlags(t *testing.T) []string {
 	flags, found := strings.CutPrefix(strings.TrimSpace(printed(t, "sh", "scheduler dev")), "bin/scheduler dev ")
 	require.True(t, found)
 	return strings.Fields(flags)
-}
-
-func TestConsumerExamplesAreShort(t *testing.T) {
-	for _, s := range services {
-		require.Less(t, strings.Count(printed(t, s.language, ""), "\n"), 60, s.language)
-	}
 }

@@ -40,12 +40,7 @@ var runnable = map[string]func(t *testing.T, dir, text string) *exec.Cmd{
 		return exec.Command("bash", "-eu", "-o", "pipefail", write(t, dir, "example.sh", text))
 	},
 	"python": func(t *testing.T, dir, text string) *exec.Cmd {
-		return exec.Command(path(t, installed+"/venv/bin/python"), write(t, dir, "example.py", text))
-	},
-	"java": func(t *testing.T, dir, text string) *exec.Cmd {
-		class := regexp.MustCompile(`(?m)^(?:public )?class (\w+)`).FindStringSubmatch(text)
-		require.NotNil(t, class, "no class in:\n%s", text)
-		return java(t, dir, write(t, dir, class[1]+".java", text))
+		return python(t, write(t, dir, "example.py", text))
 	},
 	"go": func(t *testing.T, dir, text string) *exec.Cmd {
 		cmd := exec.Command("go", "run", write(t, dir, "main.go", text))
@@ -58,7 +53,7 @@ var runnable = map[string]func(t *testing.T, dir, text string) *exec.Cmd{
 	},
 }
 
-// java runs a source file as the documents say, with the jars in libs.
+// java runs a source file with the jars in libs.
 func java(t *testing.T, dir, file string, args ...string) *exec.Cmd {
 	t.Helper()
 	jars, err := testkafka.ClientJars()
@@ -100,12 +95,12 @@ func blocks(t *testing.T, file string) (all []snippet) {
 	return all
 }
 
-// programs returns the runnable code blocks of the README and the producers' guide.
+// programs returns the runnable code blocks of the README and the producers' guide, and the Python guide's producers.
 func programs(t *testing.T) (all []snippet) {
 	t.Helper()
 	for file, want := range map[string][]string{
 		readme:    {"sh"},
-		producers: {"sh", "python", "java", "go", "js"},
+		producers: {"sh", "go", "js"},
 	} {
 		var languages []string
 		for _, b := range blocks(t, file) {
@@ -115,7 +110,7 @@ func programs(t *testing.T) (all []snippet) {
 		}
 		require.Equal(t, want, languages, "the programs in %s", file)
 	}
-	return all
+	return append(all, pythonExample(t, "orders.py"), pythonExample(t, "reports.py"))
 }
 
 // smallestConfig returns the scheduler.yaml printed in README.md.

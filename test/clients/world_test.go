@@ -32,7 +32,7 @@ type world struct {
 func (world) Addrs() []string { return []string{address} }
 
 // topics are created before the test starts. The examples use the first three.
-var topics = []string{"orders-delay", "orders", "orders-dlq", "keys-delay", "keys", "keys-dlq", "straight"}
+var topics = []string{"orders-delay", "orders", "orders-dlq", "keys-delay", "keys", "keys-dlq", "straight", "reports-schedule"}
 
 // listen binds the examples' address, and fails the test if it is in use.
 func listen(t *testing.T) net.Listener {
