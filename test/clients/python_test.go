@@ -88,7 +88,15 @@ func (w workers) committed(t *testing.T, group string) (n int64) {
 }
 
 func TestPythonConsumer(t *testing.T) {
-	broker, name := testkafka.Need(t), "py"+strings.ToLower(rand.Text()[:10])
+	launch := testkafka.Shared
+	if os.Getenv(testkafka.EnvBrokers) == "" {
+		launch = func(t testing.TB) *testkafka.Cluster { return testkafka.Start(t) }
+	}
+	broker, name := launch(t), "py"+strings.ToLower(rand.Text()[:10])
+	t.Run("rebalance", func(t *testing.T) {
+		t.Parallel()
+		newWorkers(t, broker, name+"-rebalance").rebalance(t)
+	})
 	t.Run("killed", func(t *testing.T) {
 		t.Parallel()
 		newWorkers(t, broker, name+"-killed").killed(t)
@@ -165,4 +173,36 @@ func (w workers) refusedWrites(t *testing.T) {
 	require.Equal(t, w.topic+"/0/1", string(value(dead[0], "dlq-pointer")))
 	require.Equal(t, "DESERIALIZE_FAILED", string(value(dead[1], "dlq-reason")))
 	require.Equal(t, []byte{}, dead[1].Value)
+}
+
+// rebalance lets a member join and another leave while records arrive. No record is handled or dead-lettered twice.
+func (w workers) rebalance(t *testing.T) {
+	w.CreateTopic(w.topic+"-dlq", 1, nil)
+	client := testkafka.Client(t, w, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	rounds := 0
+	produceUntil := func(p *testproc.Process) {
+		tick, deadline := time.NewTicker(50*time.Millisecond), time.Now().Add(patience)
+		defer tick.Stop()
+		for ; !strings.Contains(p.Output(), "handled "); rounds++ {
+			require.True(t, p.Running() && time.Now().Before(deadline), p.Output())
+			var records []*kgo.Record
+			for _, kind := range []string{"fine-", "refused-"} {
+				records = append(records, &kgo.Record{Topic: w.topic, Partition: int32(rounds % 2), Key: fmt.Append(nil, kind, rounds)})
+			}
+			require.NoError(t, client.ProduceSync(t.Context(), records...).FirstErr())
+			<-tick.C
+		}
+	}
+	first, _ := w.start(t, w.billing)
+	produceUntil(first)
+	second, _ := w.start(t, w.billing)
+	produceUntil(second)
+	require.NoError(t, first.Stop(syscall.SIGTERM, patience))
+	require.Eventually(t, func() bool { return w.committed(t, w.billing) == int64(2*rounds) }, patience, 100*time.Millisecond)
+	require.NoError(t, second.Stop(syscall.SIGTERM, patience))
+	said := first.Output() + second.Output()
+	for i := range rounds {
+		require.Equal(t, 1, strings.Count(said, fmt.Sprintf("handled fine-%d.", i)), "fine-%d", i)
+	}
+	require.Len(t, testkafka.ReadOn(t, w, w.topic+"-dlq", rounds, patience, quiet), rounds)
 }
