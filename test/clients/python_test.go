@@ -88,11 +88,7 @@ func (w workers) committed(t *testing.T, group string) (n int64) {
 }
 
 func TestPythonConsumer(t *testing.T) {
-	launch := testkafka.Shared
-	if os.Getenv(testkafka.EnvBrokers) == "" {
-		launch = func(t testing.TB) *testkafka.Cluster { return testkafka.Start(t) }
-	}
-	broker, name := launch(t), "py"+strings.ToLower(rand.Text()[:10])
+	broker, name := starterBroker(t), "py"+strings.ToLower(rand.Text()[:10])
 	t.Run("rebalance", func(t *testing.T) {
 		t.Parallel()
 		newWorkers(t, broker, name+"-rebalance").rebalance(t)
