@@ -210,3 +210,21 @@ func TestDowntimeSkipsAndAppliesDeletion(t *testing.T) {
 		require.GreaterOrEqual(f, skipped, int64(3))
 	})
 }
+
+func TestDeadLettersBeyondMemoryAreReadAgain(t *testing.T) {
+	eachDelivery(t, func(f *fixture) {
+		f.broker.CreateTopic(f.name+"-schedule", 1, spec.TopicSettings())
+		f.broker.CreateTopic(f.name+"-delay", 1, nil)
+		const size = 800 << 10
+		const n = maxLetterBytes/size + 3
+		for i := range n {
+			f.set(0, strconv.Itoa(i), strings.Repeat("x", size), "never")
+		}
+		f.set(0, "good", "", "1s")
+		f.start()
+		f.awaitRun("good")
+		f.broker.CreateTopic(f.name+"-dlq", 1, nil)
+		require.Len(f, f.await("-dlq", keyIs(strconv.Itoa(n-1))), n)
+		f.awaitRun("good")
+	})
+}
