@@ -57,6 +57,9 @@ var secretFile = regexp.MustCompile(`/run/secrets/[\w./-]+`)
 // secretText is the content of every secret that is no certificate or URL.
 const secretText = "not-a-real-secret"
 
+// keytab has one AES key of scheduler@EXAMPLE.COM.
+const keytab = "\x05\x02\x00\x00\x00\x37\x00\x01\x00\x0bEXAMPLE.COM\x00\x09scheduler\x00\x00\x00\x01\x00\x00\x00\x01\x01\x00\x11\x00\x10not-a-real-key.."
+
 // install writes a configuration and the secrets that it names into a temporary directory.
 func install(t *testing.T, text string, env []string) (path string, localEnv []string) {
 	t.Helper()
@@ -72,6 +75,10 @@ func install(t *testing.T, text string, env []string) (path string, localEnv []s
 			}
 		case "client.properties":
 			content = "bootstrap.servers=given:9093\nsecurity.protocol=SSL\n"
+		case "truststore.jks":
+			content = keyPair(t)[".crt"] // The type is found from the content.
+		case "scheduler.keytab":
+			content = keytab
 		case "webhook":
 			content = "https://127.0.0.1:1/hook"
 		case "ca.crt", "tls.crt", "tls.key":

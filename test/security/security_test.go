@@ -39,6 +39,8 @@ func TestSchedulerWorksWithTLSAndSASLAndACLs(t *testing.T) {
 	t.Run("delivers by librdkafka properties", func(t *testing.T) { librdkafkaProperties(t, b) })
 	t.Run("delivers by OAuth properties", func(t *testing.T) { oauthProperties(t, b, issuer) })
 	t.Run("delivers by Kerberos properties", func(t *testing.T) { kerberosProperties(t, b, kdc) })
+	t.Run("Kerberos works as the page says", func(t *testing.T) { kerberosFromThePage(t, b, kdc) })
+	t.Run("keytool stores work as the page says", func(t *testing.T) { storesFromThePage(t, b) })
 	t.Run("delivers by mutual TLS", func(t *testing.T) { deliversByMutualTLS(t, b) })
 	t.Run("password and certificate are renewed while it runs", func(t *testing.T) { renewals(t, b) })
 	t.Run("what is wrong at the start is said and can be mended", func(t *testing.T) { mended(t, b) })
