@@ -46,6 +46,9 @@ type Config struct {
 	// DeadLetters configures the DLQ service, which stores each dead letter as an incident and
 	// groups incidents by error (docs/guides/dlq-service.md).
 	DeadLetters DeadLetters `mapstructure:"dead_letters"`
+	// SchemaRegistry lets the commands, the API and the console show Avro, Protobuf and JSON Schema keys
+	// and values as JSON (docs/guides/schema-registry.md). Delivery never uses it.
+	SchemaRegistry SchemaRegistry `mapstructure:"schema_registry"`
 	// HTTP configures the server for health, metrics and status.
 	HTTP HTTP `mapstructure:"http"`
 	// Access gives roles in the console and the APIs to the users of an authenticating proxy, such as

@@ -553,6 +553,41 @@ dead_letters:
     # Range: 1m to 365d.
     repeat: 4h
 
+# schema_registry lets the commands, the API and the console show Avro, Protobuf and JSON Schema keys
+# and values as JSON (docs/guides/schema-registry.md). Delivery never uses it.
+schema_registry:
+  # url is the registry's address, such as https://registry:8081. Several, separated by commas, are tried in order.
+  url: ""
+  # username is the user or API key for basic authentication.
+  username: ""
+  # password is the password or API secret for basic authentication. Prefer password_file.
+  password: ""
+  # password_file is a file containing the password. It is reread for every request.
+  password_file: ""
+  # token is a bearer token, instead of basic authentication. Prefer token_file.
+  token: ""
+  # token_file is a file containing the bearer token. It is reread for every request.
+  token_file: ""
+  # timeout limits each request. After a failure the registry is not asked again for 30 seconds.
+  # Range: 100ms to 10s.
+  timeout: 3s
+  # tls has the same keys as kafka.tls. An https URL turns it on, whatever enabled says.
+  tls:
+    enabled: false
+    ca_file: ""
+    cert_file: ""
+    key_file: ""
+    server_name: ""
+    truststore_file: ""
+    truststore_password: ""
+    truststore_password_file: ""
+    keystore_file: ""
+    keystore_password: ""
+    keystore_password_file: ""
+    key_alias: ""
+    key_password: ""
+    key_password_file: ""
+
 # http configures the server for health, metrics and status.
 http:
   # listen is the server's address, as host:port. Port 0 picks a free port. To serve other

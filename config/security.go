@@ -137,5 +137,6 @@ func (c *Config) insecure() []string {
 		w = append(w, "kafka.sasl.mechanism is plain without kafka.tls.enabled: the password can be read on the network")
 	}
 	w = append(w, c.insecureOAuth()...)
+	w = append(w, c.insecureRegistry()...)
 	return append(w, c.exposed()...)
 }

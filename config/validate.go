@@ -35,6 +35,7 @@ func (c *Config) check() problems {
 	c.checkStatus(&p)
 	c.checkDelivery(&p)
 	c.checkDeadLetters(&p)
+	c.checkSchemaRegistry(&p)
 	c.checkAccess(&p)
 	c.checkConsole(&p)
 	if !validAddress(c.HTTP.Listen, true) {

@@ -179,7 +179,7 @@ func (p *partitionReader) ingest(ctx context.Context, a *readAttempt, b *schedul
 		for i := range chunk {
 			page.Incidents[i] = NewIncident(a.log, &chunk[i])
 			page.Incidents[i].Arrival = arrivalOf(&chunk[i], page.Incidents[i].Died, now)
-			p.r.mask.Apply(&page.Incidents[i])
+			p.r.mask.applyToRead(&page.Incidents[i], &chunk[i])
 		}
 		if err := p.r.buffer.put(ctx, a, page); err != nil {
 			return err

@@ -13,6 +13,7 @@ import (
 	"delay-scheduler/deadletter/internal/edit"
 	"delay-scheduler/deadletter/internal/refetch"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/schemaregistry"
 )
 
 // Options configure NewOperations and NewScanOperations.
@@ -21,6 +22,8 @@ type Options struct {
 	Places
 	// Mask lists the patterns of header and field names whose values are hidden in output.
 	Mask []string
+	// Schemas, if not nil, decodes keys and values for display, search and edits.
+	Schemas *schemaregistry.Client
 }
 
 // storeOperations implements Operations on an incident store. It uses Kafka only for payloads, replays and
@@ -44,14 +47,17 @@ var (
 func NewOperations(o Options, s Store, c Cluster, log *zap.Logger) Operations {
 	o.ReplayerOptions = o.withDefaults()
 	d := &storeOperations{Querier: s, store: s, cluster: c, replayer: NewReplayer(o.ReplayerOptions, s, c, log), opts: o, mask: NewMask(o.Mask)}
-	d.replayer.editor = edit.Editor{Mask: d.mask.rules()}
+	d.replayer.editor = edit.Editor{Mask: d.mask.rules(), Schemas: o.Schemas}
 	return d
 }
+
+func (d *storeOperations) viewer() Viewer { return Viewer{Mask: d.mask, Schemas: d.opts.Schemas} }
 
 // Get implements Querier. It masks the incident again, because the incident may have been stored before the mask was configured.
 func (d *storeOperations) Get(ctx context.Context, p delay.Position) (Incident, error) {
 	i, err := d.store.Get(ctx, p)
 	d.mask.applyToStored(&i)
+	d.viewer().decodeKey(ctx, &i)
 	return i, err
 }
 
@@ -60,6 +66,7 @@ func (d *storeOperations) List(ctx context.Context, f Filter, o Order) (Listing,
 	l, err := d.store.List(ctx, f, o)
 	for n := range l.Incidents {
 		d.mask.applyToStored(&l.Incidents[n])
+		d.viewer().decodeKey(ctx, &l.Incidents[n])
 	}
 	return l, err
 }
@@ -181,7 +188,7 @@ func (d *storeOperations) showPartition(ctx context.Context, log Log, shown []*D
 	r := d.cluster.refetcher(log, showTimeout)
 	r.Found = func(_ context.Context, rec *delay.Record) error {
 		e := at[rec.Offset]
-		*e = NewDetailView(e.Incident, rec, d.opts.Mask)
+		*e = d.viewer().detail(ctx, e.Incident, rec)
 		delete(at, rec.Offset)
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/schemaregistry"
 	"delay-scheduler/scheduler"
 )
 
@@ -19,6 +20,8 @@ type ScanOptions struct {
 	Optional []string
 	// Mask lists the patterns of header and field names whose values are hidden.
 	Mask []string
+	// Schemas, if not nil, decodes keys and values for display, search and edits.
+	Schemas *schemaregistry.Client
 	// Progress, if not nil, is called several times a second and at the end of a scan.
 	Progress func(Progress)
 	// Patience is how long a scan may stall before it fails. The default is 15 s.
@@ -33,6 +36,8 @@ type Progress struct {
 	Share   float64 // the fraction read, 0 to 1
 	// Unsearched counts the records whose values were not searched for Filter.Payload, because ScanOptions.Mask hides them entirely.
 	Unsearched int64
+	// Undecoded counts the records that were searched only as bytes, because the Schema Registry could not decode them.
+	Undecoded int64
 }
 
 // defaultScanTimeout is the default of ScanOptions.Patience. It is well above the time of a leader election.
@@ -55,6 +60,8 @@ func NewScanner(o ScanOptions, log scheduler.Log, lister OffsetLister) *Scanner 
 	}
 	return &Scanner{opts: o, mask: NewMask(o.Mask), log: log, lister: lister}
 }
+
+func (s *Scanner) viewer() Viewer { return Viewer{Mask: s.mask, Schemas: s.opts.Schemas} }
 
 // Read calls take for each matching dead letter, up to the current end offsets. Calls are in offset order
 // within a partition and concurrent across partitions. The arguments are valid only during the call, but take
@@ -91,6 +98,7 @@ func (s *Scanner) scan(ctx context.Context, f Filter, visit func(m *matcher) vis
 	return s.readAll(ctx, extents, func(r *scanRun, log Log) visitor {
 		m := newMatcher(&f, log, s.mask)
 		m.unsearched = &r.unsearched
+		m.useSchemas(ctx, s.viewer(), &r.undecoded)
 		return visit(m)
 	})
 }
@@ -115,6 +123,7 @@ var _ Operations = (*Scanner)(nil)
 func (s *Scanner) Get(ctx context.Context, p delay.Position) (Incident, error) {
 	var found Incident
 	gone, err := s.readOne(ctx, p, func(_ *delay.Record, i *Incident) { found = *i })
+	s.viewer().decodeKey(ctx, &found)
 	if err == nil && gone != "" {
 		err = fmt.Errorf("%s: %w: %s", p, ErrUnknown, gone)
 	}
@@ -124,7 +133,7 @@ func (s *Scanner) Get(ctx context.Context, p delay.Position) (Incident, error) {
 // Show implements Operations.
 func (s *Scanner) Show(ctx context.Context, p delay.Position) (DetailView, error) {
 	shown := DetailView{Incident: Incident{Position: p}}
-	gone, err := s.readOne(ctx, p, func(rec *delay.Record, i *Incident) { shown = NewDetailView(*i, rec, s.opts.Mask) })
+	gone, err := s.readOne(ctx, p, func(rec *delay.Record, i *Incident) { shown = s.viewer().detail(ctx, *i, rec) })
 	shown.Gone = gone
 	return shown, err
 }
@@ -149,7 +158,7 @@ func (s *Scanner) readOne(ctx context.Context, p delay.Position, take func(*dela
 	err = s.readAll(ctx, only, func(_ *scanRun, log Log) visitor {
 		return func(records []delay.Record) error {
 			i := NewIncident(log, &records[0])
-			s.mask.Apply(&i)
+			s.mask.applyToRead(&i, &records[0])
 			take(&records[0], &i)
 			gone = ""
 			return nil

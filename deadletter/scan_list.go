@@ -144,5 +144,9 @@ func (s *Scanner) List(ctx context.Context, f Filter, o Order) (Listing, error) 
 	if err != nil {
 		return Listing{}, err
 	}
-	return p.listing(), nil
+	l := p.listing()
+	for n := range l.Incidents {
+		s.viewer().decodeKey(ctx, &l.Incidents[n])
+	}
+	return l, nil
 }

@@ -1,12 +1,15 @@
 package deadletter
 
 import (
+	"context"
+	"math"
 	"slices"
 	"strings"
 	"sync/atomic"
 
 	"delay-scheduler/deadletter/internal/fingerprint"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/schemaregistry"
 )
 
 // matcher applies a filter to the records of one partition. It decodes lazily, because most
@@ -17,6 +20,9 @@ type matcher struct {
 	log        Log
 	mask       *Mask
 	unsearched *atomic.Int64 // counts the values hidden from the search by masking; shared by a scan's matchers
+	// These two search a key or value by its schema. They are nil without a Schema Registry.
+	decodedKeyMatches func(*delay.Record) bool
+	decodeValue       func(*delay.Record) []byte
 	// needsIncident is set if the filter has positions or a target group. Checking those needs the fully decoded
 	// record, so a match by matcher.prefilter must be confirmed with matcher.read.
 	needsIncident bool
@@ -38,7 +44,7 @@ func newMatcher(f *Filter, log Log, mask *Mask) *matcher {
 // prefilter makes rec the current record, and checks the filter fields that need no full decoding.
 func (m *matcher) prefilter(rec *delay.Record) bool {
 	f := m.filter
-	if !f.matchKey(rec.Key) || m.mask == nil && !f.MatchPayload(rec.Value) {
+	if !m.keyMatches(rec) || m.mask == nil && m.decodeValue == nil && !f.MatchPayload(rec.Value) {
 		return false
 	}
 	m.rec = rec
@@ -48,7 +54,59 @@ func (m *matcher) prefilter(rec *delay.Record) bool {
 		(len(f.Classes) == 0 || m.matchesClass(m.Class())) &&
 		(m.text == "" || m.containsText(m.Message()) || m.containsText(m.Detail())) &&
 		(len(f.Groups) == 0 || f.matchGroup(m.cause().group.id)) &&
-		(f.Payload == "" || m.mask == nil || m.maskedValueMatches(rec.Value))
+		(f.Payload == "" || m.valueMatches(rec))
+}
+
+// useSchemas makes the matcher search decoded keys and values too. It counts those that cannot be decoded.
+func (m *matcher) useSchemas(ctx context.Context, v Viewer, undecoded *atomic.Int64) {
+	if v.Schemas == nil {
+		return
+	}
+	m.decodedKeyMatches = func(rec *delay.Record) bool {
+		matches, err := v.MatchesKey(ctx, rec, []byte(*m.filter.Key))
+		if err != nil {
+			undecoded.Add(1)
+		}
+		return matches
+	}
+	m.decodeValue = func(rec *delay.Record) []byte {
+		d := v.Schemas.Decode(ctx, schemaregistry.Value, rec.Value, rec.Headers)
+		if d == nil {
+			return nil
+		}
+		if d.Err != nil {
+			undecoded.Add(1)
+		}
+		return d.JSON
+	}
+}
+
+func (m *matcher) keyMatches(rec *delay.Record) bool {
+	return m.filter.matchKey(rec.Key) || m.decodedKeyMatches != nil && m.decodedKeyMatches(rec)
+}
+
+// valueMatches searches a value as bytes, and as the JSON that its schema decodes it to.
+func (m *matcher) valueMatches(rec *delay.Record) bool {
+	rules := m.mask.rules()
+	if m.decodeValue == nil {
+		return rules == nil || m.maskedValueMatches(rec.Value) // Without a mask, prefilter has searched it.
+	}
+	if rules.WithholdsValue(rec.Value) == "" && m.maskedValueMatches(rec.Value) {
+		return true
+	}
+	text := m.decodeValue(rec)
+	if text == nil {
+		return m.maskedValueMatches(rec.Value)
+	}
+	if m.maskedValueMatches(text) {
+		return true
+	}
+	// Text that was copied from the display has a space after each colon.
+	if !strings.Contains(m.filter.Payload, `": `) || rules.WithholdsValue(text) != "" {
+		return false
+	}
+	shown, _, _ := rules.JSON(text, math.MaxInt, "\n")
+	return strings.Contains(shown, m.filter.Payload)
 }
 
 // maskedValueMatches searches a record value for Filter.Payload. It hides the masked fields first, so that a user
@@ -59,7 +117,7 @@ func (m *matcher) maskedValueMatches(value []byte) bool {
 		return false
 	}
 	// Search the raw value first: masking is slow, and most values do not match at all.
-	return m.filter.MatchPayload(value) && m.filter.MatchPayload(m.mask.rules().InPlace(value))
+	return m.filter.MatchPayload(value) && (m.mask == nil || m.filter.MatchPayload(m.mask.rules().InPlace(value)))
 }
 
 // containsText searches text for Filter.Text. It masks text first, so that guessing cannot reveal masked values.
@@ -81,12 +139,16 @@ func (m *matcher) matchesClass(class string) bool {
 // read returns the current record's incident, valid until the next call, or nil if it does not match.
 func (m *matcher) read() *Incident {
 	m.incident = incidentOf(m.log, m.rec, m.Letter())
-	m.mask.Apply(&m.incident)
+	m.mask.applyToRead(&m.incident, m.rec)
 	if len(m.filter.Groups) > 0 {
 		m.incident.Group = m.cause().group.id
 	}
-	if m.needsIncident && !m.filter.Match(&m.incident) {
-		return nil
+	if m.needsIncident {
+		rest := *m.filter
+		rest.Key = nil // prefilter has checked the whole key, which the incident may lack.
+		if !rest.Match(&m.incident) {
+			return nil
+		}
 	}
 	return &m.incident
 }

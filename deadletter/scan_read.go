@@ -147,6 +147,7 @@ type scanRun struct {
 
 	records, passed atomic.Int64
 	unsearched      atomic.Int64
+	undecoded       atomic.Int64
 	steps           atomic.Int64 // batches that made progress, in any partition
 }
 
@@ -296,7 +297,7 @@ func (r *scanRun) report() (stop func()) {
 }
 
 func (r *scanRun) progress() Progress {
-	p := Progress{Records: r.records.Load(), Share: 1, Unsearched: r.unsearched.Load()}
+	p := Progress{Records: r.records.Load(), Share: 1, Unsearched: r.unsearched.Load(), Undecoded: r.undecoded.Load()}
 	if r.total > 0 {
 		p.Share = float64(r.passed.Load()) / float64(r.total)
 	}

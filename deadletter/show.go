@@ -1,6 +1,12 @@
 package deadletter
 
 import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"strconv"
+	"strings"
+
 	"delay-scheduler/deadletter/internal/display"
 	"delay-scheduler/deadletter/internal/mask"
 	"delay-scheduler/delay"
@@ -35,6 +41,12 @@ type Shown struct {
 	// KeyText is a key or a name in the printed form that every command and filter accepts. It is empty if Text has
 	// that form, or if the value is masked or truncated.
 	KeyText string `json:"key_text,omitempty"`
+	// SchemaID or SchemaGUID is set if a key or value names a schema of a Schema Registry.
+	SchemaID     int    `json:"schema_id,omitempty"`
+	SchemaGUID   string `json:"schema_guid,omitempty"`
+	SchemaFormat string `json:"schema_format,omitempty"` // avro, protobuf or json
+	SchemaName   string `json:"schema_name,omitempty"`   // of the Avro type or Protobuf message
+	Undecoded    string `json:"undecoded,omitempty"`     // why it was not decoded with that schema
 }
 
 // Form is the format of Shown.Text.
@@ -52,23 +64,32 @@ const (
 // NewDetailView builds the detail view of a dead letter. Headers and JSON fields that match the mask (see
 // Mask) are hidden at any depth. With a mask, a value that is not a JSON object or array is hidden entirely.
 func NewDetailView(i Incident, rec *delay.Record, mask []string) DetailView {
-	m := NewMask(mask)
-	m.applyToStored(&i)
-	e := DetailView{Incident: i}
-	e.Key, e.Value, e.Headers = m.Show(rec)
-	return e
+	return Viewer{Mask: NewMask(mask)}.detail(context.Background(), i, rec)
 }
 
 // Show masks and formats the key, value and headers of any record, as NewDetailView does.
 func (m *Mask) Show(rec *delay.Record) (key, value Shown, headers []Shown) {
-	k, v, fields := display.Record(m.rules(), rec)
-	headers = make([]Shown, len(fields))
-	for n, h := range fields {
-		if headers[n] = shownOf(h); holdsName(h.Name) {
-			headers[n] = withKeyText(headers[n], rec.Headers[n].Value)
-		}
+	return Viewer{Mask: m}.Show(context.Background(), rec)
+}
+
+// Schema describes the schema for a reader, such as "avro schema 7, shop.Payment". It is empty if there is no schema id.
+func (s Shown) Schema() string {
+	if s.SchemaID == 0 && s.SchemaGUID == "" {
+		return ""
 	}
-	return withKeyText(shownOf(k), rec.Key), shownOf(v), headers
+	text := strings.TrimSpace(s.SchemaFormat + " schema " + cmp.Or(s.SchemaGUID, strconv.Itoa(s.SchemaID)))
+	if s.SchemaName != "" {
+		text += ", " + s.SchemaName
+	}
+	return text
+}
+
+// Block returns Text for display on lines of its own. Hexadecimal becomes a dump with offsets and a text column.
+func (s Shown) Block() string {
+	if b, err := hex.DecodeString(s.Text); s.Form == FormHex && err == nil {
+		return hex.Dump(b)
+	}
+	return s.Text
 }
 
 func shownOf(f display.Field) Shown {

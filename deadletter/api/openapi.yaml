@@ -645,6 +645,7 @@ components:
         died: {type: string, format: date-time, description: "When the record was dead-lettered: its dlq-time, or else its arrival"}
         key: {type: string, format: byte, nullable: true, description: "Base64, truncated to 256 bytes"}
         key_text: {type: string, description: "The key in the printed form that filters accept"}
+        key_json: {type: string, description: "The key as JSON, if the Schema Registry decodes it; masked"}
         size: {type: integer, description: "Bytes of key, value and headers"}
         reason: {type: string}
         detail: {type: string}
@@ -689,6 +690,11 @@ components:
             The wording may change
         cut: {type: boolean, description: The text is truncated}
         key_text: {type: string, description: "A key or a name in the printed form that filters accept, if text is not that form"}
+        schema_id: {type: integer, description: "The Schema Registry id that the key or value names"}
+        schema_guid: {type: string, description: "Instead of schema_id, if a header names the schema by GUID"}
+        schema_format: {type: string, enum: [avro, protobuf, json]}
+        schema_name: {type: string, description: The Avro type or Protobuf message}
+        undecoded: {type: string, description: "Why it was not decoded with that schema. The wording may change"}
     IngestStatus:
       type: object
       additionalProperties: false
@@ -922,6 +928,7 @@ components:
         name: {type: string}
         name_encoding: {$ref: "#/components/schemas/Encoding"}
         key_text: {type: string, description: "The key in the printed form that filters accept, if key is not that form"}
+        key_json: {type: string, description: "The key as JSON, if the Schema Registry decodes it; masked"}
         name_text: {type: string, description: "The same for the name"}
     PendingListing:
       type: object
@@ -982,6 +989,7 @@ components:
         name: {type: string}
         name_encoding: {$ref: "#/components/schemas/Encoding"}
         key_text: {type: string, description: "The key in the printed form that filters accept, if key is not that form"}
+        key_json: {type: string, description: "The key as JSON, if the Schema Registry decodes it; masked"}
         name_text: {type: string, description: "The same for the name"}
         ended_by: {$ref: "#/components/schemas/Position"}
         detail: {type: string, description: "Explains the state"}

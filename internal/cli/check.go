@@ -29,7 +29,7 @@ func newCheck() *cobra.Command {
 retention, dead-letter topics, the progress topic, ACLs, paused targets, the group members' rules
 and versions, other scheduler groups, the clock and memory. The service runs the same checks at
 startup. If retention.ms endangers records or the group has an old member, the command reads all
-pending records, for up to half of --timeout.
+pending records, for up to half of --timeout. The command also tries the Schema Registry.
 
 Run it with a new configuration before you deploy that. It reads the progress records of each
 commit, and warns if the new settings would repeat records or stop a partition.
@@ -59,6 +59,7 @@ The exit code is 1 if a check fails.`,
 		if err != nil {
 			return err
 		}
+		findings = inspect.WithSchemaRegistry(ctx, cfg, findings)
 		if output == "json" {
 			err = safejson.Encode(c.OutOrStdout(), findings)
 		} else {

@@ -169,7 +169,7 @@ func (s *Service) records(ctx context.Context, log Log, matches []match) ([]Reco
 			parser := p.newParser()
 			return p.fetch(ctx, log, slices.Sorted(maps.Keys(index)), func(rec *delay.Record) bool {
 				i := index[rec.Offset]
-				all[i] = s.describe(matches[i], parser, rec)
+				all[i] = s.describe(ctx, matches[i], parser, rec)
 				return true
 			})
 		})

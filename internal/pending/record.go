@@ -2,6 +2,7 @@ package pending
 
 import (
 	"cmp"
+	"context"
 	"encoding/hex"
 	"strings"
 	"time"
@@ -74,6 +75,8 @@ type Record struct {
 	// KeyText and NameText are the printed forms that every command and filter accepts, if Key and Name are not.
 	KeyText  string `json:"key_text,omitempty"`
 	NameText string `json:"name_text,omitempty"`
+	// KeyJSON is the key as its schema decodes it, masked.
+	KeyJSON string `json:"key_json,omitempty"`
 }
 
 // PrintedKey returns the key in its printed form, or <masked>.
@@ -104,7 +107,7 @@ func textOf(b []byte, value string, e Encoding) string {
 }
 
 // describe builds the Record for a listing. It sets only the states pending, held and unknown; Service.Show sets the others.
-func (s *Service) describe(m match, parser *delay.Parser, rec *delay.Record) Record {
+func (s *Service) describe(ctx context.Context, m match, parser *delay.Parser, rec *delay.Record) Record {
 	effect := m.p.effectOf(rec)
 	r := Record{
 		Position: m.p.position(m.offset), Carried: effect.Copy && !effect.rescheduled, Rescheduled: effect.rescheduled, State: StatePending, Target: m.to,
@@ -128,6 +131,10 @@ func (s *Service) describe(m match, parser *delay.Parser, rec *delay.Record) Rec
 		}
 	}
 	s.identify(&r, rec.Key, effect.Name)
+	var hidden bool
+	if r.KeyJSON, hidden = s.viewer().Key(ctx, rec.Key, rec.Headers); hidden {
+		r.Key, r.KeyEncoding, r.KeyText = new("***"), EncodingMasked, ""
+	}
 	return r
 }
 

@@ -2,8 +2,10 @@ package pending
 
 import (
 	"context"
+	"fmt"
 	"math"
 
+	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
 )
 
@@ -32,6 +34,9 @@ type scan struct {
 	byRank bool
 	// partial says that if the context ends, the scan still reports the matches found so far.
 	partial bool
+
+	viewer deadletter.Viewer
+	keyErr error // why a key could not be decoded for comparison with the filter
 
 	classifier *classifier
 	// surveyed is set once the whole log has been read. The next two fields then hold the offsets of the last
@@ -97,12 +102,15 @@ func (s *scan) pass(ctx context.Context, from int64) (*matchSet, error) {
 	counted := from
 	reached, err := s.p.read(ctx, s.log, from, s.p.end, func(records []delay.Record, next int64) bool {
 		for i := range records {
-			s.take(w, &records[i])
+			s.take(ctx, w, &records[i])
 		}
 		s.progress.read.Add(next - counted)
 		counted = next
-		return !s.isFinal(w, next)
+		return s.keyErr == nil && !s.isFinal(w, next)
 	})
+	if s.keyErr != nil { // A cancel must not miss records silently.
+		err = fmt.Errorf("compare the key with decoded keys: %w", s.keyErr)
+	}
 	if err == nil {
 		s.progress.total.Add(min(reached-s.p.end, 0))
 		reached = max(reached, s.p.end)
@@ -113,9 +121,9 @@ func (s *scan) pass(ctx context.Context, from int64) (*matchSet, error) {
 	return w, err
 }
 
-func (s *scan) take(w *matchSet, rec *delay.Record) {
+func (s *scan) take(ctx context.Context, w *matchSet, rec *delay.Record) {
 	full := rec.Offset >= w.upTo
-	selected := !full && s.selects(rec)
+	selected := !full && s.selects(ctx, rec)
 	if !selected && !full && w.live == 0 && w.trail == nil {
 		return
 	}
@@ -153,10 +161,18 @@ func (s *scan) take(w *matchSet, rec *delay.Record) {
 	}
 }
 
+func (s *scan) hasDecodedKey(ctx context.Context, rec *delay.Record) bool {
+	matches, err := s.viewer.MatchesKey(ctx, rec, s.filter.Key)
+	if err != nil {
+		s.keyErr = err
+	}
+	return matches
+}
+
 // selects checks the conditions that are cheap to test: the requested offsets, or the key and the delay-id.
-func (s *scan) selects(rec *delay.Record) bool {
+func (s *scan) selects(ctx context.Context, rec *delay.Record) bool {
 	if s.offsets == nil {
-		return s.filter.hasKey(rec.Key) && s.filter.hasID(rec)
+		return (s.filter.hasKey(rec.Key) || s.hasDecodedKey(ctx, rec)) && s.filter.hasID(rec)
 	}
 	for len(s.offsets) > 0 && s.offsets[0] < rec.Offset {
 		s.offsets = s.offsets[1:]

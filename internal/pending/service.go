@@ -20,6 +20,7 @@ import (
 	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/internal/schemaregistry"
 	"delay-scheduler/kafka"
 	"delay-scheduler/preflight"
 )
@@ -47,6 +48,7 @@ type Service struct {
 	admin    *kafka.Admin
 	loader   Loader
 	mask     *deadletter.Mask
+	schemas  *schemaregistry.Client
 	capacity int
 	parallel int
 	log      *zap.Logger
@@ -61,16 +63,24 @@ func New(c *config.Config, o Options) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
+	schemas, err := setup.SchemaRegistry(c, cmp.Or(o.Log, zap.NewNop()))
+	if err != nil {
+		return nil, err
+	}
 	admin, err := setup.Admin(c)
 	if err != nil {
 		return nil, err
 	}
 	return &Service{
-		config: c, sources: sources, admin: admin, loader: NewLoader(c, admin, o.Cache), mask: deadletter.NewMask(c.DeadLetters.Mask),
+		config: c, sources: sources, admin: admin, loader: NewLoader(c, admin, o.Cache), mask: deadletter.NewMask(c.DeadLetters.Mask), schemas: schemas,
 		capacity: cmp.Or(o.Capacity, DefaultCapacity), parallel: cmp.Or(o.Parallel, defaultParallel), log: cmp.Or(o.Log, zap.NewNop()),
 		newWriter:   func(ctx context.Context, topic string) (writer, error) { return newKafkaWriter(ctx, c, topic) },
 		stableGroup: func(ctx context.Context) (preflight.Group, error) { return inspect.StableGroup(ctx, admin, c.Group.ID) },
 	}, nil
+}
+
+func (s *Service) viewer() deadletter.Viewer {
+	return deadletter.Viewer{Mask: s.mask, Schemas: s.schemas}
 }
 
 // Ping checks that a broker answers.

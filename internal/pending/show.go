@@ -97,12 +97,12 @@ func (s *Service) detail(ctx context.Context, log Log, w *matchSet, at int64) (*
 		return d, nil
 	}
 	err := p.fetch(ctx, log, []int64{at}, func(rec *delay.Record) bool {
-		d.Record = s.describe(w.match(*w.find(at)), p.newParser(), rec)
+		d.Record = s.describe(ctx, w.match(*w.find(at)), p.newParser(), rec)
 		d.State, d.EndedBy, d.Detail, d.Content = status.state, status.endedBy, status.detail, &Content{}
 		if delay.IsVerdictRequest(rec) {
 			d.Detail = "a reschedule or release wrote it to ask the scheduler for a commit; it is never forwarded"
 		}
-		d.Content.Key, d.Content.Value, d.Content.Headers = s.mask.Show(rec)
+		d.Content.Key, d.Content.Value, d.Content.Headers = s.viewer().Show(ctx, rec)
 		d.Changes = audit.Of(rec.Headers)
 		return false
 	})

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/cluster/inspect"
@@ -49,6 +50,7 @@ type Basis struct {
 
 // snapshot holds the commits and log bounds of the selected partitions, sorted by topic and partition.
 type snapshot struct {
+	viewer     deadletter.Viewer
 	partitions []*Partition
 	basis      Basis
 }
@@ -67,7 +69,7 @@ func (s *Service) snapshot(ctx context.Context, f *Filter) (*snapshot, error) {
 		}
 	}
 	group, now := s.config.Group.ID, time.Now()
-	snap := &snapshot{basis: Basis{Group: group, At: now.Truncate(time.Millisecond), CommitIntervalMS: s.config.Commit.Interval.Milliseconds()}}
+	snap := &snapshot{viewer: s.viewer(), basis: Basis{Group: group, At: now.Truncate(time.Millisecond), CommitIntervalMS: s.config.Commit.Interval.Milliseconds()}}
 	if len(topics) == 0 {
 		snap.basis.Notes = []string{"no topic matches a configured source"}
 		return snap, nil
@@ -180,7 +182,7 @@ func (snap *snapshot) length() (n int64) {
 func (snap *snapshot) scans(f *Filter) []*scan {
 	all := make([]*scan, len(snap.partitions))
 	for i, p := range snap.partitions {
-		all[i] = &scan{p: p, filter: f, from: p.first()}
+		all[i] = &scan{viewer: snap.viewer, p: p, filter: f, from: p.first()}
 	}
 	return all
 }

@@ -14,9 +14,11 @@ import (
 )
 
 const (
-	defaultTimeout = 5 * time.Second
+	defaultTimeout = 3 * time.Second // below the time for which a console page waits
 	// retryAfter is how long a failure is remembered: a search then pays for one timeout, not for one a record.
 	retryAfter = 30 * time.Second
+	// spareTimeouts is how many request timeouts the references of a schema may take together.
+	spareTimeouts = 4
 	// maxConversions limits the memory that large records take together.
 	maxConversions = 2
 	maxCached      = 2000
@@ -26,6 +28,8 @@ const (
 var (
 	// ErrNotConfigured is the error of a nil Client.
 	ErrNotConfigured = errors.New("no registry is configured: set schema_registry.url to decode it")
+	// ErrUnknownSchema means that the registry has no schema with the id.
+	ErrUnknownSchema = errors.New("the Schema Registry does not have")
 	// ErrUnavailable marks failures of the registry as a whole: it does not answer, or it refuses the credentials.
 	ErrUnavailable = errors.New("the Schema Registry is unavailable")
 )
@@ -35,10 +39,10 @@ type Options struct {
 	// URLs are tried in order until one answers. They must not contain credentials.
 	URLs []string
 	// TLS returns the configuration for a new connection to host. If it is nil, the system's roots are used.
-	TLS func(host string) (*tls.Config, error)
+	TLS func(host string) *tls.Config
 	// Authorize adds credentials to a request. It may be nil.
 	Authorize func(*http.Request) error
-	// Timeout limits the wait for one URL. Zero means 5 seconds.
+	// Timeout limits each request. Zero means 3 seconds.
 	Timeout time.Duration
 }
 
@@ -70,7 +74,7 @@ func New(o Options) (*Client, error) {
 		return nil, fmt.Errorf("create the Schema Registry client: %w", err)
 	}
 	return &Client{
-		api: api, timeout: o.Timeout * time.Duration(len(o.URLs)), cache: map[schemaID]entry{},
+		api: api, timeout: o.Timeout * time.Duration(len(o.URLs)+spareTimeouts), cache: map[schemaID]entry{},
 		fetching: make(chan struct{}, 1), converting: make(chan struct{}, maxConversions),
 	}, nil
 }

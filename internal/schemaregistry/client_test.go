@@ -50,7 +50,7 @@ func TestDeadRegistryCostsOneTimeout(t *testing.T) {
 		c, err := New(Options{URLs: []string{"http://registry.invalid"}})
 		require.NoError(t, err)
 		dead := false
-		c.api, err = sr.NewClient(sr.URLs("http://registry.invalid"), sr.HTTPClient(&http.Client{Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
+		c.api, err = sr.NewClient(sr.URLs("http://registry.invalid"), sr.HTTPClient(&http.Client{Timeout: defaultTimeout, Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
 			if dead {
 				<-r.Context().Done()
 				return nil, r.Context().Err()

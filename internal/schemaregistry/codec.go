@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 
 	"delay-scheduler/delay"
@@ -30,12 +29,14 @@ var (
 
 // Decoded is a key or value that has a schema id.
 type Decoded struct {
-	ID     int    // zero if the schema is named by GUID
-	GUID   string // set only for an id in a header
-	Format string // avro, protobuf or json; empty if the schema is unknown
-	Name   string // the full name of the Avro type or Protobuf message, if it has one
-	JSON   []byte // compact and not masked; nil if Err is set
-	Err    error  // why it was not decoded; never quotes the record
+	ID   int    // zero if the schema is named by GUID
+	GUID string // set only for an id in a header
+	// InHeader says that the id is in a header, and not before the payload.
+	InHeader bool
+	Format   string // avro, protobuf or json; empty if the schema is unknown
+	Name     string // the full name of the Avro type or Protobuf message, if it has one
+	JSON     []byte // compact and not masked; nil if Err is set
+	Err      error  // why it was not decoded; never quotes the record
 }
 
 // codec converts between the payloads of one type and JSON. It is safe for concurrent use.
@@ -65,7 +66,7 @@ func (c *Client) Decode(ctx context.Context, p Part, data []byte, headers []dela
 	if !ok {
 		return nil
 	}
-	d := &Decoded{ID: f.id.number, GUID: f.id.guid}
+	d := &Decoded{ID: f.id.number, GUID: f.id.guid, InHeader: f.inHeader}
 	d.Err = c.withSchema(ctx, f, func(s *schema) error {
 		d.Format = s.format
 		codec, payload, err := s.open(f)
@@ -135,7 +136,7 @@ func reencode(c codec, original, edited []byte) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the original cannot be decoded: %w", err)
 	}
-	if old, err := parseJSON(before); err == nil && reflect.DeepEqual(old, tree) {
+	if Equal(before, edited) {
 		return original, nil
 	}
 	if lost != "" {

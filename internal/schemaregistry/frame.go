@@ -76,3 +76,9 @@ func (f frame) message() (indexes []int, payload []byte, err error) {
 	}
 	return indexes, payload, nil
 }
+
+// HasID reports whether a key or value carries a schema id.
+func HasID(p Part, data []byte, headers []delay.Header) bool {
+	_, ok := frameOf(p, data, headers)
+	return ok
+}

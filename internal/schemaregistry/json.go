@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math/big"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,6 +32,13 @@ func parseJSON(text []byte) (any, error) {
 	p := jsonParser{text: text, dec: json.NewDecoder(bytes.NewReader(text))}
 	p.dec.UseNumber()
 	return p.value("", 0)
+}
+
+// Equal reports whether two JSON documents differ at most in spacing, escapes and the order of fields.
+func Equal(a, b []byte) bool {
+	x, errA := parseJSON(a)
+	y, errB := parseJSON(b)
+	return errA == nil && errB == nil && reflect.DeepEqual(x, y)
 }
 
 // jsonParser reads valid JSON.

@@ -22,11 +22,7 @@ func httpClient(o Options) *http.Client {
 		// ignore it behind a proxy, so there is none.
 		t.DialTLSContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			host, _, _ := net.SplitHostPort(addr)
-			config, err := o.TLS(host)
-			if err != nil {
-				return nil, err
-			}
-			return (&tls.Dialer{NetDialer: &net.Dialer{Timeout: o.Timeout}, Config: config}).DialContext(ctx, network, addr)
+			return (&tls.Dialer{NetDialer: &net.Dialer{Timeout: o.Timeout}, Config: o.TLS(host)}).DialContext(ctx, network, addr)
 		}
 	}
 	return &http.Client{
@@ -55,7 +51,7 @@ func requestError(what string, err error) error {
 	if e, ok := errors.AsType[*sr.ResponseError](err); ok {
 		switch e.StatusCode {
 		case http.StatusNotFound:
-			return fmt.Errorf("the Schema Registry does not have %s", what)
+			return fmt.Errorf("%w %s", ErrUnknownSchema, what)
 		case http.StatusBadRequest, http.StatusForbidden, http.StatusUnprocessableEntity: // Permissions are by subject.
 			return fmt.Errorf("the Schema Registry refuses to send %s: %s", what, describe(err))
 		}

@@ -50,6 +50,13 @@ func Record(m *mask.Mask, rec *delay.Record) (key, value Field, headers []Field)
 	return format(m, rec.Key, maxValue, m.WithholdsKey(rec.Key)), format(m, rec.Value, maxValue, m.WithholdsValue(rec.Value)), headers
 }
 
+// Decoded formats the JSON to which a key or value of the given size was decoded. withhold is as for format.
+func Decoded(m *mask.Mask, text []byte, size int, withhold string) Field {
+	f := format(m, text, maxValue, withhold)
+	f.Form, f.Size = JSON, size
+	return f
+}
+
 func header(m *mask.Mask, h delay.Header, limit int) Field {
 	f := Field{Form: Text, Size: len(h.Value)}
 	n, isNumber := delay.NumberIn(h)

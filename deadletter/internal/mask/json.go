@@ -8,6 +8,9 @@ import (
 	"strings"
 )
 
+// Hidden is the JSON that stands for a masked value.
+const Hidden = maskedValue
+
 const maskedValue = `"***"`
 
 // maxStringDepth is how many levels deep JSON may be nested inside JSON strings. Each level is parsed again,

@@ -8,11 +8,13 @@ import (
 	"unicode/utf8"
 )
 
-// These are the reasons, shown to users, why a value is hidden entirely instead of field by field.
+// WhyFramed is the reason for hiding data that has a schema id and was not decoded.
+const WhyFramed = "it is in the Schema Registry wire format"
+
+// These are the other reasons, shown to users, why a value is hidden entirely instead of field by field.
 const (
 	whyText       = "it is not JSON"
 	whyBinary     = "it is binary"
-	whyFramed     = "it is in the Schema Registry wire format"
 	whyCompressed = "it is compressed"
 	whyInvalid    = "it is invalid or truncated JSON, or nested too deeply"
 	whyUnnamed    = "it has no field names"
@@ -31,7 +33,7 @@ func (m *Mask) WithholdsValue(v []byte) string {
 		}
 		return ""
 	case isFramed(v):
-		return whyFramed
+		return WhyFramed
 	case isCompressed(v):
 		return whyCompressed
 	case !IsText(v):
@@ -48,9 +50,9 @@ func (m *Mask) WithholdsKey(v []byte) string {
 	switch {
 	case m == nil || LooksLikeJSON(v) && json.Valid(v):
 		return ""
-	case len(v) == longSize || len(v) == uuidSize: // Show a binary long or UUID, even if it starts like encoded data.
+	case MayBeID(v): // Show a binary long or UUID, even if it starts like encoded data.
 	case isFramed(v):
-		return whyFramed
+		return WhyFramed
 	case isCompressed(v):
 		return whyCompressed
 	}
@@ -71,6 +73,9 @@ func (m *Mask) WithholdsHeader(v []byte) string {
 }
 
 const longSize, uuidSize = 8, 16
+
+// MayBeID reports whether v has the size of a binary long or UUID.
+func MayBeID(v []byte) bool { return len(v) == longSize || len(v) == uuidSize }
 
 // isDocument reports whether valid JSON is an object or array, or a string that contains one.
 func isDocument(v []byte) bool {

@@ -14,6 +14,10 @@ import (
 // Record prints a record's key, headers and value.
 func Record(w io.Writer, key, value *deadletter.Shown, headers []deadletter.Shown) error {
 	fmt.Fprintf(w, "%-13s %s\n", "key", formatKey(key))
+	if key.Schema() != "" && key.KeyText != "" && key.Form == deadletter.FormJSON {
+		Fields(w, [][2]string{{"decoded key", oneLine(key.Text)}})
+	}
+	Fields(w, [][2]string{{"key schema", describeSchema(key)}, {"value schema", describeSchema(value)}})
 	printHeaders(w, headers)
 	fmt.Fprintf(w, "\nvalue, %s\n", describeValue(value))
 	_, err := io.WriteString(w, formatBlock(value, "  "))
@@ -54,7 +58,26 @@ func formatKey(s *deadletter.Shown) string {
 	if s.KeyText == "" && s.Form == deadletter.FormText && s.Text != "" && !s.Cut {
 		return terminal.EscapeN(s.Text, math.MaxInt)
 	}
+	if s.KeyText == "" && s.Schema() != "" && s.Form == deadletter.FormJSON {
+		return terminal.EscapeN(oneLine(s.Text), math.MaxInt)
+	}
 	return formatInline(s)
+}
+
+// oneLine joins the lines of indented JSON.
+func oneLine(text string) string {
+	var b strings.Builder
+	for line := range strings.Lines(text) {
+		b.WriteString(strings.TrimSpace(line))
+	}
+	return b.String()
+}
+
+func describeSchema(s *deadletter.Shown) string {
+	if s.Undecoded != "" {
+		return s.Schema() + ", not decoded: " + s.Undecoded
+	}
+	return s.Schema()
 }
 
 func formatInline(s *deadletter.Shown) string {
@@ -83,7 +106,7 @@ func formatBlock(s *deadletter.Shown, indent string) string {
 		return indent + formatInline(s) + "\n"
 	}
 	var b strings.Builder
-	for line := range strings.Lines(s.Text) {
+	for line := range strings.Lines(s.Block()) {
 		line = strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", "    ")
 		b.WriteString(indent + terminal.EscapeN(line, math.MaxInt) + "\n")
 	}

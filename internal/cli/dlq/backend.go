@@ -81,12 +81,13 @@ func (d *backendFlags) warnIngest(c *cobra.Command) {
 
 func (d *backendFlags) with(c *cobra.Command, do func(context.Context, deadletter.Operations) error) error {
 	p := terminal.NewProgress(c.ErrOrStderr())
-	var drawing sync.Mutex // guards p and the variable unsearched
-	var unsearched int64
+	var drawing sync.Mutex // guards p and the counts
+	var unsearched, undecoded int64
 	d.o.Progress = func(at deadletter.Progress) { // a scan calls this concurrently
 		drawing.Lock()
 		defer drawing.Unlock()
 		unsearched = max(unsearched, at.Unsearched) // A command may scan more than once.
+		undecoded = max(undecoded, at.Undecoded)
 		p.Show("%3.0f%%  %d records read", at.Share*100, at.Records)
 		if at.Share >= 1 {
 			p.Clear()
@@ -108,6 +109,7 @@ func (d *backendFlags) with(c *cobra.Command, do func(context.Context, deadlette
 		d.warnIngest(c)
 	}
 	warnUnsearched(c.ErrOrStderr(), unsearched) // No lock is needed, because every scan has ended.
+	warnUndecoded(c.ErrOrStderr(), undecoded)
 	return errors.Join(err, backend.Close())
 }
 

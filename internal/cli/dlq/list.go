@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"time"
 
@@ -80,6 +81,13 @@ func printIncidents(w io.Writer, all []deadletter.Incident, now time.Time) error
 		summary := cause(string(i.Reason), i.Class, cmp.Or(i.Message, i.Detail))
 		return []string{i.Position.String(), ago(now.Sub(i.Died)), string(i.State), i.KeyText(), attemptsCell(i.Attempts), summary}
 	})
+	if slices.ContainsFunc(all, func(i deadletter.Incident) bool { return i.KeyJSON != "" }) {
+		const afterKey = 4
+		head = slices.Insert(head, afterKey, "DECODED KEY")
+		for n := range rows {
+			rows[n] = slices.Insert(rows[n], afterKey, cmp.Or(all[n].KeyJSON, "-"))
+		}
+	}
 	return terminal.TruncatedTable(w, head, rows)
 }
 

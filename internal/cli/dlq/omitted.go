@@ -51,3 +51,10 @@ func warnUnsearched(w io.Writer, n int64) {
 		fmt.Fprintf(w, "warning: --payload skipped %s: a value is withheld if dead_letters.mask cannot be applied to it\n", terminal.Count(int(n), "record"))
 	}
 }
+
+// warnUndecoded warns that a search may have missed n records.
+func warnUndecoded(w io.Writer, n int64) {
+	if n > 0 {
+		fmt.Fprintf(w, "warning: the search could not decode %s with the Schema Registry: \"dlq show\" says why\n", terminal.Count(int(n), "record"))
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -143,7 +144,14 @@ func printRecords(w io.Writer, records []pending.Record, now time.Time) error {
 		}
 		rows[i] = []string{r.Position.String(), terminal.Timestamp(r.Due), terminal.Relative(r.Due.Sub(now)), state, r.Target, r.PrintedKey(), cmp.Or(r.PrintedName(), "-")}
 	}
-	return terminal.Table(w, []string{"POSITION", "DUE", "WHEN", "STATE", "TARGET", "KEY", "NAME"}, rows)
+	head := []string{"POSITION", "DUE", "WHEN", "STATE", "TARGET", "KEY", "NAME"}
+	if slices.ContainsFunc(records, func(r pending.Record) bool { return r.KeyJSON != "" }) {
+		head = append(head, "DECODED KEY")
+		for i := range rows {
+			rows[i] = append(rows[i], cmp.Or(records[i].KeyJSON, "-"))
+		}
+	}
+	return terminal.Table(w, head, rows)
 }
 
 func printRecordsCSV(w io.Writer, records []pending.Record) error {

@@ -32,6 +32,10 @@ func OpenStore(ctx context.Context, c *config.Config, log *zap.Logger) (deadlett
 
 // OpenScan reads the dead-letter topics directly, without a store. progress may be nil.
 func OpenScan(c *config.Config, progress func(deadletter.Progress), log *zap.Logger) (deadletter.Operations, error) {
+	options, err := deskOptions(c, true, log)
+	if err != nil {
+		return nil, err
+	}
 	// Replays with --scan are unknown to the incident store, so they commit their progress in a consumer group of their own.
 	cluster, err := replayCluster(c, setup.ReplayGroup(c)+".scan", log)
 	if err != nil {
@@ -48,13 +52,17 @@ func OpenScan(c *config.Config, progress func(deadletter.Progress), log *zap.Log
 		scan.close()
 	}
 	scanner := deadletter.NewScanner(deadletter.ScanOptions{
-		Topics: c.DeadLetters.Topics, Optional: c.DeadLetterTopics(), Mask: c.DeadLetters.Mask, Progress: progress,
+		Topics: c.DeadLetters.Topics, Optional: c.DeadLetterTopics(), Mask: c.DeadLetters.Mask, Schemas: options.Schemas, Progress: progress,
 	}, scan.fetcher, metadata{scan.admin})
-	return deadletter.NewScanOperations(deskOptions(c, true), scanner, cluster, log), nil
+	return deadletter.NewScanOperations(options, scanner, cluster, log), nil
 }
 
 // openDesk opens the incident store and returns it with the Operations that use it. Closing the Operations closes the store.
 func openDesk(ctx context.Context, c *config.Config, local bool, log *zap.Logger) (*store.Store, deadletter.Operations, error) {
+	options, err := deskOptions(c, local, log)
+	if err != nil {
+		return nil, nil, err
+	}
 	s, err := openStore(ctx, c, log)
 	if err != nil {
 		return nil, nil, err
@@ -63,12 +71,13 @@ func openDesk(ctx context.Context, c *config.Config, local bool, log *zap.Logger
 	if err != nil {
 		return nil, nil, errors.Join(err, s.Close())
 	}
-	return s, deadletter.NewOperations(deskOptions(c, local), s, cluster, log), nil
+	return s, deadletter.NewOperations(options, s, cluster, log), nil
 }
 
 // deskOptions builds the options for deadletter.Operations. local is true for the command line and false for the HTTP
 // API. Only the command line allows a precheck, which is a program of the user's choice that a replay runs.
-func deskOptions(c *config.Config, local bool) deadletter.Options {
+func deskOptions(c *config.Config, local bool, log *zap.Logger) (deadletter.Options, error) {
+	schemas, err := setup.SchemaRegistry(c, log)
 	return deadletter.Options{
 		ReplayerOptions: deadletter.ReplayerOptions{Limit: int32(c.DeadLetters.ReplayLimit), Prechecks: local, Edits: c.DeadLetters.AllowEdits, Layouts: c},
 		Places: deadletter.Places{
@@ -78,8 +87,8 @@ func deskOptions(c *config.Config, local bool) deadletter.Options {
 				return ok
 			},
 		},
-		Mask: c.DeadLetters.Mask,
-	}
+		Mask: c.DeadLetters.Mask, Schemas: schemas,
+	}, err
 }
 
 const storeFile = "dead-letters.db"
