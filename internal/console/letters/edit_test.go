@@ -11,12 +11,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sr"
 
 	"delay-scheduler/config"
 	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/console/web/webtest"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/internal/testing/testregistry"
 )
 
 // editing returns a fixture that allows edits, with one dead letter.
@@ -86,6 +88,19 @@ func TestEditAndReplay(t *testing.T) {
 	require.Equal(t, http.StatusForbidden, stranger.Get(form.URL).Status)
 	viewer := webtest.Viewer(t, x.routes())
 	require.Equal(t, http.StatusForbidden, viewer.Submit(viewer.Get(form.URL), editRoute, url.Values{"step": {stepReview}}).Status)
+}
+
+func TestEditIsEncodedWithSchema(t *testing.T) {
+	registry := testregistry.Start(t)
+	id := registry.Add(t, "orders-value", sr.Schema{Schema: `{"type":"record","name":"P","fields":[{"name":"total","type":"int"},{"name":"card","type":"string"}]}`})
+	x := editing(t, func(c *config.Config) {
+		maskCards(c)
+		c.SchemaRegistry.URL = registry.URL
+	}, testregistry.Frame(id, []byte("\x05\x0cs3cr3t")))
+	form := x.Get(web.Link(editRoute, "at", x.at(0)))
+	require.Contains(t, x.Submit(form, editRoute, url.Values{"step": {stepReview}, "value": typed(form, "-3", "3.5")}).Text(), `field "total"`)
+	_, sent := x.sendEdit(x.Submit(form, editRoute, url.Values{"step": {stepReview}, "value": typed(form, "-3", "3")}))
+	require.Equal(t, testregistry.Frame(id, []byte("\x06\x0cs3cr3t")), sent.Value)
 }
 
 func TestUntouchedValueKeepsItsBytes(t *testing.T) {

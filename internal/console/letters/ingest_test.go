@@ -6,10 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/config"
 	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/console/web/webtest"
-	"delay-scheduler/internal/testing/testkafka"
 )
 
 type serviceWith struct {
@@ -20,13 +20,13 @@ type serviceWith struct {
 func (s serviceWith) CheckIngest(context.Context) deadletter.IngestStatus { return s.ingest }
 
 func TestEveryPageShowsIngestStatus(t *testing.T) {
-	x := newFixture(t, testkafka.Fake(t))
+	x := editing(t, func(*config.Config) {}, []byte("{}"))
 	group := x.fail(2, "Declined")
 	replay, err := x.desk.StartReplay(t.Context(), deadletter.Request{Rate: 1.0 / 3600, By: "anna"})
 	require.NoError(t, err)
 	queries := map[string][]string{
 		groupRoute: {"id", group}, recordRoute: {"at", x.at(1)}, changeRoute: {"action", "discard", "group", group},
-		replayRoute: {"group", group}, progressRoute: {"id", replay.ID}, resumeRoute: {"id", replay.ID},
+		replayRoute: {"group", group}, progressRoute: {"id", replay.ID}, resumeRoute: {"id", replay.ID}, editRoute: {"at", x.at(1)},
 	}
 	for state, want := range map[deadletter.IngestState]string{
 		deadletter.IngestBehind: "are missing from this page", deadletter.IngestFailing: "are not being read",
