@@ -58,8 +58,13 @@ type KafkaTLS struct {
 // settings returns the keys that have an effect only if TLS is on.
 func (t KafkaTLS) settings() []setting {
 	all := []setting{
-		{"ca_file", t.CAFile}, {"cert_file", t.CertFile}, {"key_file", t.KeyFile}, {"server_name", t.ServerName},
-		{"truststore_file", t.TruststoreFile}, {"keystore_file", t.KeystoreFile}, {"key_alias", t.KeyAlias},
+		{"ca_file", t.CAFile},
+		{"cert_file", t.CertFile},
+		{"key_file", t.KeyFile},
+		{"server_name", t.ServerName},
+		{"truststore_file", t.TruststoreFile},
+		{"keystore_file", t.KeystoreFile},
+		{"key_alias", t.KeyAlias},
 	}
 	all = append(all, secretSettings("truststore_password", t.TruststorePassword, t.TruststorePasswordFile)...)
 	all = append(all, secretSettings("keystore_password", t.KeystorePassword, t.KeystorePasswordFile)...)

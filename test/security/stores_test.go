@@ -18,14 +18,14 @@ func storesRotate(t *testing.T, b *testkafka.Cluster) {
 		Enabled: true, TruststoreFile: java.Truststore, TruststorePassword: testkafka.StorePassword,
 		KeystoreFile: java.Keystore, KeystorePassword: testkafka.StorePassword, KeyPasswordFile: w.file("key.password", testkafka.KeyPassword),
 	}
-	p := w.run(c)
-	w.delivers(1)
+	p, l := w.run(c), &ledger{w: w}
+	l.delivers()
 
 	// Half-written stores are logged, and the last good ones stay in use, also for a client that is created now.
 	require.NoError(t, os.Truncate(java.Keystore, 300))
 	require.NoError(t, os.Truncate(java.Truststore, 300))
 	b.Proxy(0).Drop()
-	w.delivers(2)
+	l.delivers()
 	require.Contains(t, p.log.String(), `"key":"kafka.tls.keystore_file","error":"read `+java.Keystore+": it is incomplete")
 	require.Contains(t, p.log.String(), `"key":"kafka.tls.truststore_file","error":"read `+java.Truststore+": it is incomplete")
 	admin, err := setup.Admin(c)
@@ -42,5 +42,5 @@ func storesRotate(t *testing.T, b *testkafka.Cluster) {
 	b.Proxy(0).Drop()
 	p.unready("not signed by a CA in kafka.tls.truststore_file: check " + java.Truststore)
 	require.NoError(t, os.WriteFile(java.Truststore, ca.PEM(), 0o600))
-	w.delivers(3)
+	l.delivers()
 }
