@@ -60,9 +60,18 @@ func printSchedules(w io.Writer, list *manage.Listing) error {
 
 func printSchedule(w io.Writer, s *manage.Schedule) error {
 	fields := [][2]string{
-		{"topic", fmt.Sprintf("%s, partition %d", s.Topic, s.Partition)}, {"warning", duplicateNote(s)}, {"state", s.State}, {"problem", s.Problem},
-		{"when", s.When()}, {"target", s.Target}, {"start", runTime(s.Start)}, {"end", runTime(s.End)}, {"jitter", s.Jitter}, {"missed", s.Missed},
-		{"last run", cmp.Or(runTime(s.LastRun), "none")}, {"skipped runs", human.Count(s.Skipped)},
+		{"topic", fmt.Sprintf("%s, partition %d", s.Topic, s.Partition)},
+		{"warning", duplicateNote(s)},
+		{"state", s.State},
+		{"problem", s.Problem},
+		{"when", s.When()},
+		{"target", s.Target},
+		{"start", runTime(s.Start)},
+		{"end", runTime(s.End)},
+		{"jitter", s.Jitter},
+		{"missed", s.Missed},
+		{"last run", cmp.Or(runTime(s.LastRun), "none")},
+		{"skipped runs", human.Count(s.Skipped)},
 	}
 	for _, e := range s.Changes {
 		fields = append(fields, [2]string{e.Action, detail.Change(e)})

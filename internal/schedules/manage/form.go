@@ -71,8 +71,15 @@ func (f *Form) definition() (d spec.Definition, err error) {
 		paused = strconv.FormatBool(*f.Paused)
 	}
 	for _, h := range [][2]string{
-		{delay.HeaderTargetTopic, f.Target}, {spec.HeaderCron, f.Cron}, {spec.HeaderEvery, f.Every}, {spec.HeaderZone, f.Zone}, {spec.HeaderStart, start},
-		{spec.HeaderEnd, end}, {spec.HeaderMissed, f.Missed}, {spec.HeaderJitter, f.Jitter}, {spec.HeaderPaused, paused},
+		{delay.HeaderTargetTopic, f.Target},
+		{spec.HeaderCron, f.Cron},
+		{spec.HeaderEvery, f.Every},
+		{spec.HeaderZone, f.Zone},
+		{spec.HeaderStart, start},
+		{spec.HeaderEnd, end},
+		{spec.HeaderMissed, f.Missed},
+		{spec.HeaderJitter, f.Jitter},
+		{spec.HeaderPaused, paused},
 	} {
 		if delay.Find(rec.Headers, h[0]) != nil {
 			return d, fmt.Errorf("%s is among the headers: use its own field or flag", h[0])
