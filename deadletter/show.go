@@ -92,6 +92,15 @@ func (s Shown) Block() string {
 	return s.Text
 }
 
+// ForPage truncates binary data for a web page, because its Block is five times as large as the data.
+func (s Shown) ForPage() Shown {
+	const digits = 2 * (8 << 10)
+	if s.Form == FormHex && len(s.Text) > digits {
+		s.Text, s.Cut = s.Text[:digits], true
+	}
+	return s
+}
+
 func shownOf(f display.Field) Shown {
 	return Shown{Name: f.Name, Form: Form(f.Form), Text: f.Text, Size: f.Size, Masked: f.Masked, Cut: f.Truncated, Withheld: f.Withheld}
 }

@@ -3,6 +3,7 @@ package testregistry
 
 import (
 	"encoding/binary"
+	"encoding/json"
 	"net/http"
 	"net/http/httptest"
 	"sync/atomic"
@@ -18,6 +19,7 @@ type Registry struct {
 	URL string
 
 	fake     *srfake.Registry
+	routes   *http.ServeMux
 	requests atomic.Int64
 	hung     atomic.Bool
 	stopped  chan struct{}
@@ -25,7 +27,12 @@ type Registry struct {
 
 // Start starts a registry that stops with the test.
 func Start(t testing.TB) *Registry {
-	r := &Registry{fake: srfake.NewRegistry(), stopped: make(chan struct{})}
+	r := &Registry{fake: srfake.NewRegistry(), routes: http.NewServeMux(), stopped: make(chan struct{})}
+	r.routes.Handle("/", r.fake.Handler())
+	r.routes.HandleFunc("POST /subjects/{subject}/versions", r.register)
+	r.routes.HandleFunc("GET /schemas/types", func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode([]string{"JSON", "PROTOBUF", "AVRO"})
+	})
 	server := httptest.NewServer(r)
 	r.URL = server.URL
 	t.Cleanup(func() {
@@ -38,13 +45,29 @@ func Start(t testing.TB) *Registry {
 func (r *Registry) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	r.requests.Add(1)
 	if !r.hung.Load() {
-		r.fake.Handler().ServeHTTP(w, req)
+		r.routes.ServeHTTP(w, req)
 		return
 	}
 	select {
 	case <-req.Context().Done():
 	case <-r.stopped:
 	}
+}
+
+// register answers with the whole registered schema. The fake gives only its id, and a serializer needs the GUID for a header.
+func (r *Registry) register(w http.ResponseWriter, req *http.Request) {
+	var s sr.Schema
+	if err := json.NewDecoder(req.Body).Decode(&s); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	_, version, err := r.fake.RegisterSchema(req.PathValue("subject"), s)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusUnprocessableEntity)
+		return
+	}
+	registered, _ := r.fake.GetSchema(req.PathValue("subject"), version)
+	_ = json.NewEncoder(w).Encode(registered)
 }
 
 // Add registers a schema and returns its id.
