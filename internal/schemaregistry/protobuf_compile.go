@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -73,6 +74,7 @@ func parseProto(name, text string) (*descriptorpb.FileDescriptorProto, error) {
 	file := &descriptorpb.FileDescriptorProto{}
 	if raw, err := base64.StdEncoding.DecodeString(text); err == nil && proto.Unmarshal(raw, file) == nil {
 		file.Name = &name
+		addJSONNames(file.GetMessageType())
 		return file, nil
 	}
 	handler := reporter.NewHandler(nil)
@@ -89,6 +91,21 @@ func parseProto(name, text string) (*descriptorpb.FileDescriptorProto, error) {
 	simplifyOptions(file.ProtoReflect())
 	return file, nil
 }
+
+// addJSONNames gives fields their default JSON names. Generated code leaves those out of its descriptors, and the
+// compiler would find that all the empty names conflict.
+func addJSONNames(messages []*descriptorpb.DescriptorProto) {
+	for _, m := range messages {
+		for _, f := range m.GetField() {
+			if f.JsonName == nil {
+				f.JsonName = new(underscores.ReplaceAllStringFunc(f.GetName(), func(s string) string { return strings.ToUpper(strings.TrimLeft(s, "_")) }))
+			}
+		}
+		addJSONNames(m.GetNestedType())
+	}
+}
+
+var underscores = regexp.MustCompile(`_+.?`)
 
 // simplifyOptions drops custom options, which do not affect the encoding and whose definitions a registry may have
 // built in. It also applies "option map_entry = true", with which Confluent's registry spells out a map.
