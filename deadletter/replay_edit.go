@@ -35,7 +35,7 @@ func (l *loader) precheck(ctx context.Context) error {
 		}
 		return q
 	}
-	return l.check.Check(ctx, len(asked.records), question, func(i int, a precheck.Answer) (err error) {
+	err := l.check.Check(ctx, len(asked.records), question, func(i int, a precheck.Answer) (err error) {
 		b, out, at := l.next, asked.records[i], asked.position(i)
 		if a.IgnoredEdit {
 			l.warn([]string{warnIgnoredEdit})
@@ -46,7 +46,7 @@ func (l *loader) precheck(ctx context.Context) error {
 			}
 		}
 		if a.Rejected != "" {
-			b.skips = append(b.skips, Skip{Position: at, Why: a.Rejected})
+			b.skips = append(b.skips, Skip{Position: at, Why: l.editor.Mask.Redact(a.Rejected)})
 			return nil
 		}
 		if b.add(out, at.Offset); b.bytes >= maxBatchBytes { // Edits can make the records much larger.
@@ -54,7 +54,24 @@ func (l *loader) precheck(ctx context.Context) error {
 		}
 		return nil
 	})
+	if err == nil {
+		return nil
+	}
+	// The command reads records without the mask, and the error, which the history keeps, quotes its output.
+	if text := l.editor.Mask.Redact(err.Error()); text != err.Error() {
+		return maskedError{text, err}
+	}
+	return err
 }
+
+// maskedError is an error with its masked text.
+type maskedError struct {
+	text  string
+	cause error
+}
+
+func (e maskedError) Error() string { return e.text }
+func (e maskedError) Unwrap() error { return e.cause }
 
 // applyAnswer applies a precheck's edit to out. If the edit is invalid, it returns why the record is skipped.
 func (l *loader) applyAnswer(ctx context.Context, at delay.Position, out *delay.Outgoing, c *edit.Change) (refused string, _ error) {

@@ -199,6 +199,21 @@ func TestPrecheckEdits(t *testing.T) {
 	require.Contains(t, skipped.Note, "header replay-count: it belongs to the scheduler")
 }
 
+func TestPrecheckOutputIsMasked(t *testing.T) {
+	for _, command := range []string{
+		"cat", answers("amount=1290"), `echo 'bad amount: 1290' >&2; exit 1`, answers(`{"ok":false,"reason":"amount=1290"}`, `{"ok":true}`, `{"ok":true}`),
+	} {
+		desk := newEditable(t).process(0, true, "amount")
+		done, err := desk.Replay(t.Context(), deadletter.Request{By: "anna", Precheck: command}, nil)
+		stored, storeErr := desk.ReplayOf(t.Context(), done.ID)
+		require.NoError(t, storeErr)
+		skipped, storeErr := desk.Get(t.Context(), delay.Position{Topic: first.Topic})
+		require.NoError(t, storeErr)
+		require.Contains(t, stored.Why+skipped.Note, "precheck", command)
+		require.NotContains(t, fmt.Sprint(err, stored.Why, skipped.Note), "1290", command)
+	}
+}
+
 func TestLargePrecheckEditsSplitBatch(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")

@@ -69,6 +69,10 @@ func TestSchemasAreDecodedSearchedAndMasked(t *testing.T) {
 	require.Regexp(t, `schema 1, not decoded: no registry is configured(?s:.*)00 00 00 00 01 54 .*\|\.\.\.\.\.T\.secret-42\|`, plain.ok("dlq", "show", dead+"0", "--scan"))
 	masked.says("/ui/pending", `{"amount":42,"card":"***"}`)
 	masked.says("/v1/pending", `"key_json"`)
+	masked.says("/ui/pending-record?at="+waiting+"3", `"card": "***"`)
+	masked.says("/ui/dead-letters-record?at="+dead+"1", `"card": "***"`)
+	masked.says("/v1/pending/"+waiting+"4", `"schema_name"`)
+	masked.says("/v1/dead-letters/incidents/"+dead+"0/record", `"schema_name"`)
 
 	finds := func(s *searcher, want int, args ...string) {
 		t.Helper()

@@ -154,8 +154,9 @@ func (e Editor) editJSON(ctx context.Context, value []byte, headers []delay.Head
 	encoded, sent := m.out, m.out
 	if old.schema != nil {
 		if encoded, err = e.Schemas.Encode(ctx, schemaregistry.Value, value, headers, m.out); err != nil {
-			// Restored content fits an Avro or Protobuf schema, which decoded it, so such an error is about the operator's own text.
-			if err = schemaError(ctx, err); c.Unmasked || old.schema.Format == "json" {
+			// Restored content fits an Avro or Protobuf schema, which decoded it, so such an error is about the operator's own
+			// text. The exception is a Protobuf Any, whose type the edit can change.
+			if err = schemaError(ctx, err); c.Unmasked || old.schema.Format == "json" || bytes.Contains(old.data, []byte(`"@type":`)) {
 				err = e.withhold(ctx, err, value, headers, edited)
 			}
 			return nil, nil, err

@@ -213,3 +213,18 @@ func TestEditProtobuf(t *testing.T) {
 		require.Equal(t, "changed value.total: 1 > 2", differences)
 	}
 }
+
+func TestRefusalQuotesNoMaskedContentOfAny(t *testing.T) {
+	r := testregistry.Start(t)
+	id := r.Add(t, "p", sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax = "proto3"; import "google/protobuf/any.proto";
+		message P { google.protobuf.Any a = 1; } message S { string card = 1; } message N { bool card = 1; }`})
+	e := masked
+	var err error
+	e.Schemas, err = schemaregistry.New(schemaregistry.Options{URLs: []string{r.URL}})
+	require.NoError(t, err)
+	old := delay.Outgoing{Value: testregistry.Frame(id, []byte("\x00\x0a\x0d\x0a\x03t/S\x12\x06\x0a\x044111"))}
+	require.JSONEq(t, `{"a":{"@type":"t/S","card":"***"}}`, e.Draft(t.Context(), old.Value, nil).Text)
+	_, _, err = apply(t, e, old, Change{Text: new(`{"a":{"@type":"t/N","card":"***"}}`)})
+	require.ErrorAs(t, err, new(Refusal))
+	require.NotContains(t, err.Error(), "4111")
+}

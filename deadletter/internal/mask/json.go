@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 )
@@ -122,20 +123,26 @@ func (w *jsonWriter) newLine(line string) {
 	}
 }
 
+// extension matches the name that Protobuf's JSON gives an extension field, such as [bank.card].
+var extension = regexp.MustCompile(`^\[(?:[A-Za-z_]\w*\.)*([A-Za-z_]\w*)\]$`)
+
 func (w *jsonWriter) field(line string) {
 	from := w.dec.InputOffset()
 	token, _ := w.dec.Token()
 	name, _ := token.(string)
-	if LooksLikeJSON([]byte(name)) { // A JSON key may itself be a JSON document.
-		w.text(from, name)
-	} else {
+	masked := w.mask.Matches(name)
+	if !LooksLikeJSON([]byte(name)) {
 		w.out = appendQuoted(w.out, name)
+	} else if parts := extension.FindStringSubmatch(name); parts != nil {
+		w.out, masked = appendQuoted(w.out, name), masked || w.mask.Matches(parts[1])
+	} else { // A JSON key may itself be a JSON document.
+		w.text(from, name)
 	}
 	w.out = append(w.out, ':')
 	if w.indent {
 		w.out = append(w.out, ' ')
 	}
-	if !w.mask.Matches(name) {
+	if !masked {
 		w.value(line)
 		return
 	}

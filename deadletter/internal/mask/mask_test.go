@@ -38,3 +38,8 @@ func TestMaskRedactsMessagesAndKeys(t *testing.T) {
 	}
 	require.Equal(t, "card=1", mask.New(nil).Redact("card=1"))
 }
+
+func TestMaskHidesProtobufExtension(t *testing.T) {
+	got := mask.New([]string{"card"}).InPlace([]byte(`{"[bank.card]":"4111","[card]":"4111","[card.kind]":"visa","bank.card":1}`))
+	require.JSONEq(t, `{"[bank.card]":"***","[card]":"***","[card.kind]":"visa","bank.card":1}`, string(got))
+}

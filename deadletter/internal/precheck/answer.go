@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 
 	"delay-scheduler/deadletter/internal/edit"
 )
@@ -13,6 +14,9 @@ var (
 	errNoVerdict = errors.New(`want {"ok":true}, {"ok":false,"reason":"..."} or {"edit":{...}}`)
 	errNoEdit    = errors.New(`want "headers" as an object of strings, with null to remove one, and at most one of "value" (a string), "value_json" and "value_base64"`)
 )
+
+// input matches a field of a request, also as Python prints it.
+var input = regexp.MustCompile(`["'](position|key|value|key_base64|value_base64|value_json)["']\s*:`)
 
 // Answer is the command's decision on one record. The zero Answer sends the record as it is.
 type Answer struct {
@@ -32,6 +36,8 @@ func parseAnswer(line []byte) (Answer, error) {
 	switch err := json.Unmarshal(line, &v); {
 	case err != nil && bytes.Contains(line, []byte(`"edit"`)): // Do not quote an edit, which has record data.
 		return Answer{}, fmt.Errorf("the precheck printed an edit that is not one line of JSON: %w", errNoVerdict)
+	case (err != nil || v.OK == nil && v.Edit == nil) && input.Match(line): // It may have record data in Base64, which no mask finds.
+		return Answer{}, fmt.Errorf("the precheck printed its input instead of an answer: %w", errNoVerdict)
 	case err != nil, v.OK == nil && v.Edit == nil:
 		return Answer{}, fmt.Errorf("the precheck printed %q: %w", oneLine(string(line)), errNoVerdict)
 	case v.OK == nil:

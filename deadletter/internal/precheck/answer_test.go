@@ -31,6 +31,14 @@ func TestInvalidEditIsAnError(t *testing.T) {
 	}
 }
 
+func TestRepeatedInputIsNotQuoted(t *testing.T) {
+	for _, line := range []string{`{"position":"a/0/1","value_base64":"NDExMQ=="}`, `{'position': 'a/0/1', 'value_base64': 'NDExMQ=='}`} {
+		_, err := parseAnswer([]byte(line))
+		require.ErrorContains(t, err, "its input")
+		require.NotContains(t, err.Error(), "NDExMQ")
+	}
+}
+
 func FuzzAnswer(f *testing.F) {
 	f.Add(`{"edit":{"value_json":{"a":1},"headers":{"a":"b","c":null}}}`)
 	f.Add(`{"ok":true,"edit":{"value_base64":"AA=="}}`)
