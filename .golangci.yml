@@ -133,6 +133,7 @@ linters:
             - delay-scheduler/scheduler$
             - delay-scheduler/deadletter/internal
             - delay-scheduler/internal/cluster/logread$
+            - delay-scheduler/internal/schemaregistry$
         deadletter-internal:
           list-mode: strict
           files:
@@ -143,7 +144,9 @@ linters:
             - delay-scheduler/delay$
             - delay-scheduler/offset$
             - delay-scheduler/scheduler$
+            - delay-scheduler/deadletter/internal/edit$
             - delay-scheduler/deadletter/internal/mask$
+            - delay-scheduler/internal/schemaregistry$
             - delay-scheduler/internal/cluster/logread$
         # The subpackages of deadletter import it, the data packages and their own libraries.
         deadletter-store:
@@ -210,6 +213,8 @@ linters:
             - delay-scheduler/internal/auth/kerberos$
             - delay-scheduler/internal/base/notation$
             - delay-scheduler/internal/base/bearer$
+            - delay-scheduler/internal/base/tracelink$
+            - delay-scheduler/internal/base/yamltext$
             - delay-scheduler/config/internal/
             - github.com/spf13/viper
             - github.com/spf13/pflag

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -102,14 +103,14 @@ func compareAround(t *testing.T, zone *time.Location, change time.Time) {
 		runs := oracle(r, walls)
 		end := minute(len(runs)).UnixMilli()
 		want := end
-		for i := len(runs) - 1; i >= 0; i-- {
+		for i, run := range slices.Backward(runs) {
 			if near := i > day-200 && i < day+200; near || i%60 == 0 {
 				got, ok := c.Next(minute(i).UnixMilli())
 				if !ok || min(got, end) != want {
 					t.Fatalf("%q in %s after %s: got %s, want %s", r.expr, zone, minute(i), time.UnixMilli(got).UTC(), time.UnixMilli(want).UTC())
 				}
 			}
-			if runs[i] {
+			if run {
 				want = minute(i).UnixMilli()
 			}
 		}
