@@ -53,8 +53,8 @@ type DeadLetters struct {
 	// Default: false.
 	AllowEdits bool `mapstructure:"allow_edits"`
 	// Mask lists names or patterns of headers and JSON fields whose values are hidden in output,
-	// such as [authorization, "*card*"]. With a mask, a record value that is not a JSON object or
-	// array is withheld entirely (docs/guides/dlq-service.md#masking). Replays keep the real bytes.
+	// such as [authorization, "*card*"]. With a mask, a value that is not a JSON object or array,
+	// as written or by its schema, is withheld entirely (docs/guides/dlq-service.md#masking). Replays keep the real bytes.
 	// Default: none.
 	Mask []string `mapstructure:"mask"`
 	// Alerts configures notifications. They are sent per error group, not per record.
