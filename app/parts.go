@@ -59,7 +59,7 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 	p.forwarder.Use(producer)
 	response, partition := setup.FetchBytes(c)
 	fetcher, err := kafka.NewFetcher(kafka.FetchOptions{
-		Options: cluster, MaxBytes: response, PartitionBytes: partition,
+		Options: cluster, MaxBytes: response, PartitionBytes: partition, PollInterval: pollInterval(c.Forward.Precision),
 		IdleInterval: 30 * time.Second, // Long, because each empty batch wakes an idle partition's loop.
 	}, log, reg)
 	if err != nil {
@@ -104,7 +104,7 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 	}
 	p.scheduler, err = scheduler.New(scheduler.Options{
 		CommitInterval: c.Commit.Interval, MetadataLimit: c.Commit.MetadataLimit, TransactionInterval: interval,
-		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout,
+		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout, Precision: c.Forward.Precision,
 		Source: p.sources.Of, Retention: retention.Of, Upgraded: p.members.Upgraded,
 		ExactProgress: p.progress.Exact, ProgressRetention: p.progress.Retention,
 	}, scheduler.Parts{
@@ -233,4 +233,12 @@ func (p *parts) ready() (bool, string) {
 		return false, "not a member of the group: " + st.LastError
 	}
 	return false, "joining the group"
+}
+
+// pollInterval makes fetches as rare as sends. At the default precision they do not wait, so that short delays stay exact.
+func pollInterval(precision time.Duration) time.Duration {
+	if precision <= time.Millisecond {
+		return 0
+	}
+	return precision
 }

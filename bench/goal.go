@@ -83,6 +83,8 @@ var (
 	goalPageReads    = goal{must: 1, unit: " %"}
 	goalOpenConsoles = goal{must: 1.5, aim: 1.1}
 
+	goalPrecision = goal{must: 0.35, aim: 0.2}
+
 	goalRunLate  = goal{must: 2, aim: 1.1}
 	goalRunBurst = goal{must: 3, aim: 1.5}
 	goalSchedule = goal{must: 400, aim: 200, unit: " B"}

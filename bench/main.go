@@ -62,6 +62,7 @@ var measurements = []struct {
 	{"exactly-once-burst", (*bench).exactBurst},
 	{"exactly-once-steady", (*bench).exactSteady},
 	{"carry", (*bench).carrying},
+	{"precision", (*bench).precision},
 	{"schedules", (*bench).schedules},
 	{"baseline-burst", (*bench).baselineBurst},
 	{"baseline-steady", (*bench).baselineSteady},

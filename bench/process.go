@@ -43,7 +43,8 @@ type settings struct {
 	dlq     string // the topic that the DLQ service reads; "": no service
 	backlog int    // how many records stay pending after the traffic is delivered
 
-	schedules string // the schedule topic; "": none
+	schedules string        // the schedule topic; "": none
+	precision time.Duration // forward.precision; 0: the default
 
 	defaultGroup bool // leave group.instance_id unset
 	exactlyOnce  bool
@@ -130,6 +131,9 @@ http:
 	}
 	if p.limits != "" {
 		text += "targets:\n  limits: " + p.limits + "\n"
+	}
+	if p.precision > 0 {
+		text += fmt.Sprintf("forward: {precision: %v}\n", p.precision)
 	}
 	if p.schedules != "" {
 		text += fmt.Sprintf("schedules: {topics: [%q], max_count: 2000000, max_bytes: 1GiB}\n", p.schedules)

@@ -416,6 +416,10 @@ forward:
   # whichever is longer. A higher value makes fewer and larger requests to a busy or distant broker.
   # Range: 0s to 1s.
   linger: 5ms
+  # precision is the interval at whose multiples due records are sent, never early. A higher value makes fewer and larger
+  # requests, which saves CPU time and makes records later (docs/operate/operations.md). It is whole milliseconds.
+  # Range: 1ms to 250ms.
+  precision: 1ms
   # request_timeout is how long a broker may take to acknowledge a produce request. A request
   # without a response is sent again, and the broker deduplicates it. It applies to forwarded
   # records, dead letters, replays and commands that produce. Azure Event Hubs needs more than 20s.
@@ -521,8 +525,8 @@ dead_letters:
   # through the API and with --precheck (docs/guides/fix-and-replay.md).
   allow_edits: false
   # mask lists names or patterns of headers and JSON fields whose values are hidden in output,
-  # such as [authorization, "*card*"]. With a mask, a record value that is not a JSON object or
-  # array is withheld entirely (docs/guides/dlq-service.md#masking). Replays keep the real bytes.
+  # such as [authorization, "*card*"]. With a mask, a value that is not a JSON object or array,
+  # as written or by its schema, is withheld entirely (docs/guides/dlq-service.md#masking). Replays keep the real bytes.
   mask: []
   # alerts configures notifications. They are sent per error group, not per record.
   alerts:

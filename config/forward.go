@@ -38,6 +38,10 @@ type Forward struct {
 	// whichever is longer. A higher value makes fewer and larger requests to a busy or distant broker.
 	// Default: 5ms.
 	Linger time.Duration `mapstructure:"linger" range:"0s..1s"`
+	// Precision is the interval at whose multiples due records are sent, never early. A higher value makes fewer and larger
+	// requests, which saves CPU time and makes records later (docs/operate/operations.md). It is whole milliseconds.
+	// Default: 1ms.
+	Precision time.Duration `mapstructure:"precision" range:"1ms..250ms" optional:"true"`
 	// RequestTimeout is how long a broker may take to acknowledge a produce request. A request
 	// without a response is sent again, and the broker deduplicates it. It applies to forwarded
 	// records, dead letters, replays and commands that produce. Azure Event Hubs needs more than 20s.
@@ -54,7 +58,7 @@ type Forward struct {
 func defaultForward() Forward {
 	return Forward{
 		Timestamp: "now", Partitioner: "murmur2", GiveUpAfter: 10 * time.Minute, MaxLanes: 1000,
-		Compression: "none", Linger: 5 * time.Millisecond, RequestTimeout: 10 * time.Second,
+		Compression: "none", Linger: 5 * time.Millisecond, Precision: time.Millisecond, RequestTimeout: 10 * time.Second,
 	}
 }
 
@@ -64,5 +68,8 @@ const minRequestSize Bytes = 64 << 10
 func (c *Config) checkForward(p *problems) {
 	if size := c.Forward.MaxRequestSize; size > 0 && size < minRequestSize {
 		p.add("forward.max_request_size", size.String(), "want at least "+minRequestSize.String()+", or 0 for no limit")
+	}
+	if step := c.Forward.Precision; step > time.Millisecond && step%time.Millisecond != 0 {
+		p.add("forward.precision", step.String(), "want whole milliseconds, such as 20ms")
 	}
 }

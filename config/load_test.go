@@ -138,7 +138,7 @@ func TestEnvSetsEveryScalarKey(t *testing.T) {
 		"delivery": "exactly-once", "transaction.interval": "100ms", "transaction.timeout": "10s",
 		"memory.budget": "1GiB", "memory.max_in_flight": "1MiB",
 		"forward.timestamp": "source", "forward.keep_scheduling_headers": "false", "forward.give_up_after": "1d",
-		"forward.max_lanes": "9", "forward.compression": "zstd", "forward.linger": "1ms",
+		"forward.max_lanes": "9", "forward.compression": "zstd", "forward.linger": "1ms", "forward.precision": "20ms",
 		"forward.partitioner": "crc32", "forward.request_timeout": "30s", "forward.max_request_size": "1000000",
 		"commit.interval": "2s", "commit.metadata_limit": "1000", "commit.format": "ds1", "clock.max_skew": "2s", "clock.on_jump": "send",
 		"dead_letters.enabled": "true", "dead_letters.topics": "a-dlq,b", "dead_letters.store": "postgres://db/x", "dead_letters.data_dir": "/x",
@@ -161,7 +161,7 @@ func TestEnvSetsEveryScalarKey(t *testing.T) {
 			}
 		})
 	}
-	require.Len(t, settable(configType, ""), 150, "21 in the test of the registry, 29 connection settings, 9 in the test of access, 70 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
+	require.Len(t, settable(configType, ""), 151, "21 in the test of the registry, 29 connection settings, 9 in the test of access, 71 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
 }
 
 func TestEnvSecretOverridesSecretFile(t *testing.T) {

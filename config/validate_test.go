@@ -64,6 +64,7 @@ func TestValidationErrorsNameKeyValueAndFix(t *testing.T) {
 		"memory: {budget: 9999999999GiB}":                                   `memory.budget is "9999999999GiB" (scheduler.yaml:1): want a size in bytes or with a unit, such as 256MiB, 256Mi or 256MB`,
 		"forward: {timestamp: later}":                                       `forward.timestamp is "later" (scheduler.yaml:1): want now or source`,
 		"forward: {compression: zip}":                                       `forward.compression is "zip" (scheduler.yaml:1): want none, lz4, snappy, gzip or zstd`,
+		"forward: {precision: 2.5ms}":                                       `forward.precision is "2.5ms" (scheduler.yaml:1): want whole milliseconds, such as 20ms`,
 		"forward: {linger: 2s}":                                             `forward.linger is "2s" (scheduler.yaml:1): want 0s to 1s`,
 		"forward: {max_request_size: 1000}":                                 `forward.max_request_size is "1000" (scheduler.yaml:1): want at least 64KiB, or 0 for no limit`,
 		"forward: {max_lanes: 0}":                                           `forward.max_lanes is "0" (scheduler.yaml:1): want 1 to 100000`,

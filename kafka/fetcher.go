@@ -31,12 +31,15 @@ type FetchOptions struct {
 	// IdleInterval is how often a stream without new records delivers an empty batch. The batch may come up
 	// to MaxWait later. Default and minimum: 3 s.
 	IdleInterval time.Duration
+	// PollInterval is the shortest time between two long polls of a broker. It saves CPU time, and delays new
+	// records by up to that long. Streams that are catching up do not wait. Default: none.
+	PollInterval time.Duration
 }
 
 func (o FetchOptions) forFetcher() fetch.Options {
 	return fetch.Options{
 		Options: o.forConnection(), MaxWait: o.MaxWait, MaxBytes: o.MaxBytes,
-		PartitionBytes: o.PartitionBytes, HangingAfter: o.HangingAfter, IdleInterval: o.IdleInterval,
+		PartitionBytes: o.PartitionBytes, HangingAfter: o.HangingAfter, IdleInterval: o.IdleInterval, PollInterval: o.PollInterval,
 	}
 }
 

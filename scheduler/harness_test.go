@@ -36,6 +36,7 @@ type harness struct {
 	policy            Policy // of a retry source
 	attempts          int
 	rebalance         time.Duration // the group's timeout; 0: a minute
+	precision         time.Duration
 	limiter           Limiter
 	upgraded          func() (all, known bool)
 	metadataLimit     int // 0: 4096
@@ -98,6 +99,7 @@ func (w *harness) start() {
 	w.reportRetention(w.retention)
 	w.s, err = New(Options{
 		TransactionInterval: interval, Retention: func(string) time.Duration { return time.Duration(w.reportedRetention.Load()) },
+		Precision:      w.precision,
 		CommitInterval: time.Second, MetadataLimit: cmp.Or(w.metadataLimit, 4096), Upgraded: w.upgraded, SessionTimeout: 10 * time.Second,
 		RebalanceTimeout: cmp.Or(w.rebalance, time.Minute), ExactProgress: w.progress.allowed, ProgressRetention: w.progress.keptFor,
 		Source: func(string) Source {

@@ -185,6 +185,7 @@ func TestWorkloadModel(t *testing.T) {
 				w.metadataLimit, w.limit = offset.MinProgressLimit<<r.IntN(4), []int64{small / 2, small, 64 << 20}[r.IntN(3)]
 				w.topic.fetchTime, w.topic.recall.wait, w.out.ack = m.millis(100), m.millis(50), time.Millisecond+m.millis(100)
 				w.progress.latency = time.Millisecond + m.millis(50)
+				w.precision = time.Duration(seed%3) * 20 * time.Millisecond
 				m.changeRules()
 				t.Logf("%d targets, metadata limit %d, budget %d, retries %t", m.targets, w.metadataLimit, w.limit, w.rules.Retry)
 				m.run()

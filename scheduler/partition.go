@@ -90,7 +90,7 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 	p.intake = newIntake(sc, start, p.reader, p.canceller, &s.rebuilds, p.committer.markRead)
 	p.progress = newProgress(&commitParts{scope: sc, intake: p.intake, committer: p.committer, transactions: p.transactions}, s)
 	p.store = pending.New(pending.Config{
-		Budget: s.parts.Budget, IndexBytes: &s.indexBytes, DLQ: src.Rules.DeadLetter(c.Topic),
+		Budget: s.parts.Budget, IndexBytes: &s.indexBytes, DLQ: src.Rules.DeadLetter(c.Topic), Precision: s.opts.Precision.Milliseconds(),
 		NewLane: p.sender.configure, Completed: p.completed, Evictions: s.metrics.evicted, Log: sc.log,
 	}, p.newTracker(start.from))
 	return p

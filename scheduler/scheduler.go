@@ -43,6 +43,8 @@ type Options struct {
 	ExactProgress func() (use, known bool)
 	// ProgressRetention returns the progress topic's retention.ms, or 0 if it is unlimited or unknown. It may be nil.
 	ProgressRetention func() time.Duration
+	// Precision is the interval at whose multiples due records are sent, in whole milliseconds. 0 means 1 ms.
+	Precision time.Duration
 }
 
 // groupTimeout is how long the group waits for a member before it reassigns its partitions.
@@ -74,6 +76,9 @@ func (o Options) validate() error {
 	}
 	if o.MetadataLimit <= 0 {
 		errs = append(errs, fmt.Errorf("scheduler option MetadataLimit is %d, must be above 0", o.MetadataLimit))
+	}
+	if o.Precision < 0 || o.Precision%time.Millisecond != 0 {
+		errs = append(errs, fmt.Errorf("scheduler option Precision is %v, must be whole milliseconds", o.Precision))
 	}
 	if o.Source == nil {
 		errs = append(errs, errors.New("scheduler option Source is missing"))

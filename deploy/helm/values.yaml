@@ -34,6 +34,9 @@ config:
   #   proxies: [10.42.0.0/16]
   #   operators: {groups: [on-call]}
   #   viewers: {users: ["*"]}
+  forward:
+    # Records are up to this much later, for a fraction of the CPU time (docs/operate/operations.md).
+    precision: 20ms
   memory:
     # Raise `resources` along with these (docs/operate/memory.md).
     budget: 256MiB

@@ -13,6 +13,8 @@ metadata:
     app.kubernetes.io/name: delay-scheduler
 data:
   scheduler.yaml: |
+    forward:
+      precision: 20ms
     group:
       id: delay-scheduler
     kafka:

@@ -21,6 +21,9 @@ data:
         retry: {}
     targets:
       allow: ["orders", "orders-*-redelivery"]
+    forward:
+      # Records are up to this much later, for a fraction of the CPU time (docs/operate/operations.md).
+      precision: 20ms
     memory:
       # Raise the container's memory limit along with these (docs/operate/memory.md).
       budget: 256MiB

@@ -5,9 +5,9 @@
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: delay-scheduler-topics-6c24da8e
+  name: delay-scheduler-topics-730cb32a
   labels:
-    app.kubernetes.io/name: delay-scheduler-topics-6c24da8e
+    app.kubernetes.io/name: delay-scheduler-topics-730cb32a
 spec:
   # About 20 minutes of attempts, for brokers that are installed at the same time.
   backoffLimit: 8

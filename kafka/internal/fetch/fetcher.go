@@ -26,6 +26,7 @@ type Options struct {
 	PartitionBytes int32
 	HangingAfter   time.Duration
 	IdleInterval   time.Duration
+	PollInterval   time.Duration
 }
 
 func (o Options) withDefaults() Options {

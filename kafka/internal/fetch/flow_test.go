@@ -299,3 +299,19 @@ func TestCloseDoesNotWaitForHungBroker(t *testing.T) {
 	default:
 	}
 }
+
+func TestPollIntervalSpacesLongPolls(t *testing.T) {
+	const interval, n = 100 * time.Millisecond, 6
+	b, topic := testkafka.Fake(t), testkafka.UniqueName(t)
+	b.CreateTopic(topic, 1, nil)
+	f := startFetcher(t, b, func(o *Options) { o.PollInterval = interval })
+	began := time.Now()
+	s := f.Open(topic, 0, 0)
+	idle(t, s)
+	w := testkafka.NewWriter(t, b)
+	for i := range n {
+		w.Write(testkafka.Numbered(topic, 0, i, 1)...)
+		require.Equal(t, []int64{int64(i)}, offsetsOf(readN(t, s, 1)))
+	}
+	require.GreaterOrEqual(t, time.Since(began), (n-1)*interval)
+}

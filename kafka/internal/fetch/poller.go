@@ -10,6 +10,7 @@ import (
 
 	"github.com/IBM/sarama"
 
+	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/kafka/internal/connection"
 )
 
@@ -57,14 +58,18 @@ func (p *poller) run(ctx context.Context) {
 	defer p.conn.Close()
 	// Wait out any quota throttling before the request is timed, so that a throttling broker does not seem unresponsive.
 	for p.conn.awaitUnmuted(ctx) {
-		requests, wait := p.next(ctx)
+		requests, maxWait := p.next(ctx)
 		if requests == nil {
 			return
 		}
+		began := time.Now()
 		watchdog := time.AfterFunc(p.maxWait+unresponsiveAfter, p.announceOverdue)
-		resp, err := p.fetch(ctx, requests, wait)
+		resp, err := p.fetch(ctx, requests, maxWait)
 		watchdog.Stop()
 		p.distribute(requests, resp, err, time.Now())
+		if left := p.node.opts.PollInterval - time.Since(began); p.tail && left > 0 {
+			wait.Sleep(ctx, left)
+		}
 	}
 }
 
@@ -147,8 +152,8 @@ func (p *poller) take() []*partitionRequest {
 	return taken
 }
 
-func (p *poller) fetch(ctx context.Context, requests []*partitionRequest, wait time.Duration) (*response, error) {
-	req := newFetchRequest(sarama.ReadCommitted, wait, p.node.opts.MaxBytes>>p.shrink)
+func (p *poller) fetch(ctx context.Context, requests []*partitionRequest, maxWait time.Duration) (*response, error) {
+	req := newFetchRequest(sarama.ReadCommitted, maxWait, p.node.opts.MaxBytes>>p.shrink)
 	now := time.Now()
 	// An incremental fetch response omits idle partitions. Make a full fetch if an idle stream needs fresh log start and end offsets.
 	full := slices.ContainsFunc(requests, func(w *partitionRequest) bool { return p.statusDue(w, p.node.opts.IdleInterval, now) })
@@ -161,7 +166,7 @@ func (p *poller) fetch(ctx context.Context, requests []*partitionRequest, wait t
 		}
 		req.MaxBytes = max(req.MaxBytes, w.bytes>>p.shrink)
 	}
-	resp, err := p.conn.fetch(ctx, wait+connection.RequestTimeout, req)
+	resp, err := p.conn.fetch(ctx, maxWait+connection.RequestTimeout, req)
 	p.metrics.requests.WithLabelValues(p.name).Inc()
 	if err == nil && resp.ThrottleTime > 0 {
 		p.node.throttling.Observe(p.node.addr, resp.ThrottleTime, time.Now())
@@ -178,7 +183,7 @@ func (p *poller) fetch(ctx context.Context, requests []*partitionRequest, wait t
 	}
 	p.session.update(req, resp, err)
 	if incremental && sessionLost(err) {
-		return p.fetch(ctx, requests, wait)
+		return p.fetch(ctx, requests, maxWait)
 	}
 	return resp, err
 }

@@ -83,13 +83,17 @@ func (s *Store) Stats() Stats {
 
 // Idle returns the time until the store has something new to send, or limit if that is shorter.
 func (s *Store) Idle(wall time.Time, limit time.Duration) time.Duration {
-	if due, ok := s.index.NextDue(); ok && due > s.now {
-		limit = min(limit, time.UnixMilli(due).Sub(wall))
+	popped := s.roundDown(s.now)
+	untilPop := func(due int64) time.Duration {
+		return time.UnixMilli(s.roundDown(due-1) + max(s.cfg.Precision, 1)).Sub(wall)
+	}
+	if due, ok := s.index.NextDue(); ok && due > popped {
+		limit = min(limit, untilPop(due))
 	} else if ok && s.nextPop > s.due.boot {
 		limit = min(limit, s.nextPop-s.due.boot)
 	}
-	if due, ok := s.index.PausedDue(); ok && due > s.now {
-		limit = min(limit, time.UnixMilli(due).Sub(wall))
+	if due, ok := s.index.PausedDue(); ok && due > popped {
+		limit = min(limit, untilPop(due))
 	} else if at := max(s.nextPop, s.pauses.nextPop); ok && at > s.due.boot {
 		limit = min(limit, at-s.due.boot)
 	}

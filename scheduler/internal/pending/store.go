@@ -36,6 +36,7 @@ type Config struct {
 	Budget     *bucket.Budget
 	IndexBytes *atomic.Int64 // the index memory of all stores that share the Budget
 	DLQ        string
+	Precision  int64 // records leave the index at multiples of so many ms; 0 means 1
 	// NewLane may set the Admission, the Excuser and the Partitioner of a new lane.
 	NewLane func(*Lane)
 	// Completed is called for each completed record. It must not call the Store.
@@ -167,8 +168,8 @@ func (s *Store) SetMessage(e *bucket.Entry, m delay.Message) {
 	e.Message = m
 }
 
-// Pop moves up to Chunk records that are due by the given time from the index to their lanes. It also requests a refetch of the
-// dropped payloads that the lanes need next. It reports whether to call it again at once.
+// Pop moves up to Chunk records that are due by the given time, rounded down to the precision, from the index to their lanes. It also
+// requests a refetch of the dropped payloads that the lanes need next. It reports whether to call it again at once.
 func (s *Store) Pop(until int64) (more bool) {
 	s.pauses.resumeLanes(s.now)
 	// While many records wait to be sent, take due records from the index slowly, to leave the CPU for sending. Keep taking some,
@@ -178,12 +179,15 @@ func (s *Store) Pop(until int64) (more bool) {
 	limit := min(Chunk, s.due.maxUnordered()-s.due.refetching.unordered()) // Each popped record may need a refetch.
 	if !paused && limit > 0 {
 		s.nextPop = s.due.boot + popInterval
-		more = s.popChunk(until, limit) == limit && !large
+		more = s.popChunk(s.roundDown(until), limit) == limit && !large
 	}
 	s.due.requeue()
 	s.due.refill()
 	return more
 }
+
+// roundDown returns the last multiple of the precision that is not after a time, which must be after the epoch.
+func (s *Store) roundDown(ms int64) int64 { return ms - ms%max(s.cfg.Precision, 1) }
 
 func (s *Store) popChunk(until int64, limit int) int {
 	far := s.index.Far()
