@@ -116,6 +116,13 @@ type consumed struct {
 	Handled              bool
 }
 
+func (v consumed) failure() *delay.Failure {
+	return &delay.Failure{
+		Class: string(v.Error.Class), Message: string(v.Error.Message), Stack: string(v.Error.Stack),
+		At: now, Group: v.Group, Topic: v.Topic,
+	}
+}
+
 func TestHandled(t *testing.T) {
 	each(t, "handled", func(t *testing.T, v consumed) {
 		o := retry.ConsumerOptions{Group: v.Group, Topics: []string{v.Topic}}
@@ -125,10 +132,7 @@ func TestHandled(t *testing.T) {
 
 func TestFailure(t *testing.T) {
 	each(t, "failure", func(t *testing.T, v consumed) {
-		f := delay.Failure{
-			Class: string(v.Error.Class), Message: string(v.Error.Message), Stack: string(v.Error.Stack),
-			At: now, Group: v.Group, Topic: v.Topic,
-		}
+		f := v.failure()
 		out := f.Retry(v.Record.read(), delay.RetryTopic(v.Topic))
 		if v.Reason != "" {
 			out = f.DeadLetter(v.Record.read(), delay.DeadLetterTopic(v.Topic), delay.Reason(v.Reason))
@@ -139,6 +143,13 @@ func TestFailure(t *testing.T) {
 			require.Nil(t, refusal)
 			require.Equal(t, delay.RedeliveryTopic(v.Topic, v.Group), q.Target)
 		}
+	})
+}
+
+func TestPointer(t *testing.T) {
+	each(t, "pointer", func(t *testing.T, v consumed) {
+		out := v.failure().Pointer(v.Record.read(), delay.DeadLetterTopic(v.Topic), delay.Reason(v.Reason))
+		require.Equal(t, delay.Outgoing{Topic: v.Want.Topic, Key: v.Want.Key, Headers: v.Want.Headers.list()}, out)
 	})
 }
 

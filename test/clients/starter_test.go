@@ -3,6 +3,7 @@
 package clients
 
 import (
+	"crypto/rand"
 	"fmt"
 	"os"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/internal/testing/port"
@@ -34,6 +36,7 @@ func TestSpringStarter(t *testing.T) {
 			t.Parallel()
 			p := probe{broker: broker, prefix: fmt.Sprintf("%s-%d", starter, time.Now().UnixMilli())}
 			p.prepare(t)
+			p.prepareLimits(t)
 			program := buildBoot(t, starter, "probe.Probe", "testdata/starter/Probe.java")
 			properties := []string{
 				"p=" + p.prefix, "spring.kafka.bootstrap-servers=" + broker.Addrs()[0], "spring.kafka.consumer.auto-offset-reset=earliest",
@@ -45,6 +48,9 @@ func TestSpringStarter(t *testing.T) {
 				t.Run("failures of "+listener, func(t *testing.T) { p.checkFailures(t, listener) })
 			}
 			t.Run("failed write is not skipped", p.checkFailedWrite)
+			t.Run("too large for the dead-letter topic", p.checkPointer)
+			t.Run("skipped batch", p.checkSkippedBatch)
+			t.Run("expired commit", func(t *testing.T) { awaitOutput(t, p.Process, "> expired kept 0") })
 			t.Run("template in a listener", p.checkTemplate)
 			t.Run("killed consumer", func(t *testing.T) {
 				awaitOutput(t, p.Process, "hanging")
@@ -98,6 +104,43 @@ sources:
   - topics: ["%[2]s-*-retry"]
     retry: {steps: [50ms, 50ms]}
 `, p.broker.Addrs()[0], p.prefix)))
+}
+
+// prepareLimits writes a record that no failure topic takes, a batch that an interceptor skips, and a retry behind a deleted one.
+func (p probe) prepareLimits(t *testing.T) {
+	for _, listener := range []string{"large", "skipped", "expired"} {
+		p.broker.CreateTopic(p.name(listener), 1, nil)
+		p.broker.CreateTopic(p.redelivery(listener, listener), 1, nil)
+	}
+	for _, topic := range []string{"large-retry", "large-dlq", "skipped-dlq"} {
+		p.broker.CreateTopic(p.name(topic), 1, map[string]string{"max.message.bytes": "20000"})
+	}
+	large, expired := make([]byte, 50_000), p.redelivery("expired", "expired")
+	rand.Read(large)
+	testkafka.ProduceTo(t, p.broker, &kgo.Record{Topic: p.name("large"), Key: []byte("large"), Value: large},
+		&kgo.Record{Topic: p.name("skipped"), Value: avroID("fine")}, &kgo.Record{Topic: p.name("skipped"), Value: []byte{0x7e}},
+		&kgo.Record{Topic: expired, Value: []byte("deleted")}, &kgo.Record{Topic: expired, Value: []byte("kept")})
+	admin := kadm.NewClient(testkafka.Client(t, p.broker))
+	at := func(offset int64) kadm.Offsets {
+		return kadm.OffsetsList{{Topic: expired, At: offset, LeaderEpoch: -1}}.Offsets()
+	}
+	require.NoError(t, admin.CommitAllOffsets(t.Context(), p.name("expired"), at(0)))
+	deleted, err := admin.DeleteRecords(t.Context(), at(1))
+	require.NoError(t, err)
+	require.NoError(t, deleted.Error())
+}
+
+func (p probe) checkPointer(t *testing.T) {
+	p.awaitCommit(t, "large", p.name("large"), 1)
+	dead := testkafka.ReadAll(t, p.broker, p.name("large-dlq"), 1, patience)[0]
+	require.Equal(t, "large - RECORD_TOO_LARGE "+p.name("large")+"/0/0",
+		fmt.Sprintf("%s %s %s %s", dead.Key, text(dead.Value), value(dead, "dlq-reason"), value(dead, "dlq-pointer")))
+}
+
+func (p probe) checkSkippedBatch(t *testing.T) {
+	p.awaitCommit(t, "skipped", p.name("skipped"), 2)
+	require.Equal(t, []string{"\x7e"}, values(testkafka.ReadAll(t, p.broker, p.name("skipped-dlq"), 1, patience)))
+	require.Empty(t, linesAfter("> skipped ", p.Process))
 }
 
 func (p probe) texts(topic string, texts ...string) (records []*kgo.Record) {

@@ -127,14 +127,25 @@ def test_handled(kafka, v):
     assert (topic in kafka.topics) == bool(seen) == v["handled"]
 
 
-@each("failure")
-def test_failure(v):
+def failed(v):
     r, e = v["record"], v["error"]
     position = r["topic"], r["partition"], r["offset"]
     record = Record(v["topic"], data(r["key"]), data(r["value"]), tuple(headers(r["headers"])), *position)
-    failure = Failure(v["group"], VECTORS["now_ms"], e["class"], e["message"], e["stack"], v["reason"])
+    return record, Failure(v["group"], VECTORS["now_ms"], e["class"], e["message"], e["stack"], v["reason"])
+
+
+@each("failure")
+def test_failure(v):
+    record, failure = failed(v)
     out = failure.outgoing(record, v["want"]["topic"])
     assert (out.key, out.value, out.headers) == (record.key, record.value, headers(v["want"]["headers"]))
+
+
+@each("pointer")
+def test_pointer(v):
+    record, failure = failed(v)
+    out = failure.pointer(record, v["want"]["topic"])
+    assert (out.key, out.value, out.headers) == (data(v["want"]["key"]), None, headers(v["want"]["headers"]))
 
 
 def test_partition():

@@ -100,7 +100,7 @@ class Failure:
             f"; too large for the dead-letter topic ({len(record.value or b'')} bytes of value), it is at {position}"
         )
         headers += self._dead_letter(_one_line(self._detail(), max(_MAX_DETAIL - len(where), 128)) + where)
-        headers += _missing_origin(headers, record) + _texts(("dlq-pointer", position))
+        headers += _texts(("dlq-pointer", position))
         return Outgoing(topic, record.key if len(record.key or b"") <= _MAX_POINTER_KEY else None, None, headers)
 
     def _kept(self, record: Record) -> list[Header]:

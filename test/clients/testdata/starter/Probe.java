@@ -25,8 +25,11 @@ import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.beans.factory.annotation.Value;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
+import org.springframework.context.annotation.Bean;
 import org.springframework.kafka.annotation.KafkaListener;
+import org.springframework.kafka.listener.BatchInterceptor;
 import org.springframework.kafka.listener.BatchListenerFailedException;
+import org.springframework.kafka.listener.RecordInterceptor;
 
 /** Listeners whose records' text selects the outcome. Each prints "> LISTENER TEXT ATTEMPT" for a record that succeeds. */
 @SpringBootApplication
@@ -74,6 +77,17 @@ public class Probe {
         SpringApplication.run(Probe.class, args);
     }
 
+    /** It would skip an undecodable record, if it were given one. */
+    @Bean
+    static RecordInterceptor<Object, Object> skipRecords() {
+        return (record, consumer) -> record.value() instanceof Exception ? null : record;
+    }
+
+    @Bean
+    static BatchInterceptor<Object, Object> skipBatches() {
+        return (records, consumer) -> records.partitions().stream().anyMatch(p -> p.topic().endsWith("-skipped")) ? null : records;
+    }
+
     static void handle(String listener, ConsumerRecord<?, ?> record) {
         String text = record.value() instanceof GenericRecord payment ? payment.get("id").toString() : String.valueOf(record.value());
         int attempt = EventHeaders.attempt(record.headers());
@@ -119,6 +133,21 @@ public class Probe {
     @KafkaListener(topics = "${p}-stuckbatch", groupId = "${p}-stuckbatch", batch = "true")
     void stuckBatch(List<ConsumerRecord<String, String>> records) {
         records.forEach(record -> handle("stuckbatch", record));
+    }
+
+    @KafkaListener(topics = "${p}-skipped", groupId = "${p}-skipped", batch = "true", properties = AVRO)
+    void skipped(List<ConsumerRecord<String, GenericRecord>> records) {
+        records.forEach(record -> handle("skipped", record));
+    }
+
+    @KafkaListener(topics = "${p}-large", groupId = "${p}-large")
+    void large(String text) {
+        throw new IllegalStateException("no answer");
+    }
+
+    @KafkaListener(topics = "${p}-expired", groupId = "${p}-expired", properties = "auto.offset.reset=latest")
+    void expired(ConsumerRecord<String, String> record) {
+        handle("expired", record);
     }
 
     @KafkaListener(topics = "${p}-late", groupId = "${p}-late", properties = "auto.offset.reset=latest")

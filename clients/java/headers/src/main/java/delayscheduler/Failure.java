@@ -20,6 +20,7 @@ public record Failure(String type, String message, String stack, Instant time) {
     private static final int MAX_MESSAGE = 1024;
     private static final int MAX_STACK = 8192;
     private static final int MAX_DETAIL = 512;
+    private static final int MIN_DETAIL = 128;
     private static final int BRIEF_MESSAGE = 256;
     private static final int MAX_CAUSES = 32;
     /** A whole stack trace of a framework would use up the header before the root cause. */
@@ -65,10 +66,16 @@ public record Failure(String type, String message, String stack, Instant time) {
 
     /** Returns the class and the message as one line, for dlq-detail. */
     String detail() {
-        String line = type.isEmpty() || message.isEmpty() ? type + message : type + ": " + message;
-        if (line.getBytes(UTF_8).length > MAX_DETAIL) {
-            line = cut(line, MAX_DETAIL - 3) + "...";
-        }
+        return oneLine(type.isEmpty() || message.isEmpty() ? type + message : type + ": " + message, MAX_DETAIL);
+    }
+
+    /** Returns the detail, cut to leave room for an ASCII suffix, and that suffix. */
+    String detail(String suffix) {
+        return oneLine(detail(), Math.max(MAX_DETAIL - suffix.length(), MIN_DETAIL)) + suffix;
+    }
+
+    private static String oneLine(String text, int limit) {
+        String line = text.getBytes(UTF_8).length > limit ? cut(text, limit - 3) + "..." : text;
         return line.replace('\uFFFD', '?').replaceAll("[\\p{C}\\p{Z}]", " ");
     }
 

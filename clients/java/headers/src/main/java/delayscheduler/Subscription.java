@@ -1,5 +1,7 @@
 package delayscheduler;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -26,6 +28,9 @@ public final class Subscription {
             "delay-name", "delay-cancel", "delay-expires-at", "delay-control", "delay-carry", "delay-rescheduled", "delay-change");
     private static final Set<String> DEAD_LETTER = Set.of("dlq-reason", "dlq-detail", "dlq-time", "dlq-pointer");
     private static final Set<String> ORIGIN = Set.of("original-topic", "original-partition", "original-offset");
+    private static final int MAX_POINTER_KEY = 1024;
+    private static final int MAX_POINTER_HEADER = 256;
+    private static final int MAX_POINTER_HEADERS = 4096;
 
     private final String group;
     private final Map<String, String> businessTopics = new LinkedHashMap<>();
@@ -76,6 +81,29 @@ public final class Subscription {
         return republish(record, failure, reason);
     }
 
+    /** Returns the substitute for a dead letter that its topic rejects as too large: the record's position, without its value. */
+    public ProducerRecord<byte[], byte[]> pointer(ConsumerRecord<byte[], byte[]> record, Failure failure, String reason) {
+        ProducerRecord<byte[], byte[]> letter = deadLetter(record, failure, reason);
+        Headers headers = new RecordHeaders();
+        int room = MAX_POINTER_HEADERS;
+        for (Header header : letter.headers()) {
+            int size = header.key().getBytes(UTF_8).length + length(header.value());
+            if (!DEAD_LETTER.contains(header.key()) && size <= Math.min(MAX_POINTER_HEADER, room)) {
+                headers.add(header);
+                room -= size;
+            }
+        }
+        String position = record.topic() + "/" + record.partition() + "/" + record.offset();
+        String where = "; too large for the dead-letter topic (" + length(record.value()) + " bytes of value), it is at " + position;
+        addReason(headers, reason, failure.detail(where), failure);
+        EventHeaders.add(headers, "dlq-pointer", position);
+        return new ProducerRecord<>(letter.topic(), null, length(record.key()) <= MAX_POINTER_KEY ? record.key() : null, null, headers);
+    }
+
+    private static int length(byte[] bytes) {
+        return bytes == null ? 0 : bytes.length;
+    }
+
     private String redelivery(String topic) {
         return topic + "-" + group + "-redelivery";
     }
@@ -99,9 +127,7 @@ public final class Subscription {
         EventHeaders.add(headers, "first-failure-time", first < Checks.FIRST_TIME || first == Long.MAX_VALUE ? now : first);
         EventHeaders.add(headers, "target-group", group);
         if (reason != null) {
-            EventHeaders.add(headers, "dlq-reason", reason);
-            EventHeaders.add(headers, "dlq-detail", failure.detail());
-            EventHeaders.add(headers, "dlq-time", now);
+            addReason(headers, reason, failure.detail(), failure);
         }
         // All three or none, because a mix of old and new values would point at an unrelated record.
         if (ORIGIN.stream().allMatch(name -> headers.lastHeader(name) == null)) {
@@ -113,6 +139,12 @@ public final class Subscription {
             EventHeaders.add(headers, "target-topic", redelivery(business));
         }
         return new ProducerRecord<>(business + (reason == null ? "-retry" : "-dlq"), null, record.key(), record.value(), headers);
+    }
+
+    private static void addReason(Headers headers, String reason, String detail, Failure failure) {
+        EventHeaders.add(headers, "dlq-reason", reason);
+        EventHeaders.add(headers, "dlq-detail", detail);
+        EventHeaders.add(headers, "dlq-time", failure.time().toEpochMilli());
     }
 
     private static Headers kept(Headers consumed, boolean inherited, boolean deadLetter) {

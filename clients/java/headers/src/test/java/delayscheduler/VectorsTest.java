@@ -46,7 +46,7 @@ class VectorsTest {
         List<String> sections = new ArrayList<>();
         vectors.fieldNames().forEachRemaining(sections::add);
         assertEquals(Set.of("about", "now_ms", "reserved", "send", "bad_send", "cancel", "bad_cancel", "new_event", "subscription",
-                "bad_subscription", "handled", "failure", "partition", "schedule", "bad_schedule"), Set.copyOf(sections));
+                "bad_subscription", "handled", "failure", "pointer", "partition", "schedule", "bad_schedule"), Set.copyOf(sections));
     }
 
     @Test
@@ -104,16 +104,16 @@ class VectorsTest {
     @TestFactory
     Stream<DynamicTest> failures() {
         return each("failure", v -> {
-            JsonNode r = v.get("record");
-            ConsumerRecord<byte[], byte[]> record = new ConsumerRecord<>(
-                    text(r.get("topic")), r.get("partition").asInt(), r.get("offset").asLong(), bytes(r.get("key")), bytes(r.get("value")));
-            headers(r.get("headers")).forEach(record.headers()::add);
-            Failure failure = new Failure(text(v.at("/error/class")), text(v.at("/error/message")), text(v.at("/error/stack")),
-                    Instant.ofEpochMilli(vectors.get("now_ms").asLong()));
             String reason = text(v.get("reason"));
-            check(v.get("want"), r,
-                    reason == null ? subscription(v).retry(record, failure) : subscription(v).deadLetter(record, failure, reason));
+            check(v.get("want"), v.get("record"), reason == null
+                    ? subscription(v).retry(consumed(v), failure(v)) : subscription(v).deadLetter(consumed(v), failure(v), reason));
         });
+    }
+
+    @TestFactory
+    Stream<DynamicTest> pointers() {
+        return each("pointer", v ->
+                check(v.get("want"), v.get("want"), subscription(v).pointer(consumed(v), failure(v), text(v.get("reason")))));
     }
 
     @TestFactory
@@ -168,6 +168,19 @@ class VectorsTest {
         s = call.has("jitter_ms") ? s.jitter(Duration.ofMillis(call.get("jitter_ms").asLong())) : s;
         s = call.has("paused") ? s.paused() : s;
         return s.headers(headers(call.path("headers"))).toRecord(BYTES);
+    }
+
+    private static ConsumerRecord<byte[], byte[]> consumed(JsonNode vector) {
+        JsonNode r = vector.get("record");
+        ConsumerRecord<byte[], byte[]> record = new ConsumerRecord<>(
+                text(r.get("topic")), r.get("partition").asInt(), r.get("offset").asLong(), bytes(r.get("key")), bytes(r.get("value")));
+        headers(r.get("headers")).forEach(record.headers()::add);
+        return record;
+    }
+
+    private Failure failure(JsonNode vector) {
+        return new Failure(text(vector.at("/error/class")), text(vector.at("/error/message")), text(vector.at("/error/stack")),
+                Instant.ofEpochMilli(vectors.get("now_ms").asLong()));
     }
 
     private static Subscription subscription(JsonNode vector) {

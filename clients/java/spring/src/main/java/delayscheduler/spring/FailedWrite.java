@@ -16,6 +16,7 @@ final class FailedWrite {
     private Failure failure;
     private String reason;
     private boolean brief;
+    private boolean pointer;
     private String topic;
     private Future<?> inFlight;
 
@@ -28,8 +29,8 @@ final class FailedWrite {
     /** Sends the record, unless an earlier send has no outcome yet: a second one would be a duplicate. */
     Future<?> send(Subscription subscription, Producer<byte[], byte[]> producer) {
         if (inFlight == null) {
-            ProducerRecord<byte[], byte[]> record =
-                    reason == null ? subscription.retry(original, failure) : subscription.deadLetter(original, failure, reason);
+            ProducerRecord<byte[], byte[]> record = reason == null ? subscription.retry(original, failure)
+                    : pointer ? subscription.pointer(original, failure, reason) : subscription.deadLetter(original, failure, reason);
             topic = record.topic();
             inFlight = producer.send(record);
         }
@@ -51,6 +52,10 @@ final class FailedWrite {
                     failure.stack(), failure.time());
             return true;
         }
+        if (large && !pointer) {
+            pointer = true;
+            return true;
+        }
         return false;
     }
 
@@ -58,6 +63,6 @@ final class FailedWrite {
     @Override
     public String toString() {
         return original.topic() + "/" + original.partition() + "/" + original.offset() + " (" + failure.type() + ")"
-                + (topic == null ? "" : " to " + topic);
+                + (topic == null ? "" : " to " + topic) + (pointer ? ", as a pointer without its value" : "");
     }
 }

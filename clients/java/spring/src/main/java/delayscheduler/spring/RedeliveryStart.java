@@ -1,8 +1,10 @@
 package delayscheduler.spring;
 
 import delayscheduler.Subscription;
+import java.time.Duration;
 import java.util.Collection;
 import java.util.HashSet;
+import java.util.Map;
 import java.util.Set;
 import org.apache.kafka.clients.consumer.Consumer;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
@@ -10,9 +12,14 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.TimeoutException;
 import org.apache.kafka.common.errors.WakeupException;
 
-/** Starts a redelivery partition without a commit at its beginning. Kafka's default, the end, would skip the retries in it. */
+/**
+ * Starts a redelivery partition at its beginning if it has no commit, or if the committed offset has been deleted.
+ * Kafka's default, the end, would skip the retries in it.
+ */
 record RedeliveryStart(Consumer<?, ?> consumer, Subscription subscription, ConsumerRebalanceListener next)
         implements ConsumerRebalanceListener {
+    private static final Duration LEADER_WAIT = Duration.ofSeconds(10);
+
     @Override
     public void onPartitionsAssigned(Collection<TopicPartition> partitions) {
         Set<TopicPartition> redelivery = new HashSet<>(partitions);
@@ -21,7 +28,9 @@ record RedeliveryStart(Consumer<?, ?> consumer, Subscription subscription, Consu
         while (!redelivery.isEmpty()) {
             try {
                 var commits = consumer.committed(redelivery);
-                redelivery.removeIf(partition -> commits.get(partition) != null);
+                var starts = starts(redelivery);
+                redelivery.removeIf(partition ->
+                        commits.get(partition) != null && commits.get(partition).offset() >= starts.getOrDefault(partition, 0L));
                 break;
             } catch (WakeupException e) {
                 woken = true;
@@ -37,6 +46,15 @@ record RedeliveryStart(Consumer<?, ?> consumer, Subscription subscription, Consu
         next.onPartitionsAssigned(partitions);
         if (woken) {
             consumer.wakeup();
+        }
+    }
+
+    /** Returns the first offsets, or none if a leader does not answer: one offline partition must not block the others. */
+    private Map<TopicPartition, Long> starts(Set<TopicPartition> partitions) {
+        try {
+            return consumer.beginningOffsets(partitions, LEADER_WAIT);
+        } catch (TimeoutException e) {
+            return Map.of();
         }
     }
 

@@ -87,6 +87,7 @@ final class RetryRegistry extends KafkaListenerEndpointRegistry implements Envir
         container.setupMessageListener(listener instanceof BatchMessageListener
                 ? new RetryingBatchListener((BatchMessageListener<Object, Object>) listener, classifier, quick)
                 : new RetryingRecordListener((MessageListener<Object, Object>) listener, classifier, quick));
+        NeverSkippingInterceptor.install(container);
         container.setCommonErrorHandler(new RepublishingErrorHandler(classifier, republisher));
         return container;
     }
