@@ -50,11 +50,15 @@ func (p bootProgram) run(t *testing.T, properties ...string) *testproc.Process {
 
 func runBoot(t *testing.T, program []string, properties ...string) *testproc.Process {
 	t.Helper()
+	return testproc.Run(t, bootCommand(program, properties...))
+}
+
+func bootCommand(program []string, properties ...string) *exec.Cmd {
 	args := append([]string{"-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"}, program...)
 	for _, property := range append(properties, "logging.level.org.apache.kafka=error", "spring.main.banner-mode=off") {
 		args = append(args, "--"+property)
 	}
-	return testproc.Run(t, exec.Command("java", args...))
+	return exec.Command("java", args...)
 }
 
 // linesAfter returns the sorted lines that the processes have printed with a prefix, without that prefix.
