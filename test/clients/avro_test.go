@@ -46,6 +46,7 @@ func TestSpringAvroGuide(t *testing.T) {
 	ok, why := testkafka.Available()
 	require.True(t, ok, why)
 	broker, registry := testkafka.Start(t, testkafka.WithClientCert()), testregistry.Start(t)
+	broker.CreateTopic("payments", 2, nil)
 	o := newOperator(t, filepath.Dir(broker.JavaClient(t, "payments", broker.Addrs()).Properties))
 	guide := map[string][]string{}
 	for _, b := range blocks(t, avroGuide) {
@@ -162,7 +163,8 @@ func (o *operator) correct() {
 	const edit = "dead-letters-edit"
 	groups := o.await(o.follow(o.see(o.browser.Get("")), "dead-letters"), "IllegalStateException")
 	record := o.follow(o.follow(groups, "dead-letters-group"), "dead-letters-record")
-	o.see(record, "no rate for EUO", `"cents": 9007199254740993`, `"currency": "EUO"`, `"card": "***"`, "Edit and replay")
+	o.see(record, "no rate for EUO", "Edit and replay")
+	o.see(o.browser.Partial(record.URL), `"cents": 9007199254740993`, `"currency": "EUO"`, `"card": "***"`)
 	form := o.see(o.follow(record, edit), "Show the difference")
 	draft := regexp.MustCompile(`(?s)<textarea[^>]*>\n(.*)</textarea>`).FindStringSubmatch(form.HTML)
 	require.NotNil(o.t, draft, form.Text())
