@@ -150,6 +150,7 @@ var refusedProperties = map[string]string{
 	"export sasl.password=Geheim":         "sasl.password (client.properties:1): want exactly this name",
 	"security.protocol=SASL_SSL":          "the mechanism is GSSAPI, which is also the default",
 	javaKerberos + "useTicketCache=true;": "a ticket cache is not supported",
+
 	"security.protocol=SSL\nssl.truststore.location=/missing":                                   `"/missing" (client.properties:2, ssl.truststore.location)`,
 	"security.protocol=SSL\nssl.truststore.location=a\\\nssl.truststore.password=Geheim":        "its value contains another property",
 	"bootstrap.servers=a:1,\\\nssl.key.password=Geheim":                                         "its value contains another property",

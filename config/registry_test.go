@@ -31,6 +31,7 @@ func TestRegistryProblems(t *testing.T) {
 		`token: hunter2`:                      "there is no registry",
 		`url: "https://a", password: hunter2`: "want schema_registry.username too",
 		`url: "https://a", username: me`:      "want a file with the password",
+
 		`url: "https://a", username: me, password: x, token: hunter2`: "not both",
 		`url: "http://a", tls: {server_name: a}`:                      "TLS is off",
 		`url: "http://a", tls: {enabled: true}`:                       "want https",

@@ -46,7 +46,7 @@ func TestSchemasAreDecodedSearchedAndMasked(t *testing.T) {
 	}
 	d.produce(records...)
 	registry, mask := fmt.Sprintf("schema_registry: {url: %q, timeout: 10s}", r.URL), d.config+"  mask: [card]\n"
-	p := d.testEnv.start(mask, registry)
+	p := d.start(mask, registry)
 	d.await(3)
 	d.awaitCommitSum(3)
 	require.Zero(t, r.Requests(), "forwarding and ingest")
@@ -54,8 +54,15 @@ func TestSchemasAreDecodedSearchedAndMasked(t *testing.T) {
 	dead, waiting := d.topic("dlq")+"/0/", d.topic("delay")+"/0/"
 
 	for _, args := range [][]string{
-		{"dlq", "show", dead + "0"}, {"dlq", "show", dead + "1", "--scan"}, {"pending", "show", waiting + "3"}, {"pending", "show", waiting + "4", "-o", "json"},
-		{"dlq", "list"}, {"dlq", "list", "--scan", "-o", "json"}, {"dlq", "export", "--records"}, {"pending", "list"}, {"pending", "list", "-o", "json"},
+		{"dlq", "show", dead + "0"},
+		{"dlq", "show", dead + "1", "--scan"},
+		{"pending", "show", waiting + "3"},
+		{"pending", "show", waiting + "4", "-o", "json"},
+		{"dlq", "list"},
+		{"dlq", "list", "--scan", "-o", "json"},
+		{"dlq", "export", "--records"},
+		{"pending", "list"},
+		{"pending", "list", "-o", "json"},
 	} {
 		out := masked.ok(args...)
 		require.Regexp(t, `amount\\?": ?42`, out, args)
@@ -110,7 +117,7 @@ func TestDeadRegistryDelaysNothing(t *testing.T) {
 	sent.Key, sent.Value, dead.Key, dead.Value = framed, framed, framed, framed
 	d.produce(sent, dead)
 	registry := fmt.Sprintf("schema_registry: {url: %q, timeout: 100ms}", r.URL)
-	s := d.withConfig(d.testEnv.start(d.config, registry), d.config, registry)
+	s := d.withConfig(d.start(d.config, registry), d.config, registry)
 	d.await(1)
 	at := d.topic("dlq") + "/0/0"
 	s.ok("dlq", "replay", at, "--to", d.topic("a"), "-y")
