@@ -118,5 +118,5 @@ func TestNilMessageIsEmpty(t *testing.T) {
 
 func TestRefusalErrorHasReasonAndDetail(t *testing.T) {
 	require.EqualError(t, delay.Refusal{Reason: delay.ReasonLoop, Detail: "delay-hops 10"}, "LOOP: delay-hops 10")
-	require.Len(t, delay.Reasons(), 11)
+	require.Len(t, delay.Reasons(), 12)
 }

@@ -24,12 +24,13 @@ const (
 	ReasonRecordTooLarge    Reason = "RECORD_TOO_LARGE"
 	ReasonLoop              Reason = "LOOP"
 	ReasonExpired           Reason = "EXPIRED"
+	ReasonScheduleLimit     Reason = "SCHEDULE_LIMIT"
 )
 
 var reasons = [...]Reason{
 	ReasonMaxRetryExceeded, ReasonNonRetryable, ReasonDeserializeFailed,
 	ReasonMalformedHeader, ReasonDelayOutOfRange, ReasonTargetRefused,
-	ReasonUnknownTopic, ReasonNotAuthorized, ReasonRecordTooLarge, ReasonLoop, ReasonExpired,
+	ReasonUnknownTopic, ReasonNotAuthorized, ReasonRecordTooLarge, ReasonLoop, ReasonExpired, ReasonScheduleLimit,
 }
 
 // Reasons lists every reason, so that a metric can create all its label values at startup.

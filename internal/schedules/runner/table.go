@@ -12,8 +12,6 @@ import (
 
 const (
 	never = math.MaxInt64
-	// reasonOverLimit is the dead-letter reason of a version over schedules.max_count or schedules.max_bytes.
-	reasonOverLimit delay.Reason = "SCHEDULE_LIMIT"
 	// segmentBytes is the memory of a replaced version, besides its record.
 	segmentBytes = 160
 )
@@ -125,7 +123,7 @@ func (t *table) admit(rec *delay.Record, e *entry, v *version) *delay.Refusal {
 	d, timing, err := t.parser.Parse(rec)
 	valid, reason := err == nil, delay.ReasonMalformedHeader
 	if valid {
-		err, reason = t.quota.Admit(d.Size()), reasonOverLimit
+		err, reason = t.quota.Admit(d.Size()), delay.ReasonScheduleLimit
 	}
 	if err != nil {
 		if len(rec.Key) > 0 && len(t.refused) < t.limits.MaxCount {
