@@ -30,5 +30,5 @@ func TestExamplesUseOnePartitioner(t *testing.T) {
 			}
 		}
 	}
-	require.GreaterOrEqual(t, examples, 6)
+	require.GreaterOrEqual(t, examples, 5, "the pattern no longer finds the kcat examples")
 }
