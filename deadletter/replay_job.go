@@ -328,7 +328,9 @@ func closeProducer(ctx context.Context, o Producer) {
 func (j *replayJob) end(ctx context.Context, err error) (Replay, error) {
 	stopped := ctx.Err() != nil // A cancelled replay counts as stopped by its user, whatever err says.
 	by, _ := errors.AsType[StoppedBy](context.Cause(ctx))
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopGrace)
+	ctx, release := withGrace(ctx, stopGrace)
+	defer release()
+	ctx, cancel := context.WithTimeout(ctx, j.opts.Patience) // The store may be busy with records that have failed again.
 	defer cancel()
 	state, why := ReplayStopped, ""
 	pause, paused := errors.AsType[pausedError](err)
@@ -346,7 +348,11 @@ func (j *replayJob) end(ctx context.Context, err error) (Replay, error) {
 	default:
 		why = err.Error()
 	}
-	a, failed := j.recordEnd(ctx, state, why)
+	var a Replay
+	failed := j.retryStore(ctx, func(ctx context.Context) (err error) {
+		a, err = j.recordEnd(ctx, state, why)
+		return err
+	})
 	if failed != nil {
 		return j.snapshot(), errors.Join(err, fmt.Errorf("end replay %s: %w", j.id, failed))
 	}

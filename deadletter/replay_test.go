@@ -11,6 +11,7 @@ import (
 
 	"delay-scheduler/deadletter/internal/refetch"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/offset"
 )
 
@@ -252,6 +253,26 @@ func TestReplayIsRefusedAfterStoreIsReplaced(t *testing.T) {
 		_, err = second.Replay(t.Context(), Request{Again: true}, nil)
 		require.NoError(t, err)
 		require.Len(t, w.brokers.arrived, 40)
+	})
+}
+
+// slowEnd is a journal whose store takes 20 s to end a replay, as it may while many dead letters arrive.
+type slowEnd struct{ Journal }
+
+func (j slowEnd) End(ctx context.Context, id string, s ReplayState, why string) (Replay, error) {
+	if !wait.Sleep(ctx, 20*time.Second) {
+		return Replay{}, ctx.Err()
+	}
+	return j.Journal.End(ctx, id, s, why)
+}
+
+func TestFinishedReplayWaitsForBusyStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := newReplayEnv().process(0)
+		r.journal = slowEnd{r.journal}
+		a, err := r.Replay(t.Context(), Request{}, nil)
+		require.NoError(t, err)
+		require.Equal(t, ReplayDone, a.State)
 	})
 }
 

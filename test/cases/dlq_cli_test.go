@@ -57,6 +57,9 @@ func (d *dlqCLI) ask(into any, args ...string) (code int) {
 		require.NoError(d.t, err, "dlq %v: %s", args, said.String())
 	}
 	require.NoError(d.t, json.Unmarshal(out, into), "dlq %v: %s%s", args, out, said.String())
+	if err != nil {
+		d.t.Logf("dlq %v: %v: %s%s", args, err, out, said.String())
+	}
 	return cmd.ProcessState.ExitCode()
 }
 
