@@ -18,7 +18,7 @@ const (
 	// runRate is the number of schedules in the steady measurement. Each has its own millisecond of every second.
 	runRate = 1000
 	// validSchedules is the metric that counts the schedules which the runner has read.
-	validSchedules = `delay_scheduler_schedules{state="valid"}`
+	validSchedules = "delay_scheduler_schedules"
 )
 
 // schedules compares the runs of recurring schedules with ordinary delayed records, and measures a schedule's memory.
