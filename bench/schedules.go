@@ -17,8 +17,8 @@ import (
 const (
 	// runRate is the number of schedules in the steady measurement. Each has its own millisecond of every second.
 	runRate = 1000
-	// validSchedules is the metric that counts the schedules which the runner has read.
-	validSchedules = "delay_scheduler_schedules"
+	// readSchedules is the metric that counts the schedules which the runner has read.
+	readSchedules = "delay_scheduler_schedules"
 )
 
 // schedules compares the runs of recurring schedules with ordinary delayed records, and measures a schedule's memory.
@@ -49,7 +49,7 @@ func (b *bench) register(ctx context.Context, p *process, topic string, n int, d
 	})
 	ctx, cancel := context.WithTimeout(ctx, timeoutFor(n))
 	defer cancel()
-	for must(p.Metrics(ctx))[validSchedules] != float64(n) {
+	for must(p.Metrics(ctx))[readSchedules] != float64(n) {
 		sleep(ctx, slowPoll)
 	}
 }
