@@ -59,7 +59,8 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 	p.forwarder.Use(producer)
 	response, partition := setup.FetchBytes(c)
 	fetcher, err := kafka.NewFetcher(kafka.FetchOptions{
-		Options: cluster, MaxBytes: response, PartitionBytes: partition, PollInterval: pollInterval(c.Forward.Precision),
+		Options: cluster, MaxBytes: response, PartitionBytes: partition, BufferBytes: setup.FetchResponses * int64(response),
+		PollInterval: pollInterval(c.Forward.Precision),
 		IdleInterval: 30 * time.Second, // Long, because each empty batch wakes an idle partition's loop.
 	}, log, reg)
 	if err != nil {

@@ -32,19 +32,23 @@ type FetchOptions struct {
 	// to MaxWait later. Default and minimum: 3 s.
 	IdleInterval time.Duration
 	// PollInterval is the shortest time between two long polls of a broker. It saves CPU time, and delays new
-	// records by up to that long. Streams that are catching up do not wait. Default: none.
+	// records by up to that long. Streams that are catching up do not wait, and HighWatermark ends the wait. Default: none.
 	PollInterval time.Duration
+	// BufferBytes limits the responses of all brokers that lagging streams have requested and not released (Batch.Release).
+	// A response counts for half a second at most. Recall has a separate limit of the same size. Default: no limit.
+	BufferBytes int64
 }
 
 func (o FetchOptions) forFetcher() fetch.Options {
 	return fetch.Options{
 		Options: o.forConnection(), MaxWait: o.MaxWait, MaxBytes: o.MaxBytes,
 		PartitionBytes: o.PartitionBytes, HangingAfter: o.HangingAfter, IdleInterval: o.IdleInterval, PollInterval: o.PollInterval,
+		BufferBytes: o.BufferBytes,
 	}
 }
 
-// Fetcher reads partitions with read_committed isolation. It buffers at most three fetch responses for each
-// broker, and one batch for each stream (an open partition).
+// Fetcher reads partitions with read_committed isolation. Each stream (an open partition) fetches one batch ahead
+// of its reader, within FetchOptions.BufferBytes.
 type Fetcher fetch.Fetcher
 
 var (

@@ -15,7 +15,7 @@ const fixedMemory = 80 << 20
 
 // outsideHeap is the part of a process's memory that the Go runtime counts late or not at all, mostly the executable's
 // pages. It is subtracted from the process's expected peak to get the runtime's memory limit.
-const outsideHeap = 36 << 20
+const outsideHeap = 44 << 20
 
 // dlqMemory is the memory for the DLQ service's fetch responses, buffered incidents and store.
 const dlqMemory = 96 << 20
@@ -31,8 +31,10 @@ const (
 const DLQMemoryNeed = fixedMemory + dlqMemory
 
 const (
-	// fetchShare sets the size of a fetch response: memory.budget / fetchShare. Up to three responses are in flight, and
-	// each doubles when decompressed, so together they take about a fifth of the budget.
+	// FetchResponses is how many full fetch responses may be in memory at once.
+	FetchResponses = 3
+	// fetchShare sets the size of a fetch response: memory.budget / fetchShare. Each doubles when decompressed, so
+	// together they take about a fifth of the budget.
 	fetchShare = 32
 	minFetch   = 1 << 20
 	maxFetch   = 16 << 20

@@ -93,7 +93,21 @@ func (p *partitionData) withLimit(limit int64) *partitionData {
 }
 
 // release lets the response's buffer be reused. The records and everything that aliases them become invalid.
-func (p *partitionData) release() { p.buffer.release() }
+// p may be nil.
+func (p *partitionData) release() {
+	if p != nil {
+		p.buffer.release()
+	}
+}
+
+// onRelease arranges for released to be called when no partition uses the response any more. f may be nil.
+func (f *response) onRelease(released func()) {
+	if f == nil || f.buffer == nil || len(f.buffer.records) == 0 {
+		released()
+		return
+	}
+	f.buffer.released = released
+}
 
 // partition returns one partition's data, or nil if the response omits the partition.
 func (f *response) partition(topic string, partition int32) *partitionData {

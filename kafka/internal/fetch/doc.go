@@ -21,6 +21,7 @@
 // decodes them a page at a time, and only a few streams decode at once. Records alias the response,
 // so one retained slice pins all of it.
 // The buffer is reused when every page is released. A batch that waits for its receiver is copied.
+// The quick pollers of all brokers send no request while their unreleased responses fill Options.BufferBytes; nor do the refetch pollers.
 //
 // # Truncation
 //

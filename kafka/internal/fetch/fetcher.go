@@ -27,6 +27,7 @@ type Options struct {
 	HangingAfter   time.Duration
 	IdleInterval   time.Duration
 	PollInterval   time.Duration
+	BufferBytes    int64
 }
 
 func (o Options) withDefaults() Options {
@@ -68,6 +69,8 @@ type Fetcher struct {
 
 	buffers  decodePool
 	decoders decoders
+	// Refetches have a limit of their own, because their records are due soon and must not wait for slow readers.
+	quickLimit, refetchLimit *responseLimit
 
 	mu     sync.Mutex // guards the fields below
 	closed bool
@@ -99,6 +102,7 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) (*Fetcher, error
 		nodes:    make(map[string]*nodeRef),
 		sizes:    make(map[connection.TopicPartition]int64),
 	}
+	f.quickLimit, f.refetchLimit = newResponseLimit(o.BufferBytes), newResponseLimit(o.BufferBytes)
 	f.throttling = connection.NewThrottling(conf.ClientID, "consumer_byte_rate", f.metrics.throttled, f.log)
 	f.wg.Go(func() { f.leaders.run(ctx) })
 	return f, nil
@@ -137,6 +141,7 @@ func (f *Fetcher) attach(addr string) *node {
 	if u == nil {
 		ctx, cancel := f.scope()
 		u = &nodeRef{node: newNode(f.opts, f.conf, addr, f.metrics, f.throttling), stop: cancel}
+		u.quick.limit, u.refetch.limit = f.quickLimit, f.refetchLimit
 		f.nodes[addr] = u
 		f.log.Debug("reading from a broker", zap.String("broker", addr))
 		// Adding to wg is safe here: it already counts the caller's goroutine, so Close cannot have finished waiting.

@@ -16,6 +16,7 @@ import (
 	"delay-scheduler/internal/testing/port"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
 
@@ -314,4 +315,19 @@ func TestPollIntervalSpacesLongPolls(t *testing.T) {
 		require.Equal(t, []int64{int64(i)}, offsetsOf(readN(t, s, 1)))
 	}
 	require.GreaterOrEqual(t, time.Since(began), (n-1)*interval)
+}
+
+func TestHighWatermarkEndsThePollInterval(t *testing.T) {
+	b, topic := testkafka.Fake(t), testkafka.UniqueName(t)
+	b.CreateTopic(topic, 1, nil)
+	f := startFetcher(t, b, func(o *Options) { o.PollInterval = time.Hour })
+	s := f.Open(topic, 0, 0)
+	idle(t, s)
+	w := testkafka.NewWriter(t, b)
+	for i := range 3 {
+		w.Write(testkafka.Numbered(topic, 0, i, 1)...)
+		high, err := f.HighWatermark(t.Context(), topic, 0, offset.TopicID{})
+		require.NoError(t, err)
+		require.Equal(t, []int64{high - 1}, offsetsOf(readN(t, s, 1)))
+	}
 }

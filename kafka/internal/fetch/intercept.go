@@ -40,11 +40,16 @@ type responseBuffer struct {
 	body    []byte
 	records map[connection.TopicPartition][]byte // each partition's record bytes, as slices of body
 	refs    atomic.Int32                         // number of partitions that still use body
+
+	released func() // called when refs reaches zero; may be nil
 }
 
 // release drops one partition's reference to the buffer. After the last one, the next response may reuse the memory.
 func (k *responseBuffer) release() {
 	if k != nil && k.refs.Add(-1) == 0 {
+		if k.released != nil {
+			defer k.released()
+		}
 		k.owner.mu.Lock()
 		defer k.owner.mu.Unlock()
 		if cap(k.body) > cap(k.owner.spare) {

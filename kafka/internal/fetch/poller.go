@@ -10,7 +10,6 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/kafka/internal/connection"
 )
 
@@ -28,7 +27,9 @@ type poller struct {
 	conn    *Conn
 	metrics *metrics
 	wake    chan struct{}
+	hurry   chan struct{} // ends the pause between two long polls
 	maxWait time.Duration
+	limit   *responseLimit // shared with the pollers of the same name for other brokers
 	// shrink is how many times the fetch size limits have been halved after timeouts. A fetch of the same size might time out again.
 	shrink  int
 	session fetchSession
@@ -45,8 +46,8 @@ type poller struct {
 
 func newPoller(n *node, name string, conf *sarama.Config, m *metrics) *poller {
 	p := &poller{
-		node: n, name: name, tail: name == "tail", metrics: m, wake: make(chan struct{}, 1), overdue: make(chan struct{}),
-		named: make(map[connection.TopicPartition]struct{}), conn: NewConn(conf, n.addr),
+		node: n, name: name, tail: name == "tail", metrics: m, wake: make(chan struct{}, 1), hurry: make(chan struct{}, 1),
+		overdue: make(chan struct{}), named: make(map[connection.TopicPartition]struct{}), conn: NewConn(conf, n.addr),
 	}
 	if p.tail {
 		p.maxWait = n.opts.MaxWait
@@ -62,15 +63,49 @@ func (p *poller) run(ctx context.Context) {
 		if requests == nil {
 			return
 		}
+		release := p.awaitRoom(ctx, requests)
 		began := time.Now()
 		watchdog := time.AfterFunc(p.maxWait+unresponsiveAfter, p.announceOverdue)
 		resp, err := p.fetch(ctx, requests, maxWait)
 		watchdog.Stop()
+		resp.onRelease(release)
 		p.distribute(requests, resp, err, time.Now())
 		if left := p.node.opts.PollInterval - time.Since(began); p.tail && left > 0 {
-			wait.Sleep(ctx, left)
+			p.pause(ctx, left)
 		}
 	}
+}
+
+func (p *poller) pause(ctx context.Context, d time.Duration) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-p.hurry:
+	case <-ctx.Done():
+	}
+}
+
+// awaitRoom waits until the response to the requests fits in Options.BufferBytes. A long poll never waits, so that a backlog does not
+// delay other partitions' new records.
+func (p *poller) awaitRoom(ctx context.Context, requests []*partitionRequest) (release func()) {
+	if p.limit == nil {
+		return func() {}
+	}
+	var bytes int64
+	for _, w := range requests {
+		bytes += int64(w.bytes)
+	}
+	p.setSent(time.Time{})                                                        // The wait must not make the broker seem unresponsive.
+	release = p.limit.acquire(ctx, max(bytes, int64(p.node.opts.PartitionBytes))) // The first batch is returned whole.
+	p.setSent(time.Now())
+	return release
+}
+
+func (p *poller) setSent(at time.Time) {
+	p.node.mu.Lock()
+	defer p.node.mu.Unlock()
+	p.sent = at
 }
 
 // announceOverdue tells the waiting streams that the broker's fetch response is overdue, so that they need no timers of their own.
@@ -201,6 +236,9 @@ func (p *poller) distribute(requests []*partitionRequest, resp *response, err er
 	p.sent = time.Time{}
 	for _, w := range requests {
 		if w.cancelled {
+			if err == nil {
+				resp.partition(w.topic, w.partition).release()
+			}
 			continue
 		}
 		a := result{err: err}

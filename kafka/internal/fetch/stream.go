@@ -91,6 +91,7 @@ func (s *stream) run(ctx context.Context) {
 		case a.err != nil:
 			s.handleRequestError(ctx, a.err)
 		case a.part.Err != sarama.ErrNoError:
+			a.part.release()
 			s.handlePartitionError(ctx, a.part.Err)
 		case s.refetch != nil:
 			s.handleRefetch(ctx, a.part)
@@ -288,6 +289,7 @@ func offer(ctx context.Context, out chan<- scheduler.Batch, b scheduler.Batch, w
 			b.Records = CopyRecords(b.Records)
 			b.GiveBack()
 		case <-ctx.Done():
+			b.GiveBack()
 			return false
 		}
 	}

@@ -55,6 +55,7 @@ func (f *Fetcher) askLeader(ctx context.Context, at connection.TopicPartition, i
 	round := n.watermarks.join(at)
 	select {
 	case <-round.done:
+		wait.Signal(n.tail.hurry) // The caller will wait for the records below the high watermark.
 		return connection.ListedOffset(round.response, round.err, at)
 	case <-ctx.Done():
 		return 0, context.Cause(ctx)

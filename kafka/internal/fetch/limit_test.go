@@ -1,0 +1,62 @@
+package fetch
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/scheduler"
+)
+
+func TestResponseCountsUntilItIsReleasedOrExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, began := newResponseLimit(10), time.Now()
+		first := l.acquire(t.Context(), 6)
+		l.acquire(t.Context(), 4)
+		first()
+		first()
+		l.acquire(t.Context(), 6)
+		require.Zero(t, time.Since(began))
+
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		l.acquire(ended, 6)()
+		l.acquire(t.Context(), 100)()
+		require.Equal(t, countedFor, time.Since(began), "a response above the limit waits for all others")
+	})
+}
+
+// A response that nobody releases would hold up other streams until it expires.
+func TestEveryWayOfReadingReleasesItsResponse(t *testing.T) {
+	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
+		topic := testkafka.UniqueName(t)
+		b.CreateTopic(topic, 2, nil)
+		testkafka.NewWriter(t, b).Write(testkafka.Numbered(topic, 0, 0, 10)...)
+		f := startFetcher(t, b, func(o *Options) { o.BufferBytes = 8 << 20 })
+		f.quickLimit.expiry, f.refetchLimit.expiry = time.Hour, time.Hour
+		used := func(l *responseLimit) bool {
+			if !l.free.TryAcquire(l.bytes) {
+				return true
+			}
+			l.free.Release(l.bytes)
+			return false
+		}
+
+		lagging := f.Open(topic, 0, 0)
+		batch := batchUntil(t, lagging, nil, func(b scheduler.Batch) bool { return len(b.Records) > 0 })
+		batch.GiveBack()
+		empty := f.Open(topic, 1, 0)
+		batch = <-empty.Batches()
+		batch.GiveBack()
+		unread := f.Open(topic, 0, 0)
+		unread.Close()
+		for batch := range f.Recall(topic, 0, [16]byte{}, []scheduler.Range{{From: 2, Below: 5}}).Batches() {
+			require.NoError(t, batch.Err)
+		}
+		require.Eventually(t, func() bool { return !used(f.quickLimit) && !used(f.refetchLimit) }, testkafka.Timeout, time.Millisecond)
+	})
+}
