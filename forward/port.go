@@ -28,8 +28,6 @@ type Port struct {
 	inFlight int
 	closed   bool
 	spare    []*delivery
-	sizes    []int64
-	out      []delay.Outgoing
 	seen     *isolatedSet // the isolated partitions that Port.Apart last returned
 	headers  int          // estimated headers for each record
 
@@ -46,6 +44,17 @@ type Port struct {
 // chunk is the most records passed to the producer in one call. Those records share their allocations, so a
 // larger chunk would keep memory alive longer.
 const chunk = 512
+
+// maxSpare is how many results a port without records in flight keeps room for.
+const maxSpare = 64
+
+// scratch has the buffers of one call to the producer. All ports share a pool of them, because few send at any moment.
+type scratch struct {
+	sizes [chunk]int64
+	out   [chunk]delay.Outgoing
+}
+
+var scratches = sync.Pool{New: func() any { return new(scratch) }}
 
 // recordOverhead estimates the bytes that a record in flight needs beyond its payload: its delivery struct,
 // its headers and its share of the producer's batch.
@@ -140,21 +149,23 @@ func (p *Port) sendChunk(entries []bucket.Entry, reserve reserver) int {
 	if !p.maySend(at) {
 		return 0
 	}
-	p.sizes = p.sizes[:0]
+	buffers := scratches.Get().(*scratch)
+	defer scratches.Put(buffers)
+	sizes := buffers.sizes[:0]
 	for i := range entries {
 		if entries[i].Message == nil {
 			break // The payload is not in memory, and must be refetched from Kafka first.
 		}
-		p.sizes = append(p.sizes, sizeOf(&entries[i]))
+		sizes = append(sizes, sizeOf(&entries[i]))
 	}
-	if len(p.sizes) == 0 {
+	if len(sizes) == 0 {
 		return 0
 	}
-	r := reserve(p.f, p.sizes, at)
+	r := reserve(p.f, sizes, at)
 	if r.n == 0 {
 		return 0
 	}
-	if !p.submit(r, entries[:r.n]) {
+	if !p.submit(r, entries[:r.n], buffers) {
 		return 0
 	}
 	p.inFlight += r.n
@@ -181,16 +192,24 @@ func (p *Port) hasReturned() bool {
 func (p *Port) Drain(report func(e bucket.Entry, o delay.Outcome)) {
 	p.mu.Lock()
 	done := p.deliveries.results
-	p.deliveries.results, p.deliveries.returned = p.spare, 0
-	p.mu.Unlock()
 	p.inFlight -= len(done)
+	p.deliveries.results, p.deliveries.returned = p.reusable(p.spare), 0
+	p.mu.Unlock()
 	for i, s := range done {
 		e := s.entry
 		s.entry.Message = nil // s shares an allocation with other deliveries, so release its payload now
 		done[i] = nil
 		report(e, s.outcome)
 	}
-	p.spare = done[:0]
+	p.spare = p.reusable(done)
+}
+
+// reusable returns a buffer for results, or nil if it is large and no result is expected.
+func (p *Port) reusable(results []*delivery) []*delivery {
+	if p.inFlight == 0 && cap(results) > maxSpare {
+		return nil
+	}
+	return results[:0]
 }
 
 // Ready returns a channel that is signalled when there are results to drain or capacity to send.

@@ -124,18 +124,18 @@ func (f *Forwarder) reserveIn(l *lane, p *Port, sizes []int64, at time.Duration)
 // submit builds the reserved records and passes them to the producer or the transaction batch. It
 // cancels the reservation and returns false if the lease has ended, or a lane was parked or isolated,
 // since the reservation.
-func (p *Port) submit(r reservation, entries []bucket.Entry) bool {
+func (p *Port) submit(r reservation, entries []bucket.Entry, buffers *scratch) bool {
 	defer r.submitting.Add(-1)
 	n := len(entries)
 	records := make([]delivery, n)
-	b := builder{now: p.f.now().UnixMilli(), out: p.out[:0], space: delay.Space{
+	b := builder{now: p.f.now().UnixMilli(), out: buffers.out[:0], space: delay.Space{
 		Headers: make([]delay.Header, 0, n*p.headers),
 		Values:  make([]byte, 0, n*(len(p.topic)+usualValues)),
 	}}
 	b.partitioner = p.rules.PartitionerFor(r.lane.target)
 	for i := range entries {
 		s := &records[i]
-		*s = delivery{entry: entries[i], port: p, lane: r.lane, bytes: p.sizes[i], epoch: r.epoch, second: r.second, isolations: r.isolations, trial: r.trial}
+		*s = delivery{entry: entries[i], port: p, lane: r.lane, bytes: buffers.sizes[i], epoch: r.epoch, second: r.second, isolations: r.isolations, trial: r.trial}
 		if r.toDLQ {
 			s.refusal = cmp.Or(r.refusal, entries[i].Message.Refusal(), unexplained)
 		}
@@ -156,7 +156,6 @@ func (p *Port) submit(r reservation, entries []bucket.Entry) bool {
 		r.producer.Produce(r.lane.target, b.out)
 	}
 	clear(b.out)
-	p.out = b.out[:0]
 	p.headers = min((b.headers+n-1)/n, maxHeaders)
 	return handed
 }
