@@ -64,6 +64,8 @@ func (ds *drains) cancel(r drainReason) { ds.all[r] = nil }
 
 func (ds *drains) active(r drainReason) bool { return ds.all[r] != nil }
 
+func (ds *drains) any() bool { return ds.all != [drainReasons]*drain{} }
+
 // resetting reports whether the partition's state will be reset once its records in flight have finished.
 func (ds *drains) resetting() bool {
 	return ds.active(forTruncation) || ds.active(forDecision) || ds.active(forRecorder)

@@ -47,7 +47,7 @@ func (s *sleeper) stuckFor(boot time.Duration) time.Duration {
 func (p *partition) idleUntil(now int64) int64 {
 	r, b := p.reader, p.barrier
 	switch {
-	case p.phase != running, !p.committer.saved(), p.committer.fenced, p.port.InFlight() > 0, p.drains.all != [drainReasons]*drain{}:
+	case p.phase != running, !p.committer.saved(), p.committer.fenced, p.port.InFlight() > 0, p.drains.any():
 	case r.busy, r.stalled, r.err != nil: // After a fetch error, a commit finds out whether the topic was deleted.
 	case !p.intake.rebuild.done && !p.intake.candidate.undecided:
 	case p.refetcher.stream != nil, len(p.refetcher.unconfirmed) > 0, b.asking, b.waiting, b.scan.stream != nil:

@@ -9,6 +9,9 @@ import (
 // maxSleep is the longest time between two readings of the clock. It limits how late a clock step can make a record.
 const maxSleep = time.Second
 
+// ackWait is how long acknowledgements may wait for the next turn, if nothing waits for them. That saves steady traffic a turn for each send.
+const ackWait = 25 * time.Millisecond
+
 func (p *partition) run(memory []remembered) {
 	defer close(p.quit)
 	defer p.close()
@@ -17,7 +20,11 @@ func (p *partition) run(memory []remembered) {
 	p.restore(memory)
 	for {
 		var wake <-chan time.Time
-		if d := p.turn(); d == never {
+		d, acks := p.turn(), p.port.Ready()
+		if d <= ackWait && !p.awaitsAcks() {
+			acks = nil
+		}
+		if d == never {
 			timer.Stop()
 		} else {
 			wake = wait.Reset(timer, d)
@@ -57,11 +64,16 @@ func (p *partition) run(memory []remembered) {
 			p.commitEnded(p.committer.finish(r))
 		case finish := <-p.progress.results:
 			finish()
-		case <-p.port.Ready():
+		case <-acks:
 		case <-p.sleeper.wake:
 		case <-wake:
 		}
 	}
+}
+
+// awaitsAcks reports whether anything needs the outcome of the records in flight, or the capacity and memory that they hold.
+func (p *partition) awaitsAcks() bool {
+	return p.phase != running || p.transactions != nil || p.drains.any() || p.store.Waiting() || p.reader.halted() || p.refetcher.stream != nil
 }
 
 func (p *partition) accept(b Batch) {
@@ -99,6 +111,7 @@ func (p *partition) turn() time.Duration {
 	moreDue := p.maySend(boot) && p.sendDue(wall.UnixMilli(), boot)
 	barrierAt := p.barrier.ask(p.reader.halted(), boot)
 	p.store.Sweep(p.refetcher.stream != nil)
+	p.refetcher.age(boot)
 	if p.reader.active() && p.phase != gone && p.progress.maySend() {
 		p.refetcher.plan(p.store, boot)
 	}

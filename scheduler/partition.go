@@ -73,7 +73,7 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 	p := &partition{
 		scope: sc, name: fmt.Sprintf("%s/%d", c.Topic, c.Partition), s: s, port: port,
 		reader:    &reader{scope: sc, from: s.parts.Log},
-		refetcher: &refetcher{scope: sc, from: s.parts.Recaller},
+		refetcher: &refetcher{scope: sc, from: s.parts.Recaller, limits: s.passes},
 		barrier:   newBarrier(sc, s.requestWatermark(c)),
 		committer: newCommitter(sc, s.opts, port.SetLease),
 		drains:    drains{port: port, log: sc.log},
@@ -90,7 +90,8 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 	p.intake = newIntake(sc, start, p.reader, p.canceller, &s.rebuilds, p.committer.markRead)
 	p.progress = newProgress(&commitParts{scope: sc, intake: p.intake, committer: p.committer, transactions: p.transactions}, s)
 	p.store = pending.New(pending.Config{
-		Budget: s.parts.Budget, IndexBytes: &s.indexBytes, DLQ: src.Rules.DeadLetter(c.Topic), Precision: s.opts.Precision.Milliseconds(),
+		Budget: s.parts.Budget, IndexBytes: &s.indexBytes, Refetching: &s.refetching,
+		DLQ: src.Rules.DeadLetter(c.Topic), Precision: s.opts.Precision.Milliseconds(),
 		NewLane: p.sender.configure, Completed: p.completed, Evictions: s.metrics.evicted, Log: sc.log,
 	}, p.newTracker(start.from))
 	return p

@@ -31,11 +31,13 @@ type refetcher struct {
 	*scope
 	pass
 
-	from Recaller
+	from   Recaller
+	limits *passLimits
 	// unconfirmed has the wanted records that a pass did not find; the next pass asks for them again. Only a fetch at
 	// exactly a record's offset, or a log that starts above it, proves that the record was deleted.
 	unconfirmed []bucket.Wanted
 	exact       map[int64]bool
+	suspended   bool // the last pass was ended for lack of memory, and the next one continues it
 
 	notBefore      time.Duration
 	passTime       time.Duration // the expected duration of a pass
@@ -50,6 +52,8 @@ type pass struct {
 	began    time.Duration
 	prefetch bool  // the pass includes records that are not due yet
 	blocked  bool  // the next payload waits for memory
+	counted  bool  // passLimits counts the pass as running
+	kept     int64 // the bytes that passLimits counts for the current batch
 	matched  int64 // the offset after the last record that matched the index
 	mismatch *mismatch
 	err      error
@@ -63,7 +67,7 @@ type mismatch struct {
 
 func (r *refetcher) reset(store *pending.Store) {
 	r.endPass(store)
-	*r = refetcher{scope: r.scope, from: r.from, passTime: r.passTime}
+	*r = refetcher{scope: r.scope, from: r.from, limits: r.limits, passTime: r.passTime}
 }
 
 func (r *refetcher) expect(d time.Duration) { r.passTime = max(r.passTime, d) }
@@ -71,6 +75,9 @@ func (r *refetcher) expect(d time.Duration) { r.passTime = max(r.passTime, d) }
 func (r *refetcher) runnable() bool { return r.busy && !r.blocked }
 
 func (r *refetcher) wakeAt(store *pending.Store, boot time.Duration) time.Duration {
+	if r.counted {
+		return r.began + passCountsFor
+	}
 	if r.notBefore > boot && (store.Refetching() > 0 || len(r.unconfirmed) > 0) {
 		return r.notBefore
 	}
@@ -81,9 +88,16 @@ func (r *refetcher) plan(store *pending.Store, boot time.Duration) {
 	if r.stream != nil || boot < r.notBefore {
 		return
 	}
-	// Prefetch early enough for two refetch passes: one that may already be running, and the one that fetches these payloads.
-	wanted, result := store.Prefetch(store.Awaited(nil), min(minLead+2*r.passTime, maxLead))
-	if result == pending.NoMemory {
+	if !r.limits.mayStart() {
+		r.notBefore = boot + passInterval
+		return
+	}
+	wanted, result := []bucket.Wanted(nil), pending.Skipped
+	if !r.suspended { // Records with lower offsets would keep a suspended pass from ever reaching its end.
+		// Prefetch early enough for two refetch passes: one that may already be running, and the one that fetches these payloads.
+		wanted, result = store.Prefetch(store.Awaited(nil), min(minLead+2*r.passTime, maxLead))
+	}
+	if r.suspended = false; result == pending.NoMemory {
 		r.notBefore = boot + passInterval
 	}
 	if wanted = append(wanted, r.unconfirmed...); len(wanted) == 0 {
@@ -92,7 +106,8 @@ func (r *refetcher) plan(store *pending.Store, boot time.Duration) {
 	}
 	slices.SortFunc(wanted, func(a, b bucket.Wanted) int { return cmp.Compare(a.Offset, b.Offset) })
 	wanted = slices.CompactFunc(wanted, func(a, b bucket.Wanted) bool { return a.Offset == b.Offset })
-	r.pass, r.unconfirmed = pass{wanted: wanted, began: boot, prefetch: result == pending.OK}, nil
+	r.pass, r.unconfirmed = pass{wanted: wanted, began: boot, prefetch: result == pending.OK, counted: true}, nil
+	r.limits.running.Add(1)
 	r.stream = r.from.Recall(r.claim.Topic, r.claim.Partition, r.claim.TopicID, ranges(offsetsOf(wanted), r.exact, store.RecordBytes()))
 	r.metrics.passes.Inc()
 }
@@ -156,6 +171,7 @@ func (r *refetcher) apply(store *pending.Store) *mismatch {
 			}
 		case next == r.batch.Next:
 			r.endBatch()
+			r.releaseKept()
 		case len(r.unread) == 0 || r.unread[0].Offset > next:
 			r.notFound(store, r.wanted[0])
 			r.wanted, n = r.wanted[1:], n+1
@@ -163,7 +179,36 @@ func (r *refetcher) apply(store *pending.Store) *mismatch {
 			r.unread, r.wanted, n = r.unread[1:], r.wanted[1:], n+1
 		}
 	}
-	return r.mismatch
+	mismatch := r.mismatch
+	if r.blocked && r.kept == 0 {
+		// The stream has fetched the next batch too.
+		if r.kept = 2 * int64(len(r.batch.Records)) * store.RecordBytes(); !r.limits.keep(r.kept) {
+			r.endPass(store)
+			r.suspended = true
+		}
+	}
+	return mismatch
+}
+
+// age lets another partition start a pass if this one's takes long.
+func (r *refetcher) age(boot time.Duration) {
+	if boot-r.began >= passCountsFor {
+		r.uncount()
+	}
+}
+
+func (r *refetcher) uncount() {
+	if r.counted {
+		r.limits.running.Add(-1)
+		r.counted = false
+	}
+}
+
+func (r *refetcher) releaseKept() {
+	if r.kept > 0 {
+		r.limits.kept.Add(-r.kept)
+		r.kept = 0
+	}
 }
 
 // restore offers the next record to the store. It returns false if the pass must wait for memory.
@@ -207,6 +252,8 @@ func (r *refetcher) endPass(store *pending.Store) {
 		return
 	}
 	r.close()
+	r.releaseKept()
+	r.uncount()
 	store.EndPass()
 	boot := r.clock.Boot()
 	if r.prefetch && len(r.wanted) == 0 {

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/bucket"
+	"delay-scheduler/delay"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler/internal/pending"
 )
@@ -24,7 +25,7 @@ func TestMissingRecordIsFetchedAgainBeforeGivingUp(t *testing.T) {
 	store.KeepPayloadsUntil(0)
 	addAll(sc, store, records)
 	store.Pop(2000)
-	r := refetcher{scope: sc, from: log}
+	r := refetcher{scope: sc, from: log, limits: newPassLimits(0)}
 	r.expect(20 * time.Second)
 
 	r.plan(store, 0)
@@ -52,4 +53,60 @@ func TestSparseFetchRangeListsWantedOffsets(t *testing.T) {
 		{From: 900_000, Below: 900_001},
 		{From: 900_003, Below: 900_004, Exact: true},
 	}, ranges(offsetsOf(wanted), map[int64]bool{900_003: true}, 512))
+}
+
+func TestBlockedPassDropsItsBatchWhenOthersKeepTooMany(t *testing.T) {
+	sc, log, records := newScope(), new(recordingRecaller), recordsDueAt2s(4)
+	for i := range records {
+		records[i].Value = make([]byte, 40<<20) // One fits in the budget, and one more may exceed it.
+	}
+	store := newStore(sc, func(*pending.Lane) {})
+	store.KeepPayloadsUntil(0)
+	addAll(sc, store, records)
+	store.Pop(2000)
+	limits := newPassLimits(0)
+	r := refetcher{scope: sc, from: log, limits: limits}
+	block := func(records []delay.Record) {
+		r.plan(store, time.Second)
+		r.accept(store, Batch{Records: records, Next: 4}, true)
+		require.Nil(t, r.apply(store))
+	}
+
+	block(records)
+	require.True(t, r.blocked, "the only blocked pass keeps its batch")
+	r.endPass(store)
+	require.Zero(t, limits.kept.Load())
+
+	limits.keep(1)
+	block(records[2:])
+	require.Nil(t, r.stream)
+	require.EqualValues(t, 1, limits.kept.Load())
+	r.plan(store, time.Second)
+	require.Equal(t, []Range{{From: 2, Below: 4}}, log.ranges)
+	require.Equal(t, 4, store.Offsets().Pending())
+}
+
+func TestPartitionsTakeTurnsAtRefetching(t *testing.T) {
+	sc, limits := newScope(), &passLimits{maxRunning: 1}
+	partition := func() (*refetcher, *pending.Store) {
+		store := newStore(sc, func(*pending.Lane) {})
+		store.KeepPayloadsUntil(0)
+		addAll(sc, store, recordsDueAt2s(3))
+		store.Pop(2000)
+		return &refetcher{scope: sc, from: new(recordingRecaller), limits: limits}, store
+	}
+	hung, hungStore := partition()
+	next, nextStore := partition()
+
+	hung.plan(hungStore, 0)
+	next.plan(nextStore, 0)
+	require.Nil(t, next.stream)
+	require.Equal(t, passInterval, next.wakeAt(nextStore, 0))
+
+	hung.age(hung.wakeAt(hungStore, 0))
+	next.plan(nextStore, passCountsFor)
+	require.NotNil(t, next.stream, "a pass that hangs must not stop other partitions")
+	hung.endPass(hungStore)
+	next.endPass(nextStore)
+	require.Zero(t, limits.running.Load())
 }

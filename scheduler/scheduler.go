@@ -130,6 +130,8 @@ type Scheduler struct {
 	verifying atomic.Bool // a clock jump is being checked against the brokers
 
 	indexBytes atomic.Int64 // index memory of all partitions
+	refetching atomic.Int64 // due records of all partitions that wait for payloads
+	passes     *passLimits
 	lease      sharedLease
 	losses     recentLosses
 	rebuilds   rebuildLoad
@@ -156,10 +158,10 @@ func New(o Options, parts Parts, log *zap.Logger, reg prometheus.Registerer) (*S
 	}
 	s := &Scheduler{
 		opts: o, parts: parts, log: log.Named("scheduler"),
-		rebuilds: rebuildLoad{budget: parts.Budget},
-		nonce:    binary.BigEndian.Uint64(seed[:]),
-		loops:    map[topicPartition]*partition{},
-		memory:   map[topicPartition][]remembered{},
+		rebuilds: rebuildLoad{budget: parts.Budget}, passes: newPassLimits(parts.Budget.Limit()),
+		nonce:  binary.BigEndian.Uint64(seed[:]),
+		loops:  map[topicPartition]*partition{},
+		memory: map[topicPartition][]remembered{},
 	}
 	s.forecasts = make(chan forecast, 1)
 	s.forecasts <- forecast{}

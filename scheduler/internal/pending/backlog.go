@@ -2,6 +2,7 @@ package pending
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -17,6 +18,11 @@ const (
 	refetchingDivisor = 64
 	minRefetching     = 256
 	maxRefetching     = 16384
+	// The waiting records of all partitions may use 1/allRefetchingDivisor of the budget. Beyond that, a partition may have
+	// what fits in 1/ownRefetchingDivisor of its share, and at least leastRefetching.
+	allRefetchingDivisor = 8
+	ownRefetchingDivisor = 4
+	leastRefetching      = 8
 	// maxUnordered bounds the records that are sent out of due order. A commit must list each of them, and its metadata
 	// has space for only two or three thousand.
 	maxUnordered = 2048
@@ -32,11 +38,13 @@ type backlog struct {
 	fit       int // the highest value of capacity that the memory budget allows
 	boot      time.Duration
 
+	allRefetching *atomic.Int64 // Config.Refetching
+	counted       int64         // this store's part of allRefetching
+
 	lanes      laneTable
 	active     []*Lane // the lanes that have queued records
 	refetching refetchSet
 	unplaced   []bucket.Entry // returned or refetched records; requeue inserts them with one sort per lane
-	keys       []bucket.Key   // reused buffer for refill
 }
 
 func newBacklog(cfg Config, mem *memory) backlog {
@@ -44,14 +52,43 @@ func newBacklog(cfg Config, mem *memory) backlog {
 	capacity := int(min(max(fit, minRefetching), maxRefetching))
 	return backlog{
 		mem: mem, evictions: cfg.Evictions, log: cfg.Log,
-		capacity: capacity, fit: capacity,
+		capacity: capacity, fit: capacity, allRefetching: cfg.Refetching,
 		lanes:      laneTable{byName: map[laneName]*Lane{}, created: cfg.NewLane},
-		refetching: refetchSet{missing: map[int64]missingPayload{}, ties: map[tie][]bucket.Entry{}},
+		refetching: newRefetchSet(),
 	}
 }
 
-// LimitRefetching limits how many due records may wait at once for their payloads to be refetched from Kafka.
-func (s *Store) LimitRefetching(n int) { s.due.capacity = min(s.due.fit, n) }
+// LimitRefetching limits how many due records may wait at once for their payloads to be refetched from Kafka. The limit is lower
+// than n if other partitions have many such records. Call it once a turn.
+func (s *Store) LimitRefetching(n int) {
+	b, each := &s.due, bucket.Cost(0)+refetchingBytes
+	all := max(b.mem.budget.Limit()/allRefetchingDivisor/each, maxUnordered)
+	left := all - (b.allRefetching.Load() - b.counted)
+	own := b.mem.account.Share() / ownRefetchingDivisor / each
+	b.capacity = min(b.fit, n, int(max(left, own, leastRefetching)))
+}
+
+func (b *backlog) countRefetching(n int) {
+	if grown := int64(n) - b.counted; grown != 0 {
+		b.allRefetching.Add(grown)
+		b.counted = int64(n)
+	}
+}
+
+// trim frees the memory that the queues no longer need. The budget counts only their records, so with many partitions their
+// unused capacity would exceed it.
+func (b *backlog) trim() {
+	b.countRefetching(len(b.refetching.missing))
+	if b.refetching.trim(); b.refetching.evicted == 0 {
+		b.mem.releasePaced()
+	}
+	for _, l := range b.active {
+		l.ready.trim(b.spareEntries())
+	}
+}
+
+// spareEntries returns the unused capacity that a queue may keep: an eighth of the partition's share.
+func (b *backlog) spareEntries() int { return int(b.mem.account.Share() / 8 / entryBytes) }
 
 func (b *backlog) maxUnordered() int { return min(b.capacity, maxUnordered) }
 
@@ -145,8 +182,7 @@ func (b *backlog) flushRefetched() {
 func (b *backlog) requeue() {
 	if len(b.unplaced) > 0 {
 		b.insertAll(b.unplaced)
-		clear(b.unplaced)
-		b.unplaced = b.unplaced[:0]
+		b.unplaced = nil
 	}
 }
 

@@ -58,6 +58,7 @@ func (b *backlog) evictTail(l *Lane, n int) (freed int64) {
 
 func (b *backlog) evictSlowLanes(goal int64) (freed int64) {
 	b.requeue() // Requeue first, or returned and refetched records would overtake those whose payloads are dropped.
+	freed = b.mem.releasePaced()
 	for _, l := range b.active {
 		if freed < goal && l.slow(b.boot) && !b.mem.pinned {
 			freed += b.evictLane(l)
@@ -101,9 +102,15 @@ func (b *backlog) refill() {
 		if l.evicted.keys.Len() == 0 || l.Ready() > Chunk/2 {
 			continue
 		}
-		b.keys = l.evicted.keys.pop(b.refillCount(l, max(sending, 1)), b.keys[:0])
-		b.mem.chargeEntries(len(b.keys))
-		for _, k := range b.keys {
+		paced := l.state() == admission.Paced
+		if paced && l.evicted.keys.Len() > b.mem.pacedCapacity() && !b.mem.pinned {
+			b.evictTail(l, len(l.evicted.tail)) // These are sent last, and their memory would make every refetch smaller.
+		}
+		keys := l.evicted.keys.pop(b.refillCount(l, max(sending, 1)), nil)
+		if b.mem.chargeEntries(len(keys)); paced {
+			b.mem.reservePaced(min(len(keys), b.mem.pacedCapacity()))
+		}
+		for _, k := range keys {
 			b.refetching.add(l, tie{k.Due, l.id}.entry(k.Offset), true)
 		}
 	}
@@ -115,11 +122,14 @@ func (b *backlog) refillCount(l *Lane, lanes int) int {
 		max(int(b.mem.capacity())/lanes, minPrefetch))
 	switch {
 	case l.state() == admission.Paced:
+		// These payloads stay in memory for long, so request only what fits. Each request may cost a pass over the whole log,
+		// so wait until most of the last one is sent.
 		want, have := l.Admission.Prefetch(b.boot), l.Waiting()-l.evicted.keys.Len()-len(l.evicted.tail)
-		if have > want/2 {
+		fit := max(b.mem.pacedCapacity()/lanes, min(minPrefetch, int(b.mem.account.Share()/overdraftDivisor/b.mem.average)), 1)
+		if have > min(want, fit)/2 {
 			return 0
 		}
-		return min(n, want-have)
+		return min(n, want-have, fit)
 	case l.refusedSince != 0: // The forwarder refuses this lane, so refetch only one record, to probe the target.
 		if l.Ready() > 0 || b.boot-l.probedAt < refusingAfter || b.refetching.hasBefore(l, bucket.Endless) {
 			return 0

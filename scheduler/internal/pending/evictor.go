@@ -67,7 +67,7 @@ func (v *evictor) evictIndexed(goal, after int64) int64 {
 
 // chargeRefetched charges the budget for a refetched payload, and reports whether it fit. Set awaited if the record is due.
 func (v *evictor) chargeRefetched(l *Lane, w bucket.Wanted, bytes int64, awaited bool) bool {
-	if v.mem.useReserved(bytes) {
+	if awaited && v.mem.usePaced(bytes) || v.mem.useReserved(bytes) || v.mem.tryCharge(bytes) {
 		return true
 	}
 	if l.slow(v.due.boot) { // A slow lane may displace only the payloads of slow lanes.
@@ -127,6 +127,7 @@ func (s *Store) YieldMemory() { s.evictor.yield() }
 
 // ChargeIndex charges the memory budget for all data structures other than payloads, at their current size. Call it once a turn.
 func (s *Store) ChargeIndex() {
+	s.due.trim()
 	var size int64
 	if s.offsets.Pending() > 0 || s.entries > 0 {
 		size = s.index.Bytes() + s.hours.bytes() + s.names.bytes() + s.offsets.Bytes() + s.due.bytes() + s.awaitingDLQ.bytes()

@@ -16,6 +16,8 @@ const (
 	// Overdue payloads may always use a quarter of the partition's memory share, even if the budget is full. Otherwise a failing
 	// target's backlog could fill the budget and leave the other targets memory for only one record at a time.
 	overdraftDivisor = 4
+	// A rate-limited lane may reserve a quarter of the free pool, so n such lanes leave 3/(n+3) of it to others.
+	pacedPoolDivisor = 4
 	noOffset         = -1
 )
 
@@ -28,6 +30,7 @@ type memory struct {
 
 	index     int64 // charged for the index, the completed set and the queues
 	reserved  int64 // charged for payloads that are being prefetched
+	paced     int64 // charged for payloads that rate-limited lanes have requested
 	average   int64 // moving average of a record's cost
 	oversized int64 // offset of the one record that may exceed the budget by any amount
 	full      bool  // the index may not grow
@@ -99,6 +102,38 @@ func (m *memory) reserve(n int64) int64 {
 	}
 	m.reserved = n * m.average
 	return n
+}
+
+// pacedCapacity returns how many payloads rate-limited lanes may reserve memory for.
+func (m *memory) pacedCapacity() int {
+	free := m.account.Free()
+	own := min(max(m.account.Share()-m.account.Used(), 0), free)
+	return int((own + (free-own)/pacedPoolDivisor) / m.average)
+}
+
+// reservePaced charges for n payloads of a rate-limited lane in advance, if they fit. Otherwise all partitions would count on the same free memory.
+func (m *memory) reservePaced(n int) {
+	if bytes := int64(n) * m.average; n > 0 && m.tryCharge(bytes) {
+		m.paced += bytes
+	}
+}
+
+func (m *memory) usePaced(bytes int64) bool {
+	if m.paced < bytes {
+		return false
+	}
+	m.paced -= bytes
+	return true
+}
+
+// releasePaced returns the unused part of reservePaced to the budget. The result is in bytes.
+func (m *memory) releasePaced() int64 {
+	bytes := m.paced
+	if bytes > 0 {
+		m.refund(bytes)
+		m.paced = 0
+	}
+	return bytes
 }
 
 func (m *memory) useReserved(bytes int64) bool {

@@ -41,7 +41,7 @@ type model struct {
 func newModel(t testing.TB, budget int64) *model {
 	m := &model{t: t, completed: map[int64]Reason{}}
 	m.Store = New(Config{
-		Budget: bucket.NewBudget(budget), IndexBytes: new(atomic.Int64), DLQ: "dlq",
+		Budget: bucket.NewBudget(budget), IndexBytes: new(atomic.Int64), Refetching: new(atomic.Int64), DLQ: "dlq",
 		NewLane: func(*Lane) {}, Evictions: &m.evictions, Log: zap.NewNop(),
 		Completed: func(e bucket.Entry, target string, why Reason) {
 			if _, twice := m.completed[e.Offset]; twice || m.now < m.requests[e.Offset].Due || target != m.requests[e.Offset].Target {

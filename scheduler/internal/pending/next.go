@@ -5,11 +5,15 @@ import (
 	"time"
 )
 
+// Waiting reports whether any due record is not in flight yet.
+func (s *Store) Waiting() bool {
+	return len(s.due.active) > 0 || len(s.due.unplaced) > 0 || s.Refetching() > 0 || len(s.awaitingDLQ.keys) > 0
+}
+
 // NextWork returns when the store next has work to do, in epoch ms. A change to the store, or another partition's request for
 // memory, can create work sooner. lead is how long before their due time payloads are prefetched.
 func (s *Store) NextWork(lead time.Duration) int64 {
-	b := &s.due
-	if len(b.active) > 0 || len(b.unplaced) > 0 || s.Refetching() > 0 || len(s.awaitingDLQ.keys) > 0 || s.names.purging > 0 || s.Full() {
+	if s.Waiting() || s.names.purging > 0 || s.Full() {
 		return s.now
 	}
 	at := int64(math.MaxInt64)

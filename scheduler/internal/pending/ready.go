@@ -15,8 +15,10 @@ type readyQueue struct {
 }
 
 // An emptied readyQueue keeps its array for reuse if the capacity is at most maxBusyEntries while the lane still has due records,
-// or at most maxSpareEntries otherwise.
+// or at most maxSpareEntries otherwise. A small share of the budget lowers both.
 const maxSpareEntries, maxBusyEntries = 4096, 4 * largeBacklog
+
+const entryBytes = 48 // the size of a bucket.Entry
 
 func compare(a, b bucket.Entry) int {
 	return cmp.Or(cmp.Compare(a.Due, b.Due), cmp.Compare(a.Offset, b.Offset))
@@ -65,9 +67,10 @@ func (q *readyQueue) drop(n int) {
 	}
 }
 
-func (q *readyQueue) shrink() {
-	if len(q.rest) == 0 && cap(q.rest) > maxSpareEntries {
-		q.rest = nil
+// trim moves the records to a smaller array if theirs is mostly unused and has a capacity above spare.
+func (q *readyQueue) trim(spare int) {
+	if left := q.rest[q.head:]; cap(q.rest) > max(spare, 4*len(left)) {
+		q.rest, q.head = append([]bucket.Entry(nil), left...), 0
 	}
 }
 

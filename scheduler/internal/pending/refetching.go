@@ -25,6 +25,18 @@ type refetchSet struct {
 	missing map[int64]missingPayload // by offset
 	ties    map[tie][]bucket.Entry   // in offset order; each slice's first entry lacks its payload
 	evicted int                      // how many records in missing came from an evictedQueue
+	peak    int                      // the most records that missing has had
+}
+
+func newRefetchSet() refetchSet {
+	return refetchSet{missing: map[int64]missingPayload{}, ties: map[tie][]bucket.Entry{}}
+}
+
+// trim replaces the maps once they are empty, because a map never shrinks.
+func (r *refetchSet) trim() {
+	if r.peak > leastRefetching && len(r.missing) == 0 && len(r.ties) == 0 {
+		*r = newRefetchSet()
+	}
 }
 
 type missingPayload struct {
@@ -40,6 +52,7 @@ func (r *refetchSet) add(l *Lane, e bucket.Entry, evicted bool) {
 	at := tie{e.Due, e.Lane}
 	r.missing[e.Offset] = missingPayload{at, evicted}
 	r.ties[at] = append(r.ties[at], e)
+	r.peak = max(r.peak, len(r.missing))
 	if evicted {
 		r.evicted++
 		l.evicted.requested++

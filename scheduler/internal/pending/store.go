@@ -2,6 +2,7 @@ package pending
 
 import (
 	"math"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -35,6 +36,7 @@ const (
 type Config struct {
 	Budget     *bucket.Budget
 	IndexBytes *atomic.Int64 // the index memory of all stores that share the Budget
+	Refetching *atomic.Int64 // their due records that wait for payloads
 	DLQ        string
 	Precision  int64 // records leave the index at multiples of so many ms; 0 means 1
 	// NewLane may set the Admission, the Excuser and the Partitioner of a new lane.
@@ -66,7 +68,6 @@ type Store struct {
 
 	now      int64         // epoch ms
 	nextPop  time.Duration // boot time; the earliest next pop while the backlog is large
-	popped   []bucket.Entry
 	logStart int64
 	deleted  map[int64]struct{} // indexed offsets above logStart that the log no longer has
 }
@@ -96,6 +97,7 @@ func (s *Store) Reset(offsets *offset.Tracker) *Store {
 // Close returns all memory to the budget.
 func (s *Store) Close() {
 	s.index.Clear()
+	s.due.countRefetching(0)
 	s.mem.close()
 }
 
@@ -189,13 +191,17 @@ func (s *Store) Pop(until int64) (more bool) {
 // roundDown returns the last multiple of the precision that is not after a time, which must be after the epoch.
 func (s *Store) roundDown(ms int64) int64 { return ms - ms%max(s.cfg.Precision, 1) }
 
+// popBuffers has buffers for all stores, because few of them pop at any moment.
+var popBuffers = sync.Pool{New: func() any { return new([Chunk]bucket.Entry) }}
+
 func (s *Store) popChunk(until int64, limit int) int {
-	far := s.index.Far()
-	s.popped = s.pauses.pop(until, limit, s.popped[:0])
+	buffer, far := popBuffers.Get().(*[Chunk]bucket.Entry), s.index.Far()
+	defer popBuffers.Put(buffer)
+	popped := s.pauses.pop(until, limit, buffer[:0])
 	if far -= s.index.Far(); far > 0 {
 		s.mem.chargeEntries(far)
 	}
-	for _, e := range s.popped {
+	for _, e := range popped {
 		s.hours.add(e.Due, -1)
 		l := s.Lane(e.Lane)
 		s.offsets.Due(e.Offset, l.trackedDue(e.Due), l.hash)
@@ -215,8 +221,8 @@ func (s *Store) popChunk(until int64, limit int) int {
 		}
 	}
 	s.pauses.endPostponing()
-	clear(s.popped)
-	return len(s.popped)
+	clear(popped)
+	return len(popped)
 }
 
 // Lane returns the lane of a pending entry.
@@ -269,7 +275,7 @@ func (s *Store) complete(e bucket.Entry, why Reason) {
 func (s *Store) remove(l *Lane) {
 	s.entries--
 	if l.pending--; l.due == 0 {
-		l.ready.shrink()
+		l.ready.trim(min(s.due.spareEntries(), maxSpareEntries))
 	}
 	s.due.lanes.removeIfEmpty(l)
 }

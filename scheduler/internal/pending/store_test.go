@@ -1,7 +1,9 @@
 package pending
 
 import (
+	"math"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -93,4 +95,44 @@ func TestOversizedRetryDoesNotDeadlock(t *testing.T) {
 	m.turn(faults{outcome: delay.Returned}, 10)
 	m.finish()
 	require.Equal(t, []int64{0, 1}, m.order)
+}
+
+// Regression test: each partition kept up to 2,048 due records without payloads outside the index, whatever the budget.
+func TestManyPartitionsWithDueBacklogsStayWithinBudget(t *testing.T) {
+	const partitions, records, budget = 200, 1000, 8 << 20
+	cfg := newModel(t, budget).cfg
+	var stores []*Store
+	for range partitions {
+		s := New(cfg, offset.New(offset.Options{}))
+		s.KeepPayloadsUntil(0)
+		for at := range int64(records) {
+			s.Add(&delay.Record{Offset: at}, &delay.Request{Target: "a", Due: 1000}, nil, 1000, false)
+		}
+		s.SetTime(1000, time.Second)
+		s.LimitRefetching(math.MaxInt)
+		s.Pop(1000)
+		s.ChargeIndex()
+		require.GreaterOrEqual(t, s.Refetching(), leastRefetching)
+		stores = append(stores, s)
+	}
+	require.Greater(t, stores[0].Refetching(), records/2, "the first partition may use more than its share")
+	require.Less(t, cfg.Budget.Used(), int64(budget))
+	for _, s := range stores {
+		s.Close()
+	}
+	require.Zero(t, cfg.Refetching.Load())
+}
+
+func TestQueueGivesUpUnusedCapacity(t *testing.T) {
+	var q readyQueue
+	for at := range int64(1000) {
+		q.push(bucket.Entry{Offset: at})
+	}
+	q.drop(990)
+	q.trim(2000)
+	require.GreaterOrEqual(t, cap(q.rest), 1000)
+	q.trim(100)
+	require.Less(t, cap(q.rest), 100)
+	require.Equal(t, 10, q.len())
+	require.EqualValues(t, 990, q.peek(1)[0].Offset)
 }
