@@ -54,7 +54,7 @@ func (b *bench) burst(ctx context.Context) {
 	sarama, own := per(runs, func(r burstRun) transfer { return r.sarama }), per(runs, func(r burstRun) transfer { return r.own })
 	rates := per(runs, burstRun.rate)
 	b.report.Machine.CopyRate = median(per(own, transfer.rate))
-	b.report.judge(goalBurst, ratioFigure("burst: throughput / plain copy", perSecond, rates, per(own, transfer.rate)))
+	b.report.judge(goalBurst, ratioFigure("burst: throughput / plain copy", perSecond, rates, per(own, transfer.rate)).spread())
 	b.report.judge(goalForwarded, medianFigure("burst: throughput", perSecond, rates))
 	b.report.judge(goalFirst, medianFigure("burst: lateness of the first record", wholeMillis, per(runs, func(r burstRun) float64 { return r.first })))
 	late := per(runs, func(r burstRun) float64 { return r.late.P99 / float64(max(r.own.took.Milliseconds(), 1)) })

@@ -17,7 +17,7 @@ func (b *bench) exactBurst(ctx context.Context) {
 	b.warmUpWith(ctx, "exactly-once", kind) // Warm up again, because the initial warm-up used no transactions.
 	plain, exact := b.burstPairs(ctx, "exactly-once", burstKind{visible: true}, kind)
 	const name = "exactly-once burst"
-	b.report.judge(goalExactBurst, ratioFigure(name+": throughput / at-least-once", perSecond, per(exact, burstRun.rate), per(plain, burstRun.rate)))
+	b.report.judge(goalExactBurst, ratioFigure(name+": throughput / at-least-once", perSecond, per(exact, burstRun.rate), per(plain, burstRun.rate)).spread())
 	cpu := medianFigure(name+": CPU per record", microseconds, per(exact, burstRun.cpuPerRecord))
 	cpu.Baseline = per(plain, burstRun.cpuPerRecord)
 	b.report.add(cpu.detail("at-least-once: %.2f us", median(cpu.Baseline)))

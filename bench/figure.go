@@ -2,7 +2,9 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 )
 
 // figure is one row of a report.
@@ -96,6 +98,13 @@ func (f figure) against(u unit, runs, baseline []float64) figure {
 // detail adds a remark in brackets to a figure's text.
 func (f figure) detail(format string, args ...any) figure {
 	f.Text += " (" + fmt.Sprintf(format, args...) + ")"
+	return f
+}
+
+// spread adds the lowest and the highest ratio of single pairs to the text of a ratioFigure.
+func (f figure) spread() figure {
+	pairs := ratios(f.Runs, f.Baseline)
+	f.Text = strings.TrimSuffix(f.Text, ")") + fmt.Sprintf("; pairs: %.2f to %.2f)", slices.Min(pairs), slices.Max(pairs))
 	return f
 }
 

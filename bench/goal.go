@@ -51,7 +51,7 @@ func plainNumber(v float64) string {
 
 // The requirements and goals of the rows in docs/reference/benchmarks.md.
 var (
-	goalBurst        = goal{must: 0.85, aim: 1, atLeast: true}
+	goalBurst        = goal{must: 0.9, aim: 1, atLeast: true}
 	goalForwarded    = goal{must: 190_000, aim: 400_000, atLeast: true, absolute: true, unit: "/s"}
 	goalFirst        = goal{must: 50, aim: 10, absolute: true, unit: " ms"}
 	goalBurstLate    = goal{must: 1.3, aim: 1.1}
@@ -83,7 +83,11 @@ var (
 	goalPageReads    = goal{must: 1, unit: " %"}
 	goalOpenConsoles = goal{must: 1.5, aim: 1.1}
 
-	goalPrecision = goal{must: 0.35, aim: 0.2}
+	goalSteadyCPU      = goal{must: 1.4, aim: 1.1}
+	goalPrecision      = goal{must: 0.35, aim: 0.2}
+	goalCatchUp        = goal{must: 2, aim: 1.2}
+	goalLongCatchUp    = goal{must: 3, aim: 1.5}
+	goalLimitedCatchUp = goal{must: 0.9, atLeast: true}
 
 	goalRunLate  = goal{must: 2, aim: 1.1}
 	goalRunBurst = goal{must: 3, aim: 1.5}
@@ -96,7 +100,7 @@ var (
 	goalPartitions    = goal{must: 0.33, aim: 0.1}
 	goalProgressBytes = goal{must: 2, aim: 0.5, unit: " %"}
 	goalCarry         = goal{must: 2, aim: 1.1}
-	goalExactBurst    = goal{must: 0.7, aim: 0.9, atLeast: true}
+	goalExactBurst    = goal{must: 0.8, aim: 0.95, atLeast: true}
 	goalVisible       = goal{must: 150, aim: 70, unit: " ms"} // must is transaction.interval + 100 ms; aim is transaction.interval + 20 ms
 )
 

@@ -151,19 +151,24 @@ func (c *cluster) appendAt(ctx context.Context, topic string, instants []int64) 
 	c.withSender(ctx, 0, func(s *load.Sender) {
 		check(s.Resolve(ctx, topic))
 		records := recipe{target: topic, due: func(number int) time.Time { return time.UnixMilli(instants[number]) }}.make(0, len(instants))
-		var alarm wait.Alarm
-		defer alarm.Close()
-		for next := 0; next < len(instants); {
-			if due, _ := slices.BinarySearch(instants, time.Now().UnixMilli()+1); due > next {
-				check(s.Send(ctx, topic, records[next:due]))
-				next = due
-				continue
-			}
-			wake := time.UnixMilli(instants[next])
-			alarm.Add(time.Until(wake))
-			sleep(ctx, time.Until(wake))
-		}
+		atInstants(ctx, instants, func(from, below int) { check(s.Send(ctx, topic, records[from:below])) })
 	})
+}
+
+// atInstants waits for sorted epoch milliseconds with a precise timer, and calls reached with the indexes of those that have come.
+func atInstants(ctx context.Context, instants []int64, reached func(from, below int)) {
+	var alarm wait.Alarm
+	defer alarm.Close()
+	for next := 0; next < len(instants); {
+		if due, _ := slices.BinarySearch(instants, time.Now().UnixMilli()+1); due > next {
+			reached(next, due)
+			next = due
+			continue
+		}
+		wake := time.UnixMilli(instants[next])
+		alarm.Add(time.Until(wake))
+		sleep(ctx, time.Until(wake))
+	}
 }
 
 func (b *bench) reportSteady(rate int, forwarded, plain []windowRun) {

@@ -19,14 +19,12 @@ const (
 // other under one group id, because a scheduler reports itself degraded if another group reads its topics.
 func (b *bench) manyPartitions(ctx context.Context) {
 	b.say("partitions")
-	release, n := testproc.Releases[0], idleTopics
+	release := testproc.Releases[0]
 	earlier := b.withRelease(ctx, release)
-	if b.o.quick {
-		n = quickIdleTopics
-	}
 	f := &fixture{b: b}
 	defer f.close()
-	sources := repeat(n, func(int) string { return f.topic(ctx, "delay") })
+	sources := f.manySources(ctx)
+	n := len(sources)
 	target, dlq := f.topic(ctx, "target"), f.topic(ctx, "dlq")
 	b.cluster.withSender(ctx, linger, func(s *load.Sender) {
 		for _, source := range sources {
@@ -49,6 +47,15 @@ func (b *bench) manyPartitions(ctx context.Context) {
 		check(fmt.Errorf("the release used no measurable CPU time in %v: run without -quick", b.o.idle))
 	}
 	b.report.judge(goalPartitions, ratioFigure(fmt.Sprintf("partitions: idle CPU with %d partitions / commit %.7s", n*partitions, release.Commit), unit{"% of a core", 2}, now, before))
+}
+
+// manySources creates the delay topics of the measurements with many partitions.
+func (f *fixture) manySources(ctx context.Context) []string {
+	n := idleTopics
+	if f.b.o.quick {
+		n = quickIdleTopics
+	}
+	return repeat(n, func(int) string { return f.topic(ctx, "delay") })
 }
 
 // idleShares waits for processes to settle, and then measures the CPU use of all concurrently, in percent of a core.

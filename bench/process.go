@@ -88,10 +88,15 @@ func (f *fixture) start(ctx context.Context, s settings) *process {
 // startWithDefaults starts a scheduler with a minimal configuration that every release accepts, and does not wait until it is
 // ready. The consumer group is named after the first source topic.
 func (f *fixture) startWithDefaults(b *bench, name string, sources []string, dlq string) *process {
+	return f.startWith(b, name, sources, dlq, "")
+}
+
+// startWith is like startWithDefaults, and appends more YAML to the configuration.
+func (f *fixture) startWith(b *bench, name string, sources []string, dlq, more string) *process {
 	p := &process{Scheduler: proc.Scheduler{Binary: b.o.bin, Files: filepath.Join(b.dir, name), Detach: true}, source: sources[0], exact: b.exact}
 	p.config = func() string {
 		return fmt.Sprintf("kafka: {brokers: [\"%s\"]}\ngroup: {id: %s}\nsources: [{topics: [%s], dead_letter_topic: %s}]\nhttp: {listen: %q, pprof: true}\n",
-			strings.Join(b.cluster.brokers, `", "`), p.source, strings.Join(sources, ", "), dlq, p.Addr)
+			strings.Join(b.cluster.brokers, `", "`), p.source, strings.Join(sources, ", "), dlq, p.Addr) + more
 	}
 	f.onClose(p.stop)
 	p.start()

@@ -10,8 +10,10 @@ func median[T number](values []T) T { return percentile(values, 50) }
 
 // ratio returns the median of values[i] / baseline[i]. Pairing the runs cancels out the machine's speed, which
 // changes from minute to minute but little within a pair.
-func ratio(values, baseline []float64) float64 {
-	return median(repeat(len(values), func(n int) float64 { return values[n-1] / baseline[n-1] }))
+func ratio(values, baseline []float64) float64 { return median(ratios(values, baseline)) }
+
+func ratios(values, baseline []float64) []float64 {
+	return repeat(len(values), func(n int) float64 { return values[n-1] / baseline[n-1] })
 }
 
 func medianDifference(values, baseline []float64) float64 {

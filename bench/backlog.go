@@ -1,0 +1,118 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"delay-scheduler/internal/dev/load"
+)
+
+const (
+	// The measurement "catch-up" has a tenth of the records of the flag -n, each of backlogValue bytes.
+	backlogValue = 4000
+	// Its records fell due within overdueSpan, in random order.
+	overdueSpan = time.Minute
+	// backlogRate is its rate limit, in records per second.
+	backlogRate = 5000
+	// smallestBudget is the least that memory.budget may be.
+	smallestBudget = 8 << 20
+)
+
+type catchUpRun struct {
+	faults
+	seconds float64 // from the start of the process to the last append
+	rate    float64 // records per second, from the first append to the last
+}
+
+func (r catchUpRun) took() float64 { return r.seconds }
+
+// catchUp measures how long one overdue backlog takes with a memory budget that holds all, half and a tenth of it.
+func (b *bench) catchUp(ctx context.Context) {
+	n := max(b.o.records/10, 1)
+	budgetFor := func(times int) string { return fmt.Sprintf("%dKiB", max(n*backlogValue/times, smallestBudget)>>10) }
+	var fits, twice, tenfold []catchUpRun
+	for round := range b.o.shortRuns() {
+		fits = append(fits, b.catchUpOnce(ctx, fmt.Sprintf("catch-up-fits-%d", round), n, settings{}))
+		twice = append(twice, b.catchUpOnce(ctx, fmt.Sprintf("catch-up-2-%d", round), n, settings{budget: budgetFor(2)}))
+		tenfold = append(tenfold, b.catchUpOnce(ctx, fmt.Sprintf("catch-up-10-%d", round), n, settings{budget: budgetFor(10)}))
+	}
+	limited := b.catchUpOnce(ctx, "catch-up-limited", n, settings{budget: budgetFor(10), limits: fmt.Sprintf(`[{topics: ["*-target"], rate: %d}]`, backlogRate)})
+	b.report.judge(goalCatchUp, ratioFigure("catch-up: time at twice the budget / within it", seconds, per(twice, catchUpRun.took), per(fits, catchUpRun.took)).spread())
+	b.report.judge(goalLongCatchUp, ratioFigure("catch-up: time at ten times the budget / twice", seconds, per(tenfold, catchUpRun.took), per(twice, catchUpRun.took)).spread())
+	b.report.judge(goalLimitedCatchUp, quotientFigure("catch-up: rate at ten times the budget / rate limit", limited.rate/backlogRate).detail("%.0f/s of %d/s", limited.rate, backlogRate))
+	reportFaults(b.report, "catch-up", slices.Concat(fits, twice, tenfold, []catchUpRun{limited})...)
+}
+
+// catchUpOnce writes n overdue records while the scheduler is stopped, starts it, and times their delivery.
+func (b *bench) catchUpOnce(ctx context.Context, name string, n int, s settings) catchUpRun {
+	f := b.fixture(ctx)
+	defer f.close()
+	f.start(ctx, s).stop() // The group needs a commit, or the overdue records would be held.
+	b.fill(ctx, f.source, n, recipe{target: f.target, due: dueWithin(time.Now().Add(-overdueSpan), overdueSpan), size: func(int) int { return backlogValue }}.make)
+	began := time.Now()
+	p := f.start(ctx, s)
+	profiled := b.profileCPU(ctx, p, name, 2*time.Second)
+	b.awaitAppended(ctx, f.target, n)
+	profiled()
+	p.stop()
+	delivered := b.cluster.read(ctx, f.target)
+	first, last := delivered.appendSpan()
+	r := catchUpRun{faults: delivered.faults(n), seconds: last.Sub(began).Seconds(), rate: float64(n) / max(last.Sub(first).Seconds(), 0.001)}
+	b.say("%s: %.2f s, %.0f/s", name, r.seconds, r.rate)
+	return r
+}
+
+// awaitAppended waits until a topic has at least n records. It asks the broker, because the scheduler's status grows with its partitions.
+func (b *bench) awaitAppended(ctx context.Context, topic string, n int) {
+	ctx, cancel := context.WithTimeoutCause(ctx, 2*timeoutFor(n), fmt.Errorf("wait for %d records in %s: timed out", n, topic))
+	defer cancel()
+	for appended := int64(0); appended < int64(n); {
+		sleep(ctx, slowPoll)
+		appended = 0
+		for _, bounds := range must(b.cluster.admin.Bounds(ctx, topic)) {
+			appended += bounds.Stable
+		}
+	}
+}
+
+// backlogMemory measures the peak resident memory of a scheduler with a small budget and many partitions. One backlog is overdue when
+// it starts. A second one is read first, and then falls due within a second, so that nearly all its payloads are refetched.
+func (b *bench) backlogMemory(ctx context.Context) {
+	f := &fixture{b: b}
+	defer f.close()
+	sources := f.manySources(ctx)
+	target, dlq := f.topic(ctx, "target"), f.topic(ctx, "dlq")
+	each := max(b.o.records/len(sources), 1)
+	n := each * len(sources)
+	b.say("backlog-memory: %d records in %d partitions", n, len(sources)*partitions)
+	start := func() *process {
+		p := f.startWith(b, "backlog-memory", sources, dlq, fmt.Sprintf("memory: {budget: %dMiB}\n", leastBudget>>20))
+		p.await(ctx, readyWait, time.Second, "the partitions", func(s status) bool { return s.Health.Ready && len(s.Partitions) == len(sources)*partitions })
+		return p
+	}
+	start().stop() // The group needs a commit, or the overdue records would be held.
+	write := func(first int, due time.Time) {
+		records := recipe{target: target, due: dueWithin(due, time.Second), size: func(int) int { return smallValue }}
+		b.cluster.withSender(ctx, linger, func(s *load.Sender) {
+			for i, source := range sources {
+				check(s.Send(ctx, source, records.make(first+i*each, each)))
+			}
+		})
+	}
+	write(0, time.Now())
+	p := start()
+	b.awaitAppended(ctx, target, n)
+	due := time.Now().Add(b.o.lead)
+	write(n, due)
+	b.awaitAppended(ctx, target, n+n/4)
+	b.profileHeap(ctx, p, "backlog-memory")
+	b.awaitAppended(ctx, target, 2*n)
+	took, documented, peak := time.Since(due), must(p.status(ctx)).Budget.Process, p.usage().peak
+	p.stop()
+	name := fmt.Sprintf("due backlog in %d partitions", len(sources)*partitions)
+	b.report.judge(goalOverBudget, quotientFigure(name+": peak RSS / documented total", float64(peak)/float64(documented)).
+		detail("%d MiB of %d MiB; the second backlog took %.0f s", peak>>20, documented>>20, took.Seconds()))
+	reportFaults(b.report, name, b.cluster.read(ctx, target).faults(2*n))
+}
