@@ -68,12 +68,8 @@ func (b *bench) catchUpOnce(ctx context.Context, name string, n int, s settings)
 func (b *bench) awaitAppended(ctx context.Context, topic string, n int) {
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*timeoutFor(n), fmt.Errorf("wait for %d records in %s: timed out", n, topic))
 	defer cancel()
-	for appended := int64(0); appended < int64(n); {
+	for b.cluster.count(ctx, topic) < n {
 		sleep(ctx, slowPoll)
-		appended = 0
-		for _, bounds := range must(b.cluster.admin.Bounds(ctx, topic)) {
-			appended += bounds.Stable
-		}
 	}
 }
 

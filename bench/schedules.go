@@ -65,11 +65,7 @@ func (b *bench) registerBefore(ctx context.Context, due time.Time, p *process, t
 // awaitRuns waits until n runs, the last of them due at last, are in the fixture's target, and returns them.
 func (b *bench) awaitRuns(ctx context.Context, f *fixture, n int, last time.Time) deliveries {
 	sleep(ctx, time.Until(last))
-	ctx, cancel := context.WithTimeout(ctx, timeoutFor(n))
-	defer cancel()
-	for b.cluster.count(ctx, f.target) < n {
-		sleep(ctx, slowPoll)
-	}
+	b.awaitAppended(ctx, f.target, n)
 	return b.cluster.readWith(ctx, f.target, func(r *delay.Record) (int64, error) {
 		return strconv.ParseInt(string(delay.Find(r.Headers, spec.HeaderTime)), 10, 64)
 	})
