@@ -58,7 +58,7 @@ type topic struct {
 	log      []arrival
 	queue    []delay.Outgoing
 	working  bool
-	tripped  bool           // after a transient error, fails all records until the next Resolve
+	tripped  bool           // after a transient error, fails all records until they are resolved
 	trips    map[int32]bool // like tripped, for each partition
 	produced int
 }
@@ -153,6 +153,12 @@ func (c *cluster) ResolvePart(_ context.Context, name string, part int32) *Error
 		return errUnknown
 	case t.down || t.leaderless[part]:
 		return errDown
+	}
+	if t.tripped { // Only this partition resumes: the others keep failing until they are resolved.
+		t.tripped, t.trips = false, map[int32]bool{}
+		for other := range t.parts {
+			t.trips[other] = true
+		}
 	}
 	delete(t.trips, part)
 	return nil

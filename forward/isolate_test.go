@@ -108,6 +108,27 @@ func TestIsolatedPartitionCountIsLimited(t *testing.T) {
 	})
 }
 
+// The target's own lane has nothing to send here, so only the partition's probes can end the failure.
+func TestIsolatedPartitionRecoversAfterTopicOutage(t *testing.T) {
+	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
+		w.cluster.set("orders", ledBy(5, 3))
+		w.cluster.set("orders", func(t *topic) { t.delay = time.Second })
+		o := w.owner("a-delay", 0)
+		o.send("orders", entries(0, 200, 5)...)
+		pass(time.Minute)
+		w.cluster.set("orders", ledBy(5))
+		for before := w.cluster.produced("orders"); w.cluster.produced("orders") == before; {
+			pass(time.Second / 2)
+		}
+		w.cluster.set("orders", func(t *topic) { t.down = true })
+		pass(2 * time.Second)
+		w.cluster.set("orders", func(t *topic) { t.down = false })
+		pass(time.Minute)
+		require.Equal(t, 200, o.outcome(delay.Sent))
+		requirePartsAscending(t, w.cluster.log("orders"), 5)
+	})
+}
+
 func TestOrderSurvivesLeaderFailures(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
