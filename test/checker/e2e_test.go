@@ -50,7 +50,7 @@ func TestNothingIsLostEarlyOrTwiceThroughKillsAndStops(t *testing.T) {
 // log order. No process may exceed the container size in docs/operate/memory.md.
 func TestNothingIsLostEarlyOrTwiceWhereMemoryHoldsAFifthOfWhatIsPending(t *testing.T) {
 	v := largeRun(t, "-n", "150000", "-size", "1000", "-delay", "25s", "-parts", "12", "-targets", "4", "-procs", "2", "-kill", "4", "-term", "2",
-		"-config", `memory:\n  budget: 32MiB\n  max_in_flight: 8MiB`, "-rss", strconv.Itoa((32*6/5+8+80+2*12)*11/10), "-used", "delay_scheduler_payloads_read_back_total")
+		"-config", `memory:\n  budget: 32MiB\n  max_in_flight: 8MiB`, "-rss", strconv.Itoa((32*6/5+8+80)*11/10), "-used", "delay_scheduler_payloads_read_back_total")
 	require.True(t, v.Kept(), v)
 	require.Equal(t, 150000, v.Delivered)
 }

@@ -141,6 +141,7 @@ func (r *run) signalProcesses(ctx context.Context) error {
 }
 
 func (r *run) kill(p *process) error {
+	p.usage.sample(p) // This can take seconds, so it comes before the time of the kill is noted.
 	r.kills = append(r.kills, time.Now())
 	defer r.faults.outage(time.Now())
 	r.faults.note(&r.faults.Kills, "SIGKILL process %d", p.index)
@@ -149,6 +150,7 @@ func (r *run) kill(p *process) error {
 }
 
 func (r *run) stop(ctx context.Context, p *process) error {
+	p.usage.sample(p)
 	r.faults.note(&r.faults.Stops, "SIGTERM process %d", p.index)
 	stopped := time.Now()
 	r.end(p, syscall.SIGTERM)

@@ -106,7 +106,6 @@ func (p *process) configured() bool {
 // end signals the process and waits for it. ok is false if it had already exited, or did not exit cleanly after
 // SIGTERM.
 func (p *process) end(sig syscall.Signal) (ok bool) {
-	p.usage.sample(p)
 	running := p.child.Running()
 	err := p.child.Stop(sig, stopWait)
 	if sig != syscall.SIGKILL {

@@ -131,6 +131,7 @@ func (r *run) supervise(ctx context.Context) (v Verdict, err error) {
 	}
 	defer func() {
 		for _, p := range r.procs {
+			p.usage.sample(p)
 			if !p.end(syscall.SIGTERM) {
 				v.fault(&v.Exits, "process %d did not end well, see %s", p.index, r.o.dir)
 			}
