@@ -40,32 +40,30 @@ func TestContainerImageWorksAsDocumented(t *testing.T) {
 	}
 }
 
+// A third of the records are for a topic that is created after the kill, so they are pending however slow the machine is.
 func killedAndStartedAgain(t *testing.T, w *world) {
 	c := w.start()
 
-	const n = 300
+	const n, blocked = 200, 100
 	sent := map[string]bool{}
 	var records []*kgo.Record
-	for i := range n {
-		value := fmt.Sprintf("order %d", i)
+	for i := range n + blocked {
+		value, target := fmt.Sprintf("order %d", i), "target"
+		if i%3 == 0 {
+			target = "missing"
+		}
 		sent[value] = true
-		records = append(records, w.later(int32(i%2), time.Duration(i)*50*time.Millisecond, value))
+		records = append(records, w.later(int32(i%2), target, time.Duration(i)*50*time.Millisecond, value))
 	}
 	require.NoError(t, w.client.ProduceSync(t.Context(), records...).FirstErr())
-	before := w.read("target", func(all []*kgo.Record) bool { return len(all) >= n/4 })
+	w.read("target", func(all []*kgo.Record) bool { return len(all) >= n/4 })
 	w.kill(c)
 	require.Equal(t, 137, w.inspect(c).State.ExitCode)
-	require.Less(t, len(before), n, "it was killed with records pending")
+	w.create("missing")
 	require.NoError(t, c.Start(t.Context()))
 
 	copies := map[string]map[string]int{} // by value and delay-id
-	all := w.read("target", func(all []*kgo.Record) bool {
-		seen := map[string]bool{}
-		for _, r := range all {
-			seen[string(r.Value)] = true
-		}
-		return len(seen) >= n
-	})
+	all := append(w.read("target", distinct(n)), w.read("missing", distinct(blocked))...)
 	for _, r := range all {
 		value := string(r.Value)
 		require.True(t, sent[value], "nobody sent %q", value)
@@ -80,7 +78,7 @@ func killedAndStartedAgain(t *testing.T, w *world) {
 	for value, ids := range copies {
 		require.Len(t, ids, 1, "copies of %q have several ids", value)
 	}
-	t.Logf("%d records, %d of them twice", n, len(all)-n)
+	t.Logf("%d records, %d of them twice", len(sent), len(all)-len(sent))
 
 	require.NoError(t, c.Stop(t.Context(), nil))
 	require.Zero(t, w.inspect(c).State.ExitCode, "a stop is a drain, not a failure")
@@ -93,6 +91,17 @@ func killedAndStartedAgain(t *testing.T, w *world) {
 	ids := regexp.MustCompile(`derived an instance id.*"instance": ?"([^"]+)"`).FindAllStringSubmatch(string(text), -1)
 	require.Len(t, ids, 2)
 	require.Equal(t, ids[0][1], ids[1][1], "the restarted container has its instance id again")
+}
+
+// distinct returns a condition that holds once n different values have been read.
+func distinct(n int) func([]*kgo.Record) bool {
+	return func(all []*kgo.Record) bool {
+		seen := map[string]bool{}
+		for _, r := range all {
+			seen[string(r.Value)] = true
+		}
+		return len(seen) >= n
+	}
 }
 
 func withoutRights(t *testing.T, w *world) {

@@ -94,6 +94,8 @@ func (w *world) startKafka(image string) testcontainers.Container {
 			NetworkAliases: map[string][]string{w.network: {"kafka"}},
 			ExposedPorts:   []string{"9092/tcp"},
 			HostConfigModifier: func(h *container.HostConfig) {
+				// Other tests build images meanwhile, and an fsync behind their writes stalls the broker for seconds.
+				h.Tmpfs = map[string]string{"/var/lib/kafka/data": "mode=1777"}
 				h.PortBindings = dockernet.PortMap{dockernet.MustParsePort("9092/tcp"): []dockernet.PortBinding{{HostPort: port}}}
 			},
 			Env: map[string]string{
@@ -214,7 +216,7 @@ kafka: {brokers: [%q], metadata_refresh: 1s}
 group: {id: %[2]s, session_timeout: 20s}
 sources:
   - topics: [%[2]s-delay]
-targets: {allow: [%[2]s-target]}
+targets: {allow: [%[2]s-target, %[2]s-missing]}
 `, inside, w.name)
 }
 
@@ -262,12 +264,12 @@ func (w *world) kill(c testcontainers.Container) {
 	})
 }
 
-// later returns a source record with the given delay.
-func (w *world) later(partition int32, delay time.Duration, value string) *kgo.Record {
+// later returns a source record with the given delay, for the test's topic with the suffix target.
+func (w *world) later(partition int32, target string, delay time.Duration, value string) *kgo.Record {
 	return &kgo.Record{
 		Topic: w.topic("delay"), Partition: partition, Value: []byte(value),
 		Headers: []kgo.RecordHeader{
-			{Key: "target-topic", Value: []byte(w.topic("target"))},
+			{Key: "target-topic", Value: []byte(w.topic(target))},
 			{Key: "delay-ms", Value: strconv.AppendInt(nil, delay.Milliseconds(), 10)},
 		},
 	}
