@@ -28,7 +28,7 @@ type AnyBroker struct {
 
 	mu     sync.Mutex // guards the fields below; never held during I/O
 	known  []string   // addresses from the metadata
-	last   string     // address of the broker that is tried after all others
+	last   string     // address that Rotate last switched away from; it is tried last
 	idle   *Link
 	spare  *Link          // connection to the previous broker, kept for Rotate
 	paired time.Time      // when spare was first set
@@ -124,7 +124,8 @@ func (a *AnyBroker) Close() {
 func RequestAny[T any](ctx context.Context, a *AnyBroker, send func(*sarama.Broker) (T, error)) (T, error) {
 	ctx, cancel := WithOpenTimeout(ctx, a.config, AnyBrokerTimeout, 1)
 	defer cancel()
-	// Do not return early if ctx has ended: the first candidate may be an open connection, and only requestOne closes it.
+	// Call hedge even if ctx has already ended: the first candidate may be an open connection, which would leak unless
+	// requestOne closed it.
 	return hedge(ctx, &a.wg, a.candidates(), hedgeRequestAfter, func(l *Link) (T, error) {
 		return requestOne(ctx, a, l, send)
 	})

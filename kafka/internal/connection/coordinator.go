@@ -21,7 +21,7 @@ type Coordinator struct {
 	mu   sync.Mutex // guards addr, link and seen; held while connecting
 	addr string
 	link *Link
-	seen time.Time // when Refresh last found the same address
+	seen time.Time // when Refresh last looked the coordinator up and found its address unchanged
 
 	// activeMu guards the fields below. It is a separate lock, so that Abort need not wait for a connection attempt.
 	activeMu    sync.Mutex
@@ -87,7 +87,8 @@ func (c *Coordinator) Refresh(ctx context.Context) error {
 		return err
 	case addr == c.addr:
 		if time.Since(c.seen) < repeatedWithin {
-			// The coordinator was just looked up, with the same result. That address may be stale, so ask another broker next time.
+			// Two lookups in quick succession gave the same address, so the broker that answers them may have stale metadata.
+			// Ask another broker next time.
 			c.Lookup.Rotate()
 		}
 		c.seen = time.Now()

@@ -16,10 +16,12 @@ import (
 	"delay-scheduler/internal/base/bearer"
 )
 
-// sarama's own GSSAPI login asks the KDC twice for every connection, cannot be aborted, needs a krb5.conf on disk, and
-// prints a truncated keytab in its error. It has no hook for another Kerberos client, but its SCRAM hook drives any
-// exchange of challenges, also at a reauthentication. So sarama is configured for SCRAM with a gssapiClient, and
-// the connection replaces the mechanism's name in the handshake. TestKerberosHandshakeNamesGSSAPI guards that.
+// gssapiCarrier is the SASL mechanism that sarama is configured with when the real mechanism is Kerberos (GSSAPI).
+//
+// sarama's own GSSAPI login asks the KDC twice for every connection, cannot be aborted, needs a krb5.conf on disk, and prints
+// a truncated keytab in its error. sarama has no hook for another Kerberos client, but its SCRAM hook can run any
+// challenge-response exchange, including reauthentication. So gssapiClient poses as a SCRAM client, and gssapiConn rewrites
+// the mechanism's name in the handshake. TestKerberosHandshakeNamesGSSAPI checks that this still works.
 const gssapiCarrier = sarama.SASLTypeSCRAMSHA256
 
 // KerberosOptions mirrors kafka.KerberosOptions, which documents the fields.
@@ -45,8 +47,8 @@ func (s *Security) ticketFetched(err error) {
 	}
 }
 
-// nameGSSAPI returns a SaslHandshake request with GSSAPI as its mechanism, and any other request as it is.
-// The mechanism is the request's last field.
+// nameGSSAPI rewrites the mechanism in an encoded SaslHandshake request from SCRAM to GSSAPI, and returns other requests
+// unchanged. The mechanism is the request's last field.
 func nameGSSAPI(request []byte) []byte {
 	if !isHandshake(request) {
 		return request
@@ -83,7 +85,8 @@ type gssapiClient struct {
 	steps    int
 }
 
-// Begin gets the ticket. It gives up before the login times out, so that a silent KDC is reported as such.
+// Begin gets the Kerberos service ticket. Its timeout is shorter than the login's, so that the error blames an unresponsive
+// KDC rather than the broker.
 func (c *gssapiClient) Begin(_, _, _ string) (err error) {
 	s := c.link.security
 	ctx, cancel := context.WithTimeout(c.link.ctx, s.loginTimeout*2/3)

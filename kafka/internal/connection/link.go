@@ -37,7 +37,7 @@ type Link struct {
 	readTimeout atomic.Int64 // ns; 0: the configured read timeout
 	lastRead    atomic.Int64 // Unix ns
 	written     atomic.Int64 // bytes
-	served      atomic.Bool  // a request was answered
+	served      atomic.Bool  // at least one request has succeeded on this connection
 	broken      atomic.Bool
 
 	mu   sync.Mutex // guards conn and step
@@ -83,8 +83,9 @@ func (l *Link) do(ctx context.Context, timeout time.Duration, request func(*sara
 	return cmp.Or(l.ReauthenticationError(err), err)
 }
 
-// ReauthenticationError returns nil unless err is from the login that sarama repeats before a SASL session expires (KIP-368). In that
-// case the request was not sent. The connection is aborted and a transport error is returned, so that callers reconnect and resend.
+// ReauthenticationError checks whether err comes from the login that sarama repeats before a SASL session expires (KIP-368),
+// and returns nil if not. If so, the request was not sent. The connection is then aborted and a transport error is returned,
+// so that callers reconnect and resend.
 func (l *Link) ReauthenticationError(err error) error {
 	if err == nil || isFinal(err) {
 		return nil
@@ -197,7 +198,8 @@ func (c *trackedConn) Close() error {
 // SetReadDeadline implements net.Conn, and caps the deadline at the Link's read timeout. sarama calls it before each response.
 func (c *trackedConn) SetReadDeadline(t time.Time) error {
 	if c.link.opening.Load() {
-		// Set no deadline while connecting: sarama would ignore the timeout and count the connection as open. Link.Open has its own timers.
+		// Set no deadline while connecting: sarama would ignore the timeout error and treat the connection as open. Link.Open
+		// enforces its own timeouts.
 		t = time.Time{}
 	} else if p := time.Duration(c.link.readTimeout.Load()); p > 0 {
 		if limit := time.Now().Add(p); t.IsZero() || limit.Before(t) {

@@ -47,7 +47,8 @@ func (l *Lookup) Do(ctx context.Context, request func(*sarama.Broker) error) err
 	defer cancel()
 	defer context.AfterFunc(l.ctx, cancel)()
 	if l.link != nil {
-		// Try the open connection first. If that fails, the loop below redials the same broker too: it may have closed an idle connection.
+		// Try the open connection first. If that fails, the loop below still includes this broker, because the broker may only
+		// have closed an idle connection.
 		if err := l.send(ctx, request); err == nil || isFinal(err) {
 			return err
 		}

@@ -55,9 +55,10 @@ func (l *Link) dialled() {
 	})
 }
 
-// sending starts the login timeout if the outgoing request is a SaslHandshake.
-// It relies on sarama writing each request in one call. A SaslHandshake proves that the broker has answered ApiVersions.
-// Merely receiving bytes would not: they could be a TLS alert.
+// sending is called for each request that Open writes, and starts the long login timeout when it sees a SaslHandshake. It
+// relies on sarama writing each request in one call.
+// sarama sends the handshake only after the broker has answered ApiVersions, so the broker is known to be working. Received
+// bytes alone would not show that, because they could be a TLS alert.
 func (l *Link) sending(request []byte) {
 	if !isHandshake(request) {
 		return

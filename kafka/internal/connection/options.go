@@ -21,8 +21,8 @@ const DefaultMetadataRefresh = 30 * time.Second
 // A limit is needed because brokers check only the compressed size, and some codecs compress zeros ten thousand to one.
 const DefaultMaxDecompressedBatch = 256 << 20
 
-// defaultVersion is the protocol version when none is set. It also works with older brokers: each request is
-// lowered to the broker's maximum.
+// defaultVersion is the protocol version when none is set. It also works with older brokers, because sarama lowers each
+// request's version to the highest that the broker supports.
 var defaultVersion = sarama.V3_9_0_0
 
 const (

@@ -145,7 +145,7 @@ func (s *Security) expired() string {
 	return fmt.Sprintf("the client certificate expired at %s: renew %s (%s)", formatTime(expiry), key, file)
 }
 
-// trust returns the configuration key and the file of the CAs.
+// trust returns the configuration key and the path of the file with the trusted CA certificates.
 func (s *Security) trust() (key, file string) {
 	if file := s.opts.Stores.TruststoreFile; file != "" {
 		return "kafka.tls.truststore_file", file

@@ -17,8 +17,8 @@ const (
 	// throttleReportAfter is how long a broker must have throttled a client, in total, before that is reported as a problem.
 	// Less throttling only makes a few records slightly late.
 	throttleReportAfter = time.Second
-	// throttleEndsAfter is how long a broker must go without throttling before it is no longer reported as throttling.
-	// Brokers measure rates over about that long.
+	// throttleEndsAfter is how long a broker must go without throttling before it is no longer reported as throttling. It is
+	// about the length of the window over which brokers measure a client's rate.
 	throttleEndsAfter = 10 * time.Second
 )
 

@@ -75,7 +75,8 @@ func (bt *brokerTable) dispatch(n *node, mayLinger bool, now time.Time) {
 	n.updateDownSince(now)
 }
 
-// freeSlow returns an idle connection for isolated (slow) partitions. If none is idle, it returns nil and may open another.
+// freeSlow returns an idle connection from those reserved for slow partitions. If none is idle, it returns nil and may open
+// another.
 func (bt *brokerTable) freeSlow(n *node, now time.Time) *conn {
 	opening := 0
 	for _, c := range n.slow {
@@ -106,8 +107,8 @@ func (bt *brokerTable) buildRequest(n *node) *request {
 	return r
 }
 
-// buildSlowRequest builds a request for one isolated partition, or for the ready partitions of one isolated
-// topic.
+// buildSlowRequest builds a request for a connection that is reserved for slow partitions. The request holds either a single
+// slow partition, or the ready partitions of one slow topic.
 func (bt *brokerTable) buildSlowRequest(n *node) *request {
 	r, room := new(request), bt.requestRoom()
 	first := n.front(&n.slowReady)
@@ -162,7 +163,7 @@ func (bt *brokerTable) connectShared(n *node, now time.Time) {
 	}
 }
 
-// connect begins to open a connection, unless the last attempt was too recent.
+// connect begins to open a connection to the broker. It returns nil during the backoff after a failed dial.
 func (bt *brokerTable) connect(n *node, slow bool, now time.Time) *conn {
 	if now.Before(n.dialAt) {
 		return nil

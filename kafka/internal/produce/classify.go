@@ -15,7 +15,7 @@ const (
 	actionAck action = iota
 	// actionResend retries the batch with the same sequence number.
 	actionResend
-	// actionResequence retries under a new producer id or epoch, because the broker lost the sequence.
+	// actionResequence retries under a new producer id or epoch, because the broker has lost this producer's sequence numbers.
 	actionResequence
 	// actionSplit splits the batch to find the record that the broker rejected.
 	actionSplit
@@ -56,7 +56,8 @@ func classify(err error) outcome {
 		// the append.
 		return outcome{action: actionSplit, class: forward.Rejected}
 	case sarama.ErrInvalidMessage:
-		// A bad checksum may be the network's fault, so resend the batch. Only after corruptTries such errors is it split.
+		// The network may have caused the bad checksum, so resend the batch. After corruptTries such errors, the batch is
+		// split instead.
 		return outcome{action: actionResend, class: forward.Rejected}
 	case sarama.ErrOutOfOrderSequenceNumber, sarama.ErrUnknownProducerID, sarama.ErrInvalidProducerEpoch,
 		sarama.ErrProducerFenced, sarama.ErrInvalidTxnState, sarama.ErrInvalidProducerIDMapping:
@@ -68,9 +69,9 @@ func classify(err error) outcome {
 	}
 }
 
-// classifyResponse is like classify, but also uses the response's base offset, which Kafka sets whenever it has appended the batch.
-// A not-leader or unknown-topic error without a base offset therefore proves that the batch was not written.
-// That proof does not hold for a storage error.
+// classifyResponse is like classify, but uses the response's base offset to rule out that the batch was written. Kafka sets
+// that offset whenever it has appended the batch. So a not-leader or unknown-topic error without an offset means "not
+// written". A storage error gives no such guarantee.
 func classifyResponse(err error, block *sarama.ProduceResponseBlock) outcome {
 	v := classify(err)
 	refusable := errors.Is(err, sarama.ErrNotLeaderForPartition) || errors.Is(err, sarama.ErrUnknownTopicOrPartition)
@@ -118,7 +119,8 @@ func classifyTargetError(code sarama.KError) outcome {
 	case sarama.ErrSASLAuthenticationFailed, sarama.ErrUnsupportedSASLMechanism, sarama.ErrIllegalSASLState,
 		sarama.ErrUnsupportedVersion, sarama.ErrUnsupportedForMessageFormat, sarama.ErrInvalidRequiredAcks,
 		sarama.ErrUnsupportedCompressionType, sarama.ErrInvalidRequest:
-		// The producer's settings do not suit the cluster. The records are not at fault, so report Transient to avoid dead letters.
+		// The producer's settings do not suit the cluster. The records are not at fault, so use the class Transient, which
+		// keeps them from being dead-lettered.
 		return outcome{action: actionFail, class: forward.Transient}
 	default:
 		// After REQUEST_TIMED_OUT, NOT_ENOUGH_REPLICAS_AFTER_APPEND or an unknown code, the batch may have been written.
@@ -165,9 +167,9 @@ func isRetriable(err error) bool {
 	return true
 }
 
-// mayHaveSucceeded reports whether a coordinator may have applied a request despite err. That includes
-// COORDINATOR_NOT_AVAILABLE and NOT_COORDINATOR: the coordinator may have logged the request first, and the
-// next coordinator then completes it.
+// mayHaveSucceeded reports whether a coordinator may have applied a request although it failed with err.
+// That is possible even with COORDINATOR_NOT_AVAILABLE and NOT_COORDINATOR: the old coordinator may have written the request
+// to its log, and the new coordinator then completes it.
 func mayHaveSucceeded(err error) bool {
 	return isRetriable(err) && !errors.Is(err, sarama.ErrConcurrentTransactions) &&
 		!errors.Is(err, sarama.ErrOffsetsLoadInProgress) && !errors.Is(err, sarama.ErrThrottlingQuotaExceeded)

@@ -25,7 +25,7 @@ type conn struct {
 
 	up           bool
 	dead         bool
-	slow         bool       // for isolated partitions; one request at a time
+	slow         bool       // reserved for slow partitions; carries one request at a time
 	sent         []*request // unanswered requests, oldest first
 	lastResponse time.Time
 	lastUse      time.Time
@@ -38,7 +38,7 @@ type request struct {
 	sentAt time.Time
 	state  atomic.Int32
 	alone  bool // no other request was unanswered when this one was sent
-	// separated means that the request was overdue, and each of its partitions was resent in a request of its own.
+	// separated means that this request's response was overdue, so each of its partitions was resent in a separate request.
 	separated bool
 }
 
@@ -65,7 +65,7 @@ func (r *request) revoke() bool {
 type response struct {
 	resp    *sarama.ProduceResponse
 	err     error
-	written bool // bytes reached the socket
+	written bool // at least part of the request was written to the socket
 }
 
 func (c *conn) free() bool {

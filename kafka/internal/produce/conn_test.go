@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestIdleDisconnectLeavesNoRecordInDoubt(t *testing.T) {
+func TestWriteToClosedIdleConnCountsAsUnsent(t *testing.T) {
 	c := testkafka.Fake(t, kfake.SeedTopics(1, "idle"))
 	p, acks := testProducer(t, c, nil)
 	produceNumbered(p, "idle", 0, 1, 1)

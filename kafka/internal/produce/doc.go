@@ -1,8 +1,8 @@
 // Package produce is an idempotent, optionally transactional producer in which a failing or slow
 // partition does not delay the others. It classifies errors; package forward acts on them.
 //
-// One goroutine runs the eventLoop (loop.go shows a turn). Callers, connections and the metadataFetcher
-// reach it through the inbox. Each part of the loop owns its state:
+// One goroutine runs the eventLoop (loop.go). Callers, connections and the metadataFetcher send it messages through the inbox.
+// Each part of the loop owns its state:
 //
 //	topicTable          topics and their metadata
 //	brokerTable         connections and requests in flight
@@ -23,30 +23,34 @@
 //
 // # Failures
 //
-// A batch that is certainly unwritten fails after Options.Patience. Later records for its partition
-// then fail fast until Resolve, so that they cannot overtake it. An ambiguous batch may be in the log,
-// so it is resent with the same sequence until the outcome is known. A rejected batch is split to
-// find the bad record. A single record that is too large is retried with gzip, then zstd.
+// A batch that is certainly unwritten fails after the retry timeout (Options.Patience). Later records for its partition then
+// fail at once until Resolve is called, so that they cannot overtake the failed ones.
+//
+// A batch is "in doubt", or "ambiguous", if the broker may have written it without confirming that. Such a batch is resent
+// with the same sequence number until the outcome is known.
+//
+// A rejected batch is split to find the bad record. A single record that is too large is retried with gzip, then zstd.
 //
 // # Ordering
 //
-// A partition's window holds up to five sequenced batches. Brokers accept them only in order.
+// A partition's window is its list of sent batches that have no final outcome yet. It holds up to five, and brokers accept
+// them only in sequence order.
 //
-//   - When a batch fails, its successors are resent with their sequences. Their out-of-order errors
-//     are expected. Only the head's error shows that the broker lost its state (but see probeNext).
-//   - Any action other than a resend waits until no attempt is outstanding (applyDeferred).
-//   - A written batch stays in the window behind an ambiguous one. Acknowledgements stay in order,
-//     and a sixth batch would push the ambiguous one out of the broker's deduplication cache.
-//   - A broker without producer state accepts any first sequence, so a second batch could overtake
-//     a failed first. After a failure, an idle period, or a new identity, leader or log, one batch
-//     is therefore sent alone until the partition is established.
+//   - When a batch fails, the later ones are resent with the same sequence numbers. Their out-of-order errors are
+//     expected. Only an out-of-order error for the oldest batch suggests that the broker lost its state (see probeNext).
+//   - A batch is split, failed or renumbered only after all requests for its partition are answered (applyDeferred).
+//   - A written batch stays in the window until every earlier batch has an outcome. That keeps acknowledgements in order.
+//     It also prevents a sixth batch, which would push an unconfirmed one out of the broker's deduplication cache.
+//   - A broker that does not know the producer accepts any first sequence number, so a second batch could overtake a
+//     failed first. The partition therefore sends one batch at a time until a write succeeds. This applies after a
+//     failure or an idle period, and whenever the producer id, epoch, leader or topic id changes.
 //
 // # Slow partitions
 //
-// A broker handles a connection's requests in order and responds when all their partitions are
-// replicated, so one slow partition blocks the connection. When a response is overdue, the connection
-// is retired and its batches are resent on others; the broker deduplicates them. The slow topics use
-// separate connections until they have been fast for a while (isolation.go).
+// A broker handles a connection's requests in order, and responds when all their partitions are replicated. One slow partition
+// therefore blocks the connection. When a response is overdue, the connection gets no more requests, and its batches are
+// resent on other connections; the broker deduplicates them. The slow topics are "isolated": they use separate connections
+// until they have been fast for a while (isolation.go).
 //
 // # Quotas
 //
@@ -55,14 +59,15 @@
 //
 // # Transactions
 //
-// A Transactor writes through the same loop (docs/internals/adr/0006-transactions-by-the-same-producer.md).
-// Its goroutine adds each partition before the first batch, sends the offsets last, and commits.
-// One producer completes 120 to 180 transactions a second, so waiting calls share the next one.
-// A rejected call fails, and the others are retried without it.
+// A Transactor writes through the same loop (docs/internals/adr/0006-transactions-by-the-same-producer.md). Its goroutine adds
+// each partition to the transaction before that partition's first batch, sends the offsets last, and commits. One producer
+// completes only 120 to 180 transactions a second, so concurrent Transact calls share a transaction. If one call's record or
+// offset is rejected, that call fails, and the other calls are retried in a new transaction.
 //
-// Any failure before the commit request, including a lost sequence, aborts the transaction. The next
-// one uses a new epoch, which fences delayed requests. A requested commit is repeated until it has a
-// result, and never becomes an abort. A commit with a repeated request is followed by a new epoch too.
+// Any failure before the commit request aborts the transaction, even if the broker has only lost the producer's sequence
+// numbers. The next transaction uses a new producer epoch, so that brokers reject delayed requests of the aborted one. Once a
+// commit has been requested, it is retried until it has a result, and never becomes an abort. If any request of a committed
+// transaction had to be resent, the epoch is renewed too.
 //
 // A txnDriver makes these requests for one transactional id. A Pool has several drivers,
 // for the scheduler's exactly-once delivery (docs/internals/adr/0013-exactly-once.md).

@@ -33,7 +33,7 @@ func varBytes(b []byte) int {
 	return len(b) + (bits.Len(uint(len(b)))+7)/7 + 1
 }
 
-// recordSlab holds sarama's record structs until a request is encoded.
+// recordSlab is a reusable buffer for the sarama.Record structs of one request. It is released once the request is encoded.
 type recordSlab struct {
 	records []sarama.Record
 	refs    []*sarama.Record

@@ -194,7 +194,7 @@ func TestProduceResumesAfterTopicIsRecreated(t *testing.T) {
 	requireOnce(t, testkafka.ReadExactly(t, c, "deleted", 50), 50)
 }
 
-func TestOneOversizeRecordFailsAlone(t *testing.T) {
+func TestOversizeRecordDoesNotFailItsBatch(t *testing.T) {
 	const n, large = 400, 137
 	c := testkafka.Fake(t)
 	c.CreateTopic("limited", 1, map[string]string{"max.message.bytes": "20000"})

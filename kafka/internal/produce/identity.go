@@ -18,8 +18,8 @@ import (
 // identity is a producer id and epoch.
 // If a broker loses a partition's sequence numbers, that partition restarts at sequence 0 under a new identity.
 //
-// The producer prefers bumping the epoch to getting a new id. Brokers reject a delayed request with an old epoch, whereas one with
-// an old id would be written as a duplicate. The epoch is not bumped while a batch is in doubt.
+// The producer prefers bumping the epoch to getting a new id. Brokers reject a delayed request with an old epoch, but would
+// write one with an old id as a duplicate. The epoch is not bumped while any batch's outcome is unknown (see inDoubt).
 type identity struct {
 	id            int64
 	epoch         int16
@@ -28,7 +28,8 @@ type identity struct {
 	generation uint64
 }
 
-// next returns the same producer id with the next epoch, or false if only a broker can issue the new id or epoch.
+// next returns the same producer id with the epoch increased by one. It returns false if a broker must be asked instead: there
+// is no id yet, the producer is transactional, or the epoch is at its maximum.
 func (i identity) next() (identity, bool) {
 	if i.generation == 0 || i.transactional || i.epoch == math.MaxInt16 {
 		return i, false
@@ -51,8 +52,9 @@ type sequencer struct {
 	identityErr       error // error of the last InitProducerId request
 }
 
-// resequence requeues a partition's sent batches under a new producer id or epoch, after the broker lost their sequence numbers.
-// No request for them may be in flight. If the first batch is in doubt, the resend may write duplicates, which a metric counts.
+// resequence requeues a partition's sent batches under a new producer id or epoch, after the broker lost their sequence
+// numbers. No request for them may be in flight. If the first batch may already have been written, resending can create
+// duplicates; a metric counts those records.
 func (sq *sequencer) resequence(p *partitionState, err error) {
 	sq.metrics.resequenced.Inc()
 	first := p.window[0]
@@ -79,9 +81,9 @@ func (sq *sequencer) resetIdentity(p *partitionState, mayBump bool) {
 	p.id, p.next, p.established = sq.identity, 0, false
 }
 
-// inDoubt reports whether any batch has an unknown outcome. The producer epoch must not be bumped while one has.
-// Some brokers keep one epoch for all partitions, so after a bump they would reject that batch's retry.
-// The batch would have to be resent under the new epoch, which could write it twice.
+// inDoubt reports whether any batch may or may not have been written. If so, the producer epoch must not be bumped.
+// Some brokers keep one epoch for all partitions, and after a bump would reject that batch's retry with the old epoch.
+// Resending it with the new epoch would bypass deduplication, and could write it twice.
 func (sq *sequencer) inDoubt() bool {
 	for _, t := range sq.topics {
 		for _, p := range t.parts {
@@ -159,14 +161,15 @@ func (sq *sequencer) identityError() (forward.Class, error) {
 	return classify(sq.identityErr).class, sq.identityErr
 }
 
-// rewindSequence requeues a partition's sent batches, so that their sequence numbers are used again.
-// The caller must know that the first batch was not written, which implies that no later one was. No request may be in flight.
+// rewindSequence moves a partition's sent batches back to its queue, and resets the next sequence number to the first batch's.
+// The caller must know that none of the batches was written, and no request may be in flight.
 //
-// If a request was never answered, the broker may still have it queued, and could accept it in place of a new batch with the same
-// number. So the partition then gets a new producer id. An epoch bump would be unsafe for other partitions (see inDoubt).
+// A request that was never answered may still be queued in the broker, which could write it in place of a new batch with the
+// same sequence number. In that case the partition gets a new producer id. (An epoch bump could duplicate other partitions'
+// batches; see inDoubt.)
 //
-// A transaction cannot change its producer id, and need not.
-// Either the records keep their sequence numbers, so that the broker deduplicates the old request, or the transaction aborts.
+// A transactional producer keeps its id. That is safe, because either the same records get the same sequence numbers again and
+// the broker deduplicates them, or the transaction aborts.
 func (sq *sequencer) rewindSequence(p *partitionState) {
 	if len(p.window) == 0 {
 		return

@@ -20,7 +20,7 @@ const yieldRecords = 512
 // inbox carries records and events from other goroutines to the event loop, in the order of their arrival.
 type inbox struct {
 	wake chan struct{} // capacity 1
-	sink forward.Sink  // for records that arrive after close
+	sink forward.Sink  // receives the errors of records that arrive after close
 
 	mu      sync.Mutex // guards the fields below; held for copying only
 	items   []inboxItem
@@ -29,7 +29,7 @@ type inbox struct {
 
 	spareItems   []inboxItem
 	spareRecords []delay.Outgoing
-	taken        []delay.Outgoing // records that the event loop uses until it calls recycle
+	taken        []delay.Outgoing // the records that take last returned; the event loop uses them until it calls recycle
 }
 
 // inboxItem is one message to the event loop: either a function to run, or a note that the next n queued records are for a topic.
@@ -37,7 +37,7 @@ type inboxItem struct {
 	do    func(now time.Time)
 	topic string
 	n     int
-	ms    int64 // wall clock when Produce was called
+	ms    int64 // Unix ms when Produce was called
 }
 
 func newInbox(sink forward.Sink) *inbox {

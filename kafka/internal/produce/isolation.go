@@ -8,19 +8,22 @@ import (
 )
 
 const (
-	// slowestRate is the lowest expected transfer rate. A request gets extra time for its size at this rate before it is overdue.
+	// slowestRate is the lowest expected network speed. A large request gets extra time, its size divided by this rate, before
+	// its response counts as overdue.
 	slowestRate = 10 << 20 // bytes a second
-	// retireEvery is the minimum time between replacing two overdue connections to one broker, and maxRetired limits how many replaced
-	// ones stay open. Without these limits, a broker that is slow overall would get ever more connections and resends.
+	// retireEvery is the minimum time between two replacements of a broker's connection because of an overdue response.
+	// maxRetired limits how many replaced connections stay open. Without these limits, a broker that is slow overall would get
+	// ever more connections and resends.
 	retireEvery = time.Second
 	maxRetired  = 2
-	// overdueFactor is how many times longer a response may take on a connection that serves only one topic or only slow partitions.
+	// overdueFactor multiplies the time after which a response is overdue, on connections that serve only one topic or only
+	// slow partitions.
 	overdueFactor = 4
-	// minPenalty and maxPenalty bound how long an isolated topic or partition must get fast responses before its isolation ends.
-	// The required time doubles with each new isolation.
+	// minPenalty and maxPenalty bound how long a slow topic or partition must get fast responses before it may return to the
+	// broker's main connection. The time doubles each time the topic or partition turns slow again.
 	minPenalty = time.Second
 	maxPenalty = time.Minute
-	// fastIdle is how long the healthy partitions' shared connection may go without a response before it counts as unused.
+	// fastIdle is the time without a response after which a broker's main connection (node.fast) counts as unused.
 	fastIdle          = 5 * time.Second
 	penaltyResetAfter = 5 * time.Minute
 )
@@ -28,12 +31,13 @@ const (
 // isolation tracks whether a slow topic or partition is kept off the connection that a broker's healthy partitions share.
 type isolation struct {
 	slow      bool
-	fastSince time.Time // start of the current run of fast responses
+	fastSince time.Time // since when all responses have been fast; zero if the last one was slow
 	penalty   time.Duration
-	ended     time.Time // end of the last isolation
+	ended     time.Time // when the last isolation ended
 }
 
-// start marks a slow topic or partition as isolated. If it is isolated already, its fast responses so far no longer count.
+// start marks a topic or partition as slow, which moves it to separate connections. If it is already marked, the time for
+// which its responses must be fast starts over.
 func (h *isolation) start(now time.Time) {
 	h.fastSince = time.Time{}
 	if h.slow {
@@ -83,7 +87,8 @@ func (n *node) overdueAfter(r *request, o *Options) time.Duration {
 }
 
 // retireAfter returns how long a response may take on a broker's main produce connection before that connection is replaced.
-// The time is longer if only one topic uses the connection: a busy broker is then the likelier cause, and waiting costs less.
+// The time is longer if only one topic uses the connection, because no other topic is kept waiting, and the cause is more
+// likely a busy broker than a slow partition.
 func (n *node) retireAfter(o *Options) time.Duration {
 	after := n.overdueAfter(n.fast.sent[0], o)
 	if n.oneTopic() {
@@ -158,8 +163,8 @@ func (bt *brokerTable) checkOverdue(n *node, now time.Time) {
 // shared reports whether the request holds batches of several partitions, and has not yet been resent as one request per partition.
 func (r *request) shared() bool { return len(r.parts) > 1 && !r.separated }
 
-// slowBlocksOthers reports whether the request on c, a connection for isolated partitions, makes other partitions wait.
-// That is so if the request holds several partitions, or if all such connections are in use and more partitions need one.
+// slowBlocksOthers reports whether the request on c, a connection reserved for slow partitions, makes other partitions wait.
+// It does if it holds several partitions, or if all reserved connections are in use and more slow partitions need one.
 func (n *node) slowBlocksOthers(c *conn) bool {
 	return len(c.sent) > 0 && (c.sent[0].shared() || len(n.slow) >= slowConnections && len(n.slowReady) > 0)
 }
@@ -168,7 +173,7 @@ func (n *node) mayRetire(now time.Time) bool {
 	return n.fastBlocksOthers() && len(n.retired) < maxRetired && now.Sub(n.lastRetire) >= retireEvery
 }
 
-// fastBlocksOthers reports whether more than one partition waits for the connection that a broker's healthy partitions share.
+// fastBlocksOthers reports whether more than one partition is waiting on the broker's main connection (n.fast).
 func (n *node) fastBlocksOthers() bool {
 	first := n.fast.sent[0].parts[0].batch.part
 	for _, r := range n.fast.sent {
@@ -236,9 +241,10 @@ func (bt *brokerTable) isolatePartitions(r *request, now time.Time) {
 	r.conn.node.requeue()
 }
 
-// observeLatency records a produce response time. For healthy partitions, it updates the broker's median response time. For
-// isolated partitions, a fast response counts towards ending the isolation. If the broker's healthy partitions have been idle,
-// every response counts as fast: without them to compare with, the whole broker may be slow.
+// observeLatency records a produce response time. A response on the broker's main connection updates the median response time.
+// A fast response on a connection for slow partitions counts towards moving them back to the main connection.
+// If the main connection has been idle, every response counts as fast: there is nothing to compare with, and the whole broker
+// may be slow.
 func (bt *brokerTable) observeLatency(r *request, took time.Duration, now time.Time) {
 	n := r.conn.node
 	if r.conn == n.fast {

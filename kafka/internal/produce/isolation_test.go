@@ -223,7 +223,7 @@ func TestUnreachableBrokersFailRecordsAsTransient(t *testing.T) {
 	require.NoError(t, closeProducer(t, p, time.Second))
 }
 
-func TestImmediateCloseLeaksNothing(t *testing.T) {
+func TestCloseRightAfterNewLeaksNothing(t *testing.T) {
 	c := testkafka.Fake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "short"))
 	for i := range 20 {
 		p, acks := testProducer(t, c, nil)
@@ -238,7 +238,7 @@ func TestImmediateCloseLeaksNothing(t *testing.T) {
 	}
 }
 
-func TestIsolationLastsLongerIfPartitionIsSlowAgain(t *testing.T) {
+func TestSlowPartitionPenaltyGrowsOnRepeat(t *testing.T) {
 	var h isolation
 	now := testTime
 	at := func(d time.Duration) time.Time { return now.Add(d) }
@@ -272,7 +272,7 @@ func TestLatencyBaselineIsMedianOfRecentSamples(t *testing.T) {
 	require.Equal(t, time.Second, b.median)
 }
 
-func TestRetriesBackOff(t *testing.T) {
+func TestProduceRetriesBackOff(t *testing.T) {
 	require.Equal(t, minBackoff, retryAfter(0))
 	require.Equal(t, 2*minBackoff, retryAfter(1))
 	require.Equal(t, maxBackoff, retryAfter(6))

@@ -20,8 +20,9 @@ func (ps *partitionScheduler) limitLinger(p *partitionState) {
 	}
 }
 
-// shouldLinger reports whether a broker's batches should wait for more records, because an earlier request is unanswered.
-// A broker handles a connection's requests one at a time, so waiting costs at most a network round trip.
+// shouldLinger reports whether to hold a broker's batches back to collect more records. They are held only while an earlier
+// request is unanswered. The broker would not handle a new request before that one anyway, so the wait costs at most a network
+// round trip.
 func (n *node) shouldLinger(now time.Time) bool {
 	return len(n.fast.sent) > 0 && now.Before(n.lingerUntil)
 }

@@ -27,7 +27,7 @@ const (
 	readMargin   = 2 * time.Second
 	scanEvery    = 20 * time.Millisecond
 	cleanupEvery = time.Second
-	// turnRecords is how many queued records the event loop takes before it sends batches and acknowledgements.
+	// turnRecords is how many queued records the event loop processes before it pauses to send batches and acknowledgements.
 	turnRecords = 4096
 )
 
@@ -114,7 +114,7 @@ func (l *eventLoop) turn() {
 		records = records[item.n:]
 	}
 	l.inbox.recycle(items)
-	l.brokers.retireOverdue(now) // Check timeouts after the inbox is processed, as it may have held the awaited response.
+	l.brokers.retireOverdue(now) // Look for overdue responses only now, because the inbox may have held them.
 	l.flush(now)
 	l.finished = l.closing && l.acks.pending == 0
 }
@@ -166,7 +166,8 @@ func (l *eventLoop) untilNext(now time.Time) time.Duration {
 // beginClose makes the producer reject new records, and send the pending ones without waiting for Options.Linger.
 func (l *eventLoop) beginClose(time.Time) { l.closing = true }
 
-// abandon reports an outcome for every remaining record at once. Records that are not known to be written fail.
+// abandon is called when Close times out. It reports every remaining record at once, as failed unless it is known to be
+// written.
 func (l *eventLoop) abandon(now time.Time) {
 	l.closing = true
 	l.abandoned = l.acks.pending
@@ -222,7 +223,7 @@ func (l *eventLoop) preconnect(name string, now time.Time) {
 	}
 }
 
-// scan retries blocked partitions and topics, and fails those blocked for longer than Options.Patience.
+// scan retries the partitions and topics that cannot send, and fails their records after the retry timeout (Options.Patience).
 func (l *eventLoop) scan(now time.Time) {
 	l.partitions.retryBlocked(now)
 	for _, n := range l.brokers.nodes {

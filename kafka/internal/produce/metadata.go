@@ -70,8 +70,8 @@ func (v *topicMetadata) partitionWriteError(partition int32) *forward.Error {
 	return &forward.Error{Class: forward.Transient, Err: fmt.Errorf("partition %s/%d: %w", v.name, partition, p.leaderError())}
 }
 
-// metadataFetcher combines lookups of topics into shared metadata requests. Brokers answer from memory, so a
-// failing topic delays no other.
+// metadataFetcher combines the lookups of several topics into one metadata request. Sharing a request is safe: brokers answer
+// from memory, so a failing topic does not delay the other topics.
 type metadataFetcher struct {
 	brokers *connection.AnyBroker
 	version sarama.KafkaVersion

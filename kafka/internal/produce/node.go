@@ -6,11 +6,11 @@ import (
 )
 
 const (
-	// slowConnections is the most connections to one broker that are opened for isolated (slow) partitions.
-	// If there are more such partitions, they take turns.
+	// slowConnections limits the extra connections to one broker that are reserved for slow partitions. If there are more slow
+	// partitions than that, they take turns.
 	slowConnections = 8
-	// connIdle is how long an unused connection stays open. Brokers close idle connections after ten minutes, which would
-	// force a resend.
+	// connIdle is how long an unused connection stays open. It is below the ten minutes after which brokers close an idle
+	// connection, because a request that meets such a close has to be resent.
 	connIdle = 4 * time.Minute
 	slowIdle = 30 * time.Second
 )
@@ -19,12 +19,12 @@ type node struct {
 	id   int32
 	addr string
 
-	fast    *conn   // shared by all healthy partitions; may be nil
-	slow    []*conn // for isolated partitions; one request at a time each
+	fast    *conn   // the main connection, shared by all partitions that are not slow; may be nil
+	slow    []*conn // connections reserved for slow partitions; each carries one request at a time
 	retired []*conn // connections with an overdue response; they get no new requests
 
-	ready     []*partitionState // partitions that wait for the fast connection
-	slowReady []*partitionState // partitions that wait for a slow connection
+	ready     []*partitionState // partitions with a batch to send on the main connection
+	slowReady []*partitionState // slow partitions with a batch to send on a reserved connection
 
 	lingerUntil time.Time // when waiting batches are sent even if the connection is busy
 	lingering   bool      // batches are held back until lingerUntil or a response
@@ -35,14 +35,14 @@ type node struct {
 	// unreachable means that the last dial failed. Only the producers of a Pool set it,
 	// because they must connect to a partition's leader before they add the partition to a transaction.
 	unreachable bool
-	// downSince is when this broker's healthy partitions began to wait for a connection to open, or zero if they are not waiting.
-	// slowDownSince is the same for its isolated partitions.
+	// downSince is when partitions began to wait for this broker's main connection to open, or zero if none is waiting.
+	// slowDownSince is the same for the connections that are reserved for slow partitions.
 	downSince, slowDownSince time.Time
 
 	throttledUntil time.Time
 	slowTopics     map[*topicState]*isolation
 	baseline       latencyBaseline
-	lastFast       time.Time // time of the last response on the shared connection
+	lastFast       time.Time // when the main connection last got a response
 	lastRetire     time.Time
 	recheckAt      time.Time
 }
@@ -71,7 +71,7 @@ func (n *node) isolated(p *partitionState) bool {
 	return p.isolation.slow || h != nil && h.slow
 }
 
-// requeue rebuilds a broker's two lists of ready partitions, healthy and isolated, after an isolation has started or ended.
+// requeue sorts a broker's waiting partitions into n.ready and n.slowReady again, after one of them became slow or recovered.
 func (n *node) requeue() {
 	all := slices.Concat(n.slowReady, n.ready)
 	n.ready, n.slowReady, n.lingerUntil = nil, nil, time.Time{}

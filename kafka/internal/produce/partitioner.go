@@ -18,8 +18,8 @@ func (tt *topicTable) partitionOf(r *delay.Outgoing, partitions int) int {
 	return int(r.Placement.Partition(r.Key, int32(partitions)))
 }
 
-// keyless returns the partition for a record without a key. It picks an available partition at random, and keeps it until that
-// partition's batch is closed. If none is available, it prefers one that still accepts new records.
+// keyless returns the partition for a record without a key. It picks a healthy partition at random, and sticks to it until
+// that partition's batch is closed. If no partition is healthy, it prefers one that is not currently rejecting new records.
 func (t *topicState) keyless() *partitionState {
 	if p := t.sticky; p != nil && p.available() {
 		return p

@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	// PoolSize is the number of transactional ids in a Pool. Take care when lowering it: nothing aborts a transaction that a crashed
-	// older version left open under a removed id, so that transaction stays open until it times out.
+	// PoolSize is the number of transactional ids in a Pool. Take care when lowering it: if a process with the larger pool
+	// crashes before the upgrade, nobody takes over the removed ids, and their transactions stay open until they time out.
 	PoolSize = 6
-	// busyTimeout is how long a transactional id may take to finish its previous transaction before the next
-	// id is used.
+	// busyTimeout is how long Pool.Begin waits for a transactional id to finish its previous transaction. After that, Begin
+	// fails, and the next call uses another id.
 	busyTimeout = 500 * time.Millisecond
 )
 
@@ -34,14 +34,14 @@ type Pool struct {
 
 	ctx      context.Context //nolint:containedctx // ends with Close, or with ErrReplaced
 	stop     context.CancelCauseFunc
-	tried    chan struct{} // closed when the takeover of each id has been tried once
+	tried    chan struct{} // closed once the pool has tried to take over every one of its ids
 	recovery sync.WaitGroup
 	users    sync.RWMutex // each transaction holds a read lock, so that Close waits
 
 	mu      sync.Mutex // guards the fields below, and slot.use and slot.tried
 	blocked map[*slot]error
 	untried int
-	last    *slot         // the slot of the latest commit
+	last    *slot         // the transactional id that committed last
 	freed   chan struct{} // closed and replaced when a transactional id becomes free
 }
 
@@ -78,7 +78,7 @@ func (p *Pool) Await(ctx context.Context) {
 // Replaced reports whether another producer has taken one of the ids. The pool is then useless.
 func (p *Pool) Replaced() bool { return errors.Is(context.Cause(p.ctx), ErrReplaced) }
 
-// Err returns why all transactional ids are blocked, or nil if at least one is not.
+// Err returns an error if none of the pool's transactional ids can start a transaction, and nil otherwise.
 func (p *Pool) Err() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -160,8 +160,8 @@ func (p *Pool) forCommit() (found *slot) {
 	return found
 }
 
-// forProbe chooses the transactional id with which to test a failing target: the last free one.
-// The test may block that id, so forProbe returns nil unless at least one other id is usable.
+// forProbe chooses the transactional id for a trial write to a failing topic (see Probe): the last free one. The trial may
+// leave that id stuck in its transaction, so forProbe returns nil unless another id is usable too.
 func (p *Pool) forProbe() (found *slot) {
 	working := 0
 	for _, s := range p.slots {
@@ -249,15 +249,14 @@ func (p *Pool) Close() {
 	clear(p.blocked)
 }
 
-// slot is one transactional id of a Pool. The goroutine that took the slot from the pool drives its
-// transaction.
+// slot is one transactional id of a Pool. Only the goroutine that took the slot from the pool may run a transaction on it.
 type slot struct {
 	*txnDriver
 	acks  ackCounter
 	use   slotUse
 	tried bool
-	// failures is the value of writability.changes, a count of failed partitions, when this transactional id last wrote.
-	// If that count has grown, the metadata that this id's producer has cached is out of date.
+	// failures is how many partition failures the pool had counted (writability.changes) when this id last wrote records. If
+	// the pool's count is higher now, this id's producer must refresh its metadata before it writes again.
 	failures uint64
 	// offsetBytes limits the size of a TxnOffsetCommit request, which the broker appends as one batch.
 	offsetBytes int

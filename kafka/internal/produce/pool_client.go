@@ -69,8 +69,8 @@ func (c *PoolClient) Use(p *Pool) { c.current.Store(p) }
 // Current returns the pool that is in use, or nil.
 func (c *PoolClient) Current() *Pool { return c.current.Load() }
 
-// share passes new metadata to the producers of the pool's first two transactional ids, which run nearly all transactions.
-// It also connects those producers to the partition leaders, so that the next transaction starts without delay.
+// share passes new metadata to the producers of the pool's first two transactional ids, which run nearly all transactions. It
+// also connects them to the partition leaders, so that the next transaction need not wait for metadata or a connection.
 func (c *PoolClient) share(v metadataUpdate) {
 	p := c.Current()
 	if p == nil {
@@ -88,7 +88,8 @@ func (c *PoolClient) share(v metadataUpdate) {
 }
 
 // Resolve implements forward.Producer: it returns why a topic cannot be written, or nil.
-// Unlike Producer.Resolve, it does not clear the topic's earlier failure, because each transaction does that when it starts.
+// Unlike Producer.Resolve, it need not make a failed topic accept records again, because every transaction starts by doing
+// that.
 func (c *PoolClient) Resolve(ctx context.Context, topic string) *forward.Error {
 	view, err := c.metadata.await(ctx, topic)
 	if err != nil {
@@ -106,7 +107,7 @@ func (c *PoolClient) ResolvePart(ctx context.Context, topic string, partition in
 	return view.partitionWriteError(partition)
 }
 
-// Troubles lists the brokers that throttle any of the transactions.
+// Troubles lists the brokers that are throttling the pool's producers because of a quota.
 func (c *PoolClient) Troubles() []forward.Trouble { return c.throttling.Troubles(time.Now()) }
 
 // Throttled reports whether a topic's records wait only because of a quota.

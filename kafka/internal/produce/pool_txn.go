@@ -22,8 +22,9 @@ const (
 	// offsetRequestBytes is the initial size limit of a TxnOffsetCommit request. It is below the broker's
 	// message size limit.
 	offsetRequestBytes = 256 << 10
-	// offsetsHeadStart is the longest that a transaction's first Produce request waits for its TxnOffsetCommit to finish.
-	// A broker verifies one request of a transaction at a time. If both arrived together, it would reject one, which costs a backoff.
+	// offsetsHeadStart is the longest that a transaction's first Produce request waits for its TxnOffsetCommit to finish. The
+	// coordinator checks only one request of a transaction at a time. If both arrived together, one would be rejected and have
+	// to be retried after a backoff.
 	offsetsHeadStart = 10 * time.Millisecond
 )
 
@@ -38,7 +39,8 @@ type Call struct {
 	Records []delay.Outgoing
 	// Refusals is nil if no record was rejected. Otherwise Refusals[i] is the error of Records[i], or nil.
 	Refusals []*forward.Error
-	// Err is why the offset was rejected. scheduler.ErrGone (topic deleted) comes from a single broker, so the caller must confirm it.
+	// Err is why the offset was rejected, or nil. If it is scheduler.ErrGone (topic deleted), the caller must confirm the
+	// deletion, because only one broker was asked.
 	Err error
 }
 
@@ -209,14 +211,15 @@ func (p *Pool) write(ctx context.Context, s *slot, calls []*Call, offsets <-chan
 		loop.inbox.post(func(time.Time) { loop.discardTxn(err) })
 		<-done
 	}
-	// Blame the Calls whose records failed, even if the transaction timed out. Retrying them would abort every later transaction.
+	// Report the failed records in their Calls, even if the transaction timed out. Otherwise the caller would retry those
+	// records, and they would abort every later transaction too.
 	if failed := s.acks.takeFailed(); len(failed) > 0 && (err == nil || errors.Is(err, errTooSlow)) {
 		return p.blame(s, calls, failed)
 	}
 	return err
 }
 
-// queue passes the calls' records to the producer, in runs of the same topic.
+// queue passes the records of each Call to the producer. Consecutive records for the same topic go in one Produce call.
 func (s *slot) queue(calls []*Call) {
 	for _, c := range calls {
 		for rest := c.Records; len(rest) > 0; {
@@ -265,7 +268,8 @@ func (s *slot) awaitAcks(ctx context.Context, done, offsets <-chan struct{}) err
 	}
 }
 
-// blame stores each failed record's error in its Call. If the fault lies with the transactional id, it returns that error instead.
+// blame stores each failed record's error in Call.Refusals. If the records failed because the transactional id is fenced or
+// not authorized, blame returns that error instead.
 func (p *Pool) blame(s *slot, calls []*Call, failed map[any]*forward.Error) error {
 	for _, err := range failed {
 		if isFenced(err.Err) || errors.Is(err.Err, sarama.ErrTransactionalIDAuthorizationFailed) {

@@ -19,16 +19,18 @@ import (
 
 const (
 	minInSyncKey = "min.insync.replicas"
-	// suspectFor is how long a partition is kept out of transactions after a write to it got no answer. It equals Kafka's default
-	// replica.lag.time.max.ms. After that time, a lagging replica has left the ISR, so the metadata shows the problem.
+	// suspectFor is how long a partition is kept out of transactions after a write to it got no answer. It equals Kafka's
+	// default replica.lag.time.max.ms. By then a lagging replica has left the ISR, so the metadata is enough to tell whether
+	// the partition can be written.
 	suspectFor = 30 * time.Second
 )
 
-// writability keeps failing partitions out of transactions. A transaction ends with a marker in each of its
-// partitions, so an unwritable partition blocks the transactional id until the partition recovers.
+// writability keeps failing partitions out of transactions. To end a transaction, Kafka must write a marker to each of its
+// partitions. One unwritable partition would therefore block the transactional id until that partition recovers.
 type writability struct {
 	config *sarama.Config
-	// changes counts the partitions that have ever failed in a transaction. An increase means that cached metadata may be out of date.
+	// changes counts how often a partition has failed in a transaction. When it increases, the pool's producers refresh their
+	// metadata.
 	changes atomic.Uint64
 
 	mu sync.Mutex // guards suspects
@@ -42,7 +44,7 @@ type suspect struct {
 	err   error
 }
 
-// suspect records a partition whose write failed, and which may therefore keep the transaction from ending.
+// suspect records that a write to a partition failed, so that other transactions avoid that partition for now.
 func (w *writability) suspect(s *slot, topic string, err *forward.Error) {
 	if err.Class != forward.Transient || err.Part.Of == 0 {
 		return

@@ -109,8 +109,9 @@ func (p *Producer) Produce(topic string, records []delay.Outgoing) {
 	}
 }
 
-// Resolve implements forward.Producer. The forwarder calls it before it sends to a topic, also after a failure.
-// So Resolve also makes the topic accept records again, and connects to the topic's leaders.
+// Resolve implements forward.Producer: it returns why a topic cannot be written, or nil. It also connects to the topic's
+// leaders, and makes a topic that was rejecting records after a failure accept them again. The forwarder calls Resolve before
+// it starts or resumes sending to a topic.
 func (p *Producer) Resolve(ctx context.Context, topic string) *forward.Error {
 	view, err := p.loop.metadata.await(ctx, topic)
 	if err != nil {

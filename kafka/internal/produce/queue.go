@@ -16,7 +16,8 @@ type topicState struct {
 	id   sarama.Uuid
 	// count is the number of partitions, 0 until the metadata is known.
 	count int
-	// parts holds the topic's partitions. None is ever removed, so that a false report of a deletion loses no sequence numbers.
+	// parts holds the topic's partitions. Entries are never removed, so that their sequence numbers survive if stale metadata
+	// wrongly reports the topic as deleted.
 	parts  []*partitionState
 	absent absence
 	// unassigned are the records that wait for the topic's metadata.
@@ -41,8 +42,8 @@ type absence struct {
 	err       *forward.Error
 }
 
-// failFast rejects new records for a while after a failure, to keep the records' order. Otherwise a new record could be
-// written while earlier, failed ones are still being returned to the caller for a retry.
+// failFast makes a topic or partition reject new records for a while after a failure. That preserves order: otherwise a new
+// record could be written before the caller has had the chance to retry the earlier, failed records.
 type failFast struct {
 	err   *forward.Error
 	until time.Time
@@ -73,23 +74,23 @@ type partitionState struct {
 
 	id            identity        // the producer id and epoch that the partition writes under
 	next          int32           // sequence number of the next record
-	established   bool            // the broker knows id, so batches may be pipelined
+	established   bool            // a recent write succeeded under id, so several batches may be in flight at once
 	establishedAt time.Time       // time of the last successful write
 	deferred      *deferredAction // what to do about the oldest sent batch's failure, once all attempts are answered
-	skipped       int             // batches at the start of window that probeNext has skipped
+	skipped       int             // number of unconfirmed batches at the start of window that are not being resent; see probeNext
 	end           int64           // offset after the last acknowledged batch
 	conn          *conn           // connection of the batches in flight
 	sentAt        time.Time       // when the latest batch was sent
-	coalescing    bool            // listed in partitionScheduler.coalescing
-	overdue       bool            // the open batch has waited maxCoalesce for a response
+	coalescing    bool            // the open batch waits for an earlier batch's response; see partitionScheduler.coalesce
+	overdue       bool            // the open batch has waited long enough for an earlier batch's response, and may be sent
 
-	// wantedIn is the number of the latest transaction that needed this partition. addedIn is the number of the latest transaction to
-	// which AddPartitionsToTxn has added it.
+	// wantedIn is the number (loopTxn.number) of the last transaction that asked to add this partition.
+	// addedIn is the number of the last transaction for which AddPartitionsToTxn confirmed it.
 	wantedIn, addedIn uint64
 
 	ready   bool // listed in node.ready or node.slowReady
 	readyAt time.Time
-	dirty   bool // listed in partitionScheduler.dirty
+	dirty   bool // got records since the last flush, and is listed in partitionScheduler.dirty
 
 	failure   failure
 	failFast  failFast
@@ -103,7 +104,7 @@ type failure struct {
 	class   forward.Class
 	count   int // consecutive error responses
 	retryAt time.Time
-	logged  bool // warnInDoubt has logged this failure
+	logged  bool // the "outcome unknown" warning has been logged for this failure
 }
 
 type batch struct {
@@ -113,25 +114,26 @@ type batch struct {
 	headers   int       // header count of all records
 	first     time.Time // when the first record came
 	floorMS   int64     // Unix ms when Produce was called for the batch's latest record
-	stampMS   int64     // the timestamp that every attempt sends; see restamp
-	restamped bool      // restamp has replaced stampMS
-	// fallback is the batch's codec as a 1-based index into fallbackCodecs, or 0 for the configured codec.
+	stampMS   int64     // Unix ms of the first send; the timestamp of records that have none of their own
+	restamped bool      // stampMS was renewed once, after the broker rejected it as too old
+	// fallback selects the compression for retrying a too-large record: n means fallbackCodecs[n-1], and 0 the configured
+	// codec.
 	fallback int
 
 	id        identity
 	seq       int32
 	sequenced bool
 
-	attempts int  // attempts without a response
-	tries    int  // all attempts so far
-	inFlight bool // the latest attempt is outstanding and no resend is due
+	attempts int  // sends of this batch that have no response yet
+	tries    int  // all sends of this batch so far
+	inFlight bool // the latest send is unanswered, and the batch is not marked for resending
 	written  bool // the broker has stored the batch; it is acknowledged once earlier batches are
 	// offset is the base offset from the produce response. appendedMS is its timestamp, if the topic uses LogAppendTime.
 	offset     int64
 	appendedMS int64
 	corrupt    int  // number of CORRUPT_MESSAGE responses
-	ambiguous  bool // may or may not be written
-	completed  bool // reported to the sink
+	ambiguous  bool // a send failed in a way that leaves open whether the broker wrote the batch
+	completed  bool // the outcome has been reported, or the batch was replaced by its parts
 
 	// rejected, if set, means that the batch is never sent. It fails with this error once all earlier batches are complete.
 	rejected *forward.Error
@@ -165,7 +167,7 @@ func (b *batch) add(r *delay.Outgoing, size int, ms int64) {
 	b.floorMS = max(b.floorMS, ms)
 }
 
-// restampAfter is the age from which a batch's timestamp is assumed to be the cause of an INVALID_TIMESTAMP error.
+// restampAfter is how old a batch's timestamp must be for an INVALID_TIMESTAMP error to be blamed on its age.
 const restampAfter = time.Second
 
 // restamp sets an old batch's timestamp to now if the broker rejected it with INVALID_TIMESTAMP, and reports whether it did.

@@ -66,8 +66,9 @@ func (b *batch) setPosition(block *sarama.ProduceResponseBlock) {
 	}
 }
 
-// handleFailure handles a batch's error. It acts on the error only if the batch is the partition's oldest.
-// A later batch may have failed because of its predecessor, so it is just resent; a real error recurs once that batch is the oldest.
+// handleFailure handles the error of one batch. Only an error of the partition's oldest batch is acted on. A later batch may
+// have failed merely because an earlier one did, so it is just resent. If it has a fault of its own, the error will recur once
+// it is the oldest.
 func (ps *partitionScheduler) handleFailure(p *partitionState, b *batch, s *deferredAction, now time.Time) {
 	p.established = false
 	p.resendFrom(b)
@@ -84,7 +85,7 @@ func (ps *partitionScheduler) handleFailure(p *partitionState, b *batch, s *defe
 		}
 	}
 	if s.action == actionResend {
-		p.skipped = 0 // Start again at the first batch: the leader may change.
+		p.skipped = 0 // Resend from the oldest batch, because the retry may go to another leader.
 		if s.class == forward.Rejected {
 			s.class = forward.Transient // A checksum error is transient until corruptTries is reached.
 		}
@@ -93,9 +94,11 @@ func (ps *partitionScheduler) handleFailure(p *partitionState, b *batch, s *defe
 	}
 	switch {
 	case s.action == actionFail:
-		p.skipped = 0 // A later retry starts again at the first batch.
+		p.skipped = 0 // Any later retry resends from the oldest batch.
 	case p.skipped > 0:
-		s.action = actionResequence // It cannot be learned whether the earlier batches in doubt were written.
+		// This batch was resent to learn whether the earlier ones were written (see probeNext). That failed, so resend them
+		// all under a new producer id or epoch, unless a later batch can be tried.
+		s.action = actionResequence
 	}
 	p.deferred = s
 }
@@ -126,8 +129,8 @@ func (ps *partitionScheduler) resend(p *partitionState, err error, v outcome, no
 // split divides a batch that the broker rejected, and queues the parts. The batch must be the partition's oldest.
 // A batch of one record fails instead, unless it was too large and another compression codec is left to try.
 //
-// The parts can reuse the batch's sequence numbers.
-// Brokers check size and validity before they append, so no attempt of this batch was written, and therefore no later batch was.
+// The parts can reuse the batch's sequence numbers, because none of those numbers is in the log. Brokers check size and
+// validity before they append, so this batch was never written, and brokers accept no later batch before it.
 func (ps *partitionScheduler) split(p *partitionState, b *batch, err *forward.Error, block *sarama.ProduceResponseBlock, now time.Time) {
 	ps.sequencer.rewindSequence(p)
 	p.pop()
@@ -176,8 +179,8 @@ func badRecords(block *sarama.ProduceResponseBlock, n int) []int {
 	return slices.Compact(bad)
 }
 
-// splitAround splits a batch into runs of good and of rejected records, so that acknowledgements stay in
-// order.
+// splitAround splits a batch into consecutive parts that hold either only good or only rejected records. The rejected parts
+// are not sent, but keep their place in the queue, so that outcomes are reported in the records' order.
 func (ps *partitionScheduler) splitAround(b *batch, bad []int, err *forward.Error) []*batch {
 	var parts []*batch
 	from := 0

@@ -91,7 +91,7 @@ func passingOver(t *testing.T) (l *eventLoop, next func(response) *request, acks
 
 // A recreated topic rejects any first sequence number but 0 while it is empty, and accepts any once another
 // producer has written to it. So its accepting a later batch does not prove that the earlier batches were written.
-func TestBatchInDoubtIsResentToRecreatedTopic(t *testing.T) {
+func TestUnackedBatchIsResentToRecreatedTopic(t *testing.T) {
 	_, next, acks := passingOver(t)
 	next(taken("t", 1)) // the response to the second batch in doubt
 	require.Equal(t, []forward.Ack{{Tag: numberedTag{"t", 0}}, {Tag: numberedTag{"t", 2}}}, acks.all())
@@ -99,7 +99,7 @@ func TestBatchInDoubtIsResentToRecreatedTopic(t *testing.T) {
 	require.Equal(t, map[forward.Class]int{0: 3}, classes(acks.all()))
 }
 
-func TestCloseMarksRecordsInDoubtAsUncertain(t *testing.T) {
+func TestCloseMarksUnackedRecordsUncertain(t *testing.T) {
 	l, _, acks := passingOver(t)
 	l.abandon(testTime)
 	l.flush(testTime.Add(time.Minute))
@@ -146,7 +146,7 @@ func TestDelayedBatchGetsNewTimestamp(t *testing.T) {
 
 // Some brokers track one producer epoch for all partitions. After an epoch bump, they would reject another
 // partition's batch in doubt, which would then be written twice.
-func TestNoEpochBumpWhileBatchInDoubt(t *testing.T) {
+func TestNoEpochBumpWhileBatchOutcomeIsUnknown(t *testing.T) {
 	c := testkafka.Fake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "doubt", "forgotten"))
 	p, acks := testProducer(t, c, nil)
 	produceNumbered(p, "doubt", 0, 10, 1)

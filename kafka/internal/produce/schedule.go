@@ -14,8 +14,8 @@ import (
 	"delay-scheduler/kafka/internal/connection"
 )
 
-// failFastFor is how long a failed topic or partition rejects new records, unless Producer.Resolve ends that earlier.
-// The caller needs that time, normally only microseconds, to see the failure and stop sending.
+// failFastFor is how long a failed topic or partition rejects new records, unless Producer.Resolve ends that earlier. It gives
+// the caller time to notice the failure and stop sending, which normally takes only microseconds.
 const failFastFor = time.Second
 
 // partitionScheduler decides when each partition's next batch may be sent, and applies the broker's
@@ -26,8 +26,8 @@ type partitionScheduler struct {
 	acks      *acknowledger
 
 	dirty        []*partitionState            // partitions that got records since the last flush
-	coalescing   []*partitionState            // partitions whose open batch grows until a response arrives
-	nextCoalesce time.Time                    // when the first of the coalescing partitions must send
+	coalescing   []*partitionState            // partitions that collect records while they wait for an earlier batch's response
+	nextCoalesce time.Time                    // the earliest time at which a partition in coalescing must stop waiting and send
 	blocked      map[*partitionState]struct{} // partitions that have a batch but cannot send it
 	nextScan     time.Time                    // when the blocked partitions are retried next
 }
@@ -69,7 +69,8 @@ func (ps *partitionScheduler) markDirty(p *partitionState) {
 
 // schedule adds a partition to its leader's list of partitions that are ready to send, or records why the partition is blocked.
 func (ps *partitionScheduler) schedule(p *partitionState, now time.Time) {
-	// Do this even if the partition is already marked ready. A rejected batch is never sent, so it would block the queue forever.
+	// Fail the batches that are known to be rejected, even if the partition is already marked ready. They are never sent, so
+	// they would otherwise block the queue forever.
 	ps.completeRejected(p)
 	if p.ready {
 		ps.limitLinger(p) // The partition's batch may have grown.
@@ -258,8 +259,8 @@ func (ps *partitionScheduler) failAll(p *partitionState, err *forward.Error, now
 	ps.startFailFast(p, n, err, now)
 }
 
-// failUnsent fails a partition's batches that were never sent and are queued behind a batch in doubt.
-// Left waiting, they would use up the forwarder's in-flight limit for the topic, and so block the topic's other partitions.
+// failUnsent fails a partition's batches that were never sent, and that wait behind a batch whose outcome is unknown. If they
+// kept waiting, they would use up the forwarder's in-flight limit for the topic, and so block the topic's other partitions.
 func (ps *partitionScheduler) failUnsent(p *partitionState, err *forward.Error, now time.Time) {
 	if ps.transaction != nil {
 		return
@@ -308,8 +309,8 @@ func (ps *partitionScheduler) awaitIdentity(n *node, now time.Time) {
 	}
 }
 
-// resumePartition makes a failed partition accept records again. It also retries batches in doubt at once and restarts their
-// timeout.
+// resumePartition makes a failed partition accept records again. Batches that are still being retried skip their backoff, and
+// their retry timeout starts over.
 func (ps *partitionScheduler) resumePartition(p *partitionState, now time.Time) {
 	p.failFast.err = nil
 	if !p.failure.since.IsZero() {

@@ -13,11 +13,11 @@ const (
 	// minRequestLimit is the lowest allowed Options.MaxRequestBytes. It leaves room for the requests that cannot be made smaller: a
 	// batch of minBatchLimit bytes, a SASL token, or a dead letter without its payload.
 	minRequestLimit = 64 << 10
-	// requestHeader is the most bytes that a request's fixed fields take, without client id and transactional
-	// id.
+	// requestHeader is the maximum size in bytes of a produce request's fixed fields, not counting the client id and
+	// transactional id.
 	requestHeader = 64
-	// partitionOverhead is the most bytes that a partition's fields and a codec's framing take, without the
-	// topic name.
+	// partitionOverhead is the maximum number of bytes that a request needs for each partition's fields and compression
+	// framing, not counting the topic name.
 	partitionOverhead = 96
 	maxTopicName      = 249
 )

@@ -13,7 +13,7 @@ type socket struct {
 	maxRequest   int // bytes; 0: no limit
 	writeTimeout time.Duration
 
-	mu         sync.Mutex // guards mutedUntil, and orders the write deadlines
+	mu         sync.Mutex // guards mutedUntil, and serializes changes of the write deadline
 	mutedUntil time.Time
 }
 
@@ -31,8 +31,8 @@ func (s *socket) Write(request []byte) (int, error) {
 	return s.Conn.Write(request)
 }
 
-// mute records that the broker is throttling the connection, and reads no request before the given time (KIP-219).
-// It must be called before the next response is read.
+// mute records that the broker is throttling the connection, and will read no request before the given time (KIP-219). Read
+// and write deadlines are extended accordingly. Call mute before the next response is read.
 func (s *socket) mute(until time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

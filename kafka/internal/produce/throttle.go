@@ -7,9 +7,9 @@ import (
 	"delay-scheduler/forward"
 )
 
-// stalledAfter is how long a batch may go unacknowledged, by a broker that is not throttling, before it counts as stuck.
-// Producer.Throttled is false for a topic with a stuck batch, so that a quota on one broker does not hide a failure of another.
-// The value is below the 10 s after which the forwarder reports a failing target.
+// stalledAfter is how long a batch may wait for a broker that is not throttling before the batch counts as stuck.
+// Producer.Throttled is false for a topic with a stuck batch, so that one broker's quota does not hide another broker's
+// failure. The value is below the 10 s after which the forwarder reports a topic as failing.
 const stalledAfter = 5 * time.Second
 
 // Troubles implements kafka.Producer.Troubles.

@@ -19,8 +19,8 @@ const (
 	absentConfirm = 200 * time.Millisecond
 	// topicIdle is how long a topic may be unused before its state is dropped.
 	topicIdle = 30 * time.Minute
-	// minBatchLimit is the floor, in bytes, for a topic's batch size limit,
-	// which is lowered when the broker rejects a batch as too large.
+	// minBatchLimit is the smallest size in bytes to which a topic's batch limit is lowered when the broker rejects batches as
+	// too large.
 	minBatchLimit = 16 << 10
 	// requestOverhead is the room that a request needs besides its largest record.
 	requestOverhead = 64 << 10
@@ -136,8 +136,9 @@ func (tt *topicTable) handleTopic(t *topicState, v *topicMetadata, now time.Time
 	}
 }
 
-// handleAbsent handles a metadata response that lacks a topic. It fails the topic's records once a second response lacks it too.
-// Batches in doubt wait for Options.Patience. The topic then counts as deleted, so it no longer matters whether they were written.
+// handleAbsent handles a metadata response that lacks a topic. Once a second response lacks it too, the topic's unwritten
+// records fail. Batches that may have been written fail only after the retry timeout (Options.Patience). By then the topic
+// counts as deleted, so it no longer matters whether they were written.
 func (tt *topicTable) handleAbsent(t *topicState, err *forward.Error, now time.Time) {
 	if t.absent.responses == 0 {
 		t.absent.since = now
@@ -228,15 +229,17 @@ func (tt *topicTable) updatePartitions(t *topicState, v *topicMetadata, now time
 	}
 }
 
-// resetLog resets a partition's state after its topic was recreated, but keeps the sequence number.
-// Stale metadata can report one recreation twice, and restarting at 0 again would make the broker drop new batches as duplicates.
-// If the broker insists on sequence 0, its error makes the producer renew its id or epoch.
+// resetLog resets a partition's state after its topic was recreated, but does not restart its sequence numbers at 0.
+// Stale metadata can make one recreation look like two. A second restart at 0 would reuse numbers in the same log, and the
+// broker would drop the new batches as duplicates. If the broker does require 0, it returns an error, and the producer then
+// renews its id or epoch.
 func (p *partitionState) resetLog() { p.epoch, p.established, p.skipped = -1, false, 0 }
 
 func (tt *topicTable) cleanup(now time.Time) {
 	for name, t := range tt.byName {
 		switch {
-		// Dropping an idle topic requires a new producer id, which a transactional producer cannot get. It uses forgetAll instead.
+		// Drop the state of idle topics. That requires a new producer id, which a transactional producer cannot get; such a
+		// producer drops all topic state whenever its epoch changes instead (forgetAll).
 		case tt.transaction == nil && t.idle() && now.Sub(t.usedAt) > topicIdle:
 			tt.evict(name, t)
 		case t.count > 0 && now.Sub(t.usedAt) < topicIdle && now.Sub(t.refreshedAt) > tt.opts.RefreshInterval():
@@ -257,8 +260,9 @@ func (t *topicState) idle() bool {
 	return len(t.unassigned) == 0
 }
 
-// evict drops an idle topic's state, including its sequence numbers. Brokers still remember those numbers, so evict also requests a
-// new producer id. Bumping the epoch instead could duplicate other partitions' batches (see inDoubt).
+// evict drops an idle topic's state, including its sequence numbers, and requests a new producer id. Under the old id, brokers
+// would take the topic's restarted numbers for duplicates. An epoch bump would also avoid that, but could duplicate other
+// partitions' batches (see inDoubt).
 func (tt *topicTable) evict(name string, t *topicState) {
 	tt.forget(name, t)
 	tt.sequencer.renewIdentity(false)

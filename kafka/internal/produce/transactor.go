@@ -68,7 +68,7 @@ type GroupOffsets struct {
 
 // Transactor implements kafka.Transactor.
 type Transactor struct {
-	*txnDriver // used only by the goroutine of run
+	*txnDriver // used only by the goroutine of Transactor.run
 	log        *zap.Logger
 
 	ctx  context.Context //nolint:containedctx // stop cancels it
@@ -136,7 +136,7 @@ func (t *Transactor) call(c *txnCall) error {
 	if t.withdraw(c) {
 		return fmt.Errorf("wait for a transaction: %w", context.Cause(c.ctx))
 	}
-	return <-c.done // The call is in a transaction; run replies promptly to a cancellation.
+	return <-c.done // A transaction has already taken the call, and will reply soon after the cancellation.
 }
 
 // Close implements kafka.Transactor.Close.

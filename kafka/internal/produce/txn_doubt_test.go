@@ -16,7 +16,7 @@ import (
 // A coordinator may log a commit and then return an error because it lost its replicas or its role; the next
 // coordinator completes the commit. If another producer takes the id before our retry, the retry's rejection
 // does not show whether we committed.
-func TestCommitIsInDoubtIfItsRetryIsFenced(t *testing.T) {
+func TestFencedCommitRetryReportsUnknownOutcome(t *testing.T) {
 	for _, code := range []*kerr.Error{kerr.CoordinatorNotAvailable, kerr.NotCoordinator, kerr.UnknownServerError, kerr.RequestTimedOut} {
 		for name, began := range map[string]time.Duration{"soon": 0, "after the timeout": -time.Hour} {
 			t.Run(code.Message+" "+name, func(t *testing.T) {
@@ -42,7 +42,7 @@ func TestCommitIsInDoubtIfItsRetryIsFenced(t *testing.T) {
 
 // A batch that waits to be resent to a throttling broker may turn out to be written. Its partition then stays
 // queued for sending into the next transaction, but must not send before it is added to that transaction.
-func TestPartitionIsAddedToEachTxn(t *testing.T) {
+func TestPartitionIsAddedAgainToNextTransaction(t *testing.T) {
 	l, c, _ := stillLoop(t, "t")
 	l.transaction = newLoopTxn("id", l.brokers)
 	id := identity{id: 7, transactional: true, generation: 1}

@@ -56,8 +56,8 @@ type txnState struct {
 	renewed time.Time // when id was last renewed
 	// stale means that the producer epoch must be renewed, for example to fence the delayed requests of an aborted transaction.
 	stale bool
-	// open means that the coordinator may have an open transaction. The field "since" is when that transaction began, if confirmed.
-	// It holds wall-clock time, so that a suspend of the machine counts towards the transaction timeout.
+	// open means that the coordinator may have an open transaction. since is when that transaction began, or zero until the
+	// coordinator has confirmed it. since is wall-clock time, so that time in which the machine was suspended counts too.
 	open       bool
 	since      time.Time
 	committing *pendingCommit
@@ -85,7 +85,7 @@ func (s *txnState) expired(now time.Time) bool {
 // pendingCommit is a transaction whose commit was requested and has no result yet.
 type pendingCommit struct {
 	calls     []*txnCall
-	unwatch   func() // stops failOnCancel
+	unwatch   func() // stops watching the callers' contexts for cancellation
 	began     time.Time
 	ambiguous bool // a response was lost, so the commit may have succeeded
 }
@@ -153,7 +153,8 @@ func (d *txnDriver) commit(ctx context.Context) error {
 	s.committing = nil
 	switch {
 	case err == nil:
-		// If any request was resent, mark the epoch for renewal. The first attempt could otherwise arrive during the next transaction.
+		// If any request of this transaction was resent, mark the epoch for renewal. Otherwise a delayed first attempt could
+		// arrive later and be accepted as part of the next transaction.
 		s.open, s.since, s.stale = false, time.Time{}, d.producer.loop.transaction.repeated.Load()
 		d.metrics.committed.Inc()
 		d.metrics.seconds.Observe(time.Since(e.began).Seconds())

@@ -22,7 +22,7 @@ type loopTxn struct {
 	// wanted are the partitions that have a batch to send and must be added to the transaction first.
 	wanted []*partitionState
 	add    chan []*partitionState // passes the partitions in wanted to the transaction's goroutine; capacity 1
-	// repeated is set when a request was sent again, which means that its first attempt may still arrive.
+	// repeated is set when a request was resent under the current epoch. Its first attempt may then still reach the broker.
 	repeated atomic.Bool
 	// pooled means that the loop belongs to a Pool, which adds only writable partitions to a transaction.
 	pooled bool

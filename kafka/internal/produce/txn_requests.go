@@ -23,8 +23,8 @@ const (
 // txnRequest sends one request to a coordinator. It returns the response's error code, or a transport error.
 type txnRequest func(*sarama.Broker) (sarama.KError, error)
 
-// send sends a request to a coordinator, and retries it for up to Options.Patience. ambiguous means that a
-// failed attempt may have succeeded.
+// send sends a request to a coordinator, and retries it until the retry timeout (Options.Patience). The result ambiguous is
+// true if the coordinator may have applied an attempt that returned an error.
 func (d *txnDriver) send(ctx context.Context, c *connection.Coordinator, send txnRequest) (ambiguous bool, err error) {
 	limit, cancel := context.WithTimeout(ctx, d.opts.Patience)
 	defer cancel()
@@ -93,7 +93,9 @@ func (d *txnDriver) renewIdentity(ctx context.Context) error {
 		if resp, err = b.InitProducerID(req); err != nil {
 			return 0, err
 		}
-		if req.Version < 3 { // sarama lowered the version; such an old broker fences no stale members.
+		// sarama lowers the version for a broker before Kafka 2.5. Such a broker accepts offsets from fenced group members, so
+		// refuse it.
+		if req.Version < 3 {
 			return sarama.ErrUnsupportedVersion, nil
 		}
 		return resp.Err, nil

@@ -172,8 +172,9 @@ func (t *Transactor) produce(ctx context.Context, calls []*txnCall) error {
 	}
 }
 
-// abort aborts the transaction. It fails the Transact calls that caused the abort, and returns the others for a retry. If no call
-// caused it, all fail with err. A cancelled call need not wait for the abort, because its records can no longer be committed.
+// abort aborts the transaction. It fails the Transact calls that caused the abort, and returns the other calls for a retry. If
+// no call caused it, all fail with err.
+// A cancelled call gets its reply without waiting for the abort, because its records can no longer be committed.
 func (t *Transactor) abort(calls []*txnCall, err error) (again []*txnCall) {
 	t.metrics.aborted.Inc()
 	unwatch := failOnCancel(calls, errAborted)

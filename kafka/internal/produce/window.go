@@ -127,9 +127,10 @@ func nextSequence(first int32, n int) int32 {
 	return int32((int64(first) + int64(n)) & 0x7fffffff)
 }
 
-// probeNext is called when a resent batch in doubt gets OUT_OF_ORDER_SEQUENCE_NUMBER. It selects the next sent batch for resending,
-// or returns false if none can have been written. The error does not prove a loss, because a restarted broker recognizes only the
-// producer's last batch. If the broker accepts any later batch, all earlier ones were written; otherwise they are lost.
+// probeNext tries to find out whether a batch was written, after its resend got OUT_OF_ORDER_SEQUENCE_NUMBER.
+// That error does not prove that the batch is missing: a restarted broker recognizes only the producer's last batch as a
+// duplicate. So probeNext skips the batch and selects the next one for resending. If the broker accepts a later batch, the
+// skipped ones were written too. probeNext returns false if no later batch can have been written.
 func (p *partitionState) probeNext(err error) bool {
 	next := p.skipped + 1
 	if !errors.Is(err, sarama.ErrOutOfOrderSequenceNumber) || !p.window[0].ambiguous || next >= len(p.window) {
@@ -144,9 +145,10 @@ func (p *partitionState) probeNext(err error) bool {
 	return true
 }
 
-// resolveSkipped decides the outcome of the batches in doubt that probeNext passed over, now that the broker has accepted b, a
-// later batch. They were written if their records fit between the last acknowledged offset and b's offset.
-// If not, the topic was recreated, and they are resent. (A new log checks that sequences start at 0 only while it is empty.)
+// resolveSkipped decides whether the batches that probeNext skipped were written, now that the broker has accepted the later
+// batch b. They were if the log has room for their records between the last acknowledged offset and b's offset.
+// Otherwise the topic was recreated, and they are resent. (A recreated partition that is no longer empty accepts any first
+// sequence number, so the acceptance of b alone proves nothing.)
 func (p *partitionState) resolveSkipped(b *batch) {
 	start := b.offset
 	for _, before := range p.window[:p.skipped] {

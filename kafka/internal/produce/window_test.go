@@ -217,7 +217,7 @@ func TestInFlightBatchesFailInOrder(t *testing.T) {
 
 // A later batch whose response was lost may still be queued in the broker when the batch before it fails. It
 // must not be written afterwards.
-func TestDiscardingBatchInDoubtRenewsProducerID(t *testing.T) {
+func TestFailingUnansweredBatchRenewsProducerID(t *testing.T) {
 	p := &partitionState{topic: &topicState{name: "t", limit: 1 << 20}, id: identity{id: 1, generation: 1}, next: 7}
 	sq := &sequencer{loopEnv: &loopEnv{}, identity: p.id, identityRequested: true}
 	for _, doubt := range []bool{false, true} {
@@ -233,7 +233,7 @@ func TestDiscardingBatchInDoubtRenewsProducerID(t *testing.T) {
 	require.Zero(t, p.next)
 }
 
-func TestRejectedRecordsFailAloneWhilePipelining(t *testing.T) {
+func TestOnlyRejectedRecordsFailWhenPipelining(t *testing.T) {
 	const n = 200
 	c := testkafka.Fake(t, kfake.SeedTopics(1, "checked"))
 	p, acks := provenProducer(t, c, "checked", nil)
