@@ -47,8 +47,8 @@ func containsAny(text string, signs []string) bool {
 // minForAdvice is the number of dead letters below which Stats gives no advice.
 const minForAdvice = 10
 
-// Judge fills in s.Advice, the hints for an operator, from the counts in s. If s.Temporary is not set, Judge
-// estimates it from the error classes.
+// Judge fills in s.Advice, the hints for an operator, from the counts in s. If s.Temporary (the fraction of temporary errors) is
+// 0, Judge first estimates that fraction from the error classes.
 func (s *Stats) Judge() {
 	if s.Temporary == 0 {
 		s.Temporary = s.share(s.Classes, func(class string) bool { return Temporary(class, "") })
@@ -64,7 +64,8 @@ func (s *Stats) Judge() {
 	}
 }
 
-// share returns the fraction of all dead letters that are counted under the names for which the callback returns true.
+// share returns the fraction of all dead letters that have certain reasons or error classes. It adds up the counts in tallies
+// whose name the callback accepts, and divides by s.Total.
 func (s *Stats) share(tallies []Tally, is func(name string) bool) float64 {
 	n := int64(0)
 	for _, t := range tallies {

@@ -6,12 +6,13 @@ import (
 	"delay-scheduler/delay"
 )
 
-// arrivalFloor is the latest record timestamp seen so far in a partition, in epoch ms. It is used to estimate when
-// a record with an older timestamp was appended. Such records occur because frameworks such as Spring give a dead
+// arrivalFloor is the highest record timestamp seen so far in a dead-letter partition, in epoch ms. A later record with an older
+// timestamp is assumed to have been appended at this time. Such records occur because frameworks such as Spring give a dead
 // letter the CreateTime of the record that failed.
 type arrivalFloor int64
 
-// raise estimates when records were appended: it moves each CreateTime timestamp up to the highest one seen so far.
+// raise estimates when records were appended to their partition. If a record's CreateTime timestamp is lower than that of an
+// earlier record, raise overwrites it with the highest timestamp seen so far.
 func (f *arrivalFloor) raise(records []delay.Record, now time.Time) {
 	future := now.Add(scanMargin).UnixMilli()
 	for i := range records {
@@ -29,8 +30,9 @@ func (f *arrivalFloor) raise(records []delay.Record, now time.Time) {
 type Arrival struct {
 	// At is when the incident's retention period starts. If At is zero, it starts at Incident.Died.
 	At time.Time
-	// Redate tells the store to use At as the dead-letter time (Incident.Died). It is set if Died is only a producer's
-	// timestamp and is far from At. The store ignores it for records that were in the topic before ingestion began.
+	// Redate tells the store to replace the dead-letter time (Incident.Died) with At. It is set if Died came only from the
+	// producer's record timestamp and differs from At by more than a minute. The store ignores Redate for records that were
+	// already in the topic before ingestion began.
 	Redate bool
 }
 

@@ -67,8 +67,8 @@ type GroupTrend struct {
 	Hours [TrendHours]int64
 }
 
-// Outcome is what one replay did with a dead letter. If neither Sent nor Skipped is set, the replay has not
-// reached it yet.
+// Outcome is what one replay did with a dead letter. If neither Sent nor Skipped is set, the replay has yet to
+// handle that dead letter.
 type Outcome struct {
 	Replay        Replay
 	Sent, Skipped bool

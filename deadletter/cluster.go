@@ -18,12 +18,13 @@ import (
 var (
 	// ErrReplaced means that another process has fenced this producer. Nothing was written.
 	ErrReplaced = errors.New("another process has taken over the replay of this topic")
-	// ErrInDoubt means that the transaction may or may not have committed. Call Producer.Own to find out.
+	// ErrInDoubt means that the transaction may or may not have committed. To find out, call Producer.Own, which
+	// returns the committed progress.
 	ErrInDoubt = errors.New("the outcome of the last transaction is unknown")
 	// ErrStuck means that nothing was written, and that retries will fail until an operator acts.
 	ErrStuck = errors.New("the brokers reject the records")
-	// ErrNoTopic means that the dead-letter topic was deleted, so no checkpoint can be committed. Nothing was
-	// written.
+	// ErrNoTopic means that the dead-letter topic was deleted, so the replay cannot commit its progress as an offset of that
+	// topic. Nothing was written.
 	ErrNoTopic = errors.New("the dead-letter topic does not exist any more")
 )
 
@@ -41,12 +42,12 @@ type Cluster struct {
 	Records scheduler.Recaller
 	Outlets Producers
 	Topics  Topics
-	// Chart lists topics and their offsets, so that a query can fail if its filter names a topic that is misspelt or
-	// not yet ingested. If Chart is nil, such a query returns an empty result.
+	// Chart lists topics and their offsets. A query uses it to return an error if its filter names a topic that is misspelt or
+	// not yet read into the store. If Chart is nil, such a query returns an empty result.
 	Chart OffsetLister
 	// Partitioner returns the partitioner for a replay's target topic. The default is delay.Murmur2.
 	Partitioner func(target string) delay.Partitioner
-	// Controls makes replays obey pauses and rate limits. If it is nil, there are none.
+	// Controls makes replays obey the pauses and rate limits of their target topics. If it is nil, replays ignore both.
 	Controls Controls
 	// Close closes the connections. If it is nil, the caller must close them.
 	Close func()

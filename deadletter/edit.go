@@ -11,16 +11,16 @@ import (
 	"delay-scheduler/delay"
 )
 
-// Edit changes the value or the headers of the one dead letter that a Request selects.
+// Edit changes the value or the headers of a dead letter before it is replayed. The Request must select exactly one record.
 type Edit struct {
-	// Value is the new value. If the old one is JSON or has a schema, it is the JSON that Show returns, with changes.
-	// A field that is still masked keeps its content.
+	// Value is the new record value. If the old value is JSON or has a schema, Value is an edited copy of the JSON that
+	// Operations.Show returns. A field that is left as "***" keeps its original content.
 	Value         *string           `json:"value,omitempty"`
-	Headers       map[string]string `json:"headers,omitempty"` // to add or replace
+	Headers       map[string]string `json:"headers,omitempty"` // the headers to add or replace
 	RemoveHeaders []string          `json:"remove_headers,omitempty"`
 }
 
-// Difference is one thing that an edit changes. Before and After are masked.
+// Difference is one field, line or header that an edit changes. Sensitive values in Before and After are masked.
 type Difference struct {
 	Field  string `json:"field"`  // such as value.items[0].sku, value line 3 or header type
 	Change string `json:"change"` // added, removed or changed
@@ -28,14 +28,14 @@ type Difference struct {
 	After  string `json:"after,omitempty"`
 }
 
-// EditedRecord is what the history keeps of one edit.
+// EditedRecord is the entry in a replay's history for one edited dead letter: its position and what was changed.
 type EditedRecord struct {
 	Position    delay.Position `json:"position"`
 	Differences []Difference   `json:"differences"`
-	More        int            `json:"more,omitempty"` // differences that are not listed
+	More        int            `json:"more,omitempty"` // how many further differences were left out of Differences
 }
 
-// These limit the history of one replay, which never expires.
+// These limit how much is stored about the edits of one replay, because the history of replays never expires.
 const (
 	// MaxEditedRecords is the most records in Replay.Edits.
 	MaxEditedRecords = 10
@@ -43,24 +43,27 @@ const (
 	maxDifference    = 200
 )
 
-// SealedEdit is an Edit as a journal stores it.
+// SealedEdit is an Edit in the form in which it is stored with its replay: a summary of the changes, and the
+// encrypted new content.
 type SealedEdit struct {
 	Record EditedRecord `json:"record"`
-	// Patch has the bytes to send, encrypted with the dead letter. A journal drops it once the replay is done.
+	// Patch holds the new value and headers, encrypted with a key that is derived from the original dead letter. The store
+	// deletes Patch once the replay is done.
 	Patch []byte `json:"patch,omitempty"`
 }
 
-// EditJournal is an optional interface of a Journal, without which nothing can be edited. Such a journal keeps
-// Request.Sealed, and reports it in Replay.Edits.
+// EditJournal is an optional interface of a Journal. Without it, records cannot be edited before a replay. A journal that
+// implements it must also store the operator's edit (Request.Sealed), and list that edit in Replay.Edits.
 type EditJournal interface {
-	// Edited records the edits of a precheck, in offset order, before they are sent. It is idempotent.
+	// Edited stores the edits that the user's command (Request.Precheck) made to records of one partition. It is called before
+	// the records are sent, with the records in offset order. It is idempotent.
 	Edited(ctx context.Context, id string, log Log, records []EditedRecord) error
 }
 
-// Draft is a dead letter as an operator may edit it.
+// Draft holds the masked value and headers of a dead letter, for an operator to edit.
 type Draft = edit.Draft
 
-// Drafter is an optional interface of Operations for a form that edits a dead letter.
+// Drafter is an optional interface of Operations. It supplies the content of the form in which an operator edits a dead letter.
 type Drafter interface {
 	// CanEdit reports whether editing is configured.
 	CanEdit() bool
@@ -129,7 +132,8 @@ func (d *storeOperations) readForEdit(ctx context.Context, p delay.Position) (*d
 	return found, nil
 }
 
-// sealEdit replaces a request's Edit, if it has one, by the bytes to send, and returns the differences.
+// sealEdit validates r.Edit against the dead letter, and replaces it with r.Sealed, which holds the encrypted new content. It
+// returns what the edit changes, or nil if the request has no edit.
 func (d *storeOperations) sealEdit(ctx context.Context, r *Request) ([]Difference, error) {
 	if r.Sealed = nil; r.Edit == nil {
 		return nil, nil
@@ -162,7 +166,7 @@ func (d *storeOperations) sealEdit(ctx context.Context, r *Request) ([]Differenc
 	return all, err
 }
 
-// editedRecord shortens differences for the history.
+// editedRecord builds the history entry for an edited dead letter. It limits the number and the length of the listed changes.
 func editedRecord(at delay.Position, all []edit.Difference) EditedRecord {
 	r := EditedRecord{Position: at, More: max(len(all)-maxDifferences, 0)}
 	for _, d := range all[:len(all)-r.More] {
@@ -171,7 +175,8 @@ func editedRecord(at delay.Position, all []edit.Difference) EditedRecord {
 	return r
 }
 
-// maskReplay masks a replay's edits again, because they may have been stored before the mask was configured.
+// maskReplay hides sensitive values in a replay's list of edits. The edits were masked when they were stored, but the configured
+// mask may have changed since.
 func (d *storeOperations) maskReplay(r Replay) Replay {
 	r.Edits = slices.Clone(r.Edits)
 	for n := range r.Edits {

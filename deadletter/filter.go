@@ -30,7 +30,7 @@ type Filter struct {
 	Positions   []delay.Position `json:"positions,omitempty"`
 	Replay      string           `json:"replay,omitempty"`     // incidents that the replay with this id selected
 	DiedAgain   string           `json:"died_again,omitempty"` // new dead letters of records that the replay with this id sent
-	// NullKey makes an empty Key select the null key instead of the empty one. In JSON, the key is then "<null>".
+	// NullKey, together with an empty Key, selects records whose key is null instead of "". In JSON, the key is then "<null>".
 	NullKey bool `json:"-"`
 	// Snapshot, a value from Browser.Snapshot, excludes the incidents that were stored after the snapshot was
 	// taken. It is valid only for the store that made it, and is not part of the HTTP API.

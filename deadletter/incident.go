@@ -39,7 +39,8 @@ type Incident struct {
 	Died     time.Time      `json:"died"`
 	// Key is nil, or the record's key truncated to MaxKey bytes.
 	Key []byte `json:"key"`
-	// KeyJSON is the key as its schema decodes it, masked. It is set only for display, and is not stored.
+	// KeyJSON is the record key, decoded to JSON with its Schema Registry schema and masked. It is set only for
+	// display, and is not stored.
 	KeyJSON      string         `json:"key_json,omitempty"`
 	Size         int            `json:"size"` // bytes of key, value and headers
 	Reason       delay.Reason   `json:"reason"`

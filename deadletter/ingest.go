@@ -28,8 +28,8 @@ type Logs interface {
 type ReaderOptions struct {
 	// Cluster returns the cluster id, which is unknown until a broker responds.
 	Cluster func(ctx context.Context) (string, error)
-	// History returns the end offset that a partition had when ingestion began (see Page.History). If History is
-	// nil or returns -1, the log end offset of the first fetch is used.
+	// History returns the end offset that a partition had when ingestion began, which separates old dead letters from new
+	// arrivals. If History is nil or returns -1, the log end offset of the first fetch is used.
 	History func(ctx context.Context, log Log) (int64, error)
 	// Retention is how long an incident is kept after its arrival. Zero means forever.
 	Retention time.Duration
@@ -62,8 +62,8 @@ type Reader struct {
 	metrics *readerMetrics
 	buffer  *ingestBuffer
 	writer  *ingestWriter
-	// queryErr is the error text while the store is unavailable for queries. Successful queries say nothing about
-	// writes (the disk may be full), so write errors are tracked elsewhere.
+	// queryErr holds the error text while queries find the store unavailable, and is nil otherwise. Write errors are tracked
+	// separately, in ingestWriter.err, because writes can fail while queries succeed (as on a full disk).
 	queryErr atomic.Pointer[string]
 
 	cancel context.CancelFunc
@@ -96,8 +96,8 @@ func NewReader(o ReaderOptions, logs Logs, in IngestStore, notify func([]News), 
 	return r, nil
 }
 
-// Quiesce implements scheduler.Handler by stopping all reading. Buffered incidents may still be written afterwards.
-// That creates no duplicates: the store rejects them if the partition's new owner has stored them first.
+// Quiesce implements scheduler.Handler by stopping all reading. Buffered incidents may still be written to the store afterwards.
+// That creates no duplicates: the store rejects the write if the partition's new owner has stored the same offsets first.
 func (r *Reader) Quiesce(ctx context.Context) {
 	r.mu.Lock()
 	r.session = nil
@@ -248,7 +248,7 @@ type Degradation struct{ Reason, Subject, Detail string }
 const (
 	DegradedStore  = "incident_store"
 	DegradedUnread = "dead_letters_unread"
-	// DegradedSeparateStores means that another process of the group has another incident store.
+	// DegradedSeparateStores means that the processes of the scheduler's consumer group do not all use the same incident store.
 	DegradedSeparateStores = "separate_stores"
 )
 

@@ -21,8 +21,8 @@ const (
 	// resets on progress.
 	readBackoff    = 100 * time.Millisecond
 	maxReadBackoff = 10 * time.Second
-	// pageRecords is the most records that a partition's reader collects before it waits for room in the write buffer.
-	// Each partition can therefore exceed ReaderOptions.Memory by this many incidents.
+	// pageRecords is the most records that a partition's reader converts to incidents before it adds them to the write buffer.
+	// While the buffer is full, each partition can therefore hold this many incidents beyond ReaderOptions.Memory.
 	pageRecords = 256
 )
 
@@ -50,14 +50,14 @@ type readAttempt struct {
 	history   int64 // the partition's end offset when ingestion began (Page.History); -1: not known yet
 	floor     arrivalFloor
 	rejected  atomic.Bool
-	// announced is set once this attempt has queued a Page for the store. The first Page is queued even without
-	// incidents, so that the store learns the end offset and the topic id of an idle partition.
+	// announced is set once this read of the partition has queued its first write (a Page) for the store. The first write is
+	// queued even if it has no incidents, so that the store learns the end offset and the topic id of an idle partition.
 	announced bool
 	cancel    context.CancelCauseFunc
 }
 
-// reject stops reading the partition after the store has rejected a write. The incidents that this attempt still
-// has in the buffer are then dropped, to be read again.
+// reject stops reading the partition after the store has rejected a write. The partition's other buffered incidents are then
+// dropped, and are read from Kafka again by the next attempt.
 func (a *readAttempt) reject(why error) {
 	if p := a.partition; !errors.Is(why, ErrMoved) && p.storeErr.Swap(new(why.Error())) == nil {
 		p.log.Error("the incident store refuses dead letters, trying again", zap.Error(why))

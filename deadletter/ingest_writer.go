@@ -25,7 +25,7 @@ type ingestBuffer struct {
 	pages []*bufferedPage // in order of arrival
 }
 
-// bufferedPage is a Page that waits to be stored. Consecutive pages of a partition are merged into one.
+// bufferedPage holds incidents of one partition that wait to be stored. Consecutive reads of a partition are merged into one.
 type bufferedPage struct {
 	attempt *readAttempt
 	page    Page
@@ -41,7 +41,7 @@ const incidentSize = 512
 
 // put adds a page of incidents to the buffer. It blocks while the buffer is full.
 func (b *ingestBuffer) put(ctx context.Context, s *readAttempt, p Page) error {
-	size := int64(incidentSize) // Count even an empty page, so that awaitEmpty waits until it is written.
+	size := int64(incidentSize) // Count a page even if it has no incidents, so that awaitEmpty waits until it is written.
 	for i := range p.Incidents {
 		in := &p.Incidents[i]
 		size += incidentSize + int64(len(in.Key)+len(in.Detail)+len(in.Class)+len(in.Message)+len(in.Target)+len(in.Doubt))
@@ -55,8 +55,9 @@ func (b *ingestBuffer) put(ctx context.Context, s *readAttempt, p Page) error {
 	return nil
 }
 
-// add buffers a Page of incidents. Consecutive pages of a partition are merged, so that a transaction updates each read
-// position only once. A page that reports a log truncation is never merged, because it makes the store delete incidents.
+// add appends a page of incidents to the buffer. It merges consecutive pages of a partition, so that a store
+// transaction updates each partition's read position only once. A page that reports a Kafka log truncation is never
+// merged, because storing such a page deletes incidents.
 func (b *ingestBuffer) add(next *bufferedPage) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -97,11 +98,12 @@ const (
 	// maxWriteBackoff.
 	writeBackoff    = 100 * time.Millisecond
 	maxWriteBackoff = 10 * time.Second
-	// writeTimeout limits one store transaction. A retry is safe even if the first attempt did commit: it fails with ErrMoved.
+	// writeTimeout limits one store transaction. Retrying after a timeout stores no duplicates: if the first attempt did commit,
+	// the stored read position has advanced, so the store does not write the same incidents again.
 	writeTimeout = time.Minute
 )
 
-// ingestWriter moves pages from the buffer to the store, on one goroutine.
+// ingestWriter writes the buffered incidents to the store, on one goroutine.
 type ingestWriter struct {
 	buffer  *ingestBuffer
 	store   IngestStore
@@ -121,8 +123,8 @@ func (w *ingestWriter) run(ctx context.Context) {
 	}
 }
 
-// writeAll stores pages in one transaction, retrying while the store is unavailable. If the store rejects the
-// transaction, the pages are written one by one, so that only the partition at fault is read again.
+// writeAll stores buffered incidents in one transaction, retrying while the store is unavailable. If the store rejects the
+// transaction, each partition's incidents are written separately, so that only the partition at fault is read again.
 func (w *ingestWriter) writeAll(ctx context.Context, buffered []*bufferedPage) {
 	for pause := writeBackoff; ; pause = min(2*pause, maxWriteBackoff) {
 		if buffered = w.dropRejected(buffered); len(buffered) == 0 {

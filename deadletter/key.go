@@ -9,13 +9,14 @@ import (
 	"delay-scheduler/internal/base/notation"
 )
 
-// KeyText returns the key in the printed form that every command and filter accepts. A key of MaxKey bytes may be
-// truncated, so it ends in <cut>.
+// KeyText returns the record key as the text that every command and filter accepts. An incident keeps only MaxKey bytes of a
+// key, so a key of that length may be incomplete, and its text ends in <cut>.
 func (i Incident) KeyText() string {
 	return notation.RecordKey{Bytes: i.Key, Cut: len(i.Key) >= MaxKey}.String()
 }
 
-// MarshalJSON adds the field key_text, because the field key is in base64.
+// MarshalJSON encodes the incident with an extra field, key_text. That field is a readable form of the field key,
+// which is in base64.
 func (i Incident) MarshalJSON() ([]byte, error) {
 	type fields Incident
 	return marshal(struct {
@@ -42,7 +43,8 @@ func (f *Filter) KeyText() string {
 	return notation.FormatKey([]byte(*f.Key))
 }
 
-// MarshalJSON writes the key in its printed form if JSON would alter it, or if it would be read as another key.
+// MarshalJSON encodes the filter. It writes Key in the notation of KeyText if the key is null, is not valid UTF-8, or looks like
+// that notation itself. As a plain JSON string, such a key would be read back as a different key.
 func (f Filter) MarshalJSON() ([]byte, error) {
 	type fields Filter
 	if f.Key != nil && (f.NullKey || !utf8.ValidString(*f.Key) || !notation.IsLiteralKey(*f.Key)) {
@@ -74,8 +76,8 @@ func marshal(v any) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// matchKey reports whether the filter selects a record's whole key. A filter key of exactly MaxKey bytes also selects
-// longer keys, because that is all that an incident shows of them.
+// matchKey reports whether a record's key equals the filter's key. A filter key of exactly MaxKey bytes also matches longer keys
+// that begin with it, because users see only the first MaxKey bytes of a key in an incident.
 func (f *Filter) matchKey(key []byte) bool {
 	switch {
 	case f.Key == nil:
@@ -88,7 +90,8 @@ func (f *Filter) matchKey(key []byte) bool {
 	return string(key) == *f.Key
 }
 
-// withKeyText sets Shown.KeyText for a key or a name, unless the mask hides a part of it or Text already has that form.
+// withKeyText sets s.KeyText to the text that a user can paste into a filter to select this key or record name. It leaves
+// s.KeyText empty if the key is masked or truncated, or if s.Text is already that text.
 func withKeyText(s Shown, key []byte) Shown {
 	if text := notation.FormatKey(key); !s.Masked && !s.Cut && text != s.Text {
 		s.KeyText = text

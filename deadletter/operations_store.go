@@ -87,7 +87,7 @@ func (d *storeOperations) maskGroup(g *Group) {
 // Plan implements Operations.
 func (d *storeOperations) Plan(ctx context.Context, r Request) (Plan, error) { return d.plan(ctx, &r) }
 
-// plan also seals the request's edit, if it has one.
+// plan computes the dry run of a replay. If the request has an edit, plan also replaces r.Edit with its stored form, r.Sealed.
 func (d *storeOperations) plan(ctx context.Context, r *Request) (Plan, error) {
 	differences, err := d.sealEdit(ctx, r)
 	if err != nil {
@@ -243,14 +243,15 @@ func (d *storeOperations) Change(ctx context.Context, c Change) (Changed, error)
 	return changed, err
 }
 
-// checkTopics fails if a filter names a topic that the store has never ingested. After a query with an empty result, it also
-// fails if the store lags behind one of the filter's topics. The user could otherwise conclude that there are no dead letters.
+// checkTopics returns an error where a user could wrongly conclude that there are no dead letters. It fails if the filter names
+// a topic that the store has never read. If empty is set, because the query found nothing, it also fails if the store has not
+// read one of the filter's topics to its end.
 func (d *storeOperations) checkTopics(ctx context.Context, f *Filter, empty bool) error {
 	catalog, ok := d.store.(Catalog)
 	if !ok || d.cluster.Chart == nil || f.Validate() != nil {
 		return nil // An invalid filter is reported later, by the store's query.
 	}
-	empty = empty && f.Snapshot == "" // A snapshot excludes dead letters that are not ingested yet, so lag does not matter.
+	empty = empty && f.Snapshot == "" // Lag does not matter with a snapshot, which excludes unread dead letters anyway.
 	read, err := catalog.ReadTopics(ctx)
 	if err != nil {
 		return err

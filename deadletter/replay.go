@@ -53,8 +53,8 @@ type Request struct {
 	Note   string  `json:"note,omitempty"`
 	// Precheck is a local command that accepts, rejects or edits each record. The HTTP API refuses it.
 	Precheck string `json:"precheck,omitempty"`
-	// Edit changes the record before it is sent. Filter must then have exactly one position. Operations replace Edit by
-	// Sealed, so a Replay's request never has it.
+	// Edit changes the record before it is sent. Filter must then name exactly one position. When the replay starts, Edit is
+	// converted to its stored form, Sealed, so Edit is always nil in Replay.Request.
 	Edit   *Edit       `json:"edit,omitempty"`
 	Sealed *SealedEdit `json:"-"`
 }
@@ -97,11 +97,12 @@ type Replay struct {
 	// DiedAgainUnknown is set if the count in DiedAgain may be too low, because some new dead letters can neither be
 	// linked to this replay nor ruled out.
 	DiedAgainUnknown bool `json:"died_again_unknown,omitempty"`
-	// Edited counts the records that an operator or a precheck has edited, whether or not they are sent yet. Edits has
-	// the first MaxEditedRecords of them.
+	// Edited counts the records that were edited by an operator or by the command in Request.Precheck, sent or not. Edits
+	// describes the first MaxEditedRecords of these records.
 	Edited int64          `json:"edited,omitempty"`
 	Edits  []EditedRecord `json:"edits,omitempty"`
-	// Warnings say why the replay waits, and which pauses or limits it cannot obey. Only the process that runs it knows them.
+	// Warnings say why the replay is waiting, and which pauses or rate limits of its target topics it cannot obey. They are not
+	// stored, so they are set only in the process that runs the replay.
 	Warnings []string `json:"warnings,omitempty"`
 	// Resumes counts how often the replay was resumed; only a SharedJournal sets it. It is a fencing token: a
 	// process that holds an older count no longer owns the replay.
@@ -127,9 +128,10 @@ type ReplayerOptions struct {
 	Layouts Layouts
 	// Prechecks allows Request.Precheck, which runs a command on this machine.
 	Prechecks bool
-	// Edits allows Request.Edit, and edits by a precheck. The journal must be an EditJournal.
+	// Edits allows records to be edited, by Request.Edit or by the command in Request.Precheck. The journal must
+	// then implement EditJournal.
 	Edits bool
-	// Patience is the timeout for the store, the brokers and the precheck. The default is a minute.
+	// Patience is the timeout for the store, the brokers and the command in Request.Precheck. The default is a minute.
 	Patience time.Duration
 	// Batch is the most records in one transaction. The default is 30,000: large enough to make commits cheap, and
 	// small enough for a replay to stop quickly.
@@ -192,12 +194,12 @@ func (r *Replayer) replayAs(ctx context.Context, id string, req Request, watch f
 	return newReplayJob(r, a).run(ctx, watch)
 }
 
-// permit fails if a request has a precheck or an edit that this Replayer must not run.
+// permit fails if a request has a precheck command or an edit, and this Replayer is not configured to allow that.
 func (r *Replayer) permit(req *Request) error {
 	switch {
 	case req.Precheck != "" && !r.opts.Prechecks:
 		return errPrecheck
-	case req.Edit != nil: // Only the operations on a store can seal it.
+	case req.Edit != nil: // With a store, Operations would already have converted Edit to Sealed.
 		return errEditStore
 	case req.Sealed != nil:
 		return r.checkEdits()
@@ -268,8 +270,8 @@ func (r *Replayer) recoverCrashed(ctx context.Context) error {
 // recentReplays is how many of the newest replays are searched for one that is running. Older ones are assumed to have ended.
 const recentReplays = 1000
 
-// recoverOne records what a crashed replay had sent, and ends the replay. The caller must first call
-// Journal.Resume, so that no other process recovers the same replay.
+// recoverOne marks the records that a crashed replay had sent as sent in the journal, and ends the replay. The caller must first
+// take ownership with Journal.Resume, so that no other process recovers the same replay.
 func (r *Replayer) recoverOne(ctx context.Context, a Replay) error {
 	job := newReplayJob(r, a)
 	if err := job.reconcile(ctx); err != nil {

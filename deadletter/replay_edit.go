@@ -10,7 +10,8 @@ import (
 	"delay-scheduler/delay"
 )
 
-// applySealed applies the request's edit, if it has one, to the record that replays rec.
+// applySealed applies the operator's edit (Request.Sealed), if there is one, to out. rec is the dead letter that out was made
+// from, and is needed to decrypt the edit.
 func (l *loader) applySealed(rec *delay.Record, out *delay.Outgoing) error {
 	if l.req.Sealed == nil {
 		return nil
@@ -24,13 +25,14 @@ func (l *loader) applySealed(rec *delay.Record, out *delay.Outgoing) error {
 
 const warnIgnoredEdit = `the precheck answered with both "ok" and "edit", so the edit was ignored: leave out "ok" to edit a record`
 
-// precheck passes the current batch through the user's command, and rebuilds it from the answers.
+// precheck passes each record of the current batch to the user's command (Request.Precheck). It keeps the records that the
+// command accepts or edits, and skips those that it rejects.
 func (l *loader) precheck(ctx context.Context) error {
 	asked := l.next
 	l.next = &replayBatch{log: l.log, skips: asked.skips}
 	question := func(i int) precheck.Question {
 		q := precheck.Question{Position: asked.position(i), Record: asked.records[i]}
-		if l.checkEdits() == nil { // Only an edit may make a replay wait for the Schema Registry.
+		if l.checkEdits() == nil { // Decode only if edits are allowed: no other replay may wait for the Schema Registry.
 			q.JSON = l.editor.Decoded(ctx, q.Record.Value, q.Record.Headers)
 		}
 		return q
@@ -57,14 +59,15 @@ func (l *loader) precheck(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
-	// The command reads records without the mask, and the error, which the history keeps, quotes its output.
+	// Mask the error's text before it is stored with the replay. The error quotes the command's output, which may repeat the
+	// unmasked records that the command has read.
 	if text := l.editor.Mask.Redact(err.Error()); text != err.Error() {
 		return maskedError{text, err}
 	}
 	return err
 }
 
-// maskedError is an error with its masked text.
+// maskedError wraps an error, and replaces its text with one in which sensitive values are hidden.
 type maskedError struct {
 	text  string
 	cause error
@@ -73,7 +76,8 @@ type maskedError struct {
 func (e maskedError) Error() string { return e.text }
 func (e maskedError) Unwrap() error { return e.cause }
 
-// applyAnswer applies a precheck's edit to out. If the edit is invalid, it returns why the record is skipped.
+// applyAnswer applies the edit that the user's precheck command returned to the outgoing record. If the edit is invalid, it
+// returns the reason for skipping the record.
 func (l *loader) applyAnswer(ctx context.Context, at delay.Position, out *delay.Outgoing, c *edit.Change) (refused string, _ error) {
 	if err := l.checkEdits(); err != nil {
 		return "", err
@@ -85,14 +89,15 @@ func (l *loader) applyAnswer(ctx context.Context, at delay.Position, out *delay.
 	if err == nil && len(found) > 0 {
 		patch.Apply(out, l.id)
 		if len(l.next.edits) >= MaxEditedRecords {
-			found = nil // The journal only counts this one.
+			found = nil // Beyond MaxEditedRecords, the journal counts an edit but keeps no details.
 		}
 		l.next.edits = append(l.next.edits, editedRecord(at, found))
 	}
 	return "", err
 }
 
-// recordEdits writes a batch's edits to the history, so that no edited record is sent without an entry.
+// recordEdits stores a batch's edits in the replay's history. It is called before the batch is sent, so that every edited record
+// in Kafka is accounted for.
 func (l *loader) recordEdits(ctx context.Context, b *replayBatch) error {
 	journal, ok := l.journal.(EditJournal)
 	if !ok || len(b.edits) == 0 {

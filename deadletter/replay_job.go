@@ -33,9 +33,9 @@ type replayJob struct {
 	id       string
 	req      Request
 	resumed  bool      // the replay was resumed, so another process may have sent some records
-	resumes  int64     // Replay.Resumes when this process took over; if it grows, another process has taken over
-	nextSend time.Time // when the rate allows the next batch; owned by the sender
-	throttle Throttle  // nil without Cluster.Controls; owned by the sender
+	resumes  int64     // Replay.Resumes when this process began or resumed the replay; a higher stored value means a new owner
+	nextSend time.Time // when Request.Rate allows the next batch; used only by the sender's goroutine
+	throttle Throttle  // applies the targets' pauses and rate limits; may be nil; used only by the sender's goroutine
 	// check runs the user's command that accepts, rejects or edits each record. It is nil without Request.Precheck.
 	check *precheck.Process
 	// unrecorded is set while Kafka may have records of this replay that the journal still lists as unsent. The replay
@@ -182,7 +182,8 @@ func (j *replayJob) topics(ctx context.Context) ([]topicShares, error) {
 	return topics, err
 }
 
-// sendTopic replays one topic: it runs the loaders, the sender and the recorder until they are done.
+// sendTopic replays one dead-letter topic. It runs the goroutines that fetch the records, send them and record the
+// progress, and waits for them all.
 func (j *replayJob) sendTopic(ctx context.Context, t topicShares) error {
 	if err := j.checkOwner(ctx); err != nil { // Check first, so that we do not fence a process that has taken over.
 		return err
@@ -284,7 +285,8 @@ func (j *replayJob) reconcile(ctx context.Context) error {
 	return nil
 }
 
-// log returns the dead-letter partition whose progress m records, or nil if the replay has nothing left to send from it.
+// log returns the dead-letter partition that the checkpoint m belongs to, or nil if the replay has nothing left to
+// send from that partition.
 func (t *topicShares) log(m Checkpoint) (found *Log) {
 	for i := range t.shares {
 		if log := &t.shares[i].Log; log.Partition == m.Partition && log.TopicID.Matches(m.TopicID) {

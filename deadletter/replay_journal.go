@@ -35,9 +35,10 @@ type Share struct {
 // A selected dead letter (an Item) is pending until it is recorded as sent or skipped. If its replay is stopped,
 // a pending item was certainly not sent. If the replay is running, only the checkpoints in Kafka can tell.
 type Journal interface {
-	// Begin creates a replay and stores which incidents it will send, leaving out those already replayed limit times. If a
-	// stopped replay has yet to send one of the selected incidents, the stopped replay will skip it. If a replay of the same
-	// topics is running, Begin returns ErrRunning with that replay's id. A crashed replay must be resumed and ended first.
+	// Begin creates a replay and stores which incidents it will send. It leaves out records that were already replayed limit
+	// times. A stopped replay that has yet to send one of the selected incidents will skip that incident.
+	// If a replay of the same topics is running, Begin returns ErrRunning with that replay's id. A crashed replay counts as
+	// running until it is resumed and ended.
 	Begin(ctx context.Context, id string, r Request, limit int32) (Replay, error)
 	// Resume restarts a stopped replay, or a running one that has had no heartbeat for 30 s. Every method
 	// except Replays and Replay counts as a heartbeat. Resume returns ErrRunning if the replay is alive, or if
@@ -58,8 +59,9 @@ type Journal interface {
 	Replay(ctx context.Context, id string) (Replay, error)
 }
 
-// SharedJournal is a Journal in a store where operators also resolve and discard incidents. The store refuses such
-// changes to a replay's unsent incidents only while the replay is running, so a process must not send in any other state.
+// SharedJournal is an optional interface of a Journal whose store also lets operators resolve and discard incidents. The store
+// protects a replay's unsent incidents from such changes only while the replay's state is running. A process must therefore not
+// send records once its replay is in any other state.
 type SharedJournal interface {
 	// EndOwned is like Journal.End, but returns ErrReplaced if another process has resumed or ended the replay in
 	// the meantime. resumes is the value of Replay.Resumes that the caller got when it began or resumed the replay.
@@ -82,7 +84,8 @@ type Run struct {
 // Tracer is an optional interface of a Journal that remembers the offsets that a replay wrote. By those offsets,
 // the store recognises a replayed record that fails again, even if the consumer copies no headers.
 type Tracer interface {
-	// Wrote records the target offsets to which a replay wrote the dead letters of one partition. It is idempotent.
+	// Wrote stores the offsets in the target topics at which a replay wrote its records. log is the dead-letter partition that
+	// the records came from. Wrote is idempotent.
 	Wrote(ctx context.Context, id string, log Log, runs []Run) error
 }
 
@@ -163,8 +166,8 @@ func (r *recorder) run(ctx context.Context) error {
 	}
 }
 
-// recordPauseFactor is the pause after a journal write, as a multiple of that write's duration. The pause
-// leaves the CPU to the goroutine that sends records. A rate-limited replay does not pause.
+// recordPauseFactor sets how long a replay waits between two writes of its progress to the store, as a multiple of the last
+// write's duration. The wait leaves the CPU to the goroutine that sends records. A rate-limited replay does not wait.
 const recordPauseFactor = 9
 
 // pause waits for d, or until the replay has no more records to send.

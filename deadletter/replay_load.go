@@ -27,7 +27,7 @@ type replayBatch struct {
 	offsets []int64 // the offset of each record's dead letter
 	bytes   int
 	skips   []Skip
-	edits   []EditedRecord // by the precheck
+	edits   []EditedRecord // the edits that the user's precheck command made to these records
 }
 
 func (b *replayBatch) add(out delay.Outgoing, offset int64) {
@@ -44,7 +44,7 @@ type loader struct {
 	*replayJob
 	batches chan<- *replayBatch
 	log     Log
-	from    int64        // items below this offset are loaded or skipped
+	from    int64        // the dead letters below this offset are already loaded or skipped
 	next    *replayBatch // the batch that is being filled
 
 	letter delay.Envelope // the decoded headers of the current record; reused to save allocations
@@ -147,7 +147,8 @@ func (l *loader) skip(offset int64, why string) {
 	l.next.skips = append(l.next.skips, Skip{Position: positionIn(l.log, offset), Why: why})
 }
 
-// flush hands the records of the current batch that pass the precheck over for sending.
+// flush runs the user's precheck command, if there is one, on the current batch. It then passes the remaining
+// records to the sender.
 func (l *loader) flush(ctx context.Context) error {
 	if l.check != nil && len(l.next.records) > 0 {
 		if err := l.precheck(ctx); err != nil {
@@ -157,8 +158,8 @@ func (l *loader) flush(ctx context.Context) error {
 	return l.handOver(ctx)
 }
 
-// handOver passes the current batch to the sender. It first records the skipped dead letters in the journal.
-// Otherwise they would count as sent as soon as the batch's transaction commits a higher offset.
+// handOver passes the current batch to the sender. It first marks the skipped dead letters in the journal. The order matters:
+// once the batch commits its offset, every dead letter below that offset counts as sent unless it is marked as skipped.
 func (l *loader) handOver(ctx context.Context) error {
 	b := l.next
 	if err := l.flushSkips(ctx); err != nil {

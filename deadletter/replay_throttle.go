@@ -14,21 +14,23 @@ import (
 // throttlePoll is how often a replay that waits for a target's rate limit asks again.
 const throttlePoll = 20 * time.Millisecond
 
-// Controls gives replays the operators' pauses and rate limits.
+// Controls gives replays access to the pauses and rate limits that operators have set on target topics.
 type Controls interface {
-	// Read returns the current rules, for a plan.
+	// Read returns the current pauses and rate limits, for the dry run of a replay.
 	Read(ctx context.Context) (TargetRules, error)
-	// Throttle returns a Throttle for one replay, which must close it.
+	// Throttle returns a new Throttle for one replay. The caller must close it.
 	Throttle() Throttle
 }
 
 // TargetRules describes the pauses and rate limits of targets.
 type TargetRules interface {
-	// Paused describes a target's pause, or returns "".
+	// Paused returns a message that describes the target topic's pause, or "" if the topic is not paused.
 	Paused(target string) string
-	// Unshared says why a replay can get no share of a target's rate limit, or returns "".
+	// Unshared returns an error message if the target topic has a rate limit that the replay cannot share with the scheduler
+	// processes, as when it lacks access to the state topic. Otherwise it returns "".
 	Unshared(target string) string
-	// Warnings says why a replay to a target is slow, and what it cannot obey.
+	// Warnings returns messages for the user about a target topic: that a rate limit will slow the replay, or that the replay
+	// cannot obey a pause or limit.
 	Warnings(target string) []string
 }
 
@@ -36,9 +38,9 @@ type TargetRules interface {
 type Throttle interface {
 	// Take returns how many of n waiting records may be sent to a target now, and counts them as in flight.
 	Take(ctx context.Context, target string, n int) (int, error)
-	// Settle says that the transaction with the records in flight has ended.
+	// Settle is called when a transaction has ended. The records that Take allowed then no longer count as in flight.
 	Settle()
-	// Current returns the rules that Take applies.
+	// Current returns the pauses and rate limits that Take currently applies.
 	Current() TargetRules
 	Close()
 }
@@ -48,7 +50,8 @@ type pausedError string
 
 func (e pausedError) Error() string { return string(e) }
 
-// addControls adds to a plan's problems the pauses of its targets and the limits that it cannot share. Other limits are warnings.
+// addControls adds the pauses and rate limits of the target topics to a dry run's result. A paused topic prevents the replay, as
+// does a rate limit that the replay cannot share with the schedulers. Any other rate limit is only a warning.
 func (p *Plan) addControls(ctx context.Context, c Controls) error {
 	if c == nil || p.Total == 0 {
 		return nil
@@ -74,7 +77,8 @@ func (p *Plan) addControls(ctx context.Context, c Controls) error {
 	return nil
 }
 
-// addWarnings appends the warnings that are new, up to maxWarnings. It does not write to the array of all.
+// addWarnings returns all plus the warnings in more that all lacks, up to maxWarnings in total. It never modifies
+// the backing array of all.
 func addWarnings(all, more []string) []string {
 	for _, w := range more {
 		if len(all) < maxWarnings && !slices.Contains(all, w) {
@@ -84,8 +88,8 @@ func addWarnings(all, more []string) []string {
 	return all
 }
 
-// admit waits until the targets' limits allow the start of a batch, and returns how many records that is. Only
-// the start can be sent, because a checkpoint is a single offset.
+// admit waits until the targets' rate limits allow at least the first record of a batch. It returns how many leading records may
+// be sent now. Records must go in order, because the replay's progress in a partition is a single committed offset.
 func (s *sender) admit(ctx context.Context, b *replayBatch) (int, error) {
 	if s.throttle == nil {
 		return len(b.records), nil
@@ -130,7 +134,7 @@ func (s *sender) checkTargets(b *replayBatch, n int) error {
 			return pausedError(why)
 		}
 		s.warn(rules.Warnings(target))
-		if why := rules.Unshared(target); why != "" { // Wait, because one failed report is enough to cause this.
+		if why := rules.Unshared(target); why != "" { // Wait instead of failing: a brief state topic failure is enough to cause this.
 			s.warn([]string{"the replay waits while " + why})
 		}
 	}

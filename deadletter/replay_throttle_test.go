@@ -74,7 +74,7 @@ func (w *replayEnv) controlled() (*Replayer, *fakeControls) {
 	return p, c
 }
 
-func TestReplayWaitsForTargetLimit(t *testing.T) {
+func TestReplayObeysTargetTopicRateLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newReplayEnv()
 		w.brokers.addDeadLetters("a-dlq", 1, "b", 1) // One batch has both targets.
@@ -95,7 +95,7 @@ func TestReplayWaitsForTargetLimit(t *testing.T) {
 	})
 }
 
-func TestSlowTransactionCountsUntilItsEnd(t *testing.T) {
+func TestRateLimitCountsRecordsDuringRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newReplayEnv()
 		p, c := w.controlled()
@@ -114,7 +114,7 @@ func TestSlowTransactionCountsUntilItsEnd(t *testing.T) {
 	})
 }
 
-func TestReplayNeedsShareOfLimit(t *testing.T) {
+func TestReplayWaitsIfRateLimitCannotBeShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newReplayEnv()
 		p, c := w.controlled()
@@ -131,7 +131,7 @@ func TestReplayNeedsShareOfLimit(t *testing.T) {
 	})
 }
 
-func TestPauseStopsReplay(t *testing.T) {
+func TestPausedTargetStopsReplay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newReplayEnv()
 		p, c := w.controlled()
@@ -153,7 +153,7 @@ func TestPauseStopsReplay(t *testing.T) {
 	})
 }
 
-func TestPauseStopsRetriesOfTransaction(t *testing.T) {
+func TestPausedTargetStopsReplaySendRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newReplayEnv()
 		p, c := w.controlled()

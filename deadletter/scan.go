@@ -36,7 +36,7 @@ type Progress struct {
 	Share   float64 // the fraction read, 0 to 1
 	// Unsearched counts the records whose values were not searched for Filter.Payload, because ScanOptions.Mask hides them entirely.
 	Unsearched int64
-	// Undecoded counts the records that were searched only as bytes, because the Schema Registry could not decode them.
+	// Undecoded counts the records that were searched only as raw bytes, because decoding them with their schema failed.
 	Undecoded int64
 }
 

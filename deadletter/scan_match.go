@@ -19,8 +19,9 @@ type matcher struct {
 	filter     *Filter
 	log        Log
 	mask       *Mask
-	unsearched *atomic.Int64 // counts the values hidden from the search by masking; shared by a scan's matchers
-	// These two search a key or value by its schema. They are nil without a Schema Registry.
+	unsearched *atomic.Int64 // counts the record values that the mask kept from being searched; shared by all partitions
+	// These two functions decode a record's key or value with its schema, so that the search can look at the JSON. They are nil
+	// without a Schema Registry.
 	decodedKeyMatches func(*delay.Record) bool
 	decodeValue       func(*delay.Record) []byte
 	// needsIncident is set if the filter has positions or a target group. Checking those needs the fully decoded
@@ -57,7 +58,8 @@ func (m *matcher) prefilter(rec *delay.Record) bool {
 		(f.Payload == "" || m.valueMatches(rec))
 }
 
-// useSchemas makes the matcher search decoded keys and values too. It counts those that cannot be decoded.
+// useSchemas makes the matcher also search the JSON that keys and values decode to with their schemas. Each key or value that
+// fails to decode is counted in undecoded.
 func (m *matcher) useSchemas(ctx context.Context, v Viewer, undecoded *atomic.Int64) {
 	if v.Schemas == nil {
 		return
@@ -85,11 +87,12 @@ func (m *matcher) keyMatches(rec *delay.Record) bool {
 	return m.filter.matchKey(rec.Key) || m.decodedKeyMatches != nil && m.decodedKeyMatches(rec)
 }
 
-// valueMatches searches a value as bytes, and as the JSON that its schema decodes it to.
+// valueMatches reports whether a record's value contains Filter.Payload, either in its raw bytes or in the JSON that
+// it decodes to with its schema.
 func (m *matcher) valueMatches(rec *delay.Record) bool {
 	rules := m.mask.rules()
 	if m.decodeValue == nil {
-		return rules == nil || m.maskedValueMatches(rec.Value) // Without a mask, prefilter has searched it.
+		return rules == nil || m.maskedValueMatches(rec.Value) // Without a mask, matcher.prefilter has already found the text in the value.
 	}
 	if rules.WithholdsValue(rec.Value) == "" && m.maskedValueMatches(rec.Value) {
 		return true
@@ -101,7 +104,8 @@ func (m *matcher) valueMatches(rec *delay.Record) bool {
 	if m.maskedValueMatches(text) {
 		return true
 	}
-	// Text that was copied from the display has a space after each colon.
+	// Also search the indented JSON that users see. They may have copied the search text from there, with a space
+	// after each colon.
 	if !strings.Contains(m.filter.Payload, `": `) || rules.WithholdsValue(text) != "" {
 		return false
 	}
@@ -145,7 +149,7 @@ func (m *matcher) read() *Incident {
 	}
 	if m.needsIncident {
 		rest := *m.filter
-		rest.Key = nil // prefilter has checked the whole key, which the incident may lack.
+		rest.Key = nil // matcher.prefilter has already compared the full key; the incident may hold only its start.
 		if !rest.Match(&m.incident) {
 			return nil
 		}

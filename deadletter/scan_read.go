@@ -80,7 +80,8 @@ func (s *Scanner) topics(ctx context.Context, patterns []string) ([]string, erro
 	return slices.Compact(topics), nil
 }
 
-// around returns small offset ranges that contain the given positions. A position that names only a topic selects all of it.
+// around returns small offset ranges to scan, which contain the given record positions. A position without an offset
+// selects its whole topic.
 func (s *Scanner) around(ctx context.Context, positions []delay.Position) ([]Extent, error) {
 	var topics []string
 	wanted := map[delay.Position][]int64{} // offsets by partition
@@ -229,7 +230,7 @@ type stallDetector struct {
 	timeout time.Duration
 	err     error // the partition's current fetch error
 	failing int   // timer ticks since the fetch error began
-	steps   int64 // the scan's count of batches read, as of the last tick
+	steps   int64 // the value of scanRun.steps (batches read in all partitions) at the last tick
 	quiet   int   // timer ticks without progress in any partition
 }
 

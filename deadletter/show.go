@@ -38,15 +38,15 @@ type Shown struct {
 	// Withheld is why the value is hidden entirely instead of field by field, such as "it is not JSON". Masked
 	// is then set and Text is empty.
 	Withheld string `json:"withheld,omitempty"`
-	// KeyText is a key or a name in the printed form that every command and filter accepts. It is empty if Text has
-	// that form, or if the value is masked or truncated.
+	// KeyText is the record key or record name as a user can paste it into a command or filter. It is empty if Text can be used
+	// as it is, or if the value is masked or truncated.
 	KeyText string `json:"key_text,omitempty"`
 	// SchemaID or SchemaGUID is set if a key or value names a schema of a Schema Registry.
 	SchemaID     int    `json:"schema_id,omitempty"`
 	SchemaGUID   string `json:"schema_guid,omitempty"`
 	SchemaFormat string `json:"schema_format,omitempty"` // avro, protobuf or json
-	SchemaName   string `json:"schema_name,omitempty"`   // of the Avro type or Protobuf message
-	Undecoded    string `json:"undecoded,omitempty"`     // why it was not decoded with that schema
+	SchemaName   string `json:"schema_name,omitempty"`   // the full name of the Avro type or Protobuf message
+	Undecoded    string `json:"undecoded,omitempty"`     // why decoding with the schema failed; empty if it succeeded
 }
 
 // Form is the format of Shown.Text.
@@ -72,7 +72,8 @@ func (m *Mask) Show(rec *delay.Record) (key, value Shown, headers []Shown) {
 	return Viewer{Mask: m}.Show(context.Background(), rec)
 }
 
-// Schema describes the schema for a reader, such as "avro schema 7, shop.Payment". It is empty if there is no schema id.
+// Schema returns a label for the schema of this key or value, such as "avro schema 7, shop.Payment". It returns ""
+// if there is no schema id.
 func (s Shown) Schema() string {
 	if s.SchemaID == 0 && s.SchemaGUID == "" {
 		return ""
@@ -92,7 +93,7 @@ func (s Shown) Block() string {
 	return s.Text
 }
 
-// ForPage truncates binary data for a web page, because its Block is five times as large as the data.
+// ForPage truncates binary data to 8 KiB for a web page, because the hex dump (Shown.Block) is five times as large as the data.
 func (s Shown) ForPage() Shown {
 	const digits = 2 * (8 << 10)
 	if s.Form == FormHex && len(s.Text) > digits {

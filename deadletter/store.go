@@ -80,7 +80,8 @@ type Listing struct {
 	Incidents []Incident `json:"incidents"`
 	// Next is the cursor of the next page; empty: this is the last.
 	Next string `json:"next,omitempty"`
-	// Miss says why a filter with a key selected nothing. Only the HTTP API and the command line set it.
+	// Miss explains an empty result of a search by record key, such as that another filter excludes that key's dead letters.
+	// Only the HTTP API and the command line set it.
 	Miss string `json:"miss,omitempty"`
 }
 

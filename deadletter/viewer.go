@@ -29,7 +29,7 @@ func (v Viewer) Show(ctx context.Context, rec *delay.Record) (key, value Shown, 
 			headers[n] = withKeyText(headers[n], rec.Headers[n].Value)
 		}
 	}
-	value = shownOf(val) // With a mask, a value that is not JSON is withheld, and stays so unless it is decoded.
+	value = shownOf(val) // With a mask, a value that is not JSON stays hidden unless its schema decodes it below.
 	if d := v.Schemas.Decode(ctx, schemaregistry.Value, rec.Value, rec.Headers); d != nil {
 		if d.Err == nil {
 			value = shownOf(display.Decoded(v.Mask.rules(), d.JSON, len(rec.Value), v.Mask.rules().WithholdsValue(d.JSON)))
@@ -39,7 +39,8 @@ func (v Viewer) Show(ctx context.Context, rec *delay.Record) (key, value Shown, 
 	return v.showKey(ctx, withKeyText(shownOf(k), rec.Key), rec), value, headers
 }
 
-// showKey is given the key as it is shown without a schema.
+// showKey decodes a record's key with its schema, and formats it for display. raw is the key formatted without decoding. It is
+// returned unchanged if the key has no schema.
 func (v Viewer) showKey(ctx context.Context, raw Shown, rec *delay.Record) Shown {
 	d, key := v.Schemas.Decode(ctx, schemaregistry.Key, rec.Key, rec.Headers), raw
 	switch {
@@ -47,7 +48,7 @@ func (v Viewer) showKey(ctx context.Context, raw Shown, rec *delay.Record) Shown
 		return raw
 	case d.Err == nil:
 		key = shownOf(display.Decoded(v.Mask.rules(), d.JSON, len(rec.Key), ""))
-		if v.Mask == nil { // The bytes may hold more than the mask has seen.
+		if v.Mask == nil { // Show the raw bytes only without a mask: they may hold data that the decoded JSON lacks.
 			key = withKeyText(key, rec.Key)
 		}
 	case !d.InHeader && mask.MayBeID(rec.Key) && lacksSchema(d, rec.Key):
@@ -59,7 +60,8 @@ func (v Viewer) showKey(ctx context.Context, raw Shown, rec *delay.Record) Shown
 	return key
 }
 
-// lacksSchema reports whether a long or a UUID only happens to start like a schema id.
+// lacksSchema reports whether a key that failed to decode is probably a plain binary long or UUID, whose first bytes only happen
+// to look like a schema id.
 func lacksSchema(d *schemaregistry.Decoded, key []byte) bool {
 	const long = 8
 	return errors.Is(d.Err, schemaregistry.ErrNotConfigured) || errors.Is(d.Err, schemaregistry.ErrUnknownSchema) || d.Format != "" && len(key) == long
@@ -72,8 +74,8 @@ func (s *Shown) describe(d *schemaregistry.Decoded) {
 	}
 }
 
-// Key formats a key for a listing. text is the decoded and masked key on one line, or "" if it has no schema or is long.
-// hidden reports that the key's bytes must not be shown.
+// Key decodes a record key with its schema, for a listing. text is the masked JSON on one line, or "" if the key has no schema
+// or the JSON is longer than MaxKey. hidden is true if the caller must not show the key's raw bytes.
 func (v Viewer) Key(ctx context.Context, key []byte, headers []delay.Header) (text string, hidden bool) {
 	rec := &delay.Record{Key: key, Headers: headers}
 	if !schemaregistry.HasID(schemaregistry.Key, key, headers) {
@@ -87,8 +89,9 @@ func (v Viewer) Key(ctx context.Context, key []byte, headers []delay.Header) (te
 	return text, s.Masked || v.Mask != nil && s.Form == FormJSON
 }
 
-// MatchesKey reports whether a record's key decodes to want, a JSON object, array or string. No other want costs a
-// request to the registry. The masked key is compared, so that guessing cannot reveal a masked field.
+// MatchesKey reports whether a record's key, decoded with its schema, equals the JSON in want. If want is not a JSON object,
+// array or string, it returns false without asking the Schema Registry. A key with a masked field never matches, so that
+// guessing cannot reveal that field.
 func (v Viewer) MatchesKey(ctx context.Context, rec *delay.Record, want []byte) (bool, error) {
 	if v.Schemas == nil || !mask.LooksLikeJSON(want) || !json.Valid(want) {
 		return false, nil
@@ -103,13 +106,14 @@ func (v Viewer) MatchesKey(ctx context.Context, rec *delay.Record, want []byte) 
 		}
 		return false, nil
 	}
-	// A masked key matches nothing: otherwise "***" would select the keys of other entities too.
+	// A key with a masked field matches nothing. Otherwise a search for "***" would select all keys that differ only
+	// in that field.
 	_, masked, _ := v.Mask.rules().JSON(d.JSON, math.MaxInt, "")
 	return !masked && schemaregistry.Equal(d.JSON, want), nil
 }
 
-// decodeKey adds the decoded key to an incident that is about to be shown. An incident has no headers, so it finds only
-// an id in a prefix.
+// decodeKey sets i.KeyJSON, the key decoded with its schema, before an incident is shown. An incident has no record headers, so
+// this works only if the schema id is at the start of the key's bytes.
 func (v Viewer) decodeKey(ctx context.Context, i *Incident) {
 	if v.Schemas == nil {
 		return
@@ -132,13 +136,14 @@ func (v Viewer) detail(ctx context.Context, i Incident, rec *delay.Record) Detai
 	return e
 }
 
-// hidesBareKey reports whether the mask hides a key whose schema id is in a header. The bytes alone look like a binary id.
+// hidesBareKey reports whether a record's key must be hidden because a mask is configured, the key has its schema id in a
+// header, and the key is not JSON. Such a key may hold masked fields, although its bytes look like a plain binary id.
 func (m *Mask) hidesBareKey(rec *delay.Record) bool {
 	return m != nil && rec.Key != nil && delay.Find(rec.Headers, schemaregistry.Key.Header()) != nil &&
 		!(mask.LooksLikeJSON(rec.Key) && json.Valid(rec.Key))
 }
 
-// applyToRead masks an incident that was just read from rec. It never asks the registry.
+// applyToRead hides sensitive values in an incident that was just built from rec. It does not call the Schema Registry.
 func (m *Mask) applyToRead(i *Incident, rec *delay.Record) {
 	if m.hidesBareKey(rec) {
 		i.Key = []byte(mask.Hidden)

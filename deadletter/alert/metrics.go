@@ -21,7 +21,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		Name: "delay_scheduler_incident_alerts_total",
 		Help: "Alerts about error groups, by outcome (sent, logged, refused, failed, dropped).",
 	}, []string{"outcome"})}
-	// Start every series at zero, because rate() misses the increase with which a series appears.
+	// Start every series at zero. Otherwise a series would first appear with the value 1, and rate() would miss that alert.
 	for _, o := range []string{outcomeSent, outcomeLogged, outcomeRefused, outcomeFailed, outcomeDropped} {
 		m.count(o, 0)
 	}

@@ -42,8 +42,9 @@ type client struct {
 
 var _ deadletter.Operations = (*client)(nil)
 
-// NewClient returns a deadletter.Operations that calls the server at base, such as http://scheduler:8080. It does
-// not connect before the first call. A change is refused if it reaches another incident store than the call before it.
+// NewClient returns a deadletter.Operations that calls the server at base, such as http://scheduler:8080. It does not connect
+// before the first call. If a write request reaches a server with a different incident store than the previous response came
+// from, as may happen behind a load balancer, that server refuses it.
 func NewClient(base string, o ClientOptions) (deadletter.Operations, error) {
 	u, err := url.Parse(base)
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {

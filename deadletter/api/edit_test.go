@@ -151,7 +151,7 @@ func TestEditIsRefused(t *testing.T) {
 	require.Empty(t, x.sent)
 }
 
-func TestInterruptedEditIsSentOnce(t *testing.T) {
+func TestResumedReplaySendsEditedRecordOnce(t *testing.T) {
 	for _, failure := range []error{deadletter.ErrStuck, deadletter.ErrReplaced} {
 		x := newEditable(t)
 		x.fail = failure
@@ -173,7 +173,7 @@ func answers(lines ...string) string {
 	return fmt.Sprintf(`for a in '%s'; do read -r line; printf '%%s\n' "$a"; done`, strings.Join(lines, "' '"))
 }
 
-func TestPrecheckEdits(t *testing.T) {
+func TestPrecheckCommandCanEditRecords(t *testing.T) {
 	x := newEditable(t)
 	r := deadletter.Request{By: "anna", Precheck: answers(
 		`{"ok":true,"value":"echoed","edit":{"value":"{}"}}`, `{"edit":{"headers":{"replay-count":"0"}}}`,

@@ -10,8 +10,8 @@ import (
 	"delay-scheduler/internal/http/httpapi"
 )
 
-// WarningHeader is set on every response while dead letters may be missing from the store. It is not a JSON
-// field, because several responses are arrays.
+// WarningHeader is the HTTP response header that warns that results may be incomplete. It is set on every response while dead
+// letters may be missing from the store. It is not a JSON field, because several responses are arrays.
 const WarningHeader = "Dead-Letters-Warning"
 
 // maxWarning is the maximum length of a WarningHeader in characters. Even escaped, it fits the 4 KiB header limit of proxies.

@@ -70,7 +70,8 @@ func (s *Server) request(r *http.Request) (deadletter.Request, error) {
 	if err := httpapi.ReadBody(r, &body, "filter", "by"); err != nil {
 		return deadletter.Request{}, err
 	}
-	// Even the plan of an edit needs an operator, because it tests the edit against the real record.
+	// Require the operator role for any request with an edit, even a dry run, because the edit is checked against
+	// the real, unmasked record.
 	switch {
 	case body.Edit == nil:
 	case s.options.Admits == nil:

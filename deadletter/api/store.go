@@ -8,8 +8,8 @@ import (
 	"delay-scheduler/internal/http/httpapi"
 )
 
-// StoreHeader has the id of the server's incident store in a response. A request that sends it back is refused
-// by a server with another store.
+// StoreHeader is the HTTP header in which a response carries the id of the server's incident store. A client may repeat the id
+// in a later request, which a server with a different store then refuses.
 const StoreHeader = "Dead-Letters-Store"
 
 func (s *Server) headers(r *http.Request, h http.Header) {
@@ -19,7 +19,8 @@ func (s *Server) headers(r *http.Request, h http.Header) {
 	s.warn(r, h)
 }
 
-// checkStore makes the routes refuse requests for another store.
+// checkStore wraps each route so that it refuses a request whose StoreHeader names a different incident store than
+// this server's.
 func (s *Server) checkStore(routes []httpapi.Route) []httpapi.Route {
 	for i, route := range routes {
 		routes[i].Answer = func(r *http.Request) (any, error) {
@@ -32,8 +33,9 @@ func (s *Server) checkStore(routes []httpapi.Route) []httpapi.Route {
 	return routes
 }
 
-// bindStore names the store of the last response in a request that may depend on it: a change after its preview,
-// a replay's status or the next page. Other requests can go to any store.
+// bindStore copies the store id of the last response into r, so that a server with a different incident store refuses r. It does
+// so only for requests that depend on an earlier response: writes, requests about one replay, and requests for a next page. Any
+// store may answer the other requests.
 func (c *client) bindStore(r *http.Request, path string) {
 	change := r.Method == http.MethodPost && path != "/plan"
 	if id := c.store.Load(); id != nil && *id != "" && (change || strings.HasPrefix(path, "/replays/") || r.URL.Query().Has("after")) {

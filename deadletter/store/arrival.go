@@ -20,8 +20,8 @@ type groupBatch struct {
 	reopened bool
 }
 
-// branchKey identifies a subset of an error group: the incidents with the same original topic, previous topic,
-// consumer group and replay target. The SQL table "branch" has one row for each such subset.
+// branchKey identifies a subset of an error group: the incidents that agree in their original topic, previous topic, consumer
+// group and replay target. The SQL table "branch" has one row for each such subset.
 type branchKey struct{ born, previous, targetGroup, target, doubt string }
 
 // assignGroups sets the error group of each incident, creating it if needed, and returns these groups.
@@ -110,8 +110,8 @@ func (a *groupBatch) begin(ctx context.Context, t *txn, first *deadletter.Incide
 		string(a.ID), a.Topic, a.Reason, a.Class, a.Pattern, a.Sample), &a.id)
 }
 
-// branch returns the id under which this error group's incidents with the given origin and replay target are
-// indexed. If the combination is new, it inserts a row for it into the SQL table "branch".
+// branch returns the row id, in the SQL table "branch", for those incidents of this error group that have the origin and replay
+// target in w. It inserts the row if there is none yet.
 func (a *groupBatch) branch(ctx context.Context, t *txn, w branchKey) (int64, error) {
 	if id := a.branches[w]; id != 0 {
 		return id, nil

@@ -12,8 +12,9 @@ type commitError struct{ error }
 
 func (u commitError) Unwrap() error { return u.error }
 
-// doubt remembers a call of Store.Add whose commit had an unknown outcome. If the commit did succeed, the retry
-// must still report the new and reopened error groups, or their alerts would be lost.
+// doubt remembers a call of Store.Add whose commit returned an error but may have succeeded. If it did succeed, the
+// caller's retry stores nothing. The retry must then return the saved list of new and reopened error groups, or
+// their alerts would be lost.
 type doubt struct {
 	pages []deadletter.Page // the pages passed to Store.Add, without their incidents
 	news  []deadletter.News
@@ -28,7 +29,7 @@ func doubtOf(pages []deadletter.Page, news []deadletter.News) *doubt {
 	return d
 }
 
-// settled reports whether an earlier Store.Add of these same pages, whose outcome was unknown, did commit.
+// settled reports whether pages is a retry of the Store.Add call that d remembers, and that call did commit despite its error.
 func (d *doubt) settled(ctx context.Context, s *Store, pages []deadletter.Page) (bool, error) {
 	if d == nil || len(pages) != len(d.pages) {
 		return false, nil

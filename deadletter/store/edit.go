@@ -10,22 +10,25 @@ import (
 	"delay-scheduler/deadletter"
 )
 
-// editGuard begins the precheck under which an operator's edit is stored; the edit follows in Base64, as a comment.
-// Releases up to 0.2.0 drop unknown fields when they take a replay over, and would then send the original. They do keep
-// a precheck: their servers refuse to resume it, and their commands run this one, which fails. Do not change the text.
+// editGuard is the start of a shell command that always fails. A replay with an operator's edit is stored with this command as
+// its Request.Precheck, followed by the edit in Base64 as a shell comment. Do not change the text.
+//
+// This keeps releases up to 0.2.0 from resuming the replay and sending the unedited record. They would drop a new JSON field,
+// but they keep Precheck: their servers refuse to resume a replay that has one, and their command line runs it and fails.
 const editGuard = `echo 'this replay sends an edited record: resume it with a release after 0.2.0' >&2; exit 1 # edit `
 
-// storedRequest is the JSON in the column replay.request. Older releases ignore the fields beside Request.
+// storedRequest is the JSON in the SQL column replay.request. Older releases read only the embedded Request, and
+// ignore the other fields.
 type storedRequest struct {
 	deadletter.Request
 	Resumes int64         `json:"resumes,omitempty"`
 	Edits   precheckEdits `json:"edits,omitzero"`
 }
 
-// precheckEdits is the history of what a precheck has edited.
+// precheckEdits is the stored history of the records that the user's precheck command has edited during one replay.
 type precheckEdits struct {
 	Count   int64                     `json:"count"`
-	Below   map[int64]int64           `json:"below"` // by the row id of a partition: edits below this offset are counted
+	Below   map[int64]int64           `json:"below"` // for each partition's row id, the offset below which edits are already in Count
 	Records []deadletter.EditedRecord `json:"records"`
 }
 
@@ -49,7 +52,8 @@ func (a *storedReplay) decodeRequest(text []byte) error {
 	}
 	a.Request, a.Resumes, a.edits = s.Request, s.Resumes, s.Edits
 	a.Edited, a.Edits = s.Edits.Count, s.Edits.Records
-	// An edit that cannot be read stays a precheck, which sends nothing.
+	// Decode the operator's edit, which is stored inside Precheck. If it is unreadable, leave Precheck as it is: that command
+	// always fails, so the unedited record is never sent.
 	if encoded, ok := strings.CutPrefix(s.Precheck, editGuard); ok {
 		var e deadletter.SealedEdit
 		if sealed, err := base64.StdEncoding.DecodeString(encoded); err == nil && json.Unmarshal(sealed, &e) == nil {
@@ -86,7 +90,8 @@ func (s *Store) Edited(ctx context.Context, id string, log deadletter.Log, recor
 	})
 }
 
-// add counts the records that are new. After a resume, the precheck edits again what was not sent.
+// add adds edited records of one partition to the history, and counts each record only once. Repeats occur because a resumed
+// replay runs the precheck command again on the records that were not sent.
 func (e *precheckEdits) add(partition int64, records []deadletter.EditedRecord) {
 	if e.Below == nil {
 		e.Below = map[int64]int64{}

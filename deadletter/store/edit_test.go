@@ -16,7 +16,7 @@ func editAt(at int64) deadletter.EditedRecord {
 	}
 }
 
-func TestEditIsKeptUntilItsReplayIsDone(t *testing.T) {
+func TestEditedPayloadIsDeletedWhenReplayIsDone(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s, ctx := d.open(t), t.Context()
 		add(t, s, died("orders-dlq", 0))

@@ -8,16 +8,16 @@ import (
 	"math/rand/v2"
 )
 
-// ID returns a short text that tells this store from others. It is the same for all processes that share the
-// database, and for a copy of it. It needs no table, so earlier releases can still open the store.
+// ID returns a short id of this incident store. It is the same for all processes that share the database, and for a copy of the
+// database. The id is not kept in a table of its own, so that earlier releases can still open the store.
 func (s *Store) ID(ctx context.Context) (string, error) {
 	var seed int64
 	read := func(t *txn) error { return one(ctx, t, sqlf(s.engine.seedQuery()), &seed) }
 	err := s.read(ctx, "look up the id of the incident store", read)
-	if err == nil && seed == 0 { // Only an SQLite file starts without a seed.
+	if err == nil && seed == 0 { // The number that the id is hashed from is not set yet. This happens only with SQLite.
 		err = s.write(ctx, "give the incident store an id", func(t *txn) error {
 			if err := read(t); err != nil || seed != 0 {
-				return err // Another process may have been first.
+				return err // Another process may have set the number in the meantime.
 			}
 			seed = 1 + rand.Int64N(math.MaxInt32)
 			_, err := t.ExecContext(ctx, fmt.Sprintf("pragma user_version = %d", seed))
@@ -31,10 +31,12 @@ func (s *Store) ID(ctx context.Context) (string, error) {
 	return fmt.Sprintf("%x", sum[:5]), nil
 }
 
-// seedQuery implements engine. The number is in the file's header, where SQLite keeps it for the application.
+// seedQuery implements engine. The number that identifies the database is user_version, a field that SQLite reserves for the
+// application in the file's header.
 func (f *sqliteFile) seedQuery() string { return "pragma user_version" }
 
-// seedQuery implements engine. The number is the microsecond of the first migration.
+// seedQuery implements engine. The number that identifies the database is the time of its first schema migration, in
+// microseconds.
 func (p *postgres) seedQuery() string {
 	return "select cast(extract(epoch from min(tstamp)) * 1000000 as bigint) from version"
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestIDBelongsToTheDatabase(t *testing.T) {
+func TestStoreIDIsStableAndUniquePerDatabase(t *testing.T) {
 	seen := map[string]bool{}
 	for range 2 {
 		each(t, func(t *testing.T, d testDB) {

@@ -116,8 +116,9 @@ func scanBlock(row *sql.Rows) (b block, err error) {
 	return b, err
 }
 
-// fewBlocks decides when a text search reads only the offset ranges whose Bloom filters match: if there are at
-// most this many, or at most a quarter of all ranges. A more common text is found quickly by a plain scan.
+// fewBlocks helps to decide whether a text search uses the Bloom filters. The search reads only the matching blocks of offsets
+// if there are at most fewBlocks of them, or they are at most a quarter of all blocks. Otherwise the text is so common that a
+// plain scan finds it quickly.
 const fewBlocks = 32
 
 // blocksWith returns the blocks of offsets that may contain text and have an incident at or after since, newest

@@ -9,15 +9,16 @@ import (
 	"delay-scheduler/delay"
 )
 
-// The stored states of a dead letter that a replay has selected. There is no state for "sent", so that sending need not update
-// every row. A row that is not skipped counts as sent if its offset is below the replay's progress (column share.done).
+// These are the stored states of a dead letter that a replay has selected (column item.state). There is no state for "sent", so
+// that sending need not update every row. A row in the state taken counts as sent if its offset is below the replay's progress
+// in that partition (column share.done).
 const (
 	taken   = 0
 	skipped = 1
 )
 
-// replayItem is an incident that a replay has sent or is about to send. A new dead letter may be linked to either
-// kind, because a replayed record can fail again before the replay has recorded that it was sent.
+// replayItem is an incident that a replay has sent, or has selected and not yet recorded as sent. The second kind is included
+// because a replayed record can be dead-lettered again before the replay has recorded sending it.
 type replayItem struct {
 	replay, log, off int64
 	began            int64

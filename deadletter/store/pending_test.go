@@ -78,7 +78,7 @@ func TestStoppedReplaySkipsResolvedAndDiscardedIncidents(t *testing.T) {
 }
 
 // A discard races with the start of a replay. Each incident must end up discarded or selected for the replay, never both.
-func TestRacingDiscardAndReplayNeverBothWin(t *testing.T) {
+func TestIncidentIsNeverBothDiscardedAndReplayed(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		const rounds = 20
 		s, other := d.open(t), d.open(t)

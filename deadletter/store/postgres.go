@@ -135,8 +135,8 @@ func (p *postgres) search(part string) (in func(text string) string, argument st
 	return func(text string) string { return "strpos(lower(" + text + "), lower(?)) > 0" }, part
 }
 
-// within implements engine. OFFSET 0 keeps PostgreSQL's planner from flattening the subquery. With a flattened
-// query, the planner overestimates the matching rows and scans the whole table.
+// within implements engine. OFFSET 0 keeps PostgreSQL's planner from merging the subquery into the outer query. After such a
+// merge, the planner overestimates the matching rows and scans the whole table.
 func (p *postgres) within(blocks string) string {
 	return fmt.Sprintf("%s b cross join lateral (select * from incident where log = b.column1 and off >= b.column2 and off < b.column2 + %d offset 0) i where ",
 		blocks, blockSize)

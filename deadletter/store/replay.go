@@ -84,7 +84,7 @@ func end(ctx context.Context, t *txn, id string, state deadletter.ReplayState, w
 	}
 	a, err := loadReplay(ctx, t, id)
 	if err == nil && state == deadletter.ReplayDone && a.Request.Sealed != nil {
-		a.Request.Sealed.Patch = nil // The store keeps no payloads, and this one is no longer needed.
+		a.Request.Sealed.Patch = nil // Delete the edited content: it is no longer needed, and the store keeps no payloads.
 		err = a.saveRequest(ctx, t)
 	}
 	return a.Replay, err

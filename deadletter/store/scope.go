@@ -18,8 +18,8 @@ import (
 // advance to a list of ids, so that queries can use an index.
 type scope struct {
 	engine   engine
-	branches []branch // the rows of the SQL table "branch" that match the filter; nil: all
-	others   []branch // the rows of that table that do not match, in case NOT IN is the shorter list
+	branches []branch // the matching subsets of error groups (rows of the SQL table "branch"); nil: all
+	others   []branch // the subsets that do not match; SQL uses NOT IN with these if they are fewer
 	states   []int    // the stored codes of the selected incident states; nil: all
 	// since (inclusive) and until (exclusive) bound the dead-letter time, in epoch milliseconds.
 	since, until int64
@@ -27,9 +27,9 @@ type scope struct {
 	rows []condition
 	// blocks are the only ranges of offsets that may contain Filter.Text, newest first. Nil: any range may.
 	blocks []block
-	// aside and order steer the query planner to a better index. Each is "+" or empty, and is written before a column
-	// name: a unary + disables the column's index. s.aside is for the columns "branch" and "state", s.order for the
-	// time column. Without them, SQLite (which lacks statistics) and PostgreSQL (under a LIMIT) choose badly.
+	// aside and order are each "+" or "". They are written before a column name in SQL, where a unary + keeps the database from
+	// using that column's index. aside is for the columns "branch" and "state", and order is for the time column. Without these
+	// hints, SQLite (which has no statistics) and PostgreSQL (under a LIMIT) choose a slow index.
 	aside, order string
 }
 
@@ -161,7 +161,8 @@ func (s *scope) selectBranches(ctx context.Context, t *txn, f *deadletter.Filter
 	return nil
 }
 
-// among returns an SQL condition that a column holds the id of one of s.branches. If that is shorter, it excludes s.others instead.
+// among returns an SQL condition that limits a column of branch ids to those that match the filter. It uses IN with the matching
+// ids (s.branches) or NOT IN with the rest (s.others), whichever list is shorter.
 func (s *scope) among(column string) string {
 	if len(s.others) > 0 && len(s.others) < len(s.branches) {
 		return column + " not in " + ids(branchIDs(s.others))

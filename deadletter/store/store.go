@@ -48,7 +48,8 @@ type engine interface {
 	open(ctx context.Context) (*sql.DB, error)
 	close() error // called after the sql.DB is closed
 	migrations() migrations
-	// seedQuery returns SQL that selects a number which differs between databases, or 0 if none is set yet.
+	// seedQuery returns SQL that selects a number which identifies this database, or 0 if none is set yet. Store.ID
+	// is a hash of that number.
 	seedQuery() string
 	// begin starts a transaction that excludes other writers until it ends. The parameter "free" is the time since
 	// this process last wrote, so that begin can pause to give other processes a chance at the lock.
@@ -57,8 +58,9 @@ type engine interface {
 	// search prepares a case-insensitive SQL search for a substring. It returns a function that builds the condition
 	// for a given column, and the value to bind to that condition's placeholder.
 	search(part string) (in func(text string) string, argument string)
-	// within returns SQL that selects, by primary key, the incidents (aliased as i) in some ranges of blockSize offsets. The
-	// parameter is an SQL table with each range's partition row id and first offset. The result goes between FROM and a condition.
+	// within returns SQL that reads only the incidents (aliased as i) in certain ranges of blockSize offsets, by primary key.
+	// blocks is an SQL table with a row for each range: the partition's row id and the first offset. The caller puts the result
+	// after FROM, and appends a condition.
 	within(blocks string) string
 	// explain rewrites a database error so that an operator can act on it. Transient errors match
 	// deadletter.ErrUnavailable.

@@ -14,13 +14,14 @@ import (
 	"delay-scheduler/delay"
 )
 
-// The values of the SQL column replay.unlinked, from which Replay.DiedAgainUnknown is derived. A value is set when a
-// dead letter arrives that might be one of the replay's records failing again, but cannot be linked to any replay.
+// These are the values of the SQL column replay.unlinked. The column is set when a new dead letter might be one of the replay's
+// records failing again, but cannot be traced to any replay. Replay.DiedAgainUnknown is derived from it.
 const (
-	// withPosition means that each dead letter that could not be linked to a replay names the offset where it was
-	// consumed. A replay that has recorded all the offsets it wrote can then rule them out as its own.
+	// withPosition means that every untraced dead letter names the offset at which its record was consumed. Once the replay has
+	// stored all the offsets that it wrote, it is certain that none of those records came from the replay.
 	withPosition = 1
-	// withoutPosition means that offsets cannot decide whether a new dead letter is one of the replay's records failing again.
+	// withoutPosition means that an untraced dead letter names no usable offset, so it stays unknown whether its
+	// record came from the replay.
 	withoutPosition = 2
 )
 

@@ -50,7 +50,8 @@ func Record(m *mask.Mask, rec *delay.Record) (key, value Field, headers []Field)
 	return format(m, rec.Key, maxValue, m.WithholdsKey(rec.Key)), format(m, rec.Value, maxValue, m.WithholdsValue(rec.Value)), headers
 }
 
-// Decoded formats the JSON to which a key or value of the given size was decoded. withhold is as for format.
+// Decoded formats a key or value that was decoded to JSON with its schema. size is its size in bytes before decoding. If
+// withhold is not empty, the value is hidden, and withhold is shown as the reason.
 func Decoded(m *mask.Mask, text []byte, size int, withhold string) Field {
 	f := format(m, text, maxValue, withhold)
 	f.Form, f.Size = JSON, size

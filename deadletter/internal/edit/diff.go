@@ -17,9 +17,9 @@ const (
 	Changed = "changed"
 )
 
-// Difference is one thing that an edit changes. Before and After are masked.
+// Difference is one field, line or header that an edit changes. Sensitive values in Before and After are masked.
 type Difference struct {
-	Field  string // value.items[0].sku, value line 3 or header type
+	Field  string // what changed, such as "value.items[0].sku", "value line 3" or "header type"
 	Change string
 	Before string
 	After  string
@@ -69,7 +69,8 @@ func (d *differ) fields(path string, before, after *node) {
 	}
 }
 
-// addMasked lists the masked content that an edit replaced, which looks the same before and after.
+// addMasked adds a difference for each path at which the edit replaced a masked value, unless the path is already listed.
+// Comparing the masked documents misses those changes, because both sides show "***".
 func (d *differ) addMasked(paths []string) {
 	listed := map[string]bool{}
 	for _, known := range *d {
@@ -86,7 +87,8 @@ func (d *differ) addMasked(paths []string) {
 	}
 }
 
-// align skips the common start and end of two lists, and visits the rest in pairs. The shorter list gives zero values.
+// align pairs up the elements of two lists for a diff. It skips the elements that are equal at the start and at the end, and
+// calls visit for each remaining index. Where one list is shorter, visit gets the zero value for it.
 func align[T any](before, after []T, equal func(a, b T) bool, visit func(i int, a, b T)) {
 	start := 0
 	for start < min(len(before), len(after)) && equal(before[start], after[start]) {
@@ -127,18 +129,20 @@ func compareLines(before, after string) (all []Difference) {
 	return all
 }
 
-// Clip shortens both sides of a difference to about limit bytes.
+// Clip shortens d.Before and d.After to about limit bytes each.
 func (d Difference) Clip(limit int) Difference {
 	d.Before, d.After = clip(d.Before, limit), clip(d.After, limit)
 	return d
 }
 
-// Masked masks a stored difference again, because the mask may have grown since the edit.
+// Masked returns d with the values that m masks hidden. It is for stored differences, because names may have been added to the
+// mask since the edit was stored.
 func (d Difference) Masked(m *mask.Mask) Difference {
 	if m == nil {
 		return d
 	}
-	// A line of text has no field names, and a shortened path has lost some.
+	// Hide the whole text if the field's path has a masked name, or if we cannot tell: a line of plain text has no path, and a
+	// shortened path has lost some of its names.
 	whole := m.OccursIn(d.Field) || strings.HasPrefix(d.Field, lineField) || strings.HasPrefix(d.Field, ellipsis)
 	for _, side := range []*string{&d.Before, &d.After} {
 		switch text := []byte(*side); {

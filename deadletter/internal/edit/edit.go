@@ -1,7 +1,8 @@
-// Package edit turns a change of a record's value and headers into the bytes to send and a masked list of
-// differences. It keeps no state.
+// Package edit applies a user's edit to the value and headers of a dead letter before its replay. It produces the bytes to send
+// and a masked list of the differences. It keeps no state.
 //
-// An editor works on the masked JSON. Whatever is still as the mask showed it is taken from the original.
+// The user edits JSON in which sensitive values are shown as "***". Every value that the user leaves unchanged, masked or not,
+// is copied from the original record.
 package edit
 
 import (
@@ -18,13 +19,13 @@ import (
 	"delay-scheduler/internal/schemaregistry"
 )
 
-// Stars is the text that the mask puts in the place of content.
+// Stars is the text that users see in place of a masked value.
 const Stars = "***"
 
-// ErrUnavailable marks an edit that failed only because the Schema Registry did.
+// ErrUnavailable means that an edit failed only because the Schema Registry was unavailable, so a retry may succeed.
 var ErrUnavailable = schemaregistry.ErrUnavailable
 
-// Refusal is the error for an edit that cannot succeed as it is. It quotes no masked content.
+// Refusal is the error for an invalid edit, which a retry cannot fix. Its text never contains masked values.
 type Refusal string
 
 // Error implements error.
@@ -38,17 +39,18 @@ type Editor struct {
 	Schemas *schemaregistry.Client
 }
 
-// Change is an edit as its author wrote it.
+// Change is an edit of a record as an operator or a precheck command submitted it, before validation.
 type Change struct {
 	Text   *string // the new value: JSON if the old one is JSON or has a schema
-	Bytes  []byte  // instead of Text, a value that is sent as it is
+	Bytes  []byte  // an alternative to Text: the new value as raw bytes, sent without any check
 	Set    map[string]string
 	Remove []string
-	// Unmasked is set if the author, a precheck, has read the record without the mask.
+	// Unmasked is set if the edit comes from the user's precheck command, which has seen the record without masking.
 	Unmasked bool
 }
 
-// Prepare checks a change. If it has no effect, there are no differences.
+// Prepare validates a change against a record's value and headers. It returns the patch that applies the change, and the list of
+// differences. That list is empty if the change has no effect.
 func (e Editor) Prepare(ctx context.Context, value []byte, headers []delay.Header, c *Change) (*Patch, []Difference, error) {
 	p := &Patch{}
 	ofHeaders, err := e.editHeaders(headers, c, p)
@@ -74,11 +76,11 @@ func (e Editor) Prepare(ctx context.Context, value []byte, headers []delay.Heade
 
 func size(value []byte) string { return fmt.Sprintf("(%d bytes)", len(value)) }
 
-// content is a value as JSON or as text.
+// content is a record value in the form in which it is edited: JSON or plain text.
 type content struct {
 	data   []byte
 	json   bool
-	schema *schemaregistry.Decoded // nil if the value has none
+	schema *schemaregistry.Decoded // nil if the value has no schema id
 }
 
 // read decodes a value, and fails if it cannot be edited.
@@ -102,7 +104,8 @@ func (e Editor) read(ctx context.Context, value []byte, headers []delay.Header, 
 	return c, nil
 }
 
-// schemaError makes an error a Refusal, unless the same edit may succeed later.
+// schemaError converts an error from decoding or encoding to a Refusal, which marks the edit as invalid. It returns err
+// unchanged if a retry may succeed: when ctx has ended or the Schema Registry is unavailable.
 func schemaError(ctx context.Context, err error) error {
 	if ctx.Err() != nil || errors.Is(err, ErrUnavailable) {
 		return err
@@ -154,14 +157,17 @@ func (e Editor) editJSON(ctx context.Context, value []byte, headers []delay.Head
 	encoded, sent := m.out, m.out
 	if old.schema != nil {
 		if encoded, err = e.Schemas.Encode(ctx, schemaregistry.Value, value, headers, m.out); err != nil {
-			// Restored content fits an Avro or Protobuf schema, which decoded it, so such an error is about the operator's own
-			// text. The exception is a Protobuf Any, whose type the edit can change.
+			// Hide the error's text if it might quote a masked value. With Avro or Protobuf it normally cannot: the
+			// masked values were decoded with this same schema, so they are valid, and the error is about what the
+			// operator typed. That does not hold for JSON Schema, for an edit by a precheck command, or for a
+			// Protobuf Any, whose type the edit can change.
 			if err = schemaError(ctx, err); c.Unmasked || old.schema.Format == "json" || bytes.Contains(old.data, []byte(`"@type":`)) {
 				err = e.withhold(ctx, err, value, headers, edited)
 			}
 			return nil, nil, err
 		}
-		// Compare what a consumer will read, which has the schema's defaults.
+		// Decode the result again, so that the differences show what a consumer will read, including the schema's
+		// default values.
 		back, err := e.read(ctx, encoded, headers, true)
 		if err != nil {
 			return nil, nil, err
@@ -178,7 +184,7 @@ func (e Editor) editJSON(ctx context.Context, value []byte, headers []delay.Head
 	return encoded, d, nil
 }
 
-// masked returns a JSON document as the mask shows it.
+// masked returns a JSON document with its sensitive values replaced by "***", as users see it.
 func (e Editor) masked(doc []byte) []byte {
 	switch {
 	case e.Mask == nil:
@@ -190,7 +196,8 @@ func (e Editor) masked(doc []byte) []byte {
 	return []byte(text)
 }
 
-// withhold replaces a schema's refusal that may quote masked content. It does not if the masked document gets the same one.
+// withhold replaces a schema validation error with a generic one, because its text may quote masked values. It keeps err if
+// encoding the masked document gives the same error text, which proves that the text has no masked value.
 func (e Editor) withhold(ctx context.Context, err error, value []byte, headers []delay.Header, edited *node) error {
 	if _, refused := errors.AsType[Refusal](err); !refused || e.Mask == nil {
 		return err
@@ -201,13 +208,14 @@ func (e Editor) withhold(ctx context.Context, err error, value []byte, headers [
 	return refuse("the edited value does not fit its schema. The cause is withheld, because it may quote masked content: check the names and types of the fields")
 }
 
-// The size limits of a Draft. A form with all of it must fit in a request, where a byte can take three.
+// These limit the size of a Draft, so that the edit form still fits in an HTTP request when it is submitted. URL encoding can
+// turn each byte into three.
 const (
 	maxDraft        = 128 << 10
 	maxDraftHeaders = 100
 )
 
-// Draft is a record as an editor may see and change it.
+// Draft holds the masked value and headers of a record, for a user to edit.
 type Draft struct {
 	Text    string // the masked value, indented if it is JSON
 	Format  string // text, json, or the kind of schema: avro, protobuf or json schema
@@ -245,7 +253,8 @@ func (e Editor) Draft(ctx context.Context, value []byte, headers []delay.Header)
 	return d
 }
 
-// Decoded returns a value that has a schema as JSON without the mask, or nil.
+// Decoded decodes a record value with its schema, and returns the JSON unmasked. It returns nil if the value has no
+// schema id or cannot be decoded.
 func (e Editor) Decoded(ctx context.Context, value []byte, headers []delay.Header) []byte {
 	if d := e.Schemas.Decode(ctx, schemaregistry.Value, value, headers); d != nil {
 		return d.JSON

@@ -159,7 +159,7 @@ func TestEditWithSchema(t *testing.T) {
 	require.NotContains(t, err.Error(), "4111")
 }
 
-func TestSealedPatchOpensOnlyWithItsRecord(t *testing.T) {
+func TestPatchDecryptsOnlyWithOriginalRecord(t *testing.T) {
 	rec := &delay.Record{Offset: 4, Value: []byte(`{"card":"4111"}`)}
 	p := &Patch{Value: new([]byte{}), Set: headers("a", ""), Remove: []string{"b"}}
 	sealed, err := p.Seal(rec)
@@ -173,7 +173,7 @@ func TestSealedPatchOpensOnlyWithItsRecord(t *testing.T) {
 	require.Error(t, err)
 }
 
-func TestStoredDifferenceIsMaskedAgain(t *testing.T) {
+func TestMaskAppliesToStoredEditDiff(t *testing.T) {
 	for field, before := range map[string]string{
 		"value.card.n": `"4111"`, "value.a": `{"card":"4111"}`, "value.b": `{"card":"4111...`, "value line 1": "4111", "header x": "card=4111",
 	} {
@@ -214,7 +214,7 @@ func TestEditProtobuf(t *testing.T) {
 	}
 }
 
-func TestRefusalQuotesNoMaskedContentOfAny(t *testing.T) {
+func TestProtobufAnyErrorHidesMaskedValue(t *testing.T) {
 	r := testregistry.Start(t)
 	id := r.Add(t, "p", sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax = "proto3"; import "google/protobuf/any.proto";
 		message P { google.protobuf.Any a = 1; } message S { string card = 1; } message N { bool card = 1; }`})

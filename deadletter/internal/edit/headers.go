@@ -32,15 +32,15 @@ func printable(text string) bool {
 	return utf8.ValidString(text) && !strings.ContainsFunc(text, func(c rune) bool { return !unicode.IsPrint(c) })
 }
 
-// Header is one of a record's header names, with its value as an editor sees it.
+// Header is a record header as the edit form shows it. Headers with the same name share one Header.
 type Header struct {
 	Name   string
-	Text   string // the value, Stars, or a description if Opaque is set
+	Text   string // the value; "***" if Masked is set; a description such as "(3 values)" if Opaque is set
 	Masked bool
-	Opaque bool // the value is no single line of text
+	Opaque bool // the value cannot be shown as one line of text: it is null, repeated, too long or unprintable
 }
 
-// showHeader describes all headers of one name. ok is false if there is none.
+// showHeader returns how the edit form shows the headers with the given name. ok is false if the record has no such header.
 func (e Editor) showHeader(headers []delay.Header, name string) (h Header, ok bool) {
 	var values [][]byte
 	for _, other := range headers {
@@ -66,7 +66,8 @@ func (e Editor) showHeader(headers []delay.Header, name string) (h Header, ok bo
 	return h, true
 }
 
-// maxHeaderText keeps a form with all of a record's headers below the size limit of a request.
+// maxHeaderText is the longest header value, in bytes, that the edit form shows. It keeps the submitted form below the size
+// limit of an HTTP request.
 const maxHeaderText = 1 << 10
 
 // hidesHeader reports whether the mask hides a header's value or a part of it.
@@ -81,7 +82,7 @@ func (e Editor) hidesHeader(name string, value []byte) bool {
 	return masked
 }
 
-// editHeaders adds to p the changes of headers that have an effect, and returns their differences.
+// editHeaders validates the header changes in c, and adds those that have an effect to the patch p. It returns the differences.
 func (e Editor) editHeaders(headers []delay.Header, c *Change, p *Patch) (all []Difference, _ error) {
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(c.Remove))) {
 		if err := checkName(name); err != nil {
@@ -101,7 +102,8 @@ func (e Editor) editHeaders(headers []delay.Header, c *Change, p *Patch) (all []
 		}
 		value := c.Set[name]
 		old, found := e.showHeader(headers, name)
-		// An author who sees only the mask's text must not learn whether a new value equals the old one.
+		// If the user saw this header masked, treat any new value as a change. Otherwise the user could guess the hidden value
+		// by watching which edit has no effect.
 		same := found && (c.Unmasked || !old.Masked) && !slices.ContainsFunc(headers, func(h delay.Header) bool {
 			return string(h.Key) == name && (h.Value == nil || string(h.Value) != value)
 		})

@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// source is a value of the original document, as it is and as the mask shows it. Both are nil for a new value.
+// source is one JSON value of the original record in two forms: with its real content, and masked as the user saw it. Both are
+// nil for a value that the edit added.
 type source struct{ real, shown *node }
 
 // hides reports whether the mask hides the value or a part of it.
@@ -13,14 +14,15 @@ func (s source) hides() bool { return s.real != nil && s.real.id != s.shown.id }
 
 func (s source) child(i int) source { return source{s.real.children[i], s.shown.children[i]} }
 
-// merger writes an edited document, and takes what the edit left masked from the original.
+// merger builds the JSON to send from a user's edited JSON. Where the user left "***" in place, it copies the real
+// value from the original record.
 type merger struct {
-	// unmasked is set if the author of the edit has read the real document. Otherwise no decision here may depend on
-	// masked content, or an operator could test guesses.
+	// unmasked is set if the edit's author has seen the record without masking. If it is not set, the merger's decisions must
+	// not depend on masked values, or an operator could test guesses of those values by trying edits.
 	unmasked bool
 
 	out      []byte
-	replaced []string // the paths whose masked content was replaced or removed
+	replaced []string // the JSON paths at which the edit replaced or removed a masked value
 }
 
 func (m *merger) value(path string, from source, edited *node) error {
@@ -90,8 +92,9 @@ func (m *merger) object(path string, from source, edited *node) error {
 	return nil
 }
 
-// array merges the items by index if they have stayed in place. Otherwise it gives masked content only to an item that
-// looks like exactly one of the original's, and in their order, so that no item gets the content of another.
+// array writes an edited JSON array, and restores the masked values of its items from the original. If no item was added,
+// removed or moved, items are matched by index. Otherwise an item gets masked values back only if it looks like exactly one
+// original item and the original order is kept. This ensures that no item gets another item's masked values.
 func (m *merger) array(path string, from source, edited *node) error {
 	const several = -1
 	byID := map[int]int{}
@@ -103,7 +106,7 @@ func (m *merger) array(path string, from source, edited *node) error {
 	}
 	inPlace := len(edited.children) == len(from.shown.children) && (!from.hides() || !moved(from.shown.children, edited.children))
 	m.out = append(m.out, '[')
-	next := 0 // Swapped items look the same as items whose visible fields were swapped.
+	next := 0 // Match only in the original order: swapping two items looks the same as swapping their visible fields.
 	for n, item := range edited.children {
 		var child source
 		switch i, found := byID[item.id]; {
@@ -131,10 +134,12 @@ func (m *merger) array(path string, from source, edited *node) error {
 	return nil
 }
 
-// maxComparisons bounds the work of moved. Beyond it, the items count as moved.
+// maxComparisons limits the comparisons that the function moved makes to detect reordered array items. If the limit is exceeded,
+// the items are assumed to be reordered.
 const maxComparisons = 1 << 20
 
-// moved reports whether an edited item with masked content resembles another of the original's items more than the one at its index.
+// moved reports whether an edit seems to have reordered the items of an array. That is the case if a changed item with a masked
+// value resembles some other original item more than the original item at its own index.
 func moved(shown, edited []*node) bool {
 	var budget int
 	for n, item := range edited {

@@ -12,7 +12,8 @@ import (
 	"delay-scheduler/delay"
 )
 
-// Patch is a checked edit with its final bytes. Applying it needs neither the mask nor a schema. Its JSON is a stored format.
+// Patch is a validated edit: the exact value and headers to send. It can be applied without the mask or a schema. Patches are
+// stored as JSON, so the JSON field names must not change.
 type Patch struct {
 	Value  *[]byte        `json:"value,omitempty"` // nil: unchanged
 	Set    []delay.Header `json:"set,omitempty"`
@@ -37,8 +38,8 @@ func (p *Patch) Apply(out *delay.Outgoing, replay string) {
 	out.Headers = headers
 }
 
-// Seal encrypts a patch with a key that is derived from its dead letter. A patch has masked content, and the
-// store, which keeps it until it is sent, must reveal that only to those who can read the record anyway.
+// Seal encrypts a patch with a key that is derived from the content of its dead letter, rec. The incident store keeps the patch
+// until it is sent, and the patch holds masked fields in clear. Only those who can read rec in Kafka can decrypt it.
 func (p *Patch) Seal(rec *delay.Record) ([]byte, error) {
 	plain, err := json.Marshal(p)
 	if err != nil {
@@ -53,7 +54,7 @@ func (p *Patch) Seal(rec *delay.Record) ([]byte, error) {
 
 var errOtherRecord = errors.New("the edit was made for another record at this position: edit the dead letter again")
 
-// Open decrypts the result of Seal. It fails for any other record.
+// Open decrypts a patch that Patch.Seal has encrypted. It fails unless rec is the same dead letter that was passed to Seal.
 func Open(sealed []byte, rec *delay.Record) (*Patch, error) {
 	c, err := cipherFor(rec)
 	if err != nil {

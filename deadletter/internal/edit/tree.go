@@ -12,7 +12,8 @@ import (
 // maxDepth limits the nesting of an edited document, and with it the recursion of this package.
 const maxDepth = 100
 
-// The kinds of node that are told apart. Any other node is a number, a boolean or null.
+// These are the first bytes of a JSON object, array and string, which identify a node's kind. Any other node is a
+// number, a boolean or null.
 const (
 	object = '{'
 	array  = '['
@@ -22,11 +23,11 @@ const (
 // node is a JSON value with the bytes it was parsed from, so that an untouched value keeps its digits and escapes.
 type node struct {
 	raw      []byte
-	id       int     // the same for equal values that one parser has read
+	id       int     // equal JSON values get the same id, provided that the same parser read them
 	text     string  // a string's content
 	keys     []*node // an object's field names
 	children []*node
-	starred  bool // a string in the value contains the mask's text
+	starred  bool // a string in this value, at any depth, contains "***"
 }
 
 func (n *node) is(kind byte) bool { return n != nil && n.raw[0] == kind }
@@ -38,7 +39,8 @@ func (n *node) compact() string {
 	return b.String()
 }
 
-// member identifies a field of an object. JSON allows a name more than once, so it counts the earlier uses.
+// member identifies a field of a JSON object. An object may repeat a field name, so earlier counts the preceding
+// fields with the same name.
 type member struct {
 	name    string
 	earlier int
@@ -55,14 +57,15 @@ func (n *node) members() (list []member, index map[member]int) {
 	return list, index
 }
 
-// parser reads the documents that are compared with each other.
+// parser parses JSON documents into nodes. It gives equal values the same id, even in different documents, so that
+// they can be compared by id.
 type parser struct {
 	ids map[string]int
 }
 
 var errDepth = fmt.Errorf("it is nested more than %d levels deep", maxDepth)
 
-// parse reads a document. Its errors quote none of it.
+// parse parses a JSON document. Its errors never quote the document, which may hold sensitive values.
 func (p *parser) parse(doc []byte) (*node, error) {
 	var raw json.RawMessage
 	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(doc, &raw)); ok {
@@ -121,7 +124,8 @@ func (p *parser) value(d *json.Decoder, doc []byte, depth int) (*node, error) {
 	return n, nil
 }
 
-// maxPath limits a field's path, which each of its children repeats.
+// maxPath limits the bytes of a JSON path such as value.items[0].sku. A limit is needed because the path of every nested value
+// repeats its parent's path.
 const maxPath = 200
 
 func fieldPath(parent, name string) string { return shorten(parent + "." + clip(name, maxPath)) }

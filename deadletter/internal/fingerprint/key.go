@@ -19,8 +19,8 @@ func ID(key []byte) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// AppendShape appends message to b, with the digits of its long numbers set to zero. Messages that differ only in
-// those digits can then share a cache entry for their Pattern, provided that CoversShape returns true.
+// AppendShape appends a cache key for an error message to b: the message with every digit of its long numbers set to zero.
+// Messages that differ only in those digits get the same key. Check CoversShape before caching a Pattern under this key.
 func AppendShape(b []byte, message string) []byte { return appendShape(b, message, '0') }
 
 // CoversShape reports whether a message keeps its pattern when the digits of its long numbers change. Only then

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Hidden is the JSON that stands for a masked value.
+// Hidden is the JSON string that replaces a masked value.
 const Hidden = maskedValue
 
 const maskedValue = `"***"`

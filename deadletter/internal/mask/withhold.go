@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-// WhyFramed is the reason for hiding data that has a schema id and was not decoded.
+// WhyFramed is the reason, shown to users, for hiding a key or value that has a Schema Registry id but was not decoded.
 const WhyFramed = "it is in the Schema Registry wire format"
 
 // These are the other reasons, shown to users, why a value is hidden entirely instead of field by field.

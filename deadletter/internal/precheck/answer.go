@@ -15,18 +15,20 @@ var (
 	errNoEdit    = errors.New(`want "headers" as an object of strings, with null to remove one, and at most one of "value" (a string), "value_json" and "value_base64"`)
 )
 
-// input matches a field of a request, also as Python prints it.
+// input matches the name of a field that we send to the user's command, in double quotes or in Python's single quotes. It
+// detects a command that prints its input instead of an answer.
 var input = regexp.MustCompile(`["'](position|key|value|key_base64|value_base64|value_json)["']\s*:`)
 
-// Answer is the command's decision on one record. The zero Answer sends the record as it is.
+// Answer is the decision of the user's precheck command on one record. The zero Answer means that the record is sent unchanged.
 type Answer struct {
 	Rejected    string // why the record is not sent
 	Edit        *edit.Change
-	IgnoredEdit bool // the answer has both "ok" and "edit"
+	IgnoredEdit bool // the answer has both "ok" and "edit", so its edit is not applied
 }
 
-// parseAnswer reads a line of the command's output. An edit has no field "ok": releases up to 0.2.0 ignore anything beside
-// that field, so such an answer must keep its meaning, and they stop at an answer without it instead of sending the original.
+// parseAnswer parses one line of the command's output. An edit is applied only if the line has no field "ok", for
+// compatibility with releases up to 0.2.0. Those releases ignore "edit": with "ok" they send the record unedited,
+// and without "ok" they stop the replay.
 func parseAnswer(line []byte) (Answer, error) {
 	var v struct {
 		OK     *bool           `json:"ok"`
@@ -36,7 +38,7 @@ func parseAnswer(line []byte) (Answer, error) {
 	switch err := json.Unmarshal(line, &v); {
 	case err != nil && bytes.Contains(line, []byte(`"edit"`)): // Do not quote an edit, which has record data.
 		return Answer{}, fmt.Errorf("the precheck printed an edit that is not one line of JSON: %w", errNoVerdict)
-	case (err != nil || v.OK == nil && v.Edit == nil) && input.Match(line): // It may have record data in Base64, which no mask finds.
+	case (err != nil || v.OK == nil && v.Edit == nil) && input.Match(line): // Do not quote the line: the mask misses record data in Base64.
 		return Answer{}, fmt.Errorf("the precheck printed its input instead of an answer: %w", errNoVerdict)
 	case err != nil, v.OK == nil && v.Edit == nil:
 		return Answer{}, fmt.Errorf("the precheck printed %q: %w", oneLine(string(line)), errNoVerdict)

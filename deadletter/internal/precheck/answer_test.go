@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAnswerWithOKNeverEdits(t *testing.T) {
+func TestEditIsIgnoredIfAnswerHasOKField(t *testing.T) {
 	for line, want := range map[string]Answer{
 		`{"ok":true,"value":"x","headers":[{"name":"a","value":"b"}]}`: {},
 		`{"ok":true,"edit":5}`:              {},
@@ -31,7 +31,7 @@ func TestInvalidEditIsAnError(t *testing.T) {
 	}
 }
 
-func TestRepeatedInputIsNotQuoted(t *testing.T) {
+func TestErrorDoesNotQuoteEchoedRecord(t *testing.T) {
 	for _, line := range []string{`{"position":"a/0/1","value_base64":"NDExMQ=="}`, `{'position': 'a/0/1', 'value_base64': 'NDExMQ=='}`} {
 		_, err := parseAnswer([]byte(line))
 		require.ErrorContains(t, err, "its input")

@@ -68,15 +68,15 @@ func (c *Process) Close(grace time.Duration) {
 	c.kill()
 }
 
-// Question is a record that the command is asked about.
+// Question is one record that is passed to the user's precheck command for a decision.
 type Question struct {
-	Position delay.Position // of the dead letter
+	Position delay.Position // where the dead letter is in its topic
 	Record   delay.Outgoing
-	JSON     []byte // the value, if it was decoded with a schema
+	JSON     []byte // the record's value as JSON, if it was decoded with a schema; otherwise nil
 }
 
-// Check asks the command about n records, and passes each answer to a callback, in order. It calls question on
-// another goroutine. If Check returns an error, the command is no longer running.
+// Check passes n records to the user's command, and reads its answers. It gets record i from question(i), which it calls on
+// another goroutine. It calls answered for each answer, in order. If Check returns an error, the command is no longer running.
 func (c *Process) Check(ctx context.Context, n int, question func(int) Question, answered func(int, Answer) error) error {
 	silent := time.AfterFunc(c.timeout, c.abort)
 	defer silent.Stop()
@@ -86,7 +86,7 @@ func (c *Process) Check(ctx context.Context, n int, question func(int) Question,
 	writing.Go(func() { c.write(n, question) })
 	for i := range n {
 		a, err := c.readAnswer()
-		if !silent.Stop() { // The callback may wait for the brokers, which is not the command's fault.
+		if !silent.Stop() { // Pause the timeout during the callback, whose wait for the brokers is not the command's delay.
 			err = errTimeout
 		}
 		if err == nil {

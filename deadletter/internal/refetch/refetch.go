@@ -15,8 +15,8 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// sparseRatio is the number of offsets per wanted record above which a range counts as sparse. The fetch of a
-// sparse range lists the wanted offsets (Range.Only), so that the other records can be left out.
+// sparseRatio decides when a fetch names the exact offsets that it wants (Range.Only), so that the other records can be left
+// out. It does so if the fetched range has more than this many offsets for each wanted record.
 const sparseRatio = 4
 
 // These are the reasons why a record is no longer in its topic.
