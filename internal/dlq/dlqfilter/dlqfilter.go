@@ -60,7 +60,7 @@ func (form *Form) Parse(now time.Time) (deadletter.Filter, notation.FieldErrors)
 	}
 	key, err := notation.KeyOf(form.Key, form.KeyHex)
 	if errs.Add("key_hex", err); key != nil {
-		if key.Cut { // A filter with this many bytes selects every key that begins with them.
+		if key.Cut { // The key was copied from truncated output. A key of MaxKey bytes matches as a prefix.
 			key.Bytes = key.Bytes[:deadletter.MaxKey]
 		}
 		f.Key, f.NullKey = new(string(key.Bytes)), key.Bytes == nil

@@ -12,20 +12,21 @@ import (
 )
 
 const (
-	// missLetters is how many of a key's newest dead letters ExplainMiss compares with the filter.
+	// missLetters is how many dead letters ExplainMiss checks against the filter. It takes the newest ones with the
+	// searched key.
 	missLetters = 100
 	// missTimeout limits ExplainMiss, which reads every topic if there is no store.
 	missTimeout = 20 * time.Second
 )
 
-// Searcher is the part of a deadletter.Querier that explains a miss.
+// Searcher is the part of a deadletter.Querier that is needed to explain why a search by key found nothing.
 type Searcher interface {
 	Groups(ctx context.Context, f deadletter.Filter, states []deadletter.GroupState) ([]deadletter.Group, error)
 	List(ctx context.Context, f deadletter.Filter, o deadletter.Order) (deadletter.Listing, error)
 }
 
-// ExplainMiss says why a filter with a key selected nothing: which of its other conditions exclude that key's dead
-// letters, or that there are none. It returns "" for a filter without a key.
+// ExplainMiss returns a message that explains why a search by record key found nothing. Either no dead letter has that key, or
+// the filter's other conditions, which the message names, exclude them. It returns "" for a filter without a key.
 func ExplainMiss(ctx context.Context, from Searcher, f *deadletter.Filter) string {
 	if f.Key == nil {
 		return ""
@@ -63,7 +64,8 @@ func ExplainMiss(ctx context.Context, from Searcher, f *deadletter.Filter) strin
 		have, why, newest.Position, newest.Died.UTC().Format(time.RFC3339), newest.State)
 }
 
-// ExplainNoGroups is ExplainMiss for a search of the error groups in the given states, or in any state if that is nil.
+// ExplainNoGroups returns a message that explains why a search of error groups by record key found nothing. states are the group
+// states that were searched; nil means all. If no group in another state has the key, the message is that of ExplainMiss.
 func ExplainNoGroups(ctx context.Context, from Searcher, f *deadletter.Filter, states []deadletter.GroupState) string {
 	if f.Key == nil || states == nil {
 		return ExplainMiss(ctx, from, f)
@@ -81,7 +83,7 @@ func ExplainNoGroups(ctx context.Context, from Searcher, f *deadletter.Filter, s
 
 type condition struct {
 	name   string
-	filter *deadletter.Filter // nil if an incident alone cannot tell whether it holds
+	filter *deadletter.Filter // a filter with only this condition; nil if Filter.Match cannot check the condition
 }
 
 // conditions splits a filter into its conditions other than the key.

@@ -5,11 +5,12 @@ import (
 	"fmt"
 )
 
-// ErrOtherStore reports that a request continues from an answer of another incident store.
+// ErrOtherStore means that a request builds on a response, such as a dry run or a page cursor, that came from a different
+// incident store than this process uses.
 var ErrOtherStore = errors.New("this request belongs to another incident store")
 
-// CheckStore fails if a request names an incident store other than the process's own. Each store has its own
-// states and replays, and numbers partitions in its own way, so a preview or a cursor means something else in another.
+// CheckStore fails if the store id that a request names differs from this process's own. An empty id is accepted. Each store has
+// its own incident states, replays and row ids, so one store's dry run or page cursor is not valid for another.
 func CheckStore(named, own string) error {
 	if named == "" || named == own {
 		return nil

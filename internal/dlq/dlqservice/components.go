@@ -23,7 +23,8 @@ import (
 	"delay-scheduler/kafka"
 )
 
-// These limit the size of fetches from dead-letter topics. While the incident store is down, each partition may buffer one.
+// These limit the size of fetches from dead-letter topics. While the incident store is down, each partition may hold
+// one fetch in memory.
 const (
 	maxFetchBytes     = 4 << 20
 	maxPartitionBytes = 512 << 10

@@ -186,7 +186,7 @@ func (h hookedOutlet) Send(ctx context.Context, records []delay.Outgoing, m dead
 	return h.afterSend(h.Producer.Send(ctx, records, m))
 }
 
-func TestDiscardSkipsRecordsSentBeforeReplayCrashed(t *testing.T) {
+func TestDiscardAfterReplayCrashOmitsSentRecords(t *testing.T) {
 	x := newSharedStore(t)
 	// Simulate a crash: the process records neither its transaction nor the replay's end.
 	crashing := x.process(0, hookedOutlets{afterSend: func(error) error { return deadletter.ErrReplaced }}.wrap)

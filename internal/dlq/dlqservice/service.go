@@ -129,7 +129,7 @@ func (s *Service) Ready() (bool, string) {
 type Desk struct {
 	*dlqops.Operations
 	deadletter.Browser
-	StoreID string // tells this incident store from others
+	StoreID string // the id of the incident store, to detect processes that use different stores
 }
 
 // Desk returns the console's access to the store and replays, or deadletter.ErrUnavailable while the store is not

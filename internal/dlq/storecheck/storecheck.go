@@ -1,5 +1,5 @@
-// Package storecheck finds processes of one group that run the DLQ service with separate incident stores. It compares
-// the store ids in their status reports. Check.Run is the only writer of the result.
+// Package storecheck detects a misconfiguration: processes of one scheduler group that run the DLQ service with different
+// incident stores. It compares the store ids in the processes' status reports. Only Check.Run writes the result.
 package storecheck
 
 import (
@@ -18,8 +18,9 @@ import (
 )
 
 const (
-	// The pause between comparisons doubles from minPause. So processes that start together soon find each other,
-	// and later the reads cost little. A process that starts later warns at once by itself.
+	// The pause between comparisons of store ids doubles from minPause to maxPause. Processes that start together thus detect a
+	// mismatch soon, and later comparisons cost little. A long pause hides nothing, because a process that starts later makes
+	// its own first comparison after minPause.
 	minPause = time.Second
 	maxPause = time.Minute
 	// degradedPause is the longest pause while the stores differ, so that the warning ends soon after the fix.
@@ -39,7 +40,8 @@ type Check struct {
 	found atomic.Pointer[[]deadletter.Degradation] // nil until the first comparison
 }
 
-// Run compares the stores until ctx ends. While the reports cannot be read, the last result stands.
+// Run periodically compares this process's store id with those in the group's status reports, until ctx ends. While the reports
+// cannot be read, the previous result is kept.
 func (c *Check) Run(ctx context.Context, s Service, read func(context.Context) (*status.View, error), log *zap.Logger) {
 	warned := false
 	for pause := minPause; wait.Sleep(ctx, pause); {
@@ -65,7 +67,7 @@ func (c *Check) Run(ctx context.Context, s Service, read func(context.Context) (
 	}
 }
 
-// Troubles returns the degraded reason, if another process has another store.
+// Troubles returns a health warning if another process of the group uses a different incident store, and otherwise nil.
 func (c *Check) Troubles() []deadletter.Degradation {
 	if found := c.found.Load(); found != nil {
 		return *found

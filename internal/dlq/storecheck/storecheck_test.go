@@ -24,7 +24,7 @@ func member(name, store string, state status.MemberState) status.Member {
 	return status.Member{Name: name, State: state, Report: &status.Report{Store: store}}
 }
 
-func TestWarningLastsWhileStoresDiffer(t *testing.T) {
+func TestDegradedWhileIncidentStoresDiffer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var c Check
 		var group atomic.Pointer[status.View]
