@@ -9,25 +9,26 @@ import (
 	"github.com/twmb/avro"
 )
 
-// avroCodec leaves the binary encoding to the library and has its own JSON form. The library's forms either drop
-// the branch of a union or wrap every optional field, and they show a decimal as bytes.
+// avroCodec converts between Avro and JSON. The Avro library handles the binary encoding, but the JSON is written and parsed
+// here. The library's own JSON either omits which type of a union a value has, or wraps every optional field in an object. It
+// also shows decimals as bytes.
 type avroCodec struct {
 	root  *avroType
-	wire  *avro.Schema // without logical types, so that values pass through unconverted
-	count sync.Mutex   // guards values, and so is held while wire decodes
-	// values counts what the running decode has produced.
+	wire  *avro.Schema // the schema without its logical types, so that the library does not convert dates or decimals
+	count sync.Mutex   // guards values; held for the whole of each decode
+	// values counts the values that the current decode has produced, to enforce maxValues.
 	values int
 }
 
-// avroType is a schema node whose references are resolved.
+// avroType is one type of an Avro schema, with references to named types replaced by pointers.
 type avroType struct {
 	kind, logical    string
-	name             string // the tag in a union: the full name, or else the kind
+	name             string // identifies the type in a union's JSON: the full name of a named type, or else the kind
 	precision, scale int
 	size             int
 	symbols          []string
 	fields           []avroField
-	element          *avroType // of an array or map
+	element          *avroType // the type of an array's items or a map's values
 	branches         []*avroType
 }
 
@@ -60,7 +61,7 @@ func compileAvro(text string, references []source) (func(frame) (codec, []byte, 
 	return only(c), err
 }
 
-// resolveAvro returns the type of n, and removes logical types and defaults from n.
+// resolveAvro converts the schema node n to an avroType. It also removes the logical types and default values from n itself.
 func resolveAvro(n *avro.SchemaNode, namespace string, named map[string]*avroType) (t *avroType, err error) {
 	t = &avroType{kind: n.Type, name: n.Type, logical: n.LogicalType, precision: n.Precision, scale: n.Scale, size: n.Size, symbols: n.Symbols}
 	n.LogicalType, n.Precision, n.Scale, n.Props = "", 0, 0, nil
@@ -102,8 +103,8 @@ func fullName(namespace, name string) string {
 	return namespace + "." + name
 }
 
-// optional returns the other branch of a union with null, or nil if t is not such a union of two. Only other unions
-// need a tag in JSON.
+// optional returns T if t is the union of null and one other type T, and otherwise nil. In JSON, the value of such a union is
+// written plainly. Values of other unions are written as {"TYPE": value}.
 func (t *avroType) optional() *avroType {
 	for i, b := range t.branches {
 		if len(t.branches) == 2 && b.kind == "null" {
@@ -143,7 +144,7 @@ func (c *avroCodec) decode(payload []byte) ([]byte, string, error) {
 
 func (c *avroCodec) read(payload []byte) (v any, err error) {
 	if c.root.kind == "bytes" {
-		return payload, nil // Confluent's serializers write this schema without a length.
+		return payload, nil // For the schema "bytes", Confluent's serializers write the raw bytes without a length.
 	}
 	c.count.Lock()
 	defer c.count.Unlock()
@@ -155,7 +156,7 @@ func (c *avroCodec) read(payload []byte) (v any, err error) {
 	switch {
 	case c.values > maxValues:
 		return nil, errTooMany
-	case err != nil: // The library's text may quote the data.
+	case err != nil: // Do not pass on the library's error, which may quote record data.
 		return nil, errors.New("the data does not match the schema, or is nested too deeply")
 	case len(rest) > 0:
 		return nil, fmt.Errorf("%d bytes are left over", len(rest))

@@ -108,7 +108,7 @@ func (w *avroWriter) integer(t *avroType, n int64) {
 	w.out = strconv.AppendInt(w.out, n, 10)
 }
 
-// float writes v, which is f in its own precision.
+// float writes a floating-point number. v is the original float32 or float64, and f is the same number as a float64.
 func (w *avroWriter) float(f float64, v any) {
 	switch {
 	case math.IsNaN(f):

@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// fromJSON converts what avroWriter writes back to the values that the library encodes.
+// fromJSON converts a parsed JSON value, in the form that avroWriter writes, to the Go value that the Avro library encodes as
+// type t. path names the field in errors.
 func (t *avroType) fromJSON(path string, v any) (any, error) {
 	switch t.kind {
 	case "int", "long":
@@ -71,7 +72,8 @@ func (t *avroType) object(path string, members map[string]any) (_ any, err error
 			return nil, err
 		}
 	}
-	// A default is for readers of older data. Here it would replace a value that was deleted by mistake.
+	// Require every field, even one with a default in the schema. Applying the default would silently replace a
+	// value that the user deleted by mistake.
 	for _, f := range t.fields {
 		if _, ok := out[f.name]; !ok {
 			return nil, errorAt(child(path, f.name), "the field is missing")

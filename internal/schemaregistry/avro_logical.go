@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/avro"
 )
 
-// timeType is a logical type that counts units since 1970.
+// timeType describes an Avro date or timestamp type, whose values count days, milliseconds or the like since 1970.
 type timeType struct {
 	unit   time.Duration
 	layout string
@@ -27,7 +27,8 @@ var timeTypes = map[string]timeType{
 	"local-timestamp-nanos":  {time.Nanosecond, localLayout},
 }
 
-// format returns n as a time. ok is false for the zero timeType, and outside the years 1 to 9999.
+// format formats n, a number of t.unit since 1970, as a date or time. ok is false if t is the zero value (not a time type), or
+// if the year is outside 1 to 9999.
 func (t timeType) format(n int64) (text string, ok bool) {
 	const first, last = -62135596800, 253402300799
 	if t.unit == 0 {
@@ -41,7 +42,8 @@ func (t timeType) format(n int64) (text string, ok bool) {
 	return time.Unix(seconds.Int64(), nanos.Int64()).UTC().Format(t.layout), true
 }
 
-// parse returns the number of units, which may have a fraction.
+// parse parses a date or time, and returns it as a number of t.unit since 1970. The number has a fraction if the
+// text is more precise than t.unit.
 func (t timeType) parse(text string) (*big.Rat, bool) {
 	at, err := time.Parse(t.layout, text)
 	if err != nil || beyondNanos.MatchString(text) {
@@ -51,10 +53,12 @@ func (t timeType) parse(text string) (*big.Rat, bool) {
 	return new(big.Rat).SetFrac(total.Add(total, big.NewInt(int64(at.Nanosecond()))), big.NewInt(int64(t.unit))), true
 }
 
-// beyondNanos matches the digits that time.Parse drops.
+// beyondNanos matches a fraction of a second that is more precise than a nanosecond. time.Parse would silently drop
+// the extra digits.
 var beyondNanos = regexp.MustCompile(`[.,]\d{9}0*[1-9]`)
 
-// formatDecimal returns the digits of a decimal. They go into a JSON string, which no reader rounds to a double.
+// formatDecimal formats the bytes of an Avro decimal as text, such as 12.50. The caller writes the text as a JSON string,
+// because JSON parsers may round a number to a double.
 func (t *avroType) formatDecimal(b []byte) (string, error) {
 	const digitsPerByte = 3 // rounded up
 	if len(b)*digitsPerByte+t.scale > maxDigits {
@@ -63,7 +67,7 @@ func (t *avroType) formatDecimal(b []byte) (string, error) {
 	return avro.RatFromBytes(b, t.scale).FloatString(t.scale), nil
 }
 
-// parseDecimal returns the unscaled value in two's complement.
+// parseDecimal converts a JSON number or string to the bytes of an Avro decimal: the unscaled integer in two's complement.
 func (t *avroType) parseDecimal(path string, v any) ([]byte, error) {
 	r, ok := exact(v)
 	if !ok || t.scale > maxDigits {

@@ -14,19 +14,21 @@ import (
 )
 
 const (
-	defaultTimeout = 3 * time.Second // below the time for which a console page waits
-	// retryAfter is how long a failure is remembered: a search then pays for one timeout, not for one a record.
+	defaultTimeout = 3 * time.Second // shorter than the time that a console page waits for its data
+	// retryAfter is how long a failed schema lookup is cached. If the registry is down, a search of many records then waits for
+	// one timeout, instead of one for each record.
 	retryAfter = 30 * time.Second
-	// spareTimeouts is how many request timeouts the references of a schema may take together.
+	// spareTimeouts is the extra time allowed for fetching the schemas that a schema references, as a multiple of
+	// Options.Timeout.
 	spareTimeouts = 4
-	// maxConversions limits the memory that large records take together.
+	// maxConversions is how many keys or values may be decoded or encoded at once. It bounds the memory used for large records.
 	maxConversions = 2
 	maxCached      = 2000
 	maxCachedText  = 16 << 20
 )
 
 var (
-	// ErrNotConfigured is the error of a nil Client.
+	// ErrNotConfigured is returned by the methods of a nil Client, which stands for no configured Schema Registry.
 	ErrNotConfigured = errors.New("no registry is configured: set schema_registry.url to decode it")
 	// ErrUnknownSchema means that the registry has no schema with the id.
 	ErrUnknownSchema = errors.New("the Schema Registry does not have")
@@ -49,17 +51,17 @@ type Options struct {
 // Client reads and caches schemas. It is safe for concurrent use.
 type Client struct {
 	api        *sr.Client
-	timeout    time.Duration // for one schema with its references
-	fetching   chan struct{} // admits one fetch at a time, so that callers share its result
+	timeout    time.Duration // the time limit for fetching one schema and all the schemas that it references
+	fetching   chan struct{} // a semaphore of size one, so that callers who need the same schema fetch it only once
 	converting chan struct{}
 
 	mu     sync.Mutex // guards the fields below
 	cache  map[schemaID]entry
-	size   int   // of the text of the cached schemas
-	outage entry // the last failure of the registry as a whole
+	size   int   // the total bytes of the cached schemas' text
+	outage entry // the last ErrUnavailable; until it expires, it is returned for every schema that is not cached
 }
 
-// entry is a schema, which never changes, or a failure, which expires.
+// entry is a cached result of a schema lookup. A schema stays valid forever, and an error only until expires.
 type entry struct {
 	schema  *schema
 	err     error
@@ -86,7 +88,8 @@ func (c *Client) Check(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	// Unlike the list of subjects, this answer is small, and every registry knows the path.
+	// Ask for the supported schema types: every registry serves that path, and the response is small, unlike the
+	// list of subjects.
 	if _, err := c.api.SupportedTypes(ctx); err != nil {
 		return errors.New(describe(err))
 	}
@@ -110,7 +113,7 @@ func (c *Client) schema(ctx context.Context, id schemaID) (*schema, error) {
 	defer cancel()
 	s, err := c.load(limited, id)
 	if err != nil && ctx.Err() != nil {
-		return nil, context.Cause(ctx) // The caller gave up, which says nothing about the registry.
+		return nil, context.Cause(ctx) // Do not cache the error: the caller gave up, and the registry may be fine.
 	}
 	c.store(id, entry{schema: s, err: err, expires: time.Now().Add(retryAfter)})
 	return s, err

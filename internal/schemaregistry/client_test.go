@@ -28,7 +28,7 @@ func serve(t *testing.T, h http.HandlerFunc) *Client {
 	return c
 }
 
-func TestSchemasAndMissesAreCached(t *testing.T) {
+func TestSchemasAndFailedLookupsAreCached(t *testing.T) {
 	f := newFixture(t)
 	var all sync.WaitGroup
 	for range 8 {
@@ -45,7 +45,7 @@ type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-func TestDeadRegistryCostsOneTimeout(t *testing.T) {
+func TestRegistryOutageIsCachedAfterTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, err := New(Options{URLs: []string{"http://registry.invalid"}})
 		require.NoError(t, err)
@@ -94,7 +94,7 @@ func TestCacheIsBounded(t *testing.T) {
 	require.LessOrEqual(t, c.size, maxCachedText)
 }
 
-func TestBadAnswers(t *testing.T) {
+func TestBadRegistryResponsesReturnErrors(t *testing.T) {
 	refers := func(w http.ResponseWriter, subject string) {
 		fmt.Fprintf(w, `{"schema":"\"int\"","references":[{"name":"a","subject":%q,"version":1}]}`, subject)
 	}

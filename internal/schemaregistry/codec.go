@@ -15,10 +15,10 @@ import (
 
 // These limits bound the time and memory that one key or value can cost.
 const (
-	maxSize   = 1 << 20 // of the encoded bytes; Kafka's default limit for a record
+	maxSize   = 1 << 20 // the encoded size; equals Kafka's default limit for a record
 	maxJSON   = 8 << 20
-	maxValues = 250_000 // needed beside maxSize, because a null or an empty record takes no bytes
-	maxDepth  = 100     // Protobuf's own default
+	maxValues = 250_000 // the number of decoded values; maxSize does not bound it, because a null takes no bytes
+	maxDepth  = 100     // the nesting depth; equals Protobuf's default limit
 )
 
 var (
@@ -27,32 +27,33 @@ var (
 	errTooLong = fmt.Errorf("it is larger than %d MiB as JSON", maxJSON>>20)
 )
 
-// Decoded is a key or value that has a schema id.
+// Decoded is the result of decoding a record key or value that has a schema id.
 type Decoded struct {
 	ID   int    // zero if the schema is named by GUID
 	GUID string // set only for an id in a header
-	// InHeader says that the id is in a header, and not before the payload.
+	// InHeader is set if the schema id came from a record header, and not from the first bytes of the key or value.
 	InHeader bool
 	Format   string // avro, protobuf or json; empty if the schema is unknown
 	Name     string // the full name of the Avro type or Protobuf message, if it has one
 	JSON     []byte // compact and not masked; nil if Err is set
-	Err      error  // why it was not decoded; never quotes the record
+	Err      error  // why decoding failed; the text never quotes record data
 }
 
 // codec converts between the payloads of one type and JSON. It is safe for concurrent use.
 type codec interface {
 	name() string
-	// decode returns the payload as JSON. If that lacks something, lost says what.
+	// decode returns the payload as JSON. If the JSON cannot represent all of the payload, lost describes the missing part, such
+	// as unknown Protobuf fields.
 	decode(payload []byte) (text []byte, lost string, err error)
-	// encode is given the same JSON twice: as text, and as parseJSON returns it.
+	// encode converts JSON to a payload. text is the JSON, and tree is the same JSON as parsed by parseJSON.
 	encode(text []byte, tree any) ([]byte, error)
 }
 
 // schema is a compiled schema.
 type schema struct {
 	format string
-	size   int // of its text, with references
-	// open returns the codec for a frame, and the frame's payload.
+	size   int // the bytes of the schema's text, including the schemas that it references
+	// open returns the codec for a key or value of this schema, and the bytes that the codec should decode.
 	open func(frame) (codec, []byte, error)
 }
 
@@ -82,8 +83,9 @@ func (c *Client) Decode(ctx context.Context, p Part, data []byte, headers []dela
 	return d
 }
 
-// Encode encodes edited, which has the form that Decode returns, with the schema and framing of original. It returns
-// an error rather than drop or round anything. If the JSON is unchanged, it returns original.
+// Encode converts edited JSON, in the form that Decode returns, back to a key or value. It uses the schema of original, and
+// keeps the schema id prefix of original, if any. It returns an error rather than drop or round anything. If the JSON is
+// unchanged, the result equals original.
 func (c *Client) Encode(ctx context.Context, p Part, original []byte, headers []delay.Header, edited []byte) ([]byte, error) {
 	f, ok := frameOf(p, original, headers)
 	if !ok {
@@ -99,14 +101,14 @@ func (c *Client) Encode(ctx context.Context, p Part, original []byte, headers []
 		if err != nil {
 			return fmt.Errorf("cannot encode the %s with %v: %w", p, f.id, err)
 		}
-		// Not nil even if empty: a null value is a tombstone.
+		// Never return nil, even for an empty result, because Kafka treats a null value as a tombstone.
 		out = append([]byte{}, slices.Concat(original[:len(original)-len(payload)], encoded)...)
 		return nil
 	})
 	return out, err
 }
 
-// withSchema calls use with the schema of f, in one of the slots that limit concurrent conversions.
+// withSchema looks up the schema that f names, and calls use with it. It waits while maxConversions calls of use are running.
 func (c *Client) withSchema(ctx context.Context, f frame, use func(*schema) error) error {
 	if c == nil {
 		return ErrNotConfigured

@@ -86,7 +86,7 @@ func (f fixture) value(t testing.TB, kind sr.SchemaType, text string, payload []
 	return testregistry.Frame(f.registry.Add(t, fmt.Sprint("s", len(text)), sr.Schema{Type: kind, Schema: text}), payload)
 }
 
-func TestRoundTrip(t *testing.T) {
+func TestEncodeDecodeRoundTrip(t *testing.T) {
 	f := newFixture(t)
 	for _, c := range []struct {
 		format, name, text string
@@ -117,7 +117,7 @@ func TestEncodeKeepsUnionBranch(t *testing.T) {
 	}
 }
 
-func TestEncodeRefuses(t *testing.T) {
+func TestEncodeRejectsInvalidOrLossyEdits(t *testing.T) {
 	f := newFixture(t)
 	refuses := func(original []byte, text string, cases [][3]string) {
 		for _, c := range cases {
@@ -167,7 +167,7 @@ func TestEncodeRefuses(t *testing.T) {
 	})
 }
 
-func TestEncodeRefusesLossyOriginal(t *testing.T) {
+func TestEncodeFailsIfJSONLosesOriginalData(t *testing.T) {
 	f := newFixture(t)
 	unknown := append(bytes.Clone(f.proto), 0x22, 2, 0x78, 1) // field 15 of paid_with
 	d := f.Decode(t.Context(), Value, unknown, nil)
@@ -182,7 +182,7 @@ func TestEncodeRefusesLossyOriginal(t *testing.T) {
 	require.ErrorContains(t, err, "not valid UTF-8")
 }
 
-func TestIDInHeader(t *testing.T) {
+func TestSchemaIDIsReadFromHeader(t *testing.T) {
 	f := newFixture(t)
 	headers := []delay.Header{{Key: []byte("__key_schema_id"), Value: f.proto}}
 	require.Nil(t, f.Decode(t.Context(), Value, []byte{8, 1}, headers))
@@ -195,12 +195,12 @@ func TestIDInHeader(t *testing.T) {
 	require.Equal(t, []byte{}, encoded, "not a tombstone")
 }
 
-func TestIndexesWithoutMapEntries(t *testing.T) {
+func TestProtobufIndexMaySkipMapEntryTypes(t *testing.T) {
 	f := newFixture(t)
 	require.Equal(t, "shop.Order.Payment", f.Decode(t.Context(), Value, append(f.proto[:5:5], 4, 2, 0), nil).Name)
 }
 
-func TestNoSchemaID(t *testing.T) {
+func TestDecodeReturnsNilWithoutSchemaID(t *testing.T) {
 	var c *Client
 	for _, v := range []string{"", "{}", "\x00\x00\x00\x01", "\x00\x00\x00\x00\x00\x00\x00\x07", "\x00\xff\x00\x00\x00x"} {
 		require.Nil(t, c.Decode(t.Context(), Value, []byte(v), nil), "%q", v)
@@ -208,7 +208,7 @@ func TestNoSchemaID(t *testing.T) {
 	require.Equal(t, &Decoded{ID: 7, Err: ErrNotConfigured}, c.Decode(t.Context(), Value, testregistry.Frame(7, nil), nil))
 }
 
-func TestDecodeLimits(t *testing.T) {
+func TestDecodeLimitsSizeAndDepth(t *testing.T) {
 	f := newFixture(t)
 	var doubling strings.Builder // 2^40 values in no bytes
 	doubling.WriteString(`{"type":"record","name":"Top","fields":[{"name":"f0","type":{"type":"record","name":"R0","fields":[]}}`)
@@ -253,14 +253,14 @@ func TestDecodeLimits(t *testing.T) {
 	}
 }
 
-func TestValidationIsBounded(t *testing.T) {
+func TestJSONSchemaValidationHasStepLimit(t *testing.T) {
 	f := newFixture(t)
 	v := f.value(t, sr.TypeJSON, `{"allOf":[{"items":{"$ref":"#"}},{"items":{"$ref":"#"}}]}`, []byte("[]"))
 	_, err := f.Encode(t.Context(), Value, v, nil, []byte(strings.Repeat("[", 60)+strings.Repeat("]", 60)))
 	require.ErrorContains(t, err, "validation takes more than")
 }
 
-func TestRefReadsNoURLOrFile(t *testing.T) {
+func TestJSONSchemaRefCannotReadURLOrFile(t *testing.T) {
 	f := newFixture(t)
 	var requests atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { requests.Add(1) }))

@@ -34,16 +34,16 @@ func (id schemaID) String() string {
 	return "schema " + strconv.Itoa(id.number)
 }
 
-// frame is a key or value split at the end of its schema id.
+// frame is a record key or value, split into its schema id and the remaining bytes.
 type frame struct {
 	id       schemaID
-	body     []byte // with the id in a prefix, Protobuf's message indexes come first
+	body     []byte // the data without the id; for Protobuf it starts with the message indexes, unless inHeader is set
 	inHeader bool
-	indexes  []byte // what follows the id in a header
+	indexes  []byte // if inHeader is set, the header's bytes after the id: Protobuf's message indexes
 }
 
-// frameOf finds the schema id of a key or value. As in Confluent's deserializers, a header takes precedence over a
-// prefix. ok is false if there is no id.
+// frameOf finds the schema id of a key or value, either in a record header or in the first bytes of data. As in Confluent's
+// deserializers, the header takes precedence. ok is false if there is no id.
 func frameOf(p Part, data []byte, headers []delay.Header) (f frame, ok bool) {
 	if data == nil {
 		return frame{}, false
@@ -54,12 +54,14 @@ func frameOf(p Part, data []byte, headers []delay.Header) (f frame, ok bool) {
 			return frame{id: schemaID{number, guid}, body: data, inHeader: true, indexes: rest}, true
 		}
 	}
-	// Ids are positive, so a small big-endian number is not taken for a prefix.
+	// Accept only a positive id. Otherwise a small big-endian long, which starts with five zero bytes, would look
+	// like schema id 0.
 	number, rest, err := wire.DecodeID(data)
 	return frame{id: schemaID{number: number}, body: rest}, err == nil && int32(number) > 0
 }
 
-// message splits off the indexes that lead to a Protobuf message in its file.
+// message splits Protobuf data into its message indexes and its payload. The indexes say which message type of the
+// .proto file the payload has.
 func (f frame) message() (indexes []int, payload []byte, err error) {
 	var wire sr.ConfluentHeader
 	switch {

@@ -41,7 +41,7 @@ func Equal(a, b []byte) bool {
 	return errA == nil && errB == nil && reflect.DeepEqual(x, y)
 }
 
-// jsonParser reads valid JSON.
+// jsonParser builds Go values from JSON text whose syntax has already been checked.
 type jsonParser struct {
 	text   []byte
 	dec    *json.Decoder
@@ -49,10 +49,10 @@ type jsonParser struct {
 }
 
 func (p *jsonParser) value(path string, depth int) (any, error) {
-	if p.values++; p.values > 2*maxValues { // Names count too.
+	if p.values++; p.values > 2*maxValues { // The limit is doubled, because field names are counted too.
 		return nil, errTooMany
 	}
-	if depth > 2*maxDepth { // A Protobuf message in a list is two levels of JSON.
+	if depth > 2*maxDepth { // The limit is doubled, because a Protobuf message in a list takes two levels of JSON.
 		return nil, errTooDeep
 	}
 	from := p.dec.InputOffset()
@@ -110,7 +110,8 @@ func (p *jsonParser) array(path string, depth int) (any, error) {
 	return items, err
 }
 
-// child returns the path of a field. Long paths are shortened, as one is built for every value.
+// child returns the path of a field for error messages, such as order.total. It shortens long paths to save memory, because a
+// path is built for every value.
 func child(path, name string) string {
 	const limit = 200
 	if len(name) > limit {
@@ -140,7 +141,7 @@ func isModest(number string) bool {
 	return len(number) <= maxDigits && (!ok || err == nil && -maxDigits <= n && n <= maxDigits)
 }
 
-// exact returns the value of a JSON number, or of a string that holds one.
+// exact parses a JSON number, or a string that contains a number, without rounding.
 func exact(v any) (*big.Rat, bool) {
 	var text string
 	switch v := v.(type) {
@@ -155,7 +156,8 @@ func exact(v any) (*big.Rat, bool) {
 	return new(big.Rat).SetString(text)
 }
 
-// checkKept returns an error if a field of given is missing from stored, or if a number differs.
+// checkKept returns an error if encoding dropped a field or rounded a number. given is the user's JSON, and stored is that JSON
+// after it was encoded and decoded again.
 func checkKept(path string, given, stored any) error {
 	switch stored := stored.(type) {
 	case map[string]any:
@@ -189,7 +191,7 @@ func isRounded(given any, stored json.Number) bool {
 	if got, _ := exact(stored); !ok || want.Cmp(got) == 0 {
 		return false
 	}
-	// Some tools print every double with 17 digits, such as 0.10000000000000001 for 0.1.
+	// Accept the stored double written with 17 digits, as some tools print it: 0.10000000000000001 for 0.1 is not rounding.
 	f, _ := stored.Float64()
 	long, ok := exact(strconv.FormatFloat(f, 'e', 16, 64))
 	return !ok || want.Cmp(long) != 0

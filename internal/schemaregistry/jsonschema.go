@@ -12,7 +12,8 @@ import (
 // jsonBase is the address against which a schema without $id resolves references. It is never fetched.
 const jsonBase = "registry://schemas/"
 
-// jsonCodec handles JSON Schema. Only edits are validated: a dead letter that violates its schema must be readable.
+// jsonCodec handles values that have a JSON Schema. It validates only when encoding an edit, because a dead letter that violates
+// its schema must still be readable.
 type jsonCodec struct {
 	text       string
 	references []source
@@ -32,11 +33,12 @@ func (c *jsonCodec) encode(text []byte, tree any) ([]byte, error) {
 	return compact(text)
 }
 
-// Load implements jsonschema.URLLoader with the registered references only, so that no $ref reads a file or URL.
+// Load implements jsonschema.URLLoader. It finds only the schemas that the Schema Registry lists as references, so that a $ref
+// can never read a file or fetch a URL.
 func (c *jsonCodec) Load(url string) (any, error) {
 	text, longest := "", 0
 	for _, r := range c.references {
-		// A relative name was resolved against the $id of the schema that uses it.
+		// Match by suffix too, because the library has turned a relative name into a full URL, using the referring schema's $id.
 		if name := strings.TrimLeft(r.name, "./"); len(name) > longest && (url == name || strings.HasSuffix(url, "/"+name)) {
 			text, longest = r.text, len(name)
 		}
@@ -80,8 +82,8 @@ func (c *jsonCodec) validate(tree any) (err error) {
 	return err
 }
 
-// stepLimit is run for every subschema. Nested alternatives take exponential time, and a panic is the only way to
-// stop the library.
+// stepLimit counts the subschemas that a JSON Schema validation visits, and panics after maxValues of them. Nested oneOf or
+// anyOf can take exponential time, and a panic is the only way to stop the validation library.
 type stepLimit int
 
 func (s *stepLimit) Validate(*jsonschema.ValidatorContext, any) {
@@ -90,7 +92,8 @@ func (s *stepLimit) Validate(*jsonschema.ValidatorContext, any) {
 	}
 }
 
-// violation describes the innermost cause of e. It quotes no value, which might be masked.
+// violation converts a JSON Schema validation error to a message about its most deeply nested field. The message never quotes
+// the field's value, which may be sensitive.
 func violation(e *jsonschema.ValidationError) error {
 	for len(e.Causes) > 0 {
 		deepest := e.Causes[0]

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 )
 
-// These limit one schema together with its references.
+// These limit the total text and the number of the schemas that one schema references. The text includes the schema's own.
 const (
 	maxSchemaText = 2 << 20
 	maxReferences = 200
@@ -62,11 +62,12 @@ type version struct {
 type resolver struct {
 	api     *sr.Client
 	texts   map[version]string
-	sources []source // each follows those that it references
+	sources []source // in dependency order: each schema comes after the schemas that it references
 	size    int
 }
 
-// follow fetches refs and their references. within has the schemas that led to them.
+// follow fetches the schemas in refs, and recursively the schemas that they reference. within is the chain of schemas that led
+// to refs, to detect cycles.
 func (r *resolver) follow(ctx context.Context, refs []sr.SchemaReference, within []version) error {
 	for _, ref := range refs {
 		v := version{ref.Subject, ref.Version}

@@ -16,7 +16,8 @@ type protoCodec struct {
 	types   *dynamicpb.Types
 }
 
-// findMessage follows message indexes through a file's nested messages.
+// findMessage returns the message type that a record's message indexes name. The first index selects a top-level message of the
+// .proto file, and each further index selects a nested message.
 func findMessage(file protoreflect.FileDescriptor, indexes []int) (protoreflect.MessageDescriptor, error) {
 	var found protoreflect.MessageDescriptor
 	messages := file.Messages()
@@ -25,7 +26,8 @@ func findMessage(file protoreflect.FileDescriptor, indexes []int) (protoreflect.
 			return nil, errors.New("the message indexes name no message of the schema")
 		}
 		found = messages.Get(index)
-		// The entry type of a map is never a record's type, so this serializer did not count those.
+		// A record's type is never the entry type that Protobuf generates for a map field. If the index points to one, the
+		// serializer must have left map entry types out when counting, so count again without them.
 		for i := 0; found.IsMapEntry() && i < messages.Len(); i++ {
 			if m := messages.Get(i); !m.IsMapEntry() {
 				if index--; index < 0 {
@@ -47,7 +49,7 @@ func (c protoCodec) decode(payload []byte) ([]byte, string, error) {
 		return nil, "", err
 	}
 	text, err := protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: true, Resolver: c.types}.Marshal(m)
-	if err != nil { // The library's text may quote the data.
+	if err != nil { // Do not pass on the library's error, which may quote record data.
 		return nil, "", errors.New("a string, time or other well-known type has a value that JSON cannot represent")
 	}
 	text, err = compact(text)
@@ -62,11 +64,12 @@ func (c protoCodec) encode(text []byte, _ any) ([]byte, error) {
 	return proto.MarshalOptions{Deterministic: true}.Marshal(m)
 }
 
-// protoInspector applies the limits to a message before it is written as JSON, and finds unknown fields.
+// protoInspector walks a Protobuf message before it is converted to JSON. It enforces the limits on size and depth, and notes
+// fields that the schema does not define.
 type protoInspector struct {
 	types  *dynamicpb.Types
 	values int
-	text   int // the bytes of field names in the JSON, and of payloads that were unmarshalled
+	text   int // a running size in bytes, checked against maxJSON: the field names plus the unmarshalled payloads
 	lost   string
 }
 
@@ -81,7 +84,7 @@ func (in *protoInspector) unmarshal(d protoreflect.MessageDescriptor, payload []
 
 func (in *protoInspector) message(m protoreflect.Message, depth int) (err error) {
 	fields := m.Descriptor().Fields()
-	for i := range fields.Len() { // Fields that are not set are written too.
+	for i := range fields.Len() { // Count unset fields too, because the JSON includes them.
 		in.text += len(fields.Get(i).Name())
 	}
 	switch in.values += fields.Len(); {

@@ -82,7 +82,8 @@ func parseProto(name, text string) (*descriptorpb.FileDescriptorProto, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Not validated, because registries print what protoc would refuse: see simplifyOptions.
+	// Skip validation, because registries return schemas that protoc would reject, such as those with "option map_entry = true".
+	// simplifyOptions repairs them.
 	result, err := parser.ResultFromAST(tree, false, handler)
 	if err != nil {
 		return nil, err
@@ -92,8 +93,8 @@ func parseProto(name, text string) (*descriptorpb.FileDescriptorProto, error) {
 	return file, nil
 }
 
-// addJSONNames gives fields their default JSON names. Generated code leaves those out of its descriptors, and the
-// compiler would find that all the empty names conflict.
+// addJSONNames gives each field without a JSON name its default one. Descriptors from generated code lack these names, and the
+// Protobuf compiler would report the empty names as duplicates.
 func addJSONNames(messages []*descriptorpb.DescriptorProto) {
 	for _, m := range messages {
 		for _, f := range m.GetField() {
@@ -107,8 +108,9 @@ func addJSONNames(messages []*descriptorpb.DescriptorProto) {
 
 var underscores = regexp.MustCompile(`_+.?`)
 
-// simplifyOptions drops custom options, which do not affect the encoding and whose definitions a registry may have
-// built in. It also applies "option map_entry = true", with which Confluent's registry spells out a map.
+// simplifyOptions makes a parsed .proto file compilable. It drops custom options: they do not affect the encoding, and their
+// definitions may be built into the registry and so unavailable here. It also applies "option map_entry = true", which
+// Confluent's registry writes in place of the map<K, V> syntax.
 func simplifyOptions(m protoreflect.Message) {
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {
@@ -136,7 +138,8 @@ func simplifyOptions(m protoreflect.Message) {
 	})
 }
 
-// builtinProto returns a file that Confluent's registry has built in, and that serializers therefore do not register.
+// builtinProto returns the text of a .proto file that is built into Confluent's registry. Schemas import such a file without
+// listing it as a reference, so it cannot be fetched.
 func builtinProto(name string) (string, bool) {
 	body, ok := builtinTypes[name]
 	pkg := strings.ReplaceAll(name[:max(0, strings.LastIndex(name, "/"))], "/", ".")

@@ -18,8 +18,8 @@ func httpClient(o Options) *http.Client {
 	if o.TLS == nil {
 		t.Proxy = http.ProxyFromEnvironment
 	} else {
-		// The configuration is asked for at each connection, so that rotated certificates are used. net/http would
-		// ignore it behind a proxy, so there is none.
+		// Call o.TLS for each new connection, so that rotated certificates are used. No proxy is set in this case, because
+		// net/http does not use DialTLSContext for the TLS connection through a proxy.
 		t.DialTLSContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			host, _, _ := net.SplitHostPort(addr)
 			return (&tls.Dialer{NetDialer: &net.Dialer{Timeout: o.Timeout}, Config: o.TLS(host)}).DialContext(ctx, network, addr)
@@ -38,12 +38,13 @@ type limitedTransport struct{ http.RoundTripper }
 func (t limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := t.RoundTripper.RoundTrip(r)
 	if err == nil {
-		resp.Body = http.MaxBytesReader(nil, resp.Body, 2*maxSchemaText) // The text is escaped in JSON.
+		resp.Body = http.MaxBytesReader(nil, resp.Body, 2*maxSchemaText) // Allow twice the limit, for JSON's escapes in the schema text.
 	}
 	return resp, err
 }
 
-// requestError explains why a request for what failed. It wraps ErrUnavailable if other schemas would fail too.
+// requestError explains why fetching a schema failed; the parameter "what" names the schema. The error wraps ErrUnavailable if
+// requests for other schemas would fail too.
 func requestError(what string, err error) error {
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return fmt.Errorf("%s is larger than %d MiB", what, maxSchemaText>>20)
@@ -52,7 +53,7 @@ func requestError(what string, err error) error {
 		switch e.StatusCode {
 		case http.StatusNotFound:
 			return fmt.Errorf("%w %s", ErrUnknownSchema, what)
-		case http.StatusBadRequest, http.StatusForbidden, http.StatusUnprocessableEntity: // Permissions are by subject.
+		case http.StatusBadRequest, http.StatusForbidden, http.StatusUnprocessableEntity: // A 403 may apply to this subject only.
 			return fmt.Errorf("the Schema Registry refuses to send %s: %s", what, describe(err))
 		}
 	}
