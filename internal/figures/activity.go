@@ -17,11 +17,13 @@ type Period struct {
 	DeadLettered int64 // dead letters written by the scheduler, not by consumers
 	// P50, P99 and Max describe the lateness of the forwarded records. They are zero if none was forwarded.
 	P50, P99, Max Lateness
-	// Within is the histogram of lateness: for each of LatenessBuckets, the forwarded records that were at most that late.
+	// Within is a cumulative histogram: Within[i] counts the forwarded records that were at most LatenessBuckets[i] seconds
+	// late.
 	Within [len(LatenessBuckets)]int64
 }
 
-// LatenessBuckets are the bounds of the metric delay_scheduler_lateness_seconds. Status reports depend on them.
+// LatenessBuckets are the bucket bounds, in seconds, of the metric delay_scheduler_lateness_seconds. The status reports that
+// members exchange use the same bounds.
 var LatenessBuckets = [...]float64{.001, .002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5, 10, 30, 60, 300, 900, 3600}
 
 // SetPercentiles computes P50, P99 and Max from Forwarded and Within.
@@ -52,5 +54,5 @@ func (p Period) perSecond(n int64) float64 { return float64(n) / max(p.Length.Se
 // delay_scheduler_lateness_seconds. The bucket bounds are 1, 2, 5, 10 ms and so on.
 type Lateness struct {
 	Bound time.Duration // the lateness was at most this
-	Above bool          // the lateness exceeded Bound, which is then the highest bucket
+	Above bool          // the lateness exceeded even the highest bucket bound, which is in Bound
 }

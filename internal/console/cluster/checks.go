@@ -11,7 +11,7 @@ const maxOthers = 20
 
 // checks holds the results of the preflight checks as the cluster page shows them, worst first.
 type checks struct {
-	Count        map[string]int // by severity
+	Count        map[string]int // the number of findings of each severity
 	Open, Passed []findingGroup
 	Outdated     bool // the findings are from before Kafka stopped answering
 }

@@ -31,7 +31,7 @@ type State struct {
 	DLQOnly    bool
 }
 
-// Local is the cluster check of the scheduler in this process.
+// Local holds the latest preflight check of the Kafka cluster, as run by the scheduler in this process.
 type Local struct {
 	Check monitor.Check
 	// Development is set in development mode, where the cluster check runs only on request.
@@ -108,8 +108,8 @@ func show(r *web.Request, p Process, group scope.Source, c *config.Config) (web.
 type member struct {
 	scope.Member
 	Host    string
-	Service bool           // it runs only the DLQ service
-	Joined  inspect.Member // what it announced to the group; zero if that is not known
+	Service bool           // the process runs only the DLQ service
+	Joined  inspect.Member // the metadata that the member sent when it joined the consumer group; zero if unknown
 }
 
 func members(s *State, in *scope.Scope) (all []member) {

@@ -116,7 +116,7 @@ func TestUnhealthyPartitionsAreFlagged(t *testing.T) {
 	}
 }
 
-func TestUnknownPartsAreListedWithReasons(t *testing.T) {
+func TestClusterPageExplainsMissingReports(t *testing.T) {
 	p := twoMembers()
 	p.silence()
 	p.own.Truncated, p.Base.Ignored = []string{"<b>9 targets"}, []status.Ignored{{Member: "<b>forger", Reason: "<b>too large", Count: 2}}

@@ -36,11 +36,13 @@ type partitionList struct {
 	Rows                 []partition
 	First, Last, Matches int
 	Previous, Next       string
-	// These counts ignore the page's filter, except for the selected member.
+	// Total counts the partitions, and Attention those with a problem. Both cover the selected group member (or else the whole
+	// group), and ignore Filter.
 	Total, Attention int
 }
 
-// apply returns one page of the partitions. If member is not empty, they are those of the member with that id.
+// apply filters the partitions and returns the requested page of them. A non-empty member is the id of a group member, and keeps
+// only that member's partitions.
 func (f filter) apply(all []partition, member string) partitionList {
 	l := partitionList{Filter: f}
 	var matches []partition

@@ -28,7 +28,7 @@ type heldTopic struct {
 	Topic        string
 	Partitions   []heldPartition
 	More         int
-	Show, Accept string // "scheduler offsets" command lines; the operator completes Accept with a decision
+	Show, Accept string // "scheduler offsets" command lines; the operator must add flags to Accept that say what to send or drop
 }
 
 type heldPartition struct {

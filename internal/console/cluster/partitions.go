@@ -45,7 +45,7 @@ func partitions(a *inspect.Assignment, s *scope.Scope, stable bool) []partition 
 	}
 	for i := range s.Whole.Partitions {
 		r := &s.Whole.Partitions[i]
-		if m := members[r.Owner]; !s.Kafka.Lost || m != nil && m.Self { // Without Kafka, the others' reports are out of date.
+		if m := members[r.Owner]; !s.Kafka.Lost || m != nil && m.Self { // Without Kafka, only this process's own report is current.
 			row(r.Topic, r.Partition).addReport(r)
 		}
 	}

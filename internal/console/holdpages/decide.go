@@ -19,16 +19,17 @@ type decideView struct {
 	view
 
 	Choice admin.Choice
-	Since  time.Time // zero if all records are sent or dropped
-	// Send and Drop count the records of the partitions that were counted. Uncounted is the number of other partitions.
+	Since  time.Time // records due before this time are dropped; zero if the operator chose to send all or drop all
+	// Send and Drop are how many held records the operator's choice would send and drop. They leave out the partitions whose
+	// records could not be counted; Uncounted is the number of those partitions.
 	Send, Drop int64
 	Uncounted  int
-	Offsets    int64 // in the held ranges of those other partitions
+	Offsets    int64 // the total length of the held offset ranges in the uncounted partitions
 	CountErr   error
 	Replaces   bool // an earlier decision is stored, and not applied yet
 }
 
-// Sends and Drops report whether the choice can send and drop records.
+// Sends reports whether the operator's choice may send any held record. Drops reports whether it may drop any.
 func (v *decideView) Sends() bool {
 	return v.Send > 0 || v.Uncounted > 0 && v.Choice.Since != offset.Everything
 }
@@ -69,7 +70,8 @@ func (v *decideView) count(counts pendingservice.HeldCounts) {
 	}
 }
 
-// decide takes its times from the preview, so that it drops no record that the preview counted as sent.
+// decide stores the operator's decision to send or drop held records. It takes the current time and the cut-off time from the
+// preview's form, so that it drops no record that the preview said would be sent.
 func (p pages) decide(r *web.Request) (web.Response, error) {
 	v, err := newView(r)
 	if err != nil {

@@ -1,5 +1,8 @@
-// Package holdpages is the console's pages that list held records and decide on them. It has no state: it reads the
-// group's commits and stores decisions as "scheduler offsets accept" does, so any process can serve any request.
+// Package holdpages has the console's pages for held records: records that may have been delivered already, and wait for an
+// operator to send or drop them.
+//
+// The package has no state. It reads the group's commits and stores decisions as "scheduler offsets accept" does, so any process
+// can serve any request.
 package holdpages
 
 import (
@@ -22,7 +25,8 @@ import (
 const (
 	listRoute   = "holds"
 	decideRoute = "holds-decide"
-	// maxRows shortens the lists. After a failover, every partition has a hold.
+	// maxRows is the most rows in a table of held partitions or of decisions. After a failover, every partition has held
+	// records.
 	maxRows = 50
 )
 
@@ -34,7 +38,8 @@ var (
 	decideTemplate = web.NewTemplate(templates, "templates/shared.html", "templates/decide.html")
 )
 
-// Service reads and decides the holds of the whole group. *pendingservice.Service implements it.
+// Service lists the consumer group's held (possibly delivered) records, and stores an operator's decision to send or drop them.
+// *pendingservice.Service implements it.
 type Service interface {
 	Holds(ctx context.Context, c pendingservice.Caller, topics []string) (*admin.Holds, error)
 	CountHeld(context.Context, pendingservice.Caller, []admin.HeldPartition, admin.Choice) (pendingservice.HeldCounts, error)
@@ -53,12 +58,12 @@ func caller(r *web.Request) pendingservice.Caller {
 	return pendingservice.Caller{Remote: r.RemoteAddr, Path: "/ui/" + r.URL.Path, Trusted: r.Viewer.Trusted, Interactive: true}
 }
 
-// view is what both pages show: the holds of one topic or of all.
+// view is the data that the list page and the decision page share: the partitions with held records, of one topic or of all.
 type view struct {
 	Topic   string
-	Holds   *admin.Holds // nil until they are read
+	Holds   *admin.Holds // nil until view.read has loaded the holds from Kafka
 	Rows    []row
-	Counted bool // the rows have columns for their counts
+	Counted bool // the table shows how many records of each partition would be sent and dropped
 	Err     error
 	Retry   string
 }
@@ -73,13 +78,14 @@ func newView(r *web.Request) (view, error) {
 
 func (v *view) topics() []string { return strings.Fields(v.Topic) }
 
-// Back links to the list.
+// Back returns the link to the list of held records.
 func (v *view) Back() string { return web.Link(listRoute, "topic", v.Topic) }
 
-// More returns the number of holds that have no row.
+// More returns how many partitions with held records are left out of the table.
 func (v *view) More() int { return len(v.Holds.Held) - len(v.Rows) }
 
-// read reads the holds, and reports whether there are any. It leaves that to the request that follows the page's.
+// read loads the partitions with held records from Kafka, and reports whether there are any. It does so only for a partial
+// request, which the browser sends after it has shown the rest of the page.
 func (v *view) read(r *web.Request, s Service) bool {
 	if !r.Partial {
 		return false
@@ -122,7 +128,8 @@ func (p pages) list(r *web.Request) (_ web.Response, err error) {
 	return web.Page{Template: listTemplate, Section: web.Cluster, Title: "Held records", Data: v}, nil
 }
 
-// readChoice parses the fields "overdue" and "since", which are like the flags of "scheduler offsets accept".
+// readChoice parses the operator's choice of which held records to send or drop. The form fields "overdue" and "since" work like
+// the flags of "scheduler offsets accept".
 func readChoice(form url.Values, now time.Time) (admin.Choice, error) {
 	switch form.Get("overdue") {
 	case "send":

@@ -16,8 +16,8 @@ var changeTemplate = newTemplate("change")
 // action describes a change of state that the pages offer, such as resolve or discard.
 type action struct {
 	store deadletter.Action
-	// An action on error groups sets groups to the state that they must be in. An action on single dead letters leaves groups empty,
-	// and lists the allowed states in records.
+	// Exactly one of groups and records is set. groups is the state that an error group must be in for the action to apply.
+	// records lists the states that a single dead letter may be in.
 	groups  deadletter.GroupState
 	records []deadletter.State
 

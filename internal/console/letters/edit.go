@@ -14,14 +14,14 @@ import (
 
 var editTemplate = newTemplate("edit")
 
-// The values of the edit form's parameter "step". Any other shows the form.
+// These are the values of the edit form's parameter "step". With any other value, the form itself is shown again.
 const (
 	stepReview = "review"
 	stepSend   = "send"
 )
 
-// editForm is the data of edit.html: a dead letter's draft with the operator's changes. The page is the form, or
-// the differences with the form's fields hidden.
+// editForm is the data of edit.html: a dead letter in editable form, and the operator's changes to it. The page has two steps.
+// The first shows the input fields, and the second shows the differences for review.
 type editForm struct {
 	At    delay.Position
 	Draft deadletter.Draft
@@ -32,12 +32,12 @@ type editForm struct {
 	To, Note          string
 	Force             bool
 
-	Plan    *deadletter.Plan // nil on the form
+	Plan    *deadletter.Plan // the planned replay; nil until the review step
 	Problem string
 	MaxNote int
 }
 
-// headerField is a header of the draft with what the operator has made of it.
+// headerField is one header in the edit form. Text is its original value; Value and Remove are the operator's input.
 type headerField struct {
 	Name, Text     string
 	Masked, Opaque bool
@@ -79,15 +79,15 @@ func (f *editForm) page(r *request, status int) web.Page {
 	return page
 }
 
-// read takes the operator's input from the request, and returns what it changes. Unlike other forms, this one has
-// fields whose empty value means something.
+// read copies the operator's input into f, and returns the resulting edit of the dead letter. It reads r.Form directly, because
+// p drops empty values and an operator may set a value or a header to empty.
 func (f *editForm) read(r *request, p parameters) *deadletter.Edit {
 	e := &deadletter.Edit{Headers: map[string]string{}}
 	if r.Form.Has("value") {
 		if f.Text = keepLineEndings(f.Draft.Text, r.Form.Get("value")); f.Text != f.Draft.Text || f.Draft.Locked != "" {
 			e.Value = &f.Text
 		}
-		f.Draft.Locked = "" // Keep the operator's text on the page, even if the registry has failed since the form was opened.
+		f.Draft.Locked = "" // Keep showing the operator's text, even if the Schema Registry has failed since the form was opened.
 	}
 	for i := range f.Headers {
 		h := &f.Headers[i]
@@ -114,7 +114,7 @@ func postEdit(ctx context.Context, r *request) (web.Response, error) {
 	p := parametersOf(r.Form)
 	for name := range r.Form {
 		if name == "value" || name == "remove" || strings.HasPrefix(name, headerParameter) {
-			p.Take(name) // editForm.read has these.
+			p.Take(name) // Mark the parameter as known; editForm.read parses it.
 		}
 	}
 	step, to, note, force := p.Text("step"), strings.TrimSpace(p.Text("to")), p.Text("note"), p.Text("force") == "true"
@@ -150,10 +150,10 @@ func postEdit(ctx context.Context, r *request) (web.Response, error) {
 	return response, err
 }
 
-// replay shows the differences, or sends the edited record.
+// replay sends the edited record if send is true. Otherwise it shows the differences for review.
 func (f *editForm) replay(ctx context.Context, r *request, request deadletter.Request, send bool) (web.Response, error) {
 	plan, err := r.desk.Plan(ctx, request)
-	if err == nil && plan.Limited > 0 { // The page says so, and sending it confirms that the limit is ignored.
+	if err == nil && plan.Limited > 0 { // The replay limit is reached. Show a warning first; the next submit overrides the limit.
 		request.Force, f.Force, send = true, true, false
 		plan, err = r.desk.Plan(ctx, request)
 	}
@@ -177,8 +177,8 @@ func (f *editForm) replay(ctx context.Context, r *request, request deadletter.Re
 	return f.page(r, http.StatusConflict), nil
 }
 
-// keepLineEndings undoes a browser's conversion of every line ending to CRLF. The lines before the first change and
-// after the last keep their own endings, and the others take the usual one of the original.
+// keepLineEndings undoes a browser's conversion of every line ending to CRLF. Unchanged lines at the start and the end get
+// their original endings back. The lines between get the ending that is most common in the original.
 func keepLineEndings(original, posted string) string {
 	old, now := splitLines(original), splitLines(posted)
 	same := func(a, b line) bool { return a.text == b.text && (a.ending == "") == (b.ending == "") }

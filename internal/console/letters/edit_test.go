@@ -103,7 +103,7 @@ func TestEditIsEncodedWithSchema(t *testing.T) {
 	require.Equal(t, testregistry.Frame(id, []byte("\x06\x0cs3cr3t")), sent.Value)
 }
 
-func TestUntouchedValueKeepsItsBytes(t *testing.T) {
+func TestHeaderOnlyEditKeepsValueBytes(t *testing.T) {
 	const value = "\na\r\nb\rc\n\n"
 	x := editing(t, func(*config.Config) {}, []byte(value))
 	form := x.Get(web.Link(editRoute, "at", x.at(0)))
@@ -121,7 +121,7 @@ func TestEditingIsOffByDefault(t *testing.T) {
 	require.Contains(t, x.Get(web.Link(editRoute, "at", x.at(0))).Text(), "set dead_letters.allow_edits")
 }
 
-func TestKeepLineEndings(t *testing.T) {
+func TestEditKeepsOriginalLineEndings(t *testing.T) {
 	for _, c := range [][3]string{
 		{"a\nb\n", "a\r\nx\r\nb\r\n", "a\nx\nb\n"},
 		{"a\r\nb", "a\r\nb\r\nc", "a\r\nb\r\nc"},

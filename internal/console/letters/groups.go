@@ -22,7 +22,7 @@ type groupList struct {
 	Total, Open int64
 	Groups      []groupRow
 	Pager       pager
-	Miss        string // why a search with a key found nothing
+	Miss        string // why a search by record key found nothing
 }
 
 type groupRow struct {

@@ -19,7 +19,7 @@ type serviceWith struct {
 
 func (s serviceWith) CheckIngest(context.Context) deadletter.IngestStatus { return s.ingest }
 
-func TestEveryPageShowsIngestStatus(t *testing.T) {
+func TestPagesWarnIfStoreLagsBehindKafka(t *testing.T) {
 	x := editing(t, func(*config.Config) {}, []byte("{}"))
 	group := x.fail(2, "Declined")
 	replay, err := x.desk.StartReplay(t.Context(), deadletter.Request{Rate: 1.0 / 3600, By: "anna"})

@@ -3,7 +3,7 @@
 //
 // Every action first shows a preview, which notes how far the store has read each dead-letter topic. The action
 // changes only the dead letters stored by then. It is refused if more of them match than the preview counted.
-// Forms, and links to dead letters, error groups and replays, name their store. A process with another store refuses them.
+// Forms and links carry the id of the dead-letter store that they came from. A process that uses another store refuses them.
 package letters
 
 import (
@@ -38,10 +38,10 @@ const (
 	pageSize = 50
 	// quickTimeout limits store queries that use a database index. It is short, so that a store outage shows soon.
 	quickTimeout = 5 * time.Second
-	// ingestWait limits how long a page waits for the check whether all dead letters in Kafka are in the store yet. If the check
-	// takes longer, the page shows its previous result.
+	// ingestWait limits how long a page waits to learn whether the store has caught up with the dead-letter topics. After that,
+	// the page shows the result of the previous check.
 	ingestWait = 2 * time.Second
-	// slowTimeout limits queries that may read every incident. The API has the same limit.
+	// slowTimeout limits queries that may read every stored dead letter. The API has the same limit.
 	slowTimeout = 30 * time.Second
 	// changeTimeout limits an action such as resolve or discard. It is long enough for millions of dead letters.
 	changeTimeout = 5 * time.Minute
@@ -88,7 +88,7 @@ type request struct {
 	*web.Request
 	service Service
 	desk    *dlqservice.Desk
-	ingest  deadletter.IngestStatus // whether the store had all dead letters before the page's queries ran
+	ingest  deadletter.IngestStatus // whether the store had caught up with the dead-letter topics before the page's queries ran
 }
 
 type handler func(context.Context, *request) (web.Response, error)

@@ -14,14 +14,15 @@ const maxStores = 10
 
 var disabledTemplate = newTemplate("disabled")
 
-// storeHost is a process that serves the dead letters.
+// storeHost is a process that runs the DLQ service, and so can show the dead-letter pages.
 type storeHost struct {
 	*status.Member
 	Port  string
-	Local bool // it listens only on loopback
+	Local bool // the process listens only on loopback
 }
 
-// RoutesWithoutStore returns the pages of a process that does not run the DLQ service. They say which processes do.
+// RoutesWithoutStore returns the dead-letter pages for a process that does not run the DLQ service. Each page only lists the
+// processes that run the service.
 func RoutesWithoutStore(group scope.Source) []web.Route {
 	show := func(r *web.Request) (web.Response, error) {
 		var hosts []storeHost

@@ -71,7 +71,8 @@ func readStatus(ctx context.Context, r *request) (dlqops.Status, error) {
 	return s, err
 }
 
-// reachReplay has the request repeated if another replica may run the replay, because only that one can stop it.
+// reachReplay returns an error that makes the browser repeat the request, if the replay may be running in another replica of the
+// DLQ service. Only the replica that runs a replay can stop it, and a load balancer may pick that replica next.
 func (r *request) reachReplay(s *dlqops.Status) error {
 	if s.Local || s.State != deadletter.ReplayRunning || !r.service.SharesStore() {
 		return nil

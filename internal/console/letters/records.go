@@ -35,7 +35,7 @@ type recordList struct {
 	Total     int64 // -1: not counted
 	Rows      []deadletter.Incident
 	Next      string
-	Miss      string // why a search with a key found nothing
+	Miss      string // why a search by record key found nothing
 }
 
 func showRecords(ctx context.Context, r *request) (web.Response, error) {
@@ -76,14 +76,14 @@ func listRecords(ctx context.Context, r *request, p parameters, route string, gr
 	if len(list.Rows) == 0 && order.After == "" {
 		list.Miss = dlqfilter.ExplainMiss(ctx, r.desk, &f)
 	}
-	list.Selection.Del("at") // The form would treat "at" parameters as ticked checkboxes.
+	list.Selection.Del("at") // In the form, "at" is the name of the row checkboxes, so these values would count as ticked rows.
 	if found.Next != "" {
 		list.Next = p.With(route, "after", found.Next)
 	}
 	switch {
 	case found.Next == "" && order.After == "":
 		list.Total = int64(len(list.Rows))
-	case f.Text == "": // A text search is not counted, because that may read every incident.
+	case f.Text == "": // Do not count the matches of a text search, because that may read every stored dead letter.
 		list.Total, err = r.desk.Count(ctx, f)
 	}
 	return list, err

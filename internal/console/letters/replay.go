@@ -74,7 +74,8 @@ func (v *replayPreview) plan(ctx context.Context, r *request) (err error) {
 	}
 	v.Send, v.Targets = 0, nil
 	for _, t := range v.Plan.Targets {
-		// Skip records with no known target topic, unless the operator chose one. For those, t.Name is not a topic but an explanation.
+		// Leave out records with no known target topic, unless the operator chose a target. For such records, t.Name holds an
+		// explanation instead of a topic name.
 		if delay.ValidTopic(t.Name) || v.To != "" {
 			v.Send, v.Targets = v.Send+t.Count, append(v.Targets, t)
 		}

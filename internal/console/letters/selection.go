@@ -35,7 +35,7 @@ func parametersOf(form url.Values) parameters {
 		}
 	}
 	p := parameters{httpapi.ParseQuery(values.Encode()), values}
-	p.Take(storeParameter) // request.checkStore reads it.
+	p.Take(storeParameter) // Mark the parameter as known; request.checkStore reads it.
 	return p
 }
 
@@ -112,7 +112,7 @@ func (p parameters) count(name string) int64 {
 	return int64(n)
 }
 
-// permit refuses a filter that would reveal record data to a viewer who may not see it.
+// permit refuses a search by record key or error text if the viewer may not see record data. The matches would reveal that data.
 func (r *request) permit(f *deadletter.Filter) error {
 	if !r.Viewer.Trusted && (f.Key != nil || f.Text != "") {
 		return web.ErrWithheld

@@ -11,13 +11,14 @@ import (
 	"delay-scheduler/internal/dlq/dlqops"
 )
 
-// storeParameter is the name under which forms and links carry a storeID.
+// storeParameter is the form field or URL parameter that holds the id of the dead-letter store.
 const storeParameter = "store"
 
-// storeID identifies the incident store that a page was read from.
+// storeID identifies the dead-letter store (the database) that a page was read from.
 type storeID string
 
-// Bind adds the store to a link that has a query, so that a process with another store refuses it.
+// Bind adds the store's id to a link, so that a process with a different dead-letter store refuses the link. A link without a
+// query is returned unchanged.
 func (s storeID) Bind(link string) string {
 	route, query, found := strings.Cut(link, "?")
 	values, err := url.ParseQuery(query)
@@ -30,14 +31,15 @@ func (s storeID) Bind(link string) string {
 
 func (r *request) store() storeID { return storeID(r.desk.StoreID) }
 
-// checkStore refuses a form or link from another incident store. A URL without a store, as people type it, works in any.
+// checkStore refuses a form or link that carries the id of a different dead-letter store. A GET without a store id, such as a
+// URL typed by hand, is accepted.
 func (r *request) checkStore() error {
 	named, post := r.Form.Get(storeParameter), r.Method == http.MethodPost
 	switch err := dlqops.CheckStore(named, r.desk.StoreID); {
 	case post && named == "":
 		return web.Invalid(errors.New("the form names no incident store: open the preview again"))
 	case err == nil:
-		r.Form.Set(storeParameter, r.desk.StoreID) // Links that repeat the page's parameters are then bound too.
+		r.Form.Set(storeParameter, r.desk.StoreID) // Links built from the page's parameters then carry the store's id too.
 		return nil
 	case post:
 		return &web.Problem{Status: http.StatusConflict, Title: "Nothing was sent or changed", Err: fmt.Errorf("%w. Then open the preview again", err)}

@@ -15,7 +15,7 @@ import (
 
 const (
 	flowsPerPage        = 10
-	maxSteps            = 12 // topics shown for one business topic, besides its dead-letter topics
+	maxSteps            = 12 // the most topics shown for one business topic, not counting its dead-letter topics
 	maxDeadLetterTopics = 25
 )
 
@@ -99,7 +99,7 @@ func newFlows(s *page, number int, chosenRange string) flows {
 // sourceCount is the number of pending records in one source topic.
 type sourceCount struct {
 	pending            int64
-	covered, uncovered bool // some of its partitions have a current report; some have none
+	covered, uncovered bool // covered: at least one partition has a current status report; uncovered: at least one has none
 }
 
 func countSources(v *status.View) map[string]sourceCount {

@@ -11,14 +11,14 @@ import (
 // maxMembers is how many members the overview lists before it folds the rest away.
 const maxMembers = 8
 
-// worstFirst is the order of the overview's members.
+// worstFirst is the order of severities by which the overview sorts the group's members.
 var worstFirst = []verdict.Severity{verdict.Bad, verdict.Unknown, verdict.Warn}
 
 type memberRows struct{ First, Rest []memberRow }
 
 type memberRow struct {
 	scope.Member
-	Figures       bool // it is a scheduler with a current report
+	Figures       bool // the row shows figures, because the member is a scheduler with a current status report
 	P99           string
 	Late, Overdue bool
 }

@@ -27,7 +27,8 @@ var pageTemplate = web.NewTemplate(files, "overview.html")
 // State is what the overview shows besides the members' reports.
 type State struct {
 	DeadLetters *DeadLetters // nil if the process does not run the DLQ service
-	// Survey lists the topics with their offsets in Kafka. Stages lists those that this process knows without asking Kafka.
+	// Survey lists the topics with their offsets, as read from Kafka. Stages lists the topics that this process knows without
+	// asking Kafka; the page uses it when Survey is unavailable.
 	Survey cached.Result[[]stage.Stage]
 	Stages []stage.Stage
 }
@@ -53,7 +54,8 @@ type page struct {
 	State
 	*scope.Scope
 	Verdict verdict.Verdict
-	// WholeVerdict is set if a member is selected, so that a healthy member does not hide the group's problems.
+	// WholeVerdict is the health of the whole group. It is set only if the user has selected one member, so that a healthy
+	// member does not hide the group's problems.
 	WholeVerdict *verdict.Verdict
 	// OpenLetters is another process's count of dead letters, or nil. It is shown if this process has no store.
 	OpenLetters *status.DeadLetters

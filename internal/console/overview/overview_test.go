@@ -172,7 +172,7 @@ func TestOverviewShowsEveryMember(t *testing.T) {
 	requireText(t, get(t, p, "?member=%3Cb%3Egone"), "The group has no member <b>gone", "Pending 1,534")
 }
 
-func TestUnknownMemberIsNeverGreen(t *testing.T) {
+func TestHealthIsUnknownIfMemberHasNoReport(t *testing.T) {
 	for _, absence := range []status.MemberState{status.Silent, status.Old, status.Unreadable, status.Stopped} {
 		p := healthy()
 		p.Add("<i>pod", 300)

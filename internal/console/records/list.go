@@ -15,8 +15,9 @@ import (
 
 const (
 	pageSize = 50
-	// unaskedRead is the most source offsets that the list of pending records reads on its own. For more, the user must ask for a
-	// search. This many take a fraction of a second to read, while millions would keep a core busy for long.
+	// unaskedRead is the most offsets that the page reads from the source topics to list pending records when it is first
+	// opened. To read more, the user must start a search. This many take a fraction of a second, while millions would keep a
+	// core busy for long.
 	unaskedRead = 200_000
 
 	// searchParameter is the URL parameter with which the user asks for a search, however many records it has to read. Setting any
@@ -40,7 +41,7 @@ type listView struct {
 
 	// At most one of the fields Listing, TooLong and Problem is set. If none is, the results are not loaded yet.
 	Listing *pending.Listing
-	TooLong int64 // the number of offsets to read, if too many to list without the operator's request
+	TooLong int64 // set if the listing needs more than unaskedRead offsets: how many it would have to read
 	Problem *problem
 
 	Matching    map[string]string // for each action, the link that applies it to all matching records

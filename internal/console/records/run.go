@@ -160,7 +160,7 @@ func (v *resultView) describe(report *pendingservice.Report) {
 	}
 	v.Complete, v.Doubtful = report.Complete && v.Gone == 0, report.Outcomes[pending.NotConfirmed] > 0
 	for _, o := range outcomes {
-		if o.Count = report.Outcomes[o.Outcome]; o.Count == 0 || v.Matching && report.Matched == 0 { // If nothing matched, Gone already reports the records.
+		if o.Count = report.Outcomes[o.Outcome]; o.Count == 0 || v.Matching && report.Matched == 0 { // If nothing matched any more, v.Gone already counts these records.
 			continue
 		}
 		for _, result := range report.Results {

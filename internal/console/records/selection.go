@@ -35,7 +35,7 @@ type selection struct {
 	Search    *search
 	Due       field // the form field for the new due time of a reschedule
 	NewDue    time.Time
-	Limit     field // the form field that limits a change of all matches to the first ones
+	Limit     field // the form field N in "change only the first N matches"
 	first     int   // the parsed Limit; 0: all matches
 }
 

@@ -85,7 +85,7 @@ func (p pages) detail(r *web.Request) (web.Response, error) {
 	return web.Page{Template: detailTemplate, Section: web.Schedules, Title: d.Schedule.Name, Data: d}, nil
 }
 
-// actions has the wording of each action.
+// actions has the texts that the pages show for each action on a schedule.
 var actions = map[string]struct{ Verb, Effect, Done string }{
 	manage.Pause:   {"Pause", "It has no runs until somebody resumes it, and none counts as missed. A run in the next 2 seconds may still be sent.", " is paused."},
 	manage.Resume:  {"Resume", "The runs that fell in the pause are not sent.", " is resumed."},

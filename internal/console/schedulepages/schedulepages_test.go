@@ -17,7 +17,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestPagesFollowRoles(t *testing.T) {
+func TestSchedulePagesEnforceUserPermissions(t *testing.T) {
 	b := testkafka.Fake(t)
 	b.CreateTopic("orders-schedule", 1, spec.TopicSettings())
 	c := config.Default()

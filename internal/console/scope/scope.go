@@ -1,5 +1,5 @@
-// Package scope narrows the group's view to the member that a request selects, and says what the view leaves out. The partials in
-// web/templates/scope.html show it.
+// Package scope decides which figures a console page shows: those of the whole consumer group, or of the one member that the
+// user selected. It also explains which members or partitions the figures miss. The templates are in web/templates/scope.html.
 package scope
 
 import (
@@ -15,39 +15,39 @@ import (
 	"delay-scheduler/internal/console/web"
 )
 
-// maxNames is how many members a sentence names.
+// maxNames is the most member names that a message lists. Further members are only counted.
 const maxNames = 3
 
-// Source provides what this process knows of the group.
+// Source provides the status reports of the consumer group's members, and the state of the connection to Kafka.
 type Source interface {
 	status.Source
 	// Contact says whether the brokers answer this process.
 	Contact() monitor.Contact
 }
 
-// Scope is the part of the group that a page shows.
+// Scope is the status that a console page shows: that of the whole consumer group, or of the member that the user selected.
 type Scope struct {
 	*status.View // the selected member, or else the whole group
 	Whole        *status.View
 	Kafka        monitor.Contact
 
 	Member  *Member // the selected member, or nil
-	Missing string  // the name in the URL, if the group has no such member
-	// Processes has the whole group's schedulers, and then its DLQ services.
+	Missing string  // the member name that the URL asks for, if the group has no such member
+	// Processes lists all schedulers of the group, followed by the processes that run only the DLQ service.
 	Processes []Member
 	WholeLink string
 }
 
-// Member is a process with its condition in a word or two.
+// Member is a scheduler or DLQ service process, with a short description of its health.
 type Member struct {
 	*status.Member
 	Severity  verdict.Severity
 	Condition string
-	Link      string // this page with the member selected
+	Link      string // the URL of the current page with this member selected
 	Selected  bool
 }
 
-// Of returns the scope of a request.
+// Of returns the status to show for a request: that of the member named in the URL, or else of the whole group.
 func Of(r *web.Request, source Source) *Scope {
 	whole := source.View(r.Context())
 	s := &Scope{View: whole, Whole: whole, Kafka: source.Contact(), WholeLink: selecting(r, "")}
@@ -60,7 +60,7 @@ func Of(r *web.Request, source Source) *Scope {
 		for i := range list {
 			m := Member{Member: &list[i], Link: selecting(r, list[i].Name), Selected: s.Selected != "" && list[i].ID == s.Selected}
 			m.Severity, m.Condition = verdict.Member(whole, m.Member)
-			if s.Kafka.Lost { // The reports are out of date, even if they do not look it yet.
+			if s.Kafka.Lost { // Without Kafka no new status reports arrive, so even a recent report may be wrong.
 				m.Severity, m.Condition = verdict.Unknown, "unknown"
 			}
 			if s.Processes = append(s.Processes, m); m.Selected {
@@ -71,7 +71,7 @@ func Of(r *web.Request, source Source) *Scope {
 	return s
 }
 
-// Choices returns the processes that a user can select. It is empty if there is nothing to choose.
+// Choices returns the processes that a user can select. It is empty if there is only one process and it is not selected.
 func (s *Scope) Choices() []Member {
 	if len(s.Processes) == 1 && s.Member == nil {
 		return nil
@@ -79,7 +79,7 @@ func (s *Scope) Choices() []Member {
 	return s.Processes
 }
 
-// selecting returns the link to the first page of the request's list, for the given member.
+// selecting returns the URL of the current page with the given member selected. It drops the page number.
 func selecting(r *web.Request, member string) string {
 	query := maps.Clone(r.Form)
 	query.Del("page")
@@ -92,7 +92,8 @@ func (s *Scope) Known() bool {
 	return slices.ContainsFunc(s.Members, func(m status.Member) bool { return m.State == status.Reporting && !m.Report.DLQOnly })
 }
 
-// Gap says what the counts of pending records leave out. It is empty if they are complete.
+// Gap returns a message that names the members and partitions missing from the counts of pending records. It is empty if the
+// counts are complete.
 func (s *Scope) Gap() string {
 	var unknown, sentences []string
 	for i := range s.Members {

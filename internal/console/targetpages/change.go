@@ -15,9 +15,9 @@ import (
 	"delay-scheduler/internal/targets/state"
 )
 
-// ownWait is how long a pause or resume request waits until this process has read the change back from Kafka, so that the next
-// page shows it. That can be slow if the process is outside the group. It can also take a second if the topic that stores pauses
-// is new, because the process polls for that topic.
+// ownWait limits how long a pause or resume request waits for this process to read the change back from Kafka, so that the next
+// page shows the change. The read can be slow in a process outside the consumer group. It can also take a second if the topic
+// that stores pauses was just created, because the process polls for that topic.
 const ownWait = 2 * time.Second
 
 var changeTemplate = newTemplate("change")
@@ -79,7 +79,7 @@ func (c change) page(r *web.Request, v *changeView) web.Page {
 func (c change) ask(r *web.Request) (web.Response, error) {
 	v := c.read(r)
 	page := c.page(r, v)
-	// Offer to resume all that was paused together.
+	// If the target was paused together with its redelivery topics, offer to resume those too.
 	v.Redelivery = v.Redelivery || v.Row != nil && v.Row.Paused && v.Row.Pause.Redelivery
 	return page, nil
 }

@@ -22,7 +22,8 @@ func (r *row) Troubled() bool {
 	return r.Paused || r.Reported.Outage != nil || r.Reported.Failing != nil || r.Reported.Partitions != nil
 }
 
-// NextTry returns the time of the next probe of a failing target. It is nil if the probe that the report names is over.
+// NextTry returns when the scheduler will next try to send to a failing target. It is nil if the status report gives no such
+// time, or the time has passed.
 func (r *row) NextTry() *time.Time {
 	if at := r.Reported.Failing.NextProbe; at != nil && at.After(time.Now()) {
 		return at
@@ -49,12 +50,14 @@ type table struct {
 	Scope    *scope.Scope
 	Rows     []*row
 	Warnings []string
-	// Known is false if no member reports. Complete is false if the rows may miss records or failures.
+	// Known is false if no scheduler has a current status report. Complete is false if some members or partitions are not
+	// counted, so that the rows may miss records or failures.
 	Known, Complete bool
 	Problem         *problem // why there are no rows
 }
 
-// readTable joins the members' reports with the pauses and the rate limits. The last argument adds more targets.
+// readTable builds one row for each target topic, from the members' status reports, the pauses and the rate limits. The
+// parameter also names further targets to include.
 func (p *pages) readTable(r *web.Request, also ...string) table {
 	s := scope.Of(r, p.group)
 	t := table{Scope: s, Known: s.Known(), Complete: s.Gap() == ""}
@@ -79,7 +82,7 @@ func (p *pages) readTable(r *web.Request, also ...string) table {
 		t.Problem = &problem{Title: "The pauses are not known yet", Text: err.Error(), Fix: "If this lasts, run scheduler check, which names the fix."}
 		return t
 	}
-	if err != nil { // Failing targets must show all the same.
+	if err != nil { // The targets could not be listed, so show at least those in the members' status reports, which include failing ones.
 		list.Warnings = []string{"idle targets and rate limits are not shown: " + err.Error()}
 		for _, target := range s.Targets {
 			list.Targets = append(list.Targets, targets.Target{Name: target.Name, Exists: true})
@@ -87,7 +90,7 @@ func (p *pages) readTable(r *web.Request, also ...string) table {
 	}
 	t.Warnings = list.Warnings
 	for _, target := range list.Targets {
-		if pause, is := s.Pauses.Of(target.Name); is && t.Warnings != nil && !target.Paused { // This process may be unable to read the pauses.
+		if pause, is := s.Pauses.Of(target.Name); is && t.Warnings != nil && !target.Paused { // Use the members' reports: this process may be unable to read the pauses.
 			target.Paused, target.Pause = true, &pause
 		}
 		t.Rows = append(t.Rows, &row{Target: target, Reported: reported[target.Name], DeadLettersOnly: !d.Pausable(target.Name)})

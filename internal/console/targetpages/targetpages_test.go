@@ -125,7 +125,7 @@ func TestPagesPauseAndResumeTarget(t *testing.T) {
 	require.Empty(t, f.stored)
 }
 
-func TestPauseFormIncludesRedelivery(t *testing.T) {
+func TestPauseFormCanPauseRedeliveryTopics(t *testing.T) {
 	f := newFake()
 	c := webtest.Operator(t, f.routes())
 	require.NotContains(t, c.Get("targets-pause?target=orders").HTML, " checked")
@@ -164,7 +164,7 @@ func TestManyTargetsArePagedAndSearched(t *testing.T) {
 	}
 }
 
-func TestTargetListFollowsSelectedMember(t *testing.T) {
+func TestTargetListCountsOnlySelectedMember(t *testing.T) {
 	f := newFake(figures.Backlog{Target: "orders", Pending: 1500, Waiting: 1200})
 	f.group.Base.Members[0].Report.Forecast.Targets = []figures.Backlog{{Target: "orders", Pending: 7, Waiting: 7}}
 	c := webtest.Operator(t, f.routes())
@@ -174,7 +174,7 @@ func TestTargetListFollowsSelectedMember(t *testing.T) {
 	require.Contains(t, c.Get("targets-resume?target=orders&member=pod-0").Text(), "This releases 1,207 waiting records")
 }
 
-func TestTargetIsNotGreenWhileMemberIsSilent(t *testing.T) {
+func TestMissingReportMarksTargetCountsIncomplete(t *testing.T) {
 	f := newFake(figures.Backlog{Target: "orders", Pending: 1500, Waiting: 1200})
 	f.group.Base.Members[0].State = status.Silent
 	c := webtest.Operator(t, f.routes())
@@ -185,7 +185,7 @@ func TestTargetIsNotGreenWhileMemberIsSilent(t *testing.T) {
 	require.NotContains(t, c.Get("targets-resume?target=orders").Text(), "0 records")
 }
 
-func TestFailingTargetShowsWithoutStateTopic(t *testing.T) {
+func TestFailingTargetShowsIfPausesAreUnreadable(t *testing.T) {
 	f := newFake()
 	f.unlisted = errors.New("access denied")
 	c := webtest.Reader(t, f.routes())

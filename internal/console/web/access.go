@@ -38,7 +38,7 @@ func (h *Handler) identify(w http.ResponseWriter, r *Request) error {
 	if v.session != nil {
 		v.Name = who.By(v.session.Name)
 	}
-	v.CanChange = who.Role == httpapi.Operator && (v.Proxied || v.session != nil) // A bearer token has no name to record.
+	v.CanChange = who.Role == httpapi.Operator && (v.Proxied || v.session != nil) // Changes record a user name, which a bearer token lacks.
 	r.Viewer = v
 	return nil
 }
@@ -56,8 +56,8 @@ func checkChange(r *Request) error {
 	return errReadOnly
 }
 
-// checkForm refuses a form that did not come from the sender's session (CSRF). A proxy's user has no session: the
-// guard has checked the origin of their request.
+// checkForm refuses a form without the CSRF token of the sender's session. A user who logged in through a proxy has no session;
+// for such a user, access.Guard has already checked the request's origin.
 func checkForm(r *Request) error {
 	if !r.Viewer.Proxied && !hmac.Equal([]byte(r.PostForm.Get("csrf")), []byte(r.Viewer.CSRF())) {
 		return errForged

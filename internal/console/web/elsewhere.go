@@ -8,14 +8,16 @@ import (
 
 const (
 	triesParameter = "try"
-	// maxTries is how often one request is redirected. Go's HTTP client follows fewer than 10 redirects, and browsers 20.
+	// maxTries is the most redirects of one request in search of the right process. Go's HTTP client follows fewer than 10
+	// redirects, and browsers 20.
 	maxTries = 8
 )
 
 var errElsewhere = &Problem{Status: http.StatusTemporaryRedirect, Err: errors.New("another process must answer")}
 
-// Elsewhere returns the error that makes the browser repeat the request, so that a load balancer can pass it to another process. It
-// is for work that only the process which started it can show or stop. It returns nil if the request was repeated too often.
+// Elsewhere returns an error that makes the browser repeat the request, so that a load balancer can pass it to another process.
+// Use it when the request is about background work, such as a replay, that runs in another process. It returns nil after
+// maxTries repetitions.
 func (r *Request) Elsewhere() error {
 	if r.tries >= maxTries {
 		return nil
@@ -23,7 +25,8 @@ func (r *Request) Elsewhere() error {
 	return errElsewhere
 }
 
-// takeTries moves the number of repetitions out of the URL, so that the page's links start from zero.
+// takeTries reads how often the request was already repeated (see Elsewhere) into r.tries. It removes that count from the URL,
+// so that links on the page do not inherit it.
 func (r *Request) takeTries() {
 	query := r.URL.Query()
 	if !query.Has(triesParameter) {
@@ -40,6 +43,6 @@ func repeatRequest(w http.ResponseWriter, r *Request) {
 	query := r.URL.Query()
 	query.Set(triesParameter, strconv.Itoa(r.tries+1))
 	w.Header().Set("Location", LinkQuery(r.URL.Path, query))
-	w.Header().Set("Connection", "close") // A Kubernetes Service chooses a pod for each connection.
+	w.Header().Set("Connection", "close") // A Kubernetes Service picks a pod per connection, so force a new one.
 	w.WriteHeader(http.StatusTemporaryRedirect)
 }

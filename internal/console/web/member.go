@@ -8,16 +8,19 @@ import (
 )
 
 // MemberParameter is the URL parameter that narrows the pages to one member of the group. While it is set, the Handler adds it to
-// every link, form and redirect, so pages need not pass it on. A link that names it, even with an empty value, is left as it is.
+// every link, form and redirect, so pages need not pass it on. A link that already has the parameter, even with an empty
+// value, is not changed.
 const MemberParameter = "member"
 
-// These match only the templates' own markup, because html/template escapes < and " in data.
+// linkTag and formTag find links and forms in a rendered page. They cannot match inside record data, because html/template
+// escapes < and " there.
 var (
 	linkTag = regexp.MustCompile(`<a [^>]*?href="[^"#][^"]*"`)
 	formTag = regexp.MustCompile(`<form [^>]*>`)
 )
 
-// takeMember moves the selected member out of the form, whose other parameters belong to the page.
+// takeMember moves the parameter that selects a group member into r.Member, so that the page's handler sees only its own
+// parameters.
 func (r *Request) takeMember() {
 	r.Member = r.Form.Get(MemberParameter)
 	r.Form.Del(MemberParameter)

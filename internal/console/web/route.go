@@ -37,9 +37,9 @@ type Request struct {
 
 // Viewer holds the name and the permissions of the user who sent a request.
 type Viewer struct {
-	Name      string // as changes record it, see httpapi.Identity.By; empty without a login
+	Name      string // the name that is stored with the user's changes (see httpapi.Identity.By); empty without a login
 	CanChange bool
-	ReadOnly  bool // has the role viewer, so pages show no actions, not even disabled ones
+	ReadOnly  bool // the user has the role "viewer", so pages show no actions, not even disabled ones
 	Proxied   bool // a trusted proxy has named the user, so there is no login or logout
 	CanLogIn  bool // a token is configured, so a login is possible
 	Trusted   bool // may see keys, names, headers, payloads and error messages

@@ -1,4 +1,4 @@
-// Package scopetest makes up a group for the tests of console pages.
+// Package scopetest provides a fake group of schedulers for the tests of console pages.
 package scopetest
 
 import (
@@ -14,9 +14,9 @@ import (
 // Topic is the source topic of the partitions that Add makes.
 const Topic = "orders-delay"
 
-// Group is a scope.Source. Tests may change it between requests.
+// Group is a fake group of schedulers that implements scope.Source. Tests may change it between requests.
 type Group struct {
-	// Base has the members with their reports. The method View merges them.
+	// Base holds the members and their status reports. The method View adds the partitions and the totals to a copy of it.
 	Base  status.View
 	Kafka monitor.Contact
 
@@ -28,8 +28,8 @@ func New(now time.Time) *Group {
 	return &Group{Base: status.View{Group: "schedulers", Now: now, State: "Stable"}, Kafka: monitor.Contact{Last: now}}
 }
 
-// Add adds a healthy member that has one partition for each count of pending records. Its id is "id-" and its name. The first
-// process of a group is the one that serves the pages.
+// Add adds a healthy member with the id "id-"+name. The member gets one partition for each value of pending, with that many
+// pending records. The first process added to a group acts as the one that serves the pages.
 func (g *Group) Add(name string, pending ...int) *status.Report {
 	r := &status.Report{Host: name, Ready: true, At: g.Base.Now, Used: 1 << 20, Budget: 1 << 28, Forecast: figures.NewForecast(g.Base.Now)}
 	for _, n := range pending {

@@ -138,7 +138,8 @@ func (c *Client) follow(method, link string, fields url.Values) Response {
 	return r
 }
 
-// Balance makes the client send its requests to its own console and to those of the other clients in turn.
+// Balance simulates a round-robin load balancer: the client's requests go in turn to its own console and to the consoles of the
+// other clients.
 func (c *Client) Balance(others ...*Client) {
 	handlers, turn := []http.Handler{c.Handler}, 0
 	for _, other := range others {
