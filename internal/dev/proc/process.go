@@ -68,7 +68,7 @@ func (p *Process) Output() string {
 // Done is closed when the process has exited.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
-// Wait returns the result of exec.Cmd.Wait. It may be called repeatedly.
+// Wait waits for the process to exit and returns the result of exec.Cmd.Wait. It may be called repeatedly.
 func (p *Process) Wait() error {
 	<-p.done
 	return p.err

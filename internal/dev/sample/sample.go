@@ -27,7 +27,7 @@ const (
 
 // Options configure Run.
 type Options struct {
-	// Broker is the address of a broker on which the topics that Topics lists exist.
+	// Broker is the broker's address. The topics that the function Topics lists must already exist there.
 	Broker string
 	// Checkpoint is the path of a file that stores the time up to which traffic has been produced. If empty, nothing is stored.
 	Checkpoint string

@@ -19,7 +19,8 @@ var schedules = []*manage.Form{
 	{Name: "weekly-offers", Target: newsletter, Cron: "0 9 * * SAT", Zone: "America/New_York", Paused: new(true), Value: `{"campaign":"weekend"}`},
 }
 
-// SetSchedules creates the shop's schedules, unless the schedule topic has some already. So a restart keeps the user's changes.
+// SetSchedules creates the sample shop's recurring schedules. It does nothing if the schedule topic already has a schedule, so
+// that a restart keeps the user's changes.
 func SetSchedules(ctx context.Context, c *config.Config) error {
 	if !c.IsScheduleTopic(scheduleTopic) {
 		return nil

@@ -12,7 +12,7 @@ import (
 	"delay-scheduler/retry"
 )
 
-// A service consumes one business topic.
+// A service is a simulated consumer application of the sample shop. It consumes one business topic.
 type service struct {
 	topic, group string
 	// delayRetention is the retention of the delay topic. It covers the longest delay, plus time to reschedule or pause.

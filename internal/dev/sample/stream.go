@@ -32,8 +32,8 @@ type event struct {
 	out       *[]delay.Outgoing
 }
 
-// liveWithin is the longest gap in the sample traffic that is filled completely afterwards. After a longer gap, such as a restart,
-// records that would already be overdue are not produced.
+// liveWithin is the longest interruption of the sample traffic after which every missed record is still produced. After a longer
+// one, such as a restart, records that would already be overdue are left out.
 const liveWithin = time.Minute
 
 // traffic returns the records of the period (from, now].

@@ -24,7 +24,8 @@ const (
 	inBlock = 400
 )
 
-// own is the block of ports reserved for this process. No other process hands them out while this process lives.
+// own is the block of ports reserved for this process. While this process lives, no other process that uses this package hands
+// out ports from the block.
 var own struct {
 	sync.Mutex              // protects what follows
 	guard      net.Listener // reserves the block by listening on its first port; nil before the first use

@@ -48,7 +48,7 @@ func everyNode(int) bool { return true }
 // nodes returns the nodes that are running and not frozen.
 func (a *admin) nodes() []kmsg.Requestor {
 	var nodes []kmsg.Requestor
-	for i, seed := range a.client.SeedBrokers() { // The seeds are in the order of the addresses, as alive expects.
+	for i, seed := range a.client.SeedBrokers() { // SeedBrokers keeps the order of the addresses, so i is a valid index for alive.
 		if a.alive(i) {
 			nodes = append(nodes, seed)
 		}
@@ -163,7 +163,7 @@ func (a *admin) await(ctx context.Context, name string, so func(kmsg.MetadataRes
 	return nil
 }
 
-// agree polls until the callback returns nil for every node. Stopped and frozen nodes are left out.
+// agree polls until objection returns nil for every node. Stopped and frozen nodes are left out.
 func (a *admin) agree(ctx context.Context, objection func(kmsg.Requestor) error) error {
 	for {
 		var problem error

@@ -40,8 +40,8 @@ func short() bool {
 	return f != nil && f.Value.String() == "true"
 }
 
-// Need returns the Apache Kafka broker that tests share. If there is none, it skips the test and lists it in
-// the run's report of skipped tests.
+// Need returns the Apache Kafka broker that tests share. If this machine has no such broker, Need skips the test and adds its
+// name to the run's report of skipped tests.
 func Need(t testing.TB) *Cluster {
 	t.Helper()
 	if ok, why := Available(); !ok {

@@ -33,7 +33,7 @@ func Client(t testing.TB, e Endpoint, opts ...kgo.Opt) *kgo.Client {
 		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }),
 		kgo.MetadataMinAge(50 * time.Millisecond),
 		kgo.FetchMaxWait(200 * time.Millisecond),
-		kgo.AlwaysRetryEOF(), // The proxy of a killed node closes a new connection.
+		kgo.AlwaysRetryEOF(), // While a node is killed, its proxy still accepts connections and then closes them.
 		kgo.ProducerBatchCompression(kgo.NoCompression()),
 	}
 	if c, ok := e.(interface{ clientOpts() []kgo.Opt }); ok {

@@ -243,7 +243,8 @@ func (c *Cluster) Thaw(node int32) {
 	c.Cont(node)
 }
 
-// own returns the server for fault injection. It fails the test if other tests share the broker, as faults would disturb them.
+// own returns the server for fault injection. It fails the test if other tests share the broker, because faults would disturb
+// those tests.
 func (c *Cluster) own() *Server {
 	c.t.Helper()
 	require.True(c.t, c.isOwn(), "a shared broker is not this test's to hurt: use Start")

@@ -13,8 +13,8 @@ import (
 // Timeout is how long tests wait for an expected event. Only a failing test waits that long.
 const Timeout = time.Minute
 
-// RequireReturns fails the test if the given function does not return within Timeout. Use it to show that a call does not wait for
-// one of its own timers: configure that timer to be longer than Timeout.
+// RequireReturns fails the test if the given function does not return within Timeout. To show that a call returns without
+// waiting for its own timeout, set that timeout longer than Timeout.
 func RequireReturns(t testing.TB, call func()) {
 	t.Helper()
 	done := make(chan struct{})

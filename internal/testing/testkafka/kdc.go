@@ -19,7 +19,7 @@ import (
 // EnvKDC names the variable that, with the value "required", makes a test fail instead of skip if no KDC is installed.
 const EnvKDC = "TEST_KDC"
 
-// Realm is a name for a test's Kerberos realm.
+// Realm is the Kerberos realm name that tests can pass to NewKDC.
 const Realm = "SCHEDULER.TEST"
 
 // BrokerPrincipal is the principal of a broker that was started WithKDC.
@@ -37,7 +37,7 @@ type KDC struct {
 	process *testproc.Process
 }
 
-// kdcProgram returns the path of one of the KDC's programs, or "".
+// kdcProgram returns the path of an MIT Kerberos program, such as krb5kdc, or "" if it is not installed.
 func kdcProgram(name string) string {
 	for _, candidate := range []string{name, "/usr/sbin/" + name} {
 		if path, err := exec.LookPath(candidate); err == nil {
@@ -159,7 +159,8 @@ func (k *KDC) Log() string {
 
 // WithKDC lets listeners offer GSSAPI, as BrokerPrincipal. In ACLs, a user is its principal without the realm.
 func WithKDC(k *KDC) Option {
-	// A service that needs preauthentication would demand it of all its clients.
+	// Turn preauthentication off for the broker's principal. Otherwise the KDC would give tickets for the broker only to clients
+	// that used preauthentication.
 	keytab := k.Keytab(BrokerPrincipal, "-requires_preauth")
 	return func(s *settings) {
 		s.krb5Config = k.ConfigFile

@@ -9,8 +9,8 @@ import (
 )
 
 // awaitLeaders waits until each reachable leader serves its partitions of the topic. Apache Kafka names a leader in its metadata
-// before it creates the log, and until then answers NOT_LEADER_OR_FOLLOWER. That lasts as long as it takes to create all logs of
-// the same metadata update, including those of other tests.
+// before it creates the log, and until then answers NOT_LEADER_OR_FOLLOWER. The gap can be long, because the broker first
+// creates all logs of the same metadata update, including those of other tests.
 func (a *admin) awaitLeaders(ctx context.Context, name string) error {
 	err := a.agree(ctx, func(node kmsg.Requestor) error {
 		topic, err := describe(ctx, node, name)

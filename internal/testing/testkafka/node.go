@@ -19,7 +19,7 @@ import (
 type node struct {
 	id                           int32
 	client, internal, controller string            // host:port
-	others                       map[string]string // host:port of further listeners of clients, by name
+	others                       map[string]string // host:port of each listener that WithListener added, by name
 	dir                          string
 	proxy                        *Proxy            // nil without WithProxy
 	process                      *testproc.Process // nil before the first start

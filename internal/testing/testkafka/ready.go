@@ -13,8 +13,8 @@ import (
 
 const readyInterval = 25 * time.Millisecond
 
-// ready waits until each of the nodes serves: it knows every running node, a topic can
-// be created on all of them, and groups have a coordinator.
+// ready waits until each given node is usable: it knows every running node, can create a topic with a replica on each, and can
+// find a group coordinator.
 func (s *Server) ready(ctx context.Context, nodes ...*node) error {
 	for _, n := range nodes {
 		if err := s.nodeReady(ctx, n); err != nil {
@@ -97,8 +97,9 @@ func probeGroup(ctx context.Context, broker kmsg.Requestor) error {
 	return nil
 }
 
-// AwaitTransactions waits until the cluster has given a transactional id a producer id. The first such request makes it
-// create and load __transaction_state, which on a busy machine takes longer than some clients wait.
+// AwaitTransactions waits until the cluster can start transactions, by requesting a producer id for a transactional id. The
+// first such request makes Kafka create and load __transaction_state. On a busy machine that takes longer than some clients
+// wait.
 func (s *Server) AwaitTransactions() error {
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()

@@ -43,15 +43,15 @@ const (
 	KeyPassword   = "Geheim-key"
 )
 
-// JavaClient has the paths of the files that a Java client is handed for mutual TLS.
+// JavaClient holds the paths of the files that a Java client needs for mutual TLS.
 type JavaClient struct {
 	Truststore string // PKCS#12, with StorePassword
 	Keystore   string // JKS, with StorePassword; its key has KeyPassword
 	Properties string // a client.properties that names the brokers and both stores
 }
 
-// JavaClient makes the stores of a user with keytool. addrs are those of a listener with TLS: Addrs after
-// WithClientCert, or ListenerAddrs.
+// JavaClient uses keytool to create a user's key store and trust store, and writes a client.properties for them. addrs must be
+// the addresses of a TLS listener: c.Addrs() if the cluster was started with WithClientCert, or else c.ListenerAddrs.
 func (c *Cluster) JavaClient(t testing.TB, user string, addrs []string) JavaClient {
 	t.Helper()
 	dir, a := t.TempDir(), c.Authority()

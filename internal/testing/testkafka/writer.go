@@ -92,7 +92,7 @@ func ReadExactly(t testing.TB, e Endpoint, topic string, n int) []*kgo.Record {
 	defer cancel()
 	admin := Admin(t, e)
 	ends, err := admin.ListEndOffsets(ctx, topic)
-	for (err != nil || ends.Error() != nil) && ctx.Err() == nil { // Retry: an injected fault may still be active.
+	for (err != nil || ends.Error() != nil) && ctx.Err() == nil { // Retry, because a fault that the test injected may still be active.
 		ends, err = admin.ListEndOffsets(ctx, topic)
 	}
 	require.NoError(t, err)

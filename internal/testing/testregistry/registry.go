@@ -14,7 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 )
 
-// Registry is a registry on a local port. It is also a handler, for tests that put TLS or authentication before it.
+// Registry is a fake Schema Registry on a local port. It is also an http.Handler, so that a test can serve it behind TLS or
+// authentication.
 type Registry struct {
 	URL string
 
@@ -54,7 +55,8 @@ func (r *Registry) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
-// register answers with the whole registered schema. The fake gives only its id, and a serializer needs the GUID for a header.
+// register handles a request to register a schema, and answers with the whole schema. srfake's own handler returns only the id,
+// but a serializer that names the schema in a record header needs its GUID.
 func (r *Registry) register(w http.ResponseWriter, req *http.Request) {
 	var s sr.Schema
 	if err := json.NewDecoder(req.Body).Decode(&s); err != nil {
@@ -84,7 +86,8 @@ func (r *Registry) Hang(on bool) { r.hung.Store(on) }
 // Requests returns how many requests have arrived.
 func (r *Registry) Requests() int { return int(r.requests.Load()) }
 
-// Frame returns payload with the prefix that names schema id. A Protobuf payload must start with its message indexes.
+// Frame returns payload in Confluent's wire format: a zero byte, the 4-byte schema id, and the payload. A Protobuf payload must
+// already start with its message indexes.
 func Frame(id int, payload []byte) []byte {
 	return append(binary.BigEndian.AppendUint32([]byte{0}, uint32(id)), payload...)
 }

@@ -14,8 +14,8 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-// around runs the command with a broker available to it, and then lists the tests that were skipped for lack of a
-// server.
+// around starts a broker, runs the command with the broker's address in its environment, and stops the broker. It then lists the
+// tests that were skipped for lack of a server.
 func around(command []string, signals <-chan os.Signal) (code int, err error) {
 	env, stop, err := brokerFor(os.Stderr)
 	if err != nil {
@@ -36,8 +36,8 @@ func around(command []string, signals <-chan os.Signal) (code int, err error) {
 	return runCommand(command, env, signals)
 }
 
-// brokerFor starts a broker, unless the environment names one or this machine cannot start one. It returns the
-// command's environment variables.
+// brokerFor starts a broker, unless the environment names one or this machine cannot start one. It returns the environment
+// variables that tell the wrapped command where the broker is.
 func brokerFor(stderr io.Writer) (env []string, stop func() error, err error) {
 	nothing := func() error { return nil }
 	if os.Getenv(testkafka.EnvBrokers) != "" {

@@ -26,7 +26,7 @@ KAFKA_VERSION names another version than ` + testkafka.DefaultVersion + `. Where
 Maven the command runs all the same; what its tests could not prove is said at the end.
 `
 
-// failed is the exit code for an error of this program, as opposed to one of the command that it runs.
+// failed is the exit code when this program itself fails. Otherwise it exits with the code of the command that it runs.
 const failed = 1
 
 func main() { os.Exit(run(os.Args[1:])) }
