@@ -10,11 +10,12 @@ import (
 )
 
 const (
-	// The measurement "catch-up" has a tenth of the records of the flag -n, each of backlogValue bytes.
+	// backlogValue is the size in bytes of a record's value in the measurement "catch-up", which times the delivery of an
+	// overdue backlog. The backlog has a tenth as many records as the flag -n says.
 	backlogValue = 4000
-	// Its records fell due within overdueSpan, in random order.
+	// overdueSpan is the period in the past over which the backlog's due times are spread at random.
 	overdueSpan = time.Minute
-	// backlogRate is its rate limit, in records per second.
+	// backlogRate is the target's rate limit in the rate-limited run of "catch-up", in records per second.
 	backlogRate = 5000
 	// smallestBudget is the least that memory.budget may be.
 	smallestBudget = 8 << 20
@@ -28,7 +29,8 @@ type catchUpRun struct {
 
 func (r catchUpRun) took() float64 { return r.seconds }
 
-// catchUp measures how long one overdue backlog takes with a memory budget that holds all, half and a tenth of it.
+// catchUp measures how long the scheduler takes to deliver an overdue backlog, with memory budgets that hold all, half and a
+// tenth of the backlog.
 func (b *bench) catchUp(ctx context.Context) {
 	n := max(b.o.records/10, 1)
 	budgetFor := func(times int) string { return fmt.Sprintf("%dKiB", max(n*backlogValue/times, smallestBudget)>>10) }
@@ -49,7 +51,7 @@ func (b *bench) catchUp(ctx context.Context) {
 func (b *bench) catchUpOnce(ctx context.Context, name string, n int, s settings) catchUpRun {
 	f := b.fixture(ctx)
 	defer f.close()
-	f.start(ctx, s).stop() // The group needs a commit, or the overdue records would be held.
+	f.start(ctx, s).stop() // Run once to commit offsets; without any, overdue records would wait for an operator.
 	b.fill(ctx, f.source, n, recipe{target: f.target, due: dueWithin(time.Now().Add(-overdueSpan), overdueSpan), size: func(int) int { return backlogValue }}.make)
 	began := time.Now()
 	p := f.start(ctx, s)
@@ -64,7 +66,8 @@ func (b *bench) catchUpOnce(ctx context.Context, name string, n int, s settings)
 	return r
 }
 
-// awaitAppended waits until a topic has at least n records. It asks the broker, because the scheduler's status grows with its partitions.
+// awaitAppended waits until a topic has at least n records. It polls the broker instead of the scheduler's /v1/status, which is
+// expensive with many partitions.
 func (b *bench) awaitAppended(ctx context.Context, topic string, n int) {
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*timeoutFor(n), fmt.Errorf("wait for %d records in %s: timed out", n, topic))
 	defer cancel()
@@ -73,8 +76,9 @@ func (b *bench) awaitAppended(ctx context.Context, topic string, n int) {
 	}
 }
 
-// backlogMemory measures the peak resident memory of a scheduler with a small budget and many partitions. One backlog is overdue when
-// it starts. A second one is read first, and then falls due within a second, so that nearly all its payloads are refetched.
+// backlogMemory measures the peak resident memory of a scheduler with a small budget and many partitions. It delivers two
+// backlogs. The first is overdue when the scheduler starts. The second is read ahead of time and then falls due within one
+// second, so that nearly all its payloads must be read from Kafka again.
 func (b *bench) backlogMemory(ctx context.Context) {
 	f := &fixture{b: b}
 	defer f.close()
@@ -88,7 +92,7 @@ func (b *bench) backlogMemory(ctx context.Context) {
 		p.await(ctx, readyWait, time.Second, "the partitions", func(s status) bool { return s.Health.Ready && len(s.Partitions) == len(sources)*partitions })
 		return p
 	}
-	start().stop() // The group needs a commit, or the overdue records would be held.
+	start().stop() // Run once to commit offsets; without any, overdue records would wait for an operator.
 	write := func(first int, due time.Time) {
 		records := recipe{target: target, due: dueWithin(due, time.Second), size: func(int) int { return smallValue }}
 		b.cluster.withSender(ctx, linger, func(s *load.Sender) {

@@ -125,7 +125,8 @@ func (b *bench) burstAlone(ctx context.Context, name string, kind burstKind) bur
 	})
 }
 
-// warmUpWith forwards a load of records without measuring it, so that the broker's JIT compiler is done before the measured runs.
+// warmUpWith forwards one burst of records without reporting it, so that the broker's JIT compiler is done before the measured
+// runs.
 func (b *bench) warmUpWith(ctx context.Context, name string, kind burstKind) {
 	b.burstAlone(ctx, name+"-warm-up", kind)
 }

@@ -25,12 +25,13 @@ const (
 // carryRun is the result of steady traffic in partitions that also have a backlog of old pending records.
 type carryRun struct {
 	steadyRun
-	from, length time.Duration // when carrying began, counted from the traffic's start, and how long it took
-	p99          float64       // p99 lateness in ms of the records that were due while carrying ran
-	carried      int           // backlog records that were carried while the steady traffic ran at full rate
+	from, length time.Duration // when the scheduler began to copy old records, counted from the traffic's start, and how long it copied
+	p99          float64       // p99 lateness in ms of the records that were due during the copying
+	carried      int           // old records that were copied while the steady traffic ran at full rate
 }
 
-// carrying measures how much later other records are delivered while old pending records in their partitions are carried.
+// carrying measures how much carry (copying old pending records to the end of their partition before they expire) delays the
+// other records in those partitions.
 func (b *bench) carrying(ctx context.Context) {
 	n := b.o.records
 	expected := time.Duration(n) * time.Second / leastCarryRate

@@ -62,7 +62,7 @@ func (b *bench) visibleOnce(ctx context.Context, name string) (r visibleRun) {
 	return r
 }
 
-// stableAt is one reading of a topic's last stable offsets.
+// stableAt holds a topic's last stable offsets at one point in time.
 type stableAt struct {
 	at     time.Time // when the broker answered
 	bounds map[int32]kafka.Bounds
@@ -79,8 +79,8 @@ func (c *cluster) watchStable(ctx, watching context.Context, topic string) (read
 	return readings
 }
 
-// visibleAt returns the time at which a read_committed consumer could first fetch every record in d. That is the time of the first
-// reading in which the topic's last stable offsets had passed all those records.
+// visibleAt returns the time at which a read_committed consumer could first fetch every record in d. That is the time of the
+// first poll at which the topic's last stable offsets had passed all those records.
 func (d deliveries) visibleAt(readings []stableAt) (time.Time, error) {
 	var ends [partitions]int64
 	for _, r := range d {

@@ -18,7 +18,8 @@ type figure struct {
 	Held        *bool   `json:"held,omitempty"`    // whether the requirement is met; nil without one
 	Aim         string  `json:"aim,omitempty"`     // the goal, as text; missing it fails no run
 	Reached     *bool   `json:"reached,omitempty"` // whether the goal is met; nil without one
-	// Absolute is set if the row's requirement is a rate or a time, not a ratio. Only a fast and quiet machine must meet it.
+	// Absolute is set if the row's requirement is a rate or a time, not a ratio. Such a requirement is enforced only on a fast
+	// machine without other load.
 	Absolute bool `json:"absolute,omitempty"`
 	// Always marks a delivery guarantee, which is enforced even in a run with the flag -quick.
 	Always bool `json:"always,omitempty"`
@@ -101,7 +102,7 @@ func (f figure) detail(format string, args ...any) figure {
 	return f
 }
 
-// spread adds the lowest and the highest ratio of single pairs to the text of a ratioFigure.
+// spread appends the range of the per-run ratios, Runs[i] / Baseline[i], to the text of a row made by ratioFigure.
 func (f figure) spread() figure {
 	pairs := ratios(f.Runs, f.Baseline)
 	f.Text = strings.TrimSuffix(f.Text, ")") + fmt.Sprintf("; pairs: %.2f to %.2f)", slices.Min(pairs), slices.Max(pairs))

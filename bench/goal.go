@@ -12,7 +12,7 @@ const (
 type goal struct {
 	must, aim float64
 	atLeast   bool // the limits are lower bounds; otherwise upper bounds
-	absolute  bool // enforced only on a fast and quiet machine
+	absolute  bool // a rate or time, not a ratio; enforced only on a fast machine without other load
 	unit      string
 }
 

@@ -19,7 +19,8 @@ const (
 	generatedPartitions = 5000
 )
 
-// groupView measures how soon every console shows a fault of one member, and how fast the overview of a large group is.
+// groupView measures how soon a fault in one scheduler shows in the web console of every member of the group. It also times the
+// console's overview page for a large group.
 func (b *bench) groupView(ctx context.Context) {
 	report := func(name string, runs []float64) {
 		f := valueFigure("group: "+name+" shows on every console", seconds, slices.Max(runs))
@@ -42,12 +43,12 @@ func (b *bench) groupView(ctx context.Context) {
 	b.timeLargeOverview(ctx)
 }
 
-// timeFault starts a healthy group and causes a fault, which returns the members that still run. It returns the seconds
-// until none of them calls the group healthy.
+// timeFault starts a healthy group of schedulers and calls fault, which injects a fault and returns the members that still run.
+// The result is the time in seconds until all of those members report the group as unhealthy.
 func (b *bench) timeFault(ctx context.Context, fault func(*fixture, []*process) []*process) float64 {
 	f := b.fixture(ctx)
 	defer f.close()
-	dlq := strings.TrimSuffix(f.source, "delay") + "dlq" // Without it, the group is not healthy.
+	dlq := strings.TrimSuffix(f.source, "delay") + "dlq" // Without a dead-letter topic, the group reports itself as unhealthy.
 	check(b.cluster.admin.CreateTopic(ctx, dlq, 1, -1, nil))
 	f.onClose(func() { b.cluster.deleteTopic(ctx, dlq) })
 	var all []*process
@@ -85,7 +86,7 @@ func awaitGroup(ctx context.Context, all []*process, what string, condition func
 	}
 }
 
-// timeLargeOverview times the overview of a DLQ service, while generated members report.
+// timeLargeOverview times the console's overview page in a DLQ service, while many simulated schedulers write status reports.
 func (b *bench) timeLargeOverview(ctx context.Context) {
 	b.say("group: %d generated members with %d partitions", generatedMembers, generatedPartitions)
 	f := b.fixture(ctx)

@@ -17,16 +17,17 @@ import (
 )
 
 const (
-	generatedPending = 1234 // in each partition
+	generatedPending = 1234 // pending records that each simulated partition reports
 	generatedTargets = 100
-	// generatedSession outlasts the measurement, so that generated members need no heartbeats.
+	// generatedSession is the simulated members' session timeout. It outlasts the measurement, so they need no heartbeats.
 	generatedSession = 10 * time.Minute
-	// generatedAnnouncement is what a member that writes reports announces when it joins.
+	// generatedAnnouncement is the user data of a simulated member's JoinGroup request. It lists the capabilities of a scheduler
+	// that writes status reports.
 	generatedAnnouncement = "delay-scheduler?can.ds2=1&can.ds3=1&can.status=1"
 )
 
-// generatedGroup is a consumer group whose members are not schedulers. The coordinator lists them, so their reports count.
-// It does not check that assigned partitions exist.
+// generatedGroup simulates a large group of schedulers. Its members really join the consumer group, because status reports count
+// only if the coordinator lists their sender. The partitions assigned to them need not exist, as Kafka does not check that.
 type generatedGroup struct {
 	source  string
 	client  *kgo.Client
@@ -42,7 +43,7 @@ func joinGenerated(ctx context.Context, f *fixture) *generatedGroup {
 	g := &generatedGroup{source: f.source, client: client()}
 	var joins []func(context.Context)
 	for member := range generatedMembers {
-		own := client() // A JoinGroup request blocks its connection.
+		own := client() // Each member needs its own client, because a JoinGroup request blocks its connection.
 		joins = append(joins, func(ctx context.Context) { g.join(ctx, own, member) })
 	}
 	ctx, cancel := context.WithTimeout(ctx, readyWait)
@@ -51,7 +52,7 @@ func joinGenerated(ctx context.Context, f *fixture) *generatedGroup {
 	return g
 }
 
-// join joins the group again and again, until a generation has all members.
+// join adds one simulated member to the consumer group. It rejoins until a generation includes all members.
 func (g *generatedGroup) join(ctx context.Context, client *kgo.Client, member int) {
 	announced := binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint32(nil, 1), uint16(len(generatedAnnouncement)))
 	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{g.source}, UserData: append(announced, generatedAnnouncement...)}
@@ -86,7 +87,7 @@ func generatedShare(member int) (numbers []int32) {
 	return numbers
 }
 
-// report writes the members' reports at the usual interval, until ctx ends.
+// report writes a status report for each simulated member, as often as a real scheduler does, until ctx ends.
 func (g *generatedGroup) report(ctx context.Context) {
 	for began := time.Now(); ctx.Err() == nil; wait.Sleep(ctx, groupstatus.Interval) {
 		var records []*kgo.Record

@@ -155,7 +155,8 @@ func (c *cluster) appendAt(ctx context.Context, topic string, instants []int64) 
 	})
 }
 
-// atInstants waits for sorted epoch milliseconds with a precise timer, and calls reached with the indexes of those that have come.
+// atInstants waits with a precise timer for each time in instants (sorted epoch ms). Whenever some have arrived, it calls
+// reached with their index range [from, below).
 func atInstants(ctx context.Context, instants []int64, reached func(from, below int)) {
 	var alarm wait.Alarm
 	defer alarm.Close()

@@ -57,7 +57,7 @@ func TestForwardingKeepsHeaderCount(t *testing.T) {
 	require.Equal(t, original.Value, forwarded.Value)
 }
 
-func TestDueOfRejectsRecordNotFromBenchmark(t *testing.T) {
+func TestValueWithoutDueTimeIsRejected(t *testing.T) {
 	for _, value := range []string{"", "short", "no number at all"} {
 		_, err := dueOf(&delay.Record{Topic: "x", Offset: 7, Value: []byte(value)})
 		require.ErrorContains(t, err, "x/0 at offset 7 was not written by this run")

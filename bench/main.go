@@ -1,7 +1,7 @@
 // Command bench measures the scheduler's throughput, lateness, restart time and memory. Most figures are ratios to a baseline on
 // the same machine and broker, such as a plain copy of the same log. docs/reference/benchmarks.md has the results and the method.
 //
-// The scheduler runs as a separate process. Lateness is judged by the brokers' append times, so the brokers must have this
+// The scheduler runs as a separate process. Lateness is computed from the brokers' append times, so the brokers must have this
 // machine's clock.
 //
 // Measurements run one after the other, and each waits for its goroutines. They are written like tests: the helpers check() and
@@ -151,7 +151,7 @@ type bench struct {
 	dir     string // for configuration files and logs
 	report  *report
 	stderr  io.Writer
-	exact   bool // require the scheduler's commits to list exact offsets instead of a prediction
+	exact   bool // fail unless the scheduler stores its progress as exact offsets (see withExactProgress)
 }
 
 func (b *bench) say(format string, args ...any) {

@@ -13,11 +13,11 @@ const (
 	ownLoadRate, natsLoadRate = 150_000, 35_000
 )
 
-// contender is one of the two systems under comparison: the scheduler or NATS.
+// contender is one of the two systems under comparison, the scheduler or NATS, with its results so far.
 type contender struct {
 	name     string
 	open     func(ctx context.Context, f *fixture, name string, records int) system
-	loadRate int // assumed records per second at which a burst is loaded
+	loadRate int // estimated records per second that the system accepts
 	runs     []consumed
 }
 

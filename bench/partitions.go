@@ -58,7 +58,8 @@ func (f *fixture) manySources(ctx context.Context) []string {
 	return repeat(n, func(int) string { return f.topic(ctx, "delay") })
 }
 
-// idleShares waits for processes to settle, and then measures the CPU use of all concurrently, in percent of a core.
+// idleShares waits until the processes have finished their start-up work, and then measures the CPU use of all at once, in
+// percent of a core.
 func (b *bench) idleShares(ctx context.Context, length time.Duration, all ...*process) []float64 {
 	sleep(ctx, b.o.settle)
 	shares := make([]float64, len(all))

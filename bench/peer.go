@@ -103,7 +103,8 @@ func (t timetable) judge(receipts []receipt) (c consumed, err error) {
 	return c, nil
 }
 
-// sendAll sends a timetable's records at a rate (0: unlimited), and waits until they are acknowledged.
+// sendAll sends the records planned in t to the system s, at rate records per second (0: unlimited). It waits until they are
+// acknowledged.
 func sendAll(ctx context.Context, s system, t timetable, start time.Time, rate int) {
 	must(load.Plan{Count: len(t.offsets), Rate: float64(rate)}.Run(ctx, start, func(_ time.Time, first, n int) error {
 		s.send(ctx, t, first, n)

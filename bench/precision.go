@@ -10,7 +10,7 @@ import (
 // precisions are the values of forward.precision that are compared. The first is the default.
 var precisions = []time.Duration{time.Millisecond, 5 * time.Millisecond, sidecarPrecision, 100 * time.Millisecond}
 
-// sidecarPrecision is the value that the chart and the sidecar example set.
+// sidecarPrecision is the forward.precision that the Helm chart and the sidecar example set.
 const sidecarPrecision = 20 * time.Millisecond
 
 type precisionRun struct {
@@ -20,7 +20,7 @@ type precisionRun struct {
 
 func coreOf(r precisionRun) float64 { return r.core }
 
-// precision measures what steady traffic costs, and how late it is, at several values of forward.precision.
+// precision measures the scheduler's CPU use and lateness under steady traffic, at several values of forward.precision.
 func (b *bench) precision(ctx context.Context) {
 	b = b.windowed(b.o.window)
 	runs := map[time.Duration][]precisionRun{}

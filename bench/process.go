@@ -59,7 +59,7 @@ type process struct {
 	source  string // the source topic, and also the group id
 	brokers []string
 	config  func() string // returns the configuration, as YAML
-	exact   bool          // require every partition's commit to list exact offsets instead of a prediction
+	exact   bool          // fail unless every partition stores its progress as exact offsets (see withExactProgress)
 	stopped bool
 }
 
@@ -161,7 +161,7 @@ func (p *process) start() {
 }
 
 // stop shuts the scheduler down gracefully, if it is running. If p.exact is set, the measurement fails unless every partition
-// still stores its completed set as exact offsets.
+// still stores its progress as exact offsets.
 func (p *process) stop() {
 	if p.Process == nil || p.stopped {
 		return
@@ -213,7 +213,7 @@ func (p *process) awaitJoined(ctx context.Context) {
 	p.await(ctx, readyWait, fastPoll, "the partitions", func(s status) bool { return s.Health.Ready && len(s.Partitions) == partitions })
 }
 
-// awaitReady waits until the scheduler owns all partitions and, if p.exact is set, stores completed sets as exact offsets.
+// awaitReady waits until the scheduler owns all partitions and, if p.exact is set, stores their progress as exact offsets.
 func (p *process) awaitReady(ctx context.Context) {
 	p.awaitJoined(ctx)
 	if p.exact {
@@ -320,7 +320,7 @@ func (s status) rebuilt(n int) bool {
 	return len(s.Partitions) == partitions && s.pending() == n && !slices.ContainsFunc(s.Partitions, func(p partitionStatus) bool { return p.Rebuilding })
 }
 
-// exact reports whether the process has partitions, and all of them store their completed set as exact offsets.
+// exact reports whether the process has partitions, and all of them store their progress as exact offsets in the progress topic.
 func (s status) exact() bool {
 	return len(s.Partitions) > 0 && !slices.ContainsFunc(s.Partitions, func(p partitionStatus) bool { return p.Progress != "exact" })
 }

@@ -9,8 +9,9 @@ import (
 
 const offsetsTopic = "__consumer_offsets"
 
-// withExactProgress returns a copy of b that requires schedulers to store their completed sets as exact offsets, not as
-// predictions. That is checked when a scheduler becomes ready and when it stops.
+// withExactProgress returns a copy of b that requires schedulers to record their finished records as exact offsets in the
+// progress topic, instead of summarizing them by due time in the commit. The mode is checked when a scheduler becomes ready and
+// when it stops.
 func (b *bench) withExactProgress() *bench {
 	c := *b
 	c.exact = true

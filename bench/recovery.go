@@ -14,7 +14,7 @@ const killGap = 3 * time.Second
 type recoveryRun struct {
 	worst                 []float64 // the highest lateness after each kill, in seconds
 	early, lost, repeated int
-	unexplained           int // duplicates that no kill explains: their first delivery was not shortly before one
+	unexplained           int // duplicates whose first delivery was not shortly before a kill, so no kill explains them
 }
 
 // recovery measures the lateness that crashes cause. It repeatedly kills and restarts a scheduler without a group.instance_id.

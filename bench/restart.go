@@ -58,7 +58,8 @@ func (b *bench) restartAmong(ctx context.Context, done int) {
 	b.report.zero("restart with "+what+": sent by the restarts", b.cluster.count(ctx, f.target)-done)
 }
 
-// skipped measures a restart with a few pending records among many delivered ones, which skip ranges should make fast.
+// skipped measures a restart with a few pending records among many delivered ones. It should be fast, because the commit lists
+// the long ranges of delivered offsets and the scheduler does not read them again.
 func (b *bench) skipped(ctx context.Context) {
 	b.skipWith(ctx, "below", 1)
 	b.skipWith(ctx, "spread over", oldPending)

@@ -62,7 +62,8 @@ func (b *bench) loadAndSettle(ctx context.Context, p *process, first, end int, r
 func (b *bench) reportFarMemory(before, after footprint) {
 	const name = "memory: RSS per pending record without payload"
 	if after.far <= before.far {
-		// Nothing was measured, so the report row must fail. Judge it with an infinite value, then store 0: JSON has no infinity.
+		// Nothing was measured, so the report row must fail. Compare an infinite value with the limit, then store 0, because
+		// JSON has no infinity.
 		f := goalFarRecord.judged(figure{Name: name, Value: math.Inf(1), Text: "no record is without payload", Note: "The pending records must exceed the budget."})
 		f.Value = 0
 		b.report.add(f)

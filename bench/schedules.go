@@ -15,9 +15,10 @@ import (
 )
 
 const (
-	// runRate is the number of schedules in the steady measurement. Each has its own millisecond of every second.
+	// runRate is the number of recurring schedules in the measurement of steady lateness. Each fires once a second, at a
+	// different millisecond.
 	runRate = 1000
-	// readSchedules is the metric that counts the schedules which the runner has read.
+	// readSchedules is the name of the metric that counts the recurring schedules which the scheduler has loaded.
 	readSchedules = "delay_scheduler_schedules"
 )
 
@@ -28,7 +29,8 @@ func (b *bench) schedules(ctx context.Context) {
 	b.scheduleMemory(ctx)
 }
 
-// startRunner starts a scheduler with a new schedule topic, whose runs go to the fixture's source.
+// startRunner creates a topic for recurring schedules, and starts a scheduler that runs them. Each run is written to the
+// fixture's source topic as a delayed record.
 func (f *fixture) startRunner(ctx context.Context) (p *process, topic string) {
 	topic = strings.TrimSuffix(f.source, "-delay") + config.ScheduleSuffix
 	check(f.b.cluster.admin.CreateTopic(ctx, topic, 1, -1, spec.TopicSettings()))
@@ -36,7 +38,8 @@ func (f *fixture) startRunner(ctx context.Context) (p *process, topic string) {
 	return f.start(ctx, settings{schedules: topic}), topic
 }
 
-// register writes n schedules with the usual key, value and trace header, and waits until the runner has them.
+// register writes n recurring schedules to the schedule topic, and waits until the scheduler has loaded them all. Each has a
+// key, value and trace header of the same size as the benchmark's other records.
 func (b *bench) register(ctx context.Context, p *process, topic string, n int, define func(number int) spec.Definition) {
 	b.fill(ctx, topic, n, func(first, n int) []delay.Outgoing {
 		return repeat(n, func(i int) delay.Outgoing {
@@ -54,7 +57,8 @@ func (b *bench) register(ctx context.Context, p *process, topic string, n int, d
 	}
 }
 
-// registerBefore is like register, but fails with errNotPending if the runner gets the schedules too late for a run at due.
+// registerBefore is like register, but fails with errNotPending if the scheduler loads the schedules too late to fire them at
+// the time due.
 func (b *bench) registerBefore(ctx context.Context, due time.Time, p *process, topic string, n int, define func(int) spec.Definition) {
 	b.register(ctx, p, topic, n, define)
 	if time.Until(due) < spec.Notice {
@@ -62,7 +66,8 @@ func (b *bench) registerBefore(ctx context.Context, due time.Time, p *process, t
 	}
 }
 
-// awaitRuns waits until n runs, the last of them due at last, are in the fixture's target, and returns them.
+// awaitRuns waits until recurring schedules have delivered n records to the fixture's target, and returns those records. last is
+// the due time of the final record.
 func (b *bench) awaitRuns(ctx context.Context, f *fixture, n int, last time.Time) deliveries {
 	sleep(ctx, time.Until(last))
 	b.awaitAppended(ctx, f.target, n)
@@ -143,7 +148,7 @@ func (b *bench) scheduleMemory(ctx context.Context) {
 	none := p.liveHeap(ctx)
 	zones, start := []string{"UTC", "Europe/Berlin", "America/New_York", "Asia/Tokyo", "Australia/Sydney"}, time.Now().Add(farAhead).UnixMilli()
 	b.register(ctx, p, topic, n, func(number int) spec.Definition {
-		// Each schedule has its own start, so that none can share all its settings with another.
+		// Give each schedule its own start time, so that the scheduler cannot save memory by sharing equal settings.
 		cron := fmt.Sprintf("%d %d * * *", number%60, number/60%24)
 		return spec.Definition{Target: f.target, Cron: cron, Zone: zones[number/1440%len(zones)], Start: start + int64(number)}
 	})

@@ -2,8 +2,8 @@
 // which builds it, starts it and calls it through net/rpc. It is a module of its own so that
 // the scheduler does not depend on NATS. Its go.mod also pins the server.
 //
-// It only carries messages. The benchmark makes the load and judges the result, with the
-// same code as for the scheduler. It runs until it is killed.
+// The command only passes messages on, and runs until it is killed. The benchmark generates the load and evaluates the result,
+// with the same code as for the scheduler.
 package main
 
 import (
