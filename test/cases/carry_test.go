@@ -39,7 +39,7 @@ func (w *testEnv) deleteBelow(at int64) {
 	require.NoError(w.t, deleted.Error())
 }
 
-func TestCarriedRecordsSurviveDeletion(t *testing.T) {
+func TestPendingRecordsOutliveTopicRetention(t *testing.T) {
 	t.Parallel()
 	const n, delay = 200, 18_000
 	w := newTestEnv(t, testkafka.Need(t))
@@ -76,7 +76,7 @@ func TestCarriedRecordsSurviveDeletion(t *testing.T) {
 	require.Zero(t, p.metric("delay_scheduler_lost_offsets_total"))
 }
 
-func TestRecordsAreCarriedWhileIndexIsFull(t *testing.T) {
+func TestRecordsOutliveRetentionWhenMemoryIsFull(t *testing.T) {
 	t.Parallel()
 	const n = 260_000 // The smallest budget indexes about 200,000 named records.
 	w := newTestEnv(t, testkafka.Need(t))
@@ -99,7 +99,7 @@ func TestRecordsAreCarriedWhileIndexIsFull(t *testing.T) {
 	require.Equal(t, map[int32]int64{0: 0}, w.ends("a"))
 }
 
-func TestCarryCopiesRecordsThatAreOnHold(t *testing.T) {
+func TestRecordsAwaitingOperatorOutliveRetention(t *testing.T) {
 	t.Parallel()
 	const n = 100
 	w := newTestEnv(t, testkafka.Need(t))
@@ -121,7 +121,7 @@ func TestCarryCopiesRecordsThatAreOnHold(t *testing.T) {
 	require.Len(t, copies(w.complete("a", n, waitTimeout)), n)
 }
 
-func TestCarryCopiesRecordsThatWaitForDLQ(t *testing.T) {
+func TestRecordsAwaitingDLQOutliveRetention(t *testing.T) {
 	t.Parallel()
 	const n = 20
 	w := newTestEnv(t, testkafka.Need(t))
@@ -142,7 +142,7 @@ func TestCarryCopiesRecordsThatWaitForDLQ(t *testing.T) {
 	require.Len(t, slices.Compact(slices.Sorted(slices.Values(w.values("dlq")))), n)
 }
 
-func TestRuleChangeDuringCarryLosesNothing(t *testing.T) {
+func TestChangingDelayLosesNoCopiedRecord(t *testing.T) {
 	t.Parallel()
 	const n = 100
 	w := newTestEnv(t, testkafka.Need(t))

@@ -56,7 +56,7 @@ func (w *testEnv) awaitSending(transactional bool) {
 	}
 }
 
-func TestRollingRestartsSwitchTheDeliveryModeAndLoseAndRepeatNothing(t *testing.T) {
+func TestDeliveryModeSwitchLosesAndRepeatsNothing(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.createWith("delay", 4, testkafka.LogAppendTime())

@@ -19,7 +19,7 @@ import (
 )
 
 // A slow machine can make any member silent for a while, so every check waits for its state.
-func TestGroupHasOneVerdict(t *testing.T) {
+func TestAllMembersReportSameGroupHealth(t *testing.T) {
 	t.Parallel()
 	w := newDLQEnv(t)
 	w.createWith("delay", 2, map[string]string{"message.timestamp.type": "LogAppendTime", "retention.ms": "-1"})

@@ -49,7 +49,7 @@ func (b roamingBrowser) submit(r *rescheduler, page webtest.Response, action, re
 	return text
 }
 
-func TestEveryProcessShowsWhoChangedAndDecided(t *testing.T) {
+func TestEveryProcessShowsWhichOperatorDidWhat(t *testing.T) {
 	t.Parallel()
 	const limit = 20_000
 	w := newTestEnv(t, testkafka.Need(t))

@@ -117,7 +117,7 @@ func TestF67PausedMissingTargetKeepsItsBacklog(t *testing.T) {
 }
 
 // The member may be at any point of its start when the pause creates the state topic.
-func TestFirstPauseHoldsForStartingMember(t *testing.T) {
+func TestPauseAppliesToSchedulerThatIsStarting(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("delay", "dlq", "orders", "other")

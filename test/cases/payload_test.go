@@ -15,7 +15,7 @@ import (
 )
 
 // Apache Kafka never answers a produce request with POLICY_VIOLATION, so the fault is injected.
-func TestPolicyViolationLosesNoPayload(t *testing.T) {
+func TestPayloadSurvivesPolicyViolationError(t *testing.T) {
 	if testing.Short() {
 		t.Skip("throttles for longer than the producer's timeout")
 	}

@@ -58,7 +58,7 @@ func (who *team) called(value string) int {
 	return who.calls[value]
 }
 
-func TestARecordThatFailedForOneGroupComesBackToThatGroupAlone(t *testing.T) {
+func TestRetryReachesOnlyTheGroupThatFailed(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	own := w.name[len(w.name)-8:] // other tests have groups on this broker too

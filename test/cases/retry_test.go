@@ -100,7 +100,7 @@ func ladderTopics(w *testEnv) ladder {
 	return l
 }
 
-func TestFailedPaymentClimbsTheLadderForItsOwnGroupAndEndsAfterTheLastStage(t *testing.T) {
+func TestRetriesUseEachDelayStepThenDeadLetter(t *testing.T) {
 	for name, made := range map[string]func(*testEnv) ladder{"steps on one topic": steps, "a topic for each stage": ladderTopics} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

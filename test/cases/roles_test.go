@@ -52,7 +52,7 @@ func callThrough(proxy http.Handler, path, body string, headers ...string) strin
 	return fmt.Sprintf("status=%d retry=%s %s", w.Code, w.Header().Get("Retry-After"), w.Body)
 }
 
-func TestRolesBehindProxy(t *testing.T) {
+func TestRolesAreEnforcedBehindAuthProxy(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("delay", "dlq", "orders")

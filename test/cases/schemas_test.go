@@ -107,7 +107,7 @@ func TestSchemasAreDecodedSearchedAndMasked(t *testing.T) {
 
 func stdoutOf(stdout, _ string, _ int) string { return stdout }
 
-func TestDeadRegistryDelaysNothing(t *testing.T) {
+func TestHungSchemaRegistryDelaysNoDelivery(t *testing.T) {
 	t.Parallel()
 	r, d := testregistry.Start(t), newDLQEnv(t, "enabled: true")
 	r.Hang(true)

@@ -15,7 +15,7 @@ import (
 	"delay-scheduler/offset"
 )
 
-func TestRecreatedSourceReportsLoss(t *testing.T) {
+func TestRecreatedSourceTopicReportsLostRecords(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("delay", "a", "dlq")

@@ -131,7 +131,7 @@ func TestLostOffsetsResendNothing(t *testing.T) {
 	}
 }
 
-func TestRecordsAreHeldIfCommitIsPastLogEnd(t *testing.T) {
+func TestCommitPastLogEndNeedsOperatorDecision(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("delay", "a", "dlq")

@@ -18,7 +18,7 @@ import (
 )
 
 // The members are static and the session is long, so the coordinator lists a killed or stopped one until the test ends.
-func TestStatusTopicCoversGroup(t *testing.T) {
+func TestStatusTopicReportsEveryGroupMember(t *testing.T) {
 	t.Parallel()
 	const partitions, secret = 4, "secret-4111"
 	w := newTestEnv(t, testkafka.Need(t))

@@ -12,7 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// useTopics sets LogAppendTime on the existing target and dead-letter topics, because deliveries are judged by append time.
+// useTopics sets LogAppendTime on the existing target and dead-letter topics, because the checker takes a record's append time
+// as its delivery time.
 func (r *run) useTopics(ctx context.Context) error {
 	set := []kadm.AlterConfig{{Name: "message.timestamp.type", Value: new("LogAppendTime")}}
 	altered, err := kadm.NewClient(r.client).AlterTopicConfigs(ctx, set, r.target(0), r.deadLetters())
@@ -25,8 +26,8 @@ func (r *run) useTopics(ctx context.Context) error {
 	return nil
 }
 
-// follow runs with the flag -attach, when the checker's parent process injects the faults. It prints "attached" to
-// tell the parent to begin. It then reads from the parent when schedulers were killed, one time per line, until EOF.
+// follow is used with the flag -attach, where the checker's parent process injects the faults. It prints "attached" to tell the
+// parent to begin. Until EOF it then reads one line for each scheduler that the parent kills: the time of the kill in epoch ms.
 func (r *run) follow(in io.Reader, out io.Writer) error {
 	defer r.detached.Store(true)
 	fmt.Fprintln(out, "attached")

@@ -40,7 +40,7 @@ func judged(log []entry) Verdict {
 	return judge(want, got, rules{murmur: javaPartition, partitions: 3})
 }
 
-func TestVerdictDetectsMishandledCancels(t *testing.T) {
+func TestCheckerDetectsMishandledCancels(t *testing.T) {
 	named := func(name string, acked int64) entry { return entry{header: nameHeader, name: name, acked: acked} }
 	cancel := func(name string, acked int64) entry { return entry{header: cancelHeader, name: name, acked: acked} }
 	sent := func(e entry) entry { e.arrives = true; return e }
@@ -80,7 +80,7 @@ func TestVerdictDetectsMishandledCancels(t *testing.T) {
 	}
 }
 
-func TestPlanCancelsAroundDueTime(t *testing.T) {
+func TestPlannedCancelsFallBeforeAndAfterDueTime(t *testing.T) {
 	o := options{targets: 1, seed: 1, records: 10_000, rate: 1000, partitions: 4, delay: time.Minute, named: 0.5, cancelled: 0.9}
 	writes := plan(o)
 	require.Equal(t, writes, plan(o))

@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	// With the flag -changes, one record in farOneIn has farDelay added to its delay, and arrives only if it is released or
-	// rescheduled. So even a very slow run confirms changes.
+	// With the flag -changes, one in every farOneIn records has farDelay added to its delay, so it arrives only if it is
+	// released or rescheduled. Such records stay pending however slow the run is, so some changes always succeed.
 	farOneIn = 50
 	farDelay = time.Hour
-	// changeWindow is the width of the range of due times that one command selects.
+	// changeWindow is the width of the range of due times that one release or reschedule command selects.
 	changeWindow = 200 * time.Millisecond
 )
 
@@ -32,7 +32,7 @@ type changeResult struct {
 	NewDue   time.Time `json:"new_due"`
 }
 
-// changeLog is what the commands have reported, in order. Only one command runs at a time.
+// changeLog holds the results of all release and reschedule commands, in order. Only one command runs at a time.
 type changeLog []changeResult
 
 // changeRecords releases and reschedules records at random moments. Half of the commands select records that fall due
@@ -53,12 +53,13 @@ func (r *run) changeRecords(ctx context.Context) error {
 		if rnd.IntN(3) > 0 {
 			args = []string{"reschedule", "--at", timeFlag(time.Now().Add(r.o.delay/3 + upTo(rnd, r.o.delay/2)))}
 		}
-		_, _ = r.change(ctx, from, before, args...) // A fault may fail the command. The records must then keep one of their times.
+		_, _ = r.change(ctx, from, before, args...) // An injected fault may fail the command; each record must then arrive at its old or new due time.
 	}
 	return nil
 }
 
-// releaseFar releases the records that are still far from due, until the command finds none in a log that stands still.
+// releaseFar releases the records that are still delayed by farDelay. It repeats the release command until one finds no record,
+// and nothing was appended to the source topics while that command ran.
 func (r *run) releaseFar(ctx context.Context) (err error) {
 	if r.o.changes == 0 {
 		return nil
@@ -79,8 +80,8 @@ func (r *run) releaseFar(ctx context.Context) (err error) {
 	return nil
 }
 
-// stopCarrying raises the sources' retention. On a slow machine, a record is otherwise carried and deleted faster than a
-// command can select and change it.
+// stopCarrying makes the source topics' retention unlimited, so that the scheduler stops copying old pending records to the end
+// of the log (carry). On a slow machine, a record could otherwise be copied and deleted before a command can change it.
 func (r *run) stopCarrying(ctx context.Context) error {
 	if r.o.retention == 0 {
 		return nil
@@ -93,7 +94,8 @@ func (r *run) stopCarrying(ctx context.Context) error {
 	return err
 }
 
-// change runs a command on the records in a range of due times, and keeps its results. It reports whether no record matched.
+// change runs `scheduler pending release` or `reschedule` on the records due in [from, before), and adds the results to
+// r.changes. It reports whether no record matched.
 func (r *run) change(ctx context.Context, from, before time.Time, args ...string) (none bool, err error) {
 	cmd := exec.CommandContext(ctx, r.o.bin, append(append([]string{"pending"}, args...),
 		"--due-from", timeFlag(from), "--due-before", timeFlag(before), "--yes", "-o", "json", "-c", r.procs[0].configFile())...)

@@ -30,7 +30,7 @@ func TestChaosCancelsSurviveKills(t *testing.T) {
 }
 
 // The records' delay-names overflow the smallest memory budget, so reading stalls before it reaches the cancels.
-func TestChaosCancelsSurviveStalledReader(t *testing.T) {
+func TestChaosCancelsApplyWhenMemoryIsFull(t *testing.T) {
 	cancelsThroughKills(t, 400_000, "-size", "50", "-delay", "50s",
 		"-config", `memory:\n  budget: 8MiB\n  max_in_flight: 4MiB`, "-used", "delay_scheduler_budget_stalls_total")
 }

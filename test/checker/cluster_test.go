@@ -32,7 +32,7 @@ func onCluster(t *testing.T, args ...string) Verdict {
 
 // Only records below the committed offsets are deleted here, so the result does not depend on
 // how long a partition is without an owner.
-func TestCarrySurvivesClusterFaults(t *testing.T) {
+func TestRecordsOutliveRetentionDespiteFaults(t *testing.T) {
 	for _, delivery := range []string{atLeastOnce, exactlyOnce} {
 		t.Run(delivery, func(t *testing.T) {
 			v := onCluster(t, append(strings.Fields("-n 6000 -rate 1500 -delay 14s -retention 6s -trim -kill 3 -term 1 -freeze 1 -restart 1 -cut 3 -changes 6 -progress exact"), "-delivery", delivery)...)

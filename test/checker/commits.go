@@ -14,8 +14,8 @@ const commitPollInterval = 200 * time.Millisecond
 // commitTimes lists, for each source partition, when the group's commit changed.
 type commitTimes map[topicPartition][]time.Time
 
-// missed reports whether a record that was sent at sent can still have been uncommitted at kill, because commits were slow.
-// The first commit after a send may have been built before the record was acknowledged, but the second must cover it.
+// missed reports whether a record sent at the time sent may still have been uncommitted at the time kill, because partition p
+// had fewer than two commits in between. One is not enough: it may have been built before the record was acknowledged.
 func (c commitTimes) missed(p topicPartition, sent, kill time.Time) bool {
 	commits := 0
 	for _, at := range c[p] {
@@ -26,7 +26,7 @@ func (c commitTimes) missed(p topicPartition, sent, kill time.Time) bool {
 	return len(c[p]) > 0 && commits < 2 && sent.Before(kill) && kill.Sub(sent) < recovery
 }
 
-// commitWatch collects commitTimes during a run.
+// commitWatch collects the times at which each source partition's commit changed during a run.
 type commitWatch struct {
 	mu    sync.Mutex // protects times
 	times commitTimes
@@ -47,8 +47,8 @@ func (w *commitWatch) snapshot() commitTimes {
 	return maps.Clone(w.times)
 }
 
-// watchCommits polls the group's commits in runs where kills can cause duplicates. A changed commit gets the time of
-// the previous poll, which is the earliest at which it can have been stored.
+// watchCommits polls the group's commits and notes when they change, in runs where kills can cause duplicates. It dates a change
+// to the previous poll, which is the earliest time at which the commit can have been stored.
 func (r *run) watchCommits(ctx context.Context) error {
 	if r.o.delivery != atLeastOnce || r.o.kills == 0 && r.o.attach == "" {
 		return nil

@@ -24,8 +24,8 @@ var deadLetterCauses = map[string]kgo.RecordHeader{
 	expired:       text("delay-expires-at", "1000000000000"),
 }
 
-// letterDiffers describes a wrong header of a dead letter, or returns "". The original-* headers must point to
-// the original record, not to a carried copy.
+// letterDiffers describes a wrong header of a dead letter, or returns "". The original-* headers must point to the record that
+// the checker produced, even if the scheduler has since copied it within the source topic (carry).
 func letterDiffers(w sourceRecord, c arrived) string {
 	for key, want := range map[string]string{
 		"dlq-reason": value(w.record, reasonHeader), "trace": value(w.record, "trace"), carryHeader: "",

@@ -19,7 +19,7 @@ const (
 // clock formats epoch ms as a time of day, in the format of the brokers' logs.
 func clock(ms int64) string { return time.UnixMilli(ms).Format("15:04:05.000") }
 
-// history describes a record's life: when it was appended, carried, deleted, cancelled and delivered.
+// history describes one record for a failure report: when it was appended, copied, deleted, cancelled and delivered.
 func history(w sourceRecord, copies []arrived) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "    delay-id %s, appended %s, due %s", w.id(), clock(w.record.Timestamp.UnixMilli()), clock(w.due))

@@ -27,7 +27,7 @@ type write struct {
 	reason string // the expected dead-letter reason; "": none
 	target int
 	behind time.Duration // how far its producer's clock is behind
-	added  bool          // produce it to the source that a rolling restart adds
+	added  bool          // produce it to the source topic that the schedulers read only after a rolling restart
 }
 
 // span returns how long after the start the last record is due.

@@ -46,9 +46,10 @@ func (r *run) writePin(ctx context.Context) error {
 	return r.client.ProduceSync(ctx, r.pin).FirstErr()
 }
 
-// cancelPin tests that a cancel applies to the scheduler's copy of a record. It cancels the record from writePin
-// once the original is deleted from the log. The copy must exist by then, because the checker (flag -trim) deletes
-// only below the committed offset. If the cancel has no effect, the committed offset never reaches the log's end.
+// cancelPin tests that a cancel also applies to a copy that the scheduler made to outlast the retention (carry). It waits until
+// the long-delayed record from writePin is deleted from the log, and then cancels it. The copy must exist by then, because the
+// checker (flag -trim) deletes only below the committed offset. If the cancel has no effect, the copy stays pending and the
+// committed offset never reaches the log's end.
 func (r *run) cancelPin(ctx context.Context) error {
 	if !await(ctx, r.o.grace, func() bool { return r.log.deletedAt(topicPartition{r.pin.Topic, r.pin.Partition}, r.pin.Offset) > 0 }) {
 		return fmt.Errorf("the commit of %s/%d has not passed the pending offset %d: it was not carried", r.pin.Topic, r.pin.Partition, r.pin.Offset)

@@ -9,8 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// awaitProgress waits until the schedulers own at least n partitions, and /v1/status shows for each partition the kind
-// of completed set that the flag -progress asks for. It returns "" on success, and on timeout the kinds that it found.
+// awaitProgress waits until the schedulers own at least n partitions, and /v1/status shows that each partition stores its
+// progress in the mode that the flag -progress names ("exact" or "predicted"). It returns "" on success. On timeout it returns a
+// message with the modes that it found.
 func (r *run) awaitProgress(ctx context.Context, n int) (why string) {
 	var kinds map[string]int
 	if r.o.progress == "" || await(ctx, readyWait, func() bool {

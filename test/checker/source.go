@@ -27,9 +27,9 @@ type sourceLog struct {
 	mu        sync.Mutex // protects everything below
 	originals map[int]*kgo.Record
 	copies    map[int][]logged
-	changes   map[int][]int64             // the distinct due times in a record's copies
-	numbers   map[string]int              // by position; only with the flag -changes
-	replaced  []int                       // named records that a command replaced, because no scheduler answered it
+	changes   map[int][]int64             // by record number, the distinct due times that releases and reschedules have written
+	numbers   map[string]int              // record number by "topic/partition/offset"; only with the flag -changes
+	replaced  []int                       // named records that a release or reschedule wrote anew, because no scheduler answered the command
 	appends   map[topicPartition][]logged // offset and append time of every record
 	starts    map[topicPartition][]logged // each log start offset, and when it was first seen
 	err       error
@@ -110,7 +110,8 @@ func (r *run) watchLogStarts(ctx context.Context) error {
 	return nil
 }
 
-// deletable returns the offsets below which neither the schedulers nor the checker need a record.
+// deletable returns, for each source partition, the offset below which records may be deleted: the schedulers have committed
+// those records, and the checker has read them.
 func (r *run) deletable() kadm.Offsets {
 	commits := r.group.offsets()
 	r.log.mu.Lock()

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-func TestVerdictCountsDeliveryAfterOriginalIsDeleted(t *testing.T) {
+func TestCheckerCountsRecordsThatOutliveRetention(t *testing.T) {
 	var l sourceLog
 	want, got := map[int]sourceRecord{}, map[int][]arrived{}
 	for n := range 3 {
@@ -33,7 +33,7 @@ func TestVerdictCountsDeliveryAfterOriginalIsDeleted(t *testing.T) {
 	require.Regexp(t, `delay-id a-delay/1/0/1790000000000, .*copied to 7 .*original deleted`, v.details)
 }
 
-func TestDuplicatesPassOnlyUnderAtLeastOnceFaults(t *testing.T) {
+func TestDuplicatesNeedAtLeastOnceModeAndAFault(t *testing.T) {
 	w, c := good(1)
 	for name, tc := range map[string]struct {
 		o       options
@@ -58,7 +58,7 @@ func TestDuplicatesPassOnlyUnderAtLeastOnceFaults(t *testing.T) {
 	}
 }
 
-func TestVerdictDetectsWrongOrMissingDeadLetters(t *testing.T) {
+func TestCheckerDetectsWrongOrMissingDeadLetters(t *testing.T) {
 	letter := func(reason, offset string) arrived {
 		_, c := good(1)
 		c.topic, c.record.Headers = "a-dlq", []kgo.RecordHeader{

@@ -10,27 +10,28 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// version is one due time of a record: its first, or one that a release or reschedule asked for.
+// version is one of a record's due times: the original one, or one that a release or reschedule asked for.
 type version struct {
 	due     int64  // epoch ms
-	outcome string // what the command reported; "": nothing
+	outcome string // the outcome that the release or reschedule command reported; "": none
 }
 
 func (v version) confirmed() bool { return v.outcome == "rescheduled" }
 
-// denied reports whether the command said that the change did not take effect.
+// denied reports whether the release or reschedule command said that the change did not take effect.
 func (v version) denied() bool {
 	return v.outcome == "already_sent" || v.outcome == "not_found" || v.outcome == "refused"
 }
 
-// dueOfCopy returns the due time that a release or reschedule has written into a copy, or 0.
+// dueOfCopy returns the new due time (epoch ms) in the copy of a record that a release or reschedule appended, or 0.
 func dueOfCopy(rec *kgo.Record) int64 {
 	due, _ := strconv.ParseInt(value(rec, "deliver-at"), 10, 64)
 	return due
 }
 
-// readVersions gives each record that a command tried to change its due times, in log order, with the reported outcomes.
-// The times come from the log, because a command that fails may have written copies without reporting them.
+// readVersions fills in the field versions of each record that a release or reschedule tried to change: its due times in log
+// order, each with the outcome that the command reported. The times come from the source topic, because a command that fails may
+// have written a change without reporting it.
 func (r *run) readVersions(ctx context.Context, want map[int]sourceRecord) error {
 	if r.o.changes == 0 {
 		return nil
@@ -53,7 +54,7 @@ func (r *run) readVersions(ctx context.Context, want map[int]sourceRecord) error
 		}
 		want[n] = w
 	}
-	for _, n := range l.replaced { // A replacement is a new record, with weaker promises than these checks assume.
+	for _, n := range l.replaced { // Do not check records that a command wrote anew; they have weaker guarantees.
 		delete(want, n)
 	}
 	for _, result := range r.changes {
@@ -74,12 +75,13 @@ func (r *run) readVersions(ctx context.Context, want map[int]sourceRecord) error
 	return nil
 }
 
-// version returns the index of the version with a due time, or -1.
+// version returns the index in a.versions of the given due time, or -1.
 func (a sourceRecord) version(due int64) int {
 	return slices.IndexFunc(a.versions, func(v version) bool { return v.due == due })
 }
 
-// lastConfirmed returns the index of the latest version that a command has confirmed, or 0.
+// lastConfirmed returns the index in a.versions of the last due time that a release or reschedule reported as applied. It
+// returns 0, the original due time, if there is none.
 func (a sourceRecord) lastConfirmed() (last int) {
 	for i, v := range a.versions {
 		if v.confirmed() {
@@ -89,8 +91,8 @@ func (a sourceRecord) lastConfirmed() (last int) {
 	return last
 }
 
-// asDelivered returns the record with the due time that a delivery claims, if that is one of its versions. Otherwise the
-// record keeps its first due time, and the delivery's delay-due header counts as changed.
+// asDelivered returns a with its due time set to the delay-due header of the delivery c, if that time is in a.versions.
+// Otherwise a keeps its original due time, and the checker later reports the header as wrong.
 func (a sourceRecord) asDelivered(c arrived) sourceRecord {
 	if due, _ := strconv.ParseInt(value(c.record, "delay-due"), 10, 64); a.version(due) >= 0 {
 		a.due = due
@@ -106,7 +108,8 @@ func (a sourceRecord) cancelledAt() int64 {
 	return a.endedBy.acked
 }
 
-// lastDue returns the latest time at which the record may fall due during the run, or 0.
+// lastDue returns the latest of the record's original and rescheduled due times, or 0. It ignores times so far ahead (see
+// farDelay) that they fall after the run.
 func (a sourceRecord) lastDue() (last int64) {
 	far := time.Now().Add(farDelay / 2).UnixMilli()
 	for _, v := range append([]version{{due: a.due}}, a.versions...) {
@@ -117,9 +120,9 @@ func (a sourceRecord) lastDue() (last int64) {
 	return last
 }
 
-// checkChanges checks that the commands told the truth. A record must arrive at its last confirmed due time, or at one
-// that a later, unconfirmed change asked for. A delivery at an earlier version is allowed only if a fault kept it from being
-// committed, and the confirmed version then still has to arrive.
+// checkChanges checks a record's deliveries against what the release and reschedule commands reported. The record must arrive
+// with its last confirmed due time, or with one that a later, unconfirmed change asked for. It may arrive with a superseded due
+// time only if a fault kept that delivery from being committed, and must then arrive again with the confirmed one.
 func (v *Verdict) checkChanges(n int, w sourceRecord, copies []arrived, r rules) {
 	if len(w.versions) == 0 || has(w.record, reasonHeader) {
 		return

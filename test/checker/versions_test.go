@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestVerdictDetectsBrokenChanges(t *testing.T) {
+func TestCheckerDetectsMishandledReschedules(t *testing.T) {
 	type delivery struct{ due, at int64 } // ms after the first due time
 	type faults struct{ undone, early, changed, twice, revived int }
 	const postponed = 60_000

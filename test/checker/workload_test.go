@@ -27,7 +27,7 @@ func TestDuplicateIsAllowedOnlyAroundOutage(t *testing.T) {
 	}
 }
 
-func TestPlanHasEveryWorkload(t *testing.T) {
+func TestWorkloadFlagsSetShareOfEachRecordKind(t *testing.T) {
 	o, err := parse(strings.Fields("-seed 1 -n 4000 -rate 1000 -targets 2 -lagging 4 -skewed 0.25 -backlog 1000 -roll 1"))
 	require.NoError(t, err)
 	seen := map[string]int{}

@@ -41,8 +41,8 @@ type operator struct {
 	seen      []string // every command's output and every page
 }
 
-// TestSpringAvroGuide uses the guide's files and commands as printed, apart from the addresses.
-func TestSpringAvroGuide(t *testing.T) {
+// TestSpringAvroGuideRunsAsPrinted uses the guide's files and commands as printed, apart from the addresses.
+func TestSpringAvroGuideRunsAsPrinted(t *testing.T) {
 	ok, why := testkafka.Available()
 	require.True(t, ok, why)
 	broker, registry := testkafka.Start(t, testkafka.WithClientCert()), testregistry.Start(t)

@@ -38,7 +38,7 @@ func pythonExample(t *testing.T, name string) snippet {
 	return snippet{pythonGuide, "python", string(text)}
 }
 
-func TestPythonGuidePrintsExamples(t *testing.T) {
+func TestPythonGuideMatchesExampleFiles(t *testing.T) {
 	want := []snippet{pythonExample(t, "orders.py"), pythonExample(t, "reports.py"), pythonExample(t, "receipts.py")}
 	require.Equal(t, want, blocks(t, pythonGuide))
 }
@@ -87,7 +87,7 @@ func (w workers) committed(t *testing.T, group string) (n int64) {
 	return n
 }
 
-func TestPythonConsumer(t *testing.T) {
+func TestPythonConsumerSurvivesRebalanceAndFaults(t *testing.T) {
 	broker, name := starterBroker(t), "py"+strings.ToLower(rand.Text()[:10])
 	t.Run("rebalance", func(t *testing.T) {
 		t.Parallel()

@@ -17,7 +17,7 @@ import (
 	"delay-scheduler/internal/testing/testregistry"
 )
 
-func TestConfluentSerializers(t *testing.T) {
+func TestConfluentSerializerOutputIsDecoded(t *testing.T) {
 	r := testregistry.Start(t)
 	var stderr strings.Builder
 	python := exec.CommandContext(t.Context(), path(t, installed+"/venv/bin/python"), "-B", "testdata/serialize.py", r.URL)

@@ -29,7 +29,7 @@ type probe struct {
 	*testproc.Process
 }
 
-func TestSpringStarter(t *testing.T) {
+func TestSpringStarterWorksOnBoot3And4(t *testing.T) {
 	broker := starterBroker(t)
 	for _, starter := range []string{boot3, boot4} {
 		t.Run(starter, func(t *testing.T) {
@@ -228,7 +228,7 @@ func (p probe) checkSuccessor(t *testing.T, successor *testproc.Process) {
 	require.Empty(t, testkafka.ReadOn(t, p.broker, p.redelivery("kill", "receipts"), 0, patience, 200*time.Millisecond))
 }
 
-func TestSpringExampleOnDev(t *testing.T) {
+func TestSpringExampleRunsOnEmbeddedBroker(t *testing.T) {
 	broker, err := port.Free()
 	require.NoError(t, err)
 	args := []string{"dev", "--data", t.TempDir(), "--listen", broker}

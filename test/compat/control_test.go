@@ -67,7 +67,7 @@ func TestCancelsSurviveUpgradeAndRollback(t *testing.T) {
 }
 
 // The test uses 20 lanes, because the commit format ds1 can store horizons for only 15.
-func TestManyLanesSurviveUpgradeAndRollback(t *testing.T) {
+func TestProgressOfManyTargetsSurvivesVersionChange(t *testing.T) {
 	eachCommit(t, "0.2.0", func(t *testing.T, from, to version) {
 		const lanes = 20
 		d := deploy(t, 1, "")

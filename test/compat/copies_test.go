@@ -69,7 +69,7 @@ func TestCarriedCopiesSurviveUpgradeAndRollback(t *testing.T) {
 }
 
 // 0.2.0 does not carry held records, but it must hold the copies that later versions make of them.
-func TestCarriedCopyStaysOnHoldAfterRollback(t *testing.T) {
+func TestCopiedRecordAwaitsOperatorAfterRollback(t *testing.T) {
 	eachRelease(t, "0.2.0", func(t *testing.T, release version) {
 		const day = 24 * time.Hour
 		d := deploy(t, 2, "").with("-delay]", "-delay], carry: true").exactlyOnce()

@@ -20,7 +20,7 @@ type devBroker struct {
 
 func (b devBroker) Addrs() []string { return []string{b.addr} }
 
-func TestDevDirectorySurvivesUpgrade(t *testing.T) {
+func TestDevModeDataSurvivesUpgrade(t *testing.T) {
 	eachRelease(t, "0.1.0", func(t *testing.T, release version) {
 		for name, end := range map[string]func(*server){"stopped": (*server).stop, "killed": (*server).Kill} {
 			t.Run(name, func(t *testing.T) { t.Parallel(); upgradeDev(t, release, end) })

@@ -2,5 +2,5 @@
 // interfaces, stored data, rollback and mixed groups. The tests have the build tag compat; run them with `make test-compat`.
 //
 // Each test names the release that introduced its feature, and runs against that release and all later ones.
-// Tests of behaviour that only 0.1.0 has use the variable v010.
+// Tests of behaviour that is specific to release 0.1.0 run against the variable v010 instead.
 package compat

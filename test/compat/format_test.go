@@ -38,7 +38,7 @@ func (d *deployment) pendingIn(partitions int) []*kgo.Record {
 }
 
 // Each version takes a turn as group leader, which must tell the members which commit formats all of them can read.
-func TestCommitFormatStaysDS1WithOldMember(t *testing.T) {
+func TestOldMemberKeepsGroupOnOldCommitFormat(t *testing.T) {
 	t.Parallel()
 	bothWays(t, v010, func(t *testing.T, from, to version) {
 		const partitions = 4

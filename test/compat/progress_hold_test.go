@@ -41,7 +41,7 @@ func (d *deployment) runWithBacklog(partitions int) (s *server, target string, d
 	return s, target, delivered, backlog
 }
 
-func TestRollbackPutsOverdueBacklogOnHold(t *testing.T) {
+func TestOverdueBacklogAwaitsOperatorAfterRollback(t *testing.T) {
 	eachDelivery(t, "0.1.0", 1, func(t *testing.T, d *deployment, release version) {
 		s, target, want, backlog := d.runWithBacklog(1)
 		s.stop()
@@ -62,7 +62,7 @@ func TestRollbackPutsOverdueBacklogOnHold(t *testing.T) {
 }
 
 // After a rollback, the old release commits an ordinary hold. So an operator must still decide on it after the next upgrade.
-func TestHoldFromRollbackSurvivesNextUpgrade(t *testing.T) {
+func TestUpgradeAfterRollbackStillAwaitsOperator(t *testing.T) {
 	const partitions = 3 // With the retry partition, each member gets two.
 	eachRelease(t, "0.1.0", func(t *testing.T, release version) {
 		d := deploy(t, partitions, "").with("\nsources:", smallCommits)
@@ -84,7 +84,7 @@ func TestHoldFromRollbackSurvivesNextUpgrade(t *testing.T) {
 }
 
 // The rollback restores the earlier configuration together with the old release, as `helm rollback` does.
-func TestRollbackAfterRuleChangePutsRecordsOnHold(t *testing.T) {
+func TestRollbackWithConfigChangeAwaitsOperator(t *testing.T) {
 	eachDelivery(t, "0.1.0", 1, func(t *testing.T, d *deployment, release version) {
 		want, pending := d.scatter(later)
 		s := d.start(current, "run")
@@ -107,7 +107,7 @@ func TestRollbackAfterRuleChangePutsRecordsOnHold(t *testing.T) {
 	})
 }
 
-func TestRollbackKeepsExistingHold(t *testing.T) {
+func TestRecordsStillAwaitOperatorAfterRollback(t *testing.T) {
 	eachRelease(t, "0.1.0", func(t *testing.T, release version) {
 		// Both partitions already have a hold. Partition 1 also gets a backlog, so the rollback must widen its hold.
 		d := deploy(t, 2, "").with("\nsources:", smallCommits)
@@ -141,7 +141,7 @@ func TestRollbackKeepsExistingHold(t *testing.T) {
 
 // After a rollback, the old release must not send a cancelled record or the original of a carried copy, although both
 // are due and their target is resumed. Partition 1 also has a backlog for a paused target.
-func TestRollbackKeepsCancelsAndCopies(t *testing.T) {
+func TestRollbackSendsNoCancelledOrReplacedRecord(t *testing.T) {
 	eachDelivery(t, "0.2.0", 2, func(t *testing.T, d *deployment, release version) {
 		d.retain(24 * time.Hour)
 		d = d.with("-delay]", "-delay], carry: true")
@@ -188,7 +188,7 @@ func TestRollbackKeepsCancelsAndCopies(t *testing.T) {
 }
 
 // Following docs/operate/upgrade.md must avoid a hold, despite both of its usual causes: a backlog and a rule change.
-func TestDocumentedRollbackPutsNoRecordOnHold(t *testing.T) {
+func TestDocumentedRollbackNeedsNoOperatorDecision(t *testing.T) {
 	eachDelivery(t, "0.1.0", 1, func(t *testing.T, d *deployment, release version) {
 		s, target, want, backlog := d.runWithBacklog(1)
 		s.stop()

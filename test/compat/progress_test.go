@@ -121,7 +121,7 @@ func (s *server) awaitUnheld(pending int) {
 	s.requireMetadataAccepted()
 }
 
-func TestExactProgressStartsWhenOldVersionLeaves(t *testing.T) {
+func TestProgressTopicIsUsedOnceOldVersionLeaves(t *testing.T) {
 	const partitions = 3 // With the retry partition, each member gets two.
 	eachDelivery(t, "0.1.0", partitions, func(t *testing.T, d *deployment, release version) {
 		want, pending := d.scatter(later, later, later)
@@ -154,7 +154,7 @@ func (d *deployment) withOtherRules() *deployment {
 	return d.with("-delay]", "-delay], max_delay: 1000h")
 }
 
-func TestExactProgressStopsWhenOldVersionJoins(t *testing.T) {
+func TestProgressTopicIsUnusedOnceOldVersionJoins(t *testing.T) {
 	const partitions = 3 // With the retry partition, each member gets two.
 	eachDelivery(t, "0.1.0", partitions, func(t *testing.T, d *deployment, release version) {
 		want, pending := d.scatter(later, later, later)
@@ -175,7 +175,7 @@ func TestExactProgressStopsWhenOldVersionJoins(t *testing.T) {
 	})
 }
 
-func TestRollbackFromExactProgressRepeatsNothing(t *testing.T) {
+func TestRollbackFromProgressTopicRepeatsNothing(t *testing.T) {
 	eachDelivery(t, "0.1.0", 1, func(t *testing.T, d *deployment, release version) {
 		want, pending := d.scatter(later)
 		// The old release must send this pending record, although the commit marks later records as complete.

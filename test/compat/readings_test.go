@@ -66,7 +66,7 @@ func TestNullHeadersKeepTheirOutcome(t *testing.T) {
 }
 
 // No commit of 0.2.0 lists what it has replaced, and this one does not even say how far the log was read.
-func TestUpgradeToKeyScopeRevivesNothing(t *testing.T) {
+func TestPerKeyNamesUpgradeSendsNoReplacedRecord(t *testing.T) {
 	t.Parallel()
 	d := deploy(t, 1, "")
 	remind := func(key string) *kgo.Record { return named(d.delayed(0, key, time.Hour), "reminder") }

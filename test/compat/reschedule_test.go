@@ -14,7 +14,7 @@ import (
 )
 
 // The originals are overdue behind a pause and above the committed offset, so a release that missed a copy would send them.
-func TestPostponementSurvivesRollback(t *testing.T) {
+func TestRescheduledDueTimeSurvivesRollback(t *testing.T) {
 	eachDelivery(t, "0.2.0", 1, func(t *testing.T, d *deployment, release version) {
 		d.cli(current, "targets", "pause", d.name)
 		d.produce(d.delayed(0, "pin", 24*time.Hour))

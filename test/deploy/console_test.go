@@ -29,7 +29,7 @@ func (r release) effective(t *testing.T, workload string) effective {
 	return load(t, r.config(), environment(t, r.pods()[workload].Spec.Containers[0]))
 }
 
-func TestConsoleServiceSelectsCompleteConsole(t *testing.T) {
+func TestConsoleServicePrefersDLQPods(t *testing.T) {
 	for set, want := range map[string]struct{ workload, server string }{
 		"networkPolicy.enabled=true":      {schedulers, ""},
 		"dlq.enabled=true":                {dlqPods, "http://" + console + ":8080"},
@@ -102,7 +102,7 @@ func TestChartRejectsBadIngress(t *testing.T) {
 	}
 }
 
-func TestPlainConsoleManifestsAgree(t *testing.T) {
+func TestConsoleServicePolicyAndIngressMatch(t *testing.T) {
 	service := decode[corev1.Service](t, "console-service.yaml", "v1 Service")
 	policy := decode[networkingv1.NetworkPolicy](t, "console-networkpolicy.yaml", "networking.k8s.io/v1 NetworkPolicy")
 	ingress := decode[networkingv1.Ingress](t, "console-ingress.yaml", "networking.k8s.io/v1 Ingress")
@@ -112,7 +112,7 @@ func TestPlainConsoleManifestsAgree(t *testing.T) {
 }
 
 // "helm upgrade --reuse-values" renders the templates with the released chart's defaults, which lack the new values.
-func TestChartRendersWithoutNewValues(t *testing.T) {
+func TestChartRendersWithOldReleaseValues(t *testing.T) {
 	r := render(t, schedulers, "--set", "service=null,ingress=null,token.readSecret=null,networkPolicy.console=null",
 		"--set", "dlq.enabled=true,networkPolicy.enabled=true")
 	require.Equal(t, corev1.ServiceTypeClusterIP, named[corev1.Service](t, r, console).Spec.Type)

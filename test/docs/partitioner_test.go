@@ -13,8 +13,8 @@ import (
 // confluent-kafka for Python or .NET, or sarama.
 var otherPartitioner = regexp.MustCompile(`\b(kcat|kafkacat)\b.* -P\b|= (confluent_kafka\.)?Producer\(|new ProducerBuilder<|sarama\.New(Sync|Async)Producer\(`)
 
-// TestExamplesUseOnePartitioner keeps every printed producer on murmur2, so that one example can cancel another's record.
-func TestExamplesUseOnePartitioner(t *testing.T) {
+// TestExamplesUseMurmur2Partitioner keeps every printed producer on murmur2, so that one example can cancel another's record.
+func TestExamplesUseMurmur2Partitioner(t *testing.T) {
 	repo, examples := load(t, os.DirFS("../..")), 0
 	notes, err := os.ReadFile("../../deploy/helm/templates/NOTES.txt")
 	require.NoError(t, err)

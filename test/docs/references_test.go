@@ -22,9 +22,9 @@ func TestDocLinksAndCitedTestsExist(t *testing.T) {
 	}
 }
 
-// TestReleasedLinksResolve checks the links in the alert rules, dashboards and systemd unit of
+// TestDocLinksInPastReleasesStillResolve checks the links in the alert rules, dashboards and systemd unit of
 // each release. Users keep those files after an upgrade, so the pages and anchors must stay.
-func TestReleasedLinksResolve(t *testing.T) {
+func TestDocLinksInPastReleasesStillResolve(t *testing.T) {
 	repo := load(t, os.DirFS("../.."))
 	list, err := os.ReadFile("testdata/released-links.txt")
 	require.NoError(t, err)

@@ -1,2 +1,3 @@
-// Package schedules tests recurring schedules through the binary. It uses no product code to write or judge them.
+// Package schedules tests recurring schedules through the scheduler binary. It imports no product code to create the schedules
+// or to check their runs.
 package schedules

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestHoldIsDecidedInConsole(t *testing.T) {
+func TestOperatorSendsOrDropsHeldRecords(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, sharedBroker(t))
 	for i, key := range []string{"dropped", "sent"} {

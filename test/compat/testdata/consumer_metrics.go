@@ -1,5 +1,5 @@
-// This program prints the metrics that the Go consumer registers. It is compiled against
-// both versions. Its argument is a broker's address.
+// This program prints the metrics that the Go consumer registers. The compatibility test compiles it against a release and
+// against this checkout. Its argument is a broker's address.
 package main
 
 import (
