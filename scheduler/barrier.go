@@ -12,17 +12,19 @@ import (
 
 const (
 	barrierBackoff = 100 * time.Millisecond // wait after a failed request
-	barrierRefresh = time.Second            // wait between requests until reading reaches the last high watermark
-	barrierSlow    = 250 * time.Millisecond // after this wait, payloads of blocked lanes are evicted first
-	barrierGrace   = 2 * time.Second        // a longer wait is reported as degraded
-	noTime         = -1                     // a time in epoch ms that is before every due time
+	barrierRefresh = time.Second            // wait between high watermark requests while reading is still below the last answer
+	// A target whose records the read barrier has blocked for barrierSlow counts as failing, so its payloads are evicted first.
+	barrierSlow  = 250 * time.Millisecond
+	barrierGrace = 2 * time.Second // a longer wait at the read barrier is reported as degraded
+	noTime       = -1              // a time in epoch ms that is before every due time
 )
 
 var errNoWatermarks = errors.New("the log does not implement scheduler.Watermarker")
 
-// barrier is a partition's read barrier, which makes a cancel win if Kafka acknowledged it before the due time. A named record is
-// sent only after the partition was read up to a high watermark requested at or after the record's due time. After an assignment,
-// nothing is sent until the last control record or accepted copy that the commit knows of is read again.
+// barrier is a partition's read barrier: it delays due records until every cancel that Kafka acknowledged before their due time has
+// been read. A record with a delay-name is sent only after the partition was read up to a high watermark requested at or after the
+// record's due time. After an assignment, nothing is sent until the reader has passed the last cancel by offset and the last
+// accepted copy that the commit mentions.
 //
 // One high watermark request is outstanding at a time, and serves all records that were due when it was sent.
 type barrier struct {
@@ -40,13 +42,15 @@ type barrier struct {
 	turn    readState
 	scan    scan
 
-	blocked      int64         // the highest offset that had to wait in the last turn; -1: none
+	blocked      int64         // the highest offset that the barrier blocked in the last turn; -1: none
 	blockedSince time.Duration // boot time; never: nothing is blocked
 }
 
 type readState struct {
-	at                       int64 // the time, in epoch ms
-	position, scanned, floor int64 // how far the reader and the read-ahead scan have read; the commit's floor
+	at int64 // the time, in epoch ms
+	// position and scanned are how far the reader and the read-ahead scan have read. floor is the offset after the last cancel by
+	// offset or accepted copy; nothing is sent until reading reaches it.
+	position, scanned, floor int64
 }
 
 type watermark struct {
@@ -109,8 +113,8 @@ func (b *barrier) accept(store *pending.Store, w watermark) {
 	}
 }
 
-// advance unblocks records once the partition is read far enough. Call it before each turn's sends. Set carrying while copies are
-// being written, so that a read-ahead scan can accept or reject them if the reader is stalled.
+// advance unblocks records once the partition is read far enough. Call it before each turn's sends. Set carrying while copies of
+// old records are being appended: if a full index stops the reader, advance then starts a scan that reads those copies.
 func (b *barrier) advance(store *pending.Store, r *reader, carrying bool, now int64) {
 	s, position := &b.scan, store.Offsets().Next()
 	if s.outdated(position) {
@@ -137,7 +141,7 @@ func (b *barrier) advance(store *pending.Store, r *reader, carrying bool, now in
 }
 
 // clear lifts the read barrier once the reader or the read-ahead scan has reached the awaited high watermark, and reports whether
-// it did. uncovered is true if a blocked record was read after the scan began, so that the scan cannot unblock it.
+// it did. A scan unblocks only records that were read before it began; uncovered is true if a later record is blocked.
 func (b *barrier) clear(uncovered bool) bool {
 	switch s := &b.scan; {
 	case b.turn.position >= b.target.offset:
@@ -172,8 +176,8 @@ func (b *barrier) cut(store *pending.Store, batch []bucket.Entry) []bucket.Entry
 	return batch
 }
 
-// ask requests the high watermark if a record is blocked or the reader is stalled, and returns when to call ask again. Call it
-// after each turn's sends. For a stalled reader, the answer starts a scan for cancels that may free memory.
+// ask requests the high watermark if a due record is blocked or the reader has stopped (stalled), and returns when to call ask
+// again. Call it after each turn's sends. For a stopped reader, the answer starts a scan for cancels, which may free memory.
 func (b *barrier) ask(stalled bool, boot time.Duration) (wakeAt time.Duration) {
 	if b.blockedSince = min(b.blockedSince, boot); b.blocked < 0 {
 		b.blockedSince = never

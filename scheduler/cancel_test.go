@@ -85,7 +85,7 @@ func TestCancelAndReplaceByNameRemoveRecord(t *testing.T) {
 	})
 }
 
-func TestUnnamedRecordsSkipReadBarrier(t *testing.T) {
+func TestUnnamedRecordsDoNotWaitForHighWatermark(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.topic.addNamed("later", "a", time.Hour)
 		w.scatter(100, time.Second, time.Minute)
@@ -373,7 +373,7 @@ func TestUpgradeDeadLettersNewlyInvalidRecord(t *testing.T) {
 	})
 }
 
-func TestControlRecordSurvivesCrash(t *testing.T) {
+func TestCancelByOffsetSurvivesCrash(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.topic.fetchTime, w.out.slow["slow"] = 100*time.Millisecond, 10*time.Second
 		pin := w.topic.add("a", time.Hour)
@@ -470,7 +470,7 @@ func TestCancelledRecordStaysUnsentAfterHoldEnds(t *testing.T) {
 	})
 }
 
-func TestTruncatedControlRecordDoesNotBlockSending(t *testing.T) {
+func TestTruncatedCancelByOffsetDoesNotBlockSending(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		pin := w.topic.add("a", time.Minute)
 		control := w.control(w.topic.add("a", time.Hour))

@@ -26,8 +26,9 @@ type canceller struct {
 	collisions collisions
 	commitSoon func()
 
-	// repeating is true while a rebuild rereads cancels, and turns the cancel metrics off. The previous owner has counted most of them
-	// already, and a cancel of a record below the committed offset would be miscounted as unmatched.
+	// repeating is true while the partition is read again after an assignment or reset, and turns the cancel metrics off. The
+	// previous owner has already counted most of these cancels. Also, a cancel of a record below the committed offset would be
+	// miscounted as unmatched.
 	repeating    bool
 	scannedBelow int64 // cancels below this offset may have been applied already by the read-ahead scan
 	receiptAt    time.Duration
@@ -74,8 +75,8 @@ func (c *canceller) apply(store *pending.Store, rec *delay.Record, e delay.Effec
 	return false
 }
 
-// applyAhead applies a cancel, replacement or copy that was found by scanning ahead of a stalled reader. The reader still passes
-// the same record to canceller.apply later.
+// applyAhead applies a cancel, replacement or copy that the read-ahead scan has found while a full index stops the main reader. The
+// main reader still processes the same record later.
 func (c *canceller) applyAhead(store *pending.Store, rec *delay.Record, s *scan) {
 	c.scannedBelow = max(c.scannedBelow, rec.Offset+1)
 	e := c.effectOf(store.Offsets(), rec, true)
@@ -105,7 +106,8 @@ func (c *canceller) applyAhead(store *pending.Store, rec *delay.Record, s *scan)
 	}
 }
 
-// countEnded counts the records that the replacement or cancel at an offset has ended, and reports whether there are any.
+// countEnded adds to counter the pending records that were cancelled by the cancel or replacement at offset at. It reports whether
+// there were any.
 func (c *canceller) countEnded(counter prometheus.Counter, ended pending.Ended, name pending.Name, at int64) bool {
 	for range ended.Records {
 		c.count(counter, true)
@@ -131,8 +133,8 @@ func (c *canceller) controlled(rec *delay.Record) (offsets []int64, valid bool) 
 	return control.Offsets, true
 }
 
-// control cancels the offsets that a control record lists, and adds the outcomes to the commit unless they were added before.
-// moved[offset] is true if that record was already replaced by a carried copy further on in the log.
+// control applies a control record, which cancels records by offset. Unless that was done before, it adds each offset's outcome to
+// the commit, where the client reads it. moved[offset] is true if a copy further on in the log has replaced that record.
 func (c *canceller) control(store *pending.Store, control int64, listed []int64, moved map[int64]bool) {
 	offsets := store.Offsets()
 	if control < offsets.Floor() {
@@ -149,7 +151,8 @@ func (c *canceller) control(store *pending.Store, control int64, listed []int64,
 		switch deleted := offsets.CancelDeleted(at); {
 		case isPending && !moved[at]:
 			cancelled++
-		case deleted && c.source.Carry: // Kafka deleted the record, which may have been sent. Later copies are rejected.
+		// Kafka has deleted the record, and it may have been sent, so do not confirm the cancel. Later copies of it are rejected.
+		case deleted && c.source.Carry:
 			outcomes[i] = offset.InFlight
 		case outcomes[i] == offset.Cancelled:
 			outcomes[i] = offset.NotPending

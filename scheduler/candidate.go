@@ -19,7 +19,7 @@ type candidate struct {
 	undecided bool
 	from      int64 // offset of the first record, or the next offset to read if there is none yet; -1: nothing was read
 	skipped   int   // records skipped because they have no scheduler headers
-	examined  bool  // enough was read to judge the topic: up to its end at assignment, or foreignAfter records
+	examined  bool  // enough was read to tell whose topic it is: up to its end at assignment, or foreignAfter records
 }
 
 func (c *candidate) foreign() bool { return c.undecided && c.examined }
@@ -38,7 +38,8 @@ func (c *candidate) skip(b *Batch, end int64) {
 	c.examined = c.examined || c.skipped >= foreignAfter || b.Next >= min(end, b.LogEnd)
 }
 
-// examine looks for scheduler headers in a candidate partition's batch, and reports whether the batch may be stored.
+// examine looks for scheduler headers in a batch of a partition that may belong to another program. It reports whether the batch's
+// records may be scheduled.
 func (in *intake) examine(b *Batch) bool {
 	c := &in.candidate
 	if !slices.ContainsFunc(b.Records, func(r delay.Record) bool { return in.source.Rules.MeantForUs(r.Headers) }) {

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// slowGap is the normal pause after copying one record for carry. fastGap is the pause when carrying is behind schedule.
+	// slowGap is the normal pause for each record that is copied to save it from retention. fastGap applies when copying is behind
+	// schedule.
 	slowGap, fastGap = 800 * time.Microsecond, 125 * time.Microsecond
 	// One pass over the log reads at most carryPass records. One append has at most carryBytes, or a single record.
 	carryPass  = 1 << 14
@@ -22,13 +23,13 @@ const (
 	// rescueBytes limits the payload bytes in one pass that carries records from memory, after Kafka has deleted them. The limit is
 	// needed because a pass keeps its payloads allocated, even for records that are sent meanwhile.
 	rescueBytes = 4 << 20
-	// charactersPerCopy is how many characters of commit metadata are reserved for each carried copy being written, in case the commit
-	// must list it as rejected. A few suffice, because the adjacent offsets of a batch encode compactly.
+	// charactersPerCopy is the commit metadata reserved for each copy being written. If the copy is rejected, the commit must list
+	// its offset. A few characters suffice, because adjacent offsets encode compactly.
 	charactersPerCopy = 4
 	maxCopies         = 256
 	urgentBatches     = 4 // multiplies the batch size when Kafka will soon delete the records
-	// A commit should list at most one rejected copy per charactersPerRejection characters of its metadata limit. Beyond that, records
-	// that are due soon are not carried for now, because their copies would probably be rejected too.
+	// A commit should list at most one rejected copy per charactersPerRejection characters of its metadata limit. Beyond that,
+	// records that are due soon are not copied for now: they would probably be sent first, and their copies rejected too.
 	charactersPerRejection = 32
 
 	carryPause    = 25 * time.Millisecond // wait between passes
@@ -56,7 +57,7 @@ type carrier struct {
 	round     *round
 	passEnd   int64 // the offset at which the current pass ends; valid while the stream is open
 	rescuing  bool  // Kafka has deleted records that must now be copied from memory
-	asked     bool  // the carrier has, or waits for, its turn to carry (see carryTurns)
+	asked     bool  // the carrier has, or waits for, permission to carry (see carryTurns)
 	deadline  int64 // about when Kafka deletes the next record to carry, in epoch ms; 0: unknown
 
 	writing   bool
@@ -125,8 +126,8 @@ func (c *carrier) nextWork(store *pending.Store) int64 {
 	return c.roundAt
 }
 
-// advance does the next step of carrying, and returns the boot time at which to call it again. A non-empty blocked says why no
-// copies may be written now. judged is the offset below which every copy has been accepted or rejected.
+// advance does the next step of copying old pending records, and returns the boot time at which to call it again. A non-empty
+// blocked says why no copies may be written now. Every copy below the offset judged has been read back and accepted or rejected.
 func (c *carrier) advance(store *pending.Store, blocked string, judged int64, limit int, now int64, boot time.Duration) time.Duration {
 	if retention := c.s.opts.retention(c.claim.Topic).Milliseconds(); retention != c.retention {
 		c.reset()
@@ -247,7 +248,7 @@ func (c *carrier) copyOf(rec *delay.Record, held, cautious bool, now int64) (_ d
 		write = delay.HeldCopyOf
 	case now < half && (ref != nil || req.Due <= half),
 		!late && (cautious && dueSoon || c.copies.isInFlight(rec.Offset)),
-		late && !c.copies.free(rec.Offset): // A record can wait in the forwarder for ever, if its transactions fail.
+		late && !c.copies.free(rec.Offset): // Take the record back: failing transactions could keep it in the forwarder for ever.
 		c.round.againAt = min(c.round.againAt, half)
 		return delay.Outgoing{}, false
 	}

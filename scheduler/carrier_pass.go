@@ -75,8 +75,8 @@ func (c *carrier) readLog(store *pending.Store) bool {
 	return true
 }
 
-// knownPending reports whether a record is certainly pending. Under exactly-once, a change of the source's settings can
-// leave it unknown whether a record was delivered; the result is then false.
+// knownPending reports whether a record is certainly still pending. Under exactly-once, it returns false if a change of the
+// source's settings has left it unknown whether the record was delivered.
 func (c *carrier) knownPending(offsets *offset.Tracker, at int64) bool {
 	return offsets.IsPending(at) && (c.s.opts.TransactionInterval == 0 || !offsets.IsUnsure(at))
 }
@@ -94,7 +94,7 @@ func (c *carrier) accept(store *pending.Store, b Batch, open bool) {
 	switch {
 	case !open:
 		c.close()
-		c.s.carrying.request(c) // Queue again at once, to keep carrying if our records are still the oldest.
+		c.s.carrying.request(c) // Ask again at once for permission to carry: our records may still be the oldest.
 		c.round.next, c.notBefore = c.passEnd, max(c.notBefore, boot+carryPause)
 	case b.Lost > 0: // Kafka has deleted the records, so the next pass copies them from memory.
 		c.endPass()

@@ -72,7 +72,7 @@ func TestOldestRecordsAreCarriedFirst(t *testing.T) {
 	})
 }
 
-func TestPartitionWithOldestRecordsKeepsCarrying(t *testing.T) {
+func TestCarryPrefersPartitionWithOldestRecords(t *testing.T) {
 	const n = carryPass + 1
 	withHarness(t, func(t *testing.T, w *harness) {
 		topics := w.manyCarriers(3 * carriers)
@@ -94,7 +94,7 @@ func TestPartitionWithOldestRecordsKeepsCarrying(t *testing.T) {
 	})
 }
 
-func TestUnreadablePartitionLetsOthersCarry(t *testing.T) {
+func TestUnreadablePartitionDoesNotBlockCarry(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		topics := w.manyCarriers(3 * carriers)
 		w.addToEach(topics)

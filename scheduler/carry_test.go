@@ -303,7 +303,7 @@ func TestTruncatedCopyMakesOriginalPendingAgain(t *testing.T) {
 	}
 }
 
-func TestCopyAtReusedOffsetIsRechecked(t *testing.T) {
+func TestCopiesAreCheckedAgainAfterLogTruncation(t *testing.T) {
 	withCarry(t, time.Hour, func(_ *testing.T, w *verifier) {
 		delivered, pending := w.add("", time.Second), w.add("", time.Minute)
 		stale, fresh := w.copyOf(delivered), w.copyOf(pending)

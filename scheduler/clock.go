@@ -28,7 +28,7 @@ type Clock struct {
 
 	mu        sync.Mutex    // guards the fields below; all partitions share the Clock
 	baseline  time.Duration // wall minus boot time when wall time was last trusted
-	jump      time.Duration // how far wall time is ahead of the baseline; 0: it is trusted
+	jump      time.Duration // size of the forward jump that is being ignored; 0: wall time is trusted
 	jumps     int           // number of jumps so far, trusted or not
 	refuted   bool          // the brokers' clocks did not make the same jump
 	brokerErr error         // why the brokers' time is unavailable
@@ -43,9 +43,9 @@ func NewClock(wall func() time.Time, boot func() time.Duration, maxSkew time.Dur
 	return c
 }
 
-// sample reads the boot clock and then the wall clock, and returns both with their difference. Keep this order. A process pause
+// sample reads the boot clock and then the wall clock, and returns both with their difference. Keep this order: a process pause
 // between the reads then looks like a forward jump, which the next sample undoes. In the other order the pause would look like a
-// step back, which Clock trusts, and every later sample would then show a jump.
+// step back. Clock accepts every step back, so all later samples would seem to have jumped forward.
 func (c *Clock) sample() (wall time.Time, boot, diff time.Duration) {
 	boot = c.boot()
 	wall = c.wall()

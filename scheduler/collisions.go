@@ -11,10 +11,12 @@ import (
 	"delay-scheduler/scheduler/internal/pending"
 )
 
-// collisionReportedFor is how long the process reports itself degraded after a collision of names.
+// collisionReportedFor is how long the process reports itself degraded after a record has cancelled one with the same delay-name
+// but another key.
 const collisionReportedFor = 15 * time.Minute
 
-// collisions reports the replacements and cancels that end the record of another key, which the partition scope of names allows.
+// collisions reports each cancel or replacement that removes a pending record with the same delay-name but another key. That can
+// happen when sources[].names is "partition".
 type collisions struct {
 	*scope
 
@@ -22,12 +24,12 @@ type collisions struct {
 	from    int64 // an earlier owner has reported the collisions below this offset
 
 	count  int
-	latest int64  // the offset of the replacement or cancel
-	name   []byte // its delay-name
+	latest int64  // offset of the latest cancel or replacement that collided
+	name   []byte // the delay-name of that record
 	at     time.Duration
 }
 
-// add reports that the record at an offset has ended the record of another key.
+// add counts a collision: the record at offset at has cancelled a record with the same name but another key.
 func (c *collisions) add(name pending.Name, at int64) {
 	if at < c.from {
 		return

@@ -34,8 +34,9 @@ func (p *partition) commit(boot time.Duration) {
 	}
 }
 
-// carry does the next step of carrying, and returns the boot time at which to call it again. Copies are written only
-// while the partition can commit, because the next owner learns from the commit which copies were accepted.
+// carry does the next step of copying old pending records before retention deletes them, and returns the boot time at which to call
+// it again. Copies are written only while the partition can commit, because the commit tells the next owner which copies replaced
+// their originals.
 func (p *partition) carry(now int64, boot time.Duration) time.Duration {
 	if p.carrier == nil {
 		return never
@@ -49,7 +50,7 @@ func (p *partition) carry(now int64, boot time.Duration) time.Duration {
 		blocked = "the group has an old member, or commit.format is ds1: upgrade all members, and remove that setting"
 	case !p.phase.sends(), !c.leased(boot), p.drains.resetting(), !p.progress.mayCarry(p.store.Offsets()):
 		blocked = "the partition cannot commit at the moment"
-	case !p.intake.rebuild.judged(p.store.Offsets()): // Read on before carrying: the log may already have copies.
+	case !p.intake.rebuild.judged(p.store.Offsets()): // Read on first: the log may already have copies of these records.
 		return never
 	case offset.Version(c.previous().metadata) < 3:
 		blocked = "no commit has room for copies yet: check the commit errors, or raise commit.metadata_limit"
@@ -61,7 +62,7 @@ func (p *partition) carry(now int64, boot time.Duration) time.Duration {
 }
 
 // format returns the metadata format for the next commit. Under exactly-once, or once a target was paused or rate-limited, it
-// prefers the format that stores each lagging target's progress separately, so that a crash does not repeat those records.
+// prefers the format that stores each lagging target's progress separately. A crash then does not repeat the records already sent.
 func (p *partition) format() offset.Format {
 	return p.committer.format(p.sender.limits.used() || p.transactions != nil)
 }
@@ -70,7 +71,7 @@ func (p *partition) commitMode() commitMode {
 	switch {
 	case !p.phase.sends() && p.phase != draining, !p.intake.hasProgress(p.store):
 		return commitNever
-	case p.drains.active(forTruncation): // The completed set would mark new records at reused offsets as done.
+	case p.drains.active(forTruncation): // A commit now would mark new records at the truncated offsets as done.
 		return commitNever
 	case p.drains.awaitsCommit():
 		return commitFinal

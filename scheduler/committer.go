@@ -53,8 +53,8 @@ type committer struct {
 	jumpedAt time.Duration
 
 	dirty          bool // there is progress since the last commit was sent
-	read           bool // there is uncommitted progress, of a kind that the next owner could recover from the log
-	urgent         bool // a cancel request waits for its receipt in the next commit
+	read           bool // records were read since the last commit; losing that progress only means reading them again
+	urgent         bool // a client waits for the next commit to learn the outcome of its cancel or reschedule
 	inFlight       bool // a commit is unanswered; only one is sent at a time
 	postponed      bool // the next commit waits for a write to the progress topic
 	sent, accepted sentCommit
@@ -66,10 +66,10 @@ type committer struct {
 
 	limit   int   // maximum metadata length
 	dropped int64 // completions that did not fit into the last commit
-	crowded bool  // more targets lag than can have a horizon
+	crowded bool  // more targets are behind than the commit can track separately
 }
 
-// sentCommit is a commit that this process has sent. A nonce in its metadata tells it from other members' commits.
+// sentCommit is a commit that this process has sent. A nonce in its metadata distinguishes it from other members' commits.
 type sentCommit struct {
 	offset   int64
 	metadata string
@@ -134,7 +134,7 @@ func (c *committer) markRead() { c.read = true }
 
 func (c *committer) markUrgent() { c.dirty, c.urgent = true, true }
 
-// settled reports whether every completed record is committed. Records that were only read do not count as uncommitted.
+// settled reports whether all completed records are committed and no commit is in flight. Progress in reading alone is ignored.
 func (c *committer) settled() bool { return !c.dirty && !c.inFlight }
 
 // saved reports whether all progress was committed under the current session.
@@ -177,7 +177,7 @@ func (c *committer) due(mode commitMode, batchAt, boot time.Duration) bool {
 		at = boot
 	case mode == commitIdle:
 		at = min(c.repeatAt(), c.renewed+c.groupTimeout/renewalsPerTimeout)
-	case c.dirty, c.read, c.clock.unconfirmed(): // Checking a clock jump needs fresh commit timestamps.
+	case c.dirty, c.read, c.clock.unconfirmed(): // Commit timestamps show the brokers' time, to check a clock jump.
 		at = c.sent.at + c.interval
 	}
 	if at = min(at, batchAt); c.failures > 0 {
@@ -189,8 +189,9 @@ func (c *committer) due(mode commitMode, batchAt, boot time.Duration) bool {
 	return boot >= at
 }
 
-// format returns the newest commit metadata format that all group members can read. An old release that met a newer format would
-// repeat records and forget holds. If the members' releases are not known yet, the last commit's format is kept.
+// format returns the newest commit metadata format that all group members can read. An old release cannot read a newer format, so
+// it would send records again and forget which ones are held for an operator. If the members' releases are not known yet, the last
+// commit's format is kept.
 func (c *committer) format(limited bool) offset.Format {
 	all, known := true, true
 	if c.upgraded != nil {

@@ -23,7 +23,7 @@ func commitAt(c *committer, boot time.Duration, size int) error {
 	return c.finish(<-c.results)
 }
 
-func TestNextCommitTimeDependsOnModeAndErrors(t *testing.T) {
+func TestCommitTimingFollowsPartitionStateAndErrors(t *testing.T) {
 	c, g := startCommitter()
 	next := func(mode commitMode) time.Duration {
 		if c.due(mode, never, 0) {
@@ -77,7 +77,7 @@ func TestCommitterRecognizesItsOwnLastCommit(t *testing.T) {
 	require.False(t, c.owns(Claim{Committed: 1, Metadata: "y"}))
 }
 
-func TestLargeCommitMetadataLowersLimits(t *testing.T) {
+func TestLargeCommitLowersInFlightAndSizeLimits(t *testing.T) {
 	c, g := startCommitter()
 	r := newPredicted(&commitParts{committer: c})
 	for range 10 {

@@ -32,8 +32,8 @@ type Batch struct {
 	// Truncated says that the log was truncated below the read position, even if it has grown again since. Reading continues at the
 	// truncation point.
 	Truncated bool
-	// Reached is the furthest offset read so far, with its leader epoch. It is never below the position given to Resumer.Resume. In a
-	// Truncated batch, a known epoch here proves that the records below Batch.Next are unchanged.
+	// Reached is the furthest offset read so far, with its leader epoch. It is never below the position given to Resumer.Resume. If a
+	// Truncated batch has a known epoch here, the records below Batch.Next are unchanged.
 	Reached offset.Position
 	// Hanging is a transaction that has been open for too long, or nil. It begins at LogEnd, and no later record can be
 	// read.
@@ -83,7 +83,8 @@ type Resumer interface {
 	Resume(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position) Stream
 }
 
-// Watermarker is a Log that can ask for a partition's high watermark. Without one, records with a delay-name are never sent.
+// Watermarker is a Log that can ask for a partition's high watermark. If the Log is no Watermarker, records with a delay-name are
+// never sent, because the scheduler cannot tell whether it has read all their cancels.
 type Watermarker interface {
 	// HighWatermark returns the offset after the last replicated record, whether or not its
 	// transaction has ended. The request is sent to the leader after the call began.
@@ -140,8 +141,8 @@ type Claim struct {
 	KeptFor time.Duration
 	// Epoch is the leader epoch of the commit.
 	Epoch offset.Epoch
-	// OtherGroup names another scheduler group that has read the partition while our group has no commit for it. Overdue
-	// records are then held, because that group may have delivered them.
+	// OtherGroup names another scheduler group that has read the partition while our group has no commit for it. That group may have
+	// delivered the overdue records, so they wait for an operator's decision.
 	OtherGroup string
 }
 
@@ -178,14 +179,15 @@ type Port interface {
 	Ready() <-chan struct{}
 	// InFlight counts the entries that the port has accepted and Drain has not yet reported.
 	InFlight() int
-	// Held counts the entries in flight that wait for an unavailable dead-letter topic. They must not block other records.
+	// Held counts the entries in flight that wait for an unavailable dead-letter topic. The caller must not let them block other
+	// records.
 	Held() int
 	// SetLease sets the boot time after which nothing is produced.
 	SetLease(until time.Duration)
 	// Withdraw takes back the entries not yet given to a Kafka producer; Drain reports them. Send accepts nothing until Resume.
 	Withdraw()
 	Resume()
-	// Abandon stops waiting for the entries in flight, and reports them all as in doubt.
+	// Abandon stops waiting for the entries in flight, and reports them all as in doubt (possibly delivered).
 	Abandon()
 	Close()
 }
@@ -214,8 +216,8 @@ type Guard interface {
 	Take(target string, n int, now time.Duration) (may int, out bool)
 	// GiveBack refunds n records that Take allowed but that were not sent.
 	GiveBack(target string, n int)
-	// Failed tells the breaker that a retry has failed again, and how long ago. trial is true if the retry was a probe,
-	// sent by any process while the breaker was open.
+	// Failed tells the breaker that a retry has failed again, and how long ago. trial is true if the retry was a probe, that is, some
+	// process sent it while the breaker was open.
 	Failed(target string, trial bool, ago, now time.Duration)
 }
 
@@ -228,9 +230,8 @@ type Limit struct {
 // Limiter pauses targets and caps their rates. All partitions share it concurrently, and no method
 // may block. Dead letters do not pass through it.
 type Limiter interface {
-	// Take returns how many of n due records may be sent now, and counts them as sent. The others
-	// are offered again: at least every second under a pause, and otherwise every 50 ms.
-	// now is on the boot clock.
+	// Take returns how many of n due records may be sent now, and counts those as sent. The caller offers the remaining records
+	// again: at least every second under a pause, and otherwise every 50 ms. now is on the boot clock.
 	Take(target string, n int, now time.Duration) (may int, limit Limit)
 	// GiveBack refunds n records that Take allowed but that were not sent.
 	GiveBack(target string, n int)

@@ -33,14 +33,14 @@ type Batcher interface {
 	Batched() (n int, full bool)
 	// Batch appends to dst the entries that wait for a transaction. Entries whose target has failed are returned unsent instead.
 	Batch(dst []bucket.Entry) []bucket.Entry
-	// Seal returns the transaction's records in sending order. They are the entries from the latest call of Batch, up to and including
-	// the given (due time, offset) key. The other entries go back to the partition unsent.
+	// Seal closes the batch and returns the transaction's records in sending order. They are the entries from the latest call of
+	// Batch, up to and including the given (due time, offset) key. The later entries go back to the partition unsent.
 	Seal(last bucket.Key) []delay.Outgoing
 	// Unbatch returns all waiting records unsent, so that they do not overtake the records of a failed transaction.
 	Unbatch()
 }
 
-// Appender writes copies to source partitions.
+// Appender appends copies of pending records to their source partition, so that retention does not delete them.
 type Appender interface {
 	// Append writes records to a partition in order, and waits for all in-sync replicas or the end of ctx. It is called
 	// concurrently. end is the offset after the last record that is known to be written, or 0. A record that is
@@ -49,5 +49,5 @@ type Appender interface {
 	Append(ctx context.Context, topic string, partition int32, records []delay.Outgoing) (end int64, err error)
 }
 
-// ErrCopyRefused is wrapped by an Appender's error if only single records were refused.
+// ErrCopyRefused is wrapped by an Appender's error if the broker rejected individual records, not the whole request.
 var ErrCopyRefused = errors.New("the source topic refuses a copy")

@@ -39,7 +39,7 @@ func (c *copies) read(rec *delay.Record) (_ delay.Copy, own bool) {
 	return cp, cp.For(c.claim.TopicID, c.claim.Partition) && cp.Of < rec.Offset
 }
 
-// judge accepts or rejects a carried copy whose original was in the same partition. It calls add to make the copy pending; add
+// judge decides whether a copy replaces its original, a record in the same partition. It calls add to make the copy pending; add
 // returns false if the copy is already complete or an operator has dropped it.
 func (c *copies) judge(store *pending.Store, rec *delay.Record, cp delay.Copy, name pending.Name, add func() bool) {
 	c.free(cp.Of)
@@ -61,8 +61,9 @@ func (c *copies) judge(store *pending.Store, rec *delay.Record, cp delay.Copy, n
 	}
 }
 
-// applyAhead accepts or rejects a carried copy that was found by scanning ahead of a stalled reader. Accepting a copy for the first
-// time requires knowing what happened to its original, so the original must have been read before the scan began.
+// applyAhead accepts or rejects a copy that the read-ahead scan has found while a full index stops the main reader. A copy can be
+// newly accepted only if its original was read before the scan began, because only then is the original's state known. The result
+// is false if the copy came from another log.
 func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pending.Name, s *scan) (own bool) {
 	cp, own := c.read(rec)
 	if !own {
@@ -99,14 +100,15 @@ func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pendin
 	return true
 }
 
-// verdict returns whether a carried copy was already accepted or rejected, or else whether its original is still pending. If Kafka
-// has deleted the original, verdict uses the due time to decide whether the original may have been sent.
+// verdict returns the earlier decision about a copy (accepted or rejected), or else whether its original is still pending. If Kafka
+// has deleted the original, the due time decides whether the original may have been sent.
 func (c *copies) verdict(offsets *offset.Tracker, rec *delay.Record, cp delay.Copy) offset.Verdict {
 	verdict := offsets.Verdict(rec.Offset, cp.Of)
 	if verdict != offset.OriginalUnknown {
 		return verdict
 	}
-	// A client may copy a record that was sent long ago, and the new due time does not tell whether it was.
+	// The original is unknown, and a client has rescheduled it. It may have been sent long ago, which the copy's new due time cannot
+	// show, so treat it as sent.
 	if cp.ChangesDue(rec) && !offsets.VerdictLost(rec.Offset, cp.Of) {
 		return offset.OriginalEnded
 	}
@@ -162,8 +164,8 @@ func (c *copies) count(counter *prometheus.Counter, of *prometheus.CounterVec) {
 	(*counter).Inc()
 }
 
-// free takes a record back from the forwarder if it only waits there, and reports whether the record is no longer in flight.
-// Call it before asking for a verdict, which it may change: it also applies the outcomes of finished sends.
+// free takes a record back from the forwarder if it is only queued there, and reports whether the record is no longer in flight.
+// Call it before deciding on a copy of the record: it also applies the outcomes of finished sends, which may change the decision.
 func (c *copies) free(at int64) bool {
 	if !c.tookBack && c.isInFlight(at) {
 		c.takeBack()
@@ -175,7 +177,7 @@ func (c *copies) free(at int64) bool {
 
 // takeBack returns to the store the records that wait in the forwarder for a transaction or for the DLQ.
 func (p *partition) takeBack() {
-	if p.phase.sends() && !p.drains.resetting() { // Otherwise they are withdrawn already, and the port must stay stopped.
+	if p.phase.sends() && !p.drains.resetting() { // If not, the records are withdrawn already and the port must stay stopped.
 		p.port.Withdraw()
 		p.port.Resume()
 	}
@@ -196,8 +198,9 @@ func (c *copies) isInFlight(at int64) bool {
 	return found
 }
 
-// holdForeign holds a carried copy that was mirrored or moved here from another log. Sending it could cause a duplicate, because
-// its original may have been brought here too. Of several copies of one record, only the last stays pending.
+// holdForeign makes a copy wait for an operator's decision, because it was mirrored or moved here from another log. Its original
+// may have been brought here too, so sending both would be a duplicate. Of several copies of one record, only the last stays
+// pending.
 func (c *copies) holdForeign(store *pending.Store, at int64, cp delay.Copy, logEnd int64) {
 	offsets := store.Offsets()
 	offsets.MarkEffect(at)

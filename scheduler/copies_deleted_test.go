@@ -55,7 +55,7 @@ func TestCopiesOfDeletedRecordsCauseNoDuplicates(t *testing.T) {
 	}
 }
 
-func TestLostRecordCausesNoDuplicateOfCarriedOne(t *testing.T) {
+func TestRetentionLossDoesNotDuplicateCarriedRecord(t *testing.T) {
 	withAndWithoutRestart(t, func(t *testing.T, w *verifier, perhapsRestart func()) {
 		w.limit = small
 		carried, lost := w.add("", 10*time.Second), w.add("", 2*time.Minute)

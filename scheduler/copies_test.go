@@ -70,7 +70,7 @@ func TestCopyReplacesOriginalOnce(t *testing.T) {
 	})
 }
 
-func TestRebuildReadsCopiesBeforeSending(t *testing.T) {
+func TestRestartReadsCopiesBeforeSending(t *testing.T) {
 	withCarry(t, time.Hour, func(_ *testing.T, w *verifier) {
 		w.add("", 2*time.Minute)
 		original := w.add("", 10*time.Second)
@@ -246,7 +246,7 @@ func TestCopiesStayRejectedWhenCommitMetadataIsFull(t *testing.T) {
 }
 
 // The commit cannot list all rejected copies. It stays full until carrying moves the watermark past them.
-func TestLeaseSurvivesTooManyRejectedCopies(t *testing.T) {
+func TestCommitsRenewLeaseDespiteManyRejectedCopies(t *testing.T) {
 	withCarry(t, 2*time.Minute, func(t *testing.T, w *verifier) {
 		w.metadataLimit = 256
 		r := rand.New(rand.NewPCG(1, 2))

@@ -20,8 +20,8 @@ const (
 	forRebalance drainReason = iota
 	forStop
 	forTruncation
-	forDecision // an operator has decided on held records
-	forRecorder // the progress recorder has asked to read the partition again
+	forDecision // an operator has decided whether to send or drop the held records
+	forRecorder // the commit encoder needs the partition to be read again
 	drainReasons
 )
 

@@ -80,7 +80,7 @@ func TestFailingTargetLeavesMemoryForOtherTargets(t *testing.T) {
 
 // Regression test: records that fell due behind an evicted queue used the memory needed to refetch that queue, which
 // blocked all targets.
-func TestLaterRecordsLeaveMemoryForRefetch(t *testing.T) {
+func TestNewlyDueRecordsDoNotStarvePayloadRefetch(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
 	}
@@ -110,7 +110,7 @@ func TestLaterRecordsLeaveMemoryForRefetch(t *testing.T) {
 
 // Regression test: refetches are bounded, and the first target to recover used the whole allowance until its evicted
 // queue was empty.
-func TestRecoveredTargetsShareRefetches(t *testing.T) {
+func TestRecoveredTargetsSharePayloadRefetches(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
 	}

@@ -20,9 +20,9 @@ type exact struct {
 	*commitParts
 
 	writer   *progressWriter
-	overflow bool        // the last commit had no room for state that cannot go to the progress topic
-	waits    int         // progress writes that the next commit has waited for
-	written  *bucket.Key // last key of the batch that is already in the progress topic; nil: none
+	overflow bool        // the last commit was too large, and writing to the progress topic cannot shrink it
+	waits    int         // how often the next commit has waited for a write to the progress topic
+	written  *bucket.Key // last (due time, offset) of the batch already written to the progress topic; nil: none
 	// leaving is true while the partition is switching to commits that do not use the progress topic.
 	leaving bool
 }
@@ -73,8 +73,8 @@ func (r *exact) encode(store *pending.Store, final bool, boot time.Duration) (d 
 	return d
 }
 
-// seal prepares the next transaction. If the batch's offsets do not fit in the commit, it first writes them to the
-// progress topic.
+// seal prepares the next transaction's records and commit. If the records' offsets do not fit in the commit, it first writes those
+// offsets to the progress topic.
 func (r *exact) seal(j *offset.Journal, limit int, now int64) (d draft, fits fit) {
 	encode := func(batch []bucket.Entry) (offset.Encoded, bool) { return j.Encode(limit, batchOffsets(batch), now) }
 	d.Encoded, d.records, fits = r.transactions.sealOrWait(encode, func(batch []bucket.Entry) int {

@@ -119,7 +119,7 @@ func TestProgressWriteErrorBlocksOnlyExactlyOnce(t *testing.T) {
 	})
 }
 
-func TestLostProgressIsWrittenAgain(t *testing.T) {
+func TestLostProgressTopicRecordsAreRewritten(t *testing.T) {
 	withChain(t, func(t *testing.T, w *harness) {
 		w.loseProgress()
 		w.after(repeatEvery + 5*time.Second)
@@ -144,7 +144,7 @@ func TestProgressSnapshotIsRewrittenBeforeDeletion(t *testing.T) {
 	})
 }
 
-func TestProgressChainStaysShort(t *testing.T) {
+func TestCommitRefersToFewProgressTopicRecords(t *testing.T) {
 	withChain(t, func(t *testing.T, w *harness) {
 		longest := 0
 		for range 150 {
@@ -267,7 +267,7 @@ func TestReusedOffsetIsSentWithoutLeaderEpochs(t *testing.T) {
 	})
 }
 
-func TestCommitOverflowIsReportedAsDegraded(t *testing.T) {
+func TestFullCommitMetadataIsReportedAsDegraded(t *testing.T) {
 	withProgress(t, false, func(t *testing.T, w *harness) {
 		w.metadataLimit = 256
 		limits := w.limits()
@@ -284,7 +284,7 @@ func TestCommitOverflowIsReportedAsDegraded(t *testing.T) {
 	})
 }
 
-func TestExactlyOnceSendsDuringARebuild(t *testing.T) {
+func TestExactlyOnceSendsWhileCatchingUp(t *testing.T) {
 	withProgress(t, true, func(t *testing.T, w *harness) {
 		w.exactlyOnce, w.out.ordered = true, true
 		first := w.topic.add("a", time.Minute)
@@ -327,7 +327,7 @@ func TestHungProgressTopicBlocksNoRebalanceOrStop(t *testing.T) {
 }
 
 // With the new backoff, a delivered retry appears not yet due. Holding only overdue records would therefore send it again.
-func TestNoRetryRepeatsIfProgressIsLostAndBackoffChanges(t *testing.T) {
+func TestLostProgressAndNewBackoffRepeatNoRetry(t *testing.T) {
 	withProgress(t, true, func(t *testing.T, w *harness) {
 		w.metadataLimit = 512
 		w.retrying(3, time.Second)

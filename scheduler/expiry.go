@@ -7,11 +7,11 @@ import (
 	"delay-scheduler/scheduler/internal/pending"
 )
 
-// dlqTimeout is how long expired records may block their lane while the DLQ accepts none.
+// dlqTimeout is how long expired records may block their target's queue while the DLQ accepts nothing.
 const dlqTimeout = time.Second
 
-// cutAtExpiry returns the longest prefix of batch whose records are all expired or all unexpired. Only records that
-// the store has can expire, so a record that is in flight or in doubt never does.
+// cutAtExpiry returns the longest prefix of batch whose records are all expired or all unexpired. Expiry is checked only here,
+// before a send, so a record does not expire while its send is unanswered.
 func (s *sender) cutAtExpiry(store *pending.Store, l *pending.Lane, batch []bucket.Entry, now int64) (_ []bucket.Entry, expired bool) {
 	rules := s.source.Rules
 	if l.DLQ || rules.MaxLateness == 0 && !store.HasExpiry() {
@@ -27,7 +27,7 @@ func (s *sender) cutAtExpiry(store *pending.Store, l *pending.Lane, batch []buck
 	return batch, expired
 }
 
-// offerExpired sends expired records to the DLQ. They stay in their target's lane, because commits track progress by lane.
+// offerExpired sends expired records to the DLQ. They stay in their target's queue (lane), because commits track progress by lane.
 func (s *sender) offerExpired(store *pending.Store, l *pending.Lane, batch []bucket.Entry, boot time.Duration) (accepted int) {
 	for i := range batch {
 		if e := &batch[i]; !e.Message.Refused() {

@@ -25,7 +25,7 @@ func withBothModes(t *testing.T, f func(t *testing.T, w *harness)) {
 	}
 }
 
-func TestRecordDueTooLateExpiresOnRead(t *testing.T) {
+func TestRecordDueAfterDeadlineExpiresWhenRead(t *testing.T) {
 	withBothModes(t, func(t *testing.T, w *harness) {
 		var refusal *delay.Refusal
 		w.out.arrive = func(_ string, e bucket.Entry) { refusal = e.Message.Refusal() }
@@ -48,7 +48,7 @@ func TestRecordDueTooLateExpiresOnRead(t *testing.T) {
 	})
 }
 
-func TestCancelInLogWinsOverExpiryOnRead(t *testing.T) {
+func TestCancelledRecordIsNotDeadLetteredAsExpired(t *testing.T) {
 	withBothModes(t, func(t *testing.T, w *harness) {
 		w.topic.fetchSize, w.topic.fetchTime = 1, time.Second
 		w.start()
@@ -65,7 +65,7 @@ func TestCancelInLogWinsOverExpiryOnRead(t *testing.T) {
 	})
 }
 
-func TestExpiryOnReadSurvivesLeavingExactProgress(t *testing.T) {
+func TestEarlyExpirySurvivesDisablingProgressTopic(t *testing.T) {
 	for name, leave := range map[string]func(w *harness){
 		"turned off": func(w *harness) { w.progress.allow(false) },
 		"older release": func(w *harness) {
@@ -103,7 +103,7 @@ func TestExpiryOnReadSurvivesLeavingExactProgress(t *testing.T) {
 	}
 }
 
-func TestPredictionExpiresAtDueTime(t *testing.T) {
+func TestExpiryWaitsForDueTimeWithoutProgressTopic(t *testing.T) {
 	withProgress(t, false, func(t *testing.T, w *harness) {
 		w.in2003()
 		expired := w.topic.addExpiring(time.Hour, time.Minute)
@@ -115,7 +115,7 @@ func TestPredictionExpiresAtDueTime(t *testing.T) {
 	})
 }
 
-func TestExpiredBacklogWaitsForDLQWithinBudget(t *testing.T) {
+func TestExpiredRecordsAwaitingDLQStayInMemoryBudget(t *testing.T) {
 	withBothModes(t, func(t *testing.T, w *harness) {
 		const n = 5000
 		w.limit, w.out.refuse["dlq"] = small/2, true
@@ -136,7 +136,7 @@ func TestExpiredBacklogWaitsForDLQWithinBudget(t *testing.T) {
 	})
 }
 
-func TestWaitingRecordExpiresOutOfTurn(t *testing.T) {
+func TestRecordExpiresWhileTargetIsPausedOrFailing(t *testing.T) {
 	for name, limit := range map[string]Limit{"paused": {Paused: true}, "failing": {}} {
 		t.Run(name, func(t *testing.T) {
 			withBothModes(t, func(t *testing.T, w *harness) {

@@ -18,7 +18,7 @@ const (
 	forecastRecords    = 1 << 18
 	minForecastRecords = 1 << 9
 	maxForecastRecords = 1 << 14
-	// forecastLoops is how many partitions count their records at once, so that the others can keep sending.
+	// forecastLoops is how many partitions count their records at once. The limit leaves CPU time for sending.
 	forecastLoops = 4
 )
 

@@ -10,9 +10,9 @@ import (
 	"delay-scheduler/offset"
 )
 
-// holdIfUncertain holds the overdue records of a partition without a usable commit, if they may have been delivered before. It
-// decides from the age of the log's first record, so it does nothing for an empty batch. Records written since the assignment are
-// never held, whatever their timestamps.
+// holdIfUncertain makes overdue records wait for an operator's decision if the partition has no usable commit and they may have
+// been delivered before. It needs the age of the log's first record, so it does nothing for an empty batch. Records written since
+// the assignment are never held, whatever their timestamps.
 func (in *intake) holdIfUncertain(offsets *offset.Tracker, b *Batch, wall time.Time) {
 	if in.sawRecord || in.claim.Committed >= 0 && !in.start.unreadable || len(b.Records) == 0 || offsets.Hold() != nil {
 		return
@@ -47,8 +47,8 @@ func (in *intake) holdCause(age time.Duration) string {
 	return ""
 }
 
-// fateOf returns whether a carried copy is unaffected by the partition's hold, or is held, released or dropped. If the copy must be
-// dead-lettered, pass true for refused, and the copy's timestamp as its due time.
+// fateOf returns how a hold (records that wait for an operator's decision) affects a copy: not at all, or the copy is held,
+// released or dropped. If the copy must be dead-lettered, pass true for refused, and the copy's timestamp as due.
 func (in *intake) fateOf(offsets *offset.Tracker, rec *delay.Record, due int64, refused, fromRules bool) offset.Fate {
 	cp, own := in.canceller.copies.read(rec)
 	switch h := offsets.Hold(); {
@@ -57,7 +57,7 @@ func (in *intake) fateOf(offsets *offset.Tracker, rec *delay.Record, due int64, 
 	case !cp.Held:
 		return h.Fate(rec.Offset, due)
 	case h != nil:
-	case offsets.WasReleased(rec.Offset, due, fromRules): // A released copy, read again after a truncation.
+	case offsets.WasReleased(rec.Offset, due, fromRules): // An operator had released this copy; a truncation made us read it again.
 		return offset.Released
 	default:
 		offsets.SetHold(&offset.Hold{From: rec.Offset, Below: max(in.reader.logEnd, rec.Offset+1)})
@@ -70,8 +70,7 @@ func (in *intake) fateOf(offsets *offset.Tracker, rec *delay.Record, due int64, 
 	return offsets.Hold().FateOfHeldCopy(due)
 }
 
-// liftEmptyHold ends a hold whose range was read and had no overdue record: there is nothing
-// to decide.
+// liftEmptyHold stops waiting for an operator's decision if all held offsets were read and none of their records was overdue.
 func (in *intake) liftEmptyHold(offsets *offset.Tracker) {
 	h := offsets.Hold()
 	if h == nil || h.Decided || h.Due == offset.Everything || offsets.Kept() > 0 || !offsets.HoldRead() {
@@ -82,8 +81,9 @@ func (in *intake) liftEmptyHold(offsets *offset.Tracker) {
 	in.log.Info("no record was overdue: nothing is held")
 }
 
-// truncated handles a batch that reports a log truncation. It usually returns nil. It returns a hold on all records if the log may
-// have been restored from a backup: the log ends before the committed offset, and no leader epoch explains why.
+// truncated handles a batch that reports a log truncation, and usually returns nil. If the log ends before the committed offset and
+// no leader epoch explains why, it may have been restored from a backup. The result is then a hold, which makes all its records
+// wait for an operator's decision.
 func (in *intake) truncated(b *Batch) *offset.Hold {
 	in.reader.setReached(b.Reached)
 	in.retries.truncate(b.Next)

@@ -46,7 +46,7 @@ func (w *harness) decide(since int64) bool {
 	return w.s.Decide("a-delay", 0, offset.Decision{Below: h.Below, Due: h.Due, Since: since})
 }
 
-func TestLostCommitsHoldOverdueRecords(t *testing.T) {
+func TestOverdueRecordsAreHeldIfCommitsAreLost(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.oldLog()
 		w.start()
@@ -89,7 +89,7 @@ func TestNewRecordsAreNotHeld(t *testing.T) {
 	})
 }
 
-func TestHoldSurvivesCrash(t *testing.T) {
+func TestHeldRecordsStayHeldAfterCrash(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.oldLog()
 		w.start()
@@ -127,7 +127,7 @@ func TestRecordsReleasedFromHoldAreSentOnce(t *testing.T) {
 	})
 }
 
-func TestDroppedHeldRecordsAreComplete(t *testing.T) {
+func TestDroppedHeldRecordsAreCommittedAsDone(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.oldLog()
 		w.start()
@@ -155,7 +155,7 @@ func TestHoldReleasesOnlyRecordsDueSinceGivenTime(t *testing.T) {
 	})
 }
 
-func TestHoldDecisionWaitsForRecordsInFlight(t *testing.T) {
+func TestReleasingHeldRecordsAwaitsSendsInFlight(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.oldLog()
 		w.out.slow["slow"] = 2 * time.Second
@@ -190,7 +190,7 @@ func TestOldRecordsAreNotHeldIfGroupHasCommit(t *testing.T) {
 	})
 }
 
-func TestCommitBeyondLogEndHoldsRecords(t *testing.T) {
+func TestRecordsAreHeldIfCommitIsBeyondLogEnd(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.group.keptFor = week
 		w.group.offset = 100
@@ -266,7 +266,7 @@ func TestTruncationDuringHoldDecisionLosesNothing(t *testing.T) {
 	}
 }
 
-func TestRuleChangeUnderHoldLosesNothing(t *testing.T) {
+func TestMaxDelayChangeLosesNoHeldRecord(t *testing.T) {
 	// A refused record is held by its timestamp, and an accepted one by its due time.
 	for name, tt := range map[string]struct {
 		before, after, wait time.Duration

@@ -5,9 +5,9 @@ import "context"
 // KeyedName is a record's key and its delay-name.
 type KeyedName struct{ Key, Name []byte }
 
-// Holders looks up names in an assigned partition. For each it returns the offset of the pending record that may have that key
-// and name, or -1. Only a short hash of each key is kept, so the caller must read the record to be sure.
-// The result is nil if the partition is not assigned or ctx ends first. The caller must not change names afterwards.
+// Holders finds pending records by key and delay-name in an assigned partition. For each name it returns the record's offset, or
+// -1. Only a short hash of each key is kept, so the caller must read the record to confirm the match. The result is nil if the
+// partition is not assigned or ctx ends first. The caller must not change names afterwards.
 func (s *Scheduler) Holders(ctx context.Context, topic string, partitionNumber int32, names []KeyedName) []int64 {
 	p := s.loop(topicPartition{topic, partitionNumber})
 	if p == nil {

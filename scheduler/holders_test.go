@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestHoldersFindOnlyPendingRecords(t *testing.T) {
+func TestLookupByNameFindsOnlyPendingRecords(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.start()
 		w.topic.addNamed("sent", "a", time.Second)

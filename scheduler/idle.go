@@ -51,8 +51,8 @@ func (p *partition) idleUntil(now int64) int64 {
 	case r.busy, r.stalled, r.err != nil: // After a fetch error, a commit finds out whether the topic was deleted.
 	case !p.intake.rebuild.done && !p.intake.candidate.undecided:
 	case p.refetcher.stream != nil, len(p.refetcher.unconfirmed) > 0, b.asking, b.waiting, b.scan.stream != nil:
-	case p.store.Offsets().Merging(): // The completed set is being shrunk, and a rebuild will follow.
-	case p.clock.unconfirmed(): // Checking a clock jump needs fresh commit timestamps.
+	case p.store.Offsets().Merging(): // The partition is being read again to shrink its commit, and one more read follows.
+	case p.clock.unconfirmed(): // Commit timestamps show the brokers' time, to check a clock jump.
 	case p.format() != p.sentFormat, !p.progress.idle(): // Commit again, in a format that every member can read.
 	default:
 		return min(p.store.NextWork(maxLead), p.carrier.nextWork(p.store))

@@ -16,11 +16,11 @@ type intake struct {
 
 	reader    *reader
 	canceller *canceller
-	advanced  func() // reports progress that needs a commit
+	advanced  func() // tells the committer that reading has made progress
 
 	start     start
 	started   bool // reading has begun, so the position is known
-	sawRecord bool // a record was read, so it is already decided whether overdue records are held
+	sawRecord bool // a record was read; the first one decides whether overdue records wait for an operator
 	lifecycle bool // a record had a name, cancel, expiry or control header, which old releases ignore
 
 	candidate candidate
@@ -72,7 +72,8 @@ func (in *intake) accept(store *pending.Store, b *Batch) (truncated bool) {
 	return false
 }
 
-// advance adds up to limit records of the fetched batch to the store. It reports whether that finished the rebuild.
+// advance adds up to limit records of the fetched batch to the store. It returns true once, when reading has caught up with the log
+// end that the partition had at assignment or reset.
 func (in *intake) advance(store *pending.Store, limit int, wall time.Time, boot time.Duration) (rebuilt bool) {
 	r, offsets := in.reader, store.Offsets()
 	if r.stalled && store.Resume() {
@@ -133,7 +134,7 @@ func (in *intake) endBatch(offsets *offset.Tracker, now int64, boot time.Duratio
 }
 
 func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot time.Duration) {
-	if store.Offsets().SkipTo(rec.Offset) > rec.Offset { // The record is complete: it lies in a skip range.
+	if store.Offsets().SkipTo(rec.Offset) > rec.Offset { // The commit says that this range of offsets has no pending record.
 		return
 	}
 	effect := in.effectOf(store.Offsets(), rec, false)
@@ -147,7 +148,8 @@ func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot t
 		}
 		copies.holdForeign(store, rec.Offset, cp, in.reader.logEnd)
 	}
-	// Apply cancels first, so that no hold, completed set or change of rules can revive a cancelled record.
+	// Apply a record's cancel or replacement before any check that could skip the record. Otherwise a hold, the restored progress or
+	// changed settings could make a cancelled record pending again.
 	if effect.Kind != delay.NoEffect {
 		in.advanced()
 		store.Offsets().MarkEffect(rec.Offset)
@@ -169,7 +171,7 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 		rec.Headers = rec.Headers[:n-1]
 	}
 	due := req.Due
-	if ref != nil { // A refused record has no due time, so a hold uses its timestamp.
+	if ref != nil { // A record for the DLQ has no due time, so its timestamp decides whether it is held.
 		due = rec.Timestamp
 	}
 	fate := store.Offsets().Hold().Fate(rec.Offset, due)
@@ -187,7 +189,7 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 		store.Offsets().Advance(rec.Offset + 1)
 		in.advanced()
 		return false
-	case fate == offset.Free && ref != nil: // A due time of 0 dead-letters refused records at once, in log order.
+	case fate == offset.Free && ref != nil: // Due time 0 sends the record to the DLQ at once, in log order.
 		due = 0
 	}
 	if !store.Add(rec, &req, ref, due, fate == offset.Released) {
@@ -204,16 +206,17 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 		return true
 	}
 	in.producers.check(rec, &req, ref, now, boot)
-	// Tell the circuit breaker that a retry failed again. During a rebuild, report only failed probes: the other failures are of
-	// retries that the previous owner sent, and would inflate the failure rate that this process measures.
+	// Tell the circuit breaker that a retry failed again. While catching up after an assignment, report only failed probes. The other
+	// failures are of retries that the previous owner sent, and would inflate the failure rate that this process measures.
 	if in.source.Guard != nil && req.Again && (in.rebuild.done || req.Trial) {
 		in.source.Guard.Failed(req.Target, req.Trial, time.Duration(max(now-rec.Timestamp, 0))*time.Millisecond, boot)
 	}
 	return true
 }
 
-// hasProgress reports whether there is anything to commit. A partition's first commit waits until a record was read, which decides
-// whether overdue records are held. With an earlier commit, the next owner would skip that check and send them.
+// hasProgress reports whether there is anything to commit. A partition's first commit waits until a record was read, because that
+// record decides whether overdue records must wait for an operator. If the commit came sooner, the next owner would skip that check
+// and send the overdue records.
 func (in *intake) hasProgress(store *pending.Store) bool {
 	read := in.started && (in.sawRecord || store.Offsets().Next() >= in.rebuild.target)
 	return read || in.claim.Committed >= 0 || in.candidate.foreign()

@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/scheduler/internal/pending"
 )
 
-func TestIntakeAddsLargeBatchInChunks(t *testing.T) {
+func TestLargeFetchIsProcessedInChunks(t *testing.T) {
 	const n = readChunk + 1
 	sc, released := newScope(), 0
 	store := newStore(sc, func(*pending.Lane) {})

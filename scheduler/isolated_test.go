@@ -128,7 +128,7 @@ func TestUnsentRecordKeepsOrderWhenPartitionFails(t *testing.T) {
 	})
 }
 
-func TestFailingPartitionLosesItsPayloadsFirst(t *testing.T) {
+func TestPayloadsForFailingPartitionAreEvictedFirst(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
 	}

@@ -14,7 +14,7 @@ import (
 	"delay-scheduler/retry"
 )
 
-func TestPausedTargetSurvivesRestart(t *testing.T) {
+func TestPausedTargetKeepsItsRecordsAcrossRestart(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		limits := w.limits()
 		limits.set("a", Limit{Paused: true})

@@ -9,7 +9,8 @@ import (
 // maxSleep is the longest time between two readings of the clock. It limits how late a clock step can make a record.
 const maxSleep = time.Second
 
-// ackWait is how long acknowledgements may wait for the next turn, if nothing waits for them. That saves steady traffic a turn for each send.
+// ackWait is how long produce acknowledgements may stay unprocessed if nothing depends on them. Under steady traffic, that saves
+// the loop one wake-up for each send.
 const ackWait = 25 * time.Millisecond
 
 func (p *partition) run(memory []remembered) {
@@ -71,7 +72,8 @@ func (p *partition) run(memory []remembered) {
 	}
 }
 
-// awaitsAcks reports whether anything needs the outcome of the records in flight, or the capacity and memory that they hold.
+// awaitsAcks reports whether produce acknowledgements must be processed at once. They must if something waits for their outcome, or
+// for the capacity and memory that the records in flight take.
 func (p *partition) awaitsAcks() bool {
 	return p.phase != running || p.transactions != nil || p.drains.any() || p.store.Waiting() || p.reader.halted() || p.refetcher.stream != nil
 }
@@ -129,7 +131,7 @@ func (p *partition) turn() time.Duration {
 		if p.phase == running {
 			p.store.Announce(p.port.Expect)
 		}
-		retention := p.s.opts.retention(p.claim.Topic) // Read before describe, so that the watcher notices any later change.
+		retention := p.s.opts.retention(p.claim.Topic) // Read first, so that a change during describe still wakes an idle loop.
 		st := p.describe(wall.UnixMilli(), boot)
 		st.idle, st.retention = p.idle, retention
 		p.status.latest.Store(st)
@@ -144,7 +146,7 @@ func (p *partition) turn() time.Duration {
 	}
 	wakeAt := min(boot+maxSleep, barrierAt, carryAt, progressAt, p.refetcher.wakeAt(p.store, boot), p.committer.wakeAt, p.drains.wakeAt(), p.lingerAt(), p.status.wakeAt)
 	sleep := p.store.Idle(wall, wakeAt-boot)
-	if sleep < wakeAt-boot { // The sleep ends at a due time, so subtract this turn's duration and set the precise alarm.
+	if sleep < wakeAt-boot { // A record falls due first: subtract this turn's duration and set the precise alarm.
 		sleep -= p.clock.Boot() - boot
 		p.s.alarm.Add(sleep)
 	}
@@ -155,7 +157,7 @@ func (p *partition) read(wall time.Time, boot time.Duration) {
 	p.canceller.copies.forgetInFlight()
 	limit := p.progress.readLimit(p.store.Offsets(), boot)
 	if rebuilt := p.intake.advance(p.store, limit, wall, boot); rebuilt {
-		p.refetcher.expect(boot - p.intake.rebuild.began) // A refetch pass may take as long as the rebuild did.
+		p.refetcher.expect(boot - p.intake.rebuild.began) // Refetching payloads may take as long as this first read did.
 		p.status.nextAt = boot
 	}
 	p.progress.observe(p.store.Offsets())
@@ -175,7 +177,8 @@ func (p *partition) maySend(boot time.Duration) bool {
 	if !p.committer.leased(boot) || p.drains.resetting() || !p.progress.maySend() {
 		return false
 	}
-	// While lingering, commit each chunk of records before sending the next, so that a new owner repeats at most one chunk.
+	// During a slow rebalance (lingering), commit each chunk of records before sending the next, so that a new owner repeats at most
+	// one chunk.
 	return p.phase == running || p.phase == lingering && p.port.InFlight() == p.port.Held() && p.committer.settled()
 }
 

@@ -13,14 +13,14 @@ import (
 	"delay-scheduler/bucket"
 )
 
-// lossReportedFor is how long a loss keeps the process degraded.
+// lossReportedFor is how long the process reports itself degraded after pending records were lost.
 const lossReportedFor = 10 * time.Minute
 
 type losses struct {
 	*scope
 
 	recent  *recentLosses
-	records int64 // pending records lost since the claim
+	records int64 // pending records lost since the partition was assigned
 }
 
 func (l *losses) add(records int64, cause string) {
@@ -30,7 +30,7 @@ func (l *losses) add(records int64, cause string) {
 	}
 }
 
-// addRecord counts a lost record. It logs only the first, because retention deletes whole segments.
+// addRecord counts a lost record. It logs only the first, because retention deletes many records at once.
 func (l *losses) addRecord(e bucket.Entry, target string) {
 	if l.count(1); l.records == 1 {
 		l.log.Error("a pending record is lost: retention or a deletion removed it from the source log",

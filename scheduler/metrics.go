@@ -8,9 +8,8 @@ import (
 
 const namespace = "delay_scheduler"
 
-// metrics are the loops' counters. The gauges are read from the snapshots when they
-// are scraped. Labels are source topics and partitions, never anything that a
-// producer chooses.
+// metrics are the counters of all partition loops. Gauges are not stored here: each scrape computes them from the partitions'
+// status. Labels are source topics and partitions, never anything that a producer chooses.
 type metrics struct {
 	inDoubt, skipped, lost, truncated, future, stalls  prometheus.Counter
 	dropped, commitErrors, metadataRefused, rebalances prometheus.Counter

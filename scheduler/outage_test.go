@@ -224,7 +224,7 @@ func TestOutageBacklogKeepsFewPayloadsInMemory(t *testing.T) {
 	})
 }
 
-func TestOutageExhaustsRetriesWithoutBreaker(t *testing.T) {
+func TestOutageExhaustsRetriesWithoutCircuitBreaker(t *testing.T) {
 	withProvider(t, func(t *testing.T, w *harness, p *provider) {
 		w.start()
 		p.setDown(true)

@@ -31,7 +31,7 @@ func TestPrefetchResumesDespiteOverdueBacklog(t *testing.T) {
 
 // Regression test: late records are sent in log order, so a commit lists them one by one. When that outgrew the
 // metadata, the partition sent ever smaller batches and fell from 20,000 records a second to 40.
-func TestOverdueBacklogFitsInCommit(t *testing.T) {
+func TestOverdueBacklogDoesNotOverflowCommit(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
 	}

@@ -6,24 +6,24 @@ import (
 	"delay-scheduler/scheduler/internal/pending"
 )
 
-// Pacer is an optional interface of a Limiter. It lets partitions take turns at a rate-limited target.
+// Pacer is an optional interface of a Limiter. It shares a target's rate limit fairly among the source partitions.
 type Pacer interface {
-	// Pace returns a handle for one lane of one partition, or nil if the target has no rate limit.
+	// Pace returns the rate limiter for one source partition's queue for the target, or nil if the target has no rate limit.
 	Pace(target string) Pace
 }
 
-// Pace is used instead of the Limiter's own methods for one lane. Only the partition's goroutine calls it, no method may
-// block, and it needs no closing. Times are on the boot clock.
+// Pace limits the rate of one source partition's queue (lane) for one target, in place of Limiter.Take and Limiter.GiveBack. Only
+// the partition's goroutine calls it, no method may block, and it needs no closing. Times are on the boot clock.
 type Pace interface {
-	// Take returns how many of n records may be sent now; waiting counts all of the lane's due records. If again is
-	// not zero, the other records are offered again by that time.
+	// Take returns how many of n records may be sent now. waiting is the number of all due records in the queue. If again is not
+	// zero, the caller offers the remaining records again by that time.
 	Take(n, waiting int, now time.Duration) (may int, limit Limit, again time.Duration)
-	// Sent follows each Take that allowed records, when the Port has accepted n of them.
+	// Sent reports that the forwarder has accepted n records. It is called after each Take that allowed any.
 	Sent(n int, now time.Duration)
 }
 
-// pacedLane adapts a Pace to admission.Pacer. It reads the clock itself, because a turn's time is too early if the
-// process has stalled since, and its share of the limit may have expired.
+// pacedLane adapts a Pace to admission.Pacer. It reads the clock itself instead of using the time at which the turn began: if the
+// process has stalled since then, its share of the rate limit may have expired.
 type pacedLane struct {
 	pace   Pace
 	lane   *pending.Lane
@@ -44,7 +44,8 @@ func (p *pacedLane) Take(_ string, n int, _ time.Duration) (admitted int, paused
 	return p.taken, limit.Paused, limit.Rate
 }
 
-// GiveBack does nothing. Sent reports what was not handed over, and the forwarder what comes back later.
+// GiveBack does nothing, because a Pace learns of unsent records in other ways. Sent tells it how many the forwarder accepted, and
+// the forwarder itself reports those that it returns later.
 func (*pacedLane) GiveBack(string, int) {}
 
 func (p *pacedLane) Sent(n int) {

@@ -22,15 +22,15 @@ type scope struct {
 	metrics *metrics
 }
 
-// partition is the loop of one assigned partition. It connects the components that read, send and commit; none refers back to it.
-// Only the goroutine of partition.run may use it, except for its channels and the two fields named sleeper and status.
+// partition is the loop of one assigned partition. It connects the components that read, send and commit, which have no pointer
+// back to it. Only the goroutine of partition.run may use it, except for its channels and the fields sleeper and status.
 type partition struct {
 	*scope
 
 	name      string // topic/partition
 	s         *Scheduler
 	port      Port
-	store     *pending.Store // reset replaces it, so components take it as an argument
+	store     *pending.Store // replaced on a reset, so components take the store as an argument and do not keep it
 	reader    *reader
 	intake    *intake
 	canceller *canceller
@@ -43,13 +43,13 @@ type partition struct {
 	losses    losses
 
 	transactions *transactions // nil: delivery is at least once
-	carrier      *carrier      // nil: the source does not carry
+	carrier      *carrier      // nil: pending records are not copied to outlast retention
 
 	phase       phase
 	phaseSince  time.Duration // boot time
 	lingerFrom  time.Duration // boot time at which at-least-once sending may resume in a slow rebalance
 	stopping    bool          // a stop has begun: nothing more is read or sent, even after a new assignment
-	truncatedAt int64         // the offset of the log truncation, while a drain forTruncation is active
+	truncatedAt int64         // where the log was truncated; valid until the truncation has been handled
 	idle        bool          // whether the last turn ended idle
 	sentFormat  offset.Format // metadata format of the last commit
 
@@ -126,7 +126,7 @@ func (p *partition) do(c command) bool {
 	}
 }
 
-// close stops the partition's reads, sends and waits, and frees its memory. Unanswered sends are in doubt.
+// close stops the partition's reads, sends and waits, and frees its memory. The next owner may repeat sends that are unanswered.
 func (p *partition) close() {
 	p.drains.end(forRebalance)
 	p.drains.end(forStop)

@@ -5,15 +5,17 @@ import (
 	"time"
 )
 
-// passCountsFor is how long a refetch pass counts as running, so that those that wait for a hung broker do not stop the others.
+// passCountsFor is how long a payload refetch counts against the limit on concurrent refetches. After that it no longer counts, so
+// that refetches from a hung broker do not block those of other partitions.
 const passCountsFor = 250 * time.Millisecond
 
-// passLimits limits the refetch passes of all partitions together.
+// passLimits limits, across all partitions, how many payload refetches (passes) run at once and how much fetched data they buffer.
 type passLimits struct {
-	// If all partitions refetched at once, each would have memory for a few records, and read whole batches to get them.
+	// running counts the refetches under way. Without a limit, each would get memory for only a few records, and would still have to
+	// fetch whole batches.
 	running    atomic.Int64
 	maxRunning int64
-	// kept is the size of the fetched batches that wait for room in the budget.
+	// kept is the size in bytes of the fetched batches whose payloads do not fit in the memory budget yet.
 	kept    atomic.Int64
 	maxKept int64
 }
@@ -24,7 +26,8 @@ func newPassLimits(budget int64) *passLimits {
 
 func (l *passLimits) mayStart() bool { return l.running.Load() < l.maxRunning }
 
-// keep counts a batch that waits for memory, and reports whether it may stay. One batch of any size always may.
+// keep counts a fetched batch that waits for memory, and reports whether it may stay buffered. If no other batch is buffered, it
+// may whatever its size.
 func (l *passLimits) keep(bytes int64) bool {
 	all := l.kept.Add(bytes)
 	return all <= l.maxKept || all == bytes

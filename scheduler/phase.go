@@ -8,13 +8,14 @@ import (
 )
 
 const (
-	// lingerAfter is the least time that this member waits for a rebalance before it sends under the old generation. Such
-	// sending can cause duplicates, because the next owner repeats the last records sent.
+	// lingerAfter is the least time that this member waits for a rebalance to end before it resumes sending under the old generation.
+	// Resuming can cause duplicates, because the next owner repeats the last records sent.
 	lingerAfter = 3 * time.Second
-	// lingerAfterDrain is how long after this member's drain timeout a healthy member may still rejoin: it notices the
-	// rebalance up to a second later, and commits after its own drain.
+	// lingerAfterDrain is how long after this member's drain timeout other healthy members may still need to rejoin the group. They
+	// notice the rebalance up to a second later, and then drain and commit. Sending does not resume before that.
 	lingerAfterDrain = 2 * time.Second
-	// lingerExactlyOnceAfter replaces both under exactly-once. It can be short, because no record is repeated.
+	// lingerExactlyOnceAfter is the wait before sending resumes in a slow rebalance under exactly-once. It can be short, because no
+	// record is repeated.
 	lingerExactlyOnceAfter = 700 * time.Millisecond
 )
 
@@ -84,7 +85,8 @@ func (p *partition) release(r drainReason, done func()) {
 		p.stopping = true
 		p.reader.close()
 		p.barrier.reset()
-		// Force a final commit, which lists every completion, because the next owner may have other settings.
+		// Under exactly-once, force a final commit that lists every completed record by offset. The next owner may have other settings,
+		// and could then not work out from due times which records were sent.
 		if p.transactions != nil {
 			p.committer.markDirty()
 		}
@@ -152,12 +154,13 @@ func (p *partition) lingerAt() time.Duration {
 	return p.lingerFrom
 }
 
-// rejoining tells the partition that all of this member's partitions are released. Other members may drain until drainEnd.
+// rejoining sets when sending may resume if the rebalance is slow. It is called once this member has released all its partitions.
+// Other members may wait for their records in flight until drainEnd.
 func (p *partition) rejoining(drainEnd time.Time) {
 	p.lingerFrom = p.clock.Boot() + max(lingerAfter, time.Until(drainEnd.Add(lingerAfterDrain)))
 }
 
-// quiesce ends the old generation. Records in flight may still complete.
+// quiesce stops sending and committing under the old group generation. Records in flight may still complete.
 func (p *partition) quiesce() {
 	p.port.Withdraw()
 	p.drains.end(forRebalance)

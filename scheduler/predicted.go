@@ -13,25 +13,27 @@ import (
 )
 
 const (
-	// reorderAfter is how long full commit metadata may block all sending before the partition is rebuilt. The rebuild restores due
-	// order, which needs less metadata. The wait doubles, up to maxReorderAfter, while nothing is sent.
+	// reorderAfter is how long full commit metadata may block all sending before the partition is read again (rebuilt). Afterwards
+	// records are sent in due order, which needs less metadata. The wait doubles, up to maxReorderAfter, while nothing is sent.
 	reorderAfter    = 500 * time.Millisecond
 	maxReorderAfter = time.Minute
 	// Reading pauses while too many records wait to be sent out of due order. It resumes if none is sent for windowTimeout.
 	windowTimeout = 2 * time.Second
-	// charactersPerException is the commit metadata reserved for each record that is listed as an exception to the
-	// horizon. It suffices however scattered the offsets are.
+	// charactersPerException is the commit metadata reserved for each record that is sent out of due order, and so must be listed by
+	// offset. It suffices however scattered the offsets are.
 	charactersPerException = 8
 	// A lane's limit on records in flight adapts between inFlightFloor and inFlightCeiling.
 	inFlightFloor, inFlightCeiling = 64, 8192
 )
 
-// predicted encodes a partition's commits when the progress topic is not in use. These commits predict from due order which records
-// are done, and list the exceptions. Under at-least-once, completions that do not fit are dropped.
+// predicted encodes a partition's commits when the progress topic is not in use. Such a commit says that the records due up to some
+// time are done, and lists by offset the exceptions, for which that is wrong. Under at-least-once, completed records that do not
+// fit are left out, so a restart sends them again.
 //
-// Under exactly-once no completion may be dropped, so exceptions must be kept few. A record becomes an exception if it is read
-// after records with later due times were sent. So a rebuild sends nothing until it has read everything. If exceptions still fill
-// the metadata, the partition is rebuilt, and reading then pauses whenever too many are pending. Times are on the boot clock.
+// Under exactly-once none may be left out, so exceptions must be kept few. A record becomes an exception if it is read after
+// records with later due times were sent. So a newly assigned partition sends nothing until it has read everything. If exceptions
+// still fill the metadata, the partition is read again, and reading then pauses whenever too many exceptions are pending. Times are
+// on the boot clock.
 type predicted struct {
 	*commitParts
 
@@ -39,13 +41,13 @@ type predicted struct {
 	overflow bool // the progress did not fit in the last commit
 
 	// The remaining fields are used only under exactly-once.
-	verified bool // the commit found at assignment is known to be usable, or a hold has replaced it
+	verified bool // the commit found at assignment proved usable, or overdue records were held because it was not
 	caughtUp bool // reading has caught up since the last reset
 	unsure   bool // the source's settings changed, so it is unknown which records were sent
-	rebuilt  bool // the store was reset, so it no longer tracks which records are uncertain
+	rebuilt  bool // the store was reset, and has forgotten which records may have been sent
 
-	// fullSince is when transactions stopped fitting in the commit metadata, or the constant never. The partition is rebuilt if that
-	// lasts for rebuildDelay.
+	// fullSince is the time since which no transaction has fitted in the commit metadata, or the constant never. The partition is
+	// read again if that lasts for rebuildDelay.
 	fullSince, rebuildDelay time.Duration
 	window                  window
 	merge                   merge
@@ -53,14 +55,16 @@ type predicted struct {
 
 // window limits how many records may wait to be sent out of due order, after such records have filled the commit metadata.
 type window struct {
-	active     bool
-	size       int           // halves at a rebuild and grows with each batch; at least 1, as one record needs no metadata
-	exceptions int           // the exceptions at the last count
+	active bool
+	// size is the limit. It halves each time the partition is read again, and grows by one with each transaction. It is at least 1,
+	// because a single record needs no metadata.
+	size       int
+	exceptions int           // how many records were out of due order at the last count
 	changedAt  time.Duration // when the count last changed or was below the limit
 }
 
-// merge detects a stuck rebuild while the completed set's offset ranges are being joined into one. It stores that rebuild's read
-// position and pending count, and when either last changed.
+// merge detects that the extra read which shrinks the commit (see rebuildFrom) is stuck. It stores the read position and the number
+// of pending records, and when either last changed.
 type merge struct {
 	position  int64
 	pending   int
@@ -102,13 +106,15 @@ func (r *predicted) mayCarry(offsets *offset.Tracker) bool {
 	return !r.keepsCommit() || r.amendsCommit(offsets)
 }
 
-// keepsCommit reports whether the group's commit must not be overwritten. That is so, under exactly-once, in two cases. The
-// source's settings have changed, and reverting them needs the old commit. Or the commit may be damaged, which must not be hidden.
+// keepsCommit reports whether the group's commit must not be overwritten, which happens only under exactly-once. If the source's
+// settings have changed, the old commit is needed once the operator reverts them. If the commit has not been verified yet,
+// overwriting it could hide that it is damaged.
 func (r *predicted) keepsCommit() bool {
 	return r.transactions != nil && (r.unsure || !r.verified && r.claim.Committed >= 0)
 }
 
-// amendsCommit reports whether the outcomes of carried copies may still be committed after a settings change has stopped sending.
+// amendsCommit reports whether the group's commit may still be updated with which copies were accepted or rejected, although a
+// change of settings has stopped sending.
 func (r *predicted) amendsCommit(offsets *offset.Tracker) bool {
 	return r.unsure && r.verified && !r.rebuilt && offsets.SureOfVerdicts()
 }
@@ -181,7 +187,7 @@ func (r *predicted) encode(store *pending.Store, final bool, boot time.Duration)
 }
 
 // maxCommitSize returns how much of the commit metadata limit a transaction's progress may use. The rest is kept for commits made
-// during a rebuild, which are larger because they describe the reread and unread offsets separately.
+// while the partition is read again. Those are larger, because they describe the reread and the unread offsets separately.
 func (r *predicted) maxCommitSize() int {
 	if r.window.active {
 		return r.committer.limit * 7 / 8
@@ -218,8 +224,8 @@ func (r *predicted) seal(store *pending.Store, boot time.Duration) (d draft) {
 	return d
 }
 
-// rebuildFrom asks for a rebuild once the commit metadata has been full for rebuildDelay. The rebuild puts each lane in
-// due order again, which needs fewer exceptions.
+// rebuildFrom asks for the partition to be read again once the commit metadata has been full for rebuildDelay. Records are then
+// sent in due order again, so the commit has fewer offsets to list.
 func (r *predicted) rebuildFrom(offsets *offset.Tracker, boot time.Duration) func(*offset.Tracker) *offset.Set {
 	if offsets.Merging() {
 		return r.endMerge(offsets, boot)
@@ -230,8 +236,8 @@ func (r *predicted) rebuildFrom(offsets *offset.Tracker, boot time.Duration) fun
 	r.fullSince, r.rebuildDelay = never, min(2*r.rebuildDelay, maxReorderAfter)
 	r.window = window{active: true, size: max(r.window.size/2, 1), changedAt: boot}
 	r.log.Warn("the commit metadata has no room for more records that are sent out of due order: rebuilding", zap.Int("limit", r.committer.limit))
-	// The previous rebuild never finished, and a new one would get stuck at the same offset. So first run a special rebuild that only
-	// shrinks the completed set.
+	// The last attempt to read the partition again never finished, and a new one would get stuck at the same offset. So first do an
+	// extra read whose only purpose is to shrink the commit.
 	if offsets.Restoring() {
 		r.merge = merge{changedAt: boot}
 		return (*offset.Tracker).ForMerging
@@ -239,7 +245,7 @@ func (r *predicted) rebuildFrom(offsets *offset.Tracker, boot time.Duration) fun
 	return (*offset.Tracker).Smallest
 }
 
-// endMerge asks for a normal rebuild once the special rebuild that shrinks the completed set has finished or is stuck.
+// endMerge asks for the partition to be read again normally, once the extra read that shrinks the commit has finished or is stuck.
 func (r *predicted) endMerge(offsets *offset.Tracker, boot time.Duration) func(*offset.Tracker) *offset.Set {
 	if m := &r.merge; m.position != offsets.Next() || m.pending != offsets.Pending() {
 		*m = merge{offsets.Next(), offsets.Pending(), boot}

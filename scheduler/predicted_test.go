@@ -40,7 +40,7 @@ func (w *harness) segments() int {
 }
 
 // The index has room for all records, but the budget has none for their payloads.
-func TestRebuildReadsAllEvenIfPayloadsDoNotFit(t *testing.T) {
+func TestRestartReadsAllRecordsIfPayloadsDoNotFit(t *testing.T) {
 	const n = 10_000
 	withPrediction(t, func(t *testing.T, w *verifier) {
 		w.limit, w.topic.fetchTime = small, 10*time.Millisecond
@@ -72,7 +72,7 @@ func (l *verifier) pileUpSegments() {
 	}
 }
 
-func TestSendingContinuesWhenEveryRebuildStalls(t *testing.T) {
+func TestSendingContinuesIfRestartsNeverCatchUp(t *testing.T) {
 	withPrediction(t, func(t *testing.T, w *verifier) {
 		w.pileUpSegments()
 		for range 3 {
@@ -85,7 +85,7 @@ func TestSendingContinuesWhenEveryRebuildStalls(t *testing.T) {
 }
 
 // The rebuild that merges the completed set's segments does not index most pending records. They must still be delivered.
-func TestMergingCompletedSetLosesNoRecord(t *testing.T) {
+func TestShrinkingCommitMetadataLosesNoRecord(t *testing.T) {
 	for name, event := range map[string]func(w *verifier){
 		"cancels": func(w *verifier) {
 			for at := int64(0); at < 6000; at += 3 {

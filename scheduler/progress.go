@@ -22,7 +22,7 @@ type recorder interface {
 	maySend() bool
 	// mayCarry reports whether commits can record which copies were accepted or rejected.
 	mayCarry(offsets *offset.Tracker) bool
-	// keepsCommit reports whether the group's commit must stay as it is for now.
+	// keepsCommit reports whether the group's stored commit must not be overwritten for now.
 	keepsCommit() bool
 	// maxInFlight bounds the records in flight of one lane.
 	maxInFlight() int
@@ -33,8 +33,8 @@ type recorder interface {
 	commitsEarly(crowded bool) bool
 	// encode prepares the next commit. final is true for the last commit before a rebalance or stop.
 	encode(store *pending.Store, final bool, boot time.Duration) draft
-	// rebuildFrom returns nil if no rebuild is needed. Otherwise it returns a function that gives the completed set to
-	// rebuild from.
+	// rebuildFrom returns nil unless the partition must be read again. The returned function then gives the completed records, which
+	// that read skips.
 	rebuildFrom(offsets *offset.Tracker, boot time.Duration) func(*offset.Tracker) *offset.Set
 	reset()
 	describe(st *PartitionStatus)
@@ -59,8 +59,9 @@ type commitParts struct {
 	transactions *transactions // nil: delivery is at least once
 }
 
-// progress holds the encoder of a partition's commits. It switches between exact offsets and a prediction from due times, depending
-// on whether the group may use the progress topic. It also reads that topic when the partition is assigned.
+// progress holds the encoder of a partition's commits. If the group may use the progress topic, commits describe completed records
+// by offset (type exact), and otherwise by due time (type predicted). progress switches between the two encoders, and reads the
+// progress topic when the partition is assigned.
 type progress struct {
 	recorder
 
@@ -69,7 +70,7 @@ type progress struct {
 	results chan func() // callbacks of background work, run by the loop
 	allowed func() (use, known bool)
 	wasUsed bool          // the last known result of allowed: whether to use the progress topic
-	tryAt   time.Duration // next attempt to switch back to predicted progress
+	tryAt   time.Duration // when to try again to stop using the progress topic
 }
 
 func newProgress(parts *commitParts, s *Scheduler) *progress {
@@ -113,8 +114,8 @@ func (g *progress) wanted() bool {
 	return g.wasUsed && g.parts.committer.limit >= offset.MinProgressLimit
 }
 
-// advance writes to the progress topic and switches between predicted and exact progress, both only if mayCommit is true.
-// It returns the boot time at which to call it again.
+// advance writes to the progress topic, and starts or stops using that topic. It does either only if mayCommit is true. It returns
+// the boot time at which to call it again.
 func (g *progress) advance(store *pending.Store, mayCommit bool, now int64, boot time.Duration) time.Duration {
 	offsets, wanted := store.Offsets(), g.wanted()
 	switch r := g.recorder.(type) {
@@ -147,8 +148,8 @@ func (g *progress) advance(store *pending.Store, mayCommit bool, now int64, boot
 	return wakeAt
 }
 
-// mayReplace reports whether the partition may start using the progress topic. It may not while the group's commit must be
-// preserved. It also needs an earlier commit, which it repeats to renew the lease during the first write to that topic.
+// mayReplace reports whether the partition may start using the progress topic. It may not while the group's commit must stay
+// unchanged. An earlier commit must also exist, because that commit is repeated to renew the lease during the first write.
 func (g *progress) mayReplace(r *predicted) bool {
 	in := g.parts.intake
 	return !r.unsure && (r.verified || !in.start.unreadable) && !in.candidate.undecided && g.parts.committer.hasPrevious()

@@ -18,8 +18,8 @@ const (
 	// between an idle partition's commits, so each of those commits triggers a check.
 	checkEvery            = repeatEvery * 3 / 4
 	rebalanceCheckTimeout = time.Second // wait for the check of the progress records before a rebalance
-	// A snapshot in the progress topic is rewritten before Kafka can delete it: after maxProgressAge, or after the
-	// topic's retention divided by retentionDivisor if that is sooner.
+	// A partition's snapshot of completed offsets in the progress topic is rewritten before Kafka can delete it: after
+	// maxProgressAge, or after the topic's retention divided by retentionDivisor if that is sooner.
 	maxProgressAge   = 24 * time.Hour
 	retentionDivisor = 4
 )

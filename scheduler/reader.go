@@ -51,10 +51,11 @@ type reader struct {
 	cursor
 
 	from Log
-	// reached is the furthest offset read, with its leader epoch. Commits include that epoch. No completed record is beyond reached.
+	// reached is the furthest offset read, with its leader epoch. Commits include that epoch, so that the next owner can detect a log
+	// truncation. No completed record is beyond this offset.
 	reached offset.Position
 	stalled bool // the stream is closed until the store has free memory again
-	paused  bool // the stream is open, but reading waits until the commit has space for more exceptions
+	paused  bool // the stream is open, but reading waits because the commit cannot list more out-of-order records
 	logEnd  int64
 	err     error
 

@@ -7,8 +7,9 @@ import (
 	"delay-scheduler/offset"
 )
 
-// useReadings applies the source's scope of names to the records that no owner has read, and tells the parser from which
-// offset a null header is absent. logEnd is negative before the first fetch.
+// useReadings applies the setting sources[].names to the records that no owner of the partition has read yet. Earlier records keep
+// the setting with which they were first read. It also tells the parser from which offset a header with a null value counts as
+// absent. logEnd is negative before the first fetch.
 func (sc *scope) useReadings(offsets *offset.Tracker, logEnd int64) {
 	before := offsets.Readings()
 	offsets.ScopeNames(sc.source.NamesPerKey, logEnd)
@@ -23,7 +24,8 @@ func (sc *scope) useReadings(offsets *offset.Tracker, logEnd int64) {
 	}
 }
 
-// effectOf returns how a record ends earlier ones. If the record has a null header, it tells the tracker how that was read.
+// effectOf returns whether a record cancels or replaces earlier records. If a header has a null value, it also tells the offset
+// tracker whether that header counted as absent, so that later owners read the record the same way.
 func (sc *scope) effectOf(offsets *offset.Tracker, rec *delay.Record, ahead bool) delay.Effect {
 	switch {
 	case !delay.HasNull(rec.Headers):
@@ -31,8 +33,8 @@ func (sc *scope) effectOf(offsets *offset.Tracker, rec *delay.Record, ahead bool
 		offsets.PinReadings(rec.Offset)
 	default:
 		offsets.MarkNull(rec.Offset, rec.Timestamp)
-		// Release 0.2.0 would set this mark on refusing the record, and would then doubt a commit without it. A scan ahead of
-		// the reader must not set it, because that discredits the unread part of a restored prediction.
+		// Release 0.2.0 dead-letters this record and calls MarkExtended, so after a rollback it would distrust a commit without the
+		// mark. The read-ahead scan must not set the mark: that would invalidate what the restored commit says about unread records.
 		if !ahead {
 			offsets.MarkExtended()
 		}
@@ -40,7 +42,7 @@ func (sc *scope) effectOf(offsets *offset.Tracker, rec *delay.Record, ahead bool
 	return sc.parser.EffectOf(rec)
 }
 
-// scopeName returns the value of sources[].names for a scope.
+// scopeName returns the value of the setting sources[].names that corresponds to perKey.
 func scopeName(perKey bool) string {
 	if perKey {
 		return "key"

@@ -40,7 +40,7 @@ func TestRevokeRepeatsOnlyUnacknowledgedRecords(t *testing.T) {
 	}
 }
 
-func TestKeptPartitionIsNotReadAgainAfterRebalance(t *testing.T) {
+func TestRebalanceDoesNotRereadRetainedPartition(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		for i := range 2000 {
 			w.topic.add("a", time.Duration(i%100)*100*time.Millisecond)
@@ -100,7 +100,7 @@ func TestStopAlsoDrainsPartitionsBeingAssigned(t *testing.T) {
 	}
 }
 
-func TestCommitByOtherMemberCausesRebuild(t *testing.T) {
+func TestPartitionIsRereadIfOtherMemberCommitted(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.topic.add("a", 5*time.Second)
 		w.start()

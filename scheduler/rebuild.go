@@ -14,13 +14,13 @@ import (
 
 const (
 	progressEvery = 5 * time.Second
-	// If a rebuild's payloads exceed the memory budget, it keeps only those due within rebuildKeeps after it is expected to finish.
-	// The expected finish assumes a read rate of slowBytesPerMs, which is one partition's share of a slow disk.
+	// If the payloads read after an assignment exceed the memory budget, only those due soon are kept: up to rebuildKeeps after
+	// reading is expected to finish. That estimate assumes a read rate of slowBytesPerMs, one partition's share of a slow disk.
 	rebuildKeeps   = 30 * time.Second
 	slowBytesPerMs = 10 << 10
 )
 
-// rebuildLoad is the estimated size of the payloads of all running rebuilds.
+// rebuildLoad is the estimated size of the payloads in all partitions that are catching up after an assignment or reset.
 type rebuildLoad struct {
 	bytes  atomic.Int64
 	budget *bucket.Budget
@@ -33,7 +33,7 @@ type rebuild struct {
 
 	began, logged time.Duration // boot times of the rebuild's start and of its last log message
 	from, target  int64         // the offsets to read; target is -1 until the first batch
-	skippable     int64         // offsets in [from, target) that lie in skip ranges
+	skippable     int64         // offsets in [from, target) that need no reading, because the commit says they are done
 	records       int64
 	done          bool
 

@@ -12,8 +12,8 @@ const recentNameCount = 1 << 10
 
 var nameSeed, keySeed = maphash.MakeSeed(), maphash.MakeSeed()
 
-// hashesOf returns the hash of a name with its key, and the hash of the name in its scope. A record ends an earlier one
-// if they have either hash in common.
+// hashesOf returns two hashes of a delay-name. The first covers the name and the record's key. The second covers the name alone,
+// unless names are per key. A record cancels or replaces an earlier one if they have either hash in common.
 func hashesOf(name pending.Name) [2]uint64 {
 	alone := maphash.Bytes(nameSeed, name.Name)
 	withKey := alone ^ maphash.Bytes(keySeed, name.Key)
@@ -26,7 +26,7 @@ func hashesOf(name pending.Name) [2]uint64 {
 // recentNames remembers the delay-names that were most recently cancelled or replaced. A cancel cannot find a record that Kafka has
 // deleted, so these names are used to reject a carried copy of it that arrives later. The zero value is empty.
 type recentNames struct {
-	newer, older map[uint64]int64 // the last offset, by each hash of a name
+	newer, older map[uint64]int64 // offset of the latest cancel or replacement, by each hash of its name
 }
 
 func (r *recentNames) add(name pending.Name, at int64) {

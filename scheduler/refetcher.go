@@ -15,8 +15,8 @@ const (
 	// minLead and maxLead bound how long before its due time a payload is prefetched.
 	minLead = 3 * time.Second
 	maxLead = 2 * time.Minute
-	// passInterval is the wait between refetch passes, so that a log that returns nothing is not polled in a busy loop. Even overdue
-	// records wait that long, or their passes could keep payloads from being fetched ahead of time.
+	// passInterval is the wait between two payload refetches, so that a log that returns nothing is not polled in a busy loop. It
+	// applies even to overdue records, whose refetches could otherwise crowd out the prefetching of later payloads.
 	passInterval = 100 * time.Millisecond
 	// A refetch reads through up to gapBytes of unwanted records between two wanted ones, because a new request is no faster.
 	gapBytes = 256 << 10
@@ -25,8 +25,8 @@ const (
 	sparseRatio = 4
 )
 
-// refetcher reads the payloads that the store wants, one pass over the log at a time.
-// Times are on the boot clock.
+// refetcher reads payloads from Kafka again after they were dropped from memory. It runs one pass, a single read through the log in
+// offset order, at a time. Times are on the boot clock.
 type refetcher struct {
 	*scope
 	pass
@@ -41,7 +41,7 @@ type refetcher struct {
 
 	notBefore      time.Duration
 	passTime       time.Duration // the expected duration of a pass
-	reportAt       time.Duration // when to report a reused offset (mismatch); 0: none was seen
+	reportAt       time.Duration // when to report that a pending offset now has another record; 0: none has
 	read, restored int64         // records fetched, and payloads restored from them
 }
 
@@ -52,8 +52,8 @@ type pass struct {
 	began    time.Duration
 	prefetch bool  // the pass includes records that are not due yet
 	blocked  bool  // the next payload waits for memory
-	counted  bool  // passLimits counts the pass as running
-	kept     int64 // the bytes that passLimits counts for the current batch
+	counted  bool  // the pass counts against the limit on concurrent refetches
+	kept     int64 // size of the batch that waits for memory, as counted in passLimits.kept
 	matched  int64 // the offset after the last record that matched the index
 	mismatch *mismatch
 	err      error
@@ -93,7 +93,7 @@ func (r *refetcher) plan(store *pending.Store, boot time.Duration) {
 		return
 	}
 	wanted, result := []bucket.Wanted(nil), pending.Skipped
-	if !r.suspended { // Records with lower offsets would keep a suspended pass from ever reaching its end.
+	if !r.suspended { // Add no records to an interrupted pass: lower offsets would keep it from reaching its end.
 		// Prefetch early enough for two refetch passes: one that may already be running, and the one that fetches these payloads.
 		wanted, result = store.Prefetch(store.Awaited(nil), min(minLead+2*r.passTime, maxLead))
 	}
@@ -181,7 +181,7 @@ func (r *refetcher) apply(store *pending.Store) *mismatch {
 	}
 	mismatch := r.mismatch
 	if r.blocked && r.kept == 0 {
-		// The stream has fetched the next batch too.
+		// Count twice the batch's size, because the stream has already fetched the next batch too.
 		if r.kept = 2 * int64(len(r.batch.Records)) * store.RecordBytes(); !r.limits.keep(r.kept) {
 			r.endPass(store)
 			r.suspended = true
@@ -190,7 +190,7 @@ func (r *refetcher) apply(store *pending.Store) *mismatch {
 	return mismatch
 }
 
-// age lets another partition start a pass if this one's takes long.
+// age stops counting a slow refetch against the limit on concurrent refetches, so that another partition can start one.
 func (r *refetcher) age(boot time.Duration) {
 	if boot-r.began >= passCountsFor {
 		r.uncount()
@@ -211,7 +211,7 @@ func (r *refetcher) releaseKept() {
 	}
 }
 
-// restore offers the next record to the store. It returns false if the pass must wait for memory.
+// restore gives the next fetched record's payload to the store. It returns false if the refetch must wait for memory.
 func (r *refetcher) restore(store *pending.Store, w bucket.Wanted) bool {
 	rec := &r.unread[0]
 	req, ref := r.source.Judge(r.parser, rec)
@@ -257,7 +257,7 @@ func (r *refetcher) endPass(store *pending.Store) {
 	store.EndPass()
 	boot := r.clock.Boot()
 	if r.prefetch && len(r.wanted) == 0 {
-		r.passTime /= 2 // The estimate decays slowly: a late prefetch costs more than an early one.
+		r.passTime /= 2 // Lower the estimate only by half: prefetching too late is worse than too early.
 	}
 	r.expect(boot - r.began)
 	if r.unconfirmed = append(r.unconfirmed, r.wanted...); len(r.unconfirmed) == 0 {

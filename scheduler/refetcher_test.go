@@ -55,7 +55,7 @@ func TestSparseFetchRangeListsWantedOffsets(t *testing.T) {
 	}, ranges(offsetsOf(wanted), map[int64]bool{900_003: true}, 512))
 }
 
-func TestBlockedPassDropsItsBatchWhenOthersKeepTooMany(t *testing.T) {
+func TestRefetchBuffersAreLimitedAcrossPartitions(t *testing.T) {
 	sc, log, records := newScope(), new(recordingRecaller), recordsDueAt2s(4)
 	for i := range records {
 		records[i].Value = make([]byte, 40<<20) // One fits in the budget, and one more may exceed it.
@@ -86,7 +86,7 @@ func TestBlockedPassDropsItsBatchWhenOthersKeepTooMany(t *testing.T) {
 	require.Equal(t, 4, store.Offsets().Pending())
 }
 
-func TestPartitionsTakeTurnsAtRefetching(t *testing.T) {
+func TestConcurrentRefetchesAreLimited(t *testing.T) {
 	sc, limits := newScope(), &passLimits{maxRunning: 1}
 	partition := func() (*refetcher, *pending.Store) {
 		store := newStore(sc, func(*pending.Lane) {})

@@ -83,7 +83,7 @@ func withChanges(t *testing.T, f func(t *testing.T, w *verifier)) {
 	})
 }
 
-func TestReleasedRetryKeepsIdentityAndAttempt(t *testing.T) {
+func TestRetrySentEarlyKeepsIdentityAndAttempt(t *testing.T) {
 	withChanges(t, func(t *testing.T, w *verifier) {
 		w.rules.Retry, w.policy, w.rules.MaxLateness = true, doubling{3, 24 * time.Hour}, time.Second
 		w.put(header("original-topic", "a"), header("retry-attempt", "4"), header("retry-excused", "2"))
@@ -100,7 +100,7 @@ func TestReleasedRetryKeepsIdentityAndAttempt(t *testing.T) {
 	})
 }
 
-func TestOverdueRecordIsPostponed(t *testing.T) {
+func TestOverdueRecordCanBePostponed(t *testing.T) {
 	for cause, block := range map[string]func(*verifier, *fakeLimiter){
 		"paused":  func(_ *verifier, l *fakeLimiter) { l.set("a", Limit{Paused: true}) },
 		"limited": func(_ *verifier, l *fakeLimiter) { l.set("a", Limit{Rate: 1e-12}) },
@@ -128,7 +128,7 @@ func TestOverdueRecordIsPostponed(t *testing.T) {
 	}
 }
 
-func TestOnlyRecordOnTheWireCannotBePostponed(t *testing.T) {
+func TestRecordBeingProducedCannotBePostponed(t *testing.T) {
 	withChanges(t, func(t *testing.T, w *verifier) {
 		w.out.ack = time.Second
 		w.group.transactOnce(txnOutcome{decided: time.Second})
@@ -145,7 +145,7 @@ func TestOnlyRecordOnTheWireCannotBePostponed(t *testing.T) {
 	})
 }
 
-func TestRecordThatWaitsForTransactionIsPostponed(t *testing.T) {
+func TestRecordAwaitingTransactionCanBePostponed(t *testing.T) {
 	withChanges(t, func(t *testing.T, w *verifier) {
 		w.exactlyOnce = true
 		original, other := w.add("", 2*time.Second), w.add("", 2*time.Second)
@@ -164,7 +164,7 @@ func TestRecordThatWaitsForTransactionIsPostponed(t *testing.T) {
 }
 
 // The next owner sends the original before it reads the copy. It must know that no earlier owner has accepted that copy.
-func TestUnjudgedCopyOfSentRecordIsRejected(t *testing.T) {
+func TestNewOwnerRejectsRescheduleOfSentRecord(t *testing.T) {
 	withChanges(t, func(t *testing.T, w *verifier) {
 		original := w.add("", 10*time.Second)
 		w.start()
@@ -181,7 +181,7 @@ func TestUnjudgedCopyOfSentRecordIsRejected(t *testing.T) {
 	})
 }
 
-func TestChangeLosesToEarlierCancelOrChange(t *testing.T) {
+func TestRescheduleFailsAfterCancelOrReschedule(t *testing.T) {
 	withChanges(t, func(t *testing.T, w *verifier) {
 		before, after, twice := w.add("before", time.Minute), w.add("after", time.Minute), w.add("", time.Minute)
 		w.start()
@@ -199,7 +199,7 @@ func TestChangeLosesToEarlierCancelOrChange(t *testing.T) {
 	})
 }
 
-func TestChangeIsJudgedWithFullIndex(t *testing.T) {
+func TestRescheduleIsAnsweredWhenIndexIsFull(t *testing.T) {
 	withChanges(t, func(t *testing.T, w *verifier) {
 		w.overfill(time.Minute)
 		unread := w.topic.logEnd() - 1
@@ -217,7 +217,7 @@ func TestChangeIsJudgedWithFullIndex(t *testing.T) {
 	})
 }
 
-func TestPostponementOutlivesRetention(t *testing.T) {
+func TestPostponedRecordOutlivesRetention(t *testing.T) {
 	withCarry(t, 20*time.Second, func(t *testing.T, w *verifier) {
 		original := w.add("", 5*time.Second)
 		w.start()
@@ -230,7 +230,7 @@ func TestPostponementOutlivesRetention(t *testing.T) {
 }
 
 // The truncation makes the owner read the log from its start, where the original looks pending because it is not due yet.
-func TestReleasedRecordStaysSentAfterTruncation(t *testing.T) {
+func TestTruncationDoesNotRepeatRecordSentEarly(t *testing.T) {
 	withChanges(t, func(t *testing.T, w *verifier) {
 		original := w.add("", time.Minute)
 		w.start()
@@ -246,7 +246,7 @@ func TestReleasedRecordStaysSentAfterTruncation(t *testing.T) {
 }
 
 // Kafka deletes the original while no scheduler runs, so only its due time could tell whether it was sent.
-func TestPostponedCopyOfDeletedSentRecordIsRejected(t *testing.T) {
+func TestSentAndDeletedRecordCannotBePostponed(t *testing.T) {
 	withChanges(t, func(t *testing.T, w *verifier) {
 		w.predictionOnly()
 		pin, original := w.add("", time.Hour), w.add("", 3*time.Second)
@@ -265,7 +265,7 @@ func TestPostponedCopyOfDeletedSentRecordIsRejected(t *testing.T) {
 }
 
 // After a truncation, the owner must assume that the deleted records were pending.
-func TestChangeOfDeletedSentRecordIsRejectedAfterTruncation(t *testing.T) {
+func TestSentRecordCannotBeRescheduledAfterTruncation(t *testing.T) {
 	withChanges(t, func(t *testing.T, w *verifier) {
 		sent, other := w.add("", time.Second), w.add("", 3*time.Second)
 		stale := w.recordAt(sent)
@@ -282,7 +282,7 @@ func TestChangeOfDeletedSentRecordIsRejectedAfterTruncation(t *testing.T) {
 	})
 }
 
-func TestCarriedCopySavesDeletedPostponedRecord(t *testing.T) {
+func TestCarrySavesPostponedRecordFromRetention(t *testing.T) {
 	withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
 		original := w.add("", time.Minute)
 		w.start()

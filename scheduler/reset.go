@@ -36,8 +36,9 @@ func (p *partition) reset(done *offset.Set, from int64) {
 }
 
 func (p *partition) resetIfDrained(boot time.Duration) {
-	// During a rebalance, a stop or a log truncation, cancel any other planned reset of the partition: it could keep truncated offsets
-	// marked as complete. If the reset was for an operator's decision about held records, that decision is retried later.
+	// During a rebalance, a stop or a log truncation, cancel any other planned reset of the partition, which could leave truncated
+	// offsets marked as complete. If the reset was to apply an operator's decision about held records, that decision is retried
+	// later.
 	if p.phase != running || p.drains.active(forTruncation) {
 		p.drains.cancel(forDecision)
 		p.drains.cancel(forRecorder)
@@ -93,8 +94,8 @@ func (p *partition) logTruncated(b Batch) {
 	})
 }
 
-// offsetReused handles a truncation that only a refetch has detected. The truncation point is unknown, so completions are
-// kept only up to the last refetched record that was unchanged: a duplicate is better than a loss.
+// offsetReused handles a log truncation that was noticed only because a refetch found another record at a pending offset. The
+// truncation point is unknown, so all records after the last unchanged one count as unsent: a duplicate is better than a loss.
 func (p *partition) offsetReused(m *mismatch) {
 	if p.drains.active(forTruncation) {
 		return
@@ -117,8 +118,8 @@ func (p *partition) resetBelow(end, from int64, exact bool) {
 	p.reset(done, from)
 }
 
-// Decide applies an operator's decision about the held records of a partition. It returns false
-// if there is no such hold or it cannot be applied at the moment.
+// Decide applies an operator's decision to send or drop a partition's held records, which may have been delivered before. It
+// returns false if those records are not held, or the decision cannot be applied at the moment.
 func (s *Scheduler) Decide(topic string, number int32, d offset.Decision) bool {
 	p := s.loop(topicPartition{topic, number})
 	return p != nil && s.ask(p, func(p *partition) bool { return p.decide(d) })

@@ -72,7 +72,7 @@ func TestMetricsCountRetriesAndDeadLetters(t *testing.T) {
 	})
 }
 
-func TestAttemptLabelIsCapped(t *testing.T) {
+func TestRetryMetricLimitsAttemptLabelValues(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.retrying(1000, time.Second)
 		w.start()
@@ -167,7 +167,7 @@ func TestCountingRetryDoesNotAllocate(t *testing.T) {
 }
 
 // A pending retry counts as the oldest until it is due, and at most a quarter of its wait longer.
-func TestOldestRetryIsForgottenSoonAfterItIsDue(t *testing.T) {
+func TestOldestRetryAgeDropsSoonAfterDueTime(t *testing.T) {
 	const now = 1_700_000_000_123
 	var r retries
 	oldest := func(at int64) int64 {

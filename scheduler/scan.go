@@ -7,8 +7,9 @@ import (
 	"delay-scheduler/scheduler/internal/pending"
 )
 
-// scan reads ahead of a reader that is stalled by a full index. It applies cancels and indexes nothing. That prevents a deadlock: a
-// due record with a delay-name waits until later cancels are read, while the reader waits until sent records free index space.
+// scan is a second reader that runs ahead while the main reader is stopped by a full index. It applies cancels and indexes nothing.
+// That prevents a deadlock: a due record with a delay-name waits until later cancels are read, while the main reader waits until
+// sent records free index space.
 //
 // The scan also accepts or rejects carried copies. An accepted copy frees its original's index entry, so the reader can move on.
 //
@@ -28,9 +29,9 @@ type scan struct {
 	needed  int64 // the reader must pass this offset before the new scan begins
 	moved   int64 // the highest offset of an unread record that an accepted copy has replaced
 
-	// Some copies and control records cannot be applied until the unread records were searched for certain names and offsets. The
-	// field answers has those that this scan searches for, and the field asked collects those for the next scan. The stalled reader
-	// cannot do the search, because it may be waiting for the scan to free index space.
+	// Before some copies and control records can be applied, the records ahead of the main reader must be searched for certain names
+	// and offsets. answers has the names and offsets that this scan searches for, and asked collects those for the next scan. The
+	// main reader cannot do the search, because it may be waiting for the scan to free index space.
 	asked, answers questions
 }
 
@@ -83,8 +84,8 @@ func (s *scan) block(needed int64) {
 	}
 }
 
-// outdated reports whether the read-ahead scan should restart, because it met a record that only a new scan can apply. It waits
-// until the scan has collected all such records that it can, so that one restart handles them together.
+// outdated reports whether the read-ahead scan should restart, because it met a record that only a new scan can apply. The result
+// stays false while the scan is still collecting more records of that kind, so that one restart handles them all.
 func (s *scan) outdated(position int64) bool {
 	collecting := s.asked.last > 0 && !s.asked.full() && (s.busy || s.next < s.logEnd)
 	return s.blocked && position > s.needed && !collecting
@@ -120,7 +121,8 @@ func (s *scan) noteName(name pending.Name) {
 	}
 }
 
-// nameUsed reports whether the scan has found a record that ends one with this name, and whether it searches for such records.
+// nameUsed reports whether the scan has found a cancel or replacement for this name. answered is false if the scan does not search
+// for the name.
 func (s *scan) nameUsed(name pending.Name) (used, answered bool) {
 	hashes := hashesOf(name)
 	byKey, knowsKey := s.answers.used[hashes[0]]

@@ -27,7 +27,7 @@ type Options struct {
 	MetadataLimit    int // longest commit metadata, in characters
 	SessionTimeout   time.Duration
 	RebalanceTimeout time.Duration
-	// Source returns the settings of a topic. It is called once per claim.
+	// Source returns the settings of a topic. It is called each time the loop of a newly assigned partition starts.
 	Source func(topic string) Source
 	// Retention returns a topic's retention.ms, or 0 if it is unlimited or unknown. Every loop
 	// calls it a few times a second, so it must not block. It may be nil.
@@ -35,15 +35,15 @@ type Options struct {
 	// Upgraded reports whether every group member can read the newest commit format (ds3), and whether that is known yet.
 	// Every commit calls it, so it must not block. Nil means that all members can.
 	Upgraded func() (all, known bool)
-	// TransactionInterval, if above 0, selects exactly-once delivery: records are collected for so long
-	// and then committed with their progress. Sessions must be Transactors, and ports Batchers.
+	// TransactionInterval, if above 0, selects exactly-once delivery. Due records are collected for this long, and then written in
+	// one transaction with the commit. Every Session must then implement Transactor, and every Port must implement Batcher.
 	TransactionInterval time.Duration
 	// ExactProgress reports whether commits may refer to the progress topic, which every group member must be able to read. known is
 	// false until that has been determined. The function must not block. Nil means that the topic is not used.
 	ExactProgress func() (use, known bool)
 	// ProgressRetention returns the progress topic's retention.ms, or 0 if it is unlimited or unknown. It may be nil.
 	ProgressRetention func() time.Duration
-	// Precision is the interval at whose multiples due records are sent, in whole milliseconds. 0 means 1 ms.
+	// Precision rounds send times up: due records are sent only at multiples of it. It must be whole milliseconds; 0 means 1 ms.
 	Precision time.Duration
 }
 
@@ -193,8 +193,8 @@ func (s *Scheduler) Release(ctx context.Context) {
 	s.broadcast(func(p *partition, _ func()) { p.rejoining(drainEnd) })
 }
 
-// Drain is the first half of a stop. It stops reading and sending, waits for records in flight until ctx ends, and
-// commits. No partition is started afterwards.
+// Drain begins a graceful shutdown, which Stop completes. It stops reading and sending, waits for records in flight until ctx ends,
+// and commits. No partition is started afterwards.
 func (s *Scheduler) Drain(ctx context.Context) {
 	s.mu.Lock()
 	s.stopping = true
@@ -255,8 +255,8 @@ func (s *Scheduler) all() []*partition {
 	return s.sorted
 }
 
-// Assign implements Handler. A partition keeps its loop if the group still has that loop's last commit; otherwise a new
-// loop rebuilds it. During a stop no new loop is started, but kept loops can still commit.
+// Assign implements Handler. A partition keeps its loop if the group still has that loop's last commit; otherwise a new loop reads
+// it again. During a stop no new loop is started, but kept loops can still commit.
 func (s *Scheduler) Assign(session Session, claims []Claim) {
 	s.metrics.rebalances.Inc()
 	kept := map[topicPartition]bool{}
@@ -382,8 +382,8 @@ func (s *Scheduler) forget() {
 	}
 }
 
-// Stop ends all loops; sends still unanswered are in doubt. It waits for the loops
-// and may be called twice, and without a Drain before it.
+// Stop ends all partition loops and waits for them. Records whose sends are unanswered may be sent again by the next owner. Stop
+// may be called twice, and without a Drain before it.
 func (s *Scheduler) Stop() {
 	s.mu.Lock()
 	s.stopping = true

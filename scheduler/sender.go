@@ -10,11 +10,11 @@ import (
 	"delay-scheduler/scheduler/internal/pending"
 )
 
-// lingerChunk is how many records of a lane are sent between commits under an old generation.
+// lingerChunk is how many records are sent to a target between two commits while a slow rebalance is under way.
 const lingerChunk = 128
 
-// sender hands due records to the forwarder, after checking the read barrier, expiry and rate limits. It reports the
-// outcomes of the sends to the store.
+// sender hands due records to the forwarder, unless they must wait for unread cancels (the read barrier) or a rate limit, or have
+// expired. It reports the outcomes of the sends to the store.
 type sender struct {
 	*scope
 
@@ -133,8 +133,9 @@ func (s *sender) sendFirst(store *pending.Store, l *pending.Lane, batch []bucket
 	return n == len(batch)
 }
 
-// admit returns the part of a batch that the lane's pause, rate limit and circuit breaker let through now. It also marks each retry
-// that is excused from the retry limit. The mark travels in the record, so any process sees it if the retry fails.
+// admit returns the part of a batch that the lane's pause, rate limit and circuit breaker let through now. It also marks the
+// retries that must not count against the retry limit, because their consumer may be down. The mark is written into the record, so
+// whichever process reads the failed retry sees it.
 func admit(l *pending.Lane, batch []bucket.Entry, now int64, boot time.Duration) []bucket.Entry {
 	if a := l.Admission; a != nil {
 		batch = batch[:a.Admit(admission.Offer{Records: batch, Waiting: l.Waiting(), Refusing: l.Refusing(boot), Now: now}, boot)]
@@ -178,7 +179,7 @@ func (s *sender) collect(store *pending.Store) {
 	})
 }
 
-// abandon stops waiting for the records in flight. Those without an answer are in doubt.
+// abandon stops waiting for the records in flight. Those without an answer stay pending, although they may have been delivered.
 func (s *sender) abandon(store *pending.Store) {
 	s.port.Abandon()
 	s.collect(store)

@@ -52,7 +52,7 @@ func TestRestartSkipsCompletedRanges(t *testing.T) {
 	})
 }
 
-func TestCancelInSkipRangeIsAppliedAfterRestart(t *testing.T) {
+func TestRestartAppliesCancelAmongCompletedOffsets(t *testing.T) {
 	for name, others := range map[string]int{"few pending": 1, "more gaps than a commit can list": 300} {
 		t.Run(name, func(t *testing.T) {
 			withHarness(t, func(t *testing.T, w *harness) {
@@ -85,7 +85,7 @@ func TestCancelInSkipRangeIsAppliedAfterRestart(t *testing.T) {
 	}
 }
 
-func TestReusedOffsetInSkipRangeIsSent(t *testing.T) {
+func TestNewRecordInTruncatedCompletedRangeIsSent(t *testing.T) {
 	for _, skipped := range []bool{false, true} {
 		withHarness(t, func(t *testing.T, w *harness) {
 			w.start()
@@ -111,7 +111,7 @@ func TestReusedOffsetInSkipRangeIsSent(t *testing.T) {
 	}
 }
 
-func TestSkipRangesNeedLeaderEpochs(t *testing.T) {
+func TestRestartSkipsNoOffsetsWithoutLeaderEpochs(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.predictionOnly()
 		w.start()

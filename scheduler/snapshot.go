@@ -44,7 +44,7 @@ func (p *partition) describe(now int64, boot time.Duration) *PartitionStatus {
 		st.Amplification = float64(p.refetcher.read) / float64(st.ReadBack)
 	}
 	if st.NextDue != 0 && st.NextDue <= now-overdueGrace {
-		st.Overdue++ // Overdue records that are still in the index cannot be counted, so report at least one.
+		st.Overdue++ // The index cannot count its overdue records, so report at least one.
 	}
 	if h := offsets.Hold(); h != nil && !h.Decided {
 		st.Held = &Held{Records: int64(offsets.Kept()), From: h.From, Below: h.Below, Due: h.Due}

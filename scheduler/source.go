@@ -18,14 +18,15 @@ type Source struct {
 	Guard Guard
 	// CatchUp is the longest time over which a target's backlog is spread after its circuit breaker closes.
 	CatchUp time.Duration
-	// Fingerprint is a hash of the settings that decide due times and which records are dead-lettered. A completed set
-	// written under another fingerprint is not trusted for records that depend on those settings.
+	// Fingerprint is a hash of the settings that decide due times and which records are dead-lettered. If a commit has another
+	// fingerprint, it is not trusted about records whose due time or dead-lettering depends on those settings.
 	Fingerprint uint64
 	// Candidate means that only a pattern matches the topic. It is not scheduled until a record has scheduler headers.
 	Candidate bool
 	// Carry re-appends pending records to their partition before retention deletes them.
 	Carry bool
-	// NamesPerKey scopes a delay-name to its record's key instead of the partition, from the first record that no owner has read.
+	// NamesPerKey makes a cancel or replacement match only records with the same key, not all in the partition with that delay-name.
+	// A change applies only to records that no owner of the partition has read yet.
 	NamesPerKey bool
 }
 
@@ -38,7 +39,7 @@ func (s Source) Judge(p *delay.Parser, rec *delay.Record) (delay.Request, *delay
 	}
 	// A retry's fate depends on the source's settings even if a header gives its due time, because the policy may refuse it.
 	req.FromRules = true
-	// Excused attempts do not count against the policy.
+	// Attempts made during an outage of the consumer (excused ones) do not count against the retry limit.
 	interval, why := s.Policy.Next(req.Attempt-req.Excused, p.RetryIdentity(rec), req.Base, req.FirstFailure)
 	if why != "" && req.Excused > 0 {
 		why += ", and " + strconv.Itoa(int(req.Excused)) + " more did not count"
@@ -52,8 +53,9 @@ func (s Source) Judge(p *delay.Parser, rec *delay.Record) (delay.Request, *delay
 	return req, p.After(&req, interval)
 }
 
-// MarkReread tells the offset tracker the due time and lane that release 0.1.0 gives a record whose headers it may read
-// differently. Commits that 0.1.0 writes or reads are based on those values. Call it between parsing and tracking the record.
+// MarkReread handles a record whose headers release 0.1.0 may parse differently. It tells the offset tracker which due time and
+// target 0.1.0 would compute, because commits that 0.1.0 writes or reads rely on those values. Call it after parsing the record and
+// before passing it to the tracker.
 func (s Source) MarkReread(t *offset.Tracker, hold *offset.Hold, p *delay.Parser, rec *delay.Record, req *delay.Request, ref *delay.Refusal) {
 	if !p.Last().Reread {
 		return
@@ -67,7 +69,7 @@ func (s Source) MarkReread(t *offset.Tracker, hold *offset.Hold, p *delay.Parser
 	switch {
 	case hold.Fate(rec.Offset, f.Due) != offset.Free:
 		f.Lane = offset.HeldLane
-		t.MarkHeldRefusal(rec.Offset) // The held lane has no horizon, so commits must list the record.
+		t.MarkHeldRefusal(rec.Offset) // Commits cannot describe held records by due time, so they must list this one.
 	case refused != nil:
 		f.Due = offset.Refused
 	}

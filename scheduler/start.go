@@ -13,8 +13,8 @@ type start struct {
 	// copied says that the group's commit was written for another topic id, as after mirroring. Overdue records may then
 	// have been delivered from that other topic.
 	copied bool
-	// strict is true under exactly-once. unreadable is true if strict is true and the commit's metadata cannot be used. Overdue
-	// records are then held, because they may have been delivered.
+	// strict is true under exactly-once. unreadable is true if, under exactly-once, the commit's metadata cannot be used. Overdue
+	// records then wait for an operator's decision, because they may have been delivered.
 	strict, unreadable bool
 }
 
@@ -33,7 +33,8 @@ func startOf(c Claim) (Claim, start) {
 // and then starts reading.
 func (p *partition) restore(memory []remembered) {
 	set, usable := p.intake.decode()
-	// The offset was set by hand or by another program. Obey it, and forget our uncommitted completions.
+	// Without usable metadata, assume that the offset was set by hand or by another program. Obey it, and forget which records this
+	// process had completed but not committed.
 	if !usable {
 		memory = nil
 	}
@@ -76,8 +77,8 @@ func (in *intake) restore(offsets *offset.Tracker, set *offset.Set, memory []rem
 	}
 	var also []*offset.Set
 	for _, r := range slices.Backward(memory) {
-		// Ignore this process's uncommitted completions if their topic id or leader epoch differs from the commit's. They could be for
-		// records that were truncated since, and the reader's single truncation check would miss that.
+		// Ignore what this process had completed but not committed, if its topic id or leader epoch differs from the commit's. Those
+		// records may have been truncated since, and the reader checks only one epoch for truncation.
 		if !r.set.TopicID.Matches(in.claim.TopicID) || reached.Epoch.Known() && r.reached.Epoch != reached.Epoch {
 			continue
 		}

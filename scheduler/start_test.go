@@ -120,7 +120,7 @@ func TestLostPendingRecordsAreCountedOnce(t *testing.T) {
 	}
 }
 
-func TestMirroredCommitHoldsOverdueRecords(t *testing.T) {
+func TestOverdueRecordsAreHeldIfCommitWasMirrored(t *testing.T) {
 	for name, tt := range map[string]struct {
 		id                 offset.TopicID
 		written, committed int64
@@ -158,7 +158,7 @@ func TestMirroredCommitHoldsOverdueRecords(t *testing.T) {
 	}
 }
 
-func TestEmptyHoldEndsByItself(t *testing.T) {
+func TestNothingIsHeldIfNoRecordIsOverdue(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.group.keptFor = week
 		w.topic.addOld("a", 2*week, 3*week)
@@ -185,7 +185,7 @@ func TestGainingOrLosingTopicIDsRepeatsNothing(t *testing.T) {
 	})
 }
 
-func TestPatternTopicCommitsPastAbortedRecords(t *testing.T) {
+func TestWildcardTopicCommitsPastAbortedRecords(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.candidate = true
 		w.start()

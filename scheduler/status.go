@@ -33,18 +33,18 @@ type PartitionStatus struct {
 	PayloadHorizon  int64         `json:"payload_horizon_ms"`
 	AwaitingPayload int           `json:"awaiting_payload"`         // due records whose payloads are not refetched yet
 	IndexBytes      int64         `json:"index_bytes"`              // the part of Bytes that is not payload
-	ReadBack        int64         `json:"read_back"`                // payloads refetched since the claim
+	ReadBack        int64         `json:"read_back"`                // payloads refetched since the assignment
 	Amplification   float64       `json:"amplification"`            // records fetched per refetched payload
 	Gone            int64         `json:"gone"`                     // pending records that Kafka deleted
 	Committed       int64         `json:"committed"`                // the committed offset; -1: none
 	CommitBytes     int           `json:"commit_bytes"`             // length of the commit metadata
 	CommitDropped   int64         `json:"commit_dropped"`           // completions that did not fit in the commit
-	CommitCrowded   bool          `json:"commit_crowded,omitempty"` // more targets lag than can have a horizon
+	CommitCrowded   bool          `json:"commit_crowded,omitempty"` // more targets are behind than the commit can track separately
 	CommitAge       time.Duration `json:"commit_age_ns"`            // age of the commit that last renewed the lease
 	CommitError     string        `json:"commit_error,omitempty"`
 	Held            *Held         `json:"held,omitempty"`
-	// AtRisk is an upper bound of the pending records that are due after retention.ms lets
-	// Kafka delete them. AtRiskDelay is the longest of their delays, in ms.
+	// AtRisk is an upper bound on the pending records that Kafka may delete (retention.ms) before they are due. AtRiskDelay is the
+	// longest of their delays, in ms.
 	AtRisk      int64 `json:"at_risk"`
 	AtRiskDelay int64 `json:"at_risk_delay_ms,omitempty"`
 	// OldestRetry is the earliest first failure of the pending retries, in epoch ms; 0: none.
@@ -56,18 +56,19 @@ type PartitionStatus struct {
 	KeptBack map[string]int `json:"kept_back,omitempty"`
 	// Limited counts, by target, the due records that wait for a pause or a rate limit. They are not Overdue.
 	Limited map[string]int `json:"limited,omitempty"`
-	// BarrierWait is how long due records have waited for the read barrier.
+	// BarrierWait is how long due records have waited for the partition to be read to its end, in case it has cancels for them.
 	BarrierWait time.Duration `json:"barrier_wait_ns,omitempty"`
 	NameBytes   int64         `json:"name_bytes,omitempty"` // the name index's part of IndexBytes
 	// UnreadSince is the timestamp, in epoch ms, of a hanging transaction that blocks reading; 0 if there is none.
 	UnreadSince int64 `json:"unread_since_ms,omitempty"`
 	// Lifecycle is true once a record with a delay-name, delay-cancel, delay-expires-at or delay-control header was read.
 	Lifecycle bool `json:"lifecycle,omitempty"`
-	// Names is the scope of delay-names, partition or key. NamesFrom is the offset from which it applies, if it has changed.
+	// Names is the setting sources[].names in effect: whether a delay-name is unique per "partition" or per "key". If the setting has
+	// changed, NamesFrom is the offset from which the new value applies.
 	Names     string `json:"names"`
 	NamesFrom int64  `json:"names_from,omitempty"`
-	// Progress says how commits describe the completed records: exact, predicted, or loading while
-	// the progress topic is read.
+	// Progress says how commits describe the completed records: "exact" (by offset, with the progress topic) or "predicted" (by due
+	// time). It is "loading" while the progress topic is read.
 	Progress          string `json:"progress"`
 	progress          string // detail text of DegradedProgress
 	barrier           string // detail text of DegradedBarrier
@@ -110,8 +111,8 @@ func (st *PartitionStatus) failingFor(now time.Time) time.Duration {
 	return max(0, now.Sub(time.UnixMilli(st.OldestRetry)))
 }
 
-// overdueFor is how long ago the oldest overdue record was due, by the wall clock; 0 when
-// nothing is overdue. A snapshot may be older than now, and a clock may step back.
+// overdueFor returns how long ago the oldest overdue record was due, or 0 if nothing is overdue. The result is never negative, even
+// if the clock has stepped back.
 func (st *PartitionStatus) overdueFor(now time.Time) time.Duration {
 	if st.OldestOverdue == 0 {
 		return 0

@@ -50,7 +50,7 @@ func (w *harness) restarted() (before, after int) {
 	return before, len(w.out.all())
 }
 
-func TestRebalanceDoesNotShortenStop(t *testing.T) {
+func TestRebalanceDoesNotCutShutdownShort(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		for range 100 {
 			w.topic.add("a", time.Second)

@@ -214,7 +214,7 @@ func TestReusedOffsetIsDetectedOnRefetch(t *testing.T) {
 	})
 }
 
-func TestFailingTargetLosesItsPayloadsFirst(t *testing.T) {
+func TestPayloadsForFailingTargetAreEvictedFirst(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.limit = 1 << 20
 		w.out.refuse["parked"] = true
@@ -346,7 +346,7 @@ func TestCrashWithEvictionLosesNothing(t *testing.T) {
 	})
 }
 
-func TestRebuildReportsProgress(t *testing.T) {
+func TestCatchUpAfterAssignmentReportsProgress(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.scatter(5000, time.Hour, 2*time.Hour)
 		w.start()

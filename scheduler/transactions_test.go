@@ -92,7 +92,7 @@ func TestAbortedBatchIsNotCommitted(t *testing.T) {
 	})
 }
 
-func TestInDoubtTransactionIsResolvedAtAssignment(t *testing.T) {
+func TestUnknownTransactionOutcomeIsResolvedOnAssign(t *testing.T) {
 	for _, err := range []error{nil, ErrUnavailable} {
 		t.Run(fmt.Sprint("committed ", err == nil), func(t *testing.T) {
 			withTransactions(t, func(t *testing.T, w *harness) {
@@ -204,7 +204,7 @@ func TestFullCommitMetadataShrinksTransaction(t *testing.T) {
 	})
 }
 
-func TestRebuildCatchesUpBeforeSending(t *testing.T) {
+func TestNewOwnerCatchesUpBeforeFirstTransaction(t *testing.T) {
 	withTransactions(t, func(t *testing.T, w *harness) {
 		w.metadataLimit, w.topic.fetchTime = 256, 100*time.Millisecond
 		w.scatter(4000, 0, time.Minute)
@@ -218,7 +218,7 @@ func TestRebuildCatchesUpBeforeSending(t *testing.T) {
 	})
 }
 
-func TestResetWaitsForTransaction(t *testing.T) {
+func TestPartitionResetWaitsForOpenTransaction(t *testing.T) {
 	withTransactions(t, func(t *testing.T, w *harness) {
 		w.topic.add("a", time.Second)
 		w.topic.add("a", time.Hour)
@@ -382,7 +382,7 @@ func TestChangingDeliveryModeSendsEachRecordOnce(t *testing.T) {
 
 // Records of a small lane that fall behind take space in the commit metadata. If they were never sent, the metadata would fill up
 // and stop the large lane too.
-func TestLargeLaneDoesNotStarveSmallLanes(t *testing.T) {
+func TestBusyTargetDoesNotStarveOtherTargets(t *testing.T) {
 	const n = 2400
 	withTransactions(t, func(t *testing.T, w *harness) {
 		w.metadataLimit, w.out.batchSize = 256, 16
@@ -458,7 +458,7 @@ func TestFinalCommitFitsManyCancelledRecords(t *testing.T) {
 
 // A record that Kafka deletes counts as complete, which moves the horizon past the paused target's backlog. That backlog then
 // fills the commit with exceptions, until a rebuild resets the horizon.
-func TestDeletedRecordDoesNotFillCommit(t *testing.T) {
+func TestDeletedRecordDoesNotFillCommitMetadata(t *testing.T) {
 	withTransactions(t, func(t *testing.T, w *harness) {
 		w.metadataLimit, w.limit = 256, small
 		limits := w.limits()
@@ -479,7 +479,7 @@ func TestDeletedRecordDoesNotFillCommit(t *testing.T) {
 }
 
 // If a rebuild stalls halfway, the commit would need two horizons for each lagging target: for the part read, and for the rest.
-func TestStalledRebuildStillSendsToLaggingTargets(t *testing.T) {
+func TestLaggingTargetsGetRecordsWhenIndexIsFull(t *testing.T) {
 	const n = 4000
 	withTransactions(t, func(t *testing.T, w *harness) {
 		w.predictionOnly()

@@ -11,14 +11,14 @@ import (
 // Tick is how often a rate-limited (Paced) lane offers its records again.
 const Tick = 50 * time.Millisecond
 
-// Admission limits the sends of one lane. Only the partition's goroutine calls it.
-// Times are on the boot clock.
+// Admission limits the sends of one lane, the queue of one source partition for one target. Only the partition's goroutine calls
+// it. Times are on the boot clock.
 type Admission interface {
 	// Admit returns how many of the offered records may be sent now, and counts them as sent.
 	Admit(o Offer, boot time.Duration) int
 	// Refund undoes the admission of n records that were not delivered.
 	Refund(n int)
-	// Arrived is called for each record that joins the lane, with how overdue it is.
+	// Arrived is called for each record that joins the lane's due records. The argument is how long ago the record was due.
 	Arrived(overdue time.Duration)
 	// State reports whether the lane is limited. When memory is short, the payloads of limited lanes are dropped first.
 	State() State

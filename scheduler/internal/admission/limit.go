@@ -9,10 +9,10 @@ type Limiter interface {
 	GiveBack(target string, n int)
 }
 
-// Pacer is a Limiter for a single lane, which has to know what became of the records that it admitted.
+// Pacer is a Limiter for a single lane. It must be told how many of the records that it admitted were really sent.
 type Pacer interface {
 	Limiter
-	// Sent says how many of the records that Take last admitted were handed over.
+	// Sent reports how many of the records from the last Take the forwarder has accepted.
 	Sent(n int)
 	// Again returns the boot time at which to offer the records that Take last denied, or 0.
 	Again() time.Duration
@@ -21,7 +21,7 @@ type Pacer interface {
 // Limit is an Admission that applies a target's pause and rate limit, and passes what they allow to the next Admission.
 type Limit struct {
 	limiter Limiter
-	pacer   Pacer // the limiter, if it is one
+	pacer   Pacer // the same value as limiter if that implements Pacer, or else nil
 	target  string
 	next    Admission // decides on the records that this Limit allows; may be nil
 
@@ -61,7 +61,7 @@ func (a *Limit) Admit(o Offer, boot time.Duration) int {
 	return n
 }
 
-// Sent must follow each Admit, with how many of the admitted records were handed over. The receiver may be nil.
+// Sent reports how many of the admitted records the forwarder has accepted. Call it after each Admit. The receiver may be nil.
 func (a *Limit) Sent(n int) {
 	if a != nil && a.pacer != nil {
 		a.pacer.Sent(n)

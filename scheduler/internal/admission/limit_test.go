@@ -25,7 +25,7 @@ type closedBreaker struct{}
 func (closedBreaker) Take(_ string, n int, _ time.Duration) (int, bool) { return n, false }
 func (closedBreaker) GiveBack(string, int)                              {}
 
-func TestPauseCausesNoSlowStart(t *testing.T) {
+func TestResumingPausedTargetCausesNoSlowStart(t *testing.T) {
 	// A limiter that has not loaded the pauses yet admits nothing, and reports neither a pause nor a rate.
 	for paused, want := range map[bool]int{true: 100, false: 1} {
 		limiter := &answer{paused: paused}

@@ -27,11 +27,12 @@ func NewOutage(b Breaker, target string, catchUp time.Duration) *Outage {
 func (a *Outage) Admit(o Offer, boot time.Duration) int {
 	n := len(o.Records)
 	if a.open || o.Refusing {
-		// The circuit breaker is open, so send one record as a probe. Once a probe succeeds, a new slow start begins.
+		// The circuit breaker is open or the forwarder accepts nothing, so offer one record as a probe. Once a probe succeeds, a new
+		// slow start begins.
 		a.ramp, n = slowStart{}, 1
 	} else {
-		// Estimate the outage's length from how overdue the backlog is. Look past the first few records, because a producer can set any
-		// past due time. Time spent under a pause or a rate limit does not count as an outage.
+		// Estimate the outage's length from how overdue the backlog is. Ignore the first few records, because a producer can give a
+		// single record any past due time. Time spent under a pause or a rate limit does not count as an outage.
 		overdue := time.Duration(o.Now-max(o.Records[min(minBacklog, n)-1].Due, o.WithheldAt)) * time.Millisecond
 		n = min(n, a.ramp.allow(o.Waiting, overdue, a.catchUp, boot))
 	}
@@ -64,5 +65,6 @@ func (a *Outage) State() State {
 	return Unlimited
 }
 
-// Excused implements Excuser. Attempts are excused during the slow start too, because the consumer may still be down.
+// Excused implements Excuser. Attempts do not count against the retry limit while the circuit breaker is open. Nor do they during
+// the slow start, because the consumer may still be down.
 func (a *Outage) Excused() bool { return a.State() != Unlimited }

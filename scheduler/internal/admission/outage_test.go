@@ -51,7 +51,7 @@ func TestOpenBreakerAdmitsProbesThenRampsUp(t *testing.T) {
 	}
 }
 
-func TestRefusedLaneIsProbedWithOneRecord(t *testing.T) {
+func TestFailingTargetIsProbedWithOneRecord(t *testing.T) {
 	a := NewOutage(new(fakeBreaker), "a", time.Minute)
 	require.Equal(t, 1, a.Admit(Offer{Records: make([]bucket.Entry, 100), Waiting: 100, Refusing: true}, 0))
 	require.False(t, a.Excused())

@@ -58,7 +58,7 @@ func (s *slowStart) upcoming(boot time.Duration) int {
 
 // remaining returns the fraction of the backlog that is still withheld after a fraction of the time has elapsed.
 func remaining(elapsed float64) float64 {
-	const rate = 1 / (1 - rampShare/2) // the rate after the ramp that sends the whole backlog exactly on time
+	const rate = 1 / (1 - rampShare/2) // the steady rate after the ramp-up, chosen so that the backlog ends on time
 	if elapsed < rampShare {
 		return 1 - rate*elapsed*elapsed/(2*rampShare)
 	}

@@ -18,13 +18,14 @@ const (
 	refetchingDivisor = 64
 	minRefetching     = 256
 	maxRefetching     = 16384
-	// The waiting records of all partitions may use 1/allRefetchingDivisor of the budget. Beyond that, a partition may have
-	// what fits in 1/ownRefetchingDivisor of its share, and at least leastRefetching.
+	// Across all partitions, the due records that wait for a payload refetch may use 1/allRefetchingDivisor of the memory budget.
+	// Even when that is used up, a partition may use 1/ownRefetchingDivisor of its own memory share for them, and may always have
+	// leastRefetching records.
 	allRefetchingDivisor = 8
 	ownRefetchingDivisor = 4
 	leastRefetching      = 8
-	// maxUnordered bounds the records that are sent out of due order. A commit must list each of them, and its metadata
-	// has space for only two or three thousand.
+	// maxUnordered bounds the records that are sent out of due order. A commit must list each of them by offset, and its metadata has
+	// space for only two or three thousand offsets.
 	maxUnordered = 2048
 )
 
@@ -38,7 +39,7 @@ type backlog struct {
 	fit       int // the highest value of capacity that the memory budget allows
 	boot      time.Duration
 
-	allRefetching *atomic.Int64 // Config.Refetching
+	allRefetching *atomic.Int64 // due records of all partitions that wait for a refetch
 	counted       int64         // this store's part of allRefetching
 
 	lanes      laneTable
@@ -75,8 +76,8 @@ func (b *backlog) countRefetching(n int) {
 	}
 }
 
-// trim frees the memory that the queues no longer need. The budget counts only their records, so with many partitions their
-// unused capacity would exceed it.
+// trim shrinks the queues' arrays and maps. The memory budget counts only the records in a queue, not its unused capacity, so many
+// partitions with oversized queues would exceed the budget.
 func (b *backlog) trim() {
 	b.countRefetching(len(b.refetching.missing))
 	if b.refetching.trim(); b.refetching.evicted == 0 {
@@ -87,7 +88,7 @@ func (b *backlog) trim() {
 	}
 }
 
-// spareEntries returns the unused capacity that a queue may keep: an eighth of the partition's share.
+// spareEntries returns how many unused entries a queue may keep allocated: what fits in an eighth of the partition's memory share.
 func (b *backlog) spareEntries() int { return int(b.mem.account.Share() / 8 / entryBytes) }
 
 func (b *backlog) maxUnordered() int { return min(b.capacity, maxUnordered) }
@@ -100,8 +101,8 @@ func (b *backlog) bytes() int64 {
 	return n
 }
 
-// readyUnlimited counts the records ready to be sent, for Store.Pop, which slows down when there are many. It leaves out lanes
-// under a pause, a rate limit or a slow start: those need all their due records popped to compute their sending rate.
+// readyUnlimited counts the records ready to be sent; Store.Pop slows down when there are many. It leaves out lanes under a pause,
+// a rate limit or a slow start, because those compute their sending rate from all their due records, so Pop must go on.
 func (b *backlog) readyUnlimited() (n int) {
 	for _, l := range b.active {
 		if l.state() == admission.Unlimited {
@@ -111,7 +112,8 @@ func (b *backlog) readyUnlimited() (n int) {
 	return n
 }
 
-// hasIdleLane reports whether some lane has no due records queued. Such a lane may be waiting for Store.Pop.
+// hasIdleLane reports whether some lane has no due records queued. That lane's next records may be in the index, waiting for
+// Store.Pop.
 func (b *backlog) hasIdleLane() bool { return len(b.active) < len(b.lanes.byName) }
 
 func (b *backlog) activate(l *Lane) {
@@ -136,7 +138,7 @@ func (b *backlog) add(l *Lane, e bucket.Entry) {
 
 func (b *backlog) addWithoutPayload(l *Lane, e bucket.Entry) {
 	q := &l.evicted
-	if len(q.tail) > 0 && l.state() == admission.Blocked { // Keep only keys: a blocked lane's backlog is unbounded.
+	if len(q.tail) > 0 && l.state() == admission.Blocked { // Drop the payloads: a blocked lane's backlog is unbounded.
 		b.evictTail(l, len(q.tail))
 	}
 	switch {
@@ -211,15 +213,15 @@ func (b *backlog) insert(l *Lane, entries []bucket.Entry) {
 		l.flushRefetched()
 	}
 	if slices.ContainsFunc(q.tail, precedes) {
-		b.evictTail(l, len(q.tail)) // Evicting the tail restores the order, because evicted keys are sorted.
+		b.evictTail(l, len(q.tail)) // The tail is not sorted but evicted records are, so evicting restores the order.
 	}
 	ready := l.readyUpTo(entries[0].Due, last.Due)
 	front := entries[:0]
 	for _, e := range entries {
 		at := tie{e.Due, l.id}
 		i, _ := slices.BinarySearchFunc(ties[at], e, compare)
-		// If a record whose payload was dropped comes before this entry, drop this entry's payload too, so that it waits behind that
-		// record. Do not if a record with the same due time and a higher offset could then overtake the entry.
+		// The entry must not overtake an earlier record whose payload was dropped, so drop its payload too, which queues it behind that
+		// record. The exception: keep the payload if a record with the same due time and a higher offset would then overtake the entry.
 		follows := q.keys.hasBefore(e.Key()) || q.requested > 0 && q.keys.popped.Less(e.Key())
 		switch {
 		case follows && i == len(ties[at]) && e.Offset >= ready[e.Due]:

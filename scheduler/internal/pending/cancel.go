@@ -14,14 +14,15 @@ const (
 	sweepDivisorFull = 64
 )
 
-// Name is the value of a delay-name or delay-cancel header, with its scope. A record ends an earlier one with the same
-// name if they have the same key, or if both names are scoped to the partition.
+// Name is the value of a delay-name or delay-cancel header, with the record's key. A record cancels or replaces an earlier one with
+// the same name if their keys are equal, or if neither name has PerKey set.
 type Name struct {
 	Name, Key []byte // Name is nil if the record has none
 	PerKey    bool
 }
 
-// NameOf returns the name of a record with this effect. A copy has the scope of its first record.
+// NameOf returns the name that a record sets or cancels, according to its parsed headers e. For a copy, PerKey follows the setting
+// that applied where the record was first written.
 func (s *Store) NameOf(rec *delay.Record, e delay.Effect) Name {
 	if e.Name == nil {
 		return Name{}
@@ -37,10 +38,10 @@ func (s *Store) NameOf(rec *delay.Record, e delay.Effect) Name {
 	return Name{e.Name, rec.Key, perKey}
 }
 
-// Ended says what a name has cancelled.
+// Ended describes the pending records that a cancel or replacement has removed.
 type Ended struct {
-	Records  int  // at most one of each scope
-	Collided bool // one of them had another key
+	Records  int  // at most two: one named per key, and one named per partition
+	Collided bool // a removed record had another key than the cancel or replacement
 }
 
 // Name registers the name (the delay-name header) of the record about to be read at an offset, even if that record will
@@ -60,7 +61,7 @@ func (s *Store) cancelHolders(name Name, by int64, holders ...holder) (e Ended) 
 			e.Records, e.Collided = e.Records+1, e.Collided || !h.sameKey
 		}
 	}
-	if e.Collided { // Under the other scope, a rebuild would revive the record.
+	if e.Collided { // Pin sources[].names for this record: reread with names per key, it would cancel nothing.
 		s.offsets.PinReadings(by)
 	}
 	return e
@@ -80,7 +81,7 @@ func (s *Store) Cancel(offset int64) bool {
 	return true
 }
 
-// HasName reports whether a record with this name would end a pending one.
+// HasName reports whether a cancel or replacement with this name would match a pending record.
 func (s *Store) HasName(name Name) bool { return s.pendingHolder(name) != noOffset }
 
 func (s *Store) pendingHolder(name Name) int64 {
@@ -137,9 +138,9 @@ func (s *Store) discardNext(l *Lane, next []bucket.Entry) bool {
 	return n > 0
 }
 
-// Sweep frees the memory of cancelled records and unused names, once there are enough to justify the search. It also sets aside the
-// records of paused targets within the index. Call it once a turn. While payloads are being refetched (passRunning), it frees only
-// names, because the refetch could not find records that were moved.
+// Sweep frees the memory of cancelled records and unused names, once there are enough to justify the search. It also moves the
+// records of paused targets to a part of the index without payloads. Call it once a turn. While payloads are being refetched
+// (passRunning), it frees only names, because the refetch could not find records that were moved.
 func (s *Store) Sweep(passRunning bool) {
 	divisor := sweepDivisor
 	if s.Full() {

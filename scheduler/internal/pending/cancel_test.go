@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/bucket"
 )
 
-func TestCancelSparesLaterRecordWithSameName(t *testing.T) {
+func TestCancelIgnoresLaterRecordWithSameName(t *testing.T) {
 	m := newModel(t, 1<<20)
 	m.add("a", 1000, 10)
 	name := Name{Name: []byte("n")}

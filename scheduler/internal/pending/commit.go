@@ -5,8 +5,8 @@ import (
 	"delay-scheduler/offset"
 )
 
-// EncodeWith returns the commit for a transaction that sends batch, and reports whether every completion fits
-// in it. The store is not changed.
+// EncodeWith returns the commit that would apply once batch is delivered, for use in the batch's transaction. It reports whether
+// all completed records fit in limit characters of metadata. The store is not changed.
 func (s *Store) EncodeWith(batch []bucket.Entry, limit int) (offset.Encoded, bool) {
 	return s.offsets.EncodeWhole(limit, func() {
 		for i := range batch {

@@ -19,7 +19,8 @@
 // A lane sends its ready records first, then the refetching ones, then the evicted ones. Among
 // records with the same due time, offsets ascend along these states.
 //
-// All lanes leave the index in one due order, except that other lanes may overtake a paused backlog; see pauses.
+// The records of all lanes leave the index in one common due order. Only a paused target's backlog may be overtaken by other lanes;
+// see the type pauses.
 //
 // # Memory
 //

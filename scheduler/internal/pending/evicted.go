@@ -9,8 +9,8 @@ import (
 	"delay-scheduler/scheduler/internal/admission"
 )
 
-// When memory is short, a limited or failing lane still keeps up to keptRecords payloads, so that it can resume at once. Together,
-// such lanes keep at most 1/keptDivisor of the partition's memory share, even if no record fits in that.
+// When memory is short, a rate-limited or failing lane still keeps up to keptRecords payloads, so that it can resume at once.
+// Together, those lanes keep at most 1/keptDivisor of the partition's memory share, even if that is less than one payload.
 const (
 	keptRecords = 256
 	keptDivisor = 8
@@ -19,7 +19,7 @@ const (
 // evictedQueue holds a lane's due records whose payloads were dropped, and the later records that must not
 // overtake them. The fields are in sending order.
 type evictedQueue struct {
-	refetched []bucket.Entry // payloads have arrived, in log order; sorted and made ready when the pass ends
+	refetched []bucket.Entry // records whose payloads have arrived, in log order; sorted and made ready when the refetch ends
 	requested int            // how many evicted records are being refetched (in the refetchSet)
 	keys      keyQueue
 	tail      []bucket.Entry // records that fell due after those in keys; they may have payloads
@@ -39,7 +39,7 @@ func (q *evictedQueue) busy() bool {
 // blocks reports whether a record that falls due now must queue behind records whose payloads were dropped from memory.
 func (q *evictedQueue) blocks() bool { return q.busy() || len(q.tail) > 0 }
 
-// evict drops a record's payload, queues its key and returns the bytes freed.
+// evict drops a record's payload, queues its due time and offset for a later refetch, and returns the bytes freed.
 func (b *backlog) evict(l *Lane, e *bucket.Entry) int64 {
 	if len(e.Message) > 0 {
 		b.evictions.Add(1)
@@ -75,8 +75,8 @@ func (b *backlog) evictLane(l *Lane) int64 {
 		earliest = min(earliest, e.Due)
 		freed += b.evict(l, e)
 	}
-	// Keep only the first payloads that fit in this lane's part of the memory, and drop the rest. If a kept payload was the one that
-	// is allowed to exceed the budget, endOverdraft frees that allowance for another lane.
+	// Keep only the first payloads that fit in this lane's part of the memory, and drop the rest. Only one payload at a time may
+	// exceed the budget. If that payload is among those kept, endOverdraft lets another lane's payload exceed it too.
 	l.ready.truncate(keptRecords, b.mem.account.Share()/keptDivisor/int64(len(b.active)), b.mem.endOverdraft, evict)
 	if l.Ready() < ready {
 		b.refetching.removeFrom(l, earliest, evict) // Later records must not overtake those that just lost their payloads.
@@ -104,7 +104,7 @@ func (b *backlog) refill() {
 		}
 		paced := l.state() == admission.Paced
 		if paced && l.evicted.keys.Len() > b.mem.pacedCapacity() && !b.mem.pinned {
-			b.evictTail(l, len(l.evicted.tail)) // These are sent last, and their memory would make every refetch smaller.
+			b.evictTail(l, len(l.evicted.tail)) // The tail is sent last, so use its memory for larger refetches instead.
 		}
 		keys := l.evicted.keys.pop(b.refillCount(l, max(sending, 1)), nil)
 		if b.mem.chargeEntries(len(keys)); paced {
@@ -122,8 +122,8 @@ func (b *backlog) refillCount(l *Lane, lanes int) int {
 		max(int(b.mem.capacity())/lanes, minPrefetch))
 	switch {
 	case l.state() == admission.Paced:
-		// These payloads stay in memory for long, so request only what fits. Each request may cost a pass over the whole log,
-		// so wait until most of the last one is sent.
+		// A rate-limited lane's payloads stay in memory for long, so request only what fits. Each request may read the whole log, so
+		// wait until most records of the previous request are sent.
 		want, have := l.Admission.Prefetch(b.boot), l.Waiting()-l.evicted.keys.Len()-len(l.evicted.tail)
 		fit := max(b.mem.pacedCapacity()/lanes, min(minPrefetch, int(b.mem.account.Share()/overdraftDivisor/b.mem.average)), 1)
 		if have > min(want, fit)/2 {
@@ -140,8 +140,8 @@ func (b *backlog) refillCount(l *Lane, lanes int) int {
 	return n
 }
 
-// promoteTail handles the records that queued behind records with dropped payloads: each becomes ready to send, or is refetched if
-// it has no payload. So as not to block other lanes, it stops when half of the allowed refetches are in use.
+// promoteTail handles the records that queued behind records with dropped payloads. Each becomes ready to send, or is refetched if
+// it has no payload. It stops when half of the allowed refetches are in use, to leave the rest for other lanes.
 func (b *backlog) promoteTail(l *Lane) {
 	tail := l.evicted.tail
 	l.evicted.tail = nil

@@ -24,7 +24,7 @@ type evictor struct {
 }
 
 // allocate charges the memory budget for a payload, and reports whether it fit. If memory is short, it drops payloads that are due
-// later. If that is not enough, it asks the other partitions to do the same.
+// later. If that is not enough, it asks the other partitions to drop theirs.
 func (v *evictor) allocate(bytes, due int64) bool {
 	if v.mem.tryCharge(bytes) {
 		return true
@@ -70,7 +70,7 @@ func (v *evictor) chargeRefetched(l *Lane, w bucket.Wanted, bytes int64, awaited
 	if awaited && v.mem.usePaced(bytes) || v.mem.useReserved(bytes) || v.mem.tryCharge(bytes) {
 		return true
 	}
-	if l.slow(v.due.boot) { // A slow lane may displace only the payloads of slow lanes.
+	if l.slow(v.due.boot) { // A paused, limited or failing lane may evict only from lanes like itself.
 		if v.due.evictSlowLanes(bytes); v.mem.tryCharge(bytes) {
 			return true
 		}

@@ -8,34 +8,38 @@ import (
 	"delay-scheduler/delay"
 )
 
-// The search for expired records in slow lanes runs at most every expiryInterval. After a long search it waits
-// expiryPace for each record visited, which keeps it below about 1% of a processor.
+// The search for expired records in paused, rate-limited or failing lanes runs at most every expiryInterval. After a long search it
+// waits expiryPace for each record visited, so that searching takes at most about 1% of a processor.
 const (
 	expiryInterval = time.Second
 	expiryPace     = 10 * time.Microsecond
 )
 
-// expiry is a store's state for records with a deadline. With exact progress, a record that cannot be sent in time moves
-// to a lane of its own for the DLQ. A prediction needs it to leave in due order, through its target's lane.
+// expiry is a store's state for records with a deadline. If commits list completed offsets (exact progress), a record that cannot
+// be sent in time moves early to a separate lane for the DLQ. If commits describe progress by due time, the record must stay in its
+// target's lane and leave in due order.
 type expiry struct {
 	seen       bool          // a record had a deadline
 	nextSearch time.Duration // boot time
-	// indexedUntil is the latest due time of the records that are due too late, but were indexed under the prediction.
+	// indexedUntil is the latest due time among the records that are due after their deadline, but could not be dead-lettered early
+	// because commits then described progress by due time.
 	indexedUntil int64
 }
 
 // HasExpiry reports whether a pending record may have a deadline in its headers.
 func (s *Store) HasExpiry() bool { return s.expiry.seen }
 
-// MissedExpiry reports whether the store has records that wait for their due time only because they were read before
-// progress became exact. The index cannot be searched for them, so the caller must read the partition again.
+// MissedExpiry reports whether the index has records that are due after their deadline and could now be dead-lettered early. They
+// were read before commits began to list completed offsets, which early expiry needs. The index cannot be searched for these
+// records, so the caller must read the partition again.
 func (s *Store) MissedExpiry() bool { return s.expiry.indexedUntil > s.now && !s.offsets.Ordered() }
 
 func (s *Store) expiredLane() *Lane {
 	return s.due.lanes.get(laneName{Target: s.cfg.DLQ, DLQ: true, expired: true})
 }
 
-// expireOnRead returns the lane, the due time and the refusal of a new record that is due after its deadline.
+// expireOnRead handles a newly read record that is due after its deadline. It returns the lane, due time and dead-letter reason
+// with which to index the record. If commits describe progress by due time, the record keeps its lane and due time.
 func (s *Store) expireOnRead(l *Lane, offset int64, req *delay.Request) (*Lane, int64, *delay.Refusal) {
 	if s.offsets.Ordered() {
 		s.expiry.indexedUntil = max(s.expiry.indexedUntil, req.Due)
@@ -43,12 +47,12 @@ func (s *Store) expireOnRead(l *Lane, offset int64, req *delay.Request) (*Lane, 
 	}
 	s.offsets.MarkExpired(offset, req.Due)
 	s.due.lanes.removeIfEmpty(l)
-	// It is due now rather than at 0, so that the read barrier applies every cancel that Kafka has by now.
+	// Make the record due now rather than at time 0. The read barrier then first reads every cancel that Kafka has by now.
 	return s.expiredLane(), s.now, req.Expired()
 }
 
-// ExpireWaiting moves the records that have expired in paused, limited or failing lanes to the DLQ's lane. It finds only
-// those whose payloads are in memory. The others expire when their turn comes.
+// ExpireWaiting moves the records that have expired in paused, limited or failing lanes to the DLQ's lane. It finds only records
+// whose payloads are in memory. A record without its payload expires when it is about to be sent.
 func (s *Store) ExpireWaiting(rules *delay.Rules) {
 	b := &s.due
 	if !s.expiry.seen || b.boot < s.expiry.nextSearch || s.offsets.Ordered() {

@@ -14,7 +14,7 @@ type forecaster struct{ *Store }
 // Forecast counts the pending records by due time and by target. A count that would have to visit more than about limit records is
 // estimated from a sample. Cancelled records are subtracted, and their total is always exact.
 //
-// f.Minute and f.Hour are left empty. The caller passes each to the returned function, and can send records between the calls.
+// f.Minute and f.Hour are left empty. The caller fills each by passing it to fill, and can send due records between those calls.
 func (s *Store) Forecast(now time.Time, limit int) (f *figures.Forecast, fill func(*figures.Range)) {
 	return forecaster{s}.forecast(now, limit)
 }
@@ -161,8 +161,8 @@ func (s forecaster) backlogs(c cancellations, overdueBy []int, overdue int) []fi
 	return all
 }
 
-// subtract reduces the sum of counts by total. It first takes up to found[i], a sample's estimate, from each counts[i]. It takes
-// the rest in proportion to the counts. It modifies found.
+// subtract lowers the elements of counts by total altogether. It first takes up to found[i], an estimate from a sample, from each
+// counts[i]. It spreads the rest of total in proportion to the counts. It modifies found.
 func subtract(counts, found []int, total int) {
 	for i := range found {
 		found[i] = min(found[i], counts[i])

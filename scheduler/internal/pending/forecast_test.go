@@ -179,7 +179,7 @@ func TestForecastOfLargeIndexIsCloseToExact(t *testing.T) {
 	require.Less(t, misplaced, want.Hour.Total()/5)
 }
 
-func TestForecastOfBurstsIsExact(t *testing.T) {
+func TestForecastCountsBurstsExactly(t *testing.T) {
 	s := large(t, 4<<20, 100_000, func(i int) int64 { return forecastStart + []int64{10_000, 600_000}[i%2] })
 	f := wholeForecast(s, time.UnixMilli(forecastStart), 100)
 	require.False(t, f.Minute.Estimated || f.Hour.Estimated || f.Day.Estimated)

@@ -7,8 +7,8 @@ import (
 	"delay-scheduler/bucket"
 )
 
-// keyQueue holds the keys of a lane's due records whose payloads were evicted. It returns them
-// in (due, offset) order, whatever order they were added in.
+// keyQueue holds the keys (due time and offset) of a lane's due records whose payloads were evicted. It returns the keys in
+// ascending order, whatever order they were added in.
 //
 // Keys are stored as delta-coded ascending runs. Usually there is one run; runs of similar
 // length are merged, which keeps their number logarithmic.

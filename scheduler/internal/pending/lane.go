@@ -25,7 +25,7 @@ type Lane struct {
 	Paused func() bool
 
 	id       uint32
-	hash     uint64 // identifies the lane in the completed set
+	hash     uint64 // identifies the lane in commits
 	pending  int    // records in any state
 	due      int    // records that are ready, refetching, evicted or in flight
 	inFlight int
@@ -39,7 +39,8 @@ type Lane struct {
 	ready   readyQueue
 	evicted evictedQueue
 
-	// returnedUpTo is the greatest key that the forwarder returned unsent. It is valid if hasReturned is true.
+	// returnedUpTo is the greatest (due time, offset) among the records that the forwarder returned unsent. It is valid if
+	// hasReturned is true.
 	returnedUpTo bucket.Key
 	hasReturned  bool
 
@@ -49,12 +50,12 @@ type Lane struct {
 
 type laneName struct {
 	Target string
-	DLQ    bool // the lane has refused or expired records; the same topic may also be an ordinary target
-	// Part is the target partition of an isolated lane. It is zero for the main lane, which serves all other
+	DLQ    bool // the lane's records go to the DLQ, which may also be another lane's ordinary target
+	// Part is the failing target partition that this lane is for. It is zero for the target's main lane, which serves all other
 	// partitions.
 	Part     delay.Part
-	released bool // the records were released from a hold; the completed set tracks those separately
-	expired  bool // the DLQ lane has valid records that cannot be sent in time; see expiry
+	released bool // an operator has released these held records; commits track them separately
+	expired  bool // this DLQ lane is for valid records that cannot be sent before their deadline
 }
 
 // Isolated reports whether the lane is for a single failing partition of its target.
@@ -111,8 +112,8 @@ func (l *Lane) flushRefetched() {
 	}
 }
 
-// trackedDue returns the due time under which a record appears in the completed set. A record that was refused when it was read
-// appears under the constant offset.Refused, because its real due time depends on the configuration.
+// trackedDue returns the due time by which commits describe a record of this lane. Records that go to the DLQ without a send
+// attempt all use the constant offset.Refused, because their real due times depend on the configuration.
 func (l *Lane) trackedDue(due int64) int64 {
 	if l.DLQ && !l.released {
 		return offset.Refused
@@ -127,8 +128,8 @@ func (n laneName) withPart(p delay.Part) laneName {
 
 func (l *Lane) isPartOf(whole *Lane) bool { return l.withPart(whole.Part) == whole.laneName }
 
-// laneTable numbers the lanes. It reuses the number of an empty lane, so a producer that invents
-// target names cannot make it grow beyond what is pending.
+// laneTable gives each lane a number. It reuses the numbers of empty lanes, so even if a producer invents many target names, the
+// table never has more lanes than there were pending records.
 type laneTable struct {
 	byName   map[laneName]*Lane
 	byID     []*Lane

@@ -16,7 +16,8 @@ const (
 	// Overdue payloads may always use a quarter of the partition's memory share, even if the budget is full. Otherwise a failing
 	// target's backlog could fill the budget and leave the other targets memory for only one record at a time.
 	overdraftDivisor = 4
-	// A rate-limited lane may reserve a quarter of the free pool, so n such lanes leave 3/(n+3) of it to others.
+	// Beyond its partition's own share, a rate-limited lane may reserve a quarter of the free memory. So n such lanes leave 3/(n+3)
+	// of that memory to other lanes.
 	pacedPoolDivisor = 4
 	noOffset         = -1
 )
@@ -60,7 +61,8 @@ func (m *memory) tryCharge(bytes int64) bool { return m.account.Take(bytes) }
 
 func (m *memory) refund(bytes int64) { m.account.Release(bytes) }
 
-// chargeEntries charges for n records without payloads. They are already in memory, so it may exceed the budget.
+// chargeEntries charges the budget for n records without payloads. The charge may exceed the budget, because the records are
+// already in memory.
 func (m *memory) chargeEntries(n int) { m.account.Force(int64(n) * bucket.Cost(0)) }
 
 // release returns to the budget the memory of a record that is complete or loses its payload. The result is in bytes.
@@ -71,12 +73,13 @@ func (m *memory) release(e *bucket.Entry) int64 {
 	return cost
 }
 
-// resize charges the difference when a payload is replaced. The new one is already in memory, so it may exceed
-// the budget.
+// resize charges the budget for the difference in size when a payload is replaced. The charge may exceed the budget, because the
+// new payload is already in memory.
 func (m *memory) resize(from, to int) { m.account.Force(bucket.Cost(to) - bucket.Cost(from)) }
 
-// overdraw charges for an overdue payload although the memory budget is full, and reports whether that was allowed. The limit is a
-// quarter of the partition's share. One record that can be sent at once may exceed it, so that huge records are delivered.
+// overdraw charges for an overdue payload although the memory budget is full, and reports whether that was allowed. It is allowed
+// while the partition's payloads take at most a quarter of its memory share. One record at a time may go beyond that if it can be
+// sent at once, so that huge records are still delivered.
 func (m *memory) overdraw(bytes, offset int64, sendable bool) bool {
 	if m.account.Used()-m.index+bytes > m.account.Share()/overdraftDivisor {
 		if m.oversized != noOffset || !sendable {
@@ -111,7 +114,8 @@ func (m *memory) pacedCapacity() int {
 	return int((own + (free-own)/pacedPoolDivisor) / m.average)
 }
 
-// reservePaced charges for n payloads of a rate-limited lane in advance, if they fit. Otherwise all partitions would count on the same free memory.
+// reservePaced charges the budget in advance for n payloads that a rate-limited lane will refetch, if they fit. Without the
+// reservation, all partitions would plan their refetches with the same free memory.
 func (m *memory) reservePaced(n int) {
 	if bytes := int64(n) * m.average; n > 0 && m.tryCharge(bytes) {
 		m.paced += bytes
@@ -126,7 +130,7 @@ func (m *memory) usePaced(bytes int64) bool {
 	return true
 }
 
-// releasePaced returns the unused part of reservePaced to the budget. The result is in bytes.
+// releasePaced frees the memory that was reserved for rate-limited lanes and not used, and returns its size in bytes.
 func (m *memory) releasePaced() int64 {
 	bytes := m.paced
 	if bytes > 0 {

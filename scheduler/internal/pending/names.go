@@ -19,12 +19,12 @@ const (
 // nameIndex maps a delay-name to the offset of the last record that had it. An entry is valid only while that record is pending;
 // invalid entries stay until their shard is rehashed. The zero value is empty.
 //
-// Names are stored as 80-bit hashes, and 8 more hash bits pick the shard. The hash of a name that is scoped to its key covers
-// that key. Random seeds keep a producer from forcing collisions.
+// Names are stored as 80-bit hashes, and 8 more hash bits pick the shard. If names are per key, the hash also covers the record's
+// key. Random seeds keep a producer from forcing collisions.
 type nameIndex struct {
 	seeds [4]maphash.Seed
 	base  int64 // slots store offsets relative to this one
-	// These fields say which scopes the index has seen, to save the lookup of the other.
+	// These say whether any per-key name and any per-partition name was added. A lookup skips a kind that never was.
 	hasPerKey, hasPerPartition bool
 
 	shards  []nameShard
@@ -51,7 +51,7 @@ type nameSlot struct {
 // maxSlotOffset is the most that a slot's 48 bits can store. No process reads so many offsets of one partition.
 const maxSlotOffset = 1<<48 - 1
 
-// holder is the last record that had a name.
+// holder identifies the latest record that had a given delay-name.
 type holder struct {
 	offset  int64 // noOffset: none
 	sameKey bool
@@ -78,7 +78,8 @@ func (x *nameIndex) locate(name Name, perKey bool) (_ *nameShard, _ nameHash, ke
 	return &x.shards[(b>>32)%nameShards], nameHash{uint16(a), uint16(a >> 16), uint16(a >> 32), uint16(a >> 48), uint16(b)}, uint32(k)
 }
 
-// get returns the holder of a name among the records of one scope, which may differ from the name's own.
+// get returns the latest record with this name. It searches the per-key names if perKey is true, and otherwise the per-partition
+// names, regardless of name.PerKey.
 func (x *nameIndex) get(name Name, perKey bool) holder {
 	if x.entries == 0 || perKey && !x.hasPerKey || !perKey && !x.hasPerPartition {
 		return holder{offset: noOffset}
@@ -90,7 +91,8 @@ func (x *nameIndex) get(name Name, perKey bool) holder {
 	return x.holderIn(shard.find(hash), key)
 }
 
-// swap assigns a name to an offset, and returns its previous holder in the name's scope.
+// swap assigns a name to the record at offset, and returns the record that had the name before. Per-key and per-partition names are
+// kept apart, and swap looks only at the kind that name.PerKey selects.
 func (x *nameIndex) swap(name Name, offset int64, pending func(int64) bool) (previous holder) {
 	if x.shards == nil {
 		x.base, x.shards = max(offset-maxSlotOffset/2, 0), make([]nameShard, nameShards)

@@ -14,16 +14,16 @@ const (
 	// largeBacklog, and make up 1/pauseDivisor of the records not set aside yet.
 	pauseDivisor  = 16
 	pauseInterval = time.Second // between searches for paused lanes
-	// The whole process takes at most one due record of a paused target from the index per pausedPace, which costs about a tenth of a
-	// core. With many partitions, each may still take one record per slowestPausedPace.
+	// Due records of paused targets leave the index slowly: one per pausedPace in the whole process, which costs about a tenth of a
+	// core. However many partitions there are, each may take at least one record per slowestPausedPace.
 	pausedPace        = time.Microsecond
 	slowestPausedPace = 50 * time.Microsecond
 	pausedSample      = 1024 // paused records to sample when estimating how many are due
 )
 
-// pauses moves the large backlogs of paused targets to a separate tier of the index, which has no payloads and is not
-// prefetched. If many of those records fall due at once, they leave the index slowly. Other lanes' records may then
-// overtake them, provided that the completed set does not rely on due order.
+// pauses moves the large backlogs of paused targets to a separate part of the index, which has no payloads and is not prefetched.
+// If many of those records fall due at once, they leave the index slowly, and other targets' records may overtake them. That is
+// done only if commits list completed offsets, and so do not rely on due order.
 type pauses struct {
 	index   *bucket.Index
 	due     *backlog
@@ -85,7 +85,7 @@ func (p *pauses) resumeLanes(now int64) {
 	}
 }
 
-// pop appends the next due records of the index to dst, and limits the rate at which it takes paused ones.
+// pop appends the next due records of the index to dst. It limits the rate at which it takes the records of paused targets.
 func (p *pauses) pop(until int64, limit int, dst []bucket.Entry) []bucket.Entry {
 	if due, ok := p.index.PausedDue(); ok && due <= until && p.due.boot < p.nextPop {
 		if !p.postponing {
@@ -119,7 +119,7 @@ func (p *pauses) endPostponing() {
 	}
 }
 
-// describe adds the set-aside records of paused targets to the statistics. The due ones count as Limited, not as overdue.
+// describe adds the indexed records of paused targets to the statistics. The due ones count as Limited, not as overdue.
 func (p *pauses) describe(st *Stats, now int64) {
 	switch due, ok := p.index.PausedDue(); {
 	case !ok:

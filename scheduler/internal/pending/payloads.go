@@ -8,8 +8,8 @@ import (
 	"delay-scheduler/delay"
 )
 
-// Records returns the first n pending records in [from, to) whose payloads are in memory, in offset order. The
-// records share memory with the payloads, and have no topic or partition. It visits every payload.
+// Records returns the first n pending records with offsets in [from, to) whose payloads are in memory, in offset order. The records
+// share memory with the payloads, and have no topic or partition. Each call visits every payload in the store.
 func (s *Store) Records(from, to int64, n int) []delay.Record {
 	if from >= to {
 		return nil

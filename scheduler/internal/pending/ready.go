@@ -14,8 +14,8 @@ type readyQueue struct {
 	head        int
 }
 
-// An emptied readyQueue keeps its array for reuse if the capacity is at most maxBusyEntries while the lane still has due records,
-// or at most maxSpareEntries otherwise. A small share of the budget lowers both.
+// An emptied readyQueue keeps its array for reuse, up to a capacity of maxBusyEntries while the lane still has due records, and of
+// maxSpareEntries otherwise. Both limits are lower if the partition's memory share is small.
 const maxSpareEntries, maxBusyEntries = 4096, 4 * largeBacklog
 
 const entryBytes = 48 // the size of a bucket.Entry
@@ -67,7 +67,7 @@ func (q *readyQueue) drop(n int) {
 	}
 }
 
-// trim moves the records to a smaller array if theirs is mostly unused and has a capacity above spare.
+// trim moves the records to a smaller array if the current one is mostly unused and its capacity is above spare.
 func (q *readyQueue) trim(spare int) {
 	if left := q.rest[q.head:]; cap(q.rest) > max(spare, 4*len(left)) {
 		q.rest, q.head = append([]bucket.Entry(nil), left...), 0

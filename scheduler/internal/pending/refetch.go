@@ -11,7 +11,7 @@ import (
 
 const (
 	maxPrefetchAhead = 10 * time.Minute
-	minPrefetch      = 256     // the fewest records that justify a pass over the log, unless they are due
+	minPrefetch      = 256     // the fewest records worth a read through the log, unless they are already due
 	maxPrefetch      = 1 << 18 // the most records in one prefetch; bounds the time to select them
 	// A prefetch leaves an eighth of the partition's memory free, for new records and for the index structures
 	// of the prefetched ones.
@@ -50,7 +50,7 @@ func (s *Store) Awaited(dst []bucket.Wanted) []bucket.Wanted {
 func (s *Store) RecordBytes() int64 { return s.mem.average }
 
 // Prefetch appends to dst, in due order, the records whose payloads should be refetched before they are due. It does nothing until
-// such a record is due within the given lead time. It then takes as many as fit in memory, because even a refetch of a few records
+// a record without a payload is due within lead. It then takes as many records as fit in memory, because even a refetch of a few
 // may have to read the whole log. Their memory stays reserved until EndPass.
 func (s *Store) Prefetch(dst []bucket.Wanted, lead time.Duration) ([]bucket.Wanted, Result) {
 	due, ok := s.index.FarDue()

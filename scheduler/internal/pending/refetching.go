@@ -19,12 +19,12 @@ func (t tie) entry(offset int64) bucket.Entry {
 	return bucket.Entry{Due: t.due, Offset: offset, Lane: t.lane}
 }
 
-// refetchSet holds due records that wait for their payloads to be refetched. To keep offset order, it also holds the later records
-// of the same lane and due time. No other record waits for a missing payload here.
+// refetchSet holds due records that wait for their payloads to be refetched. Later records of the same lane and due time wait here
+// too, to keep offset order. Records with other due times do not wait, and may overtake.
 type refetchSet struct {
 	missing map[int64]missingPayload // by offset
 	ties    map[tie][]bucket.Entry   // in offset order; each slice's first entry lacks its payload
-	evicted int                      // how many records in missing came from an evictedQueue
+	evicted int                      // how many records in missing had their payloads dropped or skipped after they fell due
 	peak    int                      // the most records that missing has had
 }
 

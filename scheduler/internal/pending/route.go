@@ -57,7 +57,7 @@ func (s *Store) Next(l *Lane, n int, failing func(target string) []delay.Part) [
 		return next
 	}
 	parts := failing(l.Target)
-	for _, other := range s.due.lanes.isolated { // A recovered partition stays isolated until its backlog is sent.
+	for _, other := range s.due.lanes.isolated { // A recovered partition keeps its own lane until that is empty.
 		if other.isPartOf(l) && other.Waiting() > 0 && !slices.Contains(parts, other.Part) {
 			parts = append(slices.Clip(parts), other.Part)
 		}
@@ -73,7 +73,8 @@ func (s *Store) Next(l *Lane, n int, failing func(target string) []delay.Part) [
 	return l.ready.peek(n)
 }
 
-// router moves records for failing target partitions to isolated lanes, and reports each move to the completed set.
+// router moves the records for a failing target partition to a separate lane, so that they do not block the target's other
+// partitions. It reports each move to the offset tracker, because commits track progress by lane.
 type router struct {
 	due     *backlog
 	offsets *offset.Tracker
@@ -118,8 +119,8 @@ func (r *router) isolatedLane(whole *Lane, part delay.Part) *Lane {
 	return l
 }
 
-// track reports a newly read record to the completed set, and returns its lane. After a restart the record may be done
-// already, or belong to a lane that the previous owner had isolated.
+// track registers a newly read record with the offset tracker, and returns its lane. After a restart the record may be done
+// already, or belong to the separate lane that the previous owner had made for a failing target partition.
 func (r *router) track(rec *delay.Record, l *Lane, due int64, fromRules bool) (_ *Lane, done bool) {
 	if !r.offsets.Divided() {
 		return l, r.offsets.Read(rec.Offset, l.trackedDue(due), l.hash, fromRules)
@@ -138,9 +139,9 @@ func (r *router) track(rec *delay.Record, l *Lane, due int64, fromRules bool) (_
 	return isolated, false
 }
 
-// overtake tells the completed set that a delivered record may have been sent before earlier records that still wait for the same
-// failing target partition. For a record released from a hold, it checks the failing partitions of all targets, because the
-// completed set treats all released records as one lane.
+// overtake tells the offset tracker that a delivered record may have overtaken earlier records that still wait for the same failing
+// target partition. For a record that an operator released from a hold, it checks the failing partitions of all targets, because
+// commits track all released records together.
 func (r *router) overtake(l *Lane, e *bucket.Entry) {
 	for _, other := range r.due.lanes.isolated {
 		if other != l && (other.isPartOf(l) || other.released && l.released) &&
@@ -150,8 +151,8 @@ func (r *router) overtake(l *Lane, e *bucket.Entry) {
 	}
 }
 
-// awaitsReturned reports whether a failing partition's lane must wait before sending. It must while records that the forwarder
-// returned unsent are in the target's main lane, because some of them may be earlier records for that partition.
+// awaitsReturned reports whether a failing partition's lane must wait before sending. It waits while the target's main lane has
+// records that the forwarder returned unsent, because those may include earlier records for the same partition.
 func (b *backlog) awaitsReturned(isolated *Lane) bool {
 	l := b.lanes.byName[isolated.withPart(delay.Part{})]
 	if l == nil || !l.hasReturned {

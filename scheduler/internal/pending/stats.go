@@ -19,7 +19,7 @@ type Stats struct {
 	NameBytes         int64 // the name index's part of IndexBytes
 	Lanes, Far        int
 	NextDue           int64 // the earliest due time in the index
-	PayloadHorizon    int64 // the due time of the first far record
+	PayloadHorizon    int64 // the due time from which indexed records have no payload in memory
 	Overdue           int   // due records that have left the index and are not in flight
 	OldestOverdue     int64
 	OldestRefetching  int64 // the earliest due time that waits for a refetch; math.MaxInt64: none

@@ -36,9 +36,9 @@ const (
 type Config struct {
 	Budget     *bucket.Budget
 	IndexBytes *atomic.Int64 // the index memory of all stores that share the Budget
-	Refetching *atomic.Int64 // their due records that wait for payloads
+	Refetching *atomic.Int64 // the due records that wait for a refetch, in all those stores
 	DLQ        string
-	Precision  int64 // records leave the index at multiples of so many ms; 0 means 1
+	Precision  int64 // send times are rounded up to a multiple of this, in ms; 0 means 1
 	// NewLane may set the Admission, the Excuser and the Partitioner of a new lane.
 	NewLane func(*Lane)
 	// Completed is called for each completed record. It must not call the Store.
@@ -64,7 +64,7 @@ type Store struct {
 
 	entries  int // the entries in any state, including those of cancelled records
 	unswept  int // cancellations since the entries of cancelled records were last removed
-	unpurged int // records completed or cancelled since stale names were last removed
+	unpurged int // records completed or cancelled since unused names were last removed
 
 	now      int64         // epoch ms
 	nextPop  time.Duration // boot time; the earliest next pop while the backlog is large
@@ -101,7 +101,7 @@ func (s *Store) Close() {
 	s.mem.close()
 }
 
-// Offsets returns the partition's offset tracker, which stores the watermark, the completed set and the hold.
+// Offsets returns the partition's offset tracker, which knows which records are pending, complete or held for an operator.
 func (s *Store) Offsets() *offset.Tracker { return s.offsets }
 
 // SetTime sets the wall time, in epoch ms, and the boot time for the calls that follow.
@@ -113,8 +113,8 @@ func (s *Store) LogStart() int64 { return s.logStart }
 // SetLogStart sets the log's start offset, below which no payload can be refetched.
 func (s *Store) SetLogStart(offset int64) { s.logStart = offset }
 
-// Add indexes a record, unless it is in the completed set. Offsets must ascend from call to call. If ref is not nil,
-// the record goes to the DLQ. Set released if the record was held and an operator has allowed it to be sent.
+// Add indexes a record, unless the restored commit says that it is already complete. Offsets must ascend from call to call. If ref
+// is not nil, the record goes to the DLQ. Set released if the record was held and an operator has allowed it to be sent.
 func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, due int64, released bool) (added bool) {
 	name, fromRules := laneName{Target: req.Target, released: released}, req.FromRules
 	if ref != nil {
@@ -129,7 +129,7 @@ func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, d
 		s.due.lanes.removeIfEmpty(l)
 		return false
 	}
-	s.entries++ // Count the record even if it is not stored below: cancelledEntries subtracts every pending record.
+	s.entries++ // Count even a record that is left out below, or cancelledEntries would be one too low.
 	if s.offsets.LeavesOut(rec.Offset, l.trackedDue(due)) {
 		s.leaveOut(rec, l)
 		return true
@@ -154,7 +154,7 @@ func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, d
 		switch {
 		case s.evictor.allocate(s.mem.cost(len(m)), due):
 			e.Message = m
-		case s.index.Defer(e): // The record is due after all near records, so it can go to the far tier.
+		case s.index.Defer(e): // No record with a payload is due later, so index this one without its payload.
 			return true
 		default:
 			s.mem.chargeEntries(1)
@@ -188,10 +188,10 @@ func (s *Store) Pop(until int64) (more bool) {
 	return more
 }
 
-// roundDown returns the last multiple of the precision that is not after a time, which must be after the epoch.
+// roundDown rounds a time in epoch ms down to a multiple of Config.Precision. The time must not be negative.
 func (s *Store) roundDown(ms int64) int64 { return ms - ms%max(s.cfg.Precision, 1) }
 
-// popBuffers has buffers for all stores, because few of them pop at any moment.
+// popBuffers is shared by all stores, because only a few of them need a buffer at any moment.
 var popBuffers = sync.Pool{New: func() any { return new([Chunk]bucket.Entry) }}
 
 func (s *Store) popChunk(until int64, limit int) int {

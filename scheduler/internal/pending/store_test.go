@@ -37,7 +37,7 @@ func TestDeletedRecordDoesNotBlockLane(t *testing.T) {
 	require.Equal(t, map[int64]Reason{0: Lost, 1: Lost, 2: Delivered, 3: Delivered}, m.completed)
 }
 
-func TestRestoreRejectsDifferentRecordAtOffset(t *testing.T) {
+func TestRefetchDetectsDifferentRecordAtOffset(t *testing.T) {
 	m := newModel(t, 1<<20)
 	m.KeepPayloadsUntil(0)
 	m.add("a", 250, 10)
@@ -123,7 +123,7 @@ func TestManyPartitionsWithDueBacklogsStayWithinBudget(t *testing.T) {
 	require.Zero(t, cfg.Refetching.Load())
 }
 
-func TestQueueGivesUpUnusedCapacity(t *testing.T) {
+func TestQueueFreesUnusedCapacity(t *testing.T) {
 	var q readyQueue
 	for at := range int64(1000) {
 		q.push(bucket.Entry{Offset: at})
