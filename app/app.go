@@ -38,7 +38,7 @@ type App struct {
 	pending  *pendingservice.Service
 	state    *consoleState
 	reporter *reporter
-	group    *status.Reader        // the view of the whole group
+	group    *status.Reader        // reads the status reports of all group members
 	parts    atomic.Pointer[parts] // nil until the scheduler runs
 	closers  *lifecycle.Closers    // a pointer, so that App stays comparable, as in earlier releases
 
@@ -129,7 +129,7 @@ func (a *App) runScheduler(ctx, hurry context.Context) error {
 	background.Go(func() { p.monitors.Run(ctx, a.skipPreflight) })
 	if p.schedules != nil {
 		background.Go(func() {
-			if err := p.schedules.Run(ctx, hurry); err != nil { // Its troubles say so too, and delayed records are still delivered.
+			if err := p.schedules.Run(ctx, hurry); err != nil { // Only log: health reports the failure, and delayed records still flow.
 				a.log.Error("schedules have stopped", zap.Error(err))
 			}
 		})
@@ -160,7 +160,8 @@ func (a *App) runDLQ(ctx, hurry context.Context) error {
 	return a.dlq.Run(ctx, hurry)
 }
 
-// compareStores does not use App.group, which would then read the status topic without a break.
+// compareStores checks the dead-letter stores of the group's members against each other until ctx ends. It reads the status topic
+// with one-off requests, because using App.group would keep that reader fetching all the time.
 func (a *App) compareStores(ctx context.Context) {
 	a.stores.Run(ctx, a.dlq, func(ctx context.Context) (*status.View, error) { return status.Read(ctx, a.config) }, a.log.Named("deadletter"))
 }

@@ -67,7 +67,7 @@ func produceDelayed(t *testing.T, b testkafka.Broker, topic, target, delay strin
 	}})
 }
 
-func TestPlannedTopicsPassTheCheck(t *testing.T) {
+func TestTopicsFromPlanTopicsPassCheck(t *testing.T) {
 	b := testkafka.Need(t)
 	base, c := planned(t, b, 24*time.Hour)
 	produceDelayed(t, b, base+"-delay", base, "3600000")
@@ -229,7 +229,7 @@ func TestFailedStartupCheckIsNotFatal(t *testing.T) {
 	require.NoError(t, r.ended())
 }
 
-func TestLowRetentionMarginDegradesHealth(t *testing.T) {
+func TestTooShortRetentionDegradesHealth(t *testing.T) {
 	b := testkafka.Fake(t)
 	b.CreateTopic("a-delay", 2, map[string]string{"retention.ms": "7200000"})
 	b.CreateTopic("a-dlq", 1, nil)

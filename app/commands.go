@@ -64,8 +64,8 @@ func Explain(c *config.Config, rec *delay.Record) (Explanation, error) {
 	return toExplanation(e), err
 }
 
-// ExplainAt is like Explain, for the record at position, given as topic/partition/offset. If Kafka has deleted that
-// record and carry has copied it, ExplainAt explains the latest copy.
+// ExplainAt is like Explain, for the record at position, given as topic/partition/offset. If Kafka has deleted that record but the
+// scheduler had copied it to outlast retention, ExplainAt explains the latest copy.
 func ExplainAt(ctx context.Context, c *config.Config, position string) (Explanation, error) {
 	e, err := admin.ExplainAt(ctx, c, position)
 	return toExplanation(e), err
@@ -93,7 +93,8 @@ func CheckHealth(ctx context.Context, q HealthQuery) (Health, error) {
 // The scheduler's own group cannot store them, because Kafka lets only members commit to a group that has members.
 func DecisionGroup(c *config.Config) string { return admin.DecisionGroup(c) }
 
-// Held returns the partitions with held records in the given topics, or in all sources if topics is empty.
+// Held returns the partitions whose records wait for an operator's decision, because they may have been delivered before. It looks
+// at the given topics, or at all sources if topics is empty.
 func Held(ctx context.Context, c *config.Config, topics []string) ([]HeldPartition, error) {
 	held, err := admin.Held(ctx, c, topics)
 	return convertAll(held, toHeld), err

@@ -24,7 +24,7 @@ type (
 	HealthQuery admin.HealthQuery
 	// HeldPartition is a partition in which the offsets [From, Below) are held for an operator's decision.
 	HeldPartition admin.HeldPartition
-	// LaneMark is the due time (horizon) up to which one lagging target's records count as complete in a partition's commit.
+	// LaneMark is the progress of one lagging target in a partition's commit: its records due up to that time count as complete.
 	LaneMark admin.LaneMark
 	// MeasureOptions describe a benchmark run and the scheduler that it measures.
 	MeasureOptions admin.MeasureOptions
@@ -32,7 +32,8 @@ type (
 	OffsetsOptions admin.OffsetsOptions
 	// Refused gives the reason why a record is dead-lettered instead of forwarded.
 	Refused admin.Refused
-	// Rung is one retry topic of a ladder. For the topic orders.retry.30s, the name is "30s" and the delay is 30 seconds.
+	// Rung is one of a series of retry topics with fixed delays. For the topic orders.retry.30s, the name is "30s" and the delay is
+	// 30 seconds.
 	Rung admin.Rung
 	// SendProgress counts the records that a running Send has written and seen delivered so far.
 	SendProgress admin.SendProgress
@@ -126,7 +127,7 @@ type Decision struct {
 	By     *Operator `json:"operator,omitempty"`
 }
 
-// Operator says who made a decision, when and why.
+// Operator says who decided about a partition's held records, when and why.
 type Operator struct {
 	Action string    `json:"action"`
 	By     string    `json:"by"`

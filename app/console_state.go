@@ -29,7 +29,8 @@ const (
 	groupWait = 250 * time.Millisecond
 )
 
-// consoleState gives the console's pages the group's view, and what they read from Kafka besides.
+// consoleState supplies the data for the web console's pages: the status reports of the group's members, and cached reads from
+// Kafka.
 type consoleState struct {
 	app *App
 	// probeAdmin is used only to check that the brokers answer. It is a separate client, so that a slow request on the
@@ -40,14 +41,14 @@ type consoleState struct {
 	survey  *cached.Value[[]stage.Stage]
 	group   *cached.Value[inspect.Assignment]
 	sources *setup.Sources
-	// stored lists the targets while no scheduler runs. It is nil until start.
+	// stored lists the targets for the console when this process runs no scheduler. It is nil until start is called.
 	stored atomic.Pointer[targets.Directory]
 }
 
 func newConsoleState(a *App) *consoleState {
 	c := &consoleState{app: a}
 	c.probe = monitor.NewBrokerProbe(func(ctx context.Context) error {
-		if a.group.Quiet() { // The status reports prove the same, so an idle process saves the request.
+		if a.group.Quiet() { // A broker has acknowledged our latest status report, so no extra request is needed.
 			return nil
 		}
 		_, err := c.probeAdmin.ClusterID(ctx)
@@ -135,7 +136,7 @@ func (c *consoleState) CheckAgain() {
 	}
 }
 
-// directory returns the list of targets for the Targets pages, or nil before the start.
+// directory returns the list of targets for the console's Targets pages, or nil if the process has not started yet.
 func (c *consoleState) directory() targetpages.Directory {
 	if p := c.app.parts.Load(); p != nil {
 		return p.directory

@@ -72,7 +72,7 @@ func (o DevOptions) Config() (*config.Config, error) {
 		"log.level":              "warn",
 		"log.format":             "console",
 	}
-	if _, own := o.Set["sources"]; !own { // Other sources may not include orders-delay, which gets the runs.
+	if _, own := o.Set["sources"]; !own { // The example schedules write to orders-delay, which custom sources may lack.
 		settings["schedules.topics"] = devScheduleTopic
 	}
 	if o.Data != "" {
@@ -144,7 +144,9 @@ func (o DevOptions) broker(c *config.Config, log *zap.Logger) devbroker.Options 
 		}
 	}
 	b.Topics = append(b.Topics, []devbroker.Topic{{Name: DevDelayTopic}, {Name: DevRetryTopic}, {Name: DevDeadLetters, Partitions: 1}, {Name: DevTarget}}...)
-	if c.Status.Enabled { // An auto-created topic would keep its reports for a week, and retention frees only whole segments.
+	// Create the status topic with a short retention and small segments. An auto-created topic would keep reports for a week, and
+	// retention frees only whole segments.
+	if c.Status.Enabled {
 		b.Topics = append(b.Topics, devbroker.Topic{Name: c.StatusTopic(), Partitions: 1})
 		b.TopicConfigs[c.StatusTopic()] = map[string]string{"message.timestamp.type": "LogAppendTime", "retention.ms": "3600000", "segment.bytes": "4194304"}
 	}

@@ -67,7 +67,7 @@ func writeDevConfig(path string, c config.Config, httpAddress string) (err error
 		return nil
 	}
 	c.HTTP.Listen, c.HTTP.Token, c.HTTP.ReadToken = httpAddress, "", ""
-	c.Group.InstanceID = "" // A scheduler started with this file must not fence dev.
+	c.Group.InstanceID = "" // A scheduler started with this file would otherwise fence dev's static member.
 	if c.DeadLetters.DataDir, err = filepath.Abs(c.DeadLetters.DataDir); err == nil {
 		err = os.WriteFile(path, []byte(devConfigHeader+c.Show()), 0o600)
 	}

@@ -62,7 +62,7 @@ func (r *running) awaitDead(n int64) {
 	}, waitLimit, 20*time.Millisecond)
 }
 
-func TestRefusedRecordReachesDLQService(t *testing.T) {
+func TestDeadLetteredRecordReachesDLQService(t *testing.T) {
 	b := testkafka.Fake(t)
 	for _, topic := range []string{"a-delay", "a", "a-dlq"} {
 		b.CreateTopic(topic, 1, nil)

@@ -65,9 +65,11 @@ func (a *App) status(w http.ResponseWriter, _ *http.Request) {
 	safejson.Respond(w, http.StatusOK, a.Status())
 }
 
-// groupView gives the API what the console's verdict is made from. The brokers are probed only if the console is enabled.
+// groupView returns the members' status reports and whether the brokers answer, from which the API computes the group's health as
+// the console does. The brokers are probed only if the console is enabled.
 func (a *App) groupView(ctx context.Context) (*status.View, monitor.Contact) {
-	// A page refreshes itself, but a script that asks rarely would always find the reader starting.
+	// Wait for the status reports to load. The reader fetches them only while somebody asks, so a script that asks rarely would
+	// otherwise always get "loading".
 	const loadingWait, loadingPoll = 5 * time.Second, 50 * time.Millisecond
 	view := a.group.View(ctx)
 	for end := time.Now().Add(loadingWait); view.Loading && time.Now().Before(end) && wait.Sleep(ctx, loadingPoll); {

@@ -217,7 +217,7 @@ func eachDelivery(t *testing.T, test func(t *testing.T, delivery string)) {
 	}
 }
 
-func TestProgressSurvivesRollingRuleChange(t *testing.T) {
+func TestRollingConfigChangeCausesNoDuplicates(t *testing.T) {
 	t.Parallel()
 	eachDelivery(t, func(t *testing.T, delivery string) {
 		testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
@@ -344,7 +344,7 @@ func TestMemberWaitsForUnreadableProgressTopic(t *testing.T) {
 	}
 }
 
-func TestDeniedProgressTopicFallsBackToPrediction(t *testing.T) {
+func TestMemberRunsWithoutAccessToProgressTopic(t *testing.T) {
 	t.Parallel()
 	eachDelivery(t, func(t *testing.T, delivery string) {
 		for text, begin := range map[string]func(*testkafka.FakeCluster, *progressWorld) (end func()){

@@ -19,16 +19,17 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// ingestInterval is how often the dead-letter store is compared with its topics for the reports. That takes requests to Kafka.
+// ingestInterval is how often the process checks, for its status reports, whether the dead-letter store is behind its topics. Each
+// check sends requests to Kafka.
 const ingestInterval = 30 * time.Second
 
-// reporter gives the status writer the state of the process.
+// reporter collects the state of this process for the reports that it writes to the status topic.
 type reporter struct {
 	app    *App
 	writer *status.Writer
 	host   string
-	behind atomic.Pointer[string] // see status.DeadLetters.Behind
-	urgent string                 // see notice
+	behind atomic.Pointer[string] // which topics the dead-letter store has not read to their end; nil: none
+	urgent string                 // the health, membership and pauses last seen; a change triggers a report at once
 }
 
 func newReporter(a *App) *reporter {
@@ -38,7 +39,8 @@ func newReporter(a *App) *reporter {
 	return r
 }
 
-// start starts to write reports and to serve the group's view. The returned function writes the last report.
+// start begins to write this process's status reports and to read those of the other members. The returned function writes a last
+// report and stops the writer.
 func (r *reporter) start(hurry context.Context) (stop func()) {
 	a := r.app
 	reading, stopReading := context.WithCancel(context.WithoutCancel(hurry))
@@ -64,13 +66,14 @@ func (r *reporter) watchIngest(ctx context.Context) {
 		var behind *string
 		pause = ingestInterval
 		if ingest := r.app.dlq.CheckIngest(ctx); ingest.State == deadletter.IngestBehind {
-			behind, pause = &ingest.Detail, status.Interval // Tell soon that it has caught up.
+			behind, pause = &ingest.Detail, status.Interval // Check again soon, to report promptly when the store has caught up.
 		}
 		r.behind.Store(behind)
 	}
 }
 
-// notice asks for a report at once if the health, the membership or the pauses have changed. Only health.watch calls it.
+// notice triggers a status report at once if the health, the group membership or the paused targets have changed. Only health.watch
+// may call it.
 func (r *reporter) notice(h Health) {
 	urgent := fmt.Append(nil, h.Ready, h.Why)
 	for _, t := range h.Degraded {
@@ -110,7 +113,7 @@ func (r *reporter) Report() *status.Report {
 	return report
 }
 
-// Forecast implements status.Process. A process has pending records only while its scheduler exists.
+// Forecast implements status.Process. Call it only while the process runs a scheduler.
 func (r *reporter) Forecast(ctx context.Context) (*figures.Forecast, error) {
 	return r.app.parts.Load().scheduler.Forecast(ctx)
 }

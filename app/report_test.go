@@ -16,7 +16,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestViewRecoversFromStatusTopicFaults(t *testing.T) {
+func TestGroupStatusRecoversFromStatusTopicErrors(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t, kfake.SeedTopics(2, "a-delay", "a-dlq"))
 	c := testConfig(t, b.Addrs()...)

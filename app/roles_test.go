@@ -26,7 +26,7 @@ import (
 
 // The routes come from the OpenAPI file, which the APIs' own tests hold equal to theirs, and from the console itself.
 // A new route is therefore covered without an entry here.
-func TestViewerChangesNothingOnAnyRoute(t *testing.T) {
+func TestViewerRoleIsReadOnlyOnEveryRoute(t *testing.T) {
 	b := testkafka.Fake(t)
 	for _, topic := range []string{"a-delay", "a", "a-dlq"} {
 		b.CreateTopic(topic, 1, nil)

@@ -13,7 +13,7 @@ import (
 )
 
 // The member finds no state topic, and joins only after the first pause has found the group empty.
-func TestStartingMemberObeysFirstPause(t *testing.T) {
+func TestJoiningMemberSendsNothingToPausedTarget(t *testing.T) {
 	b := testkafka.Fake(t)
 	base, c := planned(t, b, time.Hour)
 	produceDelayed(t, b, base+"-delay", base, "0")

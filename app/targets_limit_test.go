@@ -17,7 +17,7 @@ import (
 )
 
 // The broker takes longer than the limit's window for the first write, and the next writes queue behind it.
-func TestLimitHoldsAtSlowBroker(t *testing.T) {
+func TestRateLimitIsKeptWhenBrokerIsSlow(t *testing.T) {
 	const rate = 5
 	b := testkafka.Fake(t)
 	base, c := planned(t, b, time.Hour)
