@@ -6,12 +6,13 @@ import "slices"
 // it out of the records that it forwards or dead-letters.
 const HeaderDelayChange = "delay-change"
 
-// WithChanges returns the record with the given values in place of its delay-change headers. A copy gets a new checksum.
+// WithChanges returns the record with one delay-change header for each value, replacing those it had. If
+// the record has a valid delay-carry header, the checksum in that header is recomputed.
 func (o Outgoing) WithChanges(values ...[]byte) Outgoing {
 	rec := &Record{Key: o.Key, Value: o.Value, Headers: o.Headers}
 	c, isCopy := copyIn(rec)
 	o.Headers = make([]Header, 0, len(values)+len(rec.Headers))
-	for _, v := range values { // They come first, because the headers that mark a copy must be last.
+	for _, v := range values { // The new headers go first, because a delay-carry header must stay last.
 		o.Headers = append(o.Headers, Header{Key: []byte(HeaderDelayChange), Value: v})
 	}
 	o.Headers = append(o.Headers, slices.DeleteFunc(slices.Clone(rec.Headers), func(h Header) bool { return isChange(h.Key) })...)

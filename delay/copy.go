@@ -34,7 +34,7 @@ const (
 	maxCarry        = 160
 
 	// heldMark is added to the partition number in a delay-carry header if the copy must wait for an operator (Copy.Held).
-	// Release 0.2.0 cannot hold records. The changed number makes it take the copy for another partition's and not send it.
+	// Release 0.2.0 cannot wait for an operator. It sees the wrong partition number, and so does not send the copy.
 	heldMark = 1_000_000_000
 
 	// carrySkew is how far, in ms, an original's timestamp may be ahead of its copy's before the copy is suspected of forgery.
@@ -64,7 +64,8 @@ type Copy struct {
 	// is set if that timestamp is a LogAppendTime.
 	First, Timestamp int64
 	AppendTime       bool
-	// Held is set if the original may have been delivered before and was waiting for an operator. The copy waits too.
+	// Held is set if the original may already have been delivered, and was waiting for an operator to decide
+	// whether to send it. The copy then waits for that decision too.
 	Held bool
 }
 
@@ -131,8 +132,9 @@ func (c Copy) append(b []byte) []byte {
 	return strconv.AppendInt(append(b, kind...), c.Timestamp, 10)
 }
 
-// ReadCopy parses and verifies the delay-carry header, which marks a record as a copy. It succeeds exactly when
-// EffectOf(rec).Copy is true. The header's topic and partition are not checked: they may differ after mirroring.
+// ReadCopy parses and verifies the delay-carry header, which marks a pending record that was appended to
+// its partition again. It succeeds exactly when EffectOf(rec).Copy is true. It does not check the topic and
+// partition in the header, because they may differ after mirroring.
 func ReadCopy(rec *Record) (Copy, error) {
 	if !endsWithCarry(rec.Headers) {
 		return Copy{}, errCarryNotLast
@@ -166,7 +168,8 @@ func copyIn(rec *Record) (Copy, bool) {
 	return c, err == nil
 }
 
-// firstOf reconstructs the record that the producer wrote from rec, which is a carried copy of it.
+// firstOf reconstructs the record that the producer wrote. rec is a later copy of that record, and c is
+// rec's delay-carry header.
 func (c Copy) firstOf(rec *Record) Record {
 	first := *rec
 	first.Offset, first.Timestamp, first.AppendTime = c.First, c.Timestamp, c.AppendTime

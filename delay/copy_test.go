@@ -55,7 +55,7 @@ func namedRecord() *delay.Record {
 
 const carryText = "v1 id=AQIDAAAAAAAAAAAAAAAAAA partition=3 of=17 first=17 CreateTime=1790000000000"
 
-func TestCarriedCopyHasDocumentedFormat(t *testing.T) {
+func TestCarryHeaderHasDocumentedFormat(t *testing.T) {
 	t.Parallel()
 	rec := namedRecord()
 	want := sign(namedRecord(), carryText)
@@ -85,7 +85,7 @@ func TestCopyOfACopyKeepsOriginalOffset(t *testing.T) {
 	require.False(t, c.For([16]byte{}, 4))
 }
 
-func TestReadingACopyAllocatesNothing(t *testing.T) { //nolint:paralleltest // AllocsPerRun
+func TestParsingCarryHeaderAllocatesNothing(t *testing.T) { //nolint:paralleltest // AllocsPerRun
 	rec, p := carry(namedRecord()), delay.NewParser("a-delay", delayRules())
 	require.Zero(t, testing.AllocsPerRun(100, func() {
 		_, err := delay.ReadCopy(rec)
@@ -152,7 +152,7 @@ func requireSameFate(t *testing.T, rules *delay.Rules, first, copied *delay.Reco
 	return true
 }
 
-func TestDamagedCarriedCopyIsRefused(t *testing.T) {
+func TestDamagedCarryHeaderIsRefused(t *testing.T) {
 	t.Parallel()
 	changed := func(change func(*delay.Record)) *delay.Record {
 		rec := carry(namedRecord())
@@ -193,7 +193,7 @@ func TestDamagedCarriedCopyIsRefused(t *testing.T) {
 	}
 }
 
-func TestForgedCopyCannotBypassMaxDelay(t *testing.T) {
+func TestForgedCarryHeaderCannotBypassMaxDelay(t *testing.T) {
 	t.Parallel()
 	at := func(timestamp int64, hs ...string) *delay.Record {
 		return sign(record("a-retry", headers(hs...)), strings.Replace(carryText, "1790000000000", fmt.Sprint(timestamp), 1))
@@ -257,7 +257,7 @@ func FuzzCopy(f *testing.F) {
 	})
 }
 
-func TestOnlyHeldCopyOfMarksCopyAsHeld(t *testing.T) {
+func TestCarryHeaderMarksCopyAwaitingOperator(t *testing.T) {
 	rec := namedRecord()
 	for _, held := range []bool{true, true, false} {
 		out := delay.CopyOf(rec, copyTopicID)
@@ -273,7 +273,7 @@ func TestOnlyHeldCopyOfMarksCopyAsHeld(t *testing.T) {
 	}
 }
 
-func TestPackedRecordGivesSameCarriedCopy(t *testing.T) {
+func TestCopyOfIsSameAfterPackAndUnpack(t *testing.T) {
 	appended := namedRecord()
 	appended.AppendTime = true
 	for _, rec := range []*delay.Record{namedRecord(), appended, carry(namedRecord()), carry(appended)} {

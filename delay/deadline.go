@@ -11,8 +11,9 @@ import (
 	"delay-scheduler/delay/internal/dialect"
 )
 
-// The headers that a forwarded record gets if it expires. A consumer that copies them to a retry topic passes the
-// deadline on. Other events inherit headers too, so the second header says which record the deadline belongs to.
+// The headers that the scheduler adds when it forwards a record that has an expiry time. A consumer that
+// copies them to a retry topic makes the retry expire at the same time. Applications may also copy headers
+// to unrelated records, so delay-deadline-for identifies the record that the deadline belongs to.
 const (
 	HeaderDelayDeadline    = "delay-deadline"     // epoch ms
 	HeaderDelayDeadlineFor = "delay-deadline-for" // topic/checksums
@@ -32,7 +33,8 @@ func checksumsOf(key, value []byte) (c checksums) {
 	return c
 }
 
-// resembles reports whether rec has the same key or the same value. An empty one does not count, because many records share it.
+// resembles reports whether rec's key or its value has the checksum stored in c. An empty key or value
+// never matches, because many unrelated records have one.
 func (c checksums) resembles(rec *Record) bool {
 	o := checksumsOf(rec.Key, rec.Value)
 	return len(rec.Key) > 0 && [2]byte(c[:2]) == [2]byte(o[:2]) || len(rec.Value) > 0 && [2]byte(c[2:]) == [2]byte(o[2:])
@@ -46,8 +48,8 @@ type deliveredDeadline struct {
 	group []byte // the record's target-group, or nil
 }
 
-// readDeadline parses a record's deadline headers. It ignores unreadable ones: older releases accept such a record,
-// and their commits are valid only if this release accepts it too.
+// readDeadline parses a record's deadline headers. Unreadable ones are ignored, and do not get the record dead-lettered.
+// Older releases forward such a record, and this release must do the same to interpret their commits correctly.
 func readDeadline(headers []Header) (d deliveredDeadline, ok bool) {
 	owner := bytes.Trim(Find(headers, HeaderDelayDeadlineFor), `" `)
 	topic, sums, _ := bytes.Cut(owner, []byte("/"))
@@ -62,12 +64,13 @@ func readDeadline(headers []Header) (d deliveredDeadline, ok bool) {
 	return d, ref == nil && kind == whole
 }
 
-// covers reports whether topic is the one that the deadline is for, or one of its redelivery topics.
+// covers reports whether the deadline applies in topic: the topic named in delay-deadline-for, or one of
+// its redelivery topics.
 func (d *deliveredDeadline) covers(topic string) bool {
 	if business := withoutGroup(topic, d.group); business != topic || topic == string(d.topic) {
 		return business == string(d.topic) || topic == string(d.topic)
 	}
-	n := len(d.topic) // No header names the group, so accept any.
+	n := len(d.topic) // Without a target-group header, accept the redelivery topic of any group.
 	rest, redelivery := cutSuffix(topic, redeliverySuffix)
 	return redelivery && len(rest) > n+1 && rest[n] == '-' && rest[:n] == string(d.topic)
 }
@@ -91,20 +94,21 @@ func DeadlineOf(rec *Record) (time.Time, bool) {
 	return time.UnixMilli(d.at), true
 }
 
-// retryDeadline returns the deadline that a record on a retry source has from its last delivery, in epoch ms. It
-// returns 0 if there is none, or if the headers were inherited from another record.
+// retryDeadline returns the delay-deadline header that a failed record got when it was last delivered, in
+// epoch ms. It returns 0 if there is none, or if the header was copied from another record.
 func retryDeadline(rec *Record, h *dialect.History, target string) int64 {
 	d, ok := readDeadline(rec.Headers)
 	if !ok {
 		return 0
 	}
 	sums := checksumsOf(rec.Key, rec.Value)
-	// Frameworks such as Spring Kafka serialise a failed record again, which may change its bytes.
+	// Frameworks such as Spring Kafka serialise a failed record again, which may change its bytes. For their
+	// records, it is enough if either the key or the value is unchanged.
 	if (d.covers(target) || d.covers(rec.Topic)) && (d.sums == sums || h.Foreign && d.sums.resembles(rec)) {
 		return d.at
 	}
-	// The consumer has chosen another target. The header that says where the record failed may be inherited as well,
-	// so require the same key and value.
+	// The consumer may have sent the retry to another target. Accept the deadline if it is for the topic in which the record
+	// failed. The header naming that topic may itself come from another record, so both the key and the value must match.
 	failedIn := h.Get(dialect.PreviousTopic)
 	if failedIn == nil {
 		failedIn = h.Get(dialect.OriginTopic)
@@ -115,7 +119,7 @@ func retryDeadline(rec *Record, h *dialect.History, target string) int64 {
 	return 0
 }
 
-// followDeadline lowers q.Expires to the deadline of the delivery that the retry repeats.
+// followDeadline makes a retry expire no later than the failed record: it lowers q.Expires to the delay-deadline header.
 func (q *Request) followDeadline(rec *Record, h *dialect.History) {
 	if q.Conflict != nil {
 		return

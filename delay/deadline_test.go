@@ -37,7 +37,7 @@ func copiedTo(topic string, rec *delay.Record, more ...string) *delay.Record {
 	return &c
 }
 
-func TestDeadlineFollowsRetries(t *testing.T) {
+func TestRetryKeepsDeadlineOfFailedRecord(t *testing.T) {
 	for name, more := range map[string][]string{
 		"count only":      {"retry-count", "1"},
 		"origin":          {"original-topic", "orders"},
@@ -68,7 +68,7 @@ func TestDeadlineFollowsRetries(t *testing.T) {
 	}
 }
 
-func TestDeadlineFollowsGoConsumer(t *testing.T) {
+func TestGoConsumerRetriesKeepDeadline(t *testing.T) {
 	rec, failure := deliveredCode(t), delay.Failure{Topic: "orders", Group: "billing", At: base}
 	for range 3 {
 		retry := readBack(failure.Retry(rec, "orders-retry"))
@@ -78,13 +78,13 @@ func TestDeadlineFollowsGoConsumer(t *testing.T) {
 	}
 }
 
-func TestDeadlineFollowsReserialisedValue(t *testing.T) {
+func TestRetryKeepsDeadlineIfValueIsReserialised(t *testing.T) {
 	retry := copiedTo("orders-retry", deliveredCode(t), "kafka_dlt-original-topic", "orders")
 	retry.Value = []byte(`"123456"`)
 	require.Equal(t, deadline, accept(t, retryRules(), retry).Expires)
 }
 
-func TestNullKeysDoNotIdentifyRecord(t *testing.T) {
+func TestDeadlineNeedsSameValueIfKeyIsNull(t *testing.T) {
 	code := record("orders-delay", headers("target-topic", "orders", "delay-ms", "0", "delay-expires-at", strconv.FormatInt(deadline, 10)))
 	code.Key, code.Value = nil, []byte("123456")
 	retry := copiedTo("orders-retry", forwardedAs(t, delayRules(), code), "kafka_dlt-original-topic", "orders")
@@ -93,13 +93,13 @@ func TestNullKeysDoNotIdentifyRecord(t *testing.T) {
 	require.Zero(t, accept(t, retryRules(), retry).Expires)
 }
 
-func TestEarlierOwnExpiryWins(t *testing.T) {
+func TestEarlierExpiresAtOverridesRetryDeadline(t *testing.T) {
 	q := accept(t, retryRules(), copiedTo("orders-retry", deliveredCode(t), "retry-count", "1", "delay-expires-at", strconv.FormatInt(deadline-1, 10)))
 	require.Equal(t, deadline-1, q.Expires)
 	require.False(t, q.ExpiresFromDelivery)
 }
 
-func TestInheritedDeadlineIsIgnored(t *testing.T) {
+func TestDeadlineCopiedFromOtherRecordIsIgnored(t *testing.T) {
 	code := deliveredCode(t)
 	retried := forwardedAs(t, retryRules(), copiedTo("orders-retry", code, "original-topic", "orders", "previous-topic", "orders"))
 	other := *code

@@ -186,7 +186,7 @@ func TestJitterSeedUsesAnyFrameworksOriginHeaders(t *testing.T) {
 	}
 }
 
-func TestMeantForUsRecognisesSchedulerRecords(t *testing.T) {
+func TestSchedulerRecordsAreRecognisedByHeaders(t *testing.T) {
 	bare := retryRules()
 	bare.AcceptBare = true
 	ladder := retryRules()

@@ -6,6 +6,6 @@
 // internal/stacktrace, and the key hashes are in internal/partitioner.
 //
 // The package has no clock and no Kafka client. A Parser caches target names and belongs to one
-// goroutine. Rules are immutable and may be shared. So may a Message, except that only its owner calls
-// Excuse, before handing it over.
+// goroutine. Rules are immutable and may be shared. A Message may be shared too, but Message.Excuse
+// modifies it and must be called before it is shared.
 package delay

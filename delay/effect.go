@@ -29,22 +29,25 @@ type EffectKind uint8
 const (
 	// NoEffect applies to an ordinary record, and to one whose name or cancel header is malformed.
 	NoEffect EffectKind = iota
-	// Replaces marks a record with a delay-name. Even if refused, it cancels the earlier pending record of that name.
+	// Replaces marks a record with a delay-name. It cancels the earlier pending record of that name, even if
+	// the new record is itself invalid and is dead-lettered.
 	Replaces
 	// Cancels marks a cancel record, which cancels the pending record that it names. It is never forwarded or dead-lettered.
 	Cancels
-	// Controls marks a control record, which is dead-lettered unless both ReadControl and Control.For accept it.
+	// Controls marks a control record, which cancels records by offset. It is dead-lettered unless both
+	// ReadControl and Control.For accept it.
 	Controls
 )
 
-// Effect is how a record replaces or cancels earlier records. It depends only on the key and headers,
-// never on the configuration. Which records a name reaches is a matter of its scope, which commits store.
+// Effect is how a record replaces or cancels earlier records. It depends only on the key and headers, never on the
+// configuration. It does not say whether a name applies to one key or to the whole partition: offset commits store that.
 type Effect struct {
 	Kind EffectKind
 	Name []byte // aliases the record
 	// Extended is set if the record has a name, cancel, expiry, control or carry header, which release 0.1.0 ignores.
 	Extended bool
-	// Copy is set if the record has a valid delay-carry header. Kind and Name then describe the copy's original.
+	// Copy is set if the record is an earlier pending record appended again, as a valid delay-carry header
+	// shows. Kind and Name then describe that earlier record.
 	Copy bool
 }
 
@@ -117,8 +120,8 @@ func (f *lifecycleFields) effect(rec *Record) (e Effect, problem string) {
 	return e, ""
 }
 
-// read returns whether the record has a delay-name and when it expires, or a refusal if those headers are invalid. The
-// refusal has FromRules set ("another process may accept this record"), because release 0.1.0 ignores these headers.
+// read returns whether the record has a delay-name and when it expires, or why those headers are invalid.
+// Release 0.1.0 ignores these headers and would accept the record, so the returned Refusal has FromRules set.
 func (f *lifecycleFields) read(rec *Record, order Integers) (named bool, expires int64, ref *Refusal) {
 	e, problem := f.effect(rec)
 	named = e.Kind == Replaces

@@ -69,7 +69,7 @@ func TestMalformedNameOrCancelIsRefused(t *testing.T) {
 
 // A refused record must still replace the pending record with the same delay-name. Otherwise a stricter
 // configuration would bring a replaced record back.
-func TestRefusedRecordStillReplacesRecordOfSameName(t *testing.T) {
+func TestInvalidRecordStillCancelsSameDelayName(t *testing.T) {
 	for _, bad := range [][2]string{{"delay-ms", "soon"}, {"delay-ms", "99999999999999"}, {"target-topic", "__a"}, {"delay-expires-at", "1"}} {
 		rec := keyed("delay-name", "n", bad[0], bad[1])
 		q, ref := delay.NewParser(rec.Topic, delayRules()).Parse(rec)

@@ -6,8 +6,8 @@ import (
 	"strconv"
 )
 
-// maxExcused limits a record's excused attempts, because the retry-excused header can be forged. A record
-// that is tried every five minutes during a real outage reaches the limit in three days.
+// maxExcused is the most attempts of one record that may be exempt from the retry limit. It is needed because the
+// retry-excused header can be forged. A record that is tried every five minutes during a real outage reaches it in three days.
 const maxExcused = 1000
 
 // excuses is the parsed retry-excused header. It counts the attempts that are exempt from the retry limit because the
@@ -30,14 +30,15 @@ func readExcuses(h *Header, attempt int32) excuses {
 		e.last = 0
 	}
 	if e.last > 0 {
-		// The previous delivery did not count against the retry limit, so exempt every failure that the consumer counted for it.
+		// The previous delivery was exempt from the retry limit. The consumer may have counted several failures for
+		// that one delivery, so exempt them all.
 		e.n += min(attempt-1-e.last, attempt-1-e.n)
 	}
 	e.n = min(e.n, maxExcused)
 	return e
 }
 
-// excuses returns the retry-excused value to write when the message is forwarded.
+// excuses returns the retry-excused header for the forwarded record: how many of its attempts are exempt from the retry limit.
 func (p parts) excuses() excuses {
 	var past excuses
 	if p.attempt == 0 { // not a retry

@@ -19,7 +19,7 @@ func sendAgain(t *testing.T, rec *delay.Record, excuse bool) (*delay.Record, del
 	return record("a-retry", m.Forward(retryRules(), origin, q.Target, nil).Headers), q
 }
 
-func TestExcusedAttemptsDoNotCountAgainstLimit(t *testing.T) {
+func TestOutageAttemptsAreExemptFromRetryLimit(t *testing.T) {
 	rec := record("a-retry", headers("retry-count", "1"))
 	var counted []int32
 	for i := range 9 {
@@ -37,7 +37,7 @@ func TestExcusedAttemptsDoNotCountAgainstLimit(t *testing.T) {
 	requireHeader(t, rec.Headers, "retry-excused", "5") // replaced, not appended
 }
 
-func TestAllFailuresOfAnExcusedDeliveryAreExcused(t *testing.T) {
+func TestExemptDeliveryExemptsAllItsFailures(t *testing.T) {
 	rec := record("a-retry", headers("retry-count", "3"))
 	for i, tt := range []struct {
 		excuse         bool
@@ -56,7 +56,7 @@ func TestAllFailuresOfAnExcusedDeliveryAreExcused(t *testing.T) {
 	}
 }
 
-func TestExcusedCountNeverExceedsAttemptCount(t *testing.T) {
+func TestRetryExcusedHeaderCannotExceedAttempts(t *testing.T) {
 	for text, want := range map[string]int32{
 		"0": 0, "2": 2, "3": 3, "4": 3, "2147483648": 3, "9223372036854775808": 3, "2/3": 2, "1/2": 2, "2/1": 3, "2/9": 2, "0/1": 0,
 		"-1": 0, "x": 0, "": 0, "/": 0, "/3": 0, "1e3": 0, be64(-1): 0,
@@ -70,13 +70,13 @@ func TestExcusedCountNeverExceedsAttemptCount(t *testing.T) {
 	}
 }
 
-func TestExcusedAttemptsAreCapped(t *testing.T) {
+func TestAttemptsExemptFromRetryLimitAreCapped(t *testing.T) {
 	q := accept(t, retryRules(), record("a-retry", headers("retry-count", "2147483647", "retry-excused", "2147483647/2147483640")))
 	require.EqualValues(t, 1000, q.Excused)
 	require.True(t, q.Trial)
 }
 
-func TestZeroExcusedHeaderIsNotForwarded(t *testing.T) {
+func TestForwardDropsRetryExcusedHeaderOfZero(t *testing.T) {
 	rec := record("a-retry", headers("retry-count", "2", "retry-attempt", "1", "retry-excused", "0"))
 	q := accept(t, retryRules(), rec)
 	out := delay.Pack(rec, &q, nil).Forward(retryRules(), origin, "a", nil)
@@ -88,7 +88,7 @@ func TestZeroExcusedHeaderIsNotForwarded(t *testing.T) {
 	require.False(t, second.Again, "the consumer tried it twice, we never did")
 }
 
-func TestExcusedHeaderIsDroppedOnDelaySource(t *testing.T) {
+func TestDelaySourceDropsRetryExcusedHeader(t *testing.T) {
 	rec := record("a-delay", headers("target-topic", "a", "delay-ms", "5", "retry-count", "9", "retry-excused", "7"))
 	q := accept(t, delayRules(), rec)
 	require.Zero(t, q.Excused)

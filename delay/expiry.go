@@ -18,7 +18,7 @@ func (r *Rules) Deadline(due, expires int64) int64 {
 	return deadline
 }
 
-// Expires returns the Request.Expires that the record was packed with.
+// Expires returns the time after which the record may not be sent, in epoch ms, or 0 if there is none (see Request.Expires).
 func (m Message) Expires() int64 {
 	if len(m) == 0 || m[0]&flagExpires == 0 {
 		return 0
@@ -26,7 +26,7 @@ func (m Message) Expires() int64 {
 	return m.parts().expires
 }
 
-// Expired returns a copy of m with the refusal EXPIRED. Use it for a message that is past Rules.Deadline.
+// Expired returns a copy of m that is marked to be dead-lettered as EXPIRED. Use it for a message that is past Rules.Deadline.
 func (m Message) Expired(r *Rules, due int64) Message {
 	p := m.parts()
 	rec := m.Record()
@@ -41,7 +41,7 @@ func (m Message) Expired(r *Rules, due int64) Message {
 // DueTooLate reports whether the record is due after it expires, so that it can never be sent.
 func (q *Request) DueTooLate() bool { return q.Expires > 0 && q.Due > q.Expires }
 
-// Expired returns the refusal of a record that is not sent by q.Expires.
+// Expired returns the dead-letter reason and detail for a record that was not sent by q.Expires.
 func (q *Request) Expired() *Refusal {
 	detail := "not sent before " + HeaderDelayExpiresAt + " " + utc(q.Expires)
 	if q.DueTooLate() {

@@ -19,9 +19,10 @@ type Failure struct {
 	Class, Message, Stack string
 	At                    int64  // epoch ms; it becomes the time of the first failure if the record has none
 	Group                 string // the consumer group that gets the retry; empty means every reader of the topic
-	// Topic is the business topic that the consumer reads. It is used to detect failure headers that were copied from another record,
-	// whose original-topic differs from Topic. A record read from Topic loses such headers. A record read from a redelivery topic
-	// keeps them, and gets a target-topic header so that its retry reaches this consumer. An empty Topic turns the detection off.
+	// Topic is the business topic that the consumer reads. If a record's original-topic header names a
+	// different topic, its failure headers were copied from another record. They are then dropped if the record
+	// was read from Topic. If it was read from a redelivery topic, they are kept, and a target-topic header is
+	// added so that the retry reaches this consumer. An empty Topic turns this check off.
 	Topic string
 	// Earlier counts this process's previous failed attempts at the record, which the record's headers do not include yet.
 	// The field Since holds the time of the first of those attempts, in epoch ms.

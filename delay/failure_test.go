@@ -132,7 +132,7 @@ func TestFailureHeadersOfAnotherTopicAreDropped(t *testing.T) {
 	require.Equal(t, "orders-billing-redelivery", accept(t, retryRules(), &delay.Record{Topic: out.Topic, Timestamp: now, Headers: out.Headers}).Target)
 }
 
-func TestRetryReachesConsumerDespiteWrongOrigin(t *testing.T) {
+func TestRetryIsRoutedDespiteWrongOriginalTopic(t *testing.T) {
 	for name, hs := range map[string][]delay.Header{
 		"nothing":      nil,
 		"another":      headers("original-topic", "carts", "original-offset", "5"),

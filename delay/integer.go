@@ -42,7 +42,7 @@ const (
 
 // numbers parses the numbers and times of one record, and collects Findings about them.
 type numbers struct {
-	keepsNulls bool // a null header is read as an empty one; see Parser.KeepNullsBelow
+	keepsNulls bool // a null header is read as an empty one, as in release 0.2.0; see Parser.KeepNullsBelow
 	order      Integers
 	released   bool // parse as release 0.1.0 does
 	binary     bool // a binary value was seen, so the result depends on the byte order
@@ -175,7 +175,8 @@ func printable(v []byte) bool {
 	return true
 }
 
-// delay parses a header as a non-negative integer. A number too large for int64 gives overflow, not a refusal.
+// delay parses a header as a non-negative integer. For a number too large for int64 it returns the kind
+// overflow and no Refusal.
 func (n *numbers) delay(name string, v []byte) (int64, integerKind, *Refusal) {
 	value, kind := n.read(name, v)
 	if kind == unreadable {

@@ -6,7 +6,7 @@ import "strings"
 type Layout struct {
 	// Delay lists the topics for delayed records.
 	Delay []string
-	// Retry lists the retry topics that are not part of a ladder. Consumers and replays write to Retry[0].
+	// Retry lists the retry topics other than the fixed-delay ones in Ladder. Consumers and replays write to Retry[0].
 	Retry []string
 	// Ladder lists the fixed-delay retry topics. A record's n-th failure goes to the n-th topic.
 	Ladder []string

@@ -69,7 +69,8 @@ func (s *letterWriter) appendTo(headers []Header, specs []dialect.Spec, d dialec
 	return headers
 }
 
-// value returns the bytes to write for header t, or nil. A value that was read from a header of that name is not re-encoded.
+// value returns the bytes to write for header t, or nil if the value is unknown. If the value came from the
+// record's own header of that name, the bytes are reused unchanged.
 func (s *letterWriter) value(t *dialect.Spec) []byte {
 	if s.history.UsesDialectOf(t) {
 		if v := s.message.value(t); v != nil {

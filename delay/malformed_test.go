@@ -74,7 +74,7 @@ func TestMalformedHeaderErrorNamesTheDefect(t *testing.T) {
 	}
 }
 
-func TestKeptNullHeaderIsMalformed(t *testing.T) {
+func TestNullDelayIsMalformedInLegacyMode(t *testing.T) {
 	hs := append(headers("target-topic", "a"), delay.Header{Key: []byte("delay-ms")})
 	ref := refuseKeepingNulls(t, record("a-delay", hs))
 	require.Equal(t, delay.ReasonMalformedHeader, ref.Reason)

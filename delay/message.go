@@ -23,15 +23,15 @@ const (
 	flagKey = 1 << iota // the key is not null
 	flagValue
 	flagRefusal
-	flagFromRules // Refusal.FromRules
-	flagExcuseSet // Excuse was called
+	flagFromRules // Refusal.FromRules: the reason for dead-lettering depends on the configuration
+	flagExcuseSet // Message.Excuse was called, with true or false
 	flagExcused   // this attempt does not count against the retry limit
 	flagNamed
 	flagExpires
 )
 
-// Pack copies a record, its parsed request and its refusal, if any, into a Message. req may be nil for
-// a refused record.
+// Pack copies a record and its parsed request into a Message. If ref is not nil, the Message is marked to
+// be dead-lettered for that reason, and req may be nil.
 func Pack(rec *Record, req *Request, ref *Refusal) Message {
 	if req == nil {
 		req = &Request{}
@@ -135,7 +135,7 @@ type parts struct {
 	flags          byte
 	carried        bool
 	appendTime     bool
-	first          int64 // the original record's offset, if this is a carried copy
+	first          int64 // the offset of the producer's record, if this message is a copy with a delay-carry header
 	timestamp      int64
 	expires        int64
 	attempt, hops  int32
@@ -178,7 +178,8 @@ func (m Message) parts() parts {
 	return p
 }
 
-// firstAt returns o, with the original's offset if the message is a carried copy.
+// firstAt returns the position at which the producer wrote the record. That is o, unless the message is a
+// later copy (see Copy).
 func (p *parts) firstAt(o Origin) Origin {
 	if p.carried {
 		o.Offset = p.first
@@ -219,7 +220,8 @@ func (r *reader) take(n uint64) []byte {
 	return v
 }
 
-// Timestamp returns the record's timestamp in epoch ms. For a copy, it returns the original's timestamp.
+// Timestamp returns the record's timestamp in epoch ms. For a copy with a delay-carry header, it is the
+// timestamp of the record that the producer wrote.
 func (m Message) Timestamp() int64 { return m.parts().timestamp }
 
 // Record unpacks the record, without its position. The result shares memory with m, and its timestamp is m.Timestamp().
@@ -266,15 +268,15 @@ func (m Message) Excuse(yes bool) {
 // Named reports whether the record has a delay-name header, by which a later record can cancel or replace it.
 func (m Message) Named() bool { return len(m) > 0 && m[0]&flagNamed != 0 }
 
-// Refused says whether the message carries a refusal.
+// Refused reports whether the message is marked to be dead-lettered instead of forwarded.
 func (m Message) Refused() bool { return len(m) > 0 && m[0]&flagRefusal != 0 }
 
-// Exhausted reports whether the record is refused because it has no retries left.
+// Exhausted reports whether the record must be dead-lettered because it has no retries left.
 func (m Message) Exhausted() bool {
 	return m.Refused() && Reason(m.parts().reason) == ReasonMaxRetryExceeded
 }
 
-// Refusal returns why the record is refused, or nil.
+// Refusal returns why the record must be dead-lettered instead of forwarded, or nil.
 func (m Message) Refusal() *Refusal {
 	if !m.Refused() {
 		return nil

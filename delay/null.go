@@ -6,8 +6,9 @@ import (
 	"delay-scheduler/delay/internal/dialect"
 )
 
-// A header with a null value is absent, so an earlier header of the same name applies. Releases up to 0.2.0 read it as an
-// empty value, and mostly refuse the record. The records that they have judged must still be read their way.
+// A header with a null value counts as absent, so an earlier header of the same name applies. Releases up
+// to 0.2.0 read it as an empty value, and usually dead-letter the record. Their commits depend on that, so
+// the records that those releases have already parsed must still be parsed the old way.
 
 // HasNull reports whether a header that the scheduler reads is null, so that release 0.2.0 may read the record differently.
 func HasNull(headers []Header) bool {
@@ -25,28 +26,33 @@ func isRead(header []Header) bool {
 	return f != fields{} || dialect.Lookup(header[0].Key) != nil
 }
 
-// KeepNullsBelow makes the parser read null headers as release 0.2.0 does, in the records below an offset and in their copies.
+// KeepNullsBelow makes the parser treat a null header as an empty value, as release 0.2.0 does, instead of
+// ignoring it. This applies to records below the given offset, and to later copies of them (see Copy).
 func (p *Parser) KeepNullsBelow(offset int64) { p.nullsFrom = offset }
 
-// KeepsNulls reports whether the parser reads the null headers of rec as release 0.2.0 does.
+// KeepsNulls reports whether the parser treats rec's null headers as empty values, as release 0.2.0 does,
+// instead of ignoring them.
 func (p *Parser) KeepsNulls(rec *Record) bool { return keepsNulls(rec, p.nullsFrom) }
 
-// EffectOf is like the function EffectOf, but obeys KeepNullsBelow.
+// EffectOf returns how rec replaces or cancels earlier records. Unlike the package-level EffectOf, it
+// treats null headers as empty values in records below the offset given to KeepNullsBelow.
 func (p *Parser) EffectOf(rec *Record) Effect { return EffectKeepingNulls(rec, p.nullsFrom) }
 
-// EffectKeepingNulls is like EffectOf, but reads null headers as Parser.KeepNullsBelow describes.
+// EffectKeepingNulls returns how rec replaces or cancels earlier records. Unlike EffectOf, it treats null headers as
+// empty values, as release 0.2.0 does, if the record was first written at an offset less than the argument below.
 func EffectKeepingNulls(rec *Record, below int64) Effect {
 	return effectOf(rec, keepsNulls(rec, below))
 }
 
-// allOffsets as the argument of KeepNullsBelow keeps the null headers of every record.
+// allOffsets is the argument of KeepNullsBelow that makes the parser treat null headers as empty values in every record.
 const allOffsets = math.MaxInt64
 
 func keepsNulls(rec *Record, below int64) bool {
 	return below > 0 && HasNull(rec.Headers) && FirstOffset(rec) < below
 }
 
-// FirstOffset returns the offset at which a record was first written. It is lower than rec.Offset only for a copy.
+// FirstOffset returns the offset at which the producer wrote a record. It is lower than rec.Offset only if
+// rec is a later copy, with a delay-carry header.
 func FirstOffset(rec *Record) int64 {
 	if c, ok := copyIn(rec); ok {
 		return min(c.First, rec.Offset)

@@ -45,7 +45,7 @@ func readings(rec *delay.Record) []any {
 	return all
 }
 
-func TestNullHeaderIsAbsent(t *testing.T) {
+func TestNullHeaderCountsAsMissing(t *testing.T) {
 	now := strconv.FormatInt(base, 10)
 	for _, plain := range [][]delay.Header{
 		nil,
@@ -67,7 +67,7 @@ func TestNullHeaderIsAbsent(t *testing.T) {
 	}
 }
 
-func TestOwnNullHeaderIsForwarded(t *testing.T) {
+func TestApplicationsNullHeaderIsForwarded(t *testing.T) {
 	own := []delay.Header{{Key: []byte("trace")}, {Key: []byte("empty"), Value: []byte{}}}
 	require.False(t, delay.HasNull(own))
 	rec := record("orders-delay", slices.Concat(headers("target-topic", "orders", "delay-ms", "5"), own, []delay.Header{{Key: []byte("delay-name")}}))
@@ -76,7 +76,7 @@ func TestOwnNullHeaderIsForwarded(t *testing.T) {
 	require.Equal(t, own, out.Headers[:len(out.Headers)-2])
 }
 
-func TestNullHeaderIsEmptyBelowOffset(t *testing.T) {
+func TestLegacyNullParsingAppliesOnlyToOldOffsets(t *testing.T) {
 	rec := record("orders-delay", append(headers("target-topic", "orders", "delay-ms", "5", "delay-name", "n"), delay.Header{Key: []byte("delay-cancel")}))
 	rec.Key = []byte("k")
 	out := delay.CopyOf(rec, [16]byte{1})

@@ -8,7 +8,8 @@ import (
 	"delay-scheduler/delay/internal/dialect"
 )
 
-// Origin is where a pending record was read, and when it is due. For a copy it holds the copy's position, not the original's.
+// Origin is where a pending record was read, and when it is due. If the record was appended again with a
+// delay-carry header, the position is that of the new copy.
 type Origin struct {
 	Topic     string
 	Partition int32

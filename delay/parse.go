@@ -80,14 +80,13 @@ type Request struct {
 	Hops int32
 	// FromRules is set if the due time or target depends on the configuration.
 	FromRules bool
-	// Conflict is set if the record's headers disagree about its original topic. Such a record is dead-lettered at its
-	// due time. Due and Target are still set as in older releases, which forward the record, so that the commits of
-	// those releases are read correctly.
+	// Conflict is set if the record's headers disagree about its original topic. Such a record is dead-lettered at its due time.
+	// Due and Target are set anyway: older releases forward such a record, and both values are needed to interpret their commits.
 	Conflict *Refusal
-	// Named is set if the record has a valid delay-name, even if the record is refused.
+	// Named is set if the record has a valid delay-name, even if the record is invalid for another reason.
 	Named bool
-	// Expires is the time after which the record may not be sent, in epoch ms, or 0. It is the delay-expires-at header,
-	// unless ExpiresFromDelivery is set: the record is then a retry, and its delay-deadline header is earlier.
+	// Expires is the time after which the record may not be sent, in epoch ms, or 0. It normally comes from delay-expires-at.
+	// ExpiresFromDelivery is set if it comes from a retry's delay-deadline header instead, because that is earlier.
 	Expires             int64
 	ExpiresFromDelivery bool
 }
@@ -103,9 +102,9 @@ type Parser struct {
 	history       history // failure history of the current record
 	numbers       numbers // number parser for the current record
 	released      *Parser
-	nullsFrom     int64 // see KeepNullsBelow
-	// untrusted is set if the current record is a carried copy that claims to be older than its original, which
-	// suggests forgery. max_delay is then also measured from copiedAt, the copy's own timestamp.
+	nullsFrom     int64 // null headers count as absent from this offset on; see KeepNullsBelow
+	// untrusted is set if the current record is a copy whose delay-carry header gives the original a later timestamp than
+	// the copy has, which suggests forgery. max_delay is then also measured from copiedAt, the copy's own timestamp.
 	untrusted bool
 	copiedAt  int64
 }
@@ -125,8 +124,8 @@ func NewParser(topic string, r *Rules) *Parser {
 	return p
 }
 
-// Parse returns a record's due time and target, or why the record is refused. A carried copy is parsed like its
-// original. If a record has several defects, one that no configuration would accept is reported first.
+// Parse returns a record's due time and target, or why the record must be dead-lettered. A copy with a delay-carry header
+// is parsed like its original. If a record has several defects, one that no configuration would accept is reported first.
 func (p *Parser) Parse(rec *Record) (Request, *Refusal) {
 	var f fields
 	p.numbers, p.untrusted = numbers{order: p.rules.Integers, released: p.numbers.released, keepsNulls: p.KeepsNulls(rec)}, false
@@ -154,7 +153,7 @@ func (p *Parser) parseCopy(rec *Record, c Copy) (Request, *Refusal) {
 	return q, ref
 }
 
-// checkCopyDue refuses a carried copy that would bypass max_delay by claiming a future timestamp for its original.
+// checkCopyDue refuses a record whose delay-carry header gives the original a future timestamp in order to bypass max_delay.
 func (p *Parser) checkCopyDue(due int64) *Refusal {
 	if !p.untrusted || due-p.maxDelay <= p.copiedAt {
 		return nil
@@ -292,7 +291,7 @@ func (f *fields) collect(headers []Header, keepsNulls bool) {
 			continue // does not set f.native: only the scheduler writes this header
 		case HeaderDelayDeadline:
 			f.deadline = h
-			continue // likewise
+			continue // does not set f.native: only the scheduler writes this header
 		case HeaderLastErrorClass, HeaderLastErrorMsg, HeaderErrorStack, HeaderInitialOffset,
 			HeaderOriginalPartition, HeaderOriginalOffset, HeaderPreviousTopic:
 		default:

@@ -71,7 +71,8 @@ func (m Message) Place(p Partitioner, target string) Placement {
 	return h.placeAtOrigin(target)
 }
 
-// placeKeepingNulls returns the Placement that release 0.2.0, which may have written the commit, has for OriginalPartition.
+// placeKeepingNulls returns the Placement that release 0.2.0 computes for OriginalPartition: it treats null
+// headers as empty values. It is needed to interpret that release's commits.
 func placeKeepingNulls(target string, headers []Header) Placement {
 	var h history
 	h.readAs(headers, &numbers{keepsNulls: true})

@@ -49,12 +49,12 @@ type Refusal struct {
 // Error implements error.
 func (r Refusal) Error() string { return string(r.Reason) + ": " + r.Detail }
 
-// malformed returns a MALFORMED_HEADER refusal that holds under every configuration.
+// malformed returns the reason MALFORMED_HEADER for a record that is invalid under every configuration.
 func malformed(detail string) *Refusal {
 	return &Refusal{Reason: ReasonMalformedHeader, Detail: detail}
 }
 
-// malformedHere returns a MALFORMED_HEADER refusal that depends on the configuration.
+// malformedHere returns the reason MALFORMED_HEADER for a record that another configuration might accept.
 func malformedHere(detail string) *Refusal {
 	return &Refusal{Reason: ReasonMalformedHeader, Detail: detail, FromRules: true}
 }

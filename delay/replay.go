@@ -72,8 +72,9 @@ func (r *Replay) keeps(key []byte, h *history) bool {
 	if t := dialect.Lookup(key); t != nil {
 		switch t.Field {
 		case dialect.OriginTopic, dialect.OriginPartition, dialect.OriginOffset, dialect.PreviousTopic:
-			// Keep only the scheduler's and the dotted dialect's origin headers: other frameworks read theirs as a sign of
-			// failure. If the origin came from another framework, drop original-* too; appendNativeOrigin writes those again.
+			// Keep the original topic, partition and offset only in the scheduler's headers and in the dotted ones
+			// (original.topic). Other frameworks would take their own such headers as a sign of failure. If the values
+			// came from another framework, drop original-* too; appendNativeOrigin writes those again.
 			return t.Dialect == dialect.Dotted || t.Dialect == dialect.Native && !(h.HasForeignOrigin() && isOriginHeader(key))
 		case dialect.Group:
 			return t.Dialect == dialect.Native && r.Retry
@@ -87,7 +88,7 @@ func (r *Replay) keeps(key []byte, h *history) bool {
 		return !r.Retry && h.neverForwarded(r.To)
 	case HeaderDelayID, HeaderDelayDue, HeaderDelayHops, HeaderDLQName, HeaderDLQExpiresAt, HeaderDLQCarry, HeaderDLQRescheduled:
 		return false
-	case HeaderDelayDeadline, HeaderDelayDeadlineFor: // Whoever replays a record has decided that it is still wanted.
+	case HeaderDelayDeadline, HeaderDelayDeadlineFor: // Drop the deadline: an operator who replays a record wants it delivered even if it has expired.
 		return false
 	}
 	return !isLifecycle(key)

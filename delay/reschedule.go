@@ -12,13 +12,15 @@ const (
 	HeaderDLQRescheduled   = "dlq-rescheduled"
 )
 
-// verdictRequest is both the key and the delay-cancel value of a verdict request.
+// verdictRequest is both the key and the delay-cancel value of the record that VerdictRequest builds.
 const verdictRequest = "delay-scheduler/verdict-request"
 
-// RescheduledCopyOf is like CopyOf, but the copy is due at another time, in epoch ms. It keeps the record's delay-id and
-// attempt count. max_delay still counts from the first record's base time, so parse the copy before writing it.
+// RescheduledCopyOf is like CopyOf, but the copy is due at another time, in epoch ms. It keeps the record's
+// delay-id and attempt count. max_delay still counts from the same time as for the original, so check the
+// copy with a Parser before writing it.
 //
-// Write it only after the partition's owner has answered a VerdictRequest.
+// Before writing the copy, write a VerdictRequest and wait until the scheduler that owns the partition has
+// committed its answer.
 func RescheduledCopyOf(rec *Record, topicID [16]byte, due int64) Outgoing {
 	first := *rec
 	if c, ok := copyIn(rec); ok {
@@ -36,14 +38,14 @@ func RescheduledCopyOf(rec *Record, topicID [16]byte, due int64) Outgoing {
 	}.record(&first, first.Headers)
 }
 
-// IsRescheduled reports whether rec was made by RescheduledCopyOf, or is a carried copy of such a record.
+// IsRescheduled reports whether rec was made by RescheduledCopyOf, or is a later copy of such a record.
 func IsRescheduled(rec *Record) bool {
 	h, n := rec.Headers, len(rec.Headers)
 	return n >= 2 && endsWithCarry(h) && string(h[n-2].Key) == HeaderDelayRescheduled
 }
 
-// ChangesDue reports whether rec, whose delay-carry header is c, may have another due time than the record at c.Of. That is
-// false for a carried copy of a rescheduled record.
+// ChangesDue reports whether rec may have a different due time than the record at offset c.Of, from which it was
+// copied. c is rec's delay-carry header. The result is false if rec only repeats a record that was rescheduled earlier.
 func (c Copy) ChangesDue(rec *Record) bool {
 	if !IsRescheduled(rec) {
 		return false
@@ -52,8 +54,9 @@ func (c Copy) ChangesDue(rec *Record) bool {
 	return kind == whole && of == c.Of
 }
 
-// VerdictRequest returns a record that asks the owner of its partition to commit now, and to keep its verdicts on copies in
-// later commits (see offset.Set.Answers). It is a cancel of a reserved name, so that release 0.2.0 ignores it.
+// VerdictRequest returns a record that asks the scheduler that owns its partition to commit now, and to say
+// in later commits whether each copy of a pending record has replaced its original (see offset.Set.Answers).
+// The record has the form of a cancel for a reserved name, so release 0.2.0 ignores it.
 func VerdictRequest(topic string) Outgoing {
 	return Outgoing{Topic: topic, Key: []byte(verdictRequest), Headers: appendText(nil, HeaderDelayCancel, verdictRequest)}
 }

@@ -2,8 +2,8 @@ package delay
 
 import "delay-scheduler/delay/internal/dialect"
 
-// HeaderReplayEdited marks a record whose value or headers were changed for a replay, and has that replay's id.
-// It stays on the record through later failures and replays, as the change does.
+// HeaderReplayEdited marks a record whose value or headers were edited for a replay. Its value is that
+// replay's id. The header stays on the record through later failures and replays, because the edit does too.
 const HeaderReplayEdited = "replay-edited"
 
 // IsReserved reports whether a header belongs to the scheduler, or is a failure header of a framework that it reads.

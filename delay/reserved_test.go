@@ -8,7 +8,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-func TestEveryHeaderIsReserved(t *testing.T) {
+func TestIsReservedCoversAllSchedulerHeaders(t *testing.T) {
 	t.Parallel()
 	for _, name := range append(stringConstants(t, "Header"), "kafka_dlt-original-topic") {
 		require.True(t, delay.IsReserved(name), name)

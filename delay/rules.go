@@ -11,7 +11,7 @@ type Rules struct {
 	// Delay is the fixed delay for records without a due time header. It applies if HasDelay is set.
 	Delay    time.Duration
 	HasDelay bool
-	// Ladder maps each of the source's ladder topics to its fixed delay, which replaces Delay.
+	// Ladder maps each of the source's fixed-delay retry topics, such as payments.retry.30s, to its delay, which replaces Delay.
 	Ladder map[string]time.Duration
 	// OriginTime makes delays count from the origin-time header instead of the record's timestamp.
 	OriginTime bool

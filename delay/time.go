@@ -25,7 +25,7 @@ func readTime(name string, v []byte) (int64, integerKind, *Refusal) {
 	return (&numbers{order: eitherOrder}).time(name, v)
 }
 
-// time parses a header in epoch ms or RFC 3339. A number too large for int64 gives overflow, not a refusal.
+// time parses a header in epoch ms or RFC 3339. For a number too large for int64 it returns the kind overflow and no Refusal.
 func (n *numbers) time(name string, v []byte) (int64, integerKind, *Refusal) {
 	at, kind := n.read(name, v)
 	if kind != unreadable {

@@ -28,7 +28,8 @@ const maxTargets = 1000
 // fail again. An open breaker allows only trials: a few retries that test whether the target has recovered.
 // The scheduler calls Take before it sends, and does not count trials against a record's retry limit.
 //
-// A Breaker is safe for concurrent use. All times are boot times.
+// A Breaker is safe for concurrent use. Its times come from a monotonic clock that keeps running while the
+// machine is suspended.
 type Breaker struct {
 	rules Rules
 
@@ -114,7 +115,7 @@ func (g *Breaker) target(name string, now time.Duration) *breakerState {
 // Outage describes a target whose circuit breaker is open.
 type Outage struct {
 	Target string
-	Since  time.Duration // when the breaker opened, in boot time
+	Since  time.Duration // when the breaker opened, on the clock that callers pass as now
 	Share  float64       // the fraction of recent retries that failed again
 }
 

@@ -21,7 +21,7 @@ const (
 	stale = 10
 )
 
-// breakerState is the circuit breaker of one target. It reads no clock: callers pass the boot time.
+// breakerState is the circuit breaker of one target. It reads no clock: callers pass the current time.
 type breakerState struct {
 	// sent and failed count recent retries. Both decay exponentially at the same rate, so failed/sent estimates
 	// the failure rate even though each failure is seen some time after its send.
@@ -88,8 +88,8 @@ func (o *breakerState) trip(now time.Duration) {
 	o.tried, o.lost, o.gap = 0, 0, 0
 }
 
-// reset closes the breaker and clears its counts. It sets o.since to the past, so that the target does not look new to
-// this process. For a new target, a few late failures of test retries would reopen the breaker (see inheritedTrials).
+// reset closes the breaker and clears its counts. It backdates o.since, so that the target does not look new to
+// this process. Otherwise a few late failures of test retries would reopen the breaker (see inheritedTrials).
 func (o *breakerState) reset(r *Rules, now time.Duration) {
 	*o = breakerState{decayed: now, since: now - r.Window, asked: now}
 }

@@ -15,7 +15,7 @@ type sentCommit struct {
 	offset   int64
 	metadata string
 	at       time.Time
-	lease    int64   // when the lease will expire if this commit succeeds, as a reading of leaseClock
+	lease    int64   // when the right to start handlers ends if this commit succeeds, in ns on leaseClock
 	session  Session // nil if no commit was sent
 }
 
@@ -41,7 +41,8 @@ type committer struct {
 	notBefore      time.Time  // end of the pause after a failed commit
 }
 
-// begin starts committing in a new group generation. It also renews the lease, because the partition has just been assigned.
+// begin starts committing in a new group generation. The partition has just been assigned, so begin also
+// renews the lease: the time for which this consumer is sure to own the partition.
 func (c *committer) begin(s Session) {
 	c.session, c.fenced, c.errors, c.dirty = s, false, 0, true
 	c.lease.clock.detectSuspension()
@@ -51,8 +52,9 @@ func (c *committer) begin(s Session) {
 // upToDate reports whether nothing has changed since a successful commit of the current session.
 func (c *committer) upToDate() bool { return !c.dirty && c.accepted.session == c.session }
 
-// dueAt returns when the next commit is due, or false if none is needed. If lingering is set, a slow rebalance is under
-// way and commits are more frequent. If final is set, the last commit before a rebalance or shutdown is due at once.
+// dueAt returns when the next commit is due, or false if none is needed. Set lingering while work continues
+// during a slow rebalance; commits are then more frequent. Set final for the last commit before a rebalance
+// or shutdown, which is due at once.
 func (c *committer) dueAt(now time.Time, lingering, final bool) (time.Time, bool) {
 	due := c.sent.at.Add(c.interval)
 	switch {
@@ -104,7 +106,7 @@ func (c *committer) finish(sent sentCommit, err error, now time.Time) error {
 	case errors.Is(err, ErrFenced), errors.Is(err, ErrGone):
 		return err
 	case errors.Is(err, ErrMetadataTooLarge):
-		c.limit = len(sent.metadata) / 2 // repeated halving ends with no metadata at all
+		c.limit = len(sent.metadata) / 2 // halve the limit at each rejection, down to no metadata at all
 		c.log.Warn("the broker rejected the commit metadata as too large; lowering the limit", zap.Int("limit", c.limit))
 	default:
 		if c.errors++; c.errors == 1 {

@@ -61,7 +61,7 @@ type Consumer struct {
 	mu       sync.Mutex // guards the fields below; never held while waiting for a partition
 	assigned map[topicPartition]*partition
 	all      map[*partition]struct{} // includes revoked partitions that are still shutting down
-	ended    Session                 // the last generation that is known to be over
+	ended    Session                 // the last group generation that is known to have ended
 	stopping bool
 	drained  bool
 }

@@ -18,6 +18,7 @@
 //   - committer keeps one commit in flight, plain or transactional, and renews the lease.
 //   - drains tracks the rebalances and shutdowns that wait for the partition.
 //
-// Rebalances and the lease work as in the scheduler. A result for a revoked partition is discarded: the
-// new owner handles the record, and two retries could charge twice.
+// A partition starts handlers only for a limited time after a successful commit (the lease), and handles
+// rebalances as the scheduler does. A handler's result for a revoked partition is discarded, because the
+// new owner handles the record again. If both owners wrote a retry, a payment could be charged twice.
 package retry

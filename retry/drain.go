@@ -16,8 +16,8 @@ const (
 // channel. A partition can have two requests with separate deadlines: one from a shutdown and one from a rebalance.
 type drainRequest struct {
 	stop    bool      // true for a shutdown, which cancels slow handlers; false for a rebalance
-	end     time.Time // when the time for handlers runs out; zero if unknown
-	expired bool      // the time for handlers has run out
+	end     time.Time // when to stop waiting for running handlers; zero if unknown
+	expired bool      // the wait for running handlers has timed out
 	settled bool      // the handlers have returned, or are no longer awaited
 	giveUp  time.Time // when to stop waiting for the commit
 	done    chan struct{}

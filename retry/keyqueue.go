@@ -12,7 +12,7 @@ type keyQueue struct {
 	tasks   []*task
 	state   queueState
 	until   time.Time // when a sleeping queue wakes
-	blocked bool      // the first record is slow or awaits an in-order retry; the queue counts against MaxWaiting
+	blocked bool      // the first record is slow or awaits a retry, so the queue's records count against MaxWaiting
 }
 
 type queueState uint8
@@ -97,7 +97,8 @@ func (l *keyQueues) pop(q *keyQueue, n int) {
 	}
 }
 
-// release takes a queue back from a worker. It becomes ready again, or is removed if it is empty.
+// release is called when a worker is done with a key's queue. The queue waits for a worker again, or is
+// removed if it is empty.
 func (l *keyQueues) release(q *keyQueue) {
 	if len(q.tasks) == 0 {
 		q.state, q.tasks = queueIdle, nil

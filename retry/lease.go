@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// lease is the time for which a partition may work after a successful commit.
+// lease is the time after a successful commit for which this consumer is sure to own a partition, and so may start handlers.
 type lease struct {
 	clock    *leaseClock
 	duration time.Duration // 0: the lease never expires
-	end      atomic.Int64  // when the lease expires, as a reading of leaseClock
+	end      atomic.Int64  // when the lease expires, in ns on leaseClock
 }
 
-// valid reports whether the lease is still in force. Each worker checks the lease itself: when a suspended
-// process resumes, a worker may run before the partition's goroutine notices the expiry.
+// valid reports whether the consumer is still sure to own the partition. Each worker calls valid itself: when a
+// suspended process resumes, a worker may run before the partition's goroutine notices that the lease has expired.
 func (l *lease) valid(now time.Time) bool {
 	return l.duration == 0 || l.clock.elapsed(now) < l.end.Load()
 }

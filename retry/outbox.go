@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// firstPause and lastPause are the shortest and longest backoff after a failed write to a topic. After a
-	// failure, the producer would reject a write that came sooner than firstPause.
+	// firstPause and lastPause are the shortest and longest backoff after a failed write to a topic. A shorter
+	// backoff would be useless: after a failure, the producer rejects writes to that topic for as long as firstPause.
 	firstPause = time.Second
 	lastPause  = 30 * time.Second
 )

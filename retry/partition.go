@@ -62,10 +62,10 @@ type partition struct {
 
 	now      time.Time // when the current iteration of the loop began
 	phase    phase
-	starved  bool      // in the last iteration, a worker was idle because all queued keys were being handled
-	drainEnd time.Time // until when other members may wait for their handlers in the latest rebalance
-	lingerAt time.Time // when to resume work under the old generation if the rebalance is slow; zero for never
-	lingers  bool      // work continues under the old generation
+	starved  bool      // in the last iteration, a worker was idle because every queued record's key was busy in another worker
+	drainEnd time.Time // when the latest rebalance stops waiting for the members' running handlers
+	lingerAt time.Time // when to resume work without waiting for a slow rebalance to end; zero for never
+	lingers  bool      // work continues under the old group generation, because the rebalance is slow
 	leaveBy  time.Time // when a revoked partition abandons its handlers
 	finished bool      // the loop ends after this iteration
 }

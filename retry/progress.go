@@ -12,14 +12,14 @@ type task struct {
 
 	before, after *task // neighbours in the partition's list of pending tasks, which is sorted by offset
 
-	calls  int   // failed handler calls in this process
-	rounds int32 // retries after a backoff, under KeepOrder
+	calls  int   // failed handler calls for this record in this process
+	rounds int32 // retries made in this process after a backoff; only with KeepOrder
 	first  int64 // time of the first failure under KeepOrder, in epoch ms; 0 if none
 	weight int64 // bytes counted against maxWaitingBytes; 0 unless the record waits
 }
 
 // progress tracks which records of a partition are complete. It stores only the incomplete records, so it
-// stays small even if one record blocks the watermark for days.
+// stays small even if one record holds back the committed offset for days.
 type progress struct {
 	id    offset.TopicID
 	nonce uint64
@@ -28,8 +28,8 @@ type progress struct {
 	next        int64 // the reading position
 	done        int64 // the highest completed offset; -1 if none
 
-	known  *offset.Set     // the previous owner's completed set, or nil
-	former *offset.Tracker // looks up offsets in the previous owner's completed set; nil once reading has passed it
+	known  *offset.Set     // records above the committed offset that the previous owner completed, or nil
+	former *offset.Tracker // looks up offsets in known; nil once reading has passed all of them
 }
 
 func newProgress(id offset.TopicID, nonce uint64, start int64, known *offset.Set) progress {

@@ -10,9 +10,9 @@ import (
 	"delay-scheduler/offset"
 )
 
-// restore decodes the commit of a newly assigned partition. It returns the completed set, and the furthest
-// position read, which is used to detect log truncation. If the commit was made for another topic id, as when
-// it is mirrored from another cluster, restore corrects the offset in claim.Committed.
+// restore decodes the commit of a newly assigned partition. It returns the records above the committed offset that are
+// already complete, and the furthest position read, which is used to detect log truncation. If the commit was made for
+// another topic id, as when it is mirrored from another cluster, restore corrects the offset in claim.Committed.
 func restore(claim *Claim) (*offset.Set, offset.Position) {
 	known, err := offset.Decode(claim.Metadata, claim.TopicID, claim.Committed)
 	if err == nil {
@@ -122,7 +122,7 @@ func (r *reader) notePosition(b *Batch) {
 	case !b.Truncated:
 		r.commits.dirty = r.commits.dirty || b.Reached.Epoch != r.reached.Epoch
 		r.reached = b.Reached
-	case r.positioned(): // Before the first read, Truncated only reports where a FromEnd consumer starts.
+	case r.positioned(): // Ignore Truncated before the first read: there it only tells a consumer opened at FromEnd where the log ends.
 		r.metrics.truncated.Inc()
 		r.log.Error("the log was truncated: Kafka has lost the records from that offset on", zap.Int64("at", b.Next),
 			zap.Int64("position", max(r.progress.next, r.reached.Next)), zap.Bool("verified_by_epoch", b.Reached.Epoch.Known()))

@@ -68,7 +68,7 @@ func TestOffsetsReusedAfterTruncationAreHandled(t *testing.T) {
 	})
 }
 
-func TestRecordBelowTruncationStaysPending(t *testing.T) {
+func TestLogTruncationKeepsEarlierPendingRecord(t *testing.T) {
 	bubble(t, func(t *testing.T, k *cluster) {
 		s := k.startWithPending()
 		defer s.stop()

@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	// lingerAfter is how long after the drain timeout of a rebalance a healthy member may still rejoin. A partition then
-	// resumes work under the old generation, and commits every lingerInterval, so that the next owner repeats few records.
+	// lingerAfter is the extra time that healthy members get to rejoin the group, after a rebalance has stopped
+	// waiting for their handlers. If the rebalance takes longer still, a partition resumes work under the old
+	// generation. It then commits every lingerInterval, so that its next owner repeats few records.
 	lingerAfter    = 2 * time.Second
 	lingerInterval = 50 * time.Millisecond
 )
@@ -58,7 +59,7 @@ func (p *partition) advancePhase() {
 	switch completed := p.drains.complete(p.drained); {
 	case !completed:
 	case p.drains.active():
-		p.lingers = true // the shutdown still waits for work of the old generation
+		p.lingers = true // a shutdown is still waiting for handlers that began before the rebalance
 	default:
 		p.phase = paused
 		if !p.drains.stopping {
@@ -89,7 +90,7 @@ func (p *partition) linger() {
 		return
 	}
 	p.lingerAt = time.Time{}
-	if p.phase == paused && !p.commits.fenced { // If the lease has run out, a commit renews it before a handler starts.
+	if p.phase == paused && !p.commits.fenced { // An expired lease is safe here: no handler starts until a commit has renewed it.
 		p.phase, p.lingers = running, true
 		p.log.Info("the rebalance is slow: continuing under the old generation", zap.String("session", p.commits.session.ID()))
 	}
@@ -139,8 +140,8 @@ func (p *partition) wrote(claim *Claim) bool {
 	return err == nil && set.Nonce == p.c.nonce && p.commits.sent.session != nil
 }
 
-// beginSession starts work under a new generation and renews the lease. During a shutdown the partition
-// only commits.
+// beginSession starts work under a new group generation, and renews the lease that lets handlers start.
+// During a shutdown the partition only commits.
 func (p *partition) beginSession(s Session) {
 	switch {
 	case p.drains.active():

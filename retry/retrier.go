@@ -30,8 +30,8 @@ type decision struct {
 	action action
 	wait   time.Duration // for retryQuickly and retryInPlace
 	reason delay.Reason  // for toDLQ
-	why    string        // prefix for the error message
-	rung   int           // index in route.retries, for toRetryTopic
+	why    string        // prefix for the error message in the dead letter
+	rung   int           // for toRetryTopic: which retry topic to use, as an index in route.retries
 }
 
 // retrier decides what happens to a partition's failed records, and limits their in-process retries.

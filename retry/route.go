@@ -16,7 +16,7 @@ type route struct {
 	retries  []string
 	ladder   bool // a record's n-th failure goes to the n-th retry topic
 	dlq      string
-	group    string // the target-group of retries; empty: they return to the business topic
+	group    string // the target-group header of retries; if empty, retries return to the business topic
 	dialect  delay.Dialect
 }
 

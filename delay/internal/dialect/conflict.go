@@ -29,8 +29,9 @@ func (f *failedTopics) add(t *Spec, topic []byte) {
 	}
 }
 
-// Conflict returns two headers that name different original topics for the record, or nils if there are none.
-// topic is the topic from which the record was read or, if business is true, that topic's business topic.
+// Conflict returns two headers that name different original topics for the record, or nils if there are
+// none. The argument topic is the topic from which the record was read. If business is true, the caller
+// passes the business topic instead, such as orders for orders-retry.
 func (h *History) Conflict(topic string, business bool) (first, second *Value) {
 	named := h.Get(OriginTopic)
 	if named == nil {
@@ -53,9 +54,10 @@ func (h *History) Conflict(topic string, business bool) (first, second *Value) {
 	return nil, nil
 }
 
-// namesAnotherRecord reports whether the given header names an original topic that contradicts Get(OriginTopic). A header
-// from the same framework, or with a derived name such as orders-failed, does not: it may name a retry topic of this record.
-// Nor does any header if the record has no original offset, because the original topic was then set on purpose to route it.
+// namesAnotherRecord reports whether the header claim names a different original topic than Get(OriginTopic), and so
+// must describe another record. It returns false if both headers are from one framework, or if claim has a derived
+// name such as orders-failed: claim may then name a retry topic of this record. It also returns false if the record
+// has no original offset, because a producer has then set the original topic on purpose, to route the record.
 func (h *History) namesAnotherRecord(claim *Value) bool {
 	named := h.Get(OriginTopic)
 	return claim.Spec.Field == OriginTopic && claim.Spec.Dialect != named.Spec.Dialect &&

@@ -80,7 +80,8 @@ type Spec struct {
 	// FirstWins says that if a record has several headers with this name, the first is used instead of the last. It
 	// suits headers about the record's origin, in frameworks that append their headers again at each failure.
 	FirstWins bool
-	// Bias is subtracted from this header's retry count to get the number of failures. Spring counts one ahead, so it has 1.
+	// Bias is subtracted from this header's retry count to get the number of failures. It is 1 for Spring
+	// Kafka, whose header holds the number of the next attempt.
 	Bias int64
 	// OnDeadLetter is set if the scheduler writes this header on dead letters when it is configured for this dialect.
 	OnDeadLetter bool

@@ -54,7 +54,7 @@ func (h *History) Origin(f Field) *Value {
 	return t
 }
 
-// UsesDialectOf reports whether the value of t.Field was taken from a header of the same framework as t.
+// UsesDialectOf reports whether the header that h has chosen for t.Field belongs to the same framework as the header t.
 func (h *History) UsesDialectOf(t *Spec) bool {
 	v := h.Get(t.Field)
 	if t.Field <= OriginOffset {

@@ -133,7 +133,8 @@ func chainCause(stack []byte) (root Exception) {
 // innerException separates a .NET exception from its cause.
 const innerException = "---> "
 
-// causedBy parses text as the cause of e, and returns e if that fails. A cause without a message gets e's, unless it is generic.
+// causedBy parses text as the exception that caused e, and returns e if that fails. A cause without a
+// message takes e's message, unless that message is a generic one such as "Listener failed".
 func (e Exception) causedBy(text []byte) Exception {
 	cause, ok := parseException(bytes.TrimSpace(text))
 	if !ok {
