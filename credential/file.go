@@ -22,14 +22,13 @@ type File[T any] struct {
 
 	mu      sync.Mutex // guards the fields below
 	last    [][]byte   // the file contents that were parsed last
-	invalid error      // why they could not be parsed; decrypting a store is too slow to repeat for every connection
+	invalid error      // the error from parsing last; cached, because decrypting a key store is too slow to repeat for every connection
 	value   T
 	lastErr string // the text of the last reported error, or ""
 }
 
-// Open reads and parses the credential files for the first time. An error of parse is said to be about the last file.
-// Later, when File.Now rereads the files, it calls
-// report once for each new error, and with nil when the files are valid again.
+// Open reads and parses the credential files for the first time. If parse fails, the error names the last of the paths. Later,
+// when File.Now rereads the files, it calls report once for each new error, and with nil when the files are valid again.
 func Open[T any](report func(error), parse func(...[]byte) (T, error), paths ...string) (*File[T], error) {
 	f := &File[T]{paths: paths, parse: parse, report: report}
 	contents, err := f.read()

@@ -18,8 +18,8 @@ func OpenAuthorities(path string, report func(error)) (*File[*x509.CertPool], er
 	}), path)
 }
 
-// refuseTruncated makes a reload fail on a half-written PEM file, whose first blocks would be valid by themselves.
-// The first read accepts such a file, because there is nothing better to use.
+// refuseTruncated wraps parse so that a reload fails on a half-written PEM file, whose first blocks would be
+// valid by themselves. The first read accepts such a file, because there is no earlier value to fall back on.
 func refuseTruncated[T any](parse func(...[]byte) (T, error)) func(...[]byte) (T, error) {
 	reload := false // guarded by the mutex of the File
 	return func(contents ...[]byte) (none T, _ error) {

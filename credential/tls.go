@@ -13,13 +13,13 @@ import (
 
 // Password is an optional password, given directly or in a file.
 type Password struct {
-	// Value is a function so that printing does not show it. File takes precedence.
+	// Value returns the password. It is a function so that printing the struct does not reveal the password. File overrides it.
 	Value func() string
 	File  string
 }
 
-// Stores name key stores and trust stores, and the passwords of stores and private keys.
-// A store is PKCS#12, JKS or PEM, which is found from its content.
+// Stores holds the paths of a key store and a trust store, and the passwords of the stores and the private
+// key. A store may be PKCS#12, JKS or PEM; the format is detected from its content.
 type Stores struct {
 	// TruststoreFile holds the CAs of the servers' certificates.
 	TruststoreFile     string
@@ -41,7 +41,7 @@ type TLSFiles struct {
 	Stores
 }
 
-// SettingError is a credential that cannot be used.
+// SettingError says why the credential that a configuration key names cannot be used.
 type SettingError struct {
 	Key string // the configuration key, such as kafka.tls.ca_file
 	Err error
@@ -56,12 +56,12 @@ func (e *SettingError) Unwrap() error { return e.Err }
 // TLS holds the CAs and the certificates of a TLS client.
 type TLS struct {
 	serverName  string
-	authorities *File[*x509.CertPool]    // nil: the system's
+	authorities *File[*x509.CertPool]    // nil means the system's CAs
 	identities  *File[[]tls.Certificate] // nil: no client certificate
 }
 
-// OpenTLS reads a client's TLS files. Errors name their keys within section, such as kafka.tls, and are joined
-// SettingErrors. report may be nil; see Open.
+// OpenTLS reads a client's TLS files. Its error joins a SettingError for each unusable file. section is the prefix of the
+// configuration keys in those errors, such as kafka.tls. report receives errors from later reloads (see Open), and may be nil.
 func OpenTLS(section string, f TLSFiles, report func(key string, err error)) (*TLS, error) {
 	t := &TLS{serverName: f.ServerName}
 	var trustErr, identityErr error
@@ -104,7 +104,8 @@ func parseEncryptedPair(passwords []string, contents [][]byte) ([]tls.Certificat
 	return []tls.Certificate{*pair}, nil
 }
 
-// openSetting opens files together with their password files, so that a store and its password can be replaced in either order.
+// openSetting opens the files of one TLS setting together with their password files. They are reloaded as
+// one credential, so an operator can replace a store and its password in either order.
 func openSetting[T any](section, name string, report func(string, error), passwords []Password, paths []string,
 	parse func(passwords []string, contents [][]byte) (T, error),
 ) (*File[T], error) {
@@ -140,7 +141,7 @@ func openSetting[T any](section, name string, report func(string, error), passwo
 	return file, nil
 }
 
-// withFix adds the key to check to an error about a password or an alias.
+// withFix extends an error about a password or an alias with the configuration key that the user should check.
 func withFix(err error, section, name string) error {
 	fix := "check %[1]s.key_password_file or key_password"
 	switch {
@@ -174,8 +175,8 @@ func (t *TLS) Config(host string) *tls.Config {
 	return c
 }
 
-// choose returns the first valid certificate that the server asks for. If there is none it still returns one,
-// because a rejection is a clearer error than "no certificate".
+// choose returns the first client certificate that is valid now and that the server's request allows. If there
+// is none, it returns one anyway, because the server's rejection is a clearer error than "no certificate".
 func choose(identities []tls.Certificate, request *tls.CertificateRequestInfo, now time.Time) *tls.Certificate {
 	var outdated *tls.Certificate
 	for i := range identities {

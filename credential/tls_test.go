@@ -83,7 +83,7 @@ const (
 	wrongTrust = "the store's password is wrong or missing: check tls.truststore_password_file"
 )
 
-func TestOpenSSLFiles(t *testing.T) {
+func TestOpenSSLKeysAndStoresAreLoaded(t *testing.T) {
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip("there is no openssl on this machine")
 	}
@@ -128,7 +128,7 @@ func TestOpenSSLFiles(t *testing.T) {
 	checkStores(t, me, cases)
 }
 
-func TestKeytoolStores(t *testing.T) {
+func TestKeytoolStoresAreLoaded(t *testing.T) {
 	_, me := workspace(t)
 	for _, args := range []string{
 		"-genkeypair -keystore me.p12 -storepass geheim -alias 0-Own -keyalg RSA -dname CN=own",
@@ -209,7 +209,7 @@ func TestStoreAndPasswordRotateInEitherOrder(t *testing.T) {
 	}
 }
 
-func TestHalfWrittenBundleKeepsAllCAs(t *testing.T) {
+func TestHalfWrittenCABundleKeepsPreviousCAs(t *testing.T) {
 	ca, me := workspace(t)
 	bundle := string(testkafka.NewAuthority(t).PEM()) + string(ca.PEM())
 	client, err := OpenTLS("tls", TLSFiles{CAFile: write(t, "ca.pem", bundle)}, nil)

@@ -7,8 +7,8 @@ import (
 	"delay-scheduler/delay"
 )
 
-// stage is a payment's progress: 0 before it is written, 1 in the business topic, 2n while it waits for retry n, and
-// 2n+1 once that retry is redelivered. Topics are read concurrently, so stages may be observed out of order.
+// stage is a payment's progress: 0 before it is written, 1 in the business topic, 2n while it waits for retry n,
+// and 2n+1 once that retry is redelivered. Topics are read concurrently, so stages may be observed out of order.
 type stage int
 
 func waitingFor(retry int) stage   { return stage(2 * retry) }

@@ -29,7 +29,7 @@ type RetryOptions struct {
 	// The simulated payment provider goes down once OutageAfter payments are charged, and stays down for Outage.
 	OutageAfter int
 	Outage      time.Duration
-	Reading     time.Duration // the pause before the replay, in which the user reads the error groups
+	Reading     time.Duration // the pause before the replay, which gives the user time to read the error groups
 	Out         io.Writer
 	Live        bool // Out is a terminal: redraw one line instead of adding lines
 	// OpenDesk opens the dead-letter store that is configured in a scheduler's configuration file. ShowGroups prints

@@ -10,7 +10,7 @@ import (
 // down. The zero value is an empty histogram that is exact below 256 and within 1 % above.
 type Histogram struct {
 	hdr *hdrhistogram.PackedHistogram // sparse, because a series has many histograms
-	max int64                         // the exact maximum; hdr rounds its own
+	max int64                         // the exact maximum; the one that hdr reports is rounded
 }
 
 // NewHistogram returns an empty histogram that is exact below 2048 and within 0.1 % above.

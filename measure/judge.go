@@ -99,7 +99,7 @@ type copier struct {
 	mu      sync.Mutex // guards what follows
 	copied  int
 	written *Histogram // ms from sending a record to its append in the source
-	least   int64      // the smallest value in written, which may be negative
+	least   int64      // the shortest time from sending to append, in ms; negative if the brokers' clock is behind
 }
 
 func (c *copier) writeBatch(ctx context.Context, records []delay.Record) (n int, err error) {

@@ -20,7 +20,7 @@ const adminWait = time.Minute
 // Topics names the topics that a run creates. They must not exist yet.
 type Topics struct {
 	Source, DeadLetters string
-	Copy                string // empty: no plain copy is made
+	Copy                string // the target of the baseline copy without a scheduler; empty to skip the baseline
 	Targets             []string
 }
 

@@ -7,11 +7,11 @@ import (
 )
 
 const (
-	// carryRetention is the retention.ms to recommend for a source with carry. Pending records are copied at half of
-	// the retention, so with 14 days the scheduler may be down for a week without losing any.
+	// carryRetention is the retention.ms to recommend for a source with carry, where the scheduler appends each pending
+	// record again after half of the retention. With 14 days, the scheduler may be down for a week without losing a record.
 	carryRetention = 14 * day
-	// leastCarryRetention is the shortest retention.ms that a source with carry may have without a warning. It lets the
-	// scheduler be down for an hour (minMargin) without losing a record.
+	// leastCarryRetention is the shortest retention.ms that passes without a warning on a source with carry: true. Pending records
+	// are appended again after half of the retention, so the scheduler may be down for an hour (minMargin) without a loss.
 	leastCarryRetention = 2 * minMargin
 	// carryOverhead is the most bytes that the delay-carry header adds to a record.
 	carryOverhead = 200
@@ -19,7 +19,8 @@ const (
 	producerLimit = 1 << 20
 )
 
-// carried checks retention.ms (given as kept), segment.ms and max.message.bytes of a source that has carry turned on.
+// carried checks retention.ms (given as kept), segment.ms and max.message.bytes of a source with carry:
+// true, where the scheduler appends old pending records again before Kafka deletes them.
 func (j *judge) carried(s *Source, kept time.Duration) {
 	half := max(kept/2, time.Millisecond)
 	found := fmt.Sprintf("records are kept for %s and carried every %s: the scheduler must never be down for as long as %[2]s. A record delayed by %s (%s.max_delay) is written again up to %d times",
@@ -42,8 +43,8 @@ func (j *judge) carried(s *Source, kept time.Duration) {
 	}
 }
 
-// CarryBehind returns a warning if a partition's oldest pending record is overdue for carrying, and otherwise "".
-// A record should be copied at half of the retention, and counts as overdue at three quarters.
+// CarryBehind returns a warning if a partition's oldest pending record should already have been appended again to outlive
+// the retention, and otherwise "". That is due at half of the retention, and counts as overdue at three quarters.
 func CarryBehind(p Pending, retention time.Duration, now time.Time) string {
 	margin := Margin(p.Timestamp, retention, now)
 	if margin >= retention/4 {
@@ -56,8 +57,8 @@ func CarryBehind(p Pending, retention time.Duration, now time.Time) string {
 	return fmt.Sprintf("carrying is behind: the oldest pending record (offset %d) may be deleted %s (%s is %s)", p.Offset, when, keyRetention, Long(retention))
 }
 
-// carryBehind adds a failure for each partition whose oldest pending record is overdue for a copy. It
-// reports whether it added any.
+// carryBehind adds a failure for each partition whose oldest pending record should already have been
+// appended again to outlive the retention. It reports whether it added any.
 func (j *judge) carryBehind(s *Source, kept time.Duration) (failed bool) {
 	for _, p := range s.Pending {
 		if why := CarryBehind(p, kept, j.Now); why != "" {

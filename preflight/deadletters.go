@@ -108,7 +108,8 @@ func (j *judge) missingTargets() map[string]bool {
 	return names
 }
 
-// allowed fails if targets.allow permits every topic on a secured cluster: producers could bypass ACLs through the scheduler.
+// allowed reports a failure if targets.allow permits every topic on a secured cluster. Producers could then
+// bypass their own ACLs, by having the scheduler write for them.
 func (j *judge) allowed() {
 	all := false
 	for _, pattern := range j.Settings.Allow {

@@ -26,8 +26,8 @@ type Facts struct {
 	Machine     Machine
 
 	Topics      map[string]bool // the names of all visible topics
-	OtherGroups *GroupSearch    // other schedulers' groups on the sources; nil if there was no search
-	State       *StateTopic     // nil if the topic is neither configured nor visible
+	OtherGroups *GroupSearch    // other scheduler groups that have commits for the sources; nil if there was no search
+	State       *StateTopic     // the topic for pauses and rate limits; nil if it is neither configured nor visible
 	Progress    *ProgressTopic  // nil if the topic was not examined
 	Status      *StatusTopic    // nil if status.enabled is false
 	Schedules   *Schedules      // nil if schedules.topics is empty
@@ -47,7 +47,7 @@ type Settings struct {
 	Budget         int64    // memory.budget, bytes
 	MaxInFlight    int64    // memory.max_in_flight, bytes
 	MemoryNeed     int64    // the most memory that the process uses with these settings, in bytes
-	// Listen is the setting http.listen. Unprotected says what other machines can read at that address without a token.
+	// Listen is the setting http.listen. Unprotected describes the data that other machines can read there without a token.
 	Listen, Unprotected string
 	// Joined means that the process running the checks is a member of the group.
 	Joined bool
@@ -166,13 +166,13 @@ type Source struct {
 	NoID bool
 	// OtherTopic lists the partitions whose commit was written for another topic id, as after the topic was recreated.
 	OtherTopic []int32
-	// Held lists the partitions with held records that wait for an operator's decision.
+	// Held lists the partitions with records that may have been delivered before, and wait for an operator to send or drop them.
 	Held []int32
-	// Risks has an entry for each partition whose pending records were scanned.
+	// Risks counts, for each partition that was scanned, the pending records that Kafka may delete before they are due.
 	Risks []Risk
 	// Commits has an entry for each examined partition that has records above its committed offset.
 	Commits []CommitProgress
-	// Misplaced says why the keys of named records belong to other partitions now, if a sample shows that.
+	// Misplaced is set if a sample finds records with a delay-name in another partition than their key maps to now. It says why.
 	Misplaced string
 }
 
@@ -190,14 +190,14 @@ type Pending struct {
 	Offset    int64
 	Timestamp time.Time
 	Due       time.Time // zero if the record has none or it is unknown
-	Target    string    // empty for a refused record or a cancel
+	Target    string    // empty for a cancel, or for a record that will be dead-lettered
 	// Group is set if the record is a retry for only one consumer group.
 	Group string
 	// Nowhere means that the record's target topic does not exist or is hidden by ACLs.
 	Nowhere bool
 }
 
-// DeadLetter is a topic that refused records go to.
+// DeadLetter is a dead-letter topic of one or more sources.
 type DeadLetter struct {
 	Topic
 	Sources []string // the sources that use this dead-letter topic
@@ -230,8 +230,8 @@ type Member struct {
 type Subscription struct {
 	Topics []string
 	Rules  map[string]string // hashes of the member's settings, as in Settings.Rules; empty if it announces none
-	// Upgraded means that the member's release reads commit format ds3, recognises carried copies, and
-	// obeys cancels, expiry, pauses and limits.
+	// Upgraded means that the member runs release 0.2.0 or later. It then reads commit format ds3, recognises
+	// the delay-carry header, and obeys cancels, expiry, pauses and rate limits.
 	Upgraded bool
 	// Progress means that the member can use the progress topic.
 	Progress bool
@@ -244,7 +244,7 @@ type GroupSearch struct {
 	Found     []OtherGroup
 	Searched  int    // the number of groups examined
 	Err       string // why the search is incomplete
-	Forbidden bool   // Err is a missing ACL
+	Forbidden bool   // the search is incomplete because an ACL is missing
 }
 
 // OtherGroup is another scheduler's consumer group that has commits for our sources.

@@ -22,12 +22,13 @@ func (j *judge) topicIDs() {
 	}
 }
 
-// startPositions reports the partitions that have held records, or whose commit was written for another topic id.
+// startPositions reports partitions where the scheduler cannot tell which records were already delivered. Either
+// the commit was written for another topic id, or records already wait for an operator to send or drop them.
 func (j *judge) startPositions() {
 	const decide = "inspect them with scheduler offsets show, then send or drop them with scheduler offsets accept"
 	for _, s := range j.Sources {
 		if len(s.OtherTopic) > 0 {
-			// Inside a running scheduler this is only a warning: it replaces such a commit within seconds and reports any held records.
+			// A running scheduler only warns: within seconds it replaces such a commit, and reports the records that need an operator.
 			severity := Fail
 			if j.Settings.Joined {
 				severity = Warn

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestPlanWarnsOfCancelsWhenSourceGrows(t *testing.T) {
+func TestPlanWarnsThatNewPartitionsBreakCancels(t *testing.T) {
 	r := request()
 	p, err := PlanTopics(r)
 	require.NoError(t, err)

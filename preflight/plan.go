@@ -23,8 +23,8 @@ type TopicRequest struct {
 	Redelivery  []Redelivery
 	Partitions  int32         // 0 means the same as the business topic
 	Replication int16         // 0 means the same as the business topic
-	MaxDelay    time.Duration // the longest max_delay of the sources without carry
-	Carried     []string      // the sources with carry
+	MaxDelay    time.Duration // the longest max_delay of the sources that do not set carry: true
+	Carried     []string      // the sources that set carry: true
 	Brokers     int           // the number of brokers, or 0 if unknown
 	DefaultSize int64         // the brokers' message.max.bytes
 	Existing    map[string]ExistingTopic
@@ -53,7 +53,7 @@ type ExistingTopic struct {
 	Partitions  int32
 	Replication int16
 	Configs     map[string]string // nil if they cannot be read
-	Oldest      *Oldest           // the oldest pending record; nil if not read. Needed only with carry and LongSegments
+	Oldest      *Oldest           // the oldest pending record, or nil if not read; needed only to lower segment.ms under carry
 }
 
 // TopicPlan lists the required topics and how the existing ones differ.
@@ -172,8 +172,8 @@ func (p *planner) wantedRetention(source string) time.Duration {
 	return wantedRetention(p.MaxDelay)
 }
 
-// source returns the topic configs to plan for a source: the common ones plus retention.ms. An existing topic with
-// carry keeps a shorter retention than planned, provided that it is at least leastCarryRetention.
+// source returns the topic configs to plan for a source: the common ones plus retention.ms. If an existing topic has carry:
+// true and a shorter retention than planned, that retention is kept, provided that it is at least leastCarryRetention.
 func (p *planner) source(name string, common map[string]string) map[string]string {
 	want := p.wantedRetention(name)
 	if kept, limited, _ := Retention(p.Existing[name].Configs); limited && kept >= leastCarryRetention && slices.Contains(p.Carried, name) {
@@ -211,7 +211,7 @@ func (p *planner) resolve() error {
 		errs = append(errs, back.Check())
 	}
 	if err := errors.Join(errs...); err != nil {
-		return err // return now: with an invalid name the brokers were not asked which topics exist
+		return err // Stop here: with an invalid name, p.Existing was not filled in, so the checks below would mislead.
 	}
 	business, exists := p.Existing[p.Topic]
 	if exists && p.Partitions == 0 {

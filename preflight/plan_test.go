@@ -80,7 +80,7 @@ func TestLadderTopicsGetSameConfigsAsRetryTopic(t *testing.T) {
 	}
 }
 
-func TestAppliedPlanHasNoDrift(t *testing.T) {
+func TestTopicsCreatedFromPlanNeedNoChanges(t *testing.T) {
 	r := request()
 	p, err := PlanTopics(r)
 	require.NoError(t, err)
@@ -107,7 +107,7 @@ func TestPlanCopiesPartitionCountFromBusinessTopic(t *testing.T) {
 	require.Equal(t, "4131072", p.Topics[3].Configs[keySize])
 }
 
-func TestPlanReportsFixableDrift(t *testing.T) {
+func TestPlanReportsFixableConfigDifferences(t *testing.T) {
 	p, err := PlanTopics(request())
 	require.NoError(t, err)
 	there := made(p)
@@ -146,7 +146,7 @@ func TestPlanReportsFixableDrift(t *testing.T) {
 	require.Equal(t, 6, fixable)
 }
 
-func TestUnreadableConfigsAreNotDrift(t *testing.T) {
+func TestPlanSkipsUnreadableTopicConfigs(t *testing.T) {
 	r := request()
 	r.Existing = map[string]ExistingTopic{"orders-delay": {Partitions: 12, Replication: 3}}
 	p, err := PlanTopics(r)

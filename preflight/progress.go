@@ -13,7 +13,7 @@ type ProgressTopic struct {
 	Topic
 	Hidden   bool   // ACLs deny describing the topic, so it may or may not exist
 	Required bool   // progress.enabled is true
-	Off      string // the setting that turns the topic off, if any
+	Off      string // the setting that turns off use of the progress topic, if any
 	// NotCreated is the reason why members cannot create the missing topic, or empty if they can.
 	NotCreated string
 	// LeastSize is the max.message.bytes that the largest progress record needs.

@@ -6,23 +6,23 @@ import (
 	"slices"
 )
 
-// CommitProgress describes how a partition's commit stores its completed set.
+// CommitProgress describes how a partition's commit stores which records above the committed offset are complete.
 type CommitProgress struct {
 	Partition int32
-	// Exact means that the commit lists the completed offsets. Otherwise it predicts them from due times.
+	// Exact means that the commit lists the completed offsets. Otherwise it stores due times, from which they are inferred.
 	Exact bool
-	// LoadErr is the error from reading the commit's records in the progress topic.
+	// LoadErr is the error from reading the progress topic's records that the commit refers to.
 	LoadErr       string
 	Gone          bool // LoadErr is permanent: the records are deleted or damaged
 	Unfinished    bool // LoadErr means that the check timed out
-	RollbackHolds bool // after a rollback to 0.2.0 or older, the overdue records would be held
-	// KeyedNames means that records above the committed offset may have names that are scoped to their keys.
+	RollbackHolds bool // after a rollback to 0.2.0 or older, overdue records would wait for an operator
+	// KeyedNames means that records above the committed offset may have a delay-name that is unique only within its key.
 	KeyedNames bool
 
-	// OtherRules means that the commit's prediction of completed records was made under different scheduler settings, and
-	// is wrong under the current settings.
+	// OtherRules means that the commit infers completed records from their due times and targets, and that
+	// changed settings now give different ones. The commit would therefore be misread.
 	OtherRules bool
-	// RulesErr says why the check for OtherRules could not read all of the partition's records.
+	// RulesErr says why not all of the partition's records could be checked against the changed settings (see OtherRules).
 	RulesErr string
 }
 
@@ -72,7 +72,8 @@ func (j *judge) progressCommits() {
 	}
 }
 
-// keyedNames says where a rollback would lose records: 0.2.0 applies every name to the partition, even to held records.
+// keyedNames lists the partitions where a rollback to 0.2.0 could lose records. That release ignores the key when it compares
+// delay-name headers, so a record would cancel another key's record of the same name, even one that waits for an operator.
 func (j *judge) keyedNames() {
 	if names, _ := j.commitsWhere(func(c CommitProgress) bool { return c.KeyedNames }); len(names) > 0 {
 		j.add(IDRollbackNames, Pass, j.Settings.Group, "a rollback to 0.2.0 would drop the pending records of "+listNames(names)+" whose name another key also uses",
@@ -80,7 +81,8 @@ func (j *judge) keyedNames() {
 	}
 }
 
-// changedRules warns of commits whose prediction of completed records was made under settings that have since changed.
+// changedRules warns of commits that infer completed records from their due times, if the settings that
+// determine those times have since changed.
 func (j *judge) changedRules() {
 	effect := "records that were already delivered or dead-lettered may be sent again"
 	if j.Transactions != nil {

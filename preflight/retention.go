@@ -90,11 +90,11 @@ func mayDelete(key, want string) bool {
 	return key == keyRetention && want != unlimited || key == keyCleanup && want == "delete"
 }
 
-// CarrySegment returns the longest segment.ms with which a source with carry keeps at most three copies
-// of a record on disk.
+// CarrySegment returns the longest segment.ms for a source with carry: true, where pending records are
+// appended again and again. It keeps at most three copies of a record on disk.
 func CarrySegment(retention time.Duration) time.Duration { return max(retention/4, time.Millisecond) }
 
-// LongSegments reports whether segment.ms in configs is above CarrySegment for the topic's retention.
+// LongSegments reports whether segment.ms in configs is above a quarter of the topic's retention (see CarrySegment).
 func LongSegments(configs map[string]string) bool {
 	kept, limited, _ := Retention(configs)
 	segment, known := segmentTime(configs)
@@ -106,9 +106,9 @@ func segmentTime(configs map[string]string) (d time.Duration, known bool) {
 	return time.Duration(min(ms, century.Milliseconds())) * time.Millisecond, err == nil && ms > 0
 }
 
-// versions returns the most copies of one carried record that can be on disk at once: the lifetime of a copy
-// divided by the interval between copies. The lifetime is segment.ms plus 17/16 of the retention, which allows for
-// the broker's cleanup delay. The interval is at least 7/16 of the retention.
+// versions returns how many copies of a pending record can be on disk at once, if carry appends it again and
+// again. That is a copy's lifetime divided by the interval between copies. The lifetime is segment.ms plus 17/16
+// of the retention, which allows for the broker's cleanup delay. The interval is at least 7/16 of the retention.
 func versions(retention, segment time.Duration) int64 {
 	r := max(retention.Milliseconds(), 1)
 	return (17*r + 16*segment.Milliseconds() + 7*r - 1) / (7 * r)
@@ -135,8 +135,8 @@ func (j *judge) segments(s *Source, kept time.Duration) {
 	j.add(IDCarrySegment, Warn, s.Name, found, do)
 }
 
-// needsSegments returns why segment.ms must not be lowered yet, or "". Shorter segments are deleted sooner, so lowering
-// segment.ms could lose an old pending record that has not been carried yet.
+// needsSegments returns why segment.ms must not be lowered yet, or "". Shorter segments are deleted sooner,
+// so lowering segment.ms could delete an old pending record before the scheduler has appended a copy of it.
 func (o *Oldest) needsSegments(retention time.Duration) string {
 	const keep = "keep " + keySegment + " for now, because shorter segments are deleted sooner and "
 	switch {
@@ -150,7 +150,8 @@ func (o *Oldest) needsSegments(retention time.Duration) string {
 	return ""
 }
 
-// planSegments plans segment.ms for a source with carry. Shorter segments only save disk, so the change is optional.
+// planSegments plans segment.ms for a source with carry: true. Shorter segments only save disk space, so
+// the change is optional.
 func planSegments(t *PlannedTopic, is ExistingTopic) {
 	kept, limited, _ := Retention(t.Configs)
 	segment, known := segmentTime(is.Configs)

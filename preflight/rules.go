@@ -43,12 +43,13 @@ type AccessRequest struct {
 	Sources, DeadLetters, Targets []Resource
 	// Old means that the brokers are older than 3.0, and so require the IdempotentWrite ACL.
 	Old bool
-	// Decisions is the consumer group that stores decisions about held records.
+	// Decisions is the consumer group that stores operators' decisions to send or drop records that may have
+	// been delivered before.
 	Decisions string
-	// DecisionAuthors is the consumer group that stores who made them.
+	// DecisionAuthors is the consumer group that stores which operator made each decision in the group Decisions.
 	DecisionAuthors string
-	// Checks adds the ACLs for four optional tasks: running the command "scheduler check", reading each source's
-	// retention, reading the broker clock after a clock jump, and storing decisions about held records.
+	// Checks adds the ACLs for four optional tasks: running the command "scheduler check", reading each
+	// source's retention, reading the broker clock after a clock jump, and running "scheduler offsets accept".
 	Checks bool
 	// Consumers are the consumer groups that have redelivery topics. If Checks is set, ACLs to read their lag are added.
 	Consumers []string
@@ -57,16 +58,16 @@ type AccessRequest struct {
 	Desk, Replays string
 	// OtherGroups adds the rights to list all groups and read their commits.
 	OtherGroups bool
-	// State is the state topic, or empty if the group uses neither pauses nor limits.
+	// State is the topic in which members share pauses and rate limits, or empty if the group uses neither.
 	State string
 	// Progress is the progress topic, or empty to leave it out.
 	Progress string
 	// CreateProgress adds Create on the progress topic.
 	CreateProgress bool
-	// Status is the status topic, or empty to leave it out. CreateStatus adds Create on it.
+	// Status is the status topic, or empty to leave it out. CreateStatus adds the Create ACL on that topic.
 	Status       string
 	CreateStatus bool
-	// Carried lists the source topics that have carry turned on.
+	// Carried lists the source topics with carry: true, to which the scheduler appends old pending records again.
 	Carried []Resource
 	// Transactions is the prefix of the transactional ids, or empty under at-least-once delivery.
 	Transactions string

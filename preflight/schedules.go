@@ -18,16 +18,17 @@ type Schedules struct {
 // ScheduleTopic describes a topic that stores recurring schedules.
 type ScheduleTopic struct {
 	Topic
-	Source string // the delay topic that gets its runs
-	// Problems lists the wrong settings. Stopped means that one of them prevents all runs.
+	Source string // the delay topic to which each run of a schedule is written
+	// Problems describes the topic's wrong settings. Stopped means that one of those settings keeps all its
+	// schedules from running.
 	Problems []string
 	Stopped  bool
 }
 
-// PlanScheduleTopic plans the schedule topic whose runs go to source, with the settings that the runner needs.
-// Pass nil for existing if the topic is missing.
+// PlanScheduleTopic plans a topic that stores recurring schedules, with the given topic configs. source is
+// the delay topic to which their runs are written. Pass nil for existing if the topic is missing.
 func PlanScheduleTopic(name string, source PlannedTopic, settings map[string]string, existing *ExistingTopic) PlannedTopic {
-	// With one partition, producers cannot disagree on where a name belongs.
+	// Use one partition, so that producers with different partitioners cannot write the same schedule to two partitions.
 	p := planner{TopicRequest{Partitions: 1, Replication: source.Replication}}
 	if existing != nil {
 		p.Existing, p.Partitions = map[string]ExistingTopic{name: *existing}, existing.Partitions
@@ -113,8 +114,8 @@ func (s *ScheduleAccess) rules() (rules []AccessRule) {
 	return append(rules, s.topicRules()...)
 }
 
-// operatorRules returns the ACLs for the command "scheduler schedules". Its trigger needs the Write on the
-// sources that an operator has anyway.
+// operatorRules returns the ACLs for the command "scheduler schedules". Triggering a run also needs Write
+// on the sources, which OperatorAccess already grants.
 func (s *ScheduleAccess) operatorRules() []AccessRule {
 	if s == nil {
 		return nil

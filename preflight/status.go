@@ -27,7 +27,7 @@ func PlanStatusTopic(name string, brokers int, existing *ExistingTopic) PlannedT
 		configs[keyCleanup], configs[keySize] = "delete", strconv.Itoa(defaultSize)
 		configs[keyRetention], configs[keySegment] = millis(statusRetention), millis(statusSegment)
 	} else {
-		// Any layout works, because only partition 0 is used.
+		// Keep the topic's partition and replica counts. Any will do, because only partition 0 is used.
 		p.Existing, p.Partitions, p.Replication = map[string]ExistingTopic{name: *existing}, existing.Partitions, existing.Replication
 	}
 	t := p.topic(name, "status", configs)

@@ -14,8 +14,8 @@ type Transactions struct {
 	// Probed means that the check tried to initialise a transactional id. Err is the error, if that failed.
 	Probed    bool
 	Err       string
-	Forbidden bool        // Err is a missing ACL
-	TooLong   bool        // Err says that Timeout is above the brokers' limit
+	Forbidden bool        // the probe failed because an ACL is missing
+	TooLong   bool        // the probe failed because Timeout is above the brokers' limit
 	Log       []Partition // the partitions of __transaction_state; empty if it is missing or hidden
 }
 

@@ -17,7 +17,8 @@ func decodeJKS(data []byte, password string) (store, error) {
 	if err != nil {
 		return store{}, err
 	}
-	// The password only protects the digest at the file's end. Like Java, skip that check without a password.
+	// A JKS store's password only protects the digest at the end of the file. Like Java, ignore the digest if
+	// no password is given.
 	switch err := file.Load(bytes.NewReader(data), encoded); {
 	case err != nil && !wrongDigest(err):
 		return store{}, errDamaged
@@ -33,7 +34,7 @@ func decodeJKS(data []byte, password string) (store, error) {
 			chain = []jks.Certificate{trusted.Certificate}
 		}
 		for _, c := range chain {
-			// Copies of Java's cacerts have old CAs that Go cannot parse. They must not make the others unusable.
+			// Skip a certificate that Go cannot parse, instead of rejecting the store: Java's cacerts file has such old CAs.
 			if parsed, err := x509.ParseCertificate(c.Content); err == nil {
 				s.certificates = append(s.certificates, parsed)
 			}
@@ -58,10 +59,11 @@ func jksKey(file jks.KeyStore, alias, password string) (crypto.PrivateKey, error
 	return private, nil
 }
 
-// wrongDigest reports whether a whole file was read but its digest differs. The library has no error value for that.
+// wrongDigest reports whether err means that a JKS file was read in full but its digest did not match. It
+// compares the text, because the JKS library has no error value for this case.
 func wrongDigest(err error) bool { return err.Error() == "got invalid digest" }
 
-// latin1 encodes a password with one byte for each character, because the library widens each byte to a Java char.
+// latin1 encodes a JKS password with one byte for each character, because the JKS library turns each byte into one Java char.
 func latin1(password string) ([]byte, error) {
 	var encoded []byte
 	for _, c := range password {

@@ -14,7 +14,7 @@ import (
 	"strings"
 )
 
-// The errors for a wrong or missing password. The caller knows which setting to name.
+// The errors for a wrong or missing password. They name no configuration key; the caller adds that.
 var (
 	ErrStorePassword = errors.New("the store's password is wrong or missing")
 	ErrKeyPassword   = errors.New("the key is encrypted, and its password is wrong or missing")
@@ -25,7 +25,7 @@ var ErrAlias = errors.New("there is no private key with the alias")
 
 var errDamaged = errors.New("it is incomplete or damaged: copy or export it again")
 
-// store is what all formats have in common.
+// store is a decoded key store or trust store, in any of the formats.
 type store struct {
 	certificates []*x509.Certificate
 	keys         []key
@@ -51,7 +51,8 @@ func decode(data []byte, password string) (store, error) {
 	return store{}, errors.New("there is no PEM certificate in it, and it is not a PKCS#12 or JKS store: check the path")
 }
 
-// survive turns a panic into an error. The libraries panic on some damaged files, such as one with a short IV.
+// survive, when deferred, turns a panic into errDamaged. The key store libraries panic on some damaged
+// files, such as one with a short IV.
 func survive(err *error) {
 	if recover() != nil {
 		*err = errDamaged
@@ -76,7 +77,7 @@ func Authorities(data []byte, password string) (_ *x509.CertPool, err error) {
 }
 
 // Identities returns the private keys of a key store with their certificate chains, in the order of their aliases.
-// With an alias it returns only that key. Without, it leaves out the keys that it cannot use, unless none is left.
+// If alias is set, it returns only that key. Otherwise it skips unusable keys, and fails only if no key is usable.
 func Identities(data []byte, password, keyPassword, alias string) (identities []tls.Certificate, err error) {
 	defer survive(&err)
 	s, err := decode(data, password)
@@ -110,7 +111,8 @@ func Identities(data []byte, password, keyPassword, alias string) (identities []
 	return nil, fmt.Errorf("%w %q, only %q", ErrAlias, alias, aliases)
 }
 
-// identity decrypts a key and finds its certificates, which PKCS#12 and PEM files have in any order.
+// identity decrypts a private key and builds its certificate chain. It searches the whole store, because
+// PKCS#12 and PEM files may list certificates in any order.
 func (s store) identity(k key, password string) (tls.Certificate, error) {
 	private, err := k.decrypt(password)
 	if err != nil {
@@ -135,7 +137,8 @@ func (s store) identity(k key, password string) (tls.Certificate, error) {
 	return identity, nil
 }
 
-// issuer returns the certificate that signed c, unless it is in the chain already or c is a root.
+// issuer returns the store's certificate that signed c. It returns nil if there is none, or if that
+// certificate is already in chain.
 func (s store) issuer(c *x509.Certificate, chain [][]byte) *x509.Certificate {
 	return s.newest(func(parent *x509.Certificate) bool {
 		return bytes.Equal(parent.RawSubject, c.RawIssuer) &&
@@ -144,7 +147,8 @@ func (s store) issuer(c *x509.Certificate, chain [][]byte) *x509.Certificate {
 	})
 }
 
-// newest returns the matching certificate that expires last, or nil. A store may still have the one before a renewal.
+// newest returns the matching certificate that expires last, or nil. Several may match, because a store may
+// keep a renewed certificate's predecessor.
 func (s store) newest(matches func(*x509.Certificate) bool) (found *x509.Certificate) {
 	for _, c := range s.certificates {
 		if matches(c) && (found == nil || c.NotAfter.After(found.NotAfter)) {

@@ -25,7 +25,7 @@ func blocks(data []byte) (all []*pem.Block, rest []byte) {
 	}
 }
 
-// Truncated reports whether a PEM file ends within a block that follows complete ones.
+// Truncated reports whether a PEM file has at least one complete block and then ends in the middle of another.
 func Truncated(data []byte) bool {
 	all, rest := blocks(data)
 	rest = bytes.TrimSpace(rest)
@@ -49,8 +49,8 @@ func decodePEM(data []byte) (s store, _ error) {
 	return s, nil
 }
 
-// Decrypt returns the first private key of a PEM file as an unencrypted PEM block. It returns a file without an
-// encrypted key as it is.
+// Decrypt returns the first encrypted private key of a PEM file as an unencrypted PEM block. If the file
+// has no encrypted key, it returns data unchanged.
 func Decrypt(data []byte, password string) (_ []byte, err error) {
 	defer survive(&err)
 	all, _ := blocks(data)
@@ -78,7 +78,8 @@ func pemKey(block *pem.Block, password string) (crypto.PrivateKey, error) {
 	case block.Type == encryptedType && password == "":
 		return nil, ErrKeyPassword
 	case block.Type == encryptedType:
-		// Only pkcs8 knows scrypt and PBES2 with triple DES. Only the PKCS#12 library knows PBE-SHA1-3DES, which Java tools write.
+		// Try two libraries. Only pkcs8 supports scrypt and PBES2 with triple DES. Only pkcs12 supports
+		// PBE-SHA1-3DES, which Java tools write.
 		private, _, err := pkcs8.ParsePrivateKey(block.Bytes, []byte(password))
 		switch {
 		case err == nil:
@@ -92,7 +93,7 @@ func pemKey(block *pem.Block, password string) (crypto.PrivateKey, error) {
 		if err != nil && !errors.Is(err, x509.IncorrectPasswordError) {
 			return nil, fmt.Errorf("%w: %s", err, reencrypt)
 		}
-		// A wrong password can give valid padding by chance.
+		// Decryption can succeed by chance with a wrong password, so treat a result that does not parse as a wrong password.
 		if private, err := plainKey(der); err == nil {
 			return private, nil
 		}

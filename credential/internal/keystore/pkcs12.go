@@ -11,9 +11,9 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 )
 
-// The library decodes a file with one key, or with nothing but certificates that keytool marked as trusted, and it hides
-// aliases. Real stores have several keys beside trusted certificates. So decodePKCS12 takes the file's outer layers
-// apart (RFC 7292), and the library decrypts and parses each part as a file of its own.
+// The pkcs12 library decodes only a file with exactly one key, or with only certificates that keytool marked as
+// trusted. It also does not return aliases. Real stores have several keys as well as trusted certificates. So
+// decodePKCS12 splits the file into its parts (RFC 7292), and gives each part to the library as a separate file.
 
 var (
 	oidData           = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 7, 1}
@@ -44,7 +44,7 @@ type attribute struct {
 	Values asn1.RawValue `asn1:"set"`
 }
 
-// pfxStart matches the hex digits of a sequence's header and the version 3.
+// pfxStart matches the start of a PKCS#12 file in hex: an ASN.1 sequence header, followed by the version number 3.
 var pfxStart = regexp.MustCompile(`^30(..){1,5}020103`)
 
 // isPKCS12 reports whether data begins like a PKCS#12 file.
@@ -58,7 +58,8 @@ func decodePKCS12(data []byte, password string) (store, error) {
 	if _, err := asn1.Unmarshal(data, &file); err != nil || file.AuthSafe.unpack(&parts) != nil {
 		return store{}, errors.New("it is incomplete, damaged or not in DER: copy it again, or convert it with keytool -importkeystore")
 	}
-	// The library checks the MAC before anything else. Like Java, skip that check without a password.
+	// This call only verifies the password against the file's MAC, which the library checks first. Like Java,
+	// ignore the MAC if no password is given.
 	if _, err := pkcs12.DecodeTrustStore(data, password); errors.Is(err, pkcs12.ErrIncorrectPassword) && password != "" {
 		return store{}, ErrStorePassword
 	}
@@ -80,7 +81,7 @@ func decodePKCS12(data []byte, password string) (store, error) {
 	return s, nil
 }
 
-// takeKeys adds the private keys among the bags to the store, and returns the other bags.
+// takeKeys adds the private keys among a PKCS#12 file's entries (bags) to the store, and returns the other entries.
 func (s *store) takeKeys(bags []safeBag) (others []safeBag) {
 	for _, bag := range bags {
 		if !bag.ID.Equal(oidKeyBag) && !bag.ID.Equal(oidShroudedKeyBag) {
@@ -98,7 +99,7 @@ func (s *store) takeKeys(bags []safeBag) (others []safeBag) {
 	return others
 }
 
-// partCertificates returns the certificates in a part that has no key.
+// partCertificates returns the certificates in one part of a PKCS#12 file. The part must contain no private key.
 func partCertificates(part contentInfo, password string) ([]*x509.Certificate, error) {
 	p := placeholders()
 	_, _, certificates, err := pkcs12.DecodeChain(assemble(password, pack([]safeBag{p.key, p.certificate}), part), password)
@@ -114,7 +115,8 @@ func partCertificates(part contentInfo, password string) ([]*x509.Certificate, e
 	return certificates, nil
 }
 
-// unsupportedCipher matches the library's errors about an algorithm. It does not wrap the errors of key bags.
+// unsupportedCipher matches the pkcs12 library's error for an unsupported algorithm. The text must be
+// matched, because for private keys the library does not wrap that error.
 var unsupportedCipher = regexp.MustCompile(`[a-z0-9 ]+ [0-9.]+ is not supported`)
 
 func bagKey(bag safeBag, password string) (crypto.PrivateKey, error) {
@@ -128,7 +130,7 @@ func bagKey(bag safeBag, password string) (crypto.PrivateKey, error) {
 	return nil, ErrKeyPassword
 }
 
-// unpack decodes the content of an unencrypted part.
+// unpack decodes the content of an unencrypted part of a PKCS#12 file.
 func (c contentInfo) unpack(into any) error {
 	var content []byte
 	if _, err := asn1.Unmarshal(c.Content.Bytes, &content); err != nil {

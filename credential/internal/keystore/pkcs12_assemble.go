@@ -20,8 +20,8 @@ var (
 	oidHMACSHA256 = asn1.ObjectIdentifier{1, 2, 840, 113549, 2, 9}
 )
 
-// assemble returns a PKCS#12 file of the parts, for the library to read. It has a MAC (RFC 9579) only because the
-// library requires one with a password. The file never leaves memory, so one iteration is enough.
+// assemble builds a PKCS#12 file from the parts, for the pkcs12 library to read. The file has a MAC (RFC 9579) only
+// because the library requires one when a password is given. It never leaves memory, so one PBKDF2 iteration is enough.
 func assemble(password string, parts ...contentInfo) []byte {
 	salt, sha := make([]byte, 16), pkix.AlgorithmIdentifier{Algorithm: oidHMACSHA256}
 	mac := hmac.New(sha256.New, must(pbkdf2.Key(sha256.New, password, salt, 1, sha256.Size)))
@@ -31,7 +31,7 @@ func assemble(password string, parts ...contentInfo) []byte {
 	return must(asn1.Marshal(pfx{Version: 3, AuthSafe: pack(parts), MAC: sequence(digest, salt)}))
 }
 
-// pack returns an unencrypted part with the given content.
+// pack encodes content as an unencrypted part of a PKCS#12 file.
 func pack(content any) contentInfo {
 	return contentInfo{Type: oidData, Content: explicit(must(asn1.Marshal(must(asn1.Marshal(content)))))}
 }
@@ -49,8 +49,8 @@ func explicit(der []byte) asn1.RawValue {
 	return asn1.RawValue{Class: asn1.ClassContextSpecific, IsCompound: true, Bytes: der}
 }
 
-// placeholders returns a key and a certificate that complete a part, because the library requires one of each.
-// They are never returned to a caller.
+// placeholders returns a dummy key and a dummy certificate. The pkcs12 library requires a file to have one
+// of each, so they are added to a part that lacks them. They never leave this package.
 var placeholders = sync.OnceValue(func() (p struct{ key, certificate safeBag }) {
 	private, template := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), &x509.Certificate{}
 	certificate := must(x509.CreateCertificate(rand.Reader, template, template, private.Public(), private))
@@ -59,7 +59,8 @@ var placeholders = sync.OnceValue(func() (p struct{ key, certificate safeBag }) 
 	return p
 })
 
-// must panics on an encoding error, which only a damaged file can cause. The exported functions recover.
+// must panics on an ASN.1 encoding error, which only a damaged file can cause. The package's exported
+// functions turn the panic into an error.
 func must[T any](value T, err error) T {
 	if err != nil {
 		panic(err)
