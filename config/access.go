@@ -9,14 +9,14 @@ import (
 	"strings"
 )
 
-// Everybody in a list of users stands for every user whom the proxy names.
+// Everybody is the entry in a list of users that matches every user whom the proxy has authenticated.
 const Everybody = "*"
 
 // Access gives roles to the users of an authenticating proxy.
 type Access struct {
-	// Proxies lists the IP addresses or CIDR networks of trusted proxies. Only the TCP peer is compared.
-	// Anything at such an address can act as any user. Their X-Forwarded-For names the client for the limit
-	// on login attempts; if no user or group has a role, that is all they are trusted for.
+	// Proxies lists the IP addresses or CIDR networks of trusted proxies, which are compared with the TCP peer's address.
+	// Anything at such an address can act as any user. The limit on login attempts takes the client's address from a
+	// trusted proxy's X-Forwarded-For header. If no user or group has a role, proxies are trusted only for that header.
 	// Default: none.
 	Proxies []string `mapstructure:"proxies"`
 	// UserHeader is the header in which the proxy sends the user's name. The proxy must remove it from
@@ -59,7 +59,7 @@ func (a *Access) Networks() []netip.Prefix {
 	return networks
 }
 
-// widestNetwork is the shortest prefix of a proxy's network. It admits 10.0.0.0/8 and fd00::/8.
+// widestNetwork is the shortest CIDR prefix length allowed in access.proxies. It admits 10.0.0.0/8 and fd00::/8.
 const widestNetwork = 8
 
 func parseNetwork(s string) (netip.Prefix, error) {
@@ -109,7 +109,7 @@ func (c *Config) checkAccess(p *problems) {
 	p.checkPeople("access.viewers", &a.Viewers)
 }
 
-// checkPeople refuses the entries that could never match, or that look like patterns.
+// checkPeople rejects user and group names that could never match, or that look like patterns.
 func (p *problems) checkPeople(section string, people *People) {
 	unusable := func(s string) bool {
 		return s == "" || s != strings.TrimSpace(s) || strings.ContainsFunc(s, unprintable) || strings.Contains(s, "*")

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAccessIsValidated(t *testing.T) {
+func TestInvalidAccessSettingsAreRejected(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(file, []byte("same\n"), 0o600))
 	proxy := func(address string) func(*Config) { return func(c *Config) { c.Access.Proxies = []string{address} } }
@@ -54,7 +54,7 @@ func TestProxyOrReadTokenProtectsServer(t *testing.T) {
 	require.Empty(t, load(t, "http: {listen: ':8080', read_token: x}").Unprotected())
 }
 
-func TestEnvSetsAccess(t *testing.T) {
+func TestEnvSetsAccessControlSettings(t *testing.T) {
 	for key, value := range map[string]string{
 		"access.proxies": "127.0.0.1, 10.0.0.0/8", "access.user_header": "User", "access.groups_header": "Groups",
 		"access.operators.users": "ann,bo", "access.operators.groups": "on call", "access.viewers.users": "*", "access.viewers.groups": "dev",

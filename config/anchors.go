@@ -17,7 +17,7 @@ func aliased(n *yaml.Node) *yaml.Node {
 	return n
 }
 
-// merge adds the keys of a merge key's (<<) mappings that the section does not have yet.
+// merge applies a YAML merge key (<<). It adds the keys of the mappings in n to values, unless the section already has them.
 func (d *document) merge(n *yaml.Node, t reflect.Type, path string, values map[string]any) {
 	mappings := []*yaml.Node{n}
 	if list := aliased(n); list.Kind == yaml.SequenceNode {
@@ -36,11 +36,11 @@ func (d *document) merge(n *yaml.Node, t reflect.Type, path string, values map[s
 	}
 }
 
-// maxMergeDepth ends a cycle of merge keys.
+// maxMergeDepth limits how deeply YAML merge keys (<<) may nest, so that a mapping that merges itself cannot loop forever.
 const maxMergeDepth = 32
 
-// onlyDefinesAnchors reports whether an unknown top-level key is there to be referred to: its name begins with x-, as
-// in Docker Compose, or its value has an anchor that is used.
+// onlyDefinesAnchors reports whether an unknown top-level key exists only to hold YAML anchors, and so is no
+// error. That is so if its name begins with x-, as in Docker Compose, or if an alias refers to its value.
 func (d *document) onlyDefinesAnchors(key string, value *yaml.Node) bool {
 	return strings.HasPrefix(key, "x-") || d.referenced[value]
 }

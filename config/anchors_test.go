@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAnchorsAndMergeKeys(t *testing.T) {
+func TestYAMLAnchorsAndMergeKeysAreResolved(t *testing.T) {
 	for text, same := range map[string]string{
 		"base: &b {id: x}\ngroup:\n  <<: *b":                                            "group: {id: x}",
 		"x-all: {a: &a {id: a}}\nx-unused: 1\ngroup: {id: own, <<: *a}":                 "group: {id: own}",
@@ -29,13 +29,13 @@ func TestAnchorsAndMergeKeys(t *testing.T) {
 	}
 }
 
-func TestMergeKeyInFlag(t *testing.T) {
+func TestYAMLMergeKeyWorksInFlag(t *testing.T) {
 	c, err := Load("", map[string]string{"targets.limits": "[&l {topics: [a], rate: 5/s}, {<<: *l, topics: [b]}]"})
 	require.NoError(t, err)
 	require.Equal(t, load(t, "targets: {limits: [{topics: [a], rate: 5/s}, {topics: [b], rate: 5/s}]}"), c)
 }
 
-func TestMergeErrors(t *testing.T) {
+func TestInvalidYAMLMergeIsReported(t *testing.T) {
 	for text, want := range map[string]string{
 		"x-a: &a {idd: a}\ngroup: {<<: *a}":           "group.idd (scheduler.yaml:1): unknown key, the nearest known one is group.id",
 		"x-a: &a {level: loud}\nlog:\n  <<: *a":       `log.level is "loud" (scheduler.yaml:1)`,

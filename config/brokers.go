@@ -53,7 +53,7 @@ func (k *Kafka) readBrokers(p *problems, tlsGiven bool) {
 		}
 	}
 	if len(addresses) == 0 && len(k.Brokers) > 0 {
-		addresses = defaultKafka().Brokers // each item has an error already, so avoid another for an empty list
+		addresses = defaultKafka().Brokers // Every broker was already reported as invalid; avoid a further error about an empty list.
 	}
 	k.Brokers = addresses
 }

@@ -15,9 +15,9 @@ type Console struct {
 	// such as /ops/scheduler. A proxy that removes its prefix needs no setting.
 	// Default: empty.
 	Prefix string `mapstructure:"prefix"`
-	// Hosts lists the names that a proxy on the same machine sends in the Host header. On loopback the
-	// console answers only to these, localhost and IP addresses, which prevents DNS rebinding. So do the
-	// APIs for the users of a proxy.
+	// Hosts lists the names that a proxy on the same machine sends in the Host header. On loopback the console
+	// answers only to these names, localhost and IP addresses, which prevents DNS rebinding. The same check
+	// applies to API requests from a proxy's users.
 	// Default: none.
 	Hosts []string `mapstructure:"hosts"`
 	// TraceURL is the address of a trace in your tracing system, such as https://jaeger.example.com/trace/{trace_id}.

@@ -16,7 +16,7 @@ type decoder struct {
 	problems, warnings problems
 	expansions         []expansion
 	given              map[string]bool   // paths of the values and lists that were set
-	origins            map[string]string // for the keys that kafka.properties_file set, its line and property
+	origins            map[string]string // for each key set by kafka.properties_file, the line and property that set it
 	ignoreBare         bool              // treat a "retry:" key without a value as absent, as release 0.1.0 does
 }
 

@@ -31,14 +31,14 @@ type document struct {
 	file     string
 	values   map[string]any // maps, lists, strings and bareSection
 	lines    map[string]int
-	written  map[string]bool // paths of the keys, whether nested or dotted
+	written  map[string]bool // paths of the keys seen so far, whether the file nests them or joins them with dots
 	problems problems
 	warnings problems
 	// lookalikes lists the file's Unicode characters that resemble YAML syntax, such as typographic quotes. They are
 	// reported as errors if the configuration has other errors, and otherwise as warnings.
 	lookalikes problems
 	nodes      int
-	merging    int                 // the depth of merge keys at the current node
+	merging    int                 // how many YAML merge keys (<<) enclose the current node
 	referenced map[*yaml.Node]bool // the nodes that aliases refer to
 }
 
@@ -157,7 +157,7 @@ func (d *document) section(n *yaml.Node, t reflect.Type, path string, values map
 	return true
 }
 
-// mapping adds the keys of a mapping node to values, and then those of its merge keys.
+// mapping adds the keys of a YAML mapping to values. It then adds the keys that the mapping includes with a merge key (<<).
 func (d *document) mapping(n *yaml.Node, t reflect.Type, path string, values map[string]any) {
 	var merged []*yaml.Node
 	seen := map[string]bool{}
@@ -185,7 +185,7 @@ func (d *document) mapping(n *yaml.Node, t reflect.Type, path string, values map
 		}
 		seen[p] = true
 		if d.merging > 0 {
-			d.nodes++ // A merged key that is skipped takes time too.
+			d.nodes++ // Count skipped keys too, so that maxNodes also limits the time spent on merges.
 		}
 	}
 	for _, m := range merged {

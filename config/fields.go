@@ -16,7 +16,7 @@ type field struct {
 	limits   string // the range tag: low..high
 	oneOf    string // the oneof tag: the allowed values
 	optional bool   // a duration or a choice that may be empty
-	rate     string // the rate tag: see rateOfLimit and ratePerMinute
+	rate     string // the rate tag, which lets an int be written like 30/m: rateOfLimit or ratePerMinute
 }
 
 // fieldsOf returns the configuration keys of a struct, in order. It skips fields without a mapstructure tag.

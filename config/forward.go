@@ -38,8 +38,9 @@ type Forward struct {
 	// whichever is longer. A higher value makes fewer and larger requests to a busy or distant broker.
 	// Default: 5ms.
 	Linger time.Duration `mapstructure:"linger" range:"0s..1s"`
-	// Precision is the interval at whose multiples due records are sent, never early. A higher value makes fewer and larger
-	// requests, which saves CPU time and makes records later (docs/operate/operations.md). It is whole milliseconds.
+	// Precision rounds the time of sending up to a multiple of this interval, so no record is early. A higher
+	// value makes fewer and larger requests, which saves CPU time but makes records later
+	// (docs/operate/operations.md). It must be whole milliseconds.
 	// Default: 1ms.
 	Precision time.Duration `mapstructure:"precision" range:"1ms..250ms" optional:"true"`
 	// RequestTimeout is how long a broker may take to acknowledge a produce request. A request

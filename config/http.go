@@ -13,9 +13,9 @@ type HTTP struct {
 	Listen string `mapstructure:"listen"`
 	// TLS enables HTTPS when a certificate is set.
 	TLS HTTPTLS `mapstructure:"tls"`
-	// Token is the operators' token, sent as "Authorization: Bearer TOKEN". If a token or a role in access is
-	// set, all routes except /livez and /readyz need one. To callers without, /readyz shows only readiness,
-	// its reason and the number of degraded parts.
+	// Token is the operators' token, sent as "Authorization: Bearer TOKEN". Once a token or a role in access is
+	// set, all routes except /livez and /readyz need a token or a user with a role. To other callers, /readyz
+	// shows only readiness, its reason and the number of degraded parts.
 	// Default: empty.
 	Token Secret `mapstructure:"token"`
 	// TokenFile is a file containing the token. It is reread for every request.

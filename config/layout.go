@@ -84,7 +84,7 @@ func (c *Config) distinct(value func(*Source) string) (all []string) {
 	return all
 }
 
-// LadderDelays returns the delay of each topic of a ladder, or nil if the source has none.
+// LadderDelays returns the fixed delay of each of the source's topics, from its ladder setting, or nil if that is not set.
 func (s *Source) LadderDelays() map[string]time.Duration {
 	if len(s.Ladder) == 0 {
 		return nil
@@ -96,7 +96,7 @@ func (s *Source) LadderDelays() map[string]time.Duration {
 	return delays
 }
 
-// fillLadder gives a source with a ladder its default retry policy: one attempt for each of its topics.
+// fillLadder sets the default retry policy of a source with fixed-delay retry topics (ladder): one attempt for each topic.
 func (s *Source) fillLadder() {
 	if len(s.Ladder) == 0 {
 		return

@@ -53,7 +53,7 @@ func TestLocateReturnsBusinessTopicAndRole(t *testing.T) {
 	}
 }
 
-func TestLadderHasOneAttemptPerTopic(t *testing.T) {
+func TestRetryLadderAllowsOneAttemptPerTopic(t *testing.T) {
 	c := load(t, namedLayout)
 	require.Equal(t, 2, c.Sources[0].Retry.Attempts())
 	require.Equal(t, map[string]time.Duration{"pay.retry.30s": 30 * time.Second, "pay.slow": time.Hour}, c.Sources[0].LadderDelays())

@@ -187,7 +187,7 @@ func TestEnvListsAreCommaSeparated(t *testing.T) {
 	require.Equal(t, []string{"a:9092", "b:9092"}, c.Kafka.Brokers)
 }
 
-func TestErrorNamesOriginOfValue(t *testing.T) {
+func TestErrorSaysWhereValueWasSet(t *testing.T) {
 	t.Setenv("SCHEDULER_FORWARD_LINGER", "quick")
 	t.Setenv("SCHEDULER_SOURCES", "orders-delay")
 	require.Equal(t, []string{

@@ -16,8 +16,8 @@ import (
 
 const propertiesKey = "kafka.properties_file"
 
-// readProperties gives the keys that the user has not set their values from kafka.properties_file.
-// It returns false if the file cannot be used.
+// readProperties applies kafka.properties_file to the configuration keys that the user has not set. It
+// returns false if the file cannot be used.
 func (d *decoder) readProperties(c *Config) bool {
 	path := c.Kafka.PropertiesFile
 	if path == "" {
@@ -52,7 +52,7 @@ func (d *decoder) readProperties(c *Config) bool {
 		}
 	}
 	d.origins = map[string]string{}
-	for _, s := range r.Settings { // The values are set directly, so that ${...} in them stays text.
+	for _, s := range r.Settings { // Set the values directly, so that ${...} in them is not expanded.
 		d.given[s.Key], d.origins[s.Key] = true, lineOf(path, s.From)+", "+s.From.Name
 		if to, f := fieldAt(c, s.Key); to.Kind() == reflect.Slice {
 			to.Set(reflect.ValueOf(splitCommas(s.Value)))
@@ -63,7 +63,7 @@ func (d *decoder) readProperties(c *Config) bool {
 	return len(r.Problems) == 0
 }
 
-// propertiesText returns a file's bytes, or UTF-8 with a byte order mark if they are UTF-16.
+// propertiesText returns a properties file as text. It converts UTF-16 to UTF-8 with a byte order mark.
 func propertiesText(text []byte) string {
 	if bytes.HasPrefix(text, []byte{0xff, 0xfe}) || bytes.HasPrefix(text, []byte{0xfe, 0xff}) {
 		return yamltext.FromUTF16(text)
@@ -100,7 +100,8 @@ func (d *decoder) own(c *Config, key string) string {
 	}
 }
 
-// fieldAt returns the field of a key outside any list. It panics if there is no such key.
+// fieldAt returns the Config field for a key such as kafka.tls.enabled, which must not be inside a list. It
+// panics for an unknown key.
 func fieldAt(c *Config, key string) (v reflect.Value, f field) {
 	v = valueOf(c)
 	for name := range strings.SplitSeq(key, ".") {
@@ -113,8 +114,8 @@ func fieldAt(c *Config, key string) (v reflect.Value, f field) {
 	return v, f
 }
 
-// origin returns the line of the properties file that set a key. For a SASL key that nothing set, it is the line
-// of the mechanism that needs the key.
+// origin returns the line of the properties file that set a configuration key, for error messages. For a SASL key
+// that is not set, it returns the line that chose the SASL mechanism, because the mechanism is what requires the key.
 func (d *decoder) origin(path string) string {
 	key, _, _ := strings.Cut(path, "[")
 	if !d.given[key] && strings.HasPrefix(key, "kafka.sasl.") {
@@ -123,7 +124,8 @@ func (d *decoder) origin(path string) string {
 	return d.origins[key]
 }
 
-// propertyAdvice returns the advice for an unknown key that is a Kafka client's property, or "".
+// propertyAdvice returns a hint for the error message if an unknown configuration key is really a Kafka
+// client property, or else "".
 func propertyAdvice(path string) string {
 	property, key := clientprops.Resembles(path)
 	if property == "" {
@@ -132,8 +134,8 @@ func propertyAdvice(path string) string {
 	return fmt.Sprintf("%s is a property of Kafka's clients: put it in a file that %s names, or set %s", property, propertiesKey, key)
 }
 
-// nestedPropertyAdvice is propertyAdvice for a YAML key and the keys below it, such as ssl: {truststore: {location: ...}}.
-// budget limits the keys that are visited, because aliases can form a cycle.
+// nestedPropertyAdvice returns a hint if an unknown YAML key, or a key below it, spells a Kafka client property, as
+// in ssl: {truststore: {location: ...}}. budget limits the keys that are visited, because aliases can form a cycle.
 func nestedPropertyAdvice(path string, n *yaml.Node, budget *int) string {
 	if advice := propertyAdvice(path); advice != "" {
 		return advice
@@ -148,7 +150,8 @@ func nestedPropertyAdvice(path string, n *yaml.Node, budget *int) string {
 	return ""
 }
 
-// mistakenProperties returns advice if an invalid configuration file is a client's properties file, or has a line of one.
+// mistakenProperties is called for an invalid configuration file. It returns an error with advice if the
+// file looks like a Kafka client's properties file instead of YAML, and otherwise nil.
 func mistakenProperties(file string, text []byte) error {
 	line := clientprops.FirstLine(propertiesText(text))
 	if line == 0 && filepath.Ext(file) != ".properties" {

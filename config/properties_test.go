@@ -52,7 +52,7 @@ func loadProperties(t *testing.T, text string, overrides map[string]string) (*Co
 	return Load(writeFile(t, "kafka: {properties_file: client.properties}"), overrides)
 }
 
-func TestPropertiesAreTranslated(t *testing.T) {
+func TestClientPropertiesBecomeConfigKeys(t *testing.T) {
 	const scram, plain = "enabled=true mechanism=scram-sha-512 username=u password=", "enabled=true mechanism=plain username=u password="
 	const oauth = "enabled=true mechanism=oauthbearer "
 	t.Setenv("HOME", "/home")
@@ -95,7 +95,7 @@ func TestPropertiesAreTranslated(t *testing.T) {
 	}
 }
 
-func TestOwnKeysOverrideProperties(t *testing.T) {
+func TestConfigKeysOverrideClientProperties(t *testing.T) {
 	const trust, identity = " truststore_file=/t.jks truststore_password=Geheim-t", " keystore_file=/k.p12 keystore_password=Geheim-s key_password=Geheim-k"
 	const ambiguous = "security.protocol=SSL\nssl.keystore.location=k\nssl.keystore.password=a\\tb"
 	for _, tt := range []struct{ text, own, want string }{
@@ -117,7 +117,7 @@ func TestOwnKeysOverrideProperties(t *testing.T) {
 	}
 }
 
-func TestPropertiesWarningsAndShow(t *testing.T) {
+func TestIgnoredAndOverriddenPropertiesWarn(t *testing.T) {
 	t.Setenv("SCHEDULER_KAFKA_SASL_USERNAME", "other")
 	c, err := loadProperties(t, strings.Replace(javaScram, "Geheim", "Geheim-ä", 1)+
 		"bootstrap.servers=a:1\nacks=all\nbasic.auth.user.info=a:Geheim\nGeheim==\ngeheim.piece\nsasl.login.refresh.buffer.seconds=1\nbootstrap.servers=b:1\n",
@@ -173,7 +173,7 @@ var refusedProperties = map[string]string{
 	javaScram + "ssl.keystore.key=-----BEGIN PRIVATE KEY----- Geheim -----END PRIVATE KEY-----": "save it as a file, and set kafka.tls.key_file",
 }
 
-func TestPropertiesAreRefused(t *testing.T) {
+func TestInvalidClientPropertiesAreRejected(t *testing.T) {
 	for text, want := range refusedProperties {
 		_, err := loadProperties(t, text, nil)
 		require.ErrorContains(t, err, want, text)
@@ -183,7 +183,7 @@ func TestPropertiesAreRefused(t *testing.T) {
 	require.EqualError(t, err, "kafka.properties_file (flag): want the path of a file, not its content")
 }
 
-func TestRelativePathIsFoundBesideProperties(t *testing.T) {
+func TestRelativePathFallsBackToPropertiesDir(t *testing.T) {
 	dir := t.TempDir()
 	token, file := filepath.Join(dir, "token"), filepath.Join(dir, "client.properties")
 	require.NoError(t, os.WriteFile(token, []byte("abc"), 0o600))
@@ -194,7 +194,7 @@ func TestRelativePathIsFoundBesideProperties(t *testing.T) {
 	require.Equal(t, "token", load(t, "").Kafka.SASL.OAuth.TokenFile)
 }
 
-func TestMisplacedPropertiesGetAdvice(t *testing.T) {
+func TestClientPropertyInYAMLErrorHasHint(t *testing.T) {
 	for _, text := range []string{
 		javaScram, "\ufeff# given\r\n" + nativePlain + "sasl.password=Geheim: [", "kafka:\n  ssl.key.pem=Geheim",
 		"sasl.jaas.config: Geheim", "kafka: {sasl.jaas.config: Geheim}", "kafka: {sasl: {jaas: {config: Geheim}}}",

@@ -10,14 +10,14 @@ import (
 
 // The values of a field's rate tag, which makes an int accept a rate such as 30/m.
 const (
-	rateOfLimit   = "limit"  // the field is TargetLimit.Rate, and the period goes to TargetLimit.Per
-	ratePerMinute = "minute" // the field is a whole number for each minute
+	rateOfLimit   = "limit"  // the field is TargetLimit.Rate; the rate's period is stored in TargetLimit.Per
+	ratePerMinute = "minute" // the rate is converted to a whole number per minute
 )
 
 // limitRange is the range of targets.limits[].rate, as errors and the manual give it.
 const limitRange = "1/d to 1000000000/s"
 
-// rate decodes a section's key that has a rate tag.
+// rate decodes a setting that is written as a rate, such as 30/m, into the field f of section.
 func (d *decoder) rate(v any, section reflect.Value, f field, path string) {
 	d.given[path] = true
 	s, ok := d.expand(fmt.Sprint(v), path, false)
@@ -45,7 +45,7 @@ func (d *decoder) rate(v any, section reflect.Value, f field, path string) {
 	}
 }
 
-// inlineLimits parses targets.limits from a flag or an environment variable, where it is written as in the file.
+// inlineLimits parses targets.limits from a flag or an environment variable, which holds the list as YAML.
 func (d *decoder) inlineLimits(text string, f field, path string) ([]any, bool) {
 	root, err := parseYAML([]byte(text))
 	if err != nil || root == nil || len(root.Content) == 0 && root.Value != "" {
@@ -58,7 +58,7 @@ func (d *decoder) inlineLimits(text string, f field, path string) ([]any, bool) 
 		doc.problems.add(path, "", fmt.Sprintf("want YAML that expands to at most %d values", maxNodes))
 	}
 	for _, e := range doc.problems {
-		e.Where = "" // build names the flag or the variable
+		e.Where = "" // The function build fills in the flag or variable that set the value.
 	}
 	d.problems = append(d.problems, doc.problems...)
 	items, ok := v.([]any)

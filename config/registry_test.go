@@ -24,7 +24,7 @@ func TestRegistrySecretsAreHidden(t *testing.T) {
 	}
 }
 
-func TestRegistryProblems(t *testing.T) {
+func TestInvalidSchemaRegistrySettingsAreRejected(t *testing.T) {
 	for section, want := range map[string]string{
 		`url: "https://me:hunter2@a"`:         "without credentials",
 		`url: "a:8081"`:                       "want an http or https URL",

@@ -26,8 +26,8 @@ type Schedules struct {
 	// memory, in addition to memory.budget. A schedule that does not fit is dead-lettered and has no runs.
 	// Default: 64MiB.
 	MaxBytes Bytes `mapstructure:"max_bytes" range:"1KiB..1TiB" optional:"true"`
-	// MissedAfter is the shortest interruption that counts as downtime, to which schedule-missed applies.
-	// After a shorter one, such as a failover, every run is sent late.
+	// MissedAfter is the shortest interruption after which a schedule's schedule-missed header decides what
+	// happens to its missed runs. After a shorter interruption, such as a failover, every run is sent late.
 	// Default: 1m.
 	MissedAfter time.Duration `mapstructure:"missed_after" range:"2s..1d" optional:"true"`
 	// MaxMissed is the most runs that a schedule with schedule-missed: all makes up for after downtime.
@@ -55,8 +55,8 @@ func hasScheduleName(topic string) bool {
 	return len(topic) > len(ScheduleSuffix) && strings.HasSuffix(topic, ScheduleSuffix) && !strings.HasPrefix(topic, internalPrefix)
 }
 
-// ScheduleSource returns the source that gets a schedule topic's runs: the first delay topic of its business topic.
-// If no source reads one, it returns the conventional name and false.
+// ScheduleSource returns the delay topic to which a schedule topic's runs are written, such as orders-delay for
+// orders-schedule. If no source has a delay topic for that business topic, it returns the conventional name and false.
 func (c *Config) ScheduleSource(topic string) (string, bool) {
 	business := strings.TrimSuffix(topic, ScheduleSuffix)
 	if names := c.Layout(business).Delay; len(names) > 0 {
@@ -68,7 +68,8 @@ func (c *Config) ScheduleSource(topic string) (string, bool) {
 // ScheduleGroup returns the consumer group in which the members share the schedule topics.
 func (c *Config) ScheduleGroup() string { return c.Group.ID + "-schedules" }
 
-// ScheduleTransactionalIDPrefix returns the prefix of the transactional ids that write runs under exactly-once.
+// ScheduleTransactionalIDPrefix returns the prefix of the transactional ids used to write schedules' runs
+// under exactly-once delivery.
 func (c *Config) ScheduleTransactionalIDPrefix() string { return c.ScheduleGroup() + "-" }
 
 func (c *Config) checkSchedules(p *problems) {

@@ -54,8 +54,8 @@ type Source struct {
 	// Default: false.
 	Carry bool `mapstructure:"carry"`
 	// Names is the scope of a delay-name. With key, a record replaces or cancels only a record with the same name and the same
-	// key. With partition, it also ends one with another key in its partition, which is the degraded reason name_collision.
-	// Prefer key. A change applies to the records that are not read yet (docs/guides/pending.md).
+	// key. With partition, the name alone must match within the partition; a match between different keys is reported as the
+	// degraded reason name_collision. Prefer key. A change applies to the records that are not read yet (docs/guides/pending.md).
 	// Default: partition.
 	Names string `mapstructure:"names" oneof:"partition key" optional:"true"`
 	// MaxLateness is how long after its due time a record may still be sent. Then it is dead-lettered as EXPIRED. Time spent

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestStatusTopicHasNoOtherUse(t *testing.T) {
+func TestStatusTopicCannotBeSourceOrTarget(t *testing.T) {
 	c := Default()
 	require.Equal(t, "__delay-scheduler-status", c.StatusTopic())
 	c.Status.Topic = "status-delay"

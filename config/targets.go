@@ -20,7 +20,8 @@ type TargetLimit struct {
 	// such as 500/s, 30/m, 100/h, 100/15m or 0.5/s. A number alone is for a second.
 	// Default: 0.
 	Rate int `mapstructure:"rate" range:"1..1000000000" rate:"limit"`
-	// Per is the period for which Rate counts, in whole seconds. Zero means one second. The key rate sets both fields.
+	// Per is the period in which Rate records may be sent, in whole seconds. Zero means one second. It has no
+	// configuration key of its own: a rate such as 30/m sets both Rate and Per.
 	Per time.Duration
 }
 

@@ -140,10 +140,11 @@ func (p *problems) checkTLSKeys(section string, t KafkaTLS) {
 	p.checkSecret(section+".key_password", t.KeyPassword, t.KeyPasswordFile)
 }
 
-// fileSetting is the value of a key, and the text that goes before the reason why its file cannot be used.
+// fileSetting holds what an error about a credential file needs: the setting's value, and the text to put before the cause.
 type fileSetting struct{ value, want string }
 
-// addCredentials adds a problem for each credential.SettingError in err. settings describes their keys.
+// addCredentials adds a problem for each credential.SettingError in err. settings gives the value and
+// message for each configuration key.
 func (p *problems) addCredentials(err error, settings map[string]fileSetting) {
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		for _, err := range joined.Unwrap() {

@@ -14,7 +14,7 @@ import (
 	"github.com/magiconair/properties"
 )
 
-// The formats of a file.
+// The formats of a client properties file.
 const (
 	Java       = "java"
 	Librdkafka = "librdkafka"
@@ -37,7 +37,7 @@ const (
 
 var lineEnd = regexp.MustCompile("\r\n|\r|\n")
 
-// parse reads text in a format, or in the one that its names show.
+// parse reads a properties file in the given format. If format is empty, it is detected from the property names.
 func parse(text, format string) ([]Property, error) {
 	if strings.ContainsRune(text, 0) {
 		return nil, errors.New("the file is not text: check the path, or save it as UTF-8")
@@ -71,12 +71,13 @@ func hasEqual(list []Property, p Property) bool {
 	return false
 }
 
-// formatOf returns a format if list has names that only it knows, and none that only the other knows.
+// formatOf detects a file's format from property names that only Java or only librdkafka has. It returns ""
+// if list has no such names, or has both kinds.
 func formatOf(list []Property) (format string) {
 	for _, p := range list {
 		only := known[p.Name].format
 		if p.Name == "bootstrap.servers" && strings.Contains(p.value, `\`) {
-			only = Java // as in host\:9092, which Properties.store writes
+			only = Java // Java's Properties.store escapes colons, as in host\:9092.
 		}
 		switch {
 		case only == "":
@@ -89,7 +90,8 @@ func formatOf(list []Property) (format string) {
 	return format
 }
 
-// trim removes what Java's String.trim does. Kafka's clients apply it to every value.
+// trim removes leading and trailing spaces and control characters, like Java's String.trim. Kafka's clients
+// trim every value so.
 func trim(s string) string { return strings.TrimFunc(s, func(c rune) bool { return c <= ' ' }) }
 
 // parseLibrdkafka reads lines of name=value, in which no character is special. With an error, it still returns the valid lines.
@@ -113,7 +115,8 @@ func parseLibrdkafka(text string) (list []Property, err error) {
 // parseJava reads text as Kafka's tools do, with Properties.load(InputStream): in ISO 8859-1. A byte order mark, which
 // Java cannot read, selects UTF-8.
 //
-// It joins continued lines itself, because the library gives no line numbers and ends a value at a backslash before CR LF.
+// It joins continued lines itself, because the properties library gives no line numbers, and wrongly ends a
+// value at a backslash before CR LF.
 func parseJava(text string) (list []Property, err error) {
 	text, unicode := strings.CutPrefix(text, byteOrderMark)
 	lines := lineEnd.Split(text, -1)
@@ -144,13 +147,14 @@ func parseJava(text string) (list []Property, err error) {
 	return list, nil
 }
 
-// escape matches a UTF-16 surrogate pair, which the library would decode as two invalid characters, or any other escape.
+// escape matches a backslash escape. It captures UTF-16 surrogate pairs, which the properties library would
+// decode as two invalid characters.
 var escape = regexp.MustCompile(`\\u([dD][89abAB][[:xdigit:]]{2})\\u([dD][c-fC-F][[:xdigit:]]{2})|\\.`)
 
 // javaProperty decodes one logical line, and reports whether its escapes are valid.
 func javaProperty(line string, unicode bool) (p Property, ok bool) {
 	if line[0] == '=' || line[0] == ':' {
-		return p, true // The name is empty, which Java allows and the library does not.
+		return p, true // Java allows an empty name, but the properties library would reject it.
 	}
 	if !unicode {
 		p.latin1 = utf8.ValidString(line) && utf8.RuneCountInString(line) != len(line)
@@ -170,7 +174,7 @@ func javaProperty(line string, unicode bool) (p Property, ok bool) {
 		return string(utf16.DecodeRune(rune(high), rune(low)))
 	})
 	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
-	all, err := loader.LoadBytes([]byte(" " + line)) // The space keeps the library from dropping a byte order mark.
+	all, err := loader.LoadBytes([]byte(" " + line)) // The space keeps the properties library from dropping a byte order mark.
 	if err != nil {
 		return p, false
 	}

@@ -18,7 +18,8 @@ type module struct {
 
 type option struct {
 	name, value string
-	// attached is set if the name directly follows a quote, so that it may be the rest of a password with a quote in it.
+	// attached is set if no space precedes the option's name. The name may then be part of a password that
+	// contains an unescaped quote, so errors must not print it.
 	attached bool
 }
 
@@ -26,10 +27,11 @@ type option struct {
 type token struct {
 	text     string
 	symbol   bool
-	attached bool // no space is before it
+	attached bool // no space precedes the token
 }
 
-// The lexical rules are those of Java's StreamTokenizer, as Kafka sets it up. Unlike there, a word may begin with a digit.
+// These patterns split a JAAS configuration into tokens as Kafka does with Java's StreamTokenizer, except
+// that a word may begin with a digit.
 var (
 	jaasSpace  = regexp.MustCompile(`^(?:[\x00- ]|//[^\r\n]*|/\*(?s:.*?)\*/)+`)
 	jaasWord   = regexp.MustCompile(`^[\w$.\x{a0}-\x{10ffff}-]+`)
@@ -37,7 +39,8 @@ var (
 	jaasEscape = regexp.MustCompile(`\\(?:[0-3][0-7]{2}|[0-7]{1,2}|(?s:.))`)
 )
 
-// parseJAAS parses CLASS FLAG NAME=VALUE ... ; and never quotes the text in an error.
+// parseJAAS parses a sasl.jaas.config value: CLASS FLAG NAME=VALUE ... ; Its errors never quote the text,
+// which may hold a password.
 func parseJAAS(text string) (m module, err error) {
 	tokens, err := tokenize(text)
 	if err != nil {

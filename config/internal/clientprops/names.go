@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// name describes a client property that is read.
+// name describes a Kafka client property that this package translates.
 type name struct {
-	format string // the only format that has it, or empty
-	key    string // the configuration key or section with the same job
+	format string // Java or Librdkafka if only that client has the property; otherwise empty
+	key    string // the scheduler's configuration key or section that replaces the property
 }
 
 var known = map[string]name{
@@ -64,16 +64,18 @@ var known = map[string]name{
 }
 
 var (
-	// tuning matches the security properties that change neither who is trusted nor how the client logs in.
+	// tuning matches the security properties that are safe to ignore: they change neither who is trusted nor
+	// how the client logs in.
 	tuning = regexp.MustCompile(`^(sasl\.login\.(refresh|retry|connect|read)\.|sasl\.kerberos\.(kinit\.cmd|ticket\.renew\.|min\.time\.)` +
 		`|sasl\.oauthbearer\.(header\.urlencode|(scope|sub)\.claim\.name|jwks\.|expected\.|clock\.skew\.)` +
 		`|ssl\.((key|trust)manager\.algorithm|secure\.random\.implementation|client\.auth|ca\.certificate\.stores)$)`)
-	// printable matches what is surely the name of a property, and not a piece of a secret on a line of its own.
+	// printable matches names that are safe to print in a message. Other text might be part of a secret that
+	// was split across lines.
 	printable  = regexp.MustCompile(`^([a-z][a-z0-9_-]{0,30}(\.[a-z0-9_-]{1,30}){1,9}|acks|retries|debug|partitioner|log_level)$`)
 	separators = regexp.MustCompile(`[^a-z0-9]+`)
 	assignment = regexp.MustCompile(`^[\s\x{feff}]*([a-z.]+)\s*=`)
 
-	// longestFirst has the known names, so that the first match is the most specific.
+	// longestFirst lists the known property names by falling length, so that the first match is the most specific.
 	longestFirst = slices.SortedFunc(maps.Keys(known), func(a, b string) int {
 		if len(a) != len(b) {
 			return len(b) - len(a)
@@ -82,11 +84,12 @@ var (
 	})
 )
 
-// dotted returns s in lower case, with one dot before, between and after its words.
+// dotted normalises the spelling of a property name: SASL_JAAS_CONFIG becomes .sasl.jaas.config. with a dot at each end.
 func dotted(s string) string { return separators.ReplaceAllString("."+strings.ToLower(s)+".", ".") }
 
-// Resembles returns the client property that text ends with, in any spelling such as KAFKA_SASL_JAAS_CONFIG or
-// spring.kafka.bootstrap-servers, and the configuration key with the same job. Both are empty if there is none.
+// Resembles returns the Kafka client property that text ends with, in any spelling such as
+// KAFKA_SASL_JAAS_CONFIG or spring.kafka.bootstrap-servers. It also returns the scheduler's configuration
+// key for that property. Both are empty if none matches.
 func Resembles(text string) (property, key string) {
 	text = dotted(text)
 	for _, n := range longestFirst {

@@ -35,10 +35,11 @@ func (t *translator) oauth(o options) {
 	scope := either(t.take("sasl.oauthbearer.scope"), o.take("scope", "oauth.scope"))
 	audience := o.take("oauth.audience")
 	ca := either(t.take("https.ca.location"), o.take("ssl.truststore.location", "oauth.ssl.truststore.location"))
-	// The type is found from the content, and only a PKCS#12 store would need the password.
+	// Accept and ignore these options. The trust store's type is detected from its content, and only PKCS#12
+	// would need the password.
 	o.take("ssl.truststore.type", "oauth.ssl.truststore.type", "ssl.truststore.password", "oauth.ssl.truststore.password", "ssl.protocol")
 	if t.value(fromFile) != "" && t.owned(fromFile) == "" {
-		return // The file names a token, so no issuer is asked.
+		return // The token is read from a file, so the settings for requesting one from an issuer are not needed.
 	}
 	t.set(oauth+"client_id", id, fromFile)
 	t.set(oauth+"client_secret", secret, fromFile)

@@ -72,13 +72,13 @@ func readJAAS(text string) entries {
 	return all
 }
 
-func TestJavaFormat(t *testing.T) {
+func TestJavaPropertiesAreParsed(t *testing.T) {
 	for text, want := range javaFiles {
 		require.Equal(t, want, readJava(text), text)
 	}
 }
 
-func TestJAAS(t *testing.T) {
+func TestJAASConfigIsParsed(t *testing.T) {
 	for text, want := range jaasConfigs {
 		require.Equal(t, want, readJAAS(text), text)
 		if _, err := parseJAAS(text); err != nil {
@@ -87,8 +87,8 @@ func TestJAAS(t *testing.T) {
 	}
 }
 
-// TestJavaReadsAlike compares with java.util.Properties and Kafka's JAAS parser, on the cases above and on random text.
-func TestJavaReadsAlike(t *testing.T) {
+// TestParsersMatchJavaImplementation compares with java.util.Properties and Kafka's JAAS parser, on the cases above and on random text.
+func TestParsersMatchJavaImplementation(t *testing.T) {
 	testkafka.NeedLaunch(t)
 	jars, err := testkafka.ClientJars()
 	require.NoError(t, err)

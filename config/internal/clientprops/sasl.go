@@ -31,7 +31,7 @@ const (
 	clientHandler = "sasl.client.callback.handler.class"
 )
 
-// classes lists, for each kind of login, the Java classes whose work the scheduler does itself.
+// classes lists, for each kind of login, the Java login modules and callback handlers that the scheduler has equivalents for.
 var classes = map[string]struct{ modules, handlers []string }{
 	byPassword: {modules: []string{kafkaSecurity + "plain.PlainLoginModule", kafkaSecurity + "scram.ScramLoginModule"}},
 	byKerberos: {modules: []string{"com.sun.security.auth.module.Krb5LoginModule"}},
@@ -42,7 +42,7 @@ var classes = map[string]struct{ modules, handlers []string }{
 	}},
 }
 
-// sasl translates the login. wanted says whether security.protocol asks for one.
+// sasl translates the SASL properties. wanted says whether security.protocol asks for a SASL login.
 func (t *translator) sasl(protocol Property, wanted bool) {
 	p, own := t.take("sasl.mechanism", "sasl.mechanisms"), t.in.Own("kafka.sasl.mechanism")
 	mechanism := strings.ToLower(strings.ReplaceAll(p.value, "_", "-"))
@@ -50,7 +50,7 @@ func (t *translator) sasl(protocol Property, wanted bool) {
 	case mechanism == byOAuth && t.left[loginHandler].value == mskHandler:
 		mechanism = byIAM
 	case mechanism == "" && wanted && (own == "" || own == "none"):
-		p, mechanism = protocol, byKerberos // the default of both clients
+		p, mechanism = protocol, byKerberos // GSSAPI is the default in both Java and librdkafka
 	case mechanism == "":
 		mechanism = own
 	}
@@ -66,7 +66,7 @@ func (t *translator) sasl(protocol Property, wanted bool) {
 	before := len(t.Problems)
 	t.login(kind)
 	if t.ownsLogin(kind) {
-		// The user's own credentials replace whatever could not be translated.
+		// The scheduler's configuration has its own credentials, so ignore the properties that could not be translated.
 		for _, n := range t.Problems[before:] {
 			t.Ignored = appendNew(t.Ignored, n.Name)
 			delete(t.left, n.Name)
@@ -130,14 +130,14 @@ func (t *translator) login(kind string) {
 
 var optionName = regexp.MustCompile(`^[A-Za-z][A-Za-z._]{2,60}$`)
 
-// options are the options of the login module, and which of them were translated.
+// options holds the options of the JAAS login module, and tracks which of them have been translated.
 type options struct {
 	from  Property
 	list  []option
 	taken map[string]bool
 }
 
-// jaas takes and parses sasl.jaas.config, if there is one. It returns false after a problem.
+// jaas parses sasl.jaas.config, if it is set, and marks it as translated. It returns false if it has reported a problem.
 func (t *translator) jaas(kind string) (options, bool) {
 	o := options{from: t.take("sasl.jaas.config"), taken: map[string]bool{}}
 	if o.from.value == "" {
@@ -158,7 +158,7 @@ func (t *translator) jaas(kind string) (options, bool) {
 	return o, false
 }
 
-// take returns the last of the options with these names, which mean the same.
+// take marks the JAAS options with these names as translated, and returns the last one in the file. The names are synonyms.
 func (o options) take(names ...string) Property {
 	p := o.from.with("")
 	for _, option := range o.list {
@@ -169,7 +169,8 @@ func (o options) take(names ...string) Property {
 	return p
 }
 
-// takeIf accepts an option only if it has this value.
+// takeIf marks a JAAS option as translated if it has the given value. With any other value it is later
+// reported as unsupported.
 func (o options) takeIf(name, value string) {
 	o.taken[name] = strings.EqualFold(o.take(name).value, value)
 }
@@ -184,7 +185,7 @@ func (t *translator) kerberos(o options) {
 	for _, p := range []Property{o.take("keyTab"), t.take("sasl.kerberos.keytab")} {
 		t.setPath(keytabKey, p.with(strings.TrimPrefix(strings.TrimPrefix(p.value, "file:"), "FILE:")), "kafka.sasl.password")
 	}
-	// With a keytab, these change nothing that matters to the broker.
+	// Accept and ignore these options: with a keytab, they make no difference to the broker.
 	o.take("useKeyTab", "storeKey", "useTicketCache", "ticketCache", "renewTGT", "renewTicket", "doNotPrompt", "refreshKrb5Config",
 		"isInitiator", "client", "debug")
 	if t.value(keytabKey) == "" && t.owned("kafka.sasl.password") == "" {

@@ -30,7 +30,8 @@ func (t *translator) tls() {
 	t.refuseUnknown("ssl.", "security.")
 }
 
-// accept takes a property that may only have one of values, because the scheduler always behaves so.
+// accept checks a property that the scheduler has no setting for. If its value is not one of values, which
+// match what the scheduler always does, accept reports the message otherwise.
 func (t *translator) accept(name, otherwise string, values ...string) {
 	if p := t.take(name); p.value != "" && !slices.ContainsFunc(values, func(v string) bool { return strings.EqualFold(v, p.value) }) {
 		t.refuse(p, otherwise)
@@ -40,7 +41,7 @@ func (t *translator) accept(name, otherwise string, values ...string) {
 // trust translates the CA certificates.
 func (t *translator) trust() {
 	const ca, store = tls + "ca_file", tls + "truststore_file"
-	// librdkafka also takes a directory. This one is where Go finds the system's CAs.
+	// Skip the values that mean the system's CAs, which Go uses by default: "probe", and the directory /etc/ssl/certs.
 	if p := t.take("ssl.ca.location"); p.value != systemCAs && strings.TrimSuffix(p.value, "/") != "/etc/ssl/certs" {
 		t.setPath(ca, p, store)
 	}
@@ -51,7 +52,8 @@ func (t *translator) trust() {
 // identity translates the client's certificate and key.
 func (t *translator) identity() {
 	const cert, key, store = tls + "cert_file", tls + "key_file", tls + "keystore_file"
-	// A password belongs to the file's key, also if the user has given that key another path.
+	// Note whether the properties file has a private key. If so, ssl.key.password still applies when
+	// kafka.tls.key_file overrides the key's path.
 	hasKey := t.left["ssl.key.location"].value != "" || t.left["ssl.key.pem"].value != "" || t.left["ssl.keystore.key"].value != ""
 	t.setPath(cert, t.take("ssl.certificate.location"), store)
 	t.setPath(key, t.take("ssl.key.location"), store)
@@ -74,7 +76,8 @@ func (t *translator) store(from, to string, rivals ...string) {
 	}
 }
 
-// inline handles PEM text in the file, which the user must save in the file of key.
+// inline reports a property that contains PEM text, which is not supported. There is no error if the user
+// has set the configuration key or its alternative, rival, because that setting overrides the property.
 func (t *translator) inline(p Property, key, rival string) {
 	if p.value != "" && t.owned(key, rival) == "" {
 		t.refuse(p, "PEM text in the file is not supported: save it as a file, and set "+key)

@@ -11,12 +11,12 @@ import (
 	"strings"
 )
 
-// Input is a properties file, and the configuration that overrides it.
+// Input is a client properties file, together with the scheduler's configuration, which overrides the file.
 type Input struct {
 	Text   string
 	Format string // Java, Librdkafka, or empty to detect it
 	Dir    string // the file's directory
-	// Own returns the value that the user has given a configuration key, or "".
+	// Own returns the value that the user has set for a key in the scheduler's own configuration, or "".
 	Own func(key string) string
 }
 
@@ -34,12 +34,12 @@ type Note struct {
 
 // Result is the translation of a file.
 type Result struct {
-	Settings []Setting // only of keys that Input.Own does not override
+	Settings []Setting // leaves out the keys that the scheduler's own configuration sets
 	Problems []Note    // the file must not be used if there are any
 	Warnings []Note
 	// Ignored names the properties that have no effect.
 	Ignored []string
-	// Overridden names the properties that lose against a different own setting, as "PROPERTY by KEY".
+	// Overridden lists the properties that the scheduler's own configuration overrides with another value, as "PROPERTY by KEY".
 	Overridden []string
 }
 
@@ -49,7 +49,8 @@ type translator struct {
 	in   Input
 	all  []Property
 	left map[string]Property
-	// providers is set if the file has config.providers, which gives ${provider:...} a meaning.
+	// providers is set if the file has config.providers. Java would then expand ${provider:...} in values,
+	// which the scheduler cannot.
 	providers bool
 }
 
@@ -105,7 +106,8 @@ func (t *translator) connection() {
 	}
 }
 
-// requireProtocol refuses security properties that a missing security.protocol would silently turn off.
+// requireProtocol is called if security.protocol is missing. It reports a property with the given prefix as an error,
+// because the property would silently have no effect. It does nothing if the user has set the configuration key.
 func (t *translator) requireProtocol(prefix, key string) {
 	for _, p := range t.remaining() {
 		if strings.HasPrefix(p.Name, prefix) && known[p.Name].key != "" && p.value != "" && t.in.Own(key) == "" && len(t.Problems) == 0 {
@@ -117,7 +119,7 @@ func (t *translator) requireProtocol(prefix, key string) {
 func (t *translator) brokers(protocolGiven bool) {
 	p := t.take("bootstrap.servers", "metadata.broker.list")
 	if joined.MatchString(p.value) {
-		t.set("kafka.brokers", p) // refuses it
+		t.set("kafka.brokers", p) // set reports that the value contains another property
 		return
 	}
 	if strings.ContainsAny(p.value, `"'#`) {
@@ -137,8 +139,8 @@ func (t *translator) brokers(protocolGiven bool) {
 	t.set("kafka.brokers", p.with(strings.Join(addresses, ",")))
 }
 
-// checkSpelling refuses a property that would be read if it were spelled exactly, such as SECURITY_PROTOCOL or
-// producer.sasl.mechanism. Ignoring it could turn off encryption.
+// checkSpelling reports an error for a variant spelling of a known property, such as SECURITY_PROTOCOL or
+// producer.sasl.mechanism. Ignoring such a property could turn off encryption.
 func (t *translator) checkSpelling() {
 	for _, p := range t.remaining() {
 		if known[p.Name].key != "" || strings.Contains(dotted(p.Name), ".schema.registry.") {
@@ -160,7 +162,7 @@ func (p Property) with(value string) Property {
 	return p
 }
 
-// remaining returns the properties that were not taken, in the file's order.
+// remaining returns the properties that have not been translated yet, in the file's order.
 func (t *translator) remaining() (list []Property) {
 	for _, p := range t.all {
 		if t.left[p.Name] == p {
@@ -170,7 +172,8 @@ func (t *translator) remaining() (list []Property) {
 	return list
 }
 
-// take removes the properties with these names, which mean the same, and returns the last. Its Line is 0 if there is none.
+// take marks the properties with these names as translated, and returns the last one in the file. The names
+// are synonyms. The result's Line is 0 if the file has none of them.
 func (t *translator) take(names ...string) (last Property) {
 	for _, name := range names {
 		if p := t.left[name]; p.Line > last.Line {
@@ -182,13 +185,14 @@ func (t *translator) take(names ...string) (last Property) {
 }
 
 var (
-	// joined matches a property inside another's value, where a stray backslash or a lost line break has put it.
+	// joined matches a property inside another property's value, which happens after a stray backslash or a lost line break.
 	joined    = regexp.MustCompile(`(?i)((ssl|sasl|security|auth)\.[a-z.]+|password|secret)\s*=`)
 	provided  = regexp.MustCompile(`\$\{[^}]*:[^}]*\}`)
 	secretKey = regexp.MustCompile(`(password|secret|_pem)$`)
 )
 
-// set gives a configuration key the value of p, unless the user has set that key, its _file form or one of rivals.
+// set gives a configuration key the value of p. It does not if the user has set that key, its _file form,
+// or one of rivals, the keys that cannot be combined with it.
 func (t *translator) set(key string, p Property, rivals ...string) {
 	if p.value == "" {
 		return
@@ -224,8 +228,8 @@ func (t *translator) warnOfText(p Property) {
 	}
 }
 
-// setPath is set for the path of a file. A relative one that is not in the working directory may be beside the
-// properties file, as the keys of one Kubernetes Secret are.
+// setPath is like translator.set, for a value that is a file's path. If a relative path does not exist in the working
+// directory, it is looked up next to the properties file, where the files of one Kubernetes Secret are mounted.
 func (t *translator) setPath(key string, p Property, rivals ...string) {
 	if beside := filepath.Join(t.in.Dir, p.value); p.value != "" && !filepath.IsAbs(p.value) && !exists(p.value) && exists(beside) {
 		p.value = beside
