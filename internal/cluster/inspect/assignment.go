@@ -22,8 +22,8 @@ type Assignment struct {
 type Member struct {
 	ID, InstanceID, Host string
 	Partitions           int
-	// Known says that the fields Upgraded and Differs are valid. It is false during a rebalance, when DescribeGroups
-	// omits the members' subscription metadata.
+	// Known is true if the member's subscription metadata could be read, so that Upgraded and Differs are valid. DescribeGroups
+	// omits that metadata during a rebalance.
 	Known    bool
 	Upgraded bool     // the member has every capability of version 0.2.0
 	Differs  []string // the configuration keys in which the member differs from this process

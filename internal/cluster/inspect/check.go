@@ -36,7 +36,7 @@ func (g *gatherer) check(ctx context.Context, joined bool) ([]preflight.Finding,
 	g.admin, g.commits = admin, map[string][]ownCommit{}
 	g.facts.Settings = Settings(g.config)
 	g.facts.Settings.Joined = joined
-	if g.full { // Only "scheduler check" reports an unprotected HTTP listener here; a running scheduler has already logged it.
+	if g.full { // Only "scheduler check" warns of an unprotected HTTP listener. A running scheduler has already logged that warning.
 		g.facts.Settings.Listen, g.facts.Settings.Unprotected = g.config.HTTP.Listen, g.config.Unprotected()
 	}
 	g.facts.Machine = thisMachine()
@@ -86,8 +86,8 @@ func Settings(c *config.Config) preflight.Settings {
 	return s
 }
 
-// gatherer collects the cluster facts for one check. It stores the error of a failed lookup with the fact, and
-// returns an error only if the cluster cannot be queried at all.
+// gatherer collects the cluster facts for one preflight check. If a single lookup fails, its error is stored in the facts. The
+// gatherer itself fails only if the cluster cannot be queried at all.
 type gatherer struct {
 	config  *config.Config
 	admin   *kafka.Admin

@@ -38,7 +38,7 @@ func (g *gatherer) keepCommit(topic string, partition int32, c kafka.Committed, 
 	}
 }
 
-// readerOf returns how a restarted scheduler would read a partition.
+// readerOf returns a Reader that interprets a partition's records as a scheduler would after restarting from its commit.
 func (g *gatherer) readerOf(topic string, partition int32) sourcelog.Reader {
 	var own ownCommit
 	if i := slices.IndexFunc(g.commits[topic], func(c ownCommit) bool { return c.partition == partition }); i >= 0 {
@@ -84,8 +84,9 @@ func (g *gatherer) examineCommits(ctx context.Context) error {
 	return running.Wait()
 }
 
-// hasKeyedNames reports whether a restarted scheduler may read a name that is scoped to its key. A carried copy keeps the
-// scope of its original.
+// hasKeyedNames reports whether a restarted scheduler may read a record whose delay-name applies only to records with the same
+// key (sources[].names: key). With carry that is possible even after the setting was turned off, because a copied record follows
+// the setting under which its original was read.
 func (c ownCommit) hasKeyedNames(source scheduler.Source) bool {
 	r := c.set.Readings(source.NamesPerKey, c.end)
 	perKey, changedAt := r.Scope()

@@ -40,7 +40,7 @@ func (g *gatherer) delivery(ctx context.Context) {
 		t.Probed, t.Err = true, ErrText(err)
 		t.Forbidden, t.TooLong = errors.Is(err, kafka.ErrForbidden), errors.Is(err, kafka.ErrTransactionTimeout)
 	}
-	// If the transaction log cannot be described, package preflight judges it by the brokers' settings instead.
+	// If __transaction_state cannot be described, package preflight checks the brokers' settings for that topic instead.
 	if states, err := g.admin.DescribeTopics(ctx, transactionLog); err == nil {
 		t.Log = topicOf(transactionLog, states[transactionLog], nil, "").Partitions
 	}

@@ -95,8 +95,8 @@ func TopicConfigs(ctx context.Context, admin *kafka.Admin, names []string) (sett
 	return settings, why
 }
 
-// Pending computes a record's due time and target as the scheduler does. It leaves both unset for a
-// cancel or control record.
+// Pending computes a record's due time and target as the scheduler does. It leaves both unset for a record that would not be
+// forwarded, such as a cancel.
 func Pending(rec delay.Record, sources *setup.Sources) preflight.Pending {
 	p := preflight.Pending{Partition: rec.Partition, Offset: rec.Offset, Timestamp: safejson.Time(rec.Timestamp)}
 	src := sources.Of(rec.Topic)

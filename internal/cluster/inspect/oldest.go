@@ -51,7 +51,7 @@ func ReadBacklog(ctx context.Context, admin *kafka.Admin, group, topic string) (
 		at := int64(-1)
 		if c, ok := committed[topic][p]; ok && c.Offset <= log.End {
 			at = inspectCommit(&preflight.Source{}, p, b.id, c)
-			b.sets[p], _ = offset.Decode(c.Metadata, b.id, c.Offset) // A scheduler ignores unusable metadata too.
+			b.sets[p], _ = offset.Decode(c.Metadata, b.id, c.Offset) // Ignore metadata that cannot be decoded, as a scheduler does.
 			b.ends[p] = log.End
 		}
 		if at = max(at, log.Start); at < log.End {

@@ -12,11 +12,11 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// samplePlacement reads the oldest placementOffsets of at most placementPartitions of each source.
+// samplePlacement reads at most placementOffsets records from each of at most placementPartitions partitions of a source.
 const placementOffsets, placementPartitions = 1000, 8
 
-// samplePlacement finds the sources whose named records are not where their cancels go. It ignores read errors,
-// which other checks report.
+// samplePlacement samples each source for signs that one key goes to two partitions, so that a cancel could miss its pending
+// record. It ignores read errors, which other checks report.
 func (g *gatherer) samplePlacement(ctx context.Context) error {
 	fetcher, err := setup.Fetcher(g.config)
 	if err != nil {
@@ -46,7 +46,8 @@ func (g *gatherer) samplePlacement(ctx context.Context) error {
 	return nil
 }
 
-// keySample collects the keys of a source's named records that are not due yet, and those of its cancels.
+// keySample collects the keys and partitions of two kinds of records in a source: those with a delay-name that are not due yet,
+// and cancels.
 type keySample struct {
 	source scheduler.Source
 	parser *delay.Parser
@@ -63,7 +64,7 @@ type placedName struct {
 
 func (k *keySample) add(rec *delay.Record) {
 	effect := delay.EffectOf(rec)
-	if effect.Name == nil || delay.IsVerdictRequest(rec) { // A verdict request is not placed by its key.
+	if effect.Name == nil || delay.IsVerdictRequest(rec) { // This internal record has the form of a cancel, but is not partitioned by its key.
 		return
 	}
 	name := placedName{string(rec.Key), string(effect.Name), rec.Partition}
@@ -81,7 +82,7 @@ func (k *keySample) describe(s *preflight.Source) {
 	}
 	count := int32(len(s.Partitions))
 	split, found := placement.Detect(keys, count)
-	if !found && len(keys) > 0 { // Cancels show only a second partitioner. A cancel from before partitions were added is harmless.
+	if !found && len(keys) > 0 { // Add the cancels, but only to detect a second partitioner: a cancel from before partitions were added is harmless.
 		split, found = placement.Detect(append(keys, k.cancels...), count)
 		found = found && !split.Grown()
 	}

@@ -10,8 +10,8 @@ import (
 	"delay-scheduler/preflight"
 )
 
-// WithSchemaRegistry adds the finding about the Schema Registry, if one is configured. It is no part of the checks at
-// startup, which must not wait for the registry.
+// WithSchemaRegistry checks the Schema Registry, if one is configured, and adds the result to findings. It is separate from the
+// other checks, so that a starting scheduler does not wait for the registry.
 func WithSchemaRegistry(ctx context.Context, c *config.Config, findings []preflight.Finding) []preflight.Finding {
 	client, err := setup.SchemaRegistry(c, zap.NewNop())
 	if client != nil {

@@ -29,16 +29,17 @@ func newRuleScan(topic string, source scheduler.Source, set *offset.Set) *ruleSc
 	}
 }
 
-// needed reports whether the partition must be read to find out if a configuration change would resend records. That
-// is so if the commit identifies sent records by due time, and was written under other settings. Only the records'
-// headers show whether the changed settings affect them.
+// needed reports whether the partition must be read to find out if a configuration change would resend records. It must be read
+// if the commit identifies sent records by due time and was written under other settings, because only a record's headers show
+// whether the changed settings affect that record.
 func (s *ruleScan) needed(info offset.Info) bool {
 	tracker := s.commit.Restart(s.set.Offset)
-	if !tracker.Restoring() { // The commit has no prediction: it has no completed records, or lists their exact offsets.
+	if !tracker.Restoring() { // The commit does not depend on due times: it lists no sent records, or lists their exact offsets.
 		return false
 	}
-	// Check whether the settings have changed since the commit: first those that decide due times, then those that make a record
-	// invalid (the fingerprint's upper 32 bits). Only the tracker's fingerprint has those bits in the same form as the commit.
+	// Compare the current settings with the commit's: first those that decide due times, then those that make a record invalid.
+	// The latter are hashed into the fingerprint's upper 32 bits. Take those bits from the tracker, which stores them in the same
+	// form as a commit does.
 	differs := !s.set.SameDues(s.source.Fingerprint) || tracker.Snapshot().Fingerprint>>32 != s.set.Fingerprint>>32
 	return slices.ContainsFunc(info.Segments, func(seg offset.SegmentInfo) bool {
 		return (differs || seg.Stale) && !seg.Whole && (seg.Horizon != nil || len(seg.Lanes) > 0)

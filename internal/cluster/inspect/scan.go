@@ -107,7 +107,7 @@ type scan struct {
 	atRisk uncancelled[int64]             // the delays of the records that retention could delete before they are due
 
 	risk     preflight.Risk
-	oldest   *preflight.Pending // the oldest uncancelled record; until finish runs, the oldest that exceeded maxTracked
+	oldest   *preflight.Pending // the oldest uncancelled record; until finish runs, the oldest that did not fit in first
 	extended bool               // a record has a header that members of an old version ignore
 }
 

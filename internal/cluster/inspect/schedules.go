@@ -10,7 +10,7 @@ import (
 	"delay-scheduler/preflight"
 )
 
-// schedules describes the schedule topics among all, and the runner's group.
+// schedules describes the topics that store recurring schedules, and the consumer group that reads them.
 func (g *gatherer) schedules(ctx context.Context, all []kafka.TopicInfo) error {
 	c := g.config
 	if !c.UsesSchedules() {

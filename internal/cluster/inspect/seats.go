@@ -7,8 +7,9 @@ import (
 	"delay-scheduler/preflight"
 )
 
-// Seats returns the sorted names of a group's members, and the index of the one with the given id, or -1. A name is
-// the instance id if there is one, because a static member restarts under a new id without the others noticing.
+// Seats returns the sorted names of a consumer group's members, and the index of the member with the given id, or -1. A static
+// member is named by its instance id, because a restart changes its member id without a rebalance, so the other members would not
+// learn of the change.
 func Seats(group preflight.Group, id string) (names []string, own int) {
 	var ownName string
 	for _, m := range group.Members {

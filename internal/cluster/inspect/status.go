@@ -22,7 +22,7 @@ func (g *gatherer) statusTopic(ctx context.Context) error {
 	s := &preflight.StatusTopic{Topic: topicOf(name, states[name], settings[name], why[name]), Hidden: errors.Is(states[name].Err, kafka.ErrForbidden)}
 	if g.facts.Status = s; s.Missing {
 		plan := preflight.PlanStatusTopic(name, len(g.facts.Brokers), nil)
-		delete(plan.Configs, "segment.ms") // A member leaves it out if the cluster refuses it.
+		delete(plan.Configs, "segment.ms") // Do not test segment.ms: a member creates the topic without it if the cluster refuses it.
 		s.NotCreated = g.notCreated(ctx, name, plan.Partitions, plan.Replication, plan.Configs)
 	}
 	return nil

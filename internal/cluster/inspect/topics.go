@@ -141,8 +141,9 @@ func (g *gatherer) progress(ctx context.Context, s *preflight.Source) error {
 	return err
 }
 
-// inspectCommit returns the offset from which a partition's records may be pending, or -1 for the log start. It also notes in s if
-// the commit has held records, comes from another program, or was made for another topic (as after mirroring).
+// inspectCommit returns the offset from which a partition's records may be pending, or -1 for the log start. It also notes in s
+// if the commit has records that wait for "scheduler offsets accept", comes from another program, or was made for another topic
+// (as after mirroring).
 func inspectCommit(s *preflight.Source, partition int32, id offset.TopicID, c kafka.Committed) int64 {
 	if c.Offset < 0 || c.Metadata == offset.Candidate {
 		return c.Offset

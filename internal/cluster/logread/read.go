@@ -1,5 +1,5 @@
-// Package logread has helpers for reading a partition's records, for all code except the scheduler's own partition
-// loop. The types that it works on, such as scheduler.Stream, are not defined here because they are public API.
+// Package logread has helpers for reading a partition's records outside the scheduler's own partition loop. The types that it
+// works on, such as scheduler.Stream, are public API and therefore stay in package scheduler.
 package logread
 
 import (
@@ -62,8 +62,8 @@ func Below(records []delay.Record, end int64) []delay.Record {
 	return records
 }
 
-// maxGap is the largest distance between neighbouring offsets in one range. Reading that many
-// unwanted records costs less than another request.
+// maxGap is the largest distance between two wanted offsets that Ranges puts into one range. Reading that many unwanted records
+// costs less than another fetch request.
 const maxGap = 1000
 
 // Ranges merges ascending offsets into ranges to fetch. Each Range.Only shares its memory with offsets.

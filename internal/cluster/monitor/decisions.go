@@ -13,8 +13,8 @@ import (
 	"delay-scheduler/offset"
 )
 
-// decisionMonitor passes an operator's decisions about held records ("scheduler offsets accept") to the local
-// partitions.
+// decisionMonitor passes an operator's "scheduler offsets accept" to this process's partitions. That command decides whether to
+// send or drop the records that are held because they may have been delivered before.
 type decisionMonitor struct {
 	group     string
 	scheduler Scheduler

@@ -49,7 +49,7 @@ func newGroupMonitor(c *config.Config, partitions func() []scheduler.PartitionSt
 	}
 }
 
-// watch keeps members up to date with the consumer group, and checks the group for problems at each update.
+// watch describes the consumer group repeatedly. Each response updates the Members, and is checked for problems.
 func (m *groupMonitor) watch(ctx context.Context, admin *kafka.Admin, members *Members) {
 	members.run(ctx, m.grace/3, func(ctx context.Context) preflight.Group {
 		limited, cancel := context.WithTimeout(ctx, checkTimeout)

@@ -27,14 +27,14 @@ type Members struct {
 	verdict    atomic.Pointer[verdict]
 }
 
-// verdict records which features all members of the consumer group support. It is valid for only one group generation,
-// because a member of an old version may join in the next.
+// verdict records which features all members of the consumer group support. It is valid for only one group generation, because a
+// member of an old version may join in the next generation.
 type verdict struct {
 	member          string
 	generation      int32
 	upgraded        bool
 	withoutProgress []string // the members that cannot use the progress topic
-	seats           []string // see inspect.Seats
+	seats           []string // the sorted names of all members; seat is this process's index among them, or -1
 	seat            int
 }
 
@@ -49,7 +49,8 @@ func (m *Members) MemberID() string { return m.membership().Member }
 // Size returns the last known number of members, or 0.
 func (m *Members) Size() int { return int(m.size.Load()) }
 
-// Seats returns the sorted names of the members and this one's index, if they are known for the current generation.
+// Seats returns the sorted names of the group's members, and this process's index among them. known is false until the group's
+// current generation has been described.
 func (m *Members) Seats() (names []string, own int, known bool) {
 	if v := m.current(); v != nil && v.seat >= 0 {
 		return v.seats, v.seat, true

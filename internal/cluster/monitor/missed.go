@@ -23,15 +23,18 @@ import (
 const (
 	missedInterval = 4 * time.Second
 	missedTimeout  = 30 * time.Second
-	// missedSettle is the time that a producer has to cancel in the record's partition too, and the partition's loop to read that.
+	// missedSettle is how long a poll waits before it looks for missed cancels. A producer may send a cancel to several
+	// partitions, and the cancel in the right partition needs time to arrive and be read.
 	missedSettle = time.Second
-	// One poll reads the last tailOffsets of at most maxTails partitions.
+	// One poll reads the last tailOffsets records of each of at most maxTails partitions.
 	tailOffsets, maxTails = 256, 16
-	// maxSuspectBytes limits the keys and names that are kept for one topic. Each suspect counts suspectBytes more.
+	// maxSuspectBytes limits the memory for one topic's suspected missed cancels. Each counts as its key and delay-name, plus
+	// suspectBytes of overhead.
 	maxSuspectBytes, suspectBytes = 256 << 10, 128
-	// maxProven is how many suspects of one topic are verified. Each costs a fetch, and so many are enough to tell the cause.
+	// maxProven is how many suspected missed cancels of one topic are verified. Each verification costs a fetch, and this many
+	// are enough to find the cause.
 	maxProven = 16
-	// missedReportedFor is how long a miss is still reported after its record was sent.
+	// missedReportedFor is how long a missed cancel is still reported after the record that it should have cancelled was sent.
 	missedReportedFor = 10 * time.Minute
 )
 
@@ -45,11 +48,12 @@ type sourceReader interface {
 
 // missedMonitor finds cancels and replacements that went to another partition than their pending record.
 //
-// A partition's loop cannot tell such a cancel from a late one, and the record may belong to another member. So the record's owner
-// reads the newest records of all partitions of the topic, and looks their names up in its own partitions. It reports a miss
-// only after it has read the pending record, so the result is exact for any partitioner. On a busy topic it sees only a sample.
+// Within its own partition, such a cancel looks like one that came too late, and the pending record may belong to another member.
+// So each member reads the newest records of all partitions of the topic, and looks for their delay-names among its own pending
+// records. It reports a miss only after it has fetched the pending record and compared the keys, so the result is exact for any
+// partitioner. On a busy topic it sees only a sample.
 //
-// The goroutine of run owns all fields but reported.
+// Only the goroutine of run may use the fields, except for the atomic field "reported".
 type missedMonitor struct {
 	partitions func(yield func(scheduler.PartitionStatus) bool)
 	holders    func(ctx context.Context, topic string, partition int32, names []scheduler.KeyedName) []int64
@@ -61,22 +65,23 @@ type missedMonitor struct {
 	reported atomic.Pointer[[]scheduler.Trouble]
 }
 
-// watchedTopic is a source in which this process has named records.
+// watchedTopic is a source topic in which this process has pending records with a delay-name.
 type watchedTopic struct {
 	name     string
-	named    []int32 // the local partitions with named records
-	count    int32   // all partitions
+	named    []int32 // this process's partitions that have pending records with a delay-name
+	count    int32   // the topic's partition count
 	tails    map[int32]tail
 	suspects []suspect
 }
 
-// tail says how far a partition was sampled, and in which poll.
+// tail holds the offset up to which a partition was searched for cancels, and the number of the poll that searched it.
 type tail struct {
 	next int64
 	poll int
 }
 
-// request is a cancel or a named record. Either should end the pending record with its key and name.
+// request is a cancel, or a record with a delay-name. It should cancel or replace the earlier pending record that has the same
+// key and delay-name.
 type request struct {
 	scheduler.KeyedName
 
@@ -85,12 +90,13 @@ type request struct {
 	kind      delay.EffectKind
 }
 
-// suspect is a request whose name a pending record in another partition has.
+// suspect is a cancel or replacement that may have missed its record: a record with the same delay-name is still pending in
+// another partition.
 type suspect struct {
 	request
 
 	record delay.Position
-	proven bool      // the record has the request's key, and is older
+	proven bool      // the pending record was fetched: it has the request's key and is older than the request
 	due    time.Time // the record's due time, once proven
 	sent   time.Time // when the record was first found to be due and no longer pending
 }
@@ -102,7 +108,7 @@ func (m *missedMonitor) troubles() []scheduler.Trouble {
 	return nil
 }
 
-// run polls until ctx ends. It sends no request while no local partition has named records.
+// run polls until ctx ends. It sends no request while this process has no pending record with a delay-name.
 func (m *missedMonitor) run(ctx context.Context, r sourceReader, interval time.Duration) {
 	m.topics = map[string]*watchedTopic{}
 	for wait.Sleep(ctx, interval) {
@@ -130,7 +136,7 @@ func (m *missedMonitor) poll(ctx context.Context, r sourceReader) {
 		m.log.Debug("the ends of the sources cannot be read", zap.Error(err))
 		return
 	}
-	for st := range m.partitions { // A partition that lags may not have read a record, or the cancel that did reach it.
+	for st := range m.partitions { // Skip a topic if one of its partitions lags here: a record, or a cancel in the right partition, may be unread.
 		if (st.NameBytes > 0 || st.Rebuilding) && st.Position < bounds[st.Topic][st.Partition].Stable {
 			delete(bounds, st.Topic)
 		}
@@ -144,7 +150,8 @@ func (m *missedMonitor) poll(ctx context.Context, r sourceReader) {
 	}
 }
 
-// watch updates m.topics from the local partitions, and returns the topics that have named records here.
+// watch updates m.topics from this process's partitions. It returns the topics in which this process has pending records with a
+// delay-name.
 func (m *missedMonitor) watch(now time.Time) []string {
 	named, local := map[string][]int32{}, map[delay.Position]bool{}
 	for st := range m.partitions {
@@ -162,7 +169,7 @@ func (m *missedMonitor) watch(now time.Time) []string {
 	}
 	for name, t := range m.topics {
 		if slices.ContainsFunc(named[name], func(p int32) bool { return !slices.Contains(t.named, p) }) {
-			for p, was := range t.tails { // Read them again, because their names were not looked up in that partition.
+			for p, was := range t.tails { // A partition newly has named records, so reread the recent cancels to compare them with those records.
 				t.tails[p] = tail{poll: was.poll}
 			}
 		}
@@ -194,13 +201,15 @@ func (t *watchedTopic) keep(wanted func(*suspect) bool) {
 	t.suspects = kept
 }
 
-// end notes that the record is no longer pending, and reports whether it may have been sent in spite of the request.
+// end notes that the suspect's record is no longer pending. It reports whether that record may have been sent although it should
+// have been cancelled or replaced.
 func (s *suspect) end(now time.Time) bool {
 	s.sent = now
 	return s.proven && !now.Before(s.due)
 }
 
-// readTails returns, by topic, the newest requests of the partitions that have waited longest to be read.
+// readTails returns the newest cancels and replacements, by topic. It reads at most maxTails partitions, beginning with those
+// that were read longest ago.
 func (m *missedMonitor) readTails(ctx context.Context, r sourceReader, bounds map[string]map[int32]kafka.Bounds) map[string][]request {
 	var unread []delay.Position
 	for name, partitions := range bounds {
@@ -237,7 +246,8 @@ func (m *missedMonitor) readTails(ctx context.Context, r sourceReader, bounds ma
 	return requests
 }
 
-// lookUp drops the suspects whose records have ended, and adds one for each request whose name is pending in another partition.
+// lookUp adds a suspect for each cancel or replacement whose delay-name is pending in another partition. It also drops earlier
+// suspects whose records are no longer pending, unless such a record may have been sent by mistake.
 func (m *missedMonitor) lookUp(ctx context.Context, t *watchedTopic, requests []request, now time.Time) {
 	names := make([]scheduler.KeyedName, len(requests))
 	for i := range requests {
@@ -267,7 +277,8 @@ func (m *missedMonitor) lookUp(ctx context.Context, t *watchedTopic, requests []
 			if rest = rest[1:]; at < 0 {
 				return s.end(now)
 			}
-			// At another offset, the record was carried or replaced. Verifying it again tells which.
+			// If the delay-name is now at another offset, the record was copied by carry or replaced. Verify it again to tell
+			// which.
 			s.record.Offset, s.proven = at, s.proven && at == s.record.Offset
 			return true
 		})
@@ -280,8 +291,8 @@ func (m *missedMonitor) lookUp(ctx context.Context, t *watchedTopic, requests []
 	}
 }
 
-// trim keeps one suspect for each record, within maxSuspectBytes. It puts the proven ones first and then the newest, because
-// only a request that is newer than the record counts.
+// trim keeps one suspect for each pending record, within maxSuspectBytes. It prefers verified suspects, and then the newest,
+// because a cancel applies only to a record that is older than the cancel.
 func (t *watchedTopic) trim() {
 	unproven := slices.DeleteFunc(slices.Clone(t.suspects), func(s suspect) bool { return s.proven })
 	slices.SortStableFunc(unproven, func(a, b suspect) int { return cmp.Compare(b.timestamp, a.timestamp) })
@@ -296,7 +307,8 @@ func (t *watchedTopic) trim() {
 	})
 }
 
-// verify reads the records of some suspects, and drops those that the request was not meant for.
+// verify fetches the pending records of some suspects. It drops a suspect if the record has another key than the cancel or
+// replacement, or is not older than it.
 func (m *missedMonitor) verify(ctx context.Context, r sourceReader, t *watchedTopic) {
 	source := m.source(t.name)
 	parser, left := delay.NewParser(t.name, source.Rules), maxProven-len(t.proven())
@@ -317,7 +329,8 @@ func (t *watchedTopic) proven() []suspect {
 	return slices.DeleteFunc(slices.Clone(t.suspects), func(s suspect) bool { return !s.proven })
 }
 
-// describe returns the detail of the degraded reason, or "" if nothing was missed. It has no key or name, which may be confidential.
+// describe returns the health message about the topic's missed cancels, or "" if there are none. The message has no record key or
+// delay-name, because those may be confidential.
 func (t *watchedTopic) describe() string {
 	misses := t.proven()
 	if len(misses) == 0 {

@@ -22,8 +22,8 @@ const (
 	// checkGap is the shortest time between cluster checks that an operator requests. Each check fetches from every partition.
 	checkGap = 5 * time.Second
 
-	// rebuildTimeout limits how long the first cluster check waits at startup for the partitions to load their pending records. The
-	// wait keeps the check from slowing the load. It is short, because the check may explain why a load is slow.
+	// rebuildTimeout limits how long the first cluster check waits for the partitions to load their pending records. Waiting
+	// keeps the check from slowing that load. The limit is short, because the check may explain why a load is slow.
 	rebuildTimeout = 5 * time.Second
 )
 

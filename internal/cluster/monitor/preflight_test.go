@@ -19,7 +19,7 @@ import (
 
 func yes() bool { return true }
 
-func TestFirstClusterCheckWaitsForRebuild(t *testing.T) {
+func TestFirstClusterCheckWaitsForPartitionsToLoad(t *testing.T) {
 	for name, tc := range map[string]struct{ over, checked time.Duration }{
 		"short": {time.Second, time.Second}, "long": {time.Hour, rebuildTimeout},
 	} {
@@ -42,7 +42,7 @@ func TestFirstClusterCheckWaitsForRebuild(t *testing.T) {
 	}
 }
 
-func TestRebuildEndsOnlyWhenAllPartitionsAreRead(t *testing.T) {
+func TestRebuiltRequiresAllAssignedPartitionsLoaded(t *testing.T) {
 	read, reading := scheduler.PartitionStatus{}, scheduler.PartitionStatus{Rebuilding: true}
 	require.True(t, rebuilt(0, nil))
 	require.True(t, rebuilt(2, []scheduler.PartitionStatus{read, read}))

@@ -24,14 +24,15 @@ const (
 	retentionInterval  = time.Minute     // often enough, because the warning comes an hour before deletion
 	retentionFirstPoll = 2 * time.Second // gives newly assigned partitions time to read their records
 	retentionTimeout   = 20 * time.Second
-	// carryPolls is how many times per retention.ms the monitor fetches the oldest pending record of a source with carry
-	// (at most once a second). With rarer polls, it would warn about an old record that carry has already copied.
+	// carryPolls is how many times per retention.ms the monitor fetches the oldest pending record of a source with carry (at most
+	// once a second). Carry copies old records to the end of the log, so with rarer polls the monitor would warn about a record
+	// that has already been copied.
 	carryPolls = 32
 )
 
-// retentionMonitor reports the assigned partitions whose pending records Kafka may delete. The
-// partition loops count the records that would be deleted before they are due. An overdue or held
-// record may be deleted too, so the monitor also fetches each partition's oldest pending record.
+// retentionMonitor reports the assigned partitions whose pending records Kafka's retention may delete. Each partition's loop
+// counts only the records that would be deleted before they are due. A record that is overdue or waits for an operator may be
+// deleted too, so the monitor also fetches each partition's oldest pending record.
 type retentionMonitor struct {
 	sources    *setup.Sources
 	partitions iter.Seq[scheduler.PartitionStatus]
@@ -113,8 +114,8 @@ func (m *retentionMonitor) poll(ctx context.Context, admin *kafka.Admin, due fun
 	m.oldest = next
 }
 
-// pollTopic finds the oldest pending record of each partition of a topic, and stores it in the result map. It fetches
-// from the offsets in the from map, but reuses the previous poll's record if the offset is unchanged.
+// pollTopic stores the oldest pending record of each partition of a topic in next. It fetches the record at from[partition], or
+// reuses the previous poll's record if that offset is unchanged.
 func (m *retentionMonitor) pollTopic(ctx context.Context, admin *kafka.Admin, topic string, from map[int32]int64, next map[topicPartition]oldestRecord) error {
 	unread := map[int32]int64{}
 	for p, at := range from {

@@ -68,8 +68,8 @@ func (r *RetentionCache) Of(topic string) time.Duration {
 	return entry.retention
 }
 
-// unreadable returns a warning if a topic's retention.ms has been unreadable for too long for carry to rely on
-// it, or "".
+// unreadable returns a warning if a topic's retention.ms has been unreadable for too long, or else "". Carry needs the value to
+// copy pending records before Kafka deletes them.
 func (r *RetentionCache) unreadable(topic string, now time.Time) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()

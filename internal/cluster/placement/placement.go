@@ -23,15 +23,17 @@ func (r rule) partition(key []byte) int32 {
 	return delay.PartitionerNamed(r.partitioner).Place("", nil).Partition(key, r.count)
 }
 
-// Split is a pair of rules that can put one key into two partitions. The second rule has the topic's current partition count.
+// Split is a way in which one key can reach two partitions: two partitioners, or one partitioner with two partition counts. The
+// field "second" has the topic's current partition count.
 type Split struct{ first, second rule }
 
-// Grown reports whether the rules differ in their partition count, and not in their partitioner.
+// Grown reports whether the split is caused by added partitions, as opposed to two different partitioners.
 func (s Split) Grown() bool { return s.first.count != s.second.count }
 
 func (s Split) String() string {
 	if s.Grown() {
-		// Keys often fit several earlier counts: those of partition 0 of 4 are also in partition 0 of 2.
+		// Do not name the earlier count, because the keys often fit several: a key in partition 0 of 4 is also in partition 0 of
+		// 2.
 		return fmt.Sprintf("the topic grew to %d partitions", s.second.count)
 	}
 	return fmt.Sprintf("producers use different partitioners (%s and %s)", s.first.partitioner, s.second.partitioner)
@@ -57,7 +59,8 @@ type Pair struct {
 	A, B int32
 }
 
-// Cause says why each pair's key reached two partitions of a topic that has count of them. It is as precise as the pairs allow.
+// Cause explains why the keys in pairs each reached two partitions; count is the topic's partition count. If the pairs do not
+// single out one cause, the text names both: added partitions, or different partitioners.
 func Cause(pairs []Pair, count int32) string {
 	fitting := slices.DeleteFunc(splits(count), func(s Split) bool {
 		return slices.ContainsFunc(pairs, func(p Pair) bool {
@@ -66,14 +69,15 @@ func Cause(pairs []Pair, count int32) string {
 		})
 	})
 	fitting = slices.CompactFunc(fitting, func(a, b Split) bool { return a.String() == b.String() })
-	// A single key often fits a Split by chance.
+	// Name one cause only if there are enough pairs to rule out a coincidence. A single key often fits a cause by chance.
 	if len(fitting) == 1 && math.Pow(2/math.Pow(float64(count), 2), float64(len(pairs)))*float64(len(splits(count))) < maxChance {
 		return fitting[0].String()
 	}
 	return "partitions were added, or producers use different partitioners"
 }
 
-// maxChance is the highest accepted probability that keys from an unknown partitioner fit some Split.
+// maxChance is the highest accepted probability of a false diagnosis, in which keys from an unknown partitioner happen to fit a
+// Split.
 const maxChance = 1e-3
 
 // Placed is a key and the partition that it was written to.
@@ -82,8 +86,9 @@ type Placed struct {
 	Partition int32
 }
 
-// Detect returns the Split that placed a sample of keys in a topic that has count partitions. It finds none if one known partitioner
-// with that count placed them all, if an unknown one did, or if the sample is too small to tell.
+// Detect reports whether a sample of keys was partitioned in two ways, and returns those ways. count is the topic's partition
+// count. found is false if one known partitioner with that count explains all keys, if an unknown partitioner was used, or if the
+// sample is too small to tell.
 func Detect(sample []Placed, count int32) (_ Split, found bool) {
 	for _, name := range Partitioners() {
 		if r := (rule{name, count}); (Split{r, r}).chance(sample) >= 0 {
@@ -99,7 +104,8 @@ func Detect(sample []Placed, count int32) (_ Split, found bool) {
 	return Split{}, false
 }
 
-// chance returns the probability that the sample's keys would fit s if they were placed at random, or -1 if a key does not fit.
+// chance returns the probability that randomly partitioned keys would all land in one of the two partitions that s allows. It
+// returns -1 if a key of the sample is in neither partition.
 func (s Split) chance(sample []Placed) float64 {
 	chance, seen := 1.0, map[string]bool{}
 	for _, p := range sample {

@@ -30,7 +30,7 @@ const (
 	// joinTimeout is how long an outage of the progress topic may delay the first join of the group. It
 	// outlasts the leader election after a broker's crash.
 	joinTimeout = 15 * time.Second
-	// lossGrace is how long the progress topic may be missing or forbidden before this member gives it up. Giving it up is costly,
+	// lossGrace is how long the progress topic may be missing or forbidden before this member stops using it. Stopping is costly,
 	// because every member then rereads its source partitions. If kafka.metadata_refresh is shorter, that is used instead.
 	lossGrace = 30 * time.Second
 	// lossReported is how long the member stays degraded after it stops using the progress topic. It is long
@@ -181,7 +181,7 @@ func (m *Member) observe(err error, overdue bool, now time.Time) (urgent bool) {
 	defer m.mu.Unlock()
 	capable, required, decided := m.capable.Load(), m.config.RequiresProgressTopic(), m.isDecided()
 	if err != nil && capable && !isRefusal(err) {
-		return true // Keep using the progress topic during a broker outage, which each source partition reports itself.
+		return true // Keep using the progress topic during a broker outage. The source partitions report the outage themselves.
 	}
 	first, grace := m.problem == nil, min(lossGrace, m.refresh())
 	if m.problem = err; first {
@@ -208,9 +208,9 @@ func (m *Member) observe(err error, overdue bool, now time.Time) (urgent bool) {
 			m.capable.Store(false)
 		}
 	case now.Sub(m.lost) >= grace:
-		// Tell the group that this member can no longer use the progress topic, which starts a rebalance. This waits for
-		// the grace period, so that all affected members first learn to commit without that topic. Otherwise their last
-		// commits would fail, and partitions would move with outdated commits.
+		// Tell the group that this member can no longer use the progress topic, which starts a rebalance. The grace period first
+		// gives all affected members time to switch to commits without that topic. Otherwise their last commits before the
+		// rebalance would fail, and the partitions' new owners would start from outdated commits.
 		m.announce(false)
 	}
 	if !decided {

@@ -61,7 +61,7 @@ func Announcement(c *config.Config) map[string]string {
 	var limits []any
 	for _, limit := range c.Targets.Limits {
 		limits = append(limits, set(limit.Topics), limit.Rate)
-		if limit.Period() != time.Second { // A rate for one second keeps the digest that 0.2.0 computes.
+		if limit.Period() != time.Second { // Hash the period only if it is not one second, so that the digest stays equal to version 0.2.0's.
 			limits = append(limits, limit.Per)
 		}
 	}

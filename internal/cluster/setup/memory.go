@@ -20,8 +20,8 @@ const outsideHeap = 44 << 20
 // dlqMemory is the memory for the DLQ service's fetch responses, buffered incidents and store.
 const dlqMemory = 96 << 20
 
-// The memory for schedules is that of one full partition: scheduleMemory for each schedule besides its record, and
-// scheduleBuffers for fetch responses and a batch of runs.
+// The estimate for recurring schedules assumes one partition that is filled to its limits. scheduleMemory is the overhead of one
+// schedule, on top of its record. scheduleBuffers covers fetch responses and one batch of records to write.
 const (
 	scheduleMemory  = 200
 	scheduleBuffers = 32 << 20
@@ -33,8 +33,8 @@ const DLQMemoryNeed = fixedMemory + dlqMemory
 const (
 	// FetchResponses is how many full fetch responses may be in memory at once.
 	FetchResponses = 3
-	// fetchShare sets the size of a fetch response: memory.budget / fetchShare. Each doubles when decompressed, so
-	// together they take about a fifth of the budget.
+	// fetchShare sets the size of a fetch response: memory.budget / fetchShare. A response doubles when decompressed, so
+	// FetchResponses of them take about a fifth of the budget.
 	fetchShare = 32
 	minFetch   = 1 << 20
 	maxFetch   = 16 << 20

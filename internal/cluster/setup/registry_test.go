@@ -17,7 +17,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestRegistryAuthentication(t *testing.T) {
+func TestSchemaRegistryAuthentication(t *testing.T) {
 	ca, file := testkafka.NewAuthority(t), filepath.Join(t.TempDir(), "secret")
 	pair, err := tls.LoadX509KeyPair(ca.Issue(t, "localhost").Files(t))
 	require.NoError(t, err)

@@ -11,8 +11,9 @@ import (
 	"delay-scheduler/kafka"
 )
 
-// securities maps a securityKey to its *sharedSecurity. Clients are created in many places, some periodically. They
-// share the last good contents of each file, and the tokens and tickets, whose issuers limit or bill requests.
+// securities caches one *sharedSecurity for each securityKey, because Kafka clients are created in many places, some
+// periodically. The clients thus share the last good contents of each credential file. They also share OAuth tokens and Kerberos
+// tickets, whose issuers limit or bill requests.
 var securities sync.Map
 
 type securityKey struct {
@@ -25,7 +26,8 @@ type sharedSecurity struct {
 	log      *latestCore
 }
 
-// security returns the process's credentials for a configuration. They log to the latest logger that is not a no-op.
+// security returns the TLS and SASL credentials for k, which all clients of the process share. Their messages go to the logger of
+// the latest call that did not pass a no-op logger.
 func security(k config.Kafka, log *zap.Logger) *kafka.Security {
 	key := securityKey{k.TLS, k.SASL}
 	found, ok := securities.Load(key)

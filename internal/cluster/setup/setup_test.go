@@ -27,7 +27,7 @@ func TestConfigHashIgnoresCircuitBreaker(t *testing.T) {
 
 // Records for a target that has become a source are dead-lettered. The commit's fingerprint must reflect that, or a
 // restarted scheduler would assume that it had already dead-lettered them.
-func TestNewSourceChangesRefusalHashNotDueTimeHash(t *testing.T) {
+func TestNewSourceChangesValidationHashNotDueTimeHash(t *testing.T) {
 	of := func(also ...config.Source) uint64 {
 		c := config.Default()
 		c.Sources = append(c.Sources, also...)
@@ -69,7 +69,7 @@ func TestEachSettingIsHashedSeparately(t *testing.T) {
 	}
 }
 
-func TestAnnouncementTellsPeriodsApart(t *testing.T) {
+func TestJoinMetadataHashesRateLimitPeriod(t *testing.T) {
 	digest := func(per time.Duration) map[string]string {
 		c := config.Default()
 		c.Targets.Limits = []config.TargetLimit{{Topics: []string{"a"}, Rate: 5, Per: per}}

@@ -11,9 +11,11 @@ import (
 type Effect struct {
 	delay.Effect
 
-	// Scoped is the record's delay-name or delay-cancel, with its scope.
+	// Scoped identifies the name in the record's delay-name or delay-cancel header, and says whether that name applies only to
+	// records with the same key.
 	Scoped Name
-	// Cancelled lists the offsets that a valid control record cancels. It is nil for other records.
+	// Cancelled lists the offsets that the record cancels, if it is a valid control record (a cancel by offset). Otherwise it is
+	// nil.
 	Cancelled []int64
 	// Origin is the offset and timestamp with which the record was first written. They differ from
 	// the record's own only for a carried copy.
@@ -28,10 +30,10 @@ type Effect struct {
 // Origin is the offset and the timestamp in a record's delay-id.
 type Origin struct{ Offset, Timestamp int64 }
 
-// Reader reads the records of one partition as its owner does.
+// Reader interprets the records of one partition in the same way as the scheduler that owns the partition.
 type Reader struct {
 	TopicID  offset.TopicID
-	Readings offset.Readings // from offset.Set.Readings
+	Readings offset.Readings // which header rules apply at which offsets, according to the commit
 }
 
 // NewParser returns a parser for the partition's records.
@@ -41,7 +43,7 @@ func (r Reader) NewParser(topic string, rules *delay.Rules) *delay.Parser {
 	return p
 }
 
-// EffectOf returns the effect of a record.
+// EffectOf returns which earlier records rec cancels or replaces.
 func (r Reader) EffectOf(rec *delay.Record) Effect {
 	id := r.TopicID
 	e := Effect{Effect: delay.EffectKeepingNulls(rec, r.Readings.NullsFrom()), Origin: Origin{rec.Offset, rec.Timestamp}}
@@ -69,6 +71,6 @@ func OriginOf(rec *delay.Record) Origin {
 	return Origin{rec.Offset, rec.Timestamp}
 }
 
-// IsCommand reports whether the record is a cancel or a valid control record. The scheduler neither
-// forwards nor dead-letters those.
+// IsCommand reports whether the record only cancels other records, by name or by offset. The scheduler neither forwards nor
+// dead-letters such a record.
 func (e *Effect) IsCommand() bool { return e.Kind == delay.Cancels || e.Cancelled != nil }

@@ -5,8 +5,9 @@ import (
 	"iter"
 )
 
-// Name stands for a delay-name, its record's key and its scope in memory. A record ends an earlier one with the same name
-// if they have the same key, or if both names are scoped to the partition. The zero value is that of an unnamed record.
+// Name is a hash of a record's delay-name and key, together with the name's scope: the key, or the whole partition
+// (sources[].names). A record cancels or replaces an earlier record with the same delay-name if they have the same key, or if
+// both names are scoped to the partition. A record without a delay-name has the zero Name.
 type Name struct {
 	alone, withKey nameHash
 	perKey         bool
@@ -22,7 +23,7 @@ func newName(name, key []byte, perKey bool) Name {
 	return Name{alone, nameHash{alone[0] ^ maphash.Bytes(seeds[2], key), alone[1] ^ maphash.Bytes(seeds[3], key)}, perKey}
 }
 
-// Name returns a name that all copies of one record share, and that no producer can use.
+// Name returns a synthetic Name that identifies a record and all its copies. It equals no Name made from a producer's header.
 func (o Origin) Name() Name {
 	return Name{withKey: nameHash{uint64(o.Offset), uint64(o.Timestamp)}, perKey: true}
 }
@@ -53,7 +54,7 @@ type holder struct {
 // Len returns the number of names.
 func (n *Names) Len() int { return len(n.holders) }
 
-// Set gives a name to the record at an offset. It ignores the name of an unnamed record.
+// Set notes that the record at the offset has the name. It does nothing for the zero Name.
 func (n *Names) Set(name Name, at int64) {
 	if name == (Name{}) {
 		return
@@ -64,7 +65,8 @@ func (n *Names) Set(name Name, at int64) {
 	n.holders[name.inScope()] = holder{at, name.withKey[0]}
 }
 
-// Holders yields the offsets of the records that a record with this name would end: at most one of each scope.
+// Holders yields the offsets of the records that a new record with this name would cancel or replace. There are at most two: one
+// whose name is scoped to its key, and one whose name is scoped to the partition.
 func (n *Names) Holders(name Name) iter.Seq[int64] {
 	return func(yield func(int64) bool) {
 		for _, hash := range [...]nameHash{name.withKey, name.alone} {
@@ -75,7 +77,7 @@ func (n *Names) Holders(name Name) iter.Seq[int64] {
 	}
 }
 
-// End removes the names of the records that Holders yields, and calls ended with the offset of each.
+// End removes the entries of the records that a new record with this name cancels or replaces, and calls ended with each offset.
 func (n *Names) End(name Name, ended func(at int64)) {
 	for _, hash := range [...]nameHash{name.withKey, name.alone} {
 		if h, found := n.reached(name, hash); found {

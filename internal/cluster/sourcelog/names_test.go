@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/internal/testing/testseed"
 )
 
-func TestNamesModel(t *testing.T) {
+func TestCancelByNameMatchesReferenceModel(t *testing.T) {
 	type use struct {
 		name, key byte
 		perKey    bool

@@ -12,8 +12,8 @@ type Rebuild struct {
 	TopicID     offset.TopicID
 	Fingerprint uint64      // the hash of the source's configuration
 	Set         *offset.Set // the commit's completed set; may be nil
-	// Extended must be set after reading an invalid record that has a header which version 0.1.0 ignores, such as
-	// delay-name. The Rebuild passes it on to offset.Tracker.MarkExtended.
+	// Extended must be set by the caller after it reads an invalid record with a header that version 0.1.0 ignores, such as
+	// delay-name. The method Tracker then calls offset.Tracker.MarkExtended.
 	Extended bool
 
 	tracker *offset.Tracker

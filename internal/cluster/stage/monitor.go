@@ -88,8 +88,8 @@ func (m *Monitor) poll(ctx context.Context, admin *kafka.Admin) ([]Stage, error)
 	return stages, nil
 }
 
-// ownedStages returns the stages whose offsets this member must poll. All stages of a business topic are
-// polled by one member: the owner of partition 0 of that business topic's first delay or retry topic.
+// ownedStages returns the topics whose offsets this member must poll. All topics that belong to one business topic are polled by
+// one member: the owner of partition 0 of the first delay or retry topic among them.
 func ownedStages(stages []Stage, claimed map[string]bool) []Stage {
 	first := map[string]string{}
 	for i := range stages {

@@ -54,7 +54,7 @@ func Read(ctx context.Context, c *config.Config, selected []string) ([]Stage, er
 	return stages, nil
 }
 
-// filter keeps the stages of every business topic that one of the given topics belongs to.
+// filter finds the business topics that the given topics belong to, and keeps only the stages of those business topics.
 func filter(stages []Stage, topics []string) ([]Stage, error) {
 	if len(topics) == 0 {
 		return stages, nil

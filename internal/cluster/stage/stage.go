@@ -35,7 +35,7 @@ type Stage struct {
 	Missing                bool     // the topic does not exist
 
 	group string        // the consumer group that reads a redelivery topic
-	delay time.Duration // a ladder topic's fixed delay, for sorting
+	delay time.Duration // the delay of a fixed-delay retry topic, for sorting
 }
 
 // GroupLag is a consumer group's lag on a topic.
@@ -83,7 +83,8 @@ func find(sources *setup.Sources, names []string) []Stage {
 	return all
 }
 
-// sourceStage classifies a source as a retry topic if it has a retry policy or is part of a ladder, else as a delay topic.
+// sourceStage classifies a source topic. It is a retry topic if it has a retry policy or is one of a series of fixed-delay retry
+// topics (a ladder). Otherwise it is a delay topic.
 func sourceStage(sources *setup.Sources, name string) Stage {
 	business, role := sources.Locate(name)
 	src := sources.Of(name)

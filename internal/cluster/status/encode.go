@@ -15,17 +15,18 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// These are the longest lists of a report. Encode halves them until the report fits.
+// These constants limit the lengths of the lists in a report. Encode halves the limits until the report fits in MaxReport.
 const (
 	maxTargets      = figures.MaxTargets
-	maxFailing      = 256 // lanes, outages and pauses
-	maxSameTroubles = 64  // with the same reason
-	// partitionsShrinkAt is the number of halvings after which partitions are left out too. They come last, because
-	// each of them is then unknown.
+	maxFailing      = 256 // for each of: targets with errors, open circuit breakers, paused targets
+	maxSameTroubles = 64  // degraded-health entries that have the same reason
+	// partitionsShrinkAt is how often the other lists are halved before the list of partitions is halved too. Partitions are
+	// dropped last, because readers show a dropped partition's state as unknown.
 	partitionsShrinkAt = 6
 )
 
-// collidingName matches the delay-name in the detail of a name collision. No other text of a report quotes a record.
+// collidingName matches the delay-name in the message about a name collision, so that the name can be removed. That message is
+// the only text in a report that quotes a record.
 var collidingName = regexp.MustCompile(`(?s) for the name .*: `)
 
 // Encode returns a report as a record value of at most MaxReport bytes.
@@ -55,7 +56,7 @@ func headOf(r *Report) *head {
 	return h
 }
 
-// first returns a copy of the first n items, and notes in b what that leaves out.
+// first returns a copy of the first n items. If there are more, it notes in b.Truncated how many were left out.
 func first[T any](b *body, what string, items []T, n int) []T {
 	if len(items) > n {
 		b.Truncated = append(b.Truncated, fmt.Sprintf("%d of %d %s", len(items)-n, len(items), what))
@@ -63,7 +64,8 @@ func first[T any](b *body, what string, items []T, n int) []T {
 	return slices.Clone(items[:min(len(items), n)])
 }
 
-// bodyOf returns a body that shares no text field with r. Its lists are halved shrink times.
+// bodyOf converts r into the second line of a status record, with the list limits halved shrink times. It copies the lists, so
+// that cleaning their text does not change r.
 func bodyOf(r *Report, shrink int) *body {
 	b := &body{
 		Host: r.Host, Listen: r.Listen, Version: r.Version, Started: r.Started.UTC(), At: r.At.UTC(), Store: r.Store,
@@ -90,7 +92,8 @@ func bodyOf(r *Report, shrink int) *body {
 	return b
 }
 
-// addTroubles keeps at most limit troubles of each reason, so that a frequent reason hides no other.
+// addTroubles adds the reasons why the process is degraded. It keeps at most limit entries for each reason, so that a frequent
+// reason does not crowd out the others.
 func (b *body) addTroubles(all []scheduler.Trouble, limit int) {
 	seen := map[string]int{}
 	for _, t := range all {

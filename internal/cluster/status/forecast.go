@@ -12,19 +12,22 @@ import (
 )
 
 const (
-	// A report waits this long for a new forecast before it takes the previous one; less if a page waits for it.
+	// forecastWait is how long a report waits for a new count of the pending records before it uses the previous count.
+	// watchedWait applies instead if a reader, such as a console page, is waiting for the report.
 	forecastWait, watchedWait = 500 * time.Millisecond, 50 * time.Millisecond
 
 	forecastTimeout = 10 * time.Second
-	// While records come and go, counting takes at most one part in forecastShare of the time, unless somebody watches.
+	// While the pending records change and no reader is waiting, the pause between two counts is forecastShare times the duration
+	// of the last count, but between leastForecastGap and longestForecastGap.
 	forecastShare      = 500
 	leastForecastGap   = time.Second
 	longestForecastGap = 15 * time.Second
-	// idleForecastGap applies while nothing changes and nothing is due soon.
+	// idleForecastGap is the pause between two counts while the pending records do not change and none is due soon.
 	idleForecastGap = time.Minute
 )
 
-// forecaster decides when pending records are counted. A count wakes every partition's loop, so it is rarer than a report.
+// forecaster caches the forecast, which counts the pending records by due time, and decides when to count again. Counting wakes
+// every partition's loop, so it is not done for every status report.
 type forecaster struct {
 	count func(context.Context) (*figures.Forecast, error)
 	seed  maphash.Seed
@@ -36,7 +39,8 @@ type forecaster struct {
 	counting chan struct{} // closed when the running count ends; nil if none runs
 }
 
-// fingerprint has a hash of which partitions a process owns, and one of their state.
+// fingerprint shows whether a forecast is out of date. owned hashes the set of partitions that the process owns, and state hashes
+// their record counts and end offsets.
 type fingerprint struct{ owned, state uint64 }
 
 type counted struct {
@@ -50,7 +54,7 @@ func newForecaster(count func(context.Context) (*figures.Forecast, error)) *fore
 	return &forecaster{count: count, seed: maphash.MakeSeed(), wake: make(chan struct{}, 1)}
 }
 
-// get returns a forecast of exactly these partitions, or nil if there is none yet.
+// get returns the pending records of exactly these partitions, counted by due time. It returns nil if there is no such count yet.
 func (f *forecaster) get(ctx context.Context, partitions []Partition, watched bool) *figures.Forecast {
 	var now fingerprint
 	pending, rebuilding := 0, 0
@@ -101,7 +105,7 @@ func (c *counted) outdated(now fingerprint, watched bool) bool {
 	case watched:
 		return age >= leastForecastGap
 	case c.state == now.state && c.forecast != nil && slices.Max(c.forecast.Hour.Counts[:3]) == 0:
-		return age >= idleForecastGap // Until then, no record enters the forecast's first minute.
+		return age >= idleForecastGap // Nothing is due in the next minutes, so the per-second counts stay zero for that long.
 	}
 	return age >= min(max(c.took*forecastShare, leastForecastGap), longestForecastGap)
 }
@@ -115,16 +119,16 @@ func (f *forecaster) run(ctx context.Context) {
 		}
 		began := time.Now()
 		limited, cancel := context.WithTimeout(ctx, forecastTimeout)
-		forecast, _ := f.count(limited) // It fails only for a stuck partition, which is a degraded reason.
+		forecast, _ := f.count(limited) // Ignore the error: counting fails only for a stuck partition, which the health check reports.
 		cancel()
 		f.mu.Lock()
 		f.last = counted{f.wanted, forecast, time.Now(), time.Since(began)}
 		if forecast != nil && forecast.At.Before(began.Truncate(time.Second)) {
-			f.last.state = 0 // The scheduler has returned an earlier count, which may predate the last change.
+			f.last.state = 0 // The count came from the scheduler's cache and may miss the last change, so mark it as outdated.
 		}
 		close(f.counting)
 		f.counting = nil
 		f.mu.Unlock()
-		wait.Sleep(ctx, leastForecastGap) // The scheduler would return the same count, even after a rebalance.
+		wait.Sleep(ctx, leastForecastGap) // Any sooner, the scheduler would return its cached count, even after a rebalance.
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// A record's value is two lines of JSON, a head and a body. The history needs only the head, which is cheap to parse.
-// docs/reference/protocol.md describes the format. A new field or column needs no new version.
+// A status record's value is two lines of JSON, a head and a body. The history for the charts needs only the head, which is cheap
+// to parse. docs/reference/protocol.md describes the format. Adding a field or column does not change formatVersion.
 const (
 	formatVersion = 1
 	// MaxReport is the largest record value, in bytes.
@@ -24,14 +24,14 @@ const (
 	maxName       = 300  // bytes of an id or a name
 	maxText       = 1000 // bytes of an error's text
 
-	// These bounds are far above real values, and low enough that no sum overflows.
+	// These are upper bounds for the numbers in a report. They are far above real values, and low enough that no sum overflows.
 	maxCount  = 1 << 36
-	maxTotal  = 1 << 50 // bytes, and records since the start
+	maxTotal  = 1 << 50 // for byte sizes, and for record counts since the process started
 	maxMillis = 1 << 43
 	maxInt    = 1<<63 - 1
 )
 
-// head is the first line. Every later version keeps its first four fields.
+// head is the first line of a status record. Future format versions must keep its first four fields.
 type head struct {
 	Version    int     `json:"v"`
 	Group      string  `json:"group"`
@@ -44,7 +44,7 @@ type head struct {
 	Total      []int64 `json:"total"` // see periodRow
 }
 
-// body is the second line.
+// body is the second line of a status record. It holds the rest of the Report.
 type body struct {
 	Host        string               `json:"host"`
 	Listen      string               `json:"listen,omitempty"`
@@ -142,7 +142,8 @@ var columnBounds = [columns][2]int64{
 	colHeldRecords: {0, maxCount}, colHeldFrom: {-1, maxInt}, colHeldBelow: {-1, maxInt}, colHeldDue: {-maxInt, maxInt},
 }
 
-// periodRow returns a period's length in ms, its forwarded records, its dead letters, and then its histogram.
+// periodRow encodes a period as numbers: its length in ms, the forwarded count, the dead-lettered count, and the buckets of its
+// lateness histogram.
 func periodRow(p *figures.Period) []int64 {
 	row := []int64{max(p.Length.Milliseconds(), 0), max(p.Forwarded, 0), max(p.DeadLettered, 0)}
 	for _, n := range p.Within {

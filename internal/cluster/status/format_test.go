@@ -103,7 +103,7 @@ func TestReportHasNoDelayName(t *testing.T) {
 	require.NotContains(t, value, "card")
 }
 
-func TestBadReportsAreRefused(t *testing.T) {
+func TestInvalidReportsAreRejected(t *testing.T) {
 	good := string(encode(t, fullReport()))
 	for _, c := range []struct {
 		from, to string

@@ -17,7 +17,8 @@ const (
 	maxStepSamples = 256
 )
 
-// history keeps each process's last sample of every step. It is safe for concurrent use.
+// history holds the data for the charts: each process's last reported totals in every time step (historyStep). It is safe for
+// concurrent use.
 type history struct {
 	mu      sync.Mutex
 	steps   map[int64]map[string]sample // by the step's number since the epoch, and by process
@@ -56,7 +57,7 @@ func (h *history) add(process string, at time.Time, s sample) {
 	}
 }
 
-// forget removes the samples of processes.
+// forget removes all samples of the given processes.
 func (h *history) forget(processes map[string]bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -67,10 +68,11 @@ func (h *history) forget(processes map[string]bool) {
 	}
 }
 
-// points returns the complete steps of the hour before now, for one process or, if only is empty, for all.
+// points returns one chart point for each finished time step in the hour before now. It covers the process named by only, or all
+// processes if only is empty.
 //
-// A sample counts from a process's second step on. The first has nothing to be compared with, and this keeps a single
-// forged record out of the charts even after it is too late to ask the coordinator about it.
+// A process's first sample is skipped, because a point needs the difference between two totals. This also keeps a single forged
+// record out of the charts, even if it is too old to be checked against the group's current members.
 func (h *history) points(only string, now time.Time) (points []Point) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -94,14 +96,15 @@ func (h *history) points(only string, now time.Time) (points []Point) {
 			previous[process] = s.total
 		}
 		if len(periods) > 0 {
-			// Only the latest generation counts, because an earlier one may have had the same partitions.
+			// Count only the pending records of the latest group generation. Reports from before a rebalance may cover the same
+			// partitions.
 			points = append(points, Point{sumPeriods(periods, time.UnixMilli((n+1)*historyStep.Milliseconds()).UTC()), int(pending[generation])})
 		}
 	}
 	return points
 }
 
-// since returns what was counted between two totals.
+// since returns the difference between two running totals of one process.
 func since(to, from *figures.Period) figures.Period {
 	p := figures.Period{Length: max(to.Length-from.Length, 0), Forwarded: max(to.Forwarded-from.Forwarded, 0), DeadLettered: max(to.DeadLettered-from.DeadLettered, 0)}
 	for i := range p.Within {
@@ -110,8 +113,8 @@ func since(to, from *figures.Period) figures.Period {
 	return p
 }
 
-// sumPeriods adds up the periods of several processes. Their lengths differ, so the result gets the length at which its
-// rate is the sum of their rates.
+// sumPeriods adds up the counts of several processes. Their periods differ in length, so the result's Length is chosen such that
+// its records per second equal the sum of the processes' records per second.
 func sumPeriods(all []figures.Period, end time.Time) figures.Period {
 	sum, rate := figures.Period{End: end}, 0.0
 	for i := range all {

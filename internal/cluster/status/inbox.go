@@ -9,10 +9,11 @@ import (
 )
 
 const (
-	// recentFor is how long an ignored record or a silent DLQ service is shown, and how far back a reader loads reports.
+	// recentFor is how far back a reader loads status reports. It is also how long the view goes on listing an ignored record, or
+	// a DLQ service that has stopped reporting.
 	recentFor = time.Minute
 
-	// These limits bound an inbox, whatever is written to the topic.
+	// These limits bound the memory for received reports, whatever is written to the status topic.
 	maxProcesses   = 1024
 	maxInboxBytes  = 16 << 20
 	maxRejections  = 512
@@ -24,10 +25,11 @@ type inbox struct {
 	group   string
 	clock   brokerClock
 	history *history
-	// end is the log end offset when reading began. The records from there on are read as soon as they are written.
+	// end is the status topic's log end offset when reading began. Records at or above it are "live": they are read as soon as
+	// they are written.
 	end int64
 
-	latest   map[string]*received // by reporter
+	latest   map[string]*received // by the result of Report.reporter
 	bytes    int
 	rejected map[rejection]rejections
 }
@@ -37,12 +39,13 @@ type received struct {
 	*Report
 	at            time.Time // the broker's timestamp
 	untimed       bool      // at is only the producer's timestamp, which does not prove that the report is current
-	offset, first int64     // of this report, and of the process's earliest
+	offset, first int64     // the offsets of this report and of the same process's earliest report
 	bytes         int
-	verified      bool // the coordinator has listed its member id
+	verified      bool // the writer's member id has been seen in a DescribeGroups response
 }
 
-// reporter identifies the writer of a report. It includes the member id, because that is what the coordinator confirms.
+// reporter returns the key that identifies the writer of a report. The key includes the member id, because only that id can be
+// checked against the consumer group's members.
 func reporter(process, member string) string { return process + " " + member }
 
 func (r *Report) reporter() string { return reporter(r.Process, r.Member) }
@@ -58,11 +61,13 @@ func newInbox(group string, end int64) *inbox {
 	return &inbox{group: group, end: end, history: newHistory(), latest: map[string]*received{}, rejected: map[rejection]rejections{}}
 }
 
-// add takes one record of the status topic.
+// add parses one record of the status topic. It updates the writer's latest report and the history, or notes why the record is
+// ignored.
 func (in *inbox) add(rec *delay.Record) {
 	live, at := rec.Offset >= in.end, time.UnixMilli(rec.Timestamp).UTC()
 	if !rec.AppendTime {
-		// The timestamp is the producer's, as on the embedded broker. A record is then as old as its arrival says.
+		// The timestamp was set by the producer, as on the embedded broker, and cannot be trusted. Use the arrival time instead
+		// if the record has just been written, or if its timestamp is in the future.
 		now := cmp.Or(in.clock.now(), time.Now().UTC())
 		if in.clock.observe(now, false); live || at.After(now) {
 			at = now
@@ -101,7 +106,7 @@ func (in *inbox) keep(r *received) {
 	}
 	in.latest[r.reporter()], in.bytes = r, in.bytes+r.bytes
 	for len(in.latest) > maxProcesses || in.bytes > maxInboxBytes {
-		// Evict the oldest report, but that of a member only if there is no other.
+		// Evict the oldest report whose writer is not known to be a group member. If there is none, evict the oldest of all.
 		var worst *received
 		for _, r := range in.latest {
 			if worst == nil || worst.verified && !r.verified || worst.verified == r.verified && r.offset < worst.offset {
@@ -119,7 +124,7 @@ func (in *inbox) remove(r *received) {
 
 func (in *inbox) reject(why rejection, at time.Time) {
 	if _, known := in.rejected[why]; !known && len(in.rejected) >= maxRejections {
-		why.member = "" // There are only a few reasons.
+		why.member = "" // Count by reason alone. That bounds the map, because there are only a few reasons.
 	}
 	all := in.rejected[why]
 	if all.count++; at.After(all.last) {
@@ -128,7 +133,8 @@ func (in *inbox) reject(why rejection, at time.Time) {
 	in.rejected[why] = all
 }
 
-// expire forgets what is no longer recent. It keeps a member's last report, which says who is silent since when.
+// expire drops the reports and rejection counts that are older than recentFor. It keeps the last report of each current group
+// member, so that the view can show when that member stopped reporting.
 func (in *inbox) expire(members map[string]*Member) {
 	now := in.clock.now()
 	for _, r := range in.latest {
@@ -139,13 +145,14 @@ func (in *inbox) expire(members map[string]*Member) {
 	maps.DeleteFunc(in.rejected, func(_ rejection, r rejections) bool { return now.Sub(r.last) >= recentFor })
 }
 
-// brokerClock estimates the broker's time from the records' timestamps, and between them with the monotonic clock.
-// So it needs no wall clock, and reports grow old even while nothing can be read.
+// brokerClock estimates the broker's current time: a record's timestamp, plus the monotonic time since that record was read. The
+// age of a report thus does not depend on this machine's wall clock, and keeps growing while Kafka cannot be read.
 type brokerClock struct {
-	at   time.Time // the broker's time at the moment read
+	at   time.Time // the broker's time at the local time in the field "read"
 	read time.Time
-	last time.Time // the timestamp of the latest live record
-	// live is true once a record was read as it was written. Until then, the real time may be much later.
+	last time.Time // the timestamp of the latest record that was read as soon as it was written
+	// live is true once a record has been read as soon as it was written. Until then the estimate rests on old records, and the
+	// broker's real time may be much later.
 	live bool
 }
 
@@ -156,7 +163,8 @@ func (c *brokerClock) now() time.Time {
 	return c.at.Add(time.Since(c.read))
 }
 
-// observe takes a record's timestamp. If the broker's clock has stepped back, as a new leader's may, it returns by how much.
+// observe updates the estimate from a record's timestamp. If the broker's clock has jumped back, as it may after a leader change,
+// observe returns the size of the jump.
 func (c *brokerClock) observe(at time.Time, live bool) (back time.Duration) {
 	now := c.now()
 	switch {
@@ -169,7 +177,8 @@ func (c *brokerClock) observe(at time.Time, live bool) (back time.Duration) {
 	case c.last.Sub(at) > time.Second:
 		back, now = now.Sub(at), at
 	default:
-		// The record was delayed, or the monotonic clock runs fast. Give way slowly, so that only the second has an effect.
+		// The timestamp is behind the estimate: either the record was delayed, or the local clock runs fast. Move the estimate
+		// back by at most 1% of the elapsed time. That corrects a fast clock, while one delayed record changes little.
 		now = now.Add(-min(now.Sub(at), time.Since(c.read)/100))
 	}
 	c.at, c.read = now, time.Now()

@@ -17,7 +17,7 @@ const (
 	maxIgnored  = 20
 )
 
-// description is the group as the coordinator last described it.
+// description is the last DescribeGroups response for the scheduler's consumer group, with the sizes of the source topics.
 type description struct {
 	kafka.GroupState
 	asked   time.Time      // when the request was sent; zero until one has succeeded
@@ -30,7 +30,7 @@ type inputs struct {
 	group       string
 	description description
 	inbox       *inbox // nil while the status topic is not loaded, or if local is set
-	local       string // see View.Local
+	local       string // why the status topic cannot be used; empty if it can
 	self        *Report
 	selfHistory *history
 	selfErr     string // why this process's reports cannot be written
@@ -49,7 +49,7 @@ type partitionKey struct {
 	number int32
 }
 
-// merge builds the view. It also expires the inbox.
+// merge combines the group's description and the members' reports into a View. It also drops old reports from the inbox.
 func merge(in inputs) *View {
 	d := &in.description
 	v := &View{Group: in.group, Now: time.Now().UTC(), State: d.State, Unreachable: d.err, history: in.selfHistory}
@@ -96,7 +96,7 @@ func shortID(id string) string {
 	return id
 }
 
-// addReports gives each member its latest report, and finds the DLQ services.
+// addReports attaches each group member's latest report to the view. It also lists the processes that run only the DLQ service.
 func (m *merger) addReports() {
 	in, v := m.inbox, m.view
 	in.expire(m.members)
@@ -105,7 +105,7 @@ func (m *merger) addReports() {
 		v.Now = now
 	}
 	described := now.Add(-time.Since(m.description.asked))
-	// The process that has reported for longest comes first, so that another cannot take over its member id.
+	// Begin with the process that has reported for longest. If two processes claim one member id, the later one is then ignored.
 	for _, r := range slices.SortedFunc(maps.Values(in.latest), func(a, b *received) int { return cmp.Compare(a.first, b.first) }) {
 		member, age := m.members[r.Member], max(now.Sub(r.at), 0)
 		switch {
@@ -118,7 +118,8 @@ func (m *merger) addReports() {
 			v.Services = append(v.Services, Member{ID: r.Process, Name: r.Host})
 			m.attach(&v.Services[len(v.Services)-1], r, age)
 		case member == nil:
-			// A member that has only just joined is not in the description yet, and one that has left is no surprise.
+			// The writer is not in the group. List its report as ignored, unless there is a normal explanation: the writer was a
+			// member before, has stopped, or may have joined after the group was described.
 			if !r.verified && !r.Stopped && r.at.Before(described) {
 				m.ignored[rejection{r.Member, "the coordinator does not list this member: it has left the group, or the report is forged"}]++
 				if age < SilentAfter && in.clock.live {
@@ -153,7 +154,8 @@ func (m *merger) attach(member *Member, r *received, age time.Duration) {
 		member.State = Silent
 		member.Why = fmt.Sprintf("its last report is %v old: it has crashed, hangs, or cannot reach Kafka", age.Round(time.Second))
 	case !m.inbox.clock.live || r.untimed:
-		// The report is among the topic's newest, but all may be old. The next record tells, or else the lack of one.
+		// The broker's current time is not known yet, so even the newest report may be old. Show the view as loading until a new
+		// record arrives, or until the report counts as too old.
 		member.State, member.Why, m.view.Loading = Silent, "the age of its report is not known yet", m.view.Unreachable == ""
 	default:
 		member.State, member.Why = Reporting, ""
@@ -177,8 +179,8 @@ func (m *merger) addSelf() {
 	}
 }
 
-// addPartitions counts each partition for one member. In a stable group that is the one that the coordinator names.
-// During a rebalance the coordinator names none, and the report of the latest generation wins.
+// addPartitions takes each partition's figures from exactly one member's report. In a stable group, that member is the owner
+// according to DescribeGroups. During a rebalance no owners are known, so the report with the latest generation wins.
 func (m *merger) addPartitions() {
 	v, d := m.view, &m.description
 	owners, stable := d.owners(), d.State == "Stable" && v.Unreachable == ""
@@ -197,7 +199,7 @@ func (m *merger) addPartitions() {
 		for _, p := range member.Report.Partitions {
 			switch key := (partitionKey{p.Topic, p.Partition}); {
 			case stable && owners[key] != member.ID:
-				if !member.Self && member.Report.Generation == reporting[0].Report.Generation { // An earlier generation had others.
+				if !member.Self && member.Report.Generation == reporting[0].Report.Generation { // A report from before a rebalance may rightly list other partitions.
 					m.ignored[rejection{member.ID, "the report lists partitions that are not assigned to this member"}] = 1
 				}
 			case !covered[key]:

@@ -96,8 +96,8 @@ func twoMembers(t *testing.T, test func(w *world, a, b *Report)) {
 	})
 }
 
-// TestMergeModel runs a group through random rebalances, crashes and forged reports.
-func TestMergeModel(t *testing.T) {
+// TestMergeUnderRandomRebalancesAndCrashes runs a group through random rebalances, crashes and forged reports.
+func TestMergeUnderRandomRebalancesAndCrashes(t *testing.T) {
 	random := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, map[string][]int32{})
@@ -179,7 +179,7 @@ func TestMergeModel(t *testing.T) {
 	})
 }
 
-func TestUnknownMembers(t *testing.T) {
+func TestMemberStateWithoutUsableReport(t *testing.T) {
 	twoMembers(t, func(w *world, a, b *Report) {
 		state := func() MemberState {
 			w.send(a)
@@ -246,7 +246,7 @@ func TestForgedReportsAreIgnoredWithReason(t *testing.T) {
 	})
 }
 
-func TestAgeFollowsBrokerClock(t *testing.T) {
+func TestReportAgeUsesBrokerClock(t *testing.T) {
 	twoMembers(t, func(w *world, a, b *Report) {
 		w.inbox.end = 2 // Both reports were written before the reader started, nobody knows how long.
 		w.send(a)
@@ -273,7 +273,7 @@ func TestAgeFollowsBrokerClock(t *testing.T) {
 	})
 }
 
-func TestProducerTimestampsProveNothing(t *testing.T) {
+func TestReportAgeDoesNotTrustProducerTimestamp(t *testing.T) {
 	twoMembers(t, func(w *world, a, b *Report) {
 		w.inbox.end = 2
 		send := func(r *Report, skew time.Duration) {
@@ -293,7 +293,7 @@ func TestProducerTimestampsProveNothing(t *testing.T) {
 	})
 }
 
-func TestViewWithoutTopic(t *testing.T) {
+func TestGroupViewWithoutStatusTopic(t *testing.T) {
 	twoMembers(t, func(w *world, a, _ *Report) {
 		in := w.inputs()
 		in.self, in.inbox, in.local = a, nil, "denied"
@@ -314,7 +314,7 @@ func TestViewWithoutTopic(t *testing.T) {
 	})
 }
 
-func TestFiguresAreMerged(t *testing.T) {
+func TestViewSumsFiguresOfAllMembers(t *testing.T) {
 	twoMembers(t, func(w *world, a, b *Report) {
 		a.Forecast.Minute.Counts[1], a.Forecast.Minute.Counts[20], a.Forecast.Hour.Counts[0] = 5, 7, 12
 		for i := range 20 {
@@ -357,7 +357,7 @@ func TestFiguresAreMerged(t *testing.T) {
 	})
 }
 
-func TestHistoryIsBounded(t *testing.T) {
+func TestChartHistorySizeIsBounded(t *testing.T) {
 	h, start := newHistory(), time.Now()
 	for step := range 400 {
 		for process := range 80 {

@@ -13,7 +13,8 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// These errors say why a record is ignored. They quote nothing, so that a forger cannot choose their text or number.
+// These errors say why a status record is ignored. They quote nothing from the record, so that forged records can neither inject
+// text nor create an unbounded number of different errors.
 var (
 	errHuge      = fmt.Errorf("the record has more than %d bytes", MaxReport)
 	errMalformed = errors.New("the record is not a status report")
@@ -22,11 +23,12 @@ var (
 	errRange     = errors.New("the report has an impossible number or name")
 )
 
-// parseHead returns a value's head, its Total and its body. After an error, the head still has the member id if that was readable.
+// parseHead parses the first line of a status record. It also returns the decoded head.Total, and the unparsed second line. Even
+// after an error, h has the member id if that was readable.
 func parseHead(value []byte, group string) (h head, total figures.Period, rest []byte, err error) {
 	line, rest, _ := bytes.Cut(value, []byte("\n"))
 	if err = errMalformed; len(line) <= maxHead {
-		err = json.Unmarshal(line, &h) // It fills the other fields even if one has changed its type.
+		err = json.Unmarshal(line, &h) // Unmarshal fills the other fields even if a newer format has changed one field's type.
 	}
 	h.Member = clean(h.Member, maxName)
 	var bounds validator
@@ -85,7 +87,8 @@ func parseBody(h *head, total figures.Period, line []byte) (*Report, error) {
 	if r.Forecast != nil {
 		r.Forecast.Partitions = len(r.Partitions)
 	}
-	// Nobody vouches for a DLQ service, so it must not add to the group's figures.
+	// A DLQ service is no member of the scheduler's group, so its report cannot be verified. It must not add to the group's
+	// figures.
 	v.require(!r.DLQOnly || len(r.Partitions)+len(r.Lanes)+len(r.Outages)+len(r.Limited)+len(r.Pauses) == 0 && h.Pending+total.Forwarded == 0)
 	if v.failed {
 		return nil, errRange

@@ -14,13 +14,13 @@ import (
 const (
 	// watchFor is how long a Reader goes on reading after the last call of View.
 	watchFor = 5 * time.Minute
-	// firstWait is how long after a Reader has begun to read View waits for the result.
+	// firstWait limits how long View waits for the first data, counted from when the Reader began to read.
 	firstWait   = 500 * time.Millisecond
 	loadingPoll = 20 * time.Millisecond
 )
 
-// Reader is a Source. It reads the group and the status topic only while somebody asks for the view, so an unwatched
-// process pays nothing for the reports of others.
+// Reader implements Source by reading the consumer group's description and the status topic. It reads only while View is being
+// called regularly, so a process does not fetch the other members' reports unless they are needed.
 type Reader struct {
 	config     *config.Config
 	self       *Writer
@@ -37,8 +37,8 @@ func NewReader(c *config.Config, self *Writer) *Reader {
 	return &Reader{config: c, self: self, wake: make(chan struct{}, 1)}
 }
 
-// Read returns the group's view once, with at most a minute of history. It creates nothing. It takes up to
-// Interval, or SilentAfter if no member reports any more. It fails if the group cannot be described.
+// Read returns the group's view once, with at most a minute of history. It does not create the status topic. It may wait up to
+// Interval for a new report, or SilentAfter if all members have stopped reporting. It fails if the group cannot be described.
 func Read(ctx context.Context, c *config.Config) (*View, error) {
 	r := NewReader(c, nil)
 	r.recentOnly = true
@@ -80,7 +80,8 @@ func (r *Reader) View(ctx context.Context) *View {
 	}
 }
 
-// Quiet reports whether nobody asks for the view, and a broker has acknowledged the process's latest report.
+// Quiet reports whether status reporting is idle and healthy: View has not been called lately, and a broker has recently
+// acknowledged a report of this process.
 func (r *Reader) Quiet() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -88,7 +89,7 @@ func (r *Reader) Quiet() bool {
 	return r.watch == nil && last != nil && time.Since(*last) < Interval+leastGap
 }
 
-// Run does the reading that View asks for, until ctx ends.
+// Run starts reading from Kafka when View is called, and stops watchFor after the last call. It returns when ctx ends.
 func (r *Reader) Run(ctx context.Context) {
 	for {
 		select {

@@ -13,12 +13,13 @@ import (
 const (
 	// Interval is the time between two reports of a process. A change of its health is reported at once.
 	Interval = 2 * time.Second
-	// SilentAfter is the age at which a report stops counting. It allows for two missed reports.
+	// SilentAfter is the age at which a report is out of date, so that its member's state is unknown. It allows for two missed
+	// reports.
 	SilentAfter = 6 * time.Second
 )
 
-// Report is what one process says about itself. It has no keys, delay-names or payloads. Its text comes from another
-// process and is not to be trusted.
+// Report is the health and the figures that one process writes to the status topic. It has no record keys, delay-names or
+// payloads. Treat its text as untrusted, because it comes from another process.
 type Report struct {
 	Group      string
 	Process    string // random, and new at each start
@@ -32,7 +33,8 @@ type Report struct {
 	Version string
 	Started time.Time
 	At      time.Time // when the report was made, by the process's clock; it never decides the report's age
-	// Store identifies the process's dead-letter store, and is empty if it has none. Processes that share a store have the same.
+	// Store is the id of the process's dead-letter store, or empty if it has none. Processes that share a store report the same
+	// id.
 	Store       string
 	DeadLetters *DeadLetters // nil if the process does not run the DLQ service
 
@@ -43,10 +45,10 @@ type Report struct {
 
 	Used, Budget int64 // the use of memory.budget and its limit, in bytes
 	Partitions   []Partition
-	Forecast     *figures.Forecast // nil: not known
+	Forecast     *figures.Forecast // the pending records, counted by due time; nil if not known
 	// Recent covers about the last minute, and Total the time since the start.
 	Recent, Total figures.Period
-	Lanes         []forward.LaneStatus // only those with a current or past error
+	Lanes         []forward.LaneStatus // the send queues, by target, that have or had an error
 	Outages       []monitor.Outage
 	Limited       map[string]int // by target, the due records that wait for a pause or a rate limit
 	Pauses        state.Pauses
@@ -59,7 +61,7 @@ type Report struct {
 type DeadLetters struct {
 	Open   int64  `json:"open"`
 	Groups int64  `json:"groups"`           // error groups with open dead letters
-	Err    string `json:"error,omitempty"`  // why they cannot be counted
+	Err    string `json:"error,omitempty"`  // why the dead letters cannot be counted
 	Behind string `json:"behind,omitempty"` // which topics the store has not read to their end
 }
 

@@ -13,7 +13,8 @@ import (
 	"delay-scheduler/internal/targets/state"
 )
 
-// Sum computes the merged fields from Members, Services, Partitions and Uncovered. A Source has already called it.
+// Sum computes Totals, Forecast, Targets and the other group-wide fields from Members, Services, Partitions and Uncovered. A view
+// that comes from a Source is already summed.
 func (v *View) Sum() {
 	v.sumPartitions()
 	v.Forecast, v.Pauses, v.Troubles, v.History = figures.NewForecast(v.Now), state.Pauses{}, nil, nil
@@ -34,7 +35,8 @@ func (v *View) Sum() {
 		recent = append(recent, r.Recent)
 		maps.Copy(v.Pauses, r.Pauses)
 		targets.addFailures(&m)
-		// A report does not split these counts by partition. If one has moved, they would count its records twice.
+		// A report's backlogs and forecast are totals over all its partitions. Skip them if one of those partitions has moved to
+		// another member, because that partition's records would be counted twice.
 		whole := m.Totals.Partitions == len(r.Partitions)
 		if whole {
 			targets.addBacklogs(r)

@@ -53,7 +53,7 @@ func (t *topicWriter) append(ctx context.Context, key, value []byte) error {
 		}
 	}
 	if err != nil {
-		t.close() // Drop the report, so that it cannot arrive late and look new.
+		t.close() // Closing discards the unsent report, which could otherwise arrive late and look current.
 	}
 	return explain(t.config.StatusTopic(), err)
 }

@@ -11,13 +11,14 @@ import (
 	"delay-scheduler/internal/targets/state"
 )
 
-// Source hands out the current View.
+// Source provides the current View of the scheduler's consumer group.
 type Source interface {
 	// View never returns nil, and waits only briefly for Kafka. Callers share the result and must not change it.
 	View(ctx context.Context) *View
 }
 
-// View is the state of the group, merged from the latest reports. Nothing may be called healthy unless Complete is true.
+// View is the state of the group, merged from the members' latest reports. Do not show the group as healthy unless Complete
+// returns true.
 type View struct {
 	Group string
 	Now   time.Time // by the brokers' clock, if it is known
@@ -27,22 +28,23 @@ type View struct {
 	Loading bool
 	// Unreachable says why the coordinator's description of the group is missing or out of date.
 	Unreachable string
-	// Local is set if there is no usable status topic, so that at most the process's own report is known. It says why,
-	// and how to get the rest. The view of a group with one member is still Complete.
+	// Local says why the status topic cannot be used and how to fix that, or is empty. If it is set, the view has at most this
+	// process's own report. Complete can still return true if this process is the group's only member.
 	Local string
 	// Selected is the Member.ID to which Select has narrowed the view.
 	Selected string
 
 	// Members has the schedulers, sorted by name: the coordinator's members, and this process.
 	Members []Member
-	// Services has the processes that run only the DLQ service. They own no partitions and do not affect Complete.
-	// No coordinator vouches for them. One that is silent stays for a minute.
+	// Services has the processes that run only the DLQ service. They own no partitions and do not affect Complete. They are not
+	// in the scheduler's consumer group, so their reports cannot be verified. A service that stops reporting stays listed for a
+	// minute.
 	Services []Member
-	// Partitions has each partition that a current report covers, once. Uncovered has the other source partitions.
-	// Both are sorted by topic and number.
+	// Partitions has the source partitions that appear in a current report, each once. Uncovered has the other source partitions,
+	// whose state is unknown. Both are sorted by topic and number.
 	Partitions []Partition
 	Uncovered  []Uncovered
-	// Ignored says why recent records of the status topic do not count. It does not affect Complete.
+	// Ignored lists why recent records of the status topic were ignored. It does not affect Complete.
 	Ignored []Ignored
 
 	// The remaining fields merge the members whose state is Reporting.
@@ -50,10 +52,10 @@ type View struct {
 	Totals   Totals
 	Recent   figures.Period    // about the last minute
 	History  []Point           // up to an hour in steps of 10 seconds, oldest first
-	Forecast *figures.Forecast // never nil; Incomplete also counts the partitions for which there is no forecast
+	Forecast *figures.Forecast // pending records by due time; never nil. Its Incomplete includes partitions without a forecast
 	Targets  []Target          // sorted by name
 	Pauses   state.Pauses
-	Troubles []Trouble // those of Members and Services, sorted by reason, subject and member
+	Troubles []Trouble // why members and services are degraded, sorted by reason, subject and member
 
 	history *history
 }
@@ -97,7 +99,7 @@ func (v *View) Select(id string) *View {
 	return &one
 }
 
-// MemberState says whether a member's report counts. Every state but Reporting means that its condition is unknown.
+// MemberState says whether a member has a current, readable report. In every state but Reporting, the member's health is unknown.
 type MemberState string
 
 // The states of a member.
@@ -109,7 +111,7 @@ const (
 	Stopped    MemberState = "stopped"    // it has stopped cleanly
 )
 
-// Member is one process.
+// Member is one scheduler process, or one process that runs only the DLQ service.
 type Member struct {
 	ID         string // the member id, or Report.Process if it has none
 	Name       string // short and unique in the view: the instance id or member id, or else the host name
@@ -119,30 +121,30 @@ type Member struct {
 
 	State MemberState
 	Why   string        // explains a State other than Reporting; for Self, why its reports cannot be written
-	Age   time.Duration // of Report
+	Age   time.Duration // the age of Report
 	// Report is the latest readable report, or nil. It is out of date unless State is Reporting. For partitions use
 	// View.Partitions, because Report.Partitions may have some that another member has taken over.
 	Report *Report
 
-	Assigned int    // the number of its partitions, covered or not
+	Assigned int    // how many partitions the member owns, including those missing from its report
 	Totals   Totals // zero unless State is Reporting
 }
 
-// Uncovered is a source partition that no current report covers.
+// Uncovered is a source partition whose state is unknown, because it is in no member's current report.
 type Uncovered struct {
 	Topic     string
 	Partition int32
 	Owner     string // the Member.ID of its owner; empty if there is none
 }
 
-// Ignored counts the records that were ignored for one reason.
+// Ignored counts the records of the status topic that were ignored for one reason.
 type Ignored struct {
 	Member string // the member id that the records claim, if any
 	Reason string
 	Count  int
 }
 
-// Totals sums partitions, and the memory of their owners.
+// Totals sums the figures of a set of source partitions, and the memory use of the members that own them.
 type Totals struct {
 	Partitions                int
 	Pending, Overdue, Limited int
@@ -150,15 +152,15 @@ type Totals struct {
 	Rebuilding                int           // the number of partitions that are rebuilding
 	RebuildShare              float64       // the mean progress of the rebuilds, from 0 to 1
 	RebuildLeft               time.Duration
-	Holds                     int   // the number of partitions that have a hold
-	Held                      int64 // their held records
+	Holds                     int   // the number of partitions with records that wait for "scheduler offsets accept"
+	Held                      int64 // the number of those waiting records
 	AtRisk                    int64
-	Margin                    time.Duration // the smallest retention margin; valid if MarginKnown
+	Margin                    time.Duration // the shortest time until Kafka may delete a pending record; valid if MarginKnown
 	MarginKnown               bool
 	Used, Budget              int64
 }
 
-// Point is one step of the history.
+// Point is one point of the history charts: the activity in 10 seconds, and the number of pending records.
 type Point struct {
 	figures.Period
 	Pending int
@@ -174,7 +176,7 @@ type Target struct {
 	Failing    *forward.LaneStatus // set if sends to the whole target fail on some member
 	Partitions []string            // the target's partitions that fail while others work
 	Outage     *monitor.Outage
-	FailingOn  []string // the Member.Name of each member that reports one of these three
+	FailingOn  []string // the names of the members that report Failing, Partitions or Outage
 
 	LastError   string
 	LastErrorAt time.Time

@@ -25,15 +25,16 @@ const (
 	topicsInterval   = 10 * time.Second
 	readTimeout      = 10 * time.Second
 
-	// The topic is loaded backwards, in chunks that double from firstChunk to lastChunk records. Loading ends early after
-	// these amounts of recent reports and of history; the next reports then fill the view.
+	// The status topic is loaded backwards, in chunks that double from firstChunk to lastChunk records. Loading the recent
+	// reports stops after recentBytes, and loading the history after historyBytes. A member that is missed appears with its next
+	// report.
 	firstChunk, lastChunk     = 64, 4096
 	recentBytes, historyBytes = 8 << 20, 64 << 20
-	// recordOverhead makes a flood of tiny records count too.
+	// recordOverhead is added to each record's size, so that a flood of tiny records also reaches the byte limits.
 	recordOverhead = 512
 )
 
-// watch reads the group's description and the status topic for as long as somebody asks for the view.
+// watch polls DescribeGroups and reads the status topic. A Reader runs one while its View method is in use.
 type watch struct {
 	config     *config.Config
 	self       *Writer // may be nil
@@ -139,7 +140,8 @@ func subscriptions(members []kafka.GroupMember) map[string]bool {
 	return topics
 }
 
-// follow reads the status topic into a new inbox. It returns nil if the topic must be read afresh.
+// follow loads the status topic into a new inbox, and keeps reading new records. It returns nil if the log was truncated, so that
+// the caller starts over.
 func (w *watch) follow(ctx context.Context, admin *kafka.Admin) error {
 	name := w.config.StatusTopic()
 	limited, cancel := context.WithTimeout(ctx, readTimeout)
@@ -154,7 +156,7 @@ func (w *watch) follow(ctx context.Context, admin *kafka.Admin) error {
 	}
 	defer fetcher.Close()
 	if w.self != nil {
-		w.self.Wake() // A new record tells the broker's time.
+		w.self.Wake() // Write a report now: its timestamp shows the broker's current time.
 	}
 	in := newInbox(w.config.Group.ID, bounds[0].End)
 	var loading sync.WaitGroup
@@ -168,10 +170,11 @@ func (w *watch) follow(ctx context.Context, admin *kafka.Admin) error {
 			}
 		})
 	})
-	if bounds[0].Start < bounds[0].End { // Loading an empty topic would not reveal a missing ACL, so that waits for a fetch.
+	if bounds[0].Start < bounds[0].End { // If the topic is empty, load only after the first successful fetch, which proves that Read is allowed.
 		load()
 	}
-	// The stream retries by itself, but may report a lasting error only once, and does not follow a recreated topic.
+	// Fail if no fetch succeeds for readTimeout. The stream's own errors are not enough: it retries forever, may report a lasting
+	// error only once, and does not notice that the topic was recreated.
 	stalled := time.AfterFunc(readTimeout, func() { stop(fmt.Errorf("no fetch has succeeded for %v", readTimeout)) })
 	defer stalled.Stop()
 	for b, err := range logread.Batches(ctx, fetcher.Open(name, 0, in.end)) {
@@ -197,7 +200,8 @@ func (w *watch) add(in *inbox, b *scheduler.Batch) {
 	}
 }
 
-// load reads the records that were there before: first the recent ones, which make the inbox usable, then the history.
+// load reads the status records that existed before the watch began. It reads the recent ones first and publishes the inbox, and
+// then reads older ones for the history charts.
 func (w *watch) load(ctx context.Context, fetcher *kafka.Fetcher, in *inbox, bounds kafka.Bounds) error {
 	log := backwardReader{fetcher: fetcher, topic: w.config.StatusTopic(), bounds: bounds, chunk: firstChunk, each: func(b *scheduler.Batch) { w.add(in, b) }}
 	if err := log.read(ctx, recentFor, recentBytes); err != nil {
@@ -205,7 +209,7 @@ func (w *watch) load(ctx context.Context, fetcher *kafka.Fetcher, in *inbox, bou
 	}
 	w.update(func() { w.inbox, w.topicErr = in, nil })
 	if !w.recentOnly {
-		_ = log.read(ctx, historyFor, historyBytes) // The charts are then shorter.
+		_ = log.read(ctx, historyFor, historyBytes) // An error only makes the charts cover less time.
 	}
 	return nil
 }
@@ -214,15 +218,15 @@ func (w *watch) load(ctx context.Context, fetcher *kafka.Fetcher, in *inbox, bou
 type backwardReader struct {
 	fetcher *kafka.Fetcher
 	topic   string
-	bounds  kafka.Bounds // of what is not read yet
+	bounds  kafka.Bounds // the offsets that are not read yet
 	chunk   int64
 	each    func(*scheduler.Batch)
 
 	bytes          int
-	oldest, newest int64 // timestamps
+	oldest, newest int64 // the range of the timestamps read so far
 }
 
-// read continues until all that was read spans the given time, or has the given size.
+// read reads further chunks until the timestamps of all records read so far cover span, or their bytes reach size.
 func (r *backwardReader) read(ctx context.Context, span time.Duration, size int) error {
 	for r.bounds.End > r.bounds.Start && r.newest-r.oldest < span.Milliseconds() && r.bytes < size {
 		chunk := scheduler.Range{From: max(r.bounds.End-r.chunk, r.bounds.Start), Below: r.bounds.End}
@@ -250,7 +254,7 @@ func (r *backwardReader) readChunk(ctx context.Context, chunk scheduler.Range, s
 			r.bytes += len(rec.Value) + recordOverhead
 			r.oldest, r.newest = min(cmp.Or(r.oldest, rec.Timestamp), rec.Timestamp), max(r.newest, rec.Timestamp)
 		}
-		if r.bytes >= 2*size { // Normally a chunk is finished, because its newest records come last.
+		if r.bytes >= 2*size { // Stop within a chunk only far above the limit, because the chunk's newest records come last.
 			break
 		}
 	}

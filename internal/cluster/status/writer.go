@@ -23,7 +23,7 @@ const (
 	writeTimeout = 10 * time.Second
 	// stopTimeout is the longest that the last report delays a shutdown.
 	stopTimeout = time.Second
-	// refusedRetry is the longest pause after an error that lasts until an operator acts.
+	// refusedRetry is the longest wait before the next write after an error that an operator must fix, such as a missing ACL.
 	refusedRetry = time.Minute
 )
 
@@ -41,7 +41,7 @@ type appender interface {
 	close()
 }
 
-// Writer makes a process's reports and writes them to the status topic. Its failures affect nothing else.
+// Writer makes a process's reports and writes them to the status topic. A failed write does not affect delivery.
 type Writer struct {
 	group, id string
 	process   Process
@@ -50,7 +50,7 @@ type Writer struct {
 	log       *zap.Logger
 
 	forecaster      *forecaster
-	history         *history // of this process alone, for a view without the topic
+	history         *history // this process's own history, shown if the status topic cannot be read
 	wake            chan struct{}
 	failure         atomic.Pointer[string]    // why the last write failed
 	acknowledged    atomic.Pointer[time.Time] // when the last write succeeded
@@ -77,7 +77,7 @@ func NewWriter(c *config.Config, p Process, log *zap.Logger, reg prometheus.Regi
 // Wake asks for a report now. It does not wait.
 func (w *Writer) Wake() { wait.Signal(w.wake) }
 
-// report returns the current report. watched says that somebody waits to see it.
+// report returns the process's current report. watched is true if a reader, such as a console page, is waiting for it.
 func (w *Writer) report(ctx context.Context, watched bool) *Report {
 	r := w.process.Report()
 	r.Group, r.Process, r.At = w.group, w.id, time.Now().UTC()
@@ -85,7 +85,8 @@ func (w *Writer) report(ctx context.Context, watched bool) *Report {
 	return r
 }
 
-// Run reports until ctx ends, and then that the process has stopped, unless hurry has ended too.
+// Run writes a report every Interval until ctx ends. It then writes a last report that says that the process has stopped.
+// Cancelling hurry aborts that last write.
 func (w *Writer) Run(ctx, hurry context.Context) {
 	var background sync.WaitGroup
 	defer background.Wait()
@@ -123,7 +124,7 @@ func (w *Writer) Run(ctx, hurry context.Context) {
 		}
 	}
 	if last != nil {
-		_ = w.write(writing, &Report{ // Without this report, the process is silent instead.
+		_ = w.write(writing, &Report{ // If this write fails, readers only see that the reports have ceased.
 			Group: last.Group, Process: last.Process, Member: last.Member, Generation: last.Generation, DLQOnly: last.DLQOnly, Stopped: true,
 			Host: last.Host, Version: last.Version, Started: last.Started, At: time.Now(), NotReady: "stopped",
 		})
@@ -149,7 +150,8 @@ func (w *Writer) write(ctx context.Context, r *Report) error {
 		w.written.Inc()
 	case ctx.Err() == nil:
 		w.failed.Inc()
-		// One failure is no news: the brokers may not know a new topic or leader yet.
+		// Warn at the second failure in a row, or at once if an operator must act. A single failure is normal while the brokers
+		// learn of a new topic or leader.
 		if again := w.failure.Swap(new(err.Error())) != nil; !w.warned && (again || errors.As(err, new(refusal))) {
 			w.warned = true
 			w.log.Warn("cannot write status reports, so other consoles show this process as unknown; delivery is not affected", zap.Error(err))

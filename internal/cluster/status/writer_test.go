@@ -83,7 +83,7 @@ func withWriter(t *testing.T, test func(f *fake, w *Writer, logs *observer.Obser
 	})
 }
 
-func TestWriterReportsRegularlyAndOnChange(t *testing.T) {
+func TestWriterReportsPeriodicallyAndOnWake(t *testing.T) {
 	withWriter(t, func(f *fake, w *Writer, _ *observer.ObservedLogs, stop func()) {
 		pass(5*Interval + time.Second)
 		f.with(func() { require.Len(t, f.written, 6) })
@@ -97,7 +97,7 @@ func TestWriterReportsRegularlyAndOnChange(t *testing.T) {
 	})
 }
 
-func TestIdleProcessCountsRarely(t *testing.T) {
+func TestIdleProcessRarelyRecountsPendingRecords(t *testing.T) {
 	withWriter(t, func(f *fake, w *Writer, _ *observer.ObservedLogs, stop func()) {
 		defer stop()
 		f.with(func() { f.pending = 3 })
@@ -112,7 +112,7 @@ func TestIdleProcessCountsRarely(t *testing.T) {
 	})
 }
 
-func TestFailingTopicDelaysNothing(t *testing.T) {
+func TestStatusTopicFailureDoesNotBlockShutdown(t *testing.T) {
 	withWriter(t, func(f *fake, w *Writer, logs *observer.ObservedLogs, stop func()) {
 		f.with(func() { f.err = refusal{errors.New("denied")} })
 		pass(3 * refusedRetry)

@@ -48,7 +48,7 @@ type ProblemDocument struct {
 	More     int      `json:"more,omitempty"`
 }
 
-// Totals sums the partitions that current reports cover.
+// Totals sums the figures of the partitions that appear in the members' current reports.
 type Totals struct {
 	Partitions    int     `json:"partitions"`
 	Pending       int     `json:"pending"`
@@ -59,7 +59,7 @@ type Totals struct {
 	Rebuilding    int     `json:"rebuilding_partitions"`
 }
 
-// Activity is the rates and the lateness of a period.
+// Activity says how many records were forwarded and dead-lettered in a period, and how late they were forwarded.
 type Activity struct {
 	Forwarded             int64     `json:"forwarded"`
 	ForwardedPerSecond    float64   `json:"forwarded_per_second"`
@@ -69,7 +69,7 @@ type Activity struct {
 	P99                   *Lateness `json:"lateness_p99,omitempty"`
 }
 
-// Lateness is a figures.Lateness in a Document.
+// Lateness is a percentile of how late records were forwarded. It is the JSON form of figures.Lateness.
 type Lateness struct {
 	Seconds float64 `json:"seconds"`
 	Above   bool    `json:"above,omitempty"`
@@ -86,7 +86,7 @@ type Due struct {
 	Incomplete int `json:"incomplete_partitions"`
 }
 
-// Range is a figures.Range in a Document.
+// Range is a histogram of pending records by due time. It is the JSON form of figures.Range.
 type Range struct {
 	Start     time.Time `json:"start"`
 	Step      float64   `json:"step_seconds"`
@@ -117,7 +117,7 @@ type MemberDocument struct {
 	ReportAge *float64 `json:"report_age_seconds,omitempty"`
 	Truncated []string `json:"truncated,omitempty"`
 
-	// These fields are set only while the member reports.
+	// These fields are set only if the member has a current report.
 	Degraded   []string  `json:"degraded,omitempty"`
 	Totals     *Totals   `json:"totals,omitempty"`
 	LastMinute *Activity `json:"last_minute,omitempty"`
@@ -132,13 +132,14 @@ const (
 // ErrNoMember is the error for a name that no member has.
 var ErrNoMember = errors.New("unknown member")
 
-// Describe judges v and returns its Document. If member is not empty, the document covers only that member.
+// Describe evaluates the group's health and returns it as a Document. If member is not empty, the document covers only that
+// member.
 func Describe(v *status.View, member string, o Observer) (*Document, error) {
 	if member != "" {
 		switch one := v.Select(member); {
 		case one != nil:
 			v = one
-		case v.Loading || v.Unreachable != "": // The member may well exist.
+		case v.Loading || v.Unreachable != "": // The group's members are not known, so do not call the name wrong.
 			return Absent(v, member), nil
 		default:
 			return nil, noMember(v, member)
@@ -169,7 +170,7 @@ func Describe(v *status.View, member string, o Observer) (*Document, error) {
 	return d, nil
 }
 
-// Absent returns the Document about a member that v does not have.
+// Absent returns the Document for a member that is not in v, because it has left or because the group could not be read yet.
 func Absent(v *status.View, member string) *Document {
 	h, is := unavailable(&status.View{Loading: v.Loading, Unreachable: v.Unreachable}, Observer{})
 	if !is {
@@ -185,7 +186,7 @@ func newDocument(v *status.View, member string, h Headline) *Document {
 	}
 }
 
-// verdict returns the name of a headline's severity. A note is no fault.
+// verdict returns the word for s in a Document's "verdict" field. Info counts as OK, because it marks no fault.
 func (s Severity) verdict() string {
 	if s == Info {
 		return OK.Name()

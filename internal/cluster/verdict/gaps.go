@@ -8,7 +8,8 @@ import (
 	"delay-scheduler/internal/cluster/status"
 )
 
-// absences explains each state in which a member's condition is unknown. The title follows "1 member" or "2 members".
+// absences has a title and a remedy for each state in which a member's health is unknown. The fields one and many complete the
+// titles "1 member ..." and "2 members ...".
 var absences = []struct {
 	state     status.MemberState
 	one, many string
@@ -42,9 +43,9 @@ func gaps(v *status.View) (problems []Problem) {
 		if isComplete(v) {
 			p.Severity = Info
 		}
-		return []Problem{p} // It explains every silent member and uncovered partition.
+		return []Problem{p} // The missing topic explains all missing reports, so list no other problem.
 	}
-	if v.Unreachable == "" { // Otherwise the reader is at fault, not the members.
+	if v.Unreachable == "" { // If this process cannot describe the group, do not blame the members for missing reports.
 		problems = slices.Concat(absent(v), unheard(v), uncovered(v))
 	}
 	ignored := Problem{
@@ -58,7 +59,8 @@ func gaps(v *status.View) (problems []Problem) {
 }
 
 func absent(v *status.View) (problems []Problem) {
-	// A replaced DLQ service is of no interest once another process has a store.
+	// Do not list a DLQ service that has stopped reporting if another process stores dead letters: the service was probably
+	// replaced.
 	ingests := slices.ContainsFunc(reporting(v), func(m *status.Member) bool { return m.Report.DeadLetters != nil })
 	for _, a := range absences {
 		p := Problem{Severity: Unknown, Remedy: a.remedy, Link: toMembers}
@@ -73,8 +75,8 @@ func absent(v *status.View) (problems []Problem) {
 	return affecting(problems...)
 }
 
-// unheard returns a problem if this process cannot write its reports. It knows its own state, but the others find it
-// silent, and all must give one verdict.
+// unheard returns a problem if this process cannot write its status reports. The other processes then show it as unknown. It
+// reports the same about itself, so that the group's health does not depend on which process is asked.
 func unheard(v *status.View) []Problem {
 	p := Problem{
 		Severity: Unknown, Title: "This process cannot report to the others", Link: toChecks,

@@ -13,9 +13,9 @@ import (
 type readiness struct {
 	severity Severity
 	short    string
-	title    string // WHO stands for the subject
+	title    string // headline replaces WHO with a subject such as "This member"
 	text     Prose
-	cause    bool // Report.NotReady adds to the title
+	cause    bool // show Report.NotReady as the cause, because it says more than the title
 }
 
 // readinessOf reports whether a process is not ready, and if so, explains why.
@@ -64,7 +64,8 @@ func notReady(v *status.View) (problems []Problem) {
 	return problems
 }
 
-// unavailable reports whether nothing in v works, or nothing is known. If so, it also returns the headline that says why.
+// unavailable reports whether Kafka does not answer, the only process in v is not ready, or no reports are available yet. If so,
+// it also returns the headline that explains this.
 func unavailable(v *status.View, o Observer) (h Headline, is bool) {
 	current := reporting(v)
 	if kafka := o.Kafka; kafka.Lost {
@@ -115,7 +116,7 @@ func working(v *status.View, worst Severity) Headline {
 	case len(schedulers) == 0 && v.Selected == "" && isEmpty(v):
 		h := Headline{Unknown, "No scheduler is running", "The group has no members. Start `scheduler run`, or check that `group.id` is the schedulers'.", ""}
 		if len(v.Uncovered) > 0 {
-			h.Severity = Bad // Without sources, the group may exist only for its DLQ service.
+			h.Severity = Bad // Critical only if source partitions exist: otherwise the group may be used only for the DLQ service.
 		}
 		return h
 	case IsOverdue(v.Totals):
@@ -151,7 +152,7 @@ func dlqHeadline(worst Severity) Headline {
 	return Headline{worst, "The DLQ service is reading dead letters", text, ""}
 }
 
-// timeliness returns the headline for schedulers that report, and have nothing overdue or blocked.
+// timeliness returns the headline for the case that schedulers have current reports, and no record is overdue or blocked.
 func timeliness(v *status.View, records string, worst Severity) Headline {
 	h := Headline{Severity: worst, Text: "Nothing is overdue."}
 	if v.Totals.Limited > 0 {

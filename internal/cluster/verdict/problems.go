@@ -51,8 +51,8 @@ func degraded(v *status.View) (problems []Problem) {
 	return problems
 }
 
-// lateness returns the problems of overdue, unread and late records. It judges each member, because the percentile of a
-// busy group can hide a member whose records are all late.
+// lateness returns the problems about records that are overdue, are being reloaded after a start or rebalance, or were sent late.
+// It checks each member too, because a busy group's 99th percentile can hide one member whose records are all late.
 func lateness(v *status.View) (problems []Problem) {
 	t := v.Totals
 	list := func(p Problem, inGroup bool, has func(*status.Member) bool) {
@@ -129,13 +129,13 @@ func limits(v *status.View, trusted bool) []Problem {
 
 func dueRecordsWait(n int) string { return human.Plural(n, "due record waits", "due records wait") }
 
-// affecting returns the problems that have parts.
+// affecting keeps only the problems that list at least one affected partition, target or member.
 func affecting(problems ...Problem) []Problem {
 	return slices.DeleteFunc(problems, func(p Problem) bool { return p.Parts == nil })
 }
 
-// OpenDeadLetters returns the count of the process that has the most open dead letters, or nil if none can count them.
-// Counts are not added, because every store ingests the same topics.
+// OpenDeadLetters returns the highest count of open dead letters that any process reports, or nil if none reports a count. The
+// counts are not added up, because every process's store reads the same dead-letter topics.
 func OpenDeadLetters(v *status.View) (most *status.DeadLetters) {
 	for _, m := range reporting(v) {
 		if d := m.Report.DeadLetters; d != nil && d.Err == "" && (most == nil || d.Open > most.Open) {
@@ -151,7 +151,7 @@ func deadLetters(v *status.View) []Problem {
 		Remedy: "They wait in their topics. If this lasts, check the health of every DLQ service.",
 	}
 	for _, m := range reporting(v) {
-		if d := m.Report.DeadLetters; d != nil && d.Behind != "" { // A failing ingest is already among the degraded reasons.
+		if d := m.Report.DeadLetters; d != nil && d.Behind != "" { // Only lag is listed here; a failure to read dead letters is already a degraded reason.
 			behind.add(Part{Member: m.Name, Detail: d.Behind})
 		}
 	}

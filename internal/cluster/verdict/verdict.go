@@ -1,5 +1,5 @@
-// Package verdict judges a view of the group: whether records are on time, and if not, what to do. The console,
-// "scheduler status" and GET /v1/group all show its result. It has no state and reads no clock.
+// Package verdict evaluates the health of the scheduler's consumer group: whether records are on time, and if not, what to do.
+// The console, "scheduler status" and GET /v1/group all show its result. It has no state and reads no clock.
 package verdict
 
 import (
@@ -15,7 +15,7 @@ import (
 // Severity says how bad a problem is. Its value is also a CSS class.
 type Severity string
 
-// The severities, worst first. A known problem outranks an unknown part.
+// The severities, worst first. A known problem (Bad, Warn) ranks above missing information (Unknown).
 const (
 	Bad     Severity = "bad"  // records are late, blocked or at risk now
 	Warn    Severity = "warn" // an operator should investigate
@@ -35,14 +35,14 @@ func (s Severity) Name() string {
 	return cmp.Or(map[Severity]string{Bad: "critical", Warn: "warning", Info: "note"}[s], string(s))
 }
 
-// Observer is what the process that judges knows apart from the reports. A command leaves all but Trusted empty.
+// Observer holds what the calling process knows besides the members' reports. A CLI command sets only Trusted.
 type Observer struct {
 	Trusted bool // the reader may see who paused a target and why, and a target's errors
 	Kafka   monitor.Contact
-	Now     time.Time // by the clock of Kafka.Last, which may differ from the view's
+	Now     time.Time // the local time, for comparison with Kafka.Last; View.Now may be the brokers' time
 }
 
-// Verdict is a headline and the current problems.
+// Verdict is the group's health: a headline and the current problems.
 type Verdict struct {
 	Headline
 	Problems []Problem // worst first
@@ -50,7 +50,7 @@ type Verdict struct {
 	Consequences []Problem
 }
 
-// Headline sums up a Verdict.
+// Headline is the summary of the group's health, such as "Records are on time".
 type Headline struct {
 	Severity Severity
 	Title    string
@@ -65,7 +65,7 @@ type Problem struct {
 	Reason   string // the degraded reason, as in /readyz and the metrics; empty for other problems
 	Remedy   Prose
 	Link     Link
-	Members  []string // the names of all members that have it; empty if it is about the group
+	Members  []string // the names of the affected members; empty if the problem concerns the whole group
 	Parts    []Part
 	More     int // the number of affected partitions, targets or members left out of Parts
 }
@@ -112,7 +112,8 @@ func (p Prose) Spans() (spans []Span) {
 	return spans
 }
 
-// Judge returns the verdict on v, which may be narrowed to one member. It is never OK if any part of v is unknown.
+// Judge evaluates the health of the group, or of the one member that v is narrowed to. The severity is never OK while the state
+// of any member or partition is unknown.
 func Judge(v *status.View, o Observer) Verdict {
 	var out Verdict
 	for _, p := range degraded(v) {
@@ -144,7 +145,8 @@ func Judge(v *status.View, o Observer) Verdict {
 	return out
 }
 
-// isComplete reports whether all of v is known. A selected DLQ service has no partitions that could be missing.
+// isComplete reports whether v has a current report for every member and partition. If v is narrowed to a DLQ service, which owns
+// no partitions, only that service's report is needed.
 func isComplete(v *status.View) bool {
 	if m := v.Member(v.Selected); v.Selected != "" && isService(m) {
 		return m.State == status.Reporting && !v.Loading && v.Unreachable == ""
@@ -155,7 +157,7 @@ func isComplete(v *status.View) bool {
 // Member returns a severity and a few words about one member or service of v, for a table of members.
 func Member(v *status.View, m *status.Member) (Severity, string) {
 	switch {
-	case m.State == status.Silent && (v.Local != "" || v.Unreachable != "" || v.Loading): // It may well be reporting.
+	case m.State == status.Silent && (v.Local != "" || v.Unreachable != "" || v.Loading): // The reports cannot be read here, so the member may be fine.
 		return Unknown, "unknown"
 	case m.State != status.Reporting:
 		return Unknown, string(m.State)

@@ -147,7 +147,7 @@ var changes = map[string]struct {
 	"sources, no member": {all(lose(status.Silent), nobody), Bad, "No scheduler is running", ""},
 }
 
-func TestHeadline(t *testing.T) {
+func TestHealthHeadlineForEachGroupState(t *testing.T) {
 	for name, tc := range changes {
 		t.Run(name, func(t *testing.T) {
 			v := healthy()
@@ -165,7 +165,7 @@ func TestHeadline(t *testing.T) {
 	}
 }
 
-func TestUnknownIsNeverOKAndHidesNothing(t *testing.T) {
+func TestIncompleteViewIsNotOKAndKeepsKnownProblems(t *testing.T) {
 	for name, tc := range changes {
 		for _, gap := range []change{
 			func(v *status.View) { v.Loading = true },
@@ -208,7 +208,7 @@ func TestEveryDegradedReasonIsExplained(t *testing.T) {
 	}
 }
 
-func TestProcessThatCannotReportIsNotOK(t *testing.T) {
+func TestHealthIsNotOKIfStatusWritesFail(t *testing.T) {
 	v := healthy()
 	v.Members[0].Self, v.Members[0].Why = true, "access is denied"
 	got := Judge(v, Observer{})
@@ -216,7 +216,7 @@ func TestProcessThatCannotReportIsNotOK(t *testing.T) {
 	require.Equal(t, []Part{{Member: "a", Detail: "access is denied"}}, got.Problems[0].Parts)
 }
 
-func TestOutageExplainsItsSymptoms(t *testing.T) {
+func TestFetchErrorIsListedAsEffectOfKafkaOutage(t *testing.T) {
 	v := healthy()
 	all(trouble(scheduler.DegradedFetch), trouble(scheduler.DegradedHeld), lose(status.Silent))(v)
 	got := Judge(v, Observer{Now: now, Kafka: monitor.Contact{Lost: true, Last: now.Add(-7 * time.Second), Why: "connection refused"}})
@@ -226,7 +226,7 @@ func TestOutageExplainsItsSymptoms(t *testing.T) {
 	require.Equal(t, scheduler.DegradedFetch, got.Consequences[0].Reason)
 }
 
-func TestProblemNamesAllMembersAndFewParts(t *testing.T) {
+func TestProblemListsAllMembersButLimitsDetails(t *testing.T) {
 	v := healthy()
 	for i := range 1000 {
 		v.Troubles = append(v.Troubles, status.Trouble{Member: []string{"a", "b"}[i/999], Reason: scheduler.DegradedFetch})
@@ -237,7 +237,7 @@ func TestProblemNamesAllMembersAndFewParts(t *testing.T) {
 	require.Len(t, p.Parts, maxParts)
 }
 
-func TestDocumentHidesTextFromUntrustedReaders(t *testing.T) {
+func TestUntrustedReaderSeesNoPauseReasonOrErrorText(t *testing.T) {
 	v := healthy()
 	pause(v)
 	for _, trusted := range []bool{false, true} {
@@ -251,7 +251,7 @@ func TestDocumentHidesTextFromUntrustedReaders(t *testing.T) {
 	}
 }
 
-func TestDocumentHasNoFiguresWithoutReports(t *testing.T) {
+func TestStatusJSONOmitsTotalsIfNoMemberReports(t *testing.T) {
 	v := healthy()
 	all(lose(status.Silent), overdue(time.Minute))(v)
 	d, err := Describe(v, "", Observer{})
@@ -270,7 +270,7 @@ func TestDocumentHasNoFiguresWithoutReports(t *testing.T) {
 	require.Nil(t, d.Totals)
 }
 
-func TestSelectMember(t *testing.T) {
+func TestDescribeSelectsOneMemberByName(t *testing.T) {
 	v := healthy()
 	d, err := Describe(v, "dlq", Observer{})
 	require.NoError(t, err)
