@@ -112,8 +112,8 @@ func (f *benchFlags) options(now time.Time) (admin.MeasureOptions, error) {
 	return o, nil
 }
 
-// topics returns the names of the benchmark's topics. With --self, the benchmark runs its own scheduler, so the source
-// topic ends in -source instead of -delay. Otherwise the cluster's other schedulers would deliver its records too.
+// topics returns the names of the benchmark's topics. With --self, the source topic ends in -source instead of -delay, so that
+// only the benchmark's own scheduler reads it, and not the cluster's other schedulers.
 func (f *benchFlags) topics(now time.Time) measure.Topics {
 	suffix := "-delay"
 	if f.self {

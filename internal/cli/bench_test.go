@@ -71,7 +71,7 @@ func TestBenchSelfFlagRunsItsOwnScheduler(t *testing.T) {
 }
 
 // "bench --self" runs its own scheduler. If another scheduler read the same source, every record would be forwarded twice.
-func TestOtherSchedulersIgnoreTopicsOfBenchSelf(t *testing.T) {
+func TestBenchSelfFlagHidesTopicsFromOtherSchedulers(t *testing.T) {
 	t.Parallel()
 	_, brokers, _ := dev(t, t.TempDir())
 
@@ -118,7 +118,7 @@ func TestInterruptedBenchDeletesTopics(t *testing.T) {
 	require.Empty(t, topicNames(t, brokers))
 }
 
-func TestBenchRejectsConfigThatRefusesItsRecords(t *testing.T) {
+func TestBenchFailsIfConfigWouldRejectBenchRecords(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"sources:\n  - topics: [orders-delay]\n":                 "no source reads it",

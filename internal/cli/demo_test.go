@@ -137,7 +137,7 @@ func TestRetryDemoReportsEarlySchedulerExit(t *testing.T) {
 	require.ErrorContains(t, err, "exit status 1")
 }
 
-func TestRetryDemoPrintsCountsAndVerdict(t *testing.T) {
+func TestRetryDemoPrintsCountsAndPassOrFail(t *testing.T) {
 	t.Parallel()
 	good := demo.RetryResult{
 		Payments: 50, Charged: 50, ByRetries: []int{40, 0, 9}, Replayed: 1, Again: 1,
@@ -159,7 +159,7 @@ func TestRetryDemoPrintsCountsAndVerdict(t *testing.T) {
 	require.Contains(t, b.String(), "FAILED")
 }
 
-func TestDemoPrintsCountsAndVerdict(t *testing.T) {
+func TestDemoPrintsCountsAndPassOrFail(t *testing.T) {
 	t.Parallel()
 	good := demo.Result{Sent: 310, Delivered: 250, Cancelled: 50, Replaced: 10, Duplicates: 2, P50: 5 * time.Millisecond, P99: 12 * time.Millisecond, Max: 20 * time.Millisecond, Outage: 40, OutageLate: 1100 * time.Millisecond}
 	bad := demo.Result{Sent: 300, Delivered: 299, Lost: 1}

@@ -75,7 +75,7 @@ func printDevExamples(w io.Writer, d *app.Dev, self string) {
 		url = " --url http://" + d.HTTP()
 	}
 	file := ""
-	if command.HasDefaultFile() { // The examples must not reach the installed service's cluster.
+	if command.HasDefaultFile() { // Add -c, or the example commands would use the system-wide configuration and its cluster.
 		file = " -c " + notation.ShellQuote(d.ConfigFile())
 		flag, url = file+flag, file+url
 	}

@@ -139,7 +139,7 @@ func TestDevCreatesTopics(t *testing.T) {
 	}
 }
 
-func TestDevDeadLettersRefusedRecord(t *testing.T) {
+func TestDevModeDeadLettersInvalidRecord(t *testing.T) {
 	t.Parallel()
 	_, brokers, _ := dev(t, t.TempDir())
 

@@ -19,7 +19,7 @@ import (
 	"delay-scheduler/internal/testing/testcli"
 )
 
-func TestDLQWarnsWhenIngestLags(t *testing.T) {
+func TestDLQCommandsWarnIfStoreLagsBehindTopics(t *testing.T) {
 	t.Parallel()
 	brokers, data := broker(t, "orders", "orders-dlq"), t.TempDir()
 	listen, err := port.Free()

@@ -59,7 +59,7 @@ type brokerAt string
 
 func (b brokerAt) Addrs() []string { return []string{string(b)} }
 
-func TestExplainChecksTopicIDOfControlRecord(t *testing.T) {
+func TestExplainChecksTopicIDOfCancelByOffset(t *testing.T) {
 	t.Parallel()
 	brokers := broker(t, "a-delay")
 	topics, err := testkafka.Admin(t, brokerAt(brokers)).ListTopics(t.Context(), "a-delay")

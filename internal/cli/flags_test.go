@@ -87,7 +87,7 @@ func TestEmptyConfigFileWarns(t *testing.T) {
 	}
 }
 
-func TestSendTakesALocalTime(t *testing.T) {
+func TestSendAcceptsTimeWithoutZone(t *testing.T) {
 	t.Parallel()
 	brokers := broker(t, "orders-delay")
 	send := []string{"send", "--set", "kafka.brokers=PLAINTEXT://" + brokers, "--topic", "orders-delay", "--target", "orders", "-o", "json"}

@@ -66,7 +66,8 @@ Your name and --reason go to the group <group.id>-accepted-by, and "scheduler of
 	return c
 }
 
-// from returns the cut-off time in epoch ms. Held records that are due before it are dropped, and the others are sent.
+// from returns the cut-off time, in epoch ms, that --overdue or --since selects. Of the records that wait for the operator's
+// decision, those due before the cut-off are dropped, and the others are sent.
 func (a *acceptFlags) from(now time.Time) (int64, error) {
 	switch {
 	case (a.overdue == "") == (a.since == ""):
@@ -142,7 +143,8 @@ func (a *acceptFlags) run(c *cobra.Command, s *command.Config) error {
 	return a.report(c, held, left)
 }
 
-// question counts offsets, because counting the held records among them would mean reading the whole range.
+// question returns the confirmation prompt. It gives the number of offsets in the held ranges instead of the number of held
+// records, because counting those records would mean reading the ranges.
 func (a *acceptFlags) question(held []admin.HeldPartition, since int64) string {
 	offsets := 0
 	for _, h := range held {
@@ -165,8 +167,8 @@ func (a *acceptFlags) print(c *cobra.Command, held []admin.HeldPartition) error 
 	return printHeld(c.OutOrStdout(), held)
 }
 
-// report prints whether each partition has applied the operator's decision about its held records. The last argument
-// lists those that have not. They are no failure: the decision is stored in Kafka, and will be applied later.
+// report prints whether each partition has applied the operator's decision to send or drop its held records. left lists the
+// partitions that have not. That is no error: the decision is stored in Kafka, and will be applied later.
 func (a *acceptFlags) report(c *cobra.Command, held, left []admin.HeldPartition) error {
 	for i := range held {
 		held[i].Decided = !slices.ContainsFunc(left, func(l admin.HeldPartition) bool {

@@ -59,7 +59,7 @@ func TestOffsetsCommandExplainsUnusableCommitMetadata(t *testing.T) {
 	require.Equal(t, command.ExitFailure, scheduler(t, "offsets", "show", "--brokers", brokers, "--topic", "nope").Code)
 }
 
-func TestOffsetsCommandReportsPartitionNotScheduledYet(t *testing.T) {
+func TestOffsetsCommandShowsUnscheduledPartition(t *testing.T) {
 	t.Parallel()
 	brokers := broker(t, "orders-delay")
 	record := &kgo.Record{Topic: "orders-delay", Partition: 1}
@@ -120,7 +120,7 @@ func TestOffsetsCommandShowsLaggingTarget(t *testing.T) {
 	require.Nil(t, none[0].Counted)
 }
 
-func TestOffsetsReportThatNoSourceMatches(t *testing.T) {
+func TestOffsetsCommandSaysIfNoSourceTopicExists(t *testing.T) {
 	t.Parallel()
 
 	r := testcli.RequireOK(t, scheduler(t, "offsets", "show", "--brokers", broker(t, "orders")))

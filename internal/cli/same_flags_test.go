@@ -19,7 +19,7 @@ func eachFlag(visit func(c *cobra.Command, f *pflag.Flag)) {
 	}
 }
 
-func TestSameFlagHasSameShape(t *testing.T) {
+func TestFlagTypesAndShorthandsAgreeAcrossCommands(t *testing.T) {
 	t.Parallel()
 	// These names were released with two meanings. Spellings gives --wait and --group a second name that has only one.
 	released := []string{"wait", "group", "topic", "target", "reason", "partitions", "replication"}
@@ -46,7 +46,7 @@ func TestSameFlagHasSameShape(t *testing.T) {
 	require.NotContains(t, byName, "max", "use command.LimitFlag")
 }
 
-func TestFlagsComeTogether(t *testing.T) {
+func TestCommandsDefineRelatedFlagsTogether(t *testing.T) {
 	t.Parallel()
 	needs := map[string]string{"yes": "dry-run", "dry-run": "output", "key": "key-hex", "server": "output"}
 	eachFlag(func(c *cobra.Command, f *pflag.Flag) {
@@ -56,7 +56,7 @@ func TestFlagsComeTogether(t *testing.T) {
 	})
 }
 
-func TestSharedFlagsTakeSameValues(t *testing.T) {
+func TestSharedFlagsAcceptSameValuesInAllCommands(t *testing.T) {
 	t.Parallel()
 	eachFlag(func(c *cobra.Command, f *pflag.Flag) {
 		fs, where := c.Flags(), c.CommandPath()+" --"+f.Name
@@ -95,7 +95,7 @@ func TestTimeFlagsTakeDurations(t *testing.T) {
 	require.Contains(t, r.Stderr, "pass a later --expires-at")
 }
 
-func TestDryRunWinsOverYes(t *testing.T) {
+func TestDryRunFlagOverridesYesFlag(t *testing.T) {
 	t.Parallel()
 	brokers := broker(t, "orders")
 	run := func(args string) string {

@@ -17,7 +17,7 @@ import (
 	"delay-scheduler/internal/schedules/manage"
 )
 
-// schedulesTimeout limits each step of a schedules command. A confirmation is not part of a step.
+// schedulesTimeout limits each Kafka operation of a schedules command. Waiting for the user's confirmation does not count.
 const schedulesTimeout = 5 * time.Minute
 
 func newSchedules() *cobra.Command {
@@ -64,7 +64,8 @@ func newScheduleCommand(c *cobra.Command, run func(s *scheduleCommand, args []st
 	return c
 }
 
-// step catches signals only while it runs, so that Ctrl-C still ends a confirmation prompt.
+// step runs one Kafka operation within schedulesTimeout. It catches signals only meanwhile, so that Ctrl-C at a confirmation
+// prompt still ends the process.
 func (s *scheduleCommand) step(do func(context.Context) error) error {
 	ctx, cancel := command.Context(s.Command, schedulesTimeout)
 	defer cancel()
@@ -118,7 +119,8 @@ func newSchedulesShow() *cobra.Command {
 	})
 }
 
-// newScheduleChange completes a command that previews a request, asks and applies it.
+// newScheduleChange sets up c as a command that changes schedules. The command builds its request with the callback, prints the
+// planned changes, asks for confirmation and applies them.
 func newScheduleChange(c *cobra.Command, request func(args []string) (manage.Request, error)) *cobra.Command {
 	var yes, dryRun bool
 	var author command.Author

@@ -15,7 +15,8 @@ import (
 	"delay-scheduler/internal/schedules/spec"
 )
 
-// previewedSchedules is how many changes of a plan are printed with their runs. Further ones get a line each.
+// previewedSchedules is how many changed schedules a preview prints with their next run times. Further schedules get one line
+// each.
 const previewedSchedules = 20
 
 func runTime(t time.Time) string {

@@ -23,7 +23,7 @@ func devSchedules(t *testing.T) (run func(args ...string) testcli.Result, broker
 	}, brokers
 }
 
-func TestScheduleDeliversRuns(t *testing.T) {
+func TestRecurringScheduleDeliversRecords(t *testing.T) {
 	t.Parallel()
 	run, brokers := devSchedules(t)
 	testcli.RequireOK(t, run("set", "tick", "hello", "--target", "orders", "--every", "1s", "--header", "trace=abc", "-y"))

@@ -129,8 +129,8 @@ func (f *lifecycleFlags) addExpiry(c *cobra.Command, cfg *config.Config, o *admi
 	return nil
 }
 
-// lastSendTime returns the earliest time at which the last record of "scheduler send --count" can be delivered. It
-// allows for --rate, and for source settings that override the requested due time.
+// lastSendTime returns the earliest time at which the last record of "scheduler send --count" can be delivered. It takes into
+// account that --rate delays the writing, and that the source's settings may override the requested due time.
 func lastSendTime(cfg *config.Config, o admin.SendOptions, due, now time.Time) time.Time {
 	written := now
 	if o.Rate > 0 {

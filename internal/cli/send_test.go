@@ -169,7 +169,7 @@ func TestExplainSaysWhyRecordIsNotFound(t *testing.T) {
 	}
 }
 
-func TestSendToLadderNeedsNoHeaders(t *testing.T) {
+func TestSendToFixedDelayRetryTopicNeedsNoHeaders(t *testing.T) {
 	t.Parallel()
 	brokers := broker(t, "brew.payments.retry.30s")
 	file := testcli.File(t, "scheduler.yaml", `

@@ -14,7 +14,7 @@ import (
 	"delay-scheduler/internal/testing/testcli"
 )
 
-func TestStagesAreShownWithoutAScheduler(t *testing.T) {
+func TestStagesCommandNeedsNoRunningScheduler(t *testing.T) {
 	t.Parallel()
 	brokers := broker(t, "orders", "orders-retry", "orders-dlq", "mails-delay")
 	require.NoError(t, client(t, brokers).ProduceSync(t.Context(), &kgo.Record{Topic: "orders-retry", Headers: []kgo.RecordHeader{
@@ -43,7 +43,7 @@ func TestStagesAreShownWithoutAScheduler(t *testing.T) {
 	require.Equal(t, command.ExitUsage, scheduler(t, "stages", "--read", "-1").Code)
 }
 
-func TestStagesListMostLaggingGroups(t *testing.T) {
+func TestStagesCommandListsMostLaggingConsumerGroups(t *testing.T) {
 	waiting, end := int64(9), int64(10)
 	s := admin.Stage{Business: "a", Stage: "business", Topic: "a", EndOffset: &end, Waiting: &waiting, Groups: []admin.GroupLag{{Group: "b", Waiting: 9}, {Group: "c", Waiting: 3}, {Group: "d"}, {Group: "e"}, {Group: "f"}}}
 	var b bytes.Buffer

@@ -128,11 +128,11 @@ func (f *statusFlags) watchSource(ctx context.Context, source status.Source, w i
 	for ; ctx.Err() == nil; wait.Sleep(ctx, f.interval) {
 		v := source.View(ctx)
 		if ctx.Err() != nil {
-			break // The view may describe the interruption.
+			break // Do not print this view: it may show errors that Ctrl-C itself has caused.
 		}
 		d, err := verdict.Describe(v, f.member, verdict.Observer{Trusted: true})
 		if errors.Is(err, verdict.ErrNoMember) && seen {
-			d = verdict.Absent(v, f.member) // It may come back after a restart.
+			d = verdict.Absent(v, f.member) // Keep watching: the member may come back after a restart.
 		} else if err != nil {
 			return command.Usagef("--member: %w", err)
 		}
@@ -151,7 +151,7 @@ type statusWatcher struct {
 	json bool
 
 	printed time.Time
-	gist    []byte // what the last update in a pipe said, without its figures
+	gist    []byte // the last printed health and problems, without figures; a pipe gets an update when they change
 }
 
 func (s *statusWatcher) show(d *verdict.Document, now time.Time) error {
@@ -171,7 +171,7 @@ func (s *statusWatcher) show(d *verdict.Document, now time.Time) error {
 	}
 	gist := []byte(d.Verdict + d.Title)
 	for _, p := range d.Problems {
-		gist = fmt.Append(gist, p.Reason, p.Remedy, p.Members) // Titles contain counts.
+		gist = fmt.Append(gist, p.Reason, p.Remedy, p.Members) // Leave out p.Title, whose counts change all the time.
 	}
 	if bytes.Equal(gist, s.gist) && now.Sub(s.printed) < time.Minute {
 		return nil

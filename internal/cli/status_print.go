@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	statusTargets = 10 // "targets list" has the others
-	statusNames   = 5  // the members that one line names
+	statusTargets = 10 // the most targets that "scheduler status" prints; "targets list" prints all
+	statusNames   = 5  // the most names that one line lists
 )
 
-// statusPage builds the text of "scheduler status". Its methods escape what they are given.
+// statusPage builds the text of "scheduler status". Its methods escape control characters in their arguments.
 type statusPage struct {
 	strings.Builder
 	width int
@@ -111,7 +111,8 @@ func (p *statusPage) figures(d *verdict.Document) {
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
-// formatDue gives each range's real length, which is below an hour or a day because its steps are aligned to the clock.
+// formatDue says how many records are due now, and within about a minute, an hour and a day. It prints each period's real length,
+// which can be shorter because the histogram's buckets are aligned to the clock.
 func formatDue(d *verdict.Due, now time.Time) string {
 	parts := []string{human.Count(d.Now) + " now"}
 	for _, r := range []verdict.Range{d.Minute, d.Hour, d.Day} {
@@ -195,5 +196,5 @@ func (p *statusPage) members(members []verdict.MemberDocument) {
 		}
 	}
 	fmt.Fprintln(p)
-	_ = terminal.AnnotatedTable(p, []string{"MEMBER", "STATE", "PARTITIONS", "PENDING", "OVERDUE", "SENT/S", "P99", "REPORT", "VERSION"}, rows, notes) // as above
+	_ = terminal.AnnotatedTable(p, []string{"MEMBER", "STATE", "PARTITIONS", "PENDING", "OVERDUE", "SENT/S", "P99", "REPORT", "VERSION"}, rows, notes) // A Builder does not fail.
 }

@@ -42,7 +42,7 @@ func failingGroup(text string) *status.View {
 	return v
 }
 
-func TestStatusText(t *testing.T) {
+func TestStatusCommandTextOutput(t *testing.T) {
 	format := func(v *status.View) string {
 		d, err := verdict.Describe(v, "", verdict.Observer{Trusted: true})
 		require.NoError(t, err)
@@ -55,7 +55,7 @@ func TestStatusText(t *testing.T) {
 	require.NotContains(t, format(failingGroup("x\nOK: forged")), "\nOK")
 }
 
-func TestStatusGivesRealLengthOfDueRanges(t *testing.T) {
+func TestStatusPrintsExactPeriodOfEachDueCount(t *testing.T) {
 	v := healthyGroup()
 	v.Now = time.Date(2026, 3, 4, 10, 20, 30, 0, time.UTC)
 	v.Forecast = figures.NewForecast(v.Now)
@@ -114,7 +114,7 @@ func TestStatusWatchPrintsJSONLines(t *testing.T) {
 	require.Equal(t, map[string]int{"ok": 10, "critical": 10}, counts)
 }
 
-func TestStatusWatchOutlivesItsMember(t *testing.T) {
+func TestStatusWatchContinuesAfterMemberLeaves(t *testing.T) {
 	printed, exit := watchViews(t, statusFlags{member: "a"}, healthyGroup(), &status.View{})
 	require.ErrorIs(t, exit, command.ErrUnknown)
 	require.Contains(t, printed, "UNKNOWN: This member has left the group")
@@ -122,7 +122,7 @@ func TestStatusWatchOutlivesItsMember(t *testing.T) {
 	require.ErrorContains(t, exit, `unknown member "typo": the group g has a`)
 }
 
-func TestStatusSaysWhatIsMissing(t *testing.T) {
+func TestStatusExplainsWhyHealthIsUnknown(t *testing.T) {
 	t.Parallel()
 	brokers := broker(t, "orders")
 	r := scheduler(t, "status", "--brokers", brokers)

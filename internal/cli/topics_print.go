@@ -97,8 +97,8 @@ func printRetention(w io.Writer, plan preflight.TopicPlan) error {
 	return nil
 }
 
-// readableSetting returns a topic setting's value, with a readable duration added to retention.ms and segment.ms. The
-// milliseconds stay, for use with Kafka's tools.
+// readableSetting returns a topic setting's value. For retention.ms and segment.ms it appends a readable duration, but keeps the
+// milliseconds for use with Kafka's tools.
 func readableSetting(key, value string) string {
 	if text := readableRetention(value); (key == retentionSetting || key == "segment.ms") && text != "" {
 		return value + " (" + text + ")"

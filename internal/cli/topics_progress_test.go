@@ -28,7 +28,7 @@ func progressFinding(t *testing.T, args ...string) preflight.Finding {
 	return findings[i]
 }
 
-func TestTopicsCreateSkipsRefusedProgressTopic(t *testing.T) {
+func TestTopicsCreateSkipsProgressTopicIfBrokerRefuses(t *testing.T) {
 	t.Parallel()
 	for _, code := range []*kerr.Error{kerr.TopicAuthorizationFailed, kerr.PolicyViolation} {
 		fake := testkafka.Fake(t)
@@ -49,7 +49,7 @@ func TestTopicsCreateSkipsRefusedProgressTopic(t *testing.T) {
 	}
 }
 
-func TestProgressTopicIsCreatedAndFixed(t *testing.T) {
+func TestTopicsCommandCreatesAndFixesProgressTopic(t *testing.T) {
 	t.Parallel()
 	brokers := "--brokers=" + broker(t, "small")
 	create := []string{"topics", "create", brokers, "--topic=orders", "--partitions=1", "--replication=1", "--yes"}

@@ -176,8 +176,8 @@ func nextRetentionStep(f retention.Facts, margin time.Duration) string {
 	return "The retention cannot be lowered now. First lower max_delay of the source, or set carry: true there."
 }
 
-// retentionOutput is the JSON output of "topics retention". If Unsafe is set, OldestAge and LowestSafe
-// are omitted.
+// retentionOutput is the JSON output of "topics retention". If Unsafe is set, it says why the retention must not be lowered now,
+// and OldestAge and LowestSafe are omitted.
 type retentionOutput struct {
 	Topic      string `json:"topic"`
 	Carry      bool   `json:"carry"`

@@ -111,7 +111,7 @@ func TestLoweringRetentionNeedsRunningSchedulerWithCarry(t *testing.T) {
 	require.Equal(t, "1728000000", a.setting("orders-delay", "retention.ms"))
 }
 
-func TestRetentionCommandRefusesValueBelowDelays(t *testing.T) {
+func TestRetentionCannotBeSetBelowPendingDelay(t *testing.T) {
 	t.Parallel()
 	a := newAged(t, 97*oneDay)
 	config := a.config("max_delay: 1d, base: origin-time")

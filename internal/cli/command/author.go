@@ -12,7 +12,8 @@ import (
 // Author holds the flags that say who makes a change, and why.
 type Author struct{ by, reason string }
 
-// Add adds --by and --reason. It also accepts --note for the reason, as the dlq commands call it.
+// Add adds the flags --by and --reason to c. It also adds --note as a hidden alias of --reason, because the dlq commands use that
+// name.
 func (a *Author) Add(c *cobra.Command) {
 	fs := c.Flags()
 	fs.StringVar(&a.by, "by", "", "operator name to record (default: "+OperatorVariable+", else the OS user)")
@@ -21,7 +22,7 @@ func (a *Author) Add(c *cobra.Command) {
 	fs.Lookup("note").Hidden = true
 }
 
-// Given reports whether one of the flags has a value.
+// Given reports whether --by or --reason has a value.
 func (a *Author) Given() bool { return *a != Author{} }
 
 // Get returns the operator's name and reason, or a usage error.

@@ -21,7 +21,7 @@ const (
 	ExitOK      = 0
 	ExitFailure = 1 // the operation failed
 	ExitUsage   = 2 // flags, arguments or configuration are wrong; nothing was tried
-	ExitUnknown = 3 // only "scheduler status": part of the group is unknown, and no problem is known
+	ExitUnknown = 3 // only "scheduler status": no problem was found, but some members' state is unknown
 )
 
 // Root prepares the top-level command: it stops cobra from printing errors and usage, because Execute prints the errors.

@@ -16,7 +16,7 @@ type Config struct {
 
 	command   *cobra.Command
 	overrides func() (map[string]string, error)
-	warns     bool // false if the command reports warnings itself
+	warns     bool // Load prints the configuration's warnings; false if the command prints them itself
 }
 
 func fileFlag(c *cobra.Command) *Config {

@@ -33,8 +33,8 @@ func Confirm(c *cobra.Command, question string) error {
 	return err
 }
 
-// ConfirmPlan asks the user to confirm the changes that the command has printed. If the user does not answer yes, it
-// prints the message passed as the last argument and returns ErrReported.
+// ConfirmPlan asks the user to confirm the changes that the command has printed. If the answer is not yes, it prints the text in
+// declined and returns ErrReported.
 func ConfirmPlan(in io.Reader, view io.Writer, question, declined string) error {
 	yes, err := Ask(in, view, question)
 	if err == nil && !yes {

@@ -47,7 +47,7 @@ func (s *Config) findFile(overrides map[string]string) error {
 	}
 	service, byEnvironment := s.command.Name() == "run", os.Getenv(brokersVariable) != ""
 	if service && byEnvironment {
-		return nil // Skip the system-wide configuration file: a different group id in it would make records be delivered again.
+		return nil // Skip the system-wide file: it could change group.id, and a new group would deliver records again.
 	}
 	switch err := openInstalled(); {
 	case missing(err):

@@ -45,8 +45,8 @@ func (k *RecordKey) Bytes(c *cobra.Command) ([]byte, error) {
 	return key.Bytes, nil
 }
 
-// RecordBytes parses a key or a name that goes into a record. Up to 0.2.0 such flags were always text, so it prints a
-// note whenever the bytes differ from the text.
+// RecordBytes parses a flag value that becomes a record's key or delay-name. Forms such as hex:ff00 and <null> are decoded. It
+// prints a note in that case, because versions up to 0.2.0 took such values literally.
 func RecordBytes(c *cobra.Command, flag, text string) ([]byte, error) {
 	key := notation.ParseKey(text)
 	if key.Cut {

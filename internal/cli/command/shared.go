@@ -32,7 +32,8 @@ func LimitFlag(c *cobra.Command, to *int, value int, usage string) {
 	Spellings(c)
 }
 
-// Spellings makes c and its subcommands accept the name that another command has for the same flag.
+// Spellings adds flag aliases to c and its subcommands: --max for --limit, --timeout for --wait, and --group-id for --group.
+// Users can thus type the name that they know from another command.
 func Spellings(c *cobra.Command) {
 	fs, same := c.Flags(), map[string]string{}
 	add := func(spelling, name string) {
@@ -44,7 +45,7 @@ func Spellings(c *cobra.Command) {
 	if f := fs.Lookup("wait"); f != nil && f.Value.Type() == "duration" {
 		add("timeout", "wait")
 	}
-	if f := fs.Lookup(GroupFlag.Name); f != nil && f.Usage == GroupFlag.help() { // Elsewhere, --group is another kind of group.
+	if f := fs.Lookup(GroupFlag.Name); f != nil && f.Usage == GroupFlag.help() { // Other commands use --group for an error group or an application's consumer group.
 		add("group-id", GroupFlag.Name)
 	}
 	fs.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
@@ -72,8 +73,8 @@ func NotEmpty(c *cobra.Command, names ...string) {
 	}
 }
 
-// OnceVar adds a string flag that refuses a second value, which would silently replace the first. *to stays nil
-// unless the flag is given.
+// OnceVar adds a string flag that may be given only once; by default a second value would silently replace the first. *to stays
+// nil unless the flag is given.
 func OnceVar(c *cobra.Command, to **string, name, usage string) {
 	c.Flags().Var(optional{to, true}, name, usage)
 }

@@ -5,7 +5,7 @@ import (
 	"delay-scheduler/internal/cli/terminal"
 )
 
-// Change says who made a change, when and why. The caller must escape it.
+// Change formats an audit entry as "by NAME at TIME: REASON". The caller must escape the result for the terminal.
 func Change(e audit.Entry) string {
 	text := "by " + e.By + " at " + terminal.Timestamp(e.At)
 	if e.Reason != "" {

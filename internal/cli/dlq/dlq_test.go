@@ -167,7 +167,7 @@ func TestAllCommandsShareFilterFlags(t *testing.T) {
 	}
 }
 
-func TestArgumentsAreGroupsRecordsOrTopics(t *testing.T) {
+func TestArgumentsSelectErrorGroupsRecordsOrTopics(t *testing.T) {
 	for args, want := range map[string]deadletter.Filter{
 		"3F2A 9b1c07de":           {Groups: []deadletter.GroupID{"3f2a", "9b1c07de"}},
 		"a-dlq/0/1 a-dlq/1/2":     {Positions: []delay.Position{{Topic: "a-dlq", Offset: 1}, {Topic: "a-dlq", Partition: 1, Offset: 2}}},

@@ -18,7 +18,7 @@ func editedText(r *deadletter.Replay) string {
 	return strconv.FormatInt(r.Edited, 10)
 }
 
-// printEdits lists the differences that the history has of a replay.
+// printEdits prints the changes that a replay made to each record that it edited, as stored in the replay history.
 func printEdits(w io.Writer, r *deadletter.Replay) {
 	for _, e := range r.Edits {
 		fmt.Fprintf(w, "\nEdited %s:\n", terminal.Escape(e.Position.String()))

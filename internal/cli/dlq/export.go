@@ -167,7 +167,7 @@ const (
 	detailConcurrency = 16
 )
 
-// eachDetail reads the Kafka record of each incident, and passes the results to the callback in order.
+// eachDetail reads the Kafka record of each dead letter in all, and passes the results to the callback in order.
 func eachDetail(ctx context.Context, backend deadletter.Operations, all []deadletter.Incident, do func(deadletter.DetailView) error) error {
 	batcher, ok := backend.(deadletter.BulkViewer)
 	if !ok {

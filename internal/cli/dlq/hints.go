@@ -29,8 +29,8 @@ func (d *backendFlags) commandLine(words ...string) string {
 	return strings.Join(words, " ")
 }
 
-// replayCommandLine returns a "dlq replay" command for the user to paste. It adds --again if the records were replayed
-// or discarded earlier (before is true), or if that is unknown because --scan bypasses the incident store.
+// replayCommandLine returns a "dlq replay" command for the user to paste. It adds --again if before is true, meaning that the
+// records were already replayed or closed. It also adds --again with --scan, which cannot tell whether they were.
 func (d *backendFlags) replayCommandLine(what string, before bool) string {
 	if d.o.Scan || before {
 		return d.commandLine("replay", what, "--again")

@@ -52,7 +52,7 @@ func warnUnsearched(w io.Writer, n int64) {
 	}
 }
 
-// warnUndecoded warns that a search may have missed n records.
+// warnUndecoded warns that a search may have missed n records, because the Schema Registry could not decode them.
 func warnUndecoded(w io.Writer, n int64) {
 	if n > 0 {
 		fmt.Fprintf(w, "warning: the search could not decode %s with the Schema Registry: \"dlq show\" says why\n", terminal.Count(int(n), "record"))

@@ -20,7 +20,7 @@ func backendWithValue(value string) *fakeBackend {
 	return &fakeBackend{incidents: []deadletter.Incident{i, i}, detail: deadletter.NewDetailView(i, &delay.Record{Value: []byte(value)}, []string{"card"})}
 }
 
-func TestShowSaysWhyAValueIsWithheld(t *testing.T) {
+func TestShowSaysWhyMaskingHidesWholeValue(t *testing.T) {
 	r := testcli.RequireOK(t, dlq(t, backendWithValue("anna;4242"), "show", "payments-dlq/0/1"))
 	require.Contains(t, r.Stdout, "value, 9 bytes of text\n  <withheld: dead_letters.mask cannot be applied, because it is not JSON>\n")
 }

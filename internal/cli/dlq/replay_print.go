@@ -23,7 +23,7 @@ func printReplayPlan(w io.Writer, p *deadletter.Plan, r *deadletter.Request) err
 	if p.Total == 0 {
 		fmt.Fprintf(w, "There is nothing to replay: looked for %s.\n", terminal.Escape(describeFilter(&r.Filter)))
 	} else {
-		// Count all matching dead letters from the per-target counts, because the flag --limit caps p.Total.
+		// p.Total is capped by --limit, so sum the per-target counts to get the number of all matching dead letters.
 		total, what := max(p.Total, sumOf(p.Targets)), terminal.Count(int(p.Total), "dead letter")
 		if total > p.Total {
 			what = fmt.Sprintf("the oldest %d of %d dead letters", p.Total, total)
@@ -103,8 +103,8 @@ func (f *replayFlags) warn(w io.Writer, bar *replayBar, warnings []string) {
 	}
 }
 
-// replayLine formats a replay's progress line. It estimates the speed and the time left from the last two arguments: a
-// number of records, and the time that they took.
+// replayLine formats a replay's progress line. It estimates the speed and the time left from done, a number of processed records,
+// and in, the time that they took.
 func replayLine(r deadletter.Replay, done int64, in time.Duration) string {
 	passed := r.Sent + r.Skipped
 	line := fmt.Sprintf("%s  %d of %d sent", terminal.Bar(passed, r.Selected), r.Sent, r.Selected)
@@ -196,7 +196,8 @@ func (f *replayFlags) printReplayed(ctx context.Context, w io.Writer, backend de
 
 const maxSkipped = 10_000
 
-// printSkipped prints how many records a replay skipped for each reason. It reads the reasons from the incidents' notes.
+// printSkipped prints how many records a replay skipped for each reason. It reads the reasons from the notes stored with the dead
+// letters.
 func (d *backendFlags) printSkipped(ctx context.Context, w io.Writer, backend deadletter.Operations, r *deadletter.Replay) error {
 	f := deadletter.Filter{Replay: r.ID, States: []deadletter.State{deadletter.Open, deadletter.Resolved, deadletter.Discarded}}
 	if r.Request.Again {

@@ -109,7 +109,7 @@ func TestRefusedReplayHasNoResumeHint(t *testing.T) {
 	require.NotContains(t, r.Stderr, "--resume")
 }
 
-func TestStoppedScanReplayPrintsCommandToRerun(t *testing.T) {
+func TestStoppedReplayWithScanFlagPrintsRerunCommand(t *testing.T) {
 	since := time.Date(2026, 1, 2, 3, 4, 5, 600, time.UTC)
 	d := &fakeBackend{plan: aPlan(), replay: deadletter.Replay{
 		ID: "scan-1", State: deadletter.ReplayStopped, Selected: 2, Sent: 1, Left: 1, Request: deadletter.Request{Filter: deadletter.Filter{Since: since}},

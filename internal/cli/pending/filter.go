@@ -47,8 +47,8 @@ func (f *filterFlags) addIdentity(c *cobra.Command) {
 	command.OnceVar(c, &f.form.DelayID, "id", "exact delay-id, which carrying does not change")
 }
 
-// parse converts the flags to a filter. It does not ignore a flag with an empty value, because an unset shell variable
-// would then make the filter select more records.
+// parse converts the flags to a filter. A flag with an empty value still counts as given. If it were ignored, an unset shell
+// variable would make the filter select more records.
 func (f *filterFlags) parse(now time.Time) (pending.Filter, error) {
 	if f.flags.Changed("due-from") {
 		f.form.DueFrom = &f.dueFrom

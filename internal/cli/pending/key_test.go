@@ -18,7 +18,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestPrintedKeyFindsItsRecord(t *testing.T) {
+func TestKeyFlagAcceptsKeyAsPrintedInOutput(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it connects several times for each key")
 	}

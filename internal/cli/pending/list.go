@@ -58,7 +58,8 @@ If nothing has the --key, --name or --id, the command says what the log shows of
 	return c
 }
 
-// listPages returns up to q.Limit records, or all if that is 0. It reads the log once for each pending.MaxLimit of them.
+// listPages returns up to q.Limit pending records, or all if q.Limit is 0. Each page of pending.MaxLimit records costs one read
+// of the source topics.
 func (s *session) listPages(ctx context.Context, q pending.Query, tell pending.Progress) (*pending.Listing, error) {
 	limit, all := cmp.Or(q.Limit, math.MaxInt), []pending.Record{}
 	for {
@@ -103,7 +104,8 @@ func printListing(c *cobra.Command, l *pending.Listing, output string) (err erro
 	return printBasis(w, &l.Basis)
 }
 
-// printMiss explains why nothing matched. It lists the records that were seen, if the summary does not name them all.
+// printMiss explains why no pending record matched the filter. If the log has several records with the requested key, name or id,
+// it also lists them with their states.
 func printMiss(w io.Writer, m *pending.Miss) error {
 	if m == nil {
 		return nil

@@ -73,7 +73,8 @@ record, as the log has it: whoever may write to the source can write any name th
 	return c
 }
 
-// showMatch returns the pending record that matches f and is due first, or else the record that best explains the miss.
+// showMatch returns the pending record that matches f and is due first. If none is pending, it returns a matching record that is
+// no longer pending, such as one that was sent or cancelled.
 func (s *session) showMatch(ctx context.Context, f pending.Filter, tell pending.Progress) (*pending.Detail, error) {
 	l, err := s.List(ctx, pending.Query{Filter: f, Limit: 1}, tell)
 	switch {

@@ -20,7 +20,8 @@ func Redraw(w io.Writer, page string) error {
 	return err
 }
 
-// screen overwrites each line instead of clearing the screen first, which would flicker.
+// screen returns page, cut to the terminal's size, with the escape codes that draw it. The codes overwrite each line, because
+// clearing the screen first would flicker.
 func screen(page string, width, height int) string {
 	const home, clearLine, clearBelow = "\x1b[H", "\x1b[K", "\x1b[J"
 	lines := strings.Split(strings.TrimSuffix(page, "\n"), "\n")
