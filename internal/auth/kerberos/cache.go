@@ -11,9 +11,11 @@ import (
 )
 
 const (
-	// renewTimeout limits the wait for the KDC while the old ticket is valid. Such a login may be part of a request with a deadline.
+	// renewTimeout limits the wait for a new ticket while the old ticket is still valid. It is short, because the login may be
+	// part of a Kafka request that has a deadline.
 	renewTimeout = time.Second
-	// retryAfter is how long logins share a failure, or a ticket that the broker rejected, before one asks the KDC again.
+	// retryAfter is the pause before the KDC is asked again, after a failed request or after fetching a ticket that a broker
+	// rejects. Meanwhile, logins reuse the error or the ticket.
 	retryAfter = 2 * time.Second
 	// retrySecretAfter replaces retryAfter for a wrong password or key, because KDCs lock a principal after repeated failures.
 	retrySecretAfter = 30 * time.Second
@@ -26,28 +28,31 @@ type ticket struct {
 	lifetime time.Duration // by the KDC's clock, which may differ from ours
 }
 
-// entry is the state of one service. Its times are on the wall clock, because tickets also expire while the machine is suspended.
+// entry is the cached ticket and the last failure for one broker's service principal. The ticket's times are wall-clock times,
+// because a ticket also expires while the machine is suspended.
 type entry struct {
 	ticket                 *ticket
 	fetched, renew, expiry time.Time
 	failure                failure
 }
 
-// failure is a failed request, which is not repeated for a while unless the secret changes.
+// failure is a failed ticket request. The request is not repeated before the time in until, unless the password or keytab
+// changes.
 type failure struct {
 	err    error
 	secret secret
 	until  time.Time
 }
 
-// cache keeps a ticket for each service, and replaces it at the first login after half of its lifetime.
+// cache keeps a ticket for each broker's service principal. The first login after half of a ticket's lifetime replaces the
+// ticket.
 type cache struct {
 	fetch    func(ctx context.Context, service string, s secret) (*ticket, error)
-	fetching chan struct{} // has an element while fetch runs, so that a wrong password is tried only once
+	fetching chan struct{} // a lock held while fetch runs, so that parallel logins try a wrong password only once
 
 	mu      sync.Mutex // guards the fields below
 	entries map[string]entry
-	refusal failure // the KDC refused the secret, which concerns all services
+	refusal failure // set if the KDC rejected the password or key; it blocks the requests for all services
 }
 
 func newCache(fetch func(context.Context, string, secret) (*ticket, error)) *cache {
@@ -58,7 +63,8 @@ func wallClock() time.Time { return time.Now().Round(0) }
 
 var errBusy = errors.New("no answer from the KDC in time: check the network path to it")
 
-// get returns a valid ticket or nil, and the error of the latest request if that has failed.
+// get returns a valid ticket for the service, or nil, and asks the KDC if necessary. It also returns the error of the latest
+// request, so both results are set if a renewal failed while the old ticket is still valid.
 func (c *cache) get(ctx context.Context, service string, s secret) (*ticket, error) {
 	old, due, err := c.lookup(service, s)
 	if !due {
@@ -88,7 +94,7 @@ func (c *cache) get(ctx context.Context, service string, s secret) (*ticket, err
 	}
 	began := wallClock()
 	t, err := c.fetch(limited, service, s)
-	// A login that was cancelled says nothing about the KDC.
+	// Do not cache the error of a cancelled login, because it does not mean that the KDC has failed.
 	if err == nil || !errors.Is(ctx.Err(), context.Canceled) {
 		c.store(service, s, t, err, began)
 	}
@@ -110,7 +116,7 @@ func (c *cache) lookup(service string, s secret) (t *ticket, due bool, err error
 		return t, false, nil
 	}
 	for _, f := range []failure{c.refusal, e.failure} {
-		// The deadline has a monotonic reading, so that a step of the wall clock does not extend it.
+		// Compare with the monotonic clock here, so that a jump of the wall clock does not extend the pause.
 		if f.secret == s && time.Now().Before(f.until) {
 			return t, false, f.err
 		}

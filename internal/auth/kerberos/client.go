@@ -31,7 +31,7 @@ const (
 	KeyConfig    = "kafka.sasl.kerberos.config_file"
 )
 
-// Options configure a Client. config.Kerberos documents the fields that it has too.
+// Options configure a Client. The fields without a comment are documented on config.Kerberos.
 type Options struct {
 	Principal string // name[/instance][@REALM]
 	// Password returns the current password. It is used if there is no keytab.
@@ -41,9 +41,10 @@ type Options struct {
 
 	KeytabFile, ServiceName, KDCs, ConfigFile string
 
-	// Reloaded is told when a file becomes unusable, and with nil when it is valid again. It may be nil.
+	// Reloaded is called with an error when the keytab or krb5.conf becomes unusable, and with nil when it is valid again. It may
+	// be nil.
 	Reloaded func(key string, err error)
-	// Fetched is told the outcome of each request for a ticket. It may be nil.
+	// Fetched is called with the result of each ticket request to the KDC. It may be nil.
 	Fetched func(err error)
 }
 
@@ -57,7 +58,8 @@ type Client struct {
 	tickets     *cache
 }
 
-// Open reads the files, and does not contact the KDC. Its errors are credential.SettingErrors.
+// Open returns a Client. It reads the keytab and krb5.conf, but does not contact the KDC. Its errors are
+// credential.SettingErrors.
 func Open(o Options) (*Client, error) {
 	o.ServiceName = cmp.Or(o.ServiceName, "kafka")
 	c := &Client{o: o, kdcs: transport{lookupSRV: net.DefaultResolver.LookupSRV}}
@@ -125,7 +127,7 @@ func (c *Client) Service(host string) string {
 	return c.o.ServiceName + "/" + strings.ToLower(strings.TrimSuffix(host, "."))
 }
 
-// secret is what proves the client's identity. It compares equal until the file or the password changes.
+// secret is the client's keytab or password. Two values compare equal unless the keytab file or the password has changed.
 type secret struct {
 	keytab   *keytab.Keytab
 	password string
@@ -138,8 +140,8 @@ func (c *Client) secret() secret {
 	return secret{password: c.o.Password()}
 }
 
-// Begin starts a login to the broker on host. It asks the KDC if there is no ticket for that broker, or an old one.
-// While the old one is valid, only Options.Fetched is told of a failure of the KDC.
+// Begin starts a login to the broker on host. It asks the KDC if the broker's ticket is missing or past half of its lifetime. If
+// that request fails while the old ticket is still valid, Begin uses the old ticket, and only Options.Fetched gets the error.
 func (c *Client) Begin(ctx context.Context, host string) (*Exchange, error) {
 	t, err := c.tickets.get(ctx, c.Service(host), c.secret())
 	if t == nil {

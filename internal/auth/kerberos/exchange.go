@@ -22,7 +22,7 @@ type Exchange struct {
 	ticket *ticket
 }
 
-// Request returns the token with the ticket (RFC 4121, 4.1).
+// Request returns the first message of the login: a GSSAPI token that holds the service ticket (RFC 4121, 4.1).
 func (e *Exchange) Request() ([]byte, error) {
 	authenticator, err := types.NewAuthenticator(e.client.realm, e.client.principalName())
 	if err != nil {
@@ -45,7 +45,8 @@ func (e *Exchange) Request() ([]byte, error) {
 	return asn1tools.AddASNAppTag(slices.Concat(mechanism, tokenID, encoded), 0), nil
 }
 
-// noSecurityLayer is the bit for a connection that GSSAPI does not wrap. Kafka supports no other, and encrypts with TLS.
+// noSecurityLayer selects a connection without GSSAPI signing or encryption. Kafka supports only this mode, and encrypts with
+// TLS.
 const noSecurityLayer = 1
 
 // Respond checks that the challenge is signed with the session key, which only the real broker can read from the ticket.

@@ -17,7 +17,8 @@ import (
 	"github.com/jcmturner/gokrb5/v8/keytab"
 )
 
-// aes lists the encryption types of session keys. The older ones need another GSSAPI token format, and Java has disabled them.
+// aes lists the supported encryption types of session keys. Types older than AES need another GSSAPI token format, and Java has
+// disabled them.
 var aes = []int32{
 	etypeID.AES256_CTS_HMAC_SHA1_96, etypeID.AES128_CTS_HMAC_SHA1_96, etypeID.AES256_CTS_HMAC_SHA384_192, etypeID.AES128_CTS_HMAC_SHA256_128,
 }
@@ -29,7 +30,7 @@ func survive(err *error, instead error) {
 	}
 }
 
-// errNoKeytab replaces gokrb5's errors, which quote the file with its keys.
+// errNoKeytab replaces gokrb5's errors about a keytab, because those quote the file's contents, including its keys.
 var errNoKeytab = errors.New("it is not a keytab, or is incomplete: check it with klist -k")
 
 // parseKeytab returns the principal's AES keys of the latest version.
@@ -89,7 +90,7 @@ func (c *Client) parseConfig(contents ...[]byte) (_ *krbconfig.Config, err error
 	defer survive(&err, errors.New("it is not a valid krb5.conf: check its braces"))
 	config, err := krbconfig.NewFromString(usedLines(string(contents[0])))
 	if err != nil {
-		// The error quotes a line, and a wrong path may lead to a secret.
+		// Drop gokrb5's error: it quotes a line of the file, which could be a secret if the path points to the wrong file.
 		return nil, errors.New("it is not a valid krb5.conf: check [libdefaults], [realms] and [domain_realm]")
 	}
 	switch realm := cmp.Or(c.realm, config.LibDefaults.DefaultRealm); {
@@ -120,8 +121,8 @@ var (
 	kdcLine     = regexp.MustCompile(`^kdc\s*=`)
 )
 
-// usedLines returns the lines of a krb5.conf that this package uses. gokrb5 rejects valid ones among the others,
-// such as dns_canonicalize_hostname = fallback and nested braces.
+// usedLines keeps only the lines of a krb5.conf that this package needs. The rest is dropped because gokrb5 rejects some valid
+// settings, such as dns_canonicalize_hostname = fallback and nested braces.
 func usedLines(text string) string {
 	sections := map[string]string{}
 	section, depth := "", 0
@@ -153,7 +154,7 @@ func usedLines(text string) string {
 	}
 	var b strings.Builder
 	for _, name := range []string{"libdefaults", "realms", "domain_realm"} {
-		// gokrb5 confuses a section that has no line with the next one.
+		// Add an empty line, because gokrb5 confuses an empty section with the next section.
 		fmt.Fprintf(&b, "[%s]\n\n%s", name, sections[name])
 	}
 	return b.String()

@@ -60,7 +60,7 @@ func keytabOf(t testing.TB, name string, etype int32) string {
 	return string(data)
 }
 
-func TestRealKDC(t *testing.T) {
+func TestTicketRequestsAgainstRealKDC(t *testing.T) {
 	kdc := testkafka.NewKDC(t, testkafka.Realm)
 	kdc.Keytab("kafka/broker.test", "-requires_preauth")
 	kdc.Admin("addprinc", "+requires_preauth", "-pw", "geheim", "typed")
@@ -159,7 +159,7 @@ func TestRealKDC(t *testing.T) {
 	})
 }
 
-func TestBadKDCIsTriedLast(t *testing.T) {
+func TestFailedKDCIsTriedLast(t *testing.T) {
 	serve := func(answer string, asked func()) string {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		require.NoError(t, err)
@@ -227,7 +227,7 @@ func TestTicketCache(t *testing.T) {
 	})
 }
 
-func TestHungKDCDelaysOnlyOneLoginWithTicket(t *testing.T) {
+func TestHungTicketRenewalDelaysOnlyOneLogin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCache(func(ctx context.Context, _ string, _ secret) (*ticket, error) { <-ctx.Done(); return nil, ctx.Err() })
 		old, began := &ticket{lifetime: time.Hour}, time.Now()
@@ -260,7 +260,7 @@ const fullConfig = `includedir /etc/krb5.conf.d/
  }
 `
 
-func TestKrb5Conf(t *testing.T) {
+func TestRealmAndKDCsAreReadFromKrb5Conf(t *testing.T) {
 	t.Setenv("KRB5_CONFIG", write(t, strings.ReplaceAll(fullConfig, "\n", "\r\n")))
 	c := open(t, Options{Principal: "me"})
 	require.Equal(t, "me@SCHEDULER.TEST", c.Principal())
@@ -272,7 +272,7 @@ func TestKrb5Conf(t *testing.T) {
 	require.ErrorContains(t, err, `no KDC is known for the realm "OTHER.TEST"`)
 }
 
-func TestInvalidKeytab(t *testing.T) {
+func TestInvalidKeytabIsRejected(t *testing.T) {
 	good := keytabOf(t, "me", etypeID.AES256_CTS_HMAC_SHA1_96)
 	cases := map[string]string{
 		keytabOf(t, "you", etypeID.AES256_CTS_HMAC_SHA1_96): `it has no key for me@SCHEDULER.TEST, but for ["you@SCHEDULER.TEST"]: check kafka.sasl.username`,

@@ -22,12 +22,13 @@ import (
 
 var errMalformed = errors.New("the KDC's answer is malformed: check that the address is a KDC's")
 
-// fetch logs in and asks for a service's ticket. The ticket-granting ticket is not kept: service tickets are rarely
-// needed, and each then gets the full lifetime.
+// fetch gets a ticket-granting ticket from the KDC, and exchanges it for a ticket for the service. The ticket-granting ticket is
+// not cached: fetches are rare, and a fresh one gives each service ticket its full lifetime.
 func (c *Client) fetch(ctx context.Context, service string, s secret) (t *ticket, err error) {
 	defer survive(&err, errMalformed)
 	config := *c.config()
-	// The KDC takes the first type that fits, for our own key and again for the session key.
+	// List first the encryption types for which the client has a key, and then the other AES types. The KDC picks the first
+	// usable type from this one list, both for the client's key and for the session key.
 	own := s.encryptionTypes()
 	others := slices.DeleteFunc(slices.Clone(aes), func(id int32) bool { return slices.Contains(own, id) })
 	config.LibDefaults.DefaultTktEnctypeIDs, config.LibDefaults.DefaultTGSEnctypeIDs = slices.Concat(own, others), aes
@@ -41,7 +42,7 @@ func (c *Client) fetch(ctx context.Context, service string, s secret) (t *ticket
 	return t, err
 }
 
-// encryptionTypes returns those for which there is a key.
+// encryptionTypes returns the encryption types for which the client has a key. A password yields a key of every AES type.
 func (s secret) encryptionTypes() []int32 {
 	if s.keytab == nil {
 		return aes
@@ -83,7 +84,7 @@ func (c *Client) logIn(ctx context.Context, config *krbconfig.Config, s secret) 
 	if own := types.PADataSequence(reply.PAData); !own.Contains(patype.PA_ETYPE_INFO2) {
 		reply.PAData = hints
 	}
-	reply.EncPart.KVNO = 0 // Accept any version, like kinit. Keytabs made from a password often have a wrong one.
+	reply.EncPart.KVNO = 0 // Accept any key version, like kinit. Keytabs made from a password often have a wrong version number.
 	own := credentials.New(c.name, c.realm)
 	if s.keytab != nil {
 		own.WithKeytab(s.keytab)
@@ -124,7 +125,7 @@ func (c *Client) preauthenticate(s secret, hints types.PADataSequence) (types.PA
 
 func (c *Client) key(s secret, hints types.PADataSequence) (key types.EncryptionKey, err error) {
 	for _, hint := range hints {
-		offered, _ := hint.GetETypeInfo2() // It fails for other kinds of hints.
+		offered, _ := hint.GetETypeInfo2() // Ignore the error, which only means that the hint is not an ETYPE-INFO2.
 		for _, info := range offered {
 			switch {
 			case !slices.Contains(s.encryptionTypes(), info.EType):
@@ -140,8 +141,8 @@ func (c *Client) key(s secret, hints types.PADataSequence) (key types.Encryption
 	return key, messages.KRBError{ErrorCode: errorcode.KDC_ERR_ETYPE_NOSUPP}
 }
 
-// serviceTicket exchanges a ticket-granting ticket for the service's (RFC 4120, 3.3). The service may be in a realm that
-// trusts ours directly: either the krb5.conf names that realm, or our KDC refers to it.
+// serviceTicket exchanges a ticket-granting ticket for a service ticket (RFC 4120, 3.3). The service may be in another realm that
+// directly trusts the client's realm. That realm is found in the krb5.conf, or through a referral from the client's KDC.
 func (c *Client) serviceTicket(ctx context.Context, config *krbconfig.Config, tgt *ticket, service string) (*ticket, error) {
 	_, host, _ := strings.Cut(service, "/")
 	first := service
@@ -193,7 +194,7 @@ func newTicket(reply messages.KDCRepFields) *ticket {
 	return &ticket{Ticket: reply.Ticket, key: part.Key, lifetime: part.EndTime.Sub(cmp.Or(part.StartTime, part.AuthTime))}
 }
 
-// grants returns the realm for which t is a ticket-granting ticket, or "" if it is a service's.
+// grants returns the realm for which t is a ticket-granting ticket, or "" if t is a service ticket.
 func (t *ticket) grants() string {
 	if name := t.SName.NameString; len(name) == 2 && name[0] == "krbtgt" {
 		return name[1]

@@ -29,18 +29,19 @@ var errNotKDC = errors.New("the answer is not Kerberos")
 
 // transport sends requests to KDCs by TCP, which every KDC must offer (RFC 4120, 7.2.2). Only one goroutine may use it at a time.
 type transport struct {
-	setting   string // where the user has named the KDCs
+	setting   string // the setting or file that lists the KDCs, for error messages
 	lookupSRV func(ctx context.Context, service, protocol, name string) (string, []*net.SRV, error)
 	failed    []string // the KDCs whose last request failed, the latest last
 }
 
-// send returns the response of the first KDC that answers. If that is an error, it is a messages.KRBError.
+// send returns the response of the first KDC that answers. If the KDC answers with a Kerberos error, send returns it as a
+// messages.KRBError.
 func (t *transport) send(ctx context.Context, config *krbconfig.Config, realm string, request []byte) ([]byte, error) {
 	kdcs, err := t.find(ctx, config, realm)
 	if err != nil {
 		return nil, err
 	}
-	// Try the failed ones last. Otherwise logins with short deadlines would never get past a KDC that hangs.
+	// Try the KDCs that have failed before last. Otherwise a KDC that hangs would use up every login's deadline.
 	slices.SortStableFunc(kdcs, func(a, b string) int { return slices.Index(t.failed, a) - slices.Index(t.failed, b) })
 	var failures []string
 	for _, kdc := range kdcs {

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// fetchTimeout limits one token request. It is below the default Kafka login timeout, so that a silent token issuer is reported
-	// as such, and not as a login timeout.
+	// fetchTimeout limits one token request. It is below the default Kafka login timeout, so that if the issuer does not answer,
+	// the error names the issuer instead of a login timeout.
 	fetchTimeout = 10 * time.Second
 	minBackoff   = time.Second
 	maxBackoff   = 10 * time.Second
@@ -33,8 +33,8 @@ type Token struct {
 // Fetch gets a new token. It returns when ctx ends.
 type Fetch func(ctx context.Context) (Token, error)
 
-// Cache keeps one token and replaces it after half of its lifetime. Connections reauthenticate after 85% of the
-// lifetime at the earliest, so an outage of the issuer between those two times does no harm.
+// Cache keeps one token and replaces it after half of its lifetime. Kafka connections reauthenticate after 85% of the lifetime at
+// the earliest, so a failed replacement can be retried until then without harm.
 //
 // A Cache has no timer and needs no closing: its callers start each fetch, which ends within fetchTimeout. It is safe
 // for concurrent use.

@@ -91,7 +91,7 @@ func TestExpiredTokenIsNeverUsed(t *testing.T) {
 	})
 }
 
-func TestCachedTokenCoversIssuerOutage(t *testing.T) {
+func TestCachedTokenIsUsedDuringIssuerOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var i issuer
 		c := NewCache(i.fetch)

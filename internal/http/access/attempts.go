@@ -17,16 +17,17 @@ import (
 )
 
 const (
-	// A client that sends maxWrong different wrong secrets is refused until attemptWindow after the first.
+	// A client that sends maxWrong different wrong tokens or cookies is refused until attemptWindow has passed since the first.
 	maxWrong      = 10
 	attemptWindow = time.Minute
-	// maxClients bounds the memory, to about 1 MiB. Beyond it the oldest client is forgotten, so a full table refuses nobody.
+	// maxClients limits the table of clients with failed logins to about 1 MiB. If the table is full, its oldest entry is
+	// dropped, so a full table never locks out a new client.
 	maxClients = 4096
-	// ipv6Network is the size of the network that one IPv6 client usually has to itself.
+	// ipv6Network is the prefix length by which IPv6 clients are counted. One client usually controls a whole /64.
 	ipv6Network = 64
 )
 
-// limitError refuses a client that has used up its attempts. It matches httpapi.ErrAttempts.
+// limitError is the error for a client with too many failed logins. It matches httpapi.ErrAttempts.
 type limitError struct{ seconds int }
 
 func (e limitError) Error() string {
@@ -41,11 +42,11 @@ func SetRetryAfter(h http.Header, err error) {
 	}
 }
 
-// attempt records that r's client has presented a secret of some kind. It returns an error if the client is over the
-// limit, even if the secret is right: otherwise the answer would still tell a right guess from a wrong one.
+// attempt counts a login attempt by r's client; kind is "token" or "cookie". It returns an error if the client has failed too
+// often, even if this secret is right. Otherwise a blocked client could keep guessing until one request succeeded.
 func (g *Guard) attempt(r *http.Request, kind, secret string, right bool) error {
 	address := g.client(r)
-	network, _ := address.Prefix(min(address.BitLen(), ipv6Network)) // The length is within the address's.
+	network, _ := address.Prefix(min(address.BitLen(), ipv6Network)) // This cannot fail: the prefix is no longer than the address.
 	wait := g.attempts.add(client{network, kind}, secret, right, time.Now())
 	if wait <= 0 {
 		return nil
@@ -54,15 +55,16 @@ func (g *Guard) attempt(r *http.Request, kind, secret string, right bool) error 
 	return limitError{int((wait + time.Second - 1) / time.Second)}
 }
 
-// client is the key of a limit. Tokens and cookies are limited separately, so wrong tokens end no session.
+// client is the key under which failed logins are counted. Tokens and cookies are counted separately, so that wrong tokens from
+// an address do not block its logged-in console sessions.
 type client struct {
 	network netip.Prefix
 	kind    string
 }
 
 type failures struct {
-	until time.Time // the end of the window
-	wrong []uint64  // the hashes of the secrets
+	until time.Time // when the count expires
+	wrong []uint64  // the hashes of the wrong secrets tried so far
 }
 
 // attempts limits how many wrong secrets each client may try.
@@ -75,8 +77,9 @@ type attempts struct {
 
 var seed = maphash.MakeSeed()
 
-// add records an attempt, or returns how long the client must wait. A repeated secret counts once, so a script or a
-// Prometheus with an outdated token locks out nobody. A right secret resets nothing, or a viewer could go on guessing.
+// add records a login attempt and returns 0, or returns how long a blocked client must wait. A repeated wrong secret counts once,
+// so that a script with an outdated token does not block its address. A right secret does not reset the count, because a viewer
+// could then use their own token to keep guessing the operator's.
 func (a *attempts) add(c client, secret string, right bool, now time.Time) time.Duration {
 	hash := maphash.String(seed, secret)
 	a.mu.Lock()

@@ -1,8 +1,8 @@
-// Package access decides who sent a request and which role they have, for the APIs and the console alike.
+// Package access authenticates the requests to the APIs and the console, and decides the sender's role.
 //
-// A user whom a trusted proxy names has the role that the configuration gives them, whatever else the request holds.
-// Otherwise a token decides, sent as a bearer token or exchanged for a session cookie. Processes share no state, so
-// any of them can answer any request. A Guard starts no goroutines.
+// If a trusted proxy has put a user name in the request, the configuration decides that user's role, and tokens are ignored.
+// Otherwise the role comes from a token, sent as a bearer token or exchanged for a session cookie. Processes share no state, so
+// any process can answer any request. A Guard starts no goroutines.
 package access
 
 import (
@@ -30,17 +30,17 @@ type Options struct {
 	Log   *zap.Logger
 }
 
-// Guard identifies the senders of requests.
+// Guard authenticates HTTP requests and limits failed logins.
 type Guard struct {
 	options  Options
 	proxies  []netip.Prefix
 	attempts *attempts
 	sessions *knownSessions
 	refusals *prometheus.CounterVec
-	equal    *atomic.Bool // the two tokens are equal, and that has been logged
+	equal    *atomic.Bool // the operator and viewer tokens are equal, and the error has been logged
 }
 
-// The values of the metric's label.
+// These are the values of the label "reason" of the metric for failed authentications.
 const (
 	reasonToken   = "wrong_token"
 	reasonLimited = "limited"
@@ -64,7 +64,7 @@ func New(o Options) *Guard {
 	return g
 }
 
-// WithToken returns a Guard with another operator token. It shares g's limits and metrics.
+// WithToken returns a copy of g with a different operator token. The copy shares g's counts of failed logins and its metrics.
 func (g *Guard) WithToken(token string) *Guard {
 	other := *g
 	other.options.Token = func() string { return token }
@@ -77,11 +77,11 @@ func (g *Guard) Metrics() prometheus.Collector { return g.refusals }
 // HasTokens reports whether any token is configured.
 func (g *Guard) HasTokens() bool { return g.options.Token != nil || g.options.ReadToken != nil }
 
-// Enabled reports whether anybody can have a role.
+// Enabled reports whether authentication is configured: a token, or roles for the users of a trusted proxy.
 func (g *Guard) Enabled() bool { return g.HasTokens() || g.options.Proxy.HasRoles() }
 
-// Identify returns the sender of an API request. They have no role if the request has no credentials or a wrong token.
-// An error says why the request must be refused, and matches one of httpapi's.
+// Identify returns the sender of an API request. The role is NoRole if the request has no credentials or a wrong token. An error
+// means that the request must be refused; it matches one of package httpapi's errors.
 func (g *Guard) Identify(r *http.Request) (httpapi.Identity, error) {
 	if g.namesUser(r) {
 		return g.proxyUser(r)
@@ -99,7 +99,8 @@ type token struct {
 	role   httpapi.Role
 }
 
-// tokens returns the current tokens. If a reload has made them equal, only the viewers' is valid.
+// tokens returns the current viewer and operator tokens. If reloading their files has made them equal, it returns only the viewer
+// token, so that viewers do not become operators.
 func (g *Guard) tokens() []token {
 	var all []token
 	for _, t := range []struct {
@@ -123,7 +124,8 @@ func (g *Guard) tokens() []token {
 	return all
 }
 
-// tryToken returns the token that equals given, or the zero token. It counts as an attempt.
+// tryToken returns the configured token that equals given, or the zero token. A wrong value counts towards the client's limit of
+// failed logins.
 func (g *Guard) tryToken(r *http.Request, given string) (token, error) {
 	var found token
 	sum := sha256.Sum256([]byte(given))

@@ -53,7 +53,7 @@ func request(peer string, headers ...string) *http.Request {
 	return r
 }
 
-func TestIdentify(t *testing.T) {
+func TestIdentifyDerivesRoleFromTokenOrProxyUser(t *testing.T) {
 	operator := func(name string) httpapi.Identity { return httpapi.Identity{Role: httpapi.Operator, User: name} }
 	viewer := func(name string) httpapi.Identity { return httpapi.Identity{Role: httpapi.Viewer, User: name} }
 	for name, test := range map[string]struct {
@@ -97,7 +97,7 @@ func TestIdentify(t *testing.T) {
 	}
 }
 
-func TestProxyWithoutRolesNamesNobody(t *testing.T) {
+func TestProxyUserIsIgnoredIfNoRolesAreConfigured(t *testing.T) {
 	o := options()
 	o.Proxy.Operators, o.Proxy.Viewers = config.People{}, config.People{}
 	got, err := New(o).Identify(request(proxy, user, "ann", bearer, "Bearer read"))
@@ -133,7 +133,7 @@ func TestOtherSitesCannotActAsProxyUser(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestEqualTokensOnlyRead(t *testing.T) {
+func TestEqualViewerAndOperatorTokensGrantReadOnly(t *testing.T) {
 	o := options()
 	core, logs := observer.New(zap.ErrorLevel)
 	o.Log = zap.New(core)
@@ -150,7 +150,7 @@ func TestEqualTokensOnlyRead(t *testing.T) {
 	require.Equal(t, 1, logs.Len())
 }
 
-func TestClientAddress(t *testing.T) {
+func TestClientAddressBehindTrustedProxies(t *testing.T) {
 	for want, r := range map[string]*http.Request{
 		"192.0.2.1":   request(stranger, forwarded, "198.51.100.1"),
 		"10.1.0.7":    request(proxy, forwarded, "198.51.100.1, unknown"),
@@ -176,7 +176,7 @@ func roleAt(g *Guard, r *http.Request) httpapi.Role {
 	return v.Role
 }
 
-func TestGuessesAreLimited(t *testing.T) {
+func TestFailedLoginsAreRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := options()
 		core, logs := observer.New(zap.WarnLevel)
@@ -214,7 +214,7 @@ func TestGuessesAreLimited(t *testing.T) {
 	})
 }
 
-func TestParallelGuessesFromOneNetworkShareLimit(t *testing.T) {
+func TestParallelLoginsFromOneNetworkShareRateLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := New(options())
 		var answered atomic.Int64
@@ -231,7 +231,7 @@ func TestParallelGuessesFromOneNetworkShareLimit(t *testing.T) {
 	})
 }
 
-func TestOutdatedTokenLocksOutNobody(t *testing.T) {
+func TestRepeatedWrongTokenDoesNotBlockClient(t *testing.T) {
 	g := New(options())
 	for range 3 * maxWrong {
 		require.Equal(t, httpapi.NoRole, roleAt(g, request(stranger, bearer, "Bearer old", "Cookie", cookiePrefix+"old=x")))
@@ -240,7 +240,7 @@ func TestOutdatedTokenLocksOutNobody(t *testing.T) {
 	require.Equal(t, httpapi.Viewer, roleAt(g, request(stranger, "Cookie", logIn(t, New(options()), "read"))))
 }
 
-func TestForgedCookiesAreLimited(t *testing.T) {
+func TestForgedCookiesAreRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := New(options())
 		signedWith := func(guess string) string { return logIn(t, New(Options{}).WithToken(guess), guess) }
@@ -255,7 +255,7 @@ func TestForgedCookiesAreLimited(t *testing.T) {
 	})
 }
 
-func TestMemoryIsBounded(t *testing.T) {
+func TestFailedLoginAndSessionTablesAreBounded(t *testing.T) {
 	g, now := New(options()), time.Now()
 	last := client{}
 	for i := range maxClients + 20 {

@@ -14,7 +14,8 @@ import (
 	"delay-scheduler/internal/http/httpapi"
 )
 
-// maxUser is the length limit of a user's name, in bytes. It leaves room in every record that stores the name.
+// maxUser is the length limit of a user's name, in bytes. It is low enough for every record that stores the name of a change's
+// author.
 const maxUser = 128
 
 var crossOrigin http.CrossOriginProtection
@@ -26,20 +27,21 @@ func (g *Guard) AllowsHost(r *http.Request) bool {
 		slices.ContainsFunc(g.options.Hosts, func(host string) bool { return strings.EqualFold(host, name) })
 }
 
-// namesUser reports whether r comes straight from a trusted proxy, and has a user's name.
+// namesUser reports whether r comes directly from a trusted proxy that has put a user name in the header access.user_header.
 func (g *Guard) namesUser(r *http.Request) bool {
 	p := &g.options.Proxy
 	return p.HasRoles() && g.trusts(parseAddress(r.RemoteAddr)) &&
 		slices.ContainsFunc(r.Header.Values(p.UserHeader), func(name string) bool { return name != "" })
 }
 
-// proxyUser returns the user whom a trusted proxy names.
+// proxyUser returns the identity and role of the user whose name a trusted proxy has put in the request.
 func (g *Guard) proxyUser(r *http.Request) (httpapi.Identity, error) {
-	// A page that reaches loopback by DNS rebinding has the address of a local proxy, and can set any header.
+	// Check the Host header against DNS rebinding. A malicious page could otherwise connect over loopback, pass for a trusted
+	// local proxy, and set the user header itself.
 	if !g.AllowsHost(r) {
 		return httpapi.Identity{}, httpapi.Mark(fmt.Errorf("the Host header %.100q is not allowed on loopback: add the name to console.hosts", r.Host), httpapi.ErrHost)
 	}
-	// The proxy adds the user to every request of their browser, also to one that another site has caused.
+	// Prevent CSRF: the proxy adds the user's name to every request from their browser, even to one that another site triggers.
 	if crossOrigin.Check(r) != nil {
 		return httpapi.Identity{}, httpapi.ErrOrigin
 	}
@@ -88,8 +90,8 @@ func (g *Guard) trusts(a netip.Addr) bool {
 	return slices.ContainsFunc(g.proxies, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// client returns the address that sent r to the first trusted proxy, or else the TCP peer. Each proxy appends its
-// peer to X-Forwarded-For, so whatever precedes an untrusted address may be forged.
+// client returns the client's IP address. If the TCP peer is a trusted proxy, it reads X-Forwarded-For from right to left, and
+// stops at the first address that is not a trusted proxy. The entries further left may be forged.
 func (g *Guard) client(r *http.Request) netip.Addr {
 	address := parseAddress(r.RemoteAddr)
 	rest := strings.Join(r.Header.Values("X-Forwarded-For"), ",")

@@ -20,9 +20,10 @@ const SessionLife = 12 * time.Hour
 
 const (
 	cookiePrefix = "scheduler_session_"
-	// maxCookies limits the guesses in one request. A browser sends a cookie for each console on the host, the newest last.
+	// maxCookies is how many session cookies of one request are examined, which limits the guesses in that request. A browser may
+	// send several: one for each console on the host, the newest last.
 	maxCookies = 20
-	// maxSessions bounds knownSessions.
+	// maxSessions is how many accepted session cookies knownSessions remembers.
 	maxSessions = 1024
 )
 
@@ -35,10 +36,10 @@ type Visitor struct {
 	Session *Session
 }
 
-// Session is a login, kept in a cookie that is signed with the token that was given. The server needs nothing else, so
-// a login survives restarts and works on every process. Changing a token ends its sessions.
+// Session is a console login. It is stored only in a cookie, signed with the token that the user logged in with. A login
+// therefore survives restarts and works on every process. Changing a token invalidates the sessions signed with it.
 type Session struct {
-	Name          string // as the user has claimed it
+	Name          string // the name that the user entered at login; not verified
 	CSRF          string // the value that proves that a form came from this session
 	Cookie, Value string
 }
@@ -69,7 +70,8 @@ func (g *Guard) LogIn(r *http.Request, given, name string) (Visitor, error) {
 	return v, nil
 }
 
-// resume returns the visitor whose session cookie r has, with the highest role if there are several.
+// resume returns the visitor identified by r's session cookie, or the zero Visitor. If several cookies are valid, the highest
+// role wins.
 func (g *Guard) resume(r *http.Request) Visitor {
 	cookies := slices.DeleteFunc(r.Cookies(), func(c *http.Cookie) bool { return !strings.HasPrefix(c.Name, cookiePrefix) })
 	if len(cookies) == 0 || !g.HasTokens() {
@@ -89,7 +91,7 @@ func (g *Guard) resume(r *http.Request) Visitor {
 	if valid && g.sessions.has(found.Session.Value) {
 		return found
 	}
-	// A cookie that is signed with a guessed token is an attempt too.
+	// Count an unknown cookie as a login attempt, because an attacker could test guessed tokens by signing cookies with them.
 	var presented strings.Builder
 	for _, c := range cookies {
 		presented.WriteString(c.Name + "=" + c.Value + ";")
@@ -111,7 +113,8 @@ func (t token) sign(purpose, text string) string {
 // would let two consoles overwrite each other's cookie.
 func (t token) cookie() string { return cookiePrefix + t.sign("cookie", "")[:6] }
 
-// open returns the visitor of a cookie's value, or the zero Visitor if it is not signed with t or has expired.
+// open verifies and decodes a session cookie's value. It returns the zero Visitor if the value is not signed with t or has
+// expired.
 func (t token) open(value string) Visitor {
 	signature, text, _ := strings.Cut(value, ".")
 	fields := strings.Split(text, ".")
@@ -126,8 +129,8 @@ func (t token) open(value string) Visitor {
 	return Visitor{httpapi.Identity{Role: t.role}, &Session{Name: string(name), CSRF: t.sign("csrf", text), Cookie: t.cookie(), Value: value}}
 }
 
-// knownSessions holds the hashes of cookies that were accepted. They are no guesses, so the limit on attempts does
-// not apply to them, and somebody who forges cookies at the same address logs nobody out.
+// knownSessions holds the hashes of session cookies that were accepted before. These cookies are exempt from the limit on failed
+// logins, so an attacker who forges cookies cannot log out other users at the same address.
 type knownSessions struct {
 	mu     sync.Mutex // guards hashes
 	hashes [][sha256.Size]byte

@@ -36,7 +36,7 @@ type YAML []byte
 // Options configure a Handler. Only Admits and Headers may be empty.
 type Options struct {
 	Base string // the prefix of all paths
-	// Admits reports whether a request's sender has a role. It is nil if the server authenticates nobody.
+	// Admits reports whether a request is authenticated. It is nil if the server has no authentication configured.
 	Admits func(*http.Request) bool
 	Encode func(io.Writer, any) error
 	// Headers adds response headers after the token check, before the route runs.

@@ -9,27 +9,28 @@ import (
 // Role says what the sender of a request may do.
 type Role int
 
-// The roles. Each includes the one before.
+// These are the roles. Each has all rights of the roles before it.
 const (
 	NoRole   Role = iota
 	Viewer        // reads everything, payloads included
 	Operator      // also makes changes
 )
 
-// Identity is the sender of a request, as package access has established it.
+// Identity is the sender of a request, as authenticated by package access.
 type Identity struct {
 	Role Role
 	// User is the name that a trusted proxy has verified. It is empty for the holder of a token.
 	User string
 }
 
-// verifiedMark follows a verified name in the text that is recorded, so no store needs a field for it.
+// verifiedMark is appended to a user name that a trusted proxy has verified. It is part of the recorded name, so that the stores
+// need no separate field for it.
 const verifiedMark = " (verified)"
 
 var claimsVerified = regexp.MustCompile(`(?i)\(verified\)`)
 
-// By returns the name to record with a change: the verified one as "NAME (verified)", or else the name that the
-// request claims, which cannot have that mark.
+// By returns the author's name to record with a change. For a user verified by a proxy, that is "NAME (verified)". Otherwise it
+// is the name that the request claims, with any "(verified)" in it replaced so that the mark cannot be forged.
 func (i Identity) By(claimed string) string {
 	if i.User != "" {
 		return i.User + verifiedMark
@@ -39,7 +40,7 @@ func (i Identity) By(claimed string) string {
 
 type identityKey struct{}
 
-// WithIdentity returns a copy of r that IdentityOf answers with i.
+// WithIdentity returns a copy of r for which IdentityOf returns i.
 func WithIdentity(r *http.Request, i Identity) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), identityKey{}, i))
 }

@@ -85,7 +85,8 @@ func (codes Codes) Problem(err error) (*Problem, int) {
 	return p, status
 }
 
-// Mark returns an error that has the text of err and also matches kind. It returns nil for nil.
+// Mark returns an error that has the text of err, and for which errors.Is matches both err and kind. It returns nil if err is
+// nil.
 func Mark(err, kind error) error {
 	if err == nil {
 		return nil

@@ -28,7 +28,8 @@ func NewGuard(c *config.Config, log *zap.Logger) (*access.Guard, error) {
 	return access.New(access.Options{Token: token, ReadToken: read, Proxy: c.Access, Hosts: c.Console.Hosts, Log: log.Named("http")}), nil
 }
 
-// Admits returns the option Admits of an API that is served behind Protect.
+// Admits returns the value of httpapi.Options.Admits for an API that is served behind Protect. It is nil if authentication is
+// off.
 func Admits(g *access.Guard) func(*http.Request) bool {
 	if !g.Enabled() {
 		return nil
@@ -36,9 +37,10 @@ func Admits(g *access.Guard) func(*http.Request) bool {
 	return func(r *http.Request) bool { return httpapi.IdentityOf(r).Role != httpapi.NoRole }
 }
 
-// Protect requires a role on all but the public paths, so a new route is protected by default. It adds the sender to
-// the request, for httpapi.IdentityOf. A path that starts with one of apiPaths must be served by an httpapi.Handler,
-// which knows what a viewer may post. Its error response is JSON.
+// Protect requires authentication on all but the public paths, so a new route is protected by default. It stores the sender in
+// the request, for httpapi.IdentityOf.
+// Paths that start with one of apiPaths get their errors as JSON. They must be served by an httpapi.Handler, because Protect
+// leaves it to that handler to refuse changes by viewers.
 func Protect(g *access.Guard, next http.Handler, apiPaths []string, public ...string) http.Handler {
 	if !g.Enabled() {
 		return next
@@ -70,7 +72,8 @@ func Protect(g *access.Guard, next http.Handler, apiPaths []string, public ...st
 	})
 }
 
-// viewerMay reports whether a request only reads. Profiles do not count, because they slow the process.
+// viewerMay reports whether a viewer may make the request: a GET or HEAD outside /debug/. Profiling is excluded because it slows
+// the process.
 func viewerMay(r *http.Request) bool {
 	return (r.Method == http.MethodGet || r.Method == http.MethodHead) && !strings.HasPrefix(r.URL.Path, "/debug/")
 }

@@ -39,7 +39,7 @@ func TestServerWithoutTokenAllowsAllRequests(t *testing.T) {
 	require.Equal(t, http.StatusOK, protect(t, config.HTTP{})("GET", "/", "").Code)
 }
 
-func TestViewerOnlyReadsNewRoute(t *testing.T) {
+func TestRoutesAreReadOnlyForViewersByDefault(t *testing.T) {
 	send := protect(t, config.HTTP{ReadToken: "read"})
 	require.Equal(t, http.StatusUnauthorized, send("GET", "/new", "").Code)
 	require.Equal(t, http.StatusOK, send("GET", "/new", "Bearer read").Code)
@@ -47,7 +47,7 @@ func TestViewerOnlyReadsNewRoute(t *testing.T) {
 	require.Equal(t, http.StatusForbidden, send("GET", "/debug/pprof/profile", "Bearer read").Code)
 }
 
-func TestGuessesOnProbesCountAndProbesStayOpen(t *testing.T) {
+func TestWrongTokensOnLivezCountButDoNotBlockLivez(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		send := protect(t, config.HTTP{Token: "secret"})
 		for i := range 20 {

@@ -29,7 +29,7 @@ var rules = map[string]rule{
 	"delay_scheduler_log_end_offset":  sum,
 	"delay_scheduler_position_offset": sum,
 
-	"delay_scheduler_completed_set_bytes":       maximum, // The size limit applies to each partition.
+	"delay_scheduler_completed_set_bytes":       maximum, // Show the largest, because the size limit applies to each partition.
 	"delay_scheduler_oldest_overdue_seconds":    maximum,
 	"delay_scheduler_oldest_retry_seconds":      maximum,
 	"delay_scheduler_read_barrier_wait_seconds": maximum,
