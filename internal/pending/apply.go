@@ -36,8 +36,8 @@ func (o Outcome) Succeeded() bool { return o == Cancelled || o == Rescheduled ||
 // position.
 type Result struct {
 	Position delay.Position `json:"position,omitzero"`
-	// Requested is the position that the caller asked for. It is set only if the record has since been carried or
-	// rescheduled to a new offset, which is in Position.
+	// Requested is the position that the caller asked for. It is set only if the record has since been copied to a new offset,
+	// by a reschedule or by the scheduler (carry). Position then has the new offset.
 	Requested delay.Position `json:"requested,omitzero"`
 	Outcome   Outcome        `json:"outcome"`
 	Detail    string         `json:"detail,omitempty"`
@@ -46,7 +46,8 @@ type Result struct {
 	NewDue    time.Time      `json:"new_due,omitzero"`
 	// Written is the position of the record that was appended to make the change.
 	Written delay.Position `json:"written,omitzero"`
-	// Replaced says that the record was rescheduled without its owner, by a replacement with a new delay-id.
+	// Replaced says that no scheduler could apply the reschedule, so the record was replaced: a new record with the same
+	// delay-name and the new due time was written. The new record has another delay-id.
 	Replaced bool `json:"replaced,omitempty"`
 }
 
@@ -60,7 +61,7 @@ type Summary struct {
 	// or Kafka deleted the records.
 	Untouched int64 `json:"untouched"`
 	Complete  bool  `json:"complete"`       // every selected record was changed as requested
-	Miss      *Miss `json:"miss,omitempty"` // as in the Plan
+	Miss      *Miss `json:"miss,omitempty"` // why a filter with a key, name or delay-id matched nothing
 }
 
 // Apply carries out a plan and calls report with each record's result, one call at a time. The summary
@@ -174,11 +175,11 @@ type changer struct {
 	w         *matchSet
 	writer    writer // nil until the first write
 	retention int64  // the topic's retention.ms; 0: unlimited or unknown
-	fitted    int    // the size of the largest record that the topic has taken; see writeAudited
+	fitted    int    // the size of the largest record that Kafka has accepted from writeAudited
 	answering bool   // a scheduler is running and has confirmed every cancel so far
 
 	owner      *owner
-	rejections map[int64]int // how many copies of a record the owner has rejected, by entry.first
+	rejections map[int64]int // how many rescheduled copies of a record the scheduler has rejected, by entry.first
 	began      time.Time
 }
 
@@ -218,8 +219,8 @@ func inBatches(ctx context.Context, todo []entry, size int, step func([]entry) (
 	return nil
 }
 
-// pendingOfListed returns the pending records among the offsets that the caller requested. It reports
-// a Result for each of the others.
+// pendingOfListed returns the pending records among the offsets that the caller requested. For each requested offset that is
+// not pending, it reports a Result.
 func (c *changer) pendingOfListed() (todo []entry) {
 	now := time.Now()
 	c.requested = map[int64]int64{}
@@ -262,7 +263,8 @@ func (c *changer) requestedAs(at int64) delay.Position {
 	return delay.Position{}
 }
 
-// notDue is like Service.notDue, but also knows the reschedules that were read after the scan.
+// notDue reports whether a record is certainly not due at the given time. Unlike Service.notDue, it returns false if
+// somebody has rescheduled the record since e was read, because the due time is then uncertain.
 func (c *changer) notDue(e entry, at time.Time) bool {
 	if now := c.w.find(e.offset); now != nil {
 		e.flags |= now.flags & otherDue

@@ -15,11 +15,12 @@ import (
 type auditedWrite struct {
 	kafka.Written
 
-	omitted string // says what the record had no room for; usually empty
+	omitted string // the operator details that were left out to fit max.message.bytes, as a message; usually empty
 }
 
-// writeAudited appends records in order, each with a delay-change header for this change after its earlier ones. A record that
-// the topic then finds too large is written with less, so that the header never prevents a change.
+// writeAudited appends records in order, and adds to each a delay-change header with the operator's name and
+// reason. If Kafka rejects a record as too large, it is written again with fewer of these details, so the header
+// never prevents a change.
 func (c *changer) writeAudited(ctx context.Context, records ...delay.Outgoing) (results []auditedWrite) {
 	own := audit.Entry{Action: string(c.Action), By: c.By, Reason: c.Reason, At: c.began}
 	var run []delay.Outgoing
@@ -29,7 +30,8 @@ func (c *changer) writeAudited(ctx context.Context, records ...delay.Outgoing) (
 			out = audit.Write(out, append(audit.Of(out.Headers), own)...)
 		}
 		run = append(run, out)
-		// Wait for a record of a size that has not fitted yet: later ones would overtake its second attempt.
+		// A record that is larger than any accepted so far may be rejected and written again. So wait for its result before writing
+		// more: otherwise later records would get into the log ahead of its second attempt.
 		size := memoryOf(&delay.Record{Key: out.Key, Value: out.Value, Headers: out.Headers})
 		if i < len(records)-1 && (failed || size <= max(c.fitted, typicalRecord)) {
 			continue
@@ -46,7 +48,8 @@ func (c *changer) writeAudited(ctx context.Context, records ...delay.Outgoing) (
 	return results
 }
 
-// shorten writes a record again if it was too large: with only the operator's name, and then without that.
+// shorten writes a record again if its first write failed as too large. The second attempt has only the operator's name in
+// the delay-change header, and the third has no such header.
 func (c *changer) shorten(ctx context.Context, out delay.Outgoing, own audit.Entry, first kafka.Written) auditedWrite {
 	w := auditedWrite{Written: first}
 	if own.Reason = ""; isTooLarge(w.Err) {
@@ -63,13 +66,13 @@ func isTooLarge(err error) bool {
 	return ok && e.Class == forward.TooLarge
 }
 
-// addEnding adds to a record's changes the one that cancelled or replaced it, if an operator made that.
+// addEnding appends to d.Changes who cancelled or replaced the record and why, if an operator did so.
 func (d *Detail) addEnding(ctx context.Context, log Log, p *Partition) error {
 	if d.EndedBy.IsZero() {
 		return nil
 	}
 	return p.fetch(ctx, log, []int64{d.EndedBy.Offset}, func(rec *delay.Record) bool {
-		// A replacement also has the earlier changes of the record that it replaces.
+		// Take only the last entry: the earlier ones were inherited from the replaced record.
 		if all := audit.Of(rec.Headers); len(all) > 0 && !slices.Contains(d.Changes, all[len(all)-1]) {
 			d.Changes = append(d.Changes, all[len(all)-1])
 		}

@@ -77,7 +77,8 @@ func (c *changer) cancelOnce(ctx context.Context, batch, missed []entry) ([]entr
 		return missed, written.Err
 	}
 	a.offset, a.acked, a.byName = written.Offset, time.Now(), byName
-	// Read the log up to our cancel: a record of the batch may have been cancelled, replaced or carried just before it.
+	// Read the log up to our cancel: a record of the batch may have been cancelled, replaced or copied to a new offset just
+	// before the cancel was written.
 	a.unread = c.follow(context.WithoutCancel(ctx), a.offset+1, nil)
 	if !byName && a.unread == nil {
 		a.set = c.awaitReceipt(ctx, a.offset, batch)
@@ -96,7 +97,8 @@ func (c *changer) cancelOnce(ctx context.Context, batch, missed []entry) ([]entr
 	return missed, a.unread
 }
 
-// missed reports whether the cancel must be repeated, because carry may have copied the record to an offset that was not cancelled.
+// missed reports whether a record's cancel must be repeated, because the scheduler may have copied the record to a new
+// offset (carry) that the cancel did not list.
 func (c *changer) missed(a *cancelResult, e entry) bool {
 	if _, isEnded := c.w.endings[e.offset]; isEnded || a.byName || a.unread != nil {
 		return false
@@ -123,9 +125,9 @@ func (c *changer) cancelRecord(ctx context.Context, batch []entry, listed []int6
 	return out, byName, err
 }
 
-// awaitReceipt polls the group's commit until it shows the outcome of a control record, and returns that
-// commit's completed set. On timeout it returns the last set that it read. A commit has space for the
-// outcomes of only a few control records, so the caller must wait here before it writes another.
+// awaitReceipt polls the group's commit until it shows what the control record (a cancel by offset) has cancelled. It
+// returns the decoded commit, or on timeout the last one read. A commit has space for the outcomes of only a few control
+// records, so the caller must wait here before it writes another.
 func (c *changer) awaitReceipt(ctx context.Context, control int64, batch []entry) (set *offset.Set) {
 	if !c.answering {
 		return nil

@@ -6,14 +6,14 @@ import (
 	"delay-scheduler/offset"
 )
 
-// classifier finds each record's due time, target and state from the commit and the configuration, as the
-// scheduler does. It ignores cancels later in the log. Records must be passed in offset order; rewind starts over.
+// classifier finds each record's due time, target and state from the commit and the configuration, as the scheduler does. It
+// ignores cancels later in the log. Pass records in offset order, and call rewind before reading the log again.
 type classifier struct {
 	p      *Partition
 	parser *delay.Parser
 	commit *sourcelog.Rebuild
-	// The field sent is a second classifier, set only by detectUnsent. It uses only the commit's horizons, to tell
-	// which completed records were cancelled rather than sent.
+	// sent is a second classifier, set only by detectUnsent. It knows only up to which due time each target's records were sent.
+	// A completed record that is due after that time was cancelled, not sent.
 	sent *classifier
 
 	reached int64 // the commit describes only the offsets below this one
@@ -29,15 +29,16 @@ func newClassifierOf(p *Partition, set *offset.Set) *classifier {
 	return c
 }
 
-// detectUnsent makes the classifier flag the completed records that were certainly not sent. A commit's exact
-// offsets do not distinguish sent records from cancelled ones. But the commit also has horizons, for older
-// releases to read, and a record that is due after its lane's horizon was not sent.
+// detectUnsent makes the classifier flag the completed records that were certainly not sent. A commit's list of completed
+// offsets does not distinguish sent records from cancelled ones. But for older releases, the commit also stores the due time
+// up to which each target's records were sent. A record that is due later was not sent.
 func (c *classifier) detectUnsent() {
 	set := c.commit.Set
 	if set == nil || !set.IsExact() {
 		return
 	}
-	// Reduce the completed set to its horizons. If the horizons are unusable, the result has a different Hold field.
+	// Drop the exact offsets and keep only those due times. If the due times are unusable, WithoutProgress shows it by returning
+	// a set with a different Hold.
 	if old := set.WithoutProgress(c.p.source.Fingerprint, 0); old.Hold == set.Hold {
 		c.sent = newClassifierOf(c.p, old)
 	}

@@ -9,19 +9,20 @@ import (
 	"delay-scheduler/offset"
 )
 
-// maxUnjudged limits memory: it is the most copies of pending records that are tracked while no commit says whether they replace
-// their originals. Further copies are assumed to do so. There are usually few, because a scheduler writes one batch at a time.
+// maxUnjudged limits the size of Partition.unjudged: the copies of pending records that no commit has accepted or
+// rejected yet. Copies beyond the limit count as accepted. There are usually few, because a scheduler writes one
+// batch of copies at a time.
 const maxUnjudged = 1 << 18
 
-// verdict says whether a copy has replaced its original. Carry appends a copy of a pending record before the topic's
-// retention deletes the original, and a reschedule appends one with another due time.
+// verdict says whether a copy of a pending record has replaced its original. The scheduler appends such a copy before
+// retention deletes the original (carry). A reschedule appends a copy with a new due time.
 type verdict uint8
 
 const (
 	noCopy verdict = iota
 	accepted
 	rejected  // the original was no longer pending, so the scheduler never sends the copy
-	misplaced // the copy was written to another topic or partition, so its offsets mean nothing here
+	misplaced // the copy names another topic or partition, as after mirroring, so its original's offset means nothing here
 	undecided // the copy was appended after this scan read the partition's end offset
 )
 
@@ -33,14 +34,15 @@ type effect struct {
 	rescheduled bool // the record is a copy with another due time than the producer's
 }
 
-// unjudgedCopy is a carried copy that the commit neither accepts nor rejects. judgeCopies decides it by reading the log.
+// unjudgedCopy is a copy of a pending record that the commit neither accepts nor rejects. judgeCopies reads the log to
+// decide whether the copy replaces its original.
 type unjudgedCopy struct {
 	of       int64
 	rejected bool
 }
 
-// effectOf returns which earlier records rec cancels or replaces. Until judgeCopies has run, a
-// carried copy counts as accepted unless the commit rejects it.
+// effectOf returns which earlier records rec cancels or replaces. Until judgeCopies has run, a copy of a pending record is
+// assumed to replace its original, unless the commit says that the scheduler rejected the copy.
 func (p *Partition) effectOf(rec *delay.Record) effect {
 	e := effect{Effect: p.reader.EffectOf(rec)}
 	e.rescheduled = e.Copy && delay.IsRescheduled(rec)
@@ -74,8 +76,8 @@ func (p *Partition) isUnjudged(at int64, e effect) bool {
 	return e.verdict == accepted && at >= p.from && p.verdicts.Verdict(at, e.Of) != offset.CopyAccepted
 }
 
-// judgeCopies decides which carried copies replace their originals, as a restarted scheduler would.
-// It handles only the copies that the scheduler had not read at its last commit.
+// judgeCopies decides which copies of pending records replace their originals, as a restarted scheduler would. It handles
+// only the copies that the scheduler had not read at its last commit.
 func (p *Partition) judgeCopies(ctx context.Context, log Log) error {
 	unjudged, predecessors, names := map[int64]unjudgedCopy{}, map[int64]bool{}, map[sourcelog.Name]bool{}
 	_, err := p.read(ctx, log, max(p.from, p.judged), p.end, func(records []delay.Record, _ int64) bool {
@@ -131,8 +133,9 @@ func (w *matchSet) accepts(t *offset.Tracker, at int64, eff effect) bool {
 	return ok
 }
 
-// fate returns whether a record is held for an operator, or was released or dropped by "scheduler offsets accept". In a topic
-// mirrored from another cluster, a copy of a pending record also counts as held if the scheduler will hold it on reading it.
+// fate returns whether a record is held (waits for an operator's decision), or was released or dropped by "scheduler offsets
+// accept". A copy that was mirrored from another cluster counts as held even before the scheduler has read it, if the
+// scheduler will hold it then.
 func (p *Partition) fate(at, due int64, refused bool, e effect) offset.Fate {
 	switch h := p.hold; {
 	case e.verdict != misplaced && e.Held:

@@ -61,7 +61,7 @@ func (f *fixture) records(filter Filter) []Record {
 	return l.Records
 }
 
-func TestCarriedRecordIsFoundByOriginalPosition(t *testing.T) {
+func TestCopiedRecordIsFoundByOriginalPosition(t *testing.T) {
 	f := newCarryFixture(t, nil)
 	first := []*kgo.Record{f.delayed("a", "a", time.Hour), f.delayed("", "unnamed", 2*time.Hour)}
 	f.produce(first...)
@@ -97,7 +97,7 @@ func TestCarriedRecordIsFoundByOriginalPosition(t *testing.T) {
 	require.Equal(t, StateCancelled, f.show(0).State)
 }
 
-func TestPagingAndPlannedChangeSurviveCarry(t *testing.T) {
+func TestPagingAndPlanSurviveRecordCopy(t *testing.T) {
 	f := newCarryFixture(t, nil)
 	first := []*kgo.Record{f.delayed("a", "a", time.Hour), f.delayed("b", "b", time.Hour)}
 	first[0].Timestamp = time.Now()
@@ -115,7 +115,7 @@ func TestPagingAndPlannedChangeSurviveCarry(t *testing.T) {
 	require.Equal(t, map[int64]Outcome{2: Cancelled, 3: Cancelled}, f.outcomes(Change{Action: Cancel, All: true, Confirmed: preview.Extent()}))
 }
 
-func TestCancelWorksWhileRecordIsBeingCarried(t *testing.T) {
+func TestCancelWorksWhileRecordIsBeingCopied(t *testing.T) {
 	for _, name := range []string{"a", ""} {
 		for _, justBefore := range []bool{false, true} {
 			f := newCarryFixture(t, nil)
@@ -137,7 +137,7 @@ func TestCancelWorksWhileRecordIsBeingCarried(t *testing.T) {
 	}
 }
 
-func TestCancelHandlesFullBatchOfCarriedRecords(t *testing.T) {
+func TestCancelHandlesFullBatchOfCopiedRecords(t *testing.T) {
 	f := newCarryFixture(t, nil)
 	first := make([]*kgo.Record, delay.MaxControlOffsets)
 	for i := range first {
@@ -183,7 +183,7 @@ func FuzzID(f *testing.F) {
 	})
 }
 
-func TestCopyCountsOnlyIfOriginalIsStillPending(t *testing.T) {
+func TestCopyIsListedOnlyIfOriginalWasPending(t *testing.T) {
 	f := newCarryFixture(t, nil)
 	deleted, renamed := f.delayed("", "deleted", time.Hour), f.delayed("r", "replaced", time.Hour)
 	sent, twice, cancelled := f.delayed("", "sent", 0), f.delayed("t", "twice", time.Hour), f.delayed("c", "cancelled", time.Hour)

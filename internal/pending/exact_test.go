@@ -46,7 +46,7 @@ func (f *fixture) states() map[int64]State {
 	return all
 }
 
-func TestCarriedRecordsAreListedWithProgressTopic(t *testing.T) {
+func TestCopiedRecordsAreListedWithProgressTopic(t *testing.T) {
 	f := newCarryFixture(t, nil)
 	first, sent, carried := f.delayed("", "first", time.Hour), f.delayed("", "sent", 0), f.delayed("c", "carried", time.Hour)
 	f.produce(first, sent, carried)
@@ -77,7 +77,7 @@ func TestOriginalStaysPendingIfItsCopyIsMarkedComplete(t *testing.T) {
 	require.Equal(t, map[int64]State{0: StatePending}, f.states())
 }
 
-func TestCompletedRecordIsNeverHeld(t *testing.T) {
+func TestSentRecordIsNotListedAsHeld(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
 	f.produce(f.delayed("", "", 0), f.delayed("", "", 0), f.delayed("", "", 0))
 	tracker := f.tracker(1)

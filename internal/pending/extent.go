@@ -15,7 +15,7 @@ import (
 type Extent struct {
 	Matched int64
 	ranges  []offsetRange // at most one for each partition
-	last    *rank         // the last record that a limit has selected; nil: no limit
+	last    *rank         // with Change.Limit, the sort key of the last selected record; nil: no limit
 }
 
 type offsetRange struct {
@@ -84,7 +84,8 @@ func (x *Extent) narrow(scans []*scan) (kept []*scan) {
 		if sc.offsets == nil {
 			sc.ranks.last = x.last
 			sc.from, sc.wants = max(sc.from, r.from.Offset), func(e entry, _ string) bool {
-				// A record that was rescheduled since may not have been in the preview. With carry, its offset does not tell when that was.
+				// Leave out a record that was rescheduled after the preview: its copy is beyond the range, and the operator may not have
+				// seen it. With carry, the scheduler's own copies are beyond the range too, so use the record's first offset.
 				return e.place() < r.below || sc.p.source.Carry && e.first < r.below
 			}
 		} else if sc.offsets = slices.DeleteFunc(sc.offsets, func(at int64) bool { return at >= r.below }); len(sc.offsets) == 0 {

@@ -10,7 +10,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestConfirmedCancelSkipsRecordsWrittenLater(t *testing.T) {
+func TestCancelSkipsRecordsWrittenAfterPreview(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		f := newFixture(t, b, nil)
 		f.produce(f.delayed("a", "a", time.Hour), f.delayed("b", "b", time.Hour), f.delayed("c", "old c", time.Hour))

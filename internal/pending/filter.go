@@ -16,7 +16,7 @@ type Filter struct {
 	Key     []byte   // nil: any
 	Name    []byte   // nil: any
 	ID      *ID      // nil: any
-	// NullKey makes an empty Key select the null key. CutKey makes Key select every key that begins with it.
+	// NullKey, with an empty Key, selects records whose key is null. CutKey treats Key as a prefix.
 	NullKey, CutKey bool
 	// DueFrom (inclusive) and DueBefore (exclusive) limit the due time. A zero time means no limit.
 	DueFrom, DueBefore time.Time

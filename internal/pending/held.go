@@ -8,11 +8,13 @@ import (
 	"delay-scheduler/delay"
 )
 
-// HeldCount says how many of a partition's held records a decision would send and drop.
+// HeldCount says how many of a partition's held records would be sent and dropped by "scheduler offsets accept". Records are
+// held when they may have been delivered before.
 type HeldCount struct{ Send, Drop int64 }
 
-// CountHeld counts the held records of partitions, which are given as positions with offset 0. dropBefore has the due time, in epoch
-// ms, before which each partition's records are dropped. The result lacks a partition whose progress records cannot be read.
+// CountHeld counts the records that wait for "scheduler offsets accept". Both maps are keyed by partition, as a position
+// with offset 0. Records due before the time in dropBefore (epoch ms) count as Drop, and the rest as Send. A partition is
+// left out of the result if its records in the progress topic cannot be read.
 func (s *Service) CountHeld(ctx context.Context, dropBefore map[delay.Position]int64) (map[delay.Position]HeldCount, error) {
 	snap, err := s.snapshot(ctx, &Filter{})
 	if err != nil {

@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// historyOffsets and historyBytes limit the reading that explains a miss to a few seconds.
+	// historyOffsets and historyBytes limit how much of the log is read to explain an empty search result. Reading
+	// that much takes a few seconds.
 	historyOffsets = 1_000_000
 	historyBytes   = 256 << 20
 	// firstWindow is how many of a partition's newest offsets are read first. It is about one fetch.
@@ -21,7 +22,8 @@ const (
 	maxSeen     = 10
 )
 
-// identity is a set of the filters that identify a record. A higher value identifies it better.
+// identity is a bit set of the filter fields that identify a record: name, key and delay-id. A higher value is
+// more specific.
 type identity uint8
 
 const (
@@ -43,8 +45,8 @@ func (i identity) names() (names []string) {
 	return names
 }
 
-// history finds the newest records with a filter's key, name or delay-id, also below the committed offset. It reads
-// backwards in growing windows, and stops after the first windows that have such a record.
+// history finds the newest records with a filter's key, name or delay-id, even if they are no longer pending. It reads the
+// partitions backwards from their ends, in growing offset ranges (windows), and stops after the first round with a match.
 type history struct {
 	filter   *Filter
 	parallel int
@@ -57,7 +59,7 @@ type history struct {
 	searched    int64      // the offsets in the windows that were read to their ends
 	offsetsLeft int64
 	bytesLeft   int64
-	best        identity // the filters that the records in found match
+	best        identity // which of the filter's name, key and delay-id the records in found match
 	found       []sighting
 }
 
@@ -70,7 +72,7 @@ func newHistory(f *Filter, parallel int) *history {
 	return &history{filter: f, parallel: parallel, keyPartition: map[string]int32{}, offsetsLeft: historyOffsets, bytesLeft: historyBytes}
 }
 
-// search reads the partitions that the filter selects, and the others only if that finds nothing.
+// search reads the partitions that the filter selects. It reads the remaining partitions only if no match was found.
 func (h *history) search(ctx context.Context, log Log, partitions []*Partition) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, missTimeout, fmt.Errorf("no result within %v", missTimeout))
 	defer cancel()
@@ -99,7 +101,7 @@ func (h *history) search(ctx context.Context, log Log, partitions []*Partition) 
 	return h.readBack(ctx, log, others)
 }
 
-// lookUpID reads the offset in the filter's delay-id, however old it is.
+// lookUpID reads the record at the offset that the filter's delay-id names, however far back in the log that is.
 func (h *history) lookUpID(ctx context.Context, log Log, p *Partition) error {
 	id := h.filter.ID
 	if id == nil || id.First.Offset >= p.end {
@@ -169,7 +171,8 @@ func (h *history) spend(bytes int) bool {
 	return h.bytesLeft > 0
 }
 
-// take keeps rec if it is among the newest records that match the most of the filter's key, name and delay-id.
+// take adds rec to h.found if it matches the filter's key, name and delay-id at least as well as the records found so far. A
+// better match replaces those records. Only the newest maxSeen are kept.
 func (h *history) take(p *Partition, rec *delay.Record) {
 	f := h.filter
 	matched := f.identity()
@@ -210,7 +213,7 @@ func (h *history) offsetsIn(p *Partition) (offsets []int64) {
 	return slices.Compact(offsets)
 }
 
-// excluding names the filters that a found record fails.
+// excluding returns the names of the filter conditions that the record r does not meet, such as "target".
 func (h *history) excluding(p *Partition, r *Record) []string {
 	f := h.filter
 	names := append((f.identity() &^ h.best).names(), h.excludingPartition(p)...)

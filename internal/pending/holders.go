@@ -17,26 +17,28 @@ import (
 // stableTimeout is how long Holders waits for open transactions to end. Most take less than a second.
 const stableTimeout = 10 * time.Second
 
-// Holders are the pending records that a cancel or replacement with a given key and name would end, if it were written to their partition.
+// Holders lists the pending records that have a given delay-name. A cancel or replacement with that name and a given key
+// would hit each of them, if it were written to the record's partition.
 type Holders struct {
-	Own    []Holder // the records with that key, by partition
-	Others []Holder // the records with another key, by partition
-	// Hidden is the first offset that an open transaction kept from being read, or zero.
+	Own    []Holder // the records with the given key, sorted by partition
+	Others []Holder // the records with another key, sorted by partition
+	// Hidden is the first position that could not be read because a transaction is open. It is zero if everything was read.
 	Hidden delay.Position
 }
 
-// Holder is a pending record with a name.
+// Holder is a pending record that has the delay-name that was searched for.
 type Holder struct {
 	Position delay.Position
 	// SafeUntil is the local time until which no scheduler can send the record. It is zero if the due time is unknown.
 	SafeUntil time.Time
-	// ScopeAssumed says that no commit confirms that names are scoped to the partition. If they are scoped to keys,
-	// the records that this one seems to have replaced are still pending.
+	// ScopeAssumed says that the search assumed that a delay-name is unique in the whole partition, and no commit confirms it.
+	// If names are unique only per key, earlier records with this name and another key were not replaced and are still pending.
 	ScopeAssumed bool
 }
 
-// Holders reads every partition of a topic, because no partitioner tells where another producer has put a key. It needs only the Read ACL
-// on the topic, which need not be a configured source. If it cannot tell whether a record was sent, it takes the record as pending.
+// Holders finds the pending records with a delay-name. It reads every partition of the topic, because their producer may
+// have used any partitioner. It needs only the Read ACL on the topic, which need not be a configured source. A record counts
+// as pending if it is unknown whether it was sent.
 func (s *Service) Holders(ctx context.Context, topic string, key, name []byte, onProgress Progress) (*Holders, error) {
 	snap, hidden, err := s.stableSnapshot(ctx, topic)
 	if err != nil {
@@ -75,7 +77,8 @@ func (s *Service) Holders(ctx context.Context, topic string, key, name []byte, o
 	return h, nil
 }
 
-// hitByCancel returns the pending records, by offset, that a cancel would end if it were the partition's next record.
+// hitByCancel returns the pending records, by offset, that a cancel with this key and name would cancel if it were
+// appended now.
 func (s *scan) hitByCancel(ctx context.Context, key, name []byte) (map[int64]entry, error) {
 	cancel := &delay.Record{
 		Topic: s.p.topic, Partition: s.p.number, Offset: s.p.end,
@@ -94,7 +97,8 @@ func (s *scan) hitByCancel(ctx context.Context, key, name []byte) (map[int64]ent
 	return hit, err
 }
 
-// stableSnapshot returns a topic's partitions, and the first offset that was written before the call and still cannot be read.
+// stableSnapshot reads the commits and log bounds of a topic's partitions, after waiting for open transactions to end. If
+// one stays open, hidden is the first position that it keeps from being read.
 func (s *Service) stableSnapshot(ctx context.Context, topic string) (_ *snapshot, hidden delay.Position, _ error) {
 	states, err := s.admin.DescribeTopics(ctx, topic)
 	if err != nil {
@@ -103,7 +107,7 @@ func (s *Service) stableSnapshot(ctx context.Context, topic string) (_ *snapshot
 	if err := states[topic].Err; err != nil {
 		return nil, hidden, fmt.Errorf("topic %s: %w", topic, err)
 	}
-	// Ignore the error: a producer need not have access to the group. The whole log is then read.
+	// Ignore the error: the caller may be a producer without access to the group. Without commits, the whole log is read.
 	committed, _ := s.admin.LastCommitted(ctx, s.config.Group.ID, topic)
 	bounds, hidden, err := s.stableBounds(ctx, topic, stableTimeout)
 	if err != nil {
@@ -120,7 +124,7 @@ func (s *Service) stableSnapshot(ctx context.Context, topic string) (_ *snapshot
 	}
 	s.loader.Load(ctx, snap.partitions)
 	for _, p := range snap.partitions {
-		if p.hasOtherRules() && !p.set.IsExact() { // With our due times, the prediction may call a pending record sent.
+		if p.hasOtherRules() && !p.set.IsExact() { // The commit says by due time what was sent, and our due times differ: ignore it.
 			p.use(nil)
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"delay-scheduler/delay"
 )
 
-// ID is a parsed delay-id: the position and timestamp at which a record was first written. It stays
-// the same when the scheduler carries the record to a new offset.
+// ID is a parsed delay-id: the position and timestamp at which a record was first written. It stays the same when the record
+// is copied to a new offset, by a reschedule or by the scheduler (carry).
 type ID struct {
 	First     delay.Position
 	Timestamp int64

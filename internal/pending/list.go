@@ -32,7 +32,7 @@ type Query struct {
 	// MaxRead, if positive, limits the offsets that the query may read. A longer query fails with a
 	// *TooLongError.
 	MaxRead int64
-	// Count asks for Listing.Total, which takes more memory than a page.
+	// Count asks for Listing.Total. Counting all matches takes more memory than finding one page.
 	Count bool
 }
 
@@ -51,8 +51,8 @@ type Listing struct {
 	Next  string `json:"next,omitempty"`
 	Basis Basis  `json:"basis"`
 	Miss  *Miss  `json:"miss,omitempty"` // why a search by key, name or delay-id found nothing
-	// Total counts the matches on all pages, if Query.Count is set. AtLeast means that there were too many to count
-	// in one pass through the log.
+	// Total counts the matches on all pages, if Query.Count is set. AtLeast says that Total is only a lower bound, because the
+	// matches did not all fit in memory.
 	Total   int64 `json:"-"`
 	AtLeast bool  `json:"-"`
 }
@@ -130,7 +130,8 @@ type total struct {
 	skipped atomic.Bool // a scan has left out a record that may match
 }
 
-// widen makes a scan keep every match, and not only those for the page, until half of its memory is used.
+// widen makes a scan keep every match so that it can be counted, not only the matches that may be on the page. Once half of
+// the scan's capacity is used, the scan keeps only the latter again.
 func (t *total) widen(sc *scan) {
 	forPage, kept := sc.wants, 0
 	sc.wants = func(e entry, target string) bool {
@@ -192,8 +193,8 @@ func (w *matchSet) match(e entry) match { return match{e, w.p, w.targets[e.targe
 
 func (m match) rank() rank { return rank{m.due, m.p.position(m.place())} }
 
-// rank is a record's sort key in a listing. It uses entry.place, so a cursor stays valid when the
-// scheduler carries the record.
+// rank is a record's sort key in a listing: due time, then position. The offset comes from entry.place, so a cursor stays
+// valid when the scheduler copies the record to a new offset (carry).
 type rank struct {
 	due int64
 	at  delay.Position

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// progressTimeout limits the reading of one progress record. It outlasts a leader election.
+	// progressTimeout limits the reading of one record from the progress topic. It is longer than a leader election takes.
 	progressTimeout = 10 * time.Second
 	// maxSuperseded is how many times Load retries with a newer commit, if a commit's progress records were deleted.
 	maxSuperseded = 2

@@ -9,11 +9,13 @@ import (
 	"delay-scheduler/internal/base/wait"
 )
 
-// firstRetry is the wait after a record's copy was first rejected, for a send in flight to end. It doubles with each rejection.
+// firstRetry is the wait after the scheduler first rejects a record's rescheduled copy. The record may be in flight, and the
+// wait lets that send finish. The wait doubles with each rejection.
 const firstRetry = 50 * time.Millisecond
 
-// lookUp finds out from a new commit what has become of records that could not be rescheduled. It reports those that
-// are no longer pending. It returns the others at their current offsets, in the same order, and a changer for them.
+// lookUp reads the latest commit to find the current state of records whose reschedule must be retried. It reports a Result
+// for each that is no longer pending. It returns the pending ones at their current offsets, in the same order, with a
+// changer that uses the new commit.
 func (c *changer) lookUp(ctx context.Context, entries []entry) (view *changer, found []entry, err error) {
 	positions, rejections := make([]delay.Position, len(entries)), 0
 	for i, e := range entries {
@@ -23,7 +25,7 @@ func (c *changer) lookUp(ctx context.Context, entries []entry) (view *changer, f
 		return nil, nil, context.Cause(ctx)
 	}
 	if c.owner.missing == "" {
-		if _, err := c.submit(ctx); err != nil { // The owner commits what it has sent and judged so far.
+		if _, err := c.submit(ctx); err != nil { // Without copies, submit only makes the scheduler commit its current state.
 			return nil, nil, err
 		}
 	}
@@ -64,8 +66,9 @@ func (c *changer) lookUp(ctx context.Context, entries []entry) (view *changer, f
 	return view, found, nil
 }
 
-// judgedPredecessor returns the given offset, unless it has a copy on which the commit has no verdict. The owner may yet reject
-// such a copy, so the function then returns the offset of the record that was copied.
+// judgedPredecessor returns the offset at which to look for a record. Usually that is at. If the record at that
+// offset is a copy that the commit has neither accepted nor rejected, the scheduler may still reject it, so the
+// original's offset is returned.
 func (p *Partition) judgedPredecessor(at int64) int64 {
 	for c, found := p.unjudged[at]; found; c, found = p.unjudged[at] {
 		at = c.of

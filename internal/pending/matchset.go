@@ -8,7 +8,7 @@ import (
 	"delay-scheduler/internal/cluster/sourcelog"
 )
 
-// targetCost is how many matching records take as much memory as one target name. It is used to limit the names in memory.
+// targetCost is the memory of one target topic's name, counted in entries. It limits how many target names a matchSet keeps.
 const targetCost = 8
 
 type flags uint16
@@ -23,10 +23,10 @@ const (
 	unknown      // may be completed: the commit's progress records cannot be read
 	dropped      // dropped by "scheduler offsets accept"
 	ended        // cancelled, replaced or copied by a later record
-	redundant    // a carried copy that the scheduler rejected
-	rescheduled  // a copy with another due time than the producer's, or a carried copy of one
-	otherDue     // the record may have another due time, because the verdict on a reschedule is not known
-	expiresFirst // the record expires by Partition.newDue
+	redundant    // a copy of a pending record that the scheduler rejected, and never sends
+	rescheduled  // a copy that a reschedule wrote, or the scheduler's later copy of that record
+	otherDue     // the due time is uncertain: it is unknown whether the scheduler accepted a reschedule
+	expiresFirst // the record expires no later than the due time that the change would give it
 	isCancel
 	isControl
 
@@ -36,15 +36,16 @@ const (
 // entry is what a scan keeps in memory for each matching record.
 type entry struct {
 	offset int64
-	first  int64 // the offset at which the record was first written, before any carry
+	first  int64 // the offset at which the record was first written, before it was copied
 	due    int64
 	since  int64  // the record's timestamp, or the time of its first failure
 	target uint32 // index into matchSet.targets
 	flags  flags
 }
 
-// place returns the offset that orders records with the same due time. Carry does not change it, unless the record
-// was rescheduled: the offset of that copy is what keeps the order of a bulk change.
+// place returns the offset that orders records with the same due time. It is the record's first offset, so the order does
+// not change when the scheduler copies the record (carry). A rescheduled record uses its current offset instead, so that
+// records that were rescheduled together stay in the order in which their copies were written.
 func (e entry) place() int64 {
 	if e.is(rescheduled) {
 		return e.offset
@@ -54,13 +55,13 @@ func (e entry) place() int64 {
 
 func (e entry) is(f flags) bool { return e.flags&f != 0 }
 
-// ending describes the later record that first cancelled, replaced or copied a record that a scan has found.
+// ending describes why a scanned record stopped being pending: the first later record that cancelled, replaced or copied it.
 type ending struct {
 	offset, timestamp int64
 	kind              delay.EffectKind
 	appendTime        bool
 	carried           bool
-	index             int // the entry's index among a control record's offsets
+	index             int // if a control record cancelled the record: its index in that control record's list of offsets
 }
 
 // matchSet holds the records of an offset range that match a filter. It marks those that a later
@@ -74,16 +75,16 @@ type matchSet struct {
 	// If the map is nil, the caller does not need such entries, and they may be removed to save memory.
 	endings map[int64]ending
 	trail   *trail // set only if records are selected by offset
-	// copies maps an entry's offset to the offsets of its carried copies that were appended after
-	// the scan began. copied maps each copy's offset back to the entry's.
+	// copies maps an entry's offset to the offsets of the record's copies that were appended after the scan began. copied is the
+	// reverse: it maps each copy's offset to the entry's.
 	copies map[int64][]int64
 	copied map[int64]int64
 
 	targets   []string
 	targetIDs map[string]uint32
 
-	ranks rankRange // the ranks whose matches are in entries
-	upTo  int64     // the end of the offset range whose matches are in entries
+	ranks rankRange // entries has only the matches in this range of the listing's sort order
+	upTo  int64     // entries has only the matches below this offset
 	next  int64     // the offset up to which cancels and replacements have been applied
 }
 
@@ -163,9 +164,9 @@ func (w *matchSet) endName(name sourcelog.Name, by ending) {
 	w.names.End(name, func(at int64) { w.end(at, by) })
 }
 
-// expectCopies prepares for records that the scheduler copies a second time. Call it before applying newer records.
-// The scheduler discards a copy if the original was being sent, and may copy the original again. So if the commit
-// has no verdict on a copy, the original's offset is mapped to that copy's entry, where a second copy will find it.
+// expectCopies lets apply recognise a second copy of the same original. Call it before applying newer records. The scheduler
+// rejects a copy if the original was being sent, and may then copy the original again. So for each copy that the commit has
+// neither accepted nor rejected, the original's offset is mapped to that copy's entry.
 func (w *matchSet) expectCopies() {
 	for at, c := range w.p.unjudged {
 		if !c.rejected && w.find(at) != nil {

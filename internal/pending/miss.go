@@ -13,7 +13,8 @@ import (
 	"delay-scheduler/internal/base/notation"
 )
 
-// missTimeout limits each of the two steps that explain a miss: finding records, and finding their states.
+// missTimeout limits each of the two steps that explain an empty search result: finding records in the log, and
+// finding their states.
 const missTimeout = 20 * time.Second
 
 // MissReason says why a search by key, name or delay-id found no pending record.
@@ -22,7 +23,7 @@ type MissReason string
 // The values of MissReason.
 const (
 	MissFiltered   MissReason = "filtered"    // a record is pending, but another filter excludes it
-	MissNotPending MissReason = "not_pending" // records are in the log, and their states say what became of them
+	MissNotPending MissReason = "not_pending" // matching records are in the log, but none is pending
 	MissNotSeen    MissReason = "not_seen"    // no such record is among the searched offsets
 	MissFailed     MissReason = "failed"      // the log could not be searched
 )
@@ -30,21 +31,23 @@ const (
 // Miss explains why a search by key, name or delay-id found no pending record.
 type Miss struct {
 	Reason  MissReason `json:"reason"`
-	Summary string     `json:"summary"` // the reason and the extent of the search, in sentences
+	Summary string     `json:"summary"` // the reason and how much was searched, as text for the user
 	// Records has the newest records with the key, name or delay-id. Those that are pending come first.
 	Records []Seen `json:"records"`
-	// Searched is how many of the newest offsets were read, and Offsets how many the sources have.
+	// Searched is how many offsets were read, from the ends of the logs backwards. Offsets is how many the source
+	// topics have in total.
 	Searched int64 `json:"searched"`
 	Offsets  int64 `json:"offsets"`
 }
 
-// Seen is a record in the log that a search did not return.
+// Seen is a record that has the key, name or delay-id of a search, but was left out of the result.
 type Seen struct {
 	Record     Record         `json:"record"`
 	EndedBy    delay.Position `json:"ended_by,omitzero"`
 	Detail     string         `json:"detail,omitempty"`      // explains the state
 	ExcludedBy []string       `json:"excluded_by,omitempty"` // the filters that the record fails
-	// Changes is as in Detail. Why and Miss.Summary leave it out, because untrusted callers see those.
+	// Changes lists who rescheduled, released or cancelled the record. The texts of Why and Miss.Summary leave this out, because
+	// untrusted callers see those texts.
 	Changes []audit.Entry `json:"changes,omitempty"`
 }
 
@@ -66,8 +69,9 @@ func (r Seen) Why() string {
 	return why
 }
 
-// explainMiss looks in the log for the records that f identifies, whatever their states. It returns nil if f has no
-// key, name or delay-id. A failure is part of the result, because the search that missed has succeeded.
+// explainMiss explains an empty search result by looking in the log for records with f's key, name or delay-id, in
+// any state. It returns nil if f has none of the three. An error goes into the Miss and is not returned, because
+// the search itself succeeded.
 func (s *Service) explainMiss(ctx context.Context, f *Filter) *Miss {
 	if f.identity() == 0 {
 		return nil
@@ -84,7 +88,7 @@ func (s *Service) explainMiss(ctx context.Context, f *Filter) *Miss {
 	return m
 }
 
-// fillMiss sets the records and the counts of m. With an error, they are as far as the search got.
+// fillMiss sets the records and the counts of m. After an error, m has what was found until then.
 func (s *Service) fillMiss(ctx context.Context, log Log, m *Miss, h *history, partitions []*Partition) error {
 	searchErr := h.search(ctx, log, partitions)
 	m.Searched, m.Offsets = h.searched, h.offsets
@@ -114,7 +118,7 @@ func (s *Service) statesOf(ctx context.Context, log Log, p *Partition, h *histor
 			listed := map[int64]bool{}
 			for _, at := range offsets {
 				at = w.trail.resolve(at)
-				// A rejected copy says nothing about its record.
+				// Skip a copy that the scheduler rejected: its state is not that of the original record.
 				if e := w.find(at); e == nil || e.is(redundant) || listed[at] {
 					continue
 				}
@@ -131,7 +135,8 @@ func (s *Service) statesOf(ctx context.Context, log Log, p *Partition, h *histor
 	return seen, err
 }
 
-// order puts the records that explain the most first. It drops the cancels that another record's state already names.
+// order sorts m.Records: pending records first, cancels last, and otherwise newest first. It drops a cancel that is already
+// shown as the EndedBy of another record.
 func (m *Miss) order() {
 	named := map[delay.Position]bool{}
 	for i := range m.Records {

@@ -31,7 +31,7 @@ func (f *fixture) cancelWithKey(name string) *kgo.Record {
 	return f.record("key-"+name, "", delay.HeaderDelayCancel, name)
 }
 
-func TestMissSaysWhatTheLogShows(t *testing.T) {
+func TestEmptySearchExplainsRecordState(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, testkafka.Fake(t), nil)
 	f.produce(
@@ -73,7 +73,7 @@ func TestMissSaysWhatTheLogShows(t *testing.T) {
 	require.False(t, sum.Complete)
 }
 
-func TestMissReadsWithinItsLimits(t *testing.T) {
+func TestEmptySearchExplanationLimitsReads(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, testkafka.Fake(t), nil)
 	records := []*kgo.Record{f.delayed("old", "", 0)}

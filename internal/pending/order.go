@@ -2,8 +2,7 @@ package pending
 
 import "slices"
 
-// rankRange selects the records that a listing shows after one rank, up to and including another. A nil
-// rank means no limit.
+// rankRange is a range in a listing's sort order, from after (exclusive) to last (inclusive). A nil bound means no limit.
 type rankRange struct{ after, last *rank }
 
 func (r rankRange) has(p *Partition, e entry) bool {
@@ -17,8 +16,8 @@ func (p *Partition) inOrder(entries []entry) []entry {
 	return slices.SortedStableFunc(slices.Values(entries), func(a, b entry) int { return p.rankOf(a).compare(p.rankOf(b)) })
 }
 
-// keepFirstHalf frees memory by dropping the half of the matches that a listing shows last. It narrows
-// w.ranks accordingly, and a later pass finds the dropped ones again.
+// keepFirstHalf frees memory by dropping the second half of the matches, in a listing's sort order. It narrows w.ranks
+// accordingly, so that the scan's next read of the log finds the dropped matches again.
 func (w *matchSet) keepFirstHalf() {
 	if w.compact(); len(w.entries) < 2 {
 		return

@@ -16,19 +16,20 @@ const (
 	// polled after a write. Polling starts fast, because a running scheduler commits at once.
 	firstPoll = 5 * time.Millisecond
 	lastPoll  = 250 * time.Millisecond
-	// stopGrace is how long a change that is being stopped still waits for the verdicts on its last copies.
+	// stopGrace is how long a stopped reschedule still waits for the scheduler to accept or reject the copies already written.
 	stopGrace = 2 * time.Second
 )
 
-// owner is what a reschedule knows of the scheduler that owns a partition, which accepts or rejects its copies.
+// owner is what a reschedule knows about the scheduler that owns the partition. A reschedule appends a copy of each record
+// with the new due time, and that scheduler accepts or rejects the copy.
 type owner struct {
-	missing string      // why no owner judges copies, and what to do about it; empty if one does
+	missing string      // why no scheduler can accept the copies, and what to do about it; empty if one can
 	first   *offset.Set // the earliest commit that the change has seen; nil: none yet
-	answer  *offset.Set // the commit that answered the last verdict request; nil: none yet
+	answer  *offset.Set // the commit that the scheduler made in answer to the last submit; nil: none yet
 	givenUp int         // the number of records whose copies were all rejected
 }
 
-// whyNoOwners returns why a group's schedulers cannot judge rescheduled copies, or "" if they can.
+// whyNoOwners returns why a group's schedulers cannot accept the record copies that a reschedule writes, or "" if they can.
 func whyNoOwners(g preflight.Group) string {
 	if len(g.Members) == 0 {
 		return "no scheduler is running: start one"
@@ -43,8 +44,9 @@ func whyNoOwners(g preflight.Group) string {
 
 const keepsRejecting = "the scheduler keeps rejecting the change, because the record is being sent or its index is full (degraded reason budget): try again later"
 
-// noteRejection counts a rejected copy. Once a whole batch of records has used up its attempts, no more copies are written:
-// the owner's index is full, and a large backlog would be appended several times in vain.
+// noteRejection counts that the scheduler rejected a record's rescheduled copy. Once a whole batch of records has run out of
+// retries, it stops all further copies. The scheduler's index is then probably full, and every remaining record would be
+// appended several times in vain.
 func (c *changer) noteRejection(e entry) {
 	if c.rejections[e.first]++; c.rejections[e.first] > maxRepairs {
 		if c.owner.givenUp++; c.owner.givenUp >= offset.MaxCopiesPerRequest {
@@ -53,8 +55,8 @@ func (c *changer) noteRejection(e entry) {
 	}
 }
 
-// submit appends copies and a verdict request, and waits for the commit that answers the request. It returns the
-// result of each copy's write. If there is no answer, it sets c.owner.missing.
+// submit appends rescheduled copies of records, followed by a request that the scheduler commit which of them it accepts. It
+// waits for that commit, and returns the result of each copy's write. If the commit does not come, it sets c.owner.missing.
 func (c *changer) submit(ctx context.Context, copies ...delay.Outgoing) ([]auditedWrite, error) {
 	written := c.writeAudited(ctx, copies...)
 	request := c.write(ctx, delay.VerdictRequest(c.p.topic))[0]
@@ -75,8 +77,8 @@ func (c *changer) submit(ctx context.Context, copies ...delay.Outgoing) ([]audit
 	return written, nil
 }
 
-// awaitCommit polls the partition's commit until its completed set is the wanted one. After the change's timeout, it
-// returns false and the last set that it read. A set may be nil.
+// awaitCommit polls the partition's commit until wanted returns true for the decoded commit, which may be nil. After the
+// change's timeout, it returns false and the last commit that it read.
 func (c *changer) awaitCommit(ctx context.Context, wanted func(*offset.Set) bool) (set *offset.Set, found bool) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()

@@ -51,7 +51,7 @@ type Partition struct {
 	from, end int64        // the offset range that a restarted scheduler would read
 	set       *offset.Set  // the commit's completed records above from; nil if it has none
 	hold      *offset.Hold // the records that wait for "scheduler offsets accept"; may be nil
-	candidate bool         // the topic is scheduled only if a record has scheduling headers; see detectForeign
+	candidate bool         // only a wildcard selects the topic, and detectForeign has not yet checked for scheduling headers
 	foreign   bool         // no record has scheduling headers, so the scheduler ignores the topic
 	note      string       // a warning about the commit, for Basis.Notes
 	// unreadable is the reason why the commit's progress records are not loaded, or nil if they are.
@@ -59,10 +59,10 @@ type Partition struct {
 	unreadable error
 	newDue     int64 // the due time that a planned change would give the records, in epoch ms; 0: none
 
-	carries  bool                   // the source uses or has used carry, so a deleted record may still be pending as a copy
-	verdicts *offset.Tracker        // says which copies the commit accepts or rejects; never modified
+	carries  bool                   // the scheduler copies old records forward (carry) or has done so: a deleted record may have a pending copy
+	verdicts *offset.Tracker        // says which copies of pending records the commit accepts or rejects; never modified
 	judged   int64                  // the commit accepts or rejects every copy below this offset
-	unjudged map[int64]unjudgedCopy // the copies that the commit does not decide, by offset; nil before judgeCopies
+	unjudged map[int64]unjudgedCopy // the copies that the commit neither accepts nor rejects, by offset; nil before judgeCopies
 }
 
 // NewPartition interprets a partition's commit as the scheduler does. Fetch the commit before the log bounds,

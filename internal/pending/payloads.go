@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// loadBytes limits the memory of the records that are loaded together, unless one alone is larger.
+	// loadBytes limits the total memory of the records that load returns. A single larger record is still loaded.
 	loadBytes = 4 << 20
-	// recordOverhead and headerOverhead are about the memory of a loaded record and of a header, without their data.
+	// recordOverhead and headerOverhead estimate the memory of a loaded record and of a header, in bytes, without their data.
 	recordOverhead, headerOverhead = 200, 48
 )
 

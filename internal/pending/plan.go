@@ -16,15 +16,14 @@ import (
 )
 
 const (
-	// DefaultTimeout is the default of Change.Timeout. It outlasts a leader election and several commit
-	// intervals.
+	// DefaultTimeout is the default of Change.Timeout. It is longer than a leader election or several commit intervals.
 	DefaultTimeout = 30 * time.Second
 	// MaxPositions is the most positions in one change. A filter has no limit.
 	MaxPositions = 100_000
 	sampleSize   = 10
 )
 
-// ErrOldMembers says that the group has members that would ignore a change.
+// ErrOldMembers says that some group members run an old release, which would ignore a cancel or reschedule.
 var ErrOldMembers = errors.New("the group has members that ignore cancels and replacements")
 
 // ErrUnknownState means that a change was refused, because the progress topic cannot be read to tell whether a
@@ -48,7 +47,7 @@ type Change struct {
 	Positions []delay.Position
 	Filter    Filter
 	All       bool
-	// Limit, if positive, selects only so many records: those that a listing shows first. It excludes Positions.
+	// Limit, if positive, selects only the first Limit matches, in a listing's order. It cannot be combined with Positions.
 	Limit  int
 	Due    time.Time // the new due time, for Reschedule
 	DryRun bool      // write nothing
@@ -93,20 +92,20 @@ type Plan struct {
 	Unnamed int64    `json:"unnamed"` // how many of the matched records have no delay-name
 	Sample  []Record `json:"sample"`  // the matched records that are due first
 	Basis   Basis    `json:"basis"`
-	// WhyReplace says why the schedulers cannot do a reschedule or release, and what they need. Named records are then
-	// replaced, which gives them a new delay-id, and the others are refused. It is empty if they can.
+	// WhyReplace is empty if the schedulers can apply a reschedule or release. Otherwise it says why not, and how to fix that.
+	// Records with a delay-name are then replaced by new records, with new delay-ids, and unnamed records are refused.
 	WhyReplace string `json:"why_replace,omitempty"`
 	// BeyondLimit counts the further matches that Change.Limit leaves out.
 	BeyondLimit int64 `json:"beyond_limit,omitempty"`
 	Miss        *Miss `json:"miss,omitempty"` // why a filter with a key, a name or a delay-id matched nothing
 
-	last     *rank // the rank of the last selected record; nil unless the limit leaves matches out
+	last     *rank // the sort key of the last selected record; nil unless Change.Limit leaves matches out
 	expiring int64 // how many of the matched records expire before their new due time
 	change   Change
 	scans    []scan // lets Apply find the same records again
 }
 
-// Changeable returns how many of the matched records the action can change at most.
+// Changeable returns the most records that the action can change: all matches, or only the named ones if WhyReplace is set.
 func (p *Plan) Changeable() int64 {
 	if p.WhyReplace != "" {
 		return p.Matched - p.Unnamed
@@ -215,8 +214,8 @@ func (p *Plan) count(w *matchSet) {
 	}
 }
 
-// limitTo reduces the plan to its first matches. It remembers the rank of the last one and not their number,
-// so that no other record takes the place of one that is sent before the plan is applied.
+// limitTo reduces the plan to its first matches. It stores the sort key of the last one rather than a count. With a count,
+// Apply would change an unpreviewed record whenever a selected one had been sent in the meantime.
 func (p *Plan) limitTo(first []match) {
 	last, partitions := first[len(first)-1].rank(), map[*Partition]bool{}
 	p.last, p.BeyondLimit = &last, p.Matched-int64(len(first))
@@ -232,7 +231,7 @@ func (p *Plan) limitTo(first []match) {
 	}
 }
 
-// upgradedGroup describes the group's members. It fails if one of them would ignore a change.
+// upgradedGroup describes the group's members. It fails if one runs an old release that ignores cancels and replacements.
 func (s *Service) upgradedGroup(ctx context.Context, timeout time.Duration) (preflight.Group, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout) // stableGroup waits for a rebalance to end, so it needs a deadline.
 	defer cancel()

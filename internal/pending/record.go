@@ -46,8 +46,8 @@ const (
 // Record describes a record without its payload.
 type Record struct {
 	Position delay.Position `json:"position"`
-	// DelayID is the delay-id header that the record is forwarded with. It stays the same when the
-	// record is carried or rescheduled to a new offset.
+	// DelayID is the delay-id header that the record is forwarded with. It stays the same when the record is copied to a new
+	// offset, by a reschedule or by the scheduler (carry).
 	DelayID string `json:"delay_id,omitempty"`
 	// Carried says that the record at Position is a copy, which the scheduler appended before
 	// retention could delete the original. Timestamp is still the original's.
@@ -62,7 +62,8 @@ type Record struct {
 	Refused   string    `json:"refused,omitempty"`
 	Timestamp time.Time `json:"timestamp,omitzero"`
 	Expires   time.Time `json:"expires,omitzero"`
-	// Expired says that the record still waits, but is past Expires or due after it, and so goes to the DLQ.
+	// Expired says that the record is still pending but will go to the DLQ, because Expires has passed or is before
+	// its due time.
 	Expired bool  `json:"expired,omitempty"`
 	Attempt int32 `json:"attempt,omitempty"`
 	Size    int   `json:"size"` // the size of the value, in bytes
@@ -72,14 +73,15 @@ type Record struct {
 	KeyTruncated bool     `json:"key_truncated,omitempty"`
 	Name         string   `json:"name,omitempty"`
 	NameEncoding Encoding `json:"name_encoding,omitempty"`
-	// KeyText and NameText are the printed forms that every command and filter accepts, if Key and Name are not.
+	// KeyText and NameText are the key and name in the notation that commands and filters accept. Each is set only if it differs
+	// from Key or Name and is not masked.
 	KeyText  string `json:"key_text,omitempty"`
 	NameText string `json:"name_text,omitempty"`
-	// KeyJSON is the key as its schema decodes it, masked.
+	// KeyJSON is the key decoded with its Schema Registry schema, with dead_letters.mask applied.
 	KeyJSON string `json:"key_json,omitempty"`
 }
 
-// PrintedKey returns the key in its printed form, or <masked>.
+// PrintedKey returns the key in the notation that commands and filters accept, or <masked>.
 func (r Record) PrintedKey() string {
 	if r.Key == nil {
 		return notation.NullKey
@@ -87,7 +89,8 @@ func (r Record) PrintedKey() string {
 	return printed(*r.Key, r.KeyText, r.KeyEncoding)
 }
 
-// PrintedName returns the name in its printed form, or <masked>. It is empty if the record has no name.
+// PrintedName returns the delay-name in the notation that commands and filters accept, or <masked>. It is empty if
+// the record has no name.
 func (r Record) PrintedName() string { return printed(r.Name, r.NameText, r.NameEncoding) }
 
 func printed(value, text string, e Encoding) string {
@@ -97,7 +100,8 @@ func printed(value, text string, e Encoding) string {
 	return cmp.Or(text, value)
 }
 
-// textOf returns the printed form of a key or a name, or "" if that is masked or equals the encoded value.
+// textOf returns a key or name in the notation that commands and filters accept. It returns "" if the key or name is masked,
+// or if the result would equal value.
 func textOf(b []byte, value string, e Encoding) string {
 	text := notation.RecordKey{Bytes: b[:min(len(b), notation.MinCutKey)], Cut: len(b) > notation.MinCutKey}.String()
 	if e == EncodingMasked || text == value {

@@ -40,8 +40,8 @@ type move struct {
 	superseded bool    // another writer has cancelled or replaced the rescheduled record, so no repair is needed
 }
 
-// replaceBatch reschedules named records without their owner, by appending replacements in the order given. whyNoCopy says
-// why the owner cannot do it.
+// replaceBatch reschedules named records without the scheduler's help, in the order given. For each, it appends a record
+// with the same delay-name and the new due time, which replaces the old one. whyNoCopy says why the scheduler cannot help.
 func (c *changer) replaceBatch(ctx context.Context, batch []entry, records map[int64]*delay.Record, whyNoCopy string) (err error) {
 	now, parser := time.Now(), delay.NewParser(c.p.topic, c.p.source.Rules)
 	due := max(c.Due.UnixMilli(), now.Add(releaseAfter).UnixMilli())
@@ -123,8 +123,8 @@ func (c *changer) replace(ctx context.Context, moves []*move) (failure error) {
 	return failure
 }
 
-// writeMoves appends the replacement records, and returns the moves that Kafka acknowledged, in offset order.
-// restored says that the records are a producer's, and so not the operator's change.
+// writeMoves appends the replacement records, and returns the moves that Kafka acknowledged, in offset order. restored says
+// that the records are a producer's own, written again, so they get no header with the operator's name.
 func (c *changer) writeMoves(ctx context.Context, moves []*move, restored bool) (written []*move, failure error) {
 	records := make([]delay.Outgoing, len(moves))
 	for i, m := range moves {

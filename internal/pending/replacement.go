@@ -11,9 +11,9 @@ import (
 	"delay-scheduler/internal/base/safejson"
 )
 
-// replacement returns a copy of a record with another due time. It drops the marks of a copy, and the headers that
-// would override or contradict deliver-at. The timestamp is new, so that the topic's retention counts from
-// now.
+// replacement returns a new record with rec's content and another due time. It drops the delay-carry and delay-rescheduled
+// headers, which mark a copy, and the headers that would override or contradict deliver-at. The timestamp is new, so that
+// the topic's retention counts from now.
 func replacement(rec *delay.Record, due int64, now time.Time) delay.Outgoing {
 	headers := slices.DeleteFunc(slices.Clone(rec.Headers), func(h delay.Header) bool {
 		key := string(h.Key)

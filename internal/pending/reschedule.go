@@ -12,9 +12,9 @@ import (
 	"delay-scheduler/offset"
 )
 
-// A reschedule appends a copy of the record with the new due time. The partition's owner accepts the copy only if the
-// record is still pending, so a race with a send, a cancel or a carry changes nothing. Where no owner can do that,
-// a named record is replaced instead; see replace.go.
+// A reschedule appends a copy of the record with the new due time. The scheduler that owns the partition accepts the copy
+// only if the original is still pending. So the copy has no effect if the original was sent, cancelled or copied just
+// before. If no scheduler can accept copies, a named record is replaced instead; see replace.go.
 
 // reschedule gives records the change's due time. Records with the same due time are sent in offset order, so it appends
 // them in the order of the preview.
@@ -34,11 +34,12 @@ func (c *changer) reschedule(ctx context.Context, todo []entry) error {
 	})
 }
 
-// rescheduleSome loads the first n records of next, and reschedules them a batch at a time. Their order may jump through the
-// log, so loading each batch by itself would read the log many times.
+// rescheduleSome fetches as many records from the start of next as fit in memory (n), and reschedules them in batches. It
+// fetches them all at once because they are not in offset order: a fetch for each batch would read the log many times.
 //
-// It stops when a record has moved or a copy is rejected, and returns the records that have no result yet. The
-// caller must look those up again. If it has just done so, fresh makes the first batch go ahead in any case.
+// It stops early if a record was copied to a new offset or the scheduler rejects a copy. The records without a result are
+// returned in again, for the caller to pass to lookUp. fresh says that next comes straight from lookUp: the first batch is
+// then written even if one of its records was copied.
 func (c *changer) rescheduleSome(ctx context.Context, next []entry, fresh bool) (n int, again []entry, err error) {
 	records, n, err := c.p.load(ctx, c.reader, next)
 	if err != nil {
@@ -65,8 +66,9 @@ func (c *changer) rescheduleSome(ctx context.Context, next []entry, fresh bool) 
 	return n, nil, nil
 }
 
-// beginBatch connects and reads the end of the log. Before the first copy, it also has the owner answer a verdict request:
-// only then do the commits keep the verdicts, without which the next owner could accept the copy of a sent record.
+// beginBatch connects the producer and reads the log to its end. Before the first copy is written, it also sends a verdict
+// request, which makes the scheduler store in its commits which copies it rejects. Without that information, the partition's
+// next owner could accept the copy of a record that was already sent.
 func (c *changer) beginBatch(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -82,7 +84,8 @@ func (c *changer) beginBatch(ctx context.Context) error {
 	return c.catchUp(ctx)
 }
 
-// nextBatch returns the first records of todo that can be written together. If they cannot be copied, it says why.
+// nextBatch returns the first records of todo that can be rescheduled in the same way. whyNoCopy is empty if that way is a
+// copy for the scheduler to accept. Otherwise it says why the records must be replaced instead.
 func (c *changer) nextBatch(todo []entry, records map[int64]*delay.Record) (_ []entry, whyNoCopy string) {
 	parser, now := c.p.newParser(), time.Now()
 	why := func(e entry) string { return c.whyNoCopy(e, records[e.offset], parser, now) }
@@ -98,7 +101,8 @@ func (c *changer) nextBatch(todo []entry, records map[int64]*delay.Record) (_ []
 	return todo[:n], whyNoCopy
 }
 
-// whyNoCopy returns why the owner cannot reschedule a record although a replacement may, or "". rec may be nil.
+// whyNoCopy returns why a record cannot be rescheduled with a copy that the scheduler accepts, or "" if it can. A
+// replacement by delay-name may still work. rec may be nil.
 func (c *changer) whyNoCopy(e entry, rec *delay.Record, parser *delay.Parser, now time.Time) string {
 	switch o := c.owner; {
 	case o.missing != "":
@@ -123,14 +127,14 @@ func (c *changer) newDue(e entry, now time.Time) int64 {
 	switch {
 	case c.p.source.Rules.MaxLateness > 0: // A time in the past would use up the record's allowed lateness.
 		return max(c.Due.UnixMilli(), now.UnixMilli())
-	case c.Action == Release: // An overdue record keeps its place before those that fell due later.
+	case c.Action == Release: // Keep an overdue record's due time, so that it is still sent before those due later.
 		return min(e.due, c.began.UnixMilli())
 	}
 	return c.Due.UnixMilli()
 }
 
-// copyBatch appends a copy of each record, and reports the owner's verdicts. It returns the records whose copies were
-// rejected, without a result.
+// copyBatch appends a copy of each record with the new due time, and reports a Result for each. Records whose copies the
+// scheduler rejected get no Result, and are returned for a retry.
 func (c *changer) copyBatch(ctx context.Context, batch []entry, records map[int64]*delay.Record) (rejected []entry, err error) {
 	batch, copies, dues := c.prepareCopies(batch, records)
 	if len(batch) == 0 {
@@ -168,8 +172,8 @@ func (c *changer) copyBatch(ctx context.Context, batch []entry, records map[int6
 	return rejected, err
 }
 
-// prepareCopies returns the records of a batch that are to be copied, with their copies and new due times. It reports a
-// result for each of the others.
+// prepareCopies builds a copy with the new due time for each record of a batch. It returns the records, the copies and the
+// due times. A record that cannot be rescheduled, and every record in a dry run, is left out and gets its Result here.
 func (c *changer) prepareCopies(batch []entry, records map[int64]*delay.Record) (todo []entry, copies []delay.Outgoing, dues []int64) {
 	parser, now := c.p.newParser(), time.Now()
 	for _, e := range batch {

@@ -105,7 +105,7 @@ func (o *fakeOwner) send(at int64) {
 
 func tomorrow() time.Time { return time.UnixMilli(time.Now().Add(day).UnixMilli()) }
 
-func TestOwnerReschedulesAnyPendingRecord(t *testing.T) {
+func TestRescheduleHandlesUnnamedAndOverdueRecords(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
 	f.produce(f.delayed("", "unnamed", time.Hour), f.delayed("near", "near", time.Second), f.delayed("", "overdue", 0))
 	f.own()
@@ -128,7 +128,7 @@ func TestOwnerReschedulesAnyPendingRecord(t *testing.T) {
 	require.Contains(t, f.show(3).Detail, "ask the scheduler for a commit")
 }
 
-func TestRescheduleThatLosesARace(t *testing.T) {
+func TestRescheduleRacesWithSendCancelOrCopy(t *testing.T) {
 	for name, tc := range map[string]struct {
 		rival func(*fakeOwner, *kgo.Record)
 		want  Outcome
@@ -156,7 +156,7 @@ func TestRescheduleThatLosesARace(t *testing.T) {
 	}
 }
 
-func TestOrderSurvivesCarryAfterPreview(t *testing.T) {
+func TestReleaseKeepsOrderIfRecordIsCopied(t *testing.T) {
 	f := newCarryFixture(t, nil)
 	first := f.delayed("first", "", time.Hour)
 	f.produce(f.delayed("second", "", 2*time.Hour), first)
@@ -170,7 +170,7 @@ func TestOrderSurvivesCarryAfterPreview(t *testing.T) {
 	require.Equal(t, []string{"first", "second"}, f.listed(Filter{DueBefore: time.Now().Add(time.Minute)}))
 }
 
-func TestUnjudgedRescheduleIsUnconfirmedAndListedOnce(t *testing.T) {
+func TestUnansweredRescheduleIsUnconfirmed(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
 	f.produce(f.delayed("a", "a", 0))
 	o, due := f.own(), tomorrow()
@@ -194,7 +194,7 @@ func TestUnjudgedRescheduleIsUnconfirmedAndListedOnce(t *testing.T) {
 	require.Equal(t, map[int64]Outcome{2: NotConfirmed}, f.outcomes(Change{Action: Cancel, Filter: byName("a")}))
 }
 
-func TestNamedRecordIsReplacedIfOwnerCannotCopy(t *testing.T) {
+func TestRescheduleFallsBackToReplacingByName(t *testing.T) {
 	for name, tc := range map[string]struct {
 		obstacle func(*fakeOwner)
 		age      time.Duration
@@ -238,7 +238,7 @@ func TestOverdueRescheduleIsUnconfirmedIfPartitionMoves(t *testing.T) {
 	require.Equal(t, []Outcome{NotConfirmed, Rescheduled}, []Outcome{results[0].Outcome, results[1].Outcome})
 }
 
-func TestOwnerJudgesSeveralBatchesInOrder(t *testing.T) {
+func TestReleaseKeepsOrderAcrossBatches(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
 	want := f.scrambled(2*offset.MaxCopiesPerRequest+1, 1)
 	f.own()

@@ -22,15 +22,15 @@ type scan struct {
 	capacity int
 	progress *progress
 
-	// offsets, if not nil, selects records by offset, in ascending order, and the filter is ignored. The
-	// scan returns these records and their carried copies even if they are not pending.
+	// offsets, if not nil, selects records by offset, in ascending order, and the filter is ignored. The scan returns these
+	// records and their later copies even if they are not pending.
 	offsets []int64
 	// The function wants, if not nil, is an extra filter on records. It may accept fewer records as the scan goes on.
 	wants func(e entry, target string) bool
-	// ranks limits the matches to a part of the listing.
+	// ranks limits the matches to a range of the listing's sort order.
 	ranks rankRange
-	// byRank makes each pass find the next matches of the listing, rather than of the log. Every pass then reads
-	// the whole log.
+	// byRank applies when the matches do not fit in memory. Each read of the log then finds the next matches in the listing's
+	// sort order, rather than in offset order, and so must cover the whole log.
 	byRank bool
 	// partial says that if the context ends, the scan still reports the matches found so far.
 	partial bool
@@ -47,8 +47,8 @@ type scan struct {
 	needsVerdicts bool
 }
 
-// run calls visit with the matches of each pass, in offset order. Unless s.offsets is set, all those matches
-// are pending.
+// run calls visit with the matches in offset order. If they do not all fit in memory, it reads the log several times and
+// calls visit after each read. Unless s.offsets is set, all matches are pending.
 func (s *scan) run(ctx context.Context, visit func(*matchSet) error) error {
 	if err := s.p.detectForeign(ctx, s.log); err != nil {
 		return err
@@ -76,8 +76,8 @@ func (s *scan) run(ctx context.Context, visit func(*matchSet) error) error {
 	}
 }
 
-// judgedPass reads the log for matching records, normally once. Rarely, it finds a copy of a record for which
-// the commit has no verdict. It then calls judgeCopies to decide all such copies, and reads the log again.
+// judgedPass reads the log for matching records, normally once. Rarely, it finds a copy of a record that the commit neither
+// accepts nor rejects. It then calls judgeCopies to decide all such copies, and reads the log again.
 func (s *scan) judgedPass(ctx context.Context, from int64) (*matchSet, error) {
 	offsets := s.offsets
 	w, err := s.pass(ctx, from)
@@ -108,7 +108,7 @@ func (s *scan) pass(ctx context.Context, from int64) (*matchSet, error) {
 		counted = next
 		return s.keyErr == nil && !s.isFinal(w, next)
 	})
-	if s.keyErr != nil { // A cancel must not miss records silently.
+	if s.keyErr != nil { // Fail rather than skip the record: a cancel by key would silently miss it.
 		err = fmt.Errorf("compare the key with decoded keys: %w", s.keyErr)
 	}
 	if err == nil {

@@ -33,8 +33,8 @@ type Progress func(read, total int64)
 
 type progress struct{ read, total atomic.Int64 }
 
-// Basis says how up to date a result is. Results come from the group's commits, so records that were
-// sent after the last commit look pending.
+// Basis says how up to date a result is. Results come from the group's commits, so records that were sent after
+// the last commit look pending.
 //
 // Kafka does not report when a commit was made. While a member is running, the commit is at most about
 // CommitIntervalMS old. Otherwise CompleteUpTo is the best estimate of the commit's time.
@@ -171,7 +171,7 @@ func (snap *snapshot) describe() Basis {
 	return b
 }
 
-// length returns how many offsets one pass over all partitions reads.
+// length returns how many offsets must be read to scan every partition once.
 func (snap *snapshot) length() (n int64) {
 	for _, p := range snap.partitions {
 		n += max(p.end-p.first(), 0)

@@ -17,7 +17,7 @@ const (
 	maxStep    = 365 * day
 )
 
-// defaultEdges are the histogram's bucket limits, counted from now.
+// defaultEdges are the boundaries of the histogram's buckets, as durations from now.
 var defaultEdges = []time.Duration{
 	0, time.Minute, 5 * time.Minute, 15 * time.Minute, 30 * time.Minute, time.Hour, 3 * time.Hour,
 	6 * time.Hour, 12 * time.Hour, day, 3 * day, 7 * day, 30 * day,

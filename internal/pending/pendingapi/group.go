@@ -9,7 +9,8 @@ import (
 	"delay-scheduler/internal/http/httpapi"
 )
 
-// group answers with 200 whatever the verdict, so that a client can tell a failing group from a failing request.
+// group serves the group's health. It answers 200 even if the group is unhealthy, so that a client can tell that
+// from a failed request.
 func (s *Server) group(r *http.Request) (any, error) {
 	q := httpapi.ParseQuery(r.URL.RawQuery)
 	member := q.Text("member")

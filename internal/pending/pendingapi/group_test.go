@@ -32,7 +32,7 @@ func failingGroup() status.View {
 	}
 }
 
-func TestGroupRoute(t *testing.T) {
+func TestGroupEndpointReportsHealth(t *testing.T) {
 	f := serve(t, admits)
 	require.Equal(t, "unknown", ok[verdict.Document](f, "GET /group").Verdict)
 	*f.view = failingGroup()
@@ -50,7 +50,7 @@ func TestGroupRoute(t *testing.T) {
 	decode[httpapi.Problem](t, f.send(t.Context(), "GET /group"), http.StatusUnauthorized)
 }
 
-func TestTargetsHaveStatusOfGroup(t *testing.T) {
+func TestTargetListIncludesBacklogAndFailures(t *testing.T) {
 	f := serve(t, nil)
 	*f.view = failingGroup()
 	list := ok[targets.List](f, "GET /targets")

@@ -16,7 +16,8 @@ type operator struct {
 	DryRun bool   `json:"dry_run,omitempty"`
 }
 
-// read decodes a request into body, which embeds o. The user that a trusted proxy has verified replaces the name in the body.
+// read decodes a request into body, which embeds o. If a trusted proxy has authenticated a user, that user's name
+// overwrites o.By.
 func (o *operator) read(r *http.Request, body any) error {
 	err := httpapi.ReadBody(r, body, "by")
 	o.By = httpapi.IdentityOf(r).By(o.By)

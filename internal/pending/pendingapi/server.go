@@ -53,7 +53,7 @@ type Options struct {
 	// Admits reports whether a request has the API's access token. It is nil if no token is configured.
 	Admits  func(*http.Request) bool
 	OpenAPI []byte
-	// Group returns the view of the group, and whether the brokers answer this process.
+	// Group returns the merged status reports of the group's members, and whether this process can reach the brokers.
 	Group func(context.Context) (*status.View, monitor.Contact)
 }
 

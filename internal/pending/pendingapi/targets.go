@@ -56,7 +56,8 @@ func (s *Server) resume(r *http.Request) (any, error) {
 	return s.changeTarget(r, &body, false)
 }
 
-// parse validates a pause or a resume. It repeats the service's checks, to report all mistakes at once.
+// parse validates a pause or resume request. It repeats the service's checks, so that the client gets all errors
+// in one response.
 func (b *pauseRequest) parse(target string) (targets.Request, error) {
 	wait, err := parseWait("wait", b.Wait)
 	wrong := []error{b.validate(), err}

@@ -14,20 +14,23 @@ import (
 )
 
 const (
-	// countTimeout limits the counting of held records, which must not keep an operator from deciding.
+	// countTimeout limits CountHeld, so that a slow count does not keep an operator from deciding to send or drop the records.
 	countTimeout = 30 * time.Second
-	// applyWait is how long Decide waits for the schedulers. It is well below the usual timeouts of proxies.
+	// applyWait is how long Decide waits for the schedulers to apply a decision. It is well below the usual timeouts
+	// of HTTP proxies.
 	applyWait = 10 * time.Second
 )
 
-// ErrHoldsChanged refuses a decision about holds that are no longer as the operator saw them.
+// ErrHoldsChanged is returned by Decide if the held records have changed, or were already decided, since the
+// operator saw them.
 var ErrHoldsChanged = errors.New("the holds have changed or were decided since the preview")
 
 func (s *Service) openHolds(log *zap.Logger) (*pending.Service, error) {
 	return pending.New(s.config, pending.Options{Capacity: scanCapacity, Parallel: scanParallel, Log: log})
 }
 
-// Holds returns the holds and decisions of the topics, or of all sources. An untrusted caller does not get who decided.
+// Holds returns the partitions whose records wait for an operator's decision (holds), and the decisions already made. Empty
+// topics means all sources. An untrusted caller is not told who made a decision.
 func (s *Service) Holds(ctx context.Context, c Caller, topics []string) (*admin.Holds, error) {
 	use := func(ctx context.Context, _ *pending.Service) (*admin.Holds, error) {
 		holds, err := admin.ReadHolds(ctx, s.config, topics)
@@ -41,10 +44,11 @@ func (s *Service) Holds(ctx context.Context, c Caller, topics []string) (*admin.
 	return call[*pending.Service, *admin.Holds]{Caller: c, slots: s.holdReads, log: s.log, open: s.openHolds, use: use}.run(ctx, s)
 }
 
-// HeldCounts has the counts of partitions, by position with offset 0.
+// HeldCounts has the counts of held records by partition. A key is a position with offset 0.
 type HeldCounts = map[delay.Position]pending.HeldCount
 
-// CountHeld counts the records that a choice would send and drop. With an error, it returns the partitions that it has counted.
+// CountHeld counts how many held records the operator's choice would send and drop. With an error, it still returns the
+// partitions counted so far.
 func (s *Service) CountHeld(ctx context.Context, c Caller, held []admin.HeldPartition, choice admin.Choice) (HeldCounts, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, countTimeout, fmt.Errorf("no result within %v", countTimeout))
 	defer cancel()
@@ -58,15 +62,15 @@ func (s *Service) CountHeld(ctx context.Context, c Caller, held []admin.HeldPart
 	return call[*pending.Service, HeldCounts]{Caller: c, slots: s.scans, log: s.log, open: s.openHolds, use: use}.run(ctx, s)
 }
 
-// Decided is the outcome of a decision that was stored.
+// Decided is the result of Decide, once the decision to send or drop held records is stored.
 type Decided struct {
 	Partitions int
-	Waiting    int   // the partitions that are not known to have applied it
+	Waiting    int   // how many partitions have not yet confirmed that they applied the decision
 	Unrecorded error // why the operator's name was not stored
 }
 
-// Decide stores a decision about the holds of the topics, if those still have the given admin.Holds.Version. It then waits a few
-// seconds for the schedulers to apply it.
+// Decide stores an operator's decision to send or drop the topics' held records, and waits a few seconds for the schedulers
+// to apply it. It returns ErrHoldsChanged if admin.Holds.Version no longer equals version.
 func (s *Service) Decide(ctx context.Context, c Caller, topics []string, version string, choice admin.Choice) (Decided, error) {
 	use := func(ctx context.Context, _ *pending.Service) (done Decided, err error) {
 		holds, err := admin.ReadHolds(ctx, s.config, topics)
@@ -83,7 +87,7 @@ func (s *Service) Decide(ctx context.Context, c Caller, topics []string, version
 		}
 		ctx, cancel := context.WithTimeout(ctx, applyWait)
 		defer cancel()
-		left, _ := admin.AwaitAccepted(ctx, s.config, holds.Held, func(int) {}) // The decision is stored, whatever this read says.
+		left, _ := admin.AwaitAccepted(ctx, s.config, holds.Held, func(int) {}) // Ignore the error: the decision is already stored.
 		done.Partitions, done.Waiting = len(holds.Held), len(left)
 		return done, nil
 	}

@@ -11,7 +11,8 @@ import (
 // Withheld is the KeyEncoding of a record whose key the caller may not see.
 const Withheld pending.Encoding = "withheld"
 
-// ErrUntrusted refuses a filter whose matches would reveal a key or a name.
+// ErrUntrusted is returned if an untrusted caller filters by key or delay-name. The matches would reveal which
+// keys and names exist.
 var ErrUntrusted = errors.New("filtering by key or name needs a token, except on loopback")
 
 // MayFilter returns ErrUntrusted if the caller may not use a filter.

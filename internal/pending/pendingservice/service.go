@@ -34,7 +34,8 @@ const (
 	changeTimeout  = 30 * time.Minute
 	targetsTimeout = time.Minute
 
-	// slotWait is how long a call from the console may queue at the concurrency limit. It outlasts a search of ten million records.
+	// slotWait is how long a call from the console may queue at the concurrency limit. It is longer than a search of
+	// ten million records takes.
 	slotWait = 2 * time.Minute
 	// maxWaiting is how many calls of one kind, such as searches, may queue behind the concurrency limit.
 	maxWaiting = 16

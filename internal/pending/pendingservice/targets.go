@@ -14,7 +14,7 @@ import (
 type TargetPreview struct {
 	WouldChange bool
 	Warnings    []string
-	Redelivery  []targets.Target // as they would be afterwards
+	Redelivery  []targets.Target // the state that the target's redelivery topics would have after the change
 }
 
 func (s *Service) openTargets(log *zap.Logger) (*targets.Service, error) {
@@ -26,7 +26,8 @@ func (s *Service) Targets(ctx context.Context, c Caller) (targets.List, error) {
 	return s.listTargets(ctx, c, func(ctx context.Context, service *targets.Service) (targets.List, error) { return service.List(ctx) })
 }
 
-// TargetsWith is like Targets, and adds the backlogs and failures that the members report in v.
+// TargetsWith is like Targets, but adds each target's backlog and failures from v, the merged status reports of
+// the group's members.
 func (s *Service) TargetsWith(ctx context.Context, c Caller, v *status.View) (targets.List, error) {
 	return s.listTargets(ctx, c, func(ctx context.Context, service *targets.Service) (targets.List, error) {
 		return service.ListWith(ctx, v, c.Trusted)
