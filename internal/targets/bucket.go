@@ -3,56 +3,60 @@ package targets
 import "time"
 
 const (
-	// burstTime sets a token bucket's capacity: the tokens that accrue in this time. Lanes ask for tokens
-	// twice in that time, so the bucket does not overflow if a request is late.
+	// burstTime sets a token bucket's capacity: the tokens that accrue in this time. A waiting partition asks for tokens at
+	// least twice in that time, so no tokens are lost if one request is late.
 	burstTime = 100 * time.Millisecond
-	// catchUp is how much faster than its share's rate a member may send, to fill a window whose grant came late.
+	// catchUp is how many times faster than its share of the rate limit a member may send. That lets it use its whole share even
+	// if the share was granted late in the limit's time window.
 	catchUp = 1.5
-	// A lane that has to wait asks again after minRetry to maxRetry. With maxRetry alone, room in the window would
-	// go unused for up to 5% of the time.
+	// A partition that must wait for the rate limit asks again after minRetry to maxRetry. If it always waited maxRetry, up to
+	// 5% of the limit would go unused.
 	minRetry = 5 * time.Millisecond
 	maxRetry = burstTime / 2
-	// refusedFor is how long a lane's backlog is not claimed for after the lane could not send what it was allowed.
+	// refusedFor applies after a partition could not send the records that the rate limit allowed, for example to a failing
+	// target. For this long, its backlog counts as one record, so that it reserves no share that it cannot use.
 	refusedFor = 2 * time.Second
 )
 
-// bucket is this process's state for one rate-limited target. The window's count keeps the ceiling, the tokens spread the
-// records over the window, and the queue spreads them over the lanes. Times are kafka.BootTime values.
+// bucket is this process's state for one rate-limited target. It enforces the limit by counting the records sent in a
+// sliding time window. A token bucket spreads the sends evenly over time, and queue shares them fairly among the source
+// partitions. Times are kafka.BootTime values.
 type bucket struct {
 	limit *limit
-	sends sends // records whose outcome is less than a window ago
-	taken int   // records that were allowed, and have no outcome yet
+	sends sends // records that were acknowledged or failed within the last window length
+	taken int   // records that were allowed, and are not yet acknowledged or failed
 	queue queue
-	// direct is the lane of those who call Limiter.Take.
+	// direct stands for all callers of Limiter.Take, which share one place in queue.
 	direct pace
 
 	tokens  float64
 	filled  time.Duration
 	created time.Duration
-	asked   time.Duration // when a lane last asked
+	asked   time.Duration // when a sender last asked for permission to send
 
 	grant
-	inherited time.Duration // until when a process that has ended may have a record in the window
-	ticket    int64         // see state.Claim
-	announced bool          // the last report said that this member needs some of the limit
+	inherited time.Duration // until when records sent by a stopped process may still count against the limit
+	ticket    int64         // this process's place in line for a share of the limit; see state.Claim.Ticket
+	announced bool          // the reporter was told, or has reported, that this member needs a share of the limit
 }
 
 func newBucket(lim *limit, now time.Duration) *bucket {
 	return &bucket{limit: lim, filled: never, created: now, asked: never, inherited: never}
 }
 
-// used returns how many records count against the window now.
+// used returns how many records count against the rate limit now: those in flight, and those sent within the last
+// window length.
 func (b *bucket) used(now time.Duration) int {
 	b.sends.expire(now)
 	return b.sends.total + b.taken
 }
 
-// take allows a lane up to n of its waiting records, given how many this process may have in the window, and how many
-// of those in flight. again is when the lane should ask for the rest.
+// take returns how many of n records the sender p may send now, and when p should ask again. waiting is p's whole backlog.
+// allowance is this process's share of the limit, in records per window, and maxInFlight limits its unacknowledged records.
 func (b *bucket) take(p *pace, n, waiting, allowance, maxInFlight int, now time.Duration) (may int, again time.Duration) {
 	rate := min(catchUp*b.limit.rate(max(allowance, 1)), b.limit.rate(b.limit.n))
 	burst := rate * burstTime.Seconds()
-	if now > b.filled { // now may be earlier, because lanes read the clock before they get the lock.
+	if now > b.filled { // now may be before b.filled, because callers read the clock before they get the lock.
 		b.tokens, b.filled = b.tokens+rate*(now-b.filled).Seconds(), now
 	}
 	b.tokens, b.asked = min(b.tokens, 1+burst), now
@@ -70,14 +74,15 @@ func (b *bucket) take(p *pace, n, waiting, allowance, maxInFlight int, now time.
 		retry = b.laterAt - now
 	case allowance > b.taken:
 		retry = max(b.sends.downTo(allowance-1-b.taken), now) - now
-	case now-b.created < maxRetry: // The first claim is about to be granted.
+	case now-b.created < maxRetry: // The bucket is new, so its first share of the limit is about to be granted.
 		retry = minRetry
 	}
-	// Many lanes ask often enough between them.
+	// With many waiting senders, each can wait longer (1 ms per sender): together they still ask often enough.
 	return may, now + min(max(retry, minRetry, time.Duration(len(b.queue.lanes))*time.Millisecond), maxRetry)
 }
 
-// giveBack returns n of the records that a lane was allowed. The lane loses its place, so that it holds up no other.
+// giveBack refunds n records that the sender p was allowed but did not send. It removes p from the queue, so that other
+// senders do not wait for p to take its turn.
 func (b *bucket) giveBack(p *pace, n int, now time.Duration) {
 	if n = min(n, p.taken); n > 0 {
 		b.tokens += float64(n)
@@ -86,7 +91,8 @@ func (b *bucket) giveBack(p *pace, n int, now time.Duration) {
 	}
 }
 
-// settle enters the records of Limiter.Take in the window. now must not be before their outcome.
+// settle marks the records that Limiter.Take allowed as no longer in flight. They count against the limit for one more
+// window length. Call it only after they were all acknowledged or failed.
 func (b *bucket) settle(now time.Duration) {
 	if p := &b.direct; p.taken > 0 {
 		b.sends.add(p.taken, b.limit.end(now))
@@ -94,7 +100,7 @@ func (b *bucket) settle(now time.Duration) {
 	}
 }
 
-// idle reports whether the bucket can be deleted without forgetting anything.
+// idle reports whether the bucket can be deleted: it was not used recently, and no record counts against its limit.
 func (b *bucket) idle(now time.Duration) bool {
 	return now-b.asked > idleAfter && b.used(now) == 0 && now >= b.inherited
 }

@@ -58,7 +58,7 @@ func TestRateLimitSplitsEvenlyWithoutStateTopic(t *testing.T) {
 	}
 }
 
-func TestMembersThatOutnumberTheRateTakeTurns(t *testing.T) {
+func TestMembersTakeTurnsAtVeryLowRateLimit(t *testing.T) {
 	for _, rate := range []string{"2/s", "30/m", "0.7"} {
 		for topic, efficiency := range map[bool]float64{true: 0.95, false: 0.85} {
 			s := newSimulation(t, 1, rate, topic)
@@ -73,7 +73,7 @@ func TestMembersThatOutnumberTheRateTakeTurns(t *testing.T) {
 	}
 }
 
-func TestSlowLimitIsRememberedThroughRestarts(t *testing.T) {
+func TestLowRateLimitHoldsAcrossRestarts(t *testing.T) {
 	s := newSimulation(t, 1, "20/h", true)
 	s.step = maxRetry
 	s.group(flood, 0)
@@ -89,7 +89,7 @@ func TestSlowLimitIsRememberedThroughRestarts(t *testing.T) {
 	require.Equal(t, 1, s.measure(10*time.Second), "the restarts delay the second record by seconds at most")
 }
 
-func TestSlowLimitWaitsForReports(t *testing.T) {
+func TestLowRateLimitNeedsWritableStateTopic(t *testing.T) {
 	s := newSimulation(t, 1, "1/m", true)
 	s.step = maxRetry
 	p := s.start("a", flood)
@@ -104,7 +104,7 @@ func TestSlowLimitWaitsForReports(t *testing.T) {
 	require.Empty(t, p.reporter.Troubles())
 }
 
-func TestStallWithUnusedClaimCostsNoWindow(t *testing.T) {
+func TestStalledMemberSendsSoonAfterResuming(t *testing.T) {
 	s := newSimulation(t, 1, "1/h", true)
 	s.group(0, 0)
 	p := s.processes[0]
@@ -116,7 +116,7 @@ func TestStallWithUnusedClaimCostsNoWindow(t *testing.T) {
 }
 
 // The others still hear the member, and go back to claims when the one that kept all in time slots leaves.
-func TestMemberLeavesSlotsWhenItsReportsStop(t *testing.T) {
+func TestRateLimitHoldsWhenMemberStopsReporting(t *testing.T) {
 	for offset := range 4 {
 		s := newSimulation(t, 1, "1/s", true)
 		s.seats = []string{"dead"}
@@ -129,7 +129,7 @@ func TestMemberLeavesSlotsWhenItsReportsStop(t *testing.T) {
 }
 
 // The stalled member cannot tell how old the last report of the dead one is, which the others still hear.
-func TestStalledMemberDoesNotUseSlotsEarly(t *testing.T) {
+func TestRateLimitHoldsAfterStallAndCrash(t *testing.T) {
 	for offset := range 4 {
 		s := newSimulation(t, 1, "1/s", true)
 		s.group(0, flood, 0)
@@ -142,7 +142,7 @@ func TestStalledMemberDoesNotUseSlotsEarly(t *testing.T) {
 	}
 }
 
-func TestGuestSharesTheLimit(t *testing.T) {
+func TestNonMemberSharesRateLimit(t *testing.T) {
 	s := newSimulation(t, 1, "100/s", true)
 	s.group(flood, 0)
 	guest := s.start("", flood)
@@ -164,7 +164,7 @@ func TestGuestSharesTheLimit(t *testing.T) {
 	require.Positive(t, guest.lanes[0].sent)
 }
 
-func TestOldMemberKeepsItsPart(t *testing.T) {
+func TestOldReleaseMemberKeepsItsRateShare(t *testing.T) {
 	s := newSimulation(t, 1, "900/s", true)
 	s.seats = []string{"old"}
 	s.group(flood, 0)
@@ -177,7 +177,7 @@ func TestOldMemberKeepsItsPart(t *testing.T) {
 	require.LessOrEqual(t, s.measure(2*time.Second), 600)
 }
 
-func TestRefusedRecordsUseNoShare(t *testing.T) {
+func TestUnsentRecordsDoNotUseRateLimit(t *testing.T) {
 	s := newSimulation(t, 1, "1000/s", true)
 	s.start("a", flood, flood).lanes[0].refuses = true
 	s.start("b", flood).lanes[0].refuses = true
@@ -291,7 +291,7 @@ func (s *simulation) dropDead() {
 }
 
 // A window of minutes outlasts the processes. Their successors need their reports, or else must have no state topic.
-func TestSlowCeilingModel(t *testing.T) {
+func TestLowRateLimitHoldsUnderRandomFaults(t *testing.T) {
 	for seed := range testseed.Range(t, 4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			topic := seed%4 > 0

@@ -24,8 +24,8 @@ var (
 	ErrOldMembers = errors.New("the group has old members, which ignore pauses")
 )
 
-// DefaultWait is the default of Request.Wait. It outlasts a rebalance after a crash, with the default session
-// timeout.
+// DefaultWait is the default of Request.Wait. It is longer than a rebalance after a crash takes, with the default
+// session timeout.
 const DefaultWait = 20 * time.Second
 
 // Request asks to pause or resume a target.
@@ -33,7 +33,8 @@ type Request struct {
 	Target string
 	Reason string // stored with a pause
 	By     string // the operator's name, for the log
-	// Redelivery includes the target's redelivery topics. A pause then also covers those that are created later.
+	// Redelivery also pauses or resumes the target's redelivery topics, through which retries return to one consumer group. A
+	// pause then also covers redelivery topics that are created later.
 	Redelivery bool
 	// Wait is how long members have to confirm the change; 0 means DefaultWait.
 	Wait time.Duration
@@ -70,7 +71,7 @@ func (s *Service) Pause(ctx context.Context, r Request) (Change, error) {
 	var c Change
 	exists, err := existingTopics(ctx, s.topic.Admin)
 	if err == nil {
-		_, err = s.plan(r, r.pause(), exists, nil) // Refuse before the state topic is created.
+		_, err = s.plan(r, r.pause(), exists, nil) // Reject an invalid request before creating the state topic.
 	}
 	if err == nil {
 		err = s.checkMembers(ctx, r.Wait)
@@ -224,11 +225,11 @@ func (s *Service) change(ctx context.Context, r Request, pause *state.Pause, exi
 	c := s.outcome(r, &e, exists, pauses)
 	limited, cancel := context.WithTimeout(ctx, r.Wait)
 	defer cancel()
-	s.confirm(limited, reader, entry, &c) // A member that has applied the last entry has applied all.
+	s.confirm(limited, reader, entry, &c) // Members apply entries in order, so confirming the last one confirms all.
 	return c, nil
 }
 
-// outcome applies an edit to pauses, and describes the result.
+// outcome applies e's entries to pauses, and returns a Change that describes the resulting state of the target.
 func (c catalog) outcome(r Request, e *edit, exists map[string]bool, pauses state.Pauses) Change {
 	for _, entry := range e.entries {
 		pauses.Apply(entry)

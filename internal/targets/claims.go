@@ -10,22 +10,26 @@ import (
 )
 
 const (
-	// grantTime is how long a grant may be used after the writing of its report began. It must not exceed the shortest window.
+	// grantTime is how long a member may use its granted share of a rate limit, counted from when it began to write the report
+	// that requested the share. It must not exceed the shortest rate-limit window, which is one second.
 	grantTime = time.Second
-	// silentAfter is how long a member counts as taking part after its last report. It outlasts a few slow reports.
+	// silentAfter is how long after a member's last report the other members treat it as no longer reporting (silent). It is
+	// long enough to tolerate a few slow reports.
 	silentAfter = 4 * time.Second
-	// lendTime is how long others may use a member's equal part after its last report: until they find it silent and
-	// their grants end, with a margin.
+	// lendTime is how long after a member's last report other members may still be using its default share (the limit divided by
+	// the number of members). They need silentAfter to notice that it has stopped reporting, and grantTime for their grants to
+	// expire. The second grantTime is a margin.
 	lendTime = silentAfter + 2*grantTime
-	// readBackTimeout is how long a member writes no further claims while it has not read its last ones back.
+	// readBackTimeout is the longest that a member waits to read its own report back from the state topic. Until it has read the
+	// report or this time has passed, it requests no new shares of the rate limits.
 	readBackTimeout = 30 * time.Second
 )
 
-// grant is how many records this member may have in a target's window, as agreed through the state topic.
+// grant is this member's share of one target's rate limit, in records per window, as agreed through the state topic.
 type grant struct {
-	claimed int // what the last report asked for
+	claimed int // the share that this member's last report requested
 	granted int
-	later   int // replaces granted at laterAt, when other members' records have left the window
+	later   int // the share from laterAt on, when other members' earlier sends no longer count against the limit
 	laterAt time.Duration
 }
 
@@ -36,8 +40,9 @@ func (g *grant) at(now time.Duration) int {
 	return g.granted
 }
 
-// allowance returns how many records this process may have in the target's window now. The allowances of all
-// processes, or their counts where those are higher, never add up to more than the limit.
+// allowance returns this process's current share of the target's rate limit, in records per window. The shares of all
+// processes never add up to more than the limit. That holds even if a process that has already sent more than its share is
+// counted with what it sent.
 func (l *Limiter) allowance(b *bucket, now time.Duration) int {
 	lim := b.limit
 	reporting, lent := now < l.readBack+grantTime, now < l.lentUntil+lim.length
@@ -45,7 +50,7 @@ func (l *Limiter) allowance(b *bucket, now time.Duration) int {
 	case !reporting && lim.needsReports() && (lent || l.unreported):
 		return 0
 	case l.usesSlots(lim, now):
-		if l.inSlot(lim) && (reporting || !lent) { // While the others still hear this member, they may return to claims.
+		if l.inSlot(lim) && (reporting || !lent) { // Skip the slot if others may have seen a recent report of ours: they may have stopped using slots.
 			return 1
 		}
 		return 0
@@ -58,17 +63,21 @@ func (l *Limiter) allowance(b *bucket, now time.Duration) int {
 	}
 }
 
-// needsReports says that a new process does not wait out the window, and so relies on its predecessor's reports.
+// needsReports reports whether a process may send under this limit only while it can write reports to the state topic. That
+// applies to windows longer than startWait: a restarted process does not wait that long, so it must learn from the reports
+// what was sent before the restart.
 func (w window) needsReports() bool { return w.length > startWait }
 
-// maxInFlight returns how many records without an outcome this process may have for a target. A member keeps to its equal
-// part, because the others leave only that free if a slow broker delays its reports along with its records.
+// maxInFlight returns how many unacknowledged records this process may have for a target: its default share, which is the
+// limit divided by the number of members. A slow broker can delay the member's records and its reports together. The other
+// members then see no reports from it, and leave only its default share unused.
 func (l *Limiter) maxInFlight(lim *limit) int {
 	return cmp.Or(lim.part(l.seats.own, len(l.seats.names)), lim.n)
 }
 
-// claims returns the claims for the next report, and lowers this member's grants to them. It returns nil if the member cannot
-// take part now. busy says that the claims need renewing within reportInterval.
+// claims returns this member's requests for shares of the rate limits (claims), for its next report to the state topic. It
+// lowers each current share to at most the requested one. It returns nil if the member cannot make requests now. busy says
+// that the next report is needed within reportInterval.
 func (l *Limiter) claims(now time.Duration) (r *state.Limits, busy bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -79,7 +88,7 @@ func (l *Limiter) claims(now time.Duration) (r *state.Limits, busy bool) {
 		return nil, len(l.buckets) > 0
 	}
 	if slices.ContainsFunc(l.overflow, func(b *bucket) bool { return !b.idle(now) }) {
-		return nil, false // The report has no room for all targets, so keep to the equal part for each.
+		return nil, false // There are more targets than fit in a report, so use the default share for each.
 	}
 	l.survey(now)
 	for i := range l.limits {
@@ -105,7 +114,8 @@ func (l *Limiter) claims(now time.Duration) (r *state.Limits, busy bool) {
 	return r, busy
 }
 
-// written notes the end of the attempt to write the last claims. They may have been stored even if it failed.
+// written records that the write of a report with claims (requests for rate-limit shares) has finished. Even a failed write
+// may have been stored, so other members may use this member's default shares for lendTime in either case.
 func (l *Limiter) written(failed bool, now time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -114,30 +124,33 @@ func (l *Limiter) written(failed bool, now time.Duration) {
 	}
 }
 
-// noteSharing keeps claims and time slots apart, for a limit with fewer records in its window than the group has members.
+// noteSharing handles a limit that allows fewer records per window than the group has members. Members share such a limit by
+// requests in the state topic or, if one member stops reporting, by taking turns in time slots. noteSharing sets the waits
+// that keep the two methods from being used at the same time.
 func (l *Limiter) noteSharing(lim *limit, now time.Duration) {
 	was := lim.blocked
 	lim.blocked = lim.n < len(l.seats.names) && len(l.silent) > 0
 	switch {
 	case lim.blocked && l.sequence > 0:
-		lim.sharedAt = max(lim.sharedAt, l.silentSince()) // After a stall, this member finds another silent before the others do.
+		lim.sharedAt = max(lim.sharedAt, l.silentSince()) // Count from the silent member's last report. If we were stalled, we may consider it silent before the other members do.
 		return
 	case l.usesSlots(lim, now):
 		lim.raiseAt = now + lim.length + settleMargin
-	case was: // Let the other members leave their slots and report what they sent.
+	case was: // Give the other members time to stop using time slots and to report what they sent.
 		lim.raiseAt = max(lim.raiseAt, now+grantTime)
 	}
 	lim.sharedAt = now
 }
 
-// capacity returns how much of a target's limit can be claimed: all but the equal parts of the silent members.
+// capacity returns how much of a target's limit the reporting members may divide among themselves. That is the whole limit,
+// minus the default share of each member that does not report (l.silent).
 func (l *Limiter) capacity(target string, lim *limit) int {
 	members := len(l.seats.names)
 	if len(l.silent) == 0 {
 		return lim.n
 	}
 	if _, demanded := l.demanded[target]; demanded || lim.n < members {
-		return lim.part(l.seats.own, members) // A member of 0.2.0 takes more than its part if others leave theirs.
+		return lim.part(l.seats.own, members) // Use only our default share: a 0.2.0 member that sends here may take more than its own.
 	}
 	n := lim.n
 	for _, i := range l.silent {
@@ -146,12 +159,14 @@ func (l *Limiter) capacity(target string, lim *limit) int {
 	return n
 }
 
-// claim computes this member's claim for one target. soon says that it may send before the next heartbeat.
+// claim computes the share of one target's limit that this member requests in its next report. soon says that the member is
+// sending or about to send, and so must report at the short interval.
 func (l *Limiter) claim(target string, b *bucket, now time.Duration) (c state.Claim, soon bool) {
 	lim := b.limit
 	used, waiting := b.used(now), b.queue.waiting(lim.n, now)
 	if c.Need = waiting; lim.n > 1 {
-		// Records for which the window has room before a higher claim could be granted need no more.
+		// Do not count the waiting records that can take the place of sends that are about to leave the window. They will be sent
+		// before a larger share could be granted.
 		c.Need = min(used+max(waiting-b.sends.leaving(now+grantTime/2), 0), lim.n)
 	}
 	if waiting == 0 {
@@ -168,12 +183,14 @@ func (l *Limiter) claim(target string, b *bucket, now time.Duration) (c state.Cl
 	}
 	share, spare := fairShare(l.capacity(target, lim), needs, l.process)
 	if c.Count = share; now-b.asked <= idleAfter && lim.n > 1 {
-		// Leave the idle members their part of what nobody needs, so that their first claim is granted at once.
+		// Take only a fraction of the unneeded capacity. The rest stays free, so that an idle member gets a share at once
+		// when it asks.
 		c.Count += spare / max(len(needs), len(l.seats.names))
 	}
 	soon = c.Count > 0 || c.Need > 0
 	if lim.n == 1 {
-		// Claim only shortly before sending. If this process ends, the others must assume that it has used its claim.
+		// With one record per window, request the share only shortly before sending. If this process crashed while it had the share,
+		// the other members would have to assume that it had sent, and wait a whole window.
 		if _, _, until := l.held(target, lim, now); max(until, b.sends.downTo(0), b.inherited, lim.raiseAt) > now+2*pollInterval {
 			c.Count, soon = 0, false
 		}
@@ -181,8 +198,9 @@ func (l *Limiter) claim(target string, b *bucket, now time.Duration) (c state.Cl
 	return c, soon
 }
 
-// addUsed adds to a claim the records that this process has beyond it. Those in flight raise its count, because nobody
-// knows yet when they will leave the window.
+// addUsed makes the claim c cover the records that already count against the limit. c.Count is raised to the
+// number in flight, because it is unknown when those will stop counting. Sent records beyond c.Count go into
+// c.Over, with the time for which they still count.
 func (b *bucket) addUsed(c state.Claim, now time.Duration) state.Claim {
 	c.Count = max(c.Count, b.taken)
 	if until := max(b.sends.downTo(c.Count-b.taken), b.inherited); until > now {
@@ -191,8 +209,8 @@ func (b *bucket) addUsed(c state.Claim, now time.Duration) state.Claim {
 	return c
 }
 
-// held returns how much of a target's limit other processes have claimed, and how many records they have in the
-// window beyond that until the given time.
+// held returns how much of a target's limit other processes occupy. claimed is the sum of their requested shares. over
+// counts the records that they have sent beyond those shares, which count against the limit up to the time until.
 func (l *Limiter) held(target string, lim *limit, now time.Duration) (claimed, over int64, until time.Duration) {
 	until = never
 	for _, p := range l.peers {
@@ -207,14 +225,15 @@ func (l *Limiter) held(target string, lim *limit, now time.Duration) (claimed, o
 	return claimed, over, until
 }
 
-// grant raises this member's grants when it reads its last report back. It takes only what the reports before that one leave
-// free, and every member whose report comes later leaves this one's claims free.
+// grant raises this member's shares of the rate limits when it reads its own latest report back from the state
+// topic. It takes only what the earlier reports in the topic leave free. Members whose reports come later do the
+// same, so the shares never exceed the limit.
 func (l *Limiter) grant(sequence int64, now time.Duration) {
 	if sequence != l.sequence || l.unread == never {
 		return
 	}
 	if l.readBack, l.unread = l.unread, never; now-l.readBack >= reportInterval {
-		l.signal() // The next report has been waiting for this one.
+		l.signal() // Wake the reporter: it could not write the next report until this one was read.
 	}
 	l.survey(now)
 	for target, b := range l.buckets {
@@ -228,15 +247,16 @@ func (l *Limiter) grant(sequence int64, now time.Duration) {
 	}
 }
 
-// need is what one process needs of a target's limit; see state.Claim.
+// need is how many records per window one process wants to send to a target; see state.Claim.
 type need struct {
 	count   int
 	ticket  int64
 	process string
 }
 
-// fairShare returns a process's max-min fair share of capacity, and what is left when every need is met. If there is not
-// one record for each process, those that have waited longest get one. It reorders needs.
+// fairShare divides capacity among needs by max-min fairness. It returns the given process's share, and the
+// capacity that is left over. If there are more processes than capacity, those that have waited longest get one
+// record each. It reorders needs.
 func fairShare(capacity int, needs []need, process string) (share, spare int) {
 	needs = slices.DeleteFunc(needs, func(n need) bool { return n.count == 0 })
 	inTurns := len(needs) > capacity

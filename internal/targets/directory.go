@@ -31,7 +31,7 @@ const (
 type Directory struct {
 	catalog
 	topic state.Topic
-	// pauses may reuse a result that is up to maxAge old.
+	// pauses returns the paused targets. It may return a cached result that is up to maxAge old.
 	pauses func(ctx context.Context, maxAge time.Duration) (_ state.Pauses, warnings []string, _ error)
 
 	mu     sync.Mutex      // guards what follows, and is held while the topics are listed
@@ -39,7 +39,8 @@ type Directory struct {
 	listed time.Time
 }
 
-// NewDirectory returns a Directory that takes the paused targets from m's memory. It opens no connection of its own.
+// NewDirectory returns a Directory that takes the paused targets from the running Member m. It opens no connection
+// of its own.
 func NewDirectory(m *Member, sources *setup.Sources) *Directory {
 	pauses := func(context.Context, time.Duration) (_ state.Pauses, warnings []string, _ error) {
 		if ready, why := m.Ready(); !ready {

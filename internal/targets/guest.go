@@ -25,7 +25,7 @@ type Guest struct {
 	running sync.WaitGroup
 }
 
-// guestGroup is the group as a Guest sees it from outside.
+// guestGroup implements Group for a Guest, which is not a member of the consumer group and can only list its members.
 type guestGroup struct {
 	id    string
 	seats atomic.Pointer[[]string]
@@ -40,7 +40,8 @@ func (g *guestGroup) Seats() (names []string, own int, known bool) {
 	return nil, -1, false
 }
 
-// watch lists the group's members until ctx ends. If they cannot be listed, the Guest knows only those that report.
+// watch polls the list of the consumer group's members until ctx ends. If listing never succeeds, the Guest knows only the
+// members that write reports to the state topic.
 func (g *guestGroup) watch(ctx context.Context, admin *kafka.Admin, groupID string) {
 	for {
 		if group, err := inspect.StableGroup(ctx, admin, groupID); err == nil || g.seats.Load() == nil {
@@ -53,7 +54,8 @@ func (g *guestGroup) watch(ctx context.Context, admin *kafka.Admin, groupID stri
 	}
 }
 
-// Join returns a Guest that follows the state topic until it is closed. Close it before the Service.
+// Join returns a Guest, with which a sender outside the consumer group obeys pauses and rate limits. The Guest reads the
+// state topic until it is closed. Close it before the Service.
 func (s *Service) Join() *Guest {
 	ctx, stop := context.WithCancel(context.Background())
 	group := &guestGroup{id: "guest-" + rand.Text()}
@@ -71,7 +73,8 @@ func (g *Guest) Take(target string, n int) (int, scheduler.Limit) {
 	return g.member.Limiter.Take(target, n, kafka.BootTime())
 }
 
-// Settle says that all records that Take has allowed are written or have failed. They count for one more window.
+// Settle tells the Guest that all records that Take has allowed are written or have failed. They still count against the
+// rate limit for one more window length.
 func (g *Guest) Settle() { g.member.Limiter.settle(kafka.BootTime()) }
 
 // Ready reports whether the paused targets are loaded, and if not, why.
@@ -80,7 +83,7 @@ func (g *Guest) Ready() (bool, string) { return g.member.Ready() }
 // Pauses returns the paused targets as last read. The caller must not change them.
 func (g *Guest) Pauses() state.Pauses { return g.member.Pauses() }
 
-// Shared reports whether the Guest can use the state topic. Otherwise it gets no share of any limit.
+// Shared reports whether the Guest can read and write the state topic. If not, it gets no share of any rate limit.
 func (g *Guest) Shared() bool {
 	g.member.mu.Lock()
 	reading := g.member.reading
@@ -91,8 +94,8 @@ func (g *Guest) Shared() bool {
 	return reading && !l.fallback
 }
 
-// Silent names the members that do not share their part of the limits, such as those of release 0.2.0. They can
-// leave the Guest nothing. All members are silent in the Guest's first moments.
+// Silent names the members from which no recent rate-limit report was read, such as those of release 0.2.0. Their default
+// shares stay reserved, which can leave nothing for the Guest. Just after the Guest starts, all members are listed.
 func (g *Guest) Silent() (names []string) {
 	l := g.member.Limiter
 	l.mu.Lock()
@@ -106,7 +109,7 @@ func (g *Guest) Silent() (names []string) {
 	return names
 }
 
-// Close ends the Guest's share.
+// Close stops the Guest, which gives up its share of the rate limits.
 func (g *Guest) Close() {
 	g.stop()
 	g.running.Wait()

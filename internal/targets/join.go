@@ -13,8 +13,9 @@ import (
 // catchUpPoll is how often a new member checks whether it has read the state topic far enough.
 const catchUpPoll = 5 * time.Millisecond
 
-// Joining must be called before each assignment, with the process's member id. Under a new id nothing is sent until the
-// state topic has been read to its current end, because a pause that was stored before the join did not wait for this member.
+// Joining must be called before each partition assignment, with the process's member id. If the id is new, nothing is sent
+// until the state topic has been read to its current end. The reason is that a pause stored before the join was reported as
+// in effect without this member's confirmation.
 func (m *Member) Joining(id string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -25,7 +26,8 @@ func (m *Member) Joining(id string) {
 	}
 }
 
-// watchJoins lets the member send again after each join with a new id. It runs until ctx ends.
+// watchJoins waits until the member joins the group with a new id, which stops sending (see Joining). It allows sending
+// again once the state topic is read to its end. It runs until ctx ends.
 func (m *Member) watchJoins(ctx context.Context) {
 	for {
 		select {
@@ -53,7 +55,8 @@ func (m *Member) watchJoins(ctx context.Context) {
 func (m *Member) catchUp(ctx context.Context) bool {
 	bounds, err := m.topic.Bounds(ctx)
 	if err != nil {
-		// Without a visible topic there is nothing to read. The reader decides what that means for the known pauses.
+		// If the topic is missing or hidden by ACLs, there is nothing to catch up on. Member.interrupted decides whether
+		// the known pauses stay in force.
 		return errors.Is(err, kafka.ErrUnknownTopic) || errors.Is(err, state.ErrHidden)
 	}
 	wait.Signal(m.retry)

@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/internal/testing/testseed"
 )
 
-func TestLatencyCostsItsShareOfWindow(t *testing.T) {
+func TestProduceLatencyLowersRateProportionally(t *testing.T) {
 	for _, mean := range []time.Duration{10 * time.Millisecond, 50 * time.Millisecond} {
 		for _, arrivals := range [][]float64{{flood, 0, 0}, {flood, flood, flood}} {
 			s := newSimulation(t, 1, "1000/s", true)
@@ -24,7 +24,7 @@ func TestLatencyCostsItsShareOfWindow(t *testing.T) {
 }
 
 // The other member takes over the claim of one that it no longer hears, whose records are still on their way.
-func TestBlockedMemberKeepsRoomForItsRecords(t *testing.T) {
+func TestRateLimitHoldsWhileWritesAreBlocked(t *testing.T) {
 	s := newSimulation(t, 1, "100/s", true)
 	s.group(flood, 0)
 	s.run(2 * time.Second)

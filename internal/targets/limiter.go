@@ -16,12 +16,13 @@ import (
 )
 
 const (
-	// idleAfter is how long a bucket with an empty window may go unused before it is deleted.
+	// idleAfter is how long a target's bucket may go unused before it is deleted. It stays while its records count
+	// against the limit.
 	idleAfter = 5 * time.Second
 	// maxBuckets is the most targets that get their own bucket. It bounds memory, since
 	// producers choose the target names. Further targets share one bucket for each rate limit.
 	maxBuckets = state.MaxDemands
-	// never is a time before all others, to which durations can still be added.
+	// never is a time before all others. It is far enough from the minimum that arithmetic on it does not overflow.
 	never = time.Duration(math.MinInt64 / 4)
 )
 
@@ -32,7 +33,7 @@ type Limiter struct {
 	group   Group
 	wall    func() time.Time
 	boot    func() time.Duration
-	process string // tells this process's claims from those of its predecessor
+	process string // a random id, new at each start, that identifies this process's reports
 	pauses  atomic.Pointer[state.Pauses]
 	behind  atomic.Bool   // the member has joined its group, and may not have read the latest pauses
 	wake    chan struct{} // signalled when this member has something new to report to the group
@@ -43,17 +44,17 @@ type Limiter struct {
 	overflow []*bucket // one shared bucket for each limit, for targets beyond maxBuckets
 	seats    seats
 
-	peers    map[string]*peer         // by process
-	silent   []int                    // the indexes in seats.names of the members that make no claims
-	demanded map[string]time.Duration // when such a member last reported that it sends to a target
-	offset   int64                    // that of the last report read
+	peers    map[string]*peer         // the last report of each other process, by process id
+	silent   []int                    // the indexes in seats.names of the members with no recent rate-limit report
+	demanded map[string]time.Duration // by target: when a member that requests no shares (0.2.0) last reported sending to it
+	offset   int64                    // the state topic offset of the last report read
 
-	sequence   int64         // the number of this process's last claims
-	unread     time.Duration // when their writing began; never once they are read back
-	readBack   time.Duration // the same time for the last claims that were read back
-	lentUntil  time.Duration // until when other members may use this member's equal parts
+	sequence   int64         // the sequence number of this process's last report with share requests
+	unread     time.Duration // when the write of that report began; never once the report is read back
+	readBack   time.Duration // when the write began of the last own report that was read back
+	lentUntil  time.Duration // until when other members may use this member's default shares of the limits
 	fallback   bool          // this member cannot write its reports
-	unreported bool          // it cannot although the state topic exists, so a successor would trust reports that are incomplete
+	unreported bool          // fallback is set although the state topic exists, so a restart would not learn what was sent
 }
 
 func newLimiter(targets *config.Targets, group Group) *Limiter {
@@ -81,7 +82,7 @@ func (l *Limiter) Paused(target string) (paused bool) {
 
 // stopped reports whether nothing may be sent to a target, whatever its rate limit.
 func (l *Limiter) stopped(target string) (scheduler.Limit, bool) {
-	behind := l.behind.Load() // Load this first: it is cleared after the pauses are stored.
+	behind := l.behind.Load() // Load behind before pauses: it is cleared only after the latest pauses are stored.
 	pauses := l.pauses.Load()
 	if pauses == nil || behind {
 		// It is not known yet which targets are paused, so allow no records. Do not report this target as paused: the
@@ -92,8 +93,8 @@ func (l *Limiter) stopped(target string) (scheduler.Limit, bool) {
 	return scheduler.Limit{Paused: paused}, paused
 }
 
-// Take implements scheduler.Limiter. It takes no lock for a target without a limit. All its callers share one
-// turn at a target, and the records count as in flight until settle.
+// Take implements scheduler.Limiter. It takes no lock for a target without a limit. All callers of Take share one place in
+// the target's queue of senders. The allowed records count as in flight until settle is called.
 func (l *Limiter) Take(target string, n int, now time.Duration) (int, scheduler.Limit) {
 	if limit, stopped := l.stopped(target); stopped {
 		return 0, limit
@@ -109,7 +110,7 @@ func (l *Limiter) Take(target string, n int, now time.Duration) (int, scheduler.
 	return may, limit
 }
 
-// settle notes that all records that Take has allowed have their outcome.
+// settle records that all records that Take has allowed are acknowledged or have failed.
 func (l *Limiter) settle(now time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -121,7 +122,7 @@ func (l *Limiter) settle(now time.Duration) {
 	}
 }
 
-// GiveBack implements scheduler.Limiter. It refunds only records that are not settled.
+// GiveBack implements scheduler.Limiter. It refunds only records that Take has allowed since the last call of settle.
 func (l *Limiter) GiveBack(target string, n int) {
 	lim := l.limitOf(target)
 	if lim == nil {
@@ -143,7 +144,8 @@ func (l *Limiter) limitOf(target string) *limit {
 	return nil
 }
 
-// bucket returns a target's bucket, which it creates if there is room.
+// bucket returns a target's bucket, and creates it if needed. It returns the limit's shared overflow bucket instead if there
+// are already maxBuckets, or while the shared bucket has records in flight.
 func (l *Limiter) bucket(target string, lim *limit, now time.Duration) *bucket {
 	b := l.buckets[target]
 	if b != nil {
@@ -154,7 +156,7 @@ func (l *Limiter) bucket(target string, lim *limit, now time.Duration) *bucket {
 		return shared
 	}
 	b = newBucket(lim, now)
-	b.sends, l.buckets[target] = shared.sends, b // The shared window may hold records of this target.
+	b.sends, l.buckets[target] = shared.sends, b // Copy the shared bucket's recent sends: some may have gone to this target.
 	b.sends.entries = slices.Clone(b.sends.entries)
 	return b
 }
@@ -172,8 +174,8 @@ func (l *Limiter) take(b *bucket, p *pace, n, waiting int, now time.Duration) (i
 
 func (l *Limiter) signal() { wait.Signal(l.wake) }
 
-// demand returns this member's sending rate for each limited target, as members of 0.2.0 need it, and deletes the buckets
-// of idle targets. active says whether any buckets are left.
+// demand returns this member's sending rate for each rate-limited target. Members of release 0.2.0 divide the limits by
+// these rates. It also deletes the buckets of idle targets; active says whether any buckets are left.
 func (l *Limiter) demand(now time.Duration) (demand map[string]float64, active bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -186,7 +188,7 @@ func (l *Limiter) demand(now time.Duration) (demand map[string]float64, active b
 		switch used := b.used(now); {
 		case b.idle(now):
 			delete(l.buckets, target)
-		case len(l.buckets) > maxBuckets/2: // A report has no room for both the claims and the rates of so many.
+		case len(l.buckets) > maxBuckets/2: // With this many targets, a report has room only for the share requests, not for the rates too.
 		case b.queue.waiting(1, now) > 0:
 			demand[target] = state.Backlog
 		case used > 0 && now-b.asked < idleAfter:
@@ -205,7 +207,8 @@ func (l *Limiter) setFallback(fallback, exists bool) {
 	}
 }
 
-// awaitingReports returns the targets, in order, whose records wait until this member can write its reports.
+// awaitingReports returns the sorted targets to which nothing is sent because this member cannot write its reports
+// to the state topic.
 func (l *Limiter) awaitingReports() (targets []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -21,7 +21,7 @@ func limiter(rate int) *Limiter {
 	return l
 }
 
-func TestWindowKeepsTheLimitOfItsPeriod(t *testing.T) {
+func TestSlidingWindowMatchesConfiguredRate(t *testing.T) {
 	require.Equal(t, window{500, time.Second}, windowOf(limitOf(t, "500/s")))
 	require.Equal(t, window{1, 2 * time.Second}, windowOf(limitOf(t, "30/m")))
 	for _, per := range []time.Duration{time.Second, 7 * time.Second, time.Minute, time.Hour, 24 * time.Hour} {
@@ -36,7 +36,7 @@ func TestWindowKeepsTheLimitOfItsPeriod(t *testing.T) {
 	}
 }
 
-func TestRecordCountsUntilWindowAfterOutcome(t *testing.T) {
+func TestRecordCountsAgainstLimitAfterAck(t *testing.T) {
 	l, now := limiter(1), time.Duration(0)
 	l.boot = func() time.Duration { return now }
 	p, m := l.Pace("slow"), l.Meter("slow")
@@ -58,7 +58,7 @@ func TestRecordCountsUntilWindowAfterOutcome(t *testing.T) {
 	require.Equal(t, 1, send(now), "a record that was never produced does not count")
 }
 
-func TestDirectRecordsCountUntilSettled(t *testing.T) {
+func TestUnackedRecordsCountAgainstRateLimit(t *testing.T) {
 	l := limiter(2)
 	take := func(now time.Duration) int { may, _ := l.Take("slow", 1, now); return may }
 	require.Equal(t, []int{1, 1, 0}, []int{take(0), take(time.Second), take(time.Minute)})

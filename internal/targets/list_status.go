@@ -8,7 +8,8 @@ import (
 	"delay-scheduler/internal/cluster/status"
 )
 
-// ListWith is like List. It adds the targets that the members report in v, and each target's Status.
+// ListWith is like List, but also uses v, the merged status reports of the group's members. It adds the targets named there,
+// and sets each target's Status.
 func (s *Service) ListWith(ctx context.Context, v *status.View, trusted bool) (List, error) {
 	reported := map[string]Status{}
 	var names []string
@@ -25,7 +26,8 @@ func (s *Service) ListWith(ctx context.Context, v *status.View, trusted bool) (L
 	return list, err
 }
 
-// coverage says what v lacks, and whether it has any figures for the group.
+// coverage returns a note for the user on what the members' status reports in v do not cover. known is false if
+// they have no usable figures at all.
 func coverage(v *status.View) (note string, known bool) {
 	const none = "backlogs and failures are not shown: "
 	switch {

@@ -49,7 +49,7 @@ type Member struct {
 	group  Group
 	log    *zap.Logger
 	joined chan struct{} // signalled by Joining
-	retry  chan struct{} // signalled when the state topic is known to exist, to end the reader's wait
+	retry  chan struct{} // signalled when the state topic is known to exist, so that Run retries reading it at once
 
 	// The next two fields need no lock: only the goroutine that reads the state topic uses them.
 	exists  bool      // the state topic was seen, and is not known to be deleted

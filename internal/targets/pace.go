@@ -7,18 +7,18 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// pace is one lane's handle on its target's rate limit, and implements scheduler.Pace. The forwarder must use
-// Limiter.Meter, or the records do not count.
+// pace is one sender's handle on a target's rate limit, and implements scheduler.Pace. A sender is one queue (lane) of a
+// source partition. The forwarder must report the sends to Limiter.Meter, or they do not count against the limit.
 type pace struct {
 	limiter *Limiter
 	target  string
 	limit   *limit
 
 	// Limiter.mu guards what follows.
-	bucket       *bucket // that of the last call
-	taken        int     // the lane's part of bucket.taken
-	waiting      int     // the records that were left after the last call
-	served       int64   // the lane's position in the queue's count of records
+	bucket       *bucket // the bucket that the last Take used
+	taken        int     // how many of bucket.taken were allowed to this sender
+	waiting      int     // the records that the last Take left waiting
+	served       int64   // a running count of records allowed, which the queue compares between senders
 	queued       bool
 	asked        time.Duration
 	refusedUntil time.Duration
@@ -57,7 +57,7 @@ func (p *pace) Sent(n int, now time.Duration) {
 	p.limiter.mu.Lock()
 	defer p.limiter.mu.Unlock()
 	p.bucket.giveBack(p, p.taken-n, now)
-	p.bucket.taken, p.taken = p.bucket.taken-p.taken, 0 // The meter counts those that the forwarder has sent to the target.
+	p.bucket.taken, p.taken = p.bucket.taken-p.taken, 0 // From here on, meter.Begin and meter.End count the sent records.
 }
 
 // meter counts a target's records in flight, and implements forward.Meter.
@@ -67,7 +67,8 @@ type meter struct {
 	limit   *limit
 }
 
-// Meter returns what the forwarder must report a target's records to, or nil if the target has no rate limit.
+// Meter returns the forward.Meter to which the forwarder must report its sends to a target, or nil if the target
+// has no rate limit.
 func (l *Limiter) Meter(target string) forward.Meter {
 	if lim := l.limitOf(target); lim != nil {
 		return &meter{l, target, lim}
@@ -83,7 +84,8 @@ func (m *meter) Begin(n int) {
 	l.bucket(m.target, m.limit, l.boot()).taken += n
 }
 
-// End implements forward.Meter. The bucket is that of Begin: a target keeps its bucket while that has records in flight.
+// End implements forward.Meter. It finds the same bucket as Begin did, because a target never changes buckets
+// while it has records in flight.
 func (m *meter) End(n int, produced bool) {
 	l := m.limiter
 	l.mu.Lock()

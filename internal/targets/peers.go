@@ -9,24 +9,27 @@ import (
 )
 
 const (
-	// clockSkew is how far another member's clock may be behind. It matters only for reports from before the topic was loaded.
+	// clockSkew is how far another member's clock may be behind ours. It is used only to estimate the age of the reports that
+	// are already in the state topic when this process loads it.
 	clockSkew = time.Second
 	// maxPeers limits the processes whose reports are kept. It is far above any group's size.
 	maxPeers = 1024
-	// longWindow is above the length of every window for more than one record.
+	// longWindow separates very slow limits from the rest: a limit whose window is at least this long allows only one
+	// record per window.
 	longWindow = time.Minute
 )
 
-// peer is another process's last report.
+// peer is the last rate-limit report that another process wrote to the state topic.
 type peer struct {
 	*state.Limits
 
-	read    time.Duration // not before the report was written
-	heard   time.Duration // not after the report was written
-	sending time.Duration // until when the process may use its claims
+	read    time.Duration // the latest time at which the report can have been written
+	heard   time.Duration // the earliest time at which the report can have been written
+	sending time.Duration // until when the process may use the shares that the report requests
 }
 
-// receive takes in a report from the state topic. live is false while the topic is being loaded.
+// receive processes a member's report from the state topic. live is false for the old reports that are read while
+// the topic is loaded.
 func (l *Limiter) receive(e state.Entry, live bool, now time.Duration) {
 	if len(l.limits) == 0 {
 		return
@@ -49,7 +52,8 @@ func (l *Limiter) receive(e state.Entry, live bool, now time.Duration) {
 	}
 }
 
-// noteDemand notes the targets to which a member sends that makes no claims, such as one of release 0.2.0.
+// noteDemand remembers the targets named in a report that requests no rate-limit shares, such as a report from
+// release 0.2.0.
 func (l *Limiter) noteDemand(r *state.Report, read time.Duration) {
 	if r.Member == l.seats.member {
 		return
@@ -68,14 +72,15 @@ func (l *Limiter) notePeer(p *peer, now time.Duration) {
 		if len(l.peers) >= maxPeers {
 			delete(l.peers, slices.MinFunc(slices.Collect(maps.Values(l.peers)), func(a, b *peer) int { return int((a.read - b.read) / time.Second) }).Process)
 		}
-		l.signal() // The new process claims little until it has heard from every member.
+		l.signal() // Report at once: the new process gets only a small share until it has a report from every member.
 		if p.heard != never && p.Seat != "" && !l.hears(p.Seat, now) {
 			l.awaitPredecessor(now)
 		}
 	case p.Sequence <= old.Sequence:
 		return
 	default:
-		// Answer at once if the process has begun to need a target, or has given up what this member is short of.
+		// Report at once if the other process has begun to need a target that we have a share of, or has lowered its share of a
+		// target for which we got much less than we requested.
 		for target, b := range l.buckets {
 			c, before := p.Claims[target], old.Claims[target]
 			if c.Need > 0 && before.Need == 0 && b.claimed > 0 || c.Count < before.Count && b.at(now) < b.claimed-b.claimed/4 {
@@ -86,7 +91,8 @@ func (l *Limiter) notePeer(p *peer, now time.Duration) {
 	l.peers[p.Process] = p
 }
 
-// awaitPredecessor keeps grants from growing while the window may hold records of a silent member that a new process has replaced.
+// awaitPredecessor keeps this member's shares from growing for one window length. It is called when a new process reports
+// for a member that was not reporting. The member's previous process may have sent records that no report mentions.
 func (l *Limiter) awaitPredecessor(now time.Duration) {
 	for i := range l.limits {
 		if lim := &l.limits[i]; lim.n > 1 && lim.n >= len(l.seats.names) {
@@ -95,7 +101,7 @@ func (l *Limiter) awaitPredecessor(now time.Duration) {
 	}
 }
 
-// hears reports whether the member with this name takes part in the claims.
+// hears reports whether a rate-limit report from the named member was written within the last silentAfter.
 func (l *Limiter) hears(name string, now time.Duration) bool {
 	for _, p := range l.peers {
 		if p.Seat == name && now-p.heard < silentAfter {
@@ -105,7 +111,7 @@ func (l *Limiter) hears(name string, now time.Duration) bool {
 	return false
 }
 
-// silentSince returns a time after which at least one of the silent members has written no report.
+// silentSince returns since when the longest-silent member in l.silent has written no report.
 func (l *Limiter) silentSince() time.Duration {
 	since := -never
 	for _, i := range l.silent {
@@ -120,7 +126,8 @@ func (l *Limiter) silentSince() time.Duration {
 	return since
 }
 
-// survey lists the members that do not take part in the claims, and forgets reports that no longer matter.
+// survey sets l.silent to the members with no recent rate-limit report, and deletes old reports that no longer
+// affect any limit.
 func (l *Limiter) survey(now time.Duration) {
 	l.silent = l.silent[:0]
 	for i, name := range l.seats.names {
@@ -129,13 +136,13 @@ func (l *Limiter) survey(now time.Duration) {
 		}
 	}
 	for _, b := range l.buckets {
-		b.inherited = never // A process that had only stalled has reported again.
+		b.inherited = never // Recomputed below: a process that seemed to have stopped may have reported again.
 	}
 	maps.DeleteFunc(l.demanded, func(_ string, at time.Duration) bool { return now-at > silentAfter })
 	maps.DeleteFunc(l.peers, func(_ string, p *peer) bool {
 		switch {
 		case now-p.heard < silentAfter && slices.Contains(l.seats.names, p.Seat):
-			p.sending = max(p.sending, now) // A member keeps up to its equal part of an expired grant.
+			p.sending = max(p.sending, now) // A member may keep using an expired share, up to its default share.
 		case now-p.read > silentAfter && l.inherit(p, now):
 			return false
 		}
@@ -143,8 +150,9 @@ func (l *Limiter) survey(now time.Duration) {
 	})
 }
 
-// inherit notes the records that a process which has stopped reporting may have in long windows, and returns whether there
-// are any. This member's reports keep them known after compaction has removed that process's last report.
+// inherit handles a process that has stopped reporting, for limits with a window of at least longWindow. If its records may
+// still count against such a limit, inherit notes that in this member's bucket and returns true. This member's reports then
+// include those records, which stay known after compaction removes the other process's last report.
 func (l *Limiter) inherit(p *peer, now time.Duration) (found bool) {
 	for target, c := range p.Claims {
 		lim := l.limitOf(target)
@@ -163,7 +171,8 @@ func (l *Limiter) inherit(p *peer, now time.Duration) (found bool) {
 	return found
 }
 
-// overUntil returns when the records that the process has in the window beyond its claim have left it.
+// overUntil returns when the records that the process sent beyond its requested share (c.Over) stop counting
+// against the limit.
 func (p *peer) overUntil(c state.Claim, lim *limit) time.Duration {
 	if c.Over == 0 {
 		return never

@@ -6,10 +6,12 @@ import (
 	"time"
 )
 
-// laneTimeout is how long a waiting lane keeps its place without asking again. Until then it can hold up the other lanes.
+// laneTimeout is how long a waiting sender keeps its place in a queue without asking again. Until then, the other senders
+// may have to wait for it to take its turn.
 const laneTimeout = 500 * time.Millisecond
 
-// queue makes the lanes that wait for one target take turns: none gets more than a quantum ahead of the lane that has got least.
+// queue shares a target's rate limit fairly among this process's senders (the lanes of its source partitions). No sender may
+// get more than a small batch of records ahead of the one that has been allowed the fewest.
 type queue struct {
 	lanes   []*pace
 	least   int64 // the lowest pace.served in lanes; it never falls
@@ -17,8 +19,8 @@ type queue struct {
 	scanned time.Duration
 }
 
-// allow adds the lane if needed, and returns how many records it may take before the others have had their turn. round is
-// the number of records in which every lane should have one.
+// allow adds the sender p to the queue if needed. It returns how many records p may send before the other senders have had
+// their turn. round is how many records all senders together may send in one round of turns.
 func (q *queue) allow(p *pace, round float64, now time.Duration) int {
 	p.asked = now
 	if q.changed || now-q.scanned >= maxRetry {
@@ -34,13 +36,13 @@ func (q *queue) allow(p *pace, round float64, now time.Duration) int {
 		return math.MaxInt
 	}
 	end := q.least + int64(math.Ceil(round/float64(len(q.lanes))))
-	if joins && p.waiting == 0 { // A newcomer goes last, but not a lane that only asked too late.
+	if joins && p.waiting == 0 { // A new sender goes last. One that timed out of the queue with records waiting does not.
 		p.served = max(p.served, end)
 	}
 	return int(max(end-p.served, 0))
 }
 
-// serve notes that a lane got n records, and how many it still has. A lane without any leaves the queue.
+// serve records that the sender p was allowed n records and has waiting more. A sender with none waiting leaves the queue.
 func (q *queue) serve(p *pace, n, waiting int) {
 	q.changed = q.changed || p.served <= q.least && (n > 0 || waiting == 0)
 	p.served, p.waiting = p.served+int64(n), waiting
@@ -64,12 +66,12 @@ func (q *queue) scan(now time.Duration) {
 	q.changed, q.scanned = false, now
 }
 
-// waiting returns how many records the lanes would send now, up to most.
+// waiting returns how many records the queued senders want to send now, but no more than most.
 func (q *queue) waiting(most int, now time.Duration) (n int) {
 	q.scan(now)
 	for _, p := range q.lanes {
 		waiting := p.waiting
-		if now < p.refusedUntil { // One record is enough to find out whether its target accepts any.
+		if now < p.refusedUntil { // p recently could not send what it was allowed. One record is enough to test the target again.
 			waiting = 1
 		}
 		n += min(waiting, most-n)

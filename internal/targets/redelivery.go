@@ -20,8 +20,9 @@ type edit struct {
 	changed    bool
 }
 
-// redeliveryTopics returns a target's redelivery topics that exist or are paused. It also returns the other business topics
-// whose names begin with the target's, because their redelivery topics have the same form.
+// redeliveryTopics returns a target's redelivery topics (TARGET-GROUP-redelivery) that exist or are paused. others lists the
+// business topics whose names extend the target's, such as orders-eu for orders. Their redelivery topics match the same
+// pattern, but are left out.
 func (c catalog) redeliveryTopics(target string, exists map[string]bool, pauses state.Pauses) (topics, others []string) {
 	for name := range exists {
 		if strings.HasPrefix(name, target+"-") && !strings.HasSuffix(name, "-redelivery") && !c.sources.IsSource(name) && !c.isDeadLetter(name) {
@@ -36,7 +37,7 @@ func (c catalog) redeliveryTopics(target string, exists map[string]bool, pauses 
 	}), others
 }
 
-// plan works out the entries for a pause, or for a resume if pause is nil.
+// plan returns the state topic entries to write for a pause, or for a resume if pause is nil.
 func (c catalog) plan(r Request, pause *state.Pause, exists map[string]bool, pauses state.Pauses) (edit, error) {
 	var e edit
 	var others []string
@@ -80,14 +81,15 @@ func (e *edit) planResume(r Request, pauses state.Pauses) {
 		switch pause, paused := pauses.Of(name); {
 		case r.Redelivery && own:
 			e.entries, e.changed = append(e.entries, state.Entry{Target: name}), true
-		case !r.Redelivery && paused && !own: // The topic was created during the pause, and stays paused like the others.
+		case !r.Redelivery && paused && !own: // Only the target's pause covers this topic. Give it its own, so that it stays paused.
 			e.entries = append(e.entries, state.Entry{Target: name, Pause: &pause})
 		}
 	}
 	e.entries = append(e.entries, state.Entry{Target: r.Target})
 }
 
-// warnings names the redelivery topics that are not in the requested state once the edit is applied to pauses.
+// warnings returns a warning about the target's redelivery topics that stay unpaused after a pause, or paused after a
+// resume. pauses must already include the edit.
 func (e *edit) warnings(r Request, pause bool, pauses state.Pauses) []string {
 	left := slices.DeleteFunc(slices.Clone(e.redelivery), func(name string) bool {
 		_, paused := pauses.Of(name)
@@ -110,7 +112,7 @@ func Names(topics []string) string {
 	return strings.Join(topics, ", ")
 }
 
-// refuses returns why a pause of a topic would not stop what is written to it, or "".
+// refuses returns why a topic cannot be paused, or "" if it can. A pause is refused if it would not stop any writes.
 func (c catalog) refuses(topic string) string {
 	switch {
 	case c.isDeadLetter(topic):
@@ -127,5 +129,5 @@ func (c catalog) isDeadLetter(topic string) bool {
 	return c.config.IsDeadLetter(topic) || strings.HasSuffix(topic, delay.DeadLetterTopic("")) && !c.sources.IsSource(topic)
 }
 
-// Pausable reports whether a pause of a topic is accepted.
+// Pausable reports whether a topic can be paused: a source may send to it, and it is not a dead-letter topic.
 func (c catalog) Pausable(topic string) bool { return c.refuses(topic) == "" }

@@ -37,7 +37,7 @@ func (e *editor) do(r Request, pause *state.Pause) (Change, error) {
 	return e.outcome(r, &edit, e.exists, e.pauses), nil
 }
 
-func TestRedeliveryTopicsFollowTheOption(t *testing.T) {
+func TestRedeliveryOptionPausesAndResumesTopics(t *testing.T) {
 	const billing, later, foreign = "orders-billing-redelivery", "orders-later-redelivery", "orders-eu-billing-redelivery"
 	e := newEditor(t, config.Default(), "orders", "orders-retry", "orders-eu", billing, foreign)
 	step := func(redelivery bool, pause *state.Pause, stored ...string) Change {

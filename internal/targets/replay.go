@@ -12,11 +12,13 @@ import (
 	"delay-scheduler/kafka"
 )
 
-// recheckAfter is how long a replay trusts that there is no state topic. A pause does not wait for replays, so
-// pollInterval would let many records through after the first pause.
+// recheckAfter is how often a dead-letter replay checks whether the state topic has been created, which the first
+// pause does. It is shorter than pollInterval, because a pause does not wait for replays to confirm it: a replay
+// keeps sending until it notices.
 const recheckAfter = 100 * time.Millisecond
 
-// starvedAfter is how long a replay may get no share of a limit before it names the members that may be the cause.
+// starvedAfter is how long a replay may get no share of a rate limit before it warns about the members that do not
+// share theirs.
 const starvedAfter = 5 * time.Second
 
 // Rules says how pauses and rate limits apply to a replay's targets, at one moment.
@@ -25,7 +27,7 @@ type Rules struct {
 	pauses state.Pauses
 	denied bool     // the ACLs do not allow reading the state topic
 	shared bool     // the replay and the group can share a limit through the state topic
-	silent []string // the members that keep their parts of a limit while the replay gets nothing
+	silent []string // the non-reporting members whose reserved shares may be why the replay gets none
 }
 
 // Rules reads the pauses. Missing ACLs on the state topic are no error, because a replay to unlimited targets works without them.
@@ -47,8 +49,8 @@ func (s *Service) Rules(ctx context.Context) (Rules, error) {
 
 func isDenied(err error) bool { return errors.Is(err, state.ErrHidden) || kafka.IsForbidden(err) }
 
-// governs reports whether pauses and limits apply to a replay into a topic. What is replayed into a source
-// meets them when the scheduler forwards it.
+// governs reports whether pauses and rate limits apply to a replay into a topic. They do not for a topic that is only a
+// source, because they are applied later, when the scheduler forwards the replayed records.
 func (c catalog) governs(topic string) bool { return !c.sources.IsSource(topic) || c.Permitted(topic) }
 
 // Paused describes a target's pause, or returns "".
@@ -67,7 +69,8 @@ func (r Rules) Paused(target string) string {
 	return text + ": resume it with scheduler targets resume"
 }
 
-// Unshared says why a replay can get no share of a target's rate limit, or returns "".
+// Unshared returns why a replay cannot get a share of the target's rate limit. It returns "" if it can, or if
+// there is no limit.
 func (r Rules) Unshared(target string) string {
 	if r.shared || !r.governs(target) || r.config.Targets.LimitFor(target) < 0 {
 		return ""
@@ -76,7 +79,8 @@ func (r Rules) Unshared(target string) string {
 		"(scheduler topics create --pause, scheduler topics acls --pause)", target, r.config.StateTopic())
 }
 
-// Warnings says why a replay to a target is slow, and what it cannot obey.
+// Warnings returns messages for the user about a replay to a target: that a rate limit slows it, or that it cannot
+// see pauses.
 func (r Rules) Warnings(target string) (warnings []string) {
 	if !r.governs(target) {
 		return nil
@@ -128,10 +132,10 @@ func (t *Throttle) Take(ctx context.Context, target string, n int) (int, error) 
 	return may, nil
 }
 
-// Settle says that all records that Take has allowed are written or have failed.
+// Settle tells the Throttle that all records that Take has allowed are written or have failed.
 func (t *Throttle) Settle() { t.guest.Settle() }
 
-// Rules returns the rules as last read.
+// Rules returns the pauses and rate-limit state, as last read from the state topic.
 func (t *Throttle) Rules() Rules {
 	reading, _ := t.guest.member.readState()
 	r := Rules{catalog: t.catalog, pauses: t.guest.Pauses(), denied: t.denied && !reading, shared: t.guest.Shared()}
@@ -176,7 +180,8 @@ func (t *Throttle) refresh(ctx context.Context) error {
 	}
 }
 
-// readState reports whether the member follows the state topic, and the last failure to do so.
+// readState reports whether the member has loaded the state topic and is reading its new records, and the last
+// error from reading it.
 func (m *Member) readState() (reading bool, failure error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

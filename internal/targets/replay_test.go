@@ -33,7 +33,7 @@ func mayTake(t *testing.T, throttle *Throttle, target string) int {
 	return n
 }
 
-func TestThrottleNoticesFirstPause(t *testing.T) {
+func TestReplayNoticesFirstPause(t *testing.T) {
 	t.Parallel()
 	s, _ := limitedService(t)
 	throttle := s.Throttle()
@@ -51,7 +51,7 @@ func TestThrottleNoticesFirstPause(t *testing.T) {
 	require.Contains(t, throttle.Rules().Paused("orders-billing-redelivery"), "by anna")
 }
 
-func TestReadOnlyReplayGetsNoShare(t *testing.T) {
+func TestReplayNeedsWriteACLToShareRateLimit(t *testing.T) {
 	t.Parallel()
 	s, b := limitedService(t)
 	b.CreateTopic(s.topic.Name, 1, nil)

@@ -17,7 +17,8 @@ const (
 	reportInterval = 200 * time.Millisecond
 	// reportGap is the shortest time between two reports.
 	reportGap = 20 * time.Millisecond
-	// writeTimeout limits the writing of a report, during which the member cannot return to its equal parts.
+	// writeTimeout limits the write of a report. Other members may use this member's default shares of the rate limits once the
+	// report is stored, so the member cannot fall back to those shares while the write is open.
 	writeTimeout = 10 * time.Second
 	// failingRetry is the time between reports that keep failing. It is long, because brokers log every denied request.
 	failingRetry = 5 * time.Second
@@ -25,8 +26,8 @@ const (
 
 var errNotReading = errors.New("the topic is missing or cannot be read")
 
-// reporter writes a member's claims and its confirmations of pauses to the state topic. It
-// writes nothing while no rate limit is configured and there is no pause to confirm.
+// reporter writes a member's reports to the state topic: its requests for shares of the rate limits, and its confirmations
+// of pauses. It writes nothing while no rate limit is configured and there is no pause to confirm.
 type reporter struct {
 	*Member
 	write   func(context.Context, state.Entry) (int64, error)
@@ -79,7 +80,8 @@ func (r *reporter) turn(ctx context.Context) (busy bool) {
 			r.note(errNotReading)
 		}
 	case r.failing:
-		// Try without claims, because writing them gives up the equal parts that the member may be using.
+		// The last write failed, so retry with a report that requests no shares. A report with requests would give up the member's
+		// default shares, which it may be using.
 		if r.now() >= r.retryAt && (confirm || len(r.config.Targets.Limits) > 0) {
 			r.send(ctx, next)
 		}

@@ -6,39 +6,43 @@ import (
 )
 
 const (
-	// settleMargin covers the time by which members notice a new generation of the group one after another.
+	// settleMargin is added to waits after a rebalance, because the members do not all notice the rebalance at the same moment.
 	settleMargin = 250 * time.Millisecond
-	// observeInterval is how long the group's members are taken to be unchanged. It is well below settleMargin.
+	// observeInterval is how long the list of the group's members is cached. It is well below settleMargin.
 	observeInterval = 10 * time.Millisecond
-	// startWait is the longest that a new member waits for records of which the state topic says nothing to leave the window.
+	// startWait is the longest that a new member waits before it takes a share of a limit. During the wait, records that an
+	// earlier process sent without reporting them stop counting against the limit.
 	startWait = 2 * time.Second
-	// minSlot is the shortest time slot. A waiting lane asks twice in it.
+	// minSlot is the shortest time slot, for members that take turns by the clock. A waiting sender asks at least twice in this
+	// time, so it does not miss its slot.
 	minSlot = 2 * maxRetry
 )
 
-// seats is this process's view of the group, from which it derives its equal part of each limit.
+// seats is this process's view of the consumer group's members. Their number and this process's index among them decide its
+// default share of each rate limit.
 type seats struct {
 	names    []string // sorted
-	own      int      // the index of this process, or -1 for a guest
+	own      int      // the index of this process in names, or -1 if it is not a member (a Guest)
 	member   string   // this process's member id
-	known    bool     // the view is that of the current generation
+	known    bool     // names is up to date for the group's current generation
 	observed time.Duration
 }
 
-// limit is one entry of targets.limits, with the times that govern all its targets.
+// limit is one entry of targets.limits, with the state that all targets under that entry share.
 type limit struct {
 	window
 
-	// Until settledAt, this member's equal part is settling: other members' records from before the last
-	// change of the group may still be in the window.
+	// Until settledAt, this member's default share is the value of settling, which may be lower than usual. The reason is that
+	// records that other members sent before the last rebalance may still count against the limit.
 	settling  int
 	settledAt time.Duration
-	raiseAt   time.Duration // no grant grows before this time, because the window may hold records that nobody has reported
-	sharedAt  time.Duration // when this member last made claims that all members take part in
-	blocked   bool          // it last could not, because a silent member may use time slots
+	raiseAt   time.Duration // no share may grow before this time, because unreported sends may still count against the limit
+	sharedAt  time.Duration // the last time at which this limit could be shared by requests in the state topic
+	blocked   bool          // it cannot be shared that way now, because a non-reporting member may be using time slots
 }
 
-// observe notices a change of the group.
+// observe refreshes l.seats. If the group's members have changed, it keeps this member's shares from growing while records
+// that were sent under the old shares may still count against the limits.
 func (l *Limiter) observe(now time.Duration) {
 	s := &l.seats
 	if s.known && now-s.observed < observeInterval {
@@ -72,7 +76,8 @@ func (l *Limiter) observe(now time.Duration) {
 	l.signal()
 }
 
-// part returns the equal part of the member at an index. The parts add up to n, unless there are more members than that.
+// part returns the default share of the member at an index: n divided among the members as evenly as possible. If there are
+// more members than n, every share is 0.
 func (w window) part(index, members int) int {
 	switch {
 	case index < 0 || w.n < members:
@@ -93,14 +98,16 @@ func (l *Limiter) ownPart(lim *limit, now time.Duration) int {
 	return lim.part(l.seats.own, len(l.seats.names))
 }
 
-// usesSlots reports whether the members take turns by the clock: they outnumber the window's records, and cannot agree
-// through the state topic.
+// usesSlots reports whether the members must take turns in time slots of the wall clock. That happens if the limit
+// allows fewer records per window than there are members, and the members have been unable to share it through the
+// state topic for a while.
 func (l *Limiter) usesSlots(lim *limit, now time.Duration) bool {
 	return lim.n < len(l.seats.names) && now >= max(lim.settledAt, lim.sharedAt+lendTime+lim.length)
 }
 
-// inSlot reports whether this member may send one record now. Each time slot belongs to n members in turn. Between two slots lie
-// a whole window and half a slot, by which the members' clocks may differ.
+// inSlot reports whether the current time slot is this member's, so that it may send one record. Each slot belongs
+// to n members, in rotation. The gap between two slots is one window length plus half a slot, which allows for
+// clock skew between members.
 func (l *Limiter) inSlot(lim *limit) bool {
 	slot := max(minSlot, lim.length/20)
 	cycle, members := slot+lim.length+slot/2, int64(len(l.seats.names))

@@ -84,8 +84,8 @@ type List struct {
 	Note       string   `json:"note,omitempty"` // why Target.Status is missing or incomplete
 }
 
-// List returns the paused targets, the topics with a rate limit, and the business topics of the sources.
-// Producers may name other targets, which it knows only from also.
+// List returns the paused targets, the topics with a rate limit, and the business topics of the sources. Producers may name
+// any other topic as a target; such a topic is listed only if the caller passes it in also.
 func (s *Service) List(ctx context.Context, also ...string) (List, error) {
 	list := List{StateTopic: s.topic.Name, Targets: []Target{}}
 	exists, err := existingTopics(ctx, s.topic.Admin)
@@ -100,7 +100,8 @@ func (s *Service) List(ctx context.Context, also ...string) (List, error) {
 	return list, nil
 }
 
-// readPauses reads the state topic. If the ACLs hide it and the configuration does not name it, that is only a warning.
+// readPauses reads the paused targets from the state topic. If the ACLs hide that topic and the configuration does not name
+// a state topic, it returns a warning instead of an error.
 func (s *Service) readPauses(ctx context.Context) (_ state.Pauses, warnings []string, _ error) {
 	pauses, err := s.topic.Pauses(ctx)
 	switch {

@@ -27,7 +27,7 @@ const (
 	FailureBreaker    = "breaker_open"
 )
 
-// StatusOf converts a target of the group's view.
+// StatusOf converts the members' merged reports about a target to a Status. LastError is set only if trusted is true.
 func StatusOf(t *status.Target, trusted bool) Status {
 	s := Status{Pending: t.Pending, Waiting: t.Waiting, Limited: t.Limited, Partitions: t.Partitions, LastErrorAt: t.LastErrorAt}
 	switch {
@@ -47,7 +47,8 @@ func StatusOf(t *status.Target, trusted bool) Status {
 	return s
 }
 
-// State returns a few words for a table about a target that may be paused or failing, or "" if it is neither.
+// State returns a short label for a table, such as "paused, failing". It returns "" if the target is neither
+// paused nor failing.
 func (s Status) State(paused bool) string {
 	var words []string
 	if paused {

@@ -6,14 +6,14 @@ import (
 	"delay-scheduler/config"
 )
 
-// window is the form in which a limit is enforced: at most n records in any time of this length.
+// window is a rate limit as it is enforced: at most n records in any interval of the given length.
 type window struct {
 	n      int
 	length time.Duration
 }
 
-// windowOf divides a limit's period into equal windows of at least a second, so that 30/m becomes 1 in 2 s. That spreads
-// the records evenly, and members need to remember only one window. Rounding costs at most 2% of the rate.
+// windowOf converts a configured limit to a shorter window of at least a second, so that 30/m becomes 1 record in 2 s. A
+// short window spreads the records evenly, and members need to remember fewer sends. Rounding costs at most 2% of the rate.
 func windowOf(l config.TargetLimit) window {
 	n, period := max(l.Rate, 1), l.Period()
 	parts := int(max(min(time.Duration(n), period/time.Second), 1))
@@ -23,16 +23,16 @@ func windowOf(l config.TargetLimit) window {
 	return window{n: n / parts, length: (period + time.Duration(parts) - 1) / time.Duration(parts)}
 }
 
-// rate returns the records a second at which n records fill the window.
+// rate converts n records per window to records per second.
 func (w window) rate(n int) float64 { return float64(n) / w.length.Seconds() }
 
-// end returns when a record whose outcome is known now leaves the window. It rounds up, so that sends has at most
-// one entry for each millisecond.
+// end returns when a record that is acknowledged or fails at now stops counting against the limit. It rounds up to a
+// millisecond, so that the type sends needs at most one entry for each millisecond.
 func (w window) end(now time.Duration) time.Duration {
 	return (now + w.length).Truncate(time.Millisecond) + time.Millisecond
 }
 
-// sends counts the records that are still in a window.
+// sends counts the recently sent records that still count against a rate limit, by the time at which they stop counting.
 type sends struct {
 	entries []sent // in order of time, from index head
 	head    int
@@ -62,7 +62,7 @@ func (s *sends) expire(now time.Duration) {
 	}
 }
 
-// leaving returns how many records leave the window by a time.
+// leaving returns how many records will have stopped counting against the limit by the given time.
 func (s *sends) leaving(by time.Duration) (n int) {
 	for _, e := range s.entries[s.head:] {
 		if e.until > by {
@@ -73,7 +73,8 @@ func (s *sends) leaving(by time.Duration) (n int) {
 	return n
 }
 
-// downTo returns when at most keep records are left, or never if that is so already.
+// downTo returns the time at which at most keep records still count against the limit. If that is already true, it returns
+// the constant never, which is before all times.
 func (s *sends) downTo(keep int) time.Duration {
 	at, left := never, s.total
 	for _, e := range s.entries[s.head:] {

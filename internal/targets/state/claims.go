@@ -6,26 +6,30 @@ import (
 	"delay-scheduler/delay"
 )
 
-// maxCount is the highest count or time in a Claim. It is the highest rate, and more milliseconds than the longest window has.
+// maxCount is the upper bound of the numbers in a Claim. It equals the highest allowed rate, and exceeds the
+// longest window in milliseconds.
 const maxCount = 1_000_000_000
 
-// Limits is the part of a Report with which a process shares the rate limits. By writing it, a member gives up its equal
-// part of every limit, and keeps only what it claims. Release 0.2.0 ignores it.
+// Limits is the part of a Report in which a process requests shares of the rate limits. By writing it, a member
+// gives up its default share of every limit (the limit divided by the number of members), and keeps only what it
+// requests. Release 0.2.0 ignores it.
 type Limits struct {
 	Process  string           `json:"process"`        // random, and new at each start
-	Seat     string           `json:"seat,omitempty"` // the member's instance id, or else its member id; empty for a guest
-	Sequence int64            `json:"seq"`            // counts the process's reports
+	Seat     string           `json:"seat,omitempty"` // the member's instance id, or else its member id; empty for a non-member
+	Sequence int64            `json:"seq"`            // increases by one with each report of the process
 	Claims   map[string]Claim `json:"claims,omitempty"`
 }
 
-// Claim describes a process's use of one target's limit. All counts are records in the limit's window.
+// Claim is a process's request for a share of one target's rate limit. Counts are records in the limit's sliding
+// time window.
 type Claim struct {
-	Count int `json:"count,omitempty"` // the most that the process will have once it sends again
-	Need  int `json:"need,omitempty"`  // what it has, and what waits
-	// Over is how many more than Count it has now. They have left the window after OverMillis.
+	Count int `json:"count,omitempty"` // the requested share: the process sends only while it has fewer in the window
+	Need  int `json:"need,omitempty"`  // the records that it has in the window, plus those waiting to be sent
+	// Over is how many records the process has already sent beyond Count. They stop counting against the limit after OverMillis.
 	Over       int   `json:"over,omitempty"`
 	OverMillis int64 `json:"over_ms,omitempty"`
-	// Ticket is the state topic's offset at which the process began to wait for its turn, or 0 if nothing waits.
+	// Ticket is the process's place in line if there are more waiting processes than records per window; the lowest goes first.
+	// It is the state topic's offset when the process began to wait, or 0 if nothing waits.
 	Ticket int64 `json:"ticket,omitempty"`
 }
 

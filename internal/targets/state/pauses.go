@@ -23,7 +23,8 @@ func (p Pauses) Apply(e Entry) bool {
 	return true
 }
 
-// Of returns the pause that applies to a target: its own, or else that of its business topic.
+// Of returns the pause that applies to a target. A redelivery topic without its own pause may be covered by its
+// business topic's.
 func (p Pauses) Of(target string) (Pause, bool) {
 	if own, ok := p[target]; ok {
 		return own, true
@@ -32,7 +33,7 @@ func (p Pauses) Of(target string) (Pause, bool) {
 	return Pause{Since: pause.Since, Reason: pause.Reason, By: pause.By}, ok
 }
 
-// Covering returns the business topic whose pause includes a redelivery topic, or "".
+// Covering returns the paused business topic whose pause also covers the given redelivery topic, or "" if there is none.
 func (p Pauses) Covering(topic string) string {
 	if len(p) == 0 || !strings.HasSuffix(topic, redeliverySuffix) {
 		return ""
@@ -47,8 +48,8 @@ func (p Pauses) Covering(topic string) string {
 	return ""
 }
 
-// IsRedelivery reports whether a topic is named BUSINESS-GROUP-redelivery, and is not named so for any business
-// topic in except: orders-eu-billing-redelivery may belong to orders or to orders-eu.
+// IsRedelivery reports whether a topic is a redelivery topic of business, named BUSINESS-GROUP-redelivery. It returns false
+// if the name also fits a business topic in except: orders-eu-billing-redelivery may belong to orders or to orders-eu.
 func IsRedelivery(topic, business string, except []string) bool {
 	head, ok := strings.CutSuffix(topic, redeliverySuffix)
 	belongs := func(b string) bool { return len(head) > len(b)+1 && strings.HasPrefix(head, b) && head[len(b)] == '-' }

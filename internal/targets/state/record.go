@@ -43,7 +43,8 @@ type Pause struct {
 	By     string    `json:"by,omitempty"`
 	// Redelivery extends the pause to the target's redelivery topics, including those that are created later.
 	Redelivery bool `json:"redelivery,omitempty"`
-	// Except lists the business topics whose names begin with the target's. Their redelivery topics are not included.
+	// Except lists the other business topics whose names extend the target's, such as orders-eu for orders. The pause does not
+	// cover their redelivery topics.
 	Except []string `json:"-"`
 }
 
@@ -52,7 +53,8 @@ type Report struct {
 	Member string `json:"member"` // the member's id in the consumer group
 	// Applied is the offset in the state topic below which the member obeys every pause and resume.
 	Applied int64 `json:"applied"`
-	// Demand is the member's rate in records a second for each rate-limited target, or Backlog. Release 0.2.0 shares limits by it.
+	// Demand is the member's rate in records a second for each rate-limited target, or Backlog. Members of release 0.2.0 use it
+	// to divide the limits; later ones use Limits.
 	Demand map[string]float64 `json:"demand,omitempty"`
 	Limits *Limits            `json:"limits,omitempty"`
 }
