@@ -17,9 +17,11 @@ import (
 )
 
 const (
-	// searchYears covers the rarest day that can be expressed, a fifth Monday in February.
+	// searchYears is how far ahead the next run is searched for. It covers the rarest day that cron can express, a
+	// fifth Monday in February.
 	searchYears = 40
-	// maxLength bounds the work of parsing, and what an error message repeats.
+	// maxLength limits a cron expression, in bytes. It bounds parsing time and the size of error messages, which quote
+	// the expression.
 	maxLength = 256
 )
 
@@ -40,8 +42,8 @@ var descriptors = map[string]string{
 type Cron struct {
 	wall cron.Schedule
 	zone *time.Location
-	// fixed is set if the time fields have no wildcard, range or step. Such a time runs only once
-	// when clocks go back.
+	// fixed is set if the second, minute and hour fields have no wildcard, range or step. When daylight saving repeats such a
+	// time of day, it runs only once.
 	fixed bool
 }
 
@@ -94,9 +96,10 @@ func split(expr string) ([]string, error) {
 func restricts(field string) bool { return field != "*" && field != "?" }
 
 var (
-	// zoneName excludes the files of a zone directory that differ between machines, such as localtime.
+	// zoneName matches IANA zone names. It rejects the files in a zoneinfo directory that differ between machines,
+	// such as localtime.
 	zoneName = regexp.MustCompile(`^[A-Z][\w+-]{0,30}(/[A-Z][\w+-]{0,30}){0,2}$`)
-	// zones has a *time.Location by name, so that schedules share its few kilobytes.
+	// zones caches a *time.Location by name. Each takes a few kilobytes, so schedules share them.
 	zones sync.Map
 )
 
@@ -120,10 +123,10 @@ func Zone(name string) (*time.Location, error) {
 
 // Next returns the first run after the given time. Both are in epoch milliseconds.
 //
-// A wall-clock time that does not exist runs at the first instant that does. A time that occurs
-// twice runs only the first time if the expression is fixed, and otherwise both times.
+// A wall-clock time that daylight saving skips runs at the moment when the clocks change. A time that occurs twice runs only
+// the first time if the expression names fixed times of day, and otherwise both times.
 func (c *Cron) Next(afterMillis int64) (millis int64, ok bool) {
-	// Each turn searches one period with a constant UTC offset, from the second after last.
+	// Each iteration searches one period with a constant UTC offset, starting one second after last.
 	last := time.UnixMilli(afterMillis).Unix()
 	for current := c.periodAt(last); ; {
 		from := last + current.offset
@@ -139,7 +142,7 @@ func (c *Cron) Next(afterMillis int64) (millis int64, ok bool) {
 			return at * 1000, true
 		}
 		following := c.periodAt(current.end)
-		if wall < current.end+following.offset { // the clocks skip it
+		if wall < current.end+following.offset { // the clocks jump forward over this wall-clock time
 			return current.end * 1000, true
 		}
 		last, current = current.end-1, following
@@ -161,13 +164,13 @@ func (c *Cron) periodAt(second int64) period {
 	case end.IsZero():
 		p.end = never
 	case p.end <= second:
-		// Beyond a zone's table of changes, ZoneBounds ends a leap year one day early.
+		// Work around time.Time.ZoneBounds: after the last transition listed in a zone's file, it ends a leap year one day early.
 		p.end += 24 * 60 * 60
 	}
 	return p
 }
 
-// latestWallBefore returns the last wall-clock second that was shown before p began.
+// latestWallBefore returns the zone's wall-clock time one second before p began, as if it were epoch seconds in UTC.
 func (c *Cron) latestWallBefore(p period) int64 {
 	_, offset := time.Unix(p.start-1, 0).In(c.zone).Zone()
 	return p.start - 1 + int64(offset)

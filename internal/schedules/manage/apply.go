@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// settleTimeout limits the check after a pause or a resume, which goes on if the caller gives up.
+	// settleTimeout limits the write of a pause or resume and the check for concurrent changes that follows it. Both continue
+	// even if the caller's context ends.
 	settleTimeout = time.Minute
 	maxRestores   = 5
 )
@@ -43,7 +44,8 @@ func (s *Service) Apply(ctx context.Context, p *Plan) error {
 	return err
 }
 
-// checkUnchanged reads what was appended since the plan was made, and moves each partition's end past it.
+// checkUnchanged returns ErrConflict if someone has changed one of the plan's schedules since the plan was made. It reads
+// the records appended since then, and advances each partition's end offset past them.
 func (s *Service) checkUnchanged(ctx context.Context, p *Plan) error {
 	bounds, err := s.admin.Bounds(ctx, p.Topic)
 	if err != nil {
@@ -78,8 +80,9 @@ func conflictf(format string, args ...any) error {
 	return httpapi.Mark(fmt.Errorf(format, args...), ErrConflict)
 }
 
-// rewrite writes a paused or resumed copy of a version. Kafka has no conditional write, so it then reads what others
-// appended just before that copy, and writes their last record again.
+// rewrite writes a schedule's record again with its paused header changed. Kafka has no conditional write, so that could
+// overwrite a concurrent change. rewrite therefore reads the records just before its own. If someone else changed the
+// schedule there, it writes their record again and returns ErrConflict.
 func (s *Service) rewrite(ctx context.Context, p *Plan, w write) error {
 	if err := context.Cause(ctx); err != nil {
 		return err
@@ -92,7 +95,7 @@ func (s *Service) rewrite(ctx context.Context, p *Plan, w write) error {
 		last := w.base
 		if err == nil {
 			err = s.read(ctx, p.Topic, w.partition, from, offset, func(rec *delay.Record) {
-				// A record like our own is the same request of another operator, and as stale as ours.
+				// Ignore a record equal to ours: it is another operator's identical pause or resume, not a change to restore.
 				if string(rec.Key) == string(own.Key) && differences(own, rec) != nil {
 					last = clone(rec)
 				}

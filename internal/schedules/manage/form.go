@@ -37,15 +37,15 @@ type Form struct {
 	End    string `json:"end,omitempty" yaml:"end"`
 	Missed string `json:"missed,omitempty" yaml:"missed"`
 	Jitter string `json:"jitter,omitempty" yaml:"jitter"`
-	// Paused is nil to leave it as it is, so that a deployment does not undo an operator's pause.
+	// Paused, if nil, keeps the schedule's current state, so that a deployment does not undo an operator's pause.
 	Paused  *bool             `json:"paused,omitempty" yaml:"paused"`
 	Value   string            `json:"value,omitempty" yaml:"value"`
 	Headers map[string]string `json:"headers,omitempty" yaml:"headers"`
-	// RawHeaders may be repeated, binary or null.
+	// RawHeaders are further headers for the runs. Unlike Headers, they may be repeated, binary or null.
 	RawHeaders []delay.Header `json:"-" yaml:"-"`
 }
 
-// definition validates the form as the runner would.
+// definition converts the form to a spec.Definition, with the same validation as the scheduler applies.
 func (f *Form) definition() (d spec.Definition, err error) {
 	if f.Name == "" {
 		return d, errors.New("it has no name: add one")
@@ -96,7 +96,8 @@ func isMistyped(c rune) bool {
 	return !unicode.IsPrint(c) || c > unicode.MaxASCII && unicode.Is(unicode.Quotation_Mark, c)
 }
 
-// epochMillis reads a time in the schedule's zone. It needs a date, or applying a file twice would change the schedule.
+// epochMillis parses a time in the schedule's zone, and returns it as epoch ms. The text must include a date: a time of day
+// alone would mean another time when the same file is applied on another day.
 func epochMillis(field, text string, zone *time.Location) (string, error) {
 	if text = strings.TrimSpace(text); text == "" {
 		return "", nil
@@ -144,7 +145,7 @@ func ReadFile(r io.Reader) (*File, error) {
 	}
 }
 
-// yamlWords replaces the parser's Go terms. Its messages quote values, which may be secret.
+// yamlWords rewrites the YAML parser's error messages. The originals name Go types, and quote values that may be secret.
 var yamlWords = []struct {
 	pattern *regexp.Regexp
 	text    string
@@ -173,7 +174,7 @@ func explainYAML(err error, file []byte) error {
 		lines = append(lines, fmt.Sprintf("line %d: %s", m.Line, m.Text))
 	}
 	if !strings.Contains(err.Error(), "unknown anchor") { // That message quotes the value.
-		lines = append(lines, err.Error()) // A mistake above may be harmless text in a value.
+		lines = append(lines, err.Error()) // Add the parser's error too: the suspected mistakes may be harmless text in a value.
 	}
 	return errors.New(cmp.Or(strings.Join(lines, "\n"), "YAML reads an unquoted * as an alias: put the value in quotes"))
 }

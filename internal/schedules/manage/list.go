@@ -18,7 +18,7 @@ import (
 	"delay-scheduler/internal/schedules/spec"
 )
 
-// shownRuns is how many next runs a preview or a detail view has.
+// shownRuns is how many upcoming runs are listed in a preview or a detail view.
 const shownRuns = 5
 
 // States lists the values of Schedule.State.
@@ -27,9 +27,10 @@ var States = []string{"active", "paused", "ended", "invalid"}
 // Schedule describes one schedule.
 type Schedule struct {
 	Topic     string `json:"topic"`
-	Name      string `json:"name"` // in the printed form of a key
+	Name      string `json:"name"` // as notation.FormatKey prints it
 	Partition int32  `json:"partition"`
-	// AlsoIn lists other partitions that have the name, so that it runs more than once.
+	// AlsoIn lists other partitions that have a schedule with this name. Each partition runs its own, so the runs are
+	// duplicated.
 	AlsoIn  []int32   `json:"also_in,omitempty"`
 	State   string    `json:"state"`
 	Problem string    `json:"problem,omitempty"` // why it is invalid
@@ -41,18 +42,18 @@ type Schedule struct {
 	End     time.Time `json:"end,omitzero"`
 	Missed  string    `json:"missed"`
 	Jitter  string    `json:"jitter,omitempty"`
-	// LastRun and NextRuns are nominal times in the schedule's zone.
+	// LastRun and NextRuns are the scheduled times, without jitter, in the schedule's zone.
 	LastRun  time.Time   `json:"last_run,omitzero"`
 	NextRuns []time.Time `json:"next_runs,omitempty"`
-	Skipped  int64       `json:"skipped"` // in the latest spec.MaxDowntimes downtimes
+	Skipped  int64       `json:"skipped"` // runs skipped during the last spec.MaxDowntimes scheduler outages
 
-	// Only Show sets these. dead_letters.mask applies.
+	// Value, Headers and Changes are set only by Show. dead_letters.mask is applied to the value and headers.
 	Value   *deadletter.Shown  `json:"value,omitempty"`
 	Headers []deadletter.Shown `json:"headers,omitempty"`
 	Changes []audit.Entry      `json:"changes,omitempty"`
 }
 
-// When returns the expression or the interval.
+// When returns the cron expression with its zone, or the interval, as text for the user.
 func (s Schedule) When() string {
 	switch {
 	case s.Cron != "":
@@ -75,7 +76,7 @@ type Query struct {
 type Listing struct {
 	Schedules []Schedule     `json:"schedules"`
 	Matched   int            `json:"matched"`
-	States    map[string]int `json:"states"` // counts, whatever Query.States is
+	States    map[string]int `json:"states"` // the number of schedules in each state, ignoring Query.States
 	Next      string         `json:"next,omitempty"`
 	Warnings  []string       `json:"warnings,omitempty"`
 }
@@ -124,7 +125,8 @@ func (s *Service) List(ctx context.Context, q Query) (*Listing, error) {
 
 type row struct{ printed, name string }
 
-// sorted searches and orders by printed name, so that neither a search nor a page link reveals a masked one.
+// sorted returns the topic's schedules whose names contain text, sorted by name. It uses the names as displayed, after
+// masking, so that neither a search nor a page link reveals a masked name.
 func (s *Service) sorted(t *topic, text string) (rows []row) {
 	for _, name := range t.names() {
 		if printed := s.printed(t.find(name)[0]); strings.Contains(strings.ToLower(printed), text) {
@@ -150,7 +152,7 @@ type Detail struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// Show returns the schedule with the given printed name.
+// Show returns one schedule. printed is its name as List shows it.
 func (s *Service) Show(ctx context.Context, topic, printed string) (*Detail, error) {
 	info, _, err := s.oneTopic(ctx, topic)
 	if err != nil {
@@ -197,7 +199,8 @@ func (v *version) state(now int64) string {
 	return "active"
 }
 
-// describe describes the first of a name's versions, with its next runs after now.
+// describe builds the Schedule for found[0], with up to the given number of runs after now. The rest of found are schedules
+// with the same name in other partitions.
 func (s *Service) describe(t *topic, found []*version, now int64, runs int) Schedule {
 	v := found[0]
 	zone, err := calendar.Zone(v.Zone)
@@ -229,7 +232,8 @@ func (s *Service) describe(t *topic, found []*version, now int64, runs int) Sche
 	return d
 }
 
-// history returns the last run and the number of skipped runs, over the schedule's latest timings.
+// history returns the time of the schedule's last run and the number of skipped runs. It also covers the schedule's earlier
+// timing settings, which are in v.periods.
 func (v *version) history(progress *spec.Progress, until int64, maxMissed int) (last, skipped int64) {
 	if progress == nil {
 		return 0, 0

@@ -19,15 +19,17 @@ import (
 )
 
 const (
-	// maxPeriods is how many earlier timings of a schedule are kept, so that its last run survives a pause or a change.
+	// maxPeriods is how many earlier timing settings of a schedule are kept, so that its last run is still known after
+	// a pause or a change.
 	maxPeriods = 4
-	// minInvalid is how many invalid schedules a partition may list, however low schedules.max_count is.
+	// minInvalid is how many invalid schedules a partition may keep for a listing, in addition to schedules.max_count.
 	minInvalid = 10_000
-	// idleAfter is the age of the runner's commit from which it counts as stopped. It commits every 5 s.
+	// idleAfter is the age of the schedule runner's last commit at which the runner is reported as stopped. It commits
+	// every 5 s.
 	idleAfter = 30 * time.Second
 )
 
-// version is the latest record of a name in one partition.
+// version is a schedule as its latest record in one partition defines it.
 type version struct {
 	spec.Definition // without the value and the other headers
 
@@ -37,11 +39,11 @@ type version struct {
 	size      int
 	timing    *spec.Timing // nil if the version is invalid
 	problem   error
-	periods   []period      // oldest first; the last is that of timing
-	record    *delay.Record // only for the names that were asked for
+	periods   []period      // the recent timing settings, oldest first; the last is the current one
+	record    *delay.Record // the whole record; nil unless the caller of load asked for it
 }
 
-// period is a timing with the time from which it was in force.
+// period is one of a schedule's timing settings, with the time at which it took effect.
 type period struct {
 	timing *spec.Timing
 	since  int64
@@ -59,11 +61,11 @@ type topic struct {
 	name       string
 	partitions []*partition
 	maxRecord  int  // 0 if unknown
-	stopped    bool // its configuration prevents all runs
+	stopped    bool // a wrong topic setting or a missing source prevents all runs
 	warnings   []string
 }
 
-// load reads a topic. It keeps the whole record of the names for which whole is true, and no other payload.
+// load reads all schedules of a topic. It keeps a schedule's value and headers only if whole returns true for its name.
 func (s *Service) load(ctx context.Context, info kafka.TopicInfo, whole func(name string) bool) (*topic, error) {
 	bounds, err := s.admin.Bounds(ctx, info.Name)
 	if err != nil {
@@ -79,7 +81,7 @@ func (s *Service) load(ctx context.Context, info kafka.TopicInfo, whole func(nam
 			case v == nil:
 			case whole(name):
 				v.record = clone(rec)
-			case v.problem != nil && len(p.versions) > s.limits.MaxCount+minInvalid: // The quota bounds only the valid ones.
+			case v.problem != nil && len(p.versions) > s.limits.MaxCount+minInvalid: // The quota does not limit invalid schedules, so limit them here.
 				delete(p.versions, name)
 				omitted++
 			}
@@ -96,9 +98,10 @@ func (s *Service) load(ctx context.Context, info kafka.TopicInfo, whole func(nam
 	return t, context.Cause(ctx)
 }
 
-// apply takes in the partition's next record as the runner does. It returns nil for a deletion.
+// apply updates the partition's schedules with the next record of its log, as the runner does. It returns nil for
+// a deletion.
 func (p *partition) apply(parser *spec.Parser, index int32, rec *delay.Record) *version {
-	if len(rec.Key) == 0 { // It names no schedule. The runner dead-letters it.
+	if len(rec.Key) == 0 { // A record without a key names no schedule. The runner dead-letters it.
 		return nil
 	}
 	old := cmp.Or(p.versions[string(rec.Key)], &version{})
@@ -124,7 +127,7 @@ func (p *partition) apply(parser *spec.Parser, index int32, rec *delay.Record) *
 	return v
 }
 
-// read calls each for the records in [from, below). A record is valid only during its call.
+// read calls the function each for every record in [from, below). A record is valid only during that call.
 func (s *Service) read(ctx context.Context, topic string, partition int32, from, below int64, each func(*delay.Record)) error {
 	if from >= below {
 		return nil
@@ -201,7 +204,7 @@ func (s *Service) readProgress(ctx context.Context, t *topic, id string) {
 	}
 }
 
-// names returns the topic's schedules in order.
+// names returns the sorted names of the topic's schedules.
 func (t *topic) names() (names []string) {
 	for _, p := range t.partitions {
 		names = slices.AppendSeq(names, maps.Keys(p.versions))
@@ -210,7 +213,7 @@ func (t *topic) names() (names []string) {
 	return slices.Compact(names)
 }
 
-// find returns a name's version in each partition that has one, the most recently written first.
+// find returns the schedule with the given name from every partition that has one, the most recently written first.
 func (t *topic) find(name string) (found []*version) {
 	for _, p := range t.partitions {
 		if v := p.versions[name]; v != nil {

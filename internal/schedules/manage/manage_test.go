@@ -95,7 +95,7 @@ func set(names ...string) Request {
 	return r
 }
 
-func TestPauseRestoresWhatItRacesWith(t *testing.T) {
+func TestPauseDoesNotOverwriteConcurrentChange(t *testing.T) {
 	for name, c := range map[string]struct {
 		before [][]*kgo.Record // what others append just before each of our writes
 		want   string
@@ -132,7 +132,7 @@ func TestPauseRestoresWhatItRacesWith(t *testing.T) {
 	}
 }
 
-func TestChangeAfterPreviewWritesNothing(t *testing.T) {
+func TestApplyFailsIfScheduleChangedSincePlan(t *testing.T) {
 	f := setUp(t, 1)
 	f.produce(record("a", "", "schedule-paused=true"))
 	p, err := f.Plan(t.Context(), Request{Action: Resume, Name: "a", By: "ann"})
@@ -182,7 +182,7 @@ func TestBadRequestWritesNothing(t *testing.T) {
 	}
 }
 
-func TestWritesFindTheNamesPartition(t *testing.T) {
+func TestScheduleStaysInItsPartition(t *testing.T) {
 	f := setUp(t, 3)
 	in := func(name string, step int32) *kgo.Record {
 		r := record(name, "old")
@@ -215,7 +215,7 @@ func TestListPagesFiltersAndMasks(t *testing.T) {
 	require.NotContains(t, fmt.Sprint(*a.Value, a.Headers), "4242")
 }
 
-func TestHistorySurvivesPause(t *testing.T) {
+func TestLastRunIsKnownAfterPause(t *testing.T) {
 	const hour = int64(time.Hour / time.Millisecond)
 	p := &partition{versions: map[string]*version{}, quota: spec.Quota{MaxCount: 1, MaxBytes: 100}}
 	d := spec.Definition{Name: "a", Target: "orders", Every: time.Hour}
@@ -229,7 +229,7 @@ func TestHistorySurvivesPause(t *testing.T) {
 	require.Equal(t, []int64{6 * hour, 2}, []int64{last, skipped})
 }
 
-func TestListShowsCommittedRuns(t *testing.T) {
+func TestListShowsLastRunFromCommit(t *testing.T) {
 	f := setUp(t, 1)
 	f.produce(record("a", "", "schedule-every=1s"))
 	require.Contains(t, f.list(Query{}).Warnings[0], "no scheduler has started")
@@ -242,7 +242,7 @@ func TestListShowsCommittedRuns(t *testing.T) {
 
 const sampleFile = "topic: orders-schedule\nschedules:\n  - name: 007\n    cron: \"*/5 * * * *\"\n    start: 2030-01-01\n    value: |\n      grüß\n"
 
-func TestFileEncodings(t *testing.T) {
+func TestReadFileAcceptsBOMAndUTF16(t *testing.T) {
 	wide := []byte{0xff, 0xfe}
 	for _, u := range utf16.Encode([]rune(sampleFile)) {
 		wide = append(wide, byte(u), byte(u>>8))

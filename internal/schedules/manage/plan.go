@@ -17,7 +17,8 @@ import (
 
 const (
 	maxProblems = 50
-	// recordOverhead allows for the framing of a record and its batch.
+	// recordOverhead is the bytes added to a record's size for Kafka's record and batch framing, when checking
+	// max.message.bytes.
 	recordOverhead = 128
 )
 
@@ -30,21 +31,21 @@ const (
 	Delete  = "delete"
 )
 
-// Request asks for a change.
+// Request asks to set, pause, resume, trigger or delete schedules.
 type Request struct {
 	Action, Topic string
-	Name          string  // printed; for every action but Set
+	Name          string  // the schedule's name as List shows it; for every action but Set
 	Forms         []*Form // for Set
-	// Prune makes Set delete the topic's other schedules. AllowEmpty permits a Set without forms.
+	// Prune makes Set delete the topic's schedules that are not in Forms. AllowEmpty permits a Set with no Forms.
 	Prune, AllowEmpty bool
 	By, Reason        string
 }
 
 // Change is what happens to one schedule.
 type Change struct {
-	Action string   `json:"action"`           // create, change, or that of the Request
-	Fields []string `json:"fields,omitempty"` // what a change alters
-	// Schedule is as it will be, or as it was before a deletion.
+	Action string   `json:"action"`           // "create" or "change" for Set; otherwise Request.Action
+	Fields []string `json:"fields,omitempty"` // the fields that differ, if Action is "change"
+	// Schedule is the schedule after the change, or before it for a deletion.
 	Schedule Schedule `json:"schedule"`
 }
 
@@ -61,14 +62,14 @@ type Plan struct {
 	writes  []write
 	now     int64
 	parser  spec.Parser
-	run     func(now int64) delay.Outgoing // set for Trigger, which makes none of the writes
+	run     func(now int64) delay.Outgoing // builds the record of a Trigger's run, which Apply writes instead of writes
 }
 
-// write is a record for the schedule topic.
+// write is a record that Apply appends to the schedule topic.
 type write struct {
 	partition int32
 	record    delay.Outgoing
-	base      *delay.Record // the version that it replaces, or nil
+	base      *delay.Record // the schedule's current record, which this one replaces; nil for a new schedule
 }
 
 // Plan validates the whole request and works out its changes. It writes nothing.
@@ -92,7 +93,7 @@ func (s *Service) Plan(ctx context.Context, r Request) (*Plan, error) {
 	if r.Action != Set {
 		err = s.planAction(p, t.find(parseName(r.Name)))
 	} else {
-		for _, name := range t.names() { // Deletions come first, because they free the quota.
+		for _, name := range t.names() { // Plan deletions first: they make room under schedules.max_count and max_bytes.
 			if r.Prune && !wanted[name] {
 				s.planDelete(p, t.find(name))
 			}
@@ -164,7 +165,8 @@ func (s *Service) planForms(p *Plan, definitions []spec.Definition, exists map[s
 	return join(problems)
 }
 
-// planSet writes a schedule where it already lives, and otherwise where Java's partitioner puts it.
+// planSet plans to create or change a schedule. An existing schedule stays in its partition. A new one goes to the partition
+// that the Java client's partitioner chooses for its name.
 func (s *Service) planSet(p *Plan, d *spec.Definition) error {
 	out, found := d.Record(p.Topic), p.topic.find(d.Name)
 	old, change := &version{partition: delay.Placement{}.Partition(out.Key, int32(len(p.topic.partitions)))}, Change{Action: "create"}
@@ -182,7 +184,8 @@ func (s *Service) planSet(p *Plan, d *spec.Definition) error {
 	return s.planVersion(p, change, old, out)
 }
 
-// planVersion adds a change that replaces old with a record.
+// planVersion adds to the plan the write of out, which replaces the schedule old. It fails if out is too large,
+// invalid or over a limit.
 func (s *Service) planVersion(p *Plan, change Change, old *version, out delay.Outgoing) error {
 	size := recordOverhead + len(out.Key) + len(out.Value)
 	out = p.sign(out, old.record)
@@ -229,7 +232,7 @@ func (s *Service) planAction(p *Plan, found []*version) error {
 		if v.problem != nil {
 			return invalidf("cannot %s an invalid schedule: %w", action, v.problem)
 		}
-		d, _, _ := p.parser.Parse(v.record) // It was valid when it was loaded.
+		d, _, _ := p.parser.Parse(v.record) // Ignore the error: the record parsed when it was loaded.
 		if action == Trigger {
 			return s.planTrigger(p, &d, found)
 		}
@@ -252,7 +255,7 @@ func (s *Service) planTrigger(p *Plan, d *spec.Definition, found []*version) err
 	}
 	p.run = func(now int64) delay.Outgoing {
 		if next, _ := found[0].timing.Next(now - 1); next == now {
-			now++ // Consumers would take it for a duplicate of the regular run.
+			now++ // Avoid a regular run's exact time, or consumers would take this run for a duplicate.
 		}
 		return audit.Write(d.Run(source, now, now, 0), p.entry(Trigger))
 	}
@@ -265,7 +268,8 @@ func (p *Plan) entry(action string) audit.Entry {
 	return audit.Entry{Action: action, By: p.request.By, Reason: p.request.Reason, At: time.UnixMilli(p.now)}
 }
 
-// sign adds this change to those that the replaced version lists.
+// sign adds delay-change headers to out: those of base, the record that out replaces, and one for this change and
+// its operator.
 func (p *Plan) sign(out delay.Outgoing, base *delay.Record) delay.Outgoing {
 	return audit.Write(out, append(audit.Of(cmp.Or(base, &delay.Record{}).Headers), p.entry(p.request.Action))...)
 }
@@ -274,7 +278,7 @@ func recordOf(out delay.Outgoing) *delay.Record {
 	return &delay.Record{Key: out.Key, Value: out.Value, Headers: out.Headers}
 }
 
-// differences names what differs between two records of a schedule. nil and a tombstone are the same.
+// differences returns the names of the fields in which two records of a schedule differ. A nil record counts as a tombstone.
 func differences(a, b *delay.Record) (fields []string) {
 	if gone := func(r *delay.Record) bool { return r == nil || r.Value == nil }; gone(a) && gone(b) {
 		return nil

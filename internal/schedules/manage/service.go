@@ -41,7 +41,7 @@ type Service struct {
 	cluster kafka.Options
 	admin   *kafka.Admin
 	fetcher *kafka.Fetcher
-	// beforeWrite lets tests race with a write.
+	// beforeWrite is a test hook that runs before each write, so that a test can make a concurrent change.
 	beforeWrite func()
 }
 

@@ -17,27 +17,28 @@ const (
 	maxLetterBytes = 8 << 20
 	// letterBytes is the memory of a waiting dead letter, besides its record.
 	letterBytes = 256
-	// letterBackoff is the time between attempts at a failing dead-letter topic, and resolveTimeout how long each may
-	// delay the runs.
+	// letterBackoff is the time between attempts to write to a failing dead-letter topic. resolveTimeout limits the topic lookup
+	// in each attempt, during which no runs are written.
 	letterBackoff  = 5 * time.Second
 	resolveTimeout = 500 * time.Millisecond
 )
 
-// letter is a version or a run that waits for the dead-letter topic.
+// letter is a dead letter that is not written yet: an invalid schedule record, or a run that the source topic rejected.
 type letter struct {
 	message delay.Message
 	why     delay.Refusal
-	offset  int64 // of the version
+	offset  int64 // the offset of the schedule's record in the schedule topic
 	run     bool
-	pointer bool // only the version's position is written
+	pointer bool // write only the position of the schedule's record, without the payload
 }
 
-// letters queues dead letters apart from the runs, so that a failing dead-letter topic stops no schedule.
+// letters queues a partition's dead letters separately from its runs, so that a failing dead-letter topic stops no schedule.
 type letters struct {
-	from    int64 // the versions below this offset were dead-lettered before
+	from    int64 // invalid schedule records below this offset are already dead-lettered
 	waiting []letter
 	bytes   int
-	// overflow is the offset of the first version for which there was no room, or never. The log is read again for it.
+	// overflow is the offset of the first invalid schedule record that did not fit in the queue, or never if all did. Once the
+	// queue is empty, the log is read again to find the records that were left out.
 	overflow int64
 	retryAt  time.Time
 }
@@ -53,7 +54,7 @@ func (l *letters) add(rec *delay.Record, one letter) {
 	l.waiting, l.bytes = append(l.waiting, one), l.bytes+len(one.message)+letterBytes
 }
 
-// doneBelow returns the offset to commit: every invalid version below it is dead-lettered.
+// doneBelow returns the offset to commit: every invalid schedule record below it has been dead-lettered.
 func (l *letters) doneBelow(position int64) int64 {
 	if i := slices.IndexFunc(l.waiting, func(one letter) bool { return !one.run }); i >= 0 {
 		return l.waiting[i].offset
@@ -61,8 +62,8 @@ func (l *letters) doneBelow(position int64) int64 {
 	return max(l.from, min(position, l.overflow))
 }
 
-// rejectRun dead-letters a run that its source will never take. The dead letter points to the version and has no
-// value, so that a replay cannot write the run to the schedule topic.
+// rejectRun dead-letters a run that the source topic has rejected permanently. The dead letter has the position of the
+// schedule's record but no value. With a value, a dead-letter replay would write the run into the schedule topic.
 func (p *partition) rejectRun(run *delay.Outgoing) {
 	t := run.Tag.(*ticket)
 	why := delay.Refusal{Reason: delay.ReasonTargetRefused, Detail: p.source + " rejects the run: " + t.err.Error()}
@@ -73,7 +74,8 @@ func (p *partition) rejectRun(run *delay.Outgoing) {
 	p.letters.add(&delay.Record{Key: run.Key, Value: run.Value, Headers: run.Headers}, letter{why: why, offset: t.offset, run: true, pointer: true})
 }
 
-// sendLetters tries to write the waiting dead letters. It returns an error only if the generation has ended.
+// sendLetters tries to write the waiting dead letters. It returns an error only if the consumer group's generation
+// has ended.
 func (p *partition) sendLetters(ctx context.Context) error {
 	l := &p.letters
 	if len(l.waiting) == 0 || time.Now().Before(l.retryAt) {

@@ -32,7 +32,7 @@ func newMetrics() *metrics {
 	return m
 }
 
-// wrote counts a committed batch.
+// wrote updates the metrics for a batch of runs that was written and committed.
 func (m *metrics) wrote(b *batch, now int64) {
 	var late, rejected int
 	for i := range b.runs {

@@ -16,9 +16,10 @@ import (
 )
 
 const (
-	// minRound is the shortest time between two rounds, each of which costs a commit.
+	// minRound is the shortest time between two calls of partition.round, each of which costs a commit.
 	minRound = 200 * time.Millisecond
-	// maxRound is the longest. An idle partition commits too, so that its next owner can tell how long it had none.
+	// maxRound is the longest time between two calls of partition.round. An idle partition commits too, so that its next owner
+	// can tell from the last commit how long no scheduler was running the partition.
 	maxRound = 5 * time.Second
 	// watermarkTimeout bounds a request for the end of the log.
 	watermarkTimeout = 5 * time.Second
@@ -29,7 +30,8 @@ var (
 	errStopped = errors.New("the partition is given up")
 )
 
-// partition runs the schedules of one partition. The goroutine of run owns it, except for status.
+// partition runs the schedules in one partition of a schedule topic. Only the goroutine that calls run may use it,
+// except for the field status.
 type partition struct {
 	*clients
 	topic   string
@@ -51,12 +53,13 @@ type partition struct {
 	committed int64
 }
 
-// continues reports whether the state in memory is what the claim's commit describes, so that it need not be loaded again.
+// continues reports whether a new assignment of the partition can reuse the schedules in memory. It can if the assignment's
+// commit matches the progress in memory.
 func (p *partition) continues(c scheduler.Claim) bool {
 	return p.table != nil && p.table.step == nil && c.TopicID == p.topicID && c.Committed == p.committed && c.Metadata == p.table.progress.Encode()
 }
 
-// run works until stop is closed or the generation ends.
+// run reads the partition's schedules and writes their runs, until stop is closed or the consumer group's generation ends.
 func (p *partition) run(ctx context.Context, c scheduler.Claim) {
 	err := p.start(ctx, c)
 	for err == nil {
@@ -74,8 +77,8 @@ func (p *partition) run(ctx context.Context, c scheduler.Claim) {
 	}
 }
 
-// start restores the progress from the commit. Without one it commits the present time before it writes any run,
-// so that a successor does not start later.
+// start restores the progress from the partition's commit. If there is no commit, it commits the current time before writing
+// any run. Otherwise, after a crash, the next owner would start at its own later time and miss the runs in between.
 func (p *partition) start(ctx context.Context, c scheduler.Claim) error {
 	if err := p.awaitTopic(ctx); err != nil || p.table != nil {
 		return err
@@ -91,7 +94,7 @@ func (p *partition) start(ctx context.Context, c scheduler.Claim) error {
 	}
 	now, level := p.now(), zap.WarnLevel
 	if end, err := p.logEnd(ctx); err == nil && end == 0 {
-		level = zap.InfoLevel // A new topic has had no runs to lose.
+		level = zap.InfoLevel // The partition is empty, so no earlier runs can have been missed.
 	}
 	p.log.Log(level, "the partition has no commit, so its schedules start now and have no earlier runs", zap.Bool("foreign_commit", c.Committed >= 0))
 	p.reset(spec.Progress{TopicID: p.topicID.String(), Began: now, Time: now}, 0)
@@ -118,7 +121,7 @@ func (p *partition) awaitTopic(ctx context.Context) error {
 	return nil
 }
 
-// loop alternates between a round and reading the log until the next one is due.
+// loop calls round repeatedly, to write the runs that are due soon. Between the calls, it reads new schedule records.
 func (p *partition) loop(ctx context.Context) error {
 	timer := time.NewTimer(maxRound)
 	defer timer.Stop()
@@ -144,8 +147,8 @@ func (p *partition) loop(ctx context.Context) error {
 	}
 }
 
-// round reads the log to its end, and then writes the runs that are due soon. Kafka acknowledges any unread
-// version after now, so that version need not apply to them.
+// round reads the log to its end, and then writes the runs that are due soon. A schedule change that it has not read was
+// acknowledged after the round began, which is too late to apply to those runs (see spec.Notice).
 func (p *partition) round(ctx context.Context) error {
 	p.status.begin()
 	now := p.now()
@@ -181,7 +184,7 @@ func (p *partition) logEnd(ctx context.Context) (int64, error) {
 	return p.fetcher.HighWatermark(ctx, p.topic, p.id, p.topicID)
 }
 
-// advance writes the steps that table.begin gives for these arguments.
+// advance writes and commits, in batches, all runs that are due soon after now. It writes no run scheduled after limit.
 func (p *partition) advance(ctx context.Context, now, limit int64) error {
 	for p.table.step != nil || p.table.begin(now, limit) {
 		select {
@@ -228,7 +231,7 @@ func (p *partition) apply(ctx context.Context, b *scheduler.Batch) error {
 	var from int64
 	for i := range b.Records {
 		rec := &b.Records[i]
-		from = min(rec.Timestamp, now+lead) // A broker's clock that is ahead must not put off a deletion.
+		from = min(rec.Timestamp, now+lead) // Cap the timestamp, so that a fast broker clock cannot delay a change or deletion.
 		if why := p.table.apply(rec, from); why != nil && rec.Offset >= p.letters.from {
 			p.metrics.invalid.Inc()
 			p.log.Warn("a schedule is invalid and has no runs", zap.Int64("offset", rec.Offset), zap.Error(why))
@@ -237,7 +240,7 @@ func (p *partition) apply(ctx context.Context, b *scheduler.Batch) error {
 	}
 	p.position, p.reached = b.Next, b.Reached
 	p.status.update(func(s *state) { s.counts = p.table.counts })
-	if p.table.replacedBytes > int64(p.limits.MaxBytes) { // Writing their runs frees the replaced versions.
+	if p.table.replacedBytes > int64(p.limits.MaxBytes) { // Outdated schedule records use too much memory. Writing their remaining runs frees them.
 		if err := p.advance(ctx, now, from); err != nil {
 			return err
 		}

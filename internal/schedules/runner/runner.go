@@ -1,9 +1,9 @@
 // Package runner writes the runs of recurring schedules to their source topics, as ordinary delayed records
 // (docs/internals/adr/0020-runs-are-a-function-of-the-log.md).
 //
-// The members share the schedule topics in a consumer group of their own. One goroutine owns each partition. In a round it
-// reads the log to its end into a table, writes the runs of the next 1.5 seconds, and commits the time up to which all
-// runs are written. Under exactly-once the runs and the commit share a transaction.
+// The scheduler processes share the schedule topics in a separate consumer group. One goroutine owns each partition. It
+// repeats a round: read the log to its end, write the runs of the next 1.5 seconds, and commit the time up to which all runs
+// are written. Under exactly-once the runs and the commit share a transaction.
 package runner
 
 import (
@@ -25,7 +25,7 @@ import (
 // fetchBytes limits a fetch response.
 const fetchBytes = 4 << 20
 
-// clients is what the partitions share. All of it is safe for concurrent use.
+// clients holds the Kafka clients and settings that all partitions share. All of it is safe for concurrent use.
 type clients struct {
 	config   *config.Config
 	limits   config.Schedules
@@ -36,7 +36,8 @@ type clients struct {
 	metrics  *metrics
 }
 
-// Runner is one member of the schedules' group. It is a prometheus.Collector.
+// Runner writes the runs of recurring schedules, as one member of the consumer group that reads the schedule
+// topics. It is a prometheus.Collector.
 type Runner struct {
 	clients
 	sources *setup.Sources
@@ -45,15 +46,15 @@ type Runner struct {
 	started time.Time
 
 	mu         sync.Mutex   // guards the fields below
-	partitions []*partition // replaced, never changed
+	partitions []*partition // the slice is replaced on each assignment, never modified in place
 	current    *generation  // nil before the first assignment
 	draining   bool
 	missing    []scheduler.Trouble
 }
 
-// generation is the goroutines of one assignment.
+// generation controls the goroutines that run the partitions of one assignment.
 type generation struct {
-	stop   func() // lets the partitions finish their batches
+	stop   func() // ends the goroutines after their current batches
 	cancel func()
 	done   chan struct{}
 }
@@ -70,7 +71,7 @@ func New(c *config.Config, cluster kafka.Options, sources *setup.Sources, now fu
 		return nil, err
 	}
 	closers.AddFunc("schedules' admin client", r.admin.Close)
-	// The clients get no registerer, because their metrics have the names of the scheduler's own.
+	// Pass no Prometheus registerer to these clients: their metric names would clash with those of the scheduler's main clients.
 	if r.fetcher, err = kafka.NewFetcher(kafka.FetchOptions{Options: cluster, MaxBytes: fetchBytes, HangingAfter: stalledAfter}, log, nil); err != nil {
 		return nil, err
 	}
@@ -97,15 +98,15 @@ func New(c *config.Config, cluster kafka.Options, sources *setup.Sources, now fu
 		closers.AddFunc("schedules' producer", func() {
 			over, cancel := context.WithCancel(context.Background())
 			cancel()
-			_ = plain.Close(over) // What is still in flight is not committed, so the next owner writes it.
+			_ = plain.Close(over) // Do not wait: runs in flight are not committed, so the next owner writes them again.
 		})
 	}
 	r.group, err = kafka.NewGroup(group, (*handler)(r), log, nil)
 	return r, err
 }
 
-// Run stays in the group until ctx ends, and then commits and leaves. Cancelling hurry cuts that short.
-// An error means that the membership cannot continue.
+// Run stays in the consumer group until ctx ends, and then commits and leaves. Cancelling hurry shortens that shutdown. An
+// error means that the membership cannot continue.
 func (r *Runner) Run(ctx, hurry context.Context) error {
 	var background sync.WaitGroup
 	defer background.Wait()
@@ -118,7 +119,7 @@ func (r *Runner) Run(ctx, hurry context.Context) error {
 		(*handler)(r).Release(ctx)
 	}
 	defer drain(watching)
-	defer cancel() // first, so that the deferred drain does not wait
+	defer cancel() // runs before the deferred drain, so that drain does not wait
 	m := lifecycle.Membership{Name: r.config.ScheduleGroup(), Group: r.group, Drain: drain, DrainTimeout: r.config.Shutdown.DrainTimeout, Log: r.log}
 	return m.Run(ctx, hurry)
 }
@@ -153,7 +154,8 @@ func (h *handler) Assign(s scheduler.Session, claims []scheduler.Claim) {
 	}()
 }
 
-// partition returns the previous generation's partition if its schedules are still current, or else a new one.
+// partition returns the state for an assigned partition. It reuses the state from the previous assignment if that
+// is still up to date.
 func (h *handler) partition(c scheduler.Claim) *partition {
 	i := slices.IndexFunc(h.partitions, func(p *partition) bool { return p.topic == c.Topic && p.id == c.Partition })
 	if i >= 0 && h.partitions[i].continues(c) {

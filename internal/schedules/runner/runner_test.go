@@ -114,7 +114,7 @@ func keyIs(key string) func(*kgo.Record) bool {
 	return func(r *kgo.Record) bool { return string(r.Key) == key }
 }
 
-func TestInvalidVersionIsDeadLetteredOnce(t *testing.T) {
+func TestInvalidScheduleIsDeadLetteredOnce(t *testing.T) {
 	eachDelivery(t, func(f *fixture) {
 		f.broker.CreateTopic(f.name+"-schedule", 1, spec.TopicSettings())
 		f.broker.CreateTopic(f.name+"-delay", 1, nil)
@@ -140,7 +140,7 @@ func TestInvalidVersionIsDeadLetteredOnce(t *testing.T) {
 	})
 }
 
-func TestRejectedRunStopsNoOther(t *testing.T) {
+func TestRejectedRunDoesNotBlockOtherRuns(t *testing.T) {
 	eachDelivery(t, func(f *fixture) {
 		f.broker.CreateTopic(f.name+"-schedule", 1, spec.TopicSettings())
 		f.broker.CreateTopic(f.name+"-delay", 1, map[string]string{"max.message.bytes": "2000"})
@@ -175,7 +175,7 @@ func TestTopicProblemsAreReported(t *testing.T) {
 	})
 }
 
-func TestDowntimeSkipsAndAppliesDeletion(t *testing.T) {
+func TestRestartSkipsMissedAndDeletedRuns(t *testing.T) {
 	eachDelivery(t, func(f *fixture) {
 		f.broker.CreateTopic(f.name+"-schedule", 1, spec.TopicSettings())
 		f.broker.CreateTopic(f.name+"-delay", 1, nil)
@@ -211,7 +211,7 @@ func TestDowntimeSkipsAndAppliesDeletion(t *testing.T) {
 	})
 }
 
-func TestDeadLettersBeyondMemoryAreReadAgain(t *testing.T) {
+func TestDeadLetterQueueOverflowRereadsLog(t *testing.T) {
 	eachDelivery(t, func(f *fixture) {
 		f.broker.CreateTopic(f.name+"-schedule", 1, spec.TopicSettings())
 		f.broker.CreateTopic(f.name+"-delay", 1, nil)

@@ -19,26 +19,27 @@ const (
 	ReasonLetters   = "schedule_dead_letters"
 )
 
-// DegradedReasons lists the runner's reasons.
+// DegradedReasons lists every reason for which the runner can report the process as degraded.
 func DegradedReasons() []string {
 	return []string{ReasonRunner, ReasonTopic, ReasonLimit, ReasonDuplicate, ReasonLetters}
 }
 
-// stalledAfter is how long a partition may go without finishing a round before it is reported.
+// stalledAfter is how long a partition may fail to read its log and write its due runs before the process reports
+// itself degraded.
 const stalledAfter = 10 * time.Second
 
-// state is what a partition shows of itself.
+// state is a partition's health, for Runner.Troubles and the metrics.
 type state struct {
 	usable    bool   // the topic's settings allow runs
-	stopped   bool   // they were read, and do not
+	stopped   bool   // the topic's settings were read, and prevent runs
 	deleted   bool   // the brokers no longer know the topic
-	settings  string // what is wrong with them
-	twice     int    // names in more than one partition
-	letters   string // why dead letters wait
+	settings  string // what is wrong with the topic's settings
+	twice     int    // how many schedule names are in more than one partition
+	letters   string // why dead letters cannot be written
 	busySince time.Time
-	err       error // the last failure since a round was finished
+	err       error // the last failure since partition.round last succeeded
 	counts    counts
-	next      int64 // the earliest nominal time that may be unwritten; 0 if unknown
+	next      int64 // the scheduled time of the earliest run that may be unwritten; 0 if unknown
 }
 
 // status shares a partition's state between goroutines.
@@ -60,7 +61,8 @@ func (s *status) update(change func(*state)) {
 	change(&s.state)
 }
 
-// begin starts the wait for a finished round, unless it has started.
+// begin sets busySince to now, unless it is already set. A successful partition.round clears it; if none does within
+// stalledAfter, the partition is reported as stalled.
 func (s *status) begin() {
 	s.update(func(s *state) {
 		if s.busySince.IsZero() {

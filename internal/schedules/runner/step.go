@@ -11,24 +11,26 @@ import (
 )
 
 const (
-	// lead is how far ahead runs are written, in ms. The rest of spec.Notice allows for clock skew.
+	// lead is how long before its scheduled time a run is written, in ms. It is less than spec.Notice, to allow for clock skew.
 	lead = 1500
-	// maxStep limits the nominal times of one step, in ms, so that late runs are written roughly in order.
+	// maxStep limits the range of scheduled times that one step covers, in ms, so that a backlog of runs is written
+	// roughly in time order.
 	maxStep = 10_000
-	// A batch ends with the schedule that takes it to batchRuns or batchBytes.
+	// A batch of runs is closed once it reaches batchRuns or batchBytes. One schedule's runs are never split, so it
+	// may exceed them.
 	batchRuns  = 20_000
 	batchBytes = 8 << 20
 )
 
-// step writes the runs in (progress.Time, until]. It takes the schedules in the order of their hashes, so that one
-// number in the commit says which are done.
+// step is the work of writing all runs scheduled in (progress.Time, until], which may take several batches. Schedules are
+// handled in the order of their names' hashes, so a commit needs only the last hash to say which are done.
 type step struct {
 	until    int64
 	missed   bool
 	earliest int64
 	due      []hashed
 	counter  spec.Counter
-	segments []segment // a buffer
+	segments []segment // scratch space for the versions of the schedule being handled
 }
 
 type hashed struct {
@@ -36,15 +38,16 @@ type hashed struct {
 	*entry
 }
 
-// batch is a part of a step, which is written together with a commit of table.progress.
+// batch is the runs of a step that are written together, along with one commit of table.progress.
 type batch struct {
 	runs    []delay.Outgoing // each Tag is a *ticket
 	bytes   int
 	skipped int64
 }
 
-// begin starts a step, or returns false if there is nothing to write or commit. The caller must have applied every
-// record that was appended before now, or else before limit.
+// begin sets t.step to the next range of runs to write, which ends no later than limit. It returns false if there
+// is nothing to write or commit. The caller must have applied every schedule record that was appended before now
+// or limit, whichever is earlier.
 func (t *table) begin(now, limit int64) bool {
 	p := &t.progress
 	s := &step{earliest: t.next()}
@@ -58,7 +61,7 @@ func (t *table) begin(now, limit int64) bool {
 	case s.earliest <= now+lead:
 		s.until = min(now+lead, s.earliest+maxStep, limit)
 	default:
-		s.until = min(now, limit) // Not ahead, so that a new schedule can have a run at once.
+		s.until = min(now, limit) // No run is due soon. Do not commit a future time: a new schedule could not run before it.
 	}
 	if s.until <= p.Time {
 		return false
@@ -76,7 +79,7 @@ func (t *table) begin(now, limit int64) bool {
 	return true
 }
 
-// take returns the step's next batch, and moves t.progress past it.
+// take returns the next batch of runs in the current step, and advances t.progress as if they were written.
 func (t *table) take(maxRuns int) batch {
 	s, p := t.step, &t.progress
 	b := batch{runs: make([]delay.Outgoing, 0, min(len(s.due), maxRuns))}
@@ -104,7 +107,7 @@ func (t *table) take(maxRuns int) batch {
 	return b
 }
 
-// addRuns adds all runs of the schedule whose versions are in step.segments.
+// addRuns adds to b all of one schedule's runs in the current step. The schedule's versions must be in t.step.segments.
 func (t *table) addRuns(b *batch, name string) {
 	for i := range t.step.segments {
 		v := &t.step.segments[i]
@@ -114,7 +117,8 @@ func (t *table) addRuns(b *batch, name string) {
 	}
 }
 
-// addMissed is like addRuns, for a downtime. The runs of later versions count against what an earlier one may keep.
+// addMissed is like addRuns, but for runs that were missed while no scheduler was running. It adds only the latest ones, as
+// many as schedule-missed allows. If the schedule changed during the downtime, its versions share that number, newest first.
 func (t *table) addMissed(b *batch, name string) {
 	spans := make([]spec.Span, len(t.step.segments))
 	kept := 0
@@ -136,8 +140,9 @@ func (t *table) addMissed(b *batch, name string) {
 	}
 }
 
-// skippedBefore counts the runs that schedule-missed: none left out since the last run before at. It is derived from the
-// commit's downtimes, because the next run may be days and several restarts later.
+// skippedBefore returns how many runs were skipped between the run at the given time and the previous one, for a schedule
+// with schedule-missed: none. It computes that from the downtimes in the commit and not from a counter in memory, because
+// the process may restart between a downtime and the next run.
 func (t *table) skippedBefore(v *version, at int64) (n int64) {
 	if v.timing.Missed() != spec.MissedNone {
 		return 0

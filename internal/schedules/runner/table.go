@@ -12,7 +12,7 @@ import (
 
 const (
 	never = math.MaxInt64
-	// segmentBytes is the memory of a replaced version, besides its record.
+	// segmentBytes is the memory overhead, in bytes, of keeping an outdated version of a schedule, without its record.
 	segmentBytes = 160
 )
 
@@ -20,18 +20,18 @@ const (
 type version struct {
 	body   delay.Message // the value and headers, with the target as the key
 	timing *spec.Timing  // nil if the schedule is deleted, invalid or over a limit
-	from   int64         // the version applies to nominal times after this
-	since  int64         // from, of the first of the consecutive versions with this timing
+	from   int64         // the version applies to runs scheduled after this time
+	since  int64         // like from, but not reset by a change that keeps the same timing
 	offset int64
 }
 
-// segment is a version with the last nominal time to which it applies.
+// segment is a version of a schedule with the end of its validity: it applies to runs scheduled up to and including until.
 type segment struct {
 	version
 	until int64
 }
 
-// first returns the segment's first nominal time that is later than after, or never.
+// first returns the scheduled time of the segment's first run later than after, or never if it has none.
 func (s *segment) first(after int64) int64 {
 	if s.timing != nil {
 		if at, ok := s.timing.Next(max(after, s.from)); ok && at <= s.until {
@@ -41,11 +41,11 @@ func (s *segment) first(after int64) int64 {
 	return never
 }
 
-// entry is a name with its latest version.
+// entry is one schedule: its name and its latest version.
 type entry struct {
 	version
 	name  string
-	next  int64 // the first nominal time that is not written
+	next  int64 // the scheduled time of the first run that is not written yet
 	index int32 // in table.queue, or -1
 	size  int32 // spec.Definition.Size
 }
@@ -60,10 +60,11 @@ type table struct {
 
 	entries map[string]*entry
 	queue   queue
-	// replaced has the earlier versions that still have a run to write, oldest first.
+	// replaced has, for each schedule, the outdated versions that still have a run to write, oldest first.
 	replaced      map[*entry][]segment
 	replacedBytes int64
-	// refused has the hashes of up to MaxCount names whose latest version has no runs. The value is true if it is over a limit.
+	// refused has the name hashes of up to MaxCount schedules that do not run. The value is true if the schedule is over
+	// schedules.max_count or max_bytes, and false if it is invalid.
 	refused map[uint64]bool
 	counts  counts
 	step    *step // nil between steps
@@ -80,8 +81,8 @@ func newTable(limits config.Schedules, source string, progress spec.Progress) *t
 	}
 }
 
-// apply takes the partition's next record, which applies to nominal times after from. It returns why the
-// version has no runs, if it is invalid or over a limit. It must not be called during a step.
+// apply updates the table with the partition's next record, which applies to runs scheduled after from. If the schedule is
+// invalid or over a limit, apply returns the reason. It must not be called while t.step is set.
 func (t *table) apply(rec *delay.Record, from int64) *delay.Refusal {
 	e := t.entries[string(rec.Key)]
 	if e == nil {
@@ -110,7 +111,8 @@ func (t *table) apply(rec *delay.Record, from int64) *delay.Refusal {
 	return why
 }
 
-// admit fills in v from a record, and counts the schedule in its new state.
+// admit parses a schedule record into v, checks the count and size limits, and updates t.counts. It returns why
+// the schedule is refused, or nil.
 func (t *table) admit(rec *delay.Record, e *entry, v *version) *delay.Refusal {
 	hash := spec.Hash(e.name)
 	if overLimit, was := t.refused[hash]; was {
@@ -152,7 +154,8 @@ func (t *table) countRefused(overLimit bool, n int) {
 	}
 }
 
-// requeue sets e's next run to its first after the time done, and forgets what has no further use.
+// requeue sets e.next to the schedule's first run after the time done, and updates its place in the queue. It drops outdated
+// versions that have no run left, and then the whole entry if the schedule is deleted or refused.
 func (t *table) requeue(e *entry, done int64) {
 	old := t.replaced[e]
 	for len(old) > 0 && old[0].first(done) == never {
@@ -183,7 +186,8 @@ func (t *table) segments(dst []segment, e *entry) []segment {
 	return append(append(dst, t.replaced[e]...), segment{e.version, never})
 }
 
-// next returns the earliest nominal time that is not written, or never. During a step it is a lower bound.
+// next returns the scheduled time of the earliest unwritten run, or never. While t.step is set, the result is only
+// a lower bound.
 func (t *table) next() int64 {
 	switch {
 	case t.step != nil:

@@ -19,11 +19,12 @@ import (
 const (
 	// checkTimeout bounds one check of a topic.
 	checkTimeout = 30 * time.Second
-	// recheckAfter is the time between checks while the runs wait for one.
+	// recheckAfter is how soon a topic's settings are requested again after the request has failed.
 	recheckAfter = time.Second
 )
 
-// watchTopic checks the topic until ctx ends. It runs beside the partition's goroutine, and shares only status with it.
+// watchTopic periodically checks the topic's settings and looks for duplicate schedule names, until ctx ends. It runs in its
+// own goroutine, and shares only p.status with partition.run.
 func (p *partition) watchTopic(ctx context.Context) {
 	names := placements{limit: p.limits.MaxCount, twice: map[uint64]bool{}}
 	for pause := time.Duration(0); pause == 0 || wait.Sleep(ctx, pause); {
@@ -31,7 +32,7 @@ func (p *partition) watchTopic(ctx context.Context) {
 		if pause = p.config.Kafka.MetadataRefresh; !p.checkSettings(checking) {
 			pause = recheckAfter
 		}
-		if p.id == 0 && p.status.get().usable { // The owner of one partition does this for the whole topic.
+		if p.id == 0 && p.status.get().usable { // Only the owner of partition 0 looks for duplicate names, in the whole topic.
 			names.read(checking, p)
 			p.status.update(func(s *state) { s.twice = len(names.twice) })
 		}
@@ -70,7 +71,7 @@ func (p *partition) checkSettings(ctx context.Context) bool {
 	return true
 }
 
-// placements finds the names that are in more than one partition of a topic. It keeps only their hashes.
+// placements finds the schedule names that are in more than one partition of a topic. It keeps only the names' hashes.
 type placements struct {
 	limit      int
 	partitions []placement
@@ -79,11 +80,13 @@ type placements struct {
 
 type placement struct {
 	next int64
-	// written has the append time of each name. It is negative for a tombstone that deleted nothing in this partition.
+	// written has the append time of each schedule's latest record, by name hash. The time is negated for a tombstone that found
+	// no schedule in this partition, and so may have been meant for another.
 	written map[uint64]int64
 }
 
-// read reads what is new in every partition. After a failure the next call continues.
+// read reads the new records of every partition, and updates n.twice. After a failure, the next call continues
+// where this one stopped.
 func (n *placements) read(ctx context.Context, p *partition) {
 	bounds, err := p.admin.Bounds(ctx, p.topic)
 	if err != nil || len(bounds) < 2 {
@@ -139,7 +142,7 @@ func (r *Runner) watchNamed(ctx context.Context) {
 	for more := len(named) > 0; more; more = wait.Sleep(ctx, r.config.Kafka.MetadataRefresh) {
 		topics, err := r.admin.Topics(ctx)
 		if err != nil {
-			continue // The group's status shows an unreachable cluster.
+			continue // Ignore the error: Troubles already reports an unreachable cluster.
 		}
 		var missing []scheduler.Trouble
 		for _, name := range named {

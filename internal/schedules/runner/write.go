@@ -24,9 +24,9 @@ var errUncertain = errors.New("the broker did not answer")
 
 // ticket is the Tag of a record that the runner writes.
 type ticket struct {
-	offset int64 // of the version in the schedule topic
+	offset int64 // the offset of the schedule's record in the schedule topic
 	due    int64
-	// The producer sets err, and then counts the record off in acks.
+	// When the write finishes, acknowledge sets err and then decrements acks.pending.
 	err  *forward.Error
 	acks *acks
 }
@@ -49,8 +49,8 @@ func acknowledge(all []forward.Ack) {
 	}
 }
 
-// send makes one attempt to write records to a topic and to commit the table's progress with an offset. After an error,
-// again has the records that are not written. rejected has those that the topic will never take.
+// send makes one attempt to write records to a topic and to commit the given offset with the table's progress. After an
+// error, again has the unwritten records that may be retried, and rejected has those that failed permanently.
 func (p *partition) send(ctx context.Context, topic string, records []delay.Outgoing, offset int64) (again, rejected []delay.Outgoing, err error) {
 	waiting := &acks{done: make(chan struct{})}
 	waiting.pending.Store(int64(len(records)))
@@ -111,12 +111,13 @@ func failures(records []delay.Outgoing) (again, rejected []delay.Outgoing, first
 	return again, rejected, first
 }
 
-// ended reports whether err means that nothing more can be committed in this generation of the group.
+// ended reports whether ctx or err shows that nothing more can be committed until the partition is assigned again.
 func ended(ctx context.Context, err error) bool {
 	return ctx.Err() != nil || errors.Is(err, scheduler.ErrFenced) || errors.Is(err, scheduler.ErrInDoubt) || errors.Is(err, scheduler.ErrGone)
 }
 
-// write writes a batch and commits it. It retries until that succeeds or the generation has ended.
+// write writes a batch of runs and commits the progress. It retries until that succeeds or the consumer group's
+// generation has ended.
 func (p *partition) write(ctx context.Context, b batch) error {
 	records := b.runs
 	for backoff := minBackoff; ; {

@@ -5,14 +5,16 @@ import "sync"
 // maxCounted limits a Counter's memory, in words of 8 bytes.
 const maxCounted = 1 << 20
 
-// Span is the result of Timing.Between. Last must not be changed.
+// Span is the result of Timing.Between: the number of runs in a time range, and the times of the last few. Last
+// must not be modified.
 type Span struct {
 	Total int64
 	Last  []int64
 }
 
-// Counter remembers results of Timing.Between, which visits each run of a cron expression. Schedules with one
-// expression and zone then count a downtime once. The zero value is ready.
+// Counter caches the results of Timing.Between, which is slow for a cron expression because it visits every run.
+// The runs missed in a downtime are then counted only once for all schedules with the same expression and zone.
+// The zero value is ready.
 type Counter struct {
 	mu    sync.Mutex // guards the fields below
 	spans map[spanKey]Span

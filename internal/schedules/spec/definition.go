@@ -27,10 +27,11 @@ const (
 	HeaderSkipped = "schedule-skipped"
 )
 
-// Notice is how long before a run's nominal time Kafka must have acknowledged a change for it to apply to that run.
+// Notice is how long before a run's scheduled time Kafka must have acknowledged a schedule change, for the change
+// to be sure to apply to that run.
 const Notice = 2 * time.Second
 
-// Missed says which runs are made up for after downtime.
+// Missed says which of the runs that were missed while no scheduler was running are sent afterwards.
 type Missed string
 
 // The values of schedule-missed.
@@ -40,7 +41,8 @@ const (
 	MissedNone   Missed = "none"
 )
 
-// Keeps returns how many of a downtime's last runs are sent. maxMissed is schedules.max_missed.
+// Keeps returns how many of the runs missed in a downtime are still sent; the latest ones are chosen. maxMissed is
+// schedules.max_missed.
 func (m Missed) Keeps(maxMissed int) int {
 	switch m {
 	case MissedAll:
@@ -51,7 +53,7 @@ func (m Missed) Keeps(maxMissed int) int {
 	return 1
 }
 
-// Definition is one version of a schedule, as its record states it. A zero field is an absent header.
+// Definition is a schedule as one record of the schedule topic defines it. A zero field means that its header is absent.
 type Definition struct {
 	Name       string
 	Target     string

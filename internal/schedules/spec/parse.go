@@ -18,16 +18,17 @@ const (
 	lastTime = 253_402_300_799_999
 	// maxSetting is the longest value of a schedule-* header, in bytes.
 	maxSetting = 1024
-	// maxShared is how many calendars, and how many timings, a Parser remembers.
+	// maxShared limits each of a Parser's two caches: parsed cron expressions, and Timings.
 	maxShared = 1 << 14
 )
 
 var settings = []string{delay.HeaderTargetTopic, HeaderCron, HeaderEvery, HeaderZone, HeaderStart, HeaderEnd, HeaderMissed, HeaderJitter, HeaderPaused}
 
-// dropped lists the headers of a version that are neither settings nor passed on to its runs.
+// dropped lists the headers of a schedule record that are ignored: they are not settings, and are not copied to its runs.
 var dropped = []string{HeaderTime, HeaderSkipped, delay.HeaderDelayChange}
 
-// misspelt lists likely mistakes. Passing one on as an ordinary header would give runs at the wrong times.
+// misspelt maps likely misspellings to the right header names. They are rejected, because otherwise the setting would be
+// silently ignored and the schedule would run at the wrong times.
 var misspelt = map[string]string{
 	"schedule-timezone": HeaderZone, "schedule-time-zone": HeaderZone, "schedule-tz": HeaderZone,
 	"schedule-interval": HeaderEvery, "schedule-pause": HeaderPaused,
@@ -40,8 +41,9 @@ type Parser struct {
 	timings   map[Timing]*Timing
 }
 
-// Parse reads a record that is not a tombstone. The error says why the version is invalid; the Definition then
-// has what could be read. It shares memory with rec. Of repeated headers the last counts, and a null one is absent.
+// Parse reads a schedule record that is not a tombstone. If the schedule is invalid, it returns an error and as
+// much of the Definition as it could read. The Definition shares memory with rec. If a header is repeated, the
+// last one counts. A null header counts as absent.
 func (p *Parser) Parse(rec *delay.Record) (Definition, *Timing, error) {
 	d := Definition{Name: string(rec.Key), Value: rec.Value}
 	var err error

@@ -11,39 +11,41 @@ import (
 
 const (
 	progressPrefix = "sch1"
-	// MaxDowntimes is how many downtimes a commit lists.
+	// MaxDowntimes is the most entries in Progress.Downtimes.
 	MaxDowntimes = 16
 )
 
 // ErrNewerProgress means that a later release wrote the commit.
 var ErrNewerProgress = errors.New("the commit has the format of a later release: upgrade this process")
 
-// Progress is the metadata of the runner's commit for one partition. The commit's offset says up to where invalid
-// versions are dead-lettered.
+// Progress says up to which time a partition's runs are written. It is stored as the metadata of the runner's commit. The
+// committed offset is not a read position: it says that all invalid schedule records below it are dead-lettered.
 type Progress struct {
-	// TopicID is the schedule topic's id. A commit with another id, such as a mirrored one, counts as none.
+	// TopicID is the schedule topic's id. A commit with another id, such as one mirrored from another cluster, is ignored.
 	TopicID string `json:"id"`
-	// Began is when the runner started on the partition without a commit. There are no earlier runs.
+	// Began is when a runner first started on the partition and found no commit. No runs are written for earlier times.
 	Began int64 `json:"began"`
-	// Time is the nominal time up to which every run is written or skipped.
+	// Time is the scheduled time up to which every run is written or skipped.
 	Time int64 `json:"time"`
 	// Step is set while the runs after Time are partly written.
 	Step *Step `json:"step,omitempty"`
-	// Downtimes lists the latest downtimes in which a run was skipped, oldest first.
+	// Downtimes lists the latest periods without a running scheduler in which a run was skipped, oldest first.
 	Downtimes []Downtime `json:"down,omitempty"`
 
-	counter *Counter // for History; copies share it
+	counter *Counter // a cache for History, shared by copies of this Progress
 }
 
-// Step says that the runs in (Progress.Time, Until] are done for the schedules whose Hash is at most Hash.
+// Step describes partly written runs. The runs in (Progress.Time, Until] are written for every schedule whose name
+// hashes to at most Hash.
 type Step struct {
 	Until int64  `json:"until"`
 	Hash  uint64 `json:"hash,string"`
-	// Missed is set if the step is a downtime.
+	// Missed says that these runs were missed during a downtime, so schedule-missed decides which are sent.
 	Missed bool `json:"missed,omitempty"`
 }
 
-// Downtime is a period (From, To] to whose runs schedule-missed was applied.
+// Downtime is a period (From, To] in which no runs were written. Each schedule's schedule-missed decided which
+// were sent afterwards.
 type Downtime struct {
 	From int64 `json:"from"`
 	To   int64 `json:"to"`
@@ -71,8 +73,8 @@ func ReadProgress(metadata, topicID string) (*Progress, error) {
 	return p, nil
 }
 
-// History returns the nominal time of a schedule's last run up to now, or 0, and how many of its runs the listed
-// downtimes skipped. since is the append time of the first of its latest consecutive versions with an Equal timing.
+// History returns the scheduled time of a schedule's last run up to now, or 0, and how many of its runs were skipped in
+// p.Downtimes. since is when the timing t took effect; earlier runs are not considered.
 func (p *Progress) History(t *Timing, since, now int64, maxMissed int) (last, skipped int64) {
 	since, keep := max(since, p.Began), int64(t.missed.Keeps(maxMissed))
 	counter := cmp.Or(p.counter, &Counter{})
@@ -86,15 +88,17 @@ func (p *Progress) History(t *Timing, since, now int64, maxMissed int) (last, sk
 	return last, skipped
 }
 
-// Quota applies schedules.max_count and schedules.max_bytes to the versions of one partition, in the log's order.
-// For each record, first Release the name's previous version if that was admitted, then Admit a valid new one.
+// Quota applies schedules.max_count and schedules.max_bytes to the schedules of one partition. Process the records
+// in log order. For each, first call Release if the schedule's previous record was admitted, and then Admit if the
+// new one is valid.
 type Quota struct {
 	MaxCount     int
 	MaxBytes     int64
 	count, bytes int64
 }
 
-// Admit counts a version of the given Definition.Size, or returns why it is over a limit and has no runs.
+// Admit counts a schedule of the given Definition.Size against the limits. If it would exceed one, Admit returns
+// an error instead.
 func (q *Quota) Admit(size int) error {
 	switch {
 	case q.count >= int64(q.MaxCount):

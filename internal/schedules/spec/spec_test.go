@@ -47,7 +47,7 @@ var invalid = map[string]string{
 	"schedule-every=1s;target-topic=":                                           "no target-topic",
 }
 
-func TestInvalidVersions(t *testing.T) {
+func TestParseRejectsInvalidSchedules(t *testing.T) {
 	for headers, want := range invalid {
 		_, _, err := new(Parser).Parse(record("a", headers))
 		require.ErrorContains(t, err, want, headers)
@@ -70,7 +70,7 @@ func TestRunHeaders(t *testing.T) {
 	require.Equal(t, []byte{}, run.Value)
 }
 
-func TestHistory(t *testing.T) {
+func TestHistoryReportsLastAndSkippedRuns(t *testing.T) {
 	p := Progress{Began: epoch, Time: epoch + 65_000, Downtimes: []Downtime{{From: epoch + 25_000, To: epoch + 65_000}}}
 	for missed, want := range map[string][2]int64{"latest": {epoch + 60_000, 3}, "all": {epoch + 60_000, 2}, "none": {epoch + 20_000, 4}} {
 		last, skipped := p.History(timing(t, "schedule-every=10s;schedule-missed="+missed), 0, 2*epoch, 2)
@@ -78,7 +78,7 @@ func TestHistory(t *testing.T) {
 	}
 }
 
-func TestForeignCommitCountsAsNone(t *testing.T) {
+func TestReadProgressIgnoresOtherTopicsCommit(t *testing.T) {
 	const stored = `sch1{"id":"x","began":1,"time":2,"step":{"until":3,"hash":"4"},"down":[{"from":1,"to":2}]}`
 	p, err := ReadProgress(stored, "x")
 	require.NoError(t, err)
@@ -117,7 +117,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-func TestCounterSharesAnExpression(t *testing.T) {
+func TestRunCountIsCachedPerCronExpression(t *testing.T) {
 	var p Parser
 	var c Counter
 	for headers, want := range map[string]int64{"schedule-jitter=1s": 60, "schedule-start=1700000000000": 60, "schedule-end=1800000010000": 10, "schedule-paused=true": 0} {

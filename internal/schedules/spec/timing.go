@@ -36,7 +36,7 @@ func (t *Timing) Equal(o *Timing) bool {
 	return a == *o
 }
 
-// Next returns the first nominal time that is later than after. A paused or ended schedule has none.
+// Next returns the first scheduled time, without jitter, that is later than after. A paused or ended schedule has none.
 func (t *Timing) Next(after int64) (at int64, ok bool) {
 	if t.paused || after >= t.end {
 		return 0, false
@@ -52,7 +52,8 @@ func (t *Timing) Next(after int64) (at int64, ok bool) {
 	return at, ok && at <= t.end
 }
 
-// Due returns when a run is delivered: its nominal time plus its jitter.
+// Due returns when a run is delivered: its scheduled time (nominal) plus a jitter that is derived from that time
+// and the name.
 func (t *Timing) Due(name string, nominal int64) int64 {
 	if t.jitter == 0 {
 		return nominal
@@ -60,7 +61,7 @@ func (t *Timing) Due(name string, nominal int64) int64 {
 	return nominal + int64(mix(Hash(name)^uint64(nominal))%uint64(t.jitter+1))
 }
 
-// Hash returns a hash of a schedule's name. It must never change: commits refer to it.
+// Hash returns a hash of a schedule's name. The function must never change, because commits store its results (Step.Hash).
 func Hash(name string) uint64 {
 	h := uint64(14695981039346656037) // FNV-1a, without the allocation of hash/fnv
 	for i := range len(name) {
@@ -76,7 +77,8 @@ func mix(h uint64) uint64 {
 	return h ^ h>>31
 }
 
-// Between counts the nominal times in (after, upTo], and returns the last keep of them in ascending order.
+// Between counts the runs scheduled in (after, upTo]. It also returns the times of the latest ones, at most keep,
+// in ascending order.
 func (t *Timing) Between(after, upTo int64, keep int) (total int64, last []int64) {
 	at, ok := t.Next(after)
 	if ok && at <= upTo && t.cron == nil {
@@ -92,12 +94,12 @@ func (t *Timing) Between(after, upTo int64, keep int) (total int64, last []int64
 	return total, last
 }
 
-// Last returns the last nominal time in (after, upTo].
+// Last returns the scheduled time of the last run in (after, upTo].
 func (t *Timing) Last(after, upTo int64) (at int64, ok bool) {
 	if at, ok = t.Next(after); !ok || at > upTo {
 		return 0, false
 	}
-	for at < upTo { // Bisect: at is a nominal time, and none after upTo is wanted.
+	for at < upTo { // Binary search: the answer is always in [at, upTo], and at is the time of a run.
 		middle := at + (upTo-at)/2
 		if next, ok := t.Next(middle); ok && next <= upTo {
 			at = next

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// CompactionLag is how long a schedule topic keeps replaced versions. After downtime, the runner needs the versions
-// that were in force meanwhile.
+// CompactionLag is how long a schedule topic must keep outdated schedule records. After a downtime, the runner needs them to
+// compute the runs that were missed.
 const CompactionLag = 7 * 24 * time.Hour
 
 // TopicSettings returns the settings that a schedule topic needs.
@@ -19,8 +19,8 @@ func TopicSettings() map[string]string {
 	}
 }
 
-// CheckTopic returns what is wrong with a schedule topic's settings, with the fix. Absent settings are not judged.
-// If stops is set, the topic's schedules have no runs until it is fixed.
+// CheckTopic returns what is wrong with a schedule topic's settings, with the fix. Settings missing from the map are not
+// checked. If stops is set, the topic's schedules have no runs until the problem is fixed.
 func CheckTopic(settings map[string]string) (problems []string, stops bool) {
 	want := TopicSettings()
 	add := func(name, why string) {
