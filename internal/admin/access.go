@@ -32,7 +32,7 @@ func Access(ctx context.Context, c *config.Config, o AccessOptions) ([]preflight
 	if c.DeadLetters.Enabled {
 		a.request.Desk, a.request.Replays = setup.DLQGroup(c), setup.ReplayGroup(c)
 	}
-	if o.Pause || o.Operator || c.UsesStateTopic() || c.DeadLetters.Enabled { // Replays obey pauses.
+	if o.Pause || o.Operator || c.UsesStateTopic() || c.DeadLetters.Enabled { // A dead-letter replay also reads the pauses.
 		a.request.State = c.StateTopic()
 	}
 	a.request.Progress, a.request.CreateProgress = c.ProgressTopic(), c.UsesProgressTopic() && c.Group.CreateTopics

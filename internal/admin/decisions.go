@@ -22,17 +22,19 @@ import (
 // ErrUnrecorded means that Accept has stored the decision, but not who made it.
 var ErrUnrecorded = errors.New("the decision is stored, but not who made it")
 
-// authorGroup returns the consumer group whose commit metadata says who made each decision: an audit entry, a space and the
-// decision. The DecisionGroup cannot hold that, because released schedulers ignore a decision that has further text.
+// authorGroup returns the consumer group whose commit metadata says who made each decision about held records. The format is
+// an audit entry, a space and the decision. The name cannot go into DecisionGroup's metadata, because released schedulers
+// ignore a decision with extra text.
 func authorGroup(c *config.Config) string { return DecisionGroup(c) + "-by" }
 
-// Choice is what an operator wants done with held records.
+// Choice is an operator's decision on which held records to send and which to drop. Records are held when they may
+// have been delivered before.
 type Choice struct {
-	// Since is a due time in epoch ms. Records due before it are dropped, and the others are sent. offset.Everything drops all
-	// that are due at Now.
+	// Since is a due time in epoch ms. Held records due before it are dropped, and the rest are sent. The value
+	// offset.Everything drops all held records that are already due.
 	Since      int64
 	Now        time.Time
-	By, Reason string // nothing is recorded without a name
+	By, Reason string // the operator's name and reason; neither is stored if By is empty
 }
 
 // Decision is the latest stored decision about a partition's held records. Kafka keeps it for offsets.retention.minutes.
@@ -40,20 +42,22 @@ type Decision struct {
 	Topic     string `json:"-"`
 	Partition int32  `json:"-"`
 	Below     int64  `json:"below"`  // the offset after the held range
-	Choice    string `json:"choice"` // in words
-	// By is nil if the decision was stored without a name, or the names cannot be read.
+	Choice    string `json:"choice"` // the decision as text, such as "send all"
+	// By says who made the decision. It is nil if no name was stored, or if the group that stores the names cannot be read.
 	By *audit.Entry `json:"operator,omitempty"`
 
 	stored offset.Decision
 }
 
-// Holds is a list of the holds that wait for a decision, and of the stored decisions.
+// Holds lists the partitions whose records wait for an operator to send or drop them, and the decisions that are
+// already stored.
 type Holds struct {
 	Held      []HeldPartition
 	Decisions []Decision // newest first
 }
 
-// ReadHolds returns the holds and decisions of the given topics, or of all sources if topics is empty.
+// ReadHolds returns the partitions with held records and the stored decisions, for the given topics or, if topics
+// is empty, all sources.
 func ReadHolds(ctx context.Context, c *config.Config, topics []string) (*Holds, error) {
 	admin, err := setup.Admin(c)
 	if err != nil {
@@ -90,7 +94,7 @@ func readDecisions(ctx context.Context, admin *kafka.Admin, c *config.Config, to
 	if len(all) == 0 {
 		return nil, nil
 	}
-	authors, _ := admin.LastCommitted(ctx, authorGroup(c), topics...) // Without access to the names, the decisions are still of use.
+	authors, _ := admin.LastCommitted(ctx, authorGroup(c), topics...) // Ignore the error: return the decisions without their authors.
 	for i, d := range all {
 		if text, same := strings.CutSuffix(authors[d.Topic][d.Partition].Metadata, " "+d.stored.String()); same {
 			if by, ok := audit.Parse([]byte(text)); ok {
@@ -116,14 +120,15 @@ func inWords(d offset.Decision) string {
 	return "send those due since " + safejson.Time(d.Since).UTC().Format(time.RFC3339) + ", drop the rest"
 }
 
-// Waits reports whether the partition's scheduler has yet to apply a decision.
+// Waits reports whether the decision d is stored, but the partition's scheduler has not applied it yet.
 func (h *Holds) Waits(d Decision) bool {
 	return slices.ContainsFunc(h.Held, func(p HeldPartition) bool {
 		return p.same(HeldPartition{Topic: d.Topic, Partition: d.Partition, Below: d.Below, due: d.stored.Due})
 	})
 }
 
-// Version returns a text that changes when a hold begins, changes or ends, or a decision about one is stored.
+// Version returns a hash with which a caller can detect changes since a preview. It changes when a partition's range of held
+// records appears, changes or disappears, or when a decision about such a range is stored.
 func (h *Holds) Version() string {
 	sum := sha256.New()
 	for _, p := range h.Held {

@@ -49,8 +49,8 @@ type Explanation struct {
 	Expires     *time.Time `json:"expires,omitempty"`
 	ExpiresMS   int64      `json:"expires_ms,omitempty"`
 	ExpiresFrom string     `json:"expires_from,omitempty"`
-	// CopyOf is the position of the record from which carry copied this one, or "" if this record is not a copy. For a
-	// copy, the field DelayID identifies the original record.
+	// CopyOf is the position of the record from which this one was copied, by the scheduler (carry) or by a reschedule. It is ""
+	// if this record is not a copy. For a copy, the field DelayID identifies the original record.
 	CopyOf string `json:"copy_of,omitempty"`
 }
 
@@ -77,8 +77,8 @@ func Explain(c *config.Config, rec *delay.Record) (Explanation, error) {
 	return x.explain(rec)
 }
 
-// ExplainAt is like Explain, for the record at position, given as topic/partition/offset. If Kafka has deleted that
-// record and carry has copied it, ExplainAt explains the latest copy.
+// ExplainAt is like Explain, for the record at position, given as topic/partition/offset. If Kafka has deleted that record
+// but the scheduler had copied it to a new offset (carry), ExplainAt explains the latest copy.
 func ExplainAt(ctx context.Context, c *config.Config, position string) (Explanation, error) {
 	x, err := newExplainer(c)
 	if err != nil {
@@ -98,8 +98,8 @@ func ExplainAt(ctx context.Context, c *config.Config, position string) (Explanat
 	return x.explain(rec)
 }
 
-// latestCopy returns the position of the latest copy that carry has made of a record. It hides lookup errors and
-// returns false, so that the caller reports its own, more useful error: the record does not exist.
+// latestCopy returns the position of the latest copy that the scheduler has made of a record (carry). It hides lookup errors
+// and returns false, so that the caller reports its own, more useful error: the record does not exist.
 func latestCopy(ctx context.Context, c *config.Config, position string) (latest string, carried bool) {
 	at, err := delay.ParsePosition(position)
 	if err != nil {
@@ -259,8 +259,8 @@ func readRecord(ctx context.Context, c *config.Config, position string) (_ *dela
 	return &rec, topics[0].ID, err
 }
 
-// setPosition fills in the record's partition, offset and delay id. It returns the record from which to compute the
-// due time: if rec is a copy made by carry, the result has the original's offset and timestamp.
+// setPosition fills in the record's partition, offset and delay id. It returns the record from which to compute the due
+// time: if rec is a copy of an earlier record, the result has the original's offset and timestamp.
 func (e *Explanation) setPosition(rec *delay.Record, topicID offset.TopicID) *delay.Record {
 	if rec.Offset < 0 {
 		e.DelayID = fmt.Sprintf("%s/<partition>/<offset>/%d", rec.Topic, rec.Timestamp)

@@ -27,7 +27,7 @@ func setCarry(c *config.Config, on bool) {
 	}
 }
 
-func TestExplainFindsCarriedCopy(t *testing.T) {
+func TestExplainFindsCopyOfDeletedRecord(t *testing.T) {
 	c, b := shortRetention(t)
 	setCarry(c, true)
 	first := delay.Record{Timestamp: time.Now().Add(-time.Minute).UnixMilli(), Headers: headers(delay.HeaderTargetTopic, "a", delay.HeaderDelayMS, "7200000")}

@@ -32,8 +32,8 @@ type HeldPartition struct {
 	Below     int64  `json:"below"`
 	// DueBy limits the hold to records that are due at or before this time. Nil means no such limit.
 	DueBy *time.Time `json:"due_by,omitempty"`
-	// CopiesOnly means that the only held records are copies that carry wrote for another partition or topic id, as in a
-	// mirrored topic. Such copies are held whatever their due time.
+	// CopiesOnly means that the only held records are the scheduler's own copies of pending records (carry) that were written
+	// for another partition or topic id, as in a mirrored topic. Such copies are held whatever their due time.
 	CopiesOnly bool `json:"copies_only,omitempty"`
 	// Decided means that the scheduler has applied an operator's decision about these records, or is applying it.
 	Decided bool `json:"decided"`
@@ -113,11 +113,13 @@ func Accept(ctx context.Context, c *config.Config, held []HeldPartition, choice 
 	return nil
 }
 
-// DropBefore returns the due time, in epoch ms, before which a choice drops the partition's held records.
+// DropBefore converts the operator's choice to a due time in epoch ms. The partition's held records that are due
+// before it are dropped.
 func (h HeldPartition) DropBefore(c Choice) int64 { return h.dropBefore(c.Since, c.Now) }
 
-// dropBefore returns the due time before which held records are dropped, normally the time that the operator asked for. A request
-// to drop everything spares the records that are not due yet, unless records of every due time are held.
+// dropBefore returns the due time before which held records are dropped, normally the time that the operator asked
+// for. A request to drop everything keeps the records that are not due yet, unless the whole offset range is held
+// (h.due is offset.Everything).
 func (h HeldPartition) dropBefore(asked int64, now time.Time) int64 {
 	switch {
 	case asked != offset.Everything || h.due == offset.Everything:
@@ -179,7 +181,8 @@ func Leave(ctx context.Context, c *config.Config, instance string) error {
 	}
 	defer admin.Close()
 	err = admin.RemoveInstance(ctx, c.Group.ID, instance)
-	// The member is in the schedules' group only if it runs schedules, which a command without its file cannot know.
+	// Also remove the member from the consumer group of the schedule topics. Try that even if c has no schedules, because the
+	// command may have been run without the scheduler's configuration file.
 	other := admin.RemoveInstance(ctx, c.ScheduleGroup(), instance)
 	if c.UsesSchedules() && !errors.Is(other, kafka.ErrNoInstance) {
 		err = errors.Join(err, other)

@@ -36,8 +36,9 @@ type PartitionOffsets struct {
 	Lag       int64  `json:"lag"`     // what a Kafka UI shows: log end - committed
 	Problem   string `json:"problem"` // why it is unknown which records above the commit are complete
 
-	// Progress says how the commit describes the completed records above its offset: "exact", "predicted", or "plain" (not at all).
-	// It is empty without a usable commit. The Lanes field and the exception counts are set only for "predicted".
+	// Progress says how the commit describes the completed records above its offset: by their offsets ("exact"), by
+	// due time ("predicted"), or not at all ("plain"). It is empty without a usable commit. Lanes and the exception
+	// counts are set only for "predicted".
 	Progress        string `json:"progress,omitempty"`
 	ProgressRecords int    `json:"progress_records"` // progress topic records that the commit refers to
 	// RollbackHolds is true if, after a rollback to a release that cannot read the progress topic, this partition's
@@ -52,10 +53,11 @@ type PartitionOffsets struct {
 	Lanes              []LaneMark `json:"lanes,omitempty"`
 	PendingExceptions  int64      `json:"pending_exceptions"`
 	DoneExceptions     int64      `json:"done_exceptions"`
-	Skippable          int64      `json:"skippable,omitempty"` // offsets above the commit that a rebuild need not read
-	Encoding           string     `json:"encoding,omitempty"`  // how the commit encodes each block of the completed set's exceptions
-	// CopiesJudged is the offset after the last copy made by carry that the scheduler has accepted or rejected. CopiesRejected
-	// counts the rejected copies above the committed offset. A rejected copy is never sent, and does not replace its original.
+	Skippable          int64      `json:"skippable,omitempty"` // offsets above the commit that a restart need not read
+	Encoding           string     `json:"encoding,omitempty"`  // how the commit encodes the offsets in the two exception counts
+	// CopiesJudged and CopiesRejected describe the copies of pending records that the scheduler appends before retention deletes
+	// them (carry). CopiesJudged is the offset after the last copy that it has accepted or rejected. CopiesRejected counts the
+	// rejected copies above the committed offset. A rejected copy is never sent, and does not replace its original.
 	CopiesJudged   int64 `json:"copies_judged_below,omitempty"`
 	CopiesRejected int64 `json:"copies_rejected,omitempty"`
 
@@ -66,9 +68,10 @@ type PartitionOffsets struct {
 	Counted *Counted `json:"counted,omitempty"` // nil if the partition was not read
 }
 
-// LaneMark is the horizon of one target whose deliveries lag behind those of the partition's other targets.
+// LaneMark describes a target whose deliveries lag behind those of the partition's other targets. Horizon is the due time up
+// to which its records were sent.
 type LaneMark struct {
-	Lane    string    `json:"lane"`             // the hash that identifies the lane in the commit
+	Lane    string    `json:"lane"`             // the hash that identifies the target in the commit
 	Target  string    `json:"target,omitempty"` // empty unless a record for this target was read
 	Horizon time.Time `json:"horizon"`
 	id      uint64
@@ -141,7 +144,7 @@ func Offsets(ctx context.Context, c *config.Config, o OffsetsOptions) ([]Partiti
 	for _, p := range partitions {
 		all = append(all, describePartition(p))
 	}
-	decisions, _ := readDecisions(ctx, admin, c, inspect.TopicNames(topics)) // The operator may lack access to their group.
+	decisions, _ := readDecisions(ctx, admin, c, inspect.TopicNames(topics)) // Ignore the error: the ACLs may not cover DecisionGroup.
 	for i := range all {
 		if k := slices.IndexFunc(decisions, func(d Decision) bool { return d.Topic == all[i].Topic && d.Partition == all[i].Partition }); k >= 0 {
 			all[i].Decision = &decisions[k]
@@ -211,7 +214,7 @@ func (p *PartitionOffsets) describe(info offset.Info) {
 		held := newHeldPartition(p.Topic, p.Partition, h)
 		p.Held = &held
 	}
-	if x := info.Progress; x != nil { // The commit lists exact offsets, so its prediction is only there for older releases.
+	if x := info.Progress; x != nil { // The commit lists exact offsets. Ignore its due-time summary, which is only for older releases.
 		p.ProgressRecords, p.RollbackHolds = x.Records, x.RollbackHolds
 		p.observeHorizon(x.Horizon)
 		return

@@ -15,14 +15,15 @@ type CancelledBy struct {
 	Seen     time.Time `json:"seen"`     // when Send read it
 }
 
-// nameWatch follows one source partition, to find the records that cancel or replace a record with a given name.
+// nameWatch reads one source partition, to find the records that cancel or replace a record with a given delay-name.
 type nameWatch struct {
 	name    []byte
-	key     []byte // nil: the name is scoped to the partition
+	key     []byte // the key that a cancel or replacement must also have; nil: any key
 	pending int64  // offset of the pending record with that name, or -1
 }
 
-// recognise returns the earlier record that rec cancels or replaces, if any. A copy written by carry counts as neither.
+// recognise returns the earlier record that rec cancels or replaces, if any. The scheduler's copy of a pending record
+// (carry) counts as neither.
 func (w *nameWatch) recognise(rec *delay.Record, now time.Time) (delivery, bool) {
 	effect := delay.EffectOf(rec)
 	if effect.Copy || !bytes.Equal(effect.Name, w.name) || w.key != nil && !bytes.Equal(rec.Key, w.key) {

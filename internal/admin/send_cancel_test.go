@@ -40,7 +40,7 @@ func TestSendKeepsWaitingAfterLateCancel(t *testing.T) {
 	require.Nil(t, s.result().Records[0].CancelledBy)
 }
 
-func TestSendDoesNotCountCarriedRecordAsReplaced(t *testing.T) {
+func TestSendDoesNotCountCopyAsReplacement(t *testing.T) {
 	watch, first := nameWatch{name: []byte("n"), pending: -1}, delay.Record{Topic: "a-delay", Offset: 7, Key: []byte("k"), Headers: headers(delay.HeaderDelayName, "n")}
 	copied, cancel := first, first
 	copied.Offset, copied.Headers = 8, delay.CopyOf(&first, [16]byte{}).Headers

@@ -16,9 +16,10 @@ import (
 
 // Routing says how SendRouted chooses a partition.
 type Routing struct {
-	// Partitioner, if set, names the partitioner that chooses it. The topic is then not read.
+	// Partitioner, if set, names the partitioner that chooses the partition. SendRouted then does not search the topic
+	// for a pending record.
 	Partitioner string
-	// Force writes a cancel even if it would end the pending record of another key.
+	// Force writes a cancel even if it would cancel a pending record that has the same name but another key.
 	Force bool
 	// Progress reports how much of the topic has been searched. It may be nil.
 	Progress pending.Progress
@@ -30,14 +31,15 @@ type route struct {
 	cancels   []int32 // further partitions with a pending record of this key and name
 	ends      []pending.Holder
 	warning   string
-	doubt     error // a cancel may have missed its record
+	doubt     error // set if the topic could not be searched, so that a cancel may miss its record
 }
 
-// SendRouted is like Send, but writes a cancel or a named record to the partition of the pending record with the same key and name.
-// A name applies within one partition, and that record's producer may have used another partitioner or partition count.
+// SendRouted is like Send, but writes a cancel or a named record to the partition of the pending record with the same key
+// and name. It searches all partitions for that record, whose producer may have used another partitioner or partition count.
+// A cancel or replacement in any other partition would have no effect.
 //
-// If it cannot tell whether there is such a record, it writes to the key's murmur2 partition, as a Java producer would.
-// For a cancel it then returns the result together with an error. o.Warn must be set.
+// If the search fails, it writes to the key's murmur2 partition, as a Java producer would. For a cancel it then returns the
+// result together with an error. o.Warn must be set.
 func SendRouted(ctx context.Context, c *config.Config, o SendOptions, how Routing) (SendResult, error) {
 	effect := delay.EffectOf(&delay.Record{Key: o.Record.Key, Headers: o.Record.Headers})
 	if how.Partitioner == "" && (effect.Name == nil || effect.Copy) {
@@ -47,7 +49,8 @@ func SendRouted(ctx context.Context, c *config.Config, o SendOptions, how Routin
 	if err != nil {
 		return SendResult{}, err
 	}
-	// Cancel first: if the command fails in between, one record is left pending, and never an old one beside its replacement.
+	// Cancel the records in other partitions before writing the new one. If the command fails in between, an old record and its
+	// replacement are then never both pending.
 	var cancels []Sent
 	for _, partition := range r.cancels {
 		cancel := delay.Outgoing{Key: o.Record.Key, Headers: []delay.Header{{Key: []byte(delay.HeaderDelayCancel), Value: effect.Name}}}
@@ -124,7 +127,8 @@ func partitionCount(ctx context.Context, c *config.Config, topic string) (int32,
 	return int32(len(state.Partitions)), nil
 }
 
-// chooseRoute prefers home, the key's murmur2 partition, because later cancels from most producers go there.
+// chooseRoute chooses the partition for a cancel or a named record, given the pending records h that have its name. It
+// prefers home, the key's murmur2 partition, because later cancels from most producers go there.
 func chooseRoute(h *pending.Holders, home int32, effect delay.Effect, force bool) (route, error) {
 	inHome := func(h pending.Holder) bool { return h.Position.Partition == home }
 	r := route{partition: home, ends: h.Own}
@@ -137,7 +141,7 @@ func chooseRoute(h *pending.Holders, home int32, effect delay.Effect, force bool
 		}
 	}
 	other := slices.IndexFunc(h.Others, inHome)
-	if other < 0 && effect.Kind == delay.Cancels { // Such a record may only seem to have replaced the key's own.
+	if other < 0 && effect.Kind == delay.Cancels { // A record with another key may hide ours: the search assumed that it replaced ours.
 		other = slices.IndexFunc(h.Others, func(h pending.Holder) bool { return h.ScopeAssumed })
 	}
 	switch {
@@ -156,7 +160,8 @@ func chooseRoute(h *pending.Holders, home int32, effect delay.Effect, force bool
 	return r, nil
 }
 
-// blindRoute is the route if the topic could not be searched. A named record is scheduled wherever it goes, so only a cancel fails.
+// blindRoute returns the route to use if the topic could not be searched: the key's murmur2 partition. A cancel gets an
+// error, because it may miss its record. A named record gets only a warning, because it is delivered from any partition.
 func blindRoute(home int32, effect delay.Effect, why error) route {
 	const fix = "or pass --partitioner if you know the record's partitioner and no partitions were added since"
 	if effect.Kind == delay.Cancels {

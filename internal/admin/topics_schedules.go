@@ -13,7 +13,8 @@ import (
 	"delay-scheduler/preflight"
 )
 
-// scheduleTopicOf returns the schedule topic whose runs go to a source, if schedules.topics has one.
+// scheduleTopicOf returns the name of the schedule topic whose runs are written to a source, and whether the
+// configuration uses that topic.
 func scheduleTopicOf(c *config.Config, source string) (string, bool) {
 	business, _ := c.Locate(source)
 	name := business + config.ScheduleSuffix

@@ -9,7 +9,8 @@ import (
 	"delay-scheduler/preflight"
 )
 
-// planStatus adds the status topic to a plan, or a note if access is denied, as it is with the ACLs of an earlier release.
+// planStatus adds the status topic to a plan. If access is denied, it adds a note instead: ACLs that were granted for an
+// earlier release do not cover the topic.
 func planStatus(ctx context.Context, admin *kafka.Admin, name string, brokers int, plan *preflight.TopicPlan) error {
 	switch existing, err := describeTopic(ctx, admin, name); {
 	case errors.Is(err, kafka.ErrForbidden):

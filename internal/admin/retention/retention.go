@@ -1,8 +1,9 @@
 // Package retention changes retention.ms of a source without losing a pending record. It keeps no state between calls.
 //
-// Kafka applies a lower value at once, so the retention of a source with carry is lowered in steps. The scheduler copies (carries)
-// each pending record that is older than half of the retention. Each step makes the oldest pending record qualify for a copy, but
-// keeps it a safety margin away from deletion. Once the old records are copied, the next step is safe.
+// Kafka applies a lower value at once, so the retention of a source with carry is lowered in steps. With carry, the
+// scheduler appends a new copy of each pending record that is older than half of the retention. Each step lowers the
+// retention far enough that the oldest pending record gets copied, but keeps that record a safety margin away from deletion.
+// Once the old records are copied, the next step is safe.
 package retention
 
 import (
@@ -56,7 +57,8 @@ type Source interface {
 	Set(ctx context.Context, key string, value time.Duration) error
 }
 
-// Lowest returns the lowest safe retention: the time that the scheduler needs to carry or send each pending record, plus margin.
+// Lowest returns the lowest safe retention: the time that the scheduler needs to send each pending record or copy
+// it forward (carry), plus margin.
 func (f Facts) Lowest(margin time.Duration) time.Duration {
 	age := min(f.Age, Longest)
 	lowest := max(age, min(f.Delay, Longest)) + margin
@@ -145,8 +147,8 @@ func (c *change) set(ctx context.Context, to time.Duration) error {
 	return err
 }
 
-// followed reports whether the scheduler has carried the old records since the retention was last lowered: every
-// pending record is then younger than half of the retention.
+// followed reports whether the scheduler has copied the old pending records forward (carry) since the retention was last
+// lowered. Every pending record is then younger than half of the retention.
 func (c *change) followed(f Facts) bool {
 	return f.Unsafe == "" && (c.current() == Unlimited || f.Age <= c.current()/2)
 }
