@@ -1,4 +1,5 @@
-// Package audit is the format in which an operator's name and reason are stored with a change to pending or held records.
+// Package audit defines the format in which an operator's name and reason are stored with a change to pending or
+// held records.
 //
 // Whoever may write to the topic or the group can write an entry, so an entry proves nothing and its text is untrusted.
 package audit
@@ -16,11 +17,11 @@ import (
 )
 
 const (
-	// MaxText limits a name and a reason, in bytes, as for a pause.
+	// MaxText limits an operator's name and reason, in bytes each. A pause of a target has the same limit.
 	MaxText = 500
 	// MaxEntries is how many of its latest changes a record keeps.
 	MaxEntries = 5
-	// maxEncoded allows for a name and a reason in which JSON escapes every byte.
+	// maxEncoded limits an encoded Entry, in bytes. It is enough even if JSON escapes every byte of the name and the reason.
 	maxEncoded = 13 * MaxText
 )
 
@@ -62,7 +63,7 @@ func (e Entry) Encode() []byte {
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
 	e.At = e.At.UTC().Truncate(time.Millisecond)
-	_ = enc.Encode(e) // It fails only for a year that Parse rejects.
+	_ = enc.Encode(e) // Encoding fails only for a year outside 0 to 9999, which Parse would reject anyway.
 	return bytes.TrimSpace(b.Bytes())
 }
 
@@ -92,7 +93,7 @@ func Of(headers []delay.Header) (entries []Entry) {
 	return entries
 }
 
-// Write returns a record with the latest MaxEntries of the entries in place of those that it has.
+// Write returns out with its delay-change headers replaced by the given entries. Only the last MaxEntries are kept.
 func Write(out delay.Outgoing, entries ...Entry) delay.Outgoing {
 	var values [][]byte
 	for _, e := range entries[max(0, len(entries)-MaxEntries):] {

@@ -39,8 +39,8 @@ func New[T any](interval, timeout time.Duration, read func(context.Context) (T, 
 	return &Value[T]{read: read, interval: interval, timeout: timeout, wake: make(chan struct{}, 1)}
 }
 
-// Get returns the latest result and starts a read if one is due. It discards a stale result, so that a page opened
-// after hours does not show old data as current.
+// Get returns the latest result and starts a read if one is due. It discards a result whose refresh is more than staleAfter
+// overdue, so that a page opened after hours does not show old data as current.
 func (v *Value[T]) Get() Result[T] {
 	last, _ := v.get()
 	return last

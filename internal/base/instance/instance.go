@@ -50,8 +50,9 @@ type candidate struct {
 	lock func() (io.Closer, error)
 }
 
-// Acquire locks and returns a group.instance.id that no live process uses. It prefers the ids in members, which the consumer group
-// currently lists: such an id is free only if its process has died, and the group is waiting for it to return.
+// Acquire locks and returns a group.instance.id that no live process uses. It prefers the ids in members, which
+// the consumer group currently lists. If such an id can be locked, its process has died, and the group is waiting
+// for that member to return.
 func (h Host) Acquire(group string, members []string) (*Lock, error) {
 	var dead, unused []candidate
 	for _, c := range h.candidates(group) {

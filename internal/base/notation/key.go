@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// The printed forms of the keys that have no text.
+// NullKey and EmptyKey are how a null key and an empty key are printed.
 const (
 	NullKey  = "<null>"
 	EmptyKey = "<empty>"
@@ -19,14 +19,16 @@ const (
 const FormulaStarts = "=+-@＝＋－＠"
 
 const (
-	// hexPrefix is not 0x, because many text keys, such as hashes, begin with 0x and must stay text.
+	// hexPrefix marks a key that is printed in hexadecimal. It is not 0x, because many text keys, such as hashes,
+	// begin with 0x and must stay text.
 	hexPrefix = "hex:"
 	cutSuffix = "<cut>"
-	// MinCutKey is the fewest bytes that a listing keeps of a long key. A shorter text that ends in <cut> is just text.
+	// MinCutKey is the fewest bytes that a listing shows of a truncated key, before the suffix <cut>. ParseKey takes the suffix
+	// literally if fewer bytes precede it.
 	MinCutKey = 256
 )
 
-// ErrCutKey refuses the beginning of a key where the whole key is needed.
+// ErrCutKey is returned if the user gave a truncated key, copied from a listing, where the whole key is needed.
 var ErrCutKey = errors.New(`is only the beginning of a long key: "scheduler pending show" and "scheduler dlq show" print all of it`)
 
 // RecordKey is a key that the user gave.
@@ -35,7 +37,7 @@ type RecordKey struct {
 	Cut   bool   // the key begins with Bytes, and the rest is not known
 }
 
-// String returns the key's printed form, which ParseKey reads.
+// String returns the key as FormatKey prints it, with the suffix <cut> if it is truncated. ParseKey reads the result.
 func (k RecordKey) String() string {
 	if k.Cut {
 		return FormatKey(k.Bytes) + cutSuffix
@@ -57,20 +59,22 @@ func FormatKey(key []byte) string {
 	return hexPrefix + hex.EncodeToString(key)
 }
 
-// isCopyable reports whether text survives a terminal, a table and a browser. Spaces at its ends would be invisible,
-// and two spaces separate columns.
+// isCopyable reports whether text can be copied unchanged from a terminal, a table or a browser. Spaces at its ends would be
+// invisible, and two spaces in a row would look like a column separator.
 func isCopyable(text string) bool {
 	return !strings.ContainsFunc(text, func(c rune) bool { return c == utf8.RuneError || !unicode.IsPrint(c) }) &&
 		strings.Trim(text, " ") == text && !strings.Contains(text, "  ")
 }
 
-// IsLiteralKey reports whether ParseKey takes text byte for byte.
+// IsLiteralKey reports whether ParseKey returns text unchanged, rather than reading it as a notation such as
+// <null> or hex:00.
 func IsLiteralKey(text string) bool {
 	k := ParseKey(text)
 	return k.Bytes != nil && !k.Cut && string(k.Bytes) == text
 }
 
-// ParseKey reads the printed form of a key, also with the apostrophe of CSV output. It takes any other text byte for byte.
+// ParseKey is the inverse of RecordKey.String. It also removes the apostrophe that CSV output puts before a key that looks
+// like a spreadsheet formula. Any other text is taken byte for byte.
 func ParseKey(text string) RecordKey {
 	if start, cut := strings.CutSuffix(text, cutSuffix); cut {
 		if key := parseWholeKey(start); len(key) >= MinCutKey {
@@ -98,8 +102,8 @@ func parseWholeKey(text string) []byte {
 	return []byte(text)
 }
 
-// KeyOf parses a key that the user gave either in its printed form or as hexadecimal digits, which may follow 0x or
-// hex:. The result is nil if neither was given. An error always refers to digits.
+// KeyOf parses a key that the user gave in one of two ways: text as ParseKey reads it, or digits in hexadecimal, which may
+// follow 0x or hex:. The result is nil if neither was given. An error is always about the argument digits.
 func KeyOf(text, digits *string) (*RecordKey, error) {
 	switch {
 	case text != nil && digits != nil:
@@ -120,8 +124,8 @@ func KeyOf(text, digits *string) (*RecordKey, error) {
 	return &RecordKey{Bytes: key}, nil
 }
 
-// HexHint returns advice for a key that was not found and is text such as 0xff00, as other tools print binary keys. For
-// any other key it returns "".
+// HexHint returns advice for a search that did not find a key such as 0xff00. Other tools print binary keys that way, but
+// ParseKey takes it as text. For any other key it returns "".
 func HexHint(key []byte) string {
 	digits, found := strings.CutPrefix(string(key), "0x")
 	if !found || IsLiteralKey(hexPrefix+digits) {

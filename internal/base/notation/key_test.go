@@ -21,13 +21,13 @@ func TestFormatKey(t *testing.T) {
 	}
 }
 
-func TestTextKeysKeepTheirBytes(t *testing.T) {
+func TestParseKeyTakesPlainTextLiterally(t *testing.T) {
 	for _, text := range []string{"", "0xff00", "ff00", "null", "hex:zz", "HEX:ff", " a ", "a\nb", "\xff", "'a", `"a"`, `\x00`} {
 		require.Equal(t, RecordKey{Bytes: []byte(text)}, ParseKey(text))
 	}
 }
 
-func TestHexHint(t *testing.T) {
+func TestHexHintSuggestsHexPrefix(t *testing.T) {
 	require.Contains(t, HexHint([]byte("0xff00")), "write hex:ff00")
 	require.Empty(t, HexHint([]byte("0xford"))+HexHint([]byte("ff00"))+HexHint(nil))
 }

@@ -31,7 +31,8 @@ type Rate struct {
 	Per   time.Duration
 }
 
-// ParseRate parses a rate such as 500/s, 30/m, 0.5/s, 100/15m or "10 per hour". A number alone is for the period plain.
+// ParseRate parses a rate such as 500/s, 30/m, 0.5/s, 100/15m or "10 per hour". For a number without a period, the
+// period is the argument plain.
 func ParseRate(s string, plain time.Duration) (Rate, error) {
 	m := rate.FindStringSubmatch(strings.TrimSpace(s))
 	if m == nil {
@@ -63,7 +64,7 @@ func ParseRate(s string, plain time.Duration) (Rate, error) {
 	return Rate{Count: int(count.Num().Int64()), Per: per * time.Duration(count.Denom().Int64())}, nil
 }
 
-// PerSecond returns the records a second.
+// PerSecond returns the rate in records per second.
 func (r Rate) PerSecond() float64 { return float64(r.Count) / r.Per.Seconds() }
 
 // String formats the rate in a form that ParseRate reads, such as 30/m or 3/10s.
@@ -84,7 +85,8 @@ func (r Rate) String() string {
 	return strconv.Itoa(r.Count) + "/" + unit
 }
 
-// PerSecond parses a rate to records a second. A number alone may be any float, so the caller must check its range.
+// PerSecond parses a rate and returns it in records per second. A number without a period may be any float, even negative or
+// NaN, so the caller must check its range.
 func PerSecond(s string) (float64, error) {
 	if v, err := strconv.ParseFloat(strings.TrimSpace(s), 64); err == nil {
 		return v, nil
@@ -96,7 +98,8 @@ func PerSecond(s string) (float64, error) {
 	return r.PerSecond(), nil
 }
 
-// FormatPerSecond formats records a second. It uses minutes, hours or days if that gives a whole number, as in 10/m.
+// FormatPerSecond formats a rate that is given in records per second. It uses minutes, hours or days if that gives
+// a whole number, as in 10/m.
 func FormatPerSecond(v float64) string {
 	for _, per := range []time.Duration{time.Second, time.Minute, time.Hour, 24 * time.Hour} {
 		if r := (Rate{Count: int(min(v*per.Seconds(), maxRateCount) + 0.5), Per: per}); r.PerSecond() == v {
@@ -119,7 +122,7 @@ func (f *RateFlag) Set(s string) error {
 	return nil
 }
 
-// String returns the records a second.
+// String returns the rate in records per second, without a unit.
 func (f *RateFlag) String() string { return strconv.FormatFloat(float64(*f), 'g', -1, 64) }
 
 // Type names the value in a command's help.

@@ -24,7 +24,7 @@ var badRates = map[string]string{
 	"2e9": "at most 1000000000", "0.1234567890123/s": "nine digits",
 }
 
-func TestRate(t *testing.T) {
+func TestParseRate(t *testing.T) {
 	for text, want := range rates {
 		got, err := ParseRate(text, time.Second)
 		require.NoError(t, err, text)

@@ -12,11 +12,12 @@ const traceID, spanID = "{trace_id}", "{span_id}"
 
 var (
 	errTemplate = errors.New("want an http or https URL without a password, with " + traceID + " after the host, such as https://jaeger.example.com/trace/" + traceID)
-	// A version after 00 may append fields.
+	// traceparent matches the header's version, trace id, span id and flags. Versions after 00 may have further fields.
 	traceparent = regexp.MustCompile(`^([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-[0-9a-f]{2}(-.*)?$`)
 )
 
-// Check fails unless template is empty or a URL in which only the path, the query or the fragment depends on the record.
+// Check validates a link template. It must be empty, or an http or https URL with {trace_id}. Placeholders may be only in
+// the path, query or fragment, so that a record cannot choose the host.
 func Check(template string) error {
 	if template == "" {
 		return nil
@@ -34,11 +35,11 @@ func fill(template, trace, span string) string {
 	return strings.NewReplacer(traceID, trace, spanID, span).Replace(template)
 }
 
-// Link is a trace with its address.
+// Link is a trace id with the URL of that trace in the tracing system.
 type Link struct{ ID, URL string }
 
-// For returns the link for a record's header. It returns nil without a template, and unless the header is a valid
-// traceparent, so only hexadecimal digits of a record ever reach a URL.
+// For returns the link for one header of a record. It returns nil if the template is empty or the header is not a valid
+// traceparent. So the only record data that can reach a URL is hexadecimal digits.
 func For(template, header, value string) *Link {
 	if template == "" || !strings.EqualFold(header, "traceparent") {
 		return nil

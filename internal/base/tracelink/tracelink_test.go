@@ -14,7 +14,7 @@ const (
 	valid    = "00-" + trace + "-" + span + "-01"
 )
 
-func TestCheck(t *testing.T) {
+func TestCheckValidatesURLTemplate(t *testing.T) {
 	for _, good := range []string{"", template, `http://grafana:3000/explore?left={"query":"{trace_id}"}`, "https://a/#/{trace_id}"} {
 		require.NoError(t, Check(good), good)
 	}
@@ -23,7 +23,7 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-func TestFor(t *testing.T) {
+func TestLinkRequiresValidTraceparent(t *testing.T) {
 	want := &Link{ID: trace, URL: "https://traces.example/" + trace + "?span=" + span}
 	require.Equal(t, want, For(template, "traceparent", valid))
 	require.Equal(t, want, For(template, "traceparent", "01"+valid[2:]+"-more"))

@@ -1,4 +1,5 @@
-// Package yamltext finds the typing errors in a YAML file for which the parser gives no cause. It has no state.
+// Package yamltext finds the typing errors in a YAML file that the YAML parser reports without a useful cause. It
+// has no state.
 package yamltext
 
 import (
@@ -12,7 +13,7 @@ import (
 	"unicode/utf8"
 )
 
-// maxMistakes limits what is reported. A file with more is probably not YAML.
+// maxMistakes is the most mistakes reported for one file. A file with more is probably not YAML.
 const maxMistakes = 100
 
 // Mistake is a typing error in the file. Its text never quotes the line, which may hold a secret.
