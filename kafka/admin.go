@@ -59,7 +59,7 @@ type BrokerInfo struct {
 // ClusterInfo describes a cluster.
 type ClusterInfo struct {
 	ID         string
-	Controller int32 // with KRaft, any broker
+	Controller int32 // broker id of the controller; under KRaft, an arbitrary broker
 	Brokers    []BrokerInfo
 }
 

@@ -14,8 +14,9 @@ import (
 // Bounds are a partition's log start offset, high watermark and last stable offset.
 type Bounds struct{ Start, End, Stable int64 }
 
-// AllBounds returns the start and end offsets of the topics' partitions, with three requests per broker. If one partition fails,
-// its whole topic is left out, because a partial sum would be wrong; the second result has that topic's error.
+// AllBounds returns the Bounds of the topics' partitions, with three requests per broker. If one partition fails, its whole
+// topic is left out, because totals over the remaining partitions would mislead. The second result has each omitted topic's
+// error.
 // Pass only topics that exist, because a broker may auto-create a missing one.
 func (a *Admin) AllBounds(ctx context.Context, topics ...string) (all map[string]map[int32]Bounds, why map[string]error, err error) {
 	return a.BoundsSince(ctx, time.Time{}, topics...)

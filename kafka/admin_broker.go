@@ -18,8 +18,9 @@ type RequestOffer struct {
 	Least, Most int16 // the lowest and highest version that the broker supports
 }
 
-// requestKinds lists the Kafka APIs that this client uses, each with the lowest usable version and sarama's highest.
-// Kafka 2.8 is new enough for all: leader epochs (Metadata 7), stable offsets (OffsetFetch 7), static members (JoinGroup 5).
+// requestKinds lists the Kafka APIs that this client uses, each with the lowest version that it needs and the highest that
+// sarama has. The minimums provide leader epochs (Metadata 7), stable offsets (OffsetFetch 7) and static members (JoinGroup
+// 5). Kafka 2.8 meets all of them.
 var requestKinds = []struct {
 	key         int16
 	name        string

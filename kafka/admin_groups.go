@@ -160,7 +160,8 @@ type SchedulerGroup = group.SchedulerGroup
 // SchedulerGroups finds the schedulers' consumer groups that have commits for any of the partitions, except the caller's group (own).
 // It also returns how many groups it searched. With an error the result is partial.
 //
-// Brokers silently hide a group that the caller may not describe. Only a caller that may describe the cluster gets ErrForbidden.
+// The search may miss groups without an error: brokers do not list a group that the caller may not describe. A caller that may
+// describe the cluster sees all groups, and gets ErrForbidden for those whose offsets it may not read.
 func (a *Admin) SchedulerGroups(ctx context.Context, own string, partitions map[string][]int32) (found []SchedulerGroup, searched int, err error) {
 	return group.FindSchedulers(ctx, a.conf, a.lookup, own, partitions)
 }

@@ -8,7 +8,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestGroupMixesMembersWithAndWithoutAnnounce(t *testing.T) {
+func TestMembersWithAndWithoutUserDataShareGroup(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for rebalances")
 	}

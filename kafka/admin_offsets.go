@@ -110,8 +110,8 @@ type Lag struct {
 	Next map[int32]int64
 }
 
-// Lags returns a group's lag per topic. Partitions without a commit are skipped, because their start
-// depends on the members' reset policy. It may return ErrForbidden.
+// Lags returns a group's lag per topic. Partitions without a commit are skipped, because where the group would start on them
+// depends on its auto.offset.reset. It may return ErrForbidden.
 func (a *Admin) Lags(ctx context.Context, group string, topics map[string]map[int32]Bounds) (map[string]Lag, error) {
 	var keys []connection.TopicPartition
 	for name, partitions := range topics {

@@ -13,14 +13,14 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// Appender writes copies of pending records to their source partitions, so that the records outlive the topic's retention
-// (carry). It has a producer of its own, so that copies never queue in front of due records.
+// Appender writes copies of pending records back to their source partitions, so that a record can be delayed for longer than
+// its topic's retention (the "carry" feature). It has a producer of its own, so that copies never delay records that are due.
 type Appender struct {
 	producer *produce.Producer
 	log      *zap.Logger
 
 	mu   sync.Mutex
-	last map[appendTarget]*appendCall // each partition's latest call, while unfinished or if it failed
+	last map[appendTarget]*appendCall // each partition's latest Append, kept while it is unfinished or if it failed
 }
 
 var _ scheduler.Appender = (*Appender)(nil)
@@ -39,7 +39,7 @@ type appendCall struct {
 	end     int64
 	refused int
 	refusal *forward.Error // the error of the first rejected record
-	failure *forward.Error // the first error that no single record caused
+	failure *forward.Error // the first error that is not a record's own fault, such as an outage
 }
 
 // NewAppender returns an appender. It succeeds even if the cluster is down.

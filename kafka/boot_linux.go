@@ -12,8 +12,9 @@ var (
 	boot         = bootClock{kernel: kernelBootTime}
 )
 
-// BootTime returns the time since boot, including suspends (CLOCK_BOOTTIME). Partition leases use it because they must
-// expire while the machine is suspended, as the group session does. Go's monotonic clock stands still during a suspend.
+// BootTime returns the time since boot, including time in which the machine was suspended (CLOCK_BOOTTIME). It measures how
+// long a member may still assume that it owns a partition. Go's monotonic clock is unsuitable for that: it stands still during
+// a suspend, while the group session on the broker expires.
 func BootTime() time.Duration {
 	now := time.Now()
 	return boot.at(now.Sub(processStart), time.Duration(now.UnixNano()))
@@ -29,19 +30,21 @@ func kernelBootTime() (boot, monotonic time.Duration) {
 }
 
 const (
-	// The kernel is asked again after bootRefresh, or when the wall clock has moved by bootTolerance against the monotonic one.
+	// bootRefresh is how long a reading of CLOCK_BOOTTIME is reused. It is discarded earlier if the wall clock jumps by
+	// bootTolerance or more relative to the monotonic clock, as it does after a suspend.
 	bootRefresh   = 10 * time.Millisecond
 	bootTolerance = time.Millisecond
 )
 
-// bootClock derives boot time from the monotonic clock, because CLOCK_BOOTTIME needs a system call. The two differ by the time
-// suspended. A suspend also moves the wall clock ahead of the monotonic one, so the first reading after it notices.
+// bootClock computes CLOCK_BOOTTIME as Go's monotonic time plus a cached offset, to avoid a system call on every read. The
+// offset grows only when the machine is suspended. A suspend also makes the wall clock jump ahead of the monotonic clock, so
+// the first read afterwards detects it and refreshes the offset.
 type bootClock struct {
 	kernel func() (boot, monotonic time.Duration)
 	last   atomic.Pointer[bootSample]
 }
 
-// bootSample says how far the boot clock and the wall clock were ahead of the monotonic clock at one of its times.
+// bootSample records how far CLOCK_BOOTTIME and the wall clock were ahead of the monotonic clock at the given monotonic time.
 type bootSample struct{ monotonic, bootAhead, wallAhead time.Duration }
 
 func (c *bootClock) at(monotonic, wall time.Duration) time.Duration {
@@ -52,7 +55,9 @@ func (c *bootClock) at(monotonic, wall time.Duration) time.Duration {
 		}
 		boot, after := c.kernel()
 		next := &bootSample{monotonic: monotonic, bootAhead: boot - after, wallAhead: wall - monotonic}
-		if old != nil { // A pause between the two reads makes the difference too small, and the result must not go back.
+		// Never lower the offset, or boot time would go backwards. The new offset is too small if this goroutine was paused
+		// between reading the two clocks.
+		if old != nil {
 			next.bootAhead = max(next.bootAhead, old.bootAhead)
 		}
 		if c.last.CompareAndSwap(old, next) {

@@ -33,7 +33,7 @@ func TestBootTimeCountsSuspendAndNeverGoesBack(t *testing.T) {
 	require.Equal(t, monotonic+2*time.Hour, got, "a suspend that the wall clock does not show")
 }
 
-func TestBootTimeFollowsTheKernel(t *testing.T) {
+func TestBootTimeMatchesKernelClock(t *testing.T) {
 	before, _ := kernelBootTime()
 	got := BootTime()
 	after, _ := kernelBootTime()

@@ -31,11 +31,13 @@ type FetchOptions struct {
 	// IdleInterval is how often a stream without new records delivers an empty batch. The batch may come up
 	// to MaxWait later. Default and minimum: 3 s.
 	IdleInterval time.Duration
-	// PollInterval is the shortest time between two long polls of a broker. It saves CPU time, and delays new
-	// records by up to that long. Streams that are catching up do not wait, and HighWatermark ends the wait. Default: none.
+	// PollInterval is the shortest time between two long polls of a broker. A longer interval saves CPU time, but delays new
+	// records by up to that long. It does not apply to partitions that are catching up, and a call of HighWatermark starts the
+	// next poll at once. Default: none.
 	PollInterval time.Duration
-	// BufferBytes limits the responses of all brokers that lagging streams have requested and not released (Batch.Release).
-	// A response counts for half a second at most. Recall has a separate limit of the same size. Default: no limit.
+	// BufferBytes limits the memory of fetch responses for lagging partitions, summed over all brokers. A response counts from
+	// its request until its batches are released (Batch.Release), but for at most half a second. Responses for Recall have a
+	// separate limit of the same size. Default: no limit.
 	BufferBytes int64
 }
 

@@ -26,8 +26,8 @@ type ProducerOptions struct {
 	Options
 	// Compression is none (the default), gzip, snappy, lz4 or zstd.
 	Compression string
-	// Linger is the longest that a small batch for an idle partition waits for more records. The batch waits only while its
-	// broker has an unanswered request.
+	// Linger is the longest that a small batch waits for more records when its partition has nothing in flight. The batch
+	// waits only while another request to the same broker is unanswered.
 	Linger time.Duration
 	// MaxBatchBytes (default 900,000) and MaxBatchRecords (default 20,000) limit a batch. A
 	// larger record is sent alone, because the broker's limit applies after compression.
@@ -85,6 +85,6 @@ func (p *Producer) Troubles() []forward.Trouble { return (*produce.Producer)(p).
 // Throttled reports whether a quota is the only reason why records for a topic are unacknowledged.
 func (p *Producer) Throttled(topic string) bool { return (*produce.Producer)(p).Throttled(topic) }
 
-// Close rejects new records and waits until the others are acknowledged or ctx ends. Records
-// then in flight are reported as uncertain, unsent ones as failed. Close is idempotent.
+// Close rejects new records, and waits until the accepted ones are acknowledged or ctx ends. If ctx ends first, records in
+// flight are reported as uncertain, and unsent ones as failed. Close is idempotent.
 func (p *Producer) Close(ctx context.Context) error { return (*produce.Producer)(p).Close(ctx) }

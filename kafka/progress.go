@@ -18,8 +18,9 @@ type ProgressOptions struct {
 	DefaultTopic string
 }
 
-// ProgressLog reads and writes a group's progress topic on connections of its own. It is safe for concurrent use,
-// and does no background work. Test its errors for ErrForbidden and ErrUnknownTopic with errors.Is.
+// ProgressLog reads and writes a group's progress topic, which stores the completed offsets that do not fit into an offset
+// commit. It has its own connections, is safe for concurrent use, and does no background work. Test its errors for
+// ErrForbidden and ErrUnknownTopic with errors.Is.
 type ProgressLog progresslog.Log
 
 var _ offset.ProgressLog = (*ProgressLog)(nil)

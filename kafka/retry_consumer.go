@@ -38,8 +38,8 @@ type RetryConsumerOptions struct {
 	// RebalanceDrain is how long a rebalance waits for running handlers. A slower handler keeps running,
 	// and a new owner of its partition handles the record again. Default: 5 s.
 	RebalanceDrain time.Duration
-	// TransactionalID is the transactional id under ExactlyOnce. It must be unique to the process and stable
-	// across restarts. Default: the group id plus InstanceID, or plus a random suffix.
+	// TransactionalID is the transactional id that is used if ExactlyOnce is set. It must be unique to the process and stable
+	// across restarts. Default: <group id>-<InstanceID>, or <group id>-<random text> if there is no InstanceID.
 	TransactionalID string
 	// HangingAfter is how long an open transaction may block a partition before Stalled reports it. Default: DefaultHangingAfter.
 	HangingAfter time.Duration

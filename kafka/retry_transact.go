@@ -46,7 +46,8 @@ func transactError(ctx context.Context, err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, ErrInDoubt) && ctx.Err() == nil:
-		// While ctx is live, ErrInDoubt means that the producer was fenced or closed. Neither can be undone, so the error is fatal.
+		// The caller did not cancel, so the commit's outcome is unknown because the producer was fenced or closed. The
+		// producer cannot recover from either, so the error is fatal.
 		return fmt.Errorf("%w: %w: %w", retry.ErrUncertain, retry.ErrFatal, err)
 	case errors.Is(err, ErrInDoubt):
 		return fmt.Errorf("%w: %w", retry.ErrUncertain, err)

@@ -21,7 +21,7 @@ import (
 
 // A transactor that was fenced during a commit accepts no more calls, so its error must be fatal. With ErrUncertain alone,
 // the consumer would wait forever and still look healthy.
-func TestFencedTransactorIsFatal(t *testing.T) {
+func TestFencedTransactorGivesFatalError(t *testing.T) {
 	inDoubt := fmt.Errorf("%w: fenced", ErrInDoubt)
 	err := transactError(t.Context(), inDoubt)
 	require.ErrorIs(t, err, retry.ErrUncertain)

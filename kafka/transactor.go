@@ -99,10 +99,14 @@ func NewTransactor(o TransactorOptions, log *zap.Logger, reg prometheus.Register
 // bytes must not be changed afterwards. If the transaction commits, a Tag of type *delay.Position holds its record's
 // position, or zero if the broker gave none.
 //
-// Any error except ErrInDoubt means that nothing was committed. Its forward.Class says when a retry can succeed: Transient
-// at any time, UnknownTopic and NotAuthorized after an operator's fix, Fatal with a new Transactor, TooLarge and Rejected
-// never (see RecordError). Offsets that can never be committed give scheduler.ErrFenced, ErrGone or ErrMetadataTooLarge
-// instead.
+// Any error except ErrInDoubt means that nothing was committed. The error's forward.Class says when a retry can succeed:
+//
+//   - Transient: at any time.
+//   - UnknownTopic, NotAuthorized: after an operator's fix.
+//   - Fatal: with a new Transactor.
+//   - TooLarge, Rejected: never (see RecordError).
+//
+// Offsets that can never be committed give scheduler.ErrFenced, ErrGone or ErrMetadataTooLarge instead.
 //
 // If ctx ends before the commit is requested, the error is its cause. If ctx ends after that, the error is ErrInDoubt.
 func (t *Transactor) Transact(ctx context.Context, records []delay.Outgoing, offsets GroupOffsets) error {
@@ -113,8 +117,9 @@ func (t *Transactor) Transact(ctx context.Context, records []delay.Outgoing, off
 	return err
 }
 
-// Own takes over the transactional id: it waits until earlier owners are fenced and their transaction has ended.
-// Afterwards a group's offsets are stable, provided that only this id commits them. Errors are as for Transact.
+// Own takes over the transactional id: it waits until earlier owners are fenced and their transaction has ended. Afterwards no
+// offset commit of an earlier owner is still pending, so a group's offsets are final if only this id commits them. Errors are
+// as for Transact.
 func (t *Transactor) Own(ctx context.Context) error { return (*produce.Transactor)(t).Own(ctx) }
 
 // Close rejects new calls and waits for running ones. When ctx ends it aborts the transaction, within a

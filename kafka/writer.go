@@ -40,7 +40,7 @@ type Written struct {
 // Results.
 type Writer struct {
 	topic    string
-	drain    time.Duration // how long Finish waits; allows for one timeout and a resend
+	drain    time.Duration // how long Finish waits; long enough for one request timeout and a resend
 	producer *produce.Producer
 	slots    chan struct{}        // a semaphore with one token for each record in flight
 	acked    chan *produce.Result // has the capacity of slots, so the producer never blocks on reporting a result

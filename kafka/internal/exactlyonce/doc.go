@@ -1,13 +1,13 @@
 // Package exactlyonce forwards records and commits offsets in transactions. It connects a group's sessions to
 // a pool of transactional ids (docs/internals/adr/0013-exactly-once.md).
 //
-// A Producer lives as long as the process. For each generation it makes a session, whose goroutine begins one
-// transaction for all waiting calls, while the previous transaction may still be running.
+// A Producer lives as long as the process, and makes a session for each group generation. The session's goroutine combines all
+// waiting Transact calls into one transaction, which may begin while the previous one is still running.
 //
-// The transactional ids of a session are <prefix><seat>-<n>, where the seat is the member's position in the
-// group's member list. The number of ids is therefore bounded by the size of the group, and the member that
-// takes a seat ends the transactions that its last holder left open.
+// A member's "seat" is its position in the group's sorted member list. Its transactional ids are <prefix><seat>-<n>, so the
+// number of ids is bounded by the size of the group. A member that takes over a seat ends the transactions that the seat's
+// previous holder left open.
 //
-// Safety does not depend on the ids: the group coordinator checks each transaction's generation. Two members
-// that claim one seat only fence each other, and then read the member list again.
+// Correctness does not depend on the seats, because the group coordinator checks each transaction's generation. If two members
+// use the same seat, they merely fence each other's producers, and then read the member list again.
 package exactlyonce

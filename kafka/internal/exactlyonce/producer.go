@@ -79,7 +79,7 @@ func (p *Producer) Err() error {
 	return nil
 }
 
-// Produce probes a target topic: it writes the records in a transaction that is always aborted.
+// Produce tests whether a target topic accepts records, by writing them in a transaction that is always aborted.
 func (p *Producer) Produce(topic string, records []delay.Outgoing) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -119,14 +119,15 @@ func (p *Producer) probe() {
 	}
 	rest := forward.Ack{Err: aborted}
 	if err != nil {
-		// The probe did not run, so report a Transient error. For a probe, the usual Aborted would mean that the target has recovered.
+		// The test write did not run, so report a Transient error. The forwarder would take Aborted to mean that the topic
+		// accepted the records and has recovered.
 		rest.Err = &forward.Error{Class: forward.Transient, Err: fmt.Errorf("probe the target: %w", err)}
 	}
 	p.report(records, refusals, rest)
 }
 
-// report tells the forwarder the outcome of each record: its own error if it was rejected, and otherwise the outcome in "rest".
-// Rejections go first, so that the forwarder parks a failing lane before it resends any of that lane's other records.
+// report tells the forwarder the outcome of each record: refusals[i] if record i was rejected, and otherwise rest. Rejections
+// are reported first, so that the forwarder stops sending to a failing topic before it resends that topic's other records.
 func (p *Producer) report(records []delay.Outgoing, refusals []*forward.Error, rest forward.Ack) {
 	buffer := ackBuffers.Get().(*[ackChunk]forward.Ack)
 	defer ackBuffers.Put(buffer)

@@ -75,8 +75,9 @@ func (s *session) leaveSeat() {
 	}
 }
 
-// vacated returns the seats that became empty when the group shrank. The caller ends their open transactions.
-// Only one member does so: the first that was also in the previous generation, and so knows the old size. The others get nil.
+// vacated returns the positions in the member list (seats) that no longer exist because the group shrank. The caller ends the
+// open transactions of those seats' transactional ids.
+// Only one member gets a result: the first one that was also in the previous generation, and so knows the group's old size.
 func vacated(before, now []string, member string) (seats []int) {
 	first := slices.IndexFunc(now, func(id string) bool { return slices.Contains(before, id) })
 	if first < 0 || now[first] != member {

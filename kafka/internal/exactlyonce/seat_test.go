@@ -28,7 +28,7 @@ func TestStartAbortsTxnLeftByKilledProcess(t *testing.T) {
 	})
 }
 
-func TestDepartedMembersTxnsAreEnded(t *testing.T) {
+func TestOpenTxnsAreEndedWhenGroupShrinks(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		w := newWorld(t, b, 2)
@@ -50,7 +50,7 @@ func TestOnlyOneMemberEndsTxnsOfDepartedMembers(t *testing.T) {
 	require.Empty(t, vacated(now, before, "c"))
 }
 
-func TestReplacedMembersReuseTransactionalIDs(t *testing.T) {
+func TestNewMembersReuseOldTransactionalIDs(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	w := newWorld(t, b, 2)
@@ -125,7 +125,7 @@ func TestTxnTimeoutErrorNamesSetting(t *testing.T) {
 	})
 }
 
-func TestRevokedTxnACLIsNotReportedAsTargetError(t *testing.T) {
+func TestRevokedTxnACLIsNotBlamedOnTopic(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	w := newWorld(t, b, 1)
@@ -150,7 +150,7 @@ func TestRevokedTxnACLIsNotReportedAsTargetError(t *testing.T) {
 	w.requireVisible(w.out, "a")
 }
 
-func TestBlockedTxnIDIsSkipped(t *testing.T) {
+func TestStuckTransactionalIDIsSkipped(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	w := newWorld(t, b, 1)

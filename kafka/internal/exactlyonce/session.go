@@ -26,9 +26,9 @@ const (
 	// maxOpen is how many transactions run at once. With two, one writes records while the other waits for
 	// its coordinator.
 	maxOpen = 2
-	// largeTxn is the number of records in running transactions from which the next transaction is delayed, so that it grows.
-	// It then starts once the queue holds as many records as the running transactions do, or enoughRecords.
-	// Small transactions are wasteful: each costs a batch and a marker in every target partition.
+	// largeTxn is the number of records in running transactions from which the next transaction waits to collect more records.
+	// It waits until as many records are queued as are being written, or until enoughRecords are. Larger transactions are more
+	// efficient, because each one costs a batch and a marker in every target partition.
 	largeTxn      = 2048
 	enoughRecords = 14_000
 	// endGrace is how long End waits for the transactions in progress. It then cancels them, which leaves the outcome of a
@@ -47,7 +47,7 @@ type session struct {
 	pool     *produce.Pool
 	seat     int
 	seatedAt time.Time
-	backoff  time.Duration // wait before the transactional ids are taken over again
+	backoff  time.Duration // pause before taking the transactional ids back after they were fenced
 
 	ctx    context.Context //nolint:containedctx // End cancels it
 	cancel context.CancelFunc
@@ -98,8 +98,8 @@ func (p *Producer) Begin(ctx context.Context, m group.Membership) group.Transact
 // ID implements scheduler.Session.
 func (s *session) ID() string { return s.member.ID() }
 
-// Commit implements scheduler.Session. Although there are no records, it commits the offsets in a transaction.
-// A plain OffsetCommit that arrived late could overwrite the offset of a newer transaction.
+// Commit implements scheduler.Session. It commits the offsets in a transaction, although there are no records. A plain
+// OffsetCommit is not safe here: if it arrived late, it could overwrite the offset of a newer transaction.
 func (s *session) Commit(commits []scheduler.Commit) {
 	for _, c := range commits {
 		s.Transact(c, nil)
@@ -200,7 +200,7 @@ func (s *session) begin(oldest time.Time) (*produce.Txn, error) {
 	if s.member.Lost() {
 		return nil, scheduler.ErrFenced
 	}
-	// A Transact call is retried for the duration Budget. Wait for what the oldest call has left of that, but at least Budget/2.
+	// Limit the wait to the retry time (Budget) that the oldest Transact call has left, but allow at least half of Budget.
 	ctx, cancel := context.WithTimeout(s.ctx, max(s.member.Budget-time.Since(oldest), s.member.Budget/2))
 	defer cancel()
 	if err := s.takeSeat(ctx); err != nil {
@@ -214,7 +214,7 @@ func (s *session) take() (calls []*call) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.member.Lost() {
-		return nil // Begin nothing more: the previous transaction's outcome may be unknown.
+		return nil // The session is over, so take no calls: an earlier transaction's outcome may be unknown.
 	}
 	s.queue = slices.DeleteFunc(s.queue, func(c *call) bool {
 		if s.taken[c.partition()] {

@@ -85,7 +85,7 @@ func TestRejectedRecordFailsOnlyItsTransactCall(t *testing.T) {
 	})
 }
 
-func TestTargetProbeRecordsAreNeverCommitted(t *testing.T) {
+func TestTrialWriteToTopicIsNeverCommitted(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		w := newWorld(t, b, 1)
@@ -100,7 +100,7 @@ func TestTargetProbeRecordsAreNeverCommitted(t *testing.T) {
 	})
 }
 
-func TestStalledTargetFailsOnlyCallsThatWriteToIt(t *testing.T) {
+func TestHungTopicFailsOnlyItsOwnTransactCalls(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	w := newWorld(t, b, 2)
@@ -154,7 +154,7 @@ func TestRetriedTxnRequestBumpsProducerEpoch(t *testing.T) {
 	}
 }
 
-func TestInDoubtCommitCausesRejoin(t *testing.T) {
+func TestUnknownCommitOutcomeCausesRejoin(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	w := newWorld(t, b, 1)
@@ -189,7 +189,7 @@ func TestEndTxnIsRetriedPastProducerTimeout(t *testing.T) {
 	require.Equal(t, 1, assigns)
 }
 
-func TestRejoinEndsOpenTxnFirst(t *testing.T) {
+func TestOpenTxnIsAbortedBeforeNewAssignment(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	w := newWorld(t, b, 1)

@@ -34,7 +34,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 type batch struct {
 	raw         []byte // including the header
-	first, last int64  // offsets; compaction may have removed some
+	first, last int64  // first and last offset; compaction may have removed records in this range
 	epoch       int32  // leader epoch in which the batch was written
 	attributes  uint16
 	firstTime   int64 // ms

@@ -39,8 +39,9 @@ func (s *decodePool) put(used *decodeBuffer) {
 	s.free.Put(used)
 }
 
-// sharedData counts references to a partition's bytes in a fetch response: one for the stream, and one for each delivered batch.
-// At zero the bytes can be reused. If a batch is never released, the garbage collector frees the bytes.
+// sharedData counts the references to one partition's bytes in a fetch response: one for the stream, and one for each
+// delivered batch. When the count reaches zero, the bytes can be reused. A batch that is never released only prevents the
+// reuse; the garbage collector still frees the bytes.
 type sharedData struct {
 	part *partitionData
 	refs atomic.Int32
@@ -71,7 +72,8 @@ func (l *sharedData) batch(s *decodePool, used *decodeBuffer, records []delay.Re
 	}}
 }
 
-// CopyRecords copies records out of the responses that they alias, into one buffer.
+// CopyRecords returns a deep copy of the records, which no longer points into any fetch response. All bytes share one new
+// buffer.
 func CopyRecords(records []delay.Record) []delay.Record {
 	if len(records) == 0 {
 		return records

@@ -19,9 +19,9 @@ var errWithheld = errors.New("the broker returned no records although the log ha
 
 // newFetchRequest returns a fetch request that waits up to maxWait for new records.
 //
-// If maxWait is zero, the request gets MinBytes 0 and a long MaxWaitTime; the broker still answers without waiting for new records.
-// A short MaxWaitTime is unsafe: Kafka 3.7 cancels a read from tiered storage after that time (KIP-1018), and one cancelled read
-// can leave the segment unreadable on that broker.
+// If maxWait is zero, the request gets MinBytes 0, which makes the broker answer without waiting for new records. MaxWaitTime
+// is still set high, because Kafka 3.7 cancels a read from tiered storage after that time (KIP-1018). One cancelled read can
+// leave the segment unreadable on that broker.
 func newFetchRequest(isolation sarama.IsolationLevel, maxWait time.Duration, maxBytes int32) *sarama.FetchRequest {
 	minBytes := int32(1)
 	if maxWait == 0 {
@@ -92,15 +92,15 @@ func (p *partitionData) withLimit(limit int64) *partitionData {
 	return p
 }
 
-// release lets the response's buffer be reused. The records and everything that aliases them become invalid.
-// p may be nil.
+// release gives up this partition's share of the response buffer, so that the buffer can be reused. Records decoded from it
+// must not be used afterwards. p may be nil.
 func (p *partitionData) release() {
 	if p != nil {
 		p.buffer.release()
 	}
 }
 
-// onRelease arranges for released to be called when no partition uses the response any more. f may be nil.
+// onRelease registers a callback for when every partition has released its data in this response. The receiver may be nil.
 func (f *response) onRelease(released func()) {
 	if f == nil || f.buffer == nil || len(f.buffer.records) == 0 {
 		released()

@@ -15,7 +15,7 @@ import (
 type page struct {
 	records []delay.Record
 	next    int64
-	scanned int   // records seen, including filtered ones
+	scanned int   // number of records seen, including those that the offset filter dropped
 	epoch   int32 // leader epoch of the last batch, or -1
 	// err is why the batch at offset page.next cannot be decoded. The records before that batch are valid.
 	err error
@@ -46,7 +46,7 @@ func decodeInto(s *decodeBuffer, topic string, partition int32, from int64, p *p
 	d.next, d.limit = from, cmp.Or(p.limit, connection.DefaultMaxDecompressedBatch)
 	for _, set := range p.RecordsSet {
 		if set.MsgSet == nil {
-			break // A batch in the current format: the next fetch starts with it.
+			break // The rest is in the current record format, and is left to the next fetch.
 		}
 		d.messageSet(set.MsgSet)
 	}
@@ -126,7 +126,8 @@ func (d *decoder) appendRecords(b *batch) error {
 		if ok && (r.offset < at || d.wanted != nil && !d.wanted(r.offset, r.offset)) {
 			continue
 		}
-		// Under LogAppendTime, every record takes the batch's timestamp. The record's timestamp delta is the producer's, so ignore it.
+		// Under LogAppendTime, every record takes the batch's timestamp. The record's own timestamp delta still holds the
+		// producer's time, so it is used only under CreateTime.
 		rec := delay.Record{Topic: d.topic, Partition: d.partition, Offset: r.offset, Timestamp: b.maxTime, AppendTime: true}
 		if !b.is(appendTime) {
 			rec.Timestamp, rec.AppendTime = b.firstTime+r.timeDelta, false

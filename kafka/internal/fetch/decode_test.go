@@ -86,7 +86,7 @@ func TestDecodeKeepsMissingTimestampAsMinusOne(t *testing.T) {
 	require.Equal(t, int64(1000), p.records[1].Timestamp, "counted from the batch's -1")
 }
 
-func TestDecodeTellsNullFromEmpty(t *testing.T) {
+func TestDecodeDistinguishesNullFromEmpty(t *testing.T) {
 	records := [][]byte{
 		{0, 0, 0, 1, 1, 0}, // null key, null value, no headers
 		{0, 0, 2, 0, 2, 'v', 4, 2, 'a', 1, 2, 'b', 0}, // empty key, headers with null and empty values

@@ -9,8 +9,8 @@ const (
 	smallPart = 16 << 10
 )
 
-// decoders is a semaphore that limits how many streams decode at a time. That leaves CPU for the goroutines that process the records,
-// so decoded records do not pile up. A stream never blocks while it holds the semaphore.
+// decoders is a semaphore that limits how many partitions are decoded at the same time. The limit leaves CPU for the
+// goroutines that process the records, so that decoded records do not pile up. Its holder must not block.
 type decoders chan struct{}
 
 func newDecoders() decoders { return make(decoders, min(runtime.GOMAXPROCS(0), maxDecoders)) }

@@ -27,8 +27,9 @@ const (
 	codecZSTD
 )
 
-// singlePass is the largest output that is decompressed in one pass. A larger batch is decompressed twice, first only to measure it,
-// so that its buffer has the exact size and a batch over the limit gets no buffer.
+// singlePass is the largest decompressed size, in bytes, that is handled in one pass. A larger batch is decompressed twice,
+// the first time only to measure it. That way its buffer gets the exact size, and nothing large is allocated for a batch over
+// the size limit.
 const singlePass = 12 << 20
 
 // zstdWindow is the largest window that zstd's standard levels use.
@@ -130,7 +131,8 @@ func decompressStream(codec string, r io.Reader, rewind func() error, limit int6
 // xerialMagic starts Java's snappy framing. Eight version bytes and length-prefixed blocks follow.
 var xerialMagic = []byte("\x82SNAPPY\x00")
 
-// decompressSnappy decompresses a Snappy batch into a buffer of the exact size, because spare capacity adds up over many partitions.
+// decompressSnappy decompresses a Snappy batch. It allocates the exact size, because unused capacity would add up over many
+// partitions.
 func decompressSnappy(compressed []byte, limit int64) ([]byte, error) {
 	size, err := snappySize(compressed)
 	if err == nil && int64(size) > limit {

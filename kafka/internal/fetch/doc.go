@@ -4,31 +4,37 @@
 //
 // # Goroutines
 //
-// Each stream has a goroutine that owns its position and backoff. It fetches again only after its
-// batch is received, so an unread channel is the back-pressure. One goroutine looks up leaders.
-// Each broker (node) has three pollers with a connection each, so that none delays the others:
+// A stream reads one partition, on a goroutine that owns its position and backoff. It fetches again only after its last batch
+// has been received from its channel, which gives back-pressure. One goroutine looks up leaders. Each broker (node) has three
+// pollers, each with its own connection, so that none delays the others:
 //
 //	tail     long polls for partitions at the end of their log
 //	quick    immediate fetches for partitions that lag
 //	refetch  offset ranges whose payloads the scheduler evicted (metric label "past")
 //
-// A fourth connection, opened when first needed, requests high watermarks for the read barrier.
-// While no partition changes, the tail poller uses a fetch session and no stream wakes up.
+// A fourth connection, opened when first needed, requests high watermarks. The scheduler reads up to the high watermark before
+// it sends a record that may have been cancelled.
+//
+// While no partition changes, the tail poller uses an incremental fetch session and no stream wakes up.
 //
 // # Memory
 //
-// The interceptor takes the raw records out of a response before sarama decodes it. The stream
-// decodes them a page at a time, and only a few streams decode at once. Records alias the response,
-// so one retained slice pins all of it.
-// The buffer is reused when every page is released. A batch that waits for its receiver is copied.
-// The quick pollers of all brokers send no request while their unreleased responses fill Options.BufferBytes; nor do the refetch pollers.
+// The interceptor takes the raw records out of a response before sarama decodes it. Each stream decodes its records in steps
+// of limited size (pages), and only a few streams decode at once.
+//
+// Decoded records point into the response's buffer, so one retained record keeps the whole buffer in memory. The buffer is
+// reused once every batch from it is released. If a batch waits long for its receiver, its records are copied, which frees the
+// buffer.
+//
+// The quick pollers of all brokers share a limit, Options.BufferBytes, on responses that are not released yet, and send no
+// request while it is reached. The refetch pollers share a second limit of the same size.
 //
 // # Truncation
 //
-// After an unclean election, or a restart that lost the last writes, new records reuse offsets that
-// were already read. No fetch error says so, but they have a later leader epoch (KIP-320). A stream
-// therefore fetches the batch before its furthest position again when it starts, reconnects or meets
-// a new epoch. If that batch has a later epoch, a binary search finds the truncation point.
+// After an unclean election, or a restart that lost the last writes, new records reuse offsets that were already read. No
+// fetch error says so, but the new records have a later leader epoch (KIP-320). A stream therefore fetches the last batch that
+// it has read again whenever it starts, reconnects or sees a new epoch. If that batch now has a later epoch than before, the
+// log was truncated, and a binary search finds where.
 //
 // Fetch v11 identifies topics by name, and a stream checks the topic id only when it looks up the
 // leader. It can miss a topic recreated between two fetches; the commit's topic id check catches that.

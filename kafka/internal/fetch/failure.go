@@ -52,7 +52,8 @@ func (t *failure) clearUnreported() {
 	}
 }
 
-// clear resets the state after a fetch failure. It returns true if the failure was reported, in which case the recovery must be too.
+// clear forgets a stream's fetch failures. It returns true if the stream's reader was told of one, and so must be told of the
+// recovery.
 func (t *failure) clear() bool {
 	reported := t.reported != ""
 	*t = failure{}
@@ -170,8 +171,8 @@ func causeOf(err error) string {
 	return "connection"
 }
 
-// oversizeBackoff is the wait before a batch over the decompression limit is fetched again. Each
-// attempt decompresses up to the limit, and can only succeed if the batch was deleted.
+// oversizeBackoff is the wait before a batch that exceeds the decompression limit is fetched again. It is long, because each
+// attempt is expensive, and fails again unless Kafka has deleted the batch meanwhile.
 const oversizeBackoff = 30 * time.Second
 
 // handleOversize reports a batch over the decompression limit at once, because the error is not transient. It

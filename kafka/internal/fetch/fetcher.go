@@ -69,7 +69,8 @@ type Fetcher struct {
 
 	buffers  decodePool
 	decoders decoders
-	// Refetches have a limit of their own, because their records are due soon and must not wait for slow readers.
+	// quickLimit bounds the memory of fetch responses for lagging partitions, and refetchLimit that for records that are read
+	// again. The limits are separate, because records that are read again are due soon and must not wait for a slow reader.
 	quickLimit, refetchLimit *responseLimit
 
 	mu     sync.Mutex // guards the fields below

@@ -129,7 +129,7 @@ func TestLaggingPartitionDoesNotWaitForLongPoll(t *testing.T) {
 	})
 }
 
-func TestUnreadStreamDoesNotBlockOthers(t *testing.T) {
+func TestSlowReaderDoesNotBlockOtherPartitions(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)
 		b.CreateTopic(topic, 2, nil)
@@ -167,7 +167,7 @@ func TestUnreadBatchIsCopiedOutOfResponseBuffer(t *testing.T) {
 	require.Nil(t, got.Records[1].Value)
 }
 
-func TestFetchReadsBatchAbovePartitionLimit(t *testing.T) {
+func TestFetchReadsBatchLargerThanFetchSize(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)
 		b.CreateTopic(topic, 3, nil)
@@ -252,7 +252,7 @@ func TestFetchDecompressesResponseInSmallSteps(t *testing.T) {
 	})
 }
 
-func TestIdleStreamRateLimitsEmptyBatches(t *testing.T) {
+func TestIdlePartitionSendsFewEmptyBatches(t *testing.T) {
 	t.Parallel()
 	fake := testkafka.Fake(t, kfake.SeedTopics(1, "orders-delay"))
 	f := startFetcher(t, fake, func(o *Options) { o.MaxWait = 20 * time.Millisecond })
@@ -301,7 +301,7 @@ func TestCloseDoesNotWaitForHungBroker(t *testing.T) {
 	}
 }
 
-func TestPollIntervalSpacesLongPolls(t *testing.T) {
+func TestPollIntervalLimitsLongPollRate(t *testing.T) {
 	const interval, n = 100 * time.Millisecond, 6
 	b, topic := testkafka.Fake(t), testkafka.UniqueName(t)
 	b.CreateTopic(topic, 1, nil)
@@ -317,7 +317,7 @@ func TestPollIntervalSpacesLongPolls(t *testing.T) {
 	require.GreaterOrEqual(t, time.Since(began), (n-1)*interval)
 }
 
-func TestHighWatermarkEndsThePollInterval(t *testing.T) {
+func TestHighWatermarkCallTriggersImmediatePoll(t *testing.T) {
 	b, topic := testkafka.Fake(t), testkafka.UniqueName(t)
 	b.CreateTopic(topic, 1, nil)
 	f := startFetcher(t, b, func(o *Options) { o.PollInterval = time.Hour })

@@ -18,7 +18,7 @@ type openTxn struct {
 	since     time.Time // when the open transaction was first seen; zero if there is none
 	known     bool      // the producer id was looked up
 	producer  int64     // -1: unknown
-	timestamp int64     // timestamp of its first batch; 0: unknown
+	timestamp int64     // timestamp of the transaction's first batch; 0: unknown
 }
 
 func (h *openTxn) observe(p *partitionData, now time.Time) {

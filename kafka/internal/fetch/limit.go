@@ -8,19 +8,20 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// countedFor is how long a response counts against the limit at most. So neither a hung broker nor a reader that keeps a batch
-// stops the other partitions. It is longer than copyAfter.
+// countedFor is the longest that a fetch response counts against a responseLimit. Without this expiry, a hung broker or a
+// reader that never releases a batch would stop the fetches of all other partitions. It is longer than copyAfter, the time
+// after which a batch that nobody has received frees its response.
 const countedFor = 500 * time.Millisecond
 
-// responseLimit bounds the fetch responses of all brokers that are requested and not released yet. Without it, the pollers could
-// fetch a response for every lagging partition before the first is processed.
+// responseLimit limits the total bytes of fetch responses, across all brokers, from the request until the response is
+// released. Without it, a response for every lagging partition could pile up in memory before the first one is processed.
 type responseLimit struct {
 	bytes  int64
 	free   *semaphore.Weighted
 	expiry time.Duration
 }
 
-// newResponseLimit returns nil for no limit.
+// newResponseLimit returns a limit of the given number of bytes, or nil (no limit) if bytes is not positive.
 func newResponseLimit(bytes int64) *responseLimit {
 	if bytes <= 0 {
 		return nil
@@ -28,7 +29,8 @@ func newResponseLimit(bytes int64) *responseLimit {
 	return &responseLimit{bytes: bytes, free: semaphore.NewWeighted(bytes), expiry: countedFor}
 }
 
-// acquire waits until a response of the given size fits, or ctx ends. The function that it returns may be called repeatedly.
+// acquire waits until a response of the given size fits within the limit, or ctx ends. The returned function gives the bytes
+// back; calling it more than once is harmless.
 func (l *responseLimit) acquire(ctx context.Context, bytes int64) (release func()) {
 	if bytes = min(bytes, l.bytes); l.free.Acquire(ctx, bytes) != nil {
 		return func() {}

@@ -12,7 +12,7 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-func TestResponseCountsUntilItIsReleasedOrExpires(t *testing.T) {
+func TestResponseLimitIsFreedOnReleaseOrExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, began := newResponseLimit(10), time.Now()
 		first := l.acquire(t.Context(), 6)
@@ -31,7 +31,7 @@ func TestResponseCountsUntilItIsReleasedOrExpires(t *testing.T) {
 }
 
 // A response that nobody releases would hold up other streams until it expires.
-func TestEveryWayOfReadingReleasesItsResponse(t *testing.T) {
+func TestStreamsDoNotLeakResponseMemory(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)
 		b.CreateTopic(topic, 2, nil)

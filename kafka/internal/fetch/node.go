@@ -16,11 +16,12 @@ const (
 	// shortWait is the MaxWaitTime of a long poll when another partition is expected to need a fetch soon.
 	// That partition cannot be added to a request in flight, so it has to wait until the poll returns.
 	shortWait = 25 * time.Millisecond
-	// joinWait is how long the next long poll is held back, so that partitions that just got records can be included in it.
-	// Their streams normally ask for more within microseconds, unless the consumer of the stream is busy.
+	// joinWait is how long the next long poll is delayed, so that partitions that just got records can be part of it. Such a
+	// partition normally asks for more records within microseconds, unless its reader is busy.
 	joinWait = 2 * time.Millisecond
-	// rejoinWindow is how long a partition that just got records is expected to ask for more. Until it does, the broker's long polls
-	// are kept short, so that it can join one soon. Without this limit, one slow reader would keep all polls short.
+	// rejoinWindow is how long the broker's long polls are kept short for a partition that just got records and has not asked
+	// for more yet. Short polls let that partition join the next one soon. The time is limited, so that a slow reader does not
+	// keep all polls short.
 	rejoinWindow = 500 * time.Millisecond
 	// statusInterval is the shortest interval at which an idle stream sends an empty batch to report the log's start and end.
 	statusInterval = 3 * time.Second
@@ -59,7 +60,7 @@ type partitionRequest struct {
 
 type result struct {
 	part *partitionData
-	err  error // no usable response
+	err  error // set if there is no usable response
 }
 
 // node fetches from one broker, using three pollers that have a connection each: tail sends long polls, quick serves partitions
@@ -75,7 +76,7 @@ type node struct {
 	queryConn  chan *Conn // holds the connection for one-off requests while it is unused
 
 	mu        sync.Mutex                      // guards the fields below and the pollers' waiting, sent and overdue
-	rejoining map[*partitionRequest]time.Time // partitions that just got records and will long-poll again
+	rejoining map[*partitionRequest]time.Time // when each partition that is expected back in the long poll left it
 }
 
 func newNode(o Options, conf *sarama.Config, addr string, m *metrics, throttling *connection.Throttling) *node {

@@ -27,14 +27,15 @@ type poller struct {
 	conn    *Conn
 	metrics *metrics
 	wake    chan struct{}
-	hurry   chan struct{} // ends the pause between two long polls
+	hurry   chan struct{} // a signal here ends the Options.PollInterval pause between two long polls
 	maxWait time.Duration
-	limit   *responseLimit // shared with the pollers of the same name for other brokers
-	// shrink is how many times the fetch size limits have been halved after timeouts. A fetch of the same size might time out again.
+	limit   *responseLimit // memory limit, shared with the same kind of poller of every broker; nil: none
+	// shrink is how many times the fetch size limits are currently halved. Each timeout halves them, because a fetch of the
+	// same size might time out again, and each success doubles them.
 	shrink  int
 	session fetchSession
-	// lateAt is when the broker last answered a fetch that was already overdue.
-	// Streams that have delivered nothing since then are woken, so that they can report the broker's recovery.
+	// lateAt is when the broker last answered a fetch so late that it already counted as unresponsive. Streams that have
+	// delivered nothing since then get a reply even without records, so that they can report that the broker is back.
 	lateAt time.Time
 
 	// The node's mu guards the fields below.
@@ -96,8 +97,10 @@ func (p *poller) awaitRoom(ctx context.Context, requests []*partitionRequest) (r
 	for _, w := range requests {
 		bytes += int64(w.bytes)
 	}
-	p.setSent(time.Time{})                                                        // The wait must not make the broker seem unresponsive.
-	release = p.limit.acquire(ctx, max(bytes, int64(p.node.opts.PartitionBytes))) // The first batch is returned whole.
+	// Stop the request's clock while waiting for memory, or the broker would seem unresponsive.
+	p.setSent(time.Time{})
+	// Reserve at least PartitionBytes, because the broker returns the first batch whole even for a smaller request.
+	release = p.limit.acquire(ctx, max(bytes, int64(p.node.opts.PartitionBytes)))
 	p.setSent(time.Now())
 	return release
 }
@@ -275,8 +278,9 @@ func (p *poller) unchanged(w *partitionRequest, part *partitionData, resp *respo
 		// A partition that the response omits is unchanged if the response is incremental, or is empty because of throttling.
 		return resp.incremental || resp.ThrottleTime > 0
 	}
-	// An idle stream reports its log's start and end once per IdleInterval. Let it do so early, which saves a full fetch later.
-	// During an open transaction it reports more often, so that a hanging transaction is noticed.
+	// An idle stream must report its log's start and end offsets once per IdleInterval. If this response has them, pass them
+	// on after half that time already, so that no extra full fetch is needed for them later. While a transaction is open, pass
+	// them on more often, so that a hanging transaction is noticed.
 	interval := max(p.node.opts.IdleInterval/2, statusInterval)
 	if part.inTransaction() {
 		interval = statusInterval

@@ -47,7 +47,8 @@ func (f *Fetcher) Recall(topic string, partition int32, id offset.TopicID, range
 
 func (r *refetch) done() bool { return r.at == len(r.ranges) }
 
-// advance moves past the ranges that end at or below offset next. It never skips a range marked Exact, which needs its own fetch.
+// advance skips the ranges that have been read completely, now that all offsets below next are read. It stops at a range
+// marked Exact, because such a range must be read by a fetch that starts at its first offset.
 func (r *refetch) advance(next int64) {
 	for r.at < len(r.ranges) && r.ranges[r.at].Below <= next {
 		r.at++
@@ -57,8 +58,9 @@ func (r *refetch) advance(next int64) {
 	}
 }
 
-// usableEnd returns the offset below which the decoded records may be delivered. That is normally next, where decoding ended.
-// It is lower if a later range marked Exact begins before next: such a range must be read by a fetch of its own.
+// usableEnd returns the offset below which the decoded records may be delivered. Normally that is next, where decoding ended.
+// If a later range marked Exact begins before next, it is that range's first offset, because such a range must be read by a
+// fetch that starts there.
 func (r *refetch) usableEnd(next int64) int64 {
 	for i := r.at + 1; i < len(r.ranges) && r.ranges[i].From < next; i++ {
 		if r.ranges[i].Exact {

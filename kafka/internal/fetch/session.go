@@ -8,8 +8,9 @@ import (
 	"github.com/IBM/sarama"
 )
 
-// fetchSession is an incremental fetch session (KIP-227), in which requests and responses omit unchanged partitions. It is used
-// only for long polls of idle partitions, and is closed once any of them changes, because sarama cannot remove one from a session.
+// fetchSession is an incremental fetch session (KIP-227), in which requests and responses omit unchanged partitions. It is
+// used only for long polls in which every partition is idle. When one partition changes, the whole session is closed, because
+// sarama cannot remove a single partition from it.
 type fetchSession struct {
 	id, epoch int32               // id is 0 if there is no session
 	unchanged []*partitionRequest // the last fetch's partitions, if none of them changed

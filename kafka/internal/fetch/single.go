@@ -52,8 +52,8 @@ var (
 // oneBatchBytes is a fetch size so small that brokers return little more than the first batch, which they always send whole.
 const oneBatchBytes = 1 << 10
 
-// UncommittedAt reads the record at an offset, even behind an open transaction. The record aliases the
-// response. ErrNoRecord means that the log has no record there, or one that cannot be decoded.
+// UncommittedAt reads the record at an offset with read_uncommitted isolation, so an open transaction does not hide it. The
+// record points into the fetch response. ErrNoRecord means that the log has no record there, or one that cannot be decoded.
 func (c *Conn) UncommittedAt(ctx context.Context, topic string, partition int32, offset, limit int64) (delay.Record, error) {
 	part, err := c.fetchPartition(ctx, topic, partition, offset, sarama.ReadUncommitted, oneBatchBytes)
 	if err != nil {

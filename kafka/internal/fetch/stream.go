@@ -32,7 +32,7 @@ type stream struct {
 	cancel    context.CancelFunc
 
 	next       int64 // next offset to fetch
-	earliest   bool  // start at the log start, which is not known yet
+	earliest   bool  // the stream starts at the log's start offset, which is not known yet
 	start, end int64 // last known log bounds
 
 	node        *node // the leader, or nil
@@ -46,7 +46,7 @@ type stream struct {
 	lastResponse time.Time
 	failure      failure
 	openTxn      openTxn
-	beyond       bool // the last fetch was beyond the end of the log
+	beyond       bool // one check found the log shorter than what was read; a second confirms truncation
 
 	validation validation
 
@@ -160,7 +160,9 @@ func (s *stream) fetch(ctx context.Context) (result, bool) {
 		select {
 		case a := <-w.reply:
 			if errors.Is(a.err, errWithheld) {
-				s.failure.begin(asked) // Count the fetch's wait as failing time, or each periodic recheck would reset it.
+				// Count the failure from the start of the fetch. The rechecks below reset the failure time while the fetch
+				// waits, so the failure would otherwise never last long enough to be reported.
+				s.failure.begin(asked)
 			}
 			return a, true
 		case <-ctx.Done():
@@ -178,8 +180,8 @@ func (s *stream) fetch(ctx context.Context) (result, bool) {
 	}
 }
 
-// leaderChanged reports whether the partition has moved away from an unresponsive broker, and if so stops fetching from that broker.
-// In either case it sends an error to the stream's reader.
+// leaderChanged is called while the broker is unresponsive. It reports that failure to the stream's reader, and looks up the
+// partition's leader again. If the leader has changed, it stops fetching from the old broker and returns true.
 func (s *stream) leaderChanged(ctx context.Context) bool {
 	s.failure.begin(time.Now().Add(-unresponsiveAfter))
 	s.report(ctx, fmt.Errorf("broker %s: %w", s.node.addr, errUnresponsive))
@@ -252,8 +254,9 @@ func (s *stream) advance(ctx context.Context, p page, b scheduler.Batch) {
 	s.deliver(ctx, b)
 }
 
-// handleEmpty handles a fetch that returned nothing although the log has records: the response was full, or the batch is too large.
-// Each call escalates: fetch without waiting, fetch the partition alone, then (for old brokers) double the size limit.
+// handleEmpty handles a fetch that returned nothing although the log has records. Either other partitions filled the response,
+// or the batch is too large. Each call tries the next remedy: fetch without waiting, then fetch this partition alone, then
+// double the size limit (for old brokers).
 func (s *stream) handleEmpty(ctx context.Context, part *partitionData) {
 	switch {
 	case s.poll == pollTail:
@@ -278,8 +281,8 @@ func (s *stream) deliver(ctx context.Context, b scheduler.Batch) {
 	}
 }
 
-// offer sends a batch on out, and returns false if ctx ends first. If the channel "waited" fires while the send is blocked, offer
-// copies the records, so that the fetch response that they point into can be freed.
+// offer sends a batch on out, and returns false if ctx ends first. If the timer channel (waited) fires before the batch is
+// received, offer replaces the records with copies, so that the fetch response that they point into can be freed.
 func offer(ctx context.Context, out chan<- scheduler.Batch, b scheduler.Batch, waited <-chan time.Time) bool {
 	for {
 		select {

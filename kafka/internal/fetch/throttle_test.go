@@ -28,7 +28,7 @@ func throttleFirstFetch(t *testing.T, d time.Duration) *testkafka.FakeCluster {
 	return c
 }
 
-func TestThrottledFetchIsNoFailure(t *testing.T) {
+func TestThrottledFetchIsNotReportedAsError(t *testing.T) {
 	if testing.Short() {
 		t.Skip("throttles for longer than a broker may be silent")
 	}

@@ -10,14 +10,15 @@ import (
 
 // validation is a stream's state for detecting that the log was truncated below offsets that it has already read.
 type validation struct {
-	reached offset.Position // the furthest position read, also by an earlier reader
+	reached offset.Position // the furthest position read, by this stream or by the one that it resumes
 	needed  bool            // the next fetch rereads the last batch already read, to check for truncation
 	seen    int32           // the latest leader epoch that has caused a check for truncation
 	leader  int32           // the leader's current epoch, from metadata
 }
 
-// request makes the next fetch check whether the log was truncated. It does nothing if no record was read yet. The check compares
-// leader epochs. If the last offset read has no known epoch, it checks only that the log still reaches that offset.
+// request makes the next fetch check whether the log was truncated, unless no record was read yet. The check compares the
+// leader epoch of the last batch read with what the log has there now. If that epoch is unknown, it checks only that the log
+// is still long enough.
 func (v *validation) request() { v.needed = v.reached.Next > 0 }
 
 // advance records that all offsets below next were read, and the leader epoch of the last batch.
@@ -32,8 +33,8 @@ func (v *validation) later(epoch int32) bool {
 	return v.reached.Epoch.Known() && epoch > v.reached.Epoch.Number()
 }
 
-// meetsNewEpoch reports whether the log may have been truncated and rewritten.
-// The sign is a batch at or before the furthest offset read, with a newer leader epoch that has not been checked yet.
+// meetsNewEpoch reports whether a fetch response suggests that the log was truncated and rewritten. It does if a batch that
+// overlaps or directly follows the offsets already read has a newer leader epoch. Each epoch is reported once.
 func (v *validation) meetsNewEpoch(records []byte) bool {
 	for {
 		b, rest, _ := nextBatch(records) // Ignore the error: decoding reports it later.
@@ -110,8 +111,8 @@ func (s *stream) findTruncation(ctx context.Context) {
 	}
 }
 
-// epochEnd returns the first offset in [from, to) that has a newer leader epoch than the given one, or else
-// to. It is a binary search because sarama has no OffsetForLeaderEpoch request.
+// epochEnd returns the first offset in [from, to) whose leader epoch is newer than the given one, or the end of the range if
+// there is none. It uses a binary search, because sarama has no OffsetForLeaderEpoch request.
 func (n *node) epochEnd(ctx context.Context, topic string, partition, epoch int32, from, to int64) (int64, error) {
 	end := to
 	for from < to {

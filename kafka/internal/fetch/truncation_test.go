@@ -71,7 +71,7 @@ func TestResumeDetectsTruncation(t *testing.T) {
 	}
 }
 
-func TestCleanElectionIsNoTruncation(t *testing.T) {
+func TestCleanLeaderChangeIsNotSeenAsTruncation(t *testing.T) {
 	b := testkafka.Fake(t, kfake.NumBrokers(2))
 	topic := testkafka.UniqueName(t)
 	b.CreateTopic(topic, 1, nil)

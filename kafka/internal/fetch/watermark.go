@@ -55,7 +55,7 @@ func (f *Fetcher) askLeader(ctx context.Context, at connection.TopicPartition, i
 	round := n.watermarks.join(at)
 	select {
 	case <-round.done:
-		wait.Signal(n.tail.hurry) // The caller will wait for the records below the high watermark.
+		wait.Signal(n.tail.hurry) // Poll now: the caller will next wait for all records below the high watermark.
 		return connection.ListedOffset(round.response, round.err, at)
 	case <-ctx.Done():
 		return 0, context.Cause(ctx)
@@ -84,7 +84,8 @@ func newWatermarkPoller(conf *sarama.Config, addr string) *watermarkPoller {
 	return &watermarkPoller{conn: &connection.Conn{Config: conf, Addr: addr}, wake: make(chan struct{}, 1)}
 }
 
-// join adds a partition to the next ListOffsets request. Sharing the request in flight could give an outdated high watermark.
+// join adds a partition to the next ListOffsets request. It never uses the request that is already in flight, whose answer
+// could predate this call.
 func (p *watermarkPoller) join(at connection.TopicPartition) *watermarkRound {
 	p.mu.Lock()
 	defer p.mu.Unlock()

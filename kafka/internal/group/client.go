@@ -18,7 +18,8 @@ import (
 const (
 	// findCoordinatorTimeout bounds one search for the coordinator. sarama starts another if it fails.
 	findCoordinatorTimeout = 5 * time.Second
-	// missingTopicGrace is how long a join waits for a known topic that is missing from the metadata.
+	// missingTopicGrace is how long a join waits for a previously known topic to reappear in the metadata before it accepts
+	// that the topic is gone.
 	missingTopicGrace = time.Second
 	// probeEvery is how often a joining member checks that the group coordinator still accepts connections.
 	probeEvery = 2 * time.Second
@@ -42,7 +43,7 @@ type saramaClient struct {
 	attempt context.Context //nolint:containedctx // sarama.Client has no contexts; this one cancels its waits
 	cancel  context.CancelFunc
 	known   map[string]connection.TopicState
-	planned map[string]int // partition count per topic in the assignment that we computed; nil unless group leader
+	planned map[string]int // if this member is the group leader: how many partitions of each topic it assigned
 }
 
 func newSaramaClient(o connection.Options, config *sarama.Config, group string, onError func(error), moved func()) (*saramaClient, error) {
@@ -120,8 +121,9 @@ func (c *saramaClient) RefreshCoordinator(string) error {
 	return err
 }
 
-// RefreshMetadata updates the cached metadata of the topics. If no broker responds, the cached metadata stays in use.
-// It then fails only if a topic is not cached: an assignment computed without that topic would revoke all of its partitions.
+// RefreshMetadata updates the cached metadata of the topics. If no broker responds, the cached metadata stays in use. In that
+// case it fails only if a topic is not cached, because an assignment computed without that topic would revoke all of its
+// partitions.
 func (c *saramaClient) RefreshMetadata(topics ...string) error {
 	ctx, cancel := connection.WithOpenTimeout(c.attemptContext(), c.config, missingTopicGrace+2*connection.LookupTimeout, 1)
 	defer cancel()

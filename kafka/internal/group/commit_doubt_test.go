@@ -12,7 +12,7 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-func TestInDoubtCommitIsConfirmedByOffsetFetch(t *testing.T) {
+func TestTimedOutCommitIsConfirmedByOffsetFetch(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	_, s, topic := joinedMember(t, b, 1, shortLease)
@@ -70,7 +70,7 @@ func TestUnknownPartitionDoesNotBlockOtherCommits(t *testing.T) {
 
 // A coordinator that has just started may not know a topic yet. A second broker must confirm the deletion, because
 // the pending records of a deleted topic are dropped.
-func TestTopicIsDeletedOnlyIfTwoBrokersAgree(t *testing.T) {
+func TestTopicDeletionIsConfirmedByTwoBrokers(t *testing.T) {
 	b := testkafka.Fake(t, kfake.NumBrokers(2))
 	_, s, topic := joinedMember(t, b, 1)
 	b.Fault(kfake.Fault{Keys: []kmsg.Key{keyOffsetCommit}, Topic: topic, Err: kerr.UnknownTopicOrPartition})

@@ -29,9 +29,9 @@ func (c *committer) request(s *Session, batch []pendingCommit) *sarama.OffsetCom
 	return req
 }
 
-// commitTo sends a batch of commits to the coordinator. An offset commit has only the topic's name, so the
-// coordinator is first asked for the topic ids. Commits for a deleted or recreated topic are not sent, and
-// get UNKNOWN_TOPIC_OR_PARTITION.
+// commitTo sends a batch of commits to the coordinator. An offset commit names its topic but has no topic id, so commitTo
+// first asks the coordinator for the current ids. Commits for a deleted or recreated topic are not sent; the returned response
+// has UNKNOWN_TOPIC_OR_PARTITION for them.
 func (c *committer) commitTo(b *sarama.Broker, s *Session, batch []pendingCommit) (*sarama.OffsetCommitResponse, error) {
 	current, stale, err := c.splitByTopicID(b, batch)
 	resp := &sarama.OffsetCommitResponse{}

@@ -34,7 +34,7 @@ type committer struct {
 	log         *zap.Logger
 	metrics     *metrics
 
-	requestSize int // Only run's goroutine uses requestSize and stored.
+	requestSize int // current size limit of a request; like stored, used only by the goroutine of run
 	stored      map[connection.TopicPartition]committedState
 
 	ctx    context.Context //nolint:containedctx // close cancels it
@@ -53,7 +53,7 @@ type pendingCommit struct {
 	scheduler.Commit
 	session   *Session
 	since     time.Time
-	backoff   time.Duration // grows each time postpone requeues the commit
+	backoff   time.Duration // wait before the next retry after UNKNOWN_TOPIC_OR_PARTITION; see postpone
 	notBefore time.Time
 }
 

@@ -176,7 +176,7 @@ func TestCommitIsRetriedOrFailedByErrorCode(t *testing.T) {
 	}
 }
 
-func TestCommitErrorAffectsOnePartition(t *testing.T) {
+func TestCommitErrorFailsOnlyItsPartition(t *testing.T) {
 	b := testkafka.Fake(t)
 	_, s, topic := joinedMember(t, b, 5)
 	fault := b.Fault(
@@ -268,7 +268,7 @@ func TestCommitSurvivesDisconnect(t *testing.T) {
 	require.Equal(t, int64(5), testkafka.Committed(t, b, topic, topic)[0].Offset)
 }
 
-func TestUnansweredCommitIsRetriedBeforeLeaseEnds(t *testing.T) {
+func TestUnansweredCommitIsRetriedInTime(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	m, s, topic := joinedMember(t, b, 1, shortLease)

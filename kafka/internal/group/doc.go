@@ -6,26 +6,26 @@
 // when topics or partitions are added. In each generation it calls the handler in this order:
 //
 //	Quiesce  before offsets are fetched: stop sending and committing under the old generation
-//	Assign   with the claims, their committed offsets and a new Session
-//	Release  at the end: drain and commit
+//	Assign   with the assigned partitions, their committed offsets and a new Session
+//	Release  at the end: finish the records in flight and commit
 //
 // sarama's consumer group runs the protocol. With its usual client, one missing topic or leader
-// fails the join. So saramaClient stands in:
+// fails the join. So it is given our saramaClient instead, which differs as follows:
 //
 //   - A missing topic has no partitions, which is not an error.
-//   - The assignor keeps the claims from sarama, which therefore fetches nothing.
+//   - The assignor hides the assigned partitions from sarama, which therefore fetches nothing.
 //   - Coordinator lookups are retried, so a lost connection does not end the session.
 //
-// A member without a configured instance id can derive one (identity.go). It is then a static member
-// that leaves the group when it stops.
+// A member without a configured instance id can choose one itself (identity.go). It is then a static member,
+// but still leaves the group when it stops.
 //
-// Members can announce key-value pairs (announce.go) and detect other scheduler groups (schedulers.go).
+// Members can publish key-value pairs to the group (announce.go) and detect other scheduler groups (schedulers.go).
 //
 // # Commits
 //
 // The committer has its own goroutine and connection, so a join cannot delay it. Session.Commit
 // never blocks. Each request first checks the topic ids, because commits identify topics by name.
-// An ambiguous commit is retried, and then resolved with OffsetFetch before any other is sent.
+// A commit with an unknown outcome is retried, and then checked with OffsetFetch, before any other commit is sent.
 //
 // With Options.ExactlyOnce, the handler gets a transactional session and no plain commit is sent
 // (transactions.go).

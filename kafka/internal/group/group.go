@@ -49,7 +49,7 @@ type Group struct {
 	handlerMu sync.Mutex
 	current   *Session // the session whose partitions the handler has, or nil
 	active    bool     // true between the handler's Assign and Release
-	quiesced  bool     // true between the handler's Quiesce and Assign
+	quiesced  bool     // the handler has been told to stop sending (Quiesce), and has no new assignment yet
 	stopping  bool
 	// transacting is the session that was given to the handler, if exactly-once is on.
 	transacting TransactionalSession
@@ -57,20 +57,21 @@ type Group struct {
 	// Only Run, and the sarama callbacks that Run waits for, use the fields below, so they need no lock.
 	group           sarama.ConsumerGroup // nil before the first join and after leaving
 	errorsDone      chan struct{}
-	derived         *instance.Lock // the derived instance id, or nil if none is in use
+	derived         *instance.Lock // the instance id that this process chose for itself, or nil if none is in use
 	deriveTried     bool
 	member          string          // our member id; "" during a join, which may change it
 	subscribed      subscription    // the topics of the current join
 	reannounce      <-chan struct{} // closed when the announced key-value pairs have changed
 	consumeEnd      context.CancelCauseFunc
 	watchDone       chan struct{}
-	idling          bool // it was logged that no topic matches
+	idling          bool // the warning that no topic matches has been logged
 	coverageChecked bool
 	leaveTimeout    time.Duration
 	leaveTimer      *time.Timer // limits the wait for brokers during shutdown
 	cause           error       // why the last session ended
 	began           time.Time
-	unshared        map[connection.TopicPartition]bool // uncommitted partitions on which a search found no other scheduler group
+	// unshared holds the assigned partitions without progress on which the last search found no other scheduler group.
+	unshared map[connection.TopicPartition]bool
 }
 
 // New returns a group member. It does not connect yet.
@@ -166,7 +167,8 @@ func (g *Group) runGeneration(ctx context.Context, view subscription) error {
 	g.subscribed, g.cause, g.began, g.member = view, nil, time.Time{}, ""
 	g.client.begin()
 	if g.isStopping() {
-		// Check for a shutdown only after client.begin. That call replaces the client's context, and so undoes an earlier cancellation.
+		// Check for a shutdown only after client.begin. That call gives the client a new context, so the cancellation by an
+		// earlier shutdown would go unnoticed.
 		return errStopping
 	}
 	probing, stop := context.WithCancel(ctx)
@@ -263,8 +265,9 @@ func (g *Group) joining() bool {
 	return !g.active
 }
 
-// logSlowJoin returns a function that reports whether the member is still joining the group. On its first true result, the function
-// logs that a join may have to wait for a crashed member, so that the wait does not look like a hang.
+// logSlowJoin returns a function that reports whether the member is still joining the group. The first time that it is, the
+// function logs that a join may have to wait for a crashed member's session to expire, so that the wait does not look like a
+// hang.
 func (g *Group) logSlowJoin() func() bool {
 	logged := false
 	return func() bool {

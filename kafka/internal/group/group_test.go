@@ -225,7 +225,7 @@ func TestAssignedPartitionsShareOneOffsetFetch(t *testing.T) {
 	require.Equal(t, assigns, fetches.Hits())
 }
 
-func TestStaticMemberSendsNoLeave(t *testing.T) {
+func TestStaticMemberSendsNoLeaveGroup(t *testing.T) {
 	b := testkafka.Fake(t)
 	topic := testkafka.UniqueName(t)
 	b.CreateTopic(topic, 1, nil)

@@ -69,7 +69,7 @@ func (g *Group) onNewGeneration() {
 	}
 }
 
-// quiesce makes the handler stop sending and committing under the old generation. It runs before every
+// quiesce makes the handler stop sending records and committing offsets under the previous generation. It runs before every
 // assignment. The caller holds handlerMu.
 func (g *Group) quiesce() {
 	if g.quiesced {

@@ -23,9 +23,9 @@ func (g *Group) instanceID() string {
 	return g.opts.InstanceID
 }
 
-// deriveID chooses a group.instance.id for this host before the first join, if none is configured. Later calls do nothing.
-// The member may have to give that id up, so it is left out of offset commits.
-// The broker still rejects stale commits, because each process has a new member id.
+// deriveID chooses a group.instance.id for this process before the first join, if none is configured. Later calls do nothing.
+// Offset commits do not carry that id, because the member may have to give it up and rejoin as a dynamic member. The broker
+// still rejects a previous process's commits, because each process gets a new member id.
 func (g *Group) deriveID(ctx context.Context) {
 	if !g.opts.DeriveInstanceID || g.opts.InstanceID != "" || g.deriveTried {
 		return

@@ -56,7 +56,7 @@ func described(t *testing.T, b testkafka.Broker, group string) kadm.DescribedGro
 	return groups[group]
 }
 
-func TestMembersOnOneHostDeriveDistinctInstanceIDs(t *testing.T) {
+func TestMembersOnOneHostGetDistinctInstanceIDs(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		o, topic := deriving(t, b, 4)
@@ -72,7 +72,7 @@ func TestMembersOnOneHostDeriveDistinctInstanceIDs(t *testing.T) {
 	})
 }
 
-func TestRestartReplacesCrashedMember(t *testing.T) {
+func TestRestartedMemberTakesOverItsInstanceID(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		o, topic := deriving(t, b, 4)
@@ -100,7 +100,7 @@ func TestRestartReplacesCrashedMember(t *testing.T) {
 	})
 }
 
-func TestCrashedMembersAllRejoin(t *testing.T) {
+func TestAllMembersRejoinAfterCrashingTogether(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		o, topic := deriving(t, b, 6)
@@ -144,7 +144,7 @@ func TestStopDuringJoinLeavesGroup(t *testing.T) {
 	})
 }
 
-func TestFencedInstanceIDIsAbandoned(t *testing.T) {
+func TestFencedMemberRejoinsWithoutInstanceID(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		o, topic := deriving(t, b, 2)

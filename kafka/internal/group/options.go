@@ -14,8 +14,8 @@ import (
 const (
 	// heartbeatEvery is the heartbeat interval. It also bounds how late a rebalance is noticed.
 	heartbeatEvery = time.Second
-	// coordinatorRetries bounds consecutive heartbeat failures. It is high because giving up before the
-	// broker expires the session gains nothing.
+	// coordinatorRetries limits consecutive heartbeat failures. It is high, because the member keeps its partitions until the
+	// broker expires its session, so giving up earlier gains nothing.
 	coordinatorRetries = 40
 	joinRetries        = 20
 	joinBackoff        = 250 * time.Millisecond
@@ -71,13 +71,15 @@ func (o Options) validate() error {
 // It is at most half the rebalance timeout, which leaves time for the final commits.
 func (o Options) drainTime() time.Duration { return min(o.RebalanceDrain, o.RebalanceTimeout/2) }
 
-// commitBudget returns how long a commit is retried: a third of the session or rebalance timeout, whichever is shorter.
-// The partition's lease is derived from that timeout too, so the retries fit within the lease.
+// commitBudget returns how long a commit is retried: a third of the session or rebalance timeout, whichever is shorter. A
+// partition may send records only for a limited time after its last successful commit (its lease). That time is derived from
+// the same timeout, so the retries end before the partition has to stop.
 func (o Options) commitBudget() time.Duration {
 	return min(o.SessionTimeout, o.RebalanceTimeout) / 3
 }
 
-// commitTime returns the longest that a commit can take: its retries, plus the check of an unknown outcome.
+// commitTime returns the longest that a commit can take: its retries, plus the OffsetFetch that checks whether it was stored
+// after all.
 func (o Options) commitTime() time.Duration { return o.commitBudget() * 3 / 2 }
 
 func (o Options) instance() *string {

@@ -34,8 +34,8 @@ func (g *Group) markOtherGroups(ctx context.Context, claims []scheduler.Claim) {
 		c := &claims[i]
 		switch at, candidate := (connection.TopicPartition{Topic: c.Topic, Partition: c.Partition}), c.Metadata == offset.Candidate; {
 		case candidate && g.unshared[at]:
-			// An earlier search found no other scheduler group on this partition, so skip it.
-			// Otherwise a partition that stays empty would cause a search at every rebalance.
+			// Our group has only a placeholder commit here, and an earlier search found no other scheduler group, so skip the
+			// partition. Otherwise a partition that stays empty would cause a search at every rebalance.
 			unshared[at] = true
 		case candidate || c.Committed < 0:
 			wanted[c.Topic] = append(wanted[c.Topic], c.Partition)
@@ -76,8 +76,9 @@ func (g *Group) otherGroups(ctx context.Context, partitions map[string][]int32) 
 const (
 	// groupsPerFetch is how many groups share one OffsetFetch request (KIP-709).
 	groupsPerFetch = 100
-	// MaxNamedPartitions is the most partitions that the search for other scheduler groups lists in an OffsetFetch request.
-	// Above that, asking for all of a group's commits is cheaper, because a response has an entry for every listed partition.
+	// MaxNamedPartitions is the most partitions that the search for other scheduler groups names in an OffsetFetch request.
+	// Above that, it asks for all of each group's commits. That is cheaper, because a response has an entry for every named
+	// partition, even if the group never committed there.
 	MaxNamedPartitions = 64
 	searchBackoff      = 100 * time.Millisecond
 )
@@ -208,8 +209,9 @@ func (s *groupSearch) examine(g *sarama.OffsetFetchResponseGroup) {
 	}
 }
 
-// writtenByScheduler reports whether a scheduler wrote this commit metadata. Our Go retry consumer writes the same format, but with a
-// zero Fingerprint. An unknown newer format counts as a scheduler's, because overlooking a scheduler would deliver records twice.
+// writtenByScheduler reports whether a scheduler wrote this commit metadata. The Go retry consumer uses the same format, but
+// leaves the Fingerprint (a hash of the scheduler's settings) zero. Metadata in an unknown, newer format counts as a
+// scheduler's, because overlooking another scheduler would deliver records twice.
 func writtenByScheduler(metadata string) bool {
 	info, err := offset.Inspect(metadata)
 	return err == nil && info.Fingerprint != 0 || errors.Is(err, offset.ErrVersion)

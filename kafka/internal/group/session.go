@@ -8,8 +8,8 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// Session is our membership in one generation of the group. It can commit until the broker rejects a commit,
-// even after sarama's own session has ended.
+// Session is this process's membership in one generation of the group. It can still commit after sarama's own session has
+// ended, for example during a rebalance, until the broker rejects the generation.
 type Session struct {
 	committer  *committer
 	Member     string

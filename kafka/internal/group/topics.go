@@ -102,8 +102,8 @@ type topicBaseline struct {
 	count int
 }
 
-// baseline returns the id and partition count of each topic in this generation, for comparison with later metadata.
-// The values come from the metadata at the time of the join, unless the assignment shows different ones.
+// baseline returns the id and partition count of each topic in this generation, so that later changes can be detected. The
+// values come from the metadata at the time of the join, corrected by what the assignment shows.
 func (g *Group) baseline(assigned map[string][]int32, claims []scheduler.Claim) map[string]topicBaseline {
 	base := make(map[string]topicBaseline, len(g.subscribed))
 	for name, state := range g.subscribed {
@@ -123,7 +123,8 @@ func (g *Group) baseline(assigned map[string][]int32, claims []scheduler.Claim) 
 		b.id = id
 		base[name] = b
 	}
-	// If this member was the group leader, use the partition counts that it assigned. A partition that it missed then counts as new.
+	// If this member was the group leader, use the partition counts that it assigned from. A partition that it did not know of
+	// then counts as new, and causes a rebalance.
 	planned := g.client.plannedCounts()
 	for name, b := range base {
 		if n, ok := planned[name]; ok {
@@ -168,7 +169,7 @@ func (g *Group) watch(ctx context.Context, base map[string]topicBaseline, done c
 			return
 		case <-g.reannounce:
 			g.log.Info("joining again", zap.String("reason", "the member's capabilities have changed"))
-			g.consumeEnd(nil) // an ordinary rebalance, during which the process stays ready
+			g.consumeEnd(nil) // A nil cause makes this an ordinary rebalance, so the process still reports ready.
 			return
 		case <-time.After(every*9/10 + rand.N(every/10)):
 		}
@@ -187,8 +188,10 @@ func (g *Group) watch(ctx context.Context, base map[string]topicBaseline, done c
 	}
 }
 
-// checkCoverage reports whether every partition has an owner once the group is stable. It returns false if DescribeGroups keeps
-// failing. A restarted static member needs this check, because it gets its old assignment, which lacks any new partitions or topics.
+// checkCoverage waits until the group is stable, and reports whether every partition has an owner. It also returns false if
+// DescribeGroups keeps failing.
+// A restarted static member needs this check. It gets its old assignment back without a rebalance, so partitions added
+// meanwhile may have no owner.
 func (g *Group) checkCoverage(ctx context.Context, base map[string]topicBaseline) bool {
 	failures := 0
 	for backoff := joinBackoff; ; backoff = min(2*backoff, maxDiscoveryBackoff) {

@@ -80,7 +80,7 @@ func TestStaticRejoinGetsNewPartitions(t *testing.T) {
 	})
 }
 
-func TestTopiclessMemberStaysOutOfGroup(t *testing.T) {
+func TestMemberWithoutTopicsStaysOutOfGroup(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	topic, late := testkafka.UniqueName(t), testkafka.UniqueName(t)

@@ -20,8 +20,8 @@ type Transactions interface {
 	// Check verifies that the cluster accepts transactions. It runs before the first join, so that a process
 	// that cannot commit takes no partitions.
 	Check(ctx context.Context) error
-	// Begin returns the session that runs a generation's transactions, and tries to end any that were left open.
-	// It runs before the committed offsets are fetched, because that fetch waits for open transactions.
+	// Begin returns the session that runs a generation's transactions. It also tries to end transactions that a previous
+	// process left open. It runs before the committed offsets are fetched, because that fetch waits for open transactions.
 	Begin(ctx context.Context, m Membership) TransactionalSession
 }
 
@@ -29,7 +29,7 @@ type Transactions interface {
 type TransactionalSession interface {
 	scheduler.Session
 	scheduler.Transactor
-	// End ends the session. It returns when every call is complete and no further commit can be requested.
+	// End ends the session. It returns once every Commit and Transact call has its result, and no further commit can be sent.
 	End()
 }
 
@@ -37,7 +37,7 @@ type TransactionalSession interface {
 type Membership struct {
 	*Session
 	Group    string
-	Instance string        // the configured instance id; never a derived one
+	Instance string        // the configured group.instance.id; "" if there is none or it was chosen automatically
 	Budget   time.Duration // how long a commit is retried
 	group    *Group
 	end      context.CancelCauseFunc

@@ -62,7 +62,8 @@ func (f *failures) choose(v *view, start uint32) (best int32, ok bool) {
 func (l *Log) Append(ctx context.Context, source string, partition int32, key, value []byte) (offset.Address, error) {
 	ctx, cancel := l.scope(ctx)
 	defer cancel()
-	// Hash the source partition, so that its progress records normally share one partition and can be read from one broker.
+	// Derive the preferred partition from the source partition, so that one source partition's progress records normally stay
+	// together and can be read from one broker.
 	at, err := l.append(ctx, crc32.ChecksumIEEE([]byte(source))+uint32(partition), key, value)
 	if err != nil {
 		countError(l.metrics.writeErrors, err)
@@ -77,7 +78,7 @@ func (l *Log) Append(ctx context.Context, source string, partition int32, key, v
 }
 
 func (l *Log) append(ctx context.Context, start uint32, key, value []byte) (at offset.Address, err error) {
-	// Give the first attempt a short timeout, because another partition may answer at once.
+	// Give the first attempt a short timeout: if its partition is slow, a retry on another partition may succeed at once.
 	if at, err = l.tryAppend(ctx, time.Time{}, l.opts.ProduceTimeout/4, start, key, value); err == nil {
 		return at, nil
 	}

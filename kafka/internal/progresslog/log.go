@@ -1,9 +1,9 @@
-// Package progresslog reads and writes single records of a progress topic.
+// Package progresslog reads and writes single records of the progress topic, in which the scheduler stores the completed
+// offsets that do not fit into an offset commit.
 //
-// It has no goroutine: each call borrows a connection and sends its own requests. Each record is a batch of
-// its own, so that a read transfers nothing else. The idempotent producer does not fit: it would batch
-// records, and it would retry an ambiguous write until that partition recovers, although any other partition
-// would do.
+// It has no goroutine: each call borrows a connection and sends its own requests. Each record is a batch of its own, so that a
+// read transfers nothing else. Package produce is not used, for two reasons. It would batch records. And it would retry an
+// unconfirmed write until that partition recovers, although any other partition would do.
 package progresslog
 
 import (

@@ -17,10 +17,12 @@ import (
 )
 
 const (
-	// missingGrace is how long brokers must report a topic as unknown before it counts as missing; a restarted broker may be behind.
-	// Keep it shorter than the time for which the scheduler waits for the progress topic when it stops a source partition.
+	// missingGrace is how long brokers must report a topic as unknown before it counts as missing, because a restarted broker
+	// may not know every topic yet. Keep it below the time that the scheduler waits for the progress topic when it stops a
+	// source partition.
 	missingGrace = 500 * time.Millisecond
-	// maxViews limits how many topics have their metadata cached. The names come from commits, so their number is unbounded.
+	// maxViews limits how many topics have their metadata cached. A limit is needed because the topic names are read from
+	// offset commits, which may name any topic.
 	maxViews = 16
 )
 
@@ -29,7 +31,7 @@ var errDisagree = errors.New("the brokers' metadata differs, as it does during a
 // view is a topic's metadata as one broker reported it.
 type view struct {
 	requested time.Time
-	err       error // no broker answered
+	err       error // set if no broker answered
 	topic     connection.TopicMetadata
 	brokers   map[int32]string
 

@@ -17,8 +17,9 @@ const (
 	// brokerConnections bounds a pool's connections to one broker. With a round trip of 1 ms they
 	// serve 8,000 records a second.
 	brokerConnections = 8
-	// idleLimit is how long a connection may be unused before it is closed, which happens when the pool is next used.
-	// The scheduler checks its progress records once a minute. A longer limit lets each check reuse a connection and avoid a login.
+	// idleLimit is how long a connection may be unused before the pool closes it, which it does on its next use. The limit
+	// exceeds the minute between the scheduler's checks of its progress records, so that a check needs no new connection and
+	// login.
 	idleLimit = 2 * time.Minute
 )
 

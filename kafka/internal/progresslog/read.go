@@ -75,7 +75,8 @@ func interrupted(ctx context.Context, err error) error {
 func (l *Log) readConfirmed(ctx context.Context, at offset.Address, after time.Time) (delay.Record, error) {
 	v, doubt := l.metadata.confirmed(ctx, at.Topic, after)
 	if doubt != nil {
-		// The brokers did not confirm who the leader is. Try the read anyway: only declaring a record gone needs their agreement.
+		// The brokers did not confirm who the leader is. Try the read anyway: their agreement is needed only to report a
+		// record as lost.
 		if v, err := l.metadata.get(ctx, at.Topic, after, false); err == nil {
 			if record, err := l.readAt(ctx, v, at, false); err == nil {
 				return record, nil
@@ -115,9 +116,9 @@ func (l *Log) readAt(ctx context.Context, v *view, at offset.Address, confirmed 
 	return record, err
 }
 
-// outsideLog finds out why the leader returned no record for an offset: the record is gone, or not visible yet.
-// The high watermark cannot decide that, because it lags on a new leader.
-// So outsideLog also fetches the following offset, which is out of range only if the log really ends before it.
+// outsideLog finds out why the leader returned no record for an offset: the record is lost, or it is not visible yet. An
+// offset at or above the high watermark may be either, because a new leader's high watermark lags behind its log. So
+// outsideLog also fetches the following offset, which is out of range only if the log really lacks the record.
 func outsideLog(ctx context.Context, c *conn, at offset.Address) error {
 	_, next := c.UncommittedAt(ctx, at.Topic, at.Partition, at.Offset+1, batchLimit)
 	all, err := c.ListBounds(ctx, at.Topic, at.Partition) // Only a leader answers ListOffsets; a follower may answer a fetch.
