@@ -7,7 +7,6 @@
 // when it is passed to the producer until one window after it is acknowledged or fails. So the limit holds in the
 // target's log, whatever the latency. Each process keeps its own records within its share of n (its allowance),
 // and the shares add up to at most n:
-// counts its own records and keeps them within its allowance, and the allowances add up to at most n:
 //
 //   - By default, the members divide n equally (seats.go).
 //   - Members that can use the state topic instead write a request (claim) for the share that they need (claims.go).
