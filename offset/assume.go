@@ -2,9 +2,11 @@ package offset
 
 import "slices"
 
-// EncodeWhole returns a commit of all completions, and reports whether it fits in limit characters. Unlike Encode, it
-// drops none to fit. It first calls assume, which may pass the records of an open transaction to Assume and Overtaken.
-// Those records count as done in this commit only. The tracker is unchanged, so an aborted transaction needs no undoing.
+// EncodeWhole returns a commit of all completed records, and reports whether it fits in limit characters. Unlike Encode, it
+// never leaves any out to fit.
+//
+// It first calls the function assume, which may pass the records of an open Kafka transaction to Assume and Overtaken. Those
+// records count as done in this commit only. The tracker is unchanged, so an aborted transaction needs no undoing.
 func (t *Tracker) EncodeWhole(limit int, assume func()) (Encoded, bool) {
 	before := t.prediction.savepoint()
 	assume()
@@ -25,7 +27,7 @@ func (t *Tracker) Assume(offset, due int64, lane uint64) {
 	}
 }
 
-// assumption is an undo entry for Tracker.Assume: a record that it removed, and the lane to which the record must return.
+// assumption is an undo entry. Tracker.Assume removes a record from its lane temporarily, and this says where to put it back.
 type assumption struct {
 	key  Key
 	lane *lane
@@ -60,8 +62,8 @@ func (p *prediction) assume(k Key, lane uint64) bool {
 	return true
 }
 
-// hideLeading temporarily removes the first records of each lane if they were passed to Tracker.Assume, so that
-// the commit being encoded counts them as done. It returns the functions that put them back.
+// hideLeading temporarily removes from the front of each lane the records that were passed to Tracker.Assume, so that the commit
+// being encoded counts them as done. It returns the functions that put the records back.
 func (p *prediction) hideLeading() (shows []func()) {
 	for _, l := range p.open.lanes {
 		if l.leading != nil {
@@ -71,7 +73,7 @@ func (p *prediction) hideLeading() (shows []func()) {
 	return shows
 }
 
-// rollBack restores the prediction after EncodeWhole, so that the records passed to Assume are pending again.
+// rollBack undoes the temporary changes of EncodeWhole, so that the records passed to Tracker.Assume are pending again.
 func (p *prediction) rollBack(to savepoint, shows []func()) {
 	for _, show := range shows {
 		show()
@@ -85,8 +87,8 @@ func (p *prediction) rollBack(to savepoint, shows []func()) {
 	p.done, p.own, p.completedEnd, p.assumed, p.assuming = to.done, to.own, to.completedEnd, nil, false
 }
 
-// leading counts how many of a lane's first records Tracker.Assume has marked as completed for one commit. Hiding
-// that prefix while the commit is encoded costs far less than removing each record and putting it back.
+// leading counts the records at the front of a lane that Tracker.Assume has temporarily marked as completed. They are hidden all
+// at once while the commit is encoded, which costs far less than removing each record and putting it back.
 type leading struct {
 	n, block, at int
 	ended        bool // counting has stopped, because removing a key from the lane may have moved the other keys
@@ -99,7 +101,8 @@ func (l *lane) lead() *leading {
 	return l.leading
 }
 
-// add counts k as one more of the first keys of the sorted set s, if k is the next uncounted key. It reports whether it was.
+// add extends the counted prefix of the sorted set s by the key k, and reports whether it did. It does so only if k is the key
+// that directly follows the prefix.
 func (p *leading) add(s *keySet, k Key) bool {
 	if p.ended || p.n == s.len() || s.blocks[p.block].keys()[p.at] != k {
 		return false

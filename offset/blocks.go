@@ -26,7 +26,7 @@ func (k blockKind) String() string {
 	return [...]string{"runs", "bitset", "sparse", "unknown"}[min(k, blockKinds)]
 }
 
-// appendBlock encodes spans as one block. end is the offset at which the previous block ended.
+// appendBlock encodes ranges of offsets as one block of an offset list. end is the offset at which the previous block ended.
 func appendBlock(dst []byte, w coding, spans []span, end int64) []byte {
 	switch w.kind() {
 	case sparse:

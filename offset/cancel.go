@@ -6,13 +6,13 @@ import (
 )
 
 const (
-	maxReceipts     = 8 // receipts kept in a commit; several operators may cancel at once
-	receiptsDivisor = 4 // receipts may take a quarter of the commit metadata
+	maxReceipts     = 8 // how many cancel requests a commit has the results of; several operators may cancel at once
+	receiptsDivisor = 4 // the results of cancel requests may take a quarter of the commit metadata
 	outcomeBits     = 2
 	outcomesPerByte = 8 / outcomeBits
 )
 
-// Outcome is the effect of a control record on one of the records that it cancels.
+// Outcome is the result of an attempt to cancel one record by its offset.
 type Outcome uint8
 
 // The outcomes of a cancellation.
@@ -22,14 +22,15 @@ const (
 	InFlight           // the record is being sent, and is cancelled only if that send fails
 )
 
-// Receipt reports the outcomes of a control record to its writer. Once the receipt is committed, the
-// cancellations survive a crash.
+// Receipt holds the results of one control record, which is a request in the log to cancel records by offset. The client that
+// wrote the request reads the Receipt from the group's commit. Once it is committed, the cancellations survive a crash.
 type Receipt struct {
 	Control  int64  // the control record's offset
 	outcomes string // two bits for each Outcome; trailing zero bytes are left out
 }
 
-// NewReceipt returns a receipt with the outcomes in the order of the control record's offsets.
+// NewReceipt returns the Receipt for the cancel request at the offset control. outcomes has one result for each offset that the
+// request lists, in the same order.
 func NewReceipt(control int64, outcomes []Outcome) Receipt {
 	var packed []byte
 	for i, o := range outcomes {
@@ -41,7 +42,7 @@ func NewReceipt(control int64, outcomes []Outcome) Receipt {
 	return Receipt{control, string(packed)}
 }
 
-// Outcome returns the outcome for the control record's i-th offset.
+// Outcome returns the result for the i-th offset that the cancel request listed.
 func (r Receipt) Outcome(i int) Outcome {
 	if i/outcomesPerByte >= len(r.outcomes) {
 		return Cancelled
@@ -49,7 +50,7 @@ func (r Receipt) Outcome(i int) Outcome {
 	return Outcome(r.outcomes[i/outcomesPerByte] >> (i % outcomesPerByte * outcomeBits) & (1<<outcomeBits - 1))
 }
 
-// Receipt returns the receipt for the control record at an offset. A commit has only the latest few receipts.
+// Receipt returns the results of the cancel request at the offset control. A commit keeps only those of the latest few requests.
 func (s *Set) Receipt(control int64) (Receipt, bool) {
 	i := slices.IndexFunc(s.receipts, func(r Receipt) bool { return r.Control == control })
 	if i < 0 {
@@ -58,10 +59,12 @@ func (s *Set) Receipt(control int64) (Receipt, bool) {
 	return s.receipts[i], true
 }
 
-// cancels holds what a commit stores about cancellations: the floor and the receipts of control records.
+// cancels holds what a commit stores about cancel requests: how far a new owner must read to see them all, and their results.
 type cancels struct {
-	any      bool      // Tracker.Cancel has cancelled at least one record
-	floor    int64     // the offset after the last control record or accepted copy
+	any bool // Tracker.Cancel has cancelled at least one record
+	// floor is the offset after the last control record or accepted copy. Both cancel earlier records, so a new owner must read
+	// up to this offset before it sends.
+	floor    int64
 	receipts []Receipt // oldest first; Set values share this slice, so it is never changed in place
 }
 
@@ -79,9 +82,9 @@ func (c *cancels) addReceipt(r Receipt) {
 	c.raiseFloor(r.Control)
 }
 
-// Cancel marks a pending record as cancelled, and reports whether it was pending. Use it only if the cancel is
-// itself a later record in the log: commits may omit the cancellation, and rely on a rebuild to read that record
-// again. Unless the cancelled record is under a hold, the caller must later also pass it to Discard or Complete.
+// Cancel marks a pending record as cancelled, and reports whether it was pending. Use it only if a later record in the log
+// caused the cancellation: commits may not store it, and rely on the next owner to read that later record again. The caller must
+// later also pass the cancelled record to Discard or Complete, unless the record waits for an operator (see Keep).
 func (t *Tracker) Cancel(offset int64) bool {
 	if !t.pending.remove(offset) {
 		return false
@@ -94,29 +97,32 @@ func (t *Tracker) Cancel(offset int64) bool {
 	return true
 }
 
-// Discard removes a cancelled record from its lane. It moves no horizon.
+// Discard removes a cancelled record from its lane. Unlike Complete, it does not advance the due time up to which
+// commits count records as done.
 func (t *Tracker) Discard(offset, due int64, lane uint64) {
 	t.prediction.open.discard(keyAndLane(offset, due, lane))
 }
 
-// Floor returns the offset after the last control record or accepted copy, including those of restored sets.
+// Floor returns the offset that must be read before anything is sent, so that no cancellation is missed. It is the offset after
+// the last control record or accepted copy, whether this tracker or an earlier owner read that record.
 func (t *Tracker) Floor() int64 { return t.cancels.floor }
 
-// LowerFloor moves the floor back to the log's end, after a truncation has removed the control record.
+// LowerFloor handles a truncation of the log at end. It lowers Floor to end, because reading could never reach a higher offset.
+// It also forgets all results of cancel requests, and the decisions about copies from end on.
 func (t *Tracker) LowerFloor(end int64) {
 	t.cancels.floor, t.cancels.receipts = min(t.cancels.floor, end), nil
 	t.copies.verdicts = t.copies.below(end)
 }
 
-// AddReceipt puts a receipt into the next commits, and raises the floor.
+// AddReceipt puts the results of a cancel request into the next commits, and raises Floor past the request.
 func (t *Tracker) AddReceipt(r Receipt) { t.cancels.addReceipt(r) }
 
-// DropReceipts removes all cancel receipts from future commits. Once the watermark has passed the floor, commits
-// can then use the oldest metadata format (ds1) again.
+// DropReceipts removes the results of all cancel requests from future commits. Once the watermark has passed Floor, commits can
+// then use the oldest metadata format (ds1) again.
 func (t *Tracker) DropReceipts() { t.cancels.receipts = nil }
 
-// appendControls encodes the floor, the last verdict request, and the latest cancel receipts, as many as fit. most is the
-// size limit in bytes.
+// appendControls encodes s.Floor and the results of the latest cancel requests, as many as fit in most bytes. If a client has
+// asked which of its copies were accepted, the offset of that request is encoded as one more result (see request.go).
 func (s *Set) appendControls(dst []byte, most int) []byte {
 	var written []byte
 	n := 0

@@ -10,9 +10,10 @@ import (
 	"strings"
 )
 
-// A progress record lists completed offsets of one source partition, and links to the previous record, its parent.
-// A commit links to the last record and gives the length of the chain. The union of the chain's lists is the
-// completed set. Records that no commit leads to have no effect, so they need no transaction. A record's value is
+// A progress record is a record in the progress topic. It lists completed offsets of one source partition, and links to the
+// previous progress record, its parent. A commit links to the last record of this chain and gives the chain's length.
+// Together, the chain's lists are the completed set. A record that no commit leads to has no effect, so writing one needs no
+// transaction. A record's value is
 //
 //	"dsp1", kind 1, the time of writing in epoch ms varint, to uvarint,
 //	1 and the link to the parent or 0, 1 and the list or 0
@@ -33,20 +34,20 @@ const (
 type recordKind uint8
 
 const (
-	deltaRecord    recordKind = iota // lists the completed offsets that earlier progress records lack
-	snapshotRecord                   // lists all completed offsets from the end of the previous snapshot record on
+	deltaRecord    recordKind = iota // lists only the completed offsets that earlier progress records lack
+	snapshotRecord                   // one piece of a full listing; it begins where the previous piece ended
 )
 
 type checksum [8]byte
 
-// link identifies a progress record.
+// link identifies a record in the progress topic by its address and the checksum of its value.
 type link struct {
 	Address
 
 	sum checksum
 }
 
-// chain summarises the linked progress records that a commit refers to.
+// chain summarises the records in the progress topic that one commit depends on. Each of them links to the one before it.
 type chain struct {
 	records                   int
 	first                     link
@@ -92,7 +93,8 @@ func (r *reader) link() (l link) {
 	return l
 }
 
-// appendRecords encodes ranges of completed offsets into as many progress records as needed. It does not link them into a chain.
+// appendRecords encodes ranges of completed offsets into as many records for the progress topic as needed. The caller sets each
+// record's link to the previous one.
 func appendRecords(dst []record, kind recordKind, spans []span, to, now int64) []record {
 	const headerRoom = 512
 	plan := newListPlan(spans, 0)
@@ -150,13 +152,14 @@ func readRecord(ctx context.Context, from ProgressReader, l link) (record, error
 	return r, nil
 }
 
-// NeedsLoad reports whether the set refers to records in the progress topic that Load has not read yet. A Tracker
-// that is restored from such a set sees only the less precise data that the commit has for older releases.
+// NeedsLoad reports whether some of the set's completed offsets are in the progress topic, and Load has not read them yet.
+// Without Load, a restored Tracker sees only the less precise summary that the commit has for older releases.
 func (s *Set) NeedsLoad() bool {
 	return s.exact != nil && s.exact.pending == nil && s.exact.chain.records > 0
 }
 
-// Load returns a copy of the set with its progress records read. If the error wraps ErrProgressGone, use WithoutProgress.
+// Load returns a copy of the set that includes the completed offsets stored in the progress topic. If the error wraps
+// ErrProgressGone, those are lost; call WithoutProgress instead.
 func (s *Set) Load(ctx context.Context, from ProgressReader) (*Set, error) {
 	if !s.NeedsLoad() {
 		return s, nil
@@ -190,7 +193,8 @@ func (s *Set) Load(ctx context.Context, from ProgressReader) (*Set, error) {
 	return &loaded, nil
 }
 
-// pendingOf returns the offsets in [from, to) that neither the progress records nor the tail list as completed.
+// pendingOf returns the offsets in [from, to) that are not listed as completed. The lists are in records, which come from the
+// progress topic, and in tail, which comes from the commit metadata.
 func pendingOf(records []record, tail []span, from, to int64) (_ *offsetSet, ok bool) {
 	b := builder{end: from}
 	// Apply the full listing of completions (the snapshot) before the later additions (the deltas). In the other

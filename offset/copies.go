@@ -6,59 +6,67 @@ import (
 	"slices"
 )
 
-// A copy is a pending record that was appended to its partition again, to outlive the retention or to change its due time.
-// The first process to read a copy gives the verdict: either the copy replaces its original, which is then
-// cancelled, or the copy is rejected. A later process cannot repeat that decision, because the original may be
-// below the watermark. Commits of format ds3 therefore store the verdicts.
+// A copy is a pending record that was appended to its partition again, to outlive the retention or to change its due time. The
+// first process to read a copy decides about it: either the copy is accepted and its original is cancelled, or the copy is
+// rejected. That decision is called the verdict. A later process cannot repeat it, because it starts at the committed offset and
+// may never read the original. Commit metadata of format ds3 therefore stores the verdicts.
 
 const (
-	// verdictsDivisor limits the verdicts to an eighth of the commit metadata. Verdicts above the watermark are
-	// always written, even beyond that limit.
+	// verdictsDivisor limits the list of rejected copies to an eighth of the commit metadata. Rejected copies above the
+	// watermark are always listed, even beyond that limit.
 	verdictsDivisor = 8
-	// maxAdopted limits the size of copies.adopted, the map that stops a deleted record from being replaced by two
-	// copies. Forgetting old entries is acceptable, because duplicate copies are close together in the log.
+	// maxAdopted limits the size of the map copies.adopted, which stops two copies of one deleted record from both being
+	// accepted. Forgetting old entries is acceptable, because copies of the same record are close together in the log.
 	maxAdopted = 1 << 16
 )
 
-// Verdict tells the caller whether to accept or reject a copy.
+// Verdict tells the caller whether to accept or reject a copy, which is a pending record that was appended to the log again.
 type Verdict uint8
 
-// The verdicts on a copy. For a copy that has not been judged before, the verdict gives the state of its original.
+// The values of Verdict. The first two repeat an earlier decision about the copy. The others are for a new copy, and give the
+// state of the record that it was made from (its original).
 const (
 	CopyAccepted Verdict = iota // an earlier owner accepted the copy
 	CopyRejected                // an earlier owner rejected the copy
 	OriginalPending
 	OriginalEnded   // the original is complete, is cancelled or has another copy
-	OriginalUnknown // Kafka deleted the original, or the verdicts were lost
+	OriginalUnknown // Kafka deleted the original, or an earlier owner's decisions about copies were lost
 )
 
-// verdicts records which copies were accepted and rejected. A commit keeps them even if it must drop completions to fit.
+// verdicts records which copies of pending records were accepted and which were rejected. A commit always stores this, even if
+// it must leave out completed records to fit.
 type verdicts struct {
-	judged    int64  // the offset after the last copy that has a verdict
-	knownFrom int64  // below this offset, an original not listed in rejected may have been deleted while pending
-	rejected  []span // Set values share this slice, so it is never changed in place
-	// requestEnd is the offset after the last verdict request, or 0 if the log has none.
+	judged int64 // the offset after the last copy that was accepted or rejected
+	// knownFrom is the end of a range of records that Kafka deleted while they may have been pending. The range consists of the
+	// offsets below knownFrom that the field rejected does not list.
+	knownFrom int64
+	// rejected has the offsets of the rejected copies. Set values share this slice, so it is never changed in place.
+	rejected []span
+	// requestEnd is the offset after the last record in which a client asks which copies were accepted, or 0 if there is none.
 	requestEnd int64
 }
 
-// copies holds a tracker's verdicts on carried copies, and the facts that it needs to accept or reject new copies.
+// copies holds a tracker's decisions about copies (pending records that were appended to the log again), and the facts that it
+// needs to accept or reject new ones.
 type copies struct {
-	verdicts // knownFrom is not updated here; verdictsAt computes it
+	verdicts // its field knownFrom is not kept up to date; verdictsAt computes it for each commit
 
 	deleted  deleted
-	expected bool // write metadata format ds3, which stores verdicts, even before the first copy; see ExpectCopies
-	// These fields matter if the restored commit has no verdicts. A previous process may then have accepted any copy
-	// whose offset is below doubtUntil (the log's end at assignment) and whose original is below doubtBelow.
+	expected bool // commits must say which copies were accepted, even before the first copy; see ExpectCopies
+	// These fields matter if the restored commit does not say which copies were accepted. A previous process may then have
+	// accepted any copy below the offset doubtUntil (the log's end at assignment) whose original is below the offset doubtBelow.
 	doubtBelow, doubtUntil int64
-	adopted                map[int64]struct{} // offsets of originals in an unknown state that got an accepted copy or a cancel
-	aheadTo                int64              // every copy from the reading position to this offset has a verdict
+	// adopted has the offsets of originals whose state is unknown, usually because Kafka deleted them, and that have since been
+	// replaced by a copy or cancelled. Further copies of them are rejected.
+	adopted map[int64]struct{}
+	aheadTo int64 // every copy from the reading position to this offset is already accepted or rejected
 
-	unsure  offsetSet // pending records that may have been completed under other rules
-	guessed bool      // a copy was accepted although its original is in the field unsure
+	unsure  offsetSet // records that count as pending, but may have been completed before a configuration change
+	guessed bool      // a copy was accepted although its original may already have been completed; see IsUnsure
 }
 
-// ExpectCopies makes commits use format ds3, which stores verdicts on copies. One such commit must succeed
-// before any copy is written, or the partition's next owner could not recognise a duplicate copy.
+// ExpectCopies makes commits use metadata format ds3, which stores which copies of pending records were accepted. One such
+// commit must succeed before any copy is written, or the partition's next owner could not recognise a duplicate copy.
 func (t *Tracker) ExpectCopies() { t.copies.expected = true }
 
 // ObserveLog gives the tracker the log's start and end offsets. Call it before reading each fetch's records.
@@ -69,14 +77,15 @@ func (t *Tracker) ObserveLog(start, end int64) {
 	t.copies.observeLog(start, end)
 }
 
-// Verdict tells whether to accept the copy at an offset. Call AcceptCopy or RejectCopy next. A caller that is scanning
-// ahead of the reading position may leave a copy undecided, but must then leave all later copies undecided too.
+// Verdict tells whether to accept the record at offset, which is a copy of the record at original. Call AcceptCopy or
+// RejectCopy next. A caller that scans ahead of the reading position may leave a copy undecided, but must then leave all
+// later copies undecided too.
 func (t *Tracker) Verdict(offset, original int64) Verdict {
 	return t.copies.judge(offset, original, &t.pending)
 }
 
-// AcceptCopy records that a copy replaces its original, which the caller then cancels. A rebuild
-// must read the copy before it sends anything.
+// AcceptCopy records that the copy at offset replaces the record at original, which the caller then cancels. After a restart,
+// nothing may be sent until the copy has been read again, or the original could be sent too.
 func (t *Tracker) AcceptCopy(offset, original int64) {
 	t.copies.accept(offset, original)
 	t.cancels.raiseFloor(offset)
@@ -94,32 +103,36 @@ func (t *Tracker) RejectCopyAhead(offset int64) { t.copies.reject(offset) }
 // IsRejected reports whether an offset holds a rejected copy.
 func (t *Tracker) IsRejected(offset int64) bool { return contains(t.copies.rejected, offset) }
 
-// JudgedAhead records that every copy between the reading position and an offset has a verdict.
+// JudgedAhead tells the tracker that every copy between the reading position and the offset to has been accepted or rejected.
 func (t *Tracker) JudgedAhead(to int64) { t.copies.aheadTo = max(t.copies.aheadTo, to) }
 
-// JudgedTo returns an offset below which every copy has a verdict.
+// JudgedTo returns an offset below which every copy has been accepted or rejected.
 func (t *Tracker) JudgedTo() int64 { return t.copies.judgedTo(t.next) }
 
-// Judged returns the offset after the last copy that has a verdict, or 0.
+// Judged returns the offset after the last copy that was accepted or rejected, or 0.
 func (t *Tracker) Judged() int64 { return t.copies.judged }
 
-// IsUnsure reports whether a record that counts as pending may in fact be complete, because the rules have changed since
-// the restored commit. Such a record must not be copied. IsUnsure returns false unless copies are expected.
+// IsUnsure reports whether a record that counts as pending may in fact be complete. That can happen if the settings for due
+// times changed since the restored commit, which describes completed records by due time. Such a record must not be copied.
+// IsUnsure always returns false on a partition that expects no copies (see ExpectCopies).
 func (t *Tracker) IsUnsure(offset int64) bool { return t.copies.isUnsure(offset) }
 
-// SureOfVerdicts reports whether EncodeVerdicts is safe to use. It is false once the tracker has accepted a copy
-// of a record that may have been delivered before the rules changed (see IsUnsure).
+// SureOfVerdicts reports whether EncodeVerdicts is safe to use. It is false once the tracker has accepted a copy of a record
+// that an earlier owner may already have delivered (see IsUnsure).
 func (t *Tracker) SureOfVerdicts() bool { return !t.copies.guessed }
 
-// Rejections counts the runs of rejected copies that a commit must list.
+// Rejections counts the offset ranges of rejected copies above the watermark. Every commit must list them all.
 func (t *Tracker) Rejections() int { return len(skip(t.copies.rejected, t.low)) }
 
-// HasCopies reports whether commits must include verdicts on copies: they are expected, or one is above the watermark.
+// HasCopies reports whether commits must store which copies were accepted. They must if copies may be appended to the partition,
+// or if a copy lies above the watermark.
 func (t *Tracker) HasCopies() bool { return t.copies.needed(t.low) }
 
-// EncodeVerdicts updates only the verdicts on copies and the floor in an earlier commit, and reports whether the
-// result fits. The earlier commit must have metadata format ds3. Use it instead of Encode after a change of rules,
-// while Unsure is true: the rest of the commit then stays valid under the old rules.
+// EncodeVerdicts returns an earlier commit with only two things updated: which copies were accepted, and Floor. It reports
+// whether the result fits. The earlier commit must have metadata format ds3.
+//
+// Use it instead of Encode while Unsure is true, after the settings for due times have changed. The rest of the commit then
+// stays valid for a process with the old settings.
 func (t *Tracker) EncodeVerdicts(earlier Encoded, limit int) (Encoded, bool) {
 	s, err := Decode(earlier.Metadata, t.encoder.id, earlier.Offset)
 	if err != nil || !s.judgedAll || !t.SureOfVerdicts() {
@@ -130,7 +143,9 @@ func (t *Tracker) EncodeVerdicts(earlier Encoded, limit int) (Encoded, bool) {
 	}
 	answered := s.copies.requestEnd
 	s.copies, s.Floor, s.Nonce = t.copies.verdictsAt(s.Offset), t.cancels.floor, t.encoder.nonce
-	s.copies.requestEnd = min(s.copies.requestEnd, answered) // Answer no new request: a client might copy a delivered record.
+	// Do not answer a client's newer request about copies. The client would go on to write copies, perhaps of a record
+	// that was already delivered.
+	s.copies.requestEnd = min(s.copies.requestEnd, answered)
 	metadata, cut := s.encode(limit)
 	return Encoded{Offset: s.Offset, Metadata: metadata}, metadata != "" && cut >= s.described()
 }
@@ -188,7 +203,7 @@ func (c *copies) unknown(offset, original int64) bool {
 	return contains(c.deleted.pending, original) || c.doubts(offset, original)
 }
 
-// doubts reports whether an earlier owner may have accepted a copy, and that verdict was lost.
+// doubts reports whether an earlier owner may have accepted the copy at offset without the restored commit saying so.
 func (c *copies) doubts(offset, original int64) bool {
 	return offset < c.doubtUntil && original < c.doubtBelow
 }
@@ -201,20 +216,21 @@ func (c *copies) markUnsure(offset int64) {
 
 func (c *copies) isUnsure(offset int64) bool { return c.unsure.len() > 0 && c.unsure.has(offset) }
 
-// expects reports whether a carrier or a client may append copies.
+// expects reports whether copies of pending records may be appended to the partition, by the scheduler (carry) or by a client.
 func (c *copies) expects() bool { return c.expected || c.requestEnd > 0 }
 
 func (c *copies) needed(low int64) bool { return c.expects() || c.judged > low }
 
 func (c *copies) judgedTo(next int64) int64 { return max(next, c.aheadTo) }
 
-// judgedAll reports whether the next commit stores verdicts on copies. It does if they are needed, and every copy
-// that an earlier owner may have accepted has a verdict.
+// judgedAll reports whether the next commit stores which copies were accepted. It does if the partition has or expects copies,
+// and this tracker has decided about every copy that an earlier owner may have accepted.
 func (c *copies) judgedAll(w *window) bool {
 	return c.needed(w.low) && c.judgedTo(w.next) >= c.doubtUntil
 }
 
-// restore takes over the verdicts on copies from the committed set, primary. start is the offset at which reading begins.
+// restore reads from the committed set, primary, which copies were accepted and rejected. start is the
+// offset at which reading begins.
 func (c *copies) restore(primary *Set, start int64) {
 	if primary == nil || !primary.judgedAll {
 		return
@@ -227,8 +243,8 @@ func (c *copies) restore(primary *Set, start int64) {
 	}
 }
 
-// agreesWith reports whether every copy that s accepts is also accepted by the committed set, primary. Otherwise s
-// is unsafe to restore: it counts an original as done whose copy may be rejected, so the record could be lost.
+// agreesWith reports whether every copy that s accepts is also accepted by the committed set, primary. If not, restoring s could
+// lose a record: s counts the original as done, while the copy may be rejected.
 func (s *Set) agreesWith(primary *Set) bool {
 	if s == primary || s.copies.judged == 0 {
 		return true
@@ -237,7 +253,8 @@ func (s *Set) agreesWith(primary *Set) bool {
 		len(clip(primary.copies.rejected, primary.Offset, s.copies.judged)) == 0
 }
 
-// dropVerdicts removes the verdicts on copies, which format ds1 cannot store. Rejected copies are listed as done instead.
+// dropVerdicts removes from s which copies were accepted, because metadata format ds1 cannot store that. It lists the rejected
+// copies as completed records instead, so that they are not sent.
 func (s *Set) dropVerdicts() {
 	if rejected := clip(s.copies.rejected, s.Offset, maxOffset); len(rejected) > 0 {
 		s.segments = append(slices.Clip(s.segments), doneSegment(rejected))
@@ -251,19 +268,20 @@ func (v verdicts) below(end int64) verdicts {
 	}
 }
 
-// Judged returns the offset after the last copy that has a verdict, or 0.
+// Judged returns the offset after the last copy that was accepted or rejected, or 0.
 func (s *Set) Judged() int64 { return s.copies.judged }
 
-// NeedsReopening reports whether truncating the log at end removes a cancel or an accepted copy. The cancelled
-// or replaced record is then pending again, but a rebuild from the watermark would miss it. See Reopened.
+// NeedsReopening reports whether truncating the log at end may remove a record that cancelled or replaced an earlier one. The
+// earlier record is then pending again, and may lie below the watermark, so the whole log must be read again. See Reopened.
 func (s *Set) NeedsReopening(end int64) bool {
 	return s.copies.judged > end || s.exact != nil && s.exact.effectsEnd > end
 }
 
-// Reopened returns the completed set for reading the whole log again, after a truncation has removed copies and so
-// made their originals pending again. Below the watermark, only records that are due by now count as done. Set
-// exact if the offset of the truncation is known rather than estimated. Without it the verdicts on copies are
-// dropped, because copies above the estimate may still exist.
+// Reopened returns the completed set to use for reading the whole log again after a truncation. The truncation may have removed
+// copies, which makes their originals pending again. So below the watermark, only records that are due by now count as done.
+//
+// Set exact if the offset of the truncation is known rather than estimated. Otherwise the result forgets which copies were
+// accepted, because copies above the estimated offset may still exist.
 func (s *Set) Reopened(now int64, exact bool) *Set {
 	all := union([]span{{0, s.Offset}}, s.skips)
 	byTime := segment{to: all[len(all)-1].to, horizon: Key{Due: now, Offset: maxOffset}, lanes: []laneHorizon{rereadMark}}
@@ -282,9 +300,9 @@ func (s *Set) Reopened(now int64, exact bool) *Set {
 	return &r
 }
 
-// ReopenFrom returns the offset at which to begin reading the log again after a truncation; see Reopened. That is logStart,
-// unless logStart lies in a range that the commit lists as rejected copies. Reading then begins after that range, because the
-// range may also include other records: a commit merges old ranges to save space.
+// ReopenFrom returns the offset at which to begin reading the whole log again after a truncation (see Reopened). That is
+// normally logStart. If the commit lists logStart within a range of rejected copies, it is the end of that range. The range
+// cannot be trusted: commits merge old ranges to save space, so it may include other records too.
 func (s *Set) ReopenFrom(logStart int64) int64 {
 	if rejected := skip(s.copies.rejected, logStart); len(rejected) > 0 && rejected[0].from <= logStart {
 		return rejected[0].to
@@ -292,8 +310,8 @@ func (s *Set) ReopenFrom(logStart int64) int64 {
 	return logStart
 }
 
-// appendVerdicts encodes the verdicts on copies, aiming for no more than most bytes. To save space it merges the oldest
-// rejected copies below the watermark, and the offsets between them, into one range. ReopenFrom allows for that imprecision.
+// appendVerdicts encodes which copies were rejected, aiming for no more than most bytes. To save space, it merges the oldest
+// rejected copies below the watermark into one range, which then includes the other records between them too.
 func (s *Set) appendVerdicts(dst []byte, most int) []byte {
 	dst = binary.AppendUvarint(dst, uint64(s.copies.judged))
 	dst = binary.AppendUvarint(dst, uint64(s.copies.knownFrom))

@@ -64,7 +64,7 @@ func (j *judging) requireVerdictsIn(t *testing.T, s *Set) {
 	}
 }
 
-func TestCommitNeverDropsVerdicts(t *testing.T) {
+func TestCommitAlwaysKeepsRejectedCopyOffsets(t *testing.T) {
 	var empty, cut int
 	for seed := range uint64(200) {
 		j := newJudging(seed)
@@ -95,7 +95,7 @@ func TestCommitNeverDropsVerdicts(t *testing.T) {
 	require.Positive(t, cut)
 }
 
-func TestSnapshotIsUnchangedByLaterCopies(t *testing.T) {
+func TestSnapshotIsUnchangedByLaterRecordCopies(t *testing.T) {
 	for seed := range uint64(50) {
 		j := newJudging(seed)
 		j.read(200, 0.7)
@@ -111,7 +111,7 @@ func TestSnapshotIsUnchangedByLaterCopies(t *testing.T) {
 	}
 }
 
-func TestTruncationDropsVerdictsOfRemovedCopies(t *testing.T) {
+func TestTruncationForgetsRemovedRecordCopies(t *testing.T) {
 	for seed := range uint64(50) {
 		j := newJudging(seed)
 		j.read(300, 0.5)
@@ -126,7 +126,7 @@ func TestTruncationDropsVerdictsOfRemovedCopies(t *testing.T) {
 	}
 }
 
-func TestDS1ListsRejectedCopiesAsDone(t *testing.T) {
+func TestOldFormatListsRejectedRecordCopiesAsDone(t *testing.T) {
 	j := newJudging(1)
 	j.read(300, 0.5)
 	j.SetFormat(DS1)
@@ -141,7 +141,7 @@ func TestDS1ListsRejectedCopiesAsDone(t *testing.T) {
 	}
 }
 
-func TestGoldenDS3StillDecodes(t *testing.T) {
+func TestGoldenMetadataVersion3StillDecodes(t *testing.T) {
 	const golden = "ds3.AQIDAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAADoBwDcCwDADIQHAQEItgcA1wQxItTnog"
 	want := &Set{TopicID: TopicID{1, 2, 3}, Offset: 1000, Floor: 1500, judgedAll: true, copies: verdicts{judged: 1600, knownFrom: 900, rejected: []span{{950, 951}, {1550, 1600}}}}
 	s, err := Decode(golden, want.TopicID, want.Offset)

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// Decision is an operator's decision about the held records of a partition. It is stored as commit metadata
-// of a separate consumer group, because the scheduler's own group accepts commits only from its members.
+// Decision is an operator's choice of which records under a Hold to send and which to drop. It is stored as commit metadata of a
+// separate consumer group, because the scheduler's own group accepts commits only from its members.
 type Decision struct {
 	Below, Due int64 // copied from the Hold to which the decision applies
 	// Since is a due time in epoch ms. Held records due earlier are dropped, and the others are sent. If Since is
@@ -14,8 +14,8 @@ type Decision struct {
 	Since int64
 }
 
-// Candidate is placeholder commit metadata for a topic that may turn out to be a source. Committing it only proves
-// that this process owns the partition; no record has been processed.
+// Candidate is placeholder commit metadata for a topic that may turn out to be a delay or retry topic. A process commits it only
+// to prove that it owns the partition. It means that no record has been processed.
 const Candidate = "ds-candidate1"
 
 // ErrNoDecision is returned for metadata that does not contain a Decision.

@@ -47,12 +47,12 @@ func Decode(metadata string, id TopicID, committed int64) (*Set, error) {
 	return s, nil
 }
 
-// Copied reports whether a commit was written for another log, such as the source of a mirror. It also returns
-// the offset from which to read this log; -1 means its start.
+// Copied reports whether a commit was written for another log and copied here, as by a mirroring tool. It also returns the
+// offset from which to read this log; -1 means its start.
 //
-// A mirror copies the metadata and translates the committed offset. So the committed offset is trusted if it
-// differs from the offset in the metadata, unless a hold may cover lower offsets. If the two offsets are equal,
-// the commit may be left over from a deleted topic of the same name, and is not trusted.
+// A mirror copies the metadata unchanged and translates the committed offset. So a committed offset that differs from the one in
+// the metadata is trusted. The exception is a commit with a Hold, because the held records may lie below that offset. If the two
+// offsets are equal, the commit may be left over from a deleted topic of the same name, and is not trusted.
 func Copied(metadata string, id TopicID, committed int64) (from int64, copied bool) {
 	s, _, err := parse(metadata)
 	switch {
@@ -66,7 +66,8 @@ func Copied(metadata string, id TopicID, committed int64) (from int64, copied bo
 	return committed, true
 }
 
-// parse decodes commit metadata. For Inspect, it also returns the size and encoding of each offset range in it.
+// parse decodes commit metadata. It also returns the size and encoding of each offset range in the
+// metadata, for Inspect to show.
 func parse(metadata string) (*Set, []layout, error) {
 	body, err := unwrap(metadata)
 	if err != nil {
@@ -180,7 +181,7 @@ type reader struct {
 	rest      []byte
 	bad       bool
 	ds2       bool
-	laneLimit int // the most lane horizons that one segment may have
+	laneLimit int // the most lanes for which one offset range of the commit may store a separate due-time cutoff
 }
 
 func (r *reader) fail() {

@@ -6,19 +6,19 @@ import (
 	"sort"
 )
 
-// If Kafka deletes a pending record, the first copy of it is accepted in its place. Copies of all other
-// deleted records are rejected. If the tracker cannot tell whether a deleted record was pending, the record
-// stays lost, as it would be without a copy.
+// If Kafka's retention deletes a pending record, the first copy of that record later in the log is accepted in its place. Copies
+// of deleted records that were not pending are rejected. If the tracker cannot tell whether a deleted record was pending, it
+// rejects the copy too, which is no worse than having no copy.
 
 const maxDeleted = 1 << 12
 
 // deleted tracks the records that Kafka has deleted and that may have been pending.
 type deleted struct {
 	pending    []span // the deleted offsets that may have been pending, ascending
-	adoptedEnd int64  // the offset after the last deleted record that has an accepted copy
+	adoptedEnd int64  // the offset after the last deleted record that was replaced by a copy
 
-	// predicted has the deleted offsets that may or may not have been sent. The restored commit describes them only by
-	// due time, and their due times were deleted with them. Only those that were due by sentUntil can have been sent.
+	// predicted has the deleted offsets that may or may not have been sent. The restored commit says only up to which due time
+	// records were sent, and a deleted record's due time is unknown. No record due after sentUntil was sent.
 	predicted []span
 	sentUntil int64
 }
@@ -46,7 +46,8 @@ func (t *Tracker) MarkLost(offset int64) { t.copies.deleted.add(span{offset, off
 // HasDeleted reports whether Kafka has deleted records that may have been pending.
 func (t *Tracker) HasDeleted() bool { return len(t.copies.deleted.pending) > 0 }
 
-// CancelDeleted rejects all later copies of a deleted record, and reports whether one could still have been accepted.
+// CancelDeleted cancels a record that Kafka has deleted, so that later copies of it are rejected. It reports whether a copy
+// could still have been accepted before the call.
 func (t *Tracker) CancelDeleted(offset int64) bool {
 	c := &t.copies
 	if _, adopted := c.adopted[offset]; adopted || !contains(c.deleted.pending, offset) {
@@ -56,12 +57,12 @@ func (t *Tracker) CancelDeleted(offset int64) bool {
 	return true
 }
 
-// addUnread notes that Kafka deleted the unread offsets below start, the log's new start, and that they may have
-// been pending. It leaves out the offsets that a restored set lists as done.
+// addUnread notes that Kafka deleted records before this tracker read them, so that they may have been pending. start is the
+// log's new start offset. Offsets that a restored commit lists as done are left out.
 func (d *deleted) addUnread(s *state, start int64) {
 	var unread []span
 	for run := range s.knownPending().runs(s.next, min(start, s.position())) {
-		if unread = append(unread, run); len(unread) == maxDeleted-1 { // Keep the oldest ranges: they are copied first.
+		if unread = append(unread, run); len(unread) == maxDeleted-1 { // Keep the oldest ranges, because their copies come first in the log.
 			break
 		}
 	}
@@ -85,17 +86,19 @@ func (d *deleted) addUnread(s *state, start int64) {
 	}
 }
 
-// MayHaveSent reports whether an earlier owner may have sent the original of a copy whose verdict is
-// OriginalUnknown. due is the copy's due time, or Refused.
+// MayHaveSent reports whether an earlier owner may already have sent the deleted record at original. Use it when Verdict returns
+// OriginalUnknown for that record's copy at offset. due is the copy's due time, or Refused.
 func (t *Tracker) MayHaveSent(offset, original, due int64) bool {
 	c := &t.copies
 	return !c.doubts(offset, original) && contains(c.deleted.predicted, original) && due <= c.deleted.sentUntil
 }
 
-// verdictsAt returns the verdicts on copies for a commit whose watermark is low. They also store the last range of
-// pending records that Kafka deleted below the watermark, so that the next owner can still accept their copies.
-// The field knownFrom is that range's end. All offsets before the range are listed as rejected, which is harmless
-// because they are deleted too. The next owner detects deletions above the watermark itself.
+// verdictsAt returns what a commit with the watermark low stores about copies. Besides the rejected copies, that is the last
+// range of pending records that Kafka deleted below low, so that the next owner can still accept copies of them. The next owner
+// detects deletions above low itself.
+//
+// The range is stored by its end, in the field knownFrom, and by listing all offsets before it as rejected copies. That is
+// harmless, because Kafka has deleted those offsets too.
 func (c *copies) verdictsAt(low int64) verdicts {
 	v, d := verdicts{judged: c.judged, rejected: c.rejected, requestEnd: c.requestEnd}, &c.deleted
 	runs := subtract(clip(d.pending, d.adoptedEnd, low), d.predicted)
@@ -109,7 +112,7 @@ func (c *copies) verdictsAt(low int64) verdicts {
 	return v
 }
 
-// restoreDeleted reads from a commit's verdicts which possibly pending records Kafka has deleted. verdictsAt writes that range.
+// restoreDeleted reads from a commit the range of records that Kafka deleted while they may have been pending. See verdictsAt.
 func (c *copies) restoreDeleted(v verdicts) {
 	for _, sp := range subtract([]span{{0, v.knownFrom}}, v.rejected) {
 		c.deleted.add(sp)

@@ -6,33 +6,37 @@ import (
 	"slices"
 )
 
-// minGain is the fewest exceptions that a separate horizon for a lane must save to be worth writing into a
-// commit. A horizon takes about as many bytes as eight exceptions that are far apart.
+// minGain decides when a lagging lane gets its own horizon (due-time cutoff) in a commit: when that saves listing at least this
+// many pending offsets. A horizon takes about as many bytes as eight offsets that are far apart.
 const minGain = 8
 
-// laneGain is a lane that lags behind the horizon shared by all lanes, and so may get its own.
+// laneGain is a lane whose sending lags behind the other lanes. A commit can avoid listing its pending records by giving the
+// lane its own horizon, the due time up to which its records count as done.
 type laneGain struct {
 	lane *lane
-	gain int // how many fewer records a commit must list if the lane gets its own horizon
+	gain int // how many fewer offsets a commit must list if the lane gets its own due-time cutoff
 }
 
-// Exceptions counts the records that Encode would have to list one by one now. Its time grows with the number of lanes.
+// Exceptions counts the records that Encode would now have to list by offset, because they were not completed in due order. The
+// call's cost grows with the number of lanes.
 func (t *Tracker) Exceptions() int {
 	_, n := t.encoder.lagging(t.prediction.done)
 	return n + t.prediction.early.len()
 }
 
-// Snapshot returns every completion since the tracker's start, without the size limit of commit metadata.
-// Unlike a decoded set it also covers offsets below the watermark, because the partition may be read again from there.
+// Snapshot returns all records completed since the tracker's start, without the size limit of commit metadata. Unlike a set from
+// Decode, it also covers offsets below the watermark, because the partition may be read again from there.
 func (t *Tracker) Snapshot() *Set { return t.encoder.snapshot() }
 
-// Memory returns the completed set to keep in memory when a partition is revoked before its completions are
-// committed. The set also covers offsets below the tracker's watermark, because the group's committed offset may
-// be lower. It describes those by due time, so that new records that reuse the offsets after a truncation do not
-// count as done. Records that were completed before their due time may be missing from the set.
+// Memory returns the completed set to keep in memory when a partition is revoked before its progress is committed.
+//
+// The set also covers offsets below the tracker's watermark, because the group's committed offset may be lower. It describes
+// those records by due time, not by offset, because new records may reuse the offsets after a truncation. Records that were
+// completed before their due time may be missing from the set.
 func (t *Tracker) Memory() *Set { return t.encoder.memory() }
 
-// Smallest is like Snapshot, but picks the form that encodes shortest. Use it only for a rebuild from the watermark.
+// Smallest is like Snapshot, but picks the form of the set that encodes shortest. Use it only if the partition will be read
+// again from the watermark, not from a lower offset.
 func (t *Tracker) Smallest() *Set { return t.encoder.smallest() }
 
 func (enc *encoder) snapshot() *Set {
@@ -43,7 +47,7 @@ func (enc *encoder) snapshot() *Set {
 	s.completedEnd = enc.prediction.completedEnd
 	start := enc.start
 	if h := enc.hold(); h != nil && h.Due == Everything {
-		start = min(start, h.Below) // After the operator's decision, the log is read again from the held offsets on.
+		start = min(start, h.Below) // The held records will be read again after the operator decides, and so will all later ones.
 	}
 	if start < enc.low {
 		s.segments = append(s.segments, segment{from: start, to: enc.low, horizon: noKey, whole: true})
@@ -88,7 +92,7 @@ func (enc *encoder) header() *Set {
 	return s
 }
 
-// set returns a Set of the completed records above the watermark, leaving out those after the given horizon.
+// set returns a Set of the completed records above the watermark. It leaves out those that come after horizon in due order.
 func (enc *encoder) set(horizon Key) *Set {
 	s := enc.header()
 	cur := enc.current(horizon)
@@ -99,7 +103,8 @@ func (enc *encoder) set(horizon Key) *Set {
 	return s
 }
 
-// current describes which of the offsets that this tracker has read are done. Completions after the horizon are left out.
+// current describes which of the records that this tracker has read are done. It leaves out completed records that come
+// after horizon in due order.
 func (enc *encoder) current(horizon Key) segment {
 	seg := segment{from: enc.low, to: enc.next, horizon: earlier(enc.prediction.done, horizon)}
 	if enc.completed() == 0 && !enc.prediction.assuming {
@@ -111,11 +116,13 @@ func (enc *encoder) current(horizon Key) segment {
 	isolated := enc.prediction.open.hasOpenPartition()
 	offsets := enc.sorter.offsets[:0]
 	for _, g := range gains {
-		// Move the lane's horizon up to just before its first pending record. That means the same, and encodes shorter.
+		// Move the lane's cutoff up to just before its first pending record. No pending record is affected, and
+		// the cutoff encodes shorter.
 		h := laneHorizon{id: g.lane.id, done: later(g.lane.done, g.lane.keys.min().before())}
 		if isolated {
-			// Cap the lane's horizon at seg.horizon, which is as far as the commit lists pending records. A later horizon
-			// could also apply to an isolated partition of the topic, and count its unlisted pending records as done.
+			// Keep the lane's cutoff at or before seg.horizon, because the commit lists pending records only up to
+			// there. The lane's cutoff may also apply to a failing partition of the same topic, whose unlisted records
+			// would then count as done.
 			h.done = earlier(h.done, seg.horizon)
 		}
 		if p := g.lane.part; p != nil {
@@ -143,8 +150,8 @@ func (enc *encoder) current(horizon Key) segment {
 	return seg
 }
 
-// markerLanes returns up to two dummy lane horizons that serve as flags in a commit. One keeps records under a hold
-// pending until the operator decides. The other shows that the log has a reread record at or above the given offset.
+// markerLanes returns up to two dummy lane entries that serve as flags in a commit. One keeps the records under a Hold pending
+// until the operator decides. The other says that release 0.1.0 reads some record at or above the offset from differently.
 func (enc *encoder) markerLanes(from int64) (lanes []laneHorizon) {
 	if h := enc.hold(); h != nil && !h.Decided {
 		lanes = []laneHorizon{{id: HeldLane, done: noKey}}
@@ -152,8 +159,8 @@ func (enc *encoder) markerLanes(from int64) (lanes []laneHorizon) {
 	return enc.rules.markRereads(lanes, from)
 }
 
-// lagging returns the lanes that are far enough behind to get their own horizon. It also counts the remaining
-// exceptions: the pending records at or before their lane's horizon, which a commit must list one by one.
+// lagging returns the lanes that are so far behind horizon, the due-time cutoff of all lanes, that each should get its own. It
+// also counts the pending records that are still before their lane's cutoff, which a commit must list by offset.
 func (enc *encoder) lagging(horizon Key) ([]laneGain, int) {
 	var gains []laneGain
 	exceptions := 0
@@ -179,13 +186,13 @@ func (enc *encoder) lagging(horizon Key) ([]laneGain, int) {
 	return gains, exceptions
 }
 
-// largestGains chooses the lanes that get their own horizon: as many as the format allows, preferring those that
-// save the most exceptions.
+// largestGains chooses which lagging lanes get their own due-time cutoff in a commit. It takes as many as the metadata format
+// allows, and prefers those that save listing the most offsets.
 func (enc *encoder) largestGains(gains []laneGain) []laneGain {
 	slices.SortFunc(gains, func(a, b laneGain) int {
 		return cmp.Or(cmp.Compare(b.gain, a.gain), cmp.Compare(a.lane.id, b.lane.id))
 	})
-	lanes, parts := enc.laneLimit-1-enc.rules.marks(enc.low), maxParts // One lane horizon is reserved for held records.
+	lanes, parts := enc.laneLimit-1-enc.rules.marks(enc.low), maxParts // One entry is reserved for HeldLane.
 	return slices.DeleteFunc(gains, func(g laneGain) bool {
 		left := &lanes
 		if g.lane.part != nil {
@@ -196,9 +203,12 @@ func (enc *encoder) largestGains(gains []laneGain) []laneGain {
 	})
 }
 
-// besideRestored returns a shorter form of the completed set for commits during a rebuild, or nil if there is none.
-// That form repeats the restored commit unchanged, and adds this tracker's completions separately. Combining the two,
-// as enc.set does, writes each lagging lane twice and lists every pending record between the old and the new horizon.
+// besideRestored returns another form of the completed set, for commits made while the partition is still being read again after
+// a restart. It returns nil if there is none.
+//
+// This form repeats the restored commit unchanged, and adds the records that this tracker completed separately. That can be
+// shorter than enc.set, which combines the two: enc.set writes each lagging lane twice, and lists every pending record between
+// the old and the new due-time cutoff.
 func (enc *encoder) besideRestored() *Set {
 	original := enc.restored.reusable(enc.low)
 	if len(original) == 0 {

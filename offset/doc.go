@@ -1,22 +1,22 @@
-// Package offset turns completions in any order into a commit: the watermark of a partition, and the set of
-// completed records above it.
+// Package offset keeps track of which records of a partition are completed, in any order, and encodes that as an offset commit.
+// A commit has the watermark, below which every record is complete, and the set of completed records above it.
 //
-// A Tracker follows one partition. Its caller reports each record that is read, falls due or is completed.
-// After a restart, Decode turns the commit into a Set, and a Tracker restored from that Set tells which of the
-// records that are read again were already done. The set has two forms.
+// A Tracker follows one partition. Its caller reports each record that is read, falls due or is completed. After a restart,
+// Decode turns the commit into a Set, and the partition is read again from the watermark (a "rebuild"). A Tracker restored from
+// that Set tells which of those records were already done. The set has two forms.
 //
-// Exact progress lists offsets. A Journal writes them to the progress topic and into commits, and Set.Load
-// reads them back. Such a commit is also valid for releases that know only the prediction.
+// "Exact progress" lists the completed offsets. A Journal writes them to the progress topic and into commits, and Set.Load reads
+// them back. Such a commit is also valid for older releases, which know only the second form.
 //
-// The prediction needs no topic. Almost all completions follow due order, so it stores a horizon (a due time
-// and an offset) up to which records are done, and lists the exceptions. Encode writes that in bounded length.
-// A cancelled record is not listed, because a rebuild that reads it also reads its cancel. Long runs of offsets
-// without a pending record are listed, so that a rebuild can skip them.
+// The "prediction" needs no topic. Almost all records complete in due order, so it stores a "horizon": a due time and an offset
+// up to which records count as done, also called the "due-time cutoff". The records for which the horizon is wrong are listed
+// as "exceptions". Encode writes both in bounded length. A cancelled record is not listed, because a rebuild that reads the
+// record also reads its cancel. Long runs of offsets without a pending record are listed, so that a rebuild can skip them.
 //
-// In both forms a commit has the verdicts on carried copies, and the Hold, which stops some records from
-// being sent until an operator has decided about them.
+// In both forms a commit stores which copies of pending records were accepted or rejected (the "verdicts"; see copies.go). It
+// also stores the Hold, which stops some records from being sent until an operator has decided about them.
 //
-// It also has the Readings, which say by offset how names and null headers are read.
+// Finally, a commit stores the Readings: the settings for interpreting delay-name and null headers, by range of offsets.
 //
 // To read the code, start at the type state in tracker.go, which lists a Tracker's parts. The encoder reads
 // those parts and builds Sets; encode.go, pointer.go and chain.go define the stored formats.

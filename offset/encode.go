@@ -41,12 +41,12 @@ import (
 // agree on the length.
 const (
 	prefix      = "ds1."
-	prefix2     = "ds2." // adds the floor, the receipts, partitioners, and any number of lanes
-	prefix3     = "ds3." // adds the verdicts on copies to ds2
+	prefix2     = "ds2." // adds Set.Floor, the results of cancel requests, partitioner ids, and any number of lanes
+	prefix3     = "ds3." // like ds2, and also stores which copies of pending records were accepted
 	headerBytes = 16 + 8 + 8
 	sumBytes    = 4
 	minBytes    = headerBytes + 1 + 1 + sumBytes
-	holdCount   = 16 // added to the encoded segment count if the commit has a hold; must exceed maxSegments
+	holdCount   = 16 // added to the encoded number of segments to signal that a Hold follows; must exceed maxSegments
 	holdBytes   = 4*binary.MaxVarintLen64 + 1
 )
 
@@ -58,7 +58,7 @@ const (
 	flagPending
 	flagDone
 	flagParts
-	flagPartitioners // from ds2 on: each partition's horizon is followed by its partitioner
+	flagPartitioners // from format ds2 on: each target partition's entry ends with the id of its partitioner
 )
 
 var (
@@ -77,7 +77,7 @@ type segmentPlan struct {
 type setPlan struct {
 	set      *Set
 	segments []segmentPlan // ascending by from
-	controls []byte        // the encoded floor, receipts and verdicts; nil in metadata format ds1
+	controls []byte        // the encoded data about cancel requests and copies; nil in metadata format ds1
 	most     int           // the size limit in bytes
 	cut      int64         // offsets from here on are not written
 }
@@ -110,8 +110,8 @@ func newSetPlan(s *Set, most int) setPlan {
 	return p
 }
 
-// capList shortens a list of offset ranges that is certain to exceed the size limit, given that a range takes at
-// least two bits. It lowers p.cut, the first offset that the commit leaves out, to match.
+// capList shortens a list of offset ranges that is certain to exceed the size limit, given that a range takes at least two bits.
+// It then lowers p.cut, so that the commit leaves out all offsets from the first dropped range on.
 func (p *setPlan) capList(spans []span) []span {
 	if most := 4 * p.most; len(spans) > most {
 		p.cut = min(p.cut, spans[most].from)
@@ -137,7 +137,8 @@ func (p *setPlan) fit() {
 	p.cut = lo
 }
 
-// size returns an upper bound on the encoded bytes of the offsets below cut. It never shrinks as cut grows.
+// size returns an upper bound on the commit's size in bytes if it describes only the offsets below cut. The result
+// never shrinks as cut grows.
 func (p *setPlan) size(cut int64) int64 {
 	n := headerBytes + varintLen(uint64(p.set.Offset)) + 1 + int64(len(p.controls)) + sumBytes
 	if p.set.Hold != nil {
@@ -195,7 +196,8 @@ func (h *Hold) append(dst []byte, offset int64) []byte {
 	return binary.AppendVarint(dst, h.Since)
 }
 
-// nextDue returns the due time relative to which the next segment's horizon is encoded: that of s's horizon, if any, or else due.
+// nextDue returns the base for encoding the next segment's due time, which is stored as a difference. The base is the due time
+// of s.horizon, or the previous base, due, if s.horizon has no real due time.
 func (s *segment) nextDue(due int64) int64 {
 	if s.horizon == noKey || s.horizon.Due == Refused {
 		return due
@@ -209,7 +211,7 @@ func (s *segmentPlan) append(dst []byte, offset, due, cut int64) []byte {
 	dst = append(dst, flags)
 	dst = binary.AppendUvarint(dst, uint64(s.from-offset))
 	dst = binary.AppendUvarint(dst, uint64(min(s.to, cut)-s.from))
-	if s.stale || s.lenient { // The segment was written under other rules than those in the set's fingerprint.
+	if s.stale || s.lenient { // The range was committed under other settings than those that this commit's fingerprint identifies.
 		flags |= flagStale
 	}
 	if s.whole {
@@ -261,7 +263,7 @@ func (s *segmentPlan) appendHorizon(dst []byte, done Key, offset int64) []byte {
 	return binary.AppendVarint(binary.AppendVarint(dst, s.horizon.Due-done.Due), done.Offset-offset)
 }
 
-// encodePlain is like encode, but adds no segments for the set's Readings.
+// encodePlain is like encode, but does not add the extra entries that store the set's header-parsing settings (Readings).
 func (s *Set) encodePlain(limit int) (string, int64) {
 	limit = min(max(limit, len(prefix)), maxMetadata)
 	most := encoding.DecodedLen(limit - len(prefix))

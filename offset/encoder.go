@@ -9,11 +9,11 @@ import (
 type Encoded struct {
 	Offset   int64 // the watermark
 	Metadata string
-	// Dropped is an upper bound on the completed records that did not fit in Metadata, and are sent again after
-	// a restart. The bound includes offsets without a record, and unread offsets that may be pending.
+	// Dropped is an upper bound on the completed records that did not fit in Metadata, and would be sent again after a restart.
+	// It can be too high, because it also counts offsets without a record and unread offsets that may be pending.
 	Dropped int64
-	// Crowded is true if too many lanes lag behind for each to get its own horizon. The pending records of the
-	// lanes without one are then listed one by one.
+	// Crowded is true if so many lanes lag behind that the commit cannot store a separate due-time cutoff for each. It then
+	// lists the pending records of the remaining lanes by offset, which takes more space.
 	Crowded bool
 }
 
@@ -26,17 +26,17 @@ type encoder struct {
 	nonce     uint64
 	format    Format
 	listAll   bool // EncodeWhole also lists every run of completed offsets
-	laneLimit int  // how many lanes may have their own horizon
-	crowded   bool // in the last encoding, more lanes needed their own horizon than laneLimit allows
+	laneLimit int  // how many lanes may have their own due-time cutoff in a commit
+	crowded   bool // in the last encoding, more lanes lagged behind than laneLimit allows for
 	sorter    sorter
 }
 
 // SetFormat sets the format of the next commits. The default is DS1.
 func (t *Tracker) SetFormat(f Format) { t.encoder.format = f }
 
-// Encode describes the completions above the watermark in at most limit characters, the broker's limit for
-// commit metadata. If they do not fit, it drops the highest offsets or the latest completions, whichever
-// are fewer. Metadata is empty if not even the header fits.
+// Encode describes the completed records above the watermark in at most limit characters, the broker's limit for commit
+// metadata. If they do not fit, it leaves out either the highest offsets or the latest due times, whichever loses fewer records.
+// Metadata is empty if not even the header fits.
 func (t *Tracker) Encode(limit int) Encoded { return t.encoder.encode(limit) }
 
 func (enc *encoder) encode(limit int) Encoded {
@@ -54,8 +54,9 @@ func (enc *encoder) encode(limit int) Encoded {
 	return e
 }
 
-// encodeWithNewSkips encodes a commit with new skip ranges, and reports whether it fits in half of the size limit. The
-// other half is reserved for exceptions, which matter more: they prevent duplicates, while skip ranges only save time.
+// encodeWithNewSkips encodes a commit that also lists new ranges of offsets which the next owner need not read. It reports
+// whether the commit fits in half of limit. The other half is kept for records that complete out of due order: listing those
+// prevents duplicates, while the skipped ranges only save time.
 func (enc *encoder) encodeWithNewSkips(s Set, limit int) (metadata string, fits bool) {
 	restored := s.skips
 	if s.skips = enc.chooseSkips(restored, limit); slices.Equal(s.skips, restored) {
@@ -79,9 +80,9 @@ func (enc *encoder) doneFrom(cut int64) int64 {
 	return n
 }
 
-// encodeEarlier makes an oversized commit fit by moving its horizon back, which drops the latest completions. The
-// argument other is the alternative, a commit that drops the highest offsets. The result is whichever loses fewer
-// completions. Moving the horizon loses far fewer when one partition of a target hangs.
+// encodeEarlier makes an oversized commit fit by leaving out the completed records with the latest due times. The argument other
+// is the alternative, a commit that leaves out the highest offsets. The result is whichever omits fewer records. Cutting by due
+// time omits far fewer when one partition of a target hangs.
 func (enc *encoder) encodeEarlier(limit int, other Encoded) Encoded {
 	n := enc.prediction.history.len()
 	if n == 0 {
@@ -99,19 +100,19 @@ func (enc *encoder) encodeEarlier(limit int, other Encoded) Encoded {
 		}
 		return true
 	}
-	// An earlier horizon encodes shorter but drops more completions, so search for the latest one that fits.
+	// An earlier due-time cutoff encodes shorter but omits more completed records, so search for the latest cutoff that fits.
 	if fits(n - 1) {
 		sort.Search(n-1, fits)
 	}
 	return best
 }
 
-// encodeWhole returns a commit that drops no completion, and reports whether it fits.
+// encodeWhole returns a commit that includes every completed record, and reports whether it fits.
 func (enc *encoder) encodeWhole(limit int) (Encoded, bool) {
 	enc.laneLimit = enc.format.lanes(limit)
 	s := enc.set(enc.prediction.done)
 	if enc.format == DS1 && anyNeedsDS2(s.segments) {
-		return Encoded{}, false // Converting to metadata format ds1 would lower the horizons and so drop completions.
+		return Encoded{}, false // Format ds1 cannot express this set without leaving out completed records.
 	}
 	s = enc.format.restrict(s)
 	metadata, fits := enc.encodeListed(*s, limit)

@@ -5,19 +5,20 @@ import (
 	"math"
 )
 
-// Exact progress is a reading position and the completed offsets below it. A cancelled, replaced or carried
-// record counts as completed, and so does the record that cancelled or replaced it. A rebuild therefore reads
-// only pending records, and depends neither on due order nor on the configured rules for due times.
+// With exact progress, a commit stores how far the partition was read and which offsets below that point are completed. A record
+// that was cancelled or replaced by a copy counts as completed, and so does the record that cancelled it. The next owner
+// therefore reads only pending records, and depends neither on due order nor on the settings for due times.
 
-// exactState holds what a commit with exact progress stores besides the list of completed offsets.
+// exactState holds the fields that a commit stores in addition to its exact list of completed offsets.
 type exactState struct {
-	// lastDue is the latest record that has fallen due. Records that were completed before they fell due all lie below
-	// the offset unpredictedEnd. Cancelled and expired records and originals of copies are not counted among them.
+	// lastDue is the latest record that has fallen due. unpredictedEnd is an offset above all records that were completed before
+	// they fell due, apart from those that were cancelled, expired or replaced by a copy.
 	lastDue        Key
 	unpredictedEnd int64
 	effectsEnd     int64 // the offset after the last record that can cancel an earlier one
-	// rereadEnd is the offset after the last reread record. movedEnd is the same for the reread records to which release
-	// 0.1.0 would give an earlier due time or another lane. Both are stored because a rebuild may skip those records.
+	// rereadEnd is the offset after the last record whose headers release 0.1.0 reads differently. movedEnd counts
+	// only those to which 0.1.0 would give an earlier due time or another lane. Commits store both, because the next
+	// owner may skip the records.
 	rereadEnd, movedEnd int64
 	// reopened is true if the next rebuild must read all records, as after a truncation. A completed record then
 	// becomes pending again if its offset is at least reopenedFrom and its due time is later than doneUntil.
@@ -30,28 +31,30 @@ type exactState struct {
 type exactSet struct {
 	exactState
 
-	end     int64      // the reading position
-	pending *offsetSet // the pending offsets; nil in a decoded set until Load has read the progress records
+	end     int64      // the offset up to which the partition was read
+	pending *offsetSet // the pending offsets; nil after Decode, until Load has read the progress topic
 
-	// decoded is true if the set came from commit metadata. Its completions are then in the fields chain and tail.
+	// decoded is true if the set came from commit metadata. Its completed offsets are then in two places: in the progress topic
+	// (the fields chain and last), and in the metadata itself (the field tail).
 	decoded bool
 	chain   chain
 	last    link
 	tail    []span
 
-	predictable  bool  // the Set also has a prediction of the same completions, for releases that cannot read exact offsets
-	rollbackHold *Hold // in a decoded set, the hold that releases which cannot read exact offsets get instead of a prediction
-	predict      bool  // the restored tracker must build a prediction; see ForPrediction
+	predictable  bool  // the Set also describes the completed records by due time, for older releases
+	rollbackHold *Hold // after Decode, the hold that older releases apply if the field predictable is false
+	predict      bool  // a tracker restored from this set must switch to describing records by due time; see ForPrediction
 	unverified   bool  // the log may have been truncated unnoticed; see Unverified
 }
 
-// exact is a tracker's state for exact progress. The pointer is nil while commits use the prediction, so
-// the methods that are called for each record accept a nil receiver.
+// exact is the extra state of a tracker that commits exact lists of completed offsets. A tracker that describes them by due time
+// has a nil *exact, so the methods that are called for each record accept a nil receiver.
 type exact struct {
 	exactState // some of its fields are out of date here; encoder.exactSet fills them in for each commit
 
-	// These fields are set only during a rebuild, which finishes at the offset in the field end. The field restored has the
-	// offsets known to be pending, and the field segments describes the unread offsets for releases without exact progress.
+	// These fields are set only while the partition is read again after a restart, up to the offset in the field end.
+	// The field restored has the offsets known to be pending. The field segments describes the unread offsets by due
+	// time, for older releases.
 	end         int64
 	restored    offsetSet
 	segments    []segment
@@ -63,21 +66,24 @@ type exact struct {
 	postponed bool      // the caller has not passed some overdue records to Due, so the field open lacks them; see Postpone
 }
 
-// IsExact reports whether the tracker keeps exact progress. Its commits must then come from its Journal.
+// IsExact reports whether the tracker commits exact lists of completed offsets. If so, get its commits from Journal.Encode.
 func (t *Tracker) IsExact() bool { return t.exact != nil }
 
-// Ordered reports whether the caller must pass all records to Due in due order. That is so while the tracker keeps a prediction.
+// Ordered reports whether the caller must pass all records to Due in due order. It must while the tracker describes completed
+// records by due time, and need not once the tracker keeps only exact offsets.
 func (t *Tracker) Ordered() bool { return t.prediction.enabled }
 
-// Postpone tells the tracker whether the caller is withholding any overdue records from Due. That is allowed only if Ordered
-// is false. Meanwhile, commits tell a release without exact progress to put all overdue records on hold after a rollback.
+// Postpone tells the tracker whether the caller has overdue records that it has not passed to Due. That is allowed only if
+// Ordered is false. While it has, commits cannot describe progress by due time for older releases. They tell those releases
+// instead to keep all overdue records back until an operator decides.
 func (t *Tracker) Postpone(some bool) {
 	if t.exact != nil {
 		t.exact.postponed = some
 	}
 }
 
-// UseExact switches to exact progress and drops the prediction. Call it only if Journal returns a journal.
+// UseExact switches from describing completed records by due time to listing their exact offsets. Call it only if the method
+// Journal does not return nil.
 func (t *Tracker) UseExact() {
 	if t.exact == nil {
 		t.exact = exactFrom(&t.prediction, &t.window)
@@ -86,14 +92,16 @@ func (t *Tracker) UseExact() {
 	t.prediction.disable()
 }
 
-// CanPredict reports whether UsePrediction may be called. If not, restore a new tracker from ForPrediction.
+// CanPredict reports whether the tracker can switch to describing completed records by due time, with UsePrediction. If it
+// cannot, create a new tracker and restore it from ForPrediction.
 func (t *Tracker) CanPredict() bool { return t.prediction.enabled && !t.exact.restoring() }
 
-// UsePrediction drops the exact progress and the Journal.
+// UsePrediction switches from exact lists of completed offsets to describing them by due time. It drops the Journal.
 func (t *Tracker) UsePrediction() { t.exact, t.journal = nil, nil }
 
-// ForPrediction returns the set for switching from exact progress to a prediction. A tracker restored from it reads every record
-// again. It treats all due times up to now as reached, in case new rules have made a delivered record due later.
+// ForPrediction returns a set for switching from exact lists of offsets to describing completed records by due time. A tracker
+// restored from it reads every record again, to learn the due times. That tracker treats all due times up to now as reached,
+// because changed settings may have moved a delivered record's due time later.
 func (t *Tracker) ForPrediction(now int64) *Set {
 	s := t.Snapshot()
 	if s.exact != nil {
@@ -102,7 +110,7 @@ func (t *Tracker) ForPrediction(now int64) *Set {
 	return s
 }
 
-// restoreExact restores the tracker from a set that has exact progress.
+// restoreExact restores the tracker from a set that lists its completed offsets exactly.
 func (t *Tracker) restoreExact(s *Set) {
 	from, p := s.exact, &t.prediction
 	t.exact = restoredExact(s, t.start, t.rules.fingerprint)
@@ -116,11 +124,12 @@ func (t *Tracker) restoreExact(s *Set) {
 	}
 }
 
-// doneInExact reports whether the restored exact progress lists a record as done, in a rebuild that reads every record.
+// doneInExact reports whether a record is done according to the restored commit's exact list of offsets. It is used only when
+// every record is read again, not just the pending ones.
 func (t *Tracker) doneInExact(k Key, lane uint64) bool {
 	p := &t.prediction
 	if p.enabled {
-		p.open.pin(lane) // Keep the lane even while it is empty, so that the rebuild recomputes its horizon exactly.
+		p.open.pin(lane) // Keep the lane even while it is empty, so that it remembers the latest record that it completed.
 	}
 	done, reopened := t.exact.judge(k, p.isDue(k))
 	if reopened {
@@ -137,7 +146,8 @@ func (s *state) position() int64 {
 	return s.next
 }
 
-// knownPending returns the pending offsets, including those that restored exact progress lists and a rebuild has not read yet.
+// knownPending returns the pending offsets. After a restart, it includes those that the restored commit lists exactly and that
+// have not been read again yet.
 func (s *state) knownPending() *offsetSet {
 	if s.exact.restoring() {
 		return &s.exact.restored
@@ -165,7 +175,8 @@ func exactFrom(p *prediction, w *window) *exact {
 	return x
 }
 
-// restoredExact returns the exact progress of a set, for a tracker that begins reading at start.
+// restoredExact returns the state for a tracker that is restored from s, an exact list of completed offsets,
+// and begins reading at start.
 func restoredExact(s *Set, start int64, fingerprint uint64) *exact {
 	from := s.exact
 	x := &exact{exactState: from.exactState, segments: s.segments, predictable: from.predictable}
@@ -177,7 +188,7 @@ func restoredExact(s *Set, start int64, fingerprint uint64) *exact {
 		x.reopened = false
 		return x
 	}
-	if start < s.Offset && !x.reopened { // Read all records again: a completed one may cancel one below the watermark.
+	if start < s.Offset && !x.reopened { // Skip no record: a completed one may be the cancel of a record below s.Offset.
 		x.reopened, x.doneUntil, x.predictable = true, math.MaxInt64, false
 		x.unpredictedEnd = max(x.unpredictedEnd, s.Offset)
 	}
@@ -194,10 +205,10 @@ func restoredExact(s *Set, start int64, fingerprint uint64) *exact {
 
 func (x *exact) restoring() bool { return x != nil && x.end > 0 }
 
-// skips reports whether a rebuild is under way that reads only pending records.
+// skips reports whether the partition is being read again after a restart, with the completed records skipped.
 func (x *exact) skips() bool { return x.restoring() && !x.readsAll }
 
-// rereads reports whether a rebuild is under way that reads every record.
+// rereads reports whether the partition is being read again after a restart, including the completed records.
 func (x *exact) rereads() bool { return x.restoring() && x.readsAll }
 
 func (x *exact) markOpen(offset int64) {
@@ -206,7 +217,8 @@ func (x *exact) markOpen(offset int64) {
 	}
 }
 
-// markUnpredicted notes that a record was completed before its due time, so that no horizon can describe it.
+// markUnpredicted notes that a record was completed before its due time. Progress can then no longer be described as "all
+// records up to some due time", until the watermark passes that record.
 func (x *exact) markUnpredicted(offset int64) {
 	if x != nil {
 		x.unpredictedEnd = max(x.unpredictedEnd, offset+1)
@@ -221,8 +233,8 @@ func (x *exact) remove(offset int64) {
 	}
 }
 
-// judge reports whether a record that a rebuild reads is done. reopened is true if the record had been completed
-// and is now pending again, as can happen after a truncation.
+// judge reports whether a record that is read again after a restart is already done. reopened is true if the record had been
+// completed and is now pending again, as can happen after a truncation.
 func (x *exact) judge(k Key, isDue bool) (done, reopened bool) {
 	switch {
 	case k.Offset >= x.end, x.restored.has(k.Offset):
@@ -232,7 +244,7 @@ func (x *exact) judge(k Key, isDue bool) (done, reopened bool) {
 		x.restored.insert(k.Offset)
 		return false, true
 	case k.Offset >= x.unpredictedEnd && !isDue:
-		return false, false // A record that is not due was never sent: it was cancelled, or is new after a truncation.
+		return false, false // A record that is not due yet cannot have been sent. It was cancelled, or reuses the offset after a truncation.
 	}
 	return true, false
 }
@@ -259,7 +271,7 @@ func (enc *encoder) exactSet() *exactSet {
 func (enc *encoder) exactSnapshot() *Set {
 	s := enc.header()
 	var pending offsetSet
-	if h := s.Hold; h != nil && h.Due == Everything && !h.Decided { // The held records are unread and below the watermark.
+	if h := s.Hold; h != nil && h.Due == Everything && !h.Decided { // The held records lie below the watermark, so knownPending lacks them.
 		pending.addSpan(span{h.From, min(h.Below, enc.low)})
 		for run := range enc.knownPending().runs(enc.low, enc.position()) {
 			pending.addSpan(run)
@@ -273,7 +285,7 @@ func (enc *encoder) exactSnapshot() *Set {
 	return s
 }
 
-// exactMemory implements Tracker.Memory for a tracker with exact progress. The result describes completions by due
+// exactMemory implements Tracker.Memory for a tracker that commits exact offsets. The result describes completed records by due
 // time, not by offset, because new records may reuse the offsets after an undetected truncation.
 func (enc *encoder) exactMemory() *Set {
 	s := enc.header()
@@ -287,7 +299,7 @@ func (enc *encoder) exactMemory() *Set {
 	return s
 }
 
-// IsExact reports whether the set lists its completed offsets exactly, instead of describing them with horizons.
+// IsExact reports whether the set lists its completed offsets exactly, instead of describing them by due time.
 func (s *Set) IsExact() bool { return s.exact != nil }
 
 // Unverified returns the set to use when a truncation of the log cannot be detected. A tracker restored from it
@@ -301,8 +313,8 @@ func (s *Set) Unverified() *Set {
 	return &r
 }
 
-// below returns the exact progress that remains after the log is truncated at the offset end. It returns nil if
-// Set.Load has not read the progress records; the caller then falls back on the commit's horizons.
+// below returns what remains of x after the log is truncated at the offset end. It returns nil if Set.Load has not read the
+// progress topic yet; the caller then uses the commit's less precise description by due time.
 func (x *exactSet) below(end int64) *exactSet {
 	if x == nil || x.pending == nil && x.chain.records > 0 {
 		return nil
@@ -317,7 +329,7 @@ func (x *exactSet) below(end int64) *exactSet {
 func (x *exactSet) reopen(now int64) *exactSet {
 	r := *x
 	r.reopenedFrom, r.doneUntil = 0, now
-	// Reset unpredictedEnd, because the rebuild will count no record as completed before its due time.
+	// Reset unpredictedEnd: when the log is read again, no record will count as completed before its due time.
 	r.reopened, r.decoded, r.predictable, r.unpredictedEnd = true, false, false, 0
 	r.lastDue = later(x.lastDue, Key{Due: now, Offset: maxOffset})
 	return &r

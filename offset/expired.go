@@ -1,26 +1,29 @@
 package offset
 
-// A record that is due after it expires is dead-lettered when it is read, so no horizon covers it until its due time.
-// Commits list such records for releases without exact progress, which would otherwise send or dead-letter them again.
+// A record whose due time is after its expiry is dead-lettered as soon as it is read. Older releases know only up to
+// which due time records are done, so they would take it for pending, and send or dead-letter it again. Commits
+// therefore list such records.
 
-// expiredRange bounds the records that are dead-lettered before their due time. Commits store it.
+// expiredRange gives upper bounds on the offsets and due times of the expired records that were
+// dead-lettered before they were due.
 type expiredRange struct {
-	end   int64 // the offset after the last such record
-	until int64 // their latest due time
+	end   int64 // the offset after the last of those records
+	until int64 // the latest due time of those records
 }
 
-// MarkExpired tells the tracker that the record just given to Read will be dead-lettered without waiting for its due
-// time. It requires that Ordered is false. Later calls about the record give the due time Refused.
+// MarkExpired tells the tracker that the record just given to Read will be dead-lettered without waiting for its due time. Call
+// it only if Ordered is false. In later calls about the record, pass Refused as its due time.
 func (t *Tracker) MarkExpired(offset, due int64) {
 	x := t.exact
-	x.markOpen(offset) // The horizon may pass its due time while the DLQ is unavailable.
+	x.markOpen(offset) // List the record as pending, because its due time may pass while the DLQ is unavailable.
 	if !t.prediction.isDue(Key{Due: due, Offset: offset}) {
 		x.addExpired(offset, due)
 	}
 }
 
-// ExpectExpired tells the tracker that the record about to be given to Read is due after it expires. If that record is
-// complete, it stays so after a truncation, which makes other records that are not due yet pending again.
+// ExpectExpired tells the tracker that the record about to be given to Read expires before it is due. This matters when the log
+// is read again after a truncation. Completed records that are not due yet then become pending again, but this one stays
+// completed, because it was dead-lettered without waiting.
 func (t *Tracker) ExpectExpired(offset, due int64) {
 	if x := t.exact; x.rereads() && x.reopened && offset < x.end && !x.restored.has(offset) {
 		x.addExpired(offset, due)
@@ -43,7 +46,8 @@ func (x *exact) isExpired(k Key) bool {
 	return x != nil && k.Due <= x.expiredRange.until && x.expired.has(k.Offset)
 }
 
-// trimExpired forgets the expired records that the watermark or the horizon has passed.
+// trimExpired forgets the expired records that commits no longer need to list. Those are the ones below the watermark low, or
+// all of them once lastDue has passed their due times.
 func (x *exact) trimExpired(low int64, lastDue Key) {
 	if x.expiredRange.end <= low || x.expiredRange.until < lastDue.Due {
 		x.expired, x.expiredRange = offsetSet{}, expiredRange{}
@@ -64,8 +68,8 @@ func (x *exact) expiredSpans(from, to int64, most int) (spans []span, ok bool) {
 	return spans, true
 }
 
-// restoreExpired reads the expired records back from the lists of a set. If the set has a hold instead of those lists,
-// they are unknown, and later commits need a hold too.
+// restoreExpired reads back from a restored set which records were dead-lettered before their due time. If the set does not list
+// them, they stay unknown. Later commits then tell older releases to keep those offsets back for an operator.
 func (x *exact) restoreExpired(s *Set) {
 	if x.expiredRange.end <= s.Offset {
 		return

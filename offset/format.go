@@ -10,15 +10,17 @@ type Format uint8
 
 // The formats of commit metadata.
 const (
-	// DS1 can be read by every release. It leaves out the floor and the receipts.
+	// DS1 can be read by every release. It leaves out Set.Floor and the results of cancel requests.
 	DS1 Format = iota
-	// DS2 adds the floor, the receipts and partitioner ids. It also allows format ds3, for commits with verdicts on copies.
+	// DS2 adds Set.Floor, the results of cancel requests and partitioner ids. It also allows format ds3, which stores which
+	// copies of pending records were accepted.
 	DS2
-	// DS2AllLanes also gives as many lanes a horizon as the metadata's size allows.
+	// DS2AllLanes is like DS2, but only the metadata's size limits how many lagging lanes get their own due-time cutoff.
 	DS2AllLanes
 )
 
-// charactersPerLane is the commit metadata budgeted for each lane: half for the lane's horizon, and half for its exceptions.
+// charactersPerLane is the commit metadata budgeted for each lagging lane: half for the due time up to which its records are
+// done, and half for the offsets of those that are still pending.
 const charactersPerLane = 42
 
 // Version returns the format version of commit metadata, or 0 if its prefix is unknown.
@@ -51,7 +53,8 @@ func (f Format) restrict(s *Set) *Set {
 	}
 	s.Floor, s.receipts = 0, nil
 	for i := range s.segments {
-		// Format ds1 cannot hold this many lane horizons. Replace them all with the earliest one, which loses no record.
+		// Format ds1 cannot hold a due-time cutoff for this many lanes. Use the earliest cutoff for all lanes, so that no
+		// pending record counts as done.
 		if seg := &s.segments[i]; seg.hasManyLanes() {
 			for _, l := range seg.horizons() {
 				seg.horizon = earlier(seg.horizon, l.done)
@@ -63,8 +66,9 @@ func (f Format) restrict(s *Set) *Set {
 	return s
 }
 
-// dropPartitioners makes s fit metadata format ds1, which supports only partitioner 0. If an isolated partition uses another, all
-// partition horizons are removed. The other horizons move back to the earliest removed one, so that no record is lost.
+// dropPartitioners makes s fit metadata format ds1, which supports only partitioner 0. If any target partition in s.parts
+// uses another, all of s.parts is removed. The remaining due-time cutoffs move back to the earliest removed one, so that no
+// pending record counts as done.
 func (s *segment) dropPartitioners() {
 	if !s.namesPartitioners() {
 		return

@@ -11,8 +11,9 @@ type dueSample struct {
 	total   int64
 }
 
-// dueHistory remembers earlier horizons, for about the last hundred thousand due records. A commit that is too large
-// falls back on one of them. Each comes with a count of records, which bounds how many completions such a commit drops.
+// dueHistory remembers earlier points in due order, for about the last hundred thousand records that fell due. A commit that is
+// too large describes progress only up to one of these points. Each point has a record count, which bounds how many completed
+// records such a commit leaves out.
 type dueHistory struct {
 	every int64 // records between two samples
 	since int64 // records since the last sample

@@ -8,15 +8,15 @@ import (
 // Everything is a special value of Hold.Due: the hold covers records of any due time.
 const Everything int64 = math.MaxInt64
 
-// HeldLane is the lane to pass to the Tracker for a record under a hold, once the operator has decided. Until the decision,
-// commits count no record of this lane as done. That keeps all held records pending without listing their offsets.
+// HeldLane is the lane to pass to the Tracker for a record under a Hold, once the operator has decided about it. Until then,
+// commits say that no record of this lane is done. That keeps all held records pending without listing their offsets.
 const HeldLane uint64 = 1
 
-// Hold stops records from being sent until an operator decides about them. It covers the records in
-// [From, Below) that are due by Due; all others are sent as usual. It is committed with the watermark, so
-// it survives a restart.
+// Hold stops records that may already have been delivered from being sent until an operator decides about them. It
+// covers the offsets [From, Below) that are due by Due; all other records are sent as usual. It is stored in
+// commits, so it survives a restart.
 type Hold struct {
-	// From is where reading restarts after the decision. It may be below the watermark.
+	// From is the first held offset, where reading restarts after the operator's decision. It may be below the watermark.
 	From int64
 	// Below is the offset after the held range.
 	Below int64
@@ -28,7 +28,7 @@ type Hold struct {
 	Since   int64
 }
 
-// Fate is the effect of a hold on one record.
+// Fate says what a Hold does to one record: nothing, keep it waiting, drop it or let it be sent.
 type Fate uint8
 
 // The effects of a hold on a record.
@@ -58,8 +58,9 @@ func (h *Hold) FateOfCopy(offset, due int64) Fate {
 	return all.Fate(offset, due)
 }
 
-// FateOfHeldCopy tells whether a carried copy of a held record keeps waiting, is dropped or is sent. The copy's offset does
-// not matter. If h is nil, the operator's decision is unknown: the result is Kept, and the caller must begin a new hold.
+// FateOfHeldCopy is like Fate, for a copy of a held record that was appended to the log to outlive the retention.
+// The copy's offset does not matter. If h is nil, the operator's decision is unknown: the result is Kept, and the
+// caller must begin a new Hold.
 func (h *Hold) FateOfHeldCopy(due int64) Fate {
 	switch {
 	case h == nil || !h.Decided:
@@ -70,13 +71,14 @@ func (h *Hold) FateOfHeldCopy(due int64) Fate {
 	return Released
 }
 
-// Passes reports whether the copy at an offset may replace its pending original. It may if both are held or neither
-// is. originalKept is true if the original is held. heldCopy is true if the copy was made from a held record.
+// Passes reports whether the copy at offset may replace its pending original. originalKept says that the original is held now,
+// and heldCopy that it was held when the copy was made. The copy passes if the two agree. A copy of a held original also passes
+// if h is nil or the copy lies below h.Below.
 func (h *Hold) Passes(originalKept bool, offset int64, heldCopy bool) bool {
 	return originalKept == heldCopy || originalKept && (h == nil || offset < h.Below)
 }
 
-// Decide returns a decided copy of the hold, which drops the records due before since.
+// Decide returns a copy of the hold with the operator's decision: drop the records due before since, and send the others.
 func (h *Hold) Decide(since int64) *Hold {
 	decided := *h
 	decided.Decided, decided.Since = true, since
@@ -101,34 +103,36 @@ func (h *Hold) over(low int64) bool {
 type holds struct {
 	current *Hold
 	held    offsetSet // the offsets of the held records; see Tracker.Keep
-	copyEnd int64     // the offset after the last copy of a held record
+	copyEnd int64     // the offset after the last record that is a copy of a held record
 	// refusals has the ascending offsets of the held records that are to be dead-lettered. Some may no longer be pending.
 	refusals        []int64
-	assumedRefusals map[int64]struct{} // the held records to be dead-lettered that Assume marked complete; nil except in EncodeWhole
+	assumedRefusals map[int64]struct{} // the entries of refusals that Tracker.Assume marked complete; nil except in EncodeWhole
 }
 
 // SetHold sets the partition's hold, or replaces it after the decision. Call it before reading the records that it covers.
 func (t *Tracker) SetHold(h *Hold) { t.holds.current = h }
 
-// Hold returns the hold in force, or nil.
+// Hold returns the partition's current Hold, or nil if there is none or it has ended.
 func (t *Tracker) Hold() *Hold { return t.hold() }
 
 func (s *state) hold() *Hold { return s.holds.inForce(&s.window, s.copies.judged) }
 
-// HoldRead reports whether all records that the hold may cover have been read.
+// HoldRead reports whether the partition has been read past all records that its Hold may cover, including copies of them.
 func (t *Tracker) HoldRead() bool { return t.holds.allRead(t.next, t.copies.judged) }
 
-// WasReleased reports whether an earlier owner already completed a record that the hold covers. Call it before Read or Keep.
+// WasReleased reports whether an earlier owner already completed a record that the partition's Hold covers. Call it before
+// passing the record to Read or Keep.
 func (t *Tracker) WasReleased(offset, due int64, fromRules bool) bool {
 	k := Key{Due: due, Offset: offset}
 	return t.exact.rereads() && t.doneInExact(k, HeldLane) || t.doneInSegments(k, HeldLane, Placement{MayTake: func(uint32, Part) bool { return true }}, fromRules)
 }
 
-// MarkHeldCopy marks the copy of a held record, so that the hold lasts until the watermark has passed the
-// copy. Call it before Keep or Read for the copy.
+// MarkHeldCopy notes that the record at offset is a copy of a held record. The Hold then lasts until the watermark has passed
+// the copy. Call it before passing the copy to Keep or Read.
 func (t *Tracker) MarkHeldCopy(offset int64) { t.holds.copyEnd = max(t.holds.copyEnd, offset+1) }
 
-// Keep is called instead of Read for a record that is held. The record is pending, and no horizon covers it.
+// Keep is called instead of Read for a record that must wait for an operator's decision (see Hold). The record stays pending in
+// commits, whatever its due time.
 func (t *Tracker) Keep(offset int64) {
 	if !t.isNew(offset) {
 		return
@@ -139,9 +143,10 @@ func (t *Tracker) Keep(offset int64) {
 	t.Advance(offset + 1)
 }
 
-// MarkHeldRefusal marks a held record that is to be dead-lettered. Call it before Keep or Read for the record.
-// Commits then list its offset while it is pending, and horizons from other rules do not apply to it. Otherwise
-// the record could be lost if new rules accepted it and gave it a due time outside the hold.
+// MarkHeldRefusal marks a record under a Hold that is to be dead-lettered. Call it before passing the record to Keep or Read.
+//
+// Commits then list the record by offset while it is pending, and a due-time cutoff written under other settings does not apply
+// to it. Otherwise new settings could accept the record and give it a due time outside the Hold, and it would count as done.
 func (t *Tracker) MarkHeldRefusal(offset int64) {
 	if offset >= t.next && !t.holds.isLastRefusal(offset) {
 		t.holds.refusals = append(t.holds.refusals, offset)
@@ -156,7 +161,8 @@ func (t *Tracker) IsKept(offset int64) bool {
 // Kept counts the pending records that are held.
 func (t *Tracker) Kept() int { return t.holds.held.len() }
 
-// inForce returns the hold, or nil if there is none or it has ended. judged is the offset after the last copy with a verdict.
+// inForce returns the hold, or nil if there is none or it has ended. judged is the offset after the last
+// accepted or rejected copy.
 func (h *holds) inForce(w *window, judged int64) *Hold {
 	if h.current != nil && h.current.over(w.low) && w.low >= h.copyEnd && h.allRead(w.next, judged) {
 		h.current = nil
@@ -172,7 +178,8 @@ func (h *holds) isLastRefusal(offset int64) bool {
 	return len(h.refusals) > 0 && h.refusals[len(h.refusals)-1] == offset
 }
 
-// appendRefusals appends the offsets of the pending records that are both held and refused, for a commit to list.
+// appendRefusals appends the offsets of the held records that are still waiting to be dead-lettered, for a
+// commit to list as pending.
 func (h *holds) appendRefusals(offsets []int64, pending *offsetSet) []int64 {
 	h.refusals = slices.DeleteFunc(h.refusals, func(offset int64) bool { return !pending.has(offset) })
 	if len(h.refusals) == 0 {
@@ -188,7 +195,8 @@ func (h *holds) appendRefusals(offsets []int64, pending *offsetSet) []int64 {
 	return slices.Compact(offsets)
 }
 
-// assumeRefusal leaves a held record that is to be dead-lettered out of the pending offsets that EncodeWhole is about to list.
+// assumeRefusal is part of Tracker.Assume. If the record at offset is held and is to be dead-lettered, the commit that is being
+// built will not list it as pending.
 func (h *holds) assumeRefusal(offset int64) {
 	if _, listed := slices.BinarySearch(h.refusals, offset); !listed {
 		return

@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/internal/testing/testseed"
 )
 
-func TestHoldCoversOnlyOverdueRecords(t *testing.T) {
+func TestOperatorHoldCoversOnlyOverdueRecords(t *testing.T) {
 	h := &Hold{From: 10, Below: 20, Due: 1000}
 
 	require.Equal(t, Free, (*Hold)(nil).Fate(15, 0))
@@ -24,7 +24,7 @@ func TestHoldCoversOnlyOverdueRecords(t *testing.T) {
 	require.False(t, h.Decided, "a decision is another hold")
 }
 
-func TestHoldSurvivesEncoding(t *testing.T) {
+func TestOperatorHoldSurvivesEncoding(t *testing.T) {
 	for _, h := range []*Hold{
 		{From: 5, Below: 900, Due: 1_770_000_000_000},
 		{From: 0, Below: 7, Due: Everything},
@@ -48,7 +48,7 @@ func TestHoldSurvivesEncoding(t *testing.T) {
 	}
 }
 
-func TestHoldEndsWithItsLastRecord(t *testing.T) {
+func TestOperatorHoldEndsWhenNoRecordIsHeld(t *testing.T) {
 	tr := New(Options{Start: 5})
 	tr.SetHold(&Hold{From: 5, Below: 7, Due: 1000})
 	tr.Keep(5)
@@ -69,7 +69,7 @@ func TestHoldEndsWithItsLastRecord(t *testing.T) {
 	require.Nil(t, tr.Hold())
 }
 
-func TestHeldRecordsWaitForDecision(t *testing.T) {
+func TestHeldRecordsWaitForOperatorDecision(t *testing.T) {
 	seed := testseed.Get(t)
 	decidedInRestore := 0
 	for i := range 400 {
@@ -272,7 +272,7 @@ func (w *heldWorld) finish() {
 	}
 }
 
-func TestHoldDecisionSurvivesEncoding(t *testing.T) {
+func TestOperatorDecisionSurvivesEncoding(t *testing.T) {
 	d := Decision{Below: 5, Due: Everything, Since: -1}
 	got, err := ParseDecision(d.String())
 	require.NoError(t, err)
@@ -287,7 +287,7 @@ func TestHoldDecisionSurvivesEncoding(t *testing.T) {
 	require.False(t, d.About(&Hold{Below: 5, Due: 7}))
 }
 
-func TestTruncationBelowHoldEndsIt(t *testing.T) {
+func TestTruncatingHeldOffsetsEndsOperatorHold(t *testing.T) {
 	s := &Set{Offset: 60, Hold: &Hold{From: 50, Below: 100, Due: 1000}}
 	require.Equal(t, &Hold{From: 50, Below: 70, Due: 1000}, s.Below(70).Hold)
 	require.EqualValues(t, 100, s.Hold.Below, "the set itself is as it was")

@@ -17,45 +17,47 @@ type Info struct {
 	Fingerprint    uint64
 	Segments       []SegmentInfo
 	Hold           *Hold // nil if no record is held
-	Floor          int64 // the offset after the last control record; see Set.Floor
-	Skippable      int64 // offsets above Offset that a rebuild need not read
+	Floor          int64 // a new owner must read up to here before it sends; see Set.Floor
+	Skippable      int64 // the number of offsets above Offset that a new owner need not read
 	Reached        int64 // how far the commit's writer had read; see Set.Reached
-	Judged         int64 // the offset after the last copy with a verdict, or 0
+	Judged         int64 // the offset after the last copy that was accepted or rejected, or 0
 	RejectedCopies int64 // the number of rejected copies above Offset
 	Characters     int
 	Bytes          int // the metadata's size before base64 encoding
-	// Progress is nil unless the commit has exact progress. If it is set, Segments and Skippable matter only to older releases.
+	// Progress is nil unless the commit lists completed offsets exactly. If it is set, only older releases
+	// use Segments and Skippable.
 	Progress *ProgressInfo
 }
 
-// ProgressInfo describes exact progress.
+// ProgressInfo describes a commit's exact list of completed offsets, part of which may be in the progress topic.
 type ProgressInfo struct {
 	Position int64   // each offset below it is known to be pending or completed
 	Records  int     // the number of records in the progress topic; 0 if the commit needs none
 	Last     Address // the address of the last progress record
 	Horizon  *Key    // the latest record that has fallen due; nil: none
-	// RollbackHolds is true if a release without exact progress would hold the overdue records.
+	// RollbackHolds is true if, after a rollback, an older release would keep the overdue records back
+	// for an operator's decision.
 	RollbackHolds bool
 }
 
-// SegmentInfo describes one range of offsets. A record in it is done if it is at or before the horizon, unless
-// it is listed as an exception.
+// SegmentInfo describes one range of offsets in a commit. A record in the range is done if it is at or before Horizon in due
+// order, unless the commit lists its offset as pending or done.
 type SegmentInfo struct {
 	From, To int64 // To is exclusive
-	// Horizon is nil if only the listed exceptions are done.
+	// Horizon is the last record in due order that counts as done. If it is nil, only the records listed as done are done.
 	Horizon *Key
-	// Lanes are the targets that lag behind, with their own horizons.
+	// Lanes are the targets that lag behind. Each has its own value in place of Horizon.
 	Lanes []LaneInfo
-	// Pending and Done count the records that are listed as pending or done, whatever the horizon says.
+	// Pending and Done count the records that are listed by offset as pending or done, regardless of Horizon.
 	Pending, Done int64
-	// Kinds tells how the exceptions are stored, as the number of blocks in each encoding, such as "runs 1, bitset 2".
+	// Kinds tells how the listed offsets are stored, as the number of blocks in each encoding, such as "runs 1, bitset 2".
 	Kinds string
-	Stale bool // the range was committed under other rules, and copied into this commit during a rebuild
+	Stale bool // the range was taken over from a commit that was written under other settings
 	Whole bool // every record in the range is done
 	Bytes int
 }
 
-// LaneInfo is the horizon of one target's lane. Lane is the result of LaneOf.
+// LaneInfo gives the point in due order up to which one target's records count as done. Lane is the result of LaneOf.
 type LaneInfo struct {
 	Lane    uint64
 	Horizon Key

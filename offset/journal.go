@@ -10,14 +10,17 @@ import (
 )
 
 const (
-	// charactersPerSpan decides when the tail moves to the progress topic: when it has more than one offset range for
-	// this many characters of the commit metadata's limit. The tail then fills about a quarter of the metadata.
+	// charactersPerSpan decides when completed offsets move from the commit metadata to the progress topic. They move when there
+	// are more ranges than the metadata's size limit divided by this number. They then fill about a quarter of the metadata.
 	charactersPerSpan = 8
-	// collectEvery is how many new completions may accumulate before they are sorted into the tail. It keeps each sort short.
+	// collectEvery is how many newly completed offsets may accumulate before they are sorted into
+	// ranges. It keeps each sort short.
 	collectEvery = 1 << 13
-	// maxTail limits the tail's offset ranges while the progress topic cannot be written. Beyond it, the journal starts over.
+	// maxTail limits the ranges of completed offsets that wait in memory while the progress topic cannot be written. Beyond it,
+	// the journal drops them and later writes a full listing instead.
 	maxTail = 1 << 16
-	// snapshotSpans is the most offset ranges that one Write stores of a full listing of the completed set; the rest follow later.
+	// snapshotSpans is the most offset ranges in one Write of a full listing of the completed offsets.
+	// Later Writes store the rest.
 	snapshotSpans = 1 << 15
 	// A new snapshot of the completed set begins after maxDeltas incremental records, or once their total size reaches
 	// twice the size of the last snapshot plus minDeltaBytes.
@@ -25,14 +28,17 @@ const (
 	minDeltaBytes = 16 << 10
 )
 
-// Journal writes a tracker's exact progress to the progress topic and into commits. It writes full listings of the
-// completed set (snapshots), and between them only the new completions (deltas). A large snapshot is written in
-// parts; that needs no copy of the set, because the set only grows. The completions of an open transaction are
-// kept out of both: they go into that transaction's commit, or are written with WriteBatch.
+// Journal writes a tracker's completed offsets to the progress topic and into commits. The linked records in the topic are the
+// "chain". Offsets completed since the last of them are the "tail", which goes into the commit metadata.
+//
+// The chain has a full listing (a snapshot), followed by records with only the newly completed offsets (deltas). A large
+// snapshot is written in parts. That needs no copy of the completed set, because the set only grows. Offsets that an open
+// transaction completes are in neither: they go into that transaction's commit, or are written with WriteBatch.
 type Journal struct {
 	enc *encoder
 
-	// whole is true if the journal knows every completion below j.position, whether or not it is written yet.
+	// whole is true if the journal knows every completed offset below j.position, whether or not it is
+	// in the progress topic yet.
 	whole    bool
 	chain    chain
 	suspect  bool // the progress records could not be read, so all completed offsets must be written again
@@ -42,13 +48,13 @@ type Journal struct {
 	ended    []int64
 	position int64
 
-	snapshot   *snapshot // the snapshot that is being written, or nil
+	snapshot   *snapshot // the full listing of completed offsets that is being written, or nil
 	checkpoint *Set      // the state at the last finished WriteNow, for Checkpoint
-	branch     *branch   // the chain plus the open transaction's records that the last WriteBatch wrote, or nil
+	branch     *branch   // the progress records that the last WriteBatch wrote for an open transaction, or nil
 }
 
-// branch holds the progress records that WriteBatch wrote for an open transaction. They extend the chain only for
-// that transaction's commit: later progress records do not link to them, because the transaction may abort.
+// branch describes the records that WriteBatch wrote to the progress topic for an open transaction. Only that transaction's
+// commit links to them. Later progress records do not, because the transaction may abort.
 type branch struct {
 	chain
 
@@ -56,15 +62,16 @@ type branch struct {
 	batch []span
 }
 
-// snapshot is a full listing of the completed set that is being written. Once finished, it replaces the chain's older records.
+// snapshot is a full listing of the completed offsets that is being written to the progress topic. Once it is finished, commits
+// no longer need the older records there.
 type snapshot struct {
 	chain
 
 	next, to int64 // the offsets in [next, to) are still to be written
 }
 
-// Journal returns the tracker's journal, and starts one if necessary. Do not keep the result, because any
-// call on the tracker may replace the journal. It is nil while a rebuild from a prediction is under way.
+// Journal returns the tracker's Journal, and creates one if necessary. Do not keep the result, because any call on the tracker
+// may replace it. It is nil until the tracker has read past a restored commit that does not list exact offsets.
 func (t *Tracker) Journal() *Journal {
 	if t.journal == nil && (t.exact != nil || !t.restored.active() && t.Skippable() == 0) {
 		t.journal = &Journal{enc: &t.encoder}
@@ -72,7 +79,8 @@ func (t *Tracker) Journal() *Journal {
 	return t.journal
 }
 
-// add notes that a record is no longer pending. It ignores offsets from j.position on, which j.collect finds itself. j may be nil.
+// add notes that a record is no longer pending. It ignores offsets from j.position on, because collect scans
+// those anyway. j may be nil.
 func (j *Journal) add(offset int64) {
 	if j != nil && offset < j.position {
 		j.ended = append(j.ended, offset)
@@ -86,17 +94,18 @@ func (j *Journal) bytes() int64 {
 	return int64(cap(j.tail))*spanBytes + int64(cap(j.ended))*8
 }
 
-// Whole reports whether the chain and the tail together list every completed record. Encode needs that.
+// Whole reports whether the journal knows every completed offset, in the progress topic or in memory.
+// Encode fails until it does.
 func (j *Journal) Whole() bool { return j.whole }
 
-// Unwritten reports whether some completions are not in the progress topic yet, so that a Write could shorten
-// the commit.
+// Unwritten reports whether some completed offsets are not in the progress topic yet. Writing them there
+// would shorten the commit.
 func (j *Journal) Unwritten() bool { return !j.whole || len(j.tail) > 0 || j.writing != nil }
 
-// restart forgets all progress records, so that the next write begins a full listing of the completed set.
+// restart forgets what was written to the progress topic, so that the next write begins a full listing of the completed offsets.
 func (j *Journal) restart() { *j = Journal{enc: j.enc, writing: j.writing.abandon()} }
 
-// collect moves the completions since its last call to the tail.
+// collect adds the offsets completed since its last call to j.tail, the ranges that are not in the progress topic yet.
 func (j *Journal) collect() {
 	enc := j.enc
 	added := new(sorter).spans(j.ended)
@@ -126,7 +135,8 @@ func take(spans iter.Seq[span], n int) (taken []span, all bool) {
 	return taken, true
 }
 
-// beginSnapshot starts a new full listing of the completed set. A small set goes into the commit's tail instead.
+// beginSnapshot starts writing a full listing of the completed offsets to the progress topic. If there are only a few ranges, it
+// keeps them for the commit metadata instead.
 func (j *Journal) beginSnapshot(limit int) {
 	enc := j.enc
 	if spans, all := take(enc.completedIn(0, enc.position()), limit/charactersPerSpan); all {
@@ -143,16 +153,17 @@ func (c *chain) outdated(now int64, maxAge time.Duration) bool {
 	return c.records > 0 && (c.deltas >= maxDeltas || c.deltaBytes >= 2*c.snapshotBytes+minDeltaBytes || now-c.began >= maxAge.Milliseconds())
 }
 
-// Maintain bounds the journal's memory. Call it after each series of reads or completions.
+// Maintain bounds the journal's memory, by merging newly completed offsets into ranges. Call it after
+// reading or completing a batch.
 func (j *Journal) Maintain() {
 	if (j.whole || j.snapshot != nil) && int64(len(j.ended))+j.enc.position()-j.position >= collectEvery {
 		j.collect()
 	}
 }
 
-// NextWrite returns the records to write now, or nil. limit is the size limit of commit metadata. maxAge is
-// the greatest age of a progress record that a commit may depend on. Pass each Write to Finish before asking
-// for another.
+// NextWrite returns what should be written to the progress topic now, or nil. limit is the size limit of commit metadata. If a
+// commit would depend on a progress record older than maxAge, all completed offsets are written again. Pass each Write to Finish
+// before asking for another.
 func (j *Journal) NextWrite(limit int, now int64, maxAge time.Duration) *Write {
 	if j.writing != nil {
 		return nil
@@ -166,8 +177,9 @@ func (j *Journal) NextWrite(limit int, now int64, maxAge time.Duration) *Write {
 	return j.write(now)
 }
 
-// WriteNow returns a Write of all completions so far, or nil. Use it when they do not fit in a commit and no commit is in
-// flight. After the Write, Checkpoint can commit the state as of this call, even if newer completions again do not fit.
+// WriteNow returns a Write that stores all offsets completed so far in the progress topic, or nil. Use it when they do not fit
+// in a commit and no commit is in flight. After the Write, Checkpoint can commit the state as of this call, even if too many
+// other records have completed meanwhile.
 func (j *Journal) WriteNow(limit int, now int64) *Write {
 	if j.collect(); j.writing != nil || !j.whole || len(j.tail) == 0 {
 		return nil
@@ -178,8 +190,9 @@ func (j *Journal) WriteNow(limit int, now int64) *Write {
 	return w
 }
 
-// WriteBatch returns a Write that stores batch, the source offsets that a transaction completes, in the progress topic.
-// Use it for a batch too large for the commit. It may reorder batch, and returns nil during another Write or unless Whole.
+// WriteBatch returns a Write that stores batch in the progress topic. batch has the source offsets that a transaction
+// completes, and may be reordered. Use it for a batch too large for the commit metadata. It returns nil if another Write is
+// unfinished or Whole is false.
 func (j *Journal) WriteBatch(batch []int64, now int64) *Write {
 	if j.collect(); j.writing != nil || !j.whole {
 		return nil
@@ -189,7 +202,8 @@ func (j *Journal) WriteBatch(batch []int64, now int64) *Write {
 	return w
 }
 
-// Check returns a Write that only verifies that the chain's records still exist, or nil.
+// Check returns a Write that stores nothing. It only verifies that the first and last progress record that commits depend on
+// still exist. Check returns nil if there are no such records, or another Write is unfinished.
 func (j *Journal) Check() *Write {
 	if j.writing != nil || j.chain.records == 0 {
 		return nil
@@ -259,7 +273,7 @@ func (j *Journal) Finish(w *Write) (changed bool) {
 	return len(w.links) > 0 || w.partEnd > 0
 }
 
-// set returns the Set for a commit with exact progress. The caller adds the chain and the tail.
+// set returns the Set for a commit of exact offsets, still without the completed offsets. The caller adds those.
 func (j *Journal) set(limit int, batch []span) *Set {
 	enc := j.enc
 	s := enc.header()
@@ -294,7 +308,8 @@ func (j *Journal) Encode(limit int, batch []int64, now int64) (Encoded, bool) {
 	return s.encodeProgress(limit, now)
 }
 
-// encodeProgress encodes a set with exact progress, or only its header if nothing above the watermark is completed.
+// encodeProgress encodes a set that lists exact offsets. If nothing above the watermark is
+// completed, it encodes only the header.
 func (s *Set) encodeProgress(limit int, now int64) (Encoded, bool) {
 	if x := s.exact; len(x.tail) > 0 || x.chain.records > 0 {
 		return s.encodeExact(limit, now)
@@ -305,8 +320,8 @@ func (s *Set) encodeProgress(limit int, now int64) (Encoded, bool) {
 	return Encoded{Offset: s.Offset, Metadata: metadata}, metadata != ""
 }
 
-// Checkpoint returns a commit of the completions up to the last WriteNow, once that Write has finished.
-// A second call returns false.
+// Checkpoint returns a commit of the state at the last call of WriteNow, once that Write has finished. It returns each such
+// commit only once, and otherwise false.
 func (j *Journal) Checkpoint(limit int, now int64) (Encoded, bool) {
 	s := j.checkpoint
 	if j.checkpoint = nil; s == nil {
@@ -315,18 +330,19 @@ func (j *Journal) Checkpoint(limit int, now int64) (Encoded, bool) {
 	return s.encodeProgress(limit, now)
 }
 
-// Committing tells the journal that a commit from Encode is being sent. Checkpoint then cannot overwrite it with an older state.
+// Committing tells the journal that a commit from Encode is being sent. The journal drops the older state that it saved for
+// Checkpoint, so that the older state cannot overwrite this commit.
 func (j *Journal) Committing() {
 	if j.checkpoint, j.branch = nil, nil; j.writing != nil {
 		j.writing.checkpoint = nil
 	}
 }
 
-// Write is a set of progress records that a Journal wants written. Its Run may be called from any goroutine.
+// Write is a job that appends records to the progress topic for a Journal. Its method Run may be called from any goroutine.
 type Write struct {
 	now                int64
 	delta, part, batch []span
-	position, partEnd  int64 // the offsets at which the fields delta and part end; partEnd is 0 unless a snapshot is being written
+	position, partEnd  int64 // the offsets at which the lists delta and part end; partEnd is 0 unless a full listing is being written
 	parent             link
 	verify             []link
 
@@ -337,7 +353,7 @@ type Write struct {
 	// Only Run uses these fields until it returns.
 	records  []record
 	links    []link
-	happened int // the progress records from this index on list an open transaction's offsets
+	happened int // the index in records of the first record that lists an open transaction's offsets
 	err      error
 }
 
@@ -348,8 +364,8 @@ func (w *Write) abandon() *Write {
 	return w
 }
 
-// Run writes the progress records for a source partition. It then reads back the previous record of the
-// chain, to detect a truncated or recreated progress topic. In that case the error wraps ErrProgressGone.
+// Run writes a source partition's completed offsets to the progress topic. It then reads back the record written before them, to
+// detect that the progress topic was truncated or recreated. In that case the error wraps ErrProgressGone.
 func (w *Write) Run(ctx context.Context, log ProgressLog, source string, partition int32) error {
 	w.err = w.run(ctx, log, source, partition)
 	return w.err
@@ -384,8 +400,9 @@ func (w *Write) run(ctx context.Context, log ProgressLog, source string, partiti
 	return nil
 }
 
-// explain wraps err, a failure to read an older progress record, in ErrProgressGone if the record just written is
-// readable. The progress topic then works and only the older record is unavailable, as when its partition has no leader.
+// explain classifies err, a failure to read an older record of the progress topic. If the record just written is readable, the
+// topic works and only the older record is unavailable, as when its partition has no leader. explain then wraps err in
+// ErrProgressGone, so that all completed offsets are written again.
 func (w *Write) explain(ctx context.Context, log ProgressLog, err error) error {
 	if len(w.links) == 0 || errors.Is(err, ErrProgressGone) {
 		return err

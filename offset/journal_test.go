@@ -312,7 +312,7 @@ func TestOldReleaseCommitInvalidatesExactOffsets(t *testing.T) {
 	require.False(t, load(t, repeated, nil).IsExact())
 }
 
-func TestCommitOfExactOffsetsKeepsHold(t *testing.T) {
+func TestCommitOfExactOffsetsKeepsOperatorHold(t *testing.T) {
 	for _, hold := range []*Hold{nil, {From: 2, Below: 2000, Due: 5}, {Below: 10, Due: 5, Decided: true, Since: 3}} {
 		tr := partlyDone(1000, 10)
 		tr.SetHold(hold)
@@ -394,7 +394,7 @@ func FuzzPointer(f *testing.F) {
 	})
 }
 
-func TestRecordMadePendingAgainByTruncationIsSentOnce(t *testing.T) {
+func TestRecordRevivedByTruncationIsSentOnce(t *testing.T) {
 	log, tr := new(memoryLog), New(Options{})
 	readBoth := func(tr *Tracker) []bool { return []bool{tr.Read(0, 900, 7, false), tr.Read(1, 800, 7, false)} }
 	readBoth(tr)

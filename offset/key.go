@@ -18,8 +18,9 @@ func (id TopicID) Matches(other TopicID) bool {
 	return id == other || id == TopicID{} || other == TopicID{}
 }
 
-// Refused is the due time to pass for a record with invalid headers. Such a record is dead-lettered at once, so it must sort before
-// every waiting record. Do not pass its timestamp instead: one in the future would make the tracker treat waiting records as due.
+// Refused is the due time to pass for a record with invalid headers. Such a record is dead-lettered at once, so it must sort
+// before every waiting record. Do not pass the record's timestamp instead: if that is in the future, the tracker would treat all
+// records up to that time as due.
 const Refused int64 = math.MinInt64
 
 // Key is a record's position in due order: by due time, then by offset.
@@ -60,11 +61,11 @@ func earlier(a, b Key) Key {
 	return a
 }
 
-// refusedLane is the lane of records that are dead-lettered instead of forwarded. It never gets its own horizon,
-// because new rules may move its records to other lanes. Commits use its id only as a flag; see rereadMark.
+// refusedLane is the lane of records that are dead-lettered instead of forwarded. Commits never give it a due-time cutoff of its
+// own, because changed settings may move its records to other lanes. They use its id only as a flag; see rereadMark.
 const refusedLane uint64 = 0
 
-// keyAndLane returns a record's key, and its lane: refusedLane if the record is refused.
+// keyAndLane returns a record's Key and lane. A record that is to be dead-lettered (due is Refused) gets refusedLane.
 func keyAndLane(offset, due int64, lane uint64) (Key, uint64) {
 	if due == Refused {
 		lane = refusedLane
@@ -72,8 +73,8 @@ func keyAndLane(offset, due int64, lane uint64) (Key, uint64) {
 	return Key{Due: due, Offset: offset}, lane
 }
 
-// LaneOf returns the lane id of a target topic: its 64-bit FNV-1a hash, which is the same in every process.
-// Two targets with the same hash share a lane, which can lengthen commits but is still correct.
+// LaneOf returns the lane id of a target topic: the 64-bit FNV-1a hash of its name, which is the same in every process. Two
+// targets with the same hash share a lane, which can lengthen commits but is still correct.
 func LaneOf(target string) uint64 {
 	h := uint64(14695981039346656037)
 	for i := range len(target) {

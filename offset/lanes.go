@@ -1,20 +1,21 @@
 package offset
 
-// idleLanes is how many empty lanes are kept, because the next record of a quiet target will need its lane again.
+// idleLanes is how many empty lanes are kept, so that a target with little traffic does not need a new lane for each record.
 const idleLanes = 64
 
 // lane holds one target's open records: those that have fallen due and are not completed.
 type lane struct {
 	id   uint64
 	keys keySet
-	// done is the lane's horizon: the latest record, in due order, that the lane has completed above the watermark. In
-	// a newly created lane it is only an upper bound.
+	// done is the latest record, in due order, that the lane has completed above the watermark. In a newly created lane
+	// it is only an upper bound.
 	done    Key
-	saved   Key      // the lane's horizon before EncodeWhole, which restores it afterwards
-	leading *leading // counts the lane's first keys that Assume marked complete; nil except in EncodeWhole
-	// pinned keeps the lane, and so its horizon, even while the lane is empty. It is set for restored lanes during a rebuild.
+	saved   Key      // a backup of the field done, which EncodeWhole changes temporarily
+	leading *leading // how many of the first keys Tracker.Assume has marked complete; nil except in EncodeWhole
+	// pinned keeps the lane even while it is empty, so that the field done is not forgotten. It is set for the lanes of a
+	// restored commit while the partition is read again.
 	pinned bool
-	part   *partOf // nil unless the lane belongs to an isolated partition
+	part   *partOf // nil unless the lane is for a single failing partition of its target
 }
 
 // openSet holds, by lane, the open records: those that have fallen due and are not completed.
@@ -23,7 +24,7 @@ type openSet struct {
 	last  *lane // caches the last lookup
 	n     int
 	idle  int                // the number of empty lanes that may be dropped (see lane.pinned)
-	parts map[uint64]*partOf // the isolated partitions, by lane id
+	parts map[uint64]*partOf // the failing target partitions that have their own lanes, by lane id
 	pool  []*lane            // dropped lanes, for reuse
 }
 
@@ -40,7 +41,8 @@ func (s *openSet) lane(id uint64) *lane {
 	return l
 }
 
-// insert adds a record to lane id, and reports whether it was new. If the lane has to be created, done is its first horizon.
+// insert adds a record to the lane id, and reports whether it was new. If the lane has to be created, done is the
+// initial value of lane.done.
 func (s *openSet) insert(k Key, id uint64, done Key) bool {
 	l := s.lane(id)
 	if l == nil {
@@ -73,7 +75,7 @@ func (s *openSet) make(id uint64, done Key) *lane {
 	return l
 }
 
-// complete removes a key and raises the lane's horizon. It reports whether the set had the key.
+// complete removes a record from its lane and notes it as completed in lane.done. It reports whether the set had the record.
 func (s *openSet) complete(k Key, id uint64) bool {
 	l := s.take(k, id)
 	if l == nil {
@@ -85,7 +87,7 @@ func (s *openSet) complete(k Key, id uint64) bool {
 	return true
 }
 
-// discard removes a key without raising any horizon.
+// discard removes a record from its lane without noting it as completed.
 func (s *openSet) discard(k Key, id uint64) {
 	if l := s.lane(id); l != nil && l.keys.remove(k) {
 		s.n--
@@ -109,7 +111,8 @@ func (s *openSet) emptied(l *lane) {
 	}
 }
 
-// raiseLane moves a lane's horizon up to k. For an isolated partition's lane, it also moves that of the whole topic's lane.
+// raiseLane notes that l has completed the record k, by advancing l.done. If l is the lane of a single target partition, the
+// lane of the whole target is advanced too.
 func (s *openSet) raiseLane(l *lane, k Key) {
 	l.done = later(l.done, k)
 	if l.part != nil {
@@ -128,7 +131,8 @@ func (s *openSet) search(k Key) *lane {
 	return nil
 }
 
-// raise moves a lane's horizon up to k, a completed record that was never added to that lane.
+// raise advances the latest completed record (lane.done) of the lane id to k. Use it for a record that was
+// never added to that lane.
 func (s *openSet) raise(k Key, id uint64) {
 	if l := s.lane(id); l != nil {
 		s.raiseLane(l, k)
@@ -149,7 +153,8 @@ func (s *openSet) dropIdle() {
 	s.last = nil
 }
 
-// pin creates a lane if it is missing. The new lane has no horizon, and is not dropped while empty until unpin is called.
+// pin creates the lane id if it is missing. The new lane has completed nothing, and is kept even while
+// empty until unpin is called.
 func (s *openSet) pin(id uint64) {
 	if s.lane(id) == nil {
 		s.make(id, noKey).pinned = true

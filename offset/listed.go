@@ -2,22 +2,24 @@ package offset
 
 import "slices"
 
-// The last commit before a partition is given up may list all completed offsets explicitly. The list lets a next
-// owner with other rules for due times avoid duplicates, although the horizons are invalid for it. An owner with
-// the same rules ignores the list. An owner that uses the list must not read those offsets: its own commits would
-// otherwise have to name each completed record that is due in the future, such as a cancelled one.
+// The last commit before a partition is given up may list all completed offsets explicitly. The list is for a next owner with
+// other settings for due times, which cannot use the commit's due-time cutoffs and would otherwise send duplicates. An owner
+// with the same settings ignores the list.
+//
+// An owner that uses the list must not read the listed offsets. If it did, its own commits would have to name each completed
+// record that is due in the future, such as a cancelled one.
 
-// listLane is a dummy lane id. In a commit, it labels the list of all runs of completed offsets; see ListAll.
+// listLane is a dummy lane id. In a commit, it labels the list of all completed offsets; see ListAll.
 const listLane = skipLane + 1
 
 // ListAll sets whether EncodeWhole should also list every run of completed offsets, if that fits.
 func (t *Tracker) ListAll(wanted bool) { t.encoder.listAll = wanted }
 
-// encodeListed returns a commit that lists every run of completed offsets. It must fit in half of the limit,
-// because the next owner may have to repeat the list.
+// encodeListed returns a commit that lists every range of completed offsets. The commit must fit in half of limit, because the
+// next owner may have to repeat the list in its own commits and needs room for more.
 func (enc *encoder) encodeListed(s Set, limit int) (metadata string, fits bool) {
-	// Do not list the completed offsets while a copy is above the watermark. The list would include the copy's
-	// original, which would be lost if a truncation removed the copy.
+	// Do not list the completed offsets while a copy of a pending record lies above the watermark. The list would have the
+	// original as completed, so the record would be lost if a truncation removed the copy.
 	if !enc.listAll || !enc.maySkip() || enc.prediction.assuming || enc.restoring() || enc.copies.judged > enc.low || len(s.segments) != 1 {
 		return "", false
 	}
@@ -45,8 +47,9 @@ func (s segment) listsAll() bool {
 	return s.horizon == noKey && !s.whole && len(s.lanes) == 1 && s.lanes[0].id == listLane
 }
 
-// under prepares the set for a tracker whose rules have the given fingerprint. This matters only if the set has both horizons and a
-// full list of completed offsets (see ListAll). The result keeps the horizons if the rules are unchanged, and otherwise the list.
+// under picks one description from a set that describes its completed records both by due time and by offset (see ListAll). It
+// keeps the due times if the set was written under the settings with the given fingerprint, and otherwise the offsets. Any other
+// set is returned unchanged.
 func (s *Set) under(fingerprint uint64) *Set {
 	i := slices.IndexFunc(s.segments, segment.listsAll)
 	if i < 0 {

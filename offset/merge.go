@@ -1,30 +1,31 @@
 package offset
 
-// A commit consists of segments: ranges of offsets, each with its own horizon. A tracker that sends records before
-// its rebuild has finished adds a segment, so repeated restarts can fill the commit. A temporary tracker then
-// merges the segments into one. It reads past all of them, but to save memory it indexes only the records up to
-// the latest horizon. Once those records are completed, that one horizon is valid for every offset.
+// A commit consists of segments: ranges of offsets, each with a due time up to which its records are done (its horizon). A
+// tracker adds a segment if it sends records before it has read all restored offsets again, so repeated restarts can fill the
+// commit. A temporary tracker then merges the segments. It reads past all of them, but to save memory it indexes only the
+// records due up to the latest horizon. Once those records are completed, that one horizon is valid for every offset.
 
-// ForMerging returns the completed set for a temporary tracker whose only job is to shorten the commit. That tracker
-// merges the commit's offset ranges, which each have their own horizon, into one range.
+// ForMerging returns the completed set for a temporary tracker whose only job is to shorten the commit. Repeated restarts can
+// leave a commit with many offset ranges, each with its own due-time cutoff. The temporary tracker merges them into one.
 func (t *Tracker) ForMerging() *Set {
 	s := t.Smallest()
 	s.merging = true
 	return s
 }
 
-// Merging reports whether this is a temporary tracker that only shortens the commit (see ForMerging). Records
-// after the latest restored horizon are not sent until another tracker replaces this one.
+// Merging reports whether this is a temporary tracker that only shortens the commit (see ForMerging). Records that are due after
+// the restored commit's latest due time are not sent until another tracker replaces this one.
 func (t *Tracker) Merging() bool { return t.restored.merging }
 
-// LeavesOut reports whether the caller need not index a pending record. That is so if the tracker only shortens the
-// commit (see ForMerging) and the record is after the latest horizon, because this tracker never sends such a record.
+// LeavesOut reports whether the caller can leave a pending record out of its index, because this tracker will never send it.
+// That applies only to a temporary tracker (see ForMerging), and to records after the latest one that has fallen due.
 func (t *Tracker) LeavesOut(offset, due int64) bool {
 	return t.restored.merging && t.prediction.lastDue.less(Key{Due: due, Offset: offset})
 }
 
-// Described returns how many more offsets a rebuild should read before sending, in order to keep commits short. Those offsets
-// are the unread part of the range that the latest restored horizon covers. Sending earlier needs a second horizon in commits.
+// Described returns how many more offsets should be read after a restart before sending begins, to keep commits short. They are
+// the unread rest of the range that has the restored commit's latest due-time cutoff. If sending begins earlier, commits need
+// two cutoffs: one for the offsets that were read, and one for the rest.
 func (t *Tracker) Described() int64 {
 	end := t.next
 	for i := range t.restored.unread {

@@ -41,8 +41,8 @@ func (s *offsetSet) gaps(from, to int64) iter.Seq[span] {
 	}
 }
 
-// longGaps returns the ranges of at least minSkip offsets that are missing from the set. Such a gap is too long to
-// lie inside one page (a fixed range of offsets), so only the first and last offset of each page are examined.
+// longGaps returns the ranges of at least minSkip offsets that are missing from the set. The set is stored in pages, and such a
+// gap is too long to lie inside one page. So only the first and last offset of each page are examined.
 func (s *offsetSet) longGaps(from, to int64) (long []span) {
 	for i := s.head; i < len(s.pages); i++ {
 		if p := &s.pages[i]; p.n > 0 {

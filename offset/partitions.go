@@ -6,20 +6,20 @@ import (
 	"slices"
 )
 
-// maxParts is how many target partitions can have their own horizon in one offset range of a commit.
+// maxParts is how many failing target partitions can have their own due-time cutoff in one offset range of a commit.
 const maxParts = 48
 
 // NoKey is the key hash to give for a record without a key.
 const NoKey int32 = -1
 
-// Part identifies a partition of a target topic: Index is its number, and Of is the topic's partition count. Under
-// partitioner 0, a record goes to this partition if hash(key) % Of == Index.
+// Part identifies a partition of a target topic: Index is its number, and Of is the topic's partition count. With the
+// partitioner whose id is 0, a record goes to this partition if hash(key) % Of == Index.
 type Part struct{ Index, Of int32 }
 
 func (p Part) takes(key int32) bool { return key >= 0 && key%p.Of == p.Index }
 
-// Placement tells which partitions of its target a record may go to. It can answer for any partitioner, because a
-// restored commit may have been written under another partitioner than the current one.
+// Placement tells which partitions of the target topic a record may go to. It can answer for any partitioner, because a restored
+// commit may have been written while another partitioner was configured.
 type Placement struct {
 	// Partitioner identifies the partitioner that places the record now. It is below 1<<31.
 	Partitioner uint32
@@ -27,7 +27,7 @@ type Placement struct {
 	MayTake func(partitioner uint32, p Part) bool
 }
 
-// partOf identifies an isolated target partition by its topic's lane, its number and its partitioner.
+// partOf identifies a failing target partition that has its own lane: by its topic's lane, its number and its partitioner.
 type partOf struct {
 	lane        uint64
 	part        Part
@@ -48,21 +48,22 @@ func (p partOf) id() uint64 {
 	return h.Sum64()
 }
 
-// needsDS2 reports whether the partition's horizon needs metadata format ds2, because ds1 supports only partitioner 0.
+// needsDS2 reports whether a commit needs metadata format ds2 to name this partition. Format ds1 supports only partitioner 0.
 func (p partOf) needsDS2() bool { return p.partitioner != 0 }
 
-// partHorizon is the horizon of an isolated partition. It applies only if it is before the horizon of its topic's lane.
+// partHorizon is the point in due order up to which the records for one failing target partition count as done. It applies only
+// if it is earlier than the corresponding point of the whole target.
 type partHorizon struct {
 	partOf
 	done Key
 }
 
-// Part returns a lane for one partition of a target. When only that partition fails, its records lag behind the
-// rest of the topic. A separate lane gives them their own horizon, so commits need not list them one by one.
+// Part returns a separate lane for one partition of a target. When only that partition fails, its records lag behind the rest of
+// the topic. With a separate lane, a commit can describe them by one due time instead of listing their offsets.
 func (t *Tracker) Part(lane uint64, part Part) uint64 { return t.PartBy(lane, part, 0) }
 
-// PartBy is like Part, but works with any partitioner. Format DS1 has horizons only for partitioner 0,
-// and lists the records of other partitioners one by one.
+// PartBy is like Part, but works with any partitioner. For a partitioner other than 0, commits of format DS1 still have to list
+// the partition's pending records by offset.
 func (t *Tracker) PartBy(lane uint64, part Part, partitioner uint32) uint64 {
 	return t.prediction.open.addPartition(partOf{lane, part, partitioner})
 }
@@ -75,8 +76,8 @@ func (t *Tracker) PartOf(lane uint64) (Part, bool) {
 	return Part{}, false
 }
 
-// Divided reports whether a rebuild with isolated target partitions is under way. Only then does ReadPlaced
-// use its Placement.
+// Divided reports whether the tracker is still reading the offsets of a restored commit, and some target partitions have their
+// own lanes. Only then does ReadPlaced use its Placement argument.
 func (t *Tracker) Divided() bool {
 	return len(t.restored.unread) > 0 && len(t.prediction.open.parts) > 0
 }
@@ -86,15 +87,15 @@ func (t *Tracker) Move(offset, due int64, from, to uint64) {
 	t.prediction.open.move(Key{Due: due, Offset: offset}, from, to)
 }
 
-// Overtaken tells the tracker that a record for an isolated partition was completed through the whole topic's lane. It raises
-// the horizon of the partition's own lane (the argument part) to include that record, so that commits count the record as done.
+// Overtaken handles a record that was completed in the lane of its whole target, although its target partition has its own lane,
+// part. It notes the completion in that lane too; otherwise commits would count the record as pending.
 func (t *Tracker) Overtaken(offset, due int64, part uint64) {
 	if k := (Key{Due: due, Offset: offset}); !t.prediction.done.less(k) {
 		t.prediction.open.raise(k, part)
 	}
 }
 
-// addPartition registers an isolated partition and returns the id of its lane.
+// addPartition registers a failing target partition, and returns the id of its separate lane.
 func (s *openSet) addPartition(p partOf) uint64 {
 	id := p.id()
 	if s.parts == nil {
@@ -115,13 +116,15 @@ func (s *openSet) move(k Key, from, to uint64) {
 	s.emptied(l)
 	s.n--
 	s.insert(k, to, done)
-	// The new lane inherits the old lane's horizon, which covers the partition's records that were completed before the move.
+	// The new lane inherits the old lane's latest completed record, so that records completed before the
+	// move still count as done.
 	if into := s.lane(to); into.keys.len() == 1 {
 		into.done = later(into.done, done)
 	}
 }
 
-// raiseParts raises the horizons of all of a topic's partition lanes, for a completion whose partition is unknown.
+// raiseParts notes the completed record k in every lane that belongs to a single partition of the given target lane. Use it when
+// the record's target partition is unknown.
 func (s *openSet) raiseParts(k Key, lane uint64) {
 	for id, p := range s.parts {
 		if p.lane == lane {
@@ -130,7 +133,7 @@ func (s *openSet) raiseParts(k Key, lane uint64) {
 	}
 }
 
-// hasOpenPartition reports whether the lane of any isolated partition has a record that is due and not completed.
+// hasOpenPartition reports whether any lane of a single target partition has a record that is due and not completed.
 func (s *openSet) hasOpenPartition() bool {
 	if len(s.parts) == 0 {
 		return false
@@ -143,7 +146,8 @@ func (s *openSet) hasOpenPartition() bool {
 	return false
 }
 
-// boundOf returns the horizon that applies to a record: its lane's, or its partition's if that is earlier.
+// boundOf returns the point in due order up to which a record counts as done. That is the cutoff of the record's lane, or that
+// of its target partition if it is earlier.
 func (s *segment) boundOf(lane uint64, at Placement) Key {
 	bound := s.bound(lane)
 	for _, p := range s.parts {

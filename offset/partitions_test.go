@@ -7,7 +7,7 @@ import (
 )
 
 // One target partition of twelve has been failing for a long time, while the others accept records.
-func TestFailingPartitionGetsOwnHorizon(t *testing.T) {
+func TestFailingTargetPartitionKeepsCommitSmall(t *testing.T) {
 	const n, since = 200_000, 1000
 	bad := Part{Index: 3, Of: 12}
 	tr := newTracker(0)
@@ -64,7 +64,7 @@ func stalledPartition(partitioner uint32, format Format) (e Encoded, waits func(
 	return tr.Encode(4096), waits
 }
 
-func TestHorizonSurvivesPartitionerChange(t *testing.T) {
+func TestProgressSurvivesPartitionerChange(t *testing.T) {
 	for writer := range uint32(3) {
 		e, waits := stalledPartition(writer, DS2)
 		require.Equal(t, writer != 0, Version(e.Metadata) == 2, "ds1 cannot name a partitioner")
@@ -81,7 +81,7 @@ func TestHorizonSurvivesPartitionerChange(t *testing.T) {
 	}
 }
 
-func TestDS1KeepsCompletionsWithOtherPartitioner(t *testing.T) {
+func TestOldFormatKeepsProgressWithAnyPartitioner(t *testing.T) {
 	e, waits := stalledPartition(1, DS1)
 	require.Equal(t, 1, Version(e.Metadata))
 	next := restarted(t, e, 5)
@@ -91,7 +91,7 @@ func TestDS1KeepsCompletionsWithOtherPartitioner(t *testing.T) {
 	}
 }
 
-func TestUnknownPartitionerLosesNothing(t *testing.T) {
+func TestUnknownPartitionerLosesNoRecord(t *testing.T) {
 	e, waits := stalledPartition(1, DS2)
 	rewritten := restarted(t, e, 5).Encode(4096) // committed again in metadata format ds1, before the rebuild has finished
 	require.Equal(t, 1, Version(rewritten.Metadata))

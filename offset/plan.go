@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// coding is one way to encode a range of offsets: a blockKind and, for the kind sparse, a Rice coding parameter.
-// There are codings only for even parameters; appendSparse later tries the values nearby.
+// coding is one way to encode a range of offsets: a blockKind and, for the kind sparse, a Rice coding parameter. To keep the
+// search small, there are codings only for even parameters. appendSparse later tries the neighbouring values too.
 type coding uint8
 
 const (
@@ -42,7 +42,7 @@ func (s step) coding() coding { return coding(s &^ sameBlock) }
 type costs [codings]int64
 
 const (
-	headerBits   = 32                // a block's header; a block of over 2^26 offsets never fits in metadata
+	headerBits   = 32                // the size of a block's header; enough for 2^26 offsets, and a larger block never fits in metadata
 	listBytes    = 5                 // the most bytes that a list's count of blocks takes
 	longSpan     = int64(1) << 40    // a longer span is always encoded as a run
 	infiniteCost = math.MaxInt64 / 4 // more than the size of any list
@@ -54,7 +54,7 @@ type listPlan struct {
 	spans []span
 	base  int64
 	cost  []int64         // cost[i] is the bits that the first i spans take
-	steps [][codings]step // steps[i][w] is the best way to reach span i in coding w
+	steps [][codings]step // steps[i][w] says how span i-1 is best encoded if span i uses coding w
 	last  []coding        // last[i] is the coding of span i if the list ends there
 }
 

@@ -6,9 +6,10 @@ import (
 	"slices"
 )
 
-// A commit with exact progress stores it in an extra "pointer" segment, from the watermark to the reading
-// position. The segment has no horizon and no done list, so an old release finds nothing done in it. Its
-// pending list stores the tail. Its lanes are only containers, each for 19 bytes of these fields:
+// A commit stores its exact list of completed offsets in a form that older releases can parse and will ignore. The list goes
+// into an extra "pointer" segment, which covers the offsets from the watermark to the reading position. The segment has no
+// due-time cutoff and no done list, so an older release finds nothing done in it. Its pending list really holds the completed
+// offsets that are not in the progress topic yet. Its lane entries are only containers, each for 19 bytes of these fields:
 //
 //	version 1, flags 1, the writer's nonce 4,
 //	lastDue: due varint, offset varint, unless it is noKey,
@@ -16,22 +17,22 @@ import (
 //	if flagged: the real hold; reopened from uvarint and done until varint; the number of records uvarint and the link to the last;
 //	the end of the expired records - the set's offset uvarint and their latest due time varint
 //
-// While it rebuilds, an old release copies the segment into its own commits. The segment's nonce then
-// differs from the commit's, which shows that the segment is outdated.
+// While an older release reads the partition again, it copies the segment into its own commits. The nonce in the segment then
+// differs from the commit's nonce, which shows that the segment is outdated.
 
 const (
 	pointerVersion = 1
-	// pointerLane marks the dummy lanes in which a commit stores exact progress. The id of the n-th such lane begins
-	// with the byte pointerLane + n, because lane ids must ascend.
+	// pointerLane marks the dummy lane entries that carry the data about exact offsets in a commit. The id of the n-th such
+	// entry begins with the byte pointerLane + n, because lane ids must ascend.
 	pointerLane = 0xc0
-	// A commit stores exact progress in dummy lane horizons: idBytes of data in each lane's id, and numberBytes each in its due
-	// time and offset. Six bytes keep the dummy due time before every real one, so that older releases count nothing as done.
+	// A dummy lane entry carries idBytes of data in its id, and numberBytes each in its due time and its offset. With only six
+	// bytes, the dummy due time stays before every real one, so older releases count no record as done because of it.
 	idBytes, numberBytes = 7, 6
 	laneCapacity         = idBytes + 2*numberBytes
 )
 
 const (
-	pointerHolds = 1 << iota // only releases that cannot read exact offsets must apply the commit's hold
+	pointerHolds = 1 << iota // the commit's Hold is meant only for older releases, which cannot read exact offsets
 	pointerRealHold
 	pointerLastDue
 	pointerReopened
@@ -39,8 +40,9 @@ const (
 	pointerExpired
 )
 
-// pointerSegment packs the set's exact progress into a dummy segment (offset range), in which older releases find nothing done.
-// Set holds if the commit's hold field is taken by a hold for those releases. The real hold is then packed into the segment too.
+// pointerSegment packs the set's exact offsets into a dummy segment (offset range), in which older releases find nothing done.
+// Pass holds as true if the commit's Hold field will carry a hold meant only for those releases. The partition's real Hold is
+// then packed into the segment too.
 func (s *Set) pointerSegment(holds bool) segment {
 	x := s.exact
 	b := binary.LittleEndian.AppendUint32([]byte{pointerVersion, 0}, uint32(s.Nonce))
@@ -71,7 +73,8 @@ func (s *Set) pointerSegment(holds bool) segment {
 	return segment{from: s.Offset, to: x.end, horizon: noKey, pending: x.tail, lanes: lanesOf(b, s.Offset)}
 }
 
-// lanesOf packs bytes into dummy lane horizons, which is how a commit stores exact progress. offset is the set's watermark.
+// lanesOf packs arbitrary bytes into dummy lane entries, so that a commit can carry data that older releases ignore.
+// offset is the set's watermark.
 func lanesOf(b []byte, offset int64) (lanes []laneHorizon) {
 	for part := range slices.Chunk(b, laneCapacity) {
 		var full [laneCapacity]byte
@@ -113,8 +116,8 @@ func (s *segment) isPointer() bool {
 		s.lanes[0].id>>(8*idBytes-8) == pointerLane<<8|pointerVersion
 }
 
-// readPointer unpacks the exact progress that pointerSegment stored in seg, into s. If seg is outdated or
-// invalid, s keeps only what was written for releases without exact progress.
+// readPointer unpacks the exact offsets that pointerSegment stored in seg, into s. If seg is outdated or invalid, s keeps only
+// the less precise data that the commit has for older releases.
 func (s *Set) readPointer(seg *segment) {
 	b := bytesOf(seg.lanes, s.Offset)
 	flags, nonce, r := b[1], binary.LittleEndian.Uint32(b[2:]), reader{rest: b[6:]}
@@ -147,7 +150,8 @@ func (s *Set) readPointer(seg *segment) {
 	}
 }
 
-// encodeExact encodes a set with exact progress that has a chain or a tail, and reports whether it fits.
+// encodeExact encodes a set that lists completed offsets exactly, and reports whether it fits. For older releases it adds a
+// description by due time or, if that is impossible or too long, a Hold on the overdue records.
 func (s *Set) encodeExact(limit int, now int64) (Encoded, bool) {
 	if s.exact.predictable {
 		if e, fits := s.encodeWith(s.pointerSegment(false), limit); fits {
@@ -155,7 +159,7 @@ func (s *Set) encodeExact(limit int, now int64) (Encoded, bool) {
 		}
 	}
 	held, x := *s, *s.exact
-	if held.exact = &x; len(s.skips) > 0 { // This commit omits the skip ranges, and no horizon covers their records.
+	if held.exact = &x; len(s.skips) > 0 { // This commit omits s.skips, whose records no due-time cutoff describes.
 		x.unpredictedEnd = max(x.unpredictedEnd, s.skips[len(s.skips)-1].to)
 	}
 	pointer := held.pointerSegment(true)

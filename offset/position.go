@@ -12,8 +12,8 @@ func (e Epoch) Number() int32 { return e.plusOne - 1 }
 // Known reports whether the epoch is known.
 func (e Epoch) Known() bool { return e.plusOne > 0 }
 
-// Position is how far a log was read: no record below Next had a later leader epoch than
-// Epoch. If such a record is found there later, the log was truncated (KIP-320).
+// Position says how far a log was read, and is used to detect truncation (KIP-320). No record below the offset Next had a later
+// leader epoch than Epoch. If one with a later epoch is found there afterwards, the log was truncated.
 type Position struct {
 	Next  int64
 	Epoch Epoch

@@ -1,24 +1,26 @@
 package offset
 
-// prediction follows the due order, so that a commit can describe completions as horizons and lists of exceptions to them.
+// prediction tracks records in due order, so that a commit can describe them briefly. The commit says that all records up to
+// some due time (the horizon) are done, and lists the offsets for which that is wrong.
 type prediction struct {
-	// enabled is false if the tracker keeps only exact progress. The fields open, done, early and history are then unused.
+	// enabled is false if the tracker commits only exact offsets. The fields open, done, early and history are then unused.
 	enabled bool
 	// lastDue is the latest record that has fallen due. All pending records up to it are in the field open.
 	lastDue Key
-	done    Key // the greatest completed key; never after lastDue
+	done    Key // the latest completed record in due order; never after lastDue
 	open    openSet
 	early   earlySet
 	history dueHistory
 
-	completedEnd int64 // an offset above every completed one, including those of restored sets
+	completedEnd int64 // an offset above every completed record, including those that earlier owners completed
 	own          ownCompletions
 
 	assumed  []assumption // the records that Assume removed from their lanes; empty except in EncodeWhole
 	assuming bool         // Assume has marked a record complete during the current call of EncodeWhole
 }
 
-// ownCompletions holds the highest Key and the end offset of the records that this tracker, not an earlier owner, completed.
+// ownCompletions summarises the records that this tracker completed itself, as opposed to an earlier owner. done is the latest
+// of them in due order, and end is the offset after the highest.
 type ownCompletions struct {
 	done Key
 	end  int64
@@ -28,7 +30,7 @@ func newPrediction() prediction {
 	return prediction{enabled: true, lastDue: noKey, done: noKey, own: ownCompletions{done: noKey}, history: dueHistory{every: samplesEvery}}
 }
 
-// disable frees the prediction's memory. It keeps only the lane ids of isolated partitions.
+// disable frees the memory for tracking records in due order. It keeps only the lane ids of failing target partitions.
 func (p *prediction) disable() {
 	p.enabled = false
 	p.open, p.early, p.history = openSet{parts: p.open.parts}, earlySet{}, dueHistory{every: samplesEvery}
@@ -46,7 +48,8 @@ func (p *prediction) advance(k Key) {
 	}
 }
 
-// promote raises the horizons to cover records that were completed early and have now fallen due, and removes them from p.early.
+// promote handles the records that were completed early and have now fallen due. It removes them from p.early and advances the
+// due-time cutoffs over them, so that commits no longer list them by offset.
 func (p *prediction) promote() {
 	for p.early.len() > 0 {
 		k := p.early.keys.min()
@@ -65,7 +68,8 @@ func (p *prediction) markOpen(k Key, lane uint64) {
 	}
 }
 
-// complete removes a record from its lane and raises the horizons. It reports whether a lane had the record.
+// complete removes a record from its lane and advances the latest completed record, p.done. It reports
+// whether a lane had the record.
 func (p *prediction) complete(k Key, lane uint64) bool {
 	if !p.open.complete(k, lane) {
 		return false
@@ -74,7 +78,7 @@ func (p *prediction) complete(k Key, lane uint64) bool {
 	return true
 }
 
-// markDone records a completion by an earlier owner, for a record that was never in this tracker's lanes.
+// markDone notes that an earlier owner completed a record. The record was never added to this tracker's lanes.
 func (p *prediction) markDone(k Key, lane uint64) {
 	if p.enabled {
 		p.history.add(p.lastDue)
@@ -87,7 +91,7 @@ func (p *prediction) markDone(k Key, lane uint64) {
 	p.open.raise(k, lane)
 }
 
-// addEarly remembers a record that was completed before its due time. Commits must list it, because no horizon covers it yet.
+// addEarly remembers a record that was completed before its due time. Commits must list it by offset until that time is reached.
 func (p *prediction) addEarly(k Key, lane uint64) {
 	if p.enabled {
 		p.early.add(k, lane)
@@ -99,7 +103,7 @@ func (p *prediction) noteCompletion(k Key) {
 	p.completedEnd = max(p.completedEnd, p.own.end)
 }
 
-// raisePlaced raises the horizon of each partition lane that a completed record may belong to.
+// raisePlaced notes the completed record k in the lane of each failing target partition that the record may have gone to.
 func (p *prediction) raisePlaced(k Key, lane uint64, at Placement) {
 	for id, part := range p.open.parts {
 		if part.mayTake(lane, at) && !p.done.less(k) {
@@ -108,8 +112,8 @@ func (p *prediction) raisePlaced(k Key, lane uint64, at Placement) {
 	}
 }
 
-// restore creates the lanes that have a horizon in seg, an offset range of the restored commit. It also raises p.lastDue
-// to the latest of seg's horizons, so that records that were due for the previous owner are also due for this one.
+// restore creates the lanes that seg names; seg is an offset range of the restored commit. It also advances p.lastDue to the
+// latest due time in seg, so that records that were due for the previous owner are also due for this one.
 func (p *prediction) restore(seg *segment) {
 	p.lastDue = later(p.lastDue, seg.greatest())
 	for _, l := range seg.horizons() {
@@ -120,7 +124,7 @@ func (p *prediction) restore(seg *segment) {
 	}
 }
 
-// completedAfter returns an upper bound on the number of completed records that fell due after the moment that s records.
+// completedAfter returns an upper bound on the number of completed records that fell due after the sample s was taken.
 func (p *prediction) completedAfter(s dueSample) int64 {
 	n := p.history.total - s.total
 	for _, l := range p.open.lanes {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 )
 
-// Address is the position of a progress record.
+// Address is the position of a record in the progress topic.
 type Address struct {
 	Topic     string // empty: the group's default progress topic
 	Partition int32
@@ -44,5 +44,5 @@ type ProgressLog interface {
 // MaxProgressRecord bounds the value of a progress record, in bytes.
 const MaxProgressRecord = 256 << 10
 
-// MinProgressLimit is the smallest limit on commit metadata, in characters, with which exact progress works.
+// MinProgressLimit is the smallest size limit on commit metadata, in characters, with which a Journal can work.
 const MinProgressLimit = 512

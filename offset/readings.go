@@ -5,20 +5,23 @@ import (
 	"sort"
 )
 
-// maxScopeChanges limits the changes of scope that a commit stores. Members that disagree about the setting add one
-// each time a partition moves between them.
+// maxScopeChanges limits how many switches between per-key and per-partition names a commit stores. If group members are
+// configured differently, each move of the partition between them adds a switch.
 const maxScopeChanges = 16
 
-// Readings says by offset how a partition's records are read: whether a delay-name is scoped to its record's key, and
-// whether a null header counts as absent. A rebuild must read each record as its first reader did, or it would revive
-// cancelled records and skip pending ones. So a change applies only from an offset, which commits store.
+// Readings holds two settings for interpreting a partition's headers, by range of offsets. One is the "scope" of
+// a delay-name: whether it matches only records with the same key, or the whole partition. The other is whether
+// a null header counts as absent.
 //
-// The zero value scopes every name to the partition and treats every null header as absent. A Readings is immutable.
+// After a restart each record must be interpreted as it was the first time. Otherwise cancelled records could be sent and
+// pending ones skipped. So a changed setting applies only from some offset on, and commits store that offset.
+//
+// In the zero value, every name applies to the whole partition and every null header is absent. A Readings is immutable.
 type Readings struct {
 	writer  writerKind
-	perKey  bool    // the scope from the last change on
-	changes []int64 // the ascending offsets at which the scope alternates
-	// pinnedEnd is the offset after the last record whose effect depends on these Readings. No change applies below it.
+	perKey  bool    // names match only within one record key, from the last offset in changes on
+	changes []int64 // the ascending offsets at which names switch between per-key and per-partition
+	// pinnedEnd is the offset after the last record whose effect depends on these settings. They cannot be changed below it.
 	pinnedEnd int64
 
 	nullsFrom int64 // null headers are absent from this offset on; below it they are empty, as in release 0.2.0
@@ -26,17 +29,17 @@ type Readings struct {
 	nullsTime int64 // the latest timestamp of those records
 }
 
-// writerKind says what kind of commit a Readings comes from.
+// writerKind says which kind of release wrote the commit that a Readings was restored from.
 type writerKind uint8
 
 const (
 	noWriter      writerKind = iota // there was no usable commit
 	oldWriter                       // release 0.2.0 or older, whose commits store no Readings
-	currentWriter                   // a release that stores them
+	currentWriter                   // a release whose commits store Readings
 )
 
-// Readings returns how an owner that takes over the set would read the partition, if it scopes names to keys as perKey
-// says. logEnd is the log's end offset. The set may be nil.
+// Readings returns the header-parsing settings that a new owner would use after restoring s. perKey is that owner's
+// configuration: whether a delay-name matches only within one record key. logEnd is the log's end offset. s may be nil.
 func (s *Set) Readings(perKey bool, logEnd int64) Readings {
 	if s == nil {
 		return Readings{}.with(perKey, 0, 0, logEnd)
@@ -48,7 +51,8 @@ func (s *Set) storedReadings() Readings {
 	if s.readings.writer == currentWriter {
 		return s.readings
 	}
-	// An old release dead-letters a record with a null header at once, so its commit covers every one that it has judged.
+	// The commit is from release 0.2.0 or older, which treats a null header as empty. Keep that for all offsets that the commit
+	// covers. That is enough, because such a release dead-letters a record with a null header as soon as it reads it.
 	r := Readings{writer: oldWriter}
 	if s.Reached() > s.Offset {
 		r.nullsFrom = s.Reached()
@@ -56,13 +60,13 @@ func (s *Set) storedReadings() Readings {
 	return r
 }
 
-// with returns r with the given scope for the records that no owner has read. The commit from which r comes has the
-// watermark low, and describes the offsets below reached.
+// with returns r with names set to per-key or per-partition, as perKey says, for the records that no owner has read yet. low is
+// the watermark of the commit that r came from, and reached is the offset up to which that commit describes records.
 func (r Readings) with(perKey bool, low, reached, logEnd int64) Readings {
 	switch r.writer {
 	case noWriter:
 		return Readings{writer: currentWriter, perKey: perKey}
-	case oldWriter: // Its commit lists no cancellations, so it may have applied any cancel in the log.
+	case oldWriter: // An old commit does not say which cancels were applied, so change nothing for the records now in the log.
 		r.writer, r.pinnedEnd = currentWriter, logEnd
 	case currentWriter:
 	}
@@ -70,7 +74,7 @@ func (r Readings) with(perKey bool, low, reached, logEnd int64) Readings {
 		return r
 	}
 	changed := r.forget(low).changedAt(max(r.pinnedEnd, reached))
-	if len(changed.changes) > maxScopeChanges && !perKey { // Keep the scope that drops no record.
+	if len(changed.changes) > maxScopeChanges && !perKey { // Too many switches: stay with per-key names, which cancel fewer records.
 		return r
 	}
 	return changed
@@ -86,8 +90,8 @@ func (r Readings) changedAt(offset int64) Readings {
 	return r
 }
 
-// forget makes room for another change, by removing the oldest range of the partition scope if it lies below the watermark.
-// Carried copies of that range's records are then scoped to their keys.
+// forget makes room in r.changes if that is full. It removes the oldest range of offsets with per-partition names, provided that
+// the range lies below the watermark low. Copies of records from that range then get per-key names.
 func (r Readings) forget(low int64) Readings {
 	n := 1
 	if r.PerKey(-1) {
@@ -99,7 +103,8 @@ func (r Readings) forget(low int64) Readings {
 	return r
 }
 
-// below returns the Readings that remain after the log is truncated at end. The latest scope applies to the reused offsets.
+// below returns the Readings that remain after the log is truncated at end. New records that reuse the offsets from end on get
+// the latest setting for names.
 func (r Readings) below(end int64) Readings {
 	if kept := r.changesUpTo(end); kept < len(r.changes) {
 		perKey := r.perKey
@@ -115,12 +120,14 @@ func (r Readings) changesUpTo(offset int64) int {
 	return sort.Search(len(r.changes), func(i int) bool { return r.changes[i] > offset })
 }
 
-// PerKey reports whether the name of the record at an offset is scoped to its key. For a copy, pass its first offset.
+// PerKey reports whether the delay-name of the record at an offset matches only records with the same key. For a copy, pass the
+// offset at which the record was first written.
 func (r Readings) PerKey(offset int64) bool {
 	return r.perKey != ((len(r.changes)-r.changesUpTo(offset))%2 == 1)
 }
 
-// Scope returns the latest scope of names, and the offset from which it applies; 0 if it is the only scope.
+// Scope returns the latest setting for names: whether a delay-name matches only records with the same key. from is the offset
+// from which that setting applies, or 0 if it has never changed.
 func (r Readings) Scope() (perKey bool, from int64) {
 	if n := len(r.changes); n > 0 {
 		from = r.changes[n-1]
@@ -128,22 +135,24 @@ func (r Readings) Scope() (perKey bool, from int64) {
 	return r.perKey, from
 }
 
-// PinnedEnd returns the offset after the last record that is known to depend on the Readings.
+// PinnedEnd returns the offset after the last record whose effect is known to depend on these settings.
+// They cannot change below it.
 func (r Readings) PinnedEnd() int64 { return r.pinnedEnd }
 
 // NullsFrom returns the offset from which a null header counts as absent.
 func (r Readings) NullsFrom() int64 { return r.nullsFrom }
 
-// Known reports whether the scope of every offset is decided; see Tracker.ScopeNames.
+// Known reports whether it is decided for every offset whether names are per-key or per-partition; see Tracker.ScopeNames.
 func (r Readings) Known() bool { return r.writer == currentWriter }
 
-// readings is a tracker's Readings, with what it needs to change them and to describe them for old releases.
+// readings holds a tracker's header-parsing settings (Readings). The other fields are needed to change those settings, and to
+// keep commits safe for older releases, which treat null headers differently.
 type readings struct {
 	Readings
 
 	reached  int64   // how far the restored commit's writer had read
-	restored listing // the restored commit's listing, for the offsets that are not read again yet
-	assumed  []int64 // the offsets given to Assume, while a commit needs a listing
+	restored listing // the offsets that the restored commit listed for older releases; used until they are read again
+	assumed  []int64 // the offsets below nullsEnd that Tracker.Assume marked complete; nil except in EncodeWhole
 }
 
 func (r *readings) restore(primary *Set, others int) {
@@ -153,32 +162,35 @@ func (r *readings) restore(primary *Set, others int) {
 	}
 }
 
-// readsLike reports whether s, the memory of uncommitted completions, has read null headers as the committed set has.
-// If not, its horizons could cover a pending record.
+// readsLike reports whether s and the committed set, primary, interpret null headers in the same way. s holds uncommitted
+// progress that was kept in memory. If the two differ, s could count a pending record as done.
 func (s *Set) readsLike(primary *Set) bool {
 	return primary == nil || s.readings.nullsEnd <= primary.Offset ||
 		max(s.readings.nullsFrom, primary.Offset) >= primary.storedReadings().nullsFrom
 }
 
-// ScopeNames sets the scope of names for the records that no owner has read, and makes commits store the Readings. Call it
-// after Restore and before the first Read. If logEnd is negative and an old release wrote the restored commit, it does
-// nothing, and must be called again with the log's end offset.
+// ScopeNames sets whether a delay-name matches only within one record key, for the records that no owner has read yet. From then
+// on, commits store that setting. Call it after Restore and before the first Read.
+//
+// logEnd is the log's end offset, or negative if that is not known yet. If it is negative and release 0.2.0 or older wrote the
+// restored commit, ScopeNames does nothing and must be called again.
 func (t *Tracker) ScopeNames(perKey bool, logEnd int64) {
 	if r := &t.readings; r.writer != oldWriter || logEnd >= 0 {
 		r.Readings = r.with(perKey, t.low, r.reached, logEnd)
 	}
 }
 
-// Readings returns how the partition's records are to be read.
+// Readings returns the settings for interpreting the partition's delay-name and null headers.
 func (t *Tracker) Readings() Readings { return t.readings.Readings }
 
-// PinReadings marks a record whose effect depends on the Readings, so that no later owner reads it differently.
+// PinReadings notes that the effect of the record at offset depends on the header-parsing settings (Readings). Later owners then
+// keep the current settings up to that record.
 func (t *Tracker) PinReadings(offset int64) {
 	t.readings.pinnedEnd = max(t.readings.pinnedEnd, offset+1)
 }
 
-// MarkNull marks a record with a null header that counted as absent, which old releases read differently. Call it before
-// the record's Read, Keep or Advance.
+// MarkNull notes that a record has a null header, which counted as absent. Release 0.2.0 and older would refuse the record, so
+// commits need extra data for them. Call it before passing the record to Read, Keep or Advance.
 func (t *Tracker) MarkNull(offset, timestamp int64) {
 	r := &t.readings
 	r.nullsEnd, r.nullsTime = max(r.nullsEnd, offset+1), max(r.nullsTime, timestamp)

@@ -5,27 +5,29 @@ import (
 	"slices"
 )
 
-// A commit stores its Readings in two places that old releases ignore. The upper half of the nonce is readingsTag, plus
-// 1 if the latest scope is the key. That is all, unless a record above the watermark depends on more. The first segment
-// then covers one offset and lists it as pending, and its lanes are containers, as in pointer.go, for:
+// A commit stores its header-parsing settings (Readings) in two places that older releases ignore. The first is the upper half
+// of the nonce, which is readingsTag, plus 1 if names are now per-key. The second is used only if a record above the watermark
+// needs more detail. It is an extra first segment, which covers one offset and lists it as pending. Its lane entries are only
+// containers (see lanesOf) for these fields:
 //
 //	readingsVersion 1, flags 1, pinned end uvarint, nulls from uvarint, nulls end uvarint, nulls time varint,
 //	number of changes uvarint, and each: its distance from the one before uvarint,
 //	if flagged: the real hold
 //
-// An old release writes its own nonce, which shows that a segment it has copied is outdated.
+// An older release may copy that segment into its own commits. Their nonce lacks readingsTag, which shows
+// that the segment is outdated.
 
 const (
-	readingsTag     = 0x72656164 // even
-	readingsVersion = 0x81       // differs from every pointerVersion
+	readingsTag     = 0x72656164 // must be even, because the lowest bit says whether names are per-key
+	readingsVersion = 0x81       // must differ from every pointerVersion, because this byte tells the two kinds of dummy segment apart
 )
 
 const (
-	readingsHolds = 1 << iota // the commit's hold is only for old releases; see rollback_nulls.go
+	readingsHolds = 1 << iota // the commit's Hold is meant only for older releases; see rollback_nulls.go
 	readingsRealHold
 )
 
-// storedNonce returns the nonce to write into a commit.
+// storedNonce returns the nonce to write into a commit. Its upper half is replaced by a tag that says whether names are per-key.
 func (s *Set) storedNonce() uint64 {
 	if !s.readings.Known() {
 		return s.Nonce
@@ -37,7 +39,7 @@ func (s *Set) storedNonce() uint64 {
 	return tag<<32 | uint64(uint32(s.Nonce))
 }
 
-// readingsOfNonce returns the Readings of a commit that has no segment for them.
+// readingsOfNonce decodes the header-parsing settings that storedNonce put into the upper half of a commit's nonce.
 func readingsOfNonce(nonce uint64) Readings {
 	if nonce>>33 != readingsTag>>1 {
 		return Readings{}
@@ -45,8 +47,9 @@ func readingsOfNonce(nonce uint64) Readings {
 	return Readings{writer: currentWriter, perKey: nonce>>32&1 == 1}
 }
 
-// withReadings returns the set with a first segment for its Readings, if it needs one. rollback, if not nil, becomes
-// the hold that old releases see, and the real hold moves into the segment.
+// withReadings returns the set with an extra first segment that stores its header-parsing settings, if a record
+// above the watermark depends on them. If rollback is not nil, it becomes the Hold that older releases see, and the
+// real Hold moves into that segment.
 func (s *Set) withReadings(rollback *Hold) *Set {
 	r := &s.readings
 	if max(r.pinnedEnd, r.nullsFrom, r.nullsEnd) <= s.Offset {
@@ -79,7 +82,8 @@ func (s *segment) hasReadings() bool {
 		s.lanes[0].id>>(8*idBytes-8) == pointerLane<<8|readingsVersion
 }
 
-// readReadings unpacks the segment that withReadings wrote, unless it is outdated. It reports whether the segment is valid.
+// readReadings unpacks the header-parsing settings that withReadings stored in seg. It ignores a segment that an older release
+// has copied from an earlier commit. It returns false if the segment is damaged.
 func (s *Set) readReadings(seg *segment) bool {
 	if !s.readings.Known() {
 		return true

@@ -5,20 +5,20 @@ import (
 	"slices"
 )
 
-// restoredSets holds what the partition's earlier owners had completed, while a rebuild reads those offsets again.
+// restoredSets holds what the partition's earlier owners had completed, while this owner reads those offsets again.
 type restoredSets struct {
 	unread   []segment // the restored offset ranges, trimmed to the offsets not yet read; ascending
 	original []segment // the restored offset ranges before trimming
-	latest   Key       // the latest horizon of any segment
-	unsure   bool      // a record that counts as pending may have been completed under other rules
+	latest   Key       // the latest point in due order up to which any restored range counts records as done
+	unsure   bool      // a record that counts as pending may have been completed before the settings changed
 	merging  bool      // this is a temporary tracker that only shortens the commit; see ForMerging
 }
 
-// Restore tells the tracker which of the records that it is about to read are already done. primary is the
-// committed set; further sets may come from Memory. A record is done if any set says so. Restore ignores sets of
-// another topic, and does nothing after the first Read.
+// Restore tells the tracker which of the records that it is about to read are already done. primary is the committed set. also
+// may have uncommitted sets from Memory. A record is done if any set says so. Restore ignores sets of another topic, and does
+// nothing after the first Read.
 //
-// Encode repeats what the sets say about unread offsets, so a restart during a rebuild loses nothing.
+// Later commits repeat what the sets say about offsets that have not been read again, so a second restart loses nothing.
 func (t *Tracker) Restore(primary *Set, also ...*Set) {
 	if t.started || t.restored.active() || t.exact != nil {
 		return
@@ -60,18 +60,19 @@ func (t *Tracker) Restoring() bool { return t.restoring() }
 
 func (s *state) restoring() bool { return s.restored.active() || s.exact.restoring() }
 
-// unpinIfRestored frees the empty lanes once a rebuild has finished. During the rebuild they are kept for their horizons.
+// unpinIfRestored frees the empty lanes once all restored offsets have been read again. Until then, they are kept because each
+// remembers the latest record that it completed.
 func (s *state) unpinIfRestored() {
 	if !s.restoring() {
 		s.prediction.open.unpin()
 	}
 }
 
-// Unsure reports whether some record counts as pending only because the rules for due times or refusals
-// have changed since the restored set was written. That record may have been completed.
+// Unsure reports whether some record that counts as pending may in fact have been completed. That happens if the settings for
+// due times or for refusing records have changed since the restored commit, which describes completed records by due time.
 func (t *Tracker) Unsure() bool { return t.restored.unsure }
 
-// doneInSegments reports whether a record is done according to the horizons and lists of the restored sets.
+// doneInSegments reports whether a record is done according to the due-time cutoffs and offset lists of the restored commits.
 func (t *Tracker) doneInSegments(k Key, lane uint64, at Placement, fromRules bool) bool {
 	refused := k.Due == Refused || t.holds.isLastRefusal(k.Offset)
 	done, unsure := t.restored.isDone(k, lane, at, fromRules, refused, t.rules.formerOf(k.Offset))
@@ -83,7 +84,8 @@ func (t *Tracker) doneInSegments(k Key, lane uint64, at Placement, fromRules boo
 
 func (r *restoredSets) active() bool { return len(r.unread) > 0 }
 
-// add takes over the offset ranges of a restored set, and flags them if the set was written under other rules.
+// add takes over the offset ranges of a restored set. It flags them if the set was written under other settings than the current
+// ones, whose hash is fingerprint.
 func (r *restoredSets) add(s *Set, fingerprint uint64) {
 	for _, seg := range s.segments {
 		seg.stale = seg.stale || !s.SameDues(fingerprint)
@@ -115,8 +117,9 @@ func (r *restoredSets) trim(next int64) {
 	}
 }
 
-// isDone reports whether any restored set counts a record as done. If none does, unsure reports whether the record may have
-// been completed under other rules. former is how release 0.1.0 reads the record, or nil if both releases read it alike.
+// isDone reports whether any restored set counts a record as done. If none does, unsure reports whether the record may still
+// have been completed, under settings that have since changed. former is the due time and lane that release 0.1.0 gives the
+// record, or nil if they are the same as now.
 func (r *restoredSets) isDone(k Key, lane uint64, at Placement, fromRules, refused bool, former *Former) (done, unsure bool) {
 	for i := range r.unread {
 		seg := &r.unread[i]
@@ -138,7 +141,8 @@ func (r *restoredSets) isDone(k Key, lane uint64, at Placement, fromRules, refus
 	return false, unsure
 }
 
-// partitionOf returns a record's target partition, if an earlier owner isolated it under the same partitioner.
+// partitionOf returns a record's target partition, if an earlier owner gave that partition its own lane and
+// used the same partitioner.
 func (r *restoredSets) partitionOf(lane uint64, at Placement) (_ partOf, isolated bool) {
 	for _, seg := range r.unread {
 		for _, p := range seg.parts {
@@ -150,8 +154,8 @@ func (r *restoredSets) partitionOf(lane uint64, at Placement) (_ partOf, isolate
 	return partOf{}, false
 }
 
-// distrustRefusals stops the restored horizons from counting refused records as done. The previous owner may have
-// accepted such a record and left it pending.
+// distrustRefusals stops the restored due-time cutoffs from counting records with invalid headers as already dead-lettered. The
+// previous owner may have found such a record valid and left it pending.
 func (r *restoredSets) distrustRefusals() {
 	for i := range r.unread {
 		r.unread[i].lenient = true
@@ -159,8 +163,8 @@ func (r *restoredSets) distrustRefusals() {
 	r.original = nil
 }
 
-// reusable returns the restored offset ranges that a new commit can repeat unchanged: those that end above low,
-// the watermark. It returns nil if any of them was written under other rules.
+// reusable returns the restored offset ranges that a new commit can repeat unchanged: those that end above low, the watermark.
+// It returns nil if any of them was written under other settings for due times or for refusing records.
 func (r *restoredSets) reusable(low int64) []segment {
 	r.original = slices.DeleteFunc(r.original, func(seg segment) bool { return seg.to <= low })
 	if slices.ContainsFunc(r.original, func(seg segment) bool { return seg.stale || seg.lenient }) {
@@ -176,7 +180,7 @@ func (r *restoredSets) bytes() (sum int64) {
 	return sum
 }
 
-// mayBeDone reports whether the record at an offset may have been completed before a change of rules, under its old due time.
+// mayBeDone reports whether s may have counted the record at offset as done under the due time that earlier settings gave it.
 func (s *segment) mayBeDone(offset int64, refused bool) bool {
 	latest := s.greatest()
 	return s.from <= offset && offset < s.to && !covers(s.pending, offset) &&

@@ -2,20 +2,21 @@ package offset
 
 import "slices"
 
-// Operators may roll back to a release without exact progress at any time, so every commit must also be valid for such a
-// release. For that release, the commit includes one horizon and a list of exceptions, if those describe the same
-// completions and fit. Otherwise it includes a hold on all overdue records, because any of those may have been delivered.
+// Operators may roll back at any time to an older release, which cannot read exact lists of completed offsets. So every commit
+// also has data for such a release. If possible, that is a due time up to which records are done, with a list of exceptions. If
+// that would be wrong or too long, it is a Hold on all overdue records, because any of them may have been delivered.
 
 const (
-	// maxSnapshotExceptions limits the ranges of pending offsets that Tracker.Snapshot lists as exceptions. More would fit no commit.
+	// maxSnapshotExceptions limits the ranges of overdue pending offsets that Tracker.Snapshot lists for older releases. More
+	// would not fit in any commit.
 	maxSnapshotExceptions = 1 << 16
-	// anyDelay is ten years in ms, long enough for a hold to cover records of any due time. The constant Everything
-	// cannot serve here, because it also means that the held records are below the watermark.
+	// anyDelay is ten years in ms, long enough for a Hold to cover records of any due time. The constant Everything cannot serve
+	// here, because as Hold.Due it also means that the held records lie below the watermark.
 	anyDelay = 10 * 365 * 24 * 60 * 60 * 1000
 )
 
-// horizonSegment describes the completions so far by one horizon and its exceptions, counting the offsets in batch
-// as completed. It fails if the exceptions need more offset ranges than the limit, most.
+// horizonSegment describes the completed records as "all that have fallen due", with a list of the offsets for which that is
+// wrong. The offsets in batch count as completed. It fails if the list needs more than most ranges.
 func (enc *encoder) horizonSegment(batch []span, most int) (_ segment, ok bool) {
 	var open []span
 	for run := range enc.exact.open.runs(enc.low, enc.next) {
@@ -33,8 +34,8 @@ func (enc *encoder) horizonSegment(batch []span, most int) (_ segment, ok bool) 
 	return segment{from: enc.low, to: enc.next, horizon: enc.prediction.lastDue, lanes: lanes, pending: pending, done: subtract(expired, pending)}, ok
 }
 
-// rollbackSegments describes the completions by horizons, for older releases that cannot read exact progress. It
-// fails if no horizon covers all completions.
+// rollbackSegments describes the completed records by due time, for older releases that cannot read exact offsets. It fails if
+// that is impossible, as when a record was completed before it was due.
 func (enc *encoder) rollbackSegments(batch []span, most int) (segments []segment, ok bool) {
 	x := enc.exact
 	if x.postponed || x.unpredictedEnd > enc.low || x.restoring() && !x.predictable {
@@ -55,8 +56,8 @@ func (enc *encoder) rollbackSegments(batch []span, most int) (segments []segment
 	return segments, true
 }
 
-// holdDueBy returns a hold on the set's records that are due by a time, widened to include the set's own hold
-// and the records that were dead-lettered before their due time.
+// holdDueBy returns a Hold that makes the set's records wait for an operator if they are due by the given time. The result also
+// covers the set's own Hold, and the records that were dead-lettered before their due time.
 func (s *Set) holdDueBy(due int64) *Hold {
 	h := &Hold{From: s.Offset, Below: s.exact.end, Due: max(due, s.exact.lastDue.Due)}
 	if expired := s.exact.expiredRange; expired.end > s.Offset {
@@ -65,8 +66,9 @@ func (s *Set) holdDueBy(due int64) *Hold {
 	return h.including(s.Hold)
 }
 
-// WithoutProgress returns the set to use if the progress records are lost: the less precise data that the commit has for older
-// releases. If the rules have changed, that data cannot tell what was delivered, so the set puts all its records on hold.
+// WithoutProgress returns the set to use if the records in the progress topic are lost. It falls back on the description by due
+// time that the commit has for older releases. If the settings for due times have changed, that description cannot tell what was
+// delivered, so all of the set's records then wait for an operator (see Hold).
 func (s *Set) WithoutProgress(fingerprint uint64, now int64) *Set {
 	if s.exact == nil {
 		return s

@@ -6,26 +6,31 @@ import (
 	"slices"
 )
 
-// Old releases refuse a record with a null header, and every horizon covers refused records. After a rollback, they would
-// skip such a pending record as dead-lettered, and would send a record that such a cancel had ended. So while one lies
-// above the watermark, a commit lists the pending and completed offsets around it. If the lists do not fit, it tells old
-// releases to hold those records.
+// Release 0.2.0 and older refuse a record with a null header, and assume that a refused record in a committed range was already
+// dead-lettered, unless it is listed as pending. After a rollback, they would therefore skip such a record although it is
+// pending. They would also ignore a cancel with a null header, and send the cancelled record.
+//
+// So while a record with a null header lies above the watermark, commits list the pending and completed offsets up to it. If the
+// lists do not fit, commits tell older releases to keep those records back for an operator.
 
 const (
-	// maxListedRuns limits the runs of offsets in each list. More would fit no commit of the usual size.
+	// maxListedRuns limits the offset ranges in each list that a commit has for older releases. More would not fit in commit
+	// metadata of the usual size.
 	maxListedRuns = 2048
 	// nullsLane is a dummy lane id. In a commit, it labels the list of completed offsets that only old releases use.
 	nullsLane = listLane + 1
 )
 
-// listing has the pending and completed offsets up to the last record with a null header.
+// listing has the pending and completed offsets up to the last record with a null header. Commits include them for older
+// releases, which misread such records.
 type listing struct {
-	pending []span // nil in a decoded set, whose segments list them
+	pending []span // nil after Decode, which leaves these offsets in Set.segments
 	done    []span
-	partial bool // the lists are incomplete, so old releases need a hold
+	partial bool // the lists are incomplete, so older releases must keep the records back for an operator
 }
 
-// listing returns the lists for the next commit.
+// listing returns the pending and completed offsets that the next commit must list for older releases,
+// which misread null headers.
 func (enc *encoder) listing() (l listing) {
 	r := &enc.readings
 	if r.nullsEnd <= enc.low {
@@ -60,7 +65,7 @@ func collectSpans(spans iter.Seq[span]) (all []span, fits bool) {
 	return all, true
 }
 
-// completing returns the listing with the records of an open transaction as completed.
+// completing returns the listing with the offsets in batch, which an open transaction completes, moved from pending to done.
 func (l listing) completing(batch []span) listing {
 	if len(batch) > 0 && len(l.pending) > 0 {
 		l.pending, l.done = subtract(l.pending, batch), union(l.done, batch)
@@ -73,16 +78,18 @@ func (l listing) below(end int64) listing {
 	return l
 }
 
-// encode returns the set as metadata of at most limit characters, and the offset from which completions were left out to fit.
+// encode returns the set as commit metadata of at most limit characters. It also returns the offset from which completed records
+// had to be left out to fit.
 func (s *Set) encode(limit int) (string, int64) {
 	if s.readings.nullsEnd <= s.Offset {
 		return s.withReadings(nil).encodePlain(limit)
 	}
 	room := limit
-	if s.exact == nil { // The prediction needs the other half for exceptions.
+	if s.exact == nil { // Keep the other half for listing records that complete out of due order.
 		room /= 2
 	}
-	// The completions below the first null header are the first to go: only a few of them can be due to such a cancel.
+	// If the full list of completed offsets does not fit, try again without those below nullsFrom. They matter least, because
+	// few of them can have been cancelled by a record with a null header.
 	for _, from := range slices.Compact([]int64{s.Offset, max(s.Offset, s.readings.nullsFrom)}) {
 		if s.listing.partial {
 			break
@@ -94,8 +101,8 @@ func (s *Set) encode(limit int) (string, int64) {
 	return s.withReadings(s.holdOnNulls()).encodePlain(limit)
 }
 
-// withListing returns the set with the pending offsets as exceptions to its horizons, and with a segment that lists
-// the completed offsets from the given one on.
+// withListing returns the set with s.listing added in a form that older releases understand. The pending offsets go into the
+// existing segments, and the completed offsets from doneFrom on go into a new segment.
 func (s *Set) withListing(doneFrom int64) *Set {
 	with := *s
 	with.segments = slices.Clone(s.segments)
@@ -116,8 +123,9 @@ func (s *segment) listsForNulls() bool {
 	return s.horizon == noKey && !s.whole && len(s.lanes) == 1 && s.lanes[0].id == nullsLane
 }
 
-// holdOnNulls returns a hold on the records with null headers that a horizon could cover, widened to include the set's own
-// hold. It returns nil if the set has no horizon. Old releases hold a refused record by its timestamp.
+// holdOnNulls returns a Hold that stops older releases from skipping pending records with null headers. It also covers the set's
+// own Hold. Its due time includes those records' timestamps, which older releases use as the due time of a refused record. It
+// returns nil if the set has no due-time cutoff, because no record could then be skipped.
 func (s *Set) holdOnNulls() *Hold {
 	horizon := noKey
 	for i := range s.segments {
@@ -131,7 +139,7 @@ func (s *Set) holdOnNulls() *Hold {
 	return h.including(s.Hold)
 }
 
-// including widens an undecided hold to cover the records of another, which may be nil.
+// including widens h, which the operator has not decided yet, so that it also covers the records of other. other may be nil.
 func (h *Hold) including(other *Hold) *Hold {
 	if other != nil {
 		h.From, h.Below, h.Due = min(h.From, other.From), max(h.Below, other.Below), max(h.Due, other.Due)

@@ -1,19 +1,21 @@
 package offset
 
-// A reread record is one that release 0.1.0 reads differently under the same rules: 0.1.0 refuses an
-// RFC 3339 time, for example. A horizon is valid only for the due times that its writer computed. So a
-// segment that covers a reread record is marked, in a way that is valid ds1 and keeps 0.1.0 safe:
+// Release 0.1.0 reads some headers differently, even with the same settings: it refuses an RFC 3339 time, for example. The code
+// calls a record with such headers a "reread record". A commit's due-time cutoff is valid only for the due times that its writer
+// computed. So a segment that covers such a record is marked, in a way that 0.1.0 can parse and that keeps it safe:
 //
-//   - It has a horizon for refusedLane that covers nothing. 0.1.0 then dead-letters the records that
-//     it refuses instead of skipping them. Later releases treat that horizon only as the mark.
+//   - It has an entry for refusedLane that counts no record as done. 0.1.0 then dead-letters the records that
+//     it refuses instead of skipping them. Later releases treat that entry only as the mark.
 //   - If 0.1.0 would give a record an earlier due time or another lane, laterMark changes the fingerprint.
-//     0.1.0 then trusts no horizon for records whose due time depends on the rules.
+//     0.1.0 then ignores the cutoffs for records whose due time depends on the settings.
 
 const (
-	// laterMark is XORed into a commit's fingerprint so that release 0.1.0 sees a change of rules and ignores the horizons. That
-	// is needed if 0.1.0 would give a record another due time or lane. The lower 32 bits are the hash of the rules for due times.
+	// laterMark is XORed into a commit's fingerprint, the hash of the settings. Release 0.1.0 then takes the settings for
+	// changed, and ignores the commit's due-time cutoffs. That is needed if 0.1.0 would give a record another due time or lane.
+	// The mark changes only the lower 32 bits, which hash the settings for due times.
 	laterMark = 0x6c617465
-	// extendedMark is XORed into a fingerprint after Tracker.MarkExtended, to signal a change in which records are refused.
+	// extendedMark is XORed into the hash of the settings after Tracker.MarkExtended. It changes the upper 32 bits, which tells
+	// the commit's readers that other records are refused than before.
 	extendedMark = 0x6473326e << 32
 )
 
@@ -28,21 +30,23 @@ type Former struct {
 	Moved bool
 }
 
-// rules holds the fingerprint (a hash) of the caller's rules for due times, lanes and refusals. It also
-// tracks the reread records, because they change the fingerprint in commits.
+// rules holds the fingerprint: a hash of the settings that decide a record's due time and lane, and whether it is refused. It
+// also tracks the records that release 0.1.0 reads differently, because they change the fingerprint in commits.
 type rules struct {
 	fingerprint uint64
 	extended    bool // a refused record has a header that release 0.1.0 ignores; see MarkExtended
 
-	end, movedEnd int64  // the offset after the last reread record; movedEnd counts only those with Former.Moved set
-	former        Former // how release 0.1.0 reads the last reread record
-	skippedEnd    int64  // like the field end, but restored from a commit, because a rebuild may skip the reread records
-	restoredMoved bool   // a restored set covers records with Former.Moved, at offsets not known yet
+	// end is the offset after the last record that release 0.1.0 reads differently. movedEnd counts
+	// only those with Former.Moved.
+	end, movedEnd int64
+	former        Former // how release 0.1.0 reads the record at end-1
+	skippedEnd    int64  // like the field end, but restored from a commit, because the records may not be read again
+	restoredMoved bool   // a restored commit covers records with Former.Moved, at offsets that are not known yet
 }
 
-// MarkExtended tells the tracker that the next record is refused and has a header that release 0.1.0 ignores. Call
-// it before Read. It changes the fingerprint of all later commits. It also stops restored horizons from counting
-// refused records as done, because 0.1.0 may have accepted this record and left it pending.
+// MarkExtended tells the tracker that the next record is refused and has a header that release 0.1.0 ignores. Call it before
+// Read. Release 0.1.0 may have found this record valid and left it pending. So the restored due-time cutoffs no longer count
+// refused records as done, and all later commits get another fingerprint (hash of the settings).
 func (t *Tracker) MarkExtended() {
 	if r := &t.rules; !r.extended {
 		r.extended, r.fingerprint = true, r.fingerprint^extendedMark
@@ -50,7 +54,8 @@ func (t *Tracker) MarkExtended() {
 	}
 }
 
-// MarkReread marks a record that release 0.1.0 reads differently. Call it before the record's Read, Keep or Advance.
+// MarkReread notes that release 0.1.0 reads a record's headers differently, with the result f. Call it before passing the record
+// to Read, Keep or Advance.
 func (t *Tracker) MarkReread(offset int64, f Former) {
 	if offset >= t.next {
 		t.rules.addReread(offset, f)
@@ -75,16 +80,18 @@ func (r *rules) formerOf(offset int64) *Former {
 	return &r.former
 }
 
-// restore notes whether the restored commit told release 0.1.0 to ignore its horizons (see laterMark). If so,
-// commits during the rebuild must do the same.
+// restore notes whether the restored commit told release 0.1.0 to ignore its due-time cutoffs (see laterMark). If so, new
+// commits must do the same until all restored offsets have been read again.
 func (r *rules) restore(s *Set) {
 	r.restoredMoved = r.restoredMoved || uint32(s.Fingerprint) == uint32(r.fingerprint)^laterMark
 }
 
-// rereadEnd returns the offset after the last reread record, whether this tracker read or skipped it.
+// rereadEnd returns the offset after the last record that release 0.1.0 reads differently, whether this
+// tracker read or skipped it.
 func (r *rules) rereadEnd() int64 { return max(r.end, r.skippedEnd) }
 
-// markRereads prepends a dummy lane that flags a commit as covering a reread record, if there is one at or above the given offset.
+// markRereads prepends a dummy entry to lanes if release 0.1.0 reads some record at or above the offset from differently. The
+// entry serves as a flag in the commit.
 func (r *rules) markRereads(lanes []laneHorizon, from int64) []laneHorizon {
 	if r.rereadEnd() <= from {
 		return lanes
@@ -92,7 +99,7 @@ func (r *rules) markRereads(lanes []laneHorizon, from int64) []laneHorizon {
 	return append([]laneHorizon{rereadMark}, lanes...)
 }
 
-// marks returns the number of lanes that markRereads would add: 0 or 1.
+// marks returns the number of dummy lane entries that markRereads would add to a commit: 0 or 1.
 func (r *rules) marks(from int64) int {
 	if r.rereadEnd() <= from {
 		return 0
@@ -100,8 +107,8 @@ func (r *rules) marks(from int64) int {
 	return 1
 }
 
-// written returns the fingerprint to write into a commit whose watermark is low. It is altered with laterMark
-// while the commit may cover a record that release 0.1.0 would give another due time or lane.
+// written returns the hash of the settings to write into a commit whose watermark is low. If the commit may cover a record to
+// which release 0.1.0 gives another due time or lane, the hash is altered so that 0.1.0 distrusts the commit's due times.
 func (r *rules) written(low int64, restoring bool) uint64 {
 	if r.movedEnd > low || r.restoredMoved && restoring {
 		return r.fingerprint ^ laterMark
@@ -109,10 +116,11 @@ func (r *rules) written(low int64, restoring bool) uint64 {
 	return r.fingerprint
 }
 
-// marked reports whether s is flagged as covering a reread record. Only releases after 0.1.0 write that flag, a dummy lane.
+// marked reports whether s is flagged as covering a record that release 0.1.0 reads differently. The flag is a dummy lane entry,
+// which only later releases write.
 func (s *segment) marked() bool { return len(s.lanes) > 0 && s.lanes[0].id == refusedLane }
 
-// horizons returns the lane horizons of s, without the dummy lane that flags reread records.
+// horizons returns the per-lane due-time cutoffs of s, without the dummy entry that is only a flag (see marked).
 func (s *segment) horizons() []laneHorizon {
 	if s.marked() {
 		return s.lanes[1:]
@@ -120,12 +128,13 @@ func (s *segment) horizons() []laneHorizon {
 	return s.lanes
 }
 
-// SameDues reports whether the set was written under rules with the same due times and lanes.
+// SameDues reports whether the set was written under settings that give records the same due times and lanes as the settings
+// whose hash is fingerprint.
 func (s *Set) SameDues(fingerprint uint64) bool {
 	return uint32(s.Fingerprint) == uint32(fingerprint) || uint32(s.Fingerprint) == uint32(fingerprint)^laterMark
 }
 
-// sameRules reports whether the set was written under rules with the same due times, lanes and refusals.
+// sameRules is like SameDues, but also requires that both settings refuse the same records.
 func (s *Set) sameRules(fingerprint uint64) bool {
 	return s.SameDues(fingerprint) && s.Fingerprint>>32 == fingerprint>>32
 }

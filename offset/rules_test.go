@@ -29,7 +29,7 @@ func TestRestoreUsesOldDueTimesForOldCommit(t *testing.T) {
 	}
 }
 
-func TestRereadRecordKeepsCommitInFormatDS1(t *testing.T) {
+func TestHeaderParsingChangeKeepsOldCommitFormat(t *testing.T) {
 	const rules, lanes = 0x1234_0000_5678, 2 * maxLanes
 	tr := New(Options{Fingerprint: rules})
 	tr.MarkReread(0, Former{Due: 1, Lane: 2, Moved: true})

@@ -3,8 +3,8 @@ package offset
 import "slices"
 
 const (
-	maxSegments = 8  // the most offset ranges in a commit; each restart during a rebuild adds one
-	maxLanes    = 16 // the most lane horizons for one offset range in metadata format ds1
+	maxSegments = 8  // the most offset ranges in a commit; restarting before the restored offsets are read again adds one
+	maxLanes    = 16 // the most per-lane due-time cutoffs for one offset range in metadata format ds1
 )
 
 // span is the range of offsets [from, to).
@@ -15,9 +15,9 @@ type laneHorizon struct {
 	done Key
 }
 
-// segment describes which records in one offset range are done. A record is done if the field done lists it, or if
-// it is at or before the horizon and the field pending does not list it. After a change of the rules for due
-// times, only those two fields stay valid.
+// segment describes which records in one offset range are done. A record is done if the field done lists it. It is also done if
+// it is at or before the field horizon in due order, unless the field pending lists it. If the settings for due times change,
+// horizon becomes invalid and only the two lists can be used.
 type segment struct {
 	from, to int64
 	horizon  Key
@@ -25,8 +25,8 @@ type segment struct {
 	parts    []partHorizon
 	pending  []span
 	done     []span
-	stale    bool // the range was committed under other rules for due times or lanes
-	lenient  bool // the range was committed under rules that may refuse different records
+	stale    bool // the range was committed under other settings for due times or lanes
+	lenient  bool // the range was committed under settings that may refuse different records
 	whole    bool // every record in the range is done
 }
 
@@ -38,24 +38,24 @@ type Set struct {
 	Offset      int64 // the watermark
 	Fingerprint uint64
 	Nonce       uint64
-	// Hold is the hold on records that wait for an operator, or nil.
+	// Hold describes the records that wait for an operator's decision, or is nil.
 	Hold *Hold
-	// Floor is the offset after the last control record. If it is above Offset, a rebuild may
-	// send nothing before it has read that far.
+	// Floor is the offset after the last control record or accepted copy, both of which cancel earlier records. If it is above
+	// Offset, a new owner must read up to Floor before it sends anything.
 	Floor int64
 
 	readings  Readings
 	listing   listing
 	receipts  []Receipt
 	copies    verdicts
-	judgedAll bool // there is a verdict for every copy below copies.judged
+	judgedAll bool // the field copies is complete: it says of every copy below copies.judged whether it was accepted
 	segments  []segment
 	skips     []span
-	skipsDone Key // the latest completion in the skip ranges
+	skipsDone Key // the latest completed record, in due order, in the ranges of the field skips
 	// completedEnd is the offset after the highest completed record. It is zero in a set straight from Decode.
 	completedEnd int64
 	merging      bool // the set is for a temporary tracker that only shortens the commit; see ForMerging
-	// exact is the exact progress, or nil. If it is set, the field segments matters only to releases without exact progress.
+	// exact is the exact list of completed offsets, or nil. If it is set, only older releases use the field segments.
 	exact *exactSet
 }
 
@@ -67,7 +67,7 @@ func (s *Set) Reached() int64 {
 	return max(s.described(), s.copies.judged)
 }
 
-// described returns the offset at which the set's horizons, lists and skip ranges end.
+// described returns the offset at which the set's segments and skippable ranges end. It is at least the watermark.
 func (s *Set) described() int64 {
 	reached := s.Offset
 	for i := range s.segments {
@@ -79,7 +79,7 @@ func (s *Set) described() int64 {
 	return reached
 }
 
-// bound returns the horizon that applies to a lane.
+// bound returns the point in due order up to which a lane's records count as done: the lane's own cutoff, or else s.horizon.
 func (s *segment) bound(lane uint64) Key {
 	if len(s.lanes) == 0 || lane == refusedLane {
 		return s.horizon
@@ -109,13 +109,14 @@ func (s *segment) isDone(k Key, lane uint64, at Placement, changed bool) bool {
 		return true
 	case covers(s.pending, k.Offset):
 		return false
-	case changed: // The due time may have changed, so the horizon might now cover a record that was pending.
+	case changed: // With a changed due time, a record that was pending could now fall before the cutoff, so do not use the cutoff.
 		return false
 	}
 	return !s.boundOf(lane, at).less(k)
 }
 
-// rulesDiffer reports whether s was committed under rules that may treat a record differently than the current rules.
+// rulesDiffer reports whether s was committed under settings that may treat a record differently than the current ones. refused
+// says whether the record is refused now.
 func (s *segment) rulesDiffer(refused bool) bool { return s.stale || s.lenient && refused }
 
 func covers(spans []span, offset int64) bool {

@@ -5,45 +5,47 @@ import (
 	"slices"
 )
 
-// A skip range is a run of offsets above the watermark that a rebuild need not read, because no record
-// in it is pending. Two rules keep that safe:
+// A skip range is a run of offsets above the watermark that has no pending record, so that the next owner need not read it.
+// Two rules keep that safe:
 //
 //   - A cancelled record looks pending until its cancel is read. So a range with a name, cancel or
 //     control record is listed only if every completed offset below it is listed too.
-//   - A tracker does not know the due times of skipped records, so its horizons do not cover them. It
+//   - A tracker does not know the due times of skipped records, so it cannot describe them by due time. It
 //     repeats the restored ranges in its commits until the watermark passes them.
 //
-// The ranges are encoded as the done list of a segment whose only horizon belongs to skipLane. That is valid
-// ds1: release 0.1.0 reads the ranges and finds their records done. The horizon is the latest
-// completion. Without it, 0.1.0 would keep each record in memory as completed before it was due.
+// The ranges are encoded as the done list of a segment with one dummy lane, skipLane. Release 0.1.0 can parse that: it reads the
+// records in the ranges and finds them done. The dummy lane's due time is that of the latest completed record. Without it, 0.1.0
+// would take each record for one that was completed before it was due, and keep it in memory.
 
 const (
-	// minSkip is the fewest offsets in a skip range: about one fetch of small records. offsetSet.longGaps relies on
-	// its being at least pageSize.
+	// minSkip is the fewest completed offsets in a row that are worth skipping after a restart: about one fetch of small
+	// records. It must be at least pageSize, which offsetSet.longGaps relies on.
 	minSkip = pageSize
-	// charactersPerSkip is the commit metadata budgeted for each skip range, so that the ranges take about a quarter of it.
+	// charactersPerSkip limits a commit to one skippable range of offsets for this many characters of its size limit. The ranges
+	// then take about a quarter of the metadata.
 	charactersPerSkip = 32
-	// skipLane is a dummy lane id. In a commit, it labels the list of skip ranges.
+	// skipLane is a dummy lane id. In a commit, it labels the list of offset ranges that the next owner need not read.
 	skipLane = HeldLane + 1
 )
 
-// skips holds the ranges of completed offsets that a rebuild need not read.
+// skips holds the ranges of completed offsets that need not be read again after a restart.
 type skips struct {
 	allowed    bool
-	restored   []span // the skip ranges of restored Set values, which share this slice, so it is never changed in place
+	restored   []span // the ranges from restored commits; Set values share this slice, so it is never changed in place
 	ahead      []span // the restored ranges that the reader has not passed yet
-	done       Key    // the latest completion in the restored ranges
+	done       Key    // the latest completed record, in due order, in the restored ranges
 	effectsEnd int64  // the offset after the last record that can cancel an earlier one
 }
 
-// AllowSkips sets whether the next commits may list new skip ranges. Allow them only if the next owner can
-// detect a truncation. Otherwise it would skip new records that reuse the offsets of a range.
+// AllowSkips sets whether commits may list new ranges of completed offsets for the next owner to skip. Allow that only if the
+// next owner can detect a truncation. Otherwise it would skip new records that reuse those offsets.
 func (t *Tracker) AllowSkips(allowed bool) { t.skips.allowed = allowed }
 
 // MarkEffect marks a record that can cancel an earlier one. Call it before the record's Read, Keep or Advance.
 func (t *Tracker) MarkEffect(offset int64) { t.skips.effectsEnd = max(t.skips.effectsEnd, offset+1) }
 
-// SkipTo returns the first offset, from the given one on, that a rebuild has to read. Call it with ascending offsets.
+// SkipTo returns the first offset, from the given one on, that must be read. It passes over ranges that the restored commit
+// lists as completed. Call it with ascending offsets.
 func (t *Tracker) SkipTo(offset int64) int64 {
 	if x := t.exact; x.skips() && offset < x.end {
 		return min(x.restored.nextFrom(offset), x.end)
@@ -59,11 +61,11 @@ func (t *Tracker) Skippable() int64 {
 	return length(clip(t.skips.ahead, t.next, maxOffset))
 }
 
-// restoreSkips copies the skip ranges of a restored set into the tracker.
+// restoreSkips takes over from a restored set the ranges of completed offsets that need not be read.
 func (t *Tracker) restoreSkips(s *Set) {
 	switch {
 	case len(s.skips) == 0:
-	case s.Offset > t.start: // Read the skip ranges after all: they may contain the cancel of a record below s.Offset.
+	case s.Offset > t.start: // Reading starts below s.Offset, so skip nothing: a range may contain the cancel of one of those earlier records.
 		t.restored.unread = append(t.restored.unread, doneSegment(s.skips))
 		t.prediction.lastDue = later(t.prediction.lastDue, s.skipsDone)
 	default:
@@ -71,15 +73,15 @@ func (t *Tracker) restoreSkips(s *Set) {
 	}
 }
 
-// maySkip reports whether a commit may list new skip ranges. It may not under a hold on records of every due time,
-// which makes the log be read again from below the watermark. Nor may a temporary tracker from ForMerging list
+// maySkip reports whether a commit may list new offset ranges for the next owner to skip. It may not during a Hold on records of
+// every due time, because the log is then read again from below the watermark. Nor may a temporary tracker from ForMerging list
 // any, because it does not know all cancelled records.
 func (enc *encoder) maySkip() bool {
 	h := enc.hold()
 	return enc.skips.allowed && !enc.restored.merging && (h == nil || h.Due != Everything)
 }
 
-// chooseSkips returns the skip ranges for a commit of limit characters.
+// chooseSkips returns the offset ranges that a commit of limit characters tells the next owner to skip.
 func (enc *encoder) chooseSkips(restored []span, limit int) []span {
 	if !enc.maySkip() || enc.completed() < minSkip {
 		return restored
@@ -99,7 +101,7 @@ func (k *skips) skipTo(offset int64) int64 {
 	return offset
 }
 
-// choose appends the longest new skip ranges to chosen. most limits the length of the result.
+// choose adds to chosen the longest ranges of completed offsets, for the next owner to skip. most limits the number of ranges.
 func (k *skips) choose(w *window, chosen []span, most int) []span {
 	if all := union(chosen, k.gapsWithEffects(w, most)); len(all) <= most {
 		chosen = all
@@ -114,8 +116,9 @@ func (k *skips) choose(w *window, chosen []span, most int) []span {
 	return chosen
 }
 
-// gapsWithEffects chooses the skip ranges in the part of the log that may contain cancels. It returns every run of completed
-// offsets up to the last long one. Short runs are included because a cancel may be skipped only if its cancelled record is too.
+// gapsWithEffects chooses the offset ranges to skip in the part of the log that may contain cancels. It returns every run of
+// completed offsets up to the last long run. The short runs are needed too: if a cancel were skipped and the record that it
+// cancelled were read, that record would be sent.
 func (k *skips) gapsWithEffects(w *window, most int) []span {
 	var gaps []span
 	worth := 0

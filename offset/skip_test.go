@@ -132,7 +132,7 @@ func (w *skipWorld) restart(limit int) {
 	w.tracker.Restore(set)
 }
 
-func TestSkipRangesMatchModel(t *testing.T) {
+func TestSkippedOffsetRangesMatchModel(t *testing.T) {
 	skipped := map[float64]int{}
 	for seed := range testseed.Range(t, 60) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -188,7 +188,7 @@ func committedSet(t *testing.T, tracker *Tracker, limit int) *Set {
 	return set
 }
 
-func TestLongestSkipRangesAreChosen(t *testing.T) {
+func TestLongestCompletedRangesAreSkipped(t *testing.T) {
 	var offsets []int64
 	at := int64(0)
 	for i := range int64(1000) {
@@ -203,7 +203,7 @@ func TestLongestSkipRangesAreChosen(t *testing.T) {
 	require.Empty(t, committedSet(t, tracker, 4096).skips)
 }
 
-func TestRebuildSkipsCancelOnlyIfItSkipsAllEarlierCompletions(t *testing.T) {
+func TestRestartSkipsCancelOnlyWithCancelledRecord(t *testing.T) {
 	tracker := withPending(100_000, 0, 10, 50_000)
 	require.Equal(t, []span{{11, 50_000}, {50_001, 100_000}}, committedSet(t, tracker, 4096).skips)
 	tracker.MarkEffect(20_000)
@@ -218,7 +218,7 @@ func TestRebuildSkipsCancelOnlyIfItSkipsAllEarlierCompletions(t *testing.T) {
 	require.Equal(t, []span{{20_001, 100_000}}, committedSet(t, tracker, 4096).skips, "too many gaps lie below the cancel")
 }
 
-func TestRebuildFromBelowWatermarkSkipsNothing(t *testing.T) {
+func TestReadingFromBelowCommitSkipsNoOffsets(t *testing.T) {
 	tracker := New(Options{})
 	tracker.Restore(committedSet(t, withPending(100_000, 50), 4096))
 	require.EqualValues(t, 60, tracker.SkipTo(60), "it may cancel an offset below 50")
@@ -227,13 +227,13 @@ func TestRebuildFromBelowWatermarkSkipsNothing(t *testing.T) {
 	require.Empty(t, committedSet(t, tracker, 4096).skips)
 }
 
-func TestHoldOnAllRecordsDisablesSkipRanges(t *testing.T) {
+func TestNoOffsetsAreSkippedWhileAllAreHeld(t *testing.T) {
 	tracker := withPending(100_000, 50)
 	tracker.SetHold(&Hold{Below: 50, Due: Everything})
 	require.Empty(t, committedSet(t, tracker, 4096).skips)
 }
 
-func TestTruncationCutsSkipRanges(t *testing.T) {
+func TestTruncationShortensSkippedOffsetRanges(t *testing.T) {
 	tracker := New(Options{})
 	tracker.Restore(committedSet(t, withPending(100_000, 0), 4096).Below(70_000))
 	require.EqualValues(t, 69_999, tracker.Skippable())
@@ -242,7 +242,7 @@ func TestTruncationCutsSkipRanges(t *testing.T) {
 }
 
 // Release 0.1.0 does not know skip ranges. It reads their records and must find them done without storing each one.
-func TestOldReleaseReadsSkipRangesWithoutExtraMemory(t *testing.T) {
+func TestOldReleaseNeedsNoMemoryForSkippedOffsets(t *testing.T) {
 	const n = 2 * minSkip
 	tracker := withPending(1, 0)
 	for o := int64(1); o <= n; o++ {

@@ -50,8 +50,8 @@ func (s *sorter) spans(offsets []int64) []span {
 
 const radixBits = 11
 
-// sort returns the offsets in ascending order, in the same slice or in the buffer s.other. It is a radix sort, ten
-// times as fast as a comparison sort for the hundreds of thousands of exceptions that several failing lanes can cause.
+// sort returns the offsets in ascending order, in the same slice or in the buffer s.other. It is a radix sort, ten times as fast
+// as a comparison sort for the hundreds of thousands of overdue offsets that several failing targets can cause.
 func (s *sorter) sort(offsets []int64) []int64 {
 	if len(offsets) < 512 {
 		slices.Sort(offsets)

@@ -7,11 +7,11 @@ type Options struct {
 	TopicID TopicID
 	// Start is the committed offset, or the first offset of the log.
 	Start int64
-	// Fingerprint is a hash of the caller's rules for reading headers. Its lower 32 bits hash the rules for due times
-	// and lanes, and its upper 32 bits hash the rules for refusing records.
+	// Fingerprint is a hash of the caller's settings for reading headers. Its lower 32 bits hash the settings for due times and
+	// lanes, and its upper 32 bits hash the settings for refusing records.
 	Fingerprint uint64
-	// Nonce is written into each commit, so that the writer can recognise its own commits. After
-	// Tracker.ScopeNames, only its lower half is.
+	// Nonce is written into each commit, so that the writer can recognise its own commits. After Tracker.ScopeNames, commits
+	// have only its lower 32 bits, and use the upper 32 for other data.
 	Nonce uint64
 }
 
@@ -29,15 +29,15 @@ type Tracker struct {
 // that forward to it. The Tracker calls the parts, and no part refers to the Tracker.
 type state struct {
 	window                  // the watermark, the reading position and the pending offsets
-	prediction prediction   // due order, lanes and horizons
-	exact      *exact       // the state for committing exact offsets; nil if commits use the prediction
+	prediction prediction   // the due records of each lane, for describing progress by due time
+	exact      *exact       // the state for committing exact offsets; nil if commits describe progress by due time
 	restored   restoredSets // the completed sets that earlier owners of the partition committed
 	holds      holds        // records that wait for an operator
-	cancels    cancels      // the floor and the receipts
-	copies     copies       // verdicts on carried copies
-	skips      skips        // ranges that a rebuild does not read
-	rules      rules        // the fingerprint, and records that 0.1.0 reads differently
-	readings   readings     // by offset, the scope of names and the meaning of null headers
+	cancels    cancels      // the position and the results of cancel requests
+	copies     copies       // which copies of pending records were accepted or rejected
+	skips      skips        // offset ranges that need not be read after a restart
+	rules      rules        // the hash of the settings, and records that release 0.1.0 reads differently
+	readings   readings     // how delay-name and null headers are interpreted, by offset
 }
 
 // New returns a Tracker that has read nothing.
@@ -55,16 +55,16 @@ func New(o Options) *Tracker {
 	return t
 }
 
-// Read adds a record that was fetched. Offsets must ascend. It reports whether the record needs no more
-// work, because it was completed before the restart or its offset was already read. A refused record has
-// the due time Refused. Set fromRules if other rules could give the record another due time or lane.
+// Read adds a record that was fetched. Offsets must ascend. It reports whether the record needs no more work, because it was
+// completed before the restart or its offset was already read. For a record with invalid headers, pass Refused as due. Set
+// fromRules if the record's due time or lane depends on the configuration.
 func (t *Tracker) Read(offset, due int64, lane uint64, fromRules bool) (done bool) {
 	_, done = t.ReadKeyed(offset, due, lane, NoKey, fromRules)
 	return done
 }
 
-// ReadKeyed is like Read, but also takes the hash of the record's key. It returns the lane to give in all
-// later calls: the given lane or, after a restart, the lane of the record's isolated partition.
+// ReadKeyed is like Read, but also takes the hash of the record's key. It returns the lane to pass in all later calls about the
+// record. That is the given lane, unless the restored commit has a separate lane for the record's target partition.
 func (t *Tracker) ReadKeyed(offset, due int64, lane uint64, key int32, fromRules bool) (in uint64, done bool) {
 	mayTake := func(partitioner uint32, p Part) bool { return partitioner != 0 || p.takes(key) }
 	return t.ReadPlaced(offset, due, lane, Placement{MayTake: mayTake}, fromRules)
@@ -114,7 +114,7 @@ func (t *Tracker) ReadPlaced(offset, due int64, lane uint64, at Placement, fromR
 	return in, false
 }
 
-// Advance moves the reading position to next. Lower offsets that were never given to Read have no record, and count as done.
+// Advance moves the reading position to next. Lower offsets that were never given to Read count as done, like gaps in the log.
 func (t *Tracker) Advance(next int64) {
 	if !t.advance(next) {
 		return
@@ -124,7 +124,7 @@ func (t *Tracker) Advance(next int64) {
 		t.unpinIfRestored()
 	}
 	if t.exact.restoring() && next >= t.exact.end {
-		if t.exact.readsAll { // The journal may list records as completed that the rebuild has made pending again.
+		if t.exact.readsAll { // Drop the journal: it may list records as completed that were found pending when read again.
 			t.journal = nil
 		}
 		t.exact.endRestore()
@@ -132,8 +132,9 @@ func (t *Tracker) Advance(next int64) {
 	}
 }
 
-// Due marks a record as due. Call it for every record that is taken from the index, in due order, and before the next Read.
-// Otherwise a commit may count a pending record as done. Due ignores a record that is not pending or is already marked.
+// Due marks a record as due. Call it for every record that is taken from the index for sending, in due order, and
+// before the next Read. Otherwise a commit may count a pending record as done. Due ignores a record that is not
+// pending or is already marked.
 func (t *Tracker) Due(offset, due int64, lane uint64) {
 	if !t.pending.has(offset) {
 		return

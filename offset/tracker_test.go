@@ -99,7 +99,7 @@ func TestOutOfOrderCompletionsSurviveRestart(t *testing.T) {
 	require.Equal(t, 8, next.Open(), "what is overdue has left the index already")
 }
 
-func TestRefusedRecordsDoNotMoveTheHorizon(t *testing.T) {
+func TestDeadLetteringMarksNoOtherRecordDone(t *testing.T) {
 	tr := newTracker(0)
 	tr.Read(0, 5000, laneA, false)
 	tr.Read(1, Refused, laneB, false)
@@ -113,7 +113,7 @@ func TestRefusedRecordsDoNotMoveTheHorizon(t *testing.T) {
 	require.False(t, next.Read(3, 2000, laneA, false))
 }
 
-func TestFormerlyRefusedRecordIsNotLost(t *testing.T) {
+func TestRecordMadeValidByConfigChangeIsNotLost(t *testing.T) {
 	tr := newTracker(0)
 	tr.Read(0, 9000, laneA, false)
 	tr.Read(1, Refused, laneB, true) // after the restart this record is accepted and due at 1000
@@ -131,7 +131,7 @@ func TestFormerlyRefusedRecordIsNotLost(t *testing.T) {
 	}
 }
 
-func TestRuleChangeInvalidatesHorizon(t *testing.T) {
+func TestConfigChangeInvalidatesProgressByDueTime(t *testing.T) {
 	tr := newTracker(0)
 	tr.Read(0, 9000, laneA, false)
 	for o := int64(1); o <= 4; o++ {
@@ -303,7 +303,7 @@ func TestEncodeRespectsSizeLimit(t *testing.T) {
 
 // A change of rules may refuse a record that was pending before. The old horizon must not count it as already
 // dead-lettered.
-func TestNewlyRefusedRecordIsNotDone(t *testing.T) {
+func TestRecordMadeInvalidByConfigStaysPending(t *testing.T) {
 	const dues, before, after = 5, 1 << 32, 2 << 32
 	tr := New(Options{TopicID: TopicID{1}, Fingerprint: before | dues})
 	tr.Read(0, 1000, laneA, false)
