@@ -19,7 +19,7 @@ type Budget struct {
 
 	open   atomic.Int64 // the number of open accounts
 	used   atomic.Int64 // the bytes that all accounts hold
-	pooled atomic.Int64 // the bytes that accounts hold beyond their shares, each as of its last Take or Release
+	pooled atomic.Int64 // the bytes taken from the pool; each account updates its part at its own Take or Release
 
 	asked atomic.Pointer[request]
 }
@@ -31,7 +31,8 @@ type request struct {
 	others int // how many later calls to Ask had a later due time than this request
 }
 
-// asksKept is how many calls to Ask with a later due time it takes for an earlier request for memory to expire.
+// asksKept is how long an urgent request for memory (Budget.Ask) is remembered: until this many less
+// urgent requests have followed.
 const asksKept = 64
 
 // NewBudget returns a budget of limit bytes.
@@ -45,8 +46,9 @@ func (b *Budget) Limit() int64 { return b.limit }
 // Used returns the bytes that all accounts hold.
 func (b *Budget) Used() int64 { return b.used.Load() }
 
-// Ask requests memory for a payload that is due at the given time, in epoch ms. Accounts that hold payloads
-// due later should evict some. A caller that still needs memory must ask again.
+// Ask tells other partitions that memory is needed for a payload that is due at the given time, in epoch ms.
+// Partitions that hold payloads due later should evict some; they learn of the request from Asked. A caller that
+// still needs memory must ask again.
 func (b *Budget) Ask(due int64) {
 	for {
 		old := b.asked.Load()
@@ -63,9 +65,9 @@ func (b *Budget) Ask(due int64) {
 	}
 }
 
-// Asked returns the earliest due time of the recent calls to Ask. serial changes whenever Ask lowers or
-// renews that time, so a caller that sees the same serial again need not evict again. Before the first Ask
-// it returns math.MaxInt64 and 0. Asked is one atomic load, so a loop may call it in every iteration.
+// Asked returns the due time of the most urgent recent request for memory (see Ask). serial changes whenever that request is
+// replaced or repeated, so a caller that sees the same serial again need not evict again. Before the first Ask it returns
+// math.MaxInt64 and 0. Asked is one atomic load, so a loop may call it in every iteration.
 //
 // A request expires when 64 calls with later due times have followed; the 64th replaces it.
 func (b *Budget) Asked() (due int64, serial uint64) {
@@ -76,8 +78,9 @@ func (b *Budget) Asked() (due int64, serial uint64) {
 	return r.due, r.serial
 }
 
-// Open returns a new account. Half of the budget is divided equally among the accounts, so each one's share shrinks.
-// An account that now exceeds its share keeps its memory, but gets no more until the other half has room for the excess.
+// Open returns a new account, for one partition. Half of the budget is divided equally among the accounts as guaranteed shares,
+// so every share shrinks. An account that now exceeds its share keeps its memory. It gets no more until the common pool, the
+// other half of the budget, has room for the excess.
 func (b *Budget) Open() *Account {
 	b.open.Add(1)
 	return &Account{budget: b}
@@ -98,8 +101,8 @@ func (a *Account) Used() int64 { return a.used.Load() }
 // Take reserves n bytes and reports whether it could. It uses the account's guaranteed share of the budget first,
 // and then the pool that all accounts have in common. It always fails on a closed account.
 //
-// A new account may have to wait for its share: an older account's use of the pool is recomputed only at that account's
-// next Take or Release. The budget's limit holds even then, because the total is raised by a compare-and-swap.
+// A new account may not get its full share at once. Older accounts may still hold that memory, and their excess is charged to
+// the pool only at their next Take or Release. Even then, Take never lets the total exceed the budget's limit.
 func (a *Account) Take(n int64) bool {
 	if a.closed {
 		return false

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestSoleAccountGetsWholeBudget(t *testing.T) {
+func TestSinglePartitionGetsWholeMemoryBudget(t *testing.T) {
 	t.Parallel()
 	b := NewBudget(1000)
 	a := b.Open()
@@ -24,7 +24,7 @@ func TestSoleAccountGetsWholeBudget(t *testing.T) {
 	require.True(t, a.Take(100))
 }
 
-func TestBurstCannotTakeOtherAccountsMemory(t *testing.T) {
+func TestBurstCannotTakeOtherPartitionsMemory(t *testing.T) {
 	t.Parallel()
 	b := NewBudget(1000)
 	burst, second, third, fourth := b.Open(), b.Open(), b.Open(), b.Open()
@@ -72,7 +72,7 @@ func TestBudgetSharesAdjustAsAccountsOpenAndClose(t *testing.T) {
 	require.Equal(t, b.Limit(), b.Used())
 }
 
-func TestEmptyAccountMayTakeRecordOfAnySize(t *testing.T) {
+func TestEmptyMemoryAccountAcceptsRecordOfAnySize(t *testing.T) {
 	t.Parallel()
 	b := NewBudget(100)
 	full, empty := b.Open(), b.Open()
@@ -220,7 +220,7 @@ func TestForcedReservationMayExceedBudget(t *testing.T) {
 }
 
 // Take grants exactly as many bytes as Free reports.
-func TestAccountCanTakeExactlyItsFreeBytes(t *testing.T) {
+func TestAccountCanReserveExactlyItsFreeBytes(t *testing.T) {
 	t.Parallel()
 	r := newRand(t)
 	for range 2000 {

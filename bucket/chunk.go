@@ -5,14 +5,15 @@ import "encoding/binary"
 const (
 	minChunkBytes = 64
 	maxChunkBytes = 4096
-	// maxRecordBytes is the largest encoded size of one far record: a full offset, an offset delta, a lane and a due time.
+	// maxRecordBytes is the largest encoded size of one record in a chunk: a full offset, an offset
+	// delta, a lane and a due time.
 	maxRecordBytes = 3*binary.MaxVarintLen64 + 8
 	// chunkBytes is the size of a chunk struct, plus the pointer to it in a chunkHeap.
 	chunkBytes = 96 + 8
 )
 
-// chunk stores far records in their order of arrival, which is mostly offset order. Its data
-// is the first offset as a varint, and then for each record:
+// chunk is a compact block of records without payloads. It stores them in their order of arrival, which is mostly offset order.
+// Its data is the first offset as a varint, and then for each record:
 //
 //	uvarint  the step from the last offset, zigzag, times two; plus one if the lane
 //	         differs from the last record's
@@ -23,7 +24,7 @@ const (
 type chunk struct {
 	min, max Key // the smallest and the greatest key of its records
 	data     []byte
-	bin      *bin  // the due-time range that owns the chunk; nil if putBack made it, and then it gets no more records
+	bin      *bin  // the range of due times that the chunk belongs to; nil if putBack made the chunk, which then gets no more records
 	base     int64 // due times are stored relative to base
 	last     int64 // the offset of the record that was added last
 	lane     uint32

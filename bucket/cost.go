@@ -2,7 +2,7 @@ package bucket
 
 import "sort"
 
-// The memory of a near record apart from its message, in bytes.
+// The bytes that a record with a payload takes in memory, apart from the payload itself.
 const (
 	entryBytes = 16 // the size of an entry struct
 	slotBytes  = 24 // the size of the slice header that points to the payload
@@ -10,7 +10,7 @@ const (
 	completedBytes = 24
 )
 
-// Cost returns the bytes to charge to the memory budget for a near record whose message has the given size. It
+// Cost returns the bytes to charge to the memory budget for a record that is kept in memory with a message of the given size. It
 // excludes the index's own overhead, which Index.Bytes counts.
 func Cost(messageBytes int) int64 {
 	return allocated(messageBytes) + entryBytes + slotBytes + completedBytes

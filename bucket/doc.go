@@ -16,20 +16,20 @@
 //     rises. The caller refetches their payloads and passes them to Fill. A record whose payload is missing
 //     at its due time is popped without it, so it delays no other record.
 //
-// The paused tier is a second far tier, for lanes that cannot send. It does not affect the horizon and is
-// never promoted, so its size costs the other lanes nothing. Resume moves its records to the far tier. Near
-// records may then lie beyond the horizon for a while.
+// The paused tier is a second far tier, for lanes that cannot send. Its records do not affect the payload horizon and are never
+// promoted, so they do not push other lanes' payloads out of memory. Resume moves them to the far tier. That can lower the
+// horizon, so some near records may then lie beyond it for a while.
 //
 // The far tier sorts lazily. Records go into bins that are 256 ms to 50 days wide; the later a record is due,
 // the wider its bin. A bin is a list of chunks of at most 4 KiB, without pointers. A chunk stores the
 // differences between records in their order of arrival. That is nearly offset order, so most differences
 // take a byte or two. Each chunk knows its smallest and greatest key.
 //
-// To remove the earliest records, farTier.take looks at the chunk with the smallest key. If no other chunk
-// overlaps it, as in a burst at one instant, the chunk is taken whole. Otherwise farTier.split moves its
-// records to bins of the next finer level. A bin with few records is not split: it is taken whole, and
-// farTier.putBack stores the excess in chunks that do not overlap. In every turn farTier.presplit splits a
-// few chunks that will be needed soon, so that no call has to split a bin of millions.
+// To remove the earliest records, farTier.take looks at the chunk with the smallest key. If no other chunk overlaps it, as
+// in a burst at one instant, the chunk is taken whole. Otherwise farTier.split moves its records to narrower bins. A bin
+// with few records is not split: it is decoded whole, and farTier.putBack stores the records that were not needed in chunks
+// that do not overlap. Each PopDue also splits a few chunks that will be needed soon (farTier.presplit), so that no single
+// call has to split a bin of millions.
 //
 // Cost is the memory of one near record. Index.Bytes is all other memory, including the far tier.
 //

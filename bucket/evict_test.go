@@ -51,7 +51,7 @@ func TestEvictSparesRecordsDueByGivenTime(t *testing.T) {
 	verify(t, x)
 }
 
-func TestEvictSkipsRecordsDueInPartlyPoppedSecond(t *testing.T) {
+func TestEvictSparesRecordsBeingDelivered(t *testing.T) {
 	t.Parallel()
 	x := New()
 	second := t0 - 990
@@ -102,7 +102,7 @@ func TestEvictFreesOnlyRequestedBytesOfBurst(t *testing.T) {
 	}
 }
 
-func TestFillFailsIfRecordHasPayloadOrMoved(t *testing.T) {
+func TestRefetchedPayloadIsRejectedIfNotNeeded(t *testing.T) {
 	t.Parallel()
 	x := farIndex()
 	x.Add(Entry{Due: t0, Offset: 1, Lane: 5})
@@ -134,7 +134,7 @@ func messages(entries []Entry) []delay.Message {
 	return all
 }
 
-func TestFarRecordPopsWithoutPayload(t *testing.T) {
+func TestEvictedRecordPopsWithoutPayload(t *testing.T) {
 	t.Parallel()
 	x := farIndex()
 	for i := range int64(5000) {
@@ -158,7 +158,7 @@ func TestFarRecordPopsWithoutPayload(t *testing.T) {
 
 // A burst of a million records at one instant is promoted in offset order. Each call's time depends on the
 // records that it promotes, not on the size of the burst.
-func TestBurstMovesToNearTierInOffsetOrder(t *testing.T) {
+func TestBurstIsRefetchedInOffsetOrder(t *testing.T) {
 	const n, piece = 1_000_000, 10_000
 	x := farIndex()
 	for i := range int64(n) {

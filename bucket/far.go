@@ -27,15 +27,15 @@ func compareKeys(a, b record) int {
 }
 
 const (
-	// levels is the number of sizes of bins, the ranges of due times by which far records are grouped. A bin of level n spans
-	// 256^n ms (1 ms to 50 days) and stores each due time in n bytes. The last level has one bin, for all later records.
+	// levels is the number of bin sizes. A bin groups the records of one range of due times. At level n it spans 256^n ms (1 ms
+	// to 50 days) and stores each due time in n bytes. The last level has a single bin, for all later records.
 	levels    = 6
 	lastLevel = levels - 1
 
 	// splitFrom is the number of records above which a bin (a range of due times) is split into narrower bins before records
 	// are taken from it. Splitting a smaller bin would make many tiny chunks, which costs memory and saves little time.
 	splitFrom = 8192
-	// maxLoose is the most records that farTier.putBack stores in one chunk (a block of encoded far records).
+	// maxLoose is the most records that farTier.putBack stores in one encoded block (chunk).
 	maxLoose = 256
 
 	binBytes = 32
@@ -67,8 +67,8 @@ type farTier struct {
 
 func (f *farTier) clear() { *f = farTier{min: Endless, splitFrom: f.splitFrom} }
 
-// level returns the size class of the bin (a range of due times) that should store a record. The larger due - after is, the
-// higher the level and the wider the bin. Except at the last level, that difference is less than 16 times the bin's width.
+// level chooses how wide a range of due times (bin) should store a record. The further due lies beyond the time after, the
+// higher the level and the wider the bin. Except at the last level, due - after is less than 16 times the bin's width.
 func level(due, after int64) int {
 	if due <= after {
 		return 1
@@ -76,7 +76,8 @@ func level(due, after int64) int {
 	return min(max((bits.Len64(uint64(due)-uint64(after))+3)/8, 1), lastLevel)
 }
 
-// add inserts a record into a bin, which is a range of due times. The larger r.due - after is, the wider the bin.
+// add inserts a record into the group (bin) for its range of due times. The further r.due lies beyond the time after, the wider
+// that range, because the record need not be sorted precisely yet.
 func (f *farTier) add(r record, after int64) {
 	f.put(f.bin(r.due, level(r.due, after)), r)
 	f.n++
@@ -242,8 +243,8 @@ func (f *farTier) split(level int) {
 	t.release()
 }
 
-// presplit spreads the work of sorting, so that no later call of take is slow. It moves the records of up to n
-// chunks into narrower ranges of due times (bins). It picks only chunks that will be needed soon.
+// presplit does some sorting ahead of time, so that no later call of take is slow. It moves the records of up to n chunks into
+// narrower ranges of due times (bins). It picks only chunks that will be needed soon.
 func (f *farTier) presplit(n int) {
 	for l := lastLevel; l > 0 && n > 0; {
 		h := f.heaps[l]
@@ -300,7 +301,7 @@ func (f *farTier) take(n int, until int64, dst []record) []record {
 	return dst
 }
 
-// untake undoes a call of take for the given records. They must be sorted, and precede all records in the tier.
+// untake puts back records that the method take has removed. They must be sorted, and precede all records in the tier.
 func (f *farTier) untake(records []record) {
 	if len(records) > 0 {
 		f.n, f.min = f.n+len(records), records[0].key()

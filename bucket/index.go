@@ -1,6 +1,8 @@
 package bucket
 
-// Index holds the pending records of one partition by due time, in three tiers: near, far and paused. It is not for concurrent use.
+// Index holds the pending records of one partition by due time. Records that are due soonest keep their payloads (the
+// near tier). Later ones do not if memory is short (the far tier), nor do those that cannot be sent (the paused tier).
+// It is not for concurrent use.
 type Index struct {
 	near   nearTier
 	far    farTier
@@ -24,20 +26,21 @@ func (x *Index) Clear() {
 // Len counts the records of all tiers.
 func (x *Index) Len() int { return x.near.n + x.Far() }
 
-// Far counts the records of the far and the paused tier.
+// Far counts the records that are stored without payloads in the far and the paused tier.
 func (x *Index) Far() int { return x.far.n + x.paused.n }
 
-// Bytes returns the index's memory use apart from the Cost of its near records: the other tiers, and the
-// structures around near records. It uses running totals and does not visit the records.
+// Bytes returns the index's memory use, except what Cost counts for the records in the near tier. It uses running totals and
+// does not visit the records.
 func (x *Index) Bytes() int64 { return x.near.overhead() + x.far.bytes() + x.paused.bytes() }
 
-// PayloadHorizon returns the first key of the far tier, or Endless if that tier is empty.
+// PayloadHorizon returns the point in due order from which the index keeps no payloads. That is the first key of the far tier,
+// or Endless if that tier is empty.
 func (x *Index) PayloadHorizon() Key { return x.far.min }
 
-// Near reports whether a record with this key belongs in the near tier.
+// Near reports whether a record with this key belongs in the near tier, where it would keep its payload.
 func (x *Index) Near(k Key) bool { return x.far.n == 0 || k.Less(x.far.min) }
 
-// FarDue returns the earliest due time in the far tier.
+// FarDue returns the earliest due time in the far tier, whose records have no payload in memory.
 func (x *Index) FarDue() (due int64, ok bool) {
 	if x.far.n == 0 {
 		return 0, false
@@ -45,7 +48,7 @@ func (x *Index) FarDue() (due int64, ok bool) {
 	return x.far.min.Due, true
 }
 
-// NextDue returns the earliest due time in the near and the far tier.
+// NextDue returns the earliest due time of any record that is not paused.
 func (x *Index) NextDue() (due int64, ok bool) {
 	if x.near.n == 0 {
 		return x.FarDue()
@@ -53,9 +56,9 @@ func (x *Index) NextDue() (due int64, ok bool) {
 	return min(x.near.minKey().Due, x.far.min.Due), true
 }
 
-// Add inserts a record into the tier that its key belongs in, and reports whether the index kept the payload.
-// The far tier keeps none; in the near tier the message may be nil. Records may come in any order and with any
-// due time. A record that was popped and could not be sent may be added again.
+// Add inserts a record, and reports whether the index kept its payload. It does if the record is before
+// PayloadHorizon. e.Message may be nil. Records may come in any order and with any due time. A record that was
+// popped and could not be sent may be added again.
 func (x *Index) Add(e Entry) (kept bool) {
 	if !x.Near(e.Key()) {
 		x.far.add(e.record(), x.far.min.Due)
@@ -65,8 +68,8 @@ func (x *Index) Add(e Entry) (kept bool) {
 	return true
 }
 
-// Defer adds a record to the far tier, without its payload, and lowers the payload horizon to it if necessary.
-// It returns false and adds nothing if a near record is due later, because the tiers would then be out of order.
+// Defer adds a record without its payload, to the far tier, and lowers PayloadHorizon to the record if necessary. It returns
+// false and adds nothing if a record in the near tier is due later, because near records must come before far ones.
 func (x *Index) Defer(e Entry) bool {
 	k := e.Key()
 	if !x.Near(k) {
@@ -83,9 +86,9 @@ func (x *Index) Defer(e Entry) bool {
 	return true
 }
 
-// Evict frees memory by dropping payloads and moving their records to the far tier, latest due time first. It returns
-// the bytes freed, as counted by Cost, and the number of records moved. It stops once it has freed need bytes. It spares
-// records due at or before the time beyond (epoch ms), and those due in a second that PopDue has begun to deliver.
+// Evict frees memory by dropping payloads, latest due time first, until it has freed need bytes. The records stay in the index,
+// in the far tier. It returns the bytes freed, as counted by Cost, and the number of records affected. It spares records due at
+// or before the time beyond (epoch ms), and those due in a second that PopDue has begun to deliver.
 //
 // All records due in the same second are normally evicted together. If they hold much more than is still needed,
 // as in a burst, only some are evicted: at least 1/32 of their bytes, so that scanning them is worth the time.
@@ -93,9 +96,9 @@ func (x *Index) Evict(need, beyond int64) (freed int64, n int) {
 	return x.near.evict(need, beyond, &x.far)
 }
 
-// Sweep removes the records for which drop returns true, and returns the total Cost of the near ones. It spares
-// the near records of any second of due times that PopDue has begun to deliver. Sweep may move near records in
-// memory, so Fill can fail for a record that Promote returned before the call.
+// Sweep removes the records for which drop returns true, and returns the bytes freed, as counted by Cost. Once PopDue has begun
+// to deliver the records due in some second, Sweep leaves those in the near tier alone. Sweep may move records in memory, so
+// Fill can fail for a record that Promote returned before the call.
 func (x *Index) Sweep(drop func(Entry) bool) (freed int64) {
 	x.paused.sweep(drop)
 	return x.sweepUnpaused(drop)
@@ -107,5 +110,6 @@ func (x *Index) sweepUnpaused(drop func(Entry) bool) (freed int64) {
 	return freed
 }
 
-// EachNear yields the records of the near tier, in no order. The index must not change meanwhile.
+// EachNear yields the records of the near tier, which keeps payloads, in no particular order. The index
+// must not change meanwhile.
 func (x *Index) EachNear(yield func(Entry) bool) { x.near.each(yield) }

@@ -15,7 +15,7 @@ const shrinkFrom = 1024
 type nearTier struct {
 	seconds map[int64]*second
 	numbers minMaxHeap     // the keys of the field seconds
-	runs    map[int64]*run // the sort order of each second that is being popped; rarely more than one
+	runs    map[int64]*run // the delivery order for each second whose records are being popped; rarely more than one
 	n       int            // the number of records
 	peak    int            // the most entries that the field seconds has had
 	size    int64          // the memory that the values in the field seconds take, in bytes
@@ -51,8 +51,8 @@ func (t *nearTier) add(e Entry) (pos int) {
 	return pos
 }
 
-// sortedRun returns the delivery order of the records due in one second (number, in Unix time), or nil if none is
-// due yet. It does not sort earlier, because adding a record costs more after the sort.
+// sortedRun returns the delivery order of the records that are due in one second, which number gives in Unix time. It returns
+// nil until the first of them is due. Sorting earlier would not pay, because adding a record costs more after the sort.
 func (t *nearTier) sortedRun(number, now int64) *run {
 	s := t.seconds[number]
 	if s.low == draining {
@@ -119,7 +119,8 @@ func (t *nearTier) shrink() {
 // start returns the earliest due time in the tier, rounded down to a whole second, in epoch ms. The tier must not be empty.
 func (t *nearTier) start() int64 { return t.numbers.min() * msPerSecond }
 
-// minKey returns the tier's smallest Key, or Endless if it is empty. The Offset may be too low if the records are not sorted yet.
+// minKey returns the tier's smallest Key, or Endless if it is empty. The Offset may be too low, because the records of a second
+// are not sorted until the first is due.
 func (t *nearTier) minKey() Key {
 	if t.n == 0 {
 		return Endless
@@ -195,7 +196,7 @@ func (t *nearTier) each(yield func(Entry) bool) {
 	}
 }
 
-// overhead returns the tier's memory use apart from the Cost of its records.
+// overhead returns the tier's memory use, except what Cost counts for each record.
 func (t *nearTier) overhead() int64 {
 	sum := t.size - int64(t.n)*(entryBytes+slotBytes)
 	sum += int64(cap(t.numbers))*8 + mapBytes(t.peak, 16)

@@ -1,7 +1,8 @@
 package bucket
 
-// Pause moves the records of the selected lanes to the paused tier, which keeps no payloads. It returns the Cost of the moved
-// near records, and how many records lost a payload. It visits every record. Fill may then fail for records promoted earlier.
+// Pause moves the records of the selected lanes to the paused tier, which keeps no payloads. It returns the bytes freed, as
+// counted by Cost, and how many records lost a payload. It visits every record and may move it in memory, so Fill can fail for a
+// record that Promote returned before the call.
 //
 // If PopDue has begun to deliver the records due in some second, Pause moves only records that are due after that
 // second. A lane's unpaused records are therefore all due before its paused ones.
@@ -24,8 +25,8 @@ func (x *Index) AddPaused(e Entry, now int64) {
 	x.paused.add(e.record(), now)
 }
 
-// Resume moves the paused records of the selected lanes to the far tier. Near records keep their payloads,
-// even if the payload horizon falls below them.
+// Resume moves the paused records of the selected lanes back to the far tier. That can lower PayloadHorizon. Other records keep
+// their payloads, even if they now lie beyond it.
 func (x *Index) Resume(lanes func(uint32) bool, now int64) {
 	x.paused.sweep(func(e Entry) bool {
 		resumed := lanes(e.Lane)
@@ -36,7 +37,8 @@ func (x *Index) Resume(lanes func(uint32) bool, now int64) {
 	})
 }
 
-// Overlaps reports whether a near record is due in a later second than the payload horizon, as it may be after Resume.
+// Overlaps reports whether the tiers are out of order, as they may be after Resume: a record in the near tier is due in a later
+// second than the first record of the far tier.
 func (x *Index) Overlaps() bool {
 	horizon, _ := split(x.far.min.Due)
 	return x.near.n > 0 && x.near.numbers.max() > horizon

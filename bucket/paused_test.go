@@ -130,7 +130,7 @@ func (p *pausing) check() {
 	}
 }
 
-func TestPausedTierMatchesModel(t *testing.T) {
+func TestPauseAndResumeMatchModel(t *testing.T) {
 	t.Parallel()
 	r := newRand(t)
 	for _, spread := range []int64{2, 900, 3000, 1_000_000} {

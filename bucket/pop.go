@@ -6,19 +6,20 @@ import (
 )
 
 const (
-	// presplitChunks is the most blocks of far records that one PopDue sorts ahead of need, in each tier. Each takes about 30 µs.
+	// presplitChunks limits the sorting that one PopDue does ahead of time. It is the most chunks (blocks of records without
+	// payloads) to sort in each of the far and paused tiers. Each takes about 30 µs.
 	presplitChunks = 4
-	// presplitEvery is how many records Promote moves for each extra block of far records that it sorts ahead of need.
+	// presplitEvery makes Promote sort one more chunk of the far tier ahead of time for each this many records that it moves.
 	presplitEvery = 256
 )
 
-// PopDue removes up to limit records that are due at now, and appends them to dst in the order of (due,
-// offset). Only records from the near tier have a message.
+// PopDue removes up to limit records that are due at now, and appends them to dst in the order of (due, offset). A record's
+// Message is nil if its payload is not in memory.
 func (x *Index) PopDue(now int64, limit int, dst []Entry) []Entry {
 	return x.pop(&x.far, &x.paused, now, limit, dst)
 }
 
-// PopUnpaused is like PopDue, but leaves the paused tier alone.
+// PopUnpaused is like PopDue, but returns no paused records.
 func (x *Index) PopUnpaused(now int64, limit int, dst []Entry) []Entry {
 	return x.pop(&x.far, &farTier{min: Endless}, now, limit, dst)
 }
@@ -40,8 +41,9 @@ func (x *Index) pop(f, g *farTier, now int64, limit int, dst []Entry) []Entry {
 	return dst
 }
 
-// popFar pops the due records of the far tiers f and g, merged with the near records that sort between
-// them. f must have the earlier first record. popFar also returns what is left of limit.
+// popFar removes the due records of f and g, two tiers without payloads, and appends them to dst in due order.
+// Records of the near tier that sort between them are popped too. f must have the earlier first record. popFar also
+// returns the unused part of limit.
 func (x *Index) popFar(f, g *farTier, now int64, limit int, dst []Entry) ([]Entry, int) {
 	s, t := takeScratch(), takeScratch()
 	defer s.release()

@@ -2,7 +2,7 @@ package bucket
 
 import "delay-scheduler/delay"
 
-// Wanted is a record that was promoted to the near tier and still needs its payload.
+// Wanted is a record whose payload must be refetched from Kafka. Promote returns it, and Fill takes it with the payload.
 type Wanted struct {
 	Due    int64 // epoch ms
 	Offset int64
@@ -11,9 +11,9 @@ type Wanted struct {
 	pos uint32 // the record's position among those due in the same second
 }
 
-// Promote moves up to n of the earliest far records to the near tier, without payloads. It takes none that is
-// due after until, in epoch ms. It appends them to dst in offset order, for refetching. The payload horizon
-// rises to the first remaining far record.
+// Promote prepares up to n of the earliest records without payloads for refetching, by moving them from the far to the near
+// tier. It takes none that is due after until, in epoch ms. It appends them to dst in offset order; pass each one's payload to
+// Fill. PayloadHorizon rises to the first record that remains in the far tier.
 func (x *Index) Promote(n int, until int64, dst []Wanted) []Wanted {
 	if n <= 0 || x.far.n == 0 || x.far.min.Due > until {
 		return dst

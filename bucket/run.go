@@ -4,7 +4,7 @@ package bucket
 // Records that are added later are merged in, so that records with the same due time still leave in offset order.
 type run struct {
 	s      *second
-	order  []uint32 // the records' positions, sorted by (ms, offset); nil stands for 0, 1, 2, ...
+	order  []uint32 // the records' storage positions, sorted by due time and offset; nil stands for 0, 1, 2, ...
 	cursor int      // the index in order of the next record to pop
 	end    int      // the length of order, or of the sequence that a nil order stands for
 	late   heap[place]
@@ -49,8 +49,8 @@ func (r *run) remaining(i int) int {
 	return int(r.late[i-r.end].pos)
 }
 
-// join adds a record to the sort order after that order was computed. A record that sorts last, as nearly all records
-// of a burst do, is appended to r.order. Any other goes into the heap r.late.
+// join adds a record that arrived after r was sorted. A record that sorts last, as nearly all records of a burst do, is appended
+// to r.order. Any other goes into the heap r.late.
 func (r *run) join(pos int, ms uint16, offset int64) {
 	r.left++
 	p := place{offset: offset, pos: uint32(pos), ms: ms}

@@ -6,28 +6,29 @@ const (
 	// sampleRun is the fewest records that Sample reads from one group of records that are stored together. Finding a
 	// group costs about as much as reading this many records.
 	sampleRun = 16
-	// scanPerLookup is how many slice elements can be scanned in the time of one map look-up. eachSecond picks the cheaper way.
+	// scanPerLookup is how many slice elements can be scanned in the time of one map look-up. eachSecond uses it to choose
+	// between scanning and looking up.
 	scanPerLookup = 8
 	goldenRatio   = 0x9e3779b97f4a7c15 // its multiples are spread evenly over 64 bits
 )
 
-// Sampler receives the records of Index.Sample.
+// Sampler tells Index.Sample which records to read, and has the callbacks that receive them.
 type Sampler struct {
 	// From and To select the due times From <= due < To. They are whole seconds, in epoch ms.
 	From, To int64
 	// Limit is roughly the most records that Sample reads. If the range has more, each record read stands for several.
 	Limit int
-	// Group is offered a summary of n records, whose due times range from least to greatest. If it returns true, the
-	// summary is enough, and Record is not called for those records. Group may be nil.
+	// Group is called for n records that are stored together, with due times from least to greatest. If it returns true, that
+	// summary is enough for the caller, and Record is not called for those records. Group may be nil.
 	Group func(least, greatest int64, n int) (accepted bool)
 	// Record is called for each record that is read, without its payload. weight is the number of records that
 	// it represents.
 	Record func(e Entry, weight int)
 }
 
-// Sample passes the records in a range of due times to s, and changes nothing. It returns true if every record was
-// reported, singly or in a group, and false if only a sample was. Its time grows with s.Limit, and by one step for
-// about every thousand far records that are due before s.To.
+// Sample reports the records in a range of due times to the callbacks of s, without changing the index. It returns true if every
+// record was reported, singly or in a group, and false if only a sample was. Its cost grows with s.Limit, plus one step for
+// about every thousand records without payloads that are due before s.To.
 func (x *Index) Sample(s Sampler) (exact bool) {
 	var seconds []sampledSecond
 	var chunks []*chunk
@@ -81,7 +82,7 @@ func (t *nearTier) eachSecond(from, to int64, limit int, visit func(sampledSecon
 
 type sampledSecond struct {
 	s         *second
-	run       *run // the pop order; nil until popping of this second has begun
+	run       *run // the delivery order of the records in s; nil until the first of them is popped
 	start     int64
 	n, weight int // how many records the second has, and how many they stand for in the sample
 }
@@ -112,7 +113,7 @@ type sampleReader struct {
 	Sampler
 
 	every   int
-	unread  int // records skipped since the last read; the next read represents them too
+	unread  int // records skipped since the last sample; they are added to the weight of the next one
 	records []record
 }
 
@@ -125,7 +126,8 @@ func (r *sampleReader) share(n int) (read, weight int) {
 	return min(n, weight/r.every), weight
 }
 
-// report passes one sampled record to the Sampler. It is the i-th of read samples, which together stand for weight records.
+// report passes one sampled record to Sampler.Record. The record is number i in a group of samples. The group has read samples
+// and stands for weight records, and the record gets an equal part of that weight.
 func (r *sampleReader) report(e record, i, read, weight int) {
 	if e.due < r.From || e.due >= r.To {
 		return
@@ -152,7 +154,7 @@ func (r *sampleReader) second(at sampledSecond) {
 	read = min(read, n)
 	for i := range read {
 		pos := i
-		if read < n { // Vary the step, because a fixed one could hit only one of several alternating targets.
+		if read < n { // Vary the step. If records alternate between targets, a fixed step could hit the same target every time.
 			pos = (i*n + int(uint64(i+1)*goldenRatio>>32*uint64(n)>>32)) / read
 		}
 		if at.run != nil {

@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/internal/testing/testseed"
 )
 
-func TestSampleCoversNearAndFarRecords(t *testing.T) {
+func TestSampleIncludesRecordsWithoutPayloads(t *testing.T) {
 	for seed := range testseed.Range(t, 20) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 7))

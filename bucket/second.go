@@ -24,7 +24,7 @@ const (
 	countingFrom = 128
 )
 
-// entry is a near record without its payload. The payload is stored apart, in block.slots, so that the garbage
+// entry is a record of the near tier, apart from its payload. The payload is stored in block.slots, so that the garbage
 // collector need not scan entries and a record can stay in the index without a payload.
 type entry struct {
 	offset int64
@@ -38,14 +38,13 @@ type block struct {
 	live    int // the number of entries that have not been popped
 }
 
-// second holds the records that are due within one second, in order of arrival. The first record is stored in
-// the struct itself: with delays of days most seconds have one record, and a block would cost more than that
-// record.
+// second holds the records that are due within one second, in order of arrival. The first record is stored in the struct itself,
+// to save memory: when delays span days, most seconds have only one record.
 type second struct {
 	offset int64
 	lane   uint32
 	ms     uint16
-	low    uint16 // the records' earliest millisecond; once they are sorted, the constant named draining
+	low    uint16 // the earliest millisecond of any record; set to the constant draining once delivery has begun
 	first  delay.Message
 	blocks []block
 }

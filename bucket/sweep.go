@@ -2,8 +2,8 @@ package bucket
 
 import "slices"
 
-// sweep removes the records for which drop returns true, and returns their Cost. It spares the records of any
-// second of due times that pop has begun to deliver.
+// sweep removes the records for which drop returns true, and returns the sum of their Cost. It skips the records due in any
+// second that pop has begun to deliver.
 func (t *nearTier) sweep(drop func(Entry) bool) (freed int64) {
 	numbers := t.numbers
 	t.numbers = nil
