@@ -40,10 +40,10 @@ func (f *Forwarder) Acks(acks []Ack) {
 // success sums up consecutive acknowledged records of one lane, so that the lane is updated once for all of them.
 type success struct {
 	lane   *lane
-	second int32 // the second of boot time in which the records were passed to the producer
+	second int32 // when the records were passed to the producer, in whole seconds of boot time
 	n      int
 	bytes  int64
-	epoch  uint32 // the highest lane.epoch at which one of the records was sent
+	epoch  uint32 // the highest lane.epoch (count of the lane's outages) at which one of the records was sent
 }
 
 // successRun returns how many acks at the start of the slice are successful and can be handled as a group. The
@@ -127,7 +127,7 @@ func (f *Forwarder) rejected(a Ack, at time.Duration) {
 	if v.stop {
 		f.producer.fail(a.Err)
 	}
-	// Park the lane before the record is handed back to its source partition, which could otherwise resend it at once.
+	// Stop the lane before handing the record back to its source partition, which could otherwise resend it at once.
 	if v.park && current {
 		f.prober.parkFor(s, a.Err, at)
 	}
@@ -141,7 +141,7 @@ func (f *Forwarder) rejected(a Ack, at time.Duration) {
 	case s.trial:
 		f.prober.trialAnswered(s, a.Err, at)
 	case current && !aborted && !v.park && !v.stop && v.action != reportInDoubt:
-		// An error that concerns only the record shows that the target is healthy.
+		// The error concerned only this record, so the target itself is healthy.
 		f.prober.writeSucceeded(l, s.epoch, at)
 	}
 }

@@ -21,7 +21,7 @@ type reading struct {
 	at           time.Duration // when the snapshot was taken, in boot time
 	deadLettered int64
 	forwarded    int64
-	within       [len(latenessBuckets)]int64 // for each histogram bucket, the forwarded records up to that lateness
+	within       [len(latenessBuckets)]int64 // for each histogram bucket, how many forwarded records were at most that late
 }
 
 // history holds the latest snapshots of the metrics, oldest first, for Activity. It is never empty.

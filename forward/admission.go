@@ -2,13 +2,13 @@ package forward
 
 import "time"
 
-// admission decides how many records each lane may send, and wakes the ports that wait for capacity.
+// admission divides the limit on bytes in flight among the lanes, and wakes the ports that wait for some to become free.
 // Forwarder.mu protects it.
 type admission struct {
 	capacity      capacity
 	transactional bool
 	contended     map[*lane]struct{} // the lanes in which ports wait for capacity or have some reserved
-	granting      bool               // capacity may be reserved for a woken port, so maintenance runs every fastTick
+	granting      bool               // some capacity may be reserved for a woken port; maintenance then runs more often, to expire it
 	maintenance   wakeup
 }
 
@@ -20,8 +20,8 @@ func newAdmission(o *Options, maintenance wakeup) admission {
 	return admission{capacity: c, transactional: o.Transactional, contended: map[*lane]struct{}{}, maintenance: maintenance}
 }
 
-// admit reserves capacity for as many records of the given sizes as may be sent now, and returns their
-// number. If some do not fit, it queues the port as a waiter.
+// admit reserves in-flight capacity in l for as many records of the given sizes as may be sent now, and returns their number. If
+// some do not fit, it queues the port, to be woken when there is room.
 func (a *admission) admit(l *lane, p *Port, sizes []int64, second int32, at time.Duration) int {
 	if !l.sendable() || !l.waiting.takeTurn(p) {
 		a.enqueue(l, newWaiter(p, sizes))
@@ -62,7 +62,7 @@ func (a *admission) enqueue(l *lane, t waiter) {
 	a.contended[l] = struct{}{}
 }
 
-// release frees the in-flight capacity that n records of a lane were using. All must have been sent in the given second.
+// release frees the in-flight capacity that n records of a lane were using. second is the send time that all of them share.
 func (a *admission) release(l *lane, second int32, n int, bytes int64) {
 	l.inFlight -= n
 	if second != unsealed {
@@ -71,16 +71,17 @@ func (a *admission) release(l *lane, second int32, n int, bytes int64) {
 	a.capacity.add(&l.used, -bytes)
 }
 
-// serve reserves free in-flight capacity for the ports that wait for a lane, in order, and wakes them. Call it
-// whenever capacity may have become free, or a port could wait for ever. That is after any lane releases
-// capacity, a lane changes state, a port sends, or a reservation expires.
+// serve reserves free in-flight capacity for the ports that wait for a lane, in order, and wakes them. Call it whenever capacity
+// may have become free, or a port could wait for ever. That means after any lane releases capacity, a lane changes state, a port
+// sends, or a reservation expires.
 func (a *admission) serve(l *lane, at time.Duration) {
 	q := &l.waiting
 	q.expire(at)
 	for len(q.waiters) > 0 && l.sendable() {
 		need := a.capacity.quantum(q.waiters[0].first, q.waiters[0].asked)
 		if !a.capacity.fits(l.used+q.granted, need) || l.state == halfOpen && len(q.grants) > 0 {
-			if a.batches(l) && !a.capacity.fits(l.used, need) { // Ignore the bytes reserved for woken ports, which may never use them.
+			// Ask for a commit only if records fill the lane. Bytes reserved for woken ports do not count: they may never be used.
+			if a.batches(l) && !a.capacity.fits(l.used, need) {
 				l.requestFlush()
 			}
 			break

@@ -8,8 +8,8 @@ import (
 	"delay-scheduler/delay"
 )
 
-// unsealed is a placeholder for a record's send time (delivery.second) while the record waits for a transaction.
-// Such a record has not been produced yet, so it does not count as waiting for a broker's response.
+// unsealed stands in for a record's send time (delivery.second) while the record waits to be put into a transaction. Such a
+// record has not been produced yet, so it does not count as waiting for a broker's response.
 const unsealed = math.MinInt32
 
 // fullBatch is how many records may wait for a transaction before that transaction should begin. The scheduler
@@ -39,9 +39,9 @@ func (h *batchedBytes) add(p *Port, bytes int64) {
 	}
 }
 
-// requestFlush asks the ports to commit the records that wait for a transaction, to free the lane's in-flight
-// capacity. It does nothing if transactions that have already begun use most of that capacity: waiting for
-// those frees more, and a small transaction costs as much as a large one. Called with Forwarder.mu held.
+// requestFlush asks the ports to commit the records that wait for a transaction, to free the lane's in-flight capacity. It does
+// nothing if most of that capacity is used by transactions that have already begun. Their end will free more, and an extra small
+// transaction costs as much as a large one. Called with Forwarder.mu held.
 func (l *lane) requestFlush() {
 	if 2*l.batched.bytes < l.used {
 		return
@@ -65,8 +65,8 @@ func (p *Port) addToBatch(records []delay.Outgoing) {
 	p.ready.signal()
 }
 
-// Batched returns how many records wait for a transaction; InFlight includes them. full means that the
-// transaction should begin now, because the batch is large or other ports need its capacity.
+// Batched returns how many records wait for a transaction; InFlight counts them too. full means that the transaction should
+// begin now, because there are many records or other ports wait for the in-flight capacity that they use.
 func (p *Port) Batched() (n int, full bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -74,8 +74,8 @@ func (p *Port) Batched() (n int, full bool) {
 	return n, n >= fullBatch || n > 0 && p.full.Load()
 }
 
-// Batch appends to dst the entries that wait for a transaction. It leaves out a record whose target has failed since Send,
-// and gives it the outcome delay.Returned. Later records for that target are treated the same way, to keep their order.
+// Batch appends to dst the entries that wait for a transaction. If a record's target has failed since Send, the record is left
+// out and handed back to the caller as delay.Returned. So are all later records for that target, to keep their order.
 func (p *Port) Batch(dst []bucket.Entry) []bucket.Entry {
 	p.f.mu.Lock()
 	defer p.f.mu.Unlock()
@@ -105,16 +105,16 @@ func (p *Port) Batch(dst []bucket.Entry) []bucket.Entry {
 	return dst
 }
 
-// outdated reports whether the record's lane was parked, or a partition of its target isolated, after
-// the record was accepted. Called with Forwarder.mu held.
+// outdated reports whether the record's target, or one of its partitions, has failed since the port accepted the record.
+// Called with Forwarder.mu held.
 func (s *delivery) outdated() bool {
 	return s.epoch != s.lane.epoch.Load() || s.isolations != s.lane.isolations
 }
 
-// Seal removes the records for one transaction from the port, and returns them in send order. It takes the
-// records that the previous call of Batch listed, up to and including the given bucket.Key. The other listed
-// records get the outcome delay.Returned. Dead letters that were added after Batch wait for the next
-// transaction. The caller owns the slice, and must pass each record's Tag to Forwarder.Acks.
+// Seal removes the records for one transaction from the port, and returns them in send order. It takes the records that the
+// previous call of Batch listed, up to and including the key last. The other listed records are handed back as
+// delay.Returned. Dead letters that were added after Batch wait for the next transaction. The caller owns the slice, and
+// must pass each record's Tag to Forwarder.Acks.
 func (p *Port) Seal(last bucket.Key) []delay.Outgoing {
 	second := secondOf(p.f.boot())
 	p.f.mu.Lock()
@@ -147,8 +147,8 @@ func (p *Port) Seal(last bucket.Key) []delay.Outgoing {
 	return sealed
 }
 
-// Unbatch gives all records that wait for a transaction back to the partition, unsent (outcome Returned). After a failed
-// transaction, they would otherwise be sent before its records.
+// Unbatch hands all records that wait for a transaction back to the caller, unsent, as delay.Returned. Call it after a
+// transaction fails. Otherwise the waiting records would overtake those of the failed transaction, which must be sent again.
 func (p *Port) Unbatch() {
 	p.f.mu.Lock()
 	defer p.f.mu.Unlock()
@@ -163,8 +163,8 @@ func (p *Port) Unbatch() {
 	p.unsend(back)
 }
 
-// unsend releases the capacity of records that were removed from the batch unsent. Each record goes back to its
-// source partition, or to the queue of dead letters. Called with Forwarder.mu held.
+// unsend cleans up after records that were taken out of the next transaction unsent. It frees their in-flight capacity, and
+// returns each to its source partition or to the queue of dead letters. Called with Forwarder.mu held.
 func (p *Port) unsend(records []*delivery) {
 	f := p.f
 	for _, s := range records {

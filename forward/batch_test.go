@@ -144,7 +144,7 @@ func TestRecordsCountAsForwardedOnlyAtCommit(t *testing.T) {
 	})
 }
 
-func TestRecordsLeftOutOfTransactionAreReturned(t *testing.T) {
+func TestRecordsLeftOutOfTransactionStayPending(t *testing.T) {
 	inTransactions(t, Options{}, func(w txnWorld, p *Port) {
 		p.Send("orders", entries(2, 3, 10))
 		p.Send("mails", entries(0, 2, 10))
@@ -211,7 +211,7 @@ func TestTransactionKeepsOrderAfterTargetRecovers(t *testing.T) {
 	})
 }
 
-func TestHalfOpenLaneOpensOnlyAfterAllAcks(t *testing.T) {
+func TestTargetRecoversOnlyAfterAllTestSendsAck(t *testing.T) {
 	inTransactions(t, Options{}, func(w txnWorld, p *Port) {
 		w.fail("orders", errDown)
 		pass(time.Second)
@@ -231,7 +231,7 @@ func TestHalfOpenLaneOpensOnlyAfterAllAcks(t *testing.T) {
 	})
 }
 
-func TestFailedSendDoesNotOpenHalfOpenLane(t *testing.T) {
+func TestFailedTestSendDoesNotEndTargetRecovery(t *testing.T) {
 	for name, ack := range map[string]Ack{
 		"target":     {Err: errDown},
 		"partition":  {Err: &Error{Class: Transient, Err: errDown.Err, Part: delay.Part{Index: 1, Of: 4}}},
@@ -333,7 +333,7 @@ func TestDeadLetterStaysQueuedUntilCommit(t *testing.T) {
 	})
 }
 
-func TestWithdrawnPortReturnsRecordsNotInTxn(t *testing.T) {
+func TestWithdrawHandsBackRecordsNotInTransaction(t *testing.T) {
 	returned := all(delay.Returned, 0, 2, 3)
 	abandoned := all(delay.Returned, 0, 2, 3)
 	abandoned[1] = delay.InDoubt
@@ -372,7 +372,7 @@ func TestWithdrawnPortReturnsRecordsNotInTxn(t *testing.T) {
 	}
 }
 
-func TestPortWaitingForCapacityRequestsCommit(t *testing.T) {
+func TestFullInFlightLimitTriggersCommit(t *testing.T) {
 	inTransactions(t, Options{MaxInFlight: 1 << 20}, func(w txnWorld, p *Port) {
 		other, trickle := w.open("a-delay", 1), w.open("a-delay", 2)
 		require.Equal(t, 1, trickle.Send("mails", entries(0, 1, 10)))

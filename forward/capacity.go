@@ -1,12 +1,12 @@
 package forward
 
-// capacity divides the in-flight byte limit among lanes. Each lane is guaranteed a minimum, and the rest is shared.
-// Of the shared part, a lane may use at most half as much as it leaves free; in all, at most a quarter of the limit.
-// So n busy lanes get about 3/4/(n+2) of the limit each, and an unresponsive target can never take everything.
+// capacity divides the limit on bytes in flight among the lanes. Each lane is guaranteed a minimum, and the rest is shared. A
+// lane may take shared bytes only while twice as many stay free, and may use at most a quarter of the limit in all. So n busy
+// lanes get about 3/4/(n+2) of the limit each, and an unresponsive target can never take everything.
 //
-// The only active lane may take half of the limit. A quarter cannot fill five batches for each of a dozen
-// partitions, and makes a burst 25% slower. With transactions that lane may take the whole shared part: records
-// hold their capacity until the commit, and an unresponsive target delays the shared transaction anyway.
+// If only one lane is active, it may take half of the limit. A quarter would make a burst 25% slower, because it cannot keep
+// five batches in flight for each of a dozen partitions. With transactions, that lane may take all shared bytes: its records
+// keep their capacity until the commit, and an unresponsive target delays the whole transaction anyway.
 //
 // A lane with nothing in flight may always send one record, however large. The total therefore exceeds
 // the limit by at most one record for each active lane.
@@ -25,7 +25,7 @@ func newCapacity(limit int64, lanes int) capacity {
 	return capacity{minimum: minimum, perLane: limit / 4, alone: limit / 4 * 2, shared: limit - minimum*int64(lanes)}
 }
 
-// fits reports whether a lane may send n more bytes, given the bytes that it has in flight.
+// fits reports whether a lane that has used bytes in flight may send n more.
 func (r *capacity) fits(used, n int64) bool {
 	if used == 0 {
 		return true
@@ -51,8 +51,9 @@ func (r *capacity) add(used *int64, n int64) {
 	r.used += n
 }
 
-// quantum returns how many bytes should be free before a waiting port is woken, because waking it for each record would cost
-// more than the send. first is the size of the port's first waiting record, and asked is the total size of its waiting records.
+// quantum returns how many bytes should be free before a waiting port is woken. Waking the port for each single record
+// would cost more than sending the record. first is the size of the port's first waiting record, and asked is the total
+// size of its waiting records.
 func (r *capacity) quantum(first, asked int64) int64 {
 	return max(first, min(asked, max(r.minimum, (r.shared-r.excess)/3)/4))
 }

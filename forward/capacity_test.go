@@ -129,7 +129,7 @@ func TestLargeRecordDoesNotStarve(t *testing.T) {
 
 // Ports that compete for a lane get equal shares over many turns. A single turn gets only the capacity
 // that is free at that moment.
-func TestPortsShareLaneFairly(t *testing.T) {
+func TestSourcePartitionsShareTargetFairly(t *testing.T) {
 	inBubble(t, Options{MaxInFlight: 1 << 17}, []string{"orders"}, func(w *world) {
 		w.cluster.set("orders", func(t *topic) { t.delay = 5 * time.Millisecond })
 		const each = 8000
@@ -153,7 +153,7 @@ func TestPortsShareLaneFairly(t *testing.T) {
 }
 
 // In-flight capacity is reserved for a port that then sends nothing. Other ports must wait only until the reservation expires.
-func TestCapacityReservedForIdlePortExpires(t *testing.T) {
+func TestUnusedInFlightReservationExpires(t *testing.T) {
 	inBubble(t, Options{MaxInFlight: 1 << 16}, []string{"orders"}, func(w *world) {
 		w.cluster.set("orders", func(t *topic) { t.silent = true })
 		p := w.open("a-delay", 0)
@@ -177,7 +177,7 @@ func TestCapacityReservedForIdlePortExpires(t *testing.T) {
 	})
 }
 
-func TestWithdrawnPortUnblocksWaitingPorts(t *testing.T) {
+func TestStoppedPartitionUnblocksWaitingSenders(t *testing.T) {
 	for name, leave := range map[string]func(p *Port){
 		"withdraw": (*Port).Withdraw, "abandon": (*Port).Abandon, "close": (*Port).Close,
 	} {

@@ -52,8 +52,8 @@ func (f *Forwarder) sendDeadLetterChunk(topic string) bool {
 	return true
 }
 
-// reserveQueued reserves in-flight capacity for a topic's queued dead letters, and dequeues those that fit. The caller
-// must hold the mutex f.dlqSending, so that a concurrent Port.Withdraw waits until the dequeued records are produced.
+// reserveQueued reserves in-flight capacity for a topic's queued dead letters, and dequeues those that fit. The caller must hold
+// f.dlqSending until it has produced them, so that a concurrent Port.Withdraw waits for that.
 func (f *Forwarder) reserveQueued(topic string, at time.Duration) ([]*delivery, reservation) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -233,7 +233,7 @@ func TestDLQQueueIsBounded(t *testing.T) {
 	})
 }
 
-func TestWithdrawReturnsQueuedDeadLetters(t *testing.T) {
+func TestStoppedSenderHandsBackQueuedDeadLetters(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		w.cluster.set("orders", func(t *topic) { t.limit = 10 })
 		p, q := w.open("a-delay", 0), w.open("a-delay", 1)

@@ -13,14 +13,15 @@ type delivery struct {
 	lane  *lane
 	bytes int64 // in-flight capacity that the record uses
 	epoch uint32
-	// The field second is the send time, in seconds of boot time. It equals unsealed while the record waits for a transaction.
+	// second is when the record was sent, in seconds of boot time. It is the constant unsealed while the
+	// record waits for a transaction.
 	second  int32
 	refusal *delay.Refusal // the dead-letter reason; nil if the record goes to its target
 
 	// The small fields are adjacent to avoid padding, because this struct is allocated for every record in flight.
-	isolations uint16 // how often a partition of the target had been isolated when the record was accepted
-	queued     bool   // a dead letter from dlqQueues, which goes back there if it fails
-	pointer    bool   // only the record's location is dead-lettered, because its payload is too large
+	isolations uint16 // lane.isolations when the record was accepted; a change means that a target partition failed since
+	queued     bool   // the record came from the queue of dead letters, and goes back there if the send fails
+	pointer    bool   // dead-letter only the record's topic, partition and offset, because its payload is too large
 	trial      bool   // the record tests a recovering target under exactly-once, and is never committed
 
 	// Protected by Port.mu.
@@ -42,7 +43,7 @@ type deliveryList struct {
 	metrics  *metrics
 	first    *delivery   // linked list of the deliveries without an outcome
 	results  []*delivery // the deliveries with an outcome, for Drain
-	returned int         // how many of results are delay.Returned
+	returned int         // how many entries of the field results have the outcome delay.Returned
 }
 
 func (d *deliveryList) link(s *delivery) {

@@ -41,8 +41,8 @@ func (q *dlqQueues) count(topic string) int {
 	return 0
 }
 
-// fits reports whether a port may queue another dead letter. Each port may have one queued even if the queue
-// is full. The source partition needs that record's outcome to learn when the dead-letter topic works again.
+// fits reports whether a port may queue another dead letter. A port that has none queued may add one even if the queue is full.
+// That record's ack is how the port's source partition learns that the dead-letter topic works again.
 func (q *dlqQueues) fits(p *Port, e *bucket.Entry, failing bool) bool {
 	w, most := q.byTopic[p.dlqTopic], q.limit
 	if failing {

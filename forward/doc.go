@@ -2,10 +2,11 @@
 // much may be in flight, what an error means and which records go to the DLQ. It never looks at due
 // times, never commits and imports no Kafka client.
 //
-// Each target has a lane, and so has a failing partition of an otherwise healthy target. A failing lane is
-// parked: it accepts nothing until a probe succeeds, so its records wait in the caller's memory. Bytes in
-// flight are bounded for each lane and in total, so a failing lane returns its unsent records to the
-// caller. A Port accepts nothing until the caller has drained those, or later records would overtake them.
+// Each target has a lane, which holds its sending state. A failing partition of an otherwise healthy target gets a lane of its
+// own (it is "isolated"). A failing lane is "parked": it accepts nothing until a probe, a metadata request, succeeds. Meanwhile
+// its records wait in the caller's memory. Bytes in flight are bounded for each lane and in total, so a failing lane frees its
+// part by handing its unsent records back to the caller. A Port accepts nothing until the caller has collected those with Drain,
+// or later records would overtake them.
 //
 // The Forwarder connects four parts, each with its own state:
 //
@@ -17,12 +18,12 @@
 // A record goes from Port.Send through reserve.go to the Producer, and its result comes back through
 // acks.go.
 //
-// A retry with conflicting origin headers keeps its lane and due time, because stored commits identify the
-// record by those two values. The Port diverts it to the DLQ.
+// A retry record whose headers disagree about its original topic goes to the DLQ. The caller still sends it through its target's
+// lane at its due time, because stored commits identify the record by those two values. The Port then diverts it.
 //
-// With Options.Transactional a Port keeps its records until its owner takes them for a transaction with Seal.
-// The outcome arrives through Forwarder.Acks. Only the few trial records that test a recovering lane go to
-// the Producer, which aborts them. So a failing target stays out of the transaction that other targets share.
+// With Options.Transactional, a Port collects records until the caller takes them for a transaction with Seal. The outcome
+// arrives through Forwarder.Acks. The Producer gets only the few "trial" records that test a recovering target, and aborts them.
+// So a failing target stays out of the transaction that other targets share.
 //
 // A Port belongs to its owner, the goroutine of one source partition. Forwarder.mu guards the lanes and
 // all four parts, and is never held while records are built or produced. A maintenance goroutine drops

@@ -26,8 +26,9 @@ type Options struct {
 	IdleAfter time.Duration
 	// ProbeMin and ProbeMax bound the backoff between probes of a failing target. Defaults 100 ms and 10 s.
 	ProbeMin, ProbeMax time.Duration
-	// Transactional makes ports keep their records for a transaction: see Port.Batch. The Producer then gets only the few records
-	// that test a recovering target. It must never commit them, and must answer Aborted for those that the target accepted.
+	// Transactional makes ports collect their records for a transaction instead of producing them; see Port.Batch. The Producer
+	// then gets only the few records that test a recovering target. It must never commit them, and must report the error class
+	// Aborted for those that the target accepted.
 	Transactional bool
 }
 
@@ -117,7 +118,7 @@ func (f *Forwarder) Use(p Producer) {
 	at := f.boot()
 	for _, l := range f.lanes.byName {
 		if l.state == open || l.state == halfOpen {
-			// Park the lane. The probe that follows makes the new producer fetch the target topic's metadata.
+			// Treat the target as failing. The probe that follows makes the new producer fetch the topic's metadata.
 			f.prober.park(l, &Error{Class: Transient, Err: errReplaced}, at)
 			l.nextProbe = at
 		}

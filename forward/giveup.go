@@ -7,20 +7,22 @@ import (
 	"delay-scheduler/delay"
 )
 
-// answerLife is how long the brokers' answer that a target is missing or forbidden may be used to dead-letter records.
-// It is also the least time between the probes that waiting records cause.
+// answerLife is how recently the brokers must have said that a target is missing or forbidden for its records to be
+// dead-lettered. An older answer is checked again first, so this also limits how often waiting records trigger that check.
 const answerLife = time.Second
 
-// UsePauses sets the function that reports whether a target is paused. A pause restarts the target's
-// Options.GiveUpAfter, which does not run until the pause ends. The function must not block.
+// UsePauses sets the function that reports whether an operator has paused a target. A pause resets the
+// target's Options.GiveUpAfter timer, so records for a missing target are not dead-lettered while it is
+// paused. The function must not block.
 func (f *Forwarder) UsePauses(paused func(target string) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.lanes.paused = paused
 }
 
-// noteRefusal tracks how long a target has been missing or forbidden. After GiveUpAfter, the target's records are dead-lettered.
-// A successful write resets the timer. A successful probe does not, because a forbidden topic may be visible in metadata.
+// noteRefusal tracks how long a target has been missing or forbidden. After Options.GiveUpAfter, its records are
+// dead-lettered. A successful write resets the timer. A successful metadata probe does not, because a topic may be
+// visible and still deny writes.
 func (pr *prober) noteRefusal(l *lane, err *Error, at time.Duration) {
 	reason, refuses := refusalOf(err.Class)
 	if !refuses || pr.lanes.paused(l.target) {
@@ -48,8 +50,9 @@ func (pr *prober) noteRefusal(l *lane, err *Error, at time.Duration) {
 	l.waiting.flush(pr.admission.wake)
 }
 
-// mayGiveUp reports whether a lane's records may be dead-lettered now. If the last answer about the target is too
-// old for that, it has the target probed at once, and the answer wakes the waiting ports.
+// mayGiveUp reports whether a lane's records may be dead-lettered now, because their target has long been missing or forbidden.
+// If the brokers last confirmed that more than answerLife ago, it returns false and triggers a new probe at once. The probe's
+// result wakes the waiting ports.
 func (pr *prober) mayGiveUp(l *lane, at time.Duration) bool {
 	if !l.givenUp() {
 		return false

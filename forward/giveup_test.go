@@ -57,7 +57,7 @@ func TestF67_PausedTimeDoesNotCount(t *testing.T) {
 	})
 }
 
-func TestPauseResetsTimerOfEvictedLane(t *testing.T) {
+func TestPauseResetsTimeoutOfMissingTarget(t *testing.T) {
 	inBubble(t, Options{GiveUpAfter: time.Minute}, []string{"a-dlq"}, func(w *world) {
 		var paused atomic.Bool
 		w.f.UsePauses(func(string) bool { return paused.Load() })
@@ -100,7 +100,7 @@ func TestF67_GivingUpNeedsFreshAnswer(t *testing.T) {
 	})
 }
 
-func TestNothingIsGivenUpWhileBrokersAreSilent(t *testing.T) {
+func TestNoDeadLetterWhileMetadataRequestHangs(t *testing.T) {
 	inBubble(t, Options{GiveUpAfter: time.Minute}, []string{"a-dlq"}, func(w *world) {
 		o := w.owner("a-delay", 0)
 		o.send("late", entry(0, 5))

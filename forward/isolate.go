@@ -12,16 +12,17 @@ import (
 	"delay-scheduler/delay"
 )
 
-// maxIsolated is how many failing partitions may have their own lanes. Each needs its own probes, so
-// beyond this limit the whole target is parked instead.
+// maxIsolated is how many failing target partitions may have their own lanes. Each needs its own probes, so beyond this limit a
+// failing partition stops sending to its whole topic instead.
 const maxIsolated = 96
 
 // isolatedSet lists the failing partitions of an otherwise healthy target. It is immutable, so a
 // pointer comparison shows whether a port has seen the latest version.
 type isolatedSet struct{ parts []delay.Part }
 
-// Apart returns the target's isolated partitions: those that are failing while others are healthy. Records for them must go
-// through SendPart, so that they delay no others. If the list changes, Send accepts nothing until Apart is called again.
+// Apart returns the target's isolated partitions: those that are failing while others are healthy. Send their
+// records with SendPart, so that they do not delay the healthy partitions. If the list changes, Send accepts nothing
+// until Apart is called again.
 func (p *Port) Apart(target string) []delay.Part {
 	p.seen = nil
 	if current := p.f.lanes.isolated.Load(); current != nil {
@@ -33,7 +34,7 @@ func (p *Port) Apart(target string) []delay.Part {
 	return p.seen.parts
 }
 
-// SendPart is like Send, for entries that belong to one isolated partition of a target.
+// SendPart is like Send, for entries that go to one failing partition of a target; see Apart.
 func (p *Port) SendPart(target string, part delay.Part, entries []bucket.Entry) int {
 	return p.send(entries, func(f *Forwarder, sizes []int64, at time.Duration) reservation {
 		f.mu.Lock()
@@ -58,7 +59,7 @@ func (p *Port) SendPart(target string, part delay.Part, entries []bucket.Entry) 
 	})
 }
 
-// part returns the lane of one of the target's partitions, or nil if that partition is not isolated.
+// part returns the separate lane of one of the target's partitions, or nil. Only a partition that has failed gets one.
 func (l *lane) part(index int32) *lane {
 	i := slices.IndexFunc(l.parts, func(own *lane) bool { return own.partition.Index == index })
 	if i < 0 {
@@ -67,9 +68,9 @@ func (l *lane) part(index int32) *lane {
 	return l.parts[i]
 }
 
-// submitted reports whether all sends that began before the lane was parked have reached the producer. If the
-// target has isolated partitions, it also checks the sends that began before each was isolated (lane.before).
-// Those are counted separately, because a busy target may always have some send in progress.
+// submitted reports whether all Send calls that began before the lane's failure have handed their records to the producer. If
+// partitions of the target have failed, it also checks the calls that began before each of those failures (lane.before). Those
+// are counted separately, because the healthy rest of a busy target may always have some call in progress.
 func (l *lane) submitted() bool {
 	if l.submitting.Load() > 0 {
 		return false
@@ -79,15 +80,16 @@ func (l *lane) submitted() bool {
 	})
 }
 
-// resetSubmitting starts a new counter of sends that have not reached the producer, and returns the old counter.
+// resetSubmitting starts a new count of the Send calls that have not handed their records to the producer yet. It returns the
+// old counter, which the calls already in progress still use.
 func (l *lane) resetSubmitting() (before *atomic.Int32) {
 	before, l.submitting = l.submitting, new(atomic.Int32)
 	return before
 }
 
-// isolate returns a separate lane for a failing partition. It returns nil if the error names no partition,
-// no other partition is healthy, or too many are isolated. It never isolates a partition of a dead-letter
-// topic, because dead letters wait in one queue for the whole topic.
+// isolate returns a separate lane for the failing partition that err names, so that the target's other partitions keep sending.
+// It returns nil if the error names no partition, no other partition is healthy, or too many have such lanes. It also returns
+// nil for a dead-letter topic, because dead letters wait in one queue for the whole topic.
 func (t *laneTable) isolate(l *lane, err *Error, at time.Duration) *lane {
 	part, own := err.Part, l.part(err.Part.Index)
 	others := int32(0)
@@ -124,8 +126,8 @@ func (t *laneTable) addPartition(l *lane, part delay.Part, at time.Duration) *la
 	return own
 }
 
-// publishIsolated updates the list of a target's isolated partitions, which Port.Apart returns. Port.Send accepts
-// nothing from a caller with an outdated list, so records for those partitions stay out of the lane of the whole target.
+// publishIsolated updates the list of a target's failing partitions, which Port.Apart returns. Port.Send accepts nothing until
+// its caller has read the new list. That keeps records for those partitions out of the lane of the whole target.
 func (t *laneTable) publishIsolated(parent *lane) {
 	var parts []delay.Part
 	for _, own := range parent.parts {

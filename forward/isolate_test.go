@@ -72,7 +72,7 @@ func TestLeaderlessPartitionIsIsolated(t *testing.T) {
 	})
 }
 
-func TestLeaderlessTopicIsParkedAsAWhole(t *testing.T) {
+func TestLeaderlessTopicStopsSendsToAllPartitions(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		w.cluster.set("orders", ledBy(3, 0, 1, 2))
 		o := w.owner("a-delay", 0)
@@ -186,7 +186,7 @@ func TestOrderSurvivesLeaderFailures(t *testing.T) {
 
 // After a restart, records may be queued for an isolated partition whose health this process does not
 // know yet.
-func TestIsolatedPartitionStartsHalfOpen(t *testing.T) {
+func TestFailedPartitionIsTestedAfterRestart(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		w.cluster.set("orders", ledBy(12, 3))
 		w.cluster.set("orders", func(t *topic) { t.delay = 3 * time.Second }) // the producer's retries take this long
@@ -265,7 +265,7 @@ func TestPartitionIsIsolatedEvenAtLaneLimit(t *testing.T) {
 	})
 }
 
-func TestIsolationSurvivesAddedPartitions(t *testing.T) {
+func TestFailingPartitionStaysIsolatedAsTopicGrows(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		w.cluster.set("orders", func(t *topic) { t.delay = 5 * time.Millisecond })
 		w.cluster.set("orders", ledBy(12, 3))

@@ -29,8 +29,8 @@ func (s laneState) String() string { return stateNames[s] }
 // never is the boot time of an event that has not happened.
 const never = time.Duration(-1)
 
-// lane is the send state of one target topic, or of one isolated partition of it. Forwarder.mu protects
-// all fields except the atomic ones.
+// lane is the send state of one target topic, or of one failing partition of it. Forwarder.mu protects all
+// fields except the atomic ones.
 type lane struct {
 	name   string // the topic, or topic/partition
 	target string
@@ -45,19 +45,20 @@ type lane struct {
 	unanswered unanswered // records in flight, by send time
 	waiting    waitQueue
 
-	// epoch counts how often the lane was parked. An ack for a record of an earlier epoch says nothing
-	// about the target's current health.
+	// epoch counts the lane's outages: it grows each time the lane enters the state parked. An ack for a record that was sent in
+	// an earlier epoch says nothing about the target's current health.
 	epoch atomic.Uint32
-	// submitting counts the sends that have reserved capacity but not yet reached the producer. Probes wait until it is zero.
-	// Otherwise a slow send could arrive after the lane has recovered, and overtake earlier records that must be sent again.
+	// submitting counts the Send calls that have reserved capacity but not yet handed their records to the producer. Probes wait
+	// until it is zero. Otherwise a slow call could finish after the lane has recovered, and its records would overtake earlier
+	// ones that must be sent again.
 	submitting *atomic.Int32
-	trial      int // records in flight that test the target since the lane became half open
+	trial      int // records in flight that test whether the target has recovered, sent since the last successful probe
 
 	// These fields are used only with Options.Transactional.
 	batched        batchedBytes
-	txnTrials      int    // records in flight that test the target, including those sent before the lane was last parked
+	txnTrials      int    // records in flight that test the target, including those from before its latest failure
 	txnTrialFailed bool   // one of the records that txnTrials counts has failed
-	isolations     uint16 // how often a partition of the target was isolated
+	isolations     uint16 // how often a failing partition of the target was moved to its own lane
 
 	health
 
@@ -68,12 +69,12 @@ type lane struct {
 	lastErr   *Error
 	lastErrAt time.Duration
 
-	// parts holds the lanes of the target's isolated partitions, and isolated lists those partitions for Port.Apart.
+	// parts holds the separate lanes of the target's failing partitions, and isolated lists those partitions for Port.Apart.
 	// Both are nil in a partition's own lane.
 	parts    []*lane
 	isolated *isolatedSet
-	// These fields are set only in an isolated partition's lane. The field parent is the lane of the whole target. The
-	// field before counts the sends in that lane that began before the isolation and have not reached the producer.
+	// These fields are set only in the lane of a single failing partition. parent is the lane of the whole target. before counts
+	// the Send calls in parent that began before the partition failed and have not handed their records to the producer yet.
 	parent    *lane
 	partition delay.Part
 	before    *atomic.Int32
@@ -87,7 +88,7 @@ type health struct {
 	probedAt  time.Duration // when the last probe ended
 	probing   bool
 	quit      chan struct{} // closed when the lane is dropped; nil if no probe goroutine runs
-	hurry     wakeup        // tells the probe goroutine that nextProbe is earlier now
+	hurry     wakeup        // wakes the probe goroutine after nextProbe was moved earlier
 	refused   refusals
 }
 
@@ -111,7 +112,7 @@ type refusals struct {
 	firstAt   time.Duration  // time of the first missing-or-forbidden error since the last successful write or pause
 	lastAt    time.Duration  // time of the latest such error
 	probeOKAt time.Duration  // when a probe last succeeded, unless a missing-or-forbidden error has followed
-	verdict   *delay.Refusal // the dead-letter reason, once the target is given up
+	verdict   *delay.Refusal // the dead-letter reason for the target's records; nil while the forwarder still waits for the target
 }
 
 func noRefusals() refusals { return refusals{firstAt: never, probeOKAt: never} }
@@ -130,5 +131,5 @@ func (l *lane) givenUp() bool {
 	return refuses
 }
 
-// trialRecords is the most records that a half-open lane sends to test its target.
+// trialRecords is the most records that a recovering (half-open) lane sends to test its target.
 const trialRecords = 16

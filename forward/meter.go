@@ -1,17 +1,18 @@
 package forward
 
-// Meter follows one target's records from their hand-over to their outcome, for a rate limit. It also learns the outcome
-// of records whose port was abandoned, because those can still reach the target. Dead letters do not pass through it.
-// It must be safe for concurrent use, and must not block or call the Forwarder.
+// Meter counts one target's records in flight, for a rate limit. It is told when records are sent and when they get their
+// outcome. That includes the records of a port that was closed or abandoned, because they can still reach the target. Dead
+// letters are not counted. A Meter must be safe for concurrent use, and must not block or call the Forwarder.
 type Meter interface {
 	// Begin counts n records that go to the producer, or begin to wait for a transaction.
 	Begin(n int)
-	// End is called once for each of them, at its acknowledgement or failure, or at the end of its transaction.
-	// produced is false for records that were taken back before they reached the producer.
+	// End reports that n records counted by Begin were acknowledged, have failed, or their transaction has ended. Each record is
+	// reported once. produced is false for records that were taken back before they reached the producer.
 	End(n int, produced bool)
 }
 
-// UseMeters sets the function that returns a target's Meter, or nil if it needs none. Call it before the first Open.
+// UseMeters sets the function that returns a target's Meter. That function returns nil for a target without a rate limit. Call
+// UseMeters before the first Open.
 func (f *Forwarder) UseMeters(meter func(target string) Meter) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

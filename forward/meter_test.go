@@ -50,7 +50,7 @@ func (w *world) metered() (*fakeMeter, *Port) {
 	return m, p
 }
 
-func TestMeterOutlastsClosedPort(t *testing.T) {
+func TestRateLimitCountsAcksAfterSenderCloses(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		w.cluster.set("orders", func(t *topic) { t.delay = time.Second })
 		m, p := w.metered()
@@ -62,7 +62,7 @@ func TestMeterOutlastsClosedPort(t *testing.T) {
 	})
 }
 
-func TestMeterIgnoresDeadLetters(t *testing.T) {
+func TestRateLimitIgnoresDeadLetters(t *testing.T) {
 	for _, dlqDown := range []bool{false, true} {
 		inBubble(t, Options{}, []string{"orders", "a-dlq"}, func(w *world) {
 			m, p := w.metered()
@@ -78,7 +78,7 @@ func TestMeterIgnoresDeadLetters(t *testing.T) {
 	}
 }
 
-func TestMeterCountsUntilTransactionEnds(t *testing.T) {
+func TestRateLimitCountsRecordsUntilTransactionEnds(t *testing.T) {
 	inBubble(t, Options{Transactional: true}, []string{"orders"}, func(w *world) {
 		m, p := w.metered()
 		require.Equal(t, 3, p.Send("orders", entries(0, 3, 1)))

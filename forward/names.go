@@ -2,7 +2,7 @@ package forward
 
 import "time"
 
-// namesPerLane times Options.MaxLanes is how many missing, forbidden or invalid topics the nameCache remembers.
+// namesPerLane sizes the cache of missing, forbidden and invalid topics: it holds this many names for each of Options.MaxLanes.
 const namesPerLane = 4
 
 // refusedName is the state that is kept for a missing, forbidden or invalid topic after its lane is dropped.
@@ -13,8 +13,8 @@ type refusedName struct {
 	failed   int
 }
 
-// nameCache remembers missing, forbidden and invalid topics whose lanes were dropped. Without it, an
-// application that invents topic names would cause repeated metadata lookups and restart each topic's
+// nameCache remembers missing, forbidden and invalid topics after their lanes are dropped. An application that invents many
+// topic names makes lanes come and go. Without the cache, each new lane would repeat the metadata lookup and restart the topic's
 // GiveUpAfter timer. The cache is bounded; a forgotten name is looked up again, within the rate limit.
 type nameCache struct {
 	limit  int

@@ -22,16 +22,16 @@ type Port struct {
 	ready     wakeup
 	lease     atomic.Int64 // boot time from which nothing may be sent
 	held      atomic.Int64 // the number of this port's dead letters in dlqQueues
-	full      atomic.Bool  // p.batch should be committed, as other ports need its capacity; written under Forwarder.mu
+	full      atomic.Bool  // other ports wait for the in-flight capacity of p.batch, so commit it soon; written under Forwarder.mu
 
 	// Only the source partition's goroutine uses these fields.
 	inFlight int
 	closed   bool
 	spare    []*delivery
-	seen     *isolatedSet // the isolated partitions that Port.Apart last returned
-	headers  int          // estimated headers for each record
+	seen     *isolatedSet // the target's failing partitions, as Port.Apart last returned them
+	headers  int          // the estimated number of headers in a record, for preallocation
 
-	// Forwarder.mu protects the next two fields. Only the source partition's goroutine writes the first of them.
+	// Forwarder.mu protects the next two fields. Only the source partition's goroutine writes withdrawn.
 	withdrawn bool
 	lookups   tokenBucket // rate limit for lookups of new topics
 
@@ -45,7 +45,7 @@ type Port struct {
 // larger chunk would keep memory alive longer.
 const chunk = 512
 
-// maxSpare is how many results a port without records in flight keeps room for.
+// maxSpare is the largest capacity of a buffer of results that an idle port keeps for reuse.
 const maxSpare = 64
 
 // scratch has the buffers of one call to the producer. All ports share a pool of them, because few send at any moment.
@@ -60,7 +60,8 @@ var scratches = sync.Pool{New: func() any { return new(scratch) }}
 // its headers and its share of the producer's batch.
 const recordOverhead = 256
 
-// Send sends entries to one target, in order, and returns how many it accepted. Ready signals when the port may accept more.
+// Send sends entries to one target, in order, and returns how many it accepted. If it accepts only some, wait for a signal on
+// Ready before sending the rest.
 func (p *Port) Send(target string, entries []bucket.Entry) int {
 	return p.send(entries, func(f *Forwarder, sizes []int64, at time.Duration) reservation {
 		return f.reserve(p, target, sizes, at)
@@ -79,7 +80,8 @@ func (p *Port) Expect(target string) {
 	p.f.lane(target, p, at)
 }
 
-// SendDeadLetters is like Send, but sends to the dead-letter topic. Each entry's message must carry a refusal as the reason.
+// SendDeadLetters is like Send, but sends to the dead-letter topic. Each entry's Message must contain the
+// reason (a delay.Refusal).
 func (p *Port) SendDeadLetters(entries []bucket.Entry) int {
 	return p.sendAll(entries, func(f *Forwarder, sizes []int64, at time.Duration) reservation {
 		return f.reserveDLQ(p, sizes, at)
@@ -89,8 +91,8 @@ func (p *Port) SendDeadLetters(entries []bucket.Entry) int {
 // reserver finds a lane and reserves in-flight capacity in it.
 type reserver func(f *Forwarder, sizes []int64, at time.Duration) reservation
 
-// send sends entries to their target. A retry record whose headers disagree about its origin (delay.Request.Conflict)
-// is queued for the dead-letter topic instead, without delaying the other entries.
+// send sends entries to their target. A retry record whose headers disagree about its original topic (delay.Request.Conflict) is
+// queued for the dead-letter topic instead, without delaying the other entries.
 func (p *Port) send(entries []bucket.Entry, reserve reserver) int {
 	taken := 0
 	for taken < len(entries) {
@@ -113,7 +115,7 @@ func (p *Port) send(entries []bucket.Entry, reserve reserver) int {
 	return taken
 }
 
-// divert queues a refused entry for the dead-letter topic, and reports whether the port accepted it.
+// divert queues an entry for the dead-letter topic instead of its target, and reports whether the port accepted it.
 func (p *Port) divert(e bucket.Entry) bool {
 	if !p.maySend(p.f.boot()) {
 		return false
@@ -176,7 +178,7 @@ func sizeOf(e *bucket.Entry) int64 { return int64(len(e.Message)) + recordOverhe
 
 func (p *Port) leased(at time.Duration) bool { return int64(at) < p.lease.Load() }
 
-// hasReturned reports whether the port has unsent records that Drain has yet to hand back. While it has, no
+// hasReturned reports whether the port has unsent records that the caller has not collected with Drain yet. Until it does, no
 // newer record may be sent, because it would overtake them.
 func (p *Port) hasReturned() bool {
 	p.mu.Lock()
@@ -188,7 +190,7 @@ func (p *Port) hasReturned() bool {
 	return owes
 }
 
-// Drain calls report for each entry that has got its outcome since the last call.
+// Drain calls report for each entry whose send has finished since the last call, with the outcome.
 func (p *Port) Drain(report func(e bucket.Entry, o delay.Outcome)) {
 	p.mu.Lock()
 	done := p.deliveries.results
@@ -204,7 +206,8 @@ func (p *Port) Drain(report func(e bucket.Entry, o delay.Outcome)) {
 	p.spare = p.reusable(done)
 }
 
-// reusable returns a buffer for results, or nil if it is large and no result is expected.
+// reusable empties a buffer of results for reuse. It returns nil instead if the buffer is large and nothing is in
+// flight, to free the memory.
 func (p *Port) reusable(results []*delivery) []*delivery {
 	if p.inFlight == 0 && cap(results) > maxSpare {
 		return nil
@@ -234,7 +237,7 @@ func (p *Port) EachInFlight(report func(offset int64)) {
 // been passed to the producer, so the caller must not count them against its own limit on records in flight.
 func (p *Port) Held() int { return int(p.held.Load()) }
 
-// SetLease sets the boot time until which the port may send.
+// SetLease allows the port to send until the given time, on the clock that was passed to New as boot.
 func (p *Port) SetLease(until time.Duration) {
 	was := p.leased(p.f.boot())
 	p.lease.Store(int64(until))
@@ -243,8 +246,8 @@ func (p *Port) SetLease(until time.Duration) {
 	}
 }
 
-// Withdraw stops sending until Resume is called. Records that have not reached the producer get the outcome
-// delay.Returned. With Options.Transactional, so does every record that Seal has not yet taken for a transaction.
+// Withdraw stops sending until Resume is called. Records that have not reached the producer are handed back through Drain as
+// delay.Returned. With Options.Transactional, so is every record that is not yet part of a transaction (see Seal).
 func (p *Port) Withdraw() {
 	f := p.f
 	f.mu.Lock()
@@ -274,7 +277,7 @@ func (p *Port) Resume() {
 	p.ready.signal()
 }
 
-// Abandon calls Withdraw, and then reports all unacknowledged records as InDoubt.
+// Abandon calls Withdraw, and stops waiting for acks. Drain reports every unacknowledged record as delay.InDoubt.
 func (p *Port) Abandon() {
 	p.Withdraw()
 	p.mu.Lock()

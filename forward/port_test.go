@@ -92,7 +92,7 @@ func TestWithdrawStopsSendingAndResumeKeepsOrder(t *testing.T) {
 	})
 }
 
-func TestAbandonReportsUnackedRecordsInDoubt(t *testing.T) {
+func TestAbandonReportsUnackedSendsAsUncertain(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders", "a-dlq"}, func(w *world) {
 		p := w.open("a-delay", 0)
 		p.Send("orders", entries(0, 1, 5))
@@ -223,7 +223,7 @@ func TestMetricsCountForwardedAndDeadLettered(t *testing.T) {
 	})
 }
 
-func TestRecordCountsAsInFlightUntilDrained(t *testing.T) {
+func TestRecordIsInFlightUntilResultIsCollected(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		p := w.f.Open("a-delay", 0, &delay.Rules{})
 		defer p.Close()

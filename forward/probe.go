@@ -12,8 +12,9 @@ import (
 
 const probeTimeout = 10 * time.Second
 
-// prober parks a failing lane and probes its target with backoff. It then either reopens the lane, or gives up so that the
-// records are dead-lettered. Hold Forwarder.mu to call its methods. Only prober.run and its helpers lock it themselves.
+// prober stops (parks) a failing lane and probes its target with metadata requests and backoff. It then either reopens the lane,
+// or gives up so that the records are dead-lettered. Hold Forwarder.mu to call its methods, except for run and its helpers,
+// which lock it themselves.
 type prober struct {
 	clock
 	mu        *sync.Mutex // Forwarder.mu
@@ -27,7 +28,8 @@ type prober struct {
 	spawn func(work func(context.Context)) // starts a goroutine that Forwarder.Close stops
 }
 
-// parkFor parks a lane after a produce error: the failing partition's lane if it can be isolated, or else the target's.
+// parkFor stops sending after a produce error for s. It stops only the failing partition if that can get its own lane, and
+// otherwise the whole target.
 func (pr *prober) parkFor(s *delivery, err *Error, at time.Duration) {
 	l := s.lane
 	if l.parent == nil && s.refusal == nil {
@@ -63,8 +65,9 @@ func (pr *prober) park(l *lane, err *Error, at time.Duration) {
 	}
 }
 
-// scheduleProbe sets the time of the next probe. The backoff is random, to spread out lanes that were parked at the same
-// time. One probe is always due when Options.GiveUpAfter expires, because only a fresh error starts the dead-lettering.
+// scheduleProbe sets the time of the next probe. The backoff is random, to spread out lanes that failed at the same time. For a
+// missing or forbidden target, a probe is also due when Options.GiveUpAfter expires, because dead-lettering begins only if the
+// error occurs again after that.
 func (pr *prober) scheduleProbe(l *lane, at time.Duration) {
 	backoff := pr.opts.ProbeMax
 	if l.failed < 30 {
@@ -164,7 +167,7 @@ func (pr *prober) endProbe(l *lane, err *Error) bool {
 		pr.producer.fail(err)
 	}
 	if l.state == resolving {
-		// The target's first metadata lookup failed. Parking the lane starts no new probe goroutine: this one continues.
+		// The target's first metadata lookup failed. park starts no second probe goroutine, so this one must keep running.
 		pr.park(l, err, at)
 		return false
 	}
@@ -174,7 +177,7 @@ func (pr *prober) endProbe(l *lane, err *Error) bool {
 	return false
 }
 
-// probeSucceeded lets a new lane send freely. A parked lane may send only a few test records (it is half open),
+// probeSucceeded lets a new lane send freely. A lane that had failed becomes half open and may send only a few test records,
 // because a topic that is visible in metadata may still reject writes.
 func (pr *prober) probeSucceeded(l *lane, at time.Duration) {
 	l.quit = nil
@@ -188,8 +191,8 @@ func (pr *prober) probeSucceeded(l *lane, at time.Duration) {
 	pr.admission.serve(l, at)
 }
 
-// writeSucceeded resets a lane's backoff and opens it if it is half open. It ignores an ack from before the
-// lane was last parked, which has an older epoch.
+// writeSucceeded resets a lane's backoff, and lets a recovering (half-open) lane send freely again. It ignores the ack of a
+// record that was sent before the lane's latest failure, which has an older epoch.
 func (pr *prober) writeSucceeded(l *lane, epoch uint32, at time.Duration) {
 	if epoch != l.epoch.Load() {
 		return
@@ -208,10 +211,10 @@ func (pr *prober) writeSucceeded(l *lane, epoch uint32, at time.Duration) {
 	}
 }
 
-// trialAnswered handles the ack of a record that tested a recovering target under exactly-once. Test records
-// are never committed, so the error class Aborted means success here. After any other error the lane repeats
-// the test, because the other test records may never have reached the target. The lane reopens only when all
-// test records have an ack, so that no later record overtakes one.
+// trialAnswered handles the ack of a record that tested a recovering target under exactly-once. Test records are never
+// committed, so the error class Aborted means success here. If any test record gets another error, the test is repeated, because
+// the rest may have been aborted without reaching the target. The lane reopens only when all test records have an ack, so that
+// no later record overtakes one of them.
 func (pr *prober) trialAnswered(s *delivery, err *Error, at time.Duration) {
 	l := s.lane
 	l.txnTrialFailed = l.txnTrialFailed || err.Class != Aborted

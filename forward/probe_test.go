@@ -79,7 +79,7 @@ func TestRecordsAreDeliveredOnceTargetIsCreated(t *testing.T) {
 }
 
 // GiveUpAfter counts from the lane's first error, not from each record.
-func TestGiveUpTimeoutStartsAtFirstError(t *testing.T) {
+func TestMissingTargetTimeoutStartsAtFirstError(t *testing.T) {
 	inBubble(t, Options{GiveUpAfter: time.Minute}, []string{"a-dlq"}, func(w *world) {
 		o := w.owner("a-delay", 0)
 		o.send("gone", entry(0, 5))
@@ -227,7 +227,7 @@ func TestProbesBackOff(t *testing.T) {
 	})
 }
 
-func TestRecordInDoubtIsNotDeadLettered(t *testing.T) {
+func TestPossiblyWrittenRecordIsNotDeadLettered(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders", "a-dlq"}, func(w *world) {
 		w.cluster.set("orders", func(t *topic) { t.silent = true })
 		o := w.owner("a-delay", 0)
@@ -269,7 +269,7 @@ func TestFailedProducerIsReplaced(t *testing.T) {
 }
 
 // Responses to records sent before the lane was parked arrive late. They must not change the lane's state.
-func TestLaneIgnoresAcksFromBeforeItWasParked(t *testing.T) {
+func TestAcksFromBeforeTargetFailureAreIgnored(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		p := w.open("a-delay", 0)
 		p.Send("orders", entries(0, 1, 5))
@@ -298,7 +298,7 @@ func TestLaneIgnoresAcksFromBeforeItWasParked(t *testing.T) {
 }
 
 // Failed records must be resent before newer ones, so Send accepts nothing until Port.Drain has collected them.
-func TestSendWaitsUntilReturnedRecordsAreDrained(t *testing.T) {
+func TestSendWaitsUntilFailedRecordsAreCollected(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders", "bills"}, func(w *world) {
 		p := w.open("a-delay", 0)
 		p.Send("orders", entries(0, 1, 5))

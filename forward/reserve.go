@@ -16,10 +16,10 @@ type reservation struct {
 	submitting *atomic.Int32
 	producer   Producer
 	epoch      uint32
-	second     int32  // send time in seconds of boot time; the constant unsealed while waiting for a transaction
-	isolations uint16 // how often a partition of the target had been isolated at the time of reserving
+	second     int32  // the send time in seconds of boot time, or the constant unsealed if the records wait for a transaction
+	isolations uint16 // the value of lane.isolations at the time of reserving
 	trial      bool
-	isolated   *map[string]*isolatedSet // the isolated partitions at the time of reserving
+	isolated   *map[string]*isolatedSet // the failing partitions of all targets at the time of reserving
 	n          int
 	bytes      int64
 	// toDLQ is set if the records go to a dead-letter topic. The field refusal is then their common dead-letter
@@ -55,7 +55,7 @@ func (f *Forwarder) reserve(p *Port, target string, sizes []int64, at time.Durat
 		return reservation{}
 	}
 	if l.isolated != p.seen {
-		p.ready.signal() // The isolated partitions have changed, so wake the source partition's loop to read them again.
+		p.ready.signal() // The target's failing partitions have changed. Wake the caller, so that it calls Apart again.
 		return reservation{}
 	}
 	return f.reserveFor(l, p, sizes, at)
@@ -69,7 +69,7 @@ func (f *Forwarder) reserveFor(l *lane, p *Port, sizes []int64, at time.Duration
 	r := f.reserveDLQLocked(p, sizes, at)
 	r.refusal = l.refused.verdict
 	if r.n < len(sizes) {
-		// Queue the port on the target's lane as well as the DLQ's, because the target may recover before the dead-letter topic does.
+		// Make the port wait for the target's lane as well as the DLQ's, because the target may recover before the DLQ has room.
 		f.admission.enqueue(l, newWaiter(p, sizes))
 	} else {
 		l.waiting.leave(p)
@@ -121,9 +121,9 @@ func (f *Forwarder) reserveIn(l *lane, p *Port, sizes []int64, at time.Duration)
 	return r
 }
 
-// submit builds the reserved records and passes them to the producer or the transaction batch. It
-// cancels the reservation and returns false if the lease has ended, or a lane was parked or isolated,
-// since the reservation.
+// submit builds the reserved records and passes them to the producer, or adds them to the next transaction. It cancels the
+// reservation and returns false if sending is no longer safe: since the reservation, the lease has ended, the target or a
+// partition has failed, or earlier records were handed back.
 func (p *Port) submit(r reservation, entries []bucket.Entry, buffers *scratch) bool {
 	defer r.submitting.Add(-1)
 	n := len(entries)
@@ -179,6 +179,6 @@ func (f *Forwarder) cancelReservation(r reservation, p *Port) {
 	f.admission.serveAll(f.boot())
 }
 
-// unexplained is the dead-letter reason for a record that is passed to SendDeadLetters without one. A record
-// with a nil reason would be reported as delivered to its target.
+// unexplained is the dead-letter reason for a record that is passed to SendDeadLetters without one. Without a reason, the record
+// would be reported as delivered to its target.
 var unexplained = &delay.Refusal{Reason: delay.ReasonMalformedHeader, Detail: "refused"}

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// stalledAfter is how long a record may go without a produce response before its target is reported as
-// degraded. The producer keeps retrying a silent broker, so no error would reveal it.
+// stalledAfter is how long a record may go without a produce response before its target is reported as degraded. A timeout is
+// needed because the producer keeps retrying an unresponsive broker and reports no error.
 const stalledAfter = 10 * time.Second
 
 // unanswered counts a lane's records in flight by the second in which they were sent, oldest first. It shows
@@ -46,11 +46,12 @@ func (u *unanswered) find(second int32) int {
 	return i
 }
 
-// throttler is a Producer that knows when a quota is the only cause of a topic's delay.
+// throttler is an optional interface of a Producer. Throttled reports whether a broker quota is the only reason why a
+// topic's records are delayed.
 type throttler interface{ Throttled(topic string) bool }
 
-// stalled describes the lane's records that have had no response for stalledAfter, or returns "".
-// Called with mu held.
+// stalled returns a message about the lane's records that have had no produce response for stalledAfter, or "" if there are
+// none. throttled is true if a broker quota is the cause. Called with mu held.
 func (f *Forwarder) stalled(l *lane, at time.Duration) (detail string, throttled bool) {
 	u, n := l.unanswered, 0
 	for _, h := range u {

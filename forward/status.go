@@ -18,7 +18,7 @@ type LaneStatus struct {
 	Waiting       int        `json:"waiting"`              // dead letters queued for this topic
 	GivenUp       bool       `json:"given_up"`             // the target's records currently go to the dead-letter topic
 	Error         string     `json:"error,omitempty"`      // the current error, if the target is failing
-	NextProbe     *time.Time `json:"next_probe,omitempty"` // when a parked target is probed again
+	NextProbe     *time.Time `json:"next_probe,omitempty"` // when a failing target is checked again
 	// LastError is the latest error for the target or one of its records. It is kept after the target recovers,
 	// until the target has been idle for Options.IdleAfter.
 	LastError   string     `json:"last_error,omitempty"`

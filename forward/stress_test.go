@@ -94,7 +94,7 @@ func disturb(o *owner, rng *rand.Rand, names []string, records int64) {
 }
 
 // This stress test uses the real clock, so that the ports run truly concurrently.
-func TestConcurrentPortsFinishAllRecordsInOrder(t *testing.T) {
+func TestConcurrentSendersFinishAllRecordsInOrder(t *testing.T) {
 	const ports, records = 8, 1500
 	w := newWorld(t, Options{MaxInFlight: 1 << 16}, []string{"t0", "t1", "t2"})
 	defer w.end()

@@ -22,7 +22,7 @@ type laneTable struct {
 	partitions   int                                     // the number of lanes of isolated partitions
 	isolated     atomic.Pointer[map[string]*isolatedSet] // by target; nil if no partition is isolated
 	names        nameCache
-	lookups      tokenBucket        // rate limit for metadata lookups of the topics in the name cache
+	lookups      tokenBucket        // rate limit for metadata lookups of topics that were missing, forbidden or invalid before
 	waitingPorts map[*Port]struct{} // ports that could not get a lane
 }
 
@@ -37,8 +37,8 @@ func newLaneTable(limit int, a *admission, dlq *dlqQueues) laneTable {
 	}
 }
 
-// create adds a lane for a target. A target that is remembered as missing, forbidden or invalid gets a parked
-// lane. create returns nil if Options.MaxLanes is reached or the rate limit on topic metadata lookups is exceeded.
+// create adds a lane for a target. If the target is remembered as missing, forbidden or invalid, the lane starts in the failed
+// state (parked). create returns nil if Options.MaxLanes is reached or the rate limit on metadata lookups is exceeded.
 func (t *laneTable) create(target string, p *Port, at time.Duration) *lane {
 	known, isKnown := t.names.get(target)
 	askAt := at
@@ -69,14 +69,14 @@ func (t *laneTable) parked(topic string) bool {
 	return l != nil && l.state == parked
 }
 
-// sweep drops idle lanes, forgets the refusals of paused targets, expires the cached names of unusable topics, and
-// wakes the ports that could not get a lane.
+// sweep does the periodic upkeep. It drops idle lanes, resets the GiveUpAfter timer of paused targets, and expires old entries
+// of t.names. It then wakes the ports that could not get a lane.
 func (t *laneTable) sweep(at time.Duration, o *Options) {
 	for _, l := range t.byName {
 		if l.refused.firstAt != never && t.paused(l.target) {
 			l.refused = noRefusals()
 		}
-		// An isolated partition that has passed its probe no longer needs its own lane.
+		// A failing partition no longer needs its own lane once a probe has succeeded.
 		if recovered := l.parent != nil && l.state != parked; t.idle(l) && (recovered || at-l.usedAt >= o.IdleAfter) {
 			t.drop(l)
 		}
@@ -112,9 +112,9 @@ func (t *laneTable) unused(l *lane) bool {
 	return l.inFlight == 0 && l.submitted() && !l.probing && len(l.parts) == 0 && t.dlq.count(l.name) == 0
 }
 
-// evict drops one lane to make room for a new one, and reports whether it could. Its first choice is a missing
-// or forbidden topic, the one probed longest ago. Next is the least recently used lane for which no port waits,
-// and then any other parked lane. A flood of invented topic names therefore seldom displaces a real target.
+// evict drops one lane to make room for a new one, and reports whether it could. Its first choice is the lane of a missing or
+// forbidden topic, the one probed longest ago. Next is the least recently used lane for which no port waits, and then any other
+// failing lane. A flood of invented topic names therefore seldom displaces a real target.
 func (t *laneTable) evict() bool {
 	var best *lane
 	bestRank, bestAge := 0, time.Duration(0)
@@ -131,8 +131,8 @@ func (t *laneTable) evict() bool {
 	return true
 }
 
-// evictionRank decides which lane is dropped when Options.MaxLanes is reached: the highest rank goes first, and rank
-// 0 never. The second result is when the lane was last used or probed; among equal ranks, the oldest lane goes first.
+// evictionRank says how readily a lane may be dropped when Options.MaxLanes is reached. The highest rank goes first, and rank 0
+// is never dropped. since is when the lane was last used or probed; among equal ranks, the oldest lane goes first.
 func (t *laneTable) evictionRank(l *lane) (rank int, since time.Duration) {
 	switch {
 	case !t.unused(l):

@@ -37,7 +37,8 @@ type verdict struct {
 	reason delay.Reason // the reason, if action is deadLetter
 }
 
-// judge decides what happens to a record after a failed or uncertain Ack. For decisions about a whole target, see refusalOf.
+// judge decides what happens to a record after a failed or uncertain Ack. refusalOf decides which errors count
+// against the whole target.
 func judge(a Ack, s *delivery) verdict {
 	switch {
 	case a.Uncertain:
@@ -69,7 +70,7 @@ func retryAction(s *delivery) action {
 	return returnRecord
 }
 
-// judgePermanent handles an error that the record will get on every attempt.
+// judgePermanent decides what happens to a record after an error that every further attempt would get too.
 func judgePermanent(c Class, s *delivery) verdict {
 	switch {
 	case s.refusal == nil && c == TooLarge:
@@ -79,8 +80,8 @@ func judgePermanent(c Class, s *delivery) verdict {
 	case c == TooLarge && !s.pointer:
 		return verdict{action: sendPointer}
 	}
-	// The dead-letter topic is misconfigured: it is compacted, validates records or has a tiny size limit. Keep the
-	// record until an operator fixes that. A dead letter may be sent without its payload only after a size error.
+	// The dead-letter topic is misconfigured: it is compacted, validates records or has a tiny size limit. Keep retrying until
+	// an operator fixes that. Do not try without the payload, because only a size error justifies dropping it.
 	return verdict{action: requeueSlowly}
 }
 

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// waitQueue is the FIFO of ports that wait for a lane's capacity. Without it, another port's small
-// records could starve a large one, and a busy port a quiet one.
+// waitQueue is the FIFO of ports that wait for a lane's in-flight capacity. Without it, small records could starve a large one,
+// and a busy port could starve one that rarely sends.
 //
 // When enough capacity is free for the first waiter, it is reserved for that port as a grant, and the port
 // is woken. An unused grant expires, because the port may have nothing left to send.
@@ -19,7 +19,7 @@ type waitQueue struct {
 // waiter is a port that waits for a lane's in-flight capacity. If the port is nil, the lane's queued dead letters are waiting.
 type waiter struct {
 	port  *Port
-	first int64 // size of the first record, which must fit
+	first int64 // size of the port's first waiting record; at least this much must be free
 	asked int64 // total size of the records that the port wants to send
 }
 
@@ -50,7 +50,8 @@ func (q *waitQueue) add(t waiter) {
 	q.waiters = append(q.waiters, t)
 }
 
-// pushFront puts a port back at the front of the queue. It is for a port that was allowed to send, but had no record that fitted.
+// pushFront puts a port back at the front of the queue. It is for a port whose turn had come, but whose
+// first record did not fit.
 func (q *waitQueue) pushFront(t waiter) {
 	q.waiters = slices.Insert(q.waiters, 0, t)
 }
