@@ -1,10 +1,14 @@
 package cli
 
 import (
+	"context"
+	"sync"
+
 	"github.com/spf13/cobra"
 
 	"delay-scheduler/app"
 	"delay-scheduler/config"
+	"delay-scheduler/internal/base/maxprocs"
 	"delay-scheduler/internal/cli/command"
 )
 
@@ -25,6 +29,13 @@ file, defaults. "scheduler config default" lists all keys.`,
 	}
 	s := command.ConfigFlags(c)
 	c.RunE = s.RunE(func(cfg *config.Config, _ []string) error {
+		if !cfg.DeadLetters.Enabled { // The store's queries would delay records on a single processor.
+			var adapting sync.WaitGroup
+			defer adapting.Wait()
+			ctx, cancel := context.WithCancel(c.Context())
+			defer cancel()
+			adapting.Go(func() { maxprocs.Adapt(ctx) })
+		}
 		return command.Serve(c, cfg, version, app.New)
 	})
 	return c
