@@ -46,8 +46,8 @@ type Result struct {
 	NewDue    time.Time      `json:"new_due,omitzero"`
 	// Written is the position of the record that was appended to make the change.
 	Written delay.Position `json:"written,omitzero"`
-	// Replaced says that no scheduler could apply the reschedule, so the record was replaced: a new record with the same
-	// delay-name and the new due time was written. The new record has another delay-id.
+	// Replaced is true if no scheduler could apply the reschedule, so the record was replaced by a new one. The new record has the
+	// same delay-name, the new due time and another delay-id.
 	Replaced bool `json:"replaced,omitempty"`
 }
 
@@ -274,8 +274,8 @@ func (c *changer) notDue(e entry, at time.Time) bool {
 
 func (c *changer) report(e entry, o Outcome, detail string) { c.record(c.result(e, o, detail), true) }
 
-// catchUp reads the partition from where the last read ended to the last stable offset. It notes which of the
-// selected records have been cancelled or replaced in the meantime.
+// catchUp reads the partition from where the last read ended to the last stable offset, and notes which of the selected records
+// have been cancelled or replaced in the meantime.
 func (c *changer) catchUp(ctx context.Context) error {
 	bounds, err := c.admin.Bounds(ctx, c.p.topic)
 	if err != nil {
@@ -284,8 +284,8 @@ func (c *changer) catchUp(ctx context.Context) error {
 	return c.follow(ctx, bounds[c.p.number].Stable, nil)
 }
 
-// follow continues reading the partition up to the given end offset, and updates the state of the selected records. It
-// calls the optional function observe for each cancel, replacement and control record, but not for the scheduler's copies.
+// follow reads the partition on to the offset end, and updates the state of the selected records. If observe is not nil, it is
+// called for each record that cancels or replaces others, but not for the scheduler's copies of pending records.
 func (c *changer) follow(ctx context.Context, end int64, observe func(*delay.Record, sourcelog.Effect)) (err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.Timeout, fmt.Errorf("no record within %v: a transaction may be open", c.Timeout))
 	defer cancel()

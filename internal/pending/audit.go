@@ -15,7 +15,7 @@ import (
 type auditedWrite struct {
 	kafka.Written
 
-	omitted string // the operator details that were left out to fit max.message.bytes, as a message; usually empty
+	omitted string // a message that says which operator details were left out to fit max.message.bytes; usually empty
 }
 
 // writeAudited appends records in order, and adds to each a delay-change header with the operator's name and

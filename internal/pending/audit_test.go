@@ -22,7 +22,7 @@ func who(entries []audit.Entry) (all []string) {
 	return all
 }
 
-func TestChangesRecordOperatorAndReason(t *testing.T) {
+func TestCancelAndRescheduleStoreOperatorAndReason(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
 	f.produce(f.delayed("a", "a", time.Hour))
 	f.own()
@@ -43,7 +43,7 @@ func TestChangesRecordOperatorAndReason(t *testing.T) {
 	require.ErrorContains(t, err, "the reason has 501 bytes")
 }
 
-func TestReplacementRecordsOperatorName(t *testing.T) {
+func TestReplacementRecordHasOperatorName(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
 	f.produce(f.delayed("a", "a", time.Hour))
 	f.apply(f.plan(Change{Action: Reschedule, Filter: byName("a"), Due: tomorrow(), By: "ann"}))

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// cacheBytes is the size limit of a Cache. It is enough for the progress topic's records about 30 million pending
-	// records at scattered offsets.
+	// cacheBytes is the size limit of a Cache. It is enough for the progress records that describe 30 million pending records at
+	// scattered offsets.
 	cacheBytes = 8 << 20
 	// cacheOverhead is the memory of a cache entry, in bytes, without its value.
 	cacheOverhead = 128

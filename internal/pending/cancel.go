@@ -10,8 +10,8 @@ import (
 	"delay-scheduler/offset"
 )
 
-// cancel cancels records from the start of a batch, and returns how many it handled. It usually cancels by offset, with
-// a control record. If the scheduler has just copied a record to a new offset, the cancel is repeated for that offset.
+// cancel cancels records from the start of a batch, and returns how many it handled. It usually appends a control record that
+// lists their offsets. If the scheduler has just copied a record to a new offset, that offset is cancelled too.
 func (c *changer) cancel(ctx context.Context, batch []entry) (n int, err error) {
 	if err := c.connect(ctx); err != nil {
 		return 0, err
@@ -125,9 +125,8 @@ func (c *changer) cancelRecord(ctx context.Context, batch []entry, listed []int6
 	return out, byName, err
 }
 
-// awaitReceipt polls the group's commit until it shows what the control record (a cancel by offset) has cancelled. It
-// returns the decoded commit, or on timeout the last one read. A commit has space for the outcomes of only a few control
-// records, so the caller must wait here before it writes another.
+// awaitReceipt polls the group's commit until it shows the outcome of the cancel at the offset control. It returns that commit,
+// or on timeout the last one read. A commit holds the outcomes of only a few cancels, so wait here before writing another.
 func (c *changer) awaitReceipt(ctx context.Context, control int64, batch []entry) (set *offset.Set) {
 	if !c.answering {
 		return nil
@@ -153,8 +152,8 @@ type cancelResult struct {
 	set       *offset.Set // the completed set of the scheduler's commit; nil: no commit
 }
 
-// receipt looks up in the scheduler's commit what the control record did to one record. The argument lists the
-// offsets at which that record may be: it has several if the scheduler has copied it.
+// receipt looks up in the scheduler's commit whether the control record cancelled a record. candidates lists the offsets at
+// which the record may be; there are several if the scheduler has copied it.
 func (a *cancelResult) receipt(candidates []int64) (_ offset.Outcome, found bool) {
 	if a.set == nil {
 		return 0, false

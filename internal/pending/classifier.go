@@ -12,8 +12,8 @@ type classifier struct {
 	p      *Partition
 	parser *delay.Parser
 	commit *sourcelog.Rebuild
-	// sent is a second classifier, set only by detectUnsent. It knows only up to which due time each target's records were sent.
-	// A completed record that is due after that time was cancelled, not sent.
+	// sent classifies records only by the due time up to which their target's records were sent. A completed record that is due
+	// later was cancelled, not sent. The field is nil unless detectUnsent sets it.
 	sent *classifier
 
 	reached int64 // the commit describes only the offsets below this one
@@ -29,16 +29,15 @@ func newClassifierOf(p *Partition, set *offset.Set) *classifier {
 	return c
 }
 
-// detectUnsent makes the classifier flag the completed records that were certainly not sent. A commit's list of completed
-// offsets does not distinguish sent records from cancelled ones. But for older releases, the commit also stores the due time
-// up to which each target's records were sent. A record that is due later was not sent.
+// detectUnsent makes the classifier flag the completed records that were certainly cancelled rather than sent. A commit's list
+// of completed offsets has both kinds. But for older releases, the commit also stores the due time up to which each target's
+// records were sent, and a record that is due later was not sent.
 func (c *classifier) detectUnsent() {
 	set := c.commit.Set
 	if set == nil || !set.IsExact() {
 		return
 	}
-	// Drop the exact offsets and keep only those due times. If the due times are unusable, WithoutProgress shows it by returning
-	// a set with a different Hold.
+	// Keep only the commit's due times, without its exact offsets. WithoutProgress changes Hold if those due times are unusable.
 	if old := set.WithoutProgress(c.p.source.Fingerprint, 0); old.Hold == set.Hold {
 		c.sent = newClassifierOf(c.p, old)
 	}

@@ -9,9 +9,8 @@ import (
 	"delay-scheduler/offset"
 )
 
-// maxUnjudged limits the size of Partition.unjudged: the copies of pending records that no commit has accepted or
-// rejected yet. Copies beyond the limit count as accepted. There are usually few, because a scheduler writes one
-// batch of copies at a time.
+// maxUnjudged is the most record copies that are tracked while no commit says whether they replaced their originals. Further
+// copies are assumed to have done so. There are usually few, because a scheduler writes one batch of copies at a time.
 const maxUnjudged = 1 << 18
 
 // verdict says whether a copy of a pending record has replaced its original. The scheduler appends such a copy before
@@ -133,9 +132,8 @@ func (w *matchSet) accepts(t *offset.Tracker, at int64, eff effect) bool {
 	return ok
 }
 
-// fate returns whether a record is held (waits for an operator's decision), or was released or dropped by "scheduler offsets
-// accept". A copy that was mirrored from another cluster counts as held even before the scheduler has read it, if the
-// scheduler will hold it then.
+// fate returns whether a record waits for an operator's decision, or was released or dropped by "scheduler offsets accept". A
+// copy that was mirrored from another cluster already counts as waiting if the scheduler will hold it once it reads it.
 func (p *Partition) fate(at, due int64, refused bool, e effect) offset.Fate {
 	switch h := p.hold; {
 	case e.verdict != misplaced && e.Held:
@@ -151,10 +149,9 @@ func (p *Partition) fate(at, due int64, refused bool, e effect) offset.Fate {
 	return p.hold.FateOfCopy(at, due)
 }
 
-// trail finds the latest copy that the scheduler has made of each record that the caller requested by offset.
-// It recognises copies by their delay-id, which all copies of a record share. Each copy also names the offset
-// of the previous one, but those links are not enough. Kafka may have deleted some copies, and no commit says
-// which copies below the committed offset replaced their originals.
+// trail finds the latest copy of each record that the caller requested by offset. It recognises a record's copies by their
+// common delay-id. Following each copy's link to the previous one would not work: Kafka may have deleted some copies, and no
+// commit says which copies below the committed offset replaced their originals.
 type trail struct {
 	latest  map[int64]int64              // the latest copy's offset, by requested offset; absent if there is no copy
 	waiting map[sourcelog.Origin][]int64 // the requested offsets, by the offset and timestamp in the record's delay-id

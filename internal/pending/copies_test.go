@@ -97,7 +97,7 @@ func TestCopiedRecordIsFoundByOriginalPosition(t *testing.T) {
 	require.Equal(t, StateCancelled, f.show(0).State)
 }
 
-func TestPagingAndPlanSurviveRecordCopy(t *testing.T) {
+func TestCursorAndPreviewStayValidIfRecordIsCopied(t *testing.T) {
 	f := newCarryFixture(t, nil)
 	first := []*kgo.Record{f.delayed("a", "a", time.Hour), f.delayed("b", "b", time.Hour)}
 	first[0].Timestamp = time.Now()

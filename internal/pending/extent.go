@@ -84,8 +84,8 @@ func (x *Extent) narrow(scans []*scan) (kept []*scan) {
 		if sc.offsets == nil {
 			sc.ranks.last = x.last
 			sc.from, sc.wants = max(sc.from, r.from.Offset), func(e entry, _ string) bool {
-				// Leave out a record that was rescheduled after the preview: its copy is beyond the range, and the operator may not have
-				// seen it. With carry, the scheduler's own copies are beyond the range too, so use the record's first offset.
+				// Leave out a record that was rescheduled after the preview, because the operator has not seen its new copy. Keep one
+				// that the scheduler only copied forward (carry), if its first offset is in the previewed range.
 				return e.place() < r.below || sc.p.source.Carry && e.first < r.below
 			}
 		} else if sc.offsets = slices.DeleteFunc(sc.offsets, func(at int64) bool { return at >= r.below }); len(sc.offsets) == 0 {

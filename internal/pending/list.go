@@ -130,8 +130,8 @@ type total struct {
 	skipped atomic.Bool // a scan has left out a record that may match
 }
 
-// widen makes a scan keep every match so that it can be counted, not only the matches that may be on the page. Once half of
-// the scan's capacity is used, the scan keeps only the latter again.
+// widen makes a scan keep every match, so that all can be counted. Once half of the scan's capacity is used, the scan goes back
+// to keeping only the matches that may be on the requested page.
 func (t *total) widen(sc *scan) {
 	forPage, kept := sc.wants, 0
 	sc.wants = func(e entry, target string) bool {

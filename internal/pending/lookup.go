@@ -13,9 +13,8 @@ import (
 // wait lets that send finish. The wait doubles with each rejection.
 const firstRetry = 50 * time.Millisecond
 
-// lookUp reads the latest commit to find the current state of records whose reschedule must be retried. It reports a Result
-// for each that is no longer pending. It returns the pending ones at their current offsets, in the same order, with a
-// changer that uses the new commit.
+// lookUp reads the latest commit before a reschedule is retried, and reports a Result for each record that is no longer pending.
+// It returns a changer that uses the new commit, and the remaining records at their current offsets, in the same order.
 func (c *changer) lookUp(ctx context.Context, entries []entry) (view *changer, found []entry, err error) {
 	positions, rejections := make([]delay.Position, len(entries)), 0
 	for i, e := range entries {
@@ -66,9 +65,9 @@ func (c *changer) lookUp(ctx context.Context, entries []entry) (view *changer, f
 	return view, found, nil
 }
 
-// judgedPredecessor returns the offset at which to look for a record. Usually that is at. If the record at that
-// offset is a copy that the commit has neither accepted nor rejected, the scheduler may still reject it, so the
-// original's offset is returned.
+// judgedPredecessor returns the offset at which to look for the record at the given offset. Usually the two are the same. For a
+// copy that the scheduler has not yet accepted or rejected, it returns the offset of the original, which may still be the
+// pending record.
 func (p *Partition) judgedPredecessor(at int64) int64 {
 	for c, found := p.unjudged[at]; found; c, found = p.unjudged[at] {
 		at = c.of

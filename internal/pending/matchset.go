@@ -8,7 +8,7 @@ import (
 	"delay-scheduler/internal/cluster/sourcelog"
 )
 
-// targetCost is the memory of one target topic's name, counted in entries. It limits how many target names a matchSet keeps.
+// targetCost is how many entries take as much memory as one target topic's name. It limits the names that a matchSet keeps.
 const targetCost = 8
 
 type flags uint16
@@ -43,9 +43,9 @@ type entry struct {
 	flags  flags
 }
 
-// place returns the offset that orders records with the same due time. It is the record's first offset, so the order does
-// not change when the scheduler copies the record (carry). A rescheduled record uses its current offset instead, so that
-// records that were rescheduled together stay in the order in which their copies were written.
+// place returns the offset that orders records with the same due time. Normally it is the record's first offset, so the order
+// survives when the scheduler copies the record forward. For a rescheduled record it is the current offset, so records that were
+// rescheduled together keep the order in which they were rewritten.
 func (e entry) place() int64 {
 	if e.is(rescheduled) {
 		return e.offset
@@ -164,9 +164,8 @@ func (w *matchSet) endName(name sourcelog.Name, by ending) {
 	w.names.End(name, func(at int64) { w.end(at, by) })
 }
 
-// expectCopies lets apply recognise a second copy of the same original. Call it before applying newer records. The scheduler
-// rejects a copy if the original was being sent, and may then copy the original again. So for each copy that the commit has
-// neither accepted nor rejected, the original's offset is mapped to that copy's entry.
+// expectCopies lets apply recognise a second copy of a record whose first copy is already an entry. The scheduler rejects a copy
+// if the original is being sent, and may then copy the original again. Call expectCopies before applying newer records.
 func (w *matchSet) expectCopies() {
 	for at, c := range w.p.unjudged {
 		if !c.rejected && w.find(at) != nil {
@@ -186,8 +185,8 @@ func (w *matchSet) noteCopy(at int64, effect effect) {
 	}
 }
 
-// entryOf returns the offset under which the matchSet tracks the record at the given offset. That is the same
-// offset, except that a record and the scheduler's copy of it may be tracked together; see noteCopy.
+// entryOf returns the offset of the entry that tracks the record at the given offset. The two differ only if a record and its
+// copy share one entry, because it is not yet known which of them is pending.
 func (w *matchSet) entryOf(at int64) int64 {
 	if entry, isCopy := w.copied[at]; isCopy {
 		return entry

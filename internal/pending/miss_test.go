@@ -31,7 +31,7 @@ func (f *fixture) cancelWithKey(name string) *kgo.Record {
 	return f.record("key-"+name, "", delay.HeaderDelayCancel, name)
 }
 
-func TestEmptySearchExplainsRecordState(t *testing.T) {
+func TestEmptySearchResultSaysWhyNothingMatched(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, testkafka.Fake(t), nil)
 	f.produce(
@@ -73,7 +73,7 @@ func TestEmptySearchExplainsRecordState(t *testing.T) {
 	require.False(t, sum.Complete)
 }
 
-func TestEmptySearchExplanationLimitsReads(t *testing.T) {
+func TestExplainingEmptyResultReadsBoundedOffsets(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, testkafka.Fake(t), nil)
 	records := []*kgo.Record{f.delayed("old", "", 0)}

@@ -44,9 +44,8 @@ func whyNoOwners(g preflight.Group) string {
 
 const keepsRejecting = "the scheduler keeps rejecting the change, because the record is being sent or its index is full (degraded reason budget): try again later"
 
-// noteRejection counts that the scheduler rejected a record's rescheduled copy. Once a whole batch of records has run out of
-// retries, it stops all further copies. The scheduler's index is then probably full, and every remaining record would be
-// appended several times in vain.
+// noteRejection counts the scheduler's rejection of a record's rescheduled copy. Once a batch's worth of records has run out of
+// retries, no more copies are written. The scheduler's index is then probably full, so it would reject them too.
 func (c *changer) noteRejection(e entry) {
 	if c.rejections[e.first]++; c.rejections[e.first] > maxRepairs {
 		if c.owner.givenUp++; c.owner.givenUp >= offset.MaxCopiesPerRequest {

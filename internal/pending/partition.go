@@ -14,8 +14,8 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// foreignAfter is how many records without scheduling headers the scheduler reads before it decides that a
-// partition is not meant for it and ignores it. This applies only to topics that a wildcard pattern alone selects.
+// foreignAfter is how many records without scheduling headers make the scheduler ignore a partition as not meant for it. It
+// applies only to a topic that is a source solely because it matches a wildcard pattern.
 const foreignAfter = 1000
 
 // These are the ways in which a commit can describe the completed records above its offset.

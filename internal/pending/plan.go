@@ -214,8 +214,8 @@ func (p *Plan) count(w *matchSet) {
 	}
 }
 
-// limitTo reduces the plan to its first matches. It stores the sort key of the last one rather than a count. With a count,
-// Apply would change an unpreviewed record whenever a selected one had been sent in the meantime.
+// limitTo reduces the plan to its first matches. It stores the sort key of the last of them rather than their number. Otherwise,
+// if a selected record were sent before Apply, the next match would take its place without having been previewed.
 func (p *Plan) limitTo(first []match) {
 	last, partitions := first[len(first)-1].rank(), map[*Partition]bool{}
 	p.last, p.BeyondLimit = &last, p.Matched-int64(len(first))

@@ -16,18 +16,17 @@ const (
 	// writeAllowance is the time allowed for writing a cancel or a replacement. A record that is
 	// due sooner could be sent before the write lands.
 	writeAllowance = 5 * time.Second
-	// releaseAfter is the shortest delay that a rescheduled record gets. If a producer cancels the record during
-	// the reschedule, this delay leaves time to cancel the replacement as well.
+	// releaseAfter is the shortest delay of a record that is rescheduled by replacing it. If a producer cancels the original at
+	// the same moment, this delay leaves time to cancel the replacement too.
 	releaseAfter = 3 * time.Second
 	maxRepairs   = 5 // limits the retries after a race with a producer or the scheduler
 )
 
 // move tracks the replacement of one named record.
 //
-// The replacement is a single append, so a crash loses nothing. But Kafka has no conditional append: a
-// producer may cancel or replace the record just before our replacement lands, and ours would undo that. So we
-// read the log up to our record afterwards. We restore a producer's cancel by cancelling our record, and a
-// producer's replacement by appending it again.
+// The replacement is a single append, so a crash loses nothing. But a producer may cancel or replace the record just before our
+// append, which then undoes the producer's change. So we read the log up to our record afterwards, and repeat any such change:
+// we cancel our record, or append the producer's record again.
 type move struct {
 	result Result
 	out    delay.Outgoing
@@ -182,8 +181,8 @@ func (c *changer) verify(ctx context.Context, moves []*move) error {
 	})
 }
 
-// holder returns the offset of the record that had the rescheduled record's delay-name when the log reached
-// the given offset. That is the record that a cancel by name at that offset would cancel.
+// holder returns the offset of the record that a cancel by delay-name would hit, if the cancel were at the given offset. That is
+// the old record, another writer's replacement of it, or our rescheduled record.
 func (m *move) holder(at int64) int64 {
 	switch {
 	case at > m.ours:

@@ -37,9 +37,9 @@ func (c *changer) reschedule(ctx context.Context, todo []entry) error {
 // rescheduleSome fetches as many records from the start of next as fit in memory (n), and reschedules them in batches. It
 // fetches them all at once because they are not in offset order: a fetch for each batch would read the log many times.
 //
-// It stops early if a record was copied to a new offset or the scheduler rejects a copy. The records without a result are
-// returned in again, for the caller to pass to lookUp. fresh says that next comes straight from lookUp: the first batch is
-// then written even if one of its records was copied.
+// It stops early if a record was copied to a new offset or the scheduler rejects a copy. The records without a result are then
+// returned in again, to be passed to lookUp. fresh is true if next comes straight from lookUp; the first batch is then written
+// even if one of its records was copied.
 func (c *changer) rescheduleSome(ctx context.Context, next []entry, fresh bool) (n int, again []entry, err error) {
 	records, n, err := c.p.load(ctx, c.reader, next)
 	if err != nil {
@@ -66,9 +66,9 @@ func (c *changer) rescheduleSome(ctx context.Context, next []entry, fresh bool) 
 	return n, nil, nil
 }
 
-// beginBatch connects the producer and reads the log to its end. Before the first copy is written, it also sends a verdict
-// request, which makes the scheduler store in its commits which copies it rejects. Without that information, the partition's
-// next owner could accept the copy of a record that was already sent.
+// beginBatch connects the producer and reads the log to its end. Before the first copy is written, it also asks the scheduler to
+// list rejected copies in its commits. Without that list, the partition's next owner could accept the copy of a record that was
+// already sent.
 func (c *changer) beginBatch(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)

@@ -128,7 +128,7 @@ func TestRescheduleHandlesUnnamedAndOverdueRecords(t *testing.T) {
 	require.Contains(t, f.show(3).Detail, "ask the scheduler for a commit")
 }
 
-func TestRescheduleRacesWithSendCancelOrCopy(t *testing.T) {
+func TestRescheduleHandlesConcurrentSendCancelOrCopy(t *testing.T) {
 	for name, tc := range map[string]struct {
 		rival func(*fakeOwner, *kgo.Record)
 		want  Outcome
@@ -170,7 +170,7 @@ func TestReleaseKeepsOrderIfRecordIsCopied(t *testing.T) {
 	require.Equal(t, []string{"first", "second"}, f.listed(Filter{DueBefore: time.Now().Add(time.Minute)}))
 }
 
-func TestUnansweredRescheduleIsUnconfirmed(t *testing.T) {
+func TestRescheduleIsUnconfirmedWithoutSchedulerReply(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
 	f.produce(f.delayed("a", "a", 0))
 	o, due := f.own(), tomorrow()
@@ -194,7 +194,7 @@ func TestUnansweredRescheduleIsUnconfirmed(t *testing.T) {
 	require.Equal(t, map[int64]Outcome{2: NotConfirmed}, f.outcomes(Change{Action: Cancel, Filter: byName("a")}))
 }
 
-func TestRescheduleFallsBackToReplacingByName(t *testing.T) {
+func TestRescheduleReplacesRecordIfCopyIsImpossible(t *testing.T) {
 	for name, tc := range map[string]struct {
 		obstacle func(*fakeOwner)
 		age      time.Duration

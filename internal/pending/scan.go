@@ -29,8 +29,8 @@ type scan struct {
 	wants func(e entry, target string) bool
 	// ranks limits the matches to a range of the listing's sort order.
 	ranks rankRange
-	// byRank applies when the matches do not fit in memory. Each read of the log then finds the next matches in the listing's
-	// sort order, rather than in offset order, and so must cover the whole log.
+	// byRank makes a scan whose matches do not fit in memory return them in the listing's sort order, rather than in offset order.
+	// Each of its reads must then cover the whole log.
 	byRank bool
 	// partial says that if the context ends, the scan still reports the matches found so far.
 	partial bool

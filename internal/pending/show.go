@@ -29,7 +29,7 @@ type Detail struct {
 	// EndedBy is the first later record that cancels or replaces this one.
 	EndedBy delay.Position `json:"ended_by,omitzero"`
 	Detail  string         `json:"detail,omitempty"` // explains the state
-	// Changes has the operators' latest reschedules and releases of the record and its cancel, oldest first.
+	// Changes lists, oldest first, who last rescheduled or released the record, and who cancelled it.
 	Changes []audit.Entry `json:"changes,omitempty"`
 	Content *Content      `json:"content,omitempty"`
 	Basis   Basis         `json:"basis"`

@@ -12,8 +12,8 @@ import (
 	"delay-scheduler/internal/pending"
 )
 
-// ServerPatterns limits the source patterns, and separately the target patterns, in a filter sent to the HTTP API
-// or the console. Each pattern is tried on every record, which takes CPU from the scheduler in the same process.
+// ServerPatterns is the most source patterns, and the most target patterns, in a filter sent to the HTTP API or the console.
+// Each pattern is tried on every record, which takes CPU from the scheduler in the same process.
 const ServerPatterns = 100
 
 // Form is a pending.Filter as the user wrote it. A nil field was not given. An empty value is never
