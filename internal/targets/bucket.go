@@ -3,8 +3,8 @@ package targets
 import "time"
 
 const (
-	// burstTime sets a token bucket's capacity: the tokens that accrue in this time. A waiting partition asks for tokens at
-	// least twice in that time, so no tokens are lost if one request is late.
+	// burstTime sets a token bucket's capacity: it holds the tokens that accrue in this time. A waiting partition asks for tokens
+	// at least twice per burstTime, so the bucket does not overflow if one request is late.
 	burstTime = 100 * time.Millisecond
 	// catchUp is how many times faster than its share of the rate limit a member may send. That lets it use its whole share even
 	// if the share was granted late in the limit's time window.
@@ -13,8 +13,8 @@ const (
 	// 5% of the limit would go unused.
 	minRetry = 5 * time.Millisecond
 	maxRetry = burstTime / 2
-	// refusedFor applies after a partition could not send the records that the rate limit allowed, for example to a failing
-	// target. For this long, its backlog counts as one record, so that it reserves no share that it cannot use.
+	// refusedFor is how long a partition's backlog counts as only one record after the partition failed to send what the rate
+	// limit allowed. Otherwise a partition whose target is failing would reserve a share of the limit that it cannot use.
 	refusedFor = 2 * time.Second
 )
 
@@ -26,7 +26,7 @@ type bucket struct {
 	sends sends // records that were acknowledged or failed within the last window length
 	taken int   // records that were allowed, and are not yet acknowledged or failed
 	queue queue
-	// direct stands for all callers of Limiter.Take, which share one place in queue.
+	// direct is the single sender in queue that represents all callers of Limiter.Take.
 	direct pace
 
 	tokens  float64
@@ -37,7 +37,7 @@ type bucket struct {
 	grant
 	inherited time.Duration // until when records sent by a stopped process may still count against the limit
 	ticket    int64         // this process's place in line for a share of the limit; see state.Claim.Ticket
-	announced bool          // the reporter was told, or has reported, that this member needs a share of the limit
+	announced bool          // this member's need for a share of the limit has been reported, or the reporter was woken to report it
 }
 
 func newBucket(lim *limit, now time.Duration) *bucket {
@@ -51,8 +51,9 @@ func (b *bucket) used(now time.Duration) int {
 	return b.sends.total + b.taken
 }
 
-// take returns how many of n records the sender p may send now, and when p should ask again. waiting is p's whole backlog.
-// allowance is this process's share of the limit, in records per window, and maxInFlight limits its unacknowledged records.
+// take returns how many of n records the sender p may send now, and when p should ask again. The argument waiting is p's whole
+// backlog. allowance is this process's share of the rate limit, in records per time window. maxInFlight is the most
+// unacknowledged records that the process may have.
 func (b *bucket) take(p *pace, n, waiting, allowance, maxInFlight int, now time.Duration) (may int, again time.Duration) {
 	rate := min(catchUp*b.limit.rate(max(allowance, 1)), b.limit.rate(b.limit.n))
 	burst := rate * burstTime.Seconds()
@@ -91,8 +92,8 @@ func (b *bucket) giveBack(p *pace, n int, now time.Duration) {
 	}
 }
 
-// settle marks the records that Limiter.Take allowed as no longer in flight. They count against the limit for one more
-// window length. Call it only after they were all acknowledged or failed.
+// settle marks the records that Limiter.Take allowed as no longer in flight. Call it once they were all acknowledged or have
+// failed. They still count against the rate limit until its sliding time window has passed.
 func (b *bucket) settle(now time.Duration) {
 	if p := &b.direct; p.taken > 0 {
 		b.sends.add(p.taken, b.limit.end(now))

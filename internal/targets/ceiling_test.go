@@ -104,7 +104,7 @@ func TestLowRateLimitNeedsWritableStateTopic(t *testing.T) {
 	require.Empty(t, p.reporter.Troubles())
 }
 
-func TestStalledMemberSendsSoonAfterResuming(t *testing.T) {
+func TestMemberSendsSoonAfterProcessStall(t *testing.T) {
 	s := newSimulation(t, 1, "1/h", true)
 	s.group(0, 0)
 	p := s.processes[0]
@@ -185,7 +185,7 @@ func TestUnsentRecordsDoNotUseRateLimit(t *testing.T) {
 	require.InEpsilon(t, 5000, s.measure(5*time.Second), 0.02)
 }
 
-func TestWaitingLanesTakeTurns(t *testing.T) {
+func TestPartitionsShareRateLimitFairly(t *testing.T) {
 	seed := testseed.Get(t)
 	for i, rate := range []string{"1/s", "30/m", "7/s", "100/s", "5000/s", "200000/s"} {
 		s := newSimulation(t, seed+uint64(i), rate, i%2 == 0)
@@ -205,7 +205,7 @@ func TestWaitingLanesTakeTurns(t *testing.T) {
 }
 
 // After any faults the limit has held in every window, and then the backlog drains and every lane gets its turn.
-func TestCeilingModel(t *testing.T) {
+func TestRateLimitHoldsUnderRandomFaults(t *testing.T) {
 	seed := testseed.Get(t)
 	for i := range uint64(24) {
 		rate := []string{"1/s", "2/s", "5/s", "30/m", "100/m", "2.5/s", "40/s", "1000/s"}[i%8]

@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	// grantTime is how long a member may use its granted share of a rate limit, counted from when it began to write the report
-	// that requested the share. It must not exceed the shortest rate-limit window, which is one second.
+	// grantTime is how long a member's share of a rate limit is valid, counted from when the member began to write its request to
+	// the state topic. It must not exceed the shortest time window of a rate limit, which is one second.
 	grantTime = time.Second
 	// silentAfter is how long after a member's last report the other members treat it as no longer reporting (silent). It is
 	// long enough to tolerate a few slow reports.
 	silentAfter = 4 * time.Second
-	// lendTime is how long after a member's last report other members may still be using its default share (the limit divided by
-	// the number of members). They need silentAfter to notice that it has stopped reporting, and grantTime for their grants to
-	// expire. The second grantTime is a margin.
+	// lendTime is how long after a member's last report the other members may still use its default share of a rate limit (the
+	// limit divided by the number of members). They take silentAfter to notice that its reports have stopped. Their shares then
+	// expire within grantTime, and one more grantTime is a margin.
 	lendTime = silentAfter + 2*grantTime
 	// readBackTimeout is the longest that a member waits to read its own report back from the state topic. Until it has read the
 	// report or this time has passed, it requests no new shares of the rate limits.
@@ -40,9 +40,9 @@ func (g *grant) at(now time.Duration) int {
 	return g.granted
 }
 
-// allowance returns this process's current share of the target's rate limit, in records per window. The shares of all
-// processes never add up to more than the limit. That holds even if a process that has already sent more than its share is
-// counted with what it sent.
+// allowance returns this process's current share of the target's rate limit, in records per time window. The shares of all
+// processes never add up to more than the limit. In that sum, a process that has sent more than its share counts with what it
+// sent.
 func (l *Limiter) allowance(b *bucket, now time.Duration) int {
 	lim := b.limit
 	reporting, lent := now < l.readBack+grantTime, now < l.lentUntil+lim.length
@@ -50,7 +50,7 @@ func (l *Limiter) allowance(b *bucket, now time.Duration) int {
 	case !reporting && lim.needsReports() && (lent || l.unreported):
 		return 0
 	case l.usesSlots(lim, now):
-		if l.inSlot(lim) && (reporting || !lent) { // Skip the slot if others may have seen a recent report of ours: they may have stopped using slots.
+		if l.inSlot(lim) && (reporting || !lent) { // Skip our time slot if the others may have read a recent report from us: they may then have stopped taking turns.
 			return 1
 		}
 		return 0
@@ -63,21 +63,21 @@ func (l *Limiter) allowance(b *bucket, now time.Duration) int {
 	}
 }
 
-// needsReports reports whether a process may send under this limit only while it can write reports to the state topic. That
-// applies to windows longer than startWait: a restarted process does not wait that long, so it must learn from the reports
-// what was sent before the restart.
+// needsReports reports whether a process must stop sending under this rate limit when it cannot write to the state topic. That
+// is so if the limit's time window is longer than a restarted process waits (startWait). Only the state topic can then tell the
+// restarted process which earlier sends still count against the limit.
 func (w window) needsReports() bool { return w.length > startWait }
 
-// maxInFlight returns how many unacknowledged records this process may have for a target: its default share, which is the
-// limit divided by the number of members. A slow broker can delay the member's records and its reports together. The other
-// members then see no reports from it, and leave only its default share unused.
+// maxInFlight returns the most unacknowledged records that this process may have for a target: the rate limit divided by the
+// number of members. A slow broker can delay both this member's records and its reports. Without reports, the other members
+// leave only that much of the limit for the delayed records.
 func (l *Limiter) maxInFlight(lim *limit) int {
 	return cmp.Or(lim.part(l.seats.own, len(l.seats.names)), lim.n)
 }
 
-// claims returns this member's requests for shares of the rate limits (claims), for its next report to the state topic. It
-// lowers each current share to at most the requested one. It returns nil if the member cannot make requests now. busy says
-// that the next report is needed within reportInterval.
+// claims returns the shares of the rate limits that this member requests in its next report to the state topic, or nil if it
+// cannot make requests now. A current share that is larger than the request is lowered at once. busy is true if another report
+// is needed within reportInterval.
 func (l *Limiter) claims(now time.Duration) (r *state.Limits, busy bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -114,8 +114,9 @@ func (l *Limiter) claims(now time.Duration) (r *state.Limits, busy bool) {
 	return r, busy
 }
 
-// written records that the write of a report with claims (requests for rate-limit shares) has finished. Even a failed write
-// may have been stored, so other members may use this member's default shares for lendTime in either case.
+// written notes that this member has finished writing its request for shares of the rate limits. Once the request is stored,
+// other members may use this member's default shares for lendTime. That also holds after a failed write, which may have been
+// stored.
 func (l *Limiter) written(failed bool, now time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -124,15 +125,15 @@ func (l *Limiter) written(failed bool, now time.Duration) {
 	}
 }
 
-// noteSharing handles a limit that allows fewer records per window than the group has members. Members share such a limit by
-// requests in the state topic or, if one member stops reporting, by taking turns in time slots. noteSharing sets the waits
-// that keep the two methods from being used at the same time.
+// noteSharing handles a rate limit that allows fewer records per time window than the group has members. Members normally share
+// it by requests in the state topic, but take turns by the clock if one member stops reporting. noteSharing sets the waits that
+// keep the two methods from overlapping.
 func (l *Limiter) noteSharing(lim *limit, now time.Duration) {
 	was := lim.blocked
 	lim.blocked = lim.n < len(l.seats.names) && len(l.silent) > 0
 	switch {
 	case lim.blocked && l.sequence > 0:
-		lim.sharedAt = max(lim.sharedAt, l.silentSince()) // Count from the silent member's last report. If we were stalled, we may consider it silent before the other members do.
+		lim.sharedAt = max(lim.sharedAt, l.silentSince()) // Start the wait at the non-reporting member's last report, not now: after a stall, we may notice the gap before the others do.
 		return
 	case l.usesSlots(lim, now):
 		lim.raiseAt = now + lim.length + settleMargin
@@ -150,7 +151,7 @@ func (l *Limiter) capacity(target string, lim *limit) int {
 		return lim.n
 	}
 	if _, demanded := l.demanded[target]; demanded || lim.n < members {
-		return lim.part(l.seats.own, members) // Use only our default share: a 0.2.0 member that sends here may take more than its own.
+		return lim.part(l.seats.own, members) // Use only our default share: a member of release 0.2.0 that sends to this target may exceed its own share.
 	}
 	n := lim.n
 	for _, i := range l.silent {
@@ -165,8 +166,8 @@ func (l *Limiter) claim(target string, b *bucket, now time.Duration) (c state.Cl
 	lim := b.limit
 	used, waiting := b.used(now), b.queue.waiting(lim.n, now)
 	if c.Need = waiting; lim.n > 1 {
-		// Do not count the waiting records that can take the place of sends that are about to leave the window. They will be sent
-		// before a larger share could be granted.
+		// Some earlier sends are about to stop counting against the limit, which makes room for as many waiting records. Request
+		// nothing for those records: they will be sent before a larger share could be granted.
 		c.Need = min(used+max(waiting-b.sends.leaving(now+grantTime/2), 0), lim.n)
 	}
 	if waiting == 0 {
@@ -183,14 +184,14 @@ func (l *Limiter) claim(target string, b *bucket, now time.Duration) (c state.Cl
 	}
 	share, spare := fairShare(l.capacity(target, lim), needs, l.process)
 	if c.Count = share; now-b.asked <= idleAfter && lim.n > 1 {
-		// Take only a fraction of the unneeded capacity. The rest stays free, so that an idle member gets a share at once
-		// when it asks.
+		// Take only a fraction of the capacity that no member needs. The rest stays free, so that a member that begins to send gets
+		// a share at once.
 		c.Count += spare / max(len(needs), len(l.seats.names))
 	}
 	soon = c.Count > 0 || c.Need > 0
 	if lim.n == 1 {
-		// With one record per window, request the share only shortly before sending. If this process crashed while it had the share,
-		// the other members would have to assume that it had sent, and wait a whole window.
+		// The limit allows one record per time window, so request it only shortly before sending. If this process crashed while it
+		// held the share, the other members would have to assume that it had sent, and wait a whole window.
 		if _, _, until := l.held(target, lim, now); max(until, b.sends.downTo(0), b.inherited, lim.raiseAt) > now+2*pollInterval {
 			c.Count, soon = 0, false
 		}
@@ -198,9 +199,9 @@ func (l *Limiter) claim(target string, b *bucket, now time.Duration) (c state.Cl
 	return c, soon
 }
 
-// addUsed makes the claim c cover the records that already count against the limit. c.Count is raised to the
-// number in flight, because it is unknown when those will stop counting. Sent records beyond c.Count go into
-// c.Over, with the time for which they still count.
+// addUsed adds to c, a request for a share of the rate limit, the records that already count against the limit. It raises
+// c.Count to at least the number in flight, because nobody knows when those will stop counting. Sent records beyond c.Count go
+// into c.Over.
 func (b *bucket) addUsed(c state.Claim, now time.Duration) state.Claim {
 	c.Count = max(c.Count, b.taken)
 	if until := max(b.sends.downTo(c.Count-b.taken), b.inherited); until > now {
@@ -209,8 +210,8 @@ func (b *bucket) addUsed(c state.Claim, now time.Duration) state.Claim {
 	return c
 }
 
-// held returns how much of a target's limit other processes occupy. claimed is the sum of their requested shares. over
-// counts the records that they have sent beyond those shares, which count against the limit up to the time until.
+// held returns how much of a target's rate limit other processes occupy: the sum of their requested shares (claimed), and the
+// records that they have sent beyond those shares (over). The last result is when the latter stop counting against the limit.
 func (l *Limiter) held(target string, lim *limit, now time.Duration) (claimed, over int64, until time.Duration) {
 	until = never
 	for _, p := range l.peers {
@@ -225,9 +226,9 @@ func (l *Limiter) held(target string, lim *limit, now time.Duration) (claimed, o
 	return claimed, over, until
 }
 
-// grant raises this member's shares of the rate limits when it reads its own latest report back from the state
-// topic. It takes only what the earlier reports in the topic leave free. Members whose reports come later do the
-// same, so the shares never exceed the limit.
+// grant is called when this member reads its own report back from the state topic. It raises the member's shares of the rate
+// limits toward what the report requested, as far as earlier reports leave room. All members do this, so the shares add up to at
+// most the limit.
 func (l *Limiter) grant(sequence int64, now time.Duration) {
 	if sequence != l.sequence || l.unread == never {
 		return

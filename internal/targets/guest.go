@@ -94,8 +94,8 @@ func (g *Guest) Shared() bool {
 	return reading && !l.fallback
 }
 
-// Silent names the members from which no recent rate-limit report was read, such as those of release 0.2.0. Their default
-// shares stay reserved, which can leave nothing for the Guest. Just after the Guest starts, all members are listed.
+// Silent returns the members that have not recently written a rate-limit report, such as those of release 0.2.0. Each keeps an
+// equal part of every limit, which can leave nothing for the Guest. Just after the Guest starts, Silent returns all members.
 func (g *Guest) Silent() (names []string) {
 	l := g.member.Limiter
 	l.mu.Lock()

@@ -13,9 +13,8 @@ import (
 // catchUpPoll is how often a new member checks whether it has read the state topic far enough.
 const catchUpPoll = 5 * time.Millisecond
 
-// Joining must be called before each partition assignment, with the process's member id. If the id is new, nothing is sent
-// until the state topic has been read to its current end. The reason is that a pause stored before the join was reported as
-// in effect without this member's confirmation.
+// Joining must be called before each partition assignment, with the process's member id. If the id is new, nothing is sent until
+// the state topic has been read to its end. Otherwise the new member could miss a pause that the operator was told is in effect.
 func (m *Member) Joining(id string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

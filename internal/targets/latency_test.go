@@ -34,7 +34,7 @@ func TestRateLimitHoldsWhileWritesAreBlocked(t *testing.T) {
 }
 
 // Whatever the target's latency, the limit holds in its log while shares pass between members and replays.
-func TestSlowBrokerModel(t *testing.T) {
+func TestRateLimitHoldsWithSlowBroker(t *testing.T) {
 	for seed := range testseed.Range(t, 12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			s := newSimulation(t, seed, []string{"1/s", "30/m", "5/s", "20/s", "100/s", "1000/s"}[seed%6], true)

@@ -19,8 +19,8 @@ const (
 	// idleAfter is how long a target's bucket may go unused before it is deleted. It stays while its records count
 	// against the limit.
 	idleAfter = 5 * time.Second
-	// maxBuckets is the most targets that get their own bucket. It bounds memory, since
-	// producers choose the target names. Further targets share one bucket for each rate limit.
+	// maxBuckets is the most targets that get their own token bucket. Further targets share one bucket for each rate limit. This
+	// bounds memory, because producers can name any number of targets.
 	maxBuckets = state.MaxDemands
 	// never is a time before all others. It is far enough from the minimum that arithmetic on it does not overflow.
 	never = time.Duration(math.MinInt64 / 4)
@@ -50,11 +50,11 @@ type Limiter struct {
 	offset   int64                    // the state topic offset of the last report read
 
 	sequence   int64         // the sequence number of this process's last report with share requests
-	unread     time.Duration // when the write of that report began; never once the report is read back
-	readBack   time.Duration // when the write began of the last own report that was read back
+	unread     time.Duration // when this process began to write its last report; the constant never once the report is read back
+	readBack   time.Duration // when this process began to write the last report that it has read back
 	lentUntil  time.Duration // until when other members may use this member's default shares of the limits
 	fallback   bool          // this member cannot write its reports
-	unreported bool          // fallback is set although the state topic exists, so a restart would not learn what was sent
+	unreported bool          // this member cannot write to the existing state topic, so after a restart it would not know what it had sent
 }
 
 func newLimiter(targets *config.Targets, group Group) *Limiter {
@@ -93,8 +93,8 @@ func (l *Limiter) stopped(target string) (scheduler.Limit, bool) {
 	return scheduler.Limit{Paused: paused}, paused
 }
 
-// Take implements scheduler.Limiter. It takes no lock for a target without a limit. All callers of Take share one place in
-// the target's queue of senders. The allowed records count as in flight until settle is called.
+// Take implements scheduler.Limiter. The allowed records count as in flight until settle is called. When the rate limit is
+// divided among senders, all callers of Take count as one sender. Take needs no lock for a target without a limit.
 func (l *Limiter) Take(target string, n int, now time.Duration) (int, scheduler.Limit) {
 	if limit, stopped := l.stopped(target); stopped {
 		return 0, limit
@@ -110,7 +110,7 @@ func (l *Limiter) Take(target string, n int, now time.Duration) (int, scheduler.
 	return may, limit
 }
 
-// settle records that all records that Take has allowed are acknowledged or have failed.
+// settle tells the Limiter that none of the records that Take has allowed is still in flight.
 func (l *Limiter) settle(now time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -221,8 +221,8 @@ func (l *Limiter) awaitingReports() (targets []string) {
 	return targets
 }
 
-// shares returns one rate for each configured rate limit: what this process may send to all active targets under that
-// limit. fallback says that a limit is in use and this member cannot write its reports.
+// shares returns, for each entry of targets.limits, the total rate at which this process may send to the entry's active targets.
+// fallback is true if a limit is in use and this member cannot write to the state topic.
 func (l *Limiter) shares(now time.Duration) (rates []float64, fallback bool) {
 	rates = make([]float64, len(l.limits))
 	l.mu.Lock()

@@ -77,7 +77,7 @@ func TestLimiterAllowsNoSendsUntilPausesAreLoaded(t *testing.T) {
 	require.Equal(t, []any{5, scheduler.Limit{}}, take("b"))
 }
 
-func TestGiveBackRefundsTokens(t *testing.T) {
+func TestUnusedRateLimitTokensAreRefunded(t *testing.T) {
 	l := limiter(100)
 	first, _ := l.Take("slow", 100, 0)
 	require.Equal(t, 11, first)

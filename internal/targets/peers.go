@@ -79,8 +79,8 @@ func (l *Limiter) notePeer(p *peer, now time.Duration) {
 	case p.Sequence <= old.Sequence:
 		return
 	default:
-		// Report at once if the other process has begun to need a target that we have a share of, or has lowered its share of a
-		// target for which we got much less than we requested.
+		// Report at once if the shares of a rate limit should be divided anew. Either the other process now needs part of a limit
+		// that we are using, or it has given up part of a limit of which we got much less than we requested.
 		for target, b := range l.buckets {
 			c, before := p.Claims[target], old.Claims[target]
 			if c.Need > 0 && before.Need == 0 && b.claimed > 0 || c.Count < before.Count && b.at(now) < b.claimed-b.claimed/4 {
@@ -91,8 +91,8 @@ func (l *Limiter) notePeer(p *peer, now time.Duration) {
 	l.peers[p.Process] = p
 }
 
-// awaitPredecessor keeps this member's shares from growing for one window length. It is called when a new process reports
-// for a member that was not reporting. The member's previous process may have sent records that no report mentions.
+// awaitPredecessor keeps this member's shares of the rate limits from growing for one time window. It is called when another
+// member begins to report from a new process. That member's previous process may have sent records that no report mentions.
 func (l *Limiter) awaitPredecessor(now time.Duration) {
 	for i := range l.limits {
 		if lim := &l.limits[i]; lim.n > 1 && lim.n >= len(l.seats.names) {
@@ -111,7 +111,7 @@ func (l *Limiter) hears(name string, now time.Duration) bool {
 	return false
 }
 
-// silentSince returns since when the longest-silent member in l.silent has written no report.
+// silentSince returns the time of the last report from the member in l.silent that stopped reporting first.
 func (l *Limiter) silentSince() time.Duration {
 	since := -never
 	for _, i := range l.silent {
@@ -142,7 +142,7 @@ func (l *Limiter) survey(now time.Duration) {
 	maps.DeleteFunc(l.peers, func(_ string, p *peer) bool {
 		switch {
 		case now-p.heard < silentAfter && slices.Contains(l.seats.names, p.Seat):
-			p.sending = max(p.sending, now) // A member may keep using an expired share, up to its default share.
+			p.sending = max(p.sending, now) // Treat the share as still in use: after it expires, a member may keep using it, up to its default share.
 		case now-p.read > silentAfter && l.inherit(p, now):
 			return false
 		}
@@ -150,9 +150,9 @@ func (l *Limiter) survey(now time.Duration) {
 	})
 }
 
-// inherit handles a process that has stopped reporting, for limits with a window of at least longWindow. If its records may
-// still count against such a limit, inherit notes that in this member's bucket and returns true. This member's reports then
-// include those records, which stay known after compaction removes the other process's last report.
+// inherit takes over the sends of a process that has stopped reporting, if they may still count against a very slow rate limit
+// (see longWindow). It returns whether there were any. This member then includes them in its own reports, so they stay known
+// after compaction removes the other process's last report.
 func (l *Limiter) inherit(p *peer, now time.Duration) (found bool) {
 	for target, c := range p.Claims {
 		lim := l.limitOf(target)

@@ -36,13 +36,13 @@ func (q *queue) allow(p *pace, round float64, now time.Duration) int {
 		return math.MaxInt
 	}
 	end := q.least + int64(math.Ceil(round/float64(len(q.lanes))))
-	if joins && p.waiting == 0 { // A new sender goes last. One that timed out of the queue with records waiting does not.
+	if joins && p.waiting == 0 { // A new sender waits for the next round, unless it had only timed out of the queue with records waiting.
 		p.served = max(p.served, end)
 	}
 	return int(max(end-p.served, 0))
 }
 
-// serve records that the sender p was allowed n records and has waiting more. A sender with none waiting leaves the queue.
+// serve notes that the sender p was allowed n records, and how many it still has waiting. With none waiting, p leaves the queue.
 func (q *queue) serve(p *pace, n, waiting int) {
 	q.changed = q.changed || p.served <= q.least && (n > 0 || waiting == 0)
 	p.served, p.waiting = p.served+int64(n), waiting

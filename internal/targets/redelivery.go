@@ -20,9 +20,9 @@ type edit struct {
 	changed    bool
 }
 
-// redeliveryTopics returns a target's redelivery topics (TARGET-GROUP-redelivery) that exist or are paused. others lists the
-// business topics whose names extend the target's, such as orders-eu for orders. Their redelivery topics match the same
-// pattern, but are left out.
+// redeliveryTopics returns a target's redelivery topics (TARGET-GROUP-redelivery) that exist or are paused. The second result
+// lists the business topics whose names begin with the target's, such as orders-eu for orders. Their redelivery topics are left
+// out, although they match the same pattern.
 func (c catalog) redeliveryTopics(target string, exists map[string]bool, pauses state.Pauses) (topics, others []string) {
 	for name := range exists {
 		if strings.HasPrefix(name, target+"-") && !strings.HasSuffix(name, "-redelivery") && !c.sources.IsSource(name) && !c.isDeadLetter(name) {

@@ -37,7 +37,7 @@ func (e *editor) do(r Request, pause *state.Pause) (Change, error) {
 	return e.outcome(r, &edit, e.exists, e.pauses), nil
 }
 
-func TestRedeliveryOptionPausesAndResumesTopics(t *testing.T) {
+func TestPauseAndResumeCanIncludeRedeliveryTopics(t *testing.T) {
 	const billing, later, foreign = "orders-billing-redelivery", "orders-later-redelivery", "orders-eu-billing-redelivery"
 	e := newEditor(t, config.Default(), "orders", "orders-retry", "orders-eu", billing, foreign)
 	step := func(redelivery bool, pause *state.Pause, stored ...string) Change {
@@ -68,7 +68,7 @@ func TestRedeliveryOptionPausesAndResumesTopics(t *testing.T) {
 	require.True(t, step(true, nil).Changed)
 }
 
-func TestPauseWithoutEffectIsRefused(t *testing.T) {
+func TestPauseOfNonTargetTopicIsRefused(t *testing.T) {
 	c := config.Default()
 	c.Targets.Deny = []string{"orders"}
 	c.Sources[0].DeadLetterTopic = "failed"

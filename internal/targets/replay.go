@@ -21,7 +21,7 @@ const recheckAfter = 100 * time.Millisecond
 // share theirs.
 const starvedAfter = 5 * time.Second
 
-// Rules says how pauses and rate limits apply to a replay's targets, at one moment.
+// Rules is a snapshot of the pauses and rate limits that apply to the targets of a dead-letter replay.
 type Rules struct {
 	catalog
 	pauses state.Pauses
@@ -49,8 +49,8 @@ func (s *Service) Rules(ctx context.Context) (Rules, error) {
 
 func isDenied(err error) bool { return errors.Is(err, state.ErrHidden) || kafka.IsForbidden(err) }
 
-// governs reports whether pauses and rate limits apply to a replay into a topic. They do not for a topic that is only a
-// source, because they are applied later, when the scheduler forwards the replayed records.
+// governs reports whether pauses and rate limits apply to a replay into a topic. They do not if the topic is a source and never
+// a target: they then apply later, when the scheduler forwards the replayed records.
 func (c catalog) governs(topic string) bool { return !c.sources.IsSource(topic) || c.Permitted(topic) }
 
 // Paused describes a target's pause, or returns "".

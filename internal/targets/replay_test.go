@@ -33,7 +33,7 @@ func mayTake(t *testing.T, throttle *Throttle, target string) int {
 	return n
 }
 
-func TestReplayNoticesFirstPause(t *testing.T) {
+func TestRunningReplayStopsWhenTargetIsPaused(t *testing.T) {
 	t.Parallel()
 	s, _ := limitedService(t)
 	throttle := s.Throttle()

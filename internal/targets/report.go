@@ -17,8 +17,8 @@ const (
 	reportInterval = 200 * time.Millisecond
 	// reportGap is the shortest time between two reports.
 	reportGap = 20 * time.Millisecond
-	// writeTimeout limits the write of a report. Other members may use this member's default shares of the rate limits once the
-	// report is stored, so the member cannot fall back to those shares while the write is open.
+	// writeTimeout limits the write of a report. While the write is unfinished, this member cannot fall back to its default shares
+	// of the rate limits: the report may be stored at any moment, which lets other members use those shares.
 	writeTimeout = 10 * time.Second
 	// failingRetry is the time between reports that keep failing. It is long, because brokers log every denied request.
 	failingRetry = 5 * time.Second
@@ -80,8 +80,8 @@ func (r *reporter) turn(ctx context.Context) (busy bool) {
 			r.note(errNotReading)
 		}
 	case r.failing:
-		// The last write failed, so retry with a report that requests no shares. A report with requests would give up the member's
-		// default shares, which it may be using.
+		// The last write failed, so retry with a report that requests no shares of the rate limits. By making requests, the member
+		// would give up its default shares, which it may be using now.
 		if r.now() >= r.retryAt && (confirm || len(r.config.Targets.Limits) > 0) {
 			r.send(ctx, next)
 		}

@@ -10,8 +10,8 @@ const (
 	settleMargin = 250 * time.Millisecond
 	// observeInterval is how long the list of the group's members is cached. It is well below settleMargin.
 	observeInterval = 10 * time.Millisecond
-	// startWait is the longest that a new member waits before it takes a share of a limit. During the wait, records that an
-	// earlier process sent without reporting them stop counting against the limit.
+	// startWait is the longest that a new member waits before it takes a share of a rate limit. The previous process may have sent
+	// records without reporting them, and the wait lets those stop counting against the limit.
 	startWait = 2 * time.Second
 	// minSlot is the shortest time slot, for members that take turns by the clock. A waiting sender asks at least twice in this
 	// time, so it does not miss its slot.
@@ -32,13 +32,13 @@ type seats struct {
 type limit struct {
 	window
 
-	// Until settledAt, this member's default share is the value of settling, which may be lower than usual. The reason is that
-	// records that other members sent before the last rebalance may still count against the limit.
+	// settling is this member's default share of the limit until settledAt. It may be lower than usual, because records that other
+	// members sent before the last rebalance may still count against the limit.
 	settling  int
 	settledAt time.Duration
 	raiseAt   time.Duration // no share may grow before this time, because unreported sends may still count against the limit
 	sharedAt  time.Duration // the last time at which this limit could be shared by requests in the state topic
-	blocked   bool          // it cannot be shared that way now, because a non-reporting member may be using time slots
+	blocked   bool          // requests cannot be used now, because a member that does not report may be taking turns by the clock
 }
 
 // observe refreshes l.seats. If the group's members have changed, it keeps this member's shares from growing while records
@@ -98,9 +98,9 @@ func (l *Limiter) ownPart(lim *limit, now time.Duration) int {
 	return lim.part(l.seats.own, len(l.seats.names))
 }
 
-// usesSlots reports whether the members must take turns in time slots of the wall clock. That happens if the limit
-// allows fewer records per window than there are members, and the members have been unable to share it through the
-// state topic for a while.
+// usesSlots reports whether the members must take turns to send, in time slots of the wall clock. They must if the rate limit
+// allows fewer records per time window than there are members, and sharing it through the state topic has been impossible for a
+// while.
 func (l *Limiter) usesSlots(lim *limit, now time.Duration) bool {
 	return lim.n < len(l.seats.names) && now >= max(lim.settledAt, lim.sharedAt+lendTime+lim.length)
 }

@@ -84,8 +84,8 @@ type List struct {
 	Note       string   `json:"note,omitempty"` // why Target.Status is missing or incomplete
 }
 
-// List returns the paused targets, the topics with a rate limit, and the business topics of the sources. Producers may name
-// any other topic as a target; such a topic is listed only if the caller passes it in also.
+// List returns the paused targets, the topics with a rate limit, and the business topics of the sources. Any other target that
+// producers use is listed only if the caller names it in the last argument.
 func (s *Service) List(ctx context.Context, also ...string) (List, error) {
 	list := List{StateTopic: s.topic.Name, Targets: []Target{}}
 	exists, err := existingTopics(ctx, s.topic.Admin)

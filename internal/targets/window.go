@@ -26,8 +26,8 @@ func windowOf(l config.TargetLimit) window {
 // rate converts n records per window to records per second.
 func (w window) rate(n int) float64 { return float64(n) / w.length.Seconds() }
 
-// end returns when a record that is acknowledged or fails at now stops counting against the limit. It rounds up to a
-// millisecond, so that the type sends needs at most one entry for each millisecond.
+// end returns when a record stops counting against the rate limit, if it is acknowledged or fails at now. The result is rounded
+// up to a millisecond, so that the records of one millisecond can share a counter.
 func (w window) end(now time.Duration) time.Duration {
 	return (now + w.length).Truncate(time.Millisecond) + time.Millisecond
 }

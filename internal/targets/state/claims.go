@@ -23,8 +23,8 @@ type Limits struct {
 // Claim is a process's request for a share of one target's rate limit. Counts are records in the limit's sliding
 // time window.
 type Claim struct {
-	Count int `json:"count,omitempty"` // the requested share: the process sends only while it has fewer in the window
-	Need  int `json:"need,omitempty"`  // the records that it has in the window, plus those waiting to be sent
+	Count int `json:"count,omitempty"` // the requested share: the most records that the process may have in the time window
+	Need  int `json:"need,omitempty"`  // the process's records in the time window, plus those waiting to be sent
 	// Over is how many records the process has already sent beyond Count. They stop counting against the limit after OverMillis.
 	Over       int   `json:"over,omitempty"`
 	OverMillis int64 `json:"over_ms,omitempty"`
