@@ -42,8 +42,8 @@ var descriptors = map[string]string{
 type Cron struct {
 	wall cron.Schedule
 	zone *time.Location
-	// fixed is set if the second, minute and hour fields have no wildcard, range or step. When daylight saving repeats such a
-	// time of day, it runs only once.
+	// fixed is set if the expression names fixed times of day: its second, minute and hour fields have no wildcard, range or step.
+	// Such an expression fires only once at a time that daylight saving repeats.
 	fixed bool
 }
 

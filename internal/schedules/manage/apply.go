@@ -80,9 +80,9 @@ func conflictf(format string, args ...any) error {
 	return httpapi.Mark(fmt.Errorf(format, args...), ErrConflict)
 }
 
-// rewrite writes a schedule's record again with its paused header changed. Kafka has no conditional write, so that could
-// overwrite a concurrent change. rewrite therefore reads the records just before its own. If someone else changed the
-// schedule there, it writes their record again and returns ErrConflict.
+// rewrite pauses or resumes a schedule by writing its record again. That could overwrite a concurrent change, so rewrite then
+// reads the records just before its own. If someone else changed the schedule there, it writes their record again and returns
+// ErrConflict.
 func (s *Service) rewrite(ctx context.Context, p *Plan, w write) error {
 	if err := context.Cause(ctx); err != nil {
 		return err

@@ -24,8 +24,8 @@ const (
 	maxPeriods = 4
 	// minInvalid is how many invalid schedules a partition may keep for a listing, in addition to schedules.max_count.
 	minInvalid = 10_000
-	// idleAfter is the age of the schedule runner's last commit at which the runner is reported as stopped. It commits
-	// every 5 s.
+	// idleAfter is how old the schedule runner's last commit may be before the runner is reported as stopped. A working runner
+	// commits every 5 s.
 	idleAfter = 30 * time.Second
 )
 

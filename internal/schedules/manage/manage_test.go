@@ -142,7 +142,7 @@ func TestApplyFailsIfScheduleChangedSincePlan(t *testing.T) {
 	require.ErrorIs(t, f.Apply(t.Context(), p), ErrConflict)
 }
 
-func TestSetIsIdempotentAndKeepsPause(t *testing.T) {
+func TestSettingScheduleAgainKeepsItPaused(t *testing.T) {
 	f := setUp(t, 1)
 	require.Len(t, f.must(set("a", "b")).Changes[0].Schedule.NextRuns, 5)
 	f.must(Request{Action: Pause, Name: "a", Reason: "incident"})
@@ -182,7 +182,7 @@ func TestBadRequestWritesNothing(t *testing.T) {
 	}
 }
 
-func TestScheduleStaysInItsPartition(t *testing.T) {
+func TestUpdatedScheduleStaysInItsPartition(t *testing.T) {
 	f := setUp(t, 3)
 	in := func(name string, step int32) *kgo.Record {
 		r := record(name, "old")

@@ -62,7 +62,7 @@ type Plan struct {
 	writes  []write
 	now     int64
 	parser  spec.Parser
-	run     func(now int64) delay.Outgoing // builds the record of a Trigger's run, which Apply writes instead of writes
+	run     func(now int64) delay.Outgoing // for a Trigger, builds the run's record; Apply then ignores the field writes
 }
 
 // write is a record that Apply appends to the schedule topic.

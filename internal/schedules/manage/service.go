@@ -101,7 +101,8 @@ func (s *Service) topics(ctx context.Context, name string) (found []kafka.TopicI
 
 const createTopic = "create it with scheduler topics create"
 
-// oneTopic is like topics, but "" stands for the only schedule topic.
+// oneTopic returns the schedule topic with the given name, and the set of all topics. The name may be "" if there is only one
+// schedule topic.
 func (s *Service) oneTopic(ctx context.Context, name string) (kafka.TopicInfo, map[string]bool, error) {
 	found, exists, err := s.topics(ctx, name)
 	switch {

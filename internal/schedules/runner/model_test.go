@@ -160,7 +160,7 @@ func (m *model) expected(name string, until int64) (runs []sent) {
 	return runs
 }
 
-func TestRunsModel(t *testing.T) {
+func TestNoRunIsSkippedOrDuplicated(t *testing.T) {
 	for seed := range testseed.Range(t, 80) {
 		m := &model{
 			T: t, rng: rand.New(rand.NewPCG(seed, 1)), now: epoch, commit: (&spec.Progress{TopicID: "id", Began: epoch, Time: epoch}).Encode(),

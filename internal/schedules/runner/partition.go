@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	// minRound is the shortest time between two calls of partition.round, each of which costs a commit.
+	// minRound is the shortest time between two rounds of writing a partition's due runs. Each round costs a commit.
 	minRound = 200 * time.Millisecond
-	// maxRound is the longest time between two calls of partition.round. An idle partition commits too, so that its next owner
-	// can tell from the last commit how long no scheduler was running the partition.
+	// maxRound is the longest time between two rounds of writing a partition's due runs. A round commits even if no run is due, so
+	// that the partition's next owner can tell from the last commit how long the downtime was.
 	maxRound = 5 * time.Second
 	// watermarkTimeout bounds a request for the end of the log.
 	watermarkTimeout = 5 * time.Second
@@ -147,8 +147,8 @@ func (p *partition) loop(ctx context.Context) error {
 	}
 }
 
-// round reads the log to its end, and then writes the runs that are due soon. A schedule change that it has not read was
-// acknowledged after the round began, which is too late to apply to those runs (see spec.Notice).
+// round reads the log to its end, and then writes the runs that are due soon. It can miss only the schedule changes that were
+// acknowledged after it began. Those are too late to apply to these runs anyway (see spec.Notice).
 func (p *partition) round(ctx context.Context) error {
 	p.status.begin()
 	now := p.now()

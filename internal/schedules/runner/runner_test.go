@@ -175,7 +175,7 @@ func TestTopicProblemsAreReported(t *testing.T) {
 	})
 }
 
-func TestRestartSkipsMissedAndDeletedRuns(t *testing.T) {
+func TestRestartSkipsRunsMissedDuringDowntime(t *testing.T) {
 	eachDelivery(t, func(f *fixture) {
 		f.broker.CreateTopic(f.name+"-schedule", 1, spec.TopicSettings())
 		f.broker.CreateTopic(f.name+"-delay", 1, nil)
@@ -211,7 +211,7 @@ func TestRestartSkipsMissedAndDeletedRuns(t *testing.T) {
 	})
 }
 
-func TestDeadLetterQueueOverflowRereadsLog(t *testing.T) {
+func TestNoDeadLetterIsLostWhenBufferOverflows(t *testing.T) {
 	eachDelivery(t, func(f *fixture) {
 		f.broker.CreateTopic(f.name+"-schedule", 1, spec.TopicSettings())
 		f.broker.CreateTopic(f.name+"-delay", 1, nil)

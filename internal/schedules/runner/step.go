@@ -13,8 +13,8 @@ import (
 const (
 	// lead is how long before its scheduled time a run is written, in ms. It is less than spec.Notice, to allow for clock skew.
 	lead = 1500
-	// maxStep limits the range of scheduled times that one step covers, in ms, so that a backlog of runs is written
-	// roughly in time order.
+	// maxStep is the longest range of scheduled times whose runs are written together, in ms. The runs of one range are not sorted
+	// by time, so this keeps a backlog roughly in time order.
 	maxStep = 10_000
 	// A batch of runs is closed once it reaches batchRuns or batchBytes. One schedule's runs are never split, so it
 	// may exceed them.
@@ -45,9 +45,8 @@ type batch struct {
 	skipped int64
 }
 
-// begin sets t.step to the next range of runs to write, which ends no later than limit. It returns false if there
-// is nothing to write or commit. The caller must have applied every schedule record that was appended before now
-// or limit, whichever is earlier.
+// begin sets t.step to the next range of runs to write, which ends no later than limit. It returns false if there is nothing to
+// write or commit. Before the call, apply every schedule record that was appended before min(now, limit).
 func (t *table) begin(now, limit int64) bool {
 	p := &t.progress
 	s := &step{earliest: t.next()}
@@ -140,9 +139,8 @@ func (t *table) addMissed(b *batch, name string) {
 	}
 }
 
-// skippedBefore returns how many runs were skipped between the run at the given time and the previous one, for a schedule
-// with schedule-missed: none. It computes that from the downtimes in the commit and not from a counter in memory, because
-// the process may restart between a downtime and the next run.
+// skippedBefore returns how many runs of a schedule with "schedule-missed: none" were skipped just before the run at the given
+// time. It counts them from the downtimes in the commit, because a counter in memory would not survive a restart.
 func (t *table) skippedBefore(v *version, at int64) (n int64) {
 	if v.timing.Missed() != spec.MissedNone {
 		return 0

@@ -21,7 +21,7 @@ type version struct {
 	body   delay.Message // the value and headers, with the target as the key
 	timing *spec.Timing  // nil if the schedule is deleted, invalid or over a limit
 	from   int64         // the version applies to runs scheduled after this time
-	since  int64         // like from, but not reset by a change that keeps the same timing
+	since  int64         // since when the schedule has had this timing; earlier than from if only other fields changed
 	offset int64
 }
 

@@ -80,8 +80,8 @@ type placements struct {
 
 type placement struct {
 	next int64
-	// written has the append time of each schedule's latest record, by name hash. The time is negated for a tombstone that found
-	// no schedule in this partition, and so may have been meant for another.
+	// written maps the hash of each schedule's name to the append time of its latest record. A negative time marks a tombstone
+	// that deleted nothing in this partition, and may have been meant for another partition.
 	written map[uint64]int64
 }
 

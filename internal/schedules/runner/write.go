@@ -49,8 +49,8 @@ func acknowledge(all []forward.Ack) {
 	}
 }
 
-// send makes one attempt to write records to a topic and to commit the given offset with the table's progress. After an
-// error, again has the unwritten records that may be retried, and rejected has those that failed permanently.
+// send makes one attempt to write records to a topic, and to commit the given offset with the progress of the runs. After an
+// error, it returns the unwritten records in two lists: those to try again, and those that were rejected for good.
 func (p *partition) send(ctx context.Context, topic string, records []delay.Outgoing, offset int64) (again, rejected []delay.Outgoing, err error) {
 	waiting := &acks{done: make(chan struct{})}
 	waiting.pending.Store(int64(len(records)))

@@ -5,8 +5,7 @@ import "sync"
 // maxCounted limits a Counter's memory, in words of 8 bytes.
 const maxCounted = 1 << 20
 
-// Span is the result of Timing.Between: the number of runs in a time range, and the times of the last few. Last
-// must not be modified.
+// Span has the number of a schedule's runs in a time range, and the times of the last few. Last must not be modified.
 type Span struct {
 	Total int64
 	Last  []int64

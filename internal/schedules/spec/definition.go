@@ -27,8 +27,8 @@ const (
 	HeaderSkipped = "schedule-skipped"
 )
 
-// Notice is how long before a run's scheduled time Kafka must have acknowledged a schedule change, for the change
-// to be sure to apply to that run.
+// Notice is the time that a schedule change needs to take effect. The change is sure to apply to a run if Kafka acknowledged it
+// at least this long before the run's scheduled time.
 const Notice = 2 * time.Second
 
 // Missed says which of the runs that were missed while no scheduler was running are sent afterwards.

@@ -73,8 +73,8 @@ func ReadProgress(metadata, topicID string) (*Progress, error) {
 	return p, nil
 }
 
-// History returns the scheduled time of a schedule's last run up to now, or 0, and how many of its runs were skipped in
-// p.Downtimes. since is when the timing t took effect; earlier runs are not considered.
+// History returns the scheduled time of a schedule's last run up to now (0 if there is none), and how many runs were skipped in
+// p.Downtimes. It ignores runs before the argument since, which is when the timing t took effect.
 func (p *Progress) History(t *Timing, since, now int64, maxMissed int) (last, skipped int64) {
 	since, keep := max(since, p.Began), int64(t.missed.Keeps(maxMissed))
 	counter := cmp.Or(p.counter, &Counter{})
