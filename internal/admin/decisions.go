@@ -22,9 +22,9 @@ import (
 // ErrUnrecorded means that Accept has stored the decision, but not who made it.
 var ErrUnrecorded = errors.New("the decision is stored, but not who made it")
 
-// authorGroup returns the consumer group whose commit metadata says who made each decision about held records. The format is
-// an audit entry, a space and the decision. The name cannot go into DecisionGroup's metadata, because released schedulers
-// ignore a decision with extra text.
+// authorGroup returns the consumer group whose commit metadata says who decided to send or drop held records. The format is an
+// audit entry, a space and the decision. The operator's name cannot be stored with the decision itself, because released
+// schedulers ignore a decision that has extra text.
 func authorGroup(c *config.Config) string { return DecisionGroup(c) + "-by" }
 
 // Choice is an operator's decision on which held records to send and which to drop. Records are held when they may
@@ -127,8 +127,8 @@ func (h *Holds) Waits(d Decision) bool {
 	})
 }
 
-// Version returns a hash with which a caller can detect changes since a preview. It changes when a partition's range of held
-// records appears, changes or disappears, or when a decision about such a range is stored.
+// Version returns a hash for detecting changes since a preview. The hash changes if any partition's range of held records
+// changes, or if a decision about such a range is stored.
 func (h *Holds) Version() string {
 	sum := sha256.New()
 	for _, p := range h.Held {

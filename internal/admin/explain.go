@@ -215,7 +215,7 @@ func (e *Explanation) setExpiry(rules *delay.Rules, rec *delay.Record, req *dela
 		e.ExpiresFrom = "the header " + delay.HeaderDelayExpiresAt
 	}
 	earliest := req.Due
-	if rec.AppendTime || rec.Offset < 0 { // Trust only a broker's timestamp or an unwritten record's: a producer's may be in the future.
+	if rec.AppendTime || rec.Offset < 0 { // Ignore a timestamp that a producer set: it may be in the future.
 		earliest = max(earliest, rec.Timestamp)
 	}
 	if earliest > deadline {

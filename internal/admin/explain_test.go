@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-func TestExplainReportsUncountedRetryAttempts(t *testing.T) {
+func TestExplainReportsRetriesExemptFromLimit(t *testing.T) {
 	rec := &delay.Record{Topic: "pay-retry", Timestamp: 1_790_000_000_000, Headers: []delay.Header{
 		{Key: []byte(delay.HeaderRetryAttempt), Value: []byte("17")}, {Key: []byte(delay.HeaderRetryExcused), Value: []byte("14/17")},
 	}}

@@ -54,10 +54,10 @@ type PartitionOffsets struct {
 	PendingExceptions  int64      `json:"pending_exceptions"`
 	DoneExceptions     int64      `json:"done_exceptions"`
 	Skippable          int64      `json:"skippable,omitempty"` // offsets above the commit that a restart need not read
-	Encoding           string     `json:"encoding,omitempty"`  // how the commit encodes the offsets in the two exception counts
-	// CopiesJudged and CopiesRejected describe the copies of pending records that the scheduler appends before retention deletes
-	// them (carry). CopiesJudged is the offset after the last copy that it has accepted or rejected. CopiesRejected counts the
-	// rejected copies above the committed offset. A rejected copy is never sent, and does not replace its original.
+	Encoding           string     `json:"encoding,omitempty"`  // how the commit encodes the offsets that PendingExceptions and DoneExceptions count
+	// The scheduler copies old pending records forward (carry), and accepts or rejects each copy when it reads it. CopiesJudged is
+	// the offset after the last copy that it has decided on. CopiesRejected counts the rejected copies above the committed offset;
+	// they are never sent and do not replace their originals.
 	CopiesJudged   int64 `json:"copies_judged_below,omitempty"`
 	CopiesRejected int64 `json:"copies_rejected,omitempty"`
 

@@ -98,9 +98,8 @@ const (
 
 // Send writes records to a source. With o.Wait, it waits until they reach their target or dead-letter topic.
 //
-// Send adds no header to track its records. It recognises a delivered record by the delay-id header, and a dead letter by
-// the original-* headers. These headers give the position where the record was first written, even if the scheduler has
-// copied it since. Send compares that position with those of its own writes.
+// Send adds no header to track its records. It recognises them by the source position in a delivered record's delay-id header,
+// or in a dead letter's original-* headers. That position stays the same even if the scheduler copies the record.
 func Send(ctx context.Context, c *config.Config, o SendOptions) (SendResult, error) {
 	s, err := newSender(c, o)
 	if err != nil {

@@ -141,7 +141,7 @@ func chooseRoute(h *pending.Holders, home int32, effect delay.Effect, force bool
 		}
 	}
 	other := slices.IndexFunc(h.Others, inHome)
-	if other < 0 && effect.Kind == delay.Cancels { // A record with another key may hide ours: the search assumed that it replaced ours.
+	if other < 0 && effect.Kind == delay.Cancels { // Our record may still be pending: the search only assumed that a record with another key replaced it.
 		other = slices.IndexFunc(h.Others, func(h pending.Holder) bool { return h.ScopeAssumed })
 	}
 	switch {

@@ -65,7 +65,7 @@ func (s *namedSource) requireSent(header string, how Routing, warning string, wa
 	require.Contains(s.t, s.warnings[0], warning)
 }
 
-func TestSendCancelsKeyInEveryPartition(t *testing.T) {
+func TestSendCancelReachesRecordInAnyPartition(t *testing.T) {
 	s := newNamedSource(t)
 	a, b := (homeOfK+1)%4, (homeOfK+2)%4
 	s.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetFetch}, Err: kerr.GroupAuthorizationFailed, Count: -1})
@@ -91,7 +91,7 @@ func TestSendRefusesToCancelRecordOfOtherKey(t *testing.T) {
 	s.requireSent(delay.HeaderDelayName, Routing{}, "same name but another key", homeOfK)
 }
 
-func TestSendCancelHonoursPerKeyNames(t *testing.T) {
+func TestSendCancelMatchesKeyIfNamesArePerKey(t *testing.T) {
 	s := newNamedSource(t)
 	elsewhere := (homeOfK + 1) % 4
 	testkafka.ProduceTo(t, s, s.record(elsewhere, "k"), s.record(elsewhere, "beside k"))

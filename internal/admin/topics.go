@@ -265,8 +265,8 @@ func brokerSetting(ctx context.Context, admin *kafka.Admin, cluster kafka.Cluste
 	return 0
 }
 
-// addOldest adds to the request the age of a source's oldest pending record. It does so only for the sources that use carry
-// and whose segment.ms is too high.
+// addOldest adds to the request the age of the oldest pending record of each source that uses carry and has too high a
+// segment.ms. Shorter segments are deleted sooner, so the plan needs that age to tell whether lowering segment.ms is safe.
 func addOldest(ctx context.Context, admin *kafka.Admin, group string, r *preflight.TopicRequest) {
 	for _, name := range r.Carried {
 		if e := r.Existing[name]; preflight.LongSegments(e.Configs) {

@@ -67,7 +67,7 @@ func TestPlanRejectsUnconfiguredTopics(t *testing.T) {
 	require.ErrorContains(t, plan("orders"), "has no retry")
 }
 
-func TestPlanRequiresMatchingRetryTopicDelay(t *testing.T) {
+func TestTopicPlanRejectsMismatchedRetryDelay(t *testing.T) {
 	b := testkafka.Fake(t)
 	c := testConfig(t, b.Addrs()...)
 	o := TopicsOptions{Topic: "orders", Partitions: 1, Replication: 1, Ladder: []Rung{{"30s", 30 * time.Second}, {"5m", 5 * time.Minute}}}

@@ -1,9 +1,8 @@
 // Package retention changes retention.ms of a source without losing a pending record. It keeps no state between calls.
 //
-// Kafka applies a lower value at once, so the retention of a source with carry is lowered in steps. With carry, the
-// scheduler appends a new copy of each pending record that is older than half of the retention. Each step lowers the
-// retention far enough that the oldest pending record gets copied, but keeps that record a safety margin away from deletion.
-// Once the old records are copied, the next step is safe.
+// Kafka applies a lower value at once, so the retention of a source with carry is lowered in steps. Carry means that the
+// scheduler appends a new copy of each pending record that is older than half of the retention. Each step goes low enough to
+// make the scheduler copy the oldest record, but not so low that Kafka could delete it first.
 package retention
 
 import (
@@ -93,8 +92,9 @@ func (f Facts) Refusal(to, margin time.Duration) error {
 	return nil
 }
 
-// Change sets a source topic's retention.ms and calls report for each step. With carry, it lowers the value in steps, and waits
-// after each for the scheduler to copy the old records. It restores the original value if ctx ends or a wait exceeds margin/2.
+// Change sets a source topic's retention.ms and calls report for each step. If the source uses carry, Change lowers the value in
+// steps, and after each waits for the scheduler to copy the old records forward. It restores the original value if ctx ends or a
+// wait exceeds margin/2.
 func Change(ctx context.Context, s Source, to, margin time.Duration, report func(string)) error {
 	f, err := s.Facts(ctx)
 	if err != nil {
