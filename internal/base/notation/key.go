@@ -23,8 +23,8 @@ const (
 	// begin with 0x and must stay text.
 	hexPrefix = "hex:"
 	cutSuffix = "<cut>"
-	// MinCutKey is the fewest bytes that a listing shows of a truncated key, before the suffix <cut>. ParseKey takes the suffix
-	// literally if fewer bytes precede it.
+	// MinCutKey is the fewest bytes that a listing shows of a truncated key, before the suffix <cut>. After fewer bytes, ParseKey
+	// takes <cut> for part of the key.
 	MinCutKey = 256
 )
 

@@ -27,7 +27,7 @@ func TestParseKeyTakesPlainTextLiterally(t *testing.T) {
 	}
 }
 
-func TestHexHintSuggestsHexPrefix(t *testing.T) {
+func TestKeyStartingWith0xGetsHexHint(t *testing.T) {
 	require.Contains(t, HexHint([]byte("0xff00")), "write hex:ff00")
 	require.Empty(t, HexHint([]byte("0xford"))+HexHint([]byte("ff00"))+HexHint(nil))
 }

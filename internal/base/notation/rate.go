@@ -31,8 +31,8 @@ type Rate struct {
 	Per   time.Duration
 }
 
-// ParseRate parses a rate such as 500/s, 30/m, 0.5/s, 100/15m or "10 per hour". For a number without a period, the
-// period is the argument plain.
+// ParseRate parses a rate such as 500/s, 30/m, 0.5/s, 100/15m or "10 per hour". The second argument is the period to assume for
+// a bare number.
 func ParseRate(s string, plain time.Duration) (Rate, error) {
 	m := rate.FindStringSubmatch(strings.TrimSpace(s))
 	if m == nil {
