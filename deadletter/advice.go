@@ -64,8 +64,8 @@ func (s *Stats) Judge() {
 	}
 }
 
-// share returns the fraction of all dead letters that have certain reasons or error classes. It adds up the counts in tallies
-// whose name the callback accepts, and divides by s.Total.
+// share returns the fraction of all dead letters that have certain reasons or error classes: those whose name the
+// callback accepts.
 func (s *Stats) share(tallies []Tally, is func(name string) bool) float64 {
 	n := int64(0)
 	for _, t := range tallies {
@@ -83,8 +83,8 @@ func (s *Stats) reasonShare(reasons ...delay.Reason) float64 {
 // percent formats a fraction as a percentage. It rounds down, so that advice never overstates.
 func percent(share float64) string { return fmt.Sprintf("%d %%", int(math.Floor(share*100+1e-6))) }
 
-// temporaryAnd formats a lower bound for the percentage of dead letters that have both a temporary error and the given reason.
-// Stats counts the two separately, so the exact overlap is unknown. It returns "" if the bound is below the fraction "least".
+// temporaryAnd formats the percentage of dead letters that have both a temporary error and the given reason. That is a lower
+// bound, because Stats counts the two separately. It returns "" if the fraction is below the parameter "least".
 func (s *Stats) temporaryAnd(reason delay.Reason, least float64) string {
 	died := s.reasonShare(reason)
 	part := s.Temporary + died - 1

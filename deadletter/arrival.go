@@ -6,9 +6,9 @@ import (
 	"delay-scheduler/delay"
 )
 
-// arrivalFloor is the highest record timestamp seen so far in a dead-letter partition, in epoch ms. A later record with an older
-// timestamp is assumed to have been appended at this time. Such records occur because frameworks such as Spring give a dead
-// letter the CreateTime of the record that failed.
+// arrivalFloor is the highest record timestamp seen so far in a dead-letter partition, in epoch ms. It stands in for the append
+// time of a following record whose timestamp is older. Such records exist because Spring and other frameworks give a dead
+// letter the timestamp of the record that failed.
 type arrivalFloor int64
 
 // raise estimates when records were appended to their partition. If a record's CreateTime timestamp is lower than that of an
@@ -30,9 +30,8 @@ func (f *arrivalFloor) raise(records []delay.Record, now time.Time) {
 type Arrival struct {
 	// At is when the incident's retention period starts. If At is zero, it starts at Incident.Died.
 	At time.Time
-	// Redate tells the store to replace the dead-letter time (Incident.Died) with At. It is set if Died came only from the
-	// producer's record timestamp and differs from At by more than a minute. The store ignores Redate for records that were
-	// already in the topic before ingestion began.
+	// Redate tells the store to replace Incident.Died with At. It is set if the record has no dlq-time header and Died is over a
+	// minute away from At. The store ignores Redate for records that were in the topic before ingestion began.
 	Redate bool
 }
 

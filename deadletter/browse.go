@@ -13,7 +13,8 @@ type Browser interface {
 	Backlog(ctx context.Context) ([]Backlog, error)
 	// GroupPage returns one page of error groups with their hourly counts.
 	GroupPage(ctx context.Context, q GroupQuery) (GroupPage, error)
-	// Snapshot returns a value for Filter.Snapshot, which limits a query to the incidents stored so far.
+	// Snapshot returns a token that marks which incidents are stored now. A query with the token in Filter.Snapshot
+	// ignores incidents that are stored later.
 	Snapshot(ctx context.Context) (string, error)
 	// Outcomes lists what the latest replays did with the dead letter at p, newest first.
 	Outcomes(ctx context.Context, p delay.Position, limit int) ([]Outcome, error)
@@ -41,8 +42,8 @@ const (
 
 // GroupQuery selects a page of error groups.
 type GroupQuery struct {
-	// Filter selects error groups as in Querier.Groups, except that Filter.Text is searched only in each group's
-	// class, pattern and sample message. Searching every incident would take seconds.
+	// Filter selects the error groups that have a matching incident. Filter.Text is searched only in each group's class,
+	// message pattern and sample message, because searching every incident would take seconds.
 	Filter        Filter
 	States        []GroupState // only error groups in these states; nil: all
 	Order         GroupOrder
@@ -73,7 +74,7 @@ type Outcome struct {
 	Replay        Replay
 	Sent, Skipped bool
 	DiedAgain     bool
-	// Successor is the new dead letter of a replayed record that failed again, if it is still stored.
+	// Successor is the position of the new dead letter, if the replayed record failed again and that dead letter is still stored.
 	Successor delay.Position
 }
 

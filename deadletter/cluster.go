@@ -80,8 +80,8 @@ type Producers interface {
 // Producer is the transactional producer that replays one dead-letter topic. One process at a time owns its
 // transactional id.
 type Producer interface {
-	// Own acquires the transactional id and waits for any open transaction to end. It returns the replay progress that
-	// is committed for each partition, or ErrReplaced if this producer was fenced.
+	// Own takes over the transactional id, and waits for any open transaction to end. It returns the committed replay
+	// progress of each partition, or ErrReplaced if another process has fenced this producer.
 	Own(ctx context.Context) ([]Checkpoint, error)
 	// Send commits records and their checkpoint in one transaction. An error is retriable unless it is a RefusedError,
 	// ErrReplaced, ErrInDoubt, ErrStuck or ErrNoTopic. If ctx ends, Send aborts the transaction if it still can. If a

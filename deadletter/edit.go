@@ -35,7 +35,7 @@ type EditedRecord struct {
 	More        int            `json:"more,omitempty"` // how many further differences were left out of Differences
 }
 
-// These limit how much is stored about the edits of one replay, because the history of replays never expires.
+// These constants limit how much is stored about the edits of one replay, because replays are never deleted from the store.
 const (
 	// MaxEditedRecords is the most records in Replay.Edits.
 	MaxEditedRecords = 10
@@ -52,8 +52,8 @@ type SealedEdit struct {
 	Patch []byte `json:"patch,omitempty"`
 }
 
-// EditJournal is an optional interface of a Journal. Without it, records cannot be edited before a replay. A journal that
-// implements it must also store the operator's edit (Request.Sealed), and list that edit in Replay.Edits.
+// EditJournal is an optional interface of a Journal, which is required for editing records before a replay. An
+// implementation must also store the operator's edit (Request.Sealed) and report it in Replay.Edits.
 type EditJournal interface {
 	// Edited stores the edits that the user's command (Request.Precheck) made to records of one partition. It is called before
 	// the records are sent, with the records in offset order. It is idempotent.
@@ -132,8 +132,8 @@ func (d *storeOperations) readForEdit(ctx context.Context, p delay.Position) (*d
 	return found, nil
 }
 
-// sealEdit validates r.Edit against the dead letter, and replaces it with r.Sealed, which holds the encrypted new content. It
-// returns what the edit changes, or nil if the request has no edit.
+// sealEdit validates the operator's edit (r.Edit) against the dead letter, and replaces it with its encrypted form (r.Sealed).
+// It returns what the edit changes, or nil if the request has no edit.
 func (d *storeOperations) sealEdit(ctx context.Context, r *Request) ([]Difference, error) {
 	if r.Sealed = nil; r.Edit == nil {
 		return nil, nil

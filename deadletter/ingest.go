@@ -28,8 +28,8 @@ type Logs interface {
 type ReaderOptions struct {
 	// Cluster returns the cluster id, which is unknown until a broker responds.
 	Cluster func(ctx context.Context) (string, error)
-	// History returns the end offset that a partition had when ingestion began, which separates old dead letters from new
-	// arrivals. If History is nil or returns -1, the log end offset of the first fetch is used.
+	// History returns the end offset that a partition had when ingestion began. Records below that offset count as old
+	// dead letters, not new arrivals. If History is nil or returns -1, the log end offset of the first fetch is used.
 	History func(ctx context.Context, log Log) (int64, error)
 	// Retention is how long an incident is kept after its arrival. Zero means forever.
 	Retention time.Duration
@@ -62,8 +62,8 @@ type Reader struct {
 	metrics *readerMetrics
 	buffer  *ingestBuffer
 	writer  *ingestWriter
-	// queryErr holds the error text while queries find the store unavailable, and is nil otherwise. Write errors are tracked
-	// separately, in ingestWriter.err, because writes can fail while queries succeed (as on a full disk).
+	// queryErr is the error text while queries find the store unavailable, and nil otherwise. Writes have their own error
+	// (ingestWriter.err), because on a full disk they fail while queries succeed.
 	queryErr atomic.Pointer[string]
 
 	cancel context.CancelFunc
@@ -96,8 +96,8 @@ func NewReader(o ReaderOptions, logs Logs, in IngestStore, notify func([]News), 
 	return r, nil
 }
 
-// Quiesce implements scheduler.Handler by stopping all reading. Buffered incidents may still be written to the store afterwards.
-// That creates no duplicates: the store rejects the write if the partition's new owner has stored the same offsets first.
+// Quiesce implements scheduler.Handler by stopping all reading. Buffered incidents may still be written afterwards. That
+// creates no duplicates, because the store rejects offsets that the partition's new owner has already stored.
 func (r *Reader) Quiesce(ctx context.Context) {
 	r.mu.Lock()
 	r.session = nil
@@ -207,8 +207,8 @@ func (r *Reader) commitLoop(ctx context.Context) {
 	}
 }
 
-// commit commits the store's read positions to the consumer group. The returned channel is closed when every
-// commit has a result.
+// commit commits to the consumer group the offsets up to which dead letters are stored. The returned channel is closed
+// when every commit has succeeded or failed.
 func (r *Reader) commit() (answered <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -270,8 +270,8 @@ func (r *Reader) Degradations() (all []Degradation) {
 	return all
 }
 
-// trackAvailability remembers a store outage: it saves err's text in *last if err means that the store is
-// unavailable, and clears *last if err is nil. It returns err.
+// trackAvailability keeps the text of a store outage in *last, for health reports. An "unavailable" error sets *last, a nil
+// error clears it, and any other error leaves it unchanged. It returns err.
 func trackAvailability(last *atomic.Pointer[string], err error) error {
 	switch {
 	case err == nil:

@@ -21,8 +21,8 @@ const (
 	// resets on progress.
 	readBackoff    = 100 * time.Millisecond
 	maxReadBackoff = 10 * time.Second
-	// pageRecords is the most records that a partition's reader converts to incidents before it adds them to the write buffer.
-	// While the buffer is full, each partition can therefore hold this many incidents beyond ReaderOptions.Memory.
+	// pageRecords is how many incidents a partition's reader adds to the write buffer at once. A reader holds them while it
+	// waits for room, so each partition can exceed ReaderOptions.Memory by this many incidents.
 	pageRecords = 256
 )
 
@@ -43,15 +43,16 @@ type partitionReader struct {
 	committed atomic.Int64 // the last offset committed to the consumer group
 }
 
-// readAttempt is one continuous read of a partition. It starts at the stored read position and ends if the store rejects a write.
+// readAttempt is one uninterrupted read of a partition. It starts at the offset saved in the incident store. If the store
+// rejects a write, the attempt ends and a new one starts.
 type readAttempt struct {
 	partition *partitionReader
 	log       Log
 	history   int64 // the partition's end offset when ingestion began (Page.History); -1: not known yet
 	floor     arrivalFloor
 	rejected  atomic.Bool
-	// announced is set once this read of the partition has queued its first write (a Page) for the store. The first write is
-	// queued even if it has no incidents, so that the store learns the end offset and the topic id of an idle partition.
+	// announced is set once this attempt has queued a write to the store. The first write is queued even without incidents,
+	// so that the store learns the end offset and topic id of an idle partition.
 	announced bool
 	cancel    context.CancelCauseFunc
 }

@@ -41,7 +41,7 @@ const incidentSize = 512
 
 // put adds a page of incidents to the buffer. It blocks while the buffer is full.
 func (b *ingestBuffer) put(ctx context.Context, s *readAttempt, p Page) error {
-	size := int64(incidentSize) // Count a page even if it has no incidents, so that awaitEmpty waits until it is written.
+	size := int64(incidentSize) // Charge memory even for a page without incidents, so that awaitEmpty waits for it too.
 	for i := range p.Incidents {
 		in := &p.Incidents[i]
 		size += incidentSize + int64(len(in.Key)+len(in.Detail)+len(in.Class)+len(in.Message)+len(in.Target)+len(in.Doubt))
@@ -55,9 +55,8 @@ func (b *ingestBuffer) put(ctx context.Context, s *readAttempt, p Page) error {
 	return nil
 }
 
-// add appends a page of incidents to the buffer. It merges consecutive pages of a partition, so that a store
-// transaction updates each partition's read position only once. A page that reports a Kafka log truncation is never
-// merged, because storing such a page deletes incidents.
+// add appends a page of incidents to the buffer. It merges consecutive pages of a partition, so that one transaction saves the
+// partition's offset only once. A page that reports a Kafka log truncation stays separate, because it deletes incidents.
 func (b *ingestBuffer) add(next *bufferedPage) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -98,8 +97,8 @@ const (
 	// maxWriteBackoff.
 	writeBackoff    = 100 * time.Millisecond
 	maxWriteBackoff = 10 * time.Second
-	// writeTimeout limits one store transaction. Retrying after a timeout stores no duplicates: if the first attempt did commit,
-	// the stored read position has advanced, so the store does not write the same incidents again.
+	// writeTimeout limits one store transaction. A retry is safe even if the timed-out transaction did commit: the store then
+	// rejects the repeated offsets with ErrMoved.
 	writeTimeout = time.Minute
 )
 

@@ -9,8 +9,8 @@ import (
 	"delay-scheduler/internal/base/notation"
 )
 
-// KeyText returns the record key as the text that every command and filter accepts. An incident keeps only MaxKey bytes of a
-// key, so a key of that length may be incomplete, and its text ends in <cut>.
+// KeyText returns the record key as text that users can paste into a command or filter. If the key has MaxKey bytes, it may have
+// been truncated, and the text ends in <cut>.
 func (i Incident) KeyText() string {
 	return notation.RecordKey{Bytes: i.Key, Cut: len(i.Key) >= MaxKey}.String()
 }
@@ -43,8 +43,8 @@ func (f *Filter) KeyText() string {
 	return notation.FormatKey([]byte(*f.Key))
 }
 
-// MarshalJSON encodes the filter. It writes Key in the notation of KeyText if the key is null, is not valid UTF-8, or looks like
-// that notation itself. As a plain JSON string, such a key would be read back as a different key.
+// MarshalJSON encodes the filter. A key that a plain JSON string cannot represent is written as Filter.KeyText prints it. That
+// applies to a null key, to invalid UTF-8, and to a key that itself looks like a printed form such as <null>.
 func (f Filter) MarshalJSON() ([]byte, error) {
 	type fields Filter
 	if f.Key != nil && (f.NullKey || !utf8.ValidString(*f.Key) || !notation.IsLiteralKey(*f.Key)) {
@@ -90,8 +90,8 @@ func (f *Filter) matchKey(key []byte) bool {
 	return string(key) == *f.Key
 }
 
-// withKeyText sets s.KeyText to the text that a user can paste into a filter to select this key or record name. It leaves
-// s.KeyText empty if the key is masked or truncated, or if s.Text is already that text.
+// withKeyText sets s.KeyText, the text that a user can paste into a filter to select this key or record name. The field stays
+// empty if the key is masked or truncated, or if s.Text can be pasted as it is.
 func withKeyText(s Shown, key []byte) Shown {
 	if text := notation.FormatKey(key); !s.Masked && !s.Cut && text != s.Text {
 		s.KeyText = text

@@ -243,15 +243,14 @@ func (d *storeOperations) Change(ctx context.Context, c Change) (Changed, error)
 	return changed, err
 }
 
-// checkTopics returns an error where a user could wrongly conclude that there are no dead letters. It fails if the filter names
-// a topic that the store has never read. If empty is set, because the query found nothing, it also fails if the store has not
-// read one of the filter's topics to its end.
+// checkTopics keeps a user from wrongly concluding that there are no dead letters. It fails if the filter names a topic that the
+// store has never read. If the query found nothing (empty is set), it also fails if the store lags behind one of those topics.
 func (d *storeOperations) checkTopics(ctx context.Context, f *Filter, empty bool) error {
 	catalog, ok := d.store.(Catalog)
 	if !ok || d.cluster.Chart == nil || f.Validate() != nil {
 		return nil // An invalid filter is reported later, by the store's query.
 	}
-	empty = empty && f.Snapshot == "" // Lag does not matter with a snapshot, which excludes unread dead letters anyway.
+	empty = empty && f.Snapshot == "" // Ignore ingestion lag: Filter.Snapshot excludes unread dead letters anyway.
 	read, err := catalog.ReadTopics(ctx)
 	if err != nil {
 		return err

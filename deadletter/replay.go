@@ -53,8 +53,8 @@ type Request struct {
 	Note   string  `json:"note,omitempty"`
 	// Precheck is a local command that accepts, rejects or edits each record. The HTTP API refuses it.
 	Precheck string `json:"precheck,omitempty"`
-	// Edit changes the record before it is sent. Filter must then name exactly one position. When the replay starts, Edit is
-	// converted to its stored form, Sealed, so Edit is always nil in Replay.Request.
+	// Edit changes the record before it is sent. Filter must then name exactly one position. Starting the replay replaces Edit
+	// with its encrypted form, Sealed, so Replay.Request.Edit is always nil.
 	Edit   *Edit       `json:"edit,omitempty"`
 	Sealed *SealedEdit `json:"-"`
 }
@@ -94,8 +94,8 @@ type Replay struct {
 	Skipped   int64 `json:"skipped"`
 	Left      int64 `json:"left"`
 	DiedAgain int64 `json:"died_again"`
-	// DiedAgainUnknown is set if the count in DiedAgain may be too low, because some new dead letters can neither be
-	// linked to this replay nor ruled out.
+	// DiedAgainUnknown is set if DiedAgain may be too low: there are new dead letters that may or may not have come from
+	// this replay.
 	DiedAgainUnknown bool `json:"died_again_unknown,omitempty"`
 	// Edited counts the records that were edited by an operator or by the command in Request.Precheck, sent or not. Edits
 	// describes the first MaxEditedRecords of these records.
@@ -199,7 +199,7 @@ func (r *Replayer) permit(req *Request) error {
 	switch {
 	case req.Precheck != "" && !r.opts.Prechecks:
 		return errPrecheck
-	case req.Edit != nil: // With a store, Operations would already have converted Edit to Sealed.
+	case req.Edit != nil: // There is no incident store, or Edit would have been converted to Sealed by now.
 		return errEditStore
 	case req.Sealed != nil:
 		return r.checkEdits()
@@ -270,8 +270,8 @@ func (r *Replayer) recoverCrashed(ctx context.Context) error {
 // recentReplays is how many of the newest replays are searched for one that is running. Older ones are assumed to have ended.
 const recentReplays = 1000
 
-// recoverOne marks the records that a crashed replay had sent as sent in the journal, and ends the replay. The caller must first
-// take ownership with Journal.Resume, so that no other process recovers the same replay.
+// recoverOne ends a replay whose process crashed, after updating the journal with what that process had sent. The caller must
+// first take the replay over with Journal.Resume, so that no other process recovers it too.
 func (r *Replayer) recoverOne(ctx context.Context, a Replay) error {
 	job := newReplayJob(r, a)
 	if err := job.reconcile(ctx); err != nil {

@@ -32,7 +32,7 @@ func (l *loader) precheck(ctx context.Context) error {
 	l.next = &replayBatch{log: l.log, skips: asked.skips}
 	question := func(i int) precheck.Question {
 		q := precheck.Question{Position: asked.position(i), Record: asked.records[i]}
-		if l.checkEdits() == nil { // Decode only if edits are allowed: no other replay may wait for the Schema Registry.
+		if l.checkEdits() == nil { // Decode only if edits are allowed, so that plain replays do not need the Schema Registry.
 			q.JSON = l.editor.Decoded(ctx, q.Record.Value, q.Record.Headers)
 		}
 		return q
@@ -59,8 +59,8 @@ func (l *loader) precheck(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
-	// Mask the error's text before it is stored with the replay. The error quotes the command's output, which may repeat the
-	// unmasked records that the command has read.
+	// Hide sensitive values in the error, which is stored with the replay. The error quotes the command's output, and the
+	// command has seen the records unmasked.
 	if text := l.editor.Mask.Redact(err.Error()); text != err.Error() {
 		return maskedError{text, err}
 	}
@@ -76,7 +76,7 @@ type maskedError struct {
 func (e maskedError) Error() string { return e.text }
 func (e maskedError) Unwrap() error { return e.cause }
 
-// applyAnswer applies the edit that the user's precheck command returned to the outgoing record. If the edit is invalid, it
+// applyAnswer changes the outgoing record as the user's precheck command has asked. If that edit is invalid, applyAnswer
 // returns the reason for skipping the record.
 func (l *loader) applyAnswer(ctx context.Context, at delay.Position, out *delay.Outgoing, c *edit.Change) (refused string, _ error) {
 	if err := l.checkEdits(); err != nil {
@@ -96,8 +96,8 @@ func (l *loader) applyAnswer(ctx context.Context, at delay.Position, out *delay.
 	return "", err
 }
 
-// recordEdits stores a batch's edits in the replay's history. It is called before the batch is sent, so that every edited record
-// in Kafka is accounted for.
+// recordEdits stores a batch's edits in the replay's history. It runs before the batch is sent, so that a crash cannot leave
+// an edited record in Kafka without a history entry.
 func (l *loader) recordEdits(ctx context.Context, b *replayBatch) error {
 	journal, ok := l.journal.(EditJournal)
 	if !ok || len(b.edits) == 0 {

@@ -33,7 +33,7 @@ type replayJob struct {
 	id       string
 	req      Request
 	resumed  bool      // the replay was resumed, so another process may have sent some records
-	resumes  int64     // Replay.Resumes when this process began or resumed the replay; a higher stored value means a new owner
+	resumes  int64     // Replay.Resumes as of this job's start; it grows in the store if another process takes over
 	nextSend time.Time // when Request.Rate allows the next batch; used only by the sender's goroutine
 	throttle Throttle  // applies the targets' pauses and rate limits; may be nil; used only by the sender's goroutine
 	// check runs the user's command that accepts, rejects or edits each record. It is nil without Request.Precheck.
@@ -193,8 +193,8 @@ func (j *replayJob) sendTopic(ctx context.Context, t topicShares) error {
 		return err
 	}
 	defer closeProducer(ctx, producer)
-	// Check again that no other process has taken the replay over. A takeover after this check is safe too, because
-	// the new owner then opens its own producer, which fences the one that was just opened here.
+	// Check again that no other process has taken the replay over. A takeover after this check is safe: the new owner's
+	// producer then fences ours.
 	if err := j.checkOwner(ctx); err != nil {
 		return err
 	}
@@ -259,8 +259,8 @@ func (j *replayJob) acquire(ctx context.Context, topic string) (Producer, []Chec
 	}
 }
 
-// reconcile reads from Kafka how far a crashed process got with this replay, and marks those records as sent in the journal. It
-// must cover every topic before sending resumes. Otherwise, if this replay stops, another one could send those records again.
+// reconcile reads from Kafka how far a crashed process got with this replay, and marks those records as sent in the journal.
+// It covers all topics before any sending. Otherwise an early stop would let another replay send those records again.
 func (j *replayJob) reconcile(ctx context.Context) error {
 	j.unrecorded.Store(true)
 	topics, err := j.topics(ctx)
@@ -325,8 +325,8 @@ func closeProducer(ctx context.Context, o Producer) {
 	_ = o.Close(ctx)
 }
 
-// end records the replay's final state in the journal. It records nothing if this process was fenced, or if
-// records may have been sent that the journal does not show yet.
+// end records the replay's final state in the journal. It records nothing if this process was fenced, or if the journal
+// may be missing some sent records: the replay then stays running until another call recovers it.
 func (j *replayJob) end(ctx context.Context, err error) (Replay, error) {
 	stopped := ctx.Err() != nil // A cancelled replay counts as stopped by its user, whatever err says.
 	by, _ := errors.AsType[StoppedBy](context.Cause(ctx))

@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/internal/base/wait"
 )
 
-// Item is a dead letter that a replay has selected. It is pending until it is sent or skipped.
+// Item is a dead letter that a replay has selected for sending.
 type Item struct {
 	Position delay.Position
 }
@@ -32,11 +32,12 @@ type Share struct {
 // Journal records which dead letters each replay has selected, sent and skipped. The package documentation
 // explains the order of its writes.
 //
-// A selected dead letter (an Item) is pending until it is recorded as sent or skipped. If its replay is stopped,
-// a pending item was certainly not sent. If the replay is running, only the checkpoints in Kafka can tell.
+// A selected dead letter that the journal lists as neither sent nor skipped was certainly not sent if its replay is
+// stopped. If the replay is running, only its offset commits in Kafka can tell.
 type Journal interface {
-	// Begin creates a replay and stores which incidents it will send. It leaves out records that were already replayed limit
-	// times. A stopped replay that has yet to send one of the selected incidents will skip that incident.
+	// Begin creates a replay and stores which incidents it will send, leaving out those already replayed limit times.
+	// Stopped replays will skip the incidents that the new replay selects.
+	//
 	// If a replay of the same topics is running, Begin returns ErrRunning with that replay's id. A crashed replay counts as
 	// running until it is resumed and ended.
 	Begin(ctx context.Context, id string, r Request, limit int32) (Replay, error)
@@ -60,8 +61,7 @@ type Journal interface {
 }
 
 // SharedJournal is an optional interface of a Journal whose store also lets operators resolve and discard incidents. The store
-// protects a replay's unsent incidents from such changes only while the replay's state is running. A process must therefore not
-// send records once its replay is in any other state.
+// refuses such changes to a replay's unsent incidents only while the replay is running, so a replay must send in no other state.
 type SharedJournal interface {
 	// EndOwned is like Journal.End, but returns ErrReplaced if another process has resumed or ended the replay in
 	// the meantime. resumes is the value of Replay.Resumes that the caller got when it began or resumed the replay.
@@ -166,8 +166,8 @@ func (r *recorder) run(ctx context.Context) error {
 	}
 }
 
-// recordPauseFactor sets how long a replay waits between two writes of its progress to the store, as a multiple of the last
-// write's duration. The wait leaves the CPU to the goroutine that sends records. A rate-limited replay does not wait.
+// recordPauseFactor is the pause between two writes of a replay's progress to the store, as a multiple of the last write's
+// duration. It leaves the CPU to the sending of records, which goes on meanwhile. With Request.Rate there is no pause.
 const recordPauseFactor = 9
 
 // pause waits for d, or until the replay has no more records to send.

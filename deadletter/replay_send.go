@@ -67,8 +67,8 @@ func (s *sender) send(ctx context.Context, b *replayBatch) error {
 	began := time.Now()
 	for backoff := 50 * time.Millisecond; len(b.records) > 0; {
 		var positions []delay.Position
-		// Remember the offsets that the records are written to, so that a record that fails again can be traced to this replay.
-		// That is useless for a retry topic: consumers do not read it, so no dead letter will name its offsets.
+		// Remember the offsets written, so that a record that fails again can be traced to this replay. Skip retry topics: a dead
+		// letter names the offset that its consumer read, and consumers do not read retry topics.
 		if _, traces := s.journal.(Tracer); traces && !s.req.To.Retry {
 			positions = b.track()
 		}

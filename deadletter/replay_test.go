@@ -266,7 +266,7 @@ func (j slowEnd) End(ctx context.Context, id string, s ReplayState, why string) 
 	return j.Journal.End(ctx, id, s, why)
 }
 
-func TestFinishedReplayWaitsForBusyStore(t *testing.T) {
+func TestReplayEndIsRecordedDespiteSlowStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := newReplayEnv().process(0)
 		r.journal = slowEnd{r.journal}

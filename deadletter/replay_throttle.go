@@ -26,8 +26,8 @@ type Controls interface {
 type TargetRules interface {
 	// Paused returns a message that describes the target topic's pause, or "" if the topic is not paused.
 	Paused(target string) string
-	// Unshared returns an error message if the target topic has a rate limit that the replay cannot share with the scheduler
-	// processes, as when it lacks access to the state topic. Otherwise it returns "".
+	// Unshared returns an error message if the target topic has a rate limit and the replay cannot obtain its part of that
+	// limit, which the schedulers divide through the state topic. Otherwise it returns "".
 	Unshared(target string) string
 	// Warnings returns messages for the user about a target topic: that a rate limit will slow the replay, or that the replay
 	// cannot obey a pause or limit.
@@ -38,7 +38,7 @@ type TargetRules interface {
 type Throttle interface {
 	// Take returns how many of n waiting records may be sent to a target now, and counts them as in flight.
 	Take(ctx context.Context, target string, n int) (int, error)
-	// Settle is called when a transaction has ended. The records that Take allowed then no longer count as in flight.
+	// Settle reports that a transaction has ended, so the records that Take allowed are no longer in flight.
 	Settle()
 	// Current returns the pauses and rate limits that Take currently applies.
 	Current() TargetRules
@@ -50,8 +50,8 @@ type pausedError string
 
 func (e pausedError) Error() string { return string(e) }
 
-// addControls adds the pauses and rate limits of the target topics to a dry run's result. A paused topic prevents the replay, as
-// does a rate limit that the replay cannot share with the schedulers. Any other rate limit is only a warning.
+// addControls adds the target topics' pauses and rate limits to a dry run's result. A pause prevents the replay, and a rate
+// limit is a warning. A rate limit also prevents the replay if the replay cannot coordinate it with the schedulers.
 func (p *Plan) addControls(ctx context.Context, c Controls) error {
 	if c == nil || p.Total == 0 {
 		return nil
@@ -77,8 +77,8 @@ func (p *Plan) addControls(ctx context.Context, c Controls) error {
 	return nil
 }
 
-// addWarnings returns all plus the warnings in more that all lacks, up to maxWarnings in total. It never modifies
-// the backing array of all.
+// addWarnings appends new warnings to a list, without duplicates and up to maxWarnings in total. It copies the list instead of
+// writing to its backing array.
 func addWarnings(all, more []string) []string {
 	for _, w := range more {
 		if len(all) < maxWarnings && !slices.Contains(all, w) {
@@ -134,7 +134,7 @@ func (s *sender) checkTargets(b *replayBatch, n int) error {
 			return pausedError(why)
 		}
 		s.warn(rules.Warnings(target))
-		if why := rules.Unshared(target); why != "" { // Wait instead of failing: a brief state topic failure is enough to cause this.
+		if why := rules.Unshared(target); why != "" { // Only warn, because the cause may be a brief outage of the state topic.
 			s.warn([]string{"the replay waits while " + why})
 		}
 	}

@@ -95,7 +95,7 @@ func TestReplayObeysTargetTopicRateLimit(t *testing.T) {
 	})
 }
 
-func TestRateLimitCountsRecordsDuringRetries(t *testing.T) {
+func TestRetriedRecordsStillCountAgainstRateLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newReplayEnv()
 		p, c := w.controlled()
@@ -114,7 +114,7 @@ func TestRateLimitCountsRecordsDuringRetries(t *testing.T) {
 	})
 }
 
-func TestReplayWaitsIfRateLimitCannotBeShared(t *testing.T) {
+func TestReplayWaitsForItsShareOfRateLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newReplayEnv()
 		p, c := w.controlled()
@@ -153,7 +153,7 @@ func TestPausedTargetStopsReplay(t *testing.T) {
 	})
 }
 
-func TestPausedTargetStopsReplaySendRetries(t *testing.T) {
+func TestReplayStopsRetryingWhenTargetIsPaused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newReplayEnv()
 		p, c := w.controlled()

@@ -161,7 +161,7 @@ type groupDelta struct {
 	first, last   int64 // epoch ms
 	sample        string
 	keys          []uint64 // hashes of record keys, for the estimate of distinct keys
-	below         uint64   // only key hashes below this bound are collected; 0: no bound yet (see distinctSketch)
+	below         uint64   // the estimate of distinct keys needs only the hashes below this bound; 0: it needs all
 }
 
 // add counts a record, and reports whether it is the group's first in this batch.

@@ -25,8 +25,8 @@ type scanPage struct {
 	mu   sync.Mutex // guards the fields below
 	kept oldestFirst
 	more bool // there is a next page
-	// floor is the dead-letter time, in epoch ms, of the oldest incident on the page once the page is full. Older records can be
-	// skipped without decoding them. floor may be read without holding mu.
+	// floor is the time, in epoch ms, of the oldest dead letter on the page, once the page is full. Older records are skipped
+	// without decoding. floor may be read without holding mu.
 	floor atomic.Int64
 }
 

@@ -24,8 +24,8 @@ type matcher struct {
 	// without a Schema Registry.
 	decodedKeyMatches func(*delay.Record) bool
 	decodeValue       func(*delay.Record) []byte
-	// needsIncident is set if the filter has positions or a target group. Checking those needs the fully decoded
-	// record, so a match by matcher.prefilter must be confirmed with matcher.read.
+	// needsIncident is set if the filter has positions or a target group. matcher.prefilter does not check those, so its
+	// matches must be confirmed with matcher.read, which decodes the whole record.
 	needsIncident bool
 	classes       map[string]bool // cached results of matchesClass
 	text          string          // Filter.Text in lower case
@@ -92,7 +92,7 @@ func (m *matcher) keyMatches(rec *delay.Record) bool {
 func (m *matcher) valueMatches(rec *delay.Record) bool {
 	rules := m.mask.rules()
 	if m.decodeValue == nil {
-		return rules == nil || m.maskedValueMatches(rec.Value) // Without a mask, matcher.prefilter has already found the text in the value.
+		return rules == nil || m.maskedValueMatches(rec.Value) // Without a mask, the caller has already found the text.
 	}
 	if rules.WithholdsValue(rec.Value) == "" && m.maskedValueMatches(rec.Value) {
 		return true
@@ -149,7 +149,7 @@ func (m *matcher) read() *Incident {
 	}
 	if m.needsIncident {
 		rest := *m.filter
-		rest.Key = nil // matcher.prefilter has already compared the full key; the incident may hold only its start.
+		rest.Key = nil // The full key has matched already, and the incident's copy may be truncated.
 		if !rest.Match(&m.incident) {
 			return nil
 		}
@@ -175,8 +175,8 @@ type cachedCause struct {
 const (
 	// maxCachedCauses limits the cached error messages of a partition, and also its cached error groups.
 	maxCachedCauses = 1000
-	// maxCachedShapes limits causeCache.shapes, whose keys are error messages with their long numbers zeroed. One
-	// error group can need several entries there, one for each length of its numbers.
+	// maxCachedShapes limits the cache that maps an error message, with its long numbers zeroed, to its error group. It exceeds
+	// maxCachedCauses because one group needs an entry for each length of those numbers.
 	maxCachedShapes = 4000
 )
 

@@ -185,8 +185,8 @@ func checkpointsOf(ctx context.Context, producers Producers, topic string) ([]Ch
 	return o.Own(ctx)
 }
 
-// limit keeps only the replay's oldest dead letters, at most the given number (0: all). It drops only the highest offsets of
-// each partition. The replay's committed offsets therefore stay below the dropped records, and repeating the request sends them.
+// limit keeps only the replay's oldest dead letters, at most the given number (0: all). It cuts each partition at the end, so
+// that the dropped records lie above the committed offset, and repeating the request sends them.
 func (s *scanJournal) limit(limit int64) {
 	var dates []int64
 	for _, items := range s.shares {

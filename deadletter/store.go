@@ -35,8 +35,8 @@ type Page struct {
 	Incidents  []Incident
 	// Lost is how many offsets were deleted before they were read.
 	Lost int64
-	// History is the partition's end offset when ingestion began. The arrival time of the records below it is unknown.
-	// A store keeps the first History that it gets for a partition, and ignores later ones.
+	// History is the partition's end offset when ingestion began. Records below it arrived at an unknown time. The store
+	// keeps only the first value that it gets for a partition.
 	History int64
 	// Epoch is the leader epoch at offset Next. It lets a reader detect a log truncation after a restart.
 	Epoch offset.Epoch
@@ -80,8 +80,8 @@ type Listing struct {
 	Incidents []Incident `json:"incidents"`
 	// Next is the cursor of the next page; empty: this is the last.
 	Next string `json:"next,omitempty"`
-	// Miss explains an empty result of a search by record key, such as that another filter excludes that key's dead letters.
-	// Only the HTTP API and the command line set it.
+	// Miss is a message that says why a search by record key found nothing, for example because the time filter excludes
+	// that key's dead letters. Only the HTTP API and the command line set it.
 	Miss string `json:"miss,omitempty"`
 }
 
@@ -159,8 +159,8 @@ type Bundle struct {
 	RouteUnknown bool // the incidents were stored by a release that did not record Route
 }
 
-// Bundler counts the incidents that match a replay request's filter, to make a Plan. The counts include incidents
-// that are not open or have reached the replay limit.
+// Bundler counts the incidents that match a replay request's filter, for a dry run. The counts include the incidents that the
+// replay would leave out: those that are not open or have reached the replay limit.
 type Bundler interface {
 	Bundles(ctx context.Context, r Request, limit int32) ([]Bundle, error)
 }

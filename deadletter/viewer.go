@@ -39,8 +39,8 @@ func (v Viewer) Show(ctx context.Context, rec *delay.Record) (key, value Shown, 
 	return v.showKey(ctx, withKeyText(shownOf(k), rec.Key), rec), value, headers
 }
 
-// showKey decodes a record's key with its schema, and formats it for display. raw is the key formatted without decoding. It is
-// returned unchanged if the key has no schema.
+// showKey decodes a record's key with its schema, and formats it for display. If the key has no schema, it returns raw, the
+// key formatted without decoding.
 func (v Viewer) showKey(ctx context.Context, raw Shown, rec *delay.Record) Shown {
 	d, key := v.Schemas.Decode(ctx, schemaregistry.Key, rec.Key, rec.Headers), raw
 	switch {
@@ -48,7 +48,7 @@ func (v Viewer) showKey(ctx context.Context, raw Shown, rec *delay.Record) Shown
 		return raw
 	case d.Err == nil:
 		key = shownOf(display.Decoded(v.Mask.rules(), d.JSON, len(rec.Key), ""))
-		if v.Mask == nil { // Show the raw bytes only without a mask: they may hold data that the decoded JSON lacks.
+		if v.Mask == nil { // With a mask, omit the raw bytes: they may hold sensitive data that decoding left out.
 			key = withKeyText(key, rec.Key)
 		}
 	case !d.InHeader && mask.MayBeID(rec.Key) && lacksSchema(d, rec.Key):
@@ -89,9 +89,8 @@ func (v Viewer) Key(ctx context.Context, key []byte, headers []delay.Header) (te
 	return text, s.Masked || v.Mask != nil && s.Form == FormJSON
 }
 
-// MatchesKey reports whether a record's key, decoded with its schema, equals the JSON in want. If want is not a JSON object,
-// array or string, it returns false without asking the Schema Registry. A key with a masked field never matches, so that
-// guessing cannot reveal that field.
+// MatchesKey reports whether a record's key, decoded with its schema, equals the JSON in want. It calls the Schema Registry
+// only if want is a JSON object, array or string. A key with a masked field never matches, so guesses cannot reveal the field.
 func (v Viewer) MatchesKey(ctx context.Context, rec *delay.Record, want []byte) (bool, error) {
 	if v.Schemas == nil || !mask.LooksLikeJSON(want) || !json.Valid(want) {
 		return false, nil
@@ -106,8 +105,7 @@ func (v Viewer) MatchesKey(ctx context.Context, rec *delay.Record, want []byte) 
 		}
 		return false, nil
 	}
-	// A key with a masked field matches nothing. Otherwise a search for "***" would select all keys that differ only
-	// in that field.
+	// Do not compare the masked JSON: a search for "***" would select all keys that differ only in the masked field.
 	_, masked, _ := v.Mask.rules().JSON(d.JSON, math.MaxInt, "")
 	return !masked && schemaregistry.Equal(d.JSON, want), nil
 }
@@ -136,8 +134,8 @@ func (v Viewer) detail(ctx context.Context, i Incident, rec *delay.Record) Detai
 	return e
 }
 
-// hidesBareKey reports whether a record's key must be hidden because a mask is configured, the key has its schema id in a
-// header, and the key is not JSON. Such a key may hold masked fields, although its bytes look like a plain binary id.
+// hidesBareKey reports whether the mask must hide a non-JSON key whose schema id is in a header. Such a key looks like a plain
+// binary id, but may encode sensitive fields.
 func (m *Mask) hidesBareKey(rec *delay.Record) bool {
 	return m != nil && rec.Key != nil && delay.Find(rec.Headers, schemaregistry.Key.Header()) != nil &&
 		!(mask.LooksLikeJSON(rec.Key) && json.Valid(rec.Key))

@@ -161,7 +161,7 @@ func (unmaskedStore) Groups(context.Context, Filter, []GroupState) ([]Group, err
 	return []Group{{ID: "stored", Sample: "bad card=visa", Pattern: "bad card=visa"}}, nil
 }
 
-func TestNewMaskAppliesToAlreadyStoredIncidents(t *testing.T) {
+func TestStoredIncidentsAreMaskedWhenRead(t *testing.T) {
 	d := NewOperations(Options{Mask: cardMask}, unmaskedStore{}, Cluster{}, zap.NewNop())
 	want := Incident{Group: "stored", Key: []byte(`{"card":"***"}`), Message: "bad card=***"}
 	i, err := d.Get(t.Context(), delay.Position{})

@@ -113,7 +113,7 @@ func (a *Alerter) alertFor(n *deadletter.News, now time.Time) (Alert, bool) {
 	case n.Reopened:
 		alert.Kind = KindReopened
 	case rate != nil && alert.Minute >= int64(a.opts.Rate) && now.Sub(rate.alerted) >= a.opts.Repeat &&
-		n.Group.Rate >= float64(a.opts.Rate): // Group.Rate goes by dead-letter time, so reading an old backlog raises no alert
+		n.Group.Rate >= float64(a.opts.Rate): // Group.Rate counts only recent dead letters, so reading an old backlog raises no alert
 		rate.alerted = now
 		alert.Kind = KindRate
 	default:

@@ -43,8 +43,8 @@ type client struct {
 var _ deadletter.Operations = (*client)(nil)
 
 // NewClient returns a deadletter.Operations that calls the server at base, such as http://scheduler:8080. It does not connect
-// before the first call. If a write request reaches a server with a different incident store than the previous response came
-// from, as may happen behind a load balancer, that server refuses it.
+// before the first call. Behind a load balancer, servers may have different incident stores. A write is then refused unless it
+// reaches the same store as the previous request.
 func NewClient(base string, o ClientOptions) (deadletter.Operations, error) {
 	u, err := url.Parse(base)
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {

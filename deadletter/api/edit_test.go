@@ -118,7 +118,7 @@ func TestEditThroughAPI(t *testing.T) {
 	require.Empty(t, kept.Request.Sealed.Patch)
 }
 
-func TestEditIsRefused(t *testing.T) {
+func TestInvalidOrUnauthorizedEditIsRefused(t *testing.T) {
 	x := newEditable(t)
 	_, err := x.process(0, false).Replay(t.Context(), editRequest(), nil)
 	require.ErrorContains(t, err, "dead_letters.allow_edits")

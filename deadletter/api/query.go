@@ -55,8 +55,8 @@ func queryOf(f *deadletter.Filter) url.Values {
 		}
 	}
 	if f.Key != nil {
-		// Send the key as it is, unless it is null or would be mistaken for the key notation (such as <null>). Servers of
-		// release 0.2.0 do not know that notation, and take every key literally.
+		// Use the key's printed form only if the key is null or looks like a printed form such as <null>. Servers of release
+		// 0.2.0 take every key literally.
 		if q.Set("key", *f.Key); f.NullKey || !notation.IsLiteralKey(*f.Key) {
 			q.Set("key", f.KeyText())
 		}

@@ -33,9 +33,8 @@ func (s *Server) checkStore(routes []httpapi.Route) []httpapi.Route {
 	return routes
 }
 
-// bindStore copies the store id of the last response into r, so that a server with a different incident store refuses r. It does
-// so only for requests that depend on an earlier response: writes, requests about one replay, and requests for a next page. Any
-// store may answer the other requests.
+// bindStore puts the store id of the last response in r, so that a server with a different incident store refuses r. Only
+// requests that depend on an earlier response get the id: writes, requests about one replay, and requests for a next page.
 func (c *client) bindStore(r *http.Request, path string) {
 	change := r.Method == http.MethodPost && path != "/plan"
 	if id := c.store.Load(); id != nil && *id != "" && (change || strings.HasPrefix(path, "/replays/") || r.URL.Query().Has("after")) {

@@ -110,8 +110,8 @@ func (a *groupBatch) begin(ctx context.Context, t *txn, first *deadletter.Incide
 		string(a.ID), a.Topic, a.Reason, a.Class, a.Pattern, a.Sample), &a.id)
 }
 
-// branch returns the row id, in the SQL table "branch", for those incidents of this error group that have the origin and replay
-// target in w. It inserts the row if there is none yet.
+// branch returns the row id of a subset of this error group: the incidents with the origin and replay target in w. If the
+// subset is new, it inserts a row into the SQL table "branch".
 func (a *groupBatch) branch(ctx context.Context, t *txn, w branchKey) (int64, error) {
 	if id := a.branches[w]; id != 0 {
 		return id, nil

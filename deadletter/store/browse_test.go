@@ -110,7 +110,7 @@ func FuzzParseSnapshot(f *testing.F) {
 	})
 }
 
-func TestOutcomesReportSentSkippedAndFailedAgain(t *testing.T) {
+func TestReplayOutcomeIsReportedPerDeadLetter(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s, ctx, log := d.open(t), t.Context(), logOf("a-dlq", 0)
 		at := func(offset int64) delay.Position { return delay.Position{Topic: "a-dlq", Offset: offset} }

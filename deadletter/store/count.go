@@ -138,8 +138,8 @@ func statsOf(ctx context.Context, t *txn, s *scope) (stats deadletter.Stats, err
 	return stats, countGroups(ctx, t, &stats, branches)
 }
 
-// countGroups fills in the counts by topic, reason and class, and the fraction of temporary errors. branches maps a row id of
-// the SQL table "branch" (a subset of one error group) to its number of matching incidents.
+// countGroups fills in the counts by topic, reason and class, and the fraction of temporary errors. branches has the number of
+// matching incidents for each subset of an error group, keyed by row id in the SQL table "branch".
 func countGroups(ctx context.Context, t *txn, stats *deadletter.Stats, branches map[int64]int64) error {
 	topics, reasons, classes := tallies{}, tallies{}, tallies{}
 	var temporary int64

@@ -24,8 +24,8 @@ func (d *decision) record(ctx context.Context, t *txn, action deadletter.Action,
 	return err
 }
 
-// expireDecisions deletes the audit trail's entries from before a time, in epoch ms. Incidents expire with the same cutoff. An
-// entry is newer than the incidents that it changed, so it is kept at least as long as they are.
+// expireDecisions deletes the audit trail's entries from before a time, in epoch ms. Incidents expire with the same cutoff and
+// are older than the entries about them, so no incident outlives its entries.
 func expireDecisions(ctx context.Context, t *txn, before int64) error {
 	if _, err := do(ctx, t, sqlf("delete from decision_cause where decision in (select id from decision where made < ?)", before)); err != nil {
 		return err

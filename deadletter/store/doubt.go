@@ -12,9 +12,8 @@ type commitError struct{ error }
 
 func (u commitError) Unwrap() error { return u.error }
 
-// doubt remembers a call of Store.Add whose commit returned an error but may have succeeded. If it did succeed, the
-// caller's retry stores nothing. The retry must then return the saved list of new and reopened error groups, or
-// their alerts would be lost.
+// doubt remembers a call of Store.Add whose commit returned an error but may have succeeded. A retry would then find nothing new,
+// so it must return the first call's new and reopened error groups, or their alerts would be lost.
 type doubt struct {
 	pages []deadletter.Page // the pages passed to Store.Add, without their incidents
 	news  []deadletter.News
@@ -29,7 +28,8 @@ func doubtOf(pages []deadletter.Page, news []deadletter.News) *doubt {
 	return d
 }
 
-// settled reports whether pages is a retry of the Store.Add call that d remembers, and that call did commit despite its error.
+// settled reports whether the failed Store.Add call that d remembers did commit after all. It returns false if pages is not a
+// retry of that call.
 func (d *doubt) settled(ctx context.Context, s *Store, pages []deadletter.Page) (bool, error) {
 	if d == nil || len(pages) != len(d.pages) {
 		return false, nil

@@ -10,11 +10,9 @@ import (
 	"delay-scheduler/deadletter"
 )
 
-// editGuard is the start of a shell command that always fails. A replay with an operator's edit is stored with this command as
-// its Request.Precheck, followed by the edit in Base64 as a shell comment. Do not change the text.
-//
-// This keeps releases up to 0.2.0 from resuming the replay and sending the unedited record. They would drop a new JSON field,
-// but they keep Precheck: their servers refuse to resume a replay that has one, and their command line runs it and fails.
+// editGuard keeps releases up to 0.2.0, which know no edits, from resuming an edited replay and sending the original record.
+// It is a shell command that always fails. It is stored as the replay's Request.Precheck, with the edit appended in Base64.
+// Old servers refuse to resume a replay with a precheck, and the old command line runs it and fails. Do not change the text.
 const editGuard = `echo 'this replay sends an edited record: resume it with a release after 0.2.0' >&2; exit 1 # edit `
 
 // storedRequest is the JSON in the SQL column replay.request. Older releases read only the embedded Request, and

@@ -34,7 +34,7 @@ func (p imprint) add(text string) {
 	}
 }
 
-// merge returns the union of two Bloom filters. An empty filter matches any text.
+// merge returns the union of two Bloom filters. If their sizes differ, it returns an empty filter, which matches any text.
 func (p imprint) merge(other imprint) imprint {
 	if len(other) != len(p) {
 		return imprint{}
@@ -116,9 +116,8 @@ func scanBlock(row *sql.Rows) (b block, err error) {
 	return b, err
 }
 
-// fewBlocks helps to decide whether a text search uses the Bloom filters. The search reads only the matching blocks of offsets
-// if there are at most fewBlocks of them, or they are at most a quarter of all blocks. Otherwise the text is so common that a
-// plain scan finds it quickly.
+// fewBlocks is how many blocks of offsets a text search may match and still read only those blocks. The limit is a quarter of
+// all blocks if that is more. Beyond the limit, the text is so common that a plain scan finds it quickly.
 const fewBlocks = 32
 
 // blocksWith returns the blocks of offsets that may contain text and have an incident at or after since, newest

@@ -9,16 +9,15 @@ import (
 	"delay-scheduler/delay"
 )
 
-// These are the stored states of a dead letter that a replay has selected (column item.state). There is no state for "sent", so
-// that sending need not update every row. A row in the state taken counts as sent if its offset is below the replay's progress
-// in that partition (column share.done).
+// These are the stored states of a dead letter that a replay has selected (column item.state). There is no state "sent", so that
+// sending need not update every row. Instead, a "taken" row is sent if its offset is below the replay's progress (share.done).
 const (
 	taken   = 0
 	skipped = 1
 )
 
-// replayItem is an incident that a replay has sent, or has selected and not yet recorded as sent. The second kind is included
-// because a replayed record can be dead-lettered again before the replay has recorded sending it.
+// replayItem is a dead letter that a replay has sent or is still sending. A record that is still being sent is included because
+// it can fail again before the replay has recorded it as sent.
 type replayItem struct {
 	replay, log, off int64
 	began            int64

@@ -141,10 +141,9 @@ func (s *scope) newestOfStreams(ctx context.Context, t *txn, after *sortKey, mos
 	})
 }
 
-// merge returns the sort keys of the newest incidents in several sources, such as index ranges. It returns at most "most" keys,
-// none older than since. It reads atOnce sources with each call of read.
-// last returns the time of a source's newest incident. The sources must be sorted by that time, newest first, so that merge can
-// stop once the remaining sources are too old.
+// merge returns the sort keys of the newest incidents in several sources, such as index ranges: at most "most" keys, and none
+// older than since. It reads atOnce sources at a time, and stops once the rest are too old. For that, the sources must be
+// sorted by the time of their newest incident (the callback "last"), newest first.
 func merge[T any](sources []T, atOnce int, last func(T) int64, since int64, most int, read func(some []T, since int64) ([]sortKey, error)) ([]sortKey, error) {
 	var newest []sortKey
 	for some := range slices.Chunk(sources, atOnce) {
@@ -188,9 +187,8 @@ func (s *scope) streams(ctx context.Context, t *txn) (streams []stream, err erro
 	return streams, nil
 }
 
-// rareStreams returns the SQL index ranges to read for a filter that excludes open incidents, newest first. It takes the time of
-// each range's newest incident from the hourly counts. The error group's last-seen time would be a poor estimate, because it
-// usually comes from an open incident.
+// rareStreams returns the SQL index ranges to read for a filter that excludes open incidents, newest first. It sorts them by the
+// hourly counts. An error group's last-seen time would not do, because it usually comes from an open incident.
 func (s *scope) rareStreams(ctx context.Context, t *txn) ([]stream, error) {
 	q := sqlf("select branch, state, cast(max(hour) + 1 as bigint) * 3600000 as last from (")
 	s.tallied(q, math.MinInt64, math.MaxInt64)

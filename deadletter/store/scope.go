@@ -27,9 +27,9 @@ type scope struct {
 	rows []condition
 	// blocks are the only ranges of offsets that may contain Filter.Text, newest first. Nil: any range may.
 	blocks []block
-	// aside and order are each "+" or "". They are written before a column name in SQL, where a unary + keeps the database from
-	// using that column's index. aside is for the columns "branch" and "state", and order is for the time column. Without these
-	// hints, SQLite (which has no statistics) and PostgreSQL (under a LIMIT) choose a slow index.
+	// aside and order are SQL index hints, each "+" or "". A + before a column name keeps the database from using that column's
+	// index. aside goes before the columns "branch" and "state", and order before the time column. Without the hints, SQLite
+	// (which has no statistics) and PostgreSQL (under a LIMIT) choose a slow index.
 	aside, order string
 }
 
@@ -161,8 +161,8 @@ func (s *scope) selectBranches(ctx context.Context, t *txn, f *deadletter.Filter
 	return nil
 }
 
-// among returns an SQL condition that limits a column of branch ids to those that match the filter. It uses IN with the matching
-// ids (s.branches) or NOT IN with the rest (s.others), whichever list is shorter.
+// among returns an SQL condition that limits a column to the ids of the matching error group subsets (s.branches). If the list
+// of the other subsets is shorter, it uses NOT IN with that list.
 func (s *scope) among(column string) string {
 	if len(s.others) > 0 && len(s.others) < len(s.branches) {
 		return column + " not in " + ids(branchIDs(s.others))

@@ -63,9 +63,8 @@ func (f *sqliteFile) open(ctx context.Context) (*sql.DB, error) {
 	return db, nil
 }
 
-// placeTempFiles makes SQLite write its temporary files beside the database. The container image has no other
-// writable directory. Elsewhere, /tmp may be held in memory, which is too small for SQLite's journal of a change to
-// millions of incidents.
+// placeTempFiles makes SQLite write its temporary files beside the database. The container image has no other writable
+// directory. On other hosts /tmp may be in memory, and a change to millions of incidents would fill it.
 //
 // The setting applies to the whole process. An error, as from a read-only directory, is ignored: SQLite then tries
 // SQLITE_TMPDIR, TMPDIR and /tmp.

@@ -58,9 +58,8 @@ type engine interface {
 	// search prepares a case-insensitive SQL search for a substring. It returns a function that builds the condition
 	// for a given column, and the value to bind to that condition's placeholder.
 	search(part string) (in func(text string) string, argument string)
-	// within returns SQL that reads only the incidents (aliased as i) in certain ranges of blockSize offsets, by primary key.
-	// blocks is an SQL table with a row for each range: the partition's row id and the first offset. The caller puts the result
-	// after FROM, and appends a condition.
+	// within returns SQL, to follow FROM and precede a condition, that reads only the incidents (aliased as i) in given offset
+	// ranges, by primary key. blocks is an SQL table of those ranges: the partition's row id and the first of blockSize offsets.
 	within(blocks string) string
 	// explain rewrites a database error so that an operator can act on it. Transient errors match
 	// deadletter.ErrUnavailable.

@@ -17,10 +17,10 @@ import (
 // These are the values of the SQL column replay.unlinked. The column is set when a new dead letter might be one of the replay's
 // records failing again, but cannot be traced to any replay. Replay.DiedAgainUnknown is derived from it.
 const (
-	// withPosition means that every untraced dead letter names the offset at which its record was consumed. Once the replay has
-	// stored all the offsets that it wrote, it is certain that none of those records came from the replay.
+	// withPosition means that each dead letter of unknown origin names the offset at which its record was consumed. The replay
+	// can rule those records out once it has stored all the offsets that it wrote.
 	withPosition = 1
-	// withoutPosition means that an untraced dead letter names no usable offset, so it stays unknown whether its
+	// withoutPosition means that a dead letter of unknown origin names no usable offset, so nothing can tell whether its
 	// record came from the replay.
 	withoutPosition = 2
 )
@@ -231,8 +231,8 @@ func noteUnlinked(ctx context.Context, t *txn, dead []*incoming) error {
 	if len(levels) == 0 {
 		return nil
 	}
-	// Any running replay may have sent these records, so flag them all. A running replay may not have recorded all its
-	// offsets yet, and its records may end up in any dead-letter topic.
+	// Also flag every running replay: it may not have stored all the offsets that it wrote, and its records may fail into
+	// any dead-letter topic.
 	_, err := do(ctx, t, sqlf("update replay set unlinked = ? where unlinked = 0 and state = ?", withPosition, string(deadletter.ReplayRunning)))
 	return err
 }

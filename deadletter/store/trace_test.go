@@ -45,7 +45,7 @@ func TestRepeatFailureIsLinkedToReplayByOffset(t *testing.T) {
 	})
 }
 
-func TestReplayFailureCountNeedsWrittenOffsets(t *testing.T) {
+func TestUntracedFailureMakesReplayCountUncertain(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
 		orders(t, s, 1)

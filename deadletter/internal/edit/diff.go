@@ -69,8 +69,8 @@ func (d *differ) fields(path string, before, after *node) {
 	}
 }
 
-// addMasked adds a difference for each path at which the edit replaced a masked value, unless the path is already listed.
-// Comparing the masked documents misses those changes, because both sides show "***".
+// addMasked lists the paths at which the edit replaced a masked value, unless they are already listed. A comparison of the
+// masked documents misses these changes, because both sides show "***".
 func (d *differ) addMasked(paths []string) {
 	listed := map[string]bool{}
 	for _, known := range *d {
@@ -135,14 +135,14 @@ func (d Difference) Clip(limit int) Difference {
 	return d
 }
 
-// Masked returns d with the values that m masks hidden. It is for stored differences, because names may have been added to the
-// mask since the edit was stored.
+// Masked returns d with sensitive values hidden. Stored differences need this again on display, because the mask may have
+// gained field names since they were stored.
 func (d Difference) Masked(m *mask.Mask) Difference {
 	if m == nil {
 		return d
 	}
-	// Hide the whole text if the field's path has a masked name, or if we cannot tell: a line of plain text has no path, and a
-	// shortened path has lost some of its names.
+	// Hide the whole text if the field's path has a masked name. Also hide it if that cannot be checked: a line of plain text
+	// has no path, and a shortened path has lost some names.
 	whole := m.OccursIn(d.Field) || strings.HasPrefix(d.Field, lineField) || strings.HasPrefix(d.Field, ellipsis)
 	for _, side := range []*string{&d.Before, &d.After} {
 		switch text := []byte(*side); {

@@ -157,10 +157,9 @@ func (e Editor) editJSON(ctx context.Context, value []byte, headers []delay.Head
 	encoded, sent := m.out, m.out
 	if old.schema != nil {
 		if encoded, err = e.Schemas.Encode(ctx, schemaregistry.Value, value, headers, m.out); err != nil {
-			// Hide the error's text if it might quote a masked value. With Avro or Protobuf it normally cannot: the
-			// masked values were decoded with this same schema, so they are valid, and the error is about what the
-			// operator typed. That does not hold for JSON Schema, for an edit by a precheck command, or for a
-			// Protobuf Any, whose type the edit can change.
+			// Hide the error if it might quote a masked value. Avro and Protobuf errors normally quote only what the operator typed,
+			// because the masked values already fit the schema. The exceptions are an edit by a precheck command, and a Protobuf Any
+			// whose type was changed. JSON Schema errors are always suspect, because the original was never validated.
 			if err = schemaError(ctx, err); c.Unmasked || old.schema.Format == "json" || bytes.Contains(old.data, []byte(`"@type":`)) {
 				err = e.withhold(ctx, err, value, headers, edited)
 			}
@@ -196,8 +195,8 @@ func (e Editor) masked(doc []byte) []byte {
 	return []byte(text)
 }
 
-// withhold replaces a schema validation error with a generic one, because its text may quote masked values. It keeps err if
-// encoding the masked document gives the same error text, which proves that the text has no masked value.
+// withhold replaces a schema error with a generic one, because its text may quote masked values. It keeps err if encoding the
+// masked document fails with the same text, which proves that the text quotes no masked value.
 func (e Editor) withhold(ctx context.Context, err error, value []byte, headers []delay.Header, edited *node) error {
 	if _, refused := errors.AsType[Refusal](err); !refused || e.Mask == nil {
 		return err

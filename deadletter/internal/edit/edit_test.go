@@ -65,7 +65,7 @@ func TestEditJSON(t *testing.T) {
 	}
 }
 
-func TestEditIsRefused(t *testing.T) {
+func TestInvalidValueEditIsRefused(t *testing.T) {
 	const two = `[{"id":1,"card":"4111"},{"id":2,"card":"4222"}]`
 	for _, c := range []struct{ old, edited, why string }{
 		{`{"card":"4111"}`, `{"shown":"***"}`, "value.shown: *** stands for"},

@@ -92,9 +92,9 @@ func (m *merger) object(path string, from source, edited *node) error {
 	return nil
 }
 
-// array writes an edited JSON array, and restores the masked values of its items from the original. If no item was added,
-// removed or moved, items are matched by index. Otherwise an item gets masked values back only if it looks like exactly one
-// original item and the original order is kept. This ensures that no item gets another item's masked values.
+// array writes an edited JSON array, and restores the masked values in its items. Items are matched to the originals by index,
+// unless some were added, removed or moved. In that case an item must look like exactly one original and keep its order, so
+// that no item gets another item's masked values.
 func (m *merger) array(path string, from source, edited *node) error {
 	const several = -1
 	byID := map[int]int{}
@@ -106,7 +106,7 @@ func (m *merger) array(path string, from source, edited *node) error {
 	}
 	inPlace := len(edited.children) == len(from.shown.children) && (!from.hides() || !moved(from.shown.children, edited.children))
 	m.out = append(m.out, '[')
-	next := 0 // Match only in the original order: swapping two items looks the same as swapping their visible fields.
+	next := 0 // Refuse a new order: the user may have swapped two items, or only their visible fields.
 	for n, item := range edited.children {
 		var child source
 		switch i, found := byID[item.id]; {
@@ -134,12 +134,11 @@ func (m *merger) array(path string, from source, edited *node) error {
 	return nil
 }
 
-// maxComparisons limits the comparisons that the function moved makes to detect reordered array items. If the limit is exceeded,
-// the items are assumed to be reordered.
+// maxComparisons limits the work of detecting whether an edit reordered an array. Beyond it, the array counts as reordered.
 const maxComparisons = 1 << 20
 
-// moved reports whether an edit seems to have reordered the items of an array. That is the case if a changed item with a masked
-// value resembles some other original item more than the original item at its own index.
+// moved reports whether an edit seems to have reordered an array: a changed item that contains "***" resembles another
+// original item more than the one at its own index.
 func moved(shown, edited []*node) bool {
 	var budget int
 	for n, item := range edited {

@@ -38,8 +38,8 @@ func (p *Patch) Apply(out *delay.Outgoing, replay string) {
 	out.Headers = headers
 }
 
-// Seal encrypts a patch with a key that is derived from the content of its dead letter, rec. The incident store keeps the patch
-// until it is sent, and the patch holds masked fields in clear. Only those who can read rec in Kafka can decrypt it.
+// Seal encrypts a patch for the incident store, because a patch holds the real values of masked fields. The encryption key is
+// derived from the dead letter rec, so only those who can read rec in Kafka can decrypt the patch.
 func (p *Patch) Seal(rec *delay.Record) ([]byte, error) {
 	plain, err := json.Marshal(p)
 	if err != nil {

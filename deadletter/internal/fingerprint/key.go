@@ -19,8 +19,8 @@ func ID(key []byte) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// AppendShape appends a cache key for an error message to b: the message with every digit of its long numbers set to zero.
-// Messages that differ only in those digits get the same key. Check CoversShape before caching a Pattern under this key.
+// AppendShape appends an error message to b with its long numbers zeroed, so that messages that differ only in those digits
+// share a cache key. Check CoversShape before caching a Pattern under that key.
 func AppendShape(b []byte, message string) []byte { return appendShape(b, message, '0') }
 
 // CoversShape reports whether a message keeps its pattern when the digits of its long numbers change. Only then

@@ -15,8 +15,8 @@ var (
 	errNoEdit    = errors.New(`want "headers" as an object of strings, with null to remove one, and at most one of "value" (a string), "value_json" and "value_base64"`)
 )
 
-// input matches the name of a field that we send to the user's command, in double quotes or in Python's single quotes. It
-// detects a command that prints its input instead of an answer.
+// input detects a precheck command that prints the record it was sent instead of an answer. It matches the record's field
+// names, in double quotes or in Python's single quotes.
 var input = regexp.MustCompile(`["'](position|key|value|key_base64|value_base64|value_json)["']\s*:`)
 
 // Answer is the decision of the user's precheck command on one record. The zero Answer means that the record is sent unchanged.
@@ -26,9 +26,8 @@ type Answer struct {
 	IgnoredEdit bool // the answer has both "ok" and "edit", so its edit is not applied
 }
 
-// parseAnswer parses one line of the command's output. An edit is applied only if the line has no field "ok", for
-// compatibility with releases up to 0.2.0. Those releases ignore "edit": with "ok" they send the record unedited,
-// and without "ok" they stop the replay.
+// parseAnswer parses one line of the command's output. An edit counts only if the line has no field "ok". Releases up to 0.2.0
+// ignore "edit" and stop at a line without "ok", so they never send the original of a record that was meant to be edited.
 func parseAnswer(line []byte) (Answer, error) {
 	var v struct {
 		OK     *bool           `json:"ok"`
@@ -38,7 +37,7 @@ func parseAnswer(line []byte) (Answer, error) {
 	switch err := json.Unmarshal(line, &v); {
 	case err != nil && bytes.Contains(line, []byte(`"edit"`)): // Do not quote an edit, which has record data.
 		return Answer{}, fmt.Errorf("the precheck printed an edit that is not one line of JSON: %w", errNoVerdict)
-	case (err != nil || v.OK == nil && v.Edit == nil) && input.Match(line): // Do not quote the line: the mask misses record data in Base64.
+	case (err != nil || v.OK == nil && v.Edit == nil) && input.Match(line): // Do not quote the line: it may hold record data in Base64, which cannot be masked.
 		return Answer{}, fmt.Errorf("the precheck printed its input instead of an answer: %w", errNoVerdict)
 	case err != nil, v.OK == nil && v.Edit == nil:
 		return Answer{}, fmt.Errorf("the precheck printed %q: %w", oneLine(string(line)), errNoVerdict)

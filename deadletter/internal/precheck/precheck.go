@@ -75,8 +75,8 @@ type Question struct {
 	JSON     []byte // the record's value as JSON, if it was decoded with a schema; otherwise nil
 }
 
-// Check passes n records to the user's command, and reads its answers. It gets record i from question(i), which it calls on
-// another goroutine. It calls answered for each answer, in order. If Check returns an error, the command is no longer running.
+// Check sends n records to the user's command, and calls answered with each answer, in order. It calls question(i) on another
+// goroutine to get record i. If Check returns an error, the command is no longer running.
 func (c *Process) Check(ctx context.Context, n int, question func(int) Question, answered func(int, Answer) error) error {
 	silent := time.AfterFunc(c.timeout, c.abort)
 	defer silent.Stop()
@@ -86,7 +86,7 @@ func (c *Process) Check(ctx context.Context, n int, question func(int) Question,
 	writing.Go(func() { c.write(n, question) })
 	for i := range n {
 		a, err := c.readAnswer()
-		if !silent.Stop() { // Pause the timeout during the callback, whose wait for the brokers is not the command's delay.
+		if !silent.Stop() { // Stop the command's timeout during the callback, which may wait for the brokers.
 			err = errTimeout
 		}
 		if err == nil {

@@ -15,8 +15,8 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// sparseRatio decides when a fetch names the exact offsets that it wants (Range.Only), so that the other records can be left
-// out. It does so if the fetched range has more than this many offsets for each wanted record.
+// sparseRatio defines a sparse fetch: one whose offset range is more than this many times the number of wanted records. A
+// sparse fetch lists the wanted offsets (Range.Only), so that the other records can be left out.
 const sparseRatio = 4
 
 // These are the reasons why a record is no longer in its topic.
