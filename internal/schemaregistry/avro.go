@@ -9,9 +9,8 @@ import (
 	"github.com/twmb/avro"
 )
 
-// avroCodec converts between Avro and JSON. The Avro library handles the binary encoding, but the JSON is written and parsed
-// here. The library's own JSON either omits which type of a union a value has, or wraps every optional field in an object. It
-// also shows decimals as bytes.
+// avroCodec converts between Avro and JSON. It uses the Avro library only for the binary encoding. The library's own JSON shows
+// decimals as bytes, and either omits the type of a union's value or wraps every optional field in an object.
 type avroCodec struct {
 	root  *avroType
 	wire  *avro.Schema // the schema without its logical types, so that the library does not convert dates or decimals

@@ -17,7 +17,7 @@ import (
 const (
 	maxSize   = 1 << 20 // the encoded size; equals Kafka's default limit for a record
 	maxJSON   = 8 << 20
-	maxValues = 250_000 // the number of decoded values; maxSize does not bound it, because a null takes no bytes
+	maxValues = 250_000 // decoded values; maxSize does not bound them, as an Avro null or empty record takes no bytes
 	maxDepth  = 100     // the nesting depth; equals Protobuf's default limit
 )
 
@@ -83,9 +83,8 @@ func (c *Client) Decode(ctx context.Context, p Part, data []byte, headers []dela
 	return d
 }
 
-// Encode converts edited JSON, in the form that Decode returns, back to a key or value. It uses the schema of original, and
-// keeps the schema id prefix of original, if any. It returns an error rather than drop or round anything. If the JSON is
-// unchanged, the result equals original.
+// Encode converts edited JSON, in the form that Decode returns, back to a key or value with the schema and id prefix of original.
+// It returns an error rather than drop or round anything. If the JSON is unchanged, the result equals original.
 func (c *Client) Encode(ctx context.Context, p Part, original []byte, headers []delay.Header, edited []byte) ([]byte, error) {
 	f, ok := frameOf(p, original, headers)
 	if !ok {

@@ -117,7 +117,7 @@ func TestEncodeKeepsUnionBranch(t *testing.T) {
 	}
 }
 
-func TestEncodeRejectsInvalidOrLossyEdits(t *testing.T) {
+func TestEncodeRejectsJSONThatDoesNotFitSchema(t *testing.T) {
 	f := newFixture(t)
 	refuses := func(original []byte, text string, cases [][3]string) {
 		for _, c := range cases {
@@ -167,7 +167,7 @@ func TestEncodeRejectsInvalidOrLossyEdits(t *testing.T) {
 	})
 }
 
-func TestEncodeFailsIfJSONLosesOriginalData(t *testing.T) {
+func TestEncodeRefusesEditThatWouldLoseData(t *testing.T) {
 	f := newFixture(t)
 	unknown := append(bytes.Clone(f.proto), 0x22, 2, 0x78, 1) // field 15 of paid_with
 	d := f.Decode(t.Context(), Value, unknown, nil)

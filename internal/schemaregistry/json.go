@@ -191,7 +191,7 @@ func isRounded(given any, stored json.Number) bool {
 	if got, _ := exact(stored); !ok || want.Cmp(got) == 0 {
 		return false
 	}
-	// Accept the stored double written with 17 digits, as some tools print it: 0.10000000000000001 for 0.1 is not rounding.
+	// Some tools print a double with 17 digits, such as 0.10000000000000001 for 0.1. Do not treat that difference as rounding.
 	f, _ := stored.Float64()
 	long, ok := exact(strconv.FormatFloat(f, 'e', 16, 64))
 	return !ok || want.Cmp(long) != 0

@@ -26,8 +26,8 @@ func findMessage(file protoreflect.FileDescriptor, indexes []int) (protoreflect.
 			return nil, errors.New("the message indexes name no message of the schema")
 		}
 		found = messages.Get(index)
-		// A record's type is never the entry type that Protobuf generates for a map field. If the index points to one, the
-		// serializer must have left map entry types out when counting, so count again without them.
+		// Protobuf generates a nested entry type for each map field, and some serializers do not count those in the index. A
+		// record is never of such a type, so if the index points to one, count again without them.
 		for i := 0; found.IsMapEntry() && i < messages.Len(); i++ {
 			if m := messages.Get(i); !m.IsMapEntry() {
 				if index--; index < 0 {

@@ -53,7 +53,7 @@ func requestError(what string, err error) error {
 		switch e.StatusCode {
 		case http.StatusNotFound:
 			return fmt.Errorf("%w %s", ErrUnknownSchema, what)
-		case http.StatusBadRequest, http.StatusForbidden, http.StatusUnprocessableEntity: // A 403 may apply to this subject only.
+		case http.StatusBadRequest, http.StatusForbidden, http.StatusUnprocessableEntity: // Not an outage: even a 403 may concern one subject only.
 			return fmt.Errorf("the Schema Registry refuses to send %s: %s", what, describe(err))
 		}
 	}

@@ -12,8 +12,7 @@ import (
 )
 
 const (
-	// missLetters is how many dead letters ExplainMiss checks against the filter. It takes the newest ones with the
-	// searched key.
+	// missLetters is how many of a key's newest dead letters are checked to explain why a search for that key found nothing.
 	missLetters = 100
 	// missTimeout limits ExplainMiss, which reads every topic if there is no store.
 	missTimeout = 20 * time.Second
@@ -25,8 +24,8 @@ type Searcher interface {
 	List(ctx context.Context, f deadletter.Filter, o deadletter.Order) (deadletter.Listing, error)
 }
 
-// ExplainMiss returns a message that explains why a search by record key found nothing. Either no dead letter has that key, or
-// the filter's other conditions, which the message names, exclude them. It returns "" for a filter without a key.
+// ExplainMiss returns a message that says why a search by record key found nothing: either no dead letter has that key, or
+// other conditions of the filter exclude those that have it. It returns "" for a filter without a key.
 func ExplainMiss(ctx context.Context, from Searcher, f *deadletter.Filter) string {
 	if f.Key == nil {
 		return ""
@@ -64,8 +63,8 @@ func ExplainMiss(ctx context.Context, from Searcher, f *deadletter.Filter) strin
 		have, why, newest.Position, newest.Died.UTC().Format(time.RFC3339), newest.State)
 }
 
-// ExplainNoGroups returns a message that explains why a search of error groups by record key found nothing. states are the group
-// states that were searched; nil means all. If no group in another state has the key, the message is that of ExplainMiss.
+// ExplainNoGroups is like ExplainMiss, for a search of the error groups in the given states (nil: all). It also says if a group
+// in another state has the key.
 func ExplainNoGroups(ctx context.Context, from Searcher, f *deadletter.Filter, states []deadletter.GroupState) string {
 	if f.Key == nil || states == nil {
 		return ExplainMiss(ctx, from, f)

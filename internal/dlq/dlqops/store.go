@@ -5,8 +5,7 @@ import (
 	"fmt"
 )
 
-// ErrOtherStore means that a request builds on a response, such as a dry run or a page cursor, that came from a different
-// incident store than this process uses.
+// ErrOtherStore means that a request follows up on a dry run or page cursor from a different incident store than this process's.
 var ErrOtherStore = errors.New("this request belongs to another incident store")
 
 // CheckStore fails if the store id that a request names differs from this process's own. An empty id is accepted. Each store has

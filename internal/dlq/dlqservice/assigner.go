@@ -19,9 +19,8 @@ import (
 )
 
 const (
-	// splitChecks is how many checks in a row must find that the store's read position is unchanged and below the
-	// consumer group's committed offset. This process then concludes that the other members write to a different
-	// store, and leaves the group.
+	// splitChecks is how many checks in a row must find the incident store stuck at an offset below the consumer group's
+	// commit. This process then concludes that other members write to a different store, and leaves the group.
 	splitChecks = 3
 	// historyTimeout limits the first attempt to list the end offsets of the dead-letter topics.
 	historyTimeout = 10 * time.Second

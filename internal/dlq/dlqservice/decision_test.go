@@ -186,7 +186,7 @@ func (h hookedOutlet) Send(ctx context.Context, records []delay.Outgoing, m dead
 	return h.afterSend(h.Producer.Send(ctx, records, m))
 }
 
-func TestDiscardAfterReplayCrashOmitsSentRecords(t *testing.T) {
+func TestDiscardSkipsRecordsSentByCrashedReplay(t *testing.T) {
 	x := newSharedStore(t)
 	// Simulate a crash: the process records neither its transaction nor the replay's end.
 	crashing := x.process(0, hookedOutlets{afterSend: func(error) error { return deadletter.ErrReplaced }}.wrap)
@@ -207,7 +207,7 @@ func TestDiscardAfterReplayCrashOmitsSentRecords(t *testing.T) {
 
 // A process that was suspended must not mark a replay as ended after another process has resumed it. Otherwise an
 // operator could discard records that are still being replayed.
-func TestOldOwnerCannotEndReplayResumedByAnotherProcess(t *testing.T) {
+func TestFormerOwnerCannotEndResumedReplay(t *testing.T) {
 	x := newSharedStore(t)
 	suspended, second := x.process(0, nil), x.process(time.Hour, nil)
 	wait, stop := x.background(slowReplay(suspended))

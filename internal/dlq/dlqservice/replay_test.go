@@ -175,7 +175,7 @@ func TestShowDetectsRecreatedTopic(t *testing.T) {
 	})
 }
 
-func TestReplayRetriesAndCompresses(t *testing.T) {
+func TestReplayRetriesProduceErrorsAndCompresses(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)
 		b.CreateTopic(topic, 1, map[string]string{"max.message.bytes": "2000"})

@@ -18,9 +18,8 @@ import (
 )
 
 const (
-	// The pause between comparisons of store ids doubles from minPause to maxPause. Processes that start together thus detect a
-	// mismatch soon, and later comparisons cost little. A long pause hides nothing, because a process that starts later makes
-	// its own first comparison after minPause.
+	// The pause between comparisons of store ids doubles from minPause to maxPause, so that a mismatch at startup is found soon
+	// and later checks cost little. If another process starts later, its own first comparison finds the mismatch.
 	minPause = time.Second
 	maxPause = time.Minute
 	// degradedPause is the longest pause while the stores differ, so that the warning ends soon after the fix.
