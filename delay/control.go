@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// MaxControlOffsets is the most records that one control record cancels.
+	// MaxControlOffsets is the most offsets that one control record may list for cancelling.
 	MaxControlOffsets = 1024
 	// controlCancel is the value of a control record's delay-control header: the operation, "cancel", and format version 1.
 	controlCancel   = "cancel1"
@@ -25,13 +25,14 @@ type Control struct {
 	Offsets   []int64 `json:"offsets"` // ascending
 }
 
-// Record returns the control record. It must be written to c.Partition.
+// Record returns the control record that cancels the records at c.Offsets. It must be written to c.Partition.
 func (c *Control) Record() Outgoing {
 	value, _ := json.Marshal(c) // Marshalling strings and numbers cannot fail.
 	return Outgoing{Topic: c.Topic, Value: value, Headers: appendText(nil, HeaderDelayControl, controlCancel)}
 }
 
-// ReadControl parses and validates a control record. The caller checks the topic id with Control.For.
+// ReadControl parses and validates a control record, which cancels records by offset. It does not check the
+// topic id; call Control.For for that.
 func ReadControl(rec *Record) (*Control, error) {
 	if op := Find(rec.Headers, HeaderDelayControl); string(op) != controlCancel {
 		return nil, fmt.Errorf("the operation %s is unknown", show(op))

@@ -33,8 +33,8 @@ const (
 	carryCRC        = " crc="
 	maxCarry        = 160
 
-	// heldMark is added to the partition number in a delay-carry header if the copy must wait for an operator (Copy.Held).
-	// Release 0.2.0 cannot wait for an operator. It sees the wrong partition number, and so does not send the copy.
+	// heldMark is added to the partition number in the delay-carry header of a copy that waits for an operator
+	// (Copy.Held). Release 0.2.0 has no such waiting. The wrong partition number keeps that release from sending the copy.
 	heldMark = 1_000_000_000
 
 	// carrySkew is how far, in ms, an original's timestamp may be ahead of its copy's before the copy is suspected of forgery.
@@ -64,8 +64,8 @@ type Copy struct {
 	// is set if that timestamp is a LogAppendTime.
 	First, Timestamp int64
 	AppendTime       bool
-	// Held is set if the original may already have been delivered, and was waiting for an operator to decide
-	// whether to send it. The copy then waits for that decision too.
+	// Held is set if the original may already have been delivered, and was waiting for an operator to send or
+	// drop it. The copy must then wait for the operator too.
 	Held bool
 }
 
@@ -92,7 +92,7 @@ func copyOf(rec *Record, topicID [16]byte, held bool) Outgoing {
 	return c.record(rec, headers)
 }
 
-// record returns a record with the key and value of rec, the given headers, and c as its delay-carry header.
+// record builds a copy of a pending record: rec's key and value, the given headers, and c as the delay-carry header.
 func (c Copy) record(rec *Record, headers []Header) Outgoing {
 	size := len(rec.Key) + len(rec.Value) + maxCarry
 	for _, h := range headers {

@@ -273,7 +273,7 @@ func TestCarryHeaderMarksCopyAwaitingOperator(t *testing.T) {
 	}
 }
 
-func TestCopyOfIsSameAfterPackAndUnpack(t *testing.T) {
+func TestPackingDoesNotChangeRecordsCarriedCopy(t *testing.T) {
 	appended := namedRecord()
 	appended.AppendTime = true
 	for _, rec := range []*delay.Record{namedRecord(), appended, carry(namedRecord()), carry(appended)} {

@@ -24,7 +24,7 @@ var (
 	keyDelayDeadlineFor = []byte(HeaderDelayDeadlineFor)
 )
 
-// checksums holds 16 bits of a key's CRC-32, then 16 bits of its value's.
+// checksums identifies a record by its content: 16 bits of its key's CRC-32, then 16 bits of its value's.
 type checksums [4]byte
 
 func checksumsOf(key, value []byte) (c checksums) {
@@ -48,8 +48,8 @@ type deliveredDeadline struct {
 	group []byte // the record's target-group, or nil
 }
 
-// readDeadline parses a record's deadline headers. Unreadable ones are ignored, and do not get the record dead-lettered.
-// Older releases forward such a record, and this release must do the same to interpret their commits correctly.
+// readDeadline parses a record's deadline headers, and returns false if they are unreadable. That must not get
+// the record dead-lettered: older releases forward it, and this release would otherwise misread their commits.
 func readDeadline(headers []Header) (d deliveredDeadline, ok bool) {
 	owner := bytes.Trim(Find(headers, HeaderDelayDeadlineFor), `" `)
 	topic, sums, _ := bytes.Cut(owner, []byte("/"))
@@ -84,8 +84,8 @@ func withoutGroup(topic string, group []byte) string {
 	return topic
 }
 
-// DeadlineOf returns the time after which a delivered record is no longer retried: its producer's delay-expires-at. It
-// returns false if there is none, or if rec has only inherited the headers from another record.
+// DeadlineOf returns the time after which a delivered record is no longer retried: the delay-expires-at that its
+// producer set. It returns false if there is none, or if rec's deadline headers were copied from another record.
 func DeadlineOf(rec *Record) (time.Time, bool) {
 	d, ok := readDeadline(rec.Headers)
 	if !ok || !d.covers(rec.Topic) || d.sums != checksumsOf(rec.Key, rec.Value) {
@@ -107,8 +107,8 @@ func retryDeadline(rec *Record, h *dialect.History, target string) int64 {
 	if (d.covers(target) || d.covers(rec.Topic)) && (d.sums == sums || h.Foreign && d.sums.resembles(rec)) {
 		return d.at
 	}
-	// The consumer may have sent the retry to another target. Accept the deadline if it is for the topic in which the record
-	// failed. The header naming that topic may itself come from another record, so both the key and the value must match.
+	// The consumer may have sent the retry to another target, so also accept a deadline for the topic in which the record
+	// failed. The header that names that topic may be copied from another record, so require the same key and value.
 	failedIn := h.Get(dialect.PreviousTopic)
 	if failedIn == nil {
 		failedIn = h.Get(dialect.OriginTopic)

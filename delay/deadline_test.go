@@ -84,7 +84,7 @@ func TestRetryKeepsDeadlineIfValueIsReserialised(t *testing.T) {
 	require.Equal(t, deadline, accept(t, retryRules(), retry).Expires)
 }
 
-func TestDeadlineNeedsSameValueIfKeyIsNull(t *testing.T) {
+func TestKeylessRetryLosesDeadlineIfValueChanges(t *testing.T) {
 	code := record("orders-delay", headers("target-topic", "orders", "delay-ms", "0", "delay-expires-at", strconv.FormatInt(deadline, 10)))
 	code.Key, code.Value = nil, []byte("123456")
 	retry := copiedTo("orders-retry", forwardedAs(t, delayRules(), code), "kafka_dlt-original-topic", "orders")

@@ -35,8 +35,8 @@ func DialectNamed(name string) (Dialect, bool) {
 	return NoDialect, false
 }
 
-// Annotate copies the values of the scheduler's own failure headers to the header names of dialect d, such as
-// Spring Kafka's. It removes any earlier headers with those names, and may reuse the slice.
+// Annotate adds the failure headers of framework d, such as Spring Kafka, with the values of the
+// scheduler's own failure headers. It replaces existing headers of those names, and may reuse the slice.
 func (d Dialect) Annotate(headers []Header) []Header {
 	if d == NoDialect {
 		return headers

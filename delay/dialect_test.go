@@ -75,7 +75,7 @@ func TestOwnHeadersOverrideOtherFrameworks(t *testing.T) {
 	})
 }
 
-func TestFirstOriginAndNewestErrorHeadersWin(t *testing.T) {
+func TestRepeatedHeadersGiveFirstTopicAndLastError(t *testing.T) {
 	for _, tt := range []struct{ topic, class, first, last string }{
 		{"original.topic", "error.class", "birth", "newest"},
 		{"kafka_original-topic", "kafka_exception-fqcn", "birth", "newest"},

@@ -34,17 +34,18 @@ const (
 	Replaces
 	// Cancels marks a cancel record, which cancels the pending record that it names. It is never forwarded or dead-lettered.
 	Cancels
-	// Controls marks a control record, which cancels records by offset. It is dead-lettered unless both
-	// ReadControl and Control.For accept it.
+	// Controls marks a control record, which cancels records by offset. A control record is dead-lettered if it
+	// is invalid (see ReadControl) or was written for another topic (see Control.For).
 	Controls
 )
 
-// Effect is how a record replaces or cancels earlier records. It depends only on the key and headers, never on the
-// configuration. It does not say whether a name applies to one key or to the whole partition: offset commits store that.
+// Effect describes how a record replaces or cancels earlier records. It depends only on the record's key and
+// headers, never on the configuration. The caller decides whether a cancelled record must also have the same key.
 type Effect struct {
 	Kind EffectKind
 	Name []byte // aliases the record
-	// Extended is set if the record has a name, cancel, expiry, control or carry header, which release 0.1.0 ignores.
+	// Extended is set if the record has a header that release 0.1.0 ignores: delay-name, delay-cancel,
+	// delay-expires-at, delay-control or delay-carry.
 	Extended bool
 	// Copy is set if the record is an earlier pending record appended again, as a valid delay-carry header
 	// shows. Kind and Name then describe that earlier record.
@@ -120,8 +121,8 @@ func (f *lifecycleFields) effect(rec *Record) (e Effect, problem string) {
 	return e, ""
 }
 
-// read returns whether the record has a delay-name and when it expires, or why those headers are invalid.
-// Release 0.1.0 ignores these headers and would accept the record, so the returned Refusal has FromRules set.
+// read returns whether the record has a delay-name and when it expires, or why those headers are invalid. A returned
+// Refusal has FromRules set, meaning that another process may accept the record: release 0.1.0 ignores these headers.
 func (f *lifecycleFields) read(rec *Record, order Integers) (named bool, expires int64, ref *Refusal) {
 	e, problem := f.effect(rec)
 	named = e.Kind == Replaces
@@ -145,7 +146,7 @@ func (f *lifecycleFields) read(rec *Record, order Integers) (named bool, expires
 	return named, expires, nil
 }
 
-// isLifecycle reports whether key is a header that has a meaning only in a source, such as delay-name or delay-carry.
+// isLifecycle reports whether key is a header that matters only while a record is pending, such as delay-name or delay-carry.
 func isLifecycle(key []byte) bool { return deadLetterKey(key) != "" || isChange(key) }
 
 // isCommand reports whether a header key marks a dead letter as a rejected cancel record or control record.

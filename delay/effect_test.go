@@ -22,7 +22,7 @@ func keyed(pairs ...string) *delay.Record {
 	return rec
 }
 
-func TestEffectOfRecognisesNamesAndCancels(t *testing.T) {
+func TestNameAndCancelHeadersAreRecognised(t *testing.T) {
 	longest := strings.Repeat("\x00", delay.MaxName)
 	for name, c := range map[string]struct {
 		rec  *delay.Record
@@ -69,7 +69,7 @@ func TestMalformedNameOrCancelIsRefused(t *testing.T) {
 
 // A refused record must still replace the pending record with the same delay-name. Otherwise a stricter
 // configuration would bring a replaced record back.
-func TestInvalidRecordStillCancelsSameDelayName(t *testing.T) {
+func TestInvalidRecordStillReplacesEarlierRecord(t *testing.T) {
 	for _, bad := range [][2]string{{"delay-ms", "soon"}, {"delay-ms", "99999999999999"}, {"target-topic", "__a"}, {"delay-expires-at", "1"}} {
 		rec := keyed("delay-name", "n", bad[0], bad[1])
 		q, ref := delay.NewParser(rec.Topic, delayRules()).Parse(rec)

@@ -6,20 +6,20 @@ import (
 	"strconv"
 )
 
-// maxExcused is the most attempts of one record that may be exempt from the retry limit. It is needed because the
-// retry-excused header can be forged. A record that is tried every five minutes during a real outage reaches it in three days.
+// maxExcused limits how many attempts of one record are exempt from the retry limit, because the retry-excused header
+// can be forged. In a real outage, a record that is tried every five minutes reaches this limit after three days.
 const maxExcused = 1000
 
-// excuses is the parsed retry-excused header. It counts the attempts that are exempt from the retry limit because the
-// target's circuit breaker was open. "3" means that three earlier attempts are exempt. "3/17" means that three are exempt,
-// the last of them being this delivery, attempt 17. The scheduler writes the header, and consumers pass it on unchanged.
+// excuses is the parsed retry-excused header, which the scheduler writes and consumers pass on. The header
+// counts attempts that are exempt from the retry limit because the target's circuit breaker was open. "3"
+// means three earlier attempts. "3/17" means three attempts, of which the last is the current one, attempt 17.
 type excuses struct {
 	n, last int32
 	write   bool // whether to write the retry-excused header
 }
 
-// readExcuses parses the retry-excused header; an unreadable value counts as zero. The count is capped at the
-// number of earlier attempts, so a forged header gains no more retries than removing all headers would.
+// readExcuses parses the retry-excused header, the number of attempts that are exempt from the retry limit. An unreadable
+// value gives 0. The number is capped at the earlier attempts, so forging it gains no more retries than removing all headers.
 func readExcuses(h *Header, attempt int32) excuses {
 	if h == nil {
 		return excuses{}

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Deadline returns the last time at which a record may be sent, in epoch ms: min(due + MaxLateness, expires).
-// expires is Request.Expires. A limit of 0 does not apply, and without limits the result is math.MaxInt64.
+// Deadline returns the last time at which a record may be sent, in epoch ms: the earlier of due + MaxLateness
+// and expires. A MaxLateness or expires of 0 sets no limit. Without any limit the result is math.MaxInt64.
 func (r *Rules) Deadline(due, expires int64) int64 {
 	deadline := int64(math.MaxInt64)
 	if ms := ceilMilliseconds(r.MaxLateness); ms > 0 && due < deadline-ms {

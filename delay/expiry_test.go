@@ -42,7 +42,7 @@ func TestExpiresAtAcceptsOnlyValidTimes(t *testing.T) {
 	}
 }
 
-func TestExpiredRecordErrorNamesItsDeadline(t *testing.T) {
+func TestExpiredDeadLetterNamesItsDeadline(t *testing.T) {
 	for lateness, want := range map[time.Duration]string{
 		0:           "not sent before delay-expires-at 2026-09-21T14:13:25.000Z",
 		time.Hour:   "not sent before delay-expires-at 2026-09-21T14:13:25.000Z",

@@ -19,10 +19,9 @@ type Failure struct {
 	Class, Message, Stack string
 	At                    int64  // epoch ms; it becomes the time of the first failure if the record has none
 	Group                 string // the consumer group that gets the retry; empty means every reader of the topic
-	// Topic is the business topic that the consumer reads. If a record's original-topic header names a
-	// different topic, its failure headers were copied from another record. They are then dropped if the record
-	// was read from Topic. If it was read from a redelivery topic, they are kept, and a target-topic header is
-	// added so that the retry reaches this consumer. An empty Topic turns this check off.
+	// Topic is the business topic that the consumer reads. If it is set, an original-topic header that names another
+	// topic counts as copied from another record. A record read from Topic then loses its old failure headers. A record
+	// read from a redelivery topic keeps them, and gets a target-topic header so that the retry reaches this consumer.
 	Topic string
 	// Earlier counts this process's previous failed attempts at the record, which the record's headers do not include yet.
 	// The field Since holds the time of the first of those attempts, in epoch ms.
@@ -64,8 +63,8 @@ func (f *Failure) Pointer(rec *Record, topic string, reason Reason) Outgoing {
 	return Pack(&letter, nil, nil).Pointer(placeOf(rec), topic, ref, f.At)
 }
 
-// Attempt returns the number of this failed attempt, starting at 1. It ignores an unreadable count in rec's
-// headers, so that a bad count does not cause the record to be dropped or dead-lettered.
+// Attempt returns the number of this failed attempt, starting at 1. An unreadable count in rec's headers is
+// ignored, so that the record is not dropped or dead-lettered for it.
 func (f *Failure) Attempt(rec *Record) int32 {
 	m := f.prior(rec)
 	return m.next(f)

@@ -22,9 +22,8 @@ func (f Findings) SwappedHint() string {
 // Last returns diagnostics about the record that was last passed to Parse.
 func (p *Parser) Last() Findings { return p.numbers.Findings }
 
-// Released returns a parser that reads headers as release 0.1.0 does. It is needed to interpret that release's
-// commits, which depend on the due times and targets that it computed. The parser accepts only plain digits or
-// binary as numbers. It ignores failure times and Kafka Streams headers when it computes the due time and target.
+// Released returns a parser that computes due times and targets as release 0.1.0 does, which is needed to read that release's
+// commits. It accepts only plain digits or binary as numbers, and it ignores failure times and Kafka Streams headers.
 func (p *Parser) Released() *Parser {
 	if p.released == nil {
 		p.released = NewParser(p.topic, p.rules)

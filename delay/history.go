@@ -12,8 +12,8 @@ type history struct{ dialect.History }
 
 func (h *history) read(headers []Header) { h.readAs(headers, new(numbers)) }
 
-// readAs collects a record's failure headers into h. Release 0.1.0 ignores Kafka Streams headers, so they are skipped if
-// n emulates that release. Otherwise such a header sets n.Reread, to note that 0.1.0 may parse the record differently.
+// readAs collects a record's failure headers into h. Release 0.1.0 ignores Kafka Streams headers, so readAs skips them
+// if n emulates that release. Otherwise it sets n.Reread for them, to note that 0.1.0 may parse the record differently.
 func (h *history) readAs(headers []Header, n *numbers) {
 	*h = history{}
 	for i := range headers {

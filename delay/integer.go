@@ -15,7 +15,7 @@ const (
 	BigEndian Integers = iota
 	LittleEndian
 	TextOnly
-	// eitherOrder guesses the byte order of each value. It is for reading dead letters, whose source's settings are unknown.
+	// eitherOrder guesses the byte order of each value. It is used for dead letters, where the configured order is unknown.
 	eitherOrder
 )
 
@@ -40,11 +40,11 @@ const (
 	unreadable                    // not an integer
 )
 
-// numbers parses the numbers and times of one record, and collects Findings about them.
+// numbers parses the numeric and time headers of one record, and collects diagnostics (Findings) about those headers.
 type numbers struct {
 	keepsNulls bool // a null header is read as an empty one, as in release 0.2.0; see Parser.KeepNullsBelow
 	order      Integers
-	released   bool // parse as release 0.1.0 does
+	released   bool // parse numbers and times as release 0.1.0 does
 	binary     bool // a binary value was seen, so the result depends on the byte order
 	Findings
 }
@@ -61,8 +61,8 @@ func (n *numbers) integer(v []byte) (int64, integerKind) {
 		return value, kind
 	}
 	value, isBinary := n.order.read(v)
-	// Some values, such as a tab and three digits, are valid both as padded text and as binary. Prefer binary
-	// only if the binary value is a multiple of 1000, which suggests a delay of whole seconds.
+	// Some values, such as a tab and three digits, are valid both as padded text and as a binary integer. Read
+	// such a value as binary only if that gives a multiple of 1000, which suggests a delay of whole seconds.
 	if !n.released && (!isBinary || value%1000 != 0 || n.order == TextOnly) {
 		if loose, kind := readLoose(n.unpadded(v)); kind != unreadable {
 			n.Reread = true

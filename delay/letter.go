@@ -25,7 +25,7 @@ type Letter struct {
 	Born        Position // where the record was originally produced
 	Route       Route
 	Previous    Position // where the record was before the dead-letter topic
-	Pointer     Position // where the record is, if it was too large for the DLQ (see Message.Pointer)
+	Pointer     Position // where the full record is, if it was too large for the DLQ (see Message.Pointer)
 	// Replays counts the record's earlier replays. ReplayedFrom and ReplayedAt describe the latest one.
 	Replays      int32
 	ReplayedFrom Position
@@ -125,7 +125,8 @@ func detailLine(detail []byte) string {
 	return text
 }
 
-// count returns the number in a counter header, minus the header's Spec.Bias, or -1 if it is missing or unreadable.
+// count returns the number in a counter header, or -1 if it is missing or unreadable. A retry counter is
+// converted to a number of failures (see dialect.Spec.Bias).
 func (h *history) count(f dialect.Field) int32 {
 	t := h.Get(f)
 	if t == nil {
@@ -200,8 +201,8 @@ func (h *history) previous() Position {
 	return h.position(dialect.PreviousTopic)
 }
 
-// NumberIn decodes a known numeric header whose value is binary. It returns false for text and for
-// other headers.
+// NumberIn decodes the binary value of a numeric failure header, such as Spring Kafka's original offset. It
+// returns false if the value is text, or if the header is not a known numeric one.
 func NumberIn(h Header) (int64, bool) {
 	t := dialect.Lookup(h.Key)
 	switch {

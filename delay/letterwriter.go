@@ -54,8 +54,8 @@ func (s *letterWriter) appendOrigin(headers []Header, o Origin) []Header {
 	return s.appendTo(headers, dialect.Specs[:dialect.NativeOriginSpecs], dialect.Native)
 }
 
-// appendTo appends the dead-letter headers of dialect d, such as Spring Kafka's. It also translates values that
-// the record has only in another framework's headers into the scheduler's own headers.
+// appendTo appends the dead-letter headers of framework d, such as Spring Kafka. It also appends the
+// scheduler's own header for each value that the record has only in another framework's header.
 func (s *letterWriter) appendTo(headers []Header, specs []dialect.Spec, d dialect.ID) []Header {
 	for i := range specs {
 		t := &specs[i]

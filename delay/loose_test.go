@@ -202,7 +202,7 @@ func TestKafkaStreamsErrorHeadersAreRead(t *testing.T) {
 }
 
 // The expected values are the results of release 0.1.0 for these records.
-func TestCompatibilityParserMatchesFirstRelease(t *testing.T) {
+func TestLegacyParserMatchesFirstRelease(t *testing.T) {
 	released := func(r *delay.Rules, rec *delay.Record) (delay.Request, *delay.Refusal) {
 		p := delay.NewParser(rec.Topic, r)
 		_, _ = p.Parse(rec)

@@ -104,7 +104,7 @@ func appendHeader(b []byte, h *Header) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(h.Value))+1), h.Value...)
 }
 
-// packedSize returns the bytes needed to pack a record into a Message, not counting its timestamp, header count and offset.
+// packedSize returns the size of a record's Message, without the varints for its timestamp, header count and first offset.
 func packedSize(rec *Record, req *Request, flags byte, reason, detail string) int {
 	n := 1 + varintSize(uint64(uint32(req.Attempt))) + varintSize(uint64(uint32(req.Hops))) +
 		blobSize(len(rec.Key)) + blobSize(len(rec.Value))
@@ -179,7 +179,7 @@ func (m Message) parts() parts {
 }
 
 // firstAt returns the position at which the producer wrote the record. That is o, unless the message is a
-// later copy (see Copy).
+// copy that was appended later (see Copy).
 func (p *parts) firstAt(o Origin) Origin {
 	if p.carried {
 		o.Offset = p.first

@@ -7,8 +7,8 @@ import (
 )
 
 // A header with a null value counts as absent, so an earlier header of the same name applies. Releases up
-// to 0.2.0 read it as an empty value, and usually dead-letter the record. Their commits depend on that, so
-// the records that those releases have already parsed must still be parsed the old way.
+// to 0.2.0 read a null as an empty value instead, and usually dead-letter the record. To read their commits
+// correctly, the records that those releases have already seen must still be parsed their way.
 
 // HasNull reports whether a header that the scheduler reads is null, so that release 0.2.0 may read the record differently.
 func HasNull(headers []Header) bool {
@@ -38,8 +38,8 @@ func (p *Parser) KeepsNulls(rec *Record) bool { return keepsNulls(rec, p.nullsFr
 // treats null headers as empty values in records below the offset given to KeepNullsBelow.
 func (p *Parser) EffectOf(rec *Record) Effect { return EffectKeepingNulls(rec, p.nullsFrom) }
 
-// EffectKeepingNulls returns how rec replaces or cancels earlier records. Unlike EffectOf, it treats null headers as
-// empty values, as release 0.2.0 does, if the record was first written at an offset less than the argument below.
+// EffectKeepingNulls is like EffectOf, but treats null headers as empty values, as release 0.2.0 does. It
+// does so only if rec was first written below the given offset.
 func EffectKeepingNulls(rec *Record, below int64) Effect {
 	return effectOf(rec, keepsNulls(rec, below))
 }

@@ -67,7 +67,7 @@ func TestNullHeaderCountsAsMissing(t *testing.T) {
 	}
 }
 
-func TestApplicationsNullHeaderIsForwarded(t *testing.T) {
+func TestUnknownNullHeaderIsForwarded(t *testing.T) {
 	own := []delay.Header{{Key: []byte("trace")}, {Key: []byte("empty"), Value: []byte{}}}
 	require.False(t, delay.HasNull(own))
 	rec := record("orders-delay", slices.Concat(headers("target-topic", "orders", "delay-ms", "5"), own, []delay.Header{{Key: []byte("delay-name")}}))

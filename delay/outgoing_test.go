@@ -91,7 +91,7 @@ func TestF11ForwardKeepsOnlyNewestFailureHeaders(t *testing.T) {
 	require.Equal(t, headers("trace", "1", "trace", "2"), hs[:2], "other headers may be there twice")
 }
 
-func TestTruncationKeepsValidUTF8(t *testing.T) {
+func TestLongErrorIsCutAtCharacterBoundary(t *testing.T) {
 	for text, want := range map[string]string{
 		strings.Repeat("x", 1024):        strings.Repeat("x", 1024),
 		strings.Repeat("x", 1025):        strings.Repeat("x", 1024),

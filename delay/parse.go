@@ -72,7 +72,7 @@ type Request struct {
 	// target's circuit breaker was open (see Message.Excuse).
 	Excused int32
 	// Again is set if the record was forwarded as a retry before and has failed again. Trial is set if that
-	// earlier retry was sent while the target's circuit breaker was open.
+	// earlier retry was sent to test the target while its circuit breaker was open.
 	Again, Trial bool
 	// FirstFailure is when the record first failed, in epoch ms, or 0 if unknown.
 	FirstFailure int64
@@ -81,12 +81,12 @@ type Request struct {
 	// FromRules is set if the due time or target depends on the configuration.
 	FromRules bool
 	// Conflict is set if the record's headers disagree about its original topic. Such a record is dead-lettered at its due time.
-	// Due and Target are set anyway: older releases forward such a record, and both values are needed to interpret their commits.
+	// Due and Target are still set, because older releases forward the record and their commits cannot be read without them.
 	Conflict *Refusal
 	// Named is set if the record has a valid delay-name, even if the record is invalid for another reason.
 	Named bool
-	// Expires is the time after which the record may not be sent, in epoch ms, or 0. It normally comes from delay-expires-at.
-	// ExpiresFromDelivery is set if it comes from a retry's delay-deadline header instead, because that is earlier.
+	// Expires is the time after which the record may not be sent, in epoch ms, or 0. It is the delay-expires-at header
+	// or, for a retry, the delay-deadline header if that is earlier. ExpiresFromDelivery is set in the second case.
 	Expires             int64
 	ExpiresFromDelivery bool
 }
@@ -103,8 +103,8 @@ type Parser struct {
 	numbers       numbers // number parser for the current record
 	released      *Parser
 	nullsFrom     int64 // null headers count as absent from this offset on; see KeepNullsBelow
-	// untrusted is set if the current record is a copy whose delay-carry header gives the original a later timestamp than
-	// the copy has, which suggests forgery. max_delay is then also measured from copiedAt, the copy's own timestamp.
+	// untrusted is set if the current record's delay-carry header may be forged: it claims that the record is a
+	// copy of a newer record. max_delay is then also measured from copiedAt, the current record's own timestamp.
 	untrusted bool
 	copiedAt  int64
 }
@@ -153,7 +153,7 @@ func (p *Parser) parseCopy(rec *Record, c Copy) (Request, *Refusal) {
 	return q, ref
 }
 
-// checkCopyDue refuses a record whose delay-carry header gives the original a future timestamp in order to bypass max_delay.
+// checkCopyDue refuses a record that would bypass max_delay by means of a forged future timestamp in its delay-carry header.
 func (p *Parser) checkCopyDue(due int64) *Refusal {
 	if !p.untrusted || due-p.maxDelay <= p.copiedAt {
 		return nil
@@ -285,7 +285,7 @@ func (f *fields) collect(headers []Header, keepsNulls bool) {
 			f.originalTopic = h
 		case HeaderDelayHops:
 			f.hops = h
-			continue // leave f.native unset: delay-hops neither requests a delay nor reports a failure
+			continue // delay-hops neither requests a delay nor reports a failure, so it does not set f.native
 		case HeaderRetryExcused:
 			f.excused = h
 			continue // does not set f.native: only the scheduler writes this header
@@ -356,8 +356,8 @@ func (p *Parser) readBase(rec *Record, f *fields, t *times, q *Request) *Refusal
 	return nil
 }
 
-// readDue sets the due time from the first of these: next-retry-time, deliver-at, delay-ms, another
-// dialect's due header, the source's fixed delay, the retry policy.
+// readDue sets the due time from the first of these that exists: next-retry-time, deliver-at, delay-ms, Spring Kafka's
+// due time header, or the source's fixed delay. Without any, a retry is left to the retry policy (q.HasDue is false).
 func (p *Parser) readDue(rec *Record, f *fields, t *times, q *Request) *Refusal {
 	q.HasDue = true
 	switch {
@@ -417,10 +417,11 @@ func ceilMilliseconds(d time.Duration) int64 {
 	return ms
 }
 
-// MeantForUs reports whether a record's headers show that its topic is meant for the scheduler. It is used for
-// topics that match a source only by pattern. Headers such as delay-id do not count, because consumers copy them
-// from delivered records. A Spring Kafka or SmallRye retry counter gives false: those frameworks consume their own
-// retry topics, so each record would be retried twice.
+// MeantForUs reports whether a record's headers show that its topic, which only a pattern matches, is meant for
+// the scheduler. Headers such as delay-id do not count, because consumers copy them from delivered records.
+//
+// The result is false if the record has a Spring Kafka or SmallRye retry counter. Those frameworks consume
+// their own retry topics, so each record would be retried twice.
 func (r *Rules) MeantForUs(headers []Header) bool {
 	ours := r.AcceptBare || r.HasDelay
 	for i := range headers {

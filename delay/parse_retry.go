@@ -92,8 +92,8 @@ func (p *Parser) readFirstFailure(f *fields, q *Request) *Refusal {
 	return nil
 }
 
-// inheritedAfter is how far, in ms, a retry's timestamp may precede the failure time in its headers, to allow for
-// two clock readings. A larger gap is taken to mean that the consumer reused the failed record's timestamp.
+// inheritedAfter is how much older, in ms, a retry's timestamp may be than the failure time in its headers.
+// A larger gap is taken to mean that the consumer gave the retry the failed record's old timestamp.
 const inheritedAfter = 1000
 
 // countFromFailure makes a retry's delay count from its failure time, if the consumer reused the failed record's old

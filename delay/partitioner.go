@@ -12,8 +12,8 @@ import (
 // Partitioner chooses a record's partition in its target.
 type Partitioner uint8
 
-// The partitioners. Commits store these numbers (see Partitioner.ID). A partitioner's results must never
-// change, or a restart could assign a pending record to another partition and wrongly skip it as complete.
+// The partitioners. Never change their numbers (see Partitioner.ID) or their results. Commits record progress
+// by target partition, so after a change a restart could mistake a pending record for a delivered one.
 const (
 	// Murmur2 is the default of the Java client.
 	Murmur2 Partitioner = iota
@@ -71,8 +71,8 @@ func (m Message) Place(p Partitioner, target string) Placement {
 	return h.placeAtOrigin(target)
 }
 
-// placeKeepingNulls returns the Placement that release 0.2.0 computes for OriginalPartition: it treats null
-// headers as empty values. It is needed to interpret that release's commits.
+// placeKeepingNulls finds a record's original partition as release 0.2.0 does, treating null headers as
+// empty values. That is needed to read the commits of 0.2.0.
 func placeKeepingNulls(target string, headers []Header) Placement {
 	var h history
 	h.readAs(headers, &numbers{keepsNulls: true})
@@ -103,7 +103,7 @@ func (p Placement) Partition(key []byte, partitions int32) int32 {
 	return KeyHash(key) % partitions
 }
 
-// In reports whether a record with this key must go to the given partition.
+// In reports whether a record with this key and Placement is certain to go to the partition part.
 func (p Placement) In(part Part, key []byte) bool { return p.Partition(key, part.Of) == part.Index }
 
 // originalID is the number that identifies the partitioner OriginalPartition in commits. It is a hash of the names of the

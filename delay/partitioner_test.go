@@ -101,6 +101,6 @@ func TestKeyHashMatchesJava(t *testing.T) {
 }
 
 // Commits store this ID. It is a hash over dialect.Specs, so an edit of that list could change it by accident.
-func TestOriginalPartitionIDIsStable(t *testing.T) {
+func TestOriginalPartitionerIDNeverChanges(t *testing.T) {
 	require.EqualValues(t, 1090793812, delay.OriginalPartition.ID())
 }

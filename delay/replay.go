@@ -72,9 +72,9 @@ func (r *Replay) keeps(key []byte, h *history) bool {
 	if t := dialect.Lookup(key); t != nil {
 		switch t.Field {
 		case dialect.OriginTopic, dialect.OriginPartition, dialect.OriginOffset, dialect.PreviousTopic:
-			// Keep the original topic, partition and offset only in the scheduler's headers and in the dotted ones
-			// (original.topic). Other frameworks would take their own such headers as a sign of failure. If the values
-			// came from another framework, drop original-* too; appendNativeOrigin writes those again.
+			// Keep only our original-* and the dotted original.* headers: other frameworks treat a record with their
+			// own origin headers as failed. If the origin came from another framework, drop original-* too, because
+			// appendNativeOrigin writes those again.
 			return t.Dialect == dialect.Dotted || t.Dialect == dialect.Native && !(h.HasForeignOrigin() && isOriginHeader(key))
 		case dialect.Group:
 			return t.Dialect == dialect.Native && r.Retry
@@ -94,8 +94,8 @@ func (r *Replay) keeps(key []byte, h *history) bool {
 	return !isLifecycle(key)
 }
 
-// neverForwarded reports whether a dead letter has no trace of a delivery, and is being replayed to its original topic.
-// Only such a replay keeps headers such as delay-ms, which another topic would take as a new request for a delay.
+// neverForwarded reports whether the dead letter never reached a consumer and is being replayed to the topic it was first
+// written to. Only such a replay keeps headers such as delay-ms; any other topic would take them as a new request for a delay.
 func (h *history) neverForwarded(to string) bool {
 	origin := h.Get(dialect.OriginTopic)
 	return origin != nil && string(origin.Bytes) == to &&

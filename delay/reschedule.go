@@ -5,8 +5,8 @@ import (
 	"strconv"
 )
 
-// HeaderDelayRescheduled precedes delay-carry in a copy that has a new due time. Its value is the offset of the record whose due
-// time was changed. On a dead letter the header is renamed HeaderDLQRescheduled.
+// HeaderDelayRescheduled marks a copy of a pending record that has a new due time. It comes just before delay-carry,
+// and holds the offset of the record that was rescheduled. On a dead letter it is renamed HeaderDLQRescheduled.
 const (
 	HeaderDelayRescheduled = "delay-rescheduled"
 	HeaderDLQRescheduled   = "dlq-rescheduled"
@@ -15,12 +15,11 @@ const (
 // verdictRequest is both the key and the delay-cancel value of the record that VerdictRequest builds.
 const verdictRequest = "delay-scheduler/verdict-request"
 
-// RescheduledCopyOf is like CopyOf, but the copy is due at another time, in epoch ms. It keeps the record's
-// delay-id and attempt count. max_delay still counts from the same time as for the original, so check the
-// copy with a Parser before writing it.
+// RescheduledCopyOf is like CopyOf, but the copy has a new due time, in epoch ms. The copy keeps the record's delay-id
+// and attempt count. max_delay still counts from the original's time, so check the copy with a Parser before writing it.
 //
-// Before writing the copy, write a VerdictRequest and wait until the scheduler that owns the partition has
-// committed its answer.
+// First write a VerdictRequest to the partition and wait for the commit that answers it. Later commits then
+// say whether the copy has replaced its original.
 func RescheduledCopyOf(rec *Record, topicID [16]byte, due int64) Outgoing {
 	first := *rec
 	if c, ok := copyIn(rec); ok {
@@ -44,8 +43,8 @@ func IsRescheduled(rec *Record) bool {
 	return n >= 2 && endsWithCarry(h) && string(h[n-2].Key) == HeaderDelayRescheduled
 }
 
-// ChangesDue reports whether rec may have a different due time than the record at offset c.Of, from which it was
-// copied. c is rec's delay-carry header. The result is false if rec only repeats a record that was rescheduled earlier.
+// ChangesDue reports whether the copy rec was made to reschedule the record at offset c.Of. c is rec's
+// delay-carry header. The result is false for a plain copy of a record that was rescheduled earlier.
 func (c Copy) ChangesDue(rec *Record) bool {
 	if !IsRescheduled(rec) {
 		return false
@@ -54,9 +53,9 @@ func (c Copy) ChangesDue(rec *Record) bool {
 	return kind == whole && of == c.Of
 }
 
-// VerdictRequest returns a record that asks the scheduler that owns its partition to commit now, and to say
-// in later commits whether each copy of a pending record has replaced its original (see offset.Set.Answers).
-// The record has the form of a cancel for a reserved name, so release 0.2.0 ignores it.
+// VerdictRequest returns a record that makes the scheduler commit its partition at once. Later commits then
+// also say whether each copy of a pending record has replaced its original (see offset.Set.Answers). The
+// record looks like a cancel of a reserved name, so that it has no effect in release 0.2.0.
 func VerdictRequest(topic string) Outgoing {
 	return Outgoing{Topic: topic, Key: []byte(verdictRequest), Headers: appendText(nil, HeaderDelayCancel, verdictRequest)}
 }

@@ -15,11 +15,12 @@ type Route struct {
 	Doubt string `json:"target_doubt,omitempty"`
 }
 
-// Route returns the dead letter's replay destination.
+// Route returns where the dead letter should be replayed, if that is not its original topic, and any reason
+// to distrust the destination.
 func (e *Envelope) Route() Route { return e.history.route(e.rec) }
 
-// letterConflict describes how a dead letter's headers disagree about its original topic, or returns "". If the
-// scheduler wrote the dead letter, the headers are checked against the source topic from which the record was read.
+// letterConflict describes how a dead letter's headers disagree about its original topic, or returns "". For a dead
+// letter that the scheduler wrote, it also compares the headers with the source topic that the record came from.
 func (h *history) letterConflict(rec *Record) string {
 	p := h.previous()
 	if p.Topic == "" || p.Offset < 0 {
@@ -27,8 +28,8 @@ func (h *history) letterConflict(rec *Record) string {
 	}
 	why := describeConflict(h.Conflict(p.Topic, false))
 	if t := h.Get(dialect.DLQDetail); why == "" && t != nil {
-		// The scheduler may have found a conflict with the source's business_topic setting, which is unknown here. In that
-		// case it has described the conflict in the dlq-detail header.
+		// The headers may instead conflict with the source's business_topic setting, which is not known here. The
+		// scheduler has then described that conflict in the dlq-detail header.
 		if found, _, ok := bytes.Cut(t.Bytes, []byte(conflictAdvice)); ok {
 			return oneLine(string(found), maxDetail)
 		}

@@ -9,7 +9,7 @@ const RedeliverySuffix = "-redelivery"
 // if a service copied a failed record's headers to a new record, and the new record then failed too.
 type failedTopics struct {
 	appended  Value // the last header that names a failed topic, not counting SmallRye's headers
-	prepended Value // the first SmallRye header, since SmallRye puts new headers in front
+	prepended Value // the first SmallRye header that names a failed topic, since SmallRye puts new headers in front
 	other     Value // the last header that names a failed topic, not counting original-topic
 }
 
@@ -29,9 +29,8 @@ func (f *failedTopics) add(t *Spec, topic []byte) {
 	}
 }
 
-// Conflict returns two headers that name different original topics for the record, or nils if there are
-// none. The argument topic is the topic from which the record was read. If business is true, the caller
-// passes the business topic instead, such as orders for orders-retry.
+// Conflict returns two headers that name different original topics for the record, or nils if the headers agree. topic is
+// where the record was read, such as orders-retry. If business is true, it is the business topic instead, such as orders.
 func (h *History) Conflict(topic string, business bool) (first, second *Value) {
 	named := h.Get(OriginTopic)
 	if named == nil {
@@ -44,8 +43,8 @@ func (h *History) Conflict(topic string, business bool) (first, second *Value) {
 		}
 		here := stem([]byte(topic))
 		confirmed := (business || len(here) < len(topic)) && belongsTo(claim.Bytes, here)
-		// There is no conflict if the record was read from its original topic or a related one, such as its retry topic. If
-		// the topic read is related to neither header, only the newest header counts: older ones may come from another record.
+		// Report no conflict if the record was read from its original topic or a related one, such as its retry topic. If the
+		// topic read is related to neither header, check only the newest header: older ones may be copied from another record.
 		if belongsTo(here, origin) || !confirmed && (claim == &f.other || !h.namesAnotherRecord(claim)) {
 			continue
 		}
@@ -54,10 +53,10 @@ func (h *History) Conflict(topic string, business bool) (first, second *Value) {
 	return nil, nil
 }
 
-// namesAnotherRecord reports whether the header claim names a different original topic than Get(OriginTopic), and so
-// must describe another record. It returns false if both headers are from one framework, or if claim has a derived
-// name such as orders-failed: claim may then name a retry topic of this record. It also returns false if the record
-// has no original offset, because a producer has then set the original topic on purpose, to route the record.
+// namesAnotherRecord reports whether the header claim names another original topic than Get(OriginTopic),
+// and so describes another record. It returns false in these cases:
+//   - Both headers are from one framework, or claim has a name such as orders-failed. It may be this record's retry topic.
+//   - The record has no original offset. A producer has then set the original topic on purpose, to route the record.
 func (h *History) namesAnotherRecord(claim *Value) bool {
 	named := h.Get(OriginTopic)
 	return claim.Spec.Field == OriginTopic && claim.Spec.Dialect != named.Spec.Dialect &&

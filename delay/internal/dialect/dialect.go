@@ -26,7 +26,7 @@ const (
 	KafkaStreams  // KIP-1034
 )
 
-// Field is the meaning of a failure header, independent of its dialect.
+// Field is what a failure header states, such as the error class, whichever framework wrote the header.
 type Field uint8
 
 // The facts that failure headers can state about a record.
@@ -63,7 +63,7 @@ type Encoding uint8
 // The formats of header values.
 const (
 	Text    Encoding = iota
-	Decimal          // parsed like the native numeric headers
+	Decimal          // parsed like the scheduler's own numeric headers
 	// The binary encodings are those of Java's ByteBuffer and BigInteger. A header with one of these encodings
 	// may have any length up to 8 bytes, and is never parsed as text.
 	Int32
@@ -71,7 +71,7 @@ const (
 	BigInteger
 )
 
-// Spec describes one failure header of one dialect.
+// Spec describes one failure header of one framework.
 type Spec struct {
 	Name     string
 	Dialect  ID
@@ -83,7 +83,7 @@ type Spec struct {
 	// Bias is subtracted from this header's retry count to get the number of failures. It is 1 for Spring
 	// Kafka, whose header holds the number of the next attempt.
 	Bias int64
-	// OnDeadLetter is set if the scheduler writes this header on dead letters when it is configured for this dialect.
+	// OnDeadLetter is set if the scheduler writes this header on dead letters when a source selects the header's framework.
 	OnDeadLetter bool
 
 	Key  []byte // Name as bytes; read-only

@@ -44,8 +44,8 @@ func (h *History) Get(f Field) *Value {
 	return &h.Values[f]
 }
 
-// Origin returns the header that gives the record's original topic, partition or offset, as f selects. It returns nil if
-// that header is missing or from another framework than the topic's, because a mix would point at an unrelated record.
+// Origin returns the header with the record's original topic, partition or offset, as f selects, or nil. It ignores a
+// partition or offset from a different framework than the topic, because that mix could point at an unrelated record.
 func (h *History) Origin(f Field) *Value {
 	topic, t := h.Get(OriginTopic), h.Get(f)
 	if topic == nil || t == nil || t.Spec.Dialect != topic.Spec.Dialect {
@@ -54,7 +54,7 @@ func (h *History) Origin(f Field) *Value {
 	return t
 }
 
-// UsesDialectOf reports whether the header that h has chosen for t.Field belongs to the same framework as the header t.
+// UsesDialectOf reports whether h took the value of t.Field from a header of the same framework as the header t.
 func (h *History) UsesDialectOf(t *Spec) bool {
 	v := h.Get(t.Field)
 	if t.Field <= OriginOffset {
@@ -79,7 +79,7 @@ func (h *History) HasNativeOrigin() bool {
 	return false
 }
 
-// HasForeignOrigin reports whether the original topic comes from another dialect's header.
+// HasForeignOrigin reports whether the record's original topic is known only from another framework's header.
 func (h *History) HasForeignOrigin() bool {
 	t := h.Get(OriginTopic)
 	return t != nil && t.Spec.Dialect != Native

@@ -143,7 +143,7 @@ var byName = func() map[string]*Spec {
 	return named
 }()
 
-// Counter returns the header in which dialect d counts retries, or nil if the scheduler writes no such header for d.
+// Counter returns the header in which framework d counts retries, or nil if the scheduler does not write that header.
 func (d ID) Counter() *Spec {
 	switch d {
 	case Dotted:

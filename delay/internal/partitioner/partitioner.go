@@ -51,8 +51,8 @@ func FNV1a(key []byte, partitions int32) int32 {
 	return max(n, -n)
 }
 
-// ParsePartition parses a partition number from decimal text, or from 4 or 8 bytes in either byte order. It
-// uses the byte order that gives a value below 65536, so that the result does not depend on the configuration.
+// ParsePartition parses a partition number below 65536 from decimal text, or from 4 or 8 bytes. It accepts
+// either byte order, so that the result does not depend on the source's configured order.
 func ParsePartition(v []byte) (partition int32, ok bool) {
 	n := uint64(math.MaxUint64)
 	text := bytes.TrimSpace(v)
