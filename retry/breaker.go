@@ -25,17 +25,17 @@ type Rules struct {
 const maxTargets = 1000
 
 // Breaker is the circuit breaker of a retry source. It opens for a target when most retries to that target
-// fail again. An open breaker allows only trials: a few retries that test whether the target has recovered.
-// The scheduler calls Take before it sends, and does not count trials against a record's retry limit.
+// fail again. An open breaker allows only a few retries, which test whether the target has recovered and do
+// not count against a record's retry limit. The scheduler calls Take before it sends.
 //
-// A Breaker is safe for concurrent use. Its times come from a monotonic clock that keeps running while the
-// machine is suspended.
+// A Breaker is safe for concurrent use. Callers pass times from a monotonic clock that keeps running while
+// the machine is suspended.
 type Breaker struct {
 	rules Rules
 
 	mu      sync.Mutex // guards the fields below
 	targets map[string]*breakerState
-	swept   time.Duration // when idle targets were last forgotten
+	swept   time.Duration // when idle targets were last removed from the map
 }
 
 // NewBreaker validates the rules and returns a breaker that is closed for all targets.

@@ -12,12 +12,11 @@ const (
 	// maxTrialGap is the longest that an open breaker waits between tests of its target, as a multiple of
 	// Rules.Window. The wait starts at one Window and doubles.
 	maxTrialGap = 5
-	// inheritedTrials keeps a circuit breaker open when a partition moves to another process. The new owner opens
-	// its breaker after seeing this many failures of retries that were sent while a breaker was open. One failure
-	// is not enough: it might be a record that always fails.
+	// inheritedTrials keeps a circuit breaker open when a partition moves to another process. The new owner opens its breaker
+	// once this many test retries of the previous owner have failed. One would not do: it might be a record that always fails.
 	inheritedTrials = 3
-	// The constant stale is a number of Rules.Window periods. A failure older than that is ignored, and an open
-	// breaker closes if it is unused for that long.
+	// stale is a time, as a multiple of Rules.Window. A failed test retry older than this is ignored, and an
+	// open breaker closes if it is unused for this long.
 	stale = 10
 )
 
@@ -88,8 +87,8 @@ func (o *breakerState) trip(now time.Duration) {
 	o.tried, o.lost, o.gap = 0, 0, 0
 }
 
-// reset closes the breaker and clears its counts. It backdates o.since, so that the target does not look new to
-// this process. Otherwise a few late failures of test retries would reopen the breaker (see inheritedTrials).
+// reset closes the breaker and clears its counts. It also backdates o.since, because fail reopens the breaker
+// of a target that was first seen recently, after only a few failed test retries (see inheritedTrials).
 func (o *breakerState) reset(r *Rules, now time.Duration) {
 	*o = breakerState{decayed: now, since: now - r.Window, asked: now}
 }
@@ -97,8 +96,8 @@ func (o *breakerState) reset(r *Rules, now time.Duration) {
 // update decays the counts of sent and failed retries. If the breaker is open, update also checks the latest test retries,
 // one Rules.Window after the last was sent. It closes the breaker if few enough have failed, or else schedules another test.
 func (o *breakerState) update(r *Rules, now time.Duration) {
-	// Decay the counts of sent and failed retries. A failure is counted later than its send and so has decayed less. That
-	// overstates the failure rate: usually by a few percent, and by two thirds if failures take a whole Rules.Window to arrive.
+	// Decay the counts of sent and failed retries. Failures are counted later than their sends, so they have decayed less.
+	// That overstates the failure rate: usually by a few percent, and by two thirds if failures take a whole Rules.Window.
 	if d := now - o.decayed; d > r.Window/64 {
 		f := math.Exp(-float64(d) / float64(2*r.Window))
 		o.sent, o.failed, o.decayed = o.sent*f, o.failed*f, now

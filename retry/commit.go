@@ -15,7 +15,7 @@ type sentCommit struct {
 	offset   int64
 	metadata string
 	at       time.Time
-	lease    int64   // when the right to start handlers ends if this commit succeeds, in ns on leaseClock
+	lease    int64   // if this commit succeeds, the consumer is sure to own the partition until this time (ns on leaseClock)
 	session  Session // nil if no commit was sent
 }
 
@@ -52,9 +52,8 @@ func (c *committer) begin(s Session) {
 // upToDate reports whether nothing has changed since a successful commit of the current session.
 func (c *committer) upToDate() bool { return !c.dirty && c.accepted.session == c.session }
 
-// dueAt returns when the next commit is due, or false if none is needed. Set lingering while work continues
-// during a slow rebalance; commits are then more frequent. Set final for the last commit before a rebalance
-// or shutdown, which is due at once.
+// dueAt returns when the next commit is due, or false if none is needed. If lingering is set, work is continuing during a
+// slow rebalance, and commits are more frequent. If final is set, the last commit before a rebalance or shutdown is due now.
 func (c *committer) dueAt(now time.Time, lingering, final bool) (time.Time, bool) {
 	due := c.sent.at.Add(c.interval)
 	switch {

@@ -29,8 +29,8 @@ type Parts struct {
 	// Lease is how long after a successful commit the consumer is sure to own a partition. It must be below the
 	// session timeout. When the lease expires, no handler starts until the next commit succeeds. 0 disables the lease.
 	Lease time.Duration
-	// Boot reads a monotonic clock that keeps running while the machine is suspended, so that the lease
-	// expires during a suspension. If it is nil, suspension is not detected.
+	// Boot reads a monotonic clock that keeps running while the machine is suspended, so that a suspension
+	// counts against Lease. If Boot is nil, suspensions are not detected.
 	Boot func() time.Duration
 }
 
@@ -54,7 +54,7 @@ type Consumer struct {
 	wg      sync.WaitGroup
 
 	waiting   atomic.Int64 // bytes of waiting records in all partitions
-	abandoned atomic.Int64 // abandoned handlers that have not returned
+	abandoned atomic.Int64 // handler calls that timed out and are still running
 	failed    chan error   // capacity 1
 	hasFailed atomic.Bool  // the consumer has failed, so no handler starts
 
@@ -111,7 +111,7 @@ func (c *Consumer) fail(err error) {
 	}
 }
 
-// fenced tells all partitions that the generation of session s has ended.
+// fenced tells all partitions that the group generation s has ended, so that they stop their handlers and commits.
 func (c *Consumer) fenced(s Session) {
 	c.mu.Lock()
 	known := c.ended == s

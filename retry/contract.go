@@ -14,7 +14,7 @@ import (
 type Batch struct {
 	// Records have ascending offsets. The receiver owns them and the memory that they refer to.
 	Records []delay.Record
-	// Next is the offset at which reading continues. Lower offsets that were in no batch hold no record.
+	// Next is the offset at which reading continues. An offset below Next that was in no batch holds no record.
 	Next int64
 	// Lost counts the offsets that Kafka deleted before they were read.
 	Lost int64
@@ -30,7 +30,7 @@ type Batch struct {
 	Hanging *Transaction
 }
 
-// Transaction is an open transaction. Records after its first offset cannot be read until it ends.
+// Transaction is a producer's open transaction, which keeps the consumer from reading past Offset until it ends.
 type Transaction struct {
 	Offset     int64
 	ProducerID int64 // -1: unknown
@@ -87,8 +87,7 @@ type Commit struct {
 	Epoch offset.Epoch
 }
 
-// Session is one generation of the group. Commit never blocks; the commits of a session
-// are stored in order.
+// Session is one generation of the consumer group. Its Commit method never blocks, and commits are stored in order.
 type Session interface {
 	Commit([]Commit)
 	ID() string

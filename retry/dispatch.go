@@ -3,12 +3,12 @@ package retry
 import "time"
 
 const (
-	// lookahead is how many records of a partition may be queued for the workers. It is large, so that one key with many records
-	// does not fill the queues and leave workers idle. With many workers, the limit is workAhead records per worker instead.
+	// lookahead is how many records of a partition may be queued for the workers. It is large, so that one key with many
+	// records cannot fill the queues and leave workers idle. The limit is workAhead records per worker if that is more.
 	lookahead = 256
 	workAhead = 16
-	// slowAfter is how long a handler may run before it counts as slow. Records that wait for a slow handler no longer count
-	// against the limit on queued records. They are copied out of their fetch buffer, so a shorter time would cause more copying.
+	// slowAfter is how long a handler may run before the records behind it stop counting against the limit on queued
+	// records. Those records are then copied out of their fetch buffer, so a shorter time would cause more copying.
 	slowAfter = time.Second
 )
 

@@ -5,20 +5,20 @@
 // A Policy is a pure function of the record, so every process computes the same due time.
 //
 // A Consumer calls a Handler for each record and writes failures to the retry topic or the DLQ. An
-// offset completes when the handler succeeds or all in-sync replicas have that new record.
+// offset is complete when the handler succeeds, or all in-sync replicas have the retry or dead letter.
 //
 // One goroutine owns each partition. partition.turn shows its loop, which connects these parts:
 //
-//   - reader fetches batches, and detects truncation and stalls.
+//   - reader fetches batches, and detects log truncation and blocked fetching.
 //   - keyQueues orders the records of a partition or a key.
 //   - workerPool calls the handler. A handler that never returns is abandoned and counted.
 //   - retrier decides whether a failure is retried in place, sent to a retry topic or dead-lettered.
-//   - outbox holds failed records until their topic has them. A failing topic gets one at a time.
-//   - progress tracks the completed set, so a waiting record causes no repeats after a crash.
+//   - outbox holds failed records until their topic acknowledges them. A failing topic gets one at a time.
+//   - progress tracks the completed offsets, so that a crash does not repeat those above a waiting record.
 //   - committer keeps one commit in flight, plain or transactional, and renews the lease.
 //   - drains tracks the rebalances and shutdowns that wait for the partition.
 //
-// A partition starts handlers only for a limited time after a successful commit (the lease), and handles
-// rebalances as the scheduler does. A handler's result for a revoked partition is discarded, because the
-// new owner handles the record again. If both owners wrote a retry, a payment could be charged twice.
+// A partition starts handlers only for a limited time after a successful commit (the lease), which proves
+// that this consumer still owns it. A handler's result for a revoked partition is discarded, because the
+// new owner handles the record again. If both owners wrote a retry, the record could take effect twice.
 package retry

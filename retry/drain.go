@@ -35,7 +35,7 @@ func (d *drains) add(o *drainRequest) {
 
 func (d *drains) active() bool { return len(d.requests) > 0 }
 
-// complete ends the drain requests for which the given function returns true, and reports whether there were any.
+// complete removes the requests for which finished returns true, and wakes their callers. It reports whether there were any.
 func (d *drains) complete(finished func(*drainRequest) bool) bool {
 	before := len(d.requests)
 	d.requests = slices.DeleteFunc(d.requests, func(o *drainRequest) bool {
@@ -48,7 +48,7 @@ func (d *drains) complete(finished func(*drainRequest) bool) bool {
 	return len(d.requests) < before
 }
 
-// dismiss ends the drain requests of rebalances at once. If all is set, it also ends the requests of shutdowns.
+// dismiss makes rebalances stop waiting for the partition at once. If all is set, shutdowns stop waiting too.
 func (d *drains) dismiss(all bool) {
 	d.complete(func(o *drainRequest) bool { return all || !o.stop })
 }
@@ -68,7 +68,7 @@ func (d *drains) expire(stop bool, now time.Time) (expired bool) {
 	return expired
 }
 
-// deadline returns the earliest time at which a request stops waiting for its final commit, or zero.
+// deadline returns the earliest time at which a rebalance or shutdown stops waiting for the final commit, or zero.
 func (d *drains) deadline() (until time.Time) {
 	for _, o := range d.requests {
 		if o.expired && (until.IsZero() || o.giveUp.Before(until)) {

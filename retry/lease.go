@@ -12,16 +12,16 @@ type lease struct {
 	end      atomic.Int64  // when the lease expires, in ns on leaseClock
 }
 
-// valid reports whether the consumer is still sure to own the partition. Each worker calls valid itself: when a
-// suspended process resumes, a worker may run before the partition's goroutine notices that the lease has expired.
+// valid reports whether the consumer is still sure to own the partition. Each worker checks this itself, because
+// after a suspension a worker may run before the partition's goroutine notices that ownership may be lost.
 func (l *lease) valid(now time.Time) bool {
 	return l.duration == 0 || l.clock.elapsed(now) < l.end.Load()
 }
 
 func (l *lease) endFrom(now time.Time) int64 { return l.clock.elapsed(now) + int64(l.duration) }
 
-// leaseClock measures the time since a consumer was created, including time when the machine was suspended. Go's
-// monotonic clock stops during a suspension, so a lease measured by that clock could outlive the group session.
+// leaseClock measures the time since a consumer was created, including time when the machine was suspended. Go's monotonic
+// clock stops during a suspension, so by that clock a consumer could keep working after the group has removed it.
 type leaseClock struct {
 	start     time.Time
 	boot      func() time.Duration // reads the boot time, which includes suspensions; may be nil

@@ -43,9 +43,8 @@ type ConsumerOptions struct {
 	Workers int
 
 	// QuickAttempts is how many times a record is tried in this process before it goes to the retry topic; 1 means no
-	// in-process retry. A record gets only one attempt in two cases. One is an outage, when every record is failing. The
-	// other is when pauses between attempts would block other records for over a fifth of the time, which can happen with a
-	// single worker or one dominant key.
+	// in-process retry. A record gets only one attempt while every record is failing, as in an outage. It also gets only one
+	// if pauses would block other records for over a fifth of the time, as they can with a single worker or one dominant key.
 	QuickAttempts int
 	// QuickPause is the time between two in-process attempts at a record (see QuickAttempts).
 	QuickPause time.Duration

@@ -66,7 +66,7 @@ type partition struct {
 	drainEnd time.Time // when the latest rebalance stops waiting for the members' running handlers
 	lingerAt time.Time // when to resume work without waiting for a slow rebalance to end; zero for never
 	lingers  bool      // work continues under the old group generation, because the rebalance is slow
-	leaveBy  time.Time // when a revoked partition abandons its handlers
+	leaveBy  time.Time // when a revoked partition stops waiting for its handlers
 	finished bool      // the loop ends after this iteration
 }
 

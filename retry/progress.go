@@ -29,7 +29,7 @@ type progress struct {
 	done        int64 // the highest completed offset; -1 if none
 
 	known  *offset.Set     // records above the committed offset that the previous owner completed, or nil
-	former *offset.Tracker // looks up offsets in known; nil once reading has passed all of them
+	former *offset.Tracker // says whether the previous owner completed an offset; nil once reading has passed all such offsets
 }
 
 func newProgress(id offset.TopicID, nonce uint64, start int64, known *offset.Set) progress {
@@ -85,7 +85,7 @@ func (g *progress) advance(next int64) {
 	}
 }
 
-// truncate forgets all offsets at or above end. No record at those offsets may be pending.
+// truncate forgets the progress at or above the offset end, after a log truncation. No record there may be pending.
 func (g *progress) truncate(end int64) {
 	g.next, g.done = min(g.next, end), min(g.done, end-1)
 	for t := g.last; t != nil && t.offset >= g.done; t = t.before {

@@ -10,9 +10,9 @@ import (
 	"delay-scheduler/offset"
 )
 
-// restore decodes the commit of a newly assigned partition. It returns the records above the committed offset that are
-// already complete, and the furthest position read, which is used to detect log truncation. If the commit was made for
-// another topic id, as when it is mirrored from another cluster, restore corrects the offset in claim.Committed.
+// restore decodes the commit of a newly assigned partition. It returns the completed records above the
+// committed offset, and the furthest position read, for detecting log truncation. It corrects
+// claim.Committed if the commit was made for another topic id, as when it is mirrored from another cluster.
 func restore(claim *Claim) (*offset.Set, offset.Position) {
 	known, err := offset.Decode(claim.Metadata, claim.TopicID, claim.Committed)
 	if err == nil {
@@ -38,9 +38,9 @@ type reader struct {
 	batch   Batch                 // the current batch
 	at      int                   // index of the next record in batch
 	have    bool                  // the current batch still has unread records
-	started bool                  // a record or a position has been read
+	started bool                  // the stream has delivered a record or a position
 	reached offset.Position       // the furthest position read; commits carry its leader epoch
-	stall   atomic.Pointer[Stall] // nil unless stalled; Consumer.Stalled reads it too
+	stall   atomic.Pointer[Stall] // why the partition cannot be read, or nil; Consumer.Stalled loads it too
 }
 
 // start opens the stream at the committed offset. Without a commit it opens at the log's start, or at its end if atEnd is set.
@@ -71,7 +71,7 @@ func (r *reader) batches() <-chan Batch {
 
 func (r *reader) unread() []delay.Record { return r.batch.Records[r.at:] }
 
-// consume advances past rec, the first unread record, and reports whether it must be handled.
+// consume advances past rec, the first unread record. It returns false if rec is already complete and needs no handling.
 func (r *reader) consume(rec *delay.Record) bool {
 	r.at++
 	if r.progress.read(rec.Offset) {
@@ -122,16 +122,16 @@ func (r *reader) notePosition(b *Batch) {
 	case !b.Truncated:
 		r.commits.dirty = r.commits.dirty || b.Reached.Epoch != r.reached.Epoch
 		r.reached = b.Reached
-	case r.positioned(): // Ignore Truncated before the first read: there it only tells a consumer opened at FromEnd where the log ends.
+	case r.positioned(): // Before the first read, Truncated is no data loss: it only gives the log's end for FromEnd.
 		r.metrics.truncated.Inc()
 		r.log.Error("the log was truncated: Kafka has lost the records from that offset on", zap.Int64("at", b.Next),
 			zap.Int64("position", max(r.progress.next, r.reached.Next)), zap.Bool("verified_by_epoch", b.Reached.Epoch.Known()))
 	}
 }
 
-// truncate handles a batch that reports a truncated log. New records will reuse the truncated offsets, so it
-// does nothing while a record at such an offset is still pending. Until then commits keep the old leader
-// epoch, so that the partition's next owner would detect the truncation too.
+// truncate rewinds the reader after the broker has truncated the log. It does nothing while a truncated
+// record is still pending, because new records will reuse those offsets. Commits keep the old leader epoch
+// until then, so that the partition's next owner would detect the truncation too.
 func (r *reader) truncate() {
 	end := r.batch.Next
 	if last := r.progress.last; last != nil && last.offset >= end {

@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// lingerAfter is the extra time that healthy members get to rejoin the group, after a rebalance has stopped
-	// waiting for their handlers. If the rebalance takes longer still, a partition resumes work under the old
-	// generation. It then commits every lingerInterval, so that its next owner repeats few records.
+	// lingerAfter is how long members get to rejoin the group after a rebalance has stopped waiting for their
+	// handlers. If the rebalance takes longer, a partition resumes work under the old group generation. It then
+	// commits every lingerInterval, so that its next owner repeats few records.
 	lingerAfter    = 2 * time.Second
 	lingerInterval = 50 * time.Millisecond
 )
@@ -68,9 +68,8 @@ func (p *partition) advancePhase() {
 	}
 }
 
-// drained reports whether a rebalance or shutdown can stop waiting for the partition. After the group generation has
-// ended, a rebalance does not wait for a commit. A shutdown does wait, because this consumer may keep the partition in
-// the next generation and can then commit the handlers' results.
+// drained reports whether a rebalance or shutdown can stop waiting for the partition. Once the group generation has ended,
+// only a shutdown waits for a commit: the consumer may keep the partition in the next generation, and can commit then.
 func (p *partition) drained(o *drainRequest) bool {
 	c := &p.commits
 	over := c.fenced && !o.stop
@@ -83,14 +82,14 @@ func (p *partition) drained(o *drainRequest) bool {
 	return o.settled && stored || o.expired && !p.now.Before(o.giveUp)
 }
 
-// linger resumes work under the old generation if a rebalance is slow, as it is for a whole session timeout
-// after a member crashes. Resuming is safe, because this consumer owns the partition until Quiesce is called.
+// linger resumes work under the old group generation if a rebalance is slow, as it is after a member crashes.
+// That is safe, because this consumer owns the partition until the new generation begins (see Consumer.Quiesce).
 func (p *partition) linger() {
 	if p.lingerAt.IsZero() || p.now.Before(p.lingerAt) {
 		return
 	}
 	p.lingerAt = time.Time{}
-	if p.phase == paused && !p.commits.fenced { // An expired lease is safe here: no handler starts until a commit has renewed it.
+	if p.phase == paused && !p.commits.fenced { // No need to check the lease: the loop does so before it starts a handler.
 		p.phase, p.lingers = running, true
 		p.log.Info("the rebalance is slow: continuing under the old generation", zap.String("session", p.commits.session.ID()))
 	}
@@ -119,8 +118,8 @@ func (p *partition) quiesce() {
 	}
 }
 
-// adopt keeps the partition's state for a new generation, and reports whether it could. The group's
-// commit must still be this consumer's, which proves that no other member has worked on the partition.
+// adopt lets the partition keep its state in a new group generation, and reports whether it could. The group's
+// latest commit must be this consumer's, which proves that no other member has worked on the partition.
 func (p *partition) adopt(s Session, claim Claim) bool {
 	c := &p.commits
 	ours := c.accepted.is(&claim) || c.sent.is(&claim) || p.wrote(&claim)
@@ -140,8 +139,7 @@ func (p *partition) wrote(claim *Claim) bool {
 	return err == nil && set.Nonce == p.c.nonce && p.commits.sent.session != nil
 }
 
-// beginSession starts work under a new group generation, and renews the lease that lets handlers start.
-// During a shutdown the partition only commits.
+// beginSession starts work under a new group generation. During a shutdown the partition only commits, and starts no handler.
 func (p *partition) beginSession(s Session) {
 	switch {
 	case p.drains.active():
@@ -154,8 +152,8 @@ func (p *partition) beginSession(s Session) {
 	p.commits.begin(s)
 }
 
-// leave revokes the partition. It cancels the handlers and waits up to the given time for them. Their
-// results are discarded, because the new owner handles the same records.
+// leave gives up the partition. It cancels the running handlers, and gives them the time patience to
+// return. Their results are discarded, because the new owner handles the same records.
 func (p *partition) leave(patience time.Duration) {
 	p.drains.dismiss(false)
 	p.phase, p.leaveBy = leaving, p.now.Add(patience)

@@ -20,8 +20,8 @@ const (
 	// maxQuickFailures detects an outage. After this many records in a row have failed all their in-process attempts
 	// (ConsumerOptions.QuickAttempts), further records get only one attempt.
 	maxQuickFailures = 3
-	// pauseShare and pauseCredit limit how long a whole partition may wait between attempts at one record, as it does
-	// with a single worker. Such waits may take 1/pauseShare of the elapsed time, in bursts of up to pauseCredit.
+	// pauseShare and pauseCredit limit the pauses between attempts at a record when they block the whole partition,
+	// as with a single worker. Such pauses may take 1/pauseShare of the elapsed time, in bursts of up to pauseCredit.
 	pauseShare  = 5
 	pauseCredit = 2 * time.Second
 )

@@ -126,7 +126,7 @@ func TestStopAfterRevokeSkipsCommit(t *testing.T) {
 	})
 }
 
-func TestStopSkipsRetryPauses(t *testing.T) {
+func TestShutdownDoesNotWaitForRetryBackoff(t *testing.T) {
 	for name, inPlace := range map[string]bool{"quick ones": false, "of records whose key waits": true} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, k *cluster) {

@@ -13,8 +13,8 @@ import (
 	"delay-scheduler/delay"
 )
 
-// runLength is the most records that a worker gets at once if the partition has only one worker. Such batches save
-// handoffs between goroutines. They delay no commit, because each record counts as complete as soon as it is handled.
+// runLength is the most records that a partition's only worker gets at once, which saves handoffs between
+// goroutines. Such a batch does not delay commits, because each record counts as complete as soon as it is handled.
 const runLength = 256
 
 // job is a series of records from one keyQueue that one worker handles in order.
@@ -53,10 +53,10 @@ type workerPool struct {
 	onReturn func(j *job, done int, f *fault)
 
 	jobs    chan *job // never full, because a job is sent only to an idle worker
-	size    int       // workers that are not abandoned
+	size    int       // the number of workers, not counting those abandoned as hung
 	idle    int
 	running []*job
-	present sync.WaitGroup // counts the workers that are not abandoned
+	present sync.WaitGroup // lets close wait for the workers, except those abandoned as hung
 }
 
 func (w *workerPool) available() bool { return w.idle > 0 || w.size < w.c.opts.Workers }
@@ -171,8 +171,8 @@ func (w *workerPool) abandonOverdue(now time.Time) (next time.Time) {
 	return next
 }
 
-// abandon gives up on a running handler call and its worker, and fails the record with f. The
-// goroutine cannot be killed, but other records no longer wait for it.
+// abandon gives up on a hung handler call and its worker, and fails the record with f. The goroutine cannot
+// be killed, but other records no longer wait for it.
 func (w *workerPool) abandon(j *job, f *fault) {
 	at := j.at.Load()
 	if at < 0 || !j.at.CompareAndSwap(at, jobAbandoned) {
