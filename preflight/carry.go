@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// carryRetention is the retention.ms to recommend for a source with carry, where the scheduler appends each pending
-	// record again after half of the retention. With 14 days, the scheduler may be down for a week without losing a record.
+	// carryRetention is the retention.ms to recommend for a source with carry: true. The scheduler appends pending
+	// records again after half of the retention, so with 14 days it may be down for a week without losing a record.
 	carryRetention = 14 * day
 	// leastCarryRetention is the shortest retention.ms that passes without a warning on a source with carry: true. Pending records
 	// are appended again after half of the retention, so the scheduler may be down for an hour (minMargin) without a loss.
@@ -43,8 +43,8 @@ func (j *judge) carried(s *Source, kept time.Duration) {
 	}
 }
 
-// CarryBehind returns a warning if a partition's oldest pending record should already have been appended again to outlive
-// the retention, and otherwise "". That is due at half of the retention, and counts as overdue at three quarters.
+// CarryBehind returns a warning if a partition's oldest pending record is older than three quarters of the retention,
+// and otherwise "". With carry: true, the scheduler should have appended the record again at half of the retention.
 func CarryBehind(p Pending, retention time.Duration, now time.Time) string {
 	margin := Margin(p.Timestamp, retention, now)
 	if margin >= retention/4 {

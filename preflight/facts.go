@@ -51,8 +51,8 @@ type Settings struct {
 	Listen, Unprotected string
 	// Joined means that the process running the checks is a member of the group.
 	Joined bool
-	// Rules maps configuration keys to hashes of their values, for the settings that all group members must agree on. If
-	// Rules is empty, the members' settings are not compared.
+	// Rules maps each configuration key that all group members must agree on to a hash of its value. If Rules
+	// is empty, the members' settings are not compared.
 	Rules map[string]string
 	// Features lists the features in use that a member of an older release would ignore.
 	Features []string
@@ -110,7 +110,7 @@ type Request struct {
 // Security says whether the cluster has authentication or ACLs.
 type Security struct {
 	Known, Secured bool
-	How            string // the evidence for Secured, or why it is unknown
+	How            string // how Secured was determined, or why it is unknown
 }
 
 // Pattern is one entry of sources[].topics.
@@ -160,7 +160,7 @@ type Source struct {
 	PendingErr string
 	// Newest is the latest timestamp that a broker has set on a record of the topic (LogAppendTime), or zero if unknown.
 	Newest time.Time
-	// Foreign maps each partition whose commit was not written by a scheduler to a description of the evidence.
+	// Foreign maps each partition whose commit another program wrote to a text that says how this was detected.
 	Foreign map[int32]string
 	// NoID means that the brokers report no topic id.
 	NoID bool
@@ -172,7 +172,8 @@ type Source struct {
 	Risks []Risk
 	// Commits has an entry for each examined partition that has records above its committed offset.
 	Commits []CommitProgress
-	// Misplaced is set if a sample finds records with a delay-name in another partition than their key maps to now. It says why.
+	// Misplaced says why sampled records with a delay-name are not in the partition that their key maps to now.
+	// It is empty if no such record was found.
 	Misplaced string
 }
 
@@ -230,8 +231,8 @@ type Member struct {
 type Subscription struct {
 	Topics []string
 	Rules  map[string]string // hashes of the member's settings, as in Settings.Rules; empty if it announces none
-	// Upgraded means that the member runs release 0.2.0 or later. It then reads commit format ds3, recognises
-	// the delay-carry header, and obeys cancels, expiry, pauses and rate limits.
+	// Upgraded means that the member runs release 0.2.0 or later, and so understands commit format ds3, the
+	// delay-carry header, cancels, expiry, pauses and rate limits.
 	Upgraded bool
 	// Progress means that the member can use the progress topic.
 	Progress bool

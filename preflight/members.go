@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// JudgeGroups runs only two of Judge's checks: that all members have the same settings, and that no other scheduler
-// group reads the sources. It exists because a running scheduler repeats these two more often than the rest.
+// JudgeGroups runs only two of Judge's checks: that all members have the same settings, and that no other
+// scheduler group reads the sources. A running scheduler repeats these two checks more often than the rest.
 func JudgeGroups(f Facts) []Finding {
 	j := &judge{Facts: f}
 	j.memberRules()

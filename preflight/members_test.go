@@ -46,7 +46,7 @@ func TestFailedGroupListingIsReportedAsUnknown(t *testing.T) {
 	require.Equal(t, Unknown, only(t, Judge(f), IDOtherGroup, "groups").Severity)
 }
 
-func TestOldReleaseFailsCheckOnlyWithNewFeatures(t *testing.T) {
+func TestOldMemberFailsCheckOnlyIfNewFeaturesAreUsed(t *testing.T) {
 	rules := map[string]string{"targets.allow": "1"}
 	old := member("old", "x", rules)
 	old.Subscription.Upgraded = false

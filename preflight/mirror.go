@@ -28,7 +28,8 @@ func (j *judge) startPositions() {
 	const decide = "inspect them with scheduler offsets show, then send or drop them with scheduler offsets accept"
 	for _, s := range j.Sources {
 		if len(s.OtherTopic) > 0 {
-			// A running scheduler only warns: within seconds it replaces such a commit, and reports the records that need an operator.
+			// Inside a running scheduler this is only a warning. Within seconds that scheduler replaces the commit, and
+			// reports any records that an operator must send or drop.
 			severity := Fail
 			if j.Settings.Joined {
 				severity = Warn

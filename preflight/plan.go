@@ -12,7 +12,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-// TopicRequest asks for the topics that a business topic needs.
+// TopicRequest is the input of PlanTopics: a business topic, its related topics, and what the cluster already has.
 type TopicRequest struct {
 	Topic       string
 	Delay       string   // the first delay topic, if any
@@ -53,7 +53,7 @@ type ExistingTopic struct {
 	Partitions  int32
 	Replication int16
 	Configs     map[string]string // nil if they cannot be read
-	Oldest      *Oldest           // the oldest pending record, or nil if not read; needed only to lower segment.ms under carry
+	Oldest      *Oldest           // the oldest pending record's age, or nil; needed only to plan a lower segment.ms
 }
 
 // TopicPlan lists the required topics and how the existing ones differ.
@@ -172,8 +172,8 @@ func (p *planner) wantedRetention(source string) time.Duration {
 	return wantedRetention(p.MaxDelay)
 }
 
-// source returns the topic configs to plan for a source: the common ones plus retention.ms. If an existing topic has carry:
-// true and a shorter retention than planned, that retention is kept, provided that it is at least leastCarryRetention.
+// source returns the topic configs to plan for a source: the common ones plus retention.ms. A source with carry:
+// true works with a short retention, so it keeps a shorter existing one if that is at least leastCarryRetention.
 func (p *planner) source(name string, common map[string]string) map[string]string {
 	want := p.wantedRetention(name)
 	if kept, limited, _ := Retention(p.Existing[name].Configs); limited && kept >= leastCarryRetention && slices.Contains(p.Carried, name) {
@@ -211,7 +211,7 @@ func (p *planner) resolve() error {
 		errs = append(errs, back.Check())
 	}
 	if err := errors.Join(errs...); err != nil {
-		return err // Stop here: with an invalid name, p.Existing was not filled in, so the checks below would mislead.
+		return err // With an invalid name the caller could not look up existing topics, so the checks below would mislead.
 	}
 	business, exists := p.Existing[p.Topic]
 	if exists && p.Partitions == 0 {

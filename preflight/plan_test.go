@@ -156,7 +156,7 @@ func TestPlanSkipsUnreadableTopicConfigs(t *testing.T) {
 	require.Contains(t, p.Notes[0], "orders-delay")
 }
 
-func TestInvalidGroupNameIsThePlansOnlyError(t *testing.T) {
+func TestInvalidGroupNameSuppressesOtherErrors(t *testing.T) {
 	r := request()
 	r.Redelivery = []Redelivery{{"a/b", "orders-a/b-redelivery"}}
 	r.Existing, r.Partitions, r.Replication = nil, 0, 0

@@ -142,8 +142,8 @@ func (j *judge) progressReplicas(p *ProgressTopic) {
 // progressMembers reports the group members that cannot use the progress topic, and so keep the whole group from
 // using it. Members that are configured with a different progress topic are reported by memberRules.
 func (j *judge) progressMembers(p *ProgressTopic) {
-	// Skip the check inside a running scheduler, which may not yet have told the group that it can use the progress
-	// topic. A member that really cannot use the topic logs the reason.
+	// Skip the check inside a running scheduler: it may not yet have told the group that it can use the
+	// progress topic, and would report itself. A member that really cannot use the topic logs the reason.
 	if j.Settings.Joined || len(j.Group.Members) == 0 || !j.Group.MembersKnown() {
 		return
 	}

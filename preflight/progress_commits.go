@@ -9,18 +9,20 @@ import (
 // CommitProgress describes how a partition's commit stores which records above the committed offset are complete.
 type CommitProgress struct {
 	Partition int32
-	// Exact means that the commit lists the completed offsets. Otherwise it stores due times, from which they are inferred.
+	// Exact means that the commit lists the offsets of completed records. Otherwise it stores due times up to
+	// which records count as complete.
 	Exact bool
 	// LoadErr is the error from reading the progress topic's records that the commit refers to.
 	LoadErr       string
-	Gone          bool // LoadErr is permanent: the records are deleted or damaged
-	Unfinished    bool // LoadErr means that the check timed out
+	Gone          bool // LoadErr is permanent: the progress records are deleted or damaged
+	Unfinished    bool // the check timed out before the progress records were read
 	RollbackHolds bool // after a rollback to 0.2.0 or older, overdue records would wait for an operator
-	// KeyedNames means that records above the committed offset may have a delay-name that is unique only within its key.
+	// KeyedNames means that records above the committed offset may have been read with names: key, under which
+	// different keys may use the same delay-name.
 	KeyedNames bool
 
-	// OtherRules means that the commit infers completed records from their due times and targets, and that
-	// changed settings now give different ones. The commit would therefore be misread.
+	// OtherRules means that the commit would be misread. It identifies completed records by due time and
+	// target, and the settings that determine those have changed.
 	OtherRules bool
 	// RulesErr says why not all of the partition's records could be checked against the changed settings (see OtherRules).
 	RulesErr string
@@ -72,8 +74,8 @@ func (j *judge) progressCommits() {
 	}
 }
 
-// keyedNames lists the partitions where a rollback to 0.2.0 could lose records. That release ignores the key when it compares
-// delay-name headers, so a record would cancel another key's record of the same name, even one that waits for an operator.
+// keyedNames lists the partitions where a rollback to 0.2.0 could lose records. That release ignores keys when it compares
+// delay-name headers. A record would cancel another key's record of the same name, even one that waits for an operator.
 func (j *judge) keyedNames() {
 	if names, _ := j.commitsWhere(func(c CommitProgress) bool { return c.KeyedNames }); len(names) > 0 {
 		j.add(IDRollbackNames, Pass, j.Settings.Group, "a rollback to 0.2.0 would drop the pending records of "+listNames(names)+" whose name another key also uses",
@@ -81,8 +83,8 @@ func (j *judge) keyedNames() {
 	}
 }
 
-// changedRules warns of commits that infer completed records from their due times, if the settings that
-// determine those times have since changed.
+// changedRules warns of commits that would be misread: they identify completed records by due time and
+// target, and the settings that determine those have changed.
 func (j *judge) changedRules() {
 	effect := "records that were already delivered or dead-lettered may be sent again"
 	if j.Transactions != nil {

@@ -63,7 +63,7 @@ func (j *judge) raiseRetention(s *Source) string {
 	return alter(s.Name, keyRetention, millis(max(want, kept, (2*age+day-1).Truncate(day))))
 }
 
-// keepRecords adjusts the plan for an existing topic, so that no planned config deletes records sooner than the current one.
+// keepRecords adjusts the plan for an existing topic, so that it deletes no record sooner than the topic's current configs do.
 func keepRecords(t *PlannedTopic, is map[string]string) {
 	want := t.Configs[keyRetention]
 	switch {
@@ -90,8 +90,8 @@ func mayDelete(key, want string) bool {
 	return key == keyRetention && want != unlimited || key == keyCleanup && want == "delete"
 }
 
-// CarrySegment returns the longest segment.ms for a source with carry: true, where pending records are
-// appended again and again. It keeps at most three copies of a record on disk.
+// CarrySegment returns the longest segment.ms to allow on a source with carry: true. The scheduler repeatedly
+// appends pending records to such a topic, and this value keeps at most three copies of each on disk.
 func CarrySegment(retention time.Duration) time.Duration { return max(retention/4, time.Millisecond) }
 
 // LongSegments reports whether segment.ms in configs is above a quarter of the topic's retention (see CarrySegment).
@@ -106,9 +106,9 @@ func segmentTime(configs map[string]string) (d time.Duration, known bool) {
 	return time.Duration(min(ms, century.Milliseconds())) * time.Millisecond, err == nil && ms > 0
 }
 
-// versions returns how many copies of a pending record can be on disk at once, if carry appends it again and
-// again. That is a copy's lifetime divided by the interval between copies. The lifetime is segment.ms plus 17/16
-// of the retention, which allows for the broker's cleanup delay. The interval is at least 7/16 of the retention.
+// versions returns how many copies of a pending record can be on disk at once with carry: true, which is a
+// copy's lifetime divided by the interval between copies. The lifetime is segment.ms plus 17/16 of the
+// retention, allowing for the broker's cleanup delay. The interval is at least 7/16 of the retention.
 func versions(retention, segment time.Duration) int64 {
 	r := max(retention.Milliseconds(), 1)
 	return (17*r + 16*segment.Milliseconds() + 7*r - 1) / (7 * r)

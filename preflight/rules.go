@@ -43,13 +43,13 @@ type AccessRequest struct {
 	Sources, DeadLetters, Targets []Resource
 	// Old means that the brokers are older than 3.0, and so require the IdempotentWrite ACL.
 	Old bool
-	// Decisions is the consumer group that stores operators' decisions to send or drop records that may have
-	// been delivered before.
+	// Decisions is the consumer group whose commits store operators' decisions to send or drop records that may
+	// already have been delivered.
 	Decisions string
 	// DecisionAuthors is the consumer group that stores which operator made each decision in the group Decisions.
 	DecisionAuthors string
-	// Checks adds the ACLs for four optional tasks: running the command "scheduler check", reading each
-	// source's retention, reading the broker clock after a clock jump, and running "scheduler offsets accept".
+	// Checks adds the optional ACLs for the commands "scheduler check" and "scheduler offsets accept", and for
+	// reading each source's retention and the broker clock.
 	Checks bool
 	// Consumers are the consumer groups that have redelivery topics. If Checks is set, ACLs to read their lag are added.
 	Consumers []string
@@ -60,11 +60,11 @@ type AccessRequest struct {
 	OtherGroups bool
 	// State is the topic in which members share pauses and rate limits, or empty if the group uses neither.
 	State string
-	// Progress is the progress topic, or empty to leave it out.
+	// Progress is the name of the progress topic, or empty to add no ACLs for it.
 	Progress string
-	// CreateProgress adds Create on the progress topic.
+	// CreateProgress adds the Create ACL on the progress topic.
 	CreateProgress bool
-	// Status is the status topic, or empty to leave it out. CreateStatus adds the Create ACL on that topic.
+	// Status is the name of the status topic, or empty to add no ACLs for it. CreateStatus adds the Create ACL on that topic.
 	Status       string
 	CreateStatus bool
 	// Carried lists the source topics with carry: true, to which the scheduler appends old pending records again.
@@ -153,8 +153,8 @@ func Access(r AccessRequest) []AccessRule {
 	}
 	rules = dropRedundant(rules)
 	if r.OtherGroups {
-		// Add these optional, broad ACLs after dropRedundant, so that the narrower ACLs that they cover stay in the list.
-		// An administrator who leaves out the broad ones then still grants all that is required.
+		// Add these optional, broad ACLs after dropRedundant, which would otherwise remove the narrower ACLs that
+		// they cover. The list is then still complete if an administrator leaves out the broad ones.
 		const why = "other scheduler groups on the same sources are detected"
 		add(Resource{"cluster", "kafka-cluster", literal}, "Describe", why)
 		add(Resource{"group", "*", literal}, "Describe", why)
