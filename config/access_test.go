@@ -45,7 +45,7 @@ func TestInvalidAccessSettingsAreRejected(t *testing.T) {
 	}
 }
 
-func TestProxyOrReadTokenProtectsServer(t *testing.T) {
+func TestRolesOrReadTokenCountAsAuthentication(t *testing.T) {
 	c := load(t, "{http: {listen: ':8080'}, access: {proxies: ['::ffff:10.0.0.0/104', 'fd00::/8', '::1']}}")
 	require.Equal(t, "[10.0.0.0/8 fd00::/8 ::1/128]", fmt.Sprint(c.Access.Networks()))
 	require.NotEmpty(t, c.Unprotected())

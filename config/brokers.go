@@ -11,8 +11,8 @@ var protocols = map[string]struct{ tls, sasl bool }{
 	"PLAINTEXT": {}, "SSL": {tls: true}, "SASL_PLAINTEXT": {sasl: true}, "SASL_SSL": {tls: true, sasl: true},
 }
 
-// readBrokers normalises kafka.brokers to one host:port address per item. A prefix such as SSL:// turns TLS on, unless tlsGiven
-// says that the user has set kafka.tls.enabled. A prefix that conflicts with the TLS or SASL settings is added to the problems.
+// readBrokers normalises kafka.brokers to one host:port per item. A prefix such as SSL:// turns TLS on, unless the user
+// has set kafka.tls.enabled (tlsGiven). A prefix that conflicts with the TLS or SASL settings is reported as a problem.
 func (k *Kafka) readBrokers(p *problems, tlsGiven bool) {
 	type broker struct{ path, written, protocol string }
 	var prefixed []broker

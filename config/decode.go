@@ -40,7 +40,7 @@ func (d *decoder) value(v any, to reflect.Value, f field, path string) {
 		d.warnings.add(path, "", "the key has no value and makes this a retry source with the default policy, although version 0.1.0 ignored it: write retry: {} to confirm, or remove it")
 	}
 	if to.Kind() == reflect.Pointer {
-		r := defaultRetry() // the only section that may be absent
+		r := defaultRetry() // sources[].retry is the only section that is a pointer
 		to.Set(reflect.ValueOf(&r))
 		to = to.Elem()
 	}
@@ -96,7 +96,7 @@ func (d *decoder) commaList(s string, to reflect.Value, f field, path string) {
 		return
 	}
 	items := splitCommas(s)
-	if inner, ok := bracketed(strings.TrimSpace(s)); ok { // written as in the file
+	if inner, ok := bracketed(strings.TrimSpace(s)); ok { // a list in YAML style, such as [a, b]
 		items = splitCommas(strings.NewReplacer(`"`, "", "'", "").Replace(inner))
 	}
 	to.SetZero()

@@ -231,7 +231,7 @@ func (d *document) key(key string, n *yaml.Node, t reflect.Type, path string, va
 	case d.section(n, s, path, inner):
 		values[name] = inner
 	case f.typ.Kind() == reflect.Pointer && !exists && n.Tag == nullTag && n.Value == "":
-		values[name] = bareSection{} // an explicit null or ~ still means absent
+		values[name] = bareSection{} // only for "retry:" with nothing after it; "retry: null" leaves the section absent
 	}
 }
 

@@ -44,7 +44,7 @@ func (d *decoder) expand(s, path string, secret bool) (string, bool) {
 			return value
 		case fallback != "":
 			return fallback[len(":-"):]
-		case set: // an empty http.token would turn authentication off
+		case set: // Reject an empty variable: in http.token, for example, it would turn authentication off.
 			d.problems.add(path, "", fmt.Sprintf("environment variable %[1]s is empty: give it a value, or write ${%[1]s:-} to allow an empty one", name))
 		default:
 			d.problems.add(path, "", fmt.Sprintf("environment variable %[1]s is not set: set it, or write $${%[1]s} for the literal text", name))

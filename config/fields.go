@@ -15,7 +15,7 @@ type field struct {
 	typ      reflect.Type
 	limits   string // the range tag: low..high
 	oneOf    string // the oneof tag: the allowed values
-	optional bool   // a duration or a choice that may be empty
+	optional bool   // the value may be left empty
 	rate     string // the rate tag, which lets an int be written like 30/m: rateOfLimit or ratePerMinute
 }
 

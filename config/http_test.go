@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestWarnsOfHTTPWithoutToken(t *testing.T) {
+func TestHTTPServerWithoutTokenWarns(t *testing.T) {
 	const payloads = "the payloads, keys, headers and error messages of dead letters"
 	for text, want := range map[string]string{
 		"http: {listen: ':8080'}":                                  "pending records; \"scheduler dlq run\" also serves " + payloads,
@@ -21,7 +21,7 @@ func TestWarnsOfHTTPWithoutToken(t *testing.T) {
 	require.Empty(t, load(t, "{http: {listen: ':8080', token: x}, dead_letters: {enabled: true}}").Unprotected())
 }
 
-func TestMetricsPerPartitionByDefault(t *testing.T) {
+func TestMetricsArePerPartitionByDefault(t *testing.T) {
 	require.Equal(t, "partition", Default().HTTP.MetricsPer)
 	require.Equal(t, "topic", load(t, "http: {metrics_per: topic}").HTTP.MetricsPer)
 	_, err := Load("", map[string]string{"http.metrics_per": "broker"})

@@ -9,9 +9,8 @@ import (
 	"delay-scheduler/delay"
 )
 
-// Layout returns the delay, retry and dead-letter topics of a business topic. It finds them among the topics that
-// sources list by name. Unless a source sets business_topic to this topic, it also tries the conventional names,
-// such as orders-delay, against the sources' patterns.
+// Layout returns the delay, retry and dead-letter topics of a business topic. It looks among the topics that sources
+// list by name. If no source sets business_topic to this topic, it also tries conventional names such as orders-delay.
 func (c *Config) Layout(business string) delay.Layout {
 	l := delay.Layout{DeadLetter: delay.DeadLetterTopic(business)}
 	byRole := map[delay.Role]*[]string{delay.RoleDelay: &l.Delay, delay.RoleRetry: &l.Retry, delay.RoleLadder: &l.Ladder}
@@ -22,7 +21,8 @@ func (c *Config) Layout(business string) delay.Layout {
 			*list = append(*list, name)
 		}
 	}
-	// The dead-letter topic and header dialect come from the first ladder topic's source, or else the retry or delay topic's.
+	// Take the dead-letter topic and dialect from one source: that of the first ladder topic, else retry topic,
+	// else delay topic.
 	if names := slices.Concat(l.Ladder, l.Retry, l.Delay); len(names) > 0 {
 		s, _ := c.SourceFor(names[0])
 		if s.DeadLetterTopic != "" {

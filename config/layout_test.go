@@ -61,7 +61,7 @@ func TestRetryLadderAllowsOneAttemptPerTopic(t *testing.T) {
 	require.Equal(t, 9, load(t, "sources: [{business_topic: b, topics: [a], ladder: [1s], retry: {max_attempts: 9}}]").Sources[0].Retry.Attempts())
 }
 
-func TestInvalidLayoutIsRejected(t *testing.T) {
+func TestBadBusinessTopicOrRetryLadderIsRejected(t *testing.T) {
 	const ladder = "{business_topic: b, topics: [x], ladder: [1s]"
 	for sources, want := range map[string]string{
 		"{topics: [x], ladder: [1s]}":                                "a ladder needs the topic that its records return to",

@@ -97,7 +97,8 @@ func (d *decoder) decode(values map[string]any, known problems) (*Config, proble
 	found := slices.Concat(known, d.problems)
 	c.Kafka.readBrokers(&found, d.given["kafka.tls.enabled"])
 	for _, e := range c.check() {
-		// If the properties file failed, the security settings are incomplete and their errors would mislead.
+		// If kafka.properties_file could not be used, the TLS and SASL settings are incomplete, so errors about
+		// them would mislead.
 		follows := !usable && (strings.HasPrefix(e.Path, "kafka.tls.") || strings.HasPrefix(e.Path, "kafka.sasl."))
 		if !found.concern(e.Path) && !follows {
 			found = append(found, e)
@@ -112,8 +113,8 @@ func (d *decoder) decode(values map[string]any, known problems) (*Config, proble
 	return c, found
 }
 
-// explain adds hints about Unicode characters that look like YAML syntax, such as typographic quotes. For a line
-// with such a character, only the hint is reported, and the line's other errors are dropped.
+// explain adds hints about Unicode characters that look like YAML syntax, such as typographic quotes. On a
+// line with such a character, the hint replaces all other errors.
 func (p problems) explain(lookalikes problems) problems {
 	all := slices.Clone(lookalikes)
 	for _, e := range p {

@@ -25,7 +25,7 @@ func (d *decoder) readProperties(c *Config) bool {
 	}
 	text, err := readFile(path)
 	if err != nil {
-		if strings.ContainsAny(path, "=\n") { // the content instead of the path, probably with a secret
+		if strings.ContainsAny(path, "=\n") { // the user gave the file's content, which may hold a secret, so do not print it
 			d.problems.add(propertiesKey, "", "want the path of a file, not its content")
 		} else {
 			d.problems.add(propertiesKey, path, "want a readable file: "+err.Error())
@@ -114,8 +114,8 @@ func fieldAt(c *Config, key string) (v reflect.Value, f field) {
 	return v, f
 }
 
-// origin returns the line of the properties file that set a configuration key, for error messages. For a SASL key
-// that is not set, it returns the line that chose the SASL mechanism, because the mechanism is what requires the key.
+// origin returns the line of the properties file that set a configuration key, for error messages. For a
+// missing SASL key, it returns the line that chose the SASL mechanism, which requires that key.
 func (d *decoder) origin(path string) string {
 	key, _, _ := strings.Cut(path, "[")
 	if !d.given[key] && strings.HasPrefix(key, "kafka.sasl.") {

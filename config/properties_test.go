@@ -194,7 +194,7 @@ func TestRelativePathFallsBackToPropertiesDir(t *testing.T) {
 	require.Equal(t, "token", load(t, "").Kafka.SASL.OAuth.TokenFile)
 }
 
-func TestClientPropertyInYAMLErrorHasHint(t *testing.T) {
+func TestKafkaClientPropertyInYAMLGetsHint(t *testing.T) {
 	for _, text := range []string{
 		javaScram, "\ufeff# given\r\n" + nativePlain + "sasl.password=Geheim: [", "kafka:\n  ssl.key.pem=Geheim",
 		"sasl.jaas.config: Geheim", "kafka: {sasl.jaas.config: Geheim}", "kafka: {sasl: {jaas: {config: Geheim}}}",

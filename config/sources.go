@@ -48,7 +48,7 @@ func (c *Config) namesDeadLetterTopic(topic string) bool {
 }
 
 // TargetsOf returns a source's own allow and deny lists for targets, or the global lists if it has none.
-// The result never permits the scheduler's own state and progress topics.
+// The result never permits the scheduler's own state, progress and status topics.
 func (c *Config) TargetsOf(s *Source) TargetRules {
 	rules := TargetRules{Allow: c.Targets.Allow, Deny: c.Targets.Deny}
 	if len(s.Targets.Allow) > 0 || len(s.Targets.Deny) > 0 {

@@ -77,8 +77,8 @@ func (c *Config) checkGroup(p *problems) {
 
 func unprintable(c rune) bool { return c < ' ' || c == 0x7f }
 
-// checkCommit checks that commits are frequent enough. A process sends only while a recent commit proves
-// that it is still a member of the group.
+// checkCommit checks that commit.interval is well below the group's timeouts. A process sends records only
+// while a recent commit proves that it is still a member of the group.
 func (c *Config) checkCommit(p *problems) {
 	least, name := c.membershipTimeout()
 	if c.Commit.Interval > least/3 {

@@ -166,7 +166,7 @@ func TestLongSessionTimeoutWarns(t *testing.T) {
 	require.Empty(t, load(t, "group: {session_timeout: 5m, instance_id: a}").Warnings())
 }
 
-func TestCoversDetectsGlobThatIncludesAnother(t *testing.T) {
+func TestGlobThatIncludesAnotherIsDetected(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		pattern, other string

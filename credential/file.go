@@ -27,8 +27,8 @@ type File[T any] struct {
 	lastErr string // the text of the last reported error, or ""
 }
 
-// Open reads and parses the credential files for the first time. If parse fails, the error names the last of the paths. Later,
-// when File.Now rereads the files, it calls report once for each new error, and with nil when the files are valid again.
+// Open reads and parses the credential files for the first time. A parse error names the last of the paths. File.Now
+// rereads the files later. It calls report once for each new error, and with nil when the files are valid again.
 func Open[T any](report func(error), parse func(...[]byte) (T, error), paths ...string) (*File[T], error) {
 	f := &File[T]{paths: paths, parse: parse, report: report}
 	contents, err := f.read()

@@ -13,7 +13,7 @@ import (
 
 // Password is an optional password, given directly or in a file.
 type Password struct {
-	// Value returns the password. It is a function so that printing the struct does not reveal the password. File overrides it.
+	// Value returns the password, unless File is set. It is a function so that printing the struct does not reveal the password.
 	Value func() string
 	File  string
 }

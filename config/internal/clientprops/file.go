@@ -20,7 +20,7 @@ const (
 	Librdkafka = "librdkafka"
 )
 
-// Property is one entry of a file, or one option of its JAAS configuration.
+// Property is one entry of a client properties file, or one option of its sasl.jaas.config.
 type Property struct {
 	Name string
 	Line int
@@ -90,11 +90,10 @@ func formatOf(list []Property) (format string) {
 	return format
 }
 
-// trim removes leading and trailing spaces and control characters, like Java's String.trim. Kafka's clients
-// trim every value so.
+// trim removes leading and trailing spaces and control characters, as Kafka's Java clients do with every value.
 func trim(s string) string { return strings.TrimFunc(s, func(c rune) bool { return c <= ' ' }) }
 
-// parseLibrdkafka reads lines of name=value, in which no character is special. With an error, it still returns the valid lines.
+// parseLibrdkafka reads lines of name=value, without escapes or quoting. It returns the valid lines even with an error.
 func parseLibrdkafka(text string) (list []Property, err error) {
 	for i, line := range lineEnd.Split(strings.TrimPrefix(text, byteOrderMark), -1) {
 		line = trim(line)
@@ -112,8 +111,8 @@ func parseLibrdkafka(text string) (list []Property, err error) {
 	return list, err
 }
 
-// parseJava reads text as Kafka's tools do, with Properties.load(InputStream): in ISO 8859-1. A byte order mark, which
-// Java cannot read, selects UTF-8.
+// parseJava reads a properties file as Kafka's Java tools do, in ISO 8859-1. Unlike them, it accepts a byte
+// order mark, and then reads UTF-8.
 //
 // It joins continued lines itself, because the properties library gives no line numbers, and wrongly ends a
 // value at a backslash before CR LF.

@@ -23,7 +23,7 @@ type option struct {
 	attached bool
 }
 
-// token is a word, a quoted string, = or ;.
+// token is a piece of a JAAS configuration: a word, a quoted string, an equals sign or a semicolon.
 type token struct {
 	text     string
 	symbol   bool

@@ -30,8 +30,8 @@ func (t *translator) tls() {
 	t.refuseUnknown("ssl.", "security.")
 }
 
-// accept checks a property that the scheduler has no setting for. If its value is not one of values, which
-// match what the scheduler always does, accept reports the message otherwise.
+// accept checks a property for which the scheduler's behaviour is fixed. values lists the values that match
+// that behaviour. Any other value is reported as an error, whose text is the argument otherwise.
 func (t *translator) accept(name, otherwise string, values ...string) {
 	if p := t.take(name); p.value != "" && !slices.ContainsFunc(values, func(v string) bool { return strings.EqualFold(v, p.value) }) {
 		t.refuse(p, otherwise)
@@ -76,8 +76,8 @@ func (t *translator) store(from, to string, rivals ...string) {
 	}
 }
 
-// inline reports a property that contains PEM text, which is not supported. There is no error if the user
-// has set the configuration key or its alternative, rival, because that setting overrides the property.
+// inline reports an error for a property that contains PEM text instead of a file name. There is no error
+// if the user has overridden the property by setting the configuration key, or its alternative, rival.
 func (t *translator) inline(p Property, key, rival string) {
 	if p.value != "" && t.owned(key, rival) == "" {
 		t.refuse(p, "PEM text in the file is not supported: save it as a file, and set "+key)

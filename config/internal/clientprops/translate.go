@@ -32,7 +32,7 @@ type Note struct {
 	Text string
 }
 
-// Result is the translation of a file.
+// Result is the scheduler settings that a client properties file gives, with its problems and warnings.
 type Result struct {
 	Settings []Setting // leaves out the keys that the scheduler's own configuration sets
 	Problems []Note    // the file must not be used if there are any
@@ -54,7 +54,8 @@ type translator struct {
 	providers bool
 }
 
-// Translate reads a file. It returns an error if the text cannot be parsed, or is some other kind of file.
+// Translate converts a client properties file to scheduler settings. It returns an error if the text cannot
+// be parsed, or is some other kind of file.
 func Translate(in Input) (Result, error) {
 	list, err := parse(in.Text, in.Format)
 	if err != nil {
@@ -106,8 +107,8 @@ func (t *translator) connection() {
 	}
 }
 
-// requireProtocol is called if security.protocol is missing. It reports a property with the given prefix as an error,
-// because the property would silently have no effect. It does nothing if the user has set the configuration key.
+// requireProtocol is called if security.protocol is missing, in which case ssl.* and sasl.* properties would silently
+// have no effect. It reports a property with the given prefix as an error, unless the user has set the configuration key.
 func (t *translator) requireProtocol(prefix, key string) {
 	for _, p := range t.remaining() {
 		if strings.HasPrefix(p.Name, prefix) && known[p.Name].key != "" && p.value != "" && t.in.Own(key) == "" && len(t.Problems) == 0 {
@@ -132,7 +133,7 @@ func (t *translator) brokers(protocolGiven bool) {
 			address = rest // Java's clients ignore the prefix.
 		}
 		if !strings.Contains(address, ":") {
-			address += ":9092" // as in librdkafka
+			address += ":9092" // librdkafka's default port
 		}
 		addresses[i] = address
 	}
@@ -191,8 +192,8 @@ var (
 	secretKey = regexp.MustCompile(`(password|secret|_pem)$`)
 )
 
-// set gives a configuration key the value of p. It does not if the user has set that key, its _file form,
-// or one of rivals, the keys that cannot be combined with it.
+// set gives a configuration key the value of p, unless the user has set that key, its _file form, or a
+// conflicting key. rivals lists the conflicting keys.
 func (t *translator) set(key string, p Property, rivals ...string) {
 	if p.value == "" {
 		return
@@ -254,7 +255,7 @@ func (t *translator) owned(keys ...string) string {
 	return ""
 }
 
-// value returns the value that a key has so far, from the user or from the file.
+// value returns a configuration key's value so far, from the properties file or from the scheduler's own configuration.
 func (t *translator) value(key string) string {
 	if i := slices.IndexFunc(t.Settings, func(s Setting) bool { return s.Key == key }); i >= 0 {
 		return t.Settings[i].Value
@@ -262,7 +263,7 @@ func (t *translator) value(key string) string {
 	return t.in.Own(key)
 }
 
-// refuseUnknown refuses the remaining properties that begin with one of prefixes, unless they are known to be harmless.
+// refuseUnknown reports each unsupported property that begins with one of prefixes as an error, unless it is safe to ignore.
 func (t *translator) refuseUnknown(prefixes ...string) {
 	for _, p := range t.remaining() {
 		concerned := slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(p.Name, prefix) })

@@ -148,7 +148,7 @@ func (s store) issuer(c *x509.Certificate, chain [][]byte) *x509.Certificate {
 }
 
 // newest returns the matching certificate that expires last, or nil. Several may match, because a store may
-// keep a renewed certificate's predecessor.
+// keep the old certificate after a renewal.
 func (s store) newest(matches func(*x509.Certificate) bool) (found *x509.Certificate) {
 	for _, c := range s.certificates {
 		if matches(c) && (found == nil || c.NotAfter.After(found.NotAfter)) {

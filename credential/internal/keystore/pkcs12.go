@@ -11,8 +11,8 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 )
 
-// The pkcs12 library decodes only a file with exactly one key, or with only certificates that keytool marked as
-// trusted. It also does not return aliases. Real stores have several keys as well as trusted certificates. So
+// The pkcs12 library hides aliases, and decodes only a file with exactly one key or with nothing but
+// certificates that keytool marked as trusted. Real stores have several keys as well as trusted certificates. So
 // decodePKCS12 splits the file into its parts (RFC 7292), and gives each part to the library as a separate file.
 
 var (
