@@ -27,7 +27,7 @@ func withName(r delay.Outgoing, order int) delay.Outgoing {
 	return r
 }
 
-// endNamed cancels or replaces the records that have a name: even ids at once, and odd ids after the scheduler is killed.
+// endNamed cancels or replaces the records that have a delay-name: even ids at once, and odd ids after the scheduler is killed.
 func (s *delayDemo) endNamed(ctx context.Context, brokers string) error {
 	if err := s.endAlternate(ctx, brokers, 0); err != nil || s.o.named() < 2 {
 		return err

@@ -31,7 +31,7 @@ type Options struct {
 }
 
 const (
-	downFor   = time.Second // between the kill and the restart
+	downFor   = time.Second // the time between killing the scheduler and restarting it
 	drawEvery = 250 * time.Millisecond
 	lineEvery = 2 * time.Second  // the interval between status lines when the output is not a terminal
 	lostAfter = 20 * time.Second // a record still missing this long after the last due time is lost

@@ -39,7 +39,7 @@ type RetryResult struct {
 	// after a replay are counted in Replayed instead.
 	ByRetries []int `json:"charged_by_retries"`
 	Replayed  int   `json:"charged_after_replay"`
-	// DeadLetters lists every dead letter of the run. The Open field counts those that are still unresolved at the end.
+	// DeadLetters lists every dead letter of the run. Open counts the dead letters that are still unresolved at the end.
 	DeadLetters []DeadLetter `json:"dead_letters"`
 	Open        int          `json:"open_dead_letters"`
 	Lost        int          `json:"lost"`  // neither charged nor waiting in the dead-letter topic

@@ -51,7 +51,7 @@ const (
 var paymentTopics = []devbroker.Topic{{Name: paymentsTopic, Partitions: 4}, {Name: retriesTopic, Partitions: 4}, {Name: returnsTopic, Partitions: 4}, {Name: unpaidTopic, Partitions: 1}}
 
 const (
-	rowEvery   = 100 * time.Millisecond // between two updates of the status line
+	rowEvery   = 100 * time.Millisecond // the time between two updates of the status line
 	stuckAfter = 20 * time.Second       // without progress for this long, missing payments count as lost
 )
 

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// keepRecords turns off the embedded broker's default retention of 7 days, which would delete records with longer delays. kfake
-// enforces that default on all topics as soon as one topic is compacted or sets a retention, as happens when a target is paused.
+// keepRecords turns off kfake's default retention of 7 days, which would delete records with longer delays. kfake applies
+// that default to all topics once any topic is compacted or sets a retention, as the topic that stores pauses does.
 //
 // keepRecords uses an admin request, because the settings saved in a data directory override kfake's start options.
 func (b *Broker) keepRecords() error {

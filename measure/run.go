@@ -61,7 +61,7 @@ type Progress struct {
 	Left        time.Duration // time left in this phase; negative if unknown
 }
 
-// ErrNobody reports that no scheduler forwarded the warm-up records in time.
+// ErrNobody means that no scheduler forwarded the benchmark's first test records within Options.Appear.
 var ErrNobody = errors.New("no scheduler forwards records of the new topic")
 
 // pollInterval is the time between two reads of the targets' end offsets, and between two progress reports.
@@ -86,7 +86,7 @@ type run struct {
 // Run creates the topics, writes the records, waits for their delivery and checks them. As a baseline, it then
 // copies the records without a scheduler. It deletes the topics at the end, also after a failure or when ctx ends.
 //
-// Cancel the second context, hurry, to abort that deletion. The error then names the remaining topics.
+// Cancelling hurry aborts the deletion of the topics. The error then names the topics that remain.
 func Run(ctx, hurry context.Context, o Options) (result Result, err error) {
 	admin, err := kafka.NewAdmin(o.Cluster)
 	if err != nil {

@@ -13,7 +13,7 @@ type tally struct {
 	late       *Histogram
 	series     *series
 	early      int
-	worstEarly int64 // how early the earliest record arrived, in ms
+	worstEarly int64 // the longest time by which a record arrived before it was due, in ms
 	duplicates int
 	unstamped  int // records without a broker append time
 	last       int64
