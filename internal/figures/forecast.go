@@ -4,16 +4,16 @@ package figures
 
 import "time"
 
-// Forecast counts the pending records of one process by due time. Held and cancelled records are left out. Callers
-// share one Forecast and must not change it.
+// Forecast counts the pending records of one process by due time. It leaves out cancelled records and records that wait for an
+// operator's decision. Callers share one Forecast and must not change it.
 //
 // For each Range, Pending = Due + the sum of Counts + Later, unless these counts are estimates.
 type Forecast struct {
 	At time.Time // UTC, truncated to the second
 
 	Partitions int // source partitions of this process
-	// Incomplete counts the partitions that are rebuilding or have stopped reading at the memory limit. Their
-	// unread records are not counted anywhere.
+	// Incomplete counts the partitions that are still reloading their pending records, or have stopped reading at the memory limit.
+	// Their unread records are not counted anywhere.
 	Incomplete int
 
 	Pending int // all pending records; never an estimate

@@ -6,7 +6,7 @@ import (
 	"delay-scheduler/preflight"
 )
 
-// maxOthers is how many findings the page lists per preflight check, besides the first. Most checks have one for every topic.
+// maxOthers is how many findings the page lists per preflight check, besides the first. Most checks give a finding per topic.
 const maxOthers = 20
 
 // checks holds the results of the preflight checks as the cluster page shows them, worst first.

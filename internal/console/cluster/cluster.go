@@ -24,7 +24,7 @@ var files embed.FS
 
 var pageTemplate = web.NewTemplate(files, "cluster.html", "holds.html")
 
-// State is what the cluster page shows besides the members' reports.
+// State is the data of the cluster page that does not come from the members' status reports.
 type State struct {
 	Assignment cached.Result[inspect.Assignment] // the consumer group as Kafka last described it
 	Local      *Local                            // nil if DLQOnly, or until the scheduler has started
@@ -61,14 +61,14 @@ type page struct {
 	State
 	Scope      *scope.Scope
 	Self       string // the name of this process
-	Current    bool   // Assignment has loaded without an error
+	Current    bool   // State.Assignment has loaded without an error
 	Stable     bool   // the group is not rebalancing, so the partitions' owners are known
 	Members    []member
 	Partitions partitionList
 	Holds      holds
 	Checks     checks
 	Delivery   string
-	Carried    []string // the source topics and patterns that have carry turned on
+	Carried    []string // the source topics and patterns that have the setting "carry" turned on
 }
 
 func show(r *web.Request, p Process, group scope.Source, c *config.Config) (web.Response, error) {
@@ -116,7 +116,7 @@ func members(s *State, in *scope.Scope) (all []member) {
 	joined := map[string]inspect.Member{}
 	for _, m := range s.Assignment.Value.Members {
 		if s.Local == nil {
-			m.Differs = nil // a DLQ service need not have the schedulers' settings
+			m.Differs = nil // Show no differences from this process's settings: a DLQ service may have its own.
 		}
 		joined[m.ID] = m
 	}

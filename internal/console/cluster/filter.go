@@ -12,7 +12,7 @@ import (
 const partitionsPerPage = 50
 
 type filter struct {
-	Show  string // empty, local or attention
+	Show  string // "local": this process's partitions; "attention": those with a problem; "": all
 	Topic string // a substring of the partition's name
 	page  int
 }
@@ -36,8 +36,8 @@ type partitionList struct {
 	Rows                 []partition
 	First, Last, Matches int
 	Previous, Next       string
-	// Total counts the partitions, and Attention those with a problem. Both cover the selected group member (or else the whole
-	// group), and ignore Filter.
+	// Total counts the partitions of the selected member, or else of the whole group. Attention counts how many of them have a
+	// problem. Both ignore Filter.
 	Total, Attention int
 }
 

@@ -23,12 +23,12 @@ type holds struct {
 	MoreTopics int
 }
 
-// heldTopic lists the held records of one topic, with the commands that show and accept them.
+// heldTopic lists one topic's records that wait for an operator, with the commands that show them and that send or drop them.
 type heldTopic struct {
 	Topic        string
 	Partitions   []heldPartition
 	More         int
-	Show, Accept string // "scheduler offsets" command lines; the operator must add flags to Accept that say what to send or drop
+	Show, Accept string // "scheduler offsets" command lines; Accept still needs the flags that choose send or drop
 }
 
 type heldPartition struct {

@@ -87,7 +87,8 @@ func (p *partition) addReport(r *status.Partition) {
 	p.Overdue = r.Overdue > 0 && r.OverdueFor > monitor.LateAfter
 }
 
-// NeedsAttention reports whether the partition has any problem, such as no report, overdue records or a rebuild in progress.
+// NeedsAttention reports whether the partition has any problem: for example, it has no status report, has overdue records, or is
+// still reloading its pending records.
 func (p partition) NeedsAttention() bool {
 	if r := p.Report; r == nil || r.Rebuilding || p.Phase() != "" || r.AtRisk > 0 {
 		return true

@@ -18,8 +18,8 @@ const (
 	BeforeParameter = "due_before"
 )
 
-// span is one time range that the chart can show, such as the next hour. The list of spans has the
-// same order as figures.Forecast.Ranges.
+// span is one time range that the chart can show, such as the next hour. The variable spans lists them in the order of
+// figures.Forecast.Ranges.
 type span struct {
 	name, title  string
 	label, tick  string // time layouts for a bar's label and for the axis

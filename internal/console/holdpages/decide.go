@@ -20,13 +20,13 @@ type decideView struct {
 
 	Choice admin.Choice
 	Since  time.Time // records due before this time are dropped; zero if the operator chose to send all or drop all
-	// Send and Drop are how many held records the operator's choice would send and drop. They leave out the partitions whose
-	// records could not be counted; Uncounted is the number of those partitions.
+	// Send and Drop are how many of the waiting records the operator's choice would send and drop. Uncounted is the number of
+	// partitions whose records could not be counted, and so are missing from Send and Drop.
 	Send, Drop int64
 	Uncounted  int
 	Offsets    int64 // the total length of the held offset ranges in the uncounted partitions
 	CountErr   error
-	Replaces   bool // an earlier decision is stored, and not applied yet
+	Replaces   bool // this decision would replace an earlier one that no scheduler has applied yet
 }
 
 // Sends reports whether the operator's choice may send any held record. Drops reports whether it may drop any.
@@ -70,8 +70,8 @@ func (v *decideView) count(counts pendingservice.HeldCounts) {
 	}
 }
 
-// decide stores the operator's decision to send or drop held records. It takes the current time and the cut-off time from the
-// preview's form, so that it drops no record that the preview said would be sent.
+// decide stores the operator's decision to send or drop the records that may have been delivered already. It reuses the preview's
+// "now" and cut-off time, so that it drops no record that the preview said would be sent.
 func (p pages) decide(r *web.Request) (web.Response, error) {
 	v, err := newView(r)
 	if err != nil {

@@ -25,8 +25,7 @@ import (
 const (
 	listRoute   = "holds"
 	decideRoute = "holds-decide"
-	// maxRows is the most rows in a table of held partitions or of decisions. After a failover, every partition has held
-	// records.
+	// maxRows limits the rows in the tables of partitions and of decisions. After a failover, every partition would have a row.
 	maxRows = 50
 )
 

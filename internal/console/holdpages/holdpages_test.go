@@ -105,7 +105,7 @@ func TestPreviewCountsRecordsToSendAndDrop(t *testing.T) {
 	require.Empty(t, f.holds().Decisions)
 }
 
-func TestDecisionIsKeptIfSavingOperatorNameFails(t *testing.T) {
+func TestSendOrDropWorksIfSavingUserNameFails(t *testing.T) {
 	f := newFixture(t)
 	f.broker.ControlKey(int16(kmsg.OffsetCommit), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		f.broker.KeepControl()

@@ -16,8 +16,8 @@ var changeTemplate = newTemplate("change")
 // action describes a change of state that the pages offer, such as resolve or discard.
 type action struct {
 	store deadletter.Action
-	// Exactly one of groups and records is set. groups is the state that an error group must be in for the action to apply.
-	// records lists the states that a single dead letter may be in.
+	// An action applies either to error groups or to single dead letters, so exactly one of these fields is set. groups is the
+	// state that an error group must be in. records lists the states that a dead letter may be in.
 	groups  deadletter.GroupState
 	records []deadletter.State
 

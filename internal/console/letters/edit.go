@@ -80,7 +80,7 @@ func (f *editForm) page(r *request, status int) web.Page {
 }
 
 // read copies the operator's input into f, and returns the resulting edit of the dead letter. It reads r.Form directly, because
-// p drops empty values and an operator may set a value or a header to empty.
+// the parser p drops empty fields, and the operator may want an empty value or header.
 func (f *editForm) read(r *request, p parameters) *deadletter.Edit {
 	e := &deadletter.Edit{Headers: map[string]string{}}
 	if r.Form.Has("value") {
@@ -153,7 +153,7 @@ func postEdit(ctx context.Context, r *request) (web.Response, error) {
 // replay sends the edited record if send is true. Otherwise it shows the differences for review.
 func (f *editForm) replay(ctx context.Context, r *request, request deadletter.Request, send bool) (web.Response, error) {
 	plan, err := r.desk.Plan(ctx, request)
-	if err == nil && plan.Limited > 0 { // The replay limit is reached. Show a warning first; the next submit overrides the limit.
+	if err == nil && plan.Limited > 0 { // The record was replayed too often. Warn first; the next submit sends it anyway.
 		request.Force, f.Force, send = true, true, false
 		plan, err = r.desk.Plan(ctx, request)
 	}

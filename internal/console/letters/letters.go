@@ -1,9 +1,9 @@
 // Package letters is the console's section for dead letters: error groups, records, replays, decisions
 // and their history. It keeps no state; replays belong to the DLQ service.
 //
-// Every action first shows a preview, which notes how far the store has read each dead-letter topic. The action
-// changes only the dead letters stored by then. It is refused if more of them match than the preview counted.
-// Forms and links carry the id of the dead-letter store that they came from. A process that uses another store refuses them.
+// Every action first shows a preview. The action then changes only dead letters that were in the store at the preview, and is
+// refused if more of them match than the preview counted. Forms and links carry the id of the store that they came from, and a
+// process with another store refuses them.
 package letters
 
 import (
@@ -36,7 +36,7 @@ const (
 
 const (
 	pageSize = 50
-	// quickTimeout limits store queries that use a database index. It is short, so that a store outage shows soon.
+	// quickTimeout limits store queries that use a database index. It is short, so that users soon see if the store is down.
 	quickTimeout = 5 * time.Second
 	// ingestWait limits how long a page waits to learn whether the store has caught up with the dead-letter topics. After that,
 	// the page shows the result of the previous check.

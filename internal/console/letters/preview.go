@@ -44,8 +44,8 @@ func actionParameters(r *request) parameters {
 	return p
 }
 
-// readPreview parses which dead letters an action applies to. If the parameter "pick" is "all", the action applies to every match
-// of the filter. Otherwise "pick" is the name of the checkboxes with which the user selected rows.
+// readPreview parses which dead letters an action applies to. With the parameter pick=all, that is every match of the filter.
+// With a value such as pick=at, it is the rows whose checkboxes of that name are ticked.
 func readPreview(r *request, p parameters) (*preview, error) {
 	if !r.Viewer.Trusted {
 		return nil, web.ErrWithheld

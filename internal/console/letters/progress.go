@@ -71,8 +71,8 @@ func readStatus(ctx context.Context, r *request) (dlqops.Status, error) {
 	return s, err
 }
 
-// reachReplay returns an error that makes the browser repeat the request, if the replay may be running in another replica of the
-// DLQ service. Only the replica that runs a replay can stop it, and a load balancer may pick that replica next.
+// reachReplay makes the browser repeat the request if the replay may be running in another replica of the DLQ service. Only that
+// replica can stop the replay, and the load balancer may send the repeated request there.
 func (r *request) reachReplay(s *dlqops.Status) error {
 	if s.Local || s.State != deadletter.ReplayRunning || !r.service.SharesStore() {
 		return nil

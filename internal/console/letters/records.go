@@ -76,7 +76,7 @@ func listRecords(ctx context.Context, r *request, p parameters, route string, gr
 	if len(list.Rows) == 0 && order.After == "" {
 		list.Miss = dlqfilter.ExplainMiss(ctx, r.desk, &f)
 	}
-	list.Selection.Del("at") // In the form, "at" is the name of the row checkboxes, so these values would count as ticked rows.
+	list.Selection.Del("at") // The row checkboxes are also named "at", so the filter's positions would count as ticked rows.
 	if found.Next != "" {
 		list.Next = p.With(route, "after", found.Next)
 	}

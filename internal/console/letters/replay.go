@@ -84,8 +84,8 @@ func (v *replayPreview) plan(ctx context.Context, r *request) (err error) {
 	return nil
 }
 
-// planSoon plans the replay with a short timeout, in case the brokers hang. Planning also counts the selected dead letters, which
-// can be slow. To allow for that, planSoon times one count first and adds three times that duration to the timeout.
+// planSoon plans the replay with a short timeout, in case the brokers hang. Planning includes a count of the selected dead
+// letters, which can be slow, so the timeout is extended by three times the duration of a test count.
 func (v *replayPreview) planSoon(ctx context.Context, r *request) error {
 	began := time.Now()
 	if _, err := r.desk.Count(ctx, v.filter); err != nil {
@@ -133,9 +133,8 @@ func startReplay(ctx context.Context, r *request) (web.Response, error) {
 	if err := v.plan(ctx, r); err != nil {
 		return nil, err
 	}
-	// Show the preview again, instead of replaying, if more dead letters match than the operator saw. Do the same if fewer match and
-	// the operator limited the number to replay. Fewer matches can mean that another process has already replayed for this form, and
-	// a second replay would exceed the limit.
+	// Show the preview again instead of replaying if more dead letters match than the operator saw. With a limit on their number,
+	// do so also if fewer match: another process may have handled this form already, and a second replay would exceed the limit.
 	if total := v.Plan.Total; total > v.seen || total < v.seen && most > 0 || v.Send == 0 || len(v.Plan.Problems) > 0 {
 		v.Warning = changedSince
 		return v.show(ctx, r, http.StatusConflict)

@@ -152,7 +152,7 @@ type term struct {
 // maxTerms is how many values of one filter field are listed. A longer list is only counted.
 const maxTerms = 3
 
-// describe returns a filter's conditions in words, including those that only the API and the command line can set.
+// describe returns a filter's conditions in words, including conditions that only the API and the command line can set.
 func describe(f *deadletter.Filter) (terms []term) {
 	terms = appendTerms(terms, "record", f.Positions, func(at string) string { return web.Link(recordRoute, "at", at) })
 	terms = appendTerms(terms, "error group", f.Groups, func(id string) string { return web.Link(groupRoute, "id", id) })

@@ -96,10 +96,10 @@ func newFlows(s *page, number int, chosenRange string) flows {
 	return f
 }
 
-// sourceCount is the number of pending records in one source topic.
+// sourceCount is the number of pending records in one source topic, as the members have reported it.
 type sourceCount struct {
 	pending            int64
-	covered, uncovered bool // covered: at least one partition has a current status report; uncovered: at least one has none
+	covered, uncovered bool // whether some partition has a current status report, and whether some partition has none
 }
 
 func countSources(v *status.View) map[string]sourceCount {

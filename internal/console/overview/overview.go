@@ -24,11 +24,11 @@ var files embed.FS
 
 var pageTemplate = web.NewTemplate(files, "overview.html")
 
-// State is what the overview shows besides the members' reports.
+// State is the data of the overview page that does not come from the members' status reports.
 type State struct {
 	DeadLetters *DeadLetters // nil if the process does not run the DLQ service
-	// Survey lists the topics with their offsets, as read from Kafka. Stages lists the topics that this process knows without
-	// asking Kafka; the page uses it when Survey is unavailable.
+	// Survey lists the topics with their offsets, as read from Kafka. If that fails, the page shows Stages instead: the topics that
+	// this process knows without asking Kafka.
 	Survey cached.Result[[]stage.Stage]
 	Stages []stage.Stage
 }
@@ -57,7 +57,8 @@ type page struct {
 	// WholeVerdict is the health of the whole group. It is set only if the user has selected one member, so that a healthy
 	// member does not hide the group's problems.
 	WholeVerdict *verdict.Verdict
-	// OpenLetters is another process's count of dead letters, or nil. It is shown if this process has no store.
+	// OpenLetters is the count of open dead letters that a member has reported, or nil. The page shows it if this process has no
+	// dead-letter store of its own.
 	OpenLetters *status.DeadLetters
 	Figures     figureRow
 	Rows        memberRows

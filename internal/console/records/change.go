@@ -12,8 +12,8 @@ import (
 	"delay-scheduler/internal/pending"
 )
 
-// resultWait is how long the HTTP request that starts a change waits for the result before redirecting
-// to the progress page. It is well below the usual timeouts of proxies.
+// resultWait is how long a cancel, reschedule or release request waits for its result before it redirects to the progress page.
+// It is well below the usual timeouts of proxies.
 const resultWait = 10 * time.Second
 
 var previewTemplate = newTemplate("preview")
@@ -64,9 +64,8 @@ func (p *pages) preview(r *web.Request) (web.Response, error) {
 func (v *previewView) describe(plan *pending.Plan) {
 	v.Plan, v.Changeable, v.More = plan, plan.Changeable(), plan.Matched-int64(len(plan.Sample))
 	confirmed := *v.selection
-	// If the preview shows every match, select the records by partition and offset instead of by the filter. The result page can then
-	// name any that are no longer pending. A filter by delay-name is kept, because a name also works in a topic mirrored from another
-	// cluster, where offsets differ.
+	// If the preview lists every match, select the records by partition and offset, so that the result page can name any that are
+	// no longer pending. Keep a filter by delay-name, though: unlike offsets, a name also works in a mirrored topic.
 	if v.Matching && v.More == 0 && v.Search.Filter.Name == nil {
 		confirmed.Matching = false
 		for i := range plan.Sample {
@@ -101,7 +100,7 @@ func (p *pages) apply(r *web.Request) (web.Response, error) {
 	defer timer.Stop()
 	select {
 	case <-run.Done():
-		return run.result(), nil // Do not redirect: another process might serve the next request.
+		return run.result(), nil // Do not redirect: the next request may reach a process that does not have the result.
 	case <-timer.C:
 		return web.Redirect{To: web.Link(progressRoute, "id", p.runs.add(run))}, nil
 	}

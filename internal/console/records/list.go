@@ -15,13 +15,12 @@ import (
 
 const (
 	pageSize = 50
-	// unaskedRead is the most offsets that the page reads from the source topics to list pending records when it is first
-	// opened. To read more, the user must start a search. This many take a fraction of a second, while millions would keep a
-	// core busy for long.
+	// unaskedRead limits how many source offsets the page reads for its initial list of pending records. To read more, the user
+	// must start a search. This many take a fraction of a second, while millions would keep a core busy for long.
 	unaskedRead = 200_000
 
-	// searchParameter is the URL parameter with which the user asks for a search, however many records it has to read. Setting any
-	// filter has the same effect.
+	// searchParameter is the URL parameter that tells the page to list the pending records, however many offsets it must read for
+	// that. Setting any filter has the same effect.
 	searchParameter = "search"
 	cursorParameter = "after"
 
@@ -41,7 +40,7 @@ type listView struct {
 
 	// At most one of the fields Listing, TooLong and Problem is set. If none is, the results are not loaded yet.
 	Listing *pending.Listing
-	TooLong int64 // set if the listing needs more than unaskedRead offsets: how many it would have to read
+	TooLong int64 // how many offsets the listing would have to read; set only if that exceeds unaskedRead
 	Problem *problem
 
 	Matching    map[string]string // for each action, the link that applies it to all matching records

@@ -135,7 +135,7 @@ type resultView struct {
 	Gone     int64 // records that matched in the preview but were no longer pending, and so have no result
 	Outcomes []outcome
 	Complete bool
-	Doubtful bool // the change is not confirmed for at least one record
+	Doubtful bool // at least one record has the outcome pending.NotConfirmed: it may or may not have been changed
 }
 
 func (r *run) result() web.Page {

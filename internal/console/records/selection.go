@@ -35,7 +35,7 @@ type selection struct {
 	Search    *search
 	Due       field // the form field for the new due time of a reschedule
 	NewDue    time.Time
-	Limit     field // the form field N in "change only the first N matches"
+	Limit     field // the form field that restricts the change to the first N matching records
 	first     int   // the parsed Limit; 0: all matches
 }
 

@@ -16,8 +16,7 @@ import (
 )
 
 // ownWait limits how long a pause or resume request waits for this process to read the change back from Kafka, so that the next
-// page shows the change. The read can be slow in a process outside the consumer group. It can also take a second if the topic
-// that stores pauses was just created, because the process polls for that topic.
+// page shows it. That can be slow outside the consumer group, and can take a second if the topic of pauses is new.
 const ownWait = 2 * time.Second
 
 var changeTemplate = newTemplate("change")

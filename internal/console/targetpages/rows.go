@@ -56,8 +56,8 @@ type table struct {
 	Problem         *problem // why there are no rows
 }
 
-// readTable builds one row for each target topic, from the members' status reports, the pauses and the rate limits. The
-// parameter also names further targets to include.
+// readTable builds one row for each target topic, from the members' status reports, the pauses and the rate limits. The last
+// argument names further targets that must get a row.
 func (p *pages) readTable(r *web.Request, also ...string) table {
 	s := scope.Of(r, p.group)
 	t := table{Scope: s, Known: s.Known(), Complete: s.Gap() == ""}
@@ -82,7 +82,7 @@ func (p *pages) readTable(r *web.Request, also ...string) table {
 		t.Problem = &problem{Title: "The pauses are not known yet", Text: err.Error(), Fix: "If this lasts, run scheduler check, which names the fix."}
 		return t
 	}
-	if err != nil { // The targets could not be listed, so show at least those in the members' status reports, which include failing ones.
+	if err != nil { // Show at least the targets in the members' status reports, so that failing targets stay visible.
 		list.Warnings = []string{"idle targets and rate limits are not shown: " + err.Error()}
 		for _, target := range s.Targets {
 			list.Targets = append(list.Targets, targets.Target{Name: target.Name, Exists: true})

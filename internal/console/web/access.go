@@ -38,7 +38,7 @@ func (h *Handler) identify(w http.ResponseWriter, r *Request) error {
 	if v.session != nil {
 		v.Name = who.By(v.session.Name)
 	}
-	v.CanChange = who.Role == httpapi.Operator && (v.Proxied || v.session != nil) // Changes record a user name, which a bearer token lacks.
+	v.CanChange = who.Role == httpapi.Operator && (v.Proxied || v.session != nil) // A change is stored with a user name, and a bearer token has none.
 	r.Viewer = v
 	return nil
 }

@@ -27,7 +27,7 @@ type Bar struct {
 type Column struct {
 	Bar
 	Top   string // the distance from the top of the chart to the bar, in percent
-	First bool   // the Tab key focuses this bar; the arrow keys reach the others
+	First bool   // this is the first bar with a count, which the Tab key focuses; the arrow keys reach the other bars
 }
 
 // minBar is the smallest height of a bar, in percent. It keeps a small count visible beside a large one.

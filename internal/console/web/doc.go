@@ -1,5 +1,5 @@
-// Package web has the code that the console's pages share: login, access checks, the layout, the stylesheet
-// and the template functions. It knows no service.
+// Package web has the code that the console's pages share: login, access checks, the layout, the stylesheet and the template
+// functions. It does not depend on the services whose data the pages show.
 //
 // All routes are in one directory and all links are relative, so the console works under any
 // path prefix.

@@ -115,7 +115,7 @@ func readForm(w http.ResponseWriter, r *http.Request) error {
 		defer func() { _ = control.SetReadDeadline(time.Time{}) }()
 		r.Body = http.MaxBytesReader(w, r.Body, httpapi.MaxBody)
 	}
-	// A parameter that cannot be parsed is an error, because dropping it could widen a filter.
+	// Reject a parameter that cannot be parsed. Ignoring it could make a filter select more records than the user meant.
 	if err := r.ParseForm(); err != nil {
 		return Invalid(fmt.Errorf("read the parameters: %w", err))
 	}
@@ -126,7 +126,7 @@ func (h *Handler) post(r *Request, action Action) (Response, error) {
 	if err := checkChange(r); err != nil {
 		return nil, err
 	}
-	// A double click aborts the first request, but its action must still finish.
+	// Detach the action from the request's context. A double click aborts the first request, but its action must still finish.
 	r.Request = r.WithContext(context.WithoutCancel(r.Context()))
 	return h.posts.do(r.URL.Path+"?"+r.Form.Encode(), func() (Response, error) { return action(r) })
 }

@@ -90,7 +90,7 @@ type View struct {
 	traceURL string
 }
 
-// Trace returns the trace that a record's header names, or nil.
+// Trace returns a link to the distributed trace whose id is in a record's header, or nil.
 func (v View) Trace(header, value string) *tracelink.Link {
 	return tracelink.For(v.traceURL, header, value)
 }

@@ -84,7 +84,7 @@ type Page struct {
 type Redirect struct {
 	To     string // a relative URL, as Link returns it
 	Notice string
-	Warn   bool // the notice reports a partial success
+	Warn   bool // show the notice as a warning: the action failed, or succeeded only in part
 }
 
 func (Page) response()     {}

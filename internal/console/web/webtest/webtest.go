@@ -30,7 +30,7 @@ const (
 // Client is a test browser that keeps cookies and follows redirects.
 type Client struct {
 	Handler http.Handler
-	Address string      // the IP address on which requests arrive
+	Address string      // the server's IP address, on which the requests appear to arrive
 	Header  http.Header // sent with every request, Host included
 
 	t       testing.TB
@@ -68,7 +68,7 @@ func Reader(t testing.TB, routes []web.Route) *Client {
 	return New(t, routes, web.Options{Public: true})
 }
 
-// Stranger returns a client that may not see record data: it has a remote address, and its console has no login.
+// Stranger returns a client that may not see record data, because it does not connect on loopback and its console has no login.
 func Stranger(t testing.TB, routes []web.Route) *Client {
 	c := Reader(t, routes)
 	c.Address = "192.0.2.1"
