@@ -23,7 +23,7 @@ type Plan struct {
 	initial int           // records written at the start, in addition to the rate
 }
 
-// Every returns a plan for count single records: the first at once, and the others an interval apart.
+// Every returns a plan that writes count records, one per interval. The first is written at once.
 func Every(interval time.Duration, count int) Plan {
 	if interval <= 0 {
 		return Plan{Count: count}

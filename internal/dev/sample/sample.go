@@ -1,7 +1,7 @@
 // Package sample generates the traffic of "scheduler dev --sample": a shop whose producers delay and cancel records,
 // and whose consumers fail some of them. Like any application, it reaches the scheduler only through Kafka.
 //
-// The traffic depends only on the time (see the type stream). The only state is the time up to which traffic has been
+// The generated records are a function of the time (see the type stream). The only state is the time up to which they have been
 // produced, and one goroutine of Run owns it. The consumers keep no state.
 package sample
 

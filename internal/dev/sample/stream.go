@@ -22,7 +22,8 @@ type stream struct {
 	emit   func(*event)
 }
 
-// event is one simulated action in the shop, such as an order. Its methods emit only records in the period being generated.
+// event is one simulated action in the shop, such as an order. Its methods emit a record only if the record's time is in the
+// period being generated, (from, now].
 type event struct {
 	*rand.Rand
 	id int // a six-digit number derived from the event's time, for use in keys
@@ -32,8 +33,8 @@ type event struct {
 	out       *[]delay.Outgoing
 }
 
-// liveWithin is the longest interruption of the sample traffic after which every missed record is still produced. After a longer
-// one, such as a restart, records that would already be overdue are left out.
+// liveWithin is the longest pause of the generator after which it still produces every record that it missed. After a longer
+// pause, such as a restart, it leaves out the records that would already be overdue.
 const liveWithin = time.Minute
 
 // traffic returns the records of the period (from, now].
@@ -91,8 +92,8 @@ func (e *event) schedule(business string, after time.Duration, r delay.Outgoing)
 // maxCancelAfter is the longest time between an event and its cancel.
 const maxCancelAfter = 2 * time.Minute
 
-// cancel writes a cancel for a named record, unless that record is already due. The parameters after and due are the times of the
-// cancel and of the record's delivery, counted from the event.
+// cancel writes a cancel for a named record, unless that record is already due. Counted from the event, after is when the cancel
+// is written and due is when the record falls due.
 func (e *event) cancel(business string, after, due time.Duration, key, name string) {
 	if e.inPeriod(e.at.Add(after)) && e.at.Add(due).After(e.now) {
 		*e.out = append(*e.out, delay.Outgoing{
@@ -123,8 +124,8 @@ func waves(low float64, periods ...time.Duration) func(time.Time) float64 {
 	}
 }
 
-// bursts returns a function from time to a probability. The probability is 1 for the given length at the start of each period, and
-// equals the parameter rest at other times.
+// bursts returns a function from time to a probability: 1 during a burst, and rest otherwise. Each period begins with a burst of
+// the given length.
 func bursts(length, period time.Duration, rest float64) func(time.Time) float64 {
 	return func(t time.Time) float64 {
 		if phase(t, period) < float64(length)/float64(period) {

@@ -24,8 +24,7 @@ const (
 	inBlock = 400
 )
 
-// own is the block of ports reserved for this process. While this process lives, no other process that uses this package hands
-// out ports from the block.
+// own is the block of ports reserved for this process. Other processes that use this package skip the block until this one exits.
 var own struct {
 	sync.Mutex              // protects what follows
 	guard      net.Listener // reserves the block by listening on its first port; nil before the first use

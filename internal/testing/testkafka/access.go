@@ -97,7 +97,7 @@ func (c *Cluster) Revoke(accesses ...Access) {
 	}
 }
 
-// awaitAccess waits until every node has the ACL (there is true), or until no node has it (there is false).
+// awaitAccess waits until every node has the ACL. If the last argument is false, it waits until no node has the ACL.
 func (a *admin) awaitAccess(ctx context.Context, access Access, there bool) error {
 	req := kmsg.NewPtrDescribeACLsRequest()
 	kind, name, pattern := access.resource()

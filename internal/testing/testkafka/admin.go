@@ -163,7 +163,7 @@ func (a *admin) await(ctx context.Context, name string, so func(kmsg.MetadataRes
 	return nil
 }
 
-// agree polls until objection returns nil for every node. Stopped and frozen nodes are left out.
+// agree calls objection for each node, repeatedly, until it returns nil for all of them. Stopped and frozen nodes are left out.
 func (a *admin) agree(ctx context.Context, objection func(kmsg.Requestor) error) error {
 	for {
 		var problem error

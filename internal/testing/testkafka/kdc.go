@@ -19,7 +19,7 @@ import (
 // EnvKDC names the variable that, with the value "required", makes a test fail instead of skip if no KDC is installed.
 const EnvKDC = "TEST_KDC"
 
-// Realm is the Kerberos realm name that tests can pass to NewKDC.
+// Realm is a Kerberos realm name that tests can pass to NewKDC.
 const Realm = "SCHEDULER.TEST"
 
 // BrokerPrincipal is the principal of a broker that was started WithKDC.

@@ -19,7 +19,7 @@ type link struct {
 	closed bool
 }
 
-// queued is how many chunks of a broker's responses the proxy can buffer while it delays them.
+// queued is how many chunks of response data the proxy can buffer for one connection while Proxy.Delay holds them back.
 const queued = 256
 
 type piece struct {

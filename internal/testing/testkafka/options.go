@@ -57,7 +57,7 @@ type settings struct {
 // WithBrokers starts n nodes, 1 to 3. Their ids are 0 to n-1.
 func WithBrokers(n int) Option { return func(s *settings) { s.brokers = n } }
 
-// WithProperty sets a server property on every node. The embedded broker of Each applies it as far as it supports
+// WithProperty sets a server property on every node. With Each, the embedded broker also gets the property, but may not support
 // it.
 //
 // A node has three listeners. CLIENT is for tests. INTERNAL and CONTROLLER are for the cluster itself and for

@@ -80,8 +80,8 @@ func (s *settings) clients(change func(*Listener)) {
 	s.secured = true
 }
 
-// harness is the name of the super user as which the brokers and this package's admin clients log in. They connect to the
-// internal listener, so a test's security settings do not affect them, and anonymous clients do not get super user rights.
+// harness is the name of the super user for the brokers and for this package's admin clients. It logs in on the internal
+// listener, which a test's security settings do not affect. Having a login keeps anonymous clients from sharing its rights.
 const harness = "harness"
 
 // secrets are the CA and the super user's password of a secured server.

@@ -20,8 +20,8 @@ type Server struct {
 	closeOnce    sync.Once
 }
 
-// startTimeout limits a cluster's start. That takes 2 s on an idle machine, but has taken over 90 s while other three-node
-// clusters were running.
+// startTimeout limits a cluster's start. A start takes 2 s on an idle machine, but can take over 90 s while other three-node
+// clusters are running.
 const startTimeout = 5 * time.Minute
 
 // Launch starts Apache Kafka and waits until it serves.

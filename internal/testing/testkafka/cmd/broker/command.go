@@ -14,8 +14,8 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-// around starts a broker, runs the command with the broker's address in its environment, and stops the broker. It then lists the
-// tests that were skipped for lack of a server.
+// around starts a broker, runs the command with the broker's address in its environment, and stops the broker. It also lists the
+// tests that the command skipped for lack of a server, such as Kafka or PostgreSQL.
 func around(command []string, signals <-chan os.Signal) (code int, err error) {
 	env, stop, err := brokerFor(os.Stderr)
 	if err != nil {
