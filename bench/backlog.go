@@ -10,8 +10,7 @@ import (
 )
 
 const (
-	// backlogValue is the size in bytes of a record's value in the measurement "catch-up", which times the delivery of an
-	// overdue backlog. The backlog has a tenth as many records as the flag -n says.
+	// backlogValue is the size in bytes of a record's value in the overdue backlog of the measurement "catch-up".
 	backlogValue = 4000
 	// overdueSpan is the period in the past over which the backlog's due times are spread at random.
 	overdueSpan = time.Minute
@@ -30,7 +29,7 @@ type catchUpRun struct {
 func (r catchUpRun) took() float64 { return r.seconds }
 
 // catchUp measures how long the scheduler takes to deliver an overdue backlog, with memory budgets that hold all, half and a
-// tenth of the backlog.
+// tenth of it. The backlog's record count is a tenth of the flag -n.
 func (b *bench) catchUp(ctx context.Context) {
 	n := max(b.o.records/10, 1)
 	budgetFor := func(times int) string { return fmt.Sprintf("%dKiB", max(n*backlogValue/times, smallestBudget)>>10) }
@@ -76,9 +75,9 @@ func (b *bench) awaitAppended(ctx context.Context, topic string, n int) {
 	}
 }
 
-// backlogMemory measures the peak resident memory of a scheduler with a small budget and many partitions. It delivers two
-// backlogs. The first is overdue when the scheduler starts. The second is read ahead of time and then falls due within one
-// second, so that nearly all its payloads must be read from Kafka again.
+// backlogMemory measures the peak resident memory of a scheduler with a small budget and many partitions, over two backlogs. The
+// first is overdue when the scheduler starts. The second is written in advance and falls due within one second, so that nearly
+// all its payloads must be read from Kafka again.
 func (b *bench) backlogMemory(ctx context.Context) {
 	f := &fixture{b: b}
 	defer f.close()

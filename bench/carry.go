@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// carryRetention is the source topic's retention in the benchmark of carry (appending pending records again before they expire).
-	// The retention is long, so that the scheduler copies at its normal pace instead of hurrying.
+	// carryRetention is the source topic's retention while the scheduler copies old pending records to the end of the log (carry).
+	// It is long, because the scheduler would copy faster than usual if Kafka were about to delete the records.
 	carryRetention = 24 * time.Hour
 	// carryNotice is how long the scheduler may take to notice a changed retention and begin to copy old pending records.
 	carryNotice = 7 * time.Second
@@ -25,13 +25,13 @@ const (
 // carryRun is the result of steady traffic in partitions that also have a backlog of old pending records.
 type carryRun struct {
 	steadyRun
-	from, length time.Duration // when the scheduler began to copy old records, counted from the traffic's start, and how long it copied
+	from, length time.Duration // when the copying of old records began, after the traffic's start, and how long it took
 	p99          float64       // p99 lateness in ms of the records that were due during the copying
 	carried      int           // old records that were copied while the steady traffic ran at full rate
 }
 
-// carrying measures how much carry (copying old pending records to the end of their partition before they expire) delays the
-// other records in those partitions.
+// carrying measures how much the copying of old pending records to the end of their partition (carry) delays the other records in
+// that partition.
 func (b *bench) carrying(ctx context.Context) {
 	n := b.o.records
 	expected := time.Duration(n) * time.Second / leastCarryRate

@@ -74,7 +74,7 @@ func (b *bench) timePages(ctx context.Context, p *process, logBytes int64) {
 	report(fmt.Sprintf("overview with %s pending", short(b.o.far)), overview)
 	report(fmt.Sprintf("error groups with %s dead letters", short(b.o.records)), groups)
 	b.report.zero("console: records fetched for those pages", fetched-fetchedBefore)
-	if writtenBefore < 2*logBytes { // Writing and fetching both count, so a total below twice the logs means that the counter does not work.
+	if writtenBefore < 2*logBytes { // The broker has stored and served every log byte, so a lower count means that the counter is broken.
 		b.say("  the broker's output is not measured: it needs a broker of this run, and a kernel that counts it")
 		return
 	}

@@ -8,7 +8,8 @@ const (
 	mostIdle  = 5       // p99 in ms of an append to the idle broker
 )
 
-// goal holds two limits for a measured value. A run fails if it misses the limit "must"; missing "aim" is only reported.
+// goal holds two limits for a measured value. Missing the required limit (must) fails the run. Missing the desired limit (aim) is
+// only reported.
 type goal struct {
 	must, aim float64
 	atLeast   bool // the limits are lower bounds; otherwise upper bounds

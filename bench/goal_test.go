@@ -47,7 +47,7 @@ func verdicts(r *report) (all []string) {
 	return all
 }
 
-func TestSlowMachineMayMissRateAndTimeLimits(t *testing.T) {
+func TestRateAndTimeLimitsAreWaivedOnSlowMachine(t *testing.T) {
 	const missed, unenforced = "MISSED", "missed, not enforced"
 	fine := machine{CopyRate: 400_000, Probed: true, IdleP99: 4}
 	require.Equal(t, []string{missed, missed, missed}, verdicts(slow(fine)))
@@ -86,7 +86,7 @@ func TestMemoryPerRecordAccountsForEvictedPayloads(t *testing.T) {
 	require.Equal(t, "MISSED", b.report.Figures[1].verdict(), "nothing went beyond the budget")
 }
 
-func TestSlowerPacedRunCannotMeetLatenessGoal(t *testing.T) {
+func TestLatenessGoalCountsOnlyAtFullLoad(t *testing.T) {
 	late := deliveries{{appended: 50}, {number: 1, appended: 60}}
 	for span, verdict := range map[int]string{1500: "pass", 500: "pass, goal met"} {
 		b := &bench{report: new(report), stderr: io.Discard, o: options{far: 2, span: time.Duration(span) * time.Second}}

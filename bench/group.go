@@ -43,8 +43,8 @@ func (b *bench) groupView(ctx context.Context) {
 	b.timeLargeOverview(ctx)
 }
 
-// timeFault starts a healthy group of schedulers and calls fault, which injects a fault and returns the members that still run.
-// The result is the time in seconds until all of those members report the group as unhealthy.
+// timeFault returns the seconds from a fault until every running scheduler reports its group as unhealthy. The callback injects
+// the fault into a new, healthy group and returns the members that still run.
 func (b *bench) timeFault(ctx context.Context, fault func(*fixture, []*process) []*process) float64 {
 	f := b.fixture(ctx)
 	defer f.close()

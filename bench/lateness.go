@@ -98,7 +98,7 @@ func (b *bench) appendSteadily(ctx context.Context, rate int) windowRun {
 	return r
 }
 
-// observe calls the callback that writes the traffic, and then measures the lateness of the topic's records due within window.
+// observe calls write to produce the traffic, and then measures the lateness of the topic's records that were due within window.
 func (b *bench) observe(ctx context.Context, topic string, rate int, window period, write func(context.Context) steadyRun) (r windowRun) {
 	during(ctx, func(ctx context.Context) {
 		if rate == lowRate { // At a high rate a consumer's fetches would delay the appends.

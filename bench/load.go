@@ -13,8 +13,8 @@ import (
 	"delay-scheduler/kafka"
 )
 
-// The sizes, in bytes, of a generated record's parts. A record has three headers, and still has three after the scheduler has
-// replaced two of them. That keeps forwarding comparable with a plain topic copy.
+// The sizes, in bytes, of a generated record's parts. A record has three headers both before and after the scheduler forwards it,
+// which keeps forwarding comparable with a plain topic copy.
 const (
 	valueBytes = 200
 	keyBytes   = 14
@@ -60,8 +60,8 @@ func (b *bench) randomDue(int) time.Time {
 	return time.Now().Add(b.o.leastDelay + rand.N(b.o.mostDelay-b.o.leastDelay+1))
 }
 
-// mixedDues returns a function that picks due times for two kinds of record, in random order. The parameter done counts the
-// records that are due at once. The parameter pending counts those that are due after the run, spread over the duration span.
+// mixedDues returns a function that picks due times for pending+done records, in random order. `done` of them are due at once.
+// The other `pending` are due after the run, spread over span.
 func mixedDues(pending, done int, span time.Duration) func(int) time.Time {
 	far := dueWithin(time.Now().Add(farAhead), span)
 	return func(number int) time.Time {

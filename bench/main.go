@@ -104,7 +104,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stderr, "bench:", err)
 		return exitFailed
 	}
-	if o.write { // Check now that the results file is readable, not after an hour of measuring.
+	if o.write { // Check the results file now, so that an unreadable one does not waste an hour of measuring.
 		if _, err := readResults("."); err != nil {
 			fmt.Fprintln(stderr, "bench:", err)
 			return exitFailed
@@ -124,8 +124,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return 0
 }
 
-// output prints the report. With the flag -write it also updates the published results in the repository at root: just the measured
-// rows if the flag -only is set, and otherwise all rows, provided that the run was complete.
+// output prints the report. With the flag -write it also updates the published results in the repository at root. With -only it
+// replaces just the measured rows. Without -only it replaces all rows, but only if the run was complete.
 func output(r *report, o options, root string, stdout io.Writer, complete bool) (err error) {
 	if o.jsonOut {
 		err = writeJSON(stdout, r)

@@ -12,8 +12,8 @@ const (
 	bigValue   = 100_000
 	bigEvery   = 1000
 
-	// namedBudget is the memory budget per record, in bytes, in the measurement "named-memory". It is more than a record's index
-	// entry should need. An oversized entry then shows in the report instead of making the scheduler stop reading.
+	// namedBudget is the memory budget per record, in bytes, in the measurement "named-memory". It is generous, so that a scheduler
+	// that needs too much per record shows that in the report, instead of filling its budget and ceasing to read.
 	namedBudget = 100
 	leastBudget = 32 << 20
 )
@@ -76,7 +76,8 @@ func (b *bench) namedMemory(ctx context.Context) {
 	b.fill(ctx, f.source, n, recipe{target: f.target, due: dueFar(), named: true}.make)
 	p.awaitPending(ctx, n)
 
-	// Push the named records' payloads out of memory: write records that are due sooner and have twice the size of the budget.
+	// Push the named records' payloads out of memory, by writing records that are due sooner and together have twice the budget's
+	// size.
 	soon := time.Now().Add(b.o.lead)
 	b.fill(ctx, f.source, 2*budget/bigValue, generator(recipe{target: f.target, due: at(soon), size: func(int) int { return bigValue }}.make).from(n))
 	sleep(ctx, time.Until(soon)+b.o.settle)

@@ -9,8 +9,8 @@ const leastNoise, mostNoise = 1.05, 1.3
 // studentT has the 99th percentiles of Student's t distribution, from one degree of freedom on.
 var studentT = [...]float64{31.82, 6.96, 4.54, 3.75, 3.36, 3.14, 3.00, 2.90, 2.82, 2.76}
 
-// pairedRatio returns the geometric mean of values[i] / beside[i], which are paired measurements of two builds. It also returns a
-// noise threshold. If the builds are equally fast, the mean exceeds that threshold in only 1% of comparisons.
+// pairedRatio returns the geometric mean of values[i] / beside[i], which are paired measurements of two builds. The second result
+// is the value that this mean exceeds by chance in 1% of comparisons, if the builds are equally fast.
 func pairedRatio(values, beside []float64) (mean, noise float64) {
 	n, logs := float64(len(values)), make([]float64, len(values))
 	for i, v := range values {

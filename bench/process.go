@@ -315,7 +315,7 @@ func (s status) limited(target string) int {
 	return sum(per(s.Partitions, func(p partitionStatus) int { return p.Limited[target] }))
 }
 
-// rebuilt reports whether all partitions are read to their ends, with n records pending.
+// rebuilt reports whether the scheduler has read all partitions to their ends, and has n records pending.
 func (s status) rebuilt(n int) bool {
 	return len(s.Partitions) == partitions && s.pending() == n && !slices.ContainsFunc(s.Partitions, func(p partitionStatus) bool { return p.Rebuilding })
 }

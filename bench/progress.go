@@ -9,9 +9,9 @@ import (
 
 const offsetsTopic = "__consumer_offsets"
 
-// withExactProgress returns a copy of b that requires schedulers to record their finished records as exact offsets in the
-// progress topic, instead of summarizing them by due time in the commit. The mode is checked when a scheduler becomes ready and
-// when it stops.
+// withExactProgress returns a copy of b that fails a measurement unless the schedulers store the exact offsets of finished
+// records in the progress topic. (The alternative is a summary by due time in the commit.) It checks when a scheduler is ready
+// and when it stops.
 func (b *bench) withExactProgress() *bench {
 	c := *b
 	c.exact = true

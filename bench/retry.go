@@ -38,8 +38,8 @@ func (f failures) headers(number int) []delay.Header {
 	}
 }
 
-// stagesWithin returns how many retries have a backoff of at most longest. The backoff doubles with
-// each retry, and jitter can double it again.
+// stagesWithin returns how many consecutive retries are sure to wait no longer than longest. The backoff starts at initial and
+// doubles with each retry, and jitter can double it again.
 func stagesWithin(initial, longest time.Duration) int {
 	n := 1
 	for wait := 4 * initial; n < maxAttempts && wait <= longest; wait *= 2 {

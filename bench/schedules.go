@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// runRate is the number of recurring schedules in the measurement of steady lateness. Each fires once a second, at a
-	// different millisecond.
+	// runRate is how many recurring schedules fire per second in steadySchedules. Each schedule fires once a second, at its own
+	// millisecond.
 	runRate = 1000
 	// readSchedules is the name of the metric that counts the recurring schedules which the scheduler has loaded.
 	readSchedules = "delay_scheduler_schedules"
@@ -57,8 +57,8 @@ func (b *bench) register(ctx context.Context, p *process, topic string, n int, d
 	}
 }
 
-// registerBefore is like register, but fails with errNotPending if the scheduler loads the schedules too late to fire them at
-// the time due.
+// registerBefore is like register, but fails with errNotPending if the scheduler loads the schedules too late for their first due
+// time.
 func (b *bench) registerBefore(ctx context.Context, due time.Time, p *process, topic string, n int, define func(int) spec.Definition) {
 	b.register(ctx, p, topic, n, define)
 	if time.Until(due) < spec.Notice {
