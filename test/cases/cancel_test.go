@@ -59,7 +59,7 @@ func (p *process) awaitMetric(name, labels string, want float64) {
 		"%s is not %v but %v", series, want, lazy(func() any { return p.metric(series) }))
 }
 
-func TestF55CancelDuringDowntimeWins(t *testing.T) {
+func TestF55CancelSentDuringDowntimeApplies(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("delay", "a", "dlq")
@@ -81,7 +81,7 @@ func TestF55CancelDuringDowntimeWins(t *testing.T) {
 	p.awaitMetric("unmatched_cancels_total", "", 1)
 }
 
-func TestF55CancelBehindOpenTransactionWins(t *testing.T) {
+func TestF55CancelBehindOpenTransactionApplies(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("delay", "a", "b", "dlq")
@@ -209,7 +209,7 @@ func TestF57ExpiredRecordsAreDeadLettered(t *testing.T) {
 	require.EqualValues(t, 2, p.metric(`delay_scheduler_dead_letters_total{reason="EXPIRED"}`))
 }
 
-func TestF58ReplayKeepsNewerNamedRecord(t *testing.T) {
+func TestF58ReplayKeepsNewerRecordOfSameName(t *testing.T) {
 	t.Parallel()
 	a := newDLQEnv(t)
 	a.create("delay", "a", "dlq")

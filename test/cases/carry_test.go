@@ -142,7 +142,7 @@ func TestRecordsAwaitingDLQOutliveRetention(t *testing.T) {
 	require.Len(t, slices.Compact(slices.Sorted(slices.Values(w.values("dlq")))), n)
 }
 
-func TestChangingDelayLosesNoCopiedRecord(t *testing.T) {
+func TestDelayChangeLosesNoRecordNearRetention(t *testing.T) {
 	t.Parallel()
 	const n = 100
 	w := newTestEnv(t, testkafka.Need(t))
@@ -174,7 +174,7 @@ func TestChangingDelayLosesNoCopiedRecord(t *testing.T) {
 	require.Len(t, copies(testkafka.ReadOn(t, w.broker, w.topic("a"), n+1, waitTimeout, time.Second, readCommitted)), n+1)
 }
 
-func TestDeletedRecordsAreCarriedFromMemory(t *testing.T) {
+func TestDeletedPendingRecordsAreCopiedFromMemory(t *testing.T) {
 	t.Parallel()
 	const n = 20_000
 	w := newTestEnv(t, testkafka.Need(t))

@@ -49,7 +49,7 @@ func TestChaosRetryLimitHoldsDespiteKills(t *testing.T) {
 }
 
 // One group fails on records that another handles successfully. Only the failing group gets the retries.
-func TestChaosRetriesStayInTheirGroup(t *testing.T) {
+func TestChaosRetriesReachOnlyTheFailingGroup(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, 2, 400)
 	s.schedule()

@@ -70,7 +70,7 @@ func TestF17SlowTargetDelaysNoOther(t *testing.T) {
 	w.arrived("slow", 202, waitTimeout)
 }
 
-func TestF35TargetOutageKeepsMembership(t *testing.T) {
+func TestF35SchedulerStaysInGroupInTargetOutage(t *testing.T) {
 	t.Parallel()
 	w, c := twoNodes(t)
 	c.CreateTopicOn(w.topic("well"), [][]int32{{0}}, testkafka.LogAppendTime())
@@ -143,7 +143,7 @@ func TestF37LateCreatedTargetGetsRecords(t *testing.T) {
 	w.requireCount("dlq", 0)
 }
 
-func TestF39OversizeRecordFailsAlone(t *testing.T) {
+func TestF39OnlyOversizeRecordIsDeadLettered(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	large := testkafka.LogAppendTime()

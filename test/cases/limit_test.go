@@ -14,7 +14,7 @@ import (
 )
 
 // The limited target uses LogAppendTime, so the ceiling is measured at the broker. A slow machine can only spread the records out.
-func TestLimitIsCeilingAndFairForTwoMembers(t *testing.T) {
+func TestTwoMembersShareRateLimitFairly(t *testing.T) {
 	t.Parallel()
 	const partitions, perSecond = 6, 20
 	w := newTestEnv(t, testkafka.Need(t))

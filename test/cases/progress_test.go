@@ -33,7 +33,7 @@ func (l *verifier) scattered(n int, record func(pending bool) *kgo.Record) (pend
 	return pending
 }
 
-func TestF61ChangedRetryLimitRepeatsNothing(t *testing.T) {
+func TestF61ChangingRetryLimitResendsNothing(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, func(_ *testing.T, l *verifier) {
 		policy := func(attempts int, second string) string {
@@ -66,7 +66,7 @@ func TestF61ChangedRetryLimitRepeatsNothing(t *testing.T) {
 	})
 }
 
-func TestF61AddedSourceRepeatsNothing(t *testing.T) {
+func TestF61AddingSourceTopicResendsNothing(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, func(_ *testing.T, l *verifier) {
 		l.createWith("delay", 2, nil)
@@ -114,7 +114,7 @@ func (l *verifier) halfBehind(n int) {
 	})
 }
 
-func TestF62RestartWithPauseAndSkewRepeatsNothing(t *testing.T) {
+func TestF62RestartWithPauseAndClockSkewResendsNothing(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, func(_ *testing.T, l *verifier) {
 		l.createWith("delay", 1, nil)
@@ -131,7 +131,7 @@ func TestF62RestartWithPauseAndSkewRepeatsNothing(t *testing.T) {
 	})
 }
 
-func TestF62RestartWithMissingTargetsRepeatsNothing(t *testing.T) {
+func TestF62RestartWithMissingTargetsResendsNothing(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, func(_ *testing.T, l *verifier) {
 		l.createWith("delay", 1, nil)
@@ -157,7 +157,7 @@ func TestF62RestartWithMissingTargetsRepeatsNothing(t *testing.T) {
 	})
 }
 
-func TestF62RestartUnderRateLimitRepeatsNothing(t *testing.T) {
+func TestF62RestartUnderRateLimitResendsNothing(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, func(_ *testing.T, l *verifier) {
 		l.createWith("delay", 1, nil)
@@ -186,7 +186,7 @@ func TestF62RestartUnderRateLimitRepeatsNothing(t *testing.T) {
 	})
 }
 
-func TestF62RestartWithFullIndexRepeatsNothing(t *testing.T) {
+func TestF62RestartWithFullMemoryResendsNothing(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, func(_ *testing.T, l *verifier) {
 		l.createWith("delay", 1, nil)

@@ -21,7 +21,7 @@ func (w *testEnv) startWithNames(scope string) *searcher {
 	return s
 }
 
-func TestF65NameBelongsToItsKey(t *testing.T) {
+func TestF65DelayNameCanBeScopedToRecordKey(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("delay", "a", "dlq")
@@ -76,7 +76,7 @@ func TestF65NameBelongsToItsKey(t *testing.T) {
 	require.Empty(t, w.all("dlq"))
 }
 
-func TestF66NullHeadersAreAbsent(t *testing.T) {
+func TestF66NullHeadersCountAsAbsent(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("delay", "a", "dlq")

@@ -45,7 +45,7 @@ func (w *testEnv) flood(n int, from, span int64) {
 	w.produce(records...)
 }
 
-func TestF21StopRepeatsNothing(t *testing.T) {
+func TestF21GracefulStopCausesNoDuplicates(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("delay", "a", "dlq")

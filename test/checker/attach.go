@@ -26,8 +26,8 @@ func (r *run) useTopics(ctx context.Context) error {
 	return nil
 }
 
-// follow is used with the flag -attach, where the checker's parent process injects the faults. It prints "attached" to tell the
-// parent to begin. Until EOF it then reads one line for each scheduler that the parent kills: the time of the kill in epoch ms.
+// follow records the kills that the checker's parent process injects (flag -attach). It prints "attached" to tell the parent to
+// begin. Then it reads one line per killed scheduler until EOF: the time of the kill in epoch ms.
 func (r *run) follow(in io.Reader, out io.Writer) error {
 	defer r.detached.Store(true)
 	fmt.Fprintln(out, "attached")

@@ -36,7 +36,7 @@ func (a sourceRecord) duty() duty {
 	return either
 }
 
-// link finds, for each record with a delay-name, the next record in its partition that replaces or cancels it (the field endedBy).
+// link sets the field endedBy of each record with a delay-name: the next record in its partition that replaces or cancels it.
 func link(want map[int]sourceRecord) {
 	type name struct {
 		partition int32

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// With the flag -changes, one in every farOneIn records has farDelay added to its delay, so it arrives only if it is
-	// released or rescheduled. Such records stay pending however slow the run is, so some changes always succeed.
+	// With the flag -changes, one record in every farOneIn gets farDelay added to its delay. Such a record stays pending however
+	// slow the run is, so the release and reschedule commands always have something to change.
 	farOneIn = 50
 	farDelay = time.Hour
 	// changeWindow is the width of the range of due times that one release or reschedule command selects.

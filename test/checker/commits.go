@@ -14,8 +14,8 @@ const commitPollInterval = 200 * time.Millisecond
 // commitTimes lists, for each source partition, when the group's commit changed.
 type commitTimes map[topicPartition][]time.Time
 
-// missed reports whether a record sent at the time sent may still have been uncommitted at the time kill, because partition p
-// had fewer than two commits in between. One is not enough: it may have been built before the record was acknowledged.
+// missed reports whether a record that was delivered at the time sent may still have been uncommitted at the time kill. That is
+// so if partition p had fewer than two commits in between: the first may have been built before the record was acknowledged.
 func (c commitTimes) missed(p topicPartition, sent, kill time.Time) bool {
 	commits := 0
 	for _, at := range c[p] {
@@ -47,8 +47,8 @@ func (w *commitWatch) snapshot() commitTimes {
 	return maps.Clone(w.times)
 }
 
-// watchCommits polls the group's commits and notes when they change, in runs where kills can cause duplicates. It dates a change
-// to the previous poll, which is the earliest time at which the commit can have been stored.
+// watchCommits polls the group's commits and notes when they change, in runs where kills can cause duplicates. It notes the time
+// of the previous poll, which is the earliest at which the new commit can have been stored.
 func (r *run) watchCommits(ctx context.Context) error {
 	if r.o.delivery != atLeastOnce || r.o.kills == 0 && r.o.attach == "" {
 		return nil

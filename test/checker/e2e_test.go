@@ -40,7 +40,7 @@ func largeRun(t *testing.T, args ...string) Verdict {
 
 // Two hundred thousand records, two processes, five crashes and five stops: none is lost or early, and only the crashes
 // cause duplicates.
-func TestNothingIsLostEarlyOrTwiceThroughKillsAndStops(t *testing.T) {
+func TestGuaranteesHoldThroughKillsAndStops(t *testing.T) {
 	v := largeRun(t, "-n", "200000", "-delay", "24s", "-parts", "12", "-targets", "4", "-procs", "2", "-kill", "5", "-term", "5")
 	require.True(t, v.Kept(), v)
 	require.Equal(t, 200000, v.Delivered)
@@ -48,14 +48,14 @@ func TestNothingIsLostEarlyOrTwiceThroughKillsAndStops(t *testing.T) {
 
 // Memory holds a fifth of the pending records, so most payloads are evicted and refetched, in a due order unrelated to
 // log order. No process may exceed the container size in docs/operate/memory.md.
-func TestNothingIsLostEarlyOrTwiceWhereMemoryHoldsAFifthOfWhatIsPending(t *testing.T) {
+func TestGuaranteesHoldWhenBacklogExceedsMemory(t *testing.T) {
 	v := largeRun(t, "-n", "150000", "-size", "1000", "-delay", "25s", "-parts", "12", "-targets", "4", "-procs", "2", "-kill", "4", "-term", "2",
 		"-config", `memory:\n  budget: 32MiB\n  max_in_flight: 8MiB`, "-rss", strconv.Itoa((32*6/5+8+80)*11/10), "-used", "delay_scheduler_payloads_read_back_total")
 	require.True(t, v.Kept(), v)
 	require.Equal(t, 150000, v.Delivered)
 }
 
-func TestNothingIsTwiceAfterStops(t *testing.T) {
+func TestGracefulStopsCauseNoDuplicates(t *testing.T) {
 	t.Parallel()
 	v := checked(t, testkafka.Need(t), testproc.Scheduler(t), "-n", "40000", "-delay", "12s", "-term", "4")
 	require.True(t, v.Kept(), v)
@@ -63,7 +63,7 @@ func TestNothingIsTwiceAfterStops(t *testing.T) {
 }
 
 // This is a short version of `make chaos PART=6`.
-func TestRollsAndLaggingTargetsRepeatNothing(t *testing.T) {
+func TestRollingRestartWithBacklogResendsNothing(t *testing.T) {
 	t.Parallel()
 	v := checked(t, testkafka.Need(t), testproc.Scheduler(t), strings.Fields("-n 10000 -rate 2000 -delay 4s -size 50 -parts 2 -targets 2 "+
 		"-retries 0.1 -refused 0.02 -named 0.3 -cancel 0.5 -lagging 4 -skewed 0.3 -backlog 10000 -roll 1 -term 1 -changes 4 -progress exact")...)
@@ -79,8 +79,8 @@ func TestCancelsSurviveKillsAndStops(t *testing.T) {
 	require.Positive(t, v.Cancelled)
 }
 
-// TestDeliberateFaultsAreCaught uses this scenario to detect the bug "no-barrier". A correct build must pass it.
-func TestCancelsBehindOpenTransactionWin(t *testing.T) {
+// TestCheckerCatchesDeliberateSchedulerBugs uses this scenario to detect the bug "no-barrier". A correct build must pass it.
+func TestCancelsBehindOpenTransactionApply(t *testing.T) {
 	t.Parallel()
 	v := checked(t, testkafka.Need(t), testproc.Scheduler(t), "-n", "3000", "-delay", "10s", "-procs", "1", "-parts", "2", "-named", "1", "-cancel", "0.9", "-transaction", "1s")
 	require.True(t, v.Kept(), v)
@@ -88,7 +88,7 @@ func TestCancelsBehindOpenTransactionWin(t *testing.T) {
 }
 
 // Builds with deliberate faults prove that the checker detects each kind of violation.
-func TestDeliberateFaultsAreCaught(t *testing.T) {
+func TestCheckerCatchesDeliberateSchedulerBugs(t *testing.T) {
 	t.Parallel()
 	testkafka.Need(t)
 	faults := map[string]struct {

@@ -46,8 +46,8 @@ func (j *journal) outage(from time.Time) {
 	j.outages = append(j.outages, outage{from, time.Now()})
 }
 
-// note logs an event of the run, such as an injected fault. If n is not nil, note also increments it, unless
-// all records are already due.
+// note logs an event of the run, such as an injected fault. It also increments the counter n, unless n is nil or all records are
+// already due.
 func (j *journal) note(n *int, format string, args ...any) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -86,9 +86,9 @@ func (r *run) moments(rnd *rand.Rand, n int) []time.Time {
 	return moments
 }
 
-// awaitTurn waits until the time planned for the next fault. With the flag -retention, it also waits until the
-// schedulers have copied the oldest pending records. Otherwise a series of faults could delay the copying until Kafka
-// deletes those records. This second wait has a timeout, so that a scheduler that copies too slowly still fails the run.
+// awaitTurn waits until the time planned for the next fault. With the flag -retention, it then lets the schedulers copy their
+// oldest pending records, because back-to-back faults could prevent that until Kafka deletes the records. That wait has a
+// timeout, so a scheduler that copies too slowly still fails the run.
 func (r *run) awaitTurn(ctx context.Context, at time.Time) bool {
 	wait.Sleep(ctx, time.Until(at))
 	if r.o.retention > 0 && !r.o.trim {
@@ -109,11 +109,11 @@ func (r *run) signalProcesses(ctx context.Context) error {
 		kill, stop := order[i] < r.o.kills, order[i] < r.o.kills+r.o.terms
 		p := r.procs[r.rnd.IntN(len(r.procs))]
 		if r.o.mixed && stop && !kill && p.configured() {
-			p = r.procs[p.index-1] // Stop a member without a configured instance id: it leaves the group.
+			p = r.procs[p.index-1] // Stop a member without a configured instance id instead, because only such a member leaves the group.
 		}
-		// Wait until the process has joined the group. An earlier SIGTERM could arrive before the signal handler is
-		// installed, and an earlier SIGSTOP would not affect the group. With the flag -cluster, wait before a SIGKILL
-		// too: faults are then so frequent that the process could be killed before it does any work.
+		// Wait until the process has joined the group. Before that, SIGTERM could arrive without a signal handler, and SIGSTOP would
+		// not affect the group. With -cluster, also wait before SIGKILL, or the frequent faults could keep the process from ever
+		// working.
 		if r.o.cluster || !kill {
 			if err := p.ready(ctx); err != nil {
 				return err

@@ -38,7 +38,7 @@ type options struct {
 	pin                   bool
 	named, cancelled      float64 // share of records with a name, and share of those that are cancelled
 	transaction           time.Duration
-	retries, refused      float64 // shares of the records without a delay-name: sent to the retry topic, and meant to be dead-lettered
+	retries, refused      float64 // shares of the records without a delay-name that go to the retry topic, and that must be dead-lettered
 	delivery              string
 	cluster, mixed        bool
 	freezes               int

@@ -14,7 +14,7 @@ import (
 )
 
 // A busy process answers slowly, and keeps sending meanwhile.
-func TestKillIsTimedAfterMetricsAreRead(t *testing.T) {
+func TestKillTimeIsRecordedAfterReadingMetrics(t *testing.T) {
 	answered := make(chan time.Time, 1)
 	metrics := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { answered <- time.Now() }))
 	defer metrics.Close()
@@ -27,7 +27,7 @@ func TestKillIsTimedAfterMetricsAreRead(t *testing.T) {
 	require.False(t, r.kills[0].Before(<-answered))
 }
 
-func TestKillReportsEarlierCrash(t *testing.T) {
+func TestKillReportsProcessThatAlreadyCrashed(t *testing.T) {
 	crashed := &process{child: testproc.Run(t, exec.Command("false"))}
 	<-crashed.child.Done()
 	require.False(t, crashed.end(syscall.SIGKILL))

@@ -27,8 +27,8 @@ func (r *run) produce(ctx context.Context) (acked []int64, err error) {
 	if r.o.transaction == 0 {
 		return acked, r.write(ctx, began, writes, acked)
 	}
-	// Write the ordinary records first, and then the cancels and replacements. In this mode those are last in the
-	// list, because the flag -transaction cannot be combined with -rate, which would interleave them.
+	// Write the ordinary records first, and then the cancels and replacements. The plan has them in that order, because only the
+	// flag -rate would interleave them, and -transaction excludes -rate.
 	first, rest := writes[:r.o.records], writes[r.o.records:]
 	if err := r.write(ctx, began, first, acked); err != nil {
 		return nil, err
@@ -46,10 +46,9 @@ func (r *run) writePin(ctx context.Context) error {
 	return r.client.ProduceSync(ctx, r.pin).FirstErr()
 }
 
-// cancelPin tests that a cancel also applies to a copy that the scheduler made to outlast the retention (carry). It waits until
-// the long-delayed record from writePin is deleted from the log, and then cancels it. The copy must exist by then, because the
-// checker (flag -trim) deletes only below the committed offset. If the cancel has no effect, the copy stays pending and the
-// committed offset never reaches the log's end.
+// cancelPin checks that a cancel also applies to the scheduler's copy of a record (carry). It cancels the record from writePin
+// once the original is deleted. The copy exists by then, because -trim deletes only below the committed offset. If the cancel has
+// no effect, the copy stays pending and the committed offset never reaches the log's end.
 func (r *run) cancelPin(ctx context.Context) error {
 	if !await(ctx, r.o.grace, func() bool { return r.log.deletedAt(topicPartition{r.pin.Topic, r.pin.Partition}, r.pin.Offset) > 0 }) {
 		return fmt.Errorf("the commit of %s/%d has not passed the pending offset %d: it was not carried", r.pin.Topic, r.pin.Partition, r.pin.Offset)

@@ -9,9 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// awaitProgress waits until the schedulers own at least n partitions, and /v1/status shows that each partition stores its
-// progress in the mode that the flag -progress names ("exact" or "predicted"). It returns "" on success. On timeout it returns a
-// message with the modes that it found.
+// awaitProgress waits until the schedulers own at least n partitions, and each stores its progress in the mode that the flag
+// -progress names. It returns "" on success, and on timeout a message with the modes that /v1/status showed.
 func (r *run) awaitProgress(ctx context.Context, n int) (why string) {
 	var kinds map[string]int
 	if r.o.progress == "" || await(ctx, readyWait, func() bool {
@@ -32,7 +31,7 @@ func (r *run) awaitProgress(ctx context.Context, n int) (why string) {
 	return fmt.Sprintf("the progress of the partitions is %v, and should be %s", kinds, r.o.progress)
 }
 
-// progressRecords counts the records in the group's progress topic, except the probe records that members write.
+// progressRecords counts the records in the group's progress topic, except those that members write only to test the topic.
 func (r *run) progressRecords(ctx context.Context) (n int, err error) {
 	if r.o.progress != exact {
 		return 0, nil

@@ -21,8 +21,8 @@ type sourceRecord struct {
 	record    *kgo.Record
 	acked     int64         // when Kafka acknowledged it, in epoch ms by the checker's clock
 	endedBy   *sourceRecord // the record that cancels or replaces it, if any
-	copies    []logged      // the copies that the schedulers appended to carry it
-	versions  []version     // its due times, if a command tried to change it
+	copies    []logged      // the copies that the schedulers appended, so that the record outlives the topic's retention
+	versions  []version     // its original and new due times, if a release or reschedule tried to change it
 	deleted   int64         // when its deletion was first seen, in epoch ms; 0: never
 }
 
@@ -77,13 +77,13 @@ type Verdict struct {
 	Unfinished    int `json:"unfinished_partitions"` // partitions whose commit never reached the end of the log
 
 	Rescheduled    int `json:"rescheduled"`         // records with a confirmed release or reschedule
-	NotRescheduled int `json:"not_rescheduled"`     // records whose changes all came too late or were not confirmed
-	Replaced       int `json:"replaced_by_command"` // named records that a command replaced instead; they are not checked
-	Undone         int `json:"changes_undone"`      // deliveries that contradict what a command reported
+	NotRescheduled int `json:"not_rescheduled"`     // records for which no release or reschedule was confirmed
+	Replaced       int `json:"replaced_by_command"` // named records that a release or reschedule produced again as new records; not checked
+	Undone         int `json:"changes_undone"`      // deliveries that contradict what a release or reschedule reported
 
 	ResidentMiB int     `json:"resident_mib"` // peak resident memory of any process
 	Fat         int     `json:"too_much_resident"`
-	Used        float64 `json:"used"`   // final value of the -used counter
+	Used        float64 `json:"used"`   // final value of the metric that the flag -used names
 	Unused      int     `json:"unused"` // counts features under test that the run never exercised
 
 	Retries  int `json:"retries"` // delivered from the retry topic
@@ -239,7 +239,8 @@ func (v *Verdict) checkDuplicate(n int, from topicPartition, first, c arrived, r
 	v.fault(&v.Forbidden, "record %d came again; its first copy is of %s", n, clock(first.at))
 }
 
-// repeatable reports whether a fault may have kept a delivery from being committed before the time again, in epoch ms.
+// repeatable reports whether an injected fault explains a duplicate, because it may have kept the first delivery from being
+// committed. The parameter again is the time of the duplicate, in epoch ms.
 func (r rules) repeatable(from topicPartition, first arrived, again int64) bool {
 	at := time.UnixMilli(first.at)
 	for _, o := range r.outages {
@@ -255,9 +256,9 @@ func (r rules) repeatable(from topicPartition, first arrived, again int64) bool 
 	return false
 }
 
-// order checks that records with the same source partition and due time are first delivered in offset order
-// within each target partition. It skips records without a key, because each attempt to send one may pick
-// another partition. It also skips dead letters, and carried records, which are ordered by their copy's offset.
+// order checks that records with the same source partition and due time reach each target partition in offset order, ignoring
+// duplicates. It skips dead letters, records without a key (each attempt may pick another partition), and records that the
+// scheduler copied within the source (the copy's offset decides their order).
 func (v *Verdict) order(want map[int]sourceRecord, got map[int][]arrived) {
 	type line struct {
 		from  topicPartition

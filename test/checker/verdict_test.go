@@ -28,7 +28,7 @@ func good(n int) (sourceRecord, arrived) {
 	return w, c
 }
 
-func TestVerdictDetectsEachKindOfViolation(t *testing.T) {
+func TestCheckerDetectsEachKindOfViolation(t *testing.T) {
 	kill := time.UnixMilli(1_790_000_001_000)
 	r := rules{kills: []time.Time{kill}, window: 2 * time.Second, slack: time.Second, murmur: javaPartition, partitions: 3}
 	cases := map[string]struct {
@@ -103,7 +103,7 @@ func other(c arrived) arrived {
 	return c
 }
 
-func TestVerdictSeesWrongOrder(t *testing.T) {
+func TestCheckerDetectsOutOfOrderDelivery(t *testing.T) {
 	want, got := map[int]sourceRecord{}, map[int][]arrived{}
 	for n := range 3 {
 		w, c := good(n)
@@ -115,7 +115,7 @@ func TestVerdictSeesWrongOrder(t *testing.T) {
 }
 
 // Records without a key have no guaranteed order: after a crash, the next process may choose another partition for one.
-func TestVerdictIgnoresOrderWithoutKey(t *testing.T) {
+func TestCheckerIgnoresOrderOfKeylessRecords(t *testing.T) {
 	want, got := map[int]sourceRecord{}, map[int][]arrived{}
 	for n := range 2 {
 		w, c := good(n)
@@ -127,7 +127,7 @@ func TestVerdictIgnoresOrderWithoutKey(t *testing.T) {
 	require.True(t, v.Kept(), v)
 }
 
-func TestVerdictChecksMemoryAndCounter(t *testing.T) {
+func TestCheckerEnforcesMemoryLimitAndMetric(t *testing.T) {
 	r := &run{o: options{resident: 100, used: "recalled"}, procs: []*process{{usage: usage{resident: 100 << 20, used: 0}}, {usage: usage{resident: 1 << 20, used: 2}}}}
 	var v Verdict
 	r.checkUsage(&v)

@@ -29,9 +29,9 @@ func dueOfCopy(rec *kgo.Record) int64 {
 	return due
 }
 
-// readVersions fills in the field versions of each record that a release or reschedule tried to change: its due times in log
-// order, each with the outcome that the command reported. The times come from the source topic, because a command that fails may
-// have written a change without reporting it.
+// readVersions sets the field versions of each record that a release or reschedule tried to change. It takes the due times from
+// the source topic, in log order, because a failed command may have written a change without reporting it. Then it adds the
+// outcomes that the commands reported.
 func (r *run) readVersions(ctx context.Context, want map[int]sourceRecord) error {
 	if r.o.changes == 0 {
 		return nil
@@ -54,7 +54,7 @@ func (r *run) readVersions(ctx context.Context, want map[int]sourceRecord) error
 		}
 		want[n] = w
 	}
-	for _, n := range l.replaced { // Do not check records that a command wrote anew; they have weaker guarantees.
+	for _, n := range l.replaced { // A record that a command produced again as a new record has weaker guarantees, so do not check it.
 		delete(want, n)
 	}
 	for _, result := range r.changes {
@@ -91,8 +91,8 @@ func (a sourceRecord) lastConfirmed() (last int) {
 	return last
 }
 
-// asDelivered returns a with its due time set to the delay-due header of the delivery c, if that time is in a.versions.
-// Otherwise a keeps its original due time, and the checker later reports the header as wrong.
+// asDelivered returns the source record with the due time that the delivery c has in its delay-due header. If no release or
+// reschedule asked for that time, the original due time stays, and the checker later reports the header as wrong.
 func (a sourceRecord) asDelivered(c arrived) sourceRecord {
 	if due, _ := strconv.ParseInt(value(c.record, "delay-due"), 10, 64); a.version(due) >= 0 {
 		a.due = due
@@ -121,8 +121,8 @@ func (a sourceRecord) lastDue() (last int64) {
 }
 
 // checkChanges checks a record's deliveries against what the release and reschedule commands reported. The record must arrive
-// with its last confirmed due time, or with one that a later, unconfirmed change asked for. It may arrive with a superseded due
-// time only if a fault kept that delivery from being committed, and must then arrive again with the confirmed one.
+// with the due time of the last confirmed change, or of a later unconfirmed one. An additional delivery with an older due time is
+// allowed only if a fault kept that delivery from being committed.
 func (v *Verdict) checkChanges(n int, w sourceRecord, copies []arrived, r rules) {
 	if len(w.versions) == 0 || has(w.record, reasonHeader) {
 		return

@@ -16,7 +16,7 @@ import (
 
 // Partition 0 loses its original record, as if to retention, and partition 1 keeps its own. Each carried copy is in the
 // log twice, and only the commit says that the second was rejected.
-func TestCarriedCopiesSurviveUpgradeAndRollback(t *testing.T) {
+func TestCopiedRecordsSurviveUpgradeAndRollback(t *testing.T) {
 	eachCommit(t, "0.2.0", func(t *testing.T, from, to version) {
 		d := deploy(t, 2, "").withBothGuarantees()
 		paused, source := d.name+"-paused", d.name+"-delay"

@@ -15,7 +15,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestRollbackNeverReplaysUneditedDeadLetter(t *testing.T) {
+func TestRollbackNeverDropsEditFromReplay(t *testing.T) {
 	eachRelease(t, "0.2.0", func(t *testing.T, release version) {
 		broker := testkafka.Fake(t)
 		old := deployOn(t, broker, 2, "mask: []")

@@ -102,7 +102,7 @@ func TestChartRejectsBadIngress(t *testing.T) {
 	}
 }
 
-func TestConsoleServicePolicyAndIngressMatch(t *testing.T) {
+func TestConsoleManifestsSelectSamePods(t *testing.T) {
 	service := decode[corev1.Service](t, "console-service.yaml", "v1 Service")
 	policy := decode[networkingv1.NetworkPolicy](t, "console-networkpolicy.yaml", "networking.k8s.io/v1 NetworkPolicy")
 	ingress := decode[networkingv1.Ingress](t, "console-ingress.yaml", "networking.k8s.io/v1 Ingress")

@@ -224,7 +224,7 @@ func TestMetricsNamedInDocsExist(t *testing.T) {
 }
 
 // Alerts use overdue records and never lag. The dashboard shows both.
-func TestF49DashboardAndAlertsJudgeByWhatIsOverdue(t *testing.T) {
+func TestF49AlertsUseOverdueRecordsNotLag(t *testing.T) {
 	var exprs []string
 	for _, r := range alerts(t) {
 		exprs = append(exprs, r.Expr)

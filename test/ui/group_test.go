@@ -139,7 +139,7 @@ func (g *group) everyRequestShows(b *tab, page, pattern string) {
 	}
 }
 
-func TestEveryMembersConsoleShowsWholeGroup(t *testing.T) {
+func TestConsoleShowsWholeGroupOnEveryMember(t *testing.T) {
 	t.Parallel()
 	broker := sharedBroker(t)
 	w := &world{t: t, broker: broker, orders: "orders-" + strings.ToLower(rand.Text()[:6]), token: token}
