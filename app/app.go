@@ -160,8 +160,8 @@ func (a *App) runDLQ(ctx, hurry context.Context) error {
 	return a.dlq.Run(ctx, hurry)
 }
 
-// compareStores checks the dead-letter stores of the group's members against each other until ctx ends. It reads the status topic
-// with one-off requests, because using App.group would keep that reader fetching all the time.
+// compareStores checks the dead-letter stores of the group's members against each other until ctx ends. It makes its own reads of
+// the status topic, because the shared reader (App.group) would then never go idle.
 func (a *App) compareStores(ctx context.Context) {
 	a.stores.Run(ctx, a.dlq, func(ctx context.Context) (*status.View, error) { return status.Read(ctx, a.config) }, a.log.Named("deadletter"))
 }

@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/preflight"
 )
 
-func TestCheckReportsRollbackRiskOfPerKeyNames(t *testing.T) {
+func TestCheckListsRecordsThatRollbackWouldDrop(t *testing.T) {
 	b := testkafka.Fake(t)
 	base, c := planned(t, b, 24*time.Hour)
 	c.Sources[0].Names, c.Commit.Interval = "key", 20*time.Millisecond

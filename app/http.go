@@ -65,8 +65,8 @@ func (a *App) status(w http.ResponseWriter, _ *http.Request) {
 	safejson.Respond(w, http.StatusOK, a.Status())
 }
 
-// groupView returns the members' status reports and whether the brokers answer, from which the API computes the group's health as
-// the console does. The brokers are probed only if the console is enabled.
+// groupView returns the members' status reports and whether the brokers answer. The API computes the group's health from these. The
+// brokers are probed only if the console is enabled.
 func (a *App) groupView(ctx context.Context) (*status.View, monitor.Contact) {
 	// Wait for the status reports to load. The reader fetches them only while somebody asks, so a script that asks rarely would
 	// otherwise always get "loading".

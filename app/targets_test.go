@@ -107,7 +107,7 @@ func TestPauseIsRefusedWithBadTopicOrOldMember(t *testing.T) {
 	require.ErrorContains(t, err, `"old" at`)
 }
 
-func TestBusyMemberGetsIdleMembersShareOfRateLimit(t *testing.T) {
+func TestUnusedRateLimitShareGoesToBusyMember(t *testing.T) {
 	b := testkafka.Fake(t)
 	base, c := planned(t, b, time.Hour)
 	c.Targets.Limits = []config.TargetLimit{{Topics: []string{base}, Rate: 10}}

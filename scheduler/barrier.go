@@ -13,7 +13,8 @@ import (
 const (
 	barrierBackoff = 100 * time.Millisecond // wait after a failed request
 	barrierRefresh = time.Second            // wait between high watermark requests while reading is still below the last answer
-	// A target whose records the read barrier has blocked for barrierSlow counts as failing, so its payloads are evicted first.
+	// If a target's due records have waited barrierSlow for unread cancels, it counts as failing, and its payloads are dropped from
+	// memory first.
 	barrierSlow  = 250 * time.Millisecond
 	barrierGrace = 2 * time.Second // a longer wait at the read barrier is reported as degraded
 	noTime       = -1              // a time in epoch ms that is before every due time
@@ -21,12 +22,11 @@ const (
 
 var errNoWatermarks = errors.New("the log does not implement scheduler.Watermarker")
 
-// barrier is a partition's read barrier: it delays due records until every cancel that Kafka acknowledged before their due time has
-// been read. A record with a delay-name is sent only after the partition was read up to a high watermark requested at or after the
-// record's due time. After an assignment, nothing is sent until the reader has passed the last cancel by offset and the last
-// accepted copy that the commit mentions.
+// barrier is a partition's read barrier: a due record waits until every cancel that Kafka acknowledged before its due time was
+// read. For a record with a delay-name, that means reading up to a high watermark requested at or after the due time.
 //
-// One high watermark request is outstanding at a time, and serves all records that were due when it was sent.
+// After an assignment, all records wait until the last cancel by offset and the last accepted copy known to the commit are read
+// again. One high watermark request is outstanding at a time, and serves all records that were due when it was sent.
 type barrier struct {
 	*scope
 
@@ -38,18 +38,18 @@ type barrier struct {
 
 	target  watermark // the high watermark that reading must reach; valid if waiting is true
 	waiting bool
-	cleared int64 // named records due by this time (epoch ms) have passed the barrier
+	cleared int64 // records with a delay-name may be sent if due by this time; epoch ms
 	turn    readState
 	scan    scan
 
-	blocked      int64         // the highest offset that the barrier blocked in the last turn; -1: none
-	blockedSince time.Duration // boot time; never: nothing is blocked
+	blocked      int64         // the highest offset that had to wait in the last loop iteration; -1: none
+	blockedSince time.Duration // boot time since which records have waited; never: none waits
 }
 
 type readState struct {
 	at int64 // the time, in epoch ms
-	// position and scanned are how far the reader and the read-ahead scan have read. floor is the offset after the last cancel by
-	// offset or accepted copy; nothing is sent until reading reaches it.
+	// position and scanned are the next offsets of the main reader and of the read-ahead scan. Nothing is sent until reading
+	// reaches floor, the offset after the last cancel by offset or accepted copy.
 	position, scanned, floor int64
 }
 
@@ -113,16 +113,16 @@ func (b *barrier) accept(store *pending.Store, w watermark) {
 	}
 }
 
-// advance unblocks records once the partition is read far enough. Call it before each turn's sends. Set carrying while copies of
-// old records are being appended: if a full index stops the reader, advance then starts a scan that reads those copies.
+// advance unblocks due records once the partition is read far enough to have seen their cancels. Call it before sending. If a full
+// index has stopped the main reader, advance starts a second reader to look for cancels, and for copies if carrying is true.
 func (b *barrier) advance(store *pending.Store, r *reader, carrying bool, now int64) {
 	s, position := &b.scan, store.Offsets().Next()
 	if s.outdated(position) {
 		s.reset(0)
 	}
 	b.turn = readState{at: now, position: position, scanned: s.next, floor: store.Offsets().Floor()}
-	// If the clock has stepped back, the saved times of high watermark requests lie in the future and would let named records through
-	// unchecked. Cap those times at now.
+	// After the clock steps back, the saved times of high watermark requests lie in the future. Records due before those times
+	// would be sent without a check for cancels, so cap the times at now.
 	b.cleared, s.cleared, b.target.at = min(b.cleared, now), min(s.cleared, now), min(b.target.at, now)
 	uncovered := b.blocked >= s.below
 	b.blocked = -1
@@ -140,8 +140,8 @@ func (b *barrier) advance(store *pending.Store, r *reader, carrying bool, now in
 	}
 }
 
-// clear lifts the read barrier once the reader or the read-ahead scan has reached the awaited high watermark, and reports whether
-// it did. A scan unblocks only records that were read before it began; uncovered is true if a later record is blocked.
+// clear unblocks the waiting records if the main reader or the read-ahead scan has reached the awaited high watermark, and reports
+// whether it did. uncovered is true if a waiting record was read after the scan began; that scan cannot unblock it.
 func (b *barrier) clear(uncovered bool) bool {
 	switch s := &b.scan; {
 	case b.turn.position >= b.target.offset:
@@ -154,8 +154,8 @@ func (b *barrier) clear(uncovered bool) bool {
 	return true
 }
 
-// cut returns the start of batch, before the first record that the read barrier blocks. The records after that one must wait too.
-// Otherwise the commit, which assumes that records are sent in due order, would count the blocked record as complete.
+// cut returns the part of batch before the first record that must wait for unread cancels. Later records must wait too: commits
+// assume that records are sent in due order, and would count the overtaken record as complete.
 func (b *barrier) cut(store *pending.Store, batch []bucket.Entry) []bucket.Entry {
 	if !store.HasNames() && b.turn.position >= b.turn.floor || faultNoBarrier {
 		return batch
@@ -176,8 +176,8 @@ func (b *barrier) cut(store *pending.Store, batch []bucket.Entry) []bucket.Entry
 	return batch
 }
 
-// ask requests the high watermark if a due record is blocked or the reader has stopped (stalled), and returns when to call ask
-// again. Call it after each turn's sends. For a stopped reader, the answer starts a scan for cancels, which may free memory.
+// ask requests the high watermark if a due record waits for unread cancels, and returns when to call ask again. Call it after
+// sending. It also asks if reading has stopped (stalled): the answer starts a scan for cancels, which may free memory.
 func (b *barrier) ask(stalled bool, boot time.Duration) (wakeAt time.Duration) {
 	if b.blockedSince = min(b.blockedSince, boot); b.blocked < 0 {
 		b.blockedSince = never

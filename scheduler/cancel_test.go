@@ -96,7 +96,7 @@ func TestUnnamedRecordsDoNotWaitForHighWatermark(t *testing.T) {
 	})
 }
 
-func TestCancelDuringDowntimeWins(t *testing.T) {
+func TestCancelWrittenDuringDowntimeStopsSend(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.topic.fetchTime = time.Second
 		w.topic.addNamed("paid", "a", time.Second)
@@ -120,7 +120,7 @@ func TestCancelDuringDowntimeWins(t *testing.T) {
 	})
 }
 
-func TestCancelBehindOpenTransactionWins(t *testing.T) {
+func TestCancelBehindOpenTransactionStopsSend(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.topic.addNamed("paid", "a", time.Second)
 		unpaid := w.topic.addNamed("unpaid", "a", time.Second)
@@ -373,7 +373,7 @@ func TestUpgradeDeadLettersNewlyInvalidRecord(t *testing.T) {
 	})
 }
 
-func TestCancelByOffsetSurvivesCrash(t *testing.T) {
+func TestCancelByOffsetStillAppliesAfterCrash(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.topic.fetchTime, w.out.slow["slow"] = 100*time.Millisecond, 10*time.Second
 		pin := w.topic.add("a", time.Hour)

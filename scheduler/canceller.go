@@ -12,8 +12,8 @@ import (
 	"delay-scheduler/scheduler/internal/pending"
 )
 
-// receiptsKeptFor is how long commits repeat a receipt, the outcome of a control record. The client that wrote the
-// control record polls the commit several times a second.
+// receiptsKeptFor is how long commits keep the outcome of a cancel by offset. The client that asked for the cancel polls the commit
+// for that outcome several times a second.
 const receiptsKeptFor = time.Minute
 
 // canceller applies the records that cancel or replace pending records, by name or by offset. Commits need not list
@@ -26,9 +26,8 @@ type canceller struct {
 	collisions collisions
 	commitSoon func()
 
-	// repeating is true while the partition is read again after an assignment or reset, and turns the cancel metrics off. The
-	// previous owner has already counted most of these cancels. Also, a cancel of a record below the committed offset would be
-	// miscounted as unmatched.
+	// repeating is true while the partition is read again after an assignment or reset. Cancel metrics are then off: most of the
+	// cancels were counted before, and those of records below the committed offset would be miscounted as unmatched.
 	repeating    bool
 	scannedBelow int64 // cancels below this offset may have been applied already by the read-ahead scan
 	receiptAt    time.Duration
@@ -47,8 +46,8 @@ func newCanceller(sc *scope, port Port, commitSoon func()) *canceller {
 	}
 }
 
-// apply registers a record's name, or carries out the cancel that it requests. It returns true if the record only
-// cancels others, and so is not to be scheduled.
+// apply registers a record's delay-name, or carries out the cancel that it requests. It returns true if the record only cancels
+// others, and so is not to be scheduled.
 func (c *canceller) apply(store *pending.Store, rec *delay.Record, e delay.Effect) (consumed bool) {
 	if e.Kind == delay.Cancels && c.answerRequest(store, rec, true) {
 		return true
@@ -94,7 +93,7 @@ func (c *canceller) applyAhead(store *pending.Store, rec *delay.Record, s *scan)
 	case delay.Cancels:
 		c.countEnded(c.byName, store.CancelName(name, rec.Offset), name, rec.Offset)
 	case delay.Controls:
-		// A new control record can be applied only once the scan knows which of its listed records were replaced by copies.
+		// A new cancel by offset must wait until the scan knows which of the listed records were replaced by copies.
 		switch offsets, valid := c.controlled(rec); {
 		case !valid:
 		case rec.Offset < store.Offsets().Floor(), !s.blocked && s.knowsMoves(offsets):
@@ -133,8 +132,8 @@ func (c *canceller) controlled(rec *delay.Record) (offsets []int64, valid bool) 
 	return control.Offsets, true
 }
 
-// control applies a control record, which cancels records by offset. Unless that was done before, it adds each offset's outcome to
-// the commit, where the client reads it. moved[offset] is true if a copy further on in the log has replaced that record.
+// control cancels the records at the listed offsets, as a control record requests. The first time, it also adds each outcome to the
+// commit, where the client reads it. moved has the listed records that a copy later in the log has replaced.
 func (c *canceller) control(store *pending.Store, control int64, listed []int64, moved map[int64]bool) {
 	offsets := store.Offsets()
 	if control < offsets.Floor() {

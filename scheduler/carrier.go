@@ -14,35 +14,35 @@ import (
 )
 
 const (
-	// slowGap is the normal pause for each record that is copied to save it from retention. fastGap applies when copying is behind
-	// schedule.
+	// slowGap and fastGap are pauses for each pending record that is copied before retention deletes it. fastGap applies when
+	// copying is behind schedule.
 	slowGap, fastGap = 800 * time.Microsecond, 125 * time.Microsecond
 	// One pass over the log reads at most carryPass records. One append has at most carryBytes, or a single record.
 	carryPass  = 1 << 14
 	carryBytes = 1 << 20
-	// rescueBytes limits the payload bytes in one pass that carries records from memory, after Kafka has deleted them. The limit is
-	// needed because a pass keeps its payloads allocated, even for records that are sent meanwhile.
+	// rescueBytes limits the payload bytes that are copied from memory in one go, after Kafka has deleted their records. Those
+	// payloads stay allocated until all are copied, even if their records are sent meanwhile.
 	rescueBytes = 4 << 20
-	// charactersPerCopy is the commit metadata reserved for each copy being written. If the copy is rejected, the commit must list
-	// its offset. A few characters suffice, because adjacent offsets encode compactly.
+	// charactersPerCopy is the commit metadata reserved for each copy of a record that is being appended. If the copy is rejected,
+	// the commit must list its offset; adjacent offsets take only a few characters each.
 	charactersPerCopy = 4
 	maxCopies         = 256
 	urgentBatches     = 4 // multiplies the batch size when Kafka will soon delete the records
-	// A commit should list at most one rejected copy per charactersPerRejection characters of its metadata limit. Beyond that,
-	// records that are due soon are not copied for now: they would probably be sent first, and their copies rejected too.
+	// A commit should list at most one rejected copy per charactersPerRejection characters of its size limit. Beyond that, records
+	// that are due soon are not copied: they would probably be sent first, and their copies be rejected too.
 	charactersPerRejection = 32
 
 	carryPause    = 25 * time.Millisecond // wait between passes
-	carryTimeout  = 2 * time.Second       // after this wait, a carrier yields to other partitions or is reported as blocked
+	carryTimeout  = 2 * time.Second       // after this long without progress, copying yields to other partitions or is reported
 	appendTimeout = 10 * time.Second
 )
 
 // carrier appends copies of a partition's pending records before retention deletes them, oldest first and one batch at a time. A
 // copy replaces its original only when it is read back from the log (see copies.go). A nil carrier means that carry is off.
 //
-// Carrying happens in rounds. A round begins when the oldest pending record's age is half the retention, and copies all records
-// whose age is at least 7/16 of it. A round stops at the first younger record, because Kafka deletes in offset order. Records that
-// Kafka has already deleted are copied from memory.
+// Copying happens in rounds. A round begins when the oldest pending record's age is half the retention. It goes in offset order, as
+// Kafka's deletion does, and stops at the first record younger than 7/16 of the retention. Records that Kafka has already deleted
+// are copied from memory.
 type carrier struct {
 	*scope
 	cursor
@@ -62,7 +62,7 @@ type carrier struct {
 
 	writing   bool
 	readTo    int64 // the reader must reach this offset to accept or reject the last batch of copies
-	judged    int64 // as of the last turn, every copy below this offset was accepted or rejected
+	judged    int64 // as of the last loop iteration, every copy below this offset was accepted or rejected
 	notBefore time.Duration
 	movedAt   time.Duration // when the pass last made progress
 
@@ -102,7 +102,7 @@ func (c *carrier) channels() (<-chan Batch, <-chan appended) {
 	return c.batches(), c.results
 }
 
-// active reports whether copies are being written or are not yet accepted or rejected.
+// active reports whether copies of old records are being written, or are written but not yet read back from the log.
 func (c *carrier) active() bool { return c != nil && (c.round != nil || c.judged < c.readTo) }
 
 // reset abandons the current round of carrying, and ignores the result of any running append.
@@ -126,8 +126,8 @@ func (c *carrier) nextWork(store *pending.Store) int64 {
 	return c.roundAt
 }
 
-// advance does the next step of copying old pending records, and returns the boot time at which to call it again. A non-empty
-// blocked says why no copies may be written now. Every copy below the offset judged has been read back and accepted or rejected.
+// advance does the next step of copying old pending records, and returns the boot time at which to call it again. blocked, if not
+// empty, says why no copies may be written now. judged is the offset up to which written copies were read back.
 func (c *carrier) advance(store *pending.Store, blocked string, judged int64, limit int, now int64, boot time.Duration) time.Duration {
 	if retention := c.s.opts.retention(c.claim.Topic).Milliseconds(); retention != c.retention {
 		c.reset()
@@ -167,8 +167,8 @@ func (c *carrier) advance(store *pending.Store, blocked string, judged int64, li
 	return max(c.notBefore, boot)
 }
 
-// endRound ends a round of carrying and schedules the next. The pause between rounds keeps records that cannot be carried
-// from being read in a busy loop.
+// endRound ends a round of copying old pending records, and schedules the next after a pause. Without the pause, records that
+// cannot be copied would be read in a busy loop.
 func (c *carrier) endRound(now int64) {
 	c.endPass()
 	if !c.round.refused {
@@ -177,7 +177,7 @@ func (c *carrier) endRound(now int64) {
 	if !c.round.young {
 		c.round.againAt = now
 	}
-	// Start another round of carrying at once: the new copies may have freed index space, letting more old records be read.
+	// Start the next round of copying at once. The new copies may have freed index space, so that more old records can be read.
 	if r := c.round; r.wrote && !r.young && !r.refused {
 		c.roundAt, c.round = now, nil
 		return
@@ -225,8 +225,8 @@ func (c *carrier) copyBatch(store *pending.Store, limit int, now int64, boot tim
 	c.notBefore = boot + time.Duration(len(out))*gap
 }
 
-// pace returns how long to wait after carrying a record of the given age, so that carrying does not slow down delivery. The wait is
-// shorter for a record that retention will delete sooner.
+// pace returns how long to wait after copying a record of the given age, so that copying does not slow down delivery. The sooner
+// retention will delete the record, the shorter the wait.
 func (c *carrier) pace(age int64) time.Duration {
 	switch behind := age - c.retention/2; {
 	case behind > c.retention/16:
@@ -248,7 +248,7 @@ func (c *carrier) copyOf(rec *delay.Record, held, cautious bool, now int64) (_ d
 		write = delay.HeldCopyOf
 	case now < half && (ref != nil || req.Due <= half),
 		!late && (cautious && dueSoon || c.copies.isInFlight(rec.Offset)),
-		late && !c.copies.free(rec.Offset): // Take the record back: failing transactions could keep it in the forwarder for ever.
+		late && !c.copies.free(rec.Offset): // Take the record from the forwarder, where failing transactions could keep it.
 		c.round.againAt = min(c.round.againAt, half)
 		return delay.Outgoing{}, false
 	}

@@ -24,15 +24,15 @@ func (c *carrier) beginPass(store *pending.Store, now int64, boot time.Duration)
 	if !c.s.carrying.granted(c) {
 		return
 	}
-	// Partitions take turns to carry, earliest deadline first. Use a late deadline until the next record's age is known, so that an
-	// unreadable partition does not keep the others from carrying.
+	// The partition whose records Kafka will delete soonest gets to copy first. Assume a late deletion until the next record is
+	// read, so that an unreadable partition does not block the others.
 	c.deadline = now + c.retention/2
 	if c.movedAt = boot; !c.readMemory(store) && !c.readLog(store) {
 		c.endRound(now)
 	}
 }
 
-// readMemory starts carrying the next pending records that Kafka has deleted but whose payloads are still in memory. It reports
+// readMemory starts copying the next pending records that Kafka has deleted but whose payloads are still in memory. It reports
 // whether there are any.
 func (c *carrier) readMemory(store *pending.Store) bool {
 	r := c.round

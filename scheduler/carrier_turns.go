@@ -5,11 +5,11 @@ import (
 	"sync"
 )
 
-// carriers is how many partitions may carry at once. Each keeps one fetch response in memory.
+// carriers is how many partitions may copy old pending records at once. Each keeps one fetch response in memory.
 const carriers = 4
 
-// carryTurns is a semaphore that limits how many partitions carry at once. Among the waiting carriers, it admits
-// first the one whose next record Kafka will delete soonest.
+// carryTurns is a semaphore that limits how many partitions copy old pending records at once. It first admits the partition whose
+// next record Kafka will delete soonest.
 type carryTurns struct {
 	mu      sync.Mutex
 	holders []*carrier
@@ -21,7 +21,8 @@ type turnRequest struct {
 	deadline int64
 }
 
-// request queues c for permission to carry, giving up any permission that c has. c is woken when it may carry.
+// request queues a partition for permission to copy old records, giving up any permission that it has. Its loop is woken when
+// permission is granted.
 func (t *carryTurns) request(c *carrier) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -30,7 +31,7 @@ func (t *carryTurns) request(c *carrier) {
 	t.grant()
 }
 
-// release gives up c's permission to carry, or its place in the queue, so that another partition can carry.
+// release gives up a partition's permission to copy old records, or its place in the queue, so that another partition can go on.
 func (t *carryTurns) release(c *carrier) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -21,7 +21,7 @@ func (l *verifier) startHeld(n int) {
 	require.EqualValues(l.t, n+1, l.held().Records)
 }
 
-func TestCarryKeepsHeldRecordsOnHold(t *testing.T) {
+func TestCopyingHeldRecordsDoesNotReleaseThem(t *testing.T) {
 	for name, since := range map[string]func(h Held) int64{
 		"send": func(Held) int64 { return 0 },
 		"drop": func(h Held) int64 { return h.Due + 1 },
@@ -174,7 +174,7 @@ func TestCarryContinuesAfterSettingsChange(t *testing.T) {
 }
 
 // The original was delivered before the source's rules changed, so its copy must not be delivered.
-func TestCarryStopsIfSettingsChangeHidesWhatWasSent(t *testing.T) {
+func TestCarryStopsIfSentRecordsAreUnknown(t *testing.T) {
 	withHarness(t, func(t *testing.T, h *harness) {
 		h.predictionOnly()
 		h.in2003()

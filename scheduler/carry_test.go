@@ -157,7 +157,7 @@ func TestCarryKeepsOrderAndLimitsBatchSize(t *testing.T) {
 	})
 }
 
-func TestCarryWaitsForPreviousBatch(t *testing.T) {
+func TestCarryWaitsUntilLastCopiesAreReadBack(t *testing.T) {
 	withCarry(t, time.Minute, func(t *testing.T, w *verifier) {
 		for range 1000 {
 			w.add("", 80*time.Second)
@@ -191,7 +191,7 @@ func TestCarriedRecordCanBeCancelled(t *testing.T) {
 	})
 }
 
-func TestCarryWaitsForCommitInNewFormat(t *testing.T) {
+func TestCarryWaitsUntilAllMembersAreUpgraded(t *testing.T) {
 	withCarry(t, time.Minute, func(t *testing.T, w *verifier) {
 		var upgraded atomic.Bool
 		w.upgraded = func() (bool, bool) { return upgraded.Load(), true }

@@ -43,9 +43,9 @@ func NewClock(wall func() time.Time, boot func() time.Duration, maxSkew time.Dur
 	return c
 }
 
-// sample reads the boot clock and then the wall clock, and returns both with their difference. Keep this order: a process pause
-// between the reads then looks like a forward jump, which the next sample undoes. In the other order the pause would look like a
-// step back. Clock accepts every step back, so all later samples would seem to have jumped forward.
+// sample reads the boot clock and then the wall clock, and returns both with their difference. In this order, a process pause
+// between the reads looks like a forward jump that the next sample undoes. In the other order it would look like a step back, which
+// Clock always accepts; every later sample would then look like a forward jump.
 func (c *Clock) sample() (wall time.Time, boot, diff time.Duration) {
 	boot = c.boot()
 	wall = c.wall()

@@ -34,14 +34,13 @@ func (p *partition) commit(boot time.Duration) {
 	}
 }
 
-// carry does the next step of copying old pending records before retention deletes them, and returns the boot time at which to call
-// it again. Copies are written only while the partition can commit, because the commit tells the next owner which copies replaced
-// their originals.
+// carry does the next step of copying old pending records before retention deletes them, and returns when to call it again. It
+// copies only while the partition can commit, because only the commit tells the next owner which copies were accepted.
 func (p *partition) carry(now int64, boot time.Duration) time.Duration {
 	if p.carrier == nil {
 		return never
 	}
-	p.canceller.copies.forgetInFlight() // The cached list of in-flight offsets is stale after this turn's sends.
+	p.canceller.copies.forgetInFlight() // The records just sent are not in the cached list of in-flight offsets.
 	c, blocked := p.committer, ""
 	switch {
 	case p.s.parts.Appender == nil:
@@ -50,7 +49,7 @@ func (p *partition) carry(now int64, boot time.Duration) time.Duration {
 		blocked = "the group has an old member, or commit.format is ds1: upgrade all members, and remove that setting"
 	case !p.phase.sends(), !c.leased(boot), p.drains.resetting(), !p.progress.mayCarry(p.store.Offsets()):
 		blocked = "the partition cannot commit at the moment"
-	case !p.intake.rebuild.judged(p.store.Offsets()): // Read on first: the log may already have copies of these records.
+	case !p.intake.rebuild.judged(p.store.Offsets()): // Read further first: the log may already have copies of these records.
 		return never
 	case offset.Version(c.previous().metadata) < 3:
 		blocked = "no commit has room for copies yet: check the commit errors, or raise commit.metadata_limit"
@@ -62,7 +61,7 @@ func (p *partition) carry(now int64, boot time.Duration) time.Duration {
 }
 
 // format returns the metadata format for the next commit. Under exactly-once, or once a target was paused or rate-limited, it
-// prefers the format that stores each lagging target's progress separately. A crash then does not repeat the records already sent.
+// prefers the format with separate progress for each lagging target, so that a crash does not repeat records already sent.
 func (p *partition) format() offset.Format {
 	return p.committer.format(p.sender.limits.used() || p.transactions != nil)
 }

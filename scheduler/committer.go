@@ -34,8 +34,9 @@ const (
 
 // committer sends a partition's commits and keeps its lease, the time during which it may send. Times are on the boot clock.
 //
-// The lease is needed because Kafka does not stop a former owner from producing. It begins when the last accepted commit was sent,
-// and ends before the group could reassign the partition. For an idle partition, a commit of any partition renews it.
+// The lease is needed because Kafka does not stop a partition's former owner from producing. The lease begins when the last
+// accepted commit was sent, and ends before the group could reassign the partition. Any partition's commit renews an idle
+// partition's lease.
 type committer struct {
 	*scope
 
@@ -45,7 +46,7 @@ type committer struct {
 
 	session  Session
 	fenced   bool          // the session has ended
-	inDoubt  bool          // a transaction's outcome is unknown, so the store may be wrong
+	inDoubt  bool          // a transaction's outcome is unknown, so it is unknown which records are pending
 	renewed  time.Duration // when the lease began
 	lease    time.Duration
 	onLease  func(until time.Duration)
@@ -134,7 +135,8 @@ func (c *committer) markRead() { c.read = true }
 
 func (c *committer) markUrgent() { c.dirty, c.urgent = true, true }
 
-// settled reports whether all completed records are committed and no commit is in flight. Progress in reading alone is ignored.
+// settled reports whether all completed records are committed and no commit is in flight. Unlike saved, it is true even if records
+// were read since the last commit.
 func (c *committer) settled() bool { return !c.dirty && !c.inFlight }
 
 // saved reports whether all progress was committed under the current session.
@@ -177,7 +179,7 @@ func (c *committer) due(mode commitMode, batchAt, boot time.Duration) bool {
 		at = boot
 	case mode == commitIdle:
 		at = min(c.repeatAt(), c.renewed+c.groupTimeout/renewalsPerTimeout)
-	case c.dirty, c.read, c.clock.unconfirmed(): // Commit timestamps show the brokers' time, to check a clock jump.
+	case c.dirty, c.read, c.clock.unconfirmed(): // A clock jump is checked against the timestamps of new commits.
 		at = c.sent.at + c.interval
 	}
 	if at = min(at, batchAt); c.failures > 0 {
@@ -189,9 +191,8 @@ func (c *committer) due(mode commitMode, batchAt, boot time.Duration) bool {
 	return boot >= at
 }
 
-// format returns the newest commit metadata format that all group members can read. An old release cannot read a newer format, so
-// it would send records again and forget which ones are held for an operator. If the members' releases are not known yet, the last
-// commit's format is kept.
+// format returns the newest commit metadata format that all group members can read. A member that cannot read a commit would send
+// records again, even those held for an operator. While the members' releases are unknown, the last format is kept.
 func (c *committer) format(limited bool) offset.Format {
 	all, known := true, true
 	if c.upgraded != nil {
@@ -203,13 +204,14 @@ func (c *committer) format(limited bool) offset.Format {
 	switch {
 	case !all:
 		return offset.DS1
-	case limited: // Used only with a pause, a rate limit or exactly-once, so that other deployments can still roll back.
+	case limited: // Only pauses, rate limits and exactly-once need this format. Avoiding it otherwise allows a rollback.
 		return offset.DS2AllLanes
 	}
 	return offset.DS2
 }
 
-// commit sends a commit, under exactly-once with records. Its result arrives on results and must be passed to finish.
+// commit sends a commit. Under exactly-once, records go in the same transaction. The result arrives on c.results and must be passed
+// to finish.
 func (c *committer) commit(enc offset.Encoded, epoch offset.Epoch, records []delay.Outgoing, boot time.Duration) {
 	c.metrics.dropped.Add(float64(max(enc.Dropped-c.dropped, 0)))
 	c.dropped, c.crowded = enc.Dropped, enc.Crowded

@@ -77,7 +77,7 @@ func TestCommitterRecognizesItsOwnLastCommit(t *testing.T) {
 	require.False(t, c.owns(Claim{Committed: 1, Metadata: "y"}))
 }
 
-func TestLargeCommitLowersInFlightAndSizeLimits(t *testing.T) {
+func TestLargeCommitMetadataLowersInFlightLimit(t *testing.T) {
 	c, g := startCommitter()
 	r := newPredicted(&commitParts{committer: c})
 	for range 10 {

@@ -32,8 +32,8 @@ type Batch struct {
 	// Truncated says that the log was truncated below the read position, even if it has grown again since. Reading continues at the
 	// truncation point.
 	Truncated bool
-	// Reached is the furthest offset read so far, with its leader epoch. It is never below the position given to Resumer.Resume. If a
-	// Truncated batch has a known epoch here, the records below Batch.Next are unchanged.
+	// Reached is the furthest offset read so far, with its leader epoch. It is never below the position given to Resumer.Resume.
+	// After a truncation, its epoch is known only if the records below Batch.Next are certainly unchanged.
 	Reached offset.Position
 	// Hanging is a transaction that has been open for too long, or nil. It begins at LogEnd, and no later record can be
 	// read.
@@ -77,9 +77,8 @@ type Log interface {
 
 // Resumer is a Log that also detects truncation that happened while no stream was open.
 type Resumer interface {
-	// Resume is like Log.Open, but first checks whether the log was truncated below reached, the position of an earlier reader. If so,
-	// a Truncated batch comes before any record, and reading continues at the truncation point even if that is after the requested
-	// start offset. id identifies the topic that the earlier reader read.
+	// Resume is like Log.Open, but first checks whether the log was truncated below reached, where an earlier reader of the topic
+	// id stopped. If so, the first batch is Truncated, and reading continues at the truncation point, even if that is after from.
 	Resume(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position) Stream
 }
 

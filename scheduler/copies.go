@@ -12,8 +12,9 @@ import (
 	"delay-scheduler/scheduler/internal/pending"
 )
 
-// copies decides, in log order, whether a carried or rescheduled copy replaces its original. It rejects a copy whose original
-// was already replaced, cancelled or sent. So duplicate or late copies are harmless, and writing copies needs no transaction.
+// copies decides, in log order, whether a copy (a record appended again, to outlast retention or to change its due time) replaces
+// its original. It does not if the original was already replaced, cancelled or sent. So duplicate or late copies are harmless, and
+// writing copies needs no transaction.
 type copies struct {
 	*scope
 
@@ -32,8 +33,8 @@ type copies struct {
 // forgetInFlight clears the cached offsets in flight. Call it after any send or outcome.
 func (c *copies) forgetInFlight() { c.inFlight, c.listed, c.tookBack = nil, false, false }
 
-// read parses the headers of a carried copy. own is false if the copy was mirrored or moved here, so that the offsets in
-// its headers refer to another log.
+// read parses the headers of a record's copy. own is false if the copy was mirrored or moved here, so that the offsets in its
+// headers refer to another log.
 func (c *copies) read(rec *delay.Record) (_ delay.Copy, own bool) {
 	cp, _ := delay.ReadCopy(rec) // delay.EffectOf has already validated the headers.
 	return cp, cp.For(c.claim.TopicID, c.claim.Partition) && cp.Of < rec.Offset
@@ -61,9 +62,9 @@ func (c *copies) judge(store *pending.Store, rec *delay.Record, cp delay.Copy, n
 	}
 }
 
-// applyAhead accepts or rejects a copy that the read-ahead scan has found while a full index stops the main reader. A copy can be
-// newly accepted only if its original was read before the scan began, because only then is the original's state known. The result
-// is false if the copy came from another log.
+// applyAhead accepts or rejects a copy that was found by reading ahead of the stopped main reader. It returns false if the copy
+// came from another log. To accept a new copy it must know the original's state, so the original must have been read before the
+// scan began.
 func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pending.Name, s *scan) (own bool) {
 	cp, own := c.read(rec)
 	if !own {
@@ -86,8 +87,8 @@ func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pendin
 		s.ask(at, name, nil)
 	case s.blocked:
 	case verdict == offset.OriginalEnded && cp.Of >= max(offsets.Next(), store.LogStart()):
-		// The copy's original is not read yet, and waiting could deadlock: the reader may need index space that only later copies free.
-		// So reject the copy. The original stays pending and is carried later.
+		// Reject the copy, because its original is not read yet; the original stays pending and is copied later. Waiting for the
+		// main reader could deadlock, because that reader may need index space that only later copies free.
 		c.reject(offsets, at, cp.Of, verdict)
 	case cp.Of >= s.below:
 		s.block(cp.Of)
@@ -107,8 +108,8 @@ func (c *copies) verdict(offsets *offset.Tracker, rec *delay.Record, cp delay.Co
 	if verdict != offset.OriginalUnknown {
 		return verdict
 	}
-	// The original is unknown, and a client has rescheduled it. It may have been sent long ago, which the copy's new due time cannot
-	// show, so treat it as sent.
+	// A client has rescheduled a record whose state is unknown. The copy has a new due time, which cannot show whether the original
+	// was sent, so assume that it was.
 	if cp.ChangesDue(rec) && !offsets.VerdictLost(rec.Offset, cp.Of) {
 		return offset.OriginalEnded
 	}
@@ -164,8 +165,8 @@ func (c *copies) count(counter *prometheus.Counter, of *prometheus.CounterVec) {
 	(*counter).Inc()
 }
 
-// free takes a record back from the forwarder if it is only queued there, and reports whether the record is no longer in flight.
-// Call it before deciding on a copy of the record: it also applies the outcomes of finished sends, which may change the decision.
+// free takes a record back from the forwarder if it is only queued there, and reports whether the record is now not in flight. It
+// also applies the outcomes of finished sends, so call it before deciding whether a copy replaces the record.
 func (c *copies) free(at int64) bool {
 	if !c.tookBack && c.isInFlight(at) {
 		c.takeBack()

@@ -199,7 +199,7 @@ func TestConfirmedCancelSurvivesNewOwner(t *testing.T) {
 	})
 }
 
-func TestCancelOfCarriedOriginalIsNotConfirmed(t *testing.T) {
+func TestCancelByOldOffsetOfCopiedRecordFails(t *testing.T) {
 	withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
 		for i := range 3000 {
 			w.add(strconv.Itoa(i), time.Minute)
@@ -270,7 +270,7 @@ func TestCommitsRenewLeaseDespiteManyRejectedCopies(t *testing.T) {
 	})
 }
 
-func TestCopyIsDeliveredIfOriginalIsUnknown(t *testing.T) {
+func TestCopyIsSentIfOriginalCannotBeFound(t *testing.T) {
 	for cause, forget := range map[string]func(w *harness, original int64){
 		"deleted": func(w *harness, original int64) { w.topic.cut(original + 1) },
 		"offset reset": func(w *harness, original int64) {
@@ -398,7 +398,7 @@ func TestDamagedCopyIsDeadLettered(t *testing.T) {
 	}
 }
 
-func TestForgedCopyObeysTargetRules(t *testing.T) {
+func TestForgedCopyCannotReachDeniedTarget(t *testing.T) {
 	withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
 		w.rules.Deny = []string{"secret"}
 		w.topic.skip(10)

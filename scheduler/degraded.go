@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	stuckAfter        = 10 * time.Second // a loop without a turn for this long is reported as stuck
+	stuckAfter        = 10 * time.Second // a partition's loop that has not iterated for this long is reported as stuck
 	maxCommitFailures = 3                // this many commit failures in a row are reported as degraded
 )
 

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// drainTimeout limits two waits: for records in flight before a partition's state is reset, and for the final commit of a
-	// rebalance or stop that has run out of time.
+	// drainTimeout limits the wait for records in flight before a partition's state is reset. It is also the extra time for the
+	// final commit of a rebalance or stop that has run out of time.
 	drainTimeout = 3 * time.Second
 	never        = time.Duration(math.MaxInt64)
 )

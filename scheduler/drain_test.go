@@ -29,7 +29,7 @@ func TestResetDoesNotWaitForRecordsAwaitingDLQ(t *testing.T) {
 	}
 }
 
-func TestWaitsForInFlightRecordsEndIndependently(t *testing.T) {
+func TestStopAndRebalanceDrainsEndIndependently(t *testing.T) {
 	ds := drains{port: &countingPort{inFlight: 1}, log: zap.NewNop()}
 	var ended []string
 	ds.begin(forStop, never, func() { ended = append(ended, "stop") })

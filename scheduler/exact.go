@@ -10,8 +10,8 @@ import (
 	"delay-scheduler/scheduler/internal/pending"
 )
 
-// maxWaits is how often a transaction that is too large for its commit may wait for a write to the progress topic. After that, half
-// of its records are left for a later transaction.
+// maxWaits is how often a transaction may wait for a write to the progress topic, when its offsets do not fit in the commit
+// metadata. After that, half of its records are left for a later transaction.
 const maxWaits = 3
 
 // exact encodes a partition's commits when the progress topic is in use. These commits list the completed offsets, so records may

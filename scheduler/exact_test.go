@@ -144,7 +144,7 @@ func TestProgressSnapshotIsRewrittenBeforeDeletion(t *testing.T) {
 	})
 }
 
-func TestCommitRefersToFewProgressTopicRecords(t *testing.T) {
+func TestProgressRecordsPerCommitAreBounded(t *testing.T) {
 	withChain(t, func(t *testing.T, w *harness) {
 		longest := 0
 		for range 150 {
@@ -327,7 +327,7 @@ func TestHungProgressTopicBlocksNoRebalanceOrStop(t *testing.T) {
 }
 
 // With the new backoff, a delivered retry appears not yet due. Holding only overdue records would therefore send it again.
-func TestLostProgressAndNewBackoffRepeatNoRetry(t *testing.T) {
+func TestRetryIsSentOnceIfProgressLostAndBackoffChanged(t *testing.T) {
 	withProgress(t, true, func(t *testing.T, w *harness) {
 		w.metadataLimit = 512
 		w.retrying(3, time.Second)

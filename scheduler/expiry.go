@@ -27,7 +27,8 @@ func (s *sender) cutAtExpiry(store *pending.Store, l *pending.Lane, batch []buck
 	return batch, expired
 }
 
-// offerExpired sends expired records to the DLQ. They stay in their target's queue (lane), because commits track progress by lane.
+// offerExpired sends expired records to the DLQ. They still count as records of their target's queue, because commits track
+// progress for each queue.
 func (s *sender) offerExpired(store *pending.Store, l *pending.Lane, batch []bucket.Entry, boot time.Duration) (accepted int) {
 	for i := range batch {
 		if e := &batch[i]; !e.Message.Refused() {
@@ -41,6 +42,7 @@ func (s *sender) offerExpired(store *pending.Store, l *pending.Lane, batch []buc
 	if s.dlqRefusedAt = min(s.dlqRefusedAt, boot); boot-s.dlqRefusedAt < dlqTimeout {
 		return 0
 	}
-	// The DLQ is unavailable, so offer the expired records to Port.Send. It queues them for the DLQ, which unblocks the lane.
+	// The DLQ is unavailable. Port.Send keeps expired records until the DLQ recovers, so hand them over to unblock the target's
+	// queue.
 	return s.port.Send(l.Target, batch)
 }

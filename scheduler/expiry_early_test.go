@@ -65,7 +65,7 @@ func TestCancelledRecordIsNotDeadLetteredAsExpired(t *testing.T) {
 	})
 }
 
-func TestEarlyExpirySurvivesDisablingProgressTopic(t *testing.T) {
+func TestDisablingProgressTopicRepeatsNoExpiredRecord(t *testing.T) {
 	for name, leave := range map[string]func(w *harness){
 		"turned off": func(w *harness) { w.progress.allow(false) },
 		"older release": func(w *harness) {

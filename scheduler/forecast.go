@@ -77,8 +77,8 @@ func (s *Scheduler) countPending(ctx context.Context) (*figures.Forecast, error)
 	return f, nil
 }
 
-// forecastLimits returns how many records each partition may sample, in proportion to its pending records. Each gets at
-// least an equal share, so that a small partition is still counted exactly beside a large one.
+// forecastLimits returns how many records each partition may sample, in proportion to its pending records. Each gets at least an
+// equal share, so that a small partition is still counted exactly beside a large one.
 func forecastLimits(loops []*partition) []int {
 	limits, total := make([]int, len(loops)), 0
 	for i, p := range loops {

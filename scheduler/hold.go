@@ -10,9 +10,8 @@ import (
 	"delay-scheduler/offset"
 )
 
-// holdIfUncertain makes overdue records wait for an operator's decision if the partition has no usable commit and they may have
-// been delivered before. It needs the age of the log's first record, so it does nothing for an empty batch. Records written since
-// the assignment are never held, whatever their timestamps.
+// holdIfUncertain makes overdue records wait for an operator's decision if they may have been delivered before and no usable commit
+// says so. It needs the log's first record, so it ignores an empty batch. Records written since the assignment never wait.
 func (in *intake) holdIfUncertain(offsets *offset.Tracker, b *Batch, wall time.Time) {
 	if in.sawRecord || in.claim.Committed >= 0 && !in.start.unreadable || len(b.Records) == 0 || offsets.Hold() != nil {
 		return
@@ -47,8 +46,8 @@ func (in *intake) holdCause(age time.Duration) string {
 	return ""
 }
 
-// fateOf returns how a hold (records that wait for an operator's decision) affects a copy: not at all, or the copy is held,
-// released or dropped. If the copy must be dead-lettered, pass true for refused, and the copy's timestamp as due.
+// fateOf returns whether a record's copy waits for an operator's decision, was released or dropped by one, or needs none. If the
+// copy must be dead-lettered, pass true for refused, and the copy's timestamp as due.
 func (in *intake) fateOf(offsets *offset.Tracker, rec *delay.Record, due int64, refused, fromRules bool) offset.Fate {
 	cp, own := in.canceller.copies.read(rec)
 	switch h := offsets.Hold(); {
@@ -82,8 +81,8 @@ func (in *intake) liftEmptyHold(offsets *offset.Tracker) {
 }
 
 // truncated handles a batch that reports a log truncation, and usually returns nil. If the log ends before the committed offset and
-// no leader epoch explains why, it may have been restored from a backup. The result is then a hold, which makes all its records
-// wait for an operator's decision.
+// leader epochs do not explain it, the log may be a restored backup. All its records must then wait for an operator, and the result
+// describes them.
 func (in *intake) truncated(b *Batch) *offset.Hold {
 	in.reader.setReached(b.Reached)
 	in.retries.truncate(b.Next)

@@ -77,7 +77,7 @@ func TestOverdueRecordsAreHeldAfterLogStartMoves(t *testing.T) {
 	})
 }
 
-func TestNewRecordsAreNotHeld(t *testing.T) {
+func TestRecordsWrittenAfterAssignmentAreNotHeld(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.group.keptFor = week
 		w.start()
@@ -155,7 +155,7 @@ func TestHoldReleasesOnlyRecordsDueSinceGivenTime(t *testing.T) {
 	})
 }
 
-func TestReleasingHeldRecordsAwaitsSendsInFlight(t *testing.T) {
+func TestHeldRecordReleaseWaitsForSendsInFlight(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.oldLog()
 		w.out.slow["slow"] = 2 * time.Second

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A partition is idle while all its progress is committed and nothing is due soon. Other partitions' commits then
-// renew its lease. Its loop sleeps without a timer, until an event or the process-wide watcher wakes it.
+// A partition is idle while all its progress is committed and nothing is due soon. It then need not commit, because other
+// partitions' commits renew its permission to send (lease). Its loop sleeps until an event or the shared timer (watcher) wakes it.
 
 // sleeper lets the watcher, the shared timer of all idle partitions, wake one partition's loop.
 type sleeper struct {
@@ -21,7 +21,7 @@ type deadline struct {
 	boot time.Duration
 }
 
-// awake marks the partition's loop as not idle, and saves the time of the current turn so that a stuck loop can be detected.
+// awake marks the partition's loop as not idle, and saves the time of the current iteration so that a stuck loop can be detected.
 func (s *sleeper) awake(boot time.Duration) {
 	s.lastTurn.Store(int64(boot))
 	s.alarm.Store(nil)
@@ -34,7 +34,7 @@ func (s *sleeper) signal() {
 	}
 }
 
-// stuckFor returns the time since the loop's last turn, or 0 if the loop is idle.
+// stuckFor returns the time since the loop's last iteration, or 0 if the loop is idle.
 func (s *sleeper) stuckFor(boot time.Duration) time.Duration {
 	if s.alarm.Load() != nil {
 		return 0
@@ -51,8 +51,8 @@ func (p *partition) idleUntil(now int64) int64 {
 	case r.busy, r.stalled, r.err != nil: // After a fetch error, a commit finds out whether the topic was deleted.
 	case !p.intake.rebuild.done && !p.intake.candidate.undecided:
 	case p.refetcher.stream != nil, len(p.refetcher.unconfirmed) > 0, b.asking, b.waiting, b.scan.stream != nil:
-	case p.store.Offsets().Merging(): // The partition is being read again to shrink its commit, and one more read follows.
-	case p.clock.unconfirmed(): // Commit timestamps show the brokers' time, to check a clock jump.
+	case p.store.Offsets().Merging(): // An extra read is shrinking the commit, and a normal read must follow.
+	case p.clock.unconfirmed(): // A clock jump is checked against the timestamps of new commits.
 	case p.format() != p.sentFormat, !p.progress.idle(): // Commit again, in a format that every member can read.
 	default:
 		return min(p.store.NextWork(maxLead), p.carrier.nextWork(p.store))

@@ -141,7 +141,7 @@ func TestIdlePartitionsShareTimerAndLease(t *testing.T) {
 	})
 }
 
-func TestSendAfterIdleNeedsNoCommit(t *testing.T) {
+func TestIdlePartitionSendsWithoutCommittingFirst(t *testing.T) {
 	whenIdle(t, func(t *testing.T, b *idleHarness) {
 		for i, log := range b.logs {
 			b.after(11 * time.Second)

@@ -72,8 +72,8 @@ func (in *intake) accept(store *pending.Store, b *Batch) (truncated bool) {
 	return false
 }
 
-// advance adds up to limit records of the fetched batch to the store. It returns true once, when reading has caught up with the log
-// end that the partition had at assignment or reset.
+// advance adds up to limit records of the fetched batch to the store. It returns true only when this call completes the catch-up
+// after an assignment or reset.
 func (in *intake) advance(store *pending.Store, limit int, wall time.Time, boot time.Duration) (rebuilt bool) {
 	r, offsets := in.reader, store.Offsets()
 	if r.stalled && store.Resume() {
@@ -148,8 +148,8 @@ func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot t
 		}
 		copies.holdForeign(store, rec.Offset, cp, in.reader.logEnd)
 	}
-	// Apply a record's cancel or replacement before any check that could skip the record. Otherwise a hold, the restored progress or
-	// changed settings could make a cancelled record pending again.
+	// Apply a record's cancel or replacement even if the record itself is skipped below, as held, complete or invalid under new
+	// settings. Otherwise the record that it cancelled would become pending again.
 	if effect.Kind != delay.NoEffect {
 		in.advanced()
 		store.Offsets().MarkEffect(rec.Offset)
@@ -206,17 +206,16 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 		return true
 	}
 	in.producers.check(rec, &req, ref, now, boot)
-	// Tell the circuit breaker that a retry failed again. While catching up after an assignment, report only failed probes. The other
-	// failures are of retries that the previous owner sent, and would inflate the failure rate that this process measures.
+	// Tell the circuit breaker that a retry failed again. While catching up after an assignment, report only failed probes: the
+	// previous owner sent the other retries, so their failures would inflate this process's failure rate.
 	if in.source.Guard != nil && req.Again && (in.rebuild.done || req.Trial) {
 		in.source.Guard.Failed(req.Target, req.Trial, time.Duration(max(now-rec.Timestamp, 0))*time.Millisecond, boot)
 	}
 	return true
 }
 
-// hasProgress reports whether there is anything to commit. A partition's first commit waits until a record was read, because that
-// record decides whether overdue records must wait for an operator. If the commit came sooner, the next owner would skip that check
-// and send the overdue records.
+// hasProgress reports whether there is anything to commit. A partition's first commit waits for its first record, whose age decides
+// whether overdue records must wait for an operator. A next owner that found a commit would skip that check.
 func (in *intake) hasProgress(store *pending.Store) bool {
 	read := in.started && (in.sawRecord || store.Offsets().Next() >= in.rebuild.target)
 	return read || in.claim.Committed >= 0 || in.candidate.foreign()

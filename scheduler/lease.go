@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// sharedLease records the latest accepted commit of any partition, so that idle partitions can renew their leases without
-// committing. One commit proves ownership of all assigned partitions, because the coordinator checks the member and generation.
+// sharedLease records the latest accepted commit of any partition. That commit proves that this process still owns all its
+// partitions, because the coordinator checks the generation. So idle partitions keep their permission to send without committing.
 type sharedLease struct {
 	mu      sync.Mutex // guards what follows
 	session Session

@@ -131,7 +131,7 @@ func (p *partition) turn() time.Duration {
 		if p.phase == running {
 			p.store.Announce(p.port.Expect)
 		}
-		retention := p.s.opts.retention(p.claim.Topic) // Read first, so that a change during describe still wakes an idle loop.
+		retention := p.s.opts.retention(p.claim.Topic) // Read before the snapshot, so that a change meanwhile is still noticed.
 		st := p.describe(wall.UnixMilli(), boot)
 		st.idle, st.retention = p.idle, retention
 		p.status.latest.Store(st)
@@ -146,7 +146,7 @@ func (p *partition) turn() time.Duration {
 	}
 	wakeAt := min(boot+maxSleep, barrierAt, carryAt, progressAt, p.refetcher.wakeAt(p.store, boot), p.committer.wakeAt, p.drains.wakeAt(), p.lingerAt(), p.status.wakeAt)
 	sleep := p.store.Idle(wall, wakeAt-boot)
-	if sleep < wakeAt-boot { // A record falls due first: subtract this turn's duration and set the precise alarm.
+	if sleep < wakeAt-boot { // The sleep ends at a due time, so make it precise: subtract the time used so far, and set the alarm.
 		sleep -= p.clock.Boot() - boot
 		p.s.alarm.Add(sleep)
 	}
@@ -177,8 +177,7 @@ func (p *partition) maySend(boot time.Duration) bool {
 	if !p.committer.leased(boot) || p.drains.resetting() || !p.progress.maySend() {
 		return false
 	}
-	// During a slow rebalance (lingering), commit each chunk of records before sending the next, so that a new owner repeats at most
-	// one chunk.
+	// During a slow rebalance, commit each chunk of records before sending the next, so that a new owner repeats at most one chunk.
 	return p.phase == running || p.phase == lingering && p.port.InFlight() == p.port.Held() && p.committer.settled()
 }
 

@@ -22,8 +22,8 @@ type Pace interface {
 	Sent(n int, now time.Duration)
 }
 
-// pacedLane adapts a Pace to admission.Pacer. It reads the clock itself instead of using the time at which the turn began: if the
-// process has stalled since then, its share of the rate limit may have expired.
+// pacedLane adapts a Pace to admission.Pacer. It ignores the time that it is given and reads the clock, because the process may
+// have been paused since then and lost its share of the rate limit.
 type pacedLane struct {
 	pace   Pace
 	lane   *pending.Lane
@@ -44,8 +44,8 @@ func (p *pacedLane) Take(_ string, n int, _ time.Duration) (admitted int, paused
 	return p.taken, limit.Paused, limit.Rate
 }
 
-// GiveBack does nothing, because a Pace learns of unsent records in other ways. Sent tells it how many the forwarder accepted, and
-// the forwarder itself reports those that it returns later.
+// GiveBack does nothing, because the rate limiter needs no refund. Sent reports only the records that the forwarder accepted, and
+// the forwarder itself reports any that it returns unsent.
 func (*pacedLane) GiveBack(string, int) {}
 
 func (p *pacedLane) Sent(n int) {

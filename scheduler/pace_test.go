@@ -43,7 +43,7 @@ func (p fakePace) Sent(n int, _ time.Duration) {
 	p.f.sent += n
 }
 
-func TestSendsFollowRateLimiterTiming(t *testing.T) {
+func TestRecordsAreSentWhenRateLimiterAllows(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		pacer := &fakePacer{fakeLimiter: w.limits(), interval: 70 * time.Millisecond} // not a multiple of admission.Tick
 		w.limiter = pacer

@@ -50,7 +50,7 @@ type partition struct {
 	lingerFrom  time.Duration // boot time at which at-least-once sending may resume in a slow rebalance
 	stopping    bool          // a stop has begun: nothing more is read or sent, even after a new assignment
 	truncatedAt int64         // where the log was truncated; valid until the truncation has been handled
-	idle        bool          // whether the last turn ended idle
+	idle        bool          // the last loop iteration found everything committed and nothing due soon
 	sentFormat  offset.Format // metadata format of the last commit
 
 	commands chan command

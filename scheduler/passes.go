@@ -11,8 +11,8 @@ const passCountsFor = 250 * time.Millisecond
 
 // passLimits limits, across all partitions, how many payload refetches (passes) run at once and how much fetched data they buffer.
 type passLimits struct {
-	// running counts the refetches under way. Without a limit, each would get memory for only a few records, and would still have to
-	// fetch whole batches.
+	// running counts the payload refetches under way. If all partitions refetched at once, each would have memory for only a few
+	// records, but would still fetch whole batches.
 	running    atomic.Int64
 	maxRunning int64
 	// kept is the size in bytes of the fetched batches whose payloads do not fit in the memory budget yet.
@@ -26,8 +26,8 @@ func newPassLimits(budget int64) *passLimits {
 
 func (l *passLimits) mayStart() bool { return l.running.Load() < l.maxRunning }
 
-// keep counts a fetched batch that waits for memory, and reports whether it may stay buffered. If no other batch is buffered, it
-// may whatever its size.
+// keep counts a fetched batch that waits for memory, and reports whether it may stay buffered. A batch of any size may stay if it
+// is the only one.
 func (l *passLimits) keep(bytes int64) bool {
 	all := l.kept.Add(bytes)
 	return all <= l.maxKept || all == bytes

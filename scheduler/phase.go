@@ -11,8 +11,8 @@ const (
 	// lingerAfter is the least time that this member waits for a rebalance to end before it resumes sending under the old generation.
 	// Resuming can cause duplicates, because the next owner repeats the last records sent.
 	lingerAfter = 3 * time.Second
-	// lingerAfterDrain is how long after this member's drain timeout other healthy members may still need to rejoin the group. They
-	// notice the rebalance up to a second later, and then drain and commit. Sending does not resume before that.
+	// lingerAfterDrain is extra time that a rebalance gets, after the drain timeout, before it counts as slow and sending resumes.
+	// Healthy members need it: they notice the rebalance up to a second later, and then drain and commit.
 	lingerAfterDrain = 2 * time.Second
 	// lingerExactlyOnceAfter is the wait before sending resumes in a slow rebalance under exactly-once. It can be short, because no
 	// record is repeated.
@@ -99,8 +99,8 @@ func (p *partition) release(r drainReason, done func()) {
 	}
 }
 
-// released reports whether a rebalance or a stop has nothing more to wait for. If the final commit is impossible under
-// this generation, a stop waits for the next generation and a rebalance does not.
+// released reports whether a rebalance or a stop has nothing more to wait for. If the final commit is impossible under this group
+// generation, a stop waits to commit under the next one; a rebalance gives up.
 func (p *partition) released(r drainReason, boot time.Duration) bool {
 	switch c := p.committer; {
 	case !p.drains.drained(r, boot):
@@ -142,8 +142,8 @@ func (p *partition) advancePhase(boot time.Duration) {
 	}
 }
 
-// lingerAt returns when sending may resume under the old generation during a slow rebalance, such as one that waits for a
-// crashed member's session timeout. That is allowed because no other member owns the partition until our commits are fenced.
+// lingerAt returns when sending may resume during a slow rebalance, such as one that waits for a crashed member's session timeout.
+// That is allowed while the group accepts our commits, because until then no other member owns the partition.
 func (p *partition) lingerAt() time.Duration {
 	if p.phase != rebalancing || p.committer.fenced || p.committer.inFlight {
 		return never

@@ -13,27 +13,27 @@ import (
 )
 
 const (
-	// reorderAfter is how long full commit metadata may block all sending before the partition is read again (rebuilt). Afterwards
-	// records are sent in due order, which needs less metadata. The wait doubles, up to maxReorderAfter, while nothing is sent.
+	// reorderAfter is how long sending may be blocked by full commit metadata before the partition is read again. Reading again
+	// restores due order, which needs less metadata. The wait doubles, up to maxReorderAfter, while nothing is sent.
 	reorderAfter    = 500 * time.Millisecond
 	maxReorderAfter = time.Minute
-	// Reading pauses while too many records wait to be sent out of due order. It resumes if none is sent for windowTimeout.
+	// Reading pauses while too many records wait to be sent out of due order. It resumes anyway if none of them is sent for
+	// windowTimeout.
 	windowTimeout = 2 * time.Second
 	// charactersPerException is the commit metadata reserved for each record that is sent out of due order, and so must be listed by
 	// offset. It suffices however scattered the offsets are.
 	charactersPerException = 8
-	// A lane's limit on records in flight adapts between inFlightFloor and inFlightCeiling.
+	// The limit on one target's records in flight adapts between inFlightFloor and inFlightCeiling.
 	inFlightFloor, inFlightCeiling = 64, 8192
 )
 
-// predicted encodes a partition's commits when the progress topic is not in use. Such a commit says that the records due up to some
-// time are done, and lists by offset the exceptions, for which that is wrong. Under at-least-once, completed records that do not
-// fit are left out, so a restart sends them again.
+// predicted encodes a partition's commits when the progress topic is not in use. Such a commit says that all records due up to some
+// time are done, and lists the offsets of the exceptions to that rule. Under at-least-once, completed records that do not fit are
+// left out, and a restart sends them again.
 //
-// Under exactly-once none may be left out, so exceptions must be kept few. A record becomes an exception if it is read after
-// records with later due times were sent. So a newly assigned partition sends nothing until it has read everything. If exceptions
-// still fill the metadata, the partition is read again, and reading then pauses whenever too many exceptions are pending. Times are
-// on the boot clock.
+// Under exactly-once everything must fit, so exceptions must be few. They arise when a record is read after later-due records were
+// sent. So a newly assigned partition reads everything before it sends. If exceptions still fill the metadata, the partition is
+// read again, with a limit on pending exceptions (see window). Times are on the boot clock.
 type predicted struct {
 	*commitParts
 
@@ -41,7 +41,7 @@ type predicted struct {
 	overflow bool // the progress did not fit in the last commit
 
 	// The remaining fields are used only under exactly-once.
-	verified bool // the commit found at assignment proved usable, or overdue records were held because it was not
+	verified bool // the commit found at assignment was checked: it is usable, or overdue records were held
 	caughtUp bool // reading has caught up since the last reset
 	unsure   bool // the source's settings changed, so it is unknown which records were sent
 	rebuilt  bool // the store was reset, and has forgotten which records may have been sent
@@ -56,15 +56,15 @@ type predicted struct {
 // window limits how many records may wait to be sent out of due order, after such records have filled the commit metadata.
 type window struct {
 	active bool
-	// size is the limit. It halves each time the partition is read again, and grows by one with each transaction. It is at least 1,
-	// because a single record needs no metadata.
+	// size is how many records may wait to be sent out of due order. It halves each time the partition is read again, and grows by
+	// one with each transaction. It is at least 1, because a single record needs no commit metadata.
 	size       int
 	exceptions int           // how many records were out of due order at the last count
 	changedAt  time.Duration // when the count last changed or was below the limit
 }
 
-// merge detects that the extra read which shrinks the commit (see rebuildFrom) is stuck. It stores the read position and the number
-// of pending records, and when either last changed.
+// merge detects whether an extra read of the partition, made only to shrink the commit, is stuck. It stores the read position, the
+// number of pending records, and when either last changed.
 type merge struct {
 	position  int64
 	pending   int
@@ -106,15 +106,14 @@ func (r *predicted) mayCarry(offsets *offset.Tracker) bool {
 	return !r.keepsCommit() || r.amendsCommit(offsets)
 }
 
-// keepsCommit reports whether the group's commit must not be overwritten, which happens only under exactly-once. If the source's
-// settings have changed, the old commit is needed once the operator reverts them. If the commit has not been verified yet,
-// overwriting it could hide that it is damaged.
+// keepsCommit reports whether the group's commit must not be overwritten, which happens only under exactly-once. After a change of
+// the source's settings, the operator needs that commit to revert them. And overwriting an unchecked commit could hide damage.
 func (r *predicted) keepsCommit() bool {
 	return r.transactions != nil && (r.unsure || !r.verified && r.claim.Committed >= 0)
 }
 
-// amendsCommit reports whether the group's commit may still be updated with which copies were accepted or rejected, although a
-// change of settings has stopped sending.
+// amendsCommit reports whether commits may still record which copies replaced their originals, after a change of the source's
+// settings has stopped all sending.
 func (r *predicted) amendsCommit(offsets *offset.Tracker) bool {
 	return r.unsure && r.verified && !r.rebuilt && offsets.SureOfVerdicts()
 }
@@ -141,8 +140,8 @@ func (r *predicted) readLimit(offsets *offset.Tracker, boot time.Duration) int {
 
 func (r *predicted) maxInFlight() int { return r.inFlight }
 
-// maxRefetching returns how many due records may wait for a payload refetch. When commit metadata is nearly full, only a few
-// records can be sent per commit, and the limit keeps later payloads from taking the memory that those few need.
+// maxRefetching returns how many due records may wait for a payload refetch. With nearly full commit metadata, each commit can send
+// only a few records. Refetching more would take the memory that those few need.
 func (r *predicted) maxRefetching() int {
 	if r.window.active {
 		return r.window.size
@@ -186,8 +185,8 @@ func (r *predicted) encode(store *pending.Store, final bool, boot time.Duration)
 	return d
 }
 
-// maxCommitSize returns how much of the commit metadata limit a transaction's progress may use. The rest is kept for commits made
-// while the partition is read again. Those are larger, because they describe the reread and the unread offsets separately.
+// maxCommitSize returns how much commit metadata a transaction may use. The rest is a reserve for when the partition is read again:
+// commits are then larger, because they describe the part already reread and the remainder separately.
 func (r *predicted) maxCommitSize() int {
 	if r.window.active {
 		return r.committer.limit * 7 / 8

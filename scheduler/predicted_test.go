@@ -40,7 +40,7 @@ func (w *harness) segments() int {
 }
 
 // The index has room for all records, but the budget has none for their payloads.
-func TestRestartReadsAllRecordsIfPayloadsDoNotFit(t *testing.T) {
+func TestLowMemoryRestartReadsLogBeforeSending(t *testing.T) {
 	const n = 10_000
 	withPrediction(t, func(t *testing.T, w *verifier) {
 		w.limit, w.topic.fetchTime = small, 10*time.Millisecond
@@ -72,7 +72,7 @@ func (l *verifier) pileUpSegments() {
 	}
 }
 
-func TestSendingContinuesIfRestartsNeverCatchUp(t *testing.T) {
+func TestSendingContinuesDespiteFrequentCrashes(t *testing.T) {
 	withPrediction(t, func(t *testing.T, w *verifier) {
 		w.pileUpSegments()
 		for range 3 {

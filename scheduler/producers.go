@@ -21,8 +21,8 @@ const (
 type producerFaults struct {
 	*scope
 
-	// caughtUp is when the log was last read to its end, in epoch ms, so every unread record arrived later. It is deliberately a few
-	// batches old, in case the process was suspended between fetching a batch and processing it.
+	// caughtUp is a time, in epoch ms, at which the log was read to its end, so every unread record arrived later. It is taken from
+	// a few batches ago, because the process may have been suspended between fetching a batch and processing it.
 	caughtUp int64
 	batches  [batchesAhead]int64 // when each of the latest batches was processed, oldest first
 

@@ -16,15 +16,16 @@ const commitOverflow = "the commit metadata has no room for what it must not dro
 // recorder is a strategy for encoding a partition's progress in commits. It also limits reading and sending to what it
 // can encode. Times are on the boot clock.
 type recorder interface {
-	// readLimit returns how many records may be read in this turn. Call the method observe after reading them.
+	// readLimit returns how many records may be read in this loop iteration. Call the method observe after reading them.
 	readLimit(offsets *offset.Tracker, boot time.Duration) int
 	observe(offsets *offset.Tracker)
 	maySend() bool
-	// mayCarry reports whether commits can record which copies were accepted or rejected.
+	// mayCarry reports whether old pending records may be copied now. That needs commits that can record which copies were
+	// accepted.
 	mayCarry(offsets *offset.Tracker) bool
 	// keepsCommit reports whether the group's stored commit must not be overwritten for now.
 	keepsCommit() bool
-	// maxInFlight bounds the records in flight of one lane.
+	// maxInFlight bounds the records in flight to one target.
 	maxInFlight() int
 	// maxRefetching bounds the due records that wait for their payloads.
 	maxRefetching() int
@@ -33,8 +34,8 @@ type recorder interface {
 	commitsEarly(crowded bool) bool
 	// encode prepares the next commit. final is true for the last commit before a rebalance or stop.
 	encode(store *pending.Store, final bool, boot time.Duration) draft
-	// rebuildFrom returns nil unless the partition must be read again. The returned function then gives the completed records, which
-	// that read skips.
+	// rebuildFrom returns nil unless the partition must be read again. Otherwise it returns a function that lists the completed
+	// records, which the new read skips.
 	rebuildFrom(offsets *offset.Tracker, boot time.Duration) func(*offset.Tracker) *offset.Set
 	reset()
 	describe(st *PartitionStatus)
@@ -59,9 +60,8 @@ type commitParts struct {
 	transactions *transactions // nil: delivery is at least once
 }
 
-// progress holds the encoder of a partition's commits. If the group may use the progress topic, commits describe completed records
-// by offset (type exact), and otherwise by due time (type predicted). progress switches between the two encoders, and reads the
-// progress topic when the partition is assigned.
+// progress holds the encoder of a partition's commits, and switches between two kinds. With the progress topic, commits describe
+// completed records by offset (type exact); without it, by due time (type predicted). It also reads that topic at assignment.
 type progress struct {
 	recorder
 
@@ -114,8 +114,8 @@ func (g *progress) wanted() bool {
 	return g.wasUsed && g.parts.committer.limit >= offset.MinProgressLimit
 }
 
-// advance writes to the progress topic, and starts or stops using that topic. It does either only if mayCommit is true. It returns
-// the boot time at which to call it again.
+// advance writes to the progress topic, and starts or stops using that topic; both happen only if mayCommit is true. It returns the
+// boot time at which to call it again.
 func (g *progress) advance(store *pending.Store, mayCommit bool, now int64, boot time.Duration) time.Duration {
 	offsets, wanted := store.Offsets(), g.wanted()
 	switch r := g.recorder.(type) {
@@ -148,8 +148,8 @@ func (g *progress) advance(store *pending.Store, mayCommit bool, now int64, boot
 	return wakeAt
 }
 
-// mayReplace reports whether the partition may start using the progress topic. It may not while the group's commit must stay
-// unchanged. An earlier commit must also exist, because that commit is repeated to renew the lease during the first write.
+// mayReplace reports whether the partition may start using the progress topic. The group must have a commit that may be
+// overwritten. That commit is repeated during the first write to the topic, to keep the permission to send (lease).
 func (g *progress) mayReplace(r *predicted) bool {
 	in := g.parts.intake
 	return !r.unsure && (r.verified || !in.start.unreadable) && !in.candidate.undecided && g.parts.committer.hasPrevious()

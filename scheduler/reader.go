@@ -7,8 +7,8 @@ import (
 	"delay-scheduler/offset"
 )
 
-// readChunk is the most records taken from a batch in one turn, so that a large batch does not
-// delay records that fall due meanwhile.
+// readChunk is the most records taken from a batch in one loop iteration, so that a large batch does not delay records that fall
+// due meanwhile.
 const readChunk = 1024
 
 // cursor is a stream and the position in its current batch.

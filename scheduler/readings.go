@@ -7,9 +7,8 @@ import (
 	"delay-scheduler/offset"
 )
 
-// useReadings applies the setting sources[].names to the records that no owner of the partition has read yet. Earlier records keep
-// the setting with which they were first read. It also tells the parser from which offset a header with a null value counts as
-// absent. logEnd is negative before the first fetch.
+// useReadings applies sources[].names to the records that no owner of the partition has read yet; earlier records keep their old
+// setting. It also tells the parser from which offset a null header counts as absent. logEnd is negative before the first fetch.
 func (sc *scope) useReadings(offsets *offset.Tracker, logEnd int64) {
 	before := offsets.Readings()
 	offsets.ScopeNames(sc.source.NamesPerKey, logEnd)
@@ -33,8 +32,9 @@ func (sc *scope) effectOf(offsets *offset.Tracker, rec *delay.Record, ahead bool
 		offsets.PinReadings(rec.Offset)
 	default:
 		offsets.MarkNull(rec.Offset, rec.Timestamp)
-		// Release 0.2.0 dead-letters this record and calls MarkExtended, so after a rollback it would distrust a commit without the
-		// mark. The read-ahead scan must not set the mark: that would invalidate what the restored commit says about unread records.
+		// Set the mark that release 0.2.0 sets when it dead-letters a record with a null header. After a rollback, 0.2.0 would
+		// distrust a commit without that mark. Skip this when reading ahead: the mark would invalidate what the commit says about
+		// unread records.
 		if !ahead {
 			offsets.MarkExtended()
 		}

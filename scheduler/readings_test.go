@@ -76,7 +76,7 @@ func TestNameCollisionIsReportedOnce(t *testing.T) {
 	})
 }
 
-func TestNamesSettingChangeAffectsOnlyNewRecords(t *testing.T) {
+func TestNameScopeChangeAffectsOnlyNewRecords(t *testing.T) {
 	for name, between := range map[string]func(*harness){
 		"restarts": func(*harness) {},
 		"carried":  func(w *harness) { w.after(25 * time.Minute) },
@@ -135,7 +135,7 @@ func TestNamesSettingChangeAffectsOnlyNewRecords(t *testing.T) {
 }
 
 // The commit is that of release 0.2.0: it has dead-lettered a timer and a cancel for their null headers.
-func TestUpgradeKeepsOutcomeOfNullHeaderRecords(t *testing.T) {
+func TestUpgradeDoesNotResendRecordsWithNullHeaders(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		now := time.Now().UnixMilli()
 		old := offset.New(offset.Options{TopicID: w.group.topicID})

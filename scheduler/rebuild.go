@@ -14,8 +14,8 @@ import (
 
 const (
 	progressEvery = 5 * time.Second
-	// If the payloads read after an assignment exceed the memory budget, only those due soon are kept: up to rebuildKeeps after
-	// reading is expected to finish. That estimate assumes a read rate of slowBytesPerMs, one partition's share of a slow disk.
+	// If a newly assigned partition's payloads exceed the memory budget, it keeps only those that fall due while it catches up, or
+	// within rebuildKeeps afterwards. The catch-up time is estimated at slowBytesPerMs, one partition's share of a slow disk.
 	rebuildKeeps   = 30 * time.Second
 	slowBytesPerMs = 10 << 10
 )
@@ -63,8 +63,8 @@ func (r *rebuild) estimate(offsets *offset.Tracker, b *Batch) {
 	r.keepUntil = r.clock.Now().Add(rebuildKeeps).UnixMilli() + r.bytes/slowBytesPerMs
 }
 
-// payloadLimit returns the latest due time for which a rebuild keeps payloads in memory. Later payloads would soon be dropped for
-// lack of memory, and storing them first would double the time of the rebuild.
+// payloadLimit returns the latest due time for which payloads are kept in memory while the partition catches up. Later payloads
+// would soon be dropped for lack of memory, and storing them first would double the catch-up time.
 func (r *rebuild) payloadLimit() int64 {
 	if r.done || r.load.bytes.Load() <= r.load.budget.Limit() {
 		return math.MaxInt64
@@ -77,8 +77,8 @@ func (r *rebuild) release() {
 	r.bytes = 0
 }
 
-// judged reports whether every carried copy that was in the log at the assignment has been accepted or rejected. That can be true
-// before the rebuild ends, if a scan has read ahead of a stalled reader.
+// judged reports whether every copy of a record that was in the log at assignment has been accepted or rejected. A read-ahead scan
+// can achieve that before the main reader has caught up.
 func (r *rebuild) judged(offsets *offset.Tracker) bool {
 	return r.done || r.target >= 0 && offsets.JudgedTo() >= r.target
 }

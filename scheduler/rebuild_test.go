@@ -8,7 +8,7 @@ import (
 )
 
 // Copying payloads only to evict them is what makes a restart with a large backlog slow.
-func TestLargeRestartKeepsOnlyPayloadsDueSoon(t *testing.T) {
+func TestRestartWithBacklogKeepsOnlyPayloadsDueSoon(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.limit = 4 * small
 		w.scatter(30_000, 2*time.Second, time.Hour)

@@ -23,8 +23,8 @@ func hashesOf(name pending.Name) [2]uint64 {
 	return [2]uint64{withKey, alone}
 }
 
-// recentNames remembers the delay-names that were most recently cancelled or replaced. A cancel cannot find a record that Kafka has
-// deleted, so these names are used to reject a carried copy of it that arrives later. The zero value is empty.
+// recentNames remembers the most recently cancelled or replaced delay-names. If Kafka has deleted the cancelled record, only its
+// name shows that a late copy of that record must be rejected. The zero value is empty.
 type recentNames struct {
 	newer, older map[uint64]int64 // offset of the latest cancel or replacement, by each hash of its name
 }

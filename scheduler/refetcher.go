@@ -41,7 +41,7 @@ type refetcher struct {
 
 	notBefore      time.Duration
 	passTime       time.Duration // the expected duration of a pass
-	reportAt       time.Duration // when to report that a pending offset now has another record; 0: none has
+	reportAt       time.Duration // when to report that a refetch found a different record at a pending offset; 0: none found
 	read, restored int64         // records fetched, and payloads restored from them
 }
 
@@ -93,7 +93,7 @@ func (r *refetcher) plan(store *pending.Store, boot time.Duration) {
 		return
 	}
 	wanted, result := []bucket.Wanted(nil), pending.Skipped
-	if !r.suspended { // Add no records to an interrupted pass: lower offsets would keep it from reaching its end.
+	if !r.suspended { // An interrupted refetch gets no new records: with lower offsets it might never finish.
 		// Prefetch early enough for two refetch passes: one that may already be running, and the one that fetches these payloads.
 		wanted, result = store.Prefetch(store.Awaited(nil), min(minLead+2*r.passTime, maxLead))
 	}

@@ -83,7 +83,7 @@ func withChanges(t *testing.T, f func(t *testing.T, w *verifier)) {
 	})
 }
 
-func TestRetrySentEarlyKeepsIdentityAndAttempt(t *testing.T) {
+func TestRescheduledRetryKeepsIdentityAndAttempt(t *testing.T) {
 	withChanges(t, func(t *testing.T, w *verifier) {
 		w.rules.Retry, w.policy, w.rules.MaxLateness = true, doubling{3, 24 * time.Hour}, time.Second
 		w.put(header("original-topic", "a"), header("retry-attempt", "4"), header("retry-excused", "2"))
@@ -181,7 +181,7 @@ func TestNewOwnerRejectsRescheduleOfSentRecord(t *testing.T) {
 	})
 }
 
-func TestRescheduleFailsAfterCancelOrReschedule(t *testing.T) {
+func TestRescheduleOfCancelledOrMovedRecordFails(t *testing.T) {
 	withChanges(t, func(t *testing.T, w *verifier) {
 		before, after, twice := w.add("before", time.Minute), w.add("after", time.Minute), w.add("", time.Minute)
 		w.start()
@@ -230,7 +230,7 @@ func TestPostponedRecordOutlivesRetention(t *testing.T) {
 }
 
 // The truncation makes the owner read the log from its start, where the original looks pending because it is not due yet.
-func TestTruncationDoesNotRepeatRecordSentEarly(t *testing.T) {
+func TestTruncationDoesNotRepeatRescheduledRecord(t *testing.T) {
 	withChanges(t, func(t *testing.T, w *verifier) {
 		original := w.add("", time.Minute)
 		w.start()
@@ -295,7 +295,7 @@ func TestCarrySavesPostponedRecordFromRetention(t *testing.T) {
 	})
 }
 
-func TestPostponementSurvivesLostProgress(t *testing.T) {
+func TestRecordStaysPostponedIfProgressIsLost(t *testing.T) {
 	for lost, lose := range map[string]func(*verifier){
 		"records":  func(w *verifier) { w.loseProgress() },
 		"metadata": func(w *verifier) { w.setMetadata(func(string) string { return "" }) },

@@ -36,9 +36,8 @@ func (p *partition) reset(done *offset.Set, from int64) {
 }
 
 func (p *partition) resetIfDrained(boot time.Duration) {
-	// During a rebalance, a stop or a log truncation, cancel any other planned reset of the partition, which could leave truncated
-	// offsets marked as complete. If the reset was to apply an operator's decision about held records, that decision is retried
-	// later.
+	// Cancel other planned resets during a rebalance, a stop or a log truncation, because they could keep truncated offsets marked
+	// as complete. An operator's decision that needed such a reset is retried later.
 	if p.phase != running || p.drains.active(forTruncation) {
 		p.drains.cancel(forDecision)
 		p.drains.cancel(forRecorder)
@@ -106,8 +105,8 @@ func (p *partition) offsetReused(m *mismatch) {
 	p.truncate(m.trustedBelow, func() { p.resetBelow(m.trustedBelow, p.store.Offsets().Low(), false) })
 }
 
-// resetBelow resets the partition after a log truncation, keeping the completions below the truncation offset. If carried copies or
-// replacements were truncated, it rereads the log from further back, to recover the records that they had replaced.
+// resetBelow resets the partition after a log truncation at end, keeping the completions below end. If the truncation removed
+// copies or replacements, the records that they replaced are pending again, so reading starts further back.
 func (p *partition) resetBelow(end, from int64, exact bool) {
 	all := p.store.Offsets().Snapshot()
 	done := all.Below(end)

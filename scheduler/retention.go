@@ -22,9 +22,8 @@ const (
 // After retention.ms changes, a slot with delays on both sides of the new value is counted whole.
 type retentionRisk struct {
 	retention int64 // ms; 0: unlimited or unknown
-	// classes has one ring buffer for each range of delays, which counts records by due time. Each of a ring's 16 slots covers an
-	// eighth to a quarter of the delay. The ring thus spans twice the delay or more, and a slot's records are due before it is
-	// reused.
+	// classes has a ring buffer for each range of delays, which counts records by due time. A ring spans at least twice its delay,
+	// so a slot's records are due before the slot is reused.
 	classes [riskClasses]*[riskSlots]riskSlot
 }
 

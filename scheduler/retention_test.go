@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/internal/testing/testseed"
 )
 
-func TestRetentionRiskCountFollowsTopicConfig(t *testing.T) {
+func TestAtRiskRecordCountFollowsRetentionChanges(t *testing.T) {
 	const day = 24 * time.Hour
 	start := time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
 	var r retentionRisk

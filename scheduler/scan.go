@@ -19,7 +19,7 @@ type scan struct {
 
 	below   int64 // the reader's position when the scan began; 0: there is no scan
 	next    int64 // the next offset to scan; all cancels below it are applied
-	cleared int64 // named records that were indexed before the scan may be sent if due by this time; epoch ms
+	cleared int64 // records with a delay-name, indexed before the scan, may be sent if due by this time; epoch ms
 	reached offset.Position
 	logEnd  int64
 	err     error
@@ -29,9 +29,9 @@ type scan struct {
 	needed  int64 // the reader must pass this offset before the new scan begins
 	moved   int64 // the highest offset of an unread record that an accepted copy has replaced
 
-	// Before some copies and control records can be applied, the records ahead of the main reader must be searched for certain names
-	// and offsets. answers has the names and offsets that this scan searches for, and asked collects those for the next scan. The
-	// main reader cannot do the search, because it may be waiting for the scan to free index space.
+	// Some copies and cancels by offset can be applied only after a search of the unread records for certain names and offsets.
+	// answers has what this scan searches for; asked collects what the next scan must. The main reader cannot search, because it
+	// may be waiting for the scan to free index space.
 	asked, answers questions
 }
 
@@ -67,8 +67,8 @@ func (s *scan) reset(position int64) {
 	*s = scan{below: position, next: position, judged: position, cleared: noTime, answers: s.answers.unanswered()}
 }
 
-// open starts or continues the read-ahead scan. The scan restarts at the reader's position if the reader has caught up with it.
-// Pass true for uncovered to force a restart, when a record that was indexed after the scan began waits for the read barrier.
+// open starts or continues the read-ahead scan. It restarts from the main reader's position if that reader has caught up, or if
+// uncovered is true: a record read after the scan began now waits for unread cancels.
 func (s *scan) open(r *reader, position int64, uncovered bool) {
 	if uncovered || position >= s.next {
 		s.reset(position)

@@ -11,7 +11,7 @@ import (
 
 // If the scan waited for a stalled reader, carrying would stop, and only carrying can free index space for that reader.
 
-func TestReadAheadCancelsCopyOfDeletedRecord(t *testing.T) {
+func TestCopyOfDeletedRecordObeysCancelWithFullIndex(t *testing.T) {
 	for _, effect := range []string{"none", "replacement", "cancel"} {
 		t.Run(effect, func(t *testing.T) {
 			withCarry(t, time.Minute, func(_ *testing.T, w *verifier) {
@@ -53,7 +53,7 @@ func TestReadAheadContinuesPastCopyOfUnreadRecord(t *testing.T) {
 	})
 }
 
-func TestReadAheadConfirmsCancelOfUnreadRecord(t *testing.T) {
+func TestUnreadRecordCanBeCancelledWithFullIndex(t *testing.T) {
 	withCarry(t, time.Minute, func(t *testing.T, w *verifier) {
 		carried := w.shrinkAfterCopy()
 		control := w.control(carried-1, carried)

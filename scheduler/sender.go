@@ -80,7 +80,7 @@ func (s *sender) limiterOf(l *pending.Lane) admission.Limiter {
 	return s.limits
 }
 
-// send offers each lane's ready records to the forwarder. Those it does not accept are offered again in the next turn.
+// send offers each lane's ready records to the forwarder. Those it does not accept are offered again in the next loop iteration.
 func (s *sender) send(store *pending.Store, limits sendLimits, now int64, boot time.Duration) {
 	chunk := pending.Chunk
 	if limits.oneChunk {
@@ -133,9 +133,8 @@ func (s *sender) sendFirst(store *pending.Store, l *pending.Lane, batch []bucket
 	return n == len(batch)
 }
 
-// admit returns the part of a batch that the lane's pause, rate limit and circuit breaker let through now. It also marks the
-// retries that must not count against the retry limit, because their consumer may be down. The mark is written into the record, so
-// whichever process reads the failed retry sees it.
+// admit returns the part of a batch that the target's pause, rate limit and circuit breaker let through now. While the consumer may
+// be down, it marks retries as not counting against the retry limit. The mark is in the record, so every process sees it.
 func admit(l *pending.Lane, batch []bucket.Entry, now int64, boot time.Duration) []bucket.Entry {
 	if a := l.Admission; a != nil {
 		batch = batch[:a.Admit(admission.Offer{Records: batch, Waiting: l.Waiting(), Refusing: l.Refusing(boot), Now: now}, boot)]

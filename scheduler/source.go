@@ -18,8 +18,8 @@ type Source struct {
 	Guard Guard
 	// CatchUp is the longest time over which a target's backlog is spread after its circuit breaker closes.
 	CatchUp time.Duration
-	// Fingerprint is a hash of the settings that decide due times and which records are dead-lettered. If a commit has another
-	// fingerprint, it is not trusted about records whose due time or dead-lettering depends on those settings.
+	// Fingerprint is a hash of the settings that decide due times and which records are dead-lettered. A commit with another
+	// fingerprint cannot tell whether the records that depend on those settings were sent.
 	Fingerprint uint64
 	// Candidate means that only a pattern matches the topic. It is not scheduled until a record has scheduler headers.
 	Candidate bool
@@ -37,7 +37,7 @@ func (s Source) Judge(p *delay.Parser, rec *delay.Record) (delay.Request, *delay
 	if ref != nil || s.Policy == nil {
 		return req, ref
 	}
-	// A retry's fate depends on the source's settings even if a header gives its due time, because the policy may refuse it.
+	// Even if a header gives a retry's due time, the source's settings decide whether it is dead-lettered.
 	req.FromRules = true
 	// Attempts made during an outage of the consumer (excused ones) do not count against the retry limit.
 	interval, why := s.Policy.Next(req.Attempt-req.Excused, p.RetryIdentity(rec), req.Base, req.FirstFailure)
@@ -53,9 +53,8 @@ func (s Source) Judge(p *delay.Parser, rec *delay.Record) (delay.Request, *delay
 	return req, p.After(&req, interval)
 }
 
-// MarkReread handles a record whose headers release 0.1.0 may parse differently. It tells the offset tracker which due time and
-// target 0.1.0 would compute, because commits that 0.1.0 writes or reads rely on those values. Call it after parsing the record and
-// before passing it to the tracker.
+// MarkReread handles a record whose headers release 0.1.0 may parse differently. It gives the offset tracker the due time and
+// target that 0.1.0 would compute, to keep commits compatible with 0.1.0. Call it after parsing the record and before tracking it.
 func (s Source) MarkReread(t *offset.Tracker, hold *offset.Hold, p *delay.Parser, rec *delay.Record, req *delay.Request, ref *delay.Refusal) {
 	if !p.Last().Reread {
 		return

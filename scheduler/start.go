@@ -13,8 +13,8 @@ type start struct {
 	// copied says that the group's commit was written for another topic id, as after mirroring. Overdue records may then
 	// have been delivered from that other topic.
 	copied bool
-	// strict is true under exactly-once. unreadable is true if, under exactly-once, the commit's metadata cannot be used. Overdue
-	// records then wait for an operator's decision, because they may have been delivered.
+	// strict is true under exactly-once. unreadable is true if, in addition, the commit's metadata is unusable. Overdue records may
+	// then have been delivered, so they wait for an operator's decision.
 	strict, unreadable bool
 }
 

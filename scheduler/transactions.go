@@ -48,8 +48,8 @@ func newTransactions(port Port, interval time.Duration) *transactions {
 // send in due order across all lanes, because sending the earliest records shortens the metadata.
 func (x *transactions) lastBatchCut() bool { return x != nil && x.cut }
 
-// batchDue returns when to begin the next transaction. That is normally a multiple of the transaction interval, so that all
-// partitions share one transaction. It is at once if further due records need the batch's capacity or memory.
+// batchDue returns when to begin the next transaction: normally at a multiple of the transaction interval, so that all partitions
+// share one transaction. It returns the current time if further due records wait for the batch's capacity or memory.
 func (x *transactions) batchDue(r recorder, store *pending.Store, boot time.Duration) time.Duration {
 	if x == nil {
 		return never

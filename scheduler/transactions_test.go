@@ -292,7 +292,7 @@ func TestSettingsChangeStopsExactlyOncePartition(t *testing.T) {
 	})
 }
 
-func TestHarmlessSettingsChangeKeepsSending(t *testing.T) {
+func TestSendingContinuesAfterHarmlessConfigChange(t *testing.T) {
 	withTransactions(t, func(t *testing.T, w *harness) {
 		w.ladder(time.Minute)
 		w.topic.add("a", time.Minute)
@@ -404,7 +404,7 @@ func TestBusyTargetDoesNotStarveOtherTargets(t *testing.T) {
 	})
 }
 
-func TestCleanRestartWithNewSettingsSendsOnce(t *testing.T) {
+func TestCleanRestartWithNewDelayRepeatsNothing(t *testing.T) {
 	withTransactions(t, func(t *testing.T, w *harness) {
 		w.ladder(2 * time.Second)
 		w.start()

@@ -18,9 +18,9 @@ const (
 	refetchingDivisor = 64
 	minRefetching     = 256
 	maxRefetching     = 16384
-	// Across all partitions, the due records that wait for a payload refetch may use 1/allRefetchingDivisor of the memory budget.
-	// Even when that is used up, a partition may use 1/ownRefetchingDivisor of its own memory share for them, and may always have
-	// leastRefetching records.
+	// Due records that wait for a payload refetch may use 1/allRefetchingDivisor of the memory budget, in all partitions together.
+	// Beyond that, a partition may use 1/ownRefetchingDivisor of its own memory share, and always enough for leastRefetching
+	// records.
 	allRefetchingDivisor = 8
 	ownRefetchingDivisor = 4
 	leastRefetching      = 8
@@ -60,7 +60,7 @@ func newBacklog(cfg Config, mem *memory) backlog {
 }
 
 // LimitRefetching limits how many due records may wait at once for their payloads to be refetched from Kafka. The limit is lower
-// than n if other partitions have many such records. Call it once a turn.
+// than n if other partitions have many such records. Call it once per loop iteration.
 func (s *Store) LimitRefetching(n int) {
 	b, each := &s.due, bucket.Cost(0)+refetchingBytes
 	all := max(b.mem.budget.Limit()/allRefetchingDivisor/each, maxUnordered)
@@ -101,8 +101,8 @@ func (b *backlog) bytes() int64 {
 	return n
 }
 
-// readyUnlimited counts the records ready to be sent; Store.Pop slows down when there are many. It leaves out lanes under a pause,
-// a rate limit or a slow start, because those compute their sending rate from all their due records, so Pop must go on.
+// readyUnlimited counts the records ready to be sent; when there are many, Store.Pop takes due records from the index more slowly.
+// Paused or rate-limited lanes and those in a slow start are not counted: they need all their due records to compute a rate.
 func (b *backlog) readyUnlimited() (n int) {
 	for _, l := range b.active {
 		if l.state() == admission.Unlimited {
@@ -112,8 +112,7 @@ func (b *backlog) readyUnlimited() (n int) {
 	return n
 }
 
-// hasIdleLane reports whether some lane has no due records queued. That lane's next records may be in the index, waiting for
-// Store.Pop.
+// hasIdleLane reports whether some lane has no due records queued. Such a lane may still have due records in the index.
 func (b *backlog) hasIdleLane() bool { return len(b.active) < len(b.lanes.byName) }
 
 func (b *backlog) activate(l *Lane) {
@@ -213,15 +212,15 @@ func (b *backlog) insert(l *Lane, entries []bucket.Entry) {
 		l.flushRefetched()
 	}
 	if slices.ContainsFunc(q.tail, precedes) {
-		b.evictTail(l, len(q.tail)) // The tail is not sorted but evicted records are, so evicting restores the order.
+		b.evictTail(l, len(q.tail)) // Evicted records are kept sorted, so evicting the unsorted tail restores the order.
 	}
 	ready := l.readyUpTo(entries[0].Due, last.Due)
 	front := entries[:0]
 	for _, e := range entries {
 		at := tie{e.Due, l.id}
 		i, _ := slices.BinarySearchFunc(ties[at], e, compare)
-		// The entry must not overtake an earlier record whose payload was dropped, so drop its payload too, which queues it behind that
-		// record. The exception: keep the payload if a record with the same due time and a higher offset would then overtake the entry.
+		// If an earlier record has lost its payload, drop this entry's payload too, so that the entry queues behind it. But keep
+		// the payload if a record with the same due time and a higher offset would then overtake the entry.
 		follows := q.keys.hasBefore(e.Key()) || q.requested > 0 && q.keys.popped.Less(e.Key())
 		switch {
 		case follows && i == len(ties[at]) && e.Offset >= ready[e.Due]:

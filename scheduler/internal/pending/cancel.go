@@ -21,8 +21,8 @@ type Name struct {
 	PerKey    bool
 }
 
-// NameOf returns the name that a record sets or cancels, according to its parsed headers e. For a copy, PerKey follows the setting
-// that applied where the record was first written.
+// NameOf returns the delay-name that a record sets or cancels, according to its parsed headers e. For a copy, PerKey comes from the
+// sources[].names setting that applied to the original record.
 func (s *Store) NameOf(rec *delay.Record, e delay.Effect) Name {
 	if e.Name == nil {
 		return Name{}
@@ -61,7 +61,7 @@ func (s *Store) cancelHolders(name Name, by int64, holders ...holder) (e Ended) 
 			e.Records, e.Collided = e.Records+1, e.Collided || !h.sameKey
 		}
 	}
-	if e.Collided { // Pin sources[].names for this record: reread with names per key, it would cancel nothing.
+	if e.Collided { // Save the names setting for this record: if read again with names per key, it would cancel nothing.
 		s.offsets.PinReadings(by)
 	}
 	return e
@@ -138,9 +138,9 @@ func (s *Store) discardNext(l *Lane, next []bucket.Entry) bool {
 	return n > 0
 }
 
-// Sweep frees the memory of cancelled records and unused names, once there are enough to justify the search. It also moves the
-// records of paused targets to a part of the index without payloads. Call it once a turn. While payloads are being refetched
-// (passRunning), it frees only names, because the refetch could not find records that were moved.
+// Sweep frees the memory of cancelled records and unused names, once there are enough to justify the search. It also drops the
+// payloads of paused targets' large backlogs. Call it once per loop iteration. During a payload refetch (passRunning) it frees only
+// names, because the refetch could not find index entries that have moved.
 func (s *Store) Sweep(passRunning bool) {
 	divisor := sweepDivisor
 	if s.Full() {

@@ -24,8 +24,8 @@ type evictedQueue struct {
 	keys      keyQueue
 	tail      []bucket.Entry // records that fell due after those in keys; they may have payloads
 
-	// skippedBelow is the due time below which this lane's payloads were not prefetched. When such records fall due, they join this
-	// queue instead of being refetched at once, which could hold up the refetches of other lanes.
+	// skippedBelow is the due time below which this lane's payloads were not prefetched. When those records fall due they wait in
+	// this queue, because refetching them at once could delay other lanes' refetches.
 	skippedBelow int64
 }
 
@@ -75,8 +75,8 @@ func (b *backlog) evictLane(l *Lane) int64 {
 		earliest = min(earliest, e.Due)
 		freed += b.evict(l, e)
 	}
-	// Keep only the first payloads that fit in this lane's part of the memory, and drop the rest. Only one payload at a time may
-	// exceed the budget. If that payload is among those kept, endOverdraft lets another lane's payload exceed it too.
+	// Keep only the first payloads that fit in this lane's part of the memory. Only one payload at a time may exceed the memory
+	// budget; if it is one of those kept, endOverdraft passes that right on to other lanes.
 	l.ready.truncate(keptRecords, b.mem.account.Share()/keptDivisor/int64(len(b.active)), b.mem.endOverdraft, evict)
 	if l.Ready() < ready {
 		b.refetching.removeFrom(l, earliest, evict) // Later records must not overtake those that just lost their payloads.
@@ -104,7 +104,7 @@ func (b *backlog) refill() {
 		}
 		paced := l.state() == admission.Paced
 		if paced && l.evicted.keys.Len() > b.mem.pacedCapacity() && !b.mem.pinned {
-			b.evictTail(l, len(l.evicted.tail)) // The tail is sent last, so use its memory for larger refetches instead.
+			b.evictTail(l, len(l.evicted.tail)) // These records are sent last, so free their memory for larger refetches.
 		}
 		keys := l.evicted.keys.pop(b.refillCount(l, max(sending, 1)), nil)
 		if b.mem.chargeEntries(len(keys)); paced {
@@ -140,8 +140,8 @@ func (b *backlog) refillCount(l *Lane, lanes int) int {
 	return n
 }
 
-// promoteTail handles the records that queued behind records with dropped payloads. Each becomes ready to send, or is refetched if
-// it has no payload. It stops when half of the allowed refetches are in use, to leave the rest for other lanes.
+// promoteTail moves on the records that queued behind records with dropped payloads. Each becomes ready to send, or is refetched if
+// it has no payload. It leaves half of the refetch capacity for other lanes.
 func (b *backlog) promoteTail(l *Lane) {
 	tail := l.evicted.tail
 	l.evicted.tail = nil

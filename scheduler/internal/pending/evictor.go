@@ -70,7 +70,7 @@ func (v *evictor) chargeRefetched(l *Lane, w bucket.Wanted, bytes int64, awaited
 	if awaited && v.mem.usePaced(bytes) || v.mem.useReserved(bytes) || v.mem.tryCharge(bytes) {
 		return true
 	}
-	if l.slow(v.due.boot) { // A paused, limited or failing lane may evict only from lanes like itself.
+	if l.slow(v.due.boot) { // A paused, rate-limited or failing lane may not take memory from healthy lanes.
 		if v.due.evictSlowLanes(bytes); v.mem.tryCharge(bytes) {
 			return true
 		}
@@ -81,8 +81,8 @@ func (v *evictor) chargeRefetched(l *Lane, w bucket.Wanted, bytes int64, awaited
 	if charged := awaited && v.mem.overdraw(bytes, w.Offset, first); charged || !first {
 		return charged
 	}
-	// Only one payload at a time may exceed the memory budget. If its record waits behind the record being refetched, neither can be
-	// sent. So drop that payload, and let the refetched one exceed the budget instead.
+	// Only one payload at a time may exceed the memory budget. If that payload's record is queued behind the one being refetched,
+	// they block each other. So drop that payload, and let the refetched one exceed the budget instead.
 	e, ok := v.due.refetching.dropPayload(v.mem.oversized)
 	if ok {
 		v.mem.release(&e)
@@ -125,7 +125,8 @@ func (v *evictor) skipsPayload(due int64) bool {
 // YieldMemory drops payloads from memory if another partition needs the space for a record that is due earlier.
 func (s *Store) YieldMemory() { s.evictor.yield() }
 
-// ChargeIndex charges the memory budget for all data structures other than payloads, at their current size. Call it once a turn.
+// ChargeIndex charges the memory budget for all data structures other than payloads, at their current size. Call it once per loop
+// iteration.
 func (s *Store) ChargeIndex() {
 	s.due.trim()
 	var size int64

@@ -15,23 +15,21 @@ const (
 	expiryPace     = 10 * time.Microsecond
 )
 
-// expiry is a store's state for records with a deadline. If commits list completed offsets (exact progress), a record that cannot
-// be sent in time moves early to a separate lane for the DLQ. If commits describe progress by due time, the record must stay in its
-// target's lane and leave in due order.
+// expiry is a store's state for records with a deadline. With the progress topic, a record that cannot be sent in time is
+// dead-lettered early, through a separate lane. Without it, commits rely on due order, so the record waits in its target's lane.
 type expiry struct {
 	seen       bool          // a record had a deadline
 	nextSearch time.Duration // boot time
-	// indexedUntil is the latest due time among the records that are due after their deadline, but could not be dead-lettered early
-	// because commits then described progress by due time.
+	// indexedUntil is the latest due time among the records that will miss their deadline but still wait in the index. They were
+	// read while the progress topic, which early dead-lettering needs, was not in use.
 	indexedUntil int64
 }
 
 // HasExpiry reports whether a pending record may have a deadline in its headers.
 func (s *Store) HasExpiry() bool { return s.expiry.seen }
 
-// MissedExpiry reports whether the index has records that are due after their deadline and could now be dead-lettered early. They
-// were read before commits began to list completed offsets, which early expiry needs. The index cannot be searched for these
-// records, so the caller must read the partition again.
+// MissedExpiry reports whether the partition must be read again, to dead-letter records that are due after their deadline. They
+// were read before the progress topic made early dead-lettering possible, and the index cannot be searched for them.
 func (s *Store) MissedExpiry() bool { return s.expiry.indexedUntil > s.now && !s.offsets.Ordered() }
 
 func (s *Store) expiredLane() *Lane {
@@ -47,7 +45,8 @@ func (s *Store) expireOnRead(l *Lane, offset int64, req *delay.Request) (*Lane, 
 	}
 	s.offsets.MarkExpired(offset, req.Due)
 	s.due.lanes.removeIfEmpty(l)
-	// Make the record due now rather than at time 0. The read barrier then first reads every cancel that Kafka has by now.
+	// Make the record due now, not at time 0. Cancels written before a record's due time are applied first, so a record that is
+	// already cancelled is not dead-lettered.
 	return s.expiredLane(), s.now, req.Expired()
 }
 

@@ -14,7 +14,7 @@ type forecaster struct{ *Store }
 // Forecast counts the pending records by due time and by target. A count that would have to visit more than about limit records is
 // estimated from a sample. Cancelled records are subtracted, and their total is always exact.
 //
-// f.Minute and f.Hour are left empty. The caller fills each by passing it to fill, and can send due records between those calls.
+// f.Minute and f.Hour are left empty, so that the caller can send due records between the steps. Pass each to fill to complete it.
 func (s *Store) Forecast(now time.Time, limit int) (f *figures.Forecast, fill func(*figures.Range)) {
 	return forecaster{s}.forecast(now, limit)
 }

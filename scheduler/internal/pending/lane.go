@@ -112,8 +112,8 @@ func (l *Lane) flushRefetched() {
 	}
 }
 
-// trackedDue returns the due time by which commits describe a record of this lane. Records that go to the DLQ without a send
-// attempt all use the constant offset.Refused, because their real due times depend on the configuration.
+// trackedDue returns the due time by which commits describe a record of this lane. For records that go straight to the DLQ it is
+// the constant offset.Refused, because their real due times depend on the configuration.
 func (l *Lane) trackedDue(due int64) int64 {
 	if l.DLQ && !l.released {
 		return offset.Refused

@@ -16,14 +16,14 @@ const (
 	// Overdue payloads may always use a quarter of the partition's memory share, even if the budget is full. Otherwise a failing
 	// target's backlog could fill the budget and leave the other targets memory for only one record at a time.
 	overdraftDivisor = 4
-	// Beyond its partition's own share, a rate-limited lane may reserve a quarter of the free memory. So n such lanes leave 3/(n+3)
-	// of that memory to other lanes.
+	// Beyond its partition's own share, a rate-limited lane may reserve a quarter of the free memory. Even n such lanes then leave
+	// 3/(n+3) of that memory free for other lanes.
 	pacedPoolDivisor = 4
 	noOffset         = -1
 )
 
-// memory charges a store's memory use to the budget. Each record is charged individually, except those that have only their due
-// time, offset and lane in memory. The index and the queues are charged by their total size, once a turn.
+// memory charges a store's memory use to the budget. Records with payloads, or about to get them, are charged one by one. The index
+// and the queues are charged by their total size, once per loop iteration.
 type memory struct {
 	budget     *bucket.Budget
 	account    *bucket.Account
@@ -77,9 +77,8 @@ func (m *memory) release(e *bucket.Entry) int64 {
 // new payload is already in memory.
 func (m *memory) resize(from, to int) { m.account.Force(bucket.Cost(to) - bucket.Cost(from)) }
 
-// overdraw charges for an overdue payload although the memory budget is full, and reports whether that was allowed. It is allowed
-// while the partition's payloads take at most a quarter of its memory share. One record at a time may go beyond that if it can be
-// sent at once, so that huge records are still delivered.
+// overdraw charges for an overdue payload although the memory budget is full, and reports whether that was allowed. The partition's
+// payloads may take a quarter of its memory share. One sendable record at a time may exceed even that, so huge records get through.
 func (m *memory) overdraw(bytes, offset int64, sendable bool) bool {
 	if m.account.Used()-m.index+bytes > m.account.Share()/overdraftDivisor {
 		if m.oversized != noOffset || !sendable {

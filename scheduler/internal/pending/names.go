@@ -13,7 +13,7 @@ const (
 	// A shard is rehashed when it is maxLoad percent full, and is newLoad percent full afterwards.
 	maxLoad, newLoad = 87, 72
 	minNameSlots     = 2
-	purgeChunk       = 1 << 14 // the slots that purge visits in one turn
+	purgeChunk       = 1 << 14 // the slots that purge visits in one call
 )
 
 // nameIndex maps a delay-name to the offset of the last record that had it. An entry is valid only while that record is pending;
@@ -24,7 +24,7 @@ const (
 type nameIndex struct {
 	seeds [4]maphash.Seed
 	base  int64 // slots store offsets relative to this one
-	// These say whether any per-key name and any per-partition name was added. A lookup skips a kind that never was.
+	// hasPerKey and hasPerPartition say which kinds of name were ever added, so that a lookup can skip the other kind.
 	hasPerKey, hasPerPartition bool
 
 	shards  []nameShard

@@ -116,7 +116,7 @@ func (o *overload) disturb() {
 	}
 }
 
-func TestRebuildKeepsOrderWhenMemoryIsShort(t *testing.T) {
+func TestStoreKeepsDueOrderWhenMemoryIsShort(t *testing.T) {
 	const records, span = 3000, 30_000
 	for seed := range testseed.Range(t, *seeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

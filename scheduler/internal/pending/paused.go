@@ -14,16 +14,16 @@ const (
 	// largeBacklog, and make up 1/pauseDivisor of the records not set aside yet.
 	pauseDivisor  = 16
 	pauseInterval = time.Second // between searches for paused lanes
-	// Due records of paused targets leave the index slowly: one per pausedPace in the whole process, which costs about a tenth of a
-	// core. However many partitions there are, each may take at least one record per slowestPausedPace.
+	// The process takes one due record of a paused target from the index per pausedPace, which costs about a tenth of a core.
+	// However many partitions there are, each may take at least one per slowestPausedPace.
 	pausedPace        = time.Microsecond
 	slowestPausedPace = 50 * time.Microsecond
 	pausedSample      = 1024 // paused records to sample when estimating how many are due
 )
 
 // pauses moves the large backlogs of paused targets to a separate part of the index, which has no payloads and is not prefetched.
-// If many of those records fall due at once, they leave the index slowly, and other targets' records may overtake them. That is
-// done only if commits list completed offsets, and so do not rely on due order.
+// If many of those records fall due at once, they leave the index slowly and other targets overtake them. Overtaking needs the
+// progress topic, because commits without it rely on due order.
 type pauses struct {
 	index   *bucket.Index
 	due     *backlog
@@ -68,7 +68,7 @@ func (p *pauses) pauseLanes(now, logStart int64) {
 	p.due.evictions.Add(float64(evicted))
 }
 
-// resumeLanes moves the records of resumed targets back to the main index. Call it before a turn's sends.
+// resumeLanes moves the records of resumed targets back to the main index. Call it before sending.
 func (p *pauses) resumeLanes(now int64) {
 	indexed := 0
 	p.lanes = slices.DeleteFunc(p.lanes, func(l *Lane) bool {

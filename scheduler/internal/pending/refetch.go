@@ -49,9 +49,9 @@ func (s *Store) Awaited(dst []bucket.Wanted) []bucket.Wanted {
 // RecordBytes estimates the size of a record.
 func (s *Store) RecordBytes() int64 { return s.mem.average }
 
-// Prefetch appends to dst, in due order, the records whose payloads should be refetched before they are due. It does nothing until
-// a record without a payload is due within lead. It then takes as many records as fit in memory, because even a refetch of a few
-// may have to read the whole log. Their memory stays reserved until EndPass.
+// Prefetch appends to dst, in due order, the records whose payloads should be refetched now, and reserves their memory until
+// EndPass. It does nothing until such a record is due within lead. It then takes as many as fit, because even a small refetch may
+// read the whole log.
 func (s *Store) Prefetch(dst []bucket.Wanted, lead time.Duration) ([]bucket.Wanted, Result) {
 	due, ok := s.index.FarDue()
 	if !ok || due-s.now > lead.Milliseconds() {

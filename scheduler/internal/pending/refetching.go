@@ -24,7 +24,7 @@ func (t tie) entry(offset int64) bucket.Entry {
 type refetchSet struct {
 	missing map[int64]missingPayload // by offset
 	ties    map[tie][]bucket.Entry   // in offset order; each slice's first entry lacks its payload
-	evicted int                      // how many records in missing had their payloads dropped or skipped after they fell due
+	evicted int                      // how many records in missing came from a lane's evictedQueue, in due order
 	peak    int                      // the most records that missing has had
 }
 

@@ -119,8 +119,8 @@ func (r *router) isolatedLane(whole *Lane, part delay.Part) *Lane {
 	return l
 }
 
-// track registers a newly read record with the offset tracker, and returns its lane. After a restart the record may be done
-// already, or belong to the separate lane that the previous owner had made for a failing target partition.
+// track registers a newly read record with the offset tracker, and returns its lane. After a restart, the commit may say that the
+// record is done, or that it belongs in the separate lane of a failing target partition.
 func (r *router) track(rec *delay.Record, l *Lane, due int64, fromRules bool) (_ *Lane, done bool) {
 	if !r.offsets.Divided() {
 		return l, r.offsets.Read(rec.Offset, l.trackedDue(due), l.hash, fromRules)
@@ -139,9 +139,8 @@ func (r *router) track(rec *delay.Record, l *Lane, due int64, fromRules bool) (_
 	return isolated, false
 }
 
-// overtake tells the offset tracker that a delivered record may have overtaken earlier records that still wait for the same failing
-// target partition. For a record that an operator released from a hold, it checks the failing partitions of all targets, because
-// commits track all released records together.
+// overtake tells the offset tracker that a delivered record may have overtaken earlier records that wait for the same failing
+// target partition. Commits track all records released by an operator together, so for those it checks every target.
 func (r *router) overtake(l *Lane, e *bucket.Entry) {
 	for _, other := range r.due.lanes.isolated {
 		if other != l && (other.isPartOf(l) || other.released && l.released) &&

@@ -129,7 +129,7 @@ func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, d
 		s.due.lanes.removeIfEmpty(l)
 		return false
 	}
-	s.entries++ // Count even a record that is left out below, or cancelledEntries would be one too low.
+	s.entries++ // Count even a record that is not stored below: cancelledEntries subtracts all pending records from this.
 	if s.offsets.LeavesOut(rec.Offset, l.trackedDue(due)) {
 		s.leaveOut(rec, l)
 		return true
@@ -170,8 +170,8 @@ func (s *Store) SetMessage(e *bucket.Entry, m delay.Message) {
 	e.Message = m
 }
 
-// Pop moves up to Chunk records that are due by the given time, rounded down to the precision, from the index to their lanes. It also
-// requests a refetch of the dropped payloads that the lanes need next. It reports whether to call it again at once.
+// Pop moves up to Chunk due records from the index to their lanes, and reports whether to call it again at once. A record counts as
+// due by until, rounded down to the precision. Pop also requests the dropped payloads that the lanes need next.
 func (s *Store) Pop(until int64) (more bool) {
 	s.pauses.resumeLanes(s.now)
 	// While many records wait to be sent, take due records from the index slowly, to leave the CPU for sending. Keep taking some,

@@ -49,7 +49,7 @@ func TestRefetchDetectsDifferentRecordAtOffset(t *testing.T) {
 	require.Equal(t, OK, m.Restore(w, rec, &m.requests[0], nil))
 }
 
-func TestResetReturnsAllMemory(t *testing.T) {
+func TestStoreResetFreesAllMemory(t *testing.T) {
 	m := newModel(t, 128<<10)
 	for i := range int64(1000) {
 		m.add("a", 10*i, 500)
@@ -81,7 +81,7 @@ func TestOneLaneTakesAtMostHalfOfRefetchCapacity(t *testing.T) {
 	require.Equal(t, minRefetching/2*bucket.Cost(0), m.cfg.Budget.Used())
 }
 
-func TestOversizedRetryDoesNotDeadlock(t *testing.T) {
+func TestResendingOversizedRecordDoesNotDeadlock(t *testing.T) {
 	m := newModel(t, 64<<10)
 	m.KeepPayloadsUntil(0)
 	m.add("a", 250, 1<<20)
