@@ -101,7 +101,7 @@ func TestHealthCommandNeedsNoInstalledConfig(t *testing.T) {
 	require.Zero(t, r.Code, r.Stderr)
 }
 
-func TestAddressFlagsSkipInstalledConfig(t *testing.T) {
+func TestBrokerOrURLFlagSkipsSystemConfigFile(t *testing.T) {
 	install(t, "unknown: key")
 	d, brokers, url := dev(t, t.TempDir())
 	require.Contains(t, d.out.String(), "explain -c ")

@@ -143,8 +143,8 @@ func (a *acceptFlags) run(c *cobra.Command, s *command.Config) error {
 	return a.report(c, held, left)
 }
 
-// question returns the confirmation prompt. It gives the number of offsets in the held ranges instead of the number of held
-// records, because counting those records would mean reading the ranges.
+// question returns the prompt that confirms sending or dropping the records. It counts offsets, because an exact count of the
+// affected records would require reading them from Kafka.
 func (a *acceptFlags) question(held []admin.HeldPartition, since int64) string {
 	offsets := 0
 	for _, h := range held {

@@ -144,7 +144,7 @@ func TestCancelIsRefusedIfAMemberRunsOldVersion(t *testing.T) {
 	require.Contains(t, r.Stderr, pending.ErrOldMembers.Error())
 }
 
-func TestPendingCancelDropsAndReleaseSendsRecord(t *testing.T) {
+func TestCancelAndReleaseCommandsTakeEffect(t *testing.T) {
 	t.Parallel()
 	_, brokers, _ := dev(t, t.TempDir())
 	run := pendingOn(t, brokers)

@@ -18,8 +18,8 @@ import (
 
 var errWaitForCancel = errors.New(`--wait cannot wait for a cancel, which is never forwarded: use "scheduler pending cancel", which reports the outcome`)
 
-// lifecycleFlags are the flags of "scheduler send" that name, cancel or expire a record. The command always rejects values that
-// would get the record dead-lettered. It is less strict about the same headers when they are set with --header.
+// lifecycleFlags are the flags of "scheduler send" that name, cancel or expire a record. Invalid values are rejected even with
+// --force. To write an invalid record on purpose, set the header with --header instead.
 type lifecycleFlags struct {
 	name, cancel, expiresAt, expiresIn string
 	author                             command.Author

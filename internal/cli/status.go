@@ -151,7 +151,7 @@ type statusWatcher struct {
 	json bool
 
 	printed time.Time
-	gist    []byte // the last printed health and problems, without figures; a pipe gets an update when they change
+	gist    []byte // a summary of the last output, without numbers; in a pipe, a change to it triggers new output
 }
 
 func (s *statusWatcher) show(d *verdict.Document, now time.Time) error {

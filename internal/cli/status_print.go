@@ -111,8 +111,8 @@ func (p *statusPage) figures(d *verdict.Document) {
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
-// formatDue says how many records are due now, and within about a minute, an hour and a day. It prints each period's real length,
-// which can be shorter because the histogram's buckets are aligned to the clock.
+// formatDue says how many records are due now, and within about a minute, an hour and a day. The histogram's buckets are aligned
+// to the clock, so a period can be shorter than that; formatDue prints the real length, such as "59 min 30 s".
 func formatDue(d *verdict.Due, now time.Time) string {
 	parts := []string{human.Count(d.Now) + " now"}
 	for _, r := range []verdict.Range{d.Minute, d.Hour, d.Day} {

@@ -55,7 +55,7 @@ func TestStatusCommandTextOutput(t *testing.T) {
 	require.NotContains(t, format(failingGroup("x\nOK: forged")), "\nOK")
 }
 
-func TestStatusPrintsExactPeriodOfEachDueCount(t *testing.T) {
+func TestStatusPrintsCountsByTimeUntilDue(t *testing.T) {
 	v := healthyGroup()
 	v.Now = time.Date(2026, 3, 4, 10, 20, 30, 0, time.UTC)
 	v.Forecast = figures.NewForecast(v.Now)

@@ -58,7 +58,7 @@ func (f *topicsFlags) add(c *cobra.Command) {
 	command.OutputFlag(c, &f.output)
 }
 
-// plan compares the required topics with the cluster.
+// plan works out which topics and settings the configuration requires, and compares them with the cluster.
 func (f *topicsFlags) plan(ctx context.Context) (*config.Config, preflight.TopicPlan, error) {
 	ctx, cancel := context.WithTimeout(ctx, topicsTimeout)
 	defer cancel()

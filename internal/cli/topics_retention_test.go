@@ -94,7 +94,7 @@ func (a aged) requireRefused(config, to, why string) {
 	require.Equal(a.t, before, a.setting("orders-delay", "retention.ms"))
 }
 
-func TestLoweringRetentionNeedsRunningSchedulerWithCarry(t *testing.T) {
+func TestLoweringRetentionRequiresSchedulerWithCarry(t *testing.T) {
 	t.Parallel()
 	a := newAged(t, 14*oneDay)
 	carry := a.config("carry: true")

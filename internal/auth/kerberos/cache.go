@@ -14,8 +14,8 @@ const (
 	// renewTimeout limits the wait for a new ticket while the old ticket is still valid. It is short, because the login may be
 	// part of a Kafka request that has a deadline.
 	renewTimeout = time.Second
-	// retryAfter is the pause before the KDC is asked again, after a failed request or after fetching a ticket that a broker
-	// rejects. Meanwhile, logins reuse the error or the ticket.
+	// retryAfter is the pause before the KDC is asked again, if a request has failed or a broker has rejected the new ticket.
+	// During the pause, logins reuse the cached error or ticket.
 	retryAfter = 2 * time.Second
 	// retrySecretAfter replaces retryAfter for a wrong password or key, because KDCs lock a principal after repeated failures.
 	retrySecretAfter = 30 * time.Second

@@ -41,7 +41,7 @@ func (t *transport) send(ctx context.Context, config *krbconfig.Config, realm st
 	if err != nil {
 		return nil, err
 	}
-	// Try the KDCs that have failed before last. Otherwise a KDC that hangs would use up every login's deadline.
+	// Move the KDCs that failed earlier to the end of the list. Otherwise a KDC that hangs would use up every login's deadline.
 	slices.SortStableFunc(kdcs, func(a, b string) int { return slices.Index(t.failed, a) - slices.Index(t.failed, b) })
 	var failures []string
 	for _, kdc := range kdcs {

@@ -33,8 +33,8 @@ type Token struct {
 // Fetch gets a new token. It returns when ctx ends.
 type Fetch func(ctx context.Context) (Token, error)
 
-// Cache keeps one token and replaces it after half of its lifetime. Kafka connections reauthenticate after 85% of the lifetime at
-// the earliest, so a failed replacement can be retried until then without harm.
+// Cache keeps one token and replaces it after half of its lifetime. Kafka connections need the new token only when they
+// reauthenticate, after 85% of the lifetime or later. That leaves time to retry a failed request.
 //
 // A Cache has no timer and needs no closing: its callers start each fetch, which ends within fetchTimeout. It is safe
 // for concurrent use.

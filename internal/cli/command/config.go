@@ -10,8 +10,8 @@ import (
 type Config struct {
 	// File is the value of -c. Without that flag, Load sets it to the file that it finds.
 	File string
-	// Probe adapts Load to container health checks ("scheduler health"). Load then uses the system-wide configuration
-	// file without printing a notice, and only warns if that file is unreadable.
+	// Probe is set by "scheduler health", which runs as a container health check. Load then prints no notice when it uses the
+	// system-wide configuration file, and warns instead of failing if that file is unreadable.
 	Probe bool
 
 	command   *cobra.Command

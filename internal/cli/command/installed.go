@@ -41,7 +41,7 @@ func (s *Config) findFile(overrides map[string]string) error {
 	if s.File = os.Getenv(fileVariable); s.File != "" {
 		return nil
 	}
-	// Skip the system-wide configuration file if a flag names a broker or server, so that the file's credentials do not go there.
+	// If a flag names a broker or server, skip the system-wide configuration file: its credentials are meant for another address.
 	if _, brokers := overrides["kafka.brokers"]; brokers || overrides["kafka.properties_file"] != "" || slices.ContainsFunc([]string{"server", "url"}, flags.Changed) {
 		return nil
 	}

@@ -103,8 +103,8 @@ func (d *backendFlags) with(c *cobra.Command, do func(context.Context, deadlette
 		d.warnIngest(c) // warn before the confirmation prompt
 	}
 	err = d.withHint(ctx, do(ctx, backend))
-	// If the dead-letter store lags behind the topics, warn after the command's output, where the user will see it. Skip the
-	// warning if the command failed and the store's lag is unknown, because err then explains the problem.
+	// Warn that the store may lack dead letters. Do so after the command's output, where the user will see it. If the command
+	// failed and the store's state is unknown, err already explains the problem.
 	if !d.changes && (err == nil || d.ingest.State != deadletter.IngestUnknown) {
 		d.warnIngest(c)
 	}

@@ -67,8 +67,8 @@ func (s *filterFlags) filter(args []string, scan bool, now time.Time) (deadlette
 	if s.until != "" {
 		form.Until = &s.until
 	}
-	// Normalise each --reason, so that non-retryable means NON_RETRYABLE. Only the command line does this: the HTTP API
-	// must be able to find a reason that another program wrote in lower case.
+	// Normalise each --reason, so that non-retryable means NON_RETRYABLE. This is not done in the shared filter code, because the
+	// HTTP API must be able to find a reason that another program wrote in lower case.
 	form.Reasons = nil
 	for _, r := range s.form.Reasons {
 		form.Reasons = append(form.Reasons, strings.ReplaceAll(strings.ToUpper(r), "-", "_"))

@@ -29,8 +29,8 @@ func (d *backendFlags) commandLine(words ...string) string {
 	return strings.Join(words, " ")
 }
 
-// replayCommandLine returns a "dlq replay" command for the user to paste. It adds --again if before is true, meaning that the
-// records were already replayed or closed. It also adds --again with --scan, which cannot tell whether they were.
+// replayCommandLine returns a "dlq replay" command for the user to paste. Set before if the records were already replayed or
+// closed; the command then gets --again. A replay with --scan always requires --again.
 func (d *backendFlags) replayCommandLine(what string, before bool) string {
 	if d.o.Scan || before {
 		return d.commandLine("replay", what, "--again")

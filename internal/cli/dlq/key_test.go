@@ -81,7 +81,7 @@ func TestKeyFlagAcceptsKeyAsPrintedInOutput(t *testing.T) {
 	}
 }
 
-func TestEmptyKeySearchNamesExcludingFilter(t *testing.T) {
+func TestSearchByKeyExplainsEmptyResult(t *testing.T) {
 	s := newSurfaces(t)
 	for args, want := range map[string]string{
 		"list --key hex:ff --since 1d -o json":     "1 dead letter has this key, but it does not match the filter on time. The newest is c-dlq/0/0",

@@ -11,8 +11,8 @@ import (
 	"delay-scheduler/internal/dlq/dlqfilter"
 )
 
-// explainMiss prints why a filter with a record key matched no dead letter. It uses standard error, so JSON and CSV output stay
-// valid. states are the command's default dead-letter states, which apply if f names none.
+// explainMiss prints why a search by record key found no dead letter. It uses standard error, so JSON and CSV output stay valid.
+// If f has no condition on the dead letters' state, the argument states is used as that condition.
 func explainMiss(ctx context.Context, c *cobra.Command, backend deadletter.Operations, f deadletter.Filter, states ...deadletter.State) {
 	if len(f.States) == 0 {
 		f.States = states

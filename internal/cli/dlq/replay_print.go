@@ -103,8 +103,8 @@ func (f *replayFlags) warn(w io.Writer, bar *replayBar, warnings []string) {
 	}
 }
 
-// replayLine formats a replay's progress line. It estimates the speed and the time left from done, a number of processed records,
-// and in, the time that they took.
+// replayLine formats a replay's progress line. For the speed and the time left, it assumes that "done" records were processed in
+// the duration "in".
 func replayLine(r deadletter.Replay, done int64, in time.Duration) string {
 	passed := r.Sent + r.Skipped
 	line := fmt.Sprintf("%s  %d of %d sent", terminal.Bar(passed, r.Selected), r.Sent, r.Selected)

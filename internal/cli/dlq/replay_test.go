@@ -109,7 +109,7 @@ func TestRefusedReplayHasNoResumeHint(t *testing.T) {
 	require.NotContains(t, r.Stderr, "--resume")
 }
 
-func TestStoppedReplayWithScanFlagPrintsRerunCommand(t *testing.T) {
+func TestReplayWithoutStorePrintsRerunCommandOnStop(t *testing.T) {
 	since := time.Date(2026, 1, 2, 3, 4, 5, 600, time.UTC)
 	d := &fakeBackend{plan: aPlan(), replay: deadletter.Replay{
 		ID: "scan-1", State: deadletter.ReplayStopped, Selected: 2, Sent: 1, Left: 1, Request: deadletter.Request{Filter: deadletter.Filter{Since: since}},
@@ -122,7 +122,7 @@ func TestStoppedReplayWithScanFlagPrintsRerunCommand(t *testing.T) {
 	require.Equal(t, command.ExitUsage, dlq(t, d, "replay", "a-dlq", "--scan", "--yes").Code, "nobody has agreed to twice")
 }
 
-func TestResumeUsesOriginalRequest(t *testing.T) {
+func TestOnlyUnfinishedReplayCanBeResumed(t *testing.T) {
 	d := &fakeBackend{replay: deadletter.Replay{ID: "r1", State: deadletter.ReplayStopped, Selected: 2, Sent: 1, Left: 1}}
 
 	r := dlq(t, d, "replay", "--resume", "r1", "--yes")
@@ -183,7 +183,7 @@ func TestAckRecordsOperatorName(t *testing.T) {
 	require.Equal(t, u.Username, who())
 }
 
-func TestStateChangesPrintCounts(t *testing.T) {
+func TestResolveDiscardAndReopenReportOutcome(t *testing.T) {
 	d := &fakeBackend{groups: someGroups(time.Now())[:1], incidents: []deadletter.Incident{anIncident(1, 0), anIncident(2, 0)}}
 
 	require.Equal(t, "resolved 2 dead letters of 1 group\n", testcli.RequireOK(t, dlq(t, d, "resolve", "3f2a91c0", "--yes", "--note", "done")).Stdout)

@@ -14,8 +14,8 @@ const (
 	columnGap = "  "
 	// minLastColumn is the minimum width of a table's last column. It keeps that column readable, even if rows then overflow.
 	minLastColumn = 40
-	// maxAligned is the widest cell that still widens its whole column. A wider cell shifts only the rest of its own row. It is
-	// not truncated, because users copy record keys from tables.
+	// maxAligned limits the width of a table column. A wider cell overflows, and shifts only the rest of its own row. Such a cell
+	// is not truncated, because users copy record keys from tables.
 	maxAligned = 100
 	// wideCell is the placeholder for a cell wider than maxAligned during the layout. Escaped text never contains this character.
 	wideCell = "\ue000"

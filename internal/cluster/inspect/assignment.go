@@ -22,10 +22,10 @@ type Assignment struct {
 type Member struct {
 	ID, InstanceID, Host string
 	Partitions           int
-	// Known is true if the member's subscription metadata could be read, so that Upgraded and Differs are valid. DescribeGroups
-	// omits that metadata during a rebalance.
+	// Known is true if the fields Upgraded and Differs are valid. They come from the member's subscription metadata, which
+	// DescribeGroups omits during a rebalance.
 	Known    bool
-	Upgraded bool     // the member has every capability of version 0.2.0
+	Upgraded bool     // the member supports every feature of scheduler version 0.2.0
 	Differs  []string // the configuration keys in which the member differs from this process
 }
 

@@ -1,5 +1,5 @@
-// Package inspect reads from a cluster the facts that package preflight evaluates. It changes
-// nothing and keeps no state between calls.
+// Package inspect reads a cluster's topics, settings, consumer groups and offsets, so that package preflight can check them
+// against the configuration. It changes nothing and keeps no state between calls.
 package inspect
 
 import (
@@ -16,8 +16,8 @@ import (
 	"delay-scheduler/preflight"
 )
 
-// Check compares a configuration with its cluster and this machine. Anything that cannot be read
-// becomes a finding. An error means invalid client options or a cancelled context.
+// Check compares a configuration with its cluster and this machine. A failed lookup is reported as one of the findings. Check
+// returns an error only for invalid client options or a cancelled context.
 func Check(ctx context.Context, c *config.Config) ([]preflight.Finding, error) {
 	return (&gatherer{config: c, full: true}).check(ctx, false)
 }
@@ -95,8 +95,8 @@ type gatherer struct {
 	facts   preflight.Facts
 	states  map[string]kafka.TopicState
 	commits map[string][]ownCommit // by source topic
-	// full enables the slow checks: reading pending records and the progress topic, and searching for other scheduler
-	// groups. A running scheduler leaves it false, because its normal work reveals the same problems.
+	// full enables the slow checks: reading pending records and the progress topic, and searching for other scheduler groups.
+	// Only "scheduler check" sets it; a running scheduler notices the same problems during its normal work.
 	full bool
 }
 

@@ -25,8 +25,8 @@ type ownCommit struct {
 	info      offset.Info
 }
 
-// keepCommit decodes a partition's commit and saves it for examineCommits. It ignores a commit that cannot be decoded,
-// because inspectCommit reports those.
+// keepCommit decodes a partition's commit and saves it in g.commits for later checks. It skips a commit that cannot be decoded,
+// and a partition that has no records left to read.
 func (g *gatherer) keepCommit(topic string, partition int32, c kafka.Committed, b kafka.Bounds) {
 	set, err := offset.Decode(c.Metadata, g.states[topic].ID, c.Offset)
 	start := max(c.Offset, b.Start)
@@ -84,9 +84,9 @@ func (g *gatherer) examineCommits(ctx context.Context) error {
 	return running.Wait()
 }
 
-// hasKeyedNames reports whether a restarted scheduler may read a record whose delay-name applies only to records with the same
-// key (sources[].names: key). With carry that is possible even after the setting was turned off, because a copied record follows
-// the setting under which its original was read.
+// hasKeyedNames reports whether a restarted scheduler may read a record that only a cancel with the same key can cancel
+// (sources[].names: key). Records keep the setting under which they were first read, and so do the copies that carry makes of
+// them. The result can therefore be true after the setting was turned off.
 func (c ownCommit) hasKeyedNames(source scheduler.Source) bool {
 	r := c.set.Readings(source.NamesPerKey, c.end)
 	perKey, changedAt := r.Scope()

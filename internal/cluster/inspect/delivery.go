@@ -19,7 +19,8 @@ const (
 	probeTimeout = 15 * time.Second
 )
 
-// delivery gathers the cluster facts needed to check that carry and exactly-once delivery can work.
+// delivery notes which sources have carry enabled. If exactly-once delivery is configured, it also finds out whether the cluster
+// supports transactions.
 func (g *gatherer) delivery(ctx context.Context) {
 	c := g.config
 	for i := range g.facts.Sources {

@@ -13,12 +13,11 @@ import (
 
 const rebalancePoll = 100 * time.Millisecond
 
-// ErrRebalancing means that the members' capabilities could not be read in time, because the group is
-// rebalancing.
+// ErrRebalancing means that the consumer group was still rebalancing at the deadline, so its members' versions are unknown.
 var ErrRebalancing = errors.New("the group is rebalancing: try again when it is stable")
 
-// OldMembers names the members of an old version, which ignore cancels, expiry, pauses and rate limits. It
-// waits for a rebalance to end, so ctx needs a deadline.
+// OldMembers names the group's members that run an old scheduler version, which ignores cancels, expiry, pauses and rate limits.
+// OldMembers waits for a rebalance to end, so ctx needs a deadline.
 func OldMembers(ctx context.Context, admin *kafka.Admin, groupID string) ([]string, error) {
 	group, err := StableGroup(ctx, admin, groupID)
 	return group.OldMembers(), err

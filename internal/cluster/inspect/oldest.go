@@ -19,8 +19,8 @@ import (
 	"delay-scheduler/preflight"
 )
 
-// Backlog holds the first record that may be pending in each partition of a source topic. Kafka
-// deletes from the log's start, so that record is the first one that retention endangers.
+// Backlog holds, for each partition of a source topic, the oldest record that may still be pending. Kafka's retention would
+// delete that record before any other pending record.
 type Backlog struct {
 	id    offset.TopicID
 	first map[int32]delay.Record

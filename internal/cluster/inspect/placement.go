@@ -64,7 +64,8 @@ type placedName struct {
 
 func (k *keySample) add(rec *delay.Record) {
 	effect := delay.EffectOf(rec)
-	if effect.Name == nil || delay.IsVerdictRequest(rec) { // This internal record has the form of a cancel, but is not partitioned by its key.
+	if effect.Name == nil || delay.IsVerdictRequest(rec) {
+		// An internal request for a commit looks like a cancel, but is not partitioned by its key.
 		return
 	}
 	name := placedName{string(rec.Key), string(effect.Name), rec.Partition}
@@ -82,7 +83,9 @@ func (k *keySample) describe(s *preflight.Source) {
 	}
 	count := int32(len(s.Partitions))
 	split, found := placement.Detect(keys, count)
-	if !found && len(keys) > 0 { // Add the cancels, but only to detect a second partitioner: a cancel from before partitions were added is harmless.
+	if !found && len(keys) > 0 {
+		// Try again with the cancels included, to find producers that use another partitioner. Do not report added partitions
+		// here: a cancel that was written before the topic grew is harmless.
 		split, found = placement.Detect(append(keys, k.cancels...), count)
 		found = found && !split.Grown()
 	}

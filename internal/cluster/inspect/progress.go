@@ -13,7 +13,7 @@ import (
 	"delay-scheduler/preflight"
 )
 
-// progressTopic describes the progress topic, and asks whether a member could create a missing one.
+// progressTopic describes the progress topic. If the topic is missing, it tests whether a scheduler would be able to create it.
 func (g *gatherer) progressTopic(ctx context.Context) error {
 	c, name := g.config, g.config.ProgressTopic()
 	wanted := progress.Wanted(g.progressCluster())

@@ -10,9 +10,9 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// ruleScan checks whether a restart with the current configuration would lose track of which records were sent.
-// Without the progress topic, a commit identifies sent records by due time, and a new configuration can change
-// due times. A scheduler that loses track of a record sends it again, or stops the partition under exactly-once.
+// ruleScan checks whether a restart with the current configuration would lose track of which records were sent. Without the
+// progress topic, a commit only says that records due before some time were sent, and new settings can change due times. The
+// scheduler then sends the affected records again, or stops the partition under exactly-once.
 type ruleScan struct {
 	source scheduler.Source
 	reader sourcelog.Reader
@@ -29,17 +29,15 @@ func newRuleScan(topic string, source scheduler.Source, set *offset.Set) *ruleSc
 	}
 }
 
-// needed reports whether the partition must be read to find out if a configuration change would resend records. It must be read
-// if the commit identifies sent records by due time and was written under other settings, because only a record's headers show
-// whether the changed settings affect that record.
+// needed reports whether the commit identifies sent records by due time and was written under other settings. If so, the
+// partition must be read, because only a record's headers show whether the changed settings affect it.
 func (s *ruleScan) needed(info offset.Info) bool {
 	tracker := s.commit.Restart(s.set.Offset)
 	if !tracker.Restoring() { // The commit does not depend on due times: it lists no sent records, or lists their exact offsets.
 		return false
 	}
-	// Compare the current settings with the commit's: first those that decide due times, then those that make a record invalid.
-	// The latter are hashed into the fingerprint's upper 32 bits. Take those bits from the tracker, which stores them in the same
-	// form as a commit does.
+	// Check whether the settings have changed since the commit. SameDues compares the hash of those that decide due times. The
+	// fingerprint's upper 32 bits hash those that make a record invalid; the tracker has them in a commit's form.
 	differs := !s.set.SameDues(s.source.Fingerprint) || tracker.Snapshot().Fingerprint>>32 != s.set.Fingerprint>>32
 	return slices.ContainsFunc(info.Segments, func(seg offset.SegmentInfo) bool {
 		return (differs || seg.Stale) && !seg.Whole && (seg.Horizon != nil || len(seg.Lanes) > 0)
@@ -57,7 +55,7 @@ func (s *ruleScan) run(ctx context.Context, stream scheduler.Stream) (unsure boo
 	return unsure, why
 }
 
-// unsure reports whether the commit leaves it unknown if rec was sent. It looks rec up as a restarted scheduler would.
+// unsure reports whether a restarted scheduler would be unable to tell from the commit if rec was already sent.
 func (s *ruleScan) unsure(rec *delay.Record) bool {
 	effect := s.reader.EffectOf(rec)
 	if effect.IsCommand() {

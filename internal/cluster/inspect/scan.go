@@ -19,8 +19,8 @@ import (
 
 const parallelScans = 8
 
-// scanPending counts the pending records that Kafka may delete (retention.ms) before they are due. It
-// reads each source from its committed offsets, and also finds the oldest record that is not cancelled.
+// scanPending counts the pending records that Kafka may delete (retention.ms) before they are due. It reads each source from its
+// committed offsets. It also finds each partition's oldest record that is not cancelled.
 func (g *gatherer) scanPending(ctx context.Context) error {
 	fetcher, err := setup.Fetcher(g.config)
 	if err != nil {
@@ -94,8 +94,8 @@ func (g *gatherer) useScans(s *preflight.Source, scans []*scan) {
 	s.Pending = pending
 }
 
-// scan looks for records in one partition that Kafka may delete before they are due. It does not
-// need the commit's completed set: a record that is not yet due cannot have been sent.
+// scan looks for records in one partition that Kafka may delete before they are due. It counts only records that are not due yet,
+// so it need not ask the commit which records were sent.
 type scan struct {
 	source    scheduler.Source
 	parser    *delay.Parser
@@ -103,11 +103,11 @@ type scan struct {
 	retention time.Duration
 	now       int64
 
-	first  uncancelled[preflight.Pending] // the first uncancelled records, up to maxTracked
+	first  uncancelled[preflight.Pending] // the oldest records that are not cancelled so far, at most maxTracked
 	atRisk uncancelled[int64]             // the delays of the records that retention could delete before they are due
 
 	risk     preflight.Risk
-	oldest   *preflight.Pending // the oldest uncancelled record; until finish runs, the oldest that did not fit in first
+	oldest   *preflight.Pending // the oldest uncancelled record; valid only after scan.finish
 	extended bool               // a record has a header that members of an old version ignore
 }
 

@@ -8,8 +8,7 @@ import (
 )
 
 // Seats returns the sorted names of a consumer group's members, and the index of the member with the given id, or -1. A static
-// member is named by its instance id, because a restart changes its member id without a rebalance, so the other members would not
-// learn of the change.
+// member's name is its instance id, which survives a restart. Its member id would change without the other members noticing.
 func Seats(group preflight.Group, id string) (names []string, own int) {
 	var ownName string
 	for _, m := range group.Members {

@@ -8,7 +8,7 @@ import (
 	"delay-scheduler/preflight"
 )
 
-// statusTopic describes the status topic, and asks whether a member could create a missing one.
+// statusTopic describes the status topic. If the topic is missing, it tests whether a scheduler would be able to create it.
 func (g *gatherer) statusTopic(ctx context.Context) error {
 	c, name := g.config, g.config.StatusTopic()
 	if !c.Status.Enabled {
@@ -22,7 +22,7 @@ func (g *gatherer) statusTopic(ctx context.Context) error {
 	s := &preflight.StatusTopic{Topic: topicOf(name, states[name], settings[name], why[name]), Hidden: errors.Is(states[name].Err, kafka.ErrForbidden)}
 	if g.facts.Status = s; s.Missing {
 		plan := preflight.PlanStatusTopic(name, len(g.facts.Brokers), nil)
-		delete(plan.Configs, "segment.ms") // Do not test segment.ms: a member creates the topic without it if the cluster refuses it.
+		delete(plan.Configs, "segment.ms") // A scheduler retries without segment.ms if the cluster refuses that setting.
 		s.NotCreated = g.notCreated(ctx, name, plan.Partitions, plan.Replication, plan.Configs)
 	}
 	return nil

@@ -15,7 +15,7 @@ import (
 	"delay-scheduler/preflight"
 )
 
-// topics describes the sources, their dead-letter topics and the targets allowed by name.
+// topics describes the source topics, their dead-letter topics, and the target topics that the configuration lists by name.
 func (g *gatherer) topics(ctx context.Context, all []kafka.TopicInfo) (err error) {
 	var sources, deadLetters []string
 	of := map[string][]string{}
@@ -141,9 +141,9 @@ func (g *gatherer) progress(ctx context.Context, s *preflight.Source) error {
 	return err
 }
 
-// inspectCommit returns the offset from which a partition's records may be pending, or -1 for the log start. It also notes in s
-// if the commit has records that wait for "scheduler offsets accept", comes from another program, or was made for another topic
-// (as after mirroring).
+// inspectCommit returns the offset from which a partition's records may be pending, or -1 for the log start. It also notes three
+// problems in s: records that wait for "scheduler offsets accept", a commit by another program, and a commit that was copied from
+// another topic (as by mirroring).
 func inspectCommit(s *preflight.Source, partition int32, id offset.TopicID, c kafka.Committed) int64 {
 	if c.Offset < 0 || c.Metadata == offset.Candidate {
 		return c.Offset
@@ -168,7 +168,7 @@ func inspectCommit(s *preflight.Source, partition int32, id offset.TopicID, c ka
 func (g *gatherer) newest(ctx context.Context, topic string, last map[int32]int64) (at time.Time) {
 	records, err := g.admin.FirstRecords(ctx, topic, last)
 	if err != nil {
-		return at // A zero time is reported as an unknown broker clock.
+		return at // The check then reports the broker's clock as unknown.
 	}
 	for _, r := range records {
 		if stamp := safejson.Time(r.Timestamp); r.AppendTime && stamp.After(at) {

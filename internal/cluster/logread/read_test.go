@@ -69,7 +69,7 @@ func TestNextTimesOutIfNoBatchArrives(t *testing.T) {
 	require.ErrorIs(t, err, ErrTimeout)
 }
 
-func TestBelowKeepsOnlyRecordsBeforeEndOffset(t *testing.T) {
+func TestBatchIsTrimmedAtEndOffset(t *testing.T) {
 	records := []delay.Record{{Offset: 3}, {Offset: 5}}
 	require.Equal(t, records[:1], Below(records, 5))
 	require.Empty(t, Below(records, 3))

@@ -7,7 +7,7 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// sampleBytes is the payload size after which Sample stops, so that large records cost about one fetch.
+// sampleBytes is how many bytes of keys, values and headers Sample reads before it stops. That is about one fetch response.
 const sampleBytes = 1 << 20
 
 // Sample calls yield with the first records of s, a stream that reads fixed ranges, and closes s. A record is

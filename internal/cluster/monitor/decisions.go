@@ -13,15 +13,15 @@ import (
 	"delay-scheduler/offset"
 )
 
-// decisionMonitor passes an operator's "scheduler offsets accept" to this process's partitions. That command decides whether to
-// send or drop the records that are held because they may have been delivered before.
+// decisionMonitor reads the decisions that operators make with "scheduler offsets accept", and passes them to this process's
+// partitions. A decision says whether to send or drop records that may already have been delivered.
 type decisionMonitor struct {
 	group     string
 	scheduler Scheduler
 	log       *zap.Logger
 }
 
-// run polls for decisions until ctx ends. It sends no request while no records are held.
+// run polls for operators' decisions until ctx ends. It sends no request unless some records are waiting for a decision.
 func (m decisionMonitor) run(ctx context.Context, admin *kafka.Admin) {
 	var lastErr string
 	for wait.Sleep(ctx, time.Second) {

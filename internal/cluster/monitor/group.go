@@ -49,7 +49,8 @@ func newGroupMonitor(c *config.Config, partitions func() []scheduler.PartitionSt
 	}
 }
 
-// watch describes the consumer group repeatedly. Each response updates the Members, and is checked for problems.
+// watch sends DescribeGroups requests until ctx ends. It passes each response to members, and checks the response for schedulers
+// with an old version or a different configuration.
 func (m *groupMonitor) watch(ctx context.Context, admin *kafka.Admin, members *Members) {
 	members.run(ctx, m.grace/3, func(ctx context.Context) preflight.Group {
 		limited, cancel := context.WithTimeout(ctx, checkTimeout)
@@ -60,8 +61,8 @@ func (m *groupMonitor) watch(ctx context.Context, admin *kafka.Admin, members *M
 	})
 }
 
-// settings returns the configuration for checking the consumer group's members. It adds the features now in use that a
-// member of an old version would ignore: paused targets, and newer headers such as delay-name.
+// settings returns this process's configuration, plus the features in use that an old scheduler version would ignore: paused
+// targets, and newer headers such as delay-name. An old member counts as a failure only if such a feature is in use.
 func (m *groupMonitor) settings() preflight.Settings {
 	s := inspect.Settings(m.config)
 	if m.anyPaused() {

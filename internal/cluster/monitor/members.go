@@ -16,8 +16,7 @@ import (
 // describeGap is the shortest time between two DescribeGroups requests.
 const describeGap = 50 * time.Millisecond
 
-// Members tracks the size of the consumer group and the capabilities of its members. No exported method
-// blocks.
+// Members tracks the size of the consumer group and which features its members support. No exported method blocks.
 type Members struct {
 	membership func() kafka.Status
 	pinned     bool // commit.format is set to the old format ds1, so the group is always treated as not upgraded
@@ -38,7 +37,7 @@ type verdict struct {
 	seat            int
 }
 
-// NewMembers returns a Members that has no data until Set.Run is called.
+// NewMembers returns an empty Members. Pass it in Options.Members, and Set.Run keeps it up to date.
 func NewMembers(c *config.Config, membership func() kafka.Status) *Members {
 	return &Members{membership: membership, pinned: c.Commit.Format == "ds1", wake: make(chan struct{}, 1)}
 }
@@ -49,8 +48,8 @@ func (m *Members) MemberID() string { return m.membership().Member }
 // Size returns the last known number of members, or 0.
 func (m *Members) Size() int { return int(m.size.Load()) }
 
-// Seats returns the sorted names of the group's members, and this process's index among them. known is false until the group's
-// current generation has been described.
+// Seats returns the sorted names of the group's members, and this process's index among them. After a rebalance, known is false
+// until DescribeGroups has returned the new members.
 func (m *Members) Seats() (names []string, own int, known bool) {
 	if v := m.current(); v != nil && v.seat >= 0 {
 		return v.seats, v.seat, true

@@ -23,18 +23,19 @@ import (
 const (
 	missedInterval = 4 * time.Second
 	missedTimeout  = 30 * time.Second
-	// missedSettle is how long a poll waits before it looks for missed cancels. A producer may send a cancel to several
-	// partitions, and the cancel in the right partition needs time to arrive and be read.
+	// missedSettle is how long to wait before searching for cancels that went to the wrong partition. A producer may send one
+	// cancel to several partitions, and the one in the right partition needs time to arrive and take effect.
 	missedSettle = time.Second
 	// One poll reads the last tailOffsets records of each of at most maxTails partitions.
 	tailOffsets, maxTails = 256, 16
-	// maxSuspectBytes limits the memory for one topic's suspected missed cancels. Each counts as its key and delay-name, plus
-	// suspectBytes of overhead.
+	// maxSuspectBytes limits the memory, per topic, for cancels that may have gone to the wrong partition. Each cancel counts as
+	// the size of its key and delay-name, plus suspectBytes of overhead.
 	maxSuspectBytes, suspectBytes = 256 << 10, 128
-	// maxProven is how many suspected missed cancels of one topic are verified. Each verification costs a fetch, and this many
-	// are enough to find the cause.
+	// maxProven is how many wrong-partition cancels are confirmed per topic. Confirming one costs a fetch, and this many are
+	// enough to diagnose the cause.
 	maxProven = 16
-	// missedReportedFor is how long a missed cancel is still reported after the record that it should have cancelled was sent.
+	// missedReportedFor is how long the health check keeps reporting a cancel that went to the wrong partition, counted from when
+	// its record was sent.
 	missedReportedFor = 10 * time.Minute
 )
 
@@ -48,10 +49,9 @@ type sourceReader interface {
 
 // missedMonitor finds cancels and replacements that went to another partition than their pending record.
 //
-// Within its own partition, such a cancel looks like one that came too late, and the pending record may belong to another member.
-// So each member reads the newest records of all partitions of the topic, and looks for their delay-names among its own pending
-// records. It reports a miss only after it has fetched the pending record and compared the keys, so the result is exact for any
-// partitioner. On a busy topic it sees only a sample.
+// The owner of the cancel's partition cannot tell it from a cancel that came too late. So every member reads the newest records
+// of all the topic's partitions, and looks for their delay-names among its own pending records. It then fetches the pending
+// record and compares the keys, so no match is reported by mistake. On a busy topic it sees only a sample.
 //
 // Only the goroutine of run may use the fields, except for the atomic field "reported".
 type missedMonitor struct {
@@ -96,8 +96,8 @@ type suspect struct {
 	request
 
 	record delay.Position
-	proven bool      // the pending record was fetched: it has the request's key and is older than the request
-	due    time.Time // the record's due time, once proven
+	proven bool      // a fetch has confirmed that the pending record has the cancel's key and is older than the cancel
+	due    time.Time // the pending record's due time; set only if proven is true
 	sent   time.Time // when the record was first found to be due and no longer pending
 }
 
@@ -136,7 +136,8 @@ func (m *missedMonitor) poll(ctx context.Context, r sourceReader) {
 		m.log.Debug("the ends of the sources cannot be read", zap.Error(err))
 		return
 	}
-	for st := range m.partitions { // Skip a topic if one of its partitions lags here: a record, or a cancel in the right partition, may be unread.
+	for st := range m.partitions {
+		// Skip a topic until this process has read its partitions to the end: an unread cancel may be in the right partition.
 		if (st.NameBytes > 0 || st.Rebuilding) && st.Position < bounds[st.Topic][st.Partition].Stable {
 			delete(bounds, st.Topic)
 		}
@@ -169,7 +170,7 @@ func (m *missedMonitor) watch(now time.Time) []string {
 	}
 	for name, t := range m.topics {
 		if slices.ContainsFunc(named[name], func(p int32) bool { return !slices.Contains(t.named, p) }) {
-			for p, was := range t.tails { // A partition newly has named records, so reread the recent cancels to compare them with those records.
+			for p, was := range t.tails { // Another partition now has records with a delay-name, so search the recent cancels again.
 				t.tails[p] = tail{poll: was.poll}
 			}
 		}
@@ -201,8 +202,8 @@ func (t *watchedTopic) keep(wanted func(*suspect) bool) {
 	t.suspects = kept
 }
 
-// end notes that the suspect's record is no longer pending. It reports whether that record may have been sent although it should
-// have been cancelled or replaced.
+// end notes that the record which this cancel or replacement was meant for is no longer pending. It returns true if that record
+// was due, and so may have been sent by mistake.
 func (s *suspect) end(now time.Time) bool {
 	s.sent = now
 	return s.proven && !now.Before(s.due)
@@ -246,8 +247,8 @@ func (m *missedMonitor) readTails(ctx context.Context, r sourceReader, bounds ma
 	return requests
 }
 
-// lookUp adds a suspect for each cancel or replacement whose delay-name is pending in another partition. It also drops earlier
-// suspects whose records are no longer pending, unless such a record may have been sent by mistake.
+// lookUp finds the cancels and replacements whose delay-name is pending in another partition, and adds them to t.suspects. It
+// also removes older entries whose record is no longer pending, unless that record may have been sent by mistake.
 func (m *missedMonitor) lookUp(ctx context.Context, t *watchedTopic, requests []request, now time.Time) {
 	names := make([]scheduler.KeyedName, len(requests))
 	for i := range requests {
@@ -277,8 +278,8 @@ func (m *missedMonitor) lookUp(ctx context.Context, t *watchedTopic, requests []
 			if rest = rest[1:]; at < 0 {
 				return s.end(now)
 			}
-			// If the delay-name is now at another offset, the record was copied by carry or replaced. Verify it again to tell
-			// which.
+			// If the delay-name has moved to another offset, the pending record was either copied or replaced. Reset proven, so
+			// that verify fetches the new record and finds out which.
 			s.record.Offset, s.proven = at, s.proven && at == s.record.Offset
 			return true
 		})
@@ -291,8 +292,8 @@ func (m *missedMonitor) lookUp(ctx context.Context, t *watchedTopic, requests []
 	}
 }
 
-// trim keeps one suspect for each pending record, within maxSuspectBytes. It prefers verified suspects, and then the newest,
-// because a cancel applies only to a record that is older than the cancel.
+// trim limits the list of cancels that may have gone to the wrong partition: one for each pending record, within maxSuspectBytes.
+// It keeps the confirmed ones first, and then the newest, because a cancel applies only to older records.
 func (t *watchedTopic) trim() {
 	unproven := slices.DeleteFunc(slices.Clone(t.suspects), func(s suspect) bool { return s.proven })
 	slices.SortStableFunc(unproven, func(a, b suspect) int { return cmp.Compare(b.timestamp, a.timestamp) })
@@ -307,8 +308,8 @@ func (t *watchedTopic) trim() {
 	})
 }
 
-// verify fetches the pending records of some suspects. It drops a suspect if the record has another key than the cancel or
-// replacement, or is not older than it.
+// verify confirms suspected wrong-partition cancels by fetching the pending record that each seems meant for. It drops a suspect
+// if that record has another key, or is not older than the cancel.
 func (m *missedMonitor) verify(ctx context.Context, r sourceReader, t *watchedTopic) {
 	source := m.source(t.name)
 	parser, left := delay.NewParser(t.name, source.Rules), maxProven-len(t.proven())

@@ -127,7 +127,7 @@ func (*fakeScheduler) Holders(context.Context, string, int32, []scheduler.KeyedN
 	return nil
 }
 
-func TestMissedCancelIsReportedWhileRecordIsPending(t *testing.T) {
+func TestWrongPartitionCancelIsReported(t *testing.T) {
 	for name, end := range map[string]func(*fakeSource){
 		"cancelled": func(f *fakeSource) { f.write(0, delay.HeaderDelayCancel, "k", "n") },
 		"replaced":  func(f *fakeSource) { f.write(0, delay.HeaderDelayName, "k", "n") },
@@ -146,7 +146,7 @@ func TestMissedCancelIsReportedWhileRecordIsPending(t *testing.T) {
 	}
 }
 
-func TestMissedCancelIsReportedForTenMinutesAfterSend(t *testing.T) {
+func TestWrongPartitionCancelAlertEndsAfterTenMinutes(t *testing.T) {
 	for _, others := range []int{0, 1} {
 		withFakeSource(t, 2, func(t *testing.T, f *fakeSource, detail func() string) {
 			for range others {
@@ -163,7 +163,7 @@ func TestMissedCancelIsReportedForTenMinutesAfterSend(t *testing.T) {
 	}
 }
 
-func TestHarmlessCancelIsNotReportedAsMissed(t *testing.T) {
+func TestWrongPartitionCheckIgnoresHarmlessCancels(t *testing.T) {
 	withFakeSource(t, 2, func(t *testing.T, f *fakeSource, detail func() string) {
 		f.write(1, delay.HeaderDelayCancel, "k", "cancelled before")
 		for _, name := range []string{"cancelled before", "shared", "cancelled in both"} {
@@ -179,7 +179,7 @@ func TestHarmlessCancelIsNotReportedAsMissed(t *testing.T) {
 	})
 }
 
-func TestMissedCancelIsFoundAmongManyOldCancels(t *testing.T) {
+func TestWrongPartitionCancelIsFoundAmongOldCancels(t *testing.T) {
 	withFakeSource(t, 2, func(t *testing.T, f *fakeSource, detail func() string) {
 		for i := range tailOffsets {
 			f.write(1, delay.HeaderDelayCancel, "k", strconv.Itoa(i))
@@ -191,7 +191,7 @@ func TestMissedCancelIsFoundAmongManyOldCancels(t *testing.T) {
 	})
 }
 
-func TestMissedCancelIsFoundAfterLagAndReadErrors(t *testing.T) {
+func TestWrongPartitionCancelIsFoundAfterReadErrors(t *testing.T) {
 	withFakeSource(t, 2, func(t *testing.T, f *fakeSource, detail func() string) {
 		f.write(0, delay.HeaderDelayName, "k", "n")
 		f.write(1, delay.HeaderDelayCancel, "k", "n")
@@ -204,7 +204,7 @@ func TestMissedCancelIsFoundAfterLagAndReadErrors(t *testing.T) {
 	})
 }
 
-func TestSearchForMissedCancelsIsBounded(t *testing.T) {
+func TestWrongPartitionCancelSearchIsBounded(t *testing.T) {
 	const partitions = 3 * maxTails
 	withFakeSource(t, partitions, func(t *testing.T, f *fakeSource, detail func() string) {
 		for p := range int32(partitions - 1) {

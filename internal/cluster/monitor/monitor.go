@@ -97,8 +97,8 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) *Set {
 	return s
 }
 
-// Run runs the monitors until ctx ends and waits for them. With skipPreflight the cluster is checked
-// only on request, and the findings do not degrade the process.
+// Run runs the monitors until ctx ends and waits for them. With skipPreflight, the cluster is checked only when CheckAgain is
+// called, and the findings do not affect the process's health.
 func (s *Set) Run(ctx context.Context, skipPreflight bool) {
 	var running sync.WaitGroup
 	// Each monitor has its own client, so that a slow request delays only that monitor.
@@ -128,7 +128,7 @@ func (s *Set) Run(ctx context.Context, skipPreflight bool) {
 	running.Wait()
 }
 
-// Check returns the latest check of the cluster.
+// Check returns the result of the latest preflight check of the cluster.
 func (s *Set) Check() Check { return s.preflight.report() }
 
 // CheckAgain starts a preflight check, unless one is running or has just ended. It does not wait.

@@ -22,8 +22,8 @@ const (
 	// checkGap is the shortest time between cluster checks that an operator requests. Each check fetches from every partition.
 	checkGap = 5 * time.Second
 
-	// rebuildTimeout limits how long the first cluster check waits for the partitions to load their pending records. Waiting
-	// keeps the check from slowing that load. The limit is short, because the check may explain why a load is slow.
+	// rebuildTimeout limits how long the first cluster check waits for the partitions to load their pending records. The check
+	// waits so that it does not slow the loading. It waits only briefly, because its findings may explain slow loading.
 	rebuildTimeout = 5 * time.Second
 )
 
@@ -164,8 +164,8 @@ func (m *preflightMonitor) current() []preflight.Finding {
 	return m.findings
 }
 
-// troubles returns the failed checks as reasons why the process is degraded. It omits those that
-// retentionMonitor and groupMonitor report.
+// troubles returns the failed checks as reasons why the process is degraded. It omits the checks of retention and of the group's
+// members, because other monitors report those problems.
 func (m *preflightMonitor) troubles() (out []scheduler.Trouble) {
 	for _, f := range m.current() {
 		if f.Severity != preflight.Fail || f.ID == preflight.IDPending || f.ID == preflight.IDRules || f.ID == preflight.IDOldMembers {

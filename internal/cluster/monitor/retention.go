@@ -24,15 +24,15 @@ const (
 	retentionInterval  = time.Minute     // often enough, because the warning comes an hour before deletion
 	retentionFirstPoll = 2 * time.Second // gives newly assigned partitions time to read their records
 	retentionTimeout   = 20 * time.Second
-	// carryPolls is how many times per retention.ms the monitor fetches the oldest pending record of a source with carry (at most
-	// once a second). Carry copies old records to the end of the log, so with rarer polls the monitor would warn about a record
-	// that has already been copied.
+	// carryPolls is how often per retention.ms the monitor fetches the oldest pending record of a source with carry (at most once
+	// a second). Carry keeps replacing that record with a newer copy, so an outdated result would cause a false retention
+	// warning.
 	carryPolls = 32
 )
 
-// retentionMonitor reports the assigned partitions whose pending records Kafka's retention may delete. Each partition's loop
-// counts only the records that would be deleted before they are due. A record that is overdue or waits for an operator may be
-// deleted too, so the monitor also fetches each partition's oldest pending record.
+// retentionMonitor reports the assigned partitions whose pending records Kafka's retention may delete. The scheduler itself
+// counts only the records that are due after their deletion. Records that are overdue or wait for an operator are at risk too, so
+// the monitor also checks the age of each partition's oldest pending record.
 type retentionMonitor struct {
 	sources    *setup.Sources
 	partitions iter.Seq[scheduler.PartitionStatus]
@@ -86,7 +86,7 @@ func (m *retentionMonitor) poll(ctx context.Context, admin *kafka.Admin, due fun
 	from := map[string]map[int32]int64{}
 	for st := range m.partitions {
 		first := st.Watermark
-		// If a whole offset range is held for an operator, the oldest unsent record may lie below the committed offset.
+		// Records that wait for "scheduler offsets accept" whatever their due time may lie below the committed offset.
 		if h := st.Held; h != nil && h.Due == offset.Everything {
 			first = min(first, h.From)
 		} else if st.Pending == 0 && st.Position >= st.LogEnd {

@@ -34,11 +34,11 @@ type cachedRetention struct {
 }
 
 const (
-	// carryRefresh is how often retention.ms is read for a source with carry. The interval is short,
-	// because retention.ms decides when pending records are copied.
+	// carryRefresh is how often retention.ms is read for a source with carry. The interval is short, because carry must copy
+	// pending records before that retention deletes them.
 	carryRefresh = 5 * time.Second
-	// carryRetry is the first retry interval while the retention of a source with carry is unknown. A broker
-	// may learn of a new topic only after its partitions are assigned.
+	// carryRetry is the first retry interval if the retention.ms of a source with carry has never been read. It is short, because
+	// the usual cause is brief: the broker that was asked has not yet learned of a new topic.
 	carryRetry = 250 * time.Millisecond
 	// unknownGrace and staleGrace are how long the retention.ms of a source with carry may be unreadable before the process
 	// is degraded. unknownGrace applies if the value was never read, and staleGrace if an older value is cached.

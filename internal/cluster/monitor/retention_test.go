@@ -88,7 +88,7 @@ func TestUnreadableRetentionDegradesHealthWithCarry(t *testing.T) {
 	})
 }
 
-func TestRetentionWarningWithCarryOnlyIfCopyIsLate(t *testing.T) {
+func TestRetentionWarnsOnlyIfCarryFallsBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, reported := carrying(t, scheduler.PartitionStatus{AtRisk: 5, AtRiskDelay: 90_000})
 		reported.Store("15000")

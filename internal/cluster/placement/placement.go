@@ -23,8 +23,8 @@ func (r rule) partition(key []byte) int32 {
 	return delay.PartitionerNamed(r.partitioner).Place("", nil).Partition(key, r.count)
 }
 
-// Split is a way in which one key can reach two partitions: two partitioners, or one partitioner with two partition counts. The
-// field "second" has the topic's current partition count.
+// Split explains how one key can reach two partitions: through two partitioners, or through one partitioner before and after
+// partitions were added. The field "second" always uses the topic's current partition count.
 type Split struct{ first, second rule }
 
 // Grown reports whether the split is caused by added partitions, as opposed to two different partitioners.
@@ -39,7 +39,7 @@ func (s Split) String() string {
 	return fmt.Sprintf("producers use different partitioners (%s and %s)", s.first.partitioner, s.second.partitioner)
 }
 
-// splits lists every Split of a topic that has count partitions now.
+// splits lists every way in which one key could reach two partitions of a topic that now has count partitions.
 func splits(count int32) (all []Split) {
 	known := Partitioners()
 	for i, name := range known {
@@ -76,8 +76,8 @@ func Cause(pairs []Pair, count int32) string {
 	return "partitions were added, or producers use different partitioners"
 }
 
-// maxChance is the highest accepted probability of a false diagnosis, in which keys from an unknown partitioner happen to fit a
-// Split.
+// maxChance is the highest accepted probability of a wrong diagnosis. Keys from an unknown partitioner can fit two known
+// partitioners, or two partition counts, by coincidence.
 const maxChance = 1e-3
 
 // Placed is a key and the partition that it was written to.
@@ -86,9 +86,9 @@ type Placed struct {
 	Partition int32
 }
 
-// Detect reports whether a sample of keys was partitioned in two ways, and returns those ways. count is the topic's partition
-// count. found is false if one known partitioner with that count explains all keys, if an unknown partitioner was used, or if the
-// sample is too small to tell.
+// Detect reports whether the sampled keys were written with two different partitioners, or before and after partitions were
+// added. count is the topic's partition count. found is false if one known partitioner explains all keys, if the partitioner is
+// unknown, or if the sample is too small to tell.
 func Detect(sample []Placed, count int32) (_ Split, found bool) {
 	for _, name := range Partitioners() {
 		if r := (rule{name, count}); (Split{r, r}).chance(sample) >= 0 {

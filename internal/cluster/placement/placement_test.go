@@ -22,7 +22,7 @@ func placedBy(n int, partition func([]byte) int32) (sample []Placed) {
 	return sample
 }
 
-func TestCauseNamesAddedPartitionsOrMixedPartitioners(t *testing.T) {
+func TestDiagnosesTopicGrowthOrMixedPartitioners(t *testing.T) {
 	for want, s := range map[string]Split{
 		"the topic grew to 6 partitions":                           {rule{"murmur2", 4}, rule{"murmur2", 6}},
 		"the topic grew to 12 partitions":                          {rule{"crc32", 6}, rule{"crc32", 12}},
@@ -44,7 +44,7 @@ func TestCauseNamesAddedPartitionsOrMixedPartitioners(t *testing.T) {
 	}
 }
 
-func TestAddedPartitionsDetectedFromOnePartitionsKeys(t *testing.T) {
+func TestTopicGrowthIsDetectedFromKeysOfOnePartition(t *testing.T) {
 	var pairs []Pair
 	for _, key := range keys(100) {
 		if a, b := (rule{"murmur2", 4}).partition(key), (rule{"murmur2", 6}).partition(key); a == 0 && b != 0 {
@@ -54,13 +54,13 @@ func TestAddedPartitionsDetectedFromOnePartitionsKeys(t *testing.T) {
 	require.Equal(t, "the topic grew to 6 partitions", Cause(pairs, 6))
 }
 
-func TestAddedPartitionsDetectedFromOldRecordsAlone(t *testing.T) {
+func TestTopicGrowthIsDetectedWithoutNewRecords(t *testing.T) {
 	got, found := Detect(placedBy(20, rule{"murmur2", 4}.partition), 6)
 	require.True(t, found)
 	require.True(t, got.Grown())
 }
 
-func TestDetectFindsNothingWithSinglePartitioner(t *testing.T) {
+func TestSinglePartitionerIsNotReportedAsMixed(t *testing.T) {
 	for _, count := range []int32{1, 2, 3, 6, 24} {
 		custom := func(key []byte) int32 { return int32(sha256.Sum256(key)[0]) % count }
 		for _, partition := range []func([]byte) int32{custom, rule{"murmur2", count}.partition, rule{"crc32", count}.partition, rule{"fnv1a", count}.partition} {

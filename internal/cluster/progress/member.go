@@ -33,8 +33,8 @@ const (
 	// lossGrace is how long the progress topic may be missing or forbidden before this member stops using it. Stopping is costly,
 	// because every member then rereads its source partitions. If kafka.metadata_refresh is shorter, that is used instead.
 	lossGrace = 30 * time.Second
-	// lossReported is how long the member stays degraded after it stops using the progress topic. It is long
-	// enough for an alert.
+	// lossReported is how long the member stays degraded after it stops using the progress topic, so that an alert has time to
+	// fire.
 	lossReported = 15 * time.Minute
 	// minPause and maxPause bound the backoff after a failed check of the progress topic.
 	minPause, maxPause = 250 * time.Millisecond, 5 * time.Second
@@ -46,8 +46,8 @@ type Group interface {
 	WithoutProgress() (members []string, known bool)
 }
 
-// Member decides whether this process can use the progress topic, and announces that to its consumer
-// group. The topic is checked in the goroutine of Run. No method except Announcement waits for a check.
+// Member finds out whether this process can use the progress topic, and tells the consumer group in its JoinGroup metadata. Run
+// checks the topic in the background. No method except Announcement waits for a check.
 type Member struct {
 	config *config.Config
 	group  Group
@@ -56,14 +56,14 @@ type Member struct {
 	log    *zap.Logger
 
 	joining chan struct{} // signaled before each join of the group
-	decided chan struct{} // closed when the first join may begin
+	decided chan struct{} // closed when the progress topic no longer delays the first join of the group
 	failed  chan struct{} // signaled when the brokers refuse a read or a write of the topic
 
 	capable   atomic.Bool // the member can use the topic; written under mu
 	retention atomic.Int64
 
 	mu        sync.Mutex    // guards what follows
-	announced bool          // whether the group was last told that this member can use the topic; turns false after capable does
+	announced bool          // the JoinGroup metadata says that this member can use the topic; may lag behind capable
 	changed   chan struct{} // closed and replaced when announced changes
 	problem   error         // the error of the last check
 	since     time.Time     // when the checks began to fail
@@ -83,9 +83,9 @@ func NewMember(c *config.Config, admin *kafka.Admin, client offset.ProgressLog, 
 	return m
 }
 
-// Announcement returns the JoinGroup metadata that says, among other things, whether this member can use the progress
-// topic. A later change would cost a rebalance, so the first call waits until that topic has been checked. With
-// progress.enabled: true, it waits until the topic can be used. It implements kafka.GroupOptions.Announcer.
+// Announcement returns this member's JoinGroup metadata, which includes whether it can use the progress topic. Changing that
+// later costs a rebalance, so the first call waits until the topic has been checked. With progress.enabled: true, it waits until
+// the topic can be used. It implements kafka.GroupOptions.Announcer.
 func (m *Member) Announcement(ctx context.Context) (pairs map[string]string, changed <-chan struct{}) {
 	wait.Signal(m.joining)
 	select {
@@ -121,8 +121,8 @@ func (m *Member) isDecided() bool {
 	}
 }
 
-// Run checks the progress topic repeatedly until ctx ends. It begins once the consumer group has found a
-// source topic: the cluster is then up, and a new topic can get the sources' replication factor.
+// Run checks the progress topic repeatedly until ctx ends. The first check waits until the process is about to join its group. By
+// then a source topic exists, so a new progress topic can copy the sources' replication factor.
 func (m *Member) Run(ctx context.Context) {
 	if !m.config.UsesProgressTopic() {
 		return
@@ -174,8 +174,8 @@ func (m *Member) pause(ctx context.Context, d time.Duration) bool {
 	return false
 }
 
-// observe updates the member's state from the result of a check, and reports whether the next check should
-// follow soon.
+// observe updates the member's state from err, the result of a check of the progress topic. overdue means that the first join of
+// the group has waited for joinTimeout. observe returns true if the next check should follow soon.
 func (m *Member) observe(err error, overdue bool, now time.Time) (urgent bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -208,9 +208,9 @@ func (m *Member) observe(err error, overdue bool, now time.Time) (urgent bool) {
 			m.capable.Store(false)
 		}
 	case now.Sub(m.lost) >= grace:
-		// Tell the group that this member can no longer use the progress topic, which starts a rebalance. The grace period first
-		// gives all affected members time to switch to commits without that topic. Otherwise their last commits before the
-		// rebalance would fail, and the partitions' new owners would start from outdated commits.
+		// Tell the group that this member can no longer use the progress topic, which starts a rebalance. This waits for a grace
+		// period, so that the other members have stopped using the topic too. Otherwise their last commits before the rebalance
+		// would fail, and the partitions' new owners would start from outdated commits.
 		m.announce(false)
 	}
 	if !decided {

@@ -50,7 +50,7 @@ func newTopic(c *config.Config, admin *kafka.Admin, client offset.ProgressLog, l
 
 type request struct {
 	probe   bool // write and read a record even if the topic looks usable
-	confirm bool // if one broker says that the topic is missing, confirm that with a write
+	confirm bool // if the topic seems missing and cannot be created, try a write before reporting it as missing
 }
 
 // check creates the progress topic if it is missing, and returns an error if the member cannot use
@@ -156,8 +156,8 @@ func (t *topic) probe(ctx context.Context) error {
 	return err
 }
 
-// settings returns the progress topic's retention. It fails if max.message.bytes is too small for the largest
-// progress record, which a small test write would not reveal. If the settings cannot be read, it returns no error.
+// settings returns the progress topic's retention. It fails if max.message.bytes is too small for the largest progress record,
+// which a small test write would not reveal. If the topic's settings cannot be read, it returns 0 and no error.
 func (t *topic) settings(ctx context.Context) (time.Duration, error) {
 	name := t.config.ProgressTopic()
 	all, err := t.admin.TopicConfigs(ctx, name)

@@ -17,12 +17,12 @@ import (
 // on all members. The other keys name the features that the member supports.
 const rulePrefix = "rule."
 
-// These keys announce a member's capabilities to its consumer group.
+// These keys in a member's JoinGroup metadata say which features the member supports.
 const (
 	canDS2 = "can.ds2" // the member reads commit format ds2 and obeys cancels, expiry, pauses and rate limits
 	canDS3 = "can.ds3" // the member reads commit format ds3, recognises carried copies and can deliver exactly once
-	// canProgress announces access to the progress topic. A member without it still counts as upgraded, because a
-	// missing ACL would otherwise force the whole group back to the oldest commit format.
+	// canProgress says that the member can use the progress topic. The function Upgraded does not require this key. If it did,
+	// one missing ACL would force the whole group back to the oldest commit format.
 	canProgress = "can.progress" // the member has written a record to the progress topic and read it back
 	canStatus   = "can.status"   // the member's version writes reports to the status topic
 )
@@ -41,14 +41,13 @@ func WithProgress(pairs map[string]string) map[string]string {
 	return with
 }
 
-// Upgraded reports whether a member announces every capability of version 0.2.0.
+// Upgraded reports whether a member's JoinGroup metadata lists every feature of scheduler version 0.2.0.
 func Upgraded(pairs map[string]string) bool { return pairs[canDS2] != "" && pairs[canDS3] != "" }
 
-// Announcement returns the metadata that a member sends when it joins its consumer group: its capabilities,
-// and a digest of each setting that decides whether, when, where or in what form a record is delivered.
+// Announcement returns the metadata that a member sends when it joins its consumer group: the features that it supports, and a
+// hash of each setting that decides whether, when, where or in what form a record is delivered.
 //
-// Members of different versions compare these digests. Never change how one is computed; announce a new
-// setting under a new key.
+// Members of different versions compare these hashes. Never change how a hash is computed; add a new setting under a new key.
 func Announcement(c *config.Config) map[string]string {
 	values := map[string][]string{}
 	add := func(key string, value any) { values[key] = append(values[key], fmt.Sprint(value)) }
@@ -61,7 +60,7 @@ func Announcement(c *config.Config) map[string]string {
 	var limits []any
 	for _, limit := range c.Targets.Limits {
 		limits = append(limits, set(limit.Topics), limit.Rate)
-		if limit.Period() != time.Second { // Hash the period only if it is not one second, so that the digest stays equal to version 0.2.0's.
+		if limit.Period() != time.Second { // Omit the default period, so that the hash still equals that of version 0.2.0.
 			limits = append(limits, limit.Per)
 		}
 	}
@@ -105,7 +104,8 @@ func Announcement(c *config.Config) map[string]string {
 	return pairs
 }
 
-// AnnouncedRules returns the digests of settings in a member's group metadata, by configuration key.
+// AnnouncedRules extracts the hashes of a member's settings from its JoinGroup metadata. The result is keyed by the setting's
+// name.
 func AnnouncedRules(pairs map[string]string) map[string]string {
 	rules := map[string]string{}
 	for key, digest := range pairs {

@@ -13,15 +13,15 @@ import (
 // headroom.
 const fixedMemory = 80 << 20
 
-// outsideHeap is the part of a process's memory that the Go runtime counts late or not at all, mostly the executable's
-// pages. It is subtracted from the process's expected peak to get the runtime's memory limit.
+// outsideHeap is the memory that the Go runtime's memory limit does not cover, mostly the executable's pages. LimitMemory sets
+// that limit to the process's expected peak minus outsideHeap.
 const outsideHeap = 44 << 20
 
 // dlqMemory is the memory for the DLQ service's fetch responses, buffered incidents and store.
 const dlqMemory = 96 << 20
 
-// The estimate for recurring schedules assumes one partition that is filled to its limits. scheduleMemory is the overhead of one
-// schedule, on top of its record. scheduleBuffers covers fetch responses and one batch of records to write.
+// These constants estimate the memory for recurring schedules, assuming one partition with the most schedules allowed.
+// scheduleMemory is the bytes per schedule besides its record. scheduleBuffers covers fetch responses and one batch of writes.
 const (
 	scheduleMemory  = 200
 	scheduleBuffers = 32 << 20
@@ -33,8 +33,8 @@ const DLQMemoryNeed = fixedMemory + dlqMemory
 const (
 	// FetchResponses is how many full fetch responses may be in memory at once.
 	FetchResponses = 3
-	// fetchShare sets the size of a fetch response: memory.budget / fetchShare. A response doubles when decompressed, so
-	// FetchResponses of them take about a fifth of the budget.
+	// fetchShare sets the size of a fetch response: memory.budget / fetchShare. A response doubles when decompressed, so the
+	// three that may be in memory at once take about a fifth of the budget.
 	fetchShare = 32
 	minFetch   = 1 << 20
 	maxFetch   = 16 << 20

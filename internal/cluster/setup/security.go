@@ -11,9 +11,9 @@ import (
 	"delay-scheduler/kafka"
 )
 
-// securities caches one *sharedSecurity for each securityKey, because Kafka clients are created in many places, some
-// periodically. The clients thus share the last good contents of each credential file. They also share OAuth tokens and Kerberos
-// tickets, whose issuers limit or bill requests.
+// securities caches the credentials for each combination of TLS and SASL settings, so that all Kafka clients of the process share
+// them. A new client thus gets the last valid contents of each credential file. It also reuses OAuth tokens and Kerberos tickets,
+// whose issuers limit or bill requests.
 var securities sync.Map
 
 type securityKey struct {
@@ -26,8 +26,8 @@ type sharedSecurity struct {
 	log      *latestCore
 }
 
-// security returns the TLS and SASL credentials for k, which all clients of the process share. Their messages go to the logger of
-// the latest call that did not pass a no-op logger.
+// security returns the TLS and SASL credentials for k, which all clients of the process share. From now on they write their log
+// messages to log, unless log is a no-op logger.
 func security(k config.Kafka, log *zap.Logger) *kafka.Security {
 	key := securityKey{k.TLS, k.SASL}
 	found, ok := securities.Load(key)

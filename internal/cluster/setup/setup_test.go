@@ -27,7 +27,7 @@ func TestConfigHashIgnoresCircuitBreaker(t *testing.T) {
 
 // Records for a target that has become a source are dead-lettered. The commit's fingerprint must reflect that, or a
 // restarted scheduler would assume that it had already dead-lettered them.
-func TestNewSourceChangesValidationHashNotDueTimeHash(t *testing.T) {
+func TestAddingSourceKeepsHashOfDueTimeSettings(t *testing.T) {
 	of := func(also ...config.Source) uint64 {
 		c := config.Default()
 		c.Sources = append(c.Sources, also...)
@@ -69,7 +69,7 @@ func TestEachSettingIsHashedSeparately(t *testing.T) {
 	}
 }
 
-func TestJoinMetadataHashesRateLimitPeriod(t *testing.T) {
+func TestConfigHashCoversRateLimitPeriod(t *testing.T) {
 	digest := func(per time.Duration) map[string]string {
 		c := config.Default()
 		c.Targets.Limits = []config.TargetLimit{{Topics: []string{"a"}, Rate: 5, Per: per}}
@@ -105,7 +105,7 @@ func TestConfigHashIgnoresCarryAndDeliveryMode(t *testing.T) {
 	}
 }
 
-func TestMemberWithoutDS3SupportCountsAsOldVersion(t *testing.T) {
+func TestMemberLackingNewCommitFormatCountsAsOld(t *testing.T) {
 	pairs := Announcement(config.Default())
 	require.True(t, Upgraded(pairs))
 	delete(pairs, "can.ds3")

@@ -124,9 +124,9 @@ func fingerprint(c *config.Config, src *config.Source, policy retry.Policy) uint
 	return uint64(refusals.Sum32())<<32 | uint64(dues.Sum32())
 }
 
-// comparedTargets returns a source's allowed and denied targets, as input for the configuration's hash. It ignores
-// progress.topic, so that renaming that topic keeps the hash. If the hash changed, a restart would no longer trust the commit
-// about which invalid records were dead-lettered, and would dead-letter them again.
+// comparedTargets returns a source's allowed and denied targets, for the hash of the configuration. It leaves out the name in
+// progress.topic, so that renaming that topic keeps the hash. With a changed hash, a restarted scheduler would dead-letter
+// invalid records a second time.
 func comparedTargets(c *config.Config, src *config.Source) config.TargetRules {
 	unnamed := *c
 	unnamed.Progress.Topic = ""

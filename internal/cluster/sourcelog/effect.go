@@ -11,20 +11,21 @@ import (
 type Effect struct {
 	delay.Effect
 
-	// Scoped identifies the name in the record's delay-name or delay-cancel header, and says whether that name applies only to
+	// Scoped is the hashed name from the record's delay-name or delay-cancel header. It also says whether the name matches only
 	// records with the same key.
 	Scoped Name
 	// Cancelled lists the offsets that the record cancels, if it is a valid control record (a cancel by offset). Otherwise it is
 	// nil.
 	Cancelled []int64
-	// Origin is the offset and timestamp with which the record was first written. They differ from
-	// the record's own only for a carried copy.
+	// Origin is the offset and timestamp with which the record was first written. They differ from the record's own only if it is
+	// a copy of an earlier pending record.
 	Origin Origin
 
-	// The fields Of, Held and Misplaced are set only if the record is a copy made by carry.
+	// The fields Of, Held and Misplaced are set only if the record is a copy of an earlier pending record, as written by carry, a
+	// release or a reschedule.
 	Of        int64 // the offset of the record that the copy replaces
 	Held      bool  // the replaced record was waiting for "scheduler offsets accept"
-	Misplaced bool  // the copy was written to another topic or partition, so Of means nothing here
+	Misplaced bool  // the copy was made for another topic or partition, or Of is not an earlier offset; ignore Of
 }
 
 // Origin is the offset and the timestamp in a record's delay-id.
@@ -33,7 +34,7 @@ type Origin struct{ Offset, Timestamp int64 }
 // Reader interprets the records of one partition in the same way as the scheduler that owns the partition.
 type Reader struct {
 	TopicID  offset.TopicID
-	Readings offset.Readings // which header rules apply at which offsets, according to the commit
+	Readings offset.Readings // from the commit: how null headers and delay-names are interpreted at each offset
 }
 
 // NewParser returns a parser for the partition's records.

@@ -5,9 +5,8 @@ import (
 	"iter"
 )
 
-// Name is a hash of a record's delay-name and key, together with the name's scope: the key, or the whole partition
-// (sources[].names). A record cancels or replaces an earlier record with the same delay-name if they have the same key, or if
-// both names are scoped to the partition. A record without a delay-name has the zero Name.
+// Name is a record's hashed delay-name and key; the zero Name means no delay-name. A record cancels or replaces an earlier record
+// that has the same delay-name and key. The keys may differ only if both records were read with sources[].names: partition.
 type Name struct {
 	alone, withKey nameHash
 	perKey         bool
@@ -23,12 +22,13 @@ func newName(name, key []byte, perKey bool) Name {
 	return Name{alone, nameHash{alone[0] ^ maphash.Bytes(seeds[2], key), alone[1] ^ maphash.Bytes(seeds[3], key)}, perKey}
 }
 
-// Name returns a synthetic Name that identifies a record and all its copies. It equals no Name made from a producer's header.
+// Name returns a Name that is made from the original offset and timestamp, so a record and all its copies share it. It never
+// equals the Name of a delay-name header.
 func (o Origin) Name() Name {
 	return Name{withKey: nameHash{uint64(o.Offset), uint64(o.Timestamp)}, perKey: true}
 }
 
-// Unscoped returns a value that is equal for equal delay-names, whatever their keys and scopes.
+// Unscoped returns n without the record's key, so that records with the same delay-name get equal results.
 func (n Name) Unscoped() Name { return Name{alone: n.alone} }
 
 // Ends reports whether a record with the name n replaces or cancels an earlier one with the other name.
@@ -66,7 +66,7 @@ func (n *Names) Set(name Name, at int64) {
 }
 
 // Holders yields the offsets of the records that a new record with this name would cancel or replace. There are at most two: one
-// whose name is scoped to its key, and one whose name is scoped to the partition.
+// that was read with sources[].names: key, and one that was read with names: partition.
 func (n *Names) Holders(name Name) iter.Seq[int64] {
 	return func(yield func(int64) bool) {
 		for _, hash := range [...]nameHash{name.withKey, name.alone} {

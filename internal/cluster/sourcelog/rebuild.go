@@ -6,14 +6,14 @@ import "delay-scheduler/offset"
 // memory, because an offset.Tracker remembers every record.
 const trackerReads = 1 << 16
 
-// Rebuild tells which records a commit marks as completed. It provides the offset.Tracker that a restarted
-// scheduler would restore from the commit, but with bounded memory. Records must be looked up in offset order.
+// Rebuild tells which records were already sent, dead-lettered or cancelled according to a commit. It restores an offset.Tracker
+// from the commit as a restarted scheduler would, but with bounded memory. Records must be looked up in offset order.
 type Rebuild struct {
 	TopicID     offset.TopicID
 	Fingerprint uint64      // the hash of the source's configuration
 	Set         *offset.Set // the commit's completed set; may be nil
 	// Extended must be set by the caller after it reads an invalid record with a header that version 0.1.0 ignores, such as
-	// delay-name. The method Tracker then calls offset.Tracker.MarkExtended.
+	// delay-name. That version may have treated the record differently, so the tracker is told through MarkExtended.
 	Extended bool
 
 	tracker *offset.Tracker

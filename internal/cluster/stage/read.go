@@ -54,7 +54,7 @@ func Read(ctx context.Context, c *config.Config, selected []string) ([]Stage, er
 	return stages, nil
 }
 
-// filter finds the business topics that the given topics belong to, and keeps only the stages of those business topics.
+// filter keeps the stages that belong to the same business topic as one of the given topics. With no topics, it keeps all.
 func filter(stages []Stage, topics []string) ([]Stage, error) {
 	if len(topics) == 0 {
 		return stages, nil

@@ -23,7 +23,8 @@ const (
 
 var order = []string{Business, Delay, Retry, Redelivery, DeadLetters}
 
-// Stage is one topic and its backlog. Its exported fields are documented on the public type admin.Stage.
+// Stage describes a business topic, or one of its delay, retry, redelivery or dead-letter topics, with that topic's backlog. Its
+// exported fields are documented on the public type admin.Stage.
 type Stage struct {
 	Business, Stage, Topic string
 	EndOffset, Waiting     *int64
@@ -44,8 +45,8 @@ type GroupLag struct {
 	Waiting int64  `json:"waiting"`
 }
 
-// find classifies topics by business topic and stage. It also lists dead-letter topics that are configured but
-// do not exist.
+// find returns a Stage for each topic in names that is a source, or a source's business, redelivery or dead-letter topic. It
+// includes a source's dead-letter topic even if that does not exist yet.
 func find(sources *setup.Sources, names []string) []Stage {
 	exists, known := map[string]bool{}, map[[2]string]bool{}
 	for _, name := range names {

@@ -20,8 +20,8 @@ type Survey struct {
 	readAt time.Time
 }
 
-// Read returns the stages, without counting the pending records of source topics. From the second call on, the
-// stages have a Rate.
+// Read returns the backlog of each topic, but does not count the pending records of source topics. From the second call on, it
+// also sets Stage.Rate.
 func (v *Survey) Read(ctx context.Context, admin *kafka.Admin, sources *setup.Sources) ([]Stage, error) {
 	topics, err := admin.Topics(ctx)
 	if err != nil {

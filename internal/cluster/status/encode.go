@@ -19,14 +19,14 @@ import (
 const (
 	maxTargets      = figures.MaxTargets
 	maxFailing      = 256 // for each of: targets with errors, open circuit breakers, paused targets
-	maxSameTroubles = 64  // degraded-health entries that have the same reason
-	// partitionsShrinkAt is how often the other lists are halved before the list of partitions is halved too. Partitions are
-	// dropped last, because readers show a dropped partition's state as unknown.
+	maxSameTroubles = 64  // for health problems that have the same degraded reason
+	// partitionsShrinkAt is how many times Encode halves an oversized report's other lists before it also halves the list of
+	// partitions. That list is cut last, because readers show an omitted partition's state as unknown.
 	partitionsShrinkAt = 6
 )
 
-// collidingName matches the delay-name in the message about a name collision, so that the name can be removed. That message is
-// the only text in a report that quotes a record.
+// collidingName matches the delay-name in the health message about two records with the same name and different keys. Encode
+// removes the name, because a status report must contain no record data. No other message quotes a record.
 var collidingName = regexp.MustCompile(`(?s) for the name .*: `)
 
 // Encode returns a report as a record value of at most MaxReport bytes.

@@ -17,8 +17,8 @@ const (
 	forecastWait, watchedWait = 500 * time.Millisecond, 50 * time.Millisecond
 
 	forecastTimeout = 10 * time.Second
-	// While the pending records change and no reader is waiting, the pause between two counts is forecastShare times the duration
-	// of the last count, but between leastForecastGap and longestForecastGap.
+	// These constants limit the cost of counting pending records while they change and no reader is waiting. The pause between
+	// counts is forecastShare times the last count's duration, clamped to [leastForecastGap, longestForecastGap].
 	forecastShare      = 500
 	leastForecastGap   = time.Second
 	longestForecastGap = 15 * time.Second
@@ -54,7 +54,8 @@ func newForecaster(count func(context.Context) (*figures.Forecast, error)) *fore
 	return &forecaster{count: count, seed: maphash.MakeSeed(), wake: make(chan struct{}, 1)}
 }
 
-// get returns the pending records of exactly these partitions, counted by due time. It returns nil if there is no such count yet.
+// get returns the pending records of the given partitions, counted by due time. It starts a new count if needed, and waits
+// briefly for it. It returns nil if there is no recent count for exactly this set of partitions.
 func (f *forecaster) get(ctx context.Context, partitions []Partition, watched bool) *figures.Forecast {
 	var now fingerprint
 	pending, rebuilding := 0, 0
@@ -105,7 +106,7 @@ func (c *counted) outdated(now fingerprint, watched bool) bool {
 	case watched:
 		return age >= leastForecastGap
 	case c.state == now.state && c.forecast != nil && slices.Max(c.forecast.Hour.Counts[:3]) == 0:
-		return age >= idleForecastGap // Nothing is due in the next minutes, so the per-second counts stay zero for that long.
+		return age >= idleForecastGap // Nothing has changed and nothing is due soon, so the last count stays accurate.
 	}
 	return age >= min(max(c.took*forecastShare, leastForecastGap), longestForecastGap)
 }
@@ -129,6 +130,6 @@ func (f *forecaster) run(ctx context.Context) {
 		close(f.counting)
 		f.counting = nil
 		f.mu.Unlock()
-		wait.Sleep(ctx, leastForecastGap) // Any sooner, the scheduler would return its cached count, even after a rebalance.
+		wait.Sleep(ctx, leastForecastGap) // An earlier recount would only get the scheduler's cached count, even after a rebalance.
 	}
 }

@@ -69,7 +69,8 @@ type body struct {
 	Truncated   []string             `json:"truncated,omitempty"`
 }
 
-// partitionRows has the partitions of a topic that are in the same phase, as one row of numbers each.
+// partitionRows holds the partitions that have the same Topic, Phase and Progress. Each partition is one row of numbers;
+// colNumber and the following constants name the columns.
 type partitionRows struct {
 	Topic    string    `json:"topic"`
 	Phase    string    `json:"phase"`

@@ -12,7 +12,7 @@ import (
 const (
 	historyFor  = time.Hour
 	historyStep = 10 * time.Second
-	// These limits bound a history to about 8 MiB, which is an hour of 68 members.
+	// These limits bound the chart history to about 8 MiB, which holds an hour of data for 68 members.
 	maxSamples     = 24 << 10
 	maxStepSamples = 256
 )
@@ -71,8 +71,8 @@ func (h *history) forget(processes map[string]bool) {
 // points returns one chart point for each finished time step in the hour before now. It covers the process named by only, or all
 // processes if only is empty.
 //
-// A process's first sample is skipped, because a point needs the difference between two totals. This also keeps a single forged
-// record out of the charts, even if it is too old to be checked against the group's current members.
+// A process's first sample gives no point, because a point is the difference between two totals. A single forged report therefore
+// never shows in the charts, even if it is too old to be checked against the group's members.
 func (h *history) points(only string, now time.Time) (points []Point) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

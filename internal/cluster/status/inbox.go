@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// recentFor is how far back a reader loads status reports. It is also how long the view goes on listing an ignored record, or
-	// a DLQ service that has stopped reporting.
+	// recentFor is how far back a reader loads status reports. It is also how long the view keeps listing an invalid status
+	// record, or a DLQ service that has stopped reporting.
 	recentFor = time.Minute
 
 	// These limits bound the memory for received reports, whatever is written to the status topic.
@@ -38,7 +38,7 @@ type inbox struct {
 type received struct {
 	*Report
 	at            time.Time // the broker's timestamp
-	untimed       bool      // at is only the producer's timestamp, which does not prove that the report is current
+	untimed       bool      // the field at comes from the producer's clock, so the report's age is unknown
 	offset, first int64     // the offsets of this report and of the same process's earliest report
 	bytes         int
 	verified      bool // the writer's member id has been seen in a DescribeGroups response
@@ -133,8 +133,8 @@ func (in *inbox) reject(why rejection, at time.Time) {
 	in.rejected[why] = all
 }
 
-// expire drops the reports and rejection counts that are older than recentFor. It keeps the last report of each current group
-// member, so that the view can show when that member stopped reporting.
+// expire drops the reports, and the counts of ignored records, that are older than recentFor. It keeps the last report of each
+// current group member, so that the view can show when that member stopped reporting.
 func (in *inbox) expire(members map[string]*Member) {
 	now := in.clock.now()
 	for _, r := range in.latest {
@@ -148,7 +148,7 @@ func (in *inbox) expire(members map[string]*Member) {
 // brokerClock estimates the broker's current time: a record's timestamp, plus the monotonic time since that record was read. The
 // age of a report thus does not depend on this machine's wall clock, and keeps growing while Kafka cannot be read.
 type brokerClock struct {
-	at   time.Time // the broker's time at the local time in the field "read"
+	at   time.Time // the estimated broker time at the moment that the field "read" records
 	read time.Time
 	last time.Time // the timestamp of the latest record that was read as soon as it was written
 	// live is true once a record has been read as soon as it was written. Until then the estimate rests on old records, and the

@@ -105,7 +105,7 @@ func (m *merger) addReports() {
 		v.Now = now
 	}
 	described := now.Add(-time.Since(m.description.asked))
-	// Begin with the process that has reported for longest. If two processes claim one member id, the later one is then ignored.
+	// Take the processes in the order of their first reports. If two claim the same member id, the newer process is then ignored.
 	for _, r := range slices.SortedFunc(maps.Values(in.latest), func(a, b *received) int { return cmp.Compare(a.first, b.first) }) {
 		member, age := m.members[r.Member], max(now.Sub(r.at), 0)
 		switch {

@@ -96,8 +96,8 @@ func twoMembers(t *testing.T, test func(w *world, a, b *Report)) {
 	})
 }
 
-// TestMergeUnderRandomRebalancesAndCrashes runs a group through random rebalances, crashes and forged reports.
-func TestMergeUnderRandomRebalancesAndCrashes(t *testing.T) {
+// TestGroupViewSurvivesRandomRebalancesAndCrashes runs a group through random rebalances, crashes and forged reports.
+func TestGroupViewSurvivesRandomRebalancesAndCrashes(t *testing.T) {
 	random := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, map[string][]int32{})
@@ -179,7 +179,7 @@ func TestMergeUnderRandomRebalancesAndCrashes(t *testing.T) {
 	})
 }
 
-func TestMemberStateWithoutUsableReport(t *testing.T) {
+func TestMemberStateSaysWhyReportIsMissing(t *testing.T) {
 	twoMembers(t, func(w *world, a, b *Report) {
 		state := func() MemberState {
 			w.send(a)
@@ -293,7 +293,7 @@ func TestReportAgeDoesNotTrustProducerTimestamp(t *testing.T) {
 	})
 }
 
-func TestGroupViewWithoutStatusTopic(t *testing.T) {
+func TestViewUsesOwnReportIfStatusTopicIsDenied(t *testing.T) {
 	twoMembers(t, func(w *world, a, _ *Report) {
 		in := w.inputs()
 		in.self, in.inbox, in.local = a, nil, "denied"

@@ -87,8 +87,8 @@ func parseBody(h *head, total figures.Period, line []byte) (*Report, error) {
 	if r.Forecast != nil {
 		r.Forecast.Partitions = len(r.Partitions)
 	}
-	// A DLQ service is no member of the scheduler's group, so its report cannot be verified. It must not add to the group's
-	// figures.
+	// Reject a DLQ service's report if it has a scheduler's figures. The service is not in the consumer group, so a forged report
+	// in its name could not be detected.
 	v.require(!r.DLQOnly || len(r.Partitions)+len(r.Lanes)+len(r.Outages)+len(r.Limited)+len(r.Pauses) == 0 && h.Pending+total.Forwarded == 0)
 	if v.failed {
 		return nil, errRange

@@ -28,7 +28,7 @@ type Reader struct {
 	wake       chan struct{}
 
 	mu     sync.Mutex // guards the fields below
-	watch  *watch     // nil while nobody asks
+	watch  *watch     // nil unless View was called within watchFor
 	viewed time.Time
 }
 
@@ -80,8 +80,8 @@ func (r *Reader) View(ctx context.Context) *View {
 	}
 }
 
-// Quiet reports whether status reporting is idle and healthy: View has not been called lately, and a broker has recently
-// acknowledged a report of this process.
+// Quiet reports whether a broker has recently acknowledged this process's status report, which proves that Kafka is reachable. It
+// always returns false while the Reader is reading, that is, for watchFor after a call of View.
 func (r *Reader) Quiet() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -104,8 +104,8 @@ func (t *Totals) add(p *Partition) {
 	}
 }
 
-// addForecast adds a member's forecast to the group's. now is the present time by the member's clock. The records that
-// have fallen due since they were counted are left out, because they were most likely sent.
+// addForecast adds a member's counts of pending records by due time to the group's counts. now is the present time by the
+// member's clock. Records that have fallen due since the member counted them are left out, because they were most likely sent.
 func addForecast(sum, f *figures.Forecast, now time.Time) {
 	passed := 0
 	for i, n := range f.Minute.Counts {

@@ -28,13 +28,13 @@ type View struct {
 	Loading bool
 	// Unreachable says why the coordinator's description of the group is missing or out of date.
 	Unreachable string
-	// Local says why the status topic cannot be used and how to fix that, or is empty. If it is set, the view has at most this
-	// process's own report. Complete can still return true if this process is the group's only member.
+	// Local says why the status topic cannot be used and how to fix that, or is empty. If it is set, the view has no report but
+	// this process's own. The view can still be Complete if this process is the group's only member.
 	Local string
-	// Selected is the Member.ID to which Select has narrowed the view.
+	// Selected is the ID of the only member in a view that the method Select returned. It is empty in a view of the whole group.
 	Selected string
 
-	// Members has the schedulers, sorted by name: the coordinator's members, and this process.
+	// Members has the scheduler processes, sorted by name: those that DescribeGroups lists, and this process.
 	Members []Member
 	// Services has the processes that run only the DLQ service. They own no partitions and do not affect Complete. They are not
 	// in the scheduler's consumer group, so their reports cannot be verified. A service that stops reporting stays listed for a
@@ -47,12 +47,12 @@ type View struct {
 	// Ignored lists why recent records of the status topic were ignored. It does not affect Complete.
 	Ignored []Ignored
 
-	// The remaining fields merge the members whose state is Reporting.
+	// The remaining fields combine the data of the members that have a current report.
 
 	Totals   Totals
 	Recent   figures.Period    // about the last minute
 	History  []Point           // up to an hour in steps of 10 seconds, oldest first
-	Forecast *figures.Forecast // pending records by due time; never nil. Its Incomplete includes partitions without a forecast
+	Forecast *figures.Forecast // pending records by due time; never nil. Forecast.Incomplete counts uncounted partitions
 	Targets  []Target          // sorted by name
 	Pauses   state.Pauses
 	Troubles []Trouble // why members and services are degraded, sorted by reason, subject and member
@@ -149,8 +149,8 @@ type Totals struct {
 	Partitions                int
 	Pending, Overdue, Limited int
 	OverdueFor                time.Duration // how late the oldest overdue record is
-	Rebuilding                int           // the number of partitions that are rebuilding
-	RebuildShare              float64       // the mean progress of the rebuilds, from 0 to 1
+	Rebuilding                int           // the number of partitions that are still loading their pending records
+	RebuildShare              float64       // the mean progress of that loading, from 0 to 1
 	RebuildLeft               time.Duration
 	Holds                     int   // the number of partitions with records that wait for "scheduler offsets accept"
 	Held                      int64 // the number of those waiting records
@@ -169,7 +169,7 @@ type Point struct {
 // Target is a topic that has a backlog, an error or a pause.
 type Target struct {
 	Name             string
-	Pending, Waiting int // as in figures.Backlog
+	Pending, Waiting int // all pending records, and those of them that are due but not in flight
 	Limited          int // the due records that wait for a pause or a rate limit
 	Paused           bool
 

@@ -25,9 +25,9 @@ const (
 	topicsInterval   = 10 * time.Second
 	readTimeout      = 10 * time.Second
 
-	// The status topic is loaded backwards, in chunks that double from firstChunk to lastChunk records. Loading the recent
-	// reports stops after recentBytes, and loading the history after historyBytes. A member that is missed appears with its next
-	// report.
+	// The status topic is loaded backwards, in chunks that double from firstChunk to lastChunk records. At most about recentBytes
+	// are read for the current reports, and historyBytes for the charts. A member whose report lies further back appears with its
+	// next report.
 	firstChunk, lastChunk     = 64, 4096
 	recentBytes, historyBytes = 8 << 20, 64 << 20
 	// recordOverhead is added to each record's size, so that a flood of tiny records also reaches the byte limits.
@@ -117,7 +117,7 @@ func (w *watch) describe(ctx context.Context, admin *kafka.Admin) {
 			w.update(func() { w.description.err = inspect.ErrText(err) })
 			continue
 		}
-		// The members know the sources better than this process, which may have only the default configuration.
+		// Prefer the members' subscriptions as the list of source topics: this process may have only the default configuration.
 		if now := subscriptions(d.Members); len(now) > 0 {
 			subscribed = now
 		}
@@ -254,7 +254,7 @@ func (r *backwardReader) readChunk(ctx context.Context, chunk scheduler.Range, s
 			r.bytes += len(rec.Value) + recordOverhead
 			r.oldest, r.newest = min(cmp.Or(r.oldest, rec.Timestamp), rec.Timestamp), max(r.newest, rec.Timestamp)
 		}
-		if r.bytes >= 2*size { // Stop within a chunk only far above the limit, because the chunk's newest records come last.
+		if r.bytes >= 2*size { // Try to finish the chunk even above the size limit, because its newest records come last.
 			break
 		}
 	}

@@ -83,7 +83,7 @@ func withWriter(t *testing.T, test func(f *fake, w *Writer, logs *observer.Obser
 	})
 }
 
-func TestWriterReportsPeriodicallyAndOnWake(t *testing.T) {
+func TestStatusIsWrittenPeriodicallyAndOnRequest(t *testing.T) {
 	withWriter(t, func(f *fake, w *Writer, _ *observer.ObservedLogs, stop func()) {
 		pass(5*Interval + time.Second)
 		f.with(func() { require.Len(t, f.written, 6) })

@@ -139,7 +139,7 @@ func Describe(v *status.View, member string, o Observer) (*Document, error) {
 		switch one := v.Select(member); {
 		case one != nil:
 			v = one
-		case v.Loading || v.Unreachable != "": // The group's members are not known, so do not call the name wrong.
+		case v.Loading || v.Unreachable != "": // The group's members are not known yet, so the name may be valid.
 			return Absent(v, member), nil
 		default:
 			return nil, noMember(v, member)

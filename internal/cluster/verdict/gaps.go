@@ -75,8 +75,8 @@ func absent(v *status.View) (problems []Problem) {
 	return affecting(problems...)
 }
 
-// unheard returns a problem if this process cannot write its status reports. The other processes then show it as unknown. It
-// reports the same about itself, so that the group's health does not depend on which process is asked.
+// unheard returns a problem if this process cannot write its status reports. Other processes then show this one's state as
+// unknown. Listing the problem here too makes every process give the same answer about the group's health.
 func unheard(v *status.View) []Problem {
 	p := Problem{
 		Severity: Unknown, Title: "This process cannot report to the others", Link: toChecks,

@@ -13,7 +13,7 @@ import (
 type readiness struct {
 	severity Severity
 	short    string
-	title    string // headline replaces WHO with a subject such as "This member"
+	title    string // the method headline replaces the placeholder WHO with a subject such as "This member"
 	text     Prose
 	cause    bool // show Report.NotReady as the cause, because it says more than the title
 }
@@ -64,8 +64,8 @@ func notReady(v *status.View) (problems []Problem) {
 	return problems
 }
 
-// unavailable reports whether Kafka does not answer, the only process in v is not ready, or no reports are available yet. If so,
-// it also returns the headline that explains this.
+// unavailable returns a headline and true if timeliness cannot be evaluated: Kafka does not answer, the only process in v is not
+// ready, or no reports are available yet.
 func unavailable(v *status.View, o Observer) (h Headline, is bool) {
 	current := reporting(v)
 	if kafka := o.Kafka; kafka.Lost {

@@ -33,7 +33,8 @@ func IsLate(p figures.Period) bool { return p.P99.Bound > monitor.LateAfter }
 func degraded(v *status.View) (problems []Problem) {
 	troubles := slices.Clip(v.Troubles)
 	for _, m := range reporting(v) {
-		// Treat a failed count of dead letters as a store outage. The DLQ service may not report one yet: it notices only on a write.
+		// If counting the dead letters fails, report the store as unavailable. The DLQ service itself notices only at its next
+		// write.
 		reported := func(t status.Trouble) bool { return t.Member == m.Name && t.Reason == deadletter.DegradedStore }
 		if d := m.Report.DeadLetters; d != nil && d.Err != "" && !slices.ContainsFunc(troubles, reported) {
 			troubles = append(troubles, status.Trouble{Member: m.Name, Reason: deadletter.DegradedStore, Detail: d.Err})
@@ -94,8 +95,8 @@ func wasLate(v *status.View) bool {
 	return IsLate(v.Recent) || slices.ContainsFunc(reporting(v), func(m *status.Member) bool { return IsLate(m.Report.Recent) })
 }
 
-// limits returns the notices about paused and rate-limited targets. A rate limit is listed only while records are late.
-// Otherwise each short burst would make its notice appear and vanish between refreshes.
+// limits returns the notices about paused and rate-limited targets. It lists a rate limit only if records were sent late in the
+// last minute. Otherwise every short burst would make the notice appear and vanish again.
 func limits(v *status.View, trusted bool) []Problem {
 	limited := Problem{
 		Severity: Info, Title: "Due records wait for a rate limit", Link: toTargets,

@@ -77,7 +77,7 @@ type Part struct {
 	Detail  string `json:"detail,omitempty"`
 }
 
-// maxParts is how many parts one problem lists.
+// maxParts is how many affected partitions, targets or members one Problem lists in detail.
 const maxParts = 3
 
 func (p *Problem) add(part Part) {

@@ -165,7 +165,7 @@ func TestHealthHeadlineForEachGroupState(t *testing.T) {
 	}
 }
 
-func TestIncompleteViewIsNotOKAndKeepsKnownProblems(t *testing.T) {
+func TestMissingReportsNeverImproveHealth(t *testing.T) {
 	for name, tc := range changes {
 		for _, gap := range []change{
 			func(v *status.View) { v.Loading = true },
@@ -237,7 +237,7 @@ func TestProblemListsAllMembersButLimitsDetails(t *testing.T) {
 	require.Len(t, p.Parts, maxParts)
 }
 
-func TestUntrustedReaderSeesNoPauseReasonOrErrorText(t *testing.T) {
+func TestUntrustedClientSeesNoPauseReasonOrError(t *testing.T) {
 	v := healthy()
 	pause(v)
 	for _, trusted := range []bool{false, true} {
@@ -251,7 +251,7 @@ func TestUntrustedReaderSeesNoPauseReasonOrErrorText(t *testing.T) {
 	}
 }
 
-func TestStatusJSONOmitsTotalsIfNoMemberReports(t *testing.T) {
+func TestStatusTotalsCoverOnlyReportingMembers(t *testing.T) {
 	v := healthy()
 	all(lose(status.Silent), overdue(time.Minute))(v)
 	d, err := Describe(v, "", Observer{})

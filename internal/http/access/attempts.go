@@ -77,9 +77,9 @@ type attempts struct {
 
 var seed = maphash.MakeSeed()
 
-// add records a login attempt and returns 0, or returns how long a blocked client must wait. A repeated wrong secret counts once,
-// so that a script with an outdated token does not block its address. A right secret does not reset the count, because a viewer
-// could then use their own token to keep guessing the operator's.
+// add records a login attempt. It returns how long the client must wait if it is blocked, or else 0. A repeated wrong secret
+// counts once, so that a script with an outdated token does not block its address. A right secret does not reset the count, or a
+// viewer could guess the operator's token without limit by sending the viewer token in between.
 func (a *attempts) add(c client, secret string, right bool, now time.Time) time.Duration {
 	hash := maphash.String(seed, secret)
 	a.mu.Lock()

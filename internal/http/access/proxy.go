@@ -14,8 +14,7 @@ import (
 	"delay-scheduler/internal/http/httpapi"
 )
 
-// maxUser is the length limit of a user's name, in bytes. It is low enough for every record that stores the name of a change's
-// author.
+// maxUser is the length limit of a user's name, in bytes. A name of this length fits wherever the author of a change is stored.
 const maxUser = 128
 
 var crossOrigin http.CrossOriginProtection

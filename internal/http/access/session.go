@@ -20,8 +20,8 @@ const SessionLife = 12 * time.Hour
 
 const (
 	cookiePrefix = "scheduler_session_"
-	// maxCookies is how many session cookies of one request are examined, which limits the guesses in that request. A browser may
-	// send several: one for each console on the host, the newest last.
+	// maxCookies is how many session cookies of one request are examined, which limits how many tokens a request can guess. A
+	// browser sends one cookie for each console on the host, the newest last.
 	maxCookies = 20
 	// maxSessions is how many accepted session cookies knownSessions remembers.
 	maxSessions = 1024

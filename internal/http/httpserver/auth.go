@@ -37,10 +37,9 @@ func Admits(g *access.Guard) func(*http.Request) bool {
 	return func(r *http.Request) bool { return httpapi.IdentityOf(r).Role != httpapi.NoRole }
 }
 
-// Protect requires authentication on all but the public paths, so a new route is protected by default. It stores the sender in
-// the request, for httpapi.IdentityOf.
-// Paths that start with one of apiPaths get their errors as JSON. They must be served by an httpapi.Handler, because Protect
-// leaves it to that handler to refuse changes by viewers.
+// Protect requires authentication on all but the public paths, so a new route is protected by default. It stores the sender for
+// httpapi.IdentityOf. Paths that start with one of apiPaths get their errors as JSON. Protect does not stop viewers from making
+// changes on those paths, so they must be served by an httpapi.Handler, which does.
 func Protect(g *access.Guard, next http.Handler, apiPaths []string, public ...string) http.Handler {
 	if !g.Enabled() {
 		return next

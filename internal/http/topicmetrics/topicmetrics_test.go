@@ -64,7 +64,7 @@ func TestGaugesAggregateOverPartitions(t *testing.T) {
 	}
 }
 
-func TestGathererDropsOffsetGaugeAndKeepsUnknownGauge(t *testing.T) {
+func TestWatermarkGaugeIsDroppedAndUnknownGaugeKept(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	gauge(reg, "watermark_offset", map[string][]float64{"a": {1, 2}})
 	gauge(reg, "unknown", map[string][]float64{"a": {1, 2}})
