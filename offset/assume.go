@@ -5,8 +5,8 @@ import "slices"
 // EncodeWhole returns a commit of all completed records, and reports whether it fits in limit characters. Unlike Encode, it
 // never leaves any out to fit.
 //
-// It first calls the function assume, which may pass the records of an open Kafka transaction to Assume and Overtaken. Those
-// records count as done in this commit only. The tracker is unchanged, so an aborted transaction needs no undoing.
+// It first calls the callback assume, in which the caller may mark the records of an open Kafka transaction as done (see Assume).
+// Those marks apply to this commit only, so nothing has to be undone if the transaction aborts.
 func (t *Tracker) EncodeWhole(limit int, assume func()) (Encoded, bool) {
 	before := t.prediction.savepoint()
 	assume()
@@ -17,7 +17,8 @@ func (t *Tracker) EncodeWhole(limit int, assume func()) (Encoded, bool) {
 	return e, whole
 }
 
-// Assume marks a record as completed until EncodeWhole returns. The record must have been given to Due.
+// Assume makes a record count as completed in the one commit that EncodeWhole is building. Call it from EncodeWhole's callback,
+// for a record that was already passed to Due.
 func (t *Tracker) Assume(offset, due int64, lane uint64) {
 	if t.prediction.assume(keyAndLane(offset, due, lane)) {
 		t.holds.assumeRefusal(offset)
@@ -91,7 +92,7 @@ func (p *prediction) rollBack(to savepoint, shows []func()) {
 // at once while the commit is encoded, which costs far less than removing each record and putting it back.
 type leading struct {
 	n, block, at int
-	ended        bool // counting has stopped, because removing a key from the lane may have moved the other keys
+	ended        bool // n may not grow any more: a key was removed from the lane, so the indexes block and at may be wrong
 }
 
 func (l *lane) lead() *leading {
@@ -101,8 +102,8 @@ func (l *lane) lead() *leading {
 	return l.leading
 }
 
-// add extends the counted prefix of the sorted set s by the key k, and reports whether it did. It does so only if k is the key
-// that directly follows the prefix.
+// add increments p.n, the count of keys at the front of the sorted set s, if k is the first key not counted yet. It reports
+// whether it counted k.
 func (p *leading) add(s *keySet, k Key) bool {
 	if p.ended || p.n == s.len() || s.blocks[p.block].keys()[p.at] != k {
 		return false

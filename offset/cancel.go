@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	maxReceipts     = 8 // how many cancel requests a commit has the results of; several operators may cancel at once
+	maxReceipts     = 8 // a commit stores the results of this many cancel requests, as several operators may cancel at once
 	receiptsDivisor = 4 // the results of cancel requests may take a quarter of the commit metadata
 	outcomeBits     = 2
 	outcomesPerByte = 8 / outcomeBits
@@ -62,8 +62,8 @@ func (s *Set) Receipt(control int64) (Receipt, bool) {
 // cancels holds what a commit stores about cancel requests: how far a new owner must read to see them all, and their results.
 type cancels struct {
 	any bool // Tracker.Cancel has cancelled at least one record
-	// floor is the offset after the last control record or accepted copy. Both cancel earlier records, so a new owner must read
-	// up to this offset before it sends.
+	// floor is the offset after the last request to cancel records by offset, or the last accepted copy of a record. A new owner
+	// must read up to here before it sends, or it could send a record that was cancelled or replaced.
 	floor    int64
 	receipts []Receipt // oldest first; Set values share this slice, so it is never changed in place
 }
@@ -82,9 +82,10 @@ func (c *cancels) addReceipt(r Receipt) {
 	c.raiseFloor(r.Control)
 }
 
-// Cancel marks a pending record as cancelled, and reports whether it was pending. Use it only if a later record in the log
-// caused the cancellation: commits may not store it, and rely on the next owner to read that later record again. The caller must
-// later also pass the cancelled record to Discard or Complete, unless the record waits for an operator (see Keep).
+// Cancel marks a pending record as cancelled, and reports whether it was pending. The cause must be a later record in the log:
+// commits may omit the cancellation, because the next owner reads that later record again.
+//
+// Afterwards, also pass the cancelled record to Discard or Complete, unless it was waiting for an operator (see Keep).
 func (t *Tracker) Cancel(offset int64) bool {
 	if !t.pending.remove(offset) {
 		return false
@@ -103,26 +104,27 @@ func (t *Tracker) Discard(offset, due int64, lane uint64) {
 	t.prediction.open.discard(keyAndLane(offset, due, lane))
 }
 
-// Floor returns the offset that must be read before anything is sent, so that no cancellation is missed. It is the offset after
-// the last control record or accepted copy, whether this tracker or an earlier owner read that record.
+// Floor returns the offset up to which the log must be read before anything is sent, so that no cancellation is missed. It is the
+// offset after the last request to cancel by offset, or the last accepted copy, that any owner has read.
 func (t *Tracker) Floor() int64 { return t.cancels.floor }
 
-// LowerFloor handles a truncation of the log at end. It lowers Floor to end, because reading could never reach a higher offset.
-// It also forgets all results of cancel requests, and the decisions about copies from end on.
+// LowerFloor tells the tracker that the log was truncated at end. Sending then no longer waits for offsets beyond end to be read
+// (see Floor). The tracker also forgets all results of cancel requests, and which copies from end on were accepted.
 func (t *Tracker) LowerFloor(end int64) {
 	t.cancels.floor, t.cancels.receipts = min(t.cancels.floor, end), nil
 	t.copies.verdicts = t.copies.below(end)
 }
 
-// AddReceipt puts the results of a cancel request into the next commits, and raises Floor past the request.
+// AddReceipt puts the results of a cancel request into the next commits. Those commits also tell the next owner to read past the
+// request before it sends anything (see Floor).
 func (t *Tracker) AddReceipt(r Receipt) { t.cancels.addReceipt(r) }
 
-// DropReceipts removes the results of all cancel requests from future commits. Once the watermark has passed Floor, commits can
-// then use the oldest metadata format (ds1) again.
+// DropReceipts removes the results of all cancel requests from future commits. Commits can then return to the oldest metadata
+// format (ds1), once the watermark has passed the last cancel request or accepted copy.
 func (t *Tracker) DropReceipts() { t.cancels.receipts = nil }
 
-// appendControls encodes s.Floor and the results of the latest cancel requests, as many as fit in most bytes. If a client has
-// asked which of its copies were accepted, the offset of that request is encoded as one more result (see request.go).
+// appendControls encodes a commit's data about cancel requests: s.Floor, and as many of the latest results as fit in most bytes.
+// It also stores the offset of a client's last question about copies, in the form of one more result (see request.go).
 func (s *Set) appendControls(dst []byte, most int) []byte {
 	var written []byte
 	n := 0

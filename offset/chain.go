@@ -197,8 +197,8 @@ func (s *Set) Load(ctx context.Context, from ProgressReader) (*Set, error) {
 // progress topic, and in tail, which comes from the commit metadata.
 func pendingOf(records []record, tail []span, from, to int64) (_ *offsetSet, ok bool) {
 	b := builder{end: from}
-	// Apply the full listing of completions (the snapshot) before the later additions (the deltas). In the other
-	// order, many completed offsets could be in memory as pending for a while.
+	// Apply the full listing of completed offsets (the snapshot) before the later additions (the deltas). The reverse order needs
+	// more memory, because the snapshot's offsets would first be added as pending and then removed.
 	for _, kind := range [...]recordKind{snapshotRecord, deltaRecord} {
 		for i := range records {
 			if r := &records[i]; r.kind == kind {
@@ -214,7 +214,7 @@ func pendingOf(records []record, tail []span, from, to int64) (_ *offsetSet, ok 
 // builder turns lists of completed offsets into the set of pending offsets.
 type builder struct {
 	pending offsetSet
-	end     int64 // each offset below end is in pending, unless a list had it as completed
+	end     int64 // the lists applied so far cover the offsets below end
 }
 
 // extend applies one list of completed offsets to b.pending. It removes the listed offsets, and adds the unlisted

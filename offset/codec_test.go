@@ -92,7 +92,7 @@ func TestMetadataIsASCII(t *testing.T) {
 	}
 }
 
-func TestSetReachedReturnsReadPosition(t *testing.T) {
+func TestSnapshotTellsHowFarLogWasRead(t *testing.T) {
 	tracker := New(Options{Start: 7})
 	require.EqualValues(t, 7, tracker.Snapshot().Reached())
 	for o := range int64(5) {

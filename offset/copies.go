@@ -15,16 +15,16 @@ const (
 	// verdictsDivisor limits the list of rejected copies to an eighth of the commit metadata. Rejected copies above the
 	// watermark are always listed, even beyond that limit.
 	verdictsDivisor = 8
-	// maxAdopted limits the size of the map copies.adopted, which stops two copies of one deleted record from both being
-	// accepted. Forgetting old entries is acceptable, because copies of the same record are close together in the log.
+	// maxAdopted limits how many deleted records the tracker remembers as already replaced by a copy (see copies.adopted).
+	// Forgetting old entries is acceptable, because copies of the same record are close together in the log.
 	maxAdopted = 1 << 16
 )
 
 // Verdict tells the caller whether to accept or reject a copy, which is a pending record that was appended to the log again.
 type Verdict uint8
 
-// The values of Verdict. The first two repeat an earlier decision about the copy. The others are for a new copy, and give the
-// state of the record that it was made from (its original).
+// The values of Verdict. The first two repeat an earlier decision about the copy. The other three mean that the copy is
+// undecided, and give the state of the record that it was made from (its original).
 const (
 	CopyAccepted Verdict = iota // an earlier owner accepted the copy
 	CopyRejected                // an earlier owner rejected the copy
@@ -37,8 +37,8 @@ const (
 // it must leave out completed records to fit.
 type verdicts struct {
 	judged int64 // the offset after the last copy that was accepted or rejected
-	// knownFrom is the end of a range of records that Kafka deleted while they may have been pending. The range consists of the
-	// offsets below knownFrom that the field rejected does not list.
+	// knownFrom marks records that Kafka deleted while they may have been pending: every offset below it that the field rejected
+	// does not list is such a record.
 	knownFrom int64
 	// rejected has the offsets of the rejected copies. Set values share this slice, so it is never changed in place.
 	rejected []span
@@ -49,15 +49,15 @@ type verdicts struct {
 // copies holds a tracker's decisions about copies (pending records that were appended to the log again), and the facts that it
 // needs to accept or reject new ones.
 type copies struct {
-	verdicts // its field knownFrom is not kept up to date; verdictsAt computes it for each commit
+	verdicts // which copies were accepted; knownFrom is out of date here, and verdictsAt computes it for each commit
 
 	deleted  deleted
 	expected bool // commits must say which copies were accepted, even before the first copy; see ExpectCopies
-	// These fields matter if the restored commit does not say which copies were accepted. A previous process may then have
-	// accepted any copy below the offset doubtUntil (the log's end at assignment) whose original is below the offset doubtBelow.
+	// If the restored commit does not say which copies were accepted, these two offsets limit the uncertainty. An earlier owner
+	// may have accepted any copy below doubtUntil (the log's end at assignment) of a record below doubtBelow.
 	doubtBelow, doubtUntil int64
-	// adopted has the offsets of originals whose state is unknown, usually because Kafka deleted them, and that have since been
-	// replaced by a copy or cancelled. Further copies of them are rejected.
+	// adopted stops a record from being replaced twice when the tracker does not know its state, usually because Kafka deleted
+	// it. It has the offsets of such records that were already replaced by a copy, or cancelled.
 	adopted map[int64]struct{}
 	aheadTo int64 // every copy from the reading position to this offset is already accepted or rejected
 
@@ -84,14 +84,15 @@ func (t *Tracker) Verdict(offset, original int64) Verdict {
 	return t.copies.judge(offset, original, &t.pending)
 }
 
-// AcceptCopy records that the copy at offset replaces the record at original, which the caller then cancels. After a restart,
-// nothing may be sent until the copy has been read again, or the original could be sent too.
+// AcceptCopy records that the copy at offset replaces the record at original, which the caller then cancels. Commits tell the
+// next owner to read past the copy before it sends anything, or it could send both records.
 func (t *Tracker) AcceptCopy(offset, original int64) {
 	t.copies.accept(offset, original)
 	t.cancels.raiseFloor(offset)
 }
 
-// RejectCopy records that a copy is not pending and has no effect, and moves the reading position past it.
+// RejectCopy records that the copy at offset does not replace its original and will never be sent. It moves the reading position
+// past the copy.
 func (t *Tracker) RejectCopy(offset int64) {
 	t.RejectCopyAhead(offset)
 	t.Advance(offset + 1)
@@ -112,9 +113,9 @@ func (t *Tracker) JudgedTo() int64 { return t.copies.judgedTo(t.next) }
 // Judged returns the offset after the last copy that was accepted or rejected, or 0.
 func (t *Tracker) Judged() int64 { return t.copies.judged }
 
-// IsUnsure reports whether a record that counts as pending may in fact be complete. That can happen if the settings for due
-// times changed since the restored commit, which describes completed records by due time. Such a record must not be copied.
-// IsUnsure always returns false on a partition that expects no copies (see ExpectCopies).
+// IsUnsure reports whether a record that counts as pending may already have been delivered, and so must not be copied. That can
+// happen if the settings for due times changed, because the restored commit says what is done by due time. The result is always
+// false on a partition that expects no copies (see ExpectCopies).
 func (t *Tracker) IsUnsure(offset int64) bool { return t.copies.isUnsure(offset) }
 
 // SureOfVerdicts reports whether EncodeVerdicts is safe to use. It is false once the tracker has accepted a copy of a record
@@ -128,8 +129,8 @@ func (t *Tracker) Rejections() int { return len(skip(t.copies.rejected, t.low)) 
 // or if a copy lies above the watermark.
 func (t *Tracker) HasCopies() bool { return t.copies.needed(t.low) }
 
-// EncodeVerdicts returns an earlier commit with only two things updated: which copies were accepted, and Floor. It reports
-// whether the result fits. The earlier commit must have metadata format ds3.
+// EncodeVerdicts returns the commit earlier with only its data about copies updated: which were accepted, and Floor. It reports
+// whether the result fits in limit characters. earlier must have metadata format ds3.
 //
 // Use it instead of Encode while Unsure is true, after the settings for due times have changed. The rest of the commit then
 // stays valid for a process with the old settings.
@@ -143,8 +144,8 @@ func (t *Tracker) EncodeVerdicts(earlier Encoded, limit int) (Encoded, bool) {
 	}
 	answered := s.copies.requestEnd
 	s.copies, s.Floor, s.Nonce = t.copies.verdictsAt(s.Offset), t.cancels.floor, t.encoder.nonce
-	// Do not answer a client's newer request about copies. The client would go on to write copies, perhaps of a record
-	// that was already delivered.
+	// A client may be waiting for a commit to answer its request before it appends copies. Do not answer a new request yet,
+	// because the client might then copy a record that was already delivered.
 	s.copies.requestEnd = min(s.copies.requestEnd, answered)
 	metadata, cut := s.encode(limit)
 	return Encoded{Offset: s.Offset, Metadata: metadata}, metadata != "" && cut >= s.described()
@@ -223,8 +224,8 @@ func (c *copies) needed(low int64) bool { return c.expects() || c.judged > low }
 
 func (c *copies) judgedTo(next int64) int64 { return max(next, c.aheadTo) }
 
-// judgedAll reports whether the next commit stores which copies were accepted. It does if the partition has or expects copies,
-// and this tracker has decided about every copy that an earlier owner may have accepted.
+// judgedAll reports whether the next commit stores which copies were accepted. That requires that the partition has or expects
+// copies. The tracker must also have decided about every copy that an earlier owner may have accepted.
 func (c *copies) judgedAll(w *window) bool {
 	return c.needed(w.low) && c.judgedTo(w.next) >= c.doubtUntil
 }
@@ -243,8 +244,8 @@ func (c *copies) restore(primary *Set, start int64) {
 	}
 }
 
-// agreesWith reports whether every copy that s accepts is also accepted by the committed set, primary. If not, restoring s could
-// lose a record: s counts the original as done, while the copy may be rejected.
+// agreesWith reports whether every copy accepted in s is also accepted in the committed set, primary. If not, restoring s could
+// lose a record: s counts the original as replaced, while its copy may be rejected, so neither would be sent.
 func (s *Set) agreesWith(primary *Set) bool {
 	if s == primary || s.copies.judged == 0 {
 		return true
@@ -253,8 +254,8 @@ func (s *Set) agreesWith(primary *Set) bool {
 		len(clip(primary.copies.rejected, primary.Offset, s.copies.judged)) == 0
 }
 
-// dropVerdicts removes from s which copies were accepted, because metadata format ds1 cannot store that. It lists the rejected
-// copies as completed records instead, so that they are not sent.
+// dropVerdicts removes from s the decisions about which copies were accepted, because metadata format ds1 cannot store them. It
+// lists the rejected copies as completed records instead, so that they are not sent.
 func (s *Set) dropVerdicts() {
 	if rejected := clip(s.copies.rejected, s.Offset, maxOffset); len(rejected) > 0 {
 		s.segments = append(slices.Clip(s.segments), doneSegment(rejected))
@@ -300,9 +301,9 @@ func (s *Set) Reopened(now int64, exact bool) *Set {
 	return &r
 }
 
-// ReopenFrom returns the offset at which to begin reading the whole log again after a truncation (see Reopened). That is
-// normally logStart. If the commit lists logStart within a range of rejected copies, it is the end of that range. The range
-// cannot be trusted: commits merge old ranges to save space, so it may include other records too.
+// ReopenFrom returns the offset at which to begin reading the whole log again after a truncation, normally logStart. If logStart
+// lies in a range that the commit lists as rejected copies, it returns the end of that range. Such a range may also include other
+// records, because commits merge old ranges to save space.
 func (s *Set) ReopenFrom(logStart int64) int64 {
 	if rejected := skip(s.copies.rejected, logStart); len(rejected) > 0 && rejected[0].from <= logStart {
 		return rejected[0].to

@@ -50,9 +50,9 @@ func Decode(metadata string, id TopicID, committed int64) (*Set, error) {
 // Copied reports whether a commit was written for another log and copied here, as by a mirroring tool. It also returns the
 // offset from which to read this log; -1 means its start.
 //
-// A mirror copies the metadata unchanged and translates the committed offset. So a committed offset that differs from the one in
-// the metadata is trusted. The exception is a commit with a Hold, because the held records may lie below that offset. If the two
-// offsets are equal, the commit may be left over from a deleted topic of the same name, and is not trusted.
+// A mirror translates the committed offset but not the offset inside the metadata. So if the two differ, reading starts at the
+// committed offset, unless the commit has a Hold, whose records may lie lower. If they are equal, reading starts at the log's
+// start, because the commit may be left over from a deleted topic of the same name.
 func Copied(metadata string, id TopicID, committed int64) (from int64, copied bool) {
 	s, _, err := parse(metadata)
 	switch {
@@ -181,7 +181,7 @@ type reader struct {
 	rest      []byte
 	bad       bool
 	ds2       bool
-	laneLimit int // the most lanes for which one offset range of the commit may store a separate due-time cutoff
+	laneLimit int // decoding fails if one offset range of the commit has entries for more lanes than this
 }
 
 func (r *reader) fail() {

@@ -7,9 +7,10 @@ import (
 )
 
 // If Kafka's retention deletes a pending record, the first copy of that record later in the log is accepted in its place. Copies
-// of deleted records that were not pending are rejected. If the tracker cannot tell whether a deleted record was pending, it
-// rejects the copy too, which is no worse than having no copy.
+// of deleted records that were not pending are rejected. If the tracker cannot tell whether a deleted record was pending, the
+// record stays lost, as it would be without a copy.
 
+// maxDeleted is the most ranges of deleted offsets that a tracker remembers.
 const maxDeleted = 1 << 12
 
 // deleted tracks the records that Kafka has deleted and that may have been pending.
@@ -86,19 +87,19 @@ func (d *deleted) addUnread(s *state, start int64) {
 	}
 }
 
-// MayHaveSent reports whether an earlier owner may already have sent the deleted record at original. Use it when Verdict returns
-// OriginalUnknown for that record's copy at offset. due is the copy's due time, or Refused.
+// MayHaveSent reports whether an earlier owner may already have sent a record that Kafka has since deleted. original is that
+// record's offset. offset and due belong to its copy, for which Verdict returned OriginalUnknown; due may be Refused.
 func (t *Tracker) MayHaveSent(offset, original, due int64) bool {
 	c := &t.copies
 	return !c.doubts(offset, original) && contains(c.deleted.predicted, original) && due <= c.deleted.sentUntil
 }
 
-// verdictsAt returns what a commit with the watermark low stores about copies. Besides the rejected copies, that is the last
-// range of pending records that Kafka deleted below low, so that the next owner can still accept copies of them. The next owner
-// detects deletions above low itself.
+// verdictsAt returns what a commit with the watermark low stores about copies. That includes the last range of pending records
+// that Kafka deleted below low, so that the next owner can still accept copies of them. The next owner detects deletions above
+// low itself.
 //
-// The range is stored by its end, in the field knownFrom, and by listing all offsets before it as rejected copies. That is
-// harmless, because Kafka has deleted those offsets too.
+// The range's end is stored in the field knownFrom. Its start is stored by listing all lower offsets as rejected copies, which is
+// harmless because Kafka has deleted those offsets too.
 func (c *copies) verdictsAt(low int64) verdicts {
 	v, d := verdicts{judged: c.judged, rejected: c.rejected, requestEnd: c.requestEnd}, &c.deleted
 	runs := subtract(clip(d.pending, d.adoptedEnd, low), d.predicted)

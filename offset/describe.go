@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// minGain decides when a lagging lane gets its own horizon (due-time cutoff) in a commit: when that saves listing at least this
-// many pending offsets. A horizon takes about as many bytes as eight offsets that are far apart.
+// minGain is the fewest pending offsets for which a commit gives a lagging lane its own due-time cutoff instead of listing them.
+// A cutoff takes about as many bytes as eight offsets that are far apart.
 const minGain = 8
 
 // laneGain is a lane whose sending lags behind the other lanes. A commit can avoid listing its pending records by giving the
@@ -47,7 +47,7 @@ func (enc *encoder) snapshot() *Set {
 	s.completedEnd = enc.prediction.completedEnd
 	start := enc.start
 	if h := enc.hold(); h != nil && h.Due == Everything {
-		start = min(start, h.Below) // The held records will be read again after the operator decides, and so will all later ones.
+		start = min(start, h.Below) // After the operator decides, the log is read again from the held records on.
 	}
 	if start < enc.low {
 		s.segments = append(s.segments, segment{from: start, to: enc.low, horizon: noKey, whole: true})
@@ -103,8 +103,8 @@ func (enc *encoder) set(horizon Key) *Set {
 	return s
 }
 
-// current describes which of the records that this tracker has read are done. It leaves out completed records that come
-// after horizon in due order.
+// current returns a segment (an offset range of a commit) that says which of the records read so far are done. Completed records
+// that come after horizon in due order are left out.
 func (enc *encoder) current(horizon Key) segment {
 	seg := segment{from: enc.low, to: enc.next, horizon: earlier(enc.prediction.done, horizon)}
 	if enc.completed() == 0 && !enc.prediction.assuming {
@@ -116,13 +116,12 @@ func (enc *encoder) current(horizon Key) segment {
 	isolated := enc.prediction.open.hasOpenPartition()
 	offsets := enc.sorter.offsets[:0]
 	for _, g := range gains {
-		// Move the lane's cutoff up to just before its first pending record. No pending record is affected, and
-		// the cutoff encodes shorter.
+		// The lane's records count as done up to a cutoff in due order. Move that cutoff to just before the lane's first pending
+		// record, which changes no record's state and encodes shorter.
 		h := laneHorizon{id: g.lane.id, done: later(g.lane.done, g.lane.keys.min().before())}
 		if isolated {
-			// Keep the lane's cutoff at or before seg.horizon, because the commit lists pending records only up to
-			// there. The lane's cutoff may also apply to a failing partition of the same topic, whose unlisted records
-			// would then count as done.
+			// A failing partition of this target may have pending records after seg.horizon, and the commit does not list those.
+			// The target's cutoff applies to them too, so it must not pass seg.horizon, or they would count as done.
 			h.done = earlier(h.done, seg.horizon)
 		}
 		if p := g.lane.part; p != nil {
@@ -150,8 +149,9 @@ func (enc *encoder) current(horizon Key) segment {
 	return seg
 }
 
-// markerLanes returns up to two dummy lane entries that serve as flags in a commit. One keeps the records under a Hold pending
-// until the operator decides. The other says that release 0.1.0 reads some record at or above the offset from differently.
+// markerLanes returns up to two dummy lane entries that serve as flags in a commit. The HeldLane entry keeps held records pending
+// until an operator decides about them. The other entry says that release 0.1.0 would parse the headers of some record
+// differently, at the offset from or later.
 func (enc *encoder) markerLanes(from int64) (lanes []laneHorizon) {
 	if h := enc.hold(); h != nil && !h.Decided {
 		lanes = []laneHorizon{{id: HeldLane, done: noKey}}
@@ -159,8 +159,9 @@ func (enc *encoder) markerLanes(from int64) (lanes []laneHorizon) {
 	return enc.rules.markRereads(lanes, from)
 }
 
-// lagging returns the lanes that are so far behind horizon, the due-time cutoff of all lanes, that each should get its own. It
-// also counts the pending records that are still before their lane's cutoff, which a commit must list by offset.
+// lagging returns the lanes that are far behind horizon, the point in due order up to which a commit counts records as done. Each
+// of these lanes gets an earlier cutoff of its own. The second result counts the pending records that still lie before a cutoff,
+// which the commit must list by offset.
 func (enc *encoder) lagging(horizon Key) ([]laneGain, int) {
 	var gains []laneGain
 	exceptions := 0
@@ -192,7 +193,7 @@ func (enc *encoder) largestGains(gains []laneGain) []laneGain {
 	slices.SortFunc(gains, func(a, b laneGain) int {
 		return cmp.Or(cmp.Compare(b.gain, a.gain), cmp.Compare(a.lane.id, b.lane.id))
 	})
-	lanes, parts := enc.laneLimit-1-enc.rules.marks(enc.low), maxParts // One entry is reserved for HeldLane.
+	lanes, parts := enc.laneLimit-1-enc.rules.marks(enc.low), maxParts // Keep one entry free for the lane of held records.
 	return slices.DeleteFunc(gains, func(g laneGain) bool {
 		left := &lanes
 		if g.lane.part != nil {
@@ -206,9 +207,9 @@ func (enc *encoder) largestGains(gains []laneGain) []laneGain {
 // besideRestored returns another form of the completed set, for commits made while the partition is still being read again after
 // a restart. It returns nil if there is none.
 //
-// This form repeats the restored commit unchanged, and adds the records that this tracker completed separately. That can be
-// shorter than enc.set, which combines the two: enc.set writes each lagging lane twice, and lists every pending record between
-// the old and the new due-time cutoff.
+// This form repeats the restored commit unchanged, and describes separately what this tracker has completed. That can be shorter
+// than merging the two, as enc.set does. A merged set has each lagging lane twice, and lists every pending record that is due
+// between the old and the new cutoff.
 func (enc *encoder) besideRestored() *Set {
 	original := enc.restored.reusable(enc.low)
 	if len(original) == 0 {

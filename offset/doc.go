@@ -16,7 +16,7 @@
 // In both forms a commit stores which copies of pending records were accepted or rejected (the "verdicts"; see copies.go). It
 // also stores the Hold, which stops some records from being sent until an operator has decided about them.
 //
-// Finally, a commit stores the Readings: the settings for interpreting delay-name and null headers, by range of offsets.
+// Finally, a commit stores how delay-name headers and null headers were interpreted in each range of offsets (see Readings).
 //
 // To read the code, start at the type state in tracker.go, which lists a Tracker's parts. The encoder reads
 // those parts and builds Sets; encode.go, pointer.go and chain.go define the stored formats.

@@ -1,7 +1,7 @@
 package offset
 
-// earlySet holds records that are complete although they have not fallen due yet. A commit's due-time cutoff does not cover
-// them, so it lists them by offset. Such a record was moved to another topic early, or a restored commit counts it as done.
+// earlySet holds completed records whose due time has not been reached. A commit must list them by offset, because it otherwise
+// counts only due records as done. Such a record was moved to another topic early, or a restored commit counts it as done.
 type earlySet struct {
 	keys  keySet
 	lanes map[int64]uint64 // each record's lane, by offset

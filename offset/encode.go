@@ -196,8 +196,8 @@ func (h *Hold) append(dst []byte, offset int64) []byte {
 	return binary.AppendVarint(dst, h.Since)
 }
 
-// nextDue returns the base for encoding the next segment's due time, which is stored as a difference. The base is the due time
-// of s.horizon, or the previous base, due, if s.horizon has no real due time.
+// nextDue returns the due time relative to which the next segment's due time is encoded. That is s.horizon.Due if it is a real
+// time, and otherwise the previous base, due.
 func (s *segment) nextDue(due int64) int64 {
 	if s.horizon == noKey || s.horizon.Due == Refused {
 		return due
@@ -211,7 +211,7 @@ func (s *segmentPlan) append(dst []byte, offset, due, cut int64) []byte {
 	dst = append(dst, flags)
 	dst = binary.AppendUvarint(dst, uint64(s.from-offset))
 	dst = binary.AppendUvarint(dst, uint64(min(s.to, cut)-s.from))
-	if s.stale || s.lenient { // The range was committed under other settings than those that this commit's fingerprint identifies.
+	if s.stale || s.lenient { // The range comes from an earlier commit that was written under other settings.
 		flags |= flagStale
 	}
 	if s.whole {
@@ -263,7 +263,8 @@ func (s *segmentPlan) appendHorizon(dst []byte, done Key, offset int64) []byte {
 	return binary.AppendVarint(binary.AppendVarint(dst, s.horizon.Due-done.Due), done.Offset-offset)
 }
 
-// encodePlain is like encode, but does not add the extra entries that store the set's header-parsing settings (Readings).
+// encodePlain returns the set as commit metadata of at most limit characters, and the first offset that it left out to fit.
+// Unlike encode, it adds no extra entries for the header-parsing settings (Readings).
 func (s *Set) encodePlain(limit int) (string, int64) {
 	limit = min(max(limit, len(prefix)), maxMetadata)
 	most := encoding.DecodedLen(limit - len(prefix))

@@ -54,9 +54,9 @@ func (enc *encoder) encode(limit int) Encoded {
 	return e
 }
 
-// encodeWithNewSkips encodes a commit that also lists new ranges of offsets which the next owner need not read. It reports
-// whether the commit fits in half of limit. The other half is kept for records that complete out of due order: listing those
-// prevents duplicates, while the skipped ranges only save time.
+// encodeWithNewSkips encodes a commit that also lists new ranges of completed offsets for the next owner to skip. It reports
+// whether the commit fits in half of limit. Skipping only saves time, so the other half is kept for listing records that complete
+// out of due order, which prevents duplicates.
 func (enc *encoder) encodeWithNewSkips(s Set, limit int) (metadata string, fits bool) {
 	restored := s.skips
 	if s.skips = enc.chooseSkips(restored, limit); slices.Equal(s.skips, restored) {
@@ -80,9 +80,9 @@ func (enc *encoder) doneFrom(cut int64) int64 {
 	return n
 }
 
-// encodeEarlier makes an oversized commit fit by leaving out the completed records with the latest due times. The argument other
-// is the alternative, a commit that leaves out the highest offsets. The result is whichever omits fewer records. Cutting by due
-// time omits far fewer when one partition of a target hangs.
+// encodeEarlier makes an oversized commit fit by leaving out the completed records with the latest due times. That omits few
+// records when one partition of a target hangs. If other, a commit that leaves out the highest offsets instead, omits no more
+// records, encodeEarlier returns other.
 func (enc *encoder) encodeEarlier(limit int, other Encoded) Encoded {
 	n := enc.prediction.history.len()
 	if n == 0 {

@@ -11,17 +11,17 @@ import (
 
 // exactState holds the fields that a commit stores in addition to its exact list of completed offsets.
 type exactState struct {
-	// lastDue is the latest record that has fallen due. unpredictedEnd is an offset above all records that were completed before
-	// they fell due, apart from those that were cancelled, expired or replaced by a copy.
+	// lastDue is the latest record that has fallen due. Any record that was completed before it fell due lies below the offset
+	// unpredictedEnd. Records that were cancelled, expired or replaced by a copy are exempt from that rule.
 	lastDue        Key
 	unpredictedEnd int64
 	effectsEnd     int64 // the offset after the last record that can cancel an earlier one
-	// rereadEnd is the offset after the last record whose headers release 0.1.0 reads differently. movedEnd counts
-	// only those to which 0.1.0 would give an earlier due time or another lane. Commits store both, because the next
-	// owner may skip the records.
+	// rereadEnd is the offset after the last record whose headers release 0.1.0 parses differently. movedEnd is the same, but
+	// only for records to which 0.1.0 would give an earlier due time or another lane. Commits store both, because the next owner
+	// may skip those records and so could not compute the two offsets.
 	rereadEnd, movedEnd int64
-	// reopened is true if the next rebuild must read all records, as after a truncation. A completed record then
-	// becomes pending again if its offset is at least reopenedFrom and its due time is later than doneUntil.
+	// reopened is true if the next owner must read completed records again too, as after a truncation. A completed record then
+	// becomes pending again if its offset is at least reopenedFrom and it is due after doneUntil.
 	reopened                bool
 	reopenedFrom, doneUntil int64
 
@@ -42,7 +42,7 @@ type exactSet struct {
 	tail    []span
 
 	predictable  bool  // the Set also describes the completed records by due time, for older releases
-	rollbackHold *Hold // after Decode, the hold that older releases apply if the field predictable is false
+	rollbackHold *Hold // the Hold that the decoded commit has only for older releases; nil if the field predictable is true
 	predict      bool  // a tracker restored from this set must switch to describing records by due time; see ForPrediction
 	unverified   bool  // the log may have been truncated unnoticed; see Unverified
 }
@@ -52,9 +52,9 @@ type exactSet struct {
 type exact struct {
 	exactState // some of its fields are out of date here; encoder.exactSet fills them in for each commit
 
-	// These fields are set only while the partition is read again after a restart, up to the offset in the field end.
-	// The field restored has the offsets known to be pending. The field segments describes the unread offsets by due
-	// time, for older releases.
+	// These fields are set only while the partition is read again after a restart, which finishes at the offset end. restored has
+	// the offsets that the restored commit lists as pending. segments describes the unread offsets by due time, for older
+	// releases.
 	end         int64
 	restored    offsetSet
 	segments    []segment
@@ -73,17 +73,17 @@ func (t *Tracker) IsExact() bool { return t.exact != nil }
 // records by due time, and need not once the tracker keeps only exact offsets.
 func (t *Tracker) Ordered() bool { return t.prediction.enabled }
 
-// Postpone tells the tracker whether the caller has overdue records that it has not passed to Due. That is allowed only if
-// Ordered is false. While it has, commits cannot describe progress by due time for older releases. They tell those releases
-// instead to keep all overdue records back until an operator decides.
+// Postpone tells the tracker whether the caller has overdue records that it has not passed to Due, which is allowed only if
+// Ordered is false. While there are such records, a commit cannot say "everything due so far is done" to older releases. After a
+// rollback, those releases then keep all overdue records back until an operator decides.
 func (t *Tracker) Postpone(some bool) {
 	if t.exact != nil {
 		t.exact.postponed = some
 	}
 }
 
-// UseExact switches from describing completed records by due time to listing their exact offsets. Call it only if the method
-// Journal does not return nil.
+// UseExact switches from describing completed records by due time to listing their exact offsets. Tracker.Journal must return a
+// journal before the call.
 func (t *Tracker) UseExact() {
 	if t.exact == nil {
 		t.exact = exactFrom(&t.prediction, &t.window)
@@ -99,9 +99,9 @@ func (t *Tracker) CanPredict() bool { return t.prediction.enabled && !t.exact.re
 // UsePrediction switches from exact lists of completed offsets to describing them by due time. It drops the Journal.
 func (t *Tracker) UsePrediction() { t.exact, t.journal = nil, nil }
 
-// ForPrediction returns a set for switching from exact lists of offsets to describing completed records by due time. A tracker
-// restored from it reads every record again, to learn the due times. That tracker treats all due times up to now as reached,
-// because changed settings may have moved a delivered record's due time later.
+// ForPrediction returns a set from which to restore a new tracker that describes completed records by due time, not by offset.
+// The new tracker reads every record again, to learn the due times. It treats all due times up to now as reached, because changed
+// settings may have moved a delivered record's due time later.
 func (t *Tracker) ForPrediction(now int64) *Set {
 	s := t.Snapshot()
 	if s.exact != nil {
@@ -188,7 +188,7 @@ func restoredExact(s *Set, start int64, fingerprint uint64) *exact {
 		x.reopened = false
 		return x
 	}
-	if start < s.Offset && !x.reopened { // Skip no record: a completed one may be the cancel of a record below s.Offset.
+	if start < s.Offset && !x.reopened { // Skip nothing: a completed record may cancel one below s.Offset.
 		x.reopened, x.doneUntil, x.predictable = true, math.MaxInt64, false
 		x.unpredictedEnd = max(x.unpredictedEnd, s.Offset)
 	}
@@ -217,8 +217,8 @@ func (x *exact) markOpen(offset int64) {
 	}
 }
 
-// markUnpredicted notes that a record was completed before its due time. Progress can then no longer be described as "all
-// records up to some due time", until the watermark passes that record.
+// markUnpredicted notes that a record was completed before its due time. Until the watermark passes that record, commits cannot
+// describe progress to older releases as "all records up to some due time".
 func (x *exact) markUnpredicted(offset int64) {
 	if x != nil {
 		x.unpredictedEnd = max(x.unpredictedEnd, offset+1)
@@ -285,8 +285,8 @@ func (enc *encoder) exactSnapshot() *Set {
 	return s
 }
 
-// exactMemory implements Tracker.Memory for a tracker that commits exact offsets. The result describes completed records by due
-// time, not by offset, because new records may reuse the offsets after an undetected truncation.
+// exactMemory returns the completed set to keep in memory when a partition is revoked, for a tracker that commits exact offsets.
+// The set describes records by due time, not by offset, because new records may reuse the offsets after an undetected truncation.
 func (enc *encoder) exactMemory() *Set {
 	s := enc.header()
 	if enc.exact.postponed {

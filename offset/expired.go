@@ -1,8 +1,8 @@
 package offset
 
-// A record whose due time is after its expiry is dead-lettered as soon as it is read. Older releases know only up to
-// which due time records are done, so they would take it for pending, and send or dead-letter it again. Commits
-// therefore list such records.
+// A record that expires before it is due is dead-lettered as soon as it is read. An older release assumes that a record which is
+// not due yet is pending, so after a rollback it would send or dead-letter the record again. Commits therefore list such records
+// as done.
 
 // expiredRange gives upper bounds on the offsets and due times of the expired records that were
 // dead-lettered before they were due.
@@ -21,9 +21,8 @@ func (t *Tracker) MarkExpired(offset, due int64) {
 	}
 }
 
-// ExpectExpired tells the tracker that the record about to be given to Read expires before it is due. This matters when the log
-// is read again after a truncation. Completed records that are not due yet then become pending again, but this one stays
-// completed, because it was dead-lettered without waiting.
+// ExpectExpired tells the tracker that the next record passed to Read expires before it is due. After a truncation, completed
+// records that are not due yet normally become pending again. This record stays completed, because it was dead-lettered early.
 func (t *Tracker) ExpectExpired(offset, due int64) {
 	if x := t.exact; x.rereads() && x.reopened && offset < x.end && !x.restored.has(offset) {
 		x.addExpired(offset, due)
@@ -68,8 +67,8 @@ func (x *exact) expiredSpans(from, to int64, most int) (spans []span, ok bool) {
 	return spans, true
 }
 
-// restoreExpired reads back from a restored set which records were dead-lettered before their due time. If the set does not list
-// them, they stay unknown. Later commits then tell older releases to keep those offsets back for an operator.
+// restoreExpired reads from a restored set which records were dead-lettered before their due time. If the set does not list them,
+// later commits cannot either. Those commits then make older releases keep the records back until an operator decides.
 func (x *exact) restoreExpired(s *Set) {
 	if x.expiredRange.end <= s.Offset {
 		return

@@ -10,12 +10,13 @@ type Format uint8
 
 // The formats of commit metadata.
 const (
-	// DS1 can be read by every release. It leaves out Set.Floor and the results of cancel requests.
+	// DS1 can be read by every release. It stores nothing about cancel requests: neither their results nor Set.Floor.
 	DS1 Format = iota
 	// DS2 adds Set.Floor, the results of cancel requests and partitioner ids. It also allows format ds3, which stores which
 	// copies of pending records were accepted.
 	DS2
-	// DS2AllLanes is like DS2, but only the metadata's size limits how many lagging lanes get their own due-time cutoff.
+	// DS2AllLanes is like DS2, but has no fixed limit on how many lagging lanes a commit describes by a due time of their own.
+	// Only the size of the metadata limits them.
 	DS2AllLanes
 )
 
@@ -66,8 +67,8 @@ func (f Format) restrict(s *Set) *Set {
 	return s
 }
 
-// dropPartitioners makes s fit metadata format ds1, which supports only partitioner 0. If any target partition in s.parts
-// uses another, all of s.parts is removed. The remaining due-time cutoffs move back to the earliest removed one, so that no
+// dropPartitioners converts s to metadata format ds1, which cannot name a partitioner. If any target partition in s.parts needs
+// one, it removes all per-partition due-time cutoffs. The other cutoffs then move back to the earliest removed one, so that no
 // pending record counts as done.
 func (s *segment) dropPartitioners() {
 	if !s.namesPartitioners() {

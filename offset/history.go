@@ -11,9 +11,9 @@ type dueSample struct {
 	total   int64
 }
 
-// dueHistory remembers earlier points in due order, for about the last hundred thousand records that fell due. A commit that is
-// too large describes progress only up to one of these points. Each point has a record count, which bounds how many completed
-// records such a commit leaves out.
+// dueHistory keeps samples of how far sending had got in due order, for about the last hundred thousand due records. If a commit
+// is too large, it counts records as done only up to one of these samples. The sample's record count then gives an upper bound on
+// the completed records that the commit leaves out.
 type dueHistory struct {
 	every int64 // records between two samples
 	since int64 // records since the last sample

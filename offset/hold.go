@@ -8,8 +8,8 @@ import (
 // Everything is a special value of Hold.Due: the hold covers records of any due time.
 const Everything int64 = math.MaxInt64
 
-// HeldLane is the lane to pass to the Tracker for a record under a Hold, once the operator has decided about it. Until then,
-// commits say that no record of this lane is done. That keeps all held records pending without listing their offsets.
+// HeldLane is the lane of the records that a Hold covers. Pass it to the Tracker for such a record once the operator has decided.
+// Before that, commits say that no record of this lane is done, which keeps them all pending without listing their offsets.
 const HeldLane uint64 = 1
 
 // Hold stops records that may already have been delivered from being sent until an operator decides about them. It
@@ -58,9 +58,8 @@ func (h *Hold) FateOfCopy(offset, due int64) Fate {
 	return all.Fate(offset, due)
 }
 
-// FateOfHeldCopy is like Fate, for a copy of a held record that was appended to the log to outlive the retention.
-// The copy's offset does not matter. If h is nil, the operator's decision is unknown: the result is Kept, and the
-// caller must begin a new Hold.
+// FateOfHeldCopy tells whether a copy of a held record keeps waiting, is dropped or is sent. The copy was appended to outlive the
+// retention, so its offset does not matter. If h is nil, the result is Kept, and the caller must begin a new Hold.
 func (h *Hold) FateOfHeldCopy(due int64) Fate {
 	switch {
 	case h == nil || !h.Decided:
@@ -72,8 +71,8 @@ func (h *Hold) FateOfHeldCopy(due int64) Fate {
 }
 
 // Passes reports whether the copy at offset may replace its pending original. originalKept says that the original is held now,
-// and heldCopy that it was held when the copy was made. The copy passes if the two agree. A copy of a held original also passes
-// if h is nil or the copy lies below h.Below.
+// and heldCopy that it was held when the copy was made. The result is true if the two are equal. If only originalKept is set, the
+// result is true if h is nil or the copy lies below h.Below.
 func (h *Hold) Passes(originalKept bool, offset int64, heldCopy bool) bool {
 	return originalKept == heldCopy || originalKept && (h == nil || offset < h.Below)
 }
@@ -106,13 +105,14 @@ type holds struct {
 	copyEnd int64     // the offset after the last record that is a copy of a held record
 	// refusals has the ascending offsets of the held records that are to be dead-lettered. Some may no longer be pending.
 	refusals        []int64
-	assumedRefusals map[int64]struct{} // the entries of refusals that Tracker.Assume marked complete; nil except in EncodeWhole
+	assumedRefusals map[int64]struct{} // the offsets in refusals that an open transaction completes; nil except in EncodeWhole
 }
 
 // SetHold sets the partition's hold, or replaces it after the decision. Call it before reading the records that it covers.
 func (t *Tracker) SetHold(h *Hold) { t.holds.current = h }
 
-// Hold returns the partition's current Hold, or nil if there is none or it has ended.
+// Hold returns the description of the records that wait for an operator's decision. It is nil if there is no hold or it has
+// ended.
 func (t *Tracker) Hold() *Hold { return t.hold() }
 
 func (s *state) hold() *Hold { return s.holds.inForce(&s.window, s.copies.judged) }
@@ -145,8 +145,8 @@ func (t *Tracker) Keep(offset int64) {
 
 // MarkHeldRefusal marks a record under a Hold that is to be dead-lettered. Call it before passing the record to Keep or Read.
 //
-// Commits then list the record by offset while it is pending, and a due-time cutoff written under other settings does not apply
-// to it. Otherwise new settings could accept the record and give it a due time outside the Hold, and it would count as done.
+// Commits then list the record by offset while it is pending, and never count it as done by a due time from other settings.
+// Otherwise new settings could find the record valid and give it a due time outside the Hold, and it would be skipped as done.
 func (t *Tracker) MarkHeldRefusal(offset int64) {
 	if offset >= t.next && !t.holds.isLastRefusal(offset) {
 		t.holds.refusals = append(t.holds.refusals, offset)
@@ -195,8 +195,8 @@ func (h *holds) appendRefusals(offsets []int64, pending *offsetSet) []int64 {
 	return slices.Compact(offsets)
 }
 
-// assumeRefusal is part of Tracker.Assume. If the record at offset is held and is to be dead-lettered, the commit that is being
-// built will not list it as pending.
+// assumeRefusal notes that an open transaction completes the record at offset. If that is a held record that is to be
+// dead-lettered, the transaction's commit will not list it as pending.
 func (h *holds) assumeRefusal(offset int64) {
 	if _, listed := slices.BinarySearch(h.refusals, offset); !listed {
 		return

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAbortLeavesHeldDeadLetterPending(t *testing.T) {
+func TestAbortedTxnLeavesHeldDeadLetterPending(t *testing.T) {
 	tr := New(Options{})
 	tr.SetHold(&Hold{Below: 3, Due: 100, Decided: true})
 	for at := range int64(3) {

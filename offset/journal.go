@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// charactersPerSpan decides when completed offsets move from the commit metadata to the progress topic. They move when there
-	// are more ranges than the metadata's size limit divided by this number. They then fill about a quarter of the metadata.
+	// charactersPerSpan limits the completed offsets in commit metadata to one range for every 8 characters of its size limit,
+	// which fills about a quarter of it. If there are more ranges, they move to the progress topic.
 	charactersPerSpan = 8
 	// collectEvery is how many newly completed offsets may accumulate before they are sorted into
 	// ranges. It keeps each sort short.
@@ -22,8 +22,8 @@ const (
 	// snapshotSpans is the most offset ranges in one Write of a full listing of the completed offsets.
 	// Later Writes store the rest.
 	snapshotSpans = 1 << 15
-	// A new snapshot of the completed set begins after maxDeltas incremental records, or once their total size reaches
-	// twice the size of the last snapshot plus minDeltaBytes.
+	// All completed offsets are written to the progress topic again (a snapshot) after maxDeltas records with only additions.
+	// That also happens once those records take twice the bytes of the last snapshot, plus minDeltaBytes.
 	maxDeltas     = 256
 	minDeltaBytes = 16 << 10
 )
@@ -31,9 +31,10 @@ const (
 // Journal writes a tracker's completed offsets to the progress topic and into commits. The linked records in the topic are the
 // "chain". Offsets completed since the last of them are the "tail", which goes into the commit metadata.
 //
-// The chain has a full listing (a snapshot), followed by records with only the newly completed offsets (deltas). A large
-// snapshot is written in parts. That needs no copy of the completed set, because the set only grows. Offsets that an open
-// transaction completes are in neither: they go into that transaction's commit, or are written with WriteBatch.
+// The chain has a full listing (a snapshot), followed by records with only the newly completed offsets (deltas). A large snapshot
+// is written in parts while records keep completing, which is safe because the completed set only grows.
+//
+// The offsets that an open transaction completes go only into that transaction's commit, or are written with WriteBatch.
 type Journal struct {
 	enc *encoder
 
@@ -70,8 +71,9 @@ type snapshot struct {
 	next, to int64 // the offsets in [next, to) are still to be written
 }
 
-// Journal returns the tracker's Journal, and creates one if necessary. Do not keep the result, because any call on the tracker
-// may replace it. It is nil until the tracker has read past a restored commit that does not list exact offsets.
+// Journal returns the writer of the tracker's exact offsets, and creates it if necessary. Do not keep the result, because any
+// call on the tracker may replace it. After a restart from a commit without exact offsets, the result is nil until the offsets
+// that the commit describes have been read again.
 func (t *Tracker) Journal() *Journal {
 	if t.journal == nil && (t.exact != nil || !t.restored.active() && t.Skippable() == 0) {
 		t.journal = &Journal{enc: &t.encoder}
@@ -79,8 +81,8 @@ func (t *Tracker) Journal() *Journal {
 	return t.journal
 }
 
-// add notes that a record is no longer pending. It ignores offsets from j.position on, because collect scans
-// those anyway. j may be nil.
+// add notes that a record is no longer pending. It ignores offsets from j.position on, because the method collect will find those
+// by scanning the tracker. j may be nil.
 func (j *Journal) add(offset int64) {
 	if j != nil && offset < j.position {
 		j.ended = append(j.ended, offset)
@@ -177,9 +179,9 @@ func (j *Journal) NextWrite(limit int, now int64, maxAge time.Duration) *Write {
 	return j.write(now)
 }
 
-// WriteNow returns a Write that stores all offsets completed so far in the progress topic, or nil. Use it when they do not fit
-// in a commit and no commit is in flight. After the Write, Checkpoint can commit the state as of this call, even if too many
-// other records have completed meanwhile.
+// WriteNow returns a Write that stores all offsets completed so far in the progress topic, or nil. Use it when they do not fit in
+// a commit and no commit is in flight. After the Write, Checkpoint returns a commit of the state at this call, which is useful if
+// the offsets completed since then do not fit either.
 func (j *Journal) WriteNow(limit int, now int64) *Write {
 	if j.collect(); j.writing != nil || !j.whole || len(j.tail) == 0 {
 		return nil
@@ -273,7 +275,7 @@ func (j *Journal) Finish(w *Write) (changed bool) {
 	return len(w.links) > 0 || w.partEnd > 0
 }
 
-// set returns the Set for a commit of exact offsets, still without the completed offsets. The caller adds those.
+// set returns the Set for a commit of exact offsets, with everything but the list of completed offsets, which the caller adds.
 func (j *Journal) set(limit int, batch []span) *Set {
 	enc := j.enc
 	s := enc.header()
@@ -400,9 +402,9 @@ func (w *Write) run(ctx context.Context, log ProgressLog, source string, partiti
 	return nil
 }
 
-// explain classifies err, a failure to read an older record of the progress topic. If the record just written is readable, the
-// topic works and only the older record is unavailable, as when its partition has no leader. explain then wraps err in
-// ErrProgressGone, so that all completed offsets are written again.
+// explain classifies err, a failure to read an older record of the progress topic. If the record just written is readable, only
+// the older one is unavailable, as when its partition has no leader. explain then wraps err in ErrProgressGone, which makes the
+// journal write all completed offsets again.
 func (w *Write) explain(ctx context.Context, log ProgressLog, err error) error {
 	if len(w.links) == 0 || errors.Is(err, ErrProgressGone) {
 		return err

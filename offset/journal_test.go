@@ -257,7 +257,7 @@ func TestJournalModel(t *testing.T) {
 	}
 }
 
-func TestLargeSnapshotTakesAboutOneBitPerOffset(t *testing.T) {
+func TestProgressTopicUsesAboutOneBitPerOffset(t *testing.T) {
 	const n = 1_000_000
 	tr, log := partlyDone(n, 2), new(memoryLog)
 	enc := commitExactly(t, tr, log, 4096)
@@ -394,7 +394,7 @@ func FuzzPointer(f *testing.F) {
 	})
 }
 
-func TestRecordRevivedByTruncationIsSentOnce(t *testing.T) {
+func TestRecordIsSentOnceIfItsCancelIsTruncated(t *testing.T) {
 	log, tr := new(memoryLog), New(Options{})
 	readBoth := func(tr *Tracker) []bool { return []bool{tr.Read(0, 900, 7, false), tr.Read(1, 800, 7, false)} }
 	readBoth(tr)

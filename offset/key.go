@@ -61,8 +61,8 @@ func earlier(a, b Key) Key {
 	return a
 }
 
-// refusedLane is the lane of records that are dead-lettered instead of forwarded. Commits never give it a due-time cutoff of its
-// own, because changed settings may move its records to other lanes. They use its id only as a flag; see rereadMark.
+// refusedLane is the lane of records that are dead-lettered instead of forwarded. Commits store no progress for this lane,
+// because changed settings may move its records to other lanes. Its id appears in commits only as a flag; see rules.go.
 const refusedLane uint64 = 0
 
 // keyAndLane returns a record's Key and lane. A record that is to be dead-lettered (due is Refused) gets refusedLane.

@@ -11,7 +11,7 @@ type lane struct {
 	// it is only an upper bound.
 	done    Key
 	saved   Key      // a backup of the field done, which EncodeWhole changes temporarily
-	leading *leading // how many of the first keys Tracker.Assume has marked complete; nil except in EncodeWhole
+	leading *leading // the records at the lane's front that an open transaction completes; nil except in EncodeWhole
 	// pinned keeps the lane even while it is empty, so that the field done is not forgotten. It is set for the lanes of a
 	// restored commit while the partition is read again.
 	pinned bool
@@ -131,8 +131,7 @@ func (s *openSet) search(k Key) *lane {
 	return nil
 }
 
-// raise advances the latest completed record (lane.done) of the lane id to k. Use it for a record that was
-// never added to that lane.
+// raise notes that the lane with the given id has completed the record k, which was never added to that lane.
 func (s *openSet) raise(k Key, id uint64) {
 	if l := s.lane(id); l != nil {
 		s.raiseLane(l, k)

@@ -12,7 +12,8 @@ import "slices"
 // listLane is a dummy lane id. In a commit, it labels the list of all completed offsets; see ListAll.
 const listLane = skipLane + 1
 
-// ListAll sets whether EncodeWhole should also list every run of completed offsets, if that fits.
+// ListAll sets whether EncodeWhole also lists every range of completed offsets, if they fit. The list prevents duplicates if the
+// partition's next owner has other settings for due times.
 func (t *Tracker) ListAll(wanted bool) { t.encoder.listAll = wanted }
 
 // encodeListed returns a commit that lists every range of completed offsets. The commit must fit in half of limit, because the
@@ -47,9 +48,9 @@ func (s segment) listsAll() bool {
 	return s.horizon == noKey && !s.whole && len(s.lanes) == 1 && s.lanes[0].id == listLane
 }
 
-// under picks one description from a set that describes its completed records both by due time and by offset (see ListAll). It
-// keeps the due times if the set was written under the settings with the given fingerprint, and otherwise the offsets. Any other
-// set is returned unchanged.
+// under returns the form of s that suits an owner whose settings have the hash fingerprint. A set may describe its completed
+// records twice, by due time and by offset (see ListAll). The result then keeps the due times if the settings are unchanged, and
+// otherwise the offsets. Any other set is returned as it is.
 func (s *Set) under(fingerprint uint64) *Set {
 	i := slices.IndexFunc(s.segments, segment.listsAll)
 	if i < 0 {

@@ -1,9 +1,11 @@
 package offset
 
 // A commit consists of segments: ranges of offsets, each with a due time up to which its records are done (its horizon). A
-// tracker adds a segment if it sends records before it has read all restored offsets again, so repeated restarts can fill the
-// commit. A temporary tracker then merges the segments. It reads past all of them, but to save memory it indexes only the
-// records due up to the latest horizon. Once those records are completed, that one horizon is valid for every offset.
+// restarted tracker adds a segment if it sends before it has read all restored offsets again, so repeated restarts can fill the
+// commit.
+//
+// A temporary tracker then merges the segments. It reads past all of them, but to save memory it indexes only the records due up
+// to the latest horizon. Once those records are completed, that one horizon is valid for every offset.
 
 // ForMerging returns the completed set for a temporary tracker whose only job is to shorten the commit. Repeated restarts can
 // leave a commit with many offset ranges, each with its own due-time cutoff. The temporary tracker merges them into one.
@@ -23,9 +25,9 @@ func (t *Tracker) LeavesOut(offset, due int64) bool {
 	return t.restored.merging && t.prediction.lastDue.less(Key{Due: due, Offset: offset})
 }
 
-// Described returns how many more offsets should be read after a restart before sending begins, to keep commits short. They are
-// the unread rest of the range that has the restored commit's latest due-time cutoff. If sending begins earlier, commits need
-// two cutoffs: one for the offsets that were read, and one for the rest.
+// Described returns how many more offsets should be read after a restart before sending begins, to keep commits short. It counts
+// the unread part of the restored range whose records are done up to the latest due time. Sending earlier would split that range
+// in two in the next commits: one part that was read, and one that was not.
 func (t *Tracker) Described() int64 {
 	end := t.next
 	for i := range t.restored.unread {

@@ -13,7 +13,7 @@ func (s *offsetSet) pageFrom(offset int64) int {
 	return s.head + i
 }
 
-// runs yields the pending offsets in [from, to) as ascending ranges. Adjacent ranges are not always joined.
+// runs yields the set's offsets in [from, to) as ascending ranges. Adjacent ranges are not always joined.
 func (s *offsetSet) runs(from, to int64) iter.Seq[span] {
 	return func(yield func(span) bool) {
 		for i := s.pageFrom(from); i < len(s.pages); i++ {
@@ -26,7 +26,7 @@ func (s *offsetSet) runs(from, to int64) iter.Seq[span] {
 	}
 }
 
-// gaps yields the runs of offsets in [from, to) that are not pending.
+// gaps yields the ranges of offsets in [from, to) that are not in the set.
 func (s *offsetSet) gaps(from, to int64) iter.Seq[span] {
 	return func(yield func(span) bool) {
 		for run := range s.runs(from, to) {

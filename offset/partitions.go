@@ -51,8 +51,8 @@ func (p partOf) id() uint64 {
 // needsDS2 reports whether a commit needs metadata format ds2 to name this partition. Format ds1 supports only partitioner 0.
 func (p partOf) needsDS2() bool { return p.partitioner != 0 }
 
-// partHorizon is the point in due order up to which the records for one failing target partition count as done. It applies only
-// if it is earlier than the corresponding point of the whole target.
+// partHorizon is the point in due order up to which the records for one failing target partition count as done. It is ignored if
+// the whole target's records are done only up to an earlier point.
 type partHorizon struct {
 	partOf
 	done Key
@@ -76,8 +76,8 @@ func (t *Tracker) PartOf(lane uint64) (Part, bool) {
 	return Part{}, false
 }
 
-// Divided reports whether the tracker is still reading the offsets of a restored commit, and some target partitions have their
-// own lanes. Only then does ReadPlaced use its Placement argument.
+// Divided reports whether ReadPlaced needs to know each record's target partition (its Placement argument). It does only while
+// the offsets of a restored commit are being read again and some failing target partition has its own lane.
 func (t *Tracker) Divided() bool {
 	return len(t.restored.unread) > 0 && len(t.prediction.open.parts) > 0
 }
@@ -87,8 +87,8 @@ func (t *Tracker) Move(offset, due int64, from, to uint64) {
 	t.prediction.open.move(Key{Due: due, Offset: offset}, from, to)
 }
 
-// Overtaken handles a record that was completed in the lane of its whole target, although its target partition has its own lane,
-// part. It notes the completion in that lane too; otherwise commits would count the record as pending.
+// Overtaken notes a completed record in part, the separate lane of the record's target partition. Call it if the record was sent
+// through the lane of the whole target instead. Otherwise commits would count the record as pending.
 func (t *Tracker) Overtaken(offset, due int64, part uint64) {
 	if k := (Key{Due: due, Offset: offset}); !t.prediction.done.less(k) {
 		t.prediction.open.raise(k, part)

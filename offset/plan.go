@@ -42,7 +42,7 @@ func (s step) coding() coding { return coding(s &^ sameBlock) }
 type costs [codings]int64
 
 const (
-	headerBits   = 32                // the size of a block's header; enough for 2^26 offsets, and a larger block never fits in metadata
+	headerBits   = 32                // the size assumed for a block's header; only a block too large for any metadata needs more
 	listBytes    = 5                 // the most bytes that a list's count of blocks takes
 	longSpan     = int64(1) << 40    // a longer span is always encoded as a run
 	infiniteCost = math.MaxInt64 / 4 // more than the size of any list

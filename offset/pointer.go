@@ -6,10 +6,12 @@ import (
 	"slices"
 )
 
-// A commit stores its exact list of completed offsets in a form that older releases can parse and will ignore. The list goes
-// into an extra "pointer" segment, which covers the offsets from the watermark to the reading position. The segment has no
-// due-time cutoff and no done list, so an older release finds nothing done in it. Its pending list really holds the completed
-// offsets that are not in the progress topic yet. Its lane entries are only containers, each for 19 bytes of these fields:
+// A commit stores its exact list of completed offsets in a form that older releases can parse and will ignore: an extra "pointer"
+// segment, from the watermark to the reading position. An older release finds nothing done in it, because it has no due-time
+// cutoff and no done list.
+//
+// The segment's fields are reused. Its pending list holds the completed offsets that are not in the progress topic yet. Each of
+// its lane entries holds 19 bytes of this data:
 //
 //	version 1, flags 1, the writer's nonce 4,
 //	lastDue: due varint, offset varint, unless it is noKey,
@@ -25,8 +27,8 @@ const (
 	// pointerLane marks the dummy lane entries that carry the data about exact offsets in a commit. The id of the n-th such
 	// entry begins with the byte pointerLane + n, because lane ids must ascend.
 	pointerLane = 0xc0
-	// A dummy lane entry carries idBytes of data in its id, and numberBytes each in its due time and its offset. With only six
-	// bytes, the dummy due time stays before every real one, so older releases count no record as done because of it.
+	// Commits hide data from older releases in dummy lane entries: idBytes bytes in the lane's id, and numberBytes each in its
+	// due time and its offset. Six bytes keep the dummy due time before every real one, so the entry marks no record as done.
 	idBytes, numberBytes = 7, 6
 	laneCapacity         = idBytes + 2*numberBytes
 )
@@ -40,9 +42,8 @@ const (
 	pointerExpired
 )
 
-// pointerSegment packs the set's exact offsets into a dummy segment (offset range), in which older releases find nothing done.
-// Pass holds as true if the commit's Hold field will carry a hold meant only for those releases. The partition's real Hold is
-// then packed into the segment too.
+// pointerSegment packs the set's exact offsets into a dummy segment (offset range), in which older releases find nothing done. If
+// holds is true, it also packs the partition's Hold, because the commit's own Hold field is needed for those releases.
 func (s *Set) pointerSegment(holds bool) segment {
 	x := s.exact
 	b := binary.LittleEndian.AppendUint32([]byte{pointerVersion, 0}, uint32(s.Nonce))
@@ -159,7 +160,7 @@ func (s *Set) encodeExact(limit int, now int64) (Encoded, bool) {
 		}
 	}
 	held, x := *s, *s.exact
-	if held.exact = &x; len(s.skips) > 0 { // This commit omits s.skips, whose records no due-time cutoff describes.
+	if held.exact = &x; len(s.skips) > 0 { // This commit omits s.skips, so their records cannot be described by due time.
 		x.unpredictedEnd = max(x.unpredictedEnd, s.skips[len(s.skips)-1].to)
 	}
 	pointer := held.pointerSegment(true)

@@ -48,8 +48,8 @@ func (p *prediction) advance(k Key) {
 	}
 }
 
-// promote handles the records that were completed early and have now fallen due. It removes them from p.early and advances the
-// due-time cutoffs over them, so that commits no longer list them by offset.
+// promote removes from p.early the records that were completed early and have now fallen due. Commits then cover them by due
+// time, and no longer list their offsets.
 func (p *prediction) promote() {
 	for p.early.len() > 0 {
 		k := p.early.keys.min()
@@ -112,7 +112,7 @@ func (p *prediction) raisePlaced(k Key, lane uint64, at Placement) {
 	}
 }
 
-// restore creates the lanes that seg names; seg is an offset range of the restored commit. It also advances p.lastDue to the
+// restore creates the lanes that are named in seg, an offset range of the restored commit. It also advances p.lastDue to the
 // latest due time in seg, so that records that were due for the previous owner are also due for this one.
 func (p *prediction) restore(seg *segment) {
 	p.lastDue = later(p.lastDue, seg.greatest())

@@ -5,8 +5,8 @@ import (
 	"sort"
 )
 
-// maxScopeChanges limits how many switches between per-key and per-partition names a commit stores. If group members are
-// configured differently, each move of the partition between them adds a switch.
+// maxScopeChanges limits how many changes a commit stores of one setting: whether a delay-name matches within one record key or
+// in the whole partition. If group members disagree about the setting, each move of the partition between them is a change.
 const maxScopeChanges = 16
 
 // Readings holds two settings for interpreting a partition's headers, by range of offsets. One is the "scope" of
@@ -60,13 +60,13 @@ func (s *Set) storedReadings() Readings {
 	return r
 }
 
-// with returns r with names set to per-key or per-partition, as perKey says, for the records that no owner has read yet. low is
-// the watermark of the commit that r came from, and reached is the offset up to which that commit describes records.
+// with returns r with a new setting for the records that no owner has read yet: perKey, whether a delay-name matches only within
+// one record key. low is the watermark of the commit that r came from, and reached is how far that commit's writer had read.
 func (r Readings) with(perKey bool, low, reached, logEnd int64) Readings {
 	switch r.writer {
 	case noWriter:
 		return Readings{writer: currentWriter, perKey: perKey}
-	case oldWriter: // An old commit does not say which cancels were applied, so change nothing for the records now in the log.
+	case oldWriter: // The old release may have applied any cancel in the log, so keep its setting for all existing records.
 		r.writer, r.pinnedEnd = currentWriter, logEnd
 	case currentWriter:
 	}
@@ -74,7 +74,7 @@ func (r Readings) with(perKey bool, low, reached, logEnd int64) Readings {
 		return r
 	}
 	changed := r.forget(low).changedAt(max(r.pinnedEnd, reached))
-	if len(changed.changes) > maxScopeChanges && !perKey { // Too many switches: stay with per-key names, which cancel fewer records.
+	if len(changed.changes) > maxScopeChanges && !perKey { // Too many changes: keep per-key names, which cancel fewer records.
 		return r
 	}
 	return changed
@@ -90,8 +90,9 @@ func (r Readings) changedAt(offset int64) Readings {
 	return r
 }
 
-// forget makes room in r.changes if that is full. It removes the oldest range of offsets with per-partition names, provided that
-// the range lies below the watermark low. Copies of records from that range then get per-key names.
+// forget makes room in r.changes if it is full. It removes the oldest range of offsets in which a delay-name matched in the whole
+// partition, if that range lies below the watermark low. For copies of that range's records, names then match only within one
+// key.
 func (r Readings) forget(low int64) Readings {
 	n := 1
 	if r.PerKey(-1) {
@@ -103,8 +104,8 @@ func (r Readings) forget(low int64) Readings {
 	return r
 }
 
-// below returns the Readings that remain after the log is truncated at end. New records that reuse the offsets from end on get
-// the latest setting for names.
+// below returns the header-parsing settings that remain after the log is truncated at end. New records that reuse the offsets
+// from end on get the latest value of r.perKey.
 func (r Readings) below(end int64) Readings {
 	if kept := r.changesUpTo(end); kept < len(r.changes) {
 		perKey := r.perKey
@@ -135,14 +136,15 @@ func (r Readings) Scope() (perKey bool, from int64) {
 	return r.perKey, from
 }
 
-// PinnedEnd returns the offset after the last record whose effect is known to depend on these settings.
-// They cannot change below it.
+// PinnedEnd returns the offset below which the header-parsing settings can no longer change. It is the offset after the last
+// record whose effect is known to depend on them.
 func (r Readings) PinnedEnd() int64 { return r.pinnedEnd }
 
 // NullsFrom returns the offset from which a null header counts as absent.
 func (r Readings) NullsFrom() int64 { return r.nullsFrom }
 
-// Known reports whether it is decided for every offset whether names are per-key or per-partition; see Tracker.ScopeNames.
+// Known reports whether r says for every offset how a delay-name matches: within one record key, or in the whole partition. See
+// Tracker.ScopeNames.
 func (r Readings) Known() bool { return r.writer == currentWriter }
 
 // readings holds a tracker's header-parsing settings (Readings). The other fields are needed to change those settings, and to
@@ -152,7 +154,7 @@ type readings struct {
 
 	reached  int64   // how far the restored commit's writer had read
 	restored listing // the offsets that the restored commit listed for older releases; used until they are read again
-	assumed  []int64 // the offsets below nullsEnd that Tracker.Assume marked complete; nil except in EncodeWhole
+	assumed  []int64 // the offsets below nullsEnd that an open transaction completes; nil except in EncodeWhole
 }
 
 func (r *readings) restore(primary *Set, others int) {
@@ -183,8 +185,8 @@ func (t *Tracker) ScopeNames(perKey bool, logEnd int64) {
 // Readings returns the settings for interpreting the partition's delay-name and null headers.
 func (t *Tracker) Readings() Readings { return t.readings.Readings }
 
-// PinReadings notes that the effect of the record at offset depends on the header-parsing settings (Readings). Later owners then
-// keep the current settings up to that record.
+// PinReadings stops later owners from changing how delay-name and null headers are interpreted, up to the record at offset. Call
+// it for a record whose effect depends on that interpretation.
 func (t *Tracker) PinReadings(offset int64) {
 	t.readings.pinnedEnd = max(t.readings.pinnedEnd, offset+1)
 }

@@ -27,7 +27,8 @@ const (
 	readingsRealHold
 )
 
-// storedNonce returns the nonce to write into a commit. Its upper half is replaced by a tag that says whether names are per-key.
+// storedNonce returns the nonce to write into a commit. Once the header-parsing settings are known, its upper half is a tag that
+// says whether a delay-name matches only within one record key.
 func (s *Set) storedNonce() uint64 {
 	if !s.readings.Known() {
 		return s.Nonce
@@ -47,9 +48,9 @@ func readingsOfNonce(nonce uint64) Readings {
 	return Readings{writer: currentWriter, perKey: nonce>>32&1 == 1}
 }
 
-// withReadings returns the set with an extra first segment that stores its header-parsing settings, if a record
-// above the watermark depends on them. If rollback is not nil, it becomes the Hold that older releases see, and the
-// real Hold moves into that segment.
+// withReadings returns the set with an extra first segment that stores its header-parsing settings, if a record above the
+// watermark depends on them. rollback is a Hold that only older releases should apply, or nil. It takes the place of s.Hold,
+// which then moves into the extra segment.
 func (s *Set) withReadings(rollback *Hold) *Set {
 	r := &s.readings
 	if max(r.pinnedEnd, r.nullsFrom, r.nullsEnd) <= s.Offset {

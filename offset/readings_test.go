@@ -37,7 +37,7 @@ func takeOver(t *testing.T, e Encoded, perKey bool) *Tracker {
 	return tr
 }
 
-func TestPerKeyNamesSettingIsNotRetroactive(t *testing.T) {
+func TestDelayNameScopeChangeIsNotRetroactive(t *testing.T) {
 	for seed := range testseed.Range(t, 20) {
 		r := rand.New(rand.NewPCG(seed, 65))
 		tr := New(Options{})
@@ -62,7 +62,7 @@ func TestPerKeyNamesSettingIsNotRetroactive(t *testing.T) {
 	}
 }
 
-func TestPerKeyNamesHistoryDropsOldestChanges(t *testing.T) {
+func TestOldestDelayNameScopeChangesAreDropped(t *testing.T) {
 	r := Readings{writer: currentWriter}
 	for i := range int64(100) {
 		r = r.with(i%2 == 0, 10*i, 10*i+5, -1)
@@ -72,7 +72,7 @@ func TestPerKeyNamesHistoryDropsOldestChanges(t *testing.T) {
 	require.True(t, r.PerKey(0), "a forgotten range has the scope that drops nothing")
 }
 
-func TestTruncationKeepsLatestPerKeyNamesSetting(t *testing.T) {
+func TestTruncationKeepsLatestDelayNameScope(t *testing.T) {
 	r := Readings{writer: currentWriter, perKey: true, changes: []int64{10, 20, 30}, pinnedEnd: 40, nullsFrom: 25}
 	for end := range int64(45) {
 		cut := r.below(end)

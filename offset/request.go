@@ -13,8 +13,8 @@ import "slices"
 // accepted. The limit ensures that a commit has room to list them all as rejected.
 const MaxCopiesPerRequest = 256
 
-// answerOutcomes marks a Receipt that is not about a cancel. It stores the offset of the last request in which a client asked
-// which copies were accepted. No Outcome has this value.
+// answerOutcomes marks a dummy Receipt, which holds no results of a cancel request. Commits use it to store the offset at which a
+// client last asked which copies were accepted. No Outcome has this value.
 const answerOutcomes = "\x03"
 
 // AnswerRequest handles the record at offset, in which a client asks which copies were accepted. The next commits contain the
@@ -46,8 +46,8 @@ func (s *Set) VerdictOn(offset int64) (_ Verdict, known bool) {
 	if !covers(rejected, offset) {
 		return CopyAccepted, true
 	}
-	// Below the watermark, a range that begins at or below knownFrom may have been merged to save space. It can then include
-	// accepted copies too, so the answer is unknown. See appendVerdicts and verdictsAt.
+	// Commits merge the oldest ranges of rejected copies to save space, so such a range may include accepted copies too. For an
+	// offset below the watermark in a range that may have been merged, the answer is therefore unknown. See appendVerdicts.
 	return CopyRejected, offset >= s.Offset || rejected[0].from > s.copies.knownFrom
 }
 

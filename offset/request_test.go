@@ -21,7 +21,7 @@ func commitOf(t *testing.T, tr *Tracker, limit int) *Set {
 	return s
 }
 
-func TestCommitAnswersCopyRequestUntilItIsDeleted(t *testing.T) {
+func TestCommitAnswersCopyQueryUntilQueryIsDeleted(t *testing.T) {
 	tr := newUnasked()
 	require.False(t, commitOf(t, tr, 4096).Answers(0))
 	require.True(t, tr.AnswerRequest(0))

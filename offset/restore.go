@@ -14,9 +14,9 @@ type restoredSets struct {
 	merging  bool      // this is a temporary tracker that only shortens the commit; see ForMerging
 }
 
-// Restore tells the tracker which of the records that it is about to read are already done. primary is the committed set. also
-// may have uncommitted sets from Memory. A record is done if any set says so. Restore ignores sets of another topic, and does
-// nothing after the first Read.
+// Restore tells the tracker which of the records that it is about to read are already done. primary is the committed set, and the
+// further sets are uncommitted progress from Tracker.Memory. A record is done if any set says so. Restore ignores sets of another
+// topic, and does nothing after the first Read.
 //
 // Later commits repeat what the sets say about offsets that have not been read again, so a second restart loses nothing.
 func (t *Tracker) Restore(primary *Set, also ...*Set) {
@@ -154,8 +154,8 @@ func (r *restoredSets) partitionOf(lane uint64, at Placement) (_ partOf, isolate
 	return partOf{}, false
 }
 
-// distrustRefusals stops the restored due-time cutoffs from counting records with invalid headers as already dead-lettered. The
-// previous owner may have found such a record valid and left it pending.
+// distrustRefusals stops the tracker from assuming that an earlier owner has dead-lettered a record with invalid headers. That
+// owner may have found the record valid and left it pending.
 func (r *restoredSets) distrustRefusals() {
 	for i := range r.unread {
 		r.unread[i].lenient = true
@@ -180,7 +180,8 @@ func (r *restoredSets) bytes() (sum int64) {
 	return sum
 }
 
-// mayBeDone reports whether s may have counted the record at offset as done under the due time that earlier settings gave it.
+// mayBeDone reports whether the record at offset may have been completed before the settings changed. Its old due time is
+// unknown, so that is possible whenever s covers the offset by due time and does not list it as pending.
 func (s *segment) mayBeDone(offset int64, refused bool) bool {
 	latest := s.greatest()
 	return s.from <= offset && offset < s.to && !covers(s.pending, offset) &&

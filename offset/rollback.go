@@ -3,8 +3,8 @@ package offset
 import "slices"
 
 // Operators may roll back at any time to an older release, which cannot read exact lists of completed offsets. So every commit
-// also has data for such a release. If possible, that is a due time up to which records are done, with a list of exceptions. If
-// that would be wrong or too long, it is a Hold on all overdue records, because any of them may have been delivered.
+// also gives such a release a due time up to which records are done, and a list of exceptions. If that would be wrong or too
+// long, the commit has a Hold on all overdue records instead, because any of them may have been delivered.
 
 const (
 	// maxSnapshotExceptions limits the ranges of overdue pending offsets that Tracker.Snapshot lists for older releases. More
@@ -66,9 +66,9 @@ func (s *Set) holdDueBy(due int64) *Hold {
 	return h.including(s.Hold)
 }
 
-// WithoutProgress returns the set to use if the records in the progress topic are lost. It falls back on the description by due
-// time that the commit has for older releases. If the settings for due times have changed, that description cannot tell what was
-// delivered, so all of the set's records then wait for an operator (see Hold).
+// WithoutProgress returns the set to use if the records in the progress topic are lost. It falls back on the commit's data for
+// older releases, which says what is done by due time. If the settings for due times have changed, that data is useless, so all
+// of the set's records wait for an operator (see Hold).
 func (s *Set) WithoutProgress(fingerprint uint64, now int64) *Set {
 	if s.exact == nil {
 		return s

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Release 0.2.0 and older refuse a record with a null header, and assume that a refused record in a committed range was already
-// dead-lettered, unless it is listed as pending. After a rollback, they would therefore skip such a record although it is
+// Release 0.2.0 and older find a record with a null header invalid. They assume that an invalid record in a committed range was
+// already dead-lettered, unless it is listed as pending. So after a rollback they would skip such a record although it is
 // pending. They would also ignore a cancel with a null header, and send the cancelled record.
 //
 // So while a record with a null header lies above the watermark, commits list the pending and completed offsets up to it. If the
@@ -88,8 +88,8 @@ func (s *Set) encode(limit int) (string, int64) {
 	if s.exact == nil { // Keep the other half for listing records that complete out of due order.
 		room /= 2
 	}
-	// If the full list of completed offsets does not fit, try again without those below nullsFrom. They matter least, because
-	// few of them can have been cancelled by a record with a null header.
+	// If the list of completed offsets for older releases does not fit, try again without the offsets below nullsFrom. Those
+	// matter least: few of them can have been cancelled by a record with a null header, the case that older releases get wrong.
 	for _, from := range slices.Compact([]int64{s.Offset, max(s.Offset, s.readings.nullsFrom)}) {
 		if s.listing.partial {
 			break
@@ -123,9 +123,10 @@ func (s *segment) listsForNulls() bool {
 	return s.horizon == noKey && !s.whole && len(s.lanes) == 1 && s.lanes[0].id == nullsLane
 }
 
-// holdOnNulls returns a Hold that stops older releases from skipping pending records with null headers. It also covers the set's
-// own Hold. Its due time includes those records' timestamps, which older releases use as the due time of a refused record. It
-// returns nil if the set has no due-time cutoff, because no record could then be skipped.
+// holdOnNulls returns a Hold that makes older releases keep pending records with null headers back, instead of skipping them. The
+// result also covers s.Hold. It is nil if s counts no record as done by due time, because none could then be skipped.
+//
+// Older releases compare such a record's timestamp with Hold.Due, so Due is at least the latest of those timestamps.
 func (s *Set) holdOnNulls() *Hold {
 	horizon := noKey
 	for i := range s.segments {

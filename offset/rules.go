@@ -10,12 +10,12 @@ package offset
 //     0.1.0 then ignores the cutoffs for records whose due time depends on the settings.
 
 const (
-	// laterMark is XORed into a commit's fingerprint, the hash of the settings. Release 0.1.0 then takes the settings for
-	// changed, and ignores the commit's due-time cutoffs. That is needed if 0.1.0 would give a record another due time or lane.
-	// The mark changes only the lower 32 bits, which hash the settings for due times.
+	// laterMark is XORed into a commit's hash of the settings if release 0.1.0 would give some record an earlier due time or
+	// another lane. 0.1.0 then sees a change of settings, and does not trust the commit's due times. The mark changes only the
+	// lower 32 bits, which hash the settings for due times.
 	laterMark = 0x6c617465
-	// extendedMark is XORed into the hash of the settings after Tracker.MarkExtended. It changes the upper 32 bits, which tells
-	// the commit's readers that other records are refused than before.
+	// extendedMark is XORed into the hash of the settings after Tracker.MarkExtended. It changes the upper 32 bits, which hash
+	// the settings for refusing records. A reader of the commit then knows that its writer may have refused different records.
 	extendedMark = 0x6473326e << 32
 )
 
@@ -36,17 +36,19 @@ type rules struct {
 	fingerprint uint64
 	extended    bool // a refused record has a header that release 0.1.0 ignores; see MarkExtended
 
-	// end is the offset after the last record that release 0.1.0 reads differently. movedEnd counts
-	// only those with Former.Moved.
+	// end is the offset after the last record that release 0.1.0 reads differently. movedEnd is the same, but only for records to
+	// which 0.1.0 would give an earlier due time or another lane.
 	end, movedEnd int64
 	former        Former // how release 0.1.0 reads the record at end-1
 	skippedEnd    int64  // like the field end, but restored from a commit, because the records may not be read again
-	restoredMoved bool   // a restored commit covers records with Former.Moved, at offsets that are not known yet
+	restoredMoved bool   // a restored commit covers records that 0.1.0 would send earlier or in another lane; offsets unknown
 }
 
 // MarkExtended tells the tracker that the next record is refused and has a header that release 0.1.0 ignores. Call it before
-// Read. Release 0.1.0 may have found this record valid and left it pending. So the restored due-time cutoffs no longer count
-// refused records as done, and all later commits get another fingerprint (hash of the settings).
+// Read.
+//
+// Release 0.1.0 may have found this record valid and left it pending. So the tracker stops assuming that earlier owners have
+// dead-lettered the refused records. It also changes the hash of the settings in all later commits.
 func (t *Tracker) MarkExtended() {
 	if r := &t.rules; !r.extended {
 		r.extended, r.fingerprint = true, r.fingerprint^extendedMark
@@ -120,7 +122,8 @@ func (r *rules) written(low int64, restoring bool) uint64 {
 // which only later releases write.
 func (s *segment) marked() bool { return len(s.lanes) > 0 && s.lanes[0].id == refusedLane }
 
-// horizons returns the per-lane due-time cutoffs of s, without the dummy entry that is only a flag (see marked).
+// horizons returns, for each lagging lane in s, the point in due order up to which its records are done. It leaves out the dummy
+// entry that only serves as a flag (see marked).
 func (s *segment) horizons() []laneHorizon {
 	if s.marked() {
 		return s.lanes[1:]

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestRestoreUsesOldDueTimesForOldCommit(t *testing.T) {
+func TestUpgradeReadsOldCommitWithOldDueTimes(t *testing.T) {
 	const lane = 7
 	old := New(Options{})
 	old.Read(0, 9000, lane, false) // 0.1.0 misreads this record, which is due at 10

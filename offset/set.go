@@ -40,8 +40,8 @@ type Set struct {
 	Nonce       uint64
 	// Hold describes the records that wait for an operator's decision, or is nil.
 	Hold *Hold
-	// Floor is the offset after the last control record or accepted copy, both of which cancel earlier records. If it is above
-	// Offset, a new owner must read up to Floor before it sends anything.
+	// Floor is the offset after the last request to cancel records by offset, or the last accepted copy of a record. A new owner
+	// must read up to Floor before it sends anything, or it could send a record that was cancelled or replaced.
 	Floor int64
 
 	readings  Readings

@@ -21,8 +21,8 @@ const (
 	// minSkip is the fewest completed offsets in a row that are worth skipping after a restart: about one fetch of small
 	// records. It must be at least pageSize, which offsetSet.longGaps relies on.
 	minSkip = pageSize
-	// charactersPerSkip limits a commit to one skippable range of offsets for this many characters of its size limit. The ranges
-	// then take about a quarter of the metadata.
+	// charactersPerSkip limits the offset ranges that a commit tells the next owner to skip: one for every 32 characters of the
+	// metadata's size limit. The ranges then take about a quarter of the metadata.
 	charactersPerSkip = 32
 	// skipLane is a dummy lane id. In a commit, it labels the list of offset ranges that the next owner need not read.
 	skipLane = HeldLane + 1
@@ -74,8 +74,8 @@ func (t *Tracker) restoreSkips(s *Set) {
 }
 
 // maySkip reports whether a commit may list new offset ranges for the next owner to skip. It may not during a Hold on records of
-// every due time, because the log is then read again from below the watermark. Nor may a temporary tracker from ForMerging list
-// any, because it does not know all cancelled records.
+// every due time, because the log will be read again from below the watermark. It also may not in a temporary tracker (see
+// ForMerging), which does not know all cancelled records.
 func (enc *encoder) maySkip() bool {
 	h := enc.hold()
 	return enc.skips.allowed && !enc.restored.merging && (h == nil || h.Due != Everything)

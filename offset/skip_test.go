@@ -188,7 +188,7 @@ func committedSet(t *testing.T, tracker *Tracker, limit int) *Set {
 	return set
 }
 
-func TestLongestCompletedRangesAreSkipped(t *testing.T) {
+func TestRestartSkipsLongestCompletedRanges(t *testing.T) {
 	var offsets []int64
 	at := int64(0)
 	for i := range int64(1000) {
@@ -218,7 +218,7 @@ func TestRestartSkipsCancelOnlyWithCancelledRecord(t *testing.T) {
 	require.Equal(t, []span{{20_001, 100_000}}, committedSet(t, tracker, 4096).skips, "too many gaps lie below the cancel")
 }
 
-func TestReadingFromBelowCommitSkipsNoOffsets(t *testing.T) {
+func TestRestartBelowCommittedOffsetSkipsNothing(t *testing.T) {
 	tracker := New(Options{})
 	tracker.Restore(committedSet(t, withPending(100_000, 50), 4096))
 	require.EqualValues(t, 60, tracker.SkipTo(60), "it may cancel an offset below 50")
@@ -227,7 +227,7 @@ func TestReadingFromBelowCommitSkipsNoOffsets(t *testing.T) {
 	require.Empty(t, committedSet(t, tracker, 4096).skips)
 }
 
-func TestNoOffsetsAreSkippedWhileAllAreHeld(t *testing.T) {
+func TestOperatorHoldOnAllRecordsDisablesSkipping(t *testing.T) {
 	tracker := withPending(100_000, 50)
 	tracker.SetHold(&Hold{Below: 50, Due: Everything})
 	require.Empty(t, committedSet(t, tracker, 4096).skips)

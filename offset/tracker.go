@@ -132,9 +132,9 @@ func (t *Tracker) Advance(next int64) {
 	}
 }
 
-// Due marks a record as due. Call it for every record that is taken from the index for sending, in due order, and
-// before the next Read. Otherwise a commit may count a pending record as done. Due ignores a record that is not
-// pending or is already marked.
+// Due marks a record as due. Call it for every record that the caller takes from its index of pending records, in due order, and
+// before the next Read. Otherwise a commit may count a pending record as done. Due ignores a record that is not pending or is
+// already marked.
 func (t *Tracker) Due(offset, due int64, lane uint64) {
 	if !t.pending.has(offset) {
 		return
