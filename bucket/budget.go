@@ -19,7 +19,7 @@ type Budget struct {
 
 	open   atomic.Int64 // the number of open accounts
 	used   atomic.Int64 // the bytes that all accounts hold
-	pooled atomic.Int64 // the bytes taken from the pool; each account updates its part at its own Take or Release
+	pooled atomic.Int64 // the bytes taken from the pool; an account's part is recomputed only in its own calls
 
 	asked atomic.Pointer[request]
 }
@@ -65,11 +65,11 @@ func (b *Budget) Ask(due int64) {
 	}
 }
 
-// Asked returns the due time of the most urgent recent request for memory (see Ask). serial changes whenever that request is
-// replaced or repeated, so a caller that sees the same serial again need not evict again. Before the first Ask it returns
-// math.MaxInt64 and 0. Asked is one atomic load, so a loop may call it in every iteration.
+// Asked returns the due time of the most urgent recent request for memory (see Ask), or math.MaxInt64 and 0 if there was none.
+// serial changes whenever that request is replaced or repeated, so a caller need evict only once for each serial. Asked is one
+// atomic load, so a loop may call it in every iteration.
 //
-// A request expires when 64 calls with later due times have followed; the 64th replaces it.
+// A request expires after 64 calls of Ask with later due times. The last of those calls replaces it.
 func (b *Budget) Asked() (due int64, serial uint64) {
 	r := b.asked.Load()
 	if r == nil {
@@ -78,9 +78,8 @@ func (b *Budget) Asked() (due int64, serial uint64) {
 	return r.due, r.serial
 }
 
-// Open returns a new account, for one partition. Half of the budget is divided equally among the accounts as guaranteed shares,
-// so every share shrinks. An account that now exceeds its share keeps its memory. It gets no more until the common pool, the
-// other half of the budget, has room for the excess.
+// Open returns a new account, for one partition. That shrinks the guaranteed share of every other account. An account that now
+// exceeds its share keeps its memory, but gets no more until the common pool has room for the excess.
 func (b *Budget) Open() *Account {
 	b.open.Add(1)
 	return &Account{budget: b}

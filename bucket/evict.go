@@ -32,7 +32,7 @@ func (t *nearTier) evict(need, beyond int64, far *farTier) (freed int64, n int) 
 
 const (
 	minOffset = -1 << 63
-	// cutFrom decides whether eviction may split the records that are due in one second. If there are fewer than this, all of
+	// cutFrom is the fewest records due in one second of which eviction may take only some. If a second has fewer records, all of
 	// them lose their payloads together.
 	cutFrom = 64
 	// minCutDivisor sets the smallest eviction: 1/32 of the bytes due in one second. Evicting scans all records of that second,
@@ -40,8 +40,8 @@ const (
 	minCutDivisor = 32
 )
 
-// cut chooses which records of s lose their payloads in order to free need bytes. It returns the first such record, from; all
-// later ones are chosen too. It never chooses a record before least, and ok is false if that leaves none.
+// cut chooses which records of s lose their payloads in order to free need bytes: the returned record and all later ones. It
+// never chooses a record before least, and ok is false if no record is left to choose.
 func (s *second) cut(need int64, least place) (from place, ok bool) {
 	var costs [msPerSecond]int64
 	var total int64
@@ -101,8 +101,8 @@ func (s *second) each(visit func(e entry, size int)) {
 	}
 }
 
-// evictSecond drops the payloads of the records in s from the record from on, and moves those records to the far tier. s must
-// hold the latest due times of the near tier. The records that stay in s may change their storage position.
+// evictSecond drops the payloads of the records in s, starting at the position from in due order, and moves those records to the
+// far tier. s must be the latest second of the near tier. The records that stay in s may change their storage position.
 func (t *nearTier) evictSecond(number int64, s *second, from place, far *farTier) (freed int64, n int) {
 	start, after := number*msPerSecond, t.start()
 	var kept *second

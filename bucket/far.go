@@ -67,8 +67,8 @@ type farTier struct {
 
 func (f *farTier) clear() { *f = farTier{min: Endless, splitFrom: f.splitFrom} }
 
-// level chooses how wide a range of due times (bin) should store a record. The further due lies beyond the time after, the
-// higher the level and the wider the bin. Except at the last level, due - after is less than 16 times the bin's width.
+// level returns the level of the bin (a range of due times) that should store a record. The larger due - after is, the higher the
+// level and the wider the bin. Except at the last level, that difference is less than 16 times the bin's width.
 func level(due, after int64) int {
 	if due <= after {
 		return 1
@@ -76,8 +76,8 @@ func level(due, after int64) int {
 	return min(max((bits.Len64(uint64(due)-uint64(after))+3)/8, 1), lastLevel)
 }
 
-// add inserts a record into the group (bin) for its range of due times. The further r.due lies beyond the time after, the wider
-// that range, because the record need not be sorted precisely yet.
+// add inserts a record into the bin for its range of due times. The parameter after is a reference time, such as now. A record
+// that is due long after it goes into a wider bin, because it need not be sorted precisely yet.
 func (f *farTier) add(r record, after int64) {
 	f.put(f.bin(r.due, level(r.due, after)), r)
 	f.n++
@@ -213,8 +213,8 @@ func (f *farTier) remove(level int, dst []record) []record {
 	return c.records(slices.Grow(dst, int(c.count)))
 }
 
-// worthSplitting reports whether to regroup the records of c into narrower ranges of due times (bins). That pays off
-// if c's bin has many records and c overlaps the following chunk. next is the smallest Key of that following chunk.
+// worthSplitting reports whether to move the records of c into narrower ranges of due times (bins). That pays off if c's bin has
+// many records and c overlaps another chunk. next is the smallest Key in any other chunk.
 func (f *farTier) worthSplitting(c *chunk, next Key) bool {
 	return c.bin != nil && c.bin.level > 0 && c.bin.n > f.splitFrom &&
 		c.min.Due != c.max.Due && next.Less(c.max)

@@ -1,8 +1,8 @@
 package bucket
 
-// Index holds the pending records of one partition by due time. Records that are due soonest keep their payloads (the
-// near tier). Later ones do not if memory is short (the far tier), nor do those that cannot be sent (the paused tier).
-// It is not for concurrent use.
+// Index holds the pending records of one partition by due time, in three tiers. The near tier has the earliest records, with
+// their payloads. The far tier has later records whose payloads did not fit in memory. The paused tier has the records of lanes
+// that cannot send, also without payloads. An Index is not for concurrent use.
 type Index struct {
 	near   nearTier
 	far    farTier
@@ -56,9 +56,8 @@ func (x *Index) NextDue() (due int64, ok bool) {
 	return min(x.near.minKey().Due, x.far.min.Due), true
 }
 
-// Add inserts a record, and reports whether the index kept its payload. It does if the record is before
-// PayloadHorizon. e.Message may be nil. Records may come in any order and with any due time. A record that was
-// popped and could not be sent may be added again.
+// Add inserts a record, and reports whether the index kept its payload, which it does if the record sorts before PayloadHorizon.
+// e.Message may be nil. Records may come in any order and with any due time, and a popped record may be added again.
 func (x *Index) Add(e Entry) (kept bool) {
 	if !x.Near(e.Key()) {
 		x.far.add(e.record(), x.far.min.Due)
@@ -68,8 +67,8 @@ func (x *Index) Add(e Entry) (kept bool) {
 	return true
 }
 
-// Defer adds a record without its payload, to the far tier, and lowers PayloadHorizon to the record if necessary. It returns
-// false and adds nothing if a record in the near tier is due later, because near records must come before far ones.
+// Defer adds a record to the far tier, without its payload, even if the record sorts before PayloadHorizon. It returns false and
+// adds nothing if a record with a payload (in the near tier) is due later, because those must all come first.
 func (x *Index) Defer(e Entry) bool {
 	k := e.Key()
 	if !x.Near(k) {
@@ -96,9 +95,9 @@ func (x *Index) Evict(need, beyond int64) (freed int64, n int) {
 	return x.near.evict(need, beyond, &x.far)
 }
 
-// Sweep removes the records for which drop returns true, and returns the bytes freed, as counted by Cost. Once PopDue has begun
-// to deliver the records due in some second, Sweep leaves those in the near tier alone. Sweep may move records in memory, so
-// Fill can fail for a record that Promote returned before the call.
+// Sweep removes the records for which drop returns true, and returns the bytes freed, as counted by Cost. It skips the near
+// tier's records in any second that PopDue has begun to deliver. It may move records in memory, so Fill can fail for a record
+// that Promote returned before the call.
 func (x *Index) Sweep(drop func(Entry) bool) (freed int64) {
 	x.paused.sweep(drop)
 	return x.sweepUnpaused(drop)

@@ -63,7 +63,7 @@ func TestPopDueRespectsLimit(t *testing.T) {
 
 // Another scheduler had this bug: 500 records were due at one instant, and those that arrived after sending had begun
 // overtook the others or were sent early.
-func TestF01_RecordsOfOneDueTimeKeepOffsetOrderWhileTheirSecondDrains(t *testing.T) {
+func TestF01_EqualDueTimesPopInOffsetOrder(t *testing.T) {
 	t.Parallel()
 	x := New()
 	due := t0 - 990 + 10_000 // the beginning of a second

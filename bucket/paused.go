@@ -25,8 +25,8 @@ func (x *Index) AddPaused(e Entry, now int64) {
 	x.paused.add(e.record(), now)
 }
 
-// Resume moves the paused records of the selected lanes back to the far tier. That can lower PayloadHorizon. Other records keep
-// their payloads, even if they now lie beyond it.
+// Resume makes the paused records of the selected lanes eligible for refetching again, by moving them to the far tier. That can
+// lower PayloadHorizon. Records that have payloads keep them, even if they now sort after it.
 func (x *Index) Resume(lanes func(uint32) bool, now int64) {
 	x.paused.sweep(func(e Entry) bool {
 		resumed := lanes(e.Lane)

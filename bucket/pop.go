@@ -6,10 +6,11 @@ import (
 )
 
 const (
-	// presplitChunks limits the sorting that one PopDue does ahead of time. It is the most chunks (blocks of records without
-	// payloads) to sort in each of the far and paused tiers. Each takes about 30 µs.
+	// presplitChunks limits the sorting that one PopDue does ahead of time, to this many chunks in each tier without payloads. A
+	// chunk is a block of encoded records, and takes about 30 µs to sort.
 	presplitChunks = 4
-	// presplitEvery makes Promote sort one more chunk of the far tier ahead of time for each this many records that it moves.
+	// presplitEvery sets how much Promote sorts ahead of time: one more chunk of the far tier for every 256 records that it
+	// moves.
 	presplitEvery = 256
 )
 

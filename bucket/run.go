@@ -67,7 +67,7 @@ func (r *run) join(pos int, ms uint16, offset int64) {
 	r.end++
 }
 
-// lastPlace returns the last record in r.order, or the zero value if pop has removed all of those records.
+// lastPlace returns the last record in r.order, or the zero value if all records in r.order have been popped.
 func (r *run) lastPlace() place {
 	pos := r.position(r.end - 1)
 	if r.cursor == r.end {

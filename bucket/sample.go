@@ -126,8 +126,8 @@ func (r *sampleReader) share(n int) (read, weight int) {
 	return min(n, weight/r.every), weight
 }
 
-// report passes one sampled record to Sampler.Record. The record is number i in a group of samples. The group has read samples
-// and stands for weight records, and the record gets an equal part of that weight.
+// report passes a sampled record to Sampler.Record. It is the i-th of read samples that together stand for weight records, and
+// gets an equal part of that weight.
 func (r *sampleReader) report(e record, i, read, weight int) {
 	if e.due < r.From || e.due >= r.To {
 		return
