@@ -43,7 +43,7 @@ type success struct {
 	second int32 // when the records were passed to the producer, in whole seconds of boot time
 	n      int
 	bytes  int64
-	epoch  uint32 // the highest lane.epoch (count of the lane's outages) at which one of the records was sent
+	epoch  uint32 // the lane's count of outages when the records were sent; the highest, if they differ
 }
 
 // successRun returns how many acks at the start of the slice are successful and can be handled as a group. The
@@ -116,7 +116,7 @@ func (f *Forwarder) rejected(a Ack, at time.Duration) {
 	if current && l.state == halfOpen {
 		l.trial--
 	}
-	if s.trial && a.Uncertain { // The record only tested the target and is never committed, so it was not delivered.
+	if s.trial && a.Uncertain { // A record that tests the target is never committed, so it certainly was not delivered.
 		a = Ack{Tag: s, Err: cmp.Or(a.Err, errProbeUnanswered)}
 	}
 	aborted := a.Err != nil && a.Err.Class == Aborted

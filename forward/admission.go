@@ -8,7 +8,7 @@ type admission struct {
 	capacity      capacity
 	transactional bool
 	contended     map[*lane]struct{} // the lanes in which ports wait for capacity or have some reserved
-	granting      bool               // some capacity may be reserved for a woken port; maintenance then runs more often, to expire it
+	granting      bool               // a woken port may have unused capacity reserved, so check for its expiry more often
 	maintenance   wakeup
 }
 
@@ -71,16 +71,16 @@ func (a *admission) release(l *lane, second int32, n int, bytes int64) {
 	a.capacity.add(&l.used, -bytes)
 }
 
-// serve reserves free in-flight capacity for the ports that wait for a lane, in order, and wakes them. Call it whenever capacity
-// may have become free, or a port could wait for ever. That means after any lane releases capacity, a lane changes state, a port
-// sends, or a reservation expires.
+// serve reserves free in-flight capacity for the ports that wait for a lane, in order, and wakes them. Call it after any lane
+// releases capacity, a lane changes state, a port sends or a reservation expires. Otherwise a port could wait for ever.
 func (a *admission) serve(l *lane, at time.Duration) {
 	q := &l.waiting
 	q.expire(at)
 	for len(q.waiters) > 0 && l.sendable() {
 		need := a.capacity.quantum(q.waiters[0].first, q.waiters[0].asked)
 		if !a.capacity.fits(l.used+q.granted, need) || l.state == halfOpen && len(q.grants) > 0 {
-			// Ask for a commit only if records fill the lane. Bytes reserved for woken ports do not count: they may never be used.
+			// Committing frees capacity, but ask for that only if records use it up. Bytes that are merely reserved for woken
+			// ports do not count, because they may never be used.
 			if a.batches(l) && !a.capacity.fits(l.used, need) {
 				l.requestFlush()
 			}

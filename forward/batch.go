@@ -40,8 +40,8 @@ func (h *batchedBytes) add(p *Port, bytes int64) {
 }
 
 // requestFlush asks the ports to commit the records that wait for a transaction, to free the lane's in-flight capacity. It does
-// nothing if most of that capacity is used by transactions that have already begun. Their end will free more, and an extra small
-// transaction costs as much as a large one. Called with Forwarder.mu held.
+// nothing if running transactions use most of that capacity. Waiting for them frees more, and an extra small transaction costs as
+// much as a large one. Called with Forwarder.mu held.
 func (l *lane) requestFlush() {
 	if 2*l.batched.bytes < l.used {
 		return
@@ -111,10 +111,11 @@ func (s *delivery) outdated() bool {
 	return s.epoch != s.lane.epoch.Load() || s.isolations != s.lane.isolations
 }
 
-// Seal removes the records for one transaction from the port, and returns them in send order. It takes the records that the
-// previous call of Batch listed, up to and including the key last. The other listed records are handed back as
-// delay.Returned. Dead letters that were added after Batch wait for the next transaction. The caller owns the slice, and
-// must pass each record's Tag to Forwarder.Acks.
+// Seal removes the records for one transaction from the port, and returns them in send order. The caller owns the slice, and must
+// pass each record's Tag to Forwarder.Acks.
+//
+// Seal takes the records that the previous call of Batch listed, up to and including the key last. It hands the other listed
+// records back as delay.Returned. Dead letters that were added after Batch wait for the next transaction.
 func (p *Port) Seal(last bucket.Key) []delay.Outgoing {
 	second := secondOf(p.f.boot())
 	p.f.mu.Lock()

@@ -231,7 +231,7 @@ func TestTargetRecoversOnlyAfterAllTestSendsAck(t *testing.T) {
 	})
 }
 
-func TestFailedTestSendDoesNotEndTargetRecovery(t *testing.T) {
+func TestTargetStaysUnhealthyIfTestSendFails(t *testing.T) {
 	for name, ack := range map[string]Ack{
 		"target":     {Err: errDown},
 		"partition":  {Err: &Error{Class: Transient, Err: errDown.Err, Part: delay.Part{Index: 1, Of: 4}}},
@@ -333,7 +333,7 @@ func TestDeadLetterStaysQueuedUntilCommit(t *testing.T) {
 	})
 }
 
-func TestWithdrawHandsBackRecordsNotInTransaction(t *testing.T) {
+func TestStoppedSenderReturnsRecordsNotInTxn(t *testing.T) {
 	returned := all(delay.Returned, 0, 2, 3)
 	abandoned := all(delay.Returned, 0, 2, 3)
 	abandoned[1] = delay.InDoubt

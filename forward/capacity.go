@@ -4,9 +4,11 @@ package forward
 // lane may take shared bytes only while twice as many stay free, and may use at most a quarter of the limit in all. So n busy
 // lanes get about 3/4/(n+2) of the limit each, and an unresponsive target can never take everything.
 //
-// If only one lane is active, it may take half of the limit. A quarter would make a burst 25% slower, because it cannot keep
-// five batches in flight for each of a dozen partitions. With transactions, that lane may take all shared bytes: its records
-// keep their capacity until the commit, and an unresponsive target delays the whole transaction anyway.
+// If only one lane is active, it may take half of the limit. With a quarter, a burst would be 25% slower, because the lane could
+// not keep five batches in flight for each of a dozen partitions.
+//
+// With transactions, the only active lane may take all shared bytes. Its records keep their capacity until the commit, and an
+// unresponsive target delays the whole transaction anyway.
 //
 // A lane with nothing in flight may always send one record, however large. The total therefore exceeds
 // the limit by at most one record for each active lane.

@@ -177,7 +177,7 @@ func TestUnusedInFlightReservationExpires(t *testing.T) {
 	})
 }
 
-func TestStoppedPartitionUnblocksWaitingSenders(t *testing.T) {
+func TestStoppedSenderUnblocksWaitingSenders(t *testing.T) {
 	for name, leave := range map[string]func(p *Port){
 		"withdraw": (*Port).Withdraw, "abandon": (*Port).Abandon, "close": (*Port).Close,
 	} {

@@ -133,7 +133,7 @@ func TestRecordsAreDeliveredIfTargetRecoversBeforeDLQ(t *testing.T) {
 }
 
 // The dead-letter topic fails after a successful lookup. No record is lost or sent to its target again.
-func TestDLQFailureAfterLookupLosesNoRecord(t *testing.T) {
+func TestDLQOutageLosesNoRecord(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders", "a-dlq"}, func(w *world) {
 		w.cluster.set("orders", func(t *topic) { t.limit = 10 })
 		o := w.owner("a-delay", 0)

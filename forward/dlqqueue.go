@@ -42,7 +42,7 @@ func (q *dlqQueues) count(topic string) int {
 }
 
 // fits reports whether a port may queue another dead letter. A port that has none queued may add one even if the queue is full.
-// That record's ack is how the port's source partition learns that the dead-letter topic works again.
+// Without that record's ack, its source partition would never learn that the dead-letter topic works again.
 func (q *dlqQueues) fits(p *Port, e *bucket.Entry, failing bool) bool {
 	w, most := q.byTopic[p.dlqTopic], q.limit
 	if failing {

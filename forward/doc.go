@@ -18,8 +18,8 @@
 // A record goes from Port.Send through reserve.go to the Producer, and its result comes back through
 // acks.go.
 //
-// A retry record whose headers disagree about its original topic goes to the DLQ. The caller still sends it through its target's
-// lane at its due time, because stored commits identify the record by those two values. The Port then diverts it.
+// A retry record whose headers disagree about its original topic goes to the DLQ. The caller still passes it to Send for its
+// target at its due time, because commits track the record by that target and due time. The Port then diverts it to the DLQ.
 //
 // With Options.Transactional, a Port collects records until the caller takes them for a transaction with Seal. The outcome
 // arrives through Forwarder.Acks. The Producer gets only the few "trial" records that test a recovering target, and aborts them.

@@ -7,8 +7,8 @@ import (
 	"delay-scheduler/delay"
 )
 
-// answerLife is how recently the brokers must have said that a target is missing or forbidden for its records to be
-// dead-lettered. An older answer is checked again first, so this also limits how often waiting records trigger that check.
+// answerLife is how long the brokers' answer that a target is missing or forbidden stays valid. After that, the brokers are asked
+// again before any record is dead-lettered. It therefore also limits how often waiting records trigger that request.
 const answerLife = time.Second
 
 // UsePauses sets the function that reports whether an operator has paused a target. A pause resets the

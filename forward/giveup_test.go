@@ -37,7 +37,7 @@ func (o *owner) hold(target string) (release func()) {
 	return func() { o.send(target, held...) }
 }
 
-func TestF67_PausedTimeDoesNotCount(t *testing.T) {
+func TestF67_MissingTargetTimeoutExcludesPause(t *testing.T) {
 	eachRefusal(t, func(t *testing.T, w *world, _ func()) {
 		var paused atomic.Bool
 		w.f.UsePauses(func(string) bool { return paused.Load() })
@@ -77,7 +77,7 @@ func TestPauseResetsTimeoutOfMissingTarget(t *testing.T) {
 	})
 }
 
-func TestF67_GivingUpNeedsFreshAnswer(t *testing.T) {
+func TestF67_TargetIsRecheckedBeforeDeadLettering(t *testing.T) {
 	eachRefusal(t, func(t *testing.T, w *world, fix func()) {
 		o := w.owner("a-delay", 0)
 		o.send("late", entry(0, 5))

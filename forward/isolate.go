@@ -68,9 +68,9 @@ func (l *lane) part(index int32) *lane {
 	return l.parts[i]
 }
 
-// submitted reports whether all Send calls that began before the lane's failure have handed their records to the producer. If
-// partitions of the target have failed, it also checks the calls that began before each of those failures (lane.before). Those
-// are counted separately, because the healthy rest of a busy target may always have some call in progress.
+// submitted reports whether all Send calls that began before the lane failed have handed their records to the producer. It also
+// checks the calls that began before a partition of the target failed (lane.before). Later calls are ignored, because the healthy
+// partitions of a busy target may always have one in progress.
 func (l *lane) submitted() bool {
 	if l.submitting.Load() > 0 {
 		return false
@@ -88,8 +88,8 @@ func (l *lane) resetSubmitting() (before *atomic.Int32) {
 }
 
 // isolate returns a separate lane for the failing partition that err names, so that the target's other partitions keep sending.
-// It returns nil if the error names no partition, no other partition is healthy, or too many have such lanes. It also returns
-// nil for a dead-letter topic, because dead letters wait in one queue for the whole topic.
+// It returns nil if err is not a transient error of one partition, no other partition is healthy, or a limit on lanes is reached.
+// It also returns nil for a dead-letter topic, whose records wait in one queue for all partitions.
 func (t *laneTable) isolate(l *lane, err *Error, at time.Duration) *lane {
 	part, own := err.Part, l.part(err.Part.Index)
 	others := int32(0)
@@ -116,7 +116,7 @@ func (t *laneTable) addPartition(l *lane, part delay.Part, at time.Duration) *la
 	own := newLane(l.target, at)
 	own.name = l.target + "/" + strconv.Itoa(int(part.Index)) // cannot collide with a topic name
 	own.state, own.parent, own.partition, own.meter = open, l, part, l.meter
-	l.parts = append(l.parts, own) // Append first, so that t.evict below cannot drop the target's lane.
+	l.parts = append(l.parts, own) // Append first: t.evict below never drops a lane that has parts, so l is safe.
 	if t.partitions >= maxIsolated || len(t.byName) >= t.limit && !t.evict() {
 		l.parts = l.parts[:len(l.parts)-1]
 		return nil

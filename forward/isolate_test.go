@@ -40,7 +40,7 @@ func requirePartsAscending(t *testing.T, log []arrival, of int32) {
 	}
 }
 
-func TestLeaderlessPartitionIsIsolated(t *testing.T) {
+func TestLeaderlessPartitionDelaysNoOtherPartition(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		w.cluster.set("orders", func(t *topic) { t.delay = 5 * time.Millisecond })
 		w.cluster.set("orders", ledBy(12, 3))
@@ -109,7 +109,7 @@ func TestIsolatedPartitionCountIsLimited(t *testing.T) {
 }
 
 // The target's own lane has nothing to send here, so only the partition's probes can end the failure.
-func TestIsolatedPartitionRecoversAfterTopicOutage(t *testing.T) {
+func TestFailingPartitionRecoversAfterTopicOutage(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		w.cluster.set("orders", ledBy(5, 3))
 		w.cluster.set("orders", func(t *topic) { t.delay = time.Second })
@@ -249,7 +249,7 @@ func TestProbeWaitsForSendsInProgress(t *testing.T) {
 	})
 }
 
-func TestPartitionIsIsolatedEvenAtLaneLimit(t *testing.T) {
+func TestFailingPartitionGetsOwnLaneAtLaneLimit(t *testing.T) {
 	inBubble(t, Options{MaxLanes: 10}, []string{"orders"}, func(w *world) {
 		inventor := w.owner("b-delay", 0)
 		for i := range int64(20) {

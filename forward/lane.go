@@ -45,8 +45,8 @@ type lane struct {
 	unanswered unanswered // records in flight, by send time
 	waiting    waitQueue
 
-	// epoch counts the lane's outages: it grows each time the lane enters the state parked. An ack for a record that was sent in
-	// an earlier epoch says nothing about the target's current health.
+	// epoch counts the lane's outages, and each record remembers the value at which it was sent. The ack of a record from an
+	// earlier epoch says nothing about the target's current health.
 	epoch atomic.Uint32
 	// submitting counts the Send calls that have reserved capacity but not yet handed their records to the producer. Probes wait
 	// until it is zero. Otherwise a slow call could finish after the lane has recovered, and its records would overtake earlier
@@ -74,7 +74,7 @@ type lane struct {
 	parts    []*lane
 	isolated *isolatedSet
 	// These fields are set only in the lane of a single failing partition. parent is the lane of the whole target. before counts
-	// the Send calls in parent that began before the partition failed and have not handed their records to the producer yet.
+	// the Send calls for that target which began before the partition failed and have not reached the producer yet.
 	parent    *lane
 	partition delay.Part
 	before    *atomic.Int32

@@ -6,8 +6,9 @@ package forward
 type Meter interface {
 	// Begin counts n records that go to the producer, or begin to wait for a transaction.
 	Begin(n int)
-	// End reports that n records counted by Begin were acknowledged, have failed, or their transaction has ended. Each record is
-	// reported once. produced is false for records that were taken back before they reached the producer.
+	// End reports that n records counted by Begin are no longer in flight: they were acknowledged, they failed, or their
+	// transaction ended. Each record is reported once. produced is false for records that were taken back before they reached the
+	// producer.
 	End(n int, produced bool)
 }
 

@@ -20,9 +20,9 @@ type Port struct {
 	rules     *delay.Rules
 	dlqTopic  string // the source's dead-letter topic
 	ready     wakeup
-	lease     atomic.Int64 // boot time from which nothing may be sent
+	lease     atomic.Int64 // the port may send only until this time, on the forwarder's boot clock
 	held      atomic.Int64 // the number of this port's dead letters in dlqQueues
-	full      atomic.Bool  // other ports wait for the in-flight capacity of p.batch, so commit it soon; written under Forwarder.mu
+	full      atomic.Bool  // commit p.batch soon, as other ports wait for its capacity; written under Forwarder.mu
 
 	// Only the source partition's goroutine uses these fields.
 	inFlight int

@@ -71,7 +71,7 @@ func TestUnsentRecordsReleaseInFlightCapacity(t *testing.T) {
 	})
 }
 
-func TestWithdrawStopsSendingAndResumeKeepsOrder(t *testing.T) {
+func TestStoppingAndResumingSendsKeepsOrder(t *testing.T) {
 	inBubble(t, Options{MaxInFlight: 1 << 16}, []string{"orders"}, func(w *world) {
 		w.cluster.set("orders", func(t *topic) { t.delay = 10 * time.Millisecond })
 		o := w.owner("a-delay", 0)
@@ -92,7 +92,7 @@ func TestWithdrawStopsSendingAndResumeKeepsOrder(t *testing.T) {
 	})
 }
 
-func TestAbandonReportsUnackedSendsAsUncertain(t *testing.T) {
+func TestAbandonedSendsAreReportedAsUncertain(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders", "a-dlq"}, func(w *world) {
 		p := w.open("a-delay", 0)
 		p.Send("orders", entries(0, 1, 5))

@@ -65,9 +65,9 @@ func (pr *prober) park(l *lane, err *Error, at time.Duration) {
 	}
 }
 
-// scheduleProbe sets the time of the next probe. The backoff is random, to spread out lanes that failed at the same time. For a
-// missing or forbidden target, a probe is also due when Options.GiveUpAfter expires, because dead-lettering begins only if the
-// error occurs again after that.
+// scheduleProbe sets the time of the next probe. The backoff is random, to spread out lanes that failed at the same time. A
+// missing or forbidden target is also probed when Options.GiveUpAfter expires, because only an error after that time starts the
+// dead-lettering of its records.
 func (pr *prober) scheduleProbe(l *lane, at time.Duration) {
 	backoff := pr.opts.ProbeMax
 	if l.failed < 30 {
@@ -211,10 +211,11 @@ func (pr *prober) writeSucceeded(l *lane, epoch uint32, at time.Duration) {
 	}
 }
 
-// trialAnswered handles the ack of a record that tested a recovering target under exactly-once. Test records are never
-// committed, so the error class Aborted means success here. If any test record gets another error, the test is repeated, because
-// the rest may have been aborted without reaching the target. The lane reopens only when all test records have an ack, so that
-// no later record overtakes one of them.
+// trialAnswered handles the ack of a record that tested a recovering target under exactly-once. Test records are never committed,
+// so the error class Aborted means success here.
+//
+// The lane reopens only when all test records have an ack, so that no later record overtakes one of them. If any has another
+// error, the test is repeated, because the rest may have been aborted without reaching the target.
 func (pr *prober) trialAnswered(s *delivery, err *Error, at time.Duration) {
 	l := s.lane
 	l.txnTrialFailed = l.txnTrialFailed || err.Class != Aborted

@@ -45,7 +45,8 @@ func (f *Forwarder) lane(target string, p *Port, at time.Duration) *lane {
 	return l
 }
 
-// reserve reserves in-flight capacity in the target's lane, or in the DLQ's lane if the target's records are being dead-lettered.
+// reserve reserves in-flight capacity in the target's lane. If the target has been missing or forbidden for too long, it reserves
+// in the lane of the dead-letter topic instead.
 func (f *Forwarder) reserve(p *Port, target string, sizes []int64, at time.Duration) reservation {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -61,7 +62,8 @@ func (f *Forwarder) reserve(p *Port, target string, sizes []int64, at time.Durat
 	return f.reserveFor(l, p, sizes, at)
 }
 
-// reserveFor reserves in-flight capacity in l, or in the DLQ's lane if l's records are being dead-lettered. Called with mu held.
+// reserveFor reserves in-flight capacity in l. If l's target has been missing or forbidden for too long, it reserves in the lane
+// of the dead-letter topic instead. Called with mu held.
 func (f *Forwarder) reserveFor(l *lane, p *Port, sizes []int64, at time.Duration) reservation {
 	if !f.prober.mayGiveUp(l, at) {
 		return f.reserveIn(l, p, sizes, at)
@@ -122,8 +124,8 @@ func (f *Forwarder) reserveIn(l *lane, p *Port, sizes []int64, at time.Duration)
 }
 
 // submit builds the reserved records and passes them to the producer, or adds them to the next transaction. It cancels the
-// reservation and returns false if sending is no longer safe: since the reservation, the lease has ended, the target or a
-// partition has failed, or earlier records were handed back.
+// reservation and returns false if, in the meantime, the lease has ended, the target or one of its partitions has failed, or
+// earlier records have come back unsent.
 func (p *Port) submit(r reservation, entries []bucket.Entry, buffers *scratch) bool {
 	defer r.submitting.Add(-1)
 	n := len(entries)

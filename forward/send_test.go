@@ -36,7 +36,7 @@ func TestSendWaitsForMetadata(t *testing.T) {
 	})
 }
 
-func TestExpectPrefetchesTopicMetadata(t *testing.T) {
+func TestMetadataIsPrefetchedForExpectedTarget(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		p := w.open("a-delay", 3)
 		p.Expect("orders")
@@ -140,7 +140,7 @@ func TestF17_SlowTargetDelaysNoOther(t *testing.T) {
 }
 
 // No call blocks while a target is down, a new port opens and another withdraws.
-func TestF35_OutageBlocksNoCall(t *testing.T) {
+func TestF35_TargetOutageDoesNotBlockCaller(t *testing.T) {
 	inBubble(t, Options{MaxInFlight: 1 << 16}, []string{"orders", "outage"}, func(w *world) {
 		w.cluster.set("outage", func(t *topic) { t.delay = 40 * time.Second })
 		o := w.owner("a-delay", 0)

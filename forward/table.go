@@ -112,9 +112,9 @@ func (t *laneTable) unused(l *lane) bool {
 	return l.inFlight == 0 && l.submitted() && !l.probing && len(l.parts) == 0 && t.dlq.count(l.name) == 0
 }
 
-// evict drops one lane to make room for a new one, and reports whether it could. Its first choice is the lane of a missing or
-// forbidden topic, the one probed longest ago. Next is the least recently used lane for which no port waits, and then any other
-// failing lane. A flood of invented topic names therefore seldom displaces a real target.
+// evict drops one lane to make room for a new one, and reports whether it could. Lanes of missing or forbidden topics go first,
+// so that a flood of invented topic names seldom displaces a real target. Next are lanes for which no port waits, and then other
+// failing lanes. In each class, the lane that was used or probed longest ago goes first.
 func (t *laneTable) evict() bool {
 	var best *lane
 	bestRank, bestAge := 0, time.Duration(0)

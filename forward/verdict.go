@@ -37,8 +37,7 @@ type verdict struct {
 	reason delay.Reason // the reason, if action is deadLetter
 }
 
-// judge decides what happens to a record after a failed or uncertain Ack. refusalOf decides which errors count
-// against the whole target.
+// judge decides what happens to a record, and to its lane, after a failed or uncertain Ack.
 func judge(a Ack, s *delivery) verdict {
 	switch {
 	case a.Uncertain:
