@@ -18,7 +18,7 @@ type acknowledger struct {
 	queued   []forward.Ack // acknowledgements that the next flush passes to the sink
 	pending  int           // records accepted and not yet acknowledged
 	bytes    int           // size of the unacknowledged records, except those that still wait for topic metadata
-	reported int           // bytes that this event loop has added to the in-flight gauge
+	reported int           // this event loop's contribution to the shared metric of bytes in flight
 }
 
 func (ak *acknowledger) ack(records []delay.Outgoing, err *forward.Error, uncertain bool) {
@@ -70,9 +70,9 @@ func (ak *acknowledger) failUnassigned(t *topicState, err *forward.Error) {
 	t.unassigned = nil
 }
 
-// requeueWindow moves a partition's sent batches back to its send queue, to be given new sequence numbers.
-// A batch that is known to be written is acknowledged instead, even if that puts it ahead of an earlier batch. This happens
-// only if the broker lost the earlier batch, so the order is already broken.
+// requeueWindow moves a partition's sent batches back to its send queue, where they will get new sequence numbers.
+// A batch that is known to be written is acknowledged instead. That acknowledgement can overtake an earlier batch, but only if the
+// broker lost the earlier batch, which has already broken the order.
 func (ak *acknowledger) requeueWindow(p *partitionState) {
 	back := make([]*batch, 0, len(p.window))
 	for _, b := range p.window {

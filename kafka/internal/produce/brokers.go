@@ -75,8 +75,8 @@ func (bt *brokerTable) dispatch(n *node, mayLinger bool, now time.Time) {
 	n.updateDownSince(now)
 }
 
-// freeSlow returns an idle connection from those reserved for slow partitions. If none is idle, it returns nil and may open
-// another.
+// freeSlow returns an idle connection from the broker's extra connections for slow partitions.
+// If all are busy, it returns nil, and may begin to open another one.
 func (bt *brokerTable) freeSlow(n *node, now time.Time) *conn {
 	opening := 0
 	for _, c := range n.slow {
@@ -144,7 +144,7 @@ func (bt *brokerTable) send(c *conn, r *request, now time.Time) {
 	for i := range r.parts {
 		b := r.parts[i].batch
 		if b.stampMS == 0 {
-			// Use the current time, but nothing earlier than the time of the Produce call (floorMS), in case the clock was set back.
+			// Set the timestamp for records that have none. If the clock was set back, use the time of the Produce call (floorMS).
 			b.stampMS = max(ms, b.floorMS)
 		}
 		b.part.conn, b.part.sentAt, b.part.overdue = c, now, false
@@ -219,7 +219,7 @@ func (bt *brokerTable) handleResponse(r *request, a response, now time.Time) {
 	}
 }
 
-// handleConnError closes a failed connection. It need not fail the requests in flight, because sarama reports each one.
+// handleConnError closes a failed connection. The requests in flight are not failed here: sarama reports an error for each.
 func (bt *brokerTable) handleConnError(c *conn, err error, now time.Time) {
 	if c.dead {
 		return

@@ -19,7 +19,7 @@ const (
 	actionResequence
 	// actionSplit splits the batch to find the record that the broker rejected.
 	actionSplit
-	// actionFail fails the batch: nothing can be written until an operator acts.
+	// actionFail fails the batch without a retry, because only an operator can fix the cause, such as a missing ACL.
 	actionFail
 )
 
@@ -69,9 +69,9 @@ func classify(err error) outcome {
 	}
 }
 
-// classifyResponse is like classify, but uses the response's base offset to rule out that the batch was written. Kafka sets
-// that offset whenever it has appended the batch. So a not-leader or unknown-topic error without an offset means "not
-// written". A storage error gives no such guarantee.
+// classifyResponse is like classify, but can also prove from the response that the batch was not written.
+// Kafka returns a base offset whenever it has appended the batch, so a not-leader or unknown-topic error without an offset is such
+// proof. A storage error without an offset is not.
 func classifyResponse(err error, block *sarama.ProduceResponseBlock) outcome {
 	v := classify(err)
 	refusable := errors.Is(err, sarama.ErrNotLeaderForPartition) || errors.Is(err, sarama.ErrUnknownTopicOrPartition)
@@ -156,7 +156,7 @@ func isRetriable(err error) bool {
 		// The producer is fenced or the transaction has ended.
 		sarama.ErrInvalidProducerEpoch, sarama.ErrProducerFenced, sarama.ErrInvalidProducerIDMapping,
 		sarama.ErrUnknownProducerID, sarama.ErrInvalidTxnState,
-		// The group membership is stale.
+		// The consumer whose offsets are being committed is no longer in the group's current generation.
 		sarama.ErrIllegalGeneration, sarama.ErrUnknownMemberId, sarama.ErrFencedInstancedId, sarama.ErrRebalanceInProgress,
 		sarama.ErrTopicAuthorizationFailed, sarama.ErrGroupAuthorizationFailed,
 		sarama.ErrClusterAuthorizationFailed, sarama.ErrTransactionalIDAuthorizationFailed,

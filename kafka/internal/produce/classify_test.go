@@ -78,7 +78,7 @@ func TestProduceErrorsAreClassified(t *testing.T) {
 }
 
 // A batch that may be written must never fail, so no error may be both final and ambiguous.
-func TestAmbiguousProduceErrorIsAlwaysRetried(t *testing.T) {
+func TestErrorIsRetriedIfBatchMayBeWritten(t *testing.T) {
 	for code := sarama.KError(-1); code < 200; code++ {
 		v := classify(code)
 		if v.action == actionFail || v.action == actionSplit {

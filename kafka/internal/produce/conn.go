@@ -46,12 +46,13 @@ type request struct {
 // give the batch new ones while the attempt is being encoded.
 type attempt struct {
 	batch *batch
-	try   int // which of the batch's attempts this is
+	try   int // 1 for the batch's first send, 2 for its second, and so on
 	id    identity
 	seq   int32
 }
 
-// States of a produce request. A waiting request is either taken for writing or withdrawn by the event loop, never both.
+// States of a produce request. A waiting request is either taken by its connection's goroutine to be written, or withdrawn by the
+// event loop, never both.
 const (
 	requestWaiting int32 = iota
 	requestTaken

@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestWriteToClosedIdleConnCountsAsUnsent(t *testing.T) {
+func TestRecordsAreNotSentOnClosedIdleConnection(t *testing.T) {
 	c := testkafka.Fake(t, kfake.SeedTopics(1, "idle"))
 	p, acks := testProducer(t, c, nil)
 	produceNumbered(p, "idle", 0, 1, 1)

@@ -14,7 +14,8 @@ import (
 
 const (
 	batchOverhead = 61
-	// RecordOverhead is the most bytes that a record's length, attributes, two deltas and header count take.
+	// RecordOverhead is the most bytes that a record needs for its length, attributes, timestamp delta, offset delta and header
+	// count.
 	RecordOverhead = 5 + 1 + 10 + 3 + 3
 	// maxTimestamp is the largest timestamp, in Unix milliseconds, that sarama can encode.
 	maxTimestamp = 1<<63/1_000_000 - 1
@@ -42,7 +43,7 @@ type recordSlab struct {
 
 var recordSlabs = sync.Pool{New: func() any { return new(recordSlab) }}
 
-// grow makes room for the given numbers of records and headers. It invalidates batches built earlier.
+// grow makes room for the given numbers of records and headers. Batches that were built from this buffer become invalid.
 func (s *recordSlab) grow(records, headers int) {
 	if cap(s.records) < records {
 		s.records = make([]sarama.Record, 0, records)
@@ -111,15 +112,15 @@ func (b *batch) timestamp(i int) int64 {
 	return b.stampMS
 }
 
-// fallbackCodec is a compression to try on a single record that a topic rejected as too large. Brokers limit
-// the compressed size, so the record may have fit into its source topic only when compressed.
+// fallbackCodec is a compression codec with which to retry a record that the target topic rejected as too large.
+// Brokers limit the compressed size, so the source topic may have accepted the record only because it was compressed.
 type fallbackCodec struct {
 	codec sarama.CompressionCodec
 	level int
 }
 
-// fallbackCodecs are tried in order. Every client reads gzip; zstd also finds repetitions
-// beyond gzip's 32 KiB window. The levels are high enough to match other clients' defaults.
+// fallbackCodecs are tried in order: first gzip, which every client can read, then zstd, which also finds repetitions that are
+// more than 32 KiB apart. The levels compress at least as well as other clients' defaults.
 var fallbackCodecs = [...]fallbackCodec{
 	{sarama.CompressionGZIP, 8},
 	{sarama.CompressionZSTD, 7},

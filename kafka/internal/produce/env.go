@@ -58,9 +58,9 @@ func (e *loopEnv) withQuota(err error, now time.Time) error {
 	return err
 }
 
-// awaitGoroutines waits for the background goroutines after the loop has ended. While a broker throttles, sarama may sleep
-// for minutes before a write and cannot be woken. After shutdownTimeout, such a goroutine is left to end by itself; its
-// socket is closed.
+// awaitGoroutines waits for the background goroutines after the event loop has ended.
+// If a broker is throttling, it waits only for shutdownTimeout, because sarama may then sleep for minutes before a write and
+// cannot be woken. The sleeping goroutine ends by itself later; its socket is already closed.
 func (e *loopEnv) awaitGoroutines() {
 	if !e.anyThrottled(time.Now()) {
 		e.wg.Wait()

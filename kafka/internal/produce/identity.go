@@ -18,8 +18,9 @@ import (
 // identity is a producer id and epoch.
 // If a broker loses a partition's sequence numbers, that partition restarts at sequence 0 under a new identity.
 //
-// The producer prefers bumping the epoch to getting a new id. Brokers reject a delayed request with an old epoch, but would
-// write one with an old id as a duplicate. The epoch is not bumped while any batch's outcome is unknown (see inDoubt).
+// The producer prefers bumping the epoch to getting a new id. After a bump, brokers reject a delayed earlier request; after a
+// change of id, they would write it as a duplicate. But the epoch is not bumped while any batch's outcome is unknown (see
+// inDoubt).
 type identity struct {
 	id            int64
 	epoch         int16
@@ -43,7 +44,7 @@ func (i identity) next() (identity, bool) {
 type sequencer struct {
 	*loopEnv
 	acks       *acknowledger
-	topics     map[string]*topicState // the topicTable's map; only read here
+	topics     map[string]*topicState // all topics, by name; shared with topicTable, and only read here
 	onIdentity func(now time.Time)    // called when a broker has issued a producer id
 
 	identity          identity // zero while there is no producer id
@@ -81,9 +82,9 @@ func (sq *sequencer) resetIdentity(p *partitionState, mayBump bool) {
 	p.id, p.next, p.established = sq.identity, 0, false
 }
 
-// inDoubt reports whether any batch may or may not have been written. If so, the producer epoch must not be bumped.
-// Some brokers keep one epoch for all partitions, and after a bump would reject that batch's retry with the old epoch.
-// Resending it with the new epoch would bypass deduplication, and could write it twice.
+// inDoubt reports whether any batch's outcome is unknown, in which case the producer epoch must not be bumped.
+// Some brokers keep one epoch for all partitions, so after a bump they would reject that batch's retry. Resending the batch under
+// the new epoch instead would bypass deduplication, and could write it twice.
 func (sq *sequencer) inDoubt() bool {
 	for _, t := range sq.topics {
 		for _, p := range t.parts {
@@ -164,9 +165,8 @@ func (sq *sequencer) identityError() (forward.Class, error) {
 // rewindSequence moves a partition's sent batches back to its queue, and resets the next sequence number to the first batch's.
 // The caller must know that none of the batches was written, and no request may be in flight.
 //
-// A request that was never answered may still be queued in the broker, which could write it in place of a new batch with the
-// same sequence number. In that case the partition gets a new producer id. (An epoch bump could duplicate other partitions'
-// batches; see inDoubt.)
+// If a request was never answered, the partition also gets a new producer id. Otherwise the broker might still write that request,
+// and then drop a new batch with the same sequence number. (An epoch bump is unsafe here; see inDoubt.)
 //
 // A transactional producer keeps its id. That is safe, because either the same records get the same sequence numbers again and
 // the broker deduplicates them, or the transaction aborts.

@@ -51,7 +51,7 @@ func give(l *eventLoop, topic string, number int, now time.Time) {
 
 // A batch without a producer id would be sent as producer 0. The broker may know that producer's sequence
 // numbers, and would then acknowledge the batch without writing it.
-func TestReadyBatchWaitsForProducerID(t *testing.T) {
+func TestBatchIsNotSentWithoutProducerID(t *testing.T) {
 	l, c, _ := stillLoop(t, "t")
 	c.up = false
 	give(l, "t", 0, testTime)

@@ -13,8 +13,8 @@ import (
 // inboxKeep is the capacity, in records, of the largest buffer that the inbox keeps for reuse: about 7 MiB.
 const inboxKeep = 1 << 16
 
-// yieldRecords is the number of queued records at which Produce yields the CPU to the event loop. Go runs newly woken
-// goroutines first, so in a burst a dozen callers could starve the loop until they had queued everything.
+// yieldRecords is the number of queued records at which Produce yields the CPU to the event loop. Go runs newly woken goroutines
+// first, so in a burst the callers of Produce could otherwise keep the loop from running until they had queued everything.
 const yieldRecords = 512
 
 // inbox carries records and events from other goroutines to the event loop, in the order of their arrival.
@@ -82,8 +82,8 @@ func (in *inbox) post(do func(now time.Time)) {
 	wait.Signal(in.wake)
 }
 
-// gather makes the event loop yield the CPU, so that more callers of Produce can add records to the next request.
-// Otherwise Go would run the loop as soon as the first caller wakes it, and the other callers would wait a round trip.
+// gather yields the event loop's CPU, so that other callers of Produce can add their records to the same request.
+// Otherwise the loop would send as soon as the first caller woke it, and the later records would wait a whole round trip.
 func (in *inbox) gather() {
 	in.mu.Lock()
 	waiting := len(in.records)

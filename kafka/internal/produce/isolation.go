@@ -16,11 +16,10 @@ const (
 	// ever more connections and resends.
 	retireEvery = time.Second
 	maxRetired  = 2
-	// overdueFactor multiplies the time after which a response is overdue, on connections that serve only one topic or only
-	// slow partitions.
+	// overdueFactor extends the time limit for a response on a connection that serves only one topic, or only slow partitions.
 	overdueFactor = 4
-	// minPenalty and maxPenalty bound how long a slow topic or partition must get fast responses before it may return to the
-	// broker's main connection. The time doubles each time the topic or partition turns slow again.
+	// minPenalty and maxPenalty bound how long a slow topic or partition must get fast responses before it returns to the broker's
+	// main connection. That time doubles whenever the topic or partition turns slow again.
 	minPenalty = time.Second
 	maxPenalty = time.Minute
 	// fastIdle is the time without a response after which a broker's main connection (node.fast) counts as unused.
@@ -33,11 +32,11 @@ type isolation struct {
 	slow      bool
 	fastSince time.Time // since when all responses have been fast; zero if the last one was slow
 	penalty   time.Duration
-	ended     time.Time // when the last isolation ended
+	ended     time.Time // when the topic or partition last stopped counting as slow
 }
 
-// start marks a topic or partition as slow, which moves it to separate connections. If it is already marked, the time for
-// which its responses must be fast starts over.
+// start marks a topic or partition as slow, which moves it to separate connections.
+// If it is marked already, start resets the count of how long its responses have been fast.
 func (h *isolation) start(now time.Time) {
 	h.fastSince = time.Time{}
 	if h.slow {
@@ -51,7 +50,7 @@ func (h *isolation) start(now time.Time) {
 	h.slow = true
 }
 
-// observe records whether a response was quick, and reports whether that ends the isolation.
+// observe records whether a response was fast. It returns true if the topic or partition thereby stops counting as slow.
 func (h *isolation) observe(quick bool, now time.Time) bool {
 	switch {
 	case !h.slow:
@@ -86,9 +85,9 @@ func (n *node) overdueAfter(r *request, o *Options) time.Duration {
 	return o.SlowAfter + 2*n.baseline.median + time.Duration(r.bytes)*time.Second/slowestRate
 }
 
-// retireAfter returns how long a response may take on a broker's main produce connection before that connection is replaced.
-// The time is longer if only one topic uses the connection, because no other topic is kept waiting, and the cause is more
-// likely a busy broker than a slow partition.
+// retireAfter returns how long a response may take on a broker's main connection before that connection is replaced.
+// If only one topic uses the connection, the limit is longer: no other topic is kept waiting, and the likelier cause is a busy
+// broker, which a new connection would not help.
 func (n *node) retireAfter(o *Options) time.Duration {
 	after := n.overdueAfter(n.fast.sent[0], o)
 	if n.oneTopic() {
@@ -241,10 +240,9 @@ func (bt *brokerTable) isolatePartitions(r *request, now time.Time) {
 	r.conn.node.requeue()
 }
 
-// observeLatency records a produce response time. A response on the broker's main connection updates the median response time.
-// A fast response on a connection for slow partitions counts towards moving them back to the main connection.
-// If the main connection has been idle, every response counts as fast: there is nothing to compare with, and the whole broker
-// may be slow.
+// observeLatency records a produce response time. On the broker's main connection, it updates the median response time.
+// On a connection for slow partitions, a fast response counts towards moving them back to the main connection. While the main
+// connection is idle, every response counts as fast, because there is no current median to compare with.
 func (bt *brokerTable) observeLatency(r *request, took time.Duration, now time.Time) {
 	n := r.conn.node
 	if r.conn == n.fast {

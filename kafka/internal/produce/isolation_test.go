@@ -223,7 +223,7 @@ func TestUnreachableBrokersFailRecordsAsTransient(t *testing.T) {
 	require.NoError(t, closeProducer(t, p, time.Second))
 }
 
-func TestCloseRightAfterNewLeaksNothing(t *testing.T) {
+func TestImmediateCloseReportsEveryRecord(t *testing.T) {
 	c := testkafka.Fake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "short"))
 	for i := range 20 {
 		p, acks := testProducer(t, c, nil)
@@ -238,7 +238,7 @@ func TestCloseRightAfterNewLeaksNothing(t *testing.T) {
 	}
 }
 
-func TestSlowPartitionPenaltyGrowsOnRepeat(t *testing.T) {
+func TestRepeatedlySlowPartitionIsIsolatedLonger(t *testing.T) {
 	var h isolation
 	now := testTime
 	at := func(d time.Duration) time.Time { return now.Add(d) }
@@ -258,7 +258,7 @@ func TestSlowPartitionPenaltyGrowsOnRepeat(t *testing.T) {
 	require.Equal(t, minPenalty, h.penalty)
 }
 
-func TestLatencyBaselineIsMedianOfRecentSamples(t *testing.T) {
+func TestBrokerLatencyIsMedianOfRecentResponses(t *testing.T) {
 	var b latencyBaseline
 	require.Zero(t, b.median)
 	b.add(300 * time.Millisecond)

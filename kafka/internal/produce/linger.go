@@ -5,7 +5,8 @@ import "time"
 // lingerBytes is the size at which a batch is sent without waiting for Options.Linger, so that a burst keeps the connection busy.
 const lingerBytes = 64 << 10
 
-// limitLinger ensures that the next request to the partition's leader is sent before the batch has waited Options.Linger.
+// limitLinger sets the deadline for the next request to the partition's leader, so that the partition's batch waits for more
+// records no longer than Options.Linger.
 func (ps *partitionScheduler) limitLinger(p *partitionState) {
 	n, b := p.node, p.nextBatch()
 	if n == nil || b == nil || n.isolated(p) {
@@ -20,9 +21,9 @@ func (ps *partitionScheduler) limitLinger(p *partitionState) {
 	}
 }
 
-// shouldLinger reports whether to hold a broker's batches back to collect more records. They are held only while an earlier
-// request is unanswered. The broker would not handle a new request before that one anyway, so the wait costs at most a network
-// round trip.
+// shouldLinger reports whether to delay a broker's next request, so that its batches collect more records.
+// It does so only while an earlier request is unanswered. A broker handles a connection's requests one at a time, so the delay
+// then costs at most a network round trip.
 func (n *node) shouldLinger(now time.Time) bool {
 	return len(n.fast.sent) > 0 && now.Before(n.lingerUntil)
 }

@@ -114,7 +114,7 @@ func (l *eventLoop) turn() {
 		records = records[item.n:]
 	}
 	l.inbox.recycle(items)
-	l.brokers.retireOverdue(now) // Look for overdue responses only now, because the inbox may have held them.
+	l.brokers.retireOverdue(now) // Do this after the inbox is processed: a response that seems overdue may have been in it.
 	l.flush(now)
 	l.finished = l.closing && l.acks.pending == 0
 }

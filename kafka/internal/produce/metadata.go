@@ -30,7 +30,8 @@ type partitionMetadata struct {
 	leader           int32 // -1: none
 	epoch            int32
 	replicas, inSync int
-	// unwritable is why the partition must stay out of transactions, such as too few in-sync replicas. If set, leader is -1.
+	// unwritable is why the partition must not be added to a transaction, such as too few in-sync replicas.
+	// If it is set, leader is -1.
 	unwritable error
 }
 

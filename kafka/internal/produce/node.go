@@ -9,8 +9,8 @@ const (
 	// slowConnections limits the extra connections to one broker that are reserved for slow partitions. If there are more slow
 	// partitions than that, they take turns.
 	slowConnections = 8
-	// connIdle is how long an unused connection stays open. It is below the ten minutes after which brokers close an idle
-	// connection, because a request that meets such a close has to be resent.
+	// connIdle is how long an unused connection stays open. Brokers close idle connections after ten minutes. Closing ours earlier
+	// avoids sending a request just as the broker closes the connection, which would force a resend.
 	connIdle = 4 * time.Minute
 	slowIdle = 30 * time.Second
 )
@@ -27,13 +27,13 @@ type node struct {
 	slowReady []*partitionState // slow partitions with a batch to send on a reserved connection
 
 	lingerUntil time.Time // when waiting batches are sent even if the connection is busy
-	lingering   bool      // batches are held back until lingerUntil or a response
+	lingering   bool      // the next request is delayed to collect records, until lingerUntil or a response
 
 	dialFailed int // consecutive failed dials
 	dialErr    error
 	dialAt     time.Time // earliest time of the next dial
-	// unreachable means that the last dial failed. Only the producers of a Pool set it,
-	// because they must connect to a partition's leader before they add the partition to a transaction.
+	// unreachable means that the last dial to this broker failed. It is set only under exactly-once delivery (Pool), where a
+	// partition is added to a transaction only after its leader is connected.
 	unreachable bool
 	// downSince is when partitions began to wait for this broker's main connection to open, or zero if none is waiting.
 	// slowDownSince is the same for the connections that are reserved for slow partitions.
@@ -84,7 +84,8 @@ func (n *node) requeue() {
 	}
 }
 
-// front returns the list's first partition that can send to this broker, or nil. It removes the entries before that one.
+// front returns the first partition in the list that has a batch ready for this broker, or nil.
+// It drops the earlier partitions from the list.
 func (n *node) front(list *[]*partitionState) *partitionState {
 	for len(*list) > 0 {
 		p := (*list)[0]

@@ -18,7 +18,7 @@ import (
 
 // Records that were never sent must not wait for the outcome of an earlier batch in doubt. They would fill
 // the in-flight capacity that all partitions of the topic share.
-func TestUnsentBatchesTimeOut(t *testing.T) {
+func TestBatchesQueuedBehindStuckBatchTimeOut(t *testing.T) {
 	t.Parallel()
 	const n = 10 // one batch
 	c := testkafka.Fake(t, kfake.SeedTopics(1, "unsure"))

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// PoolSize is the number of transactional ids in a Pool. Take care when lowering it: if a process with the larger pool
-	// crashes before the upgrade, nobody takes over the removed ids, and their transactions stay open until they time out.
+	// PoolSize is the number of transactional ids in a Pool. Take care when lowering it: the new version never uses the removed
+	// ids, so a transaction that a crashed old version left open under one of them stays open until it times out.
 	PoolSize = 6
 	// busyTimeout is how long Pool.Begin waits for a transactional id to finish its previous transaction. After that, Begin
 	// fails, and the next call uses another id.
@@ -34,7 +34,7 @@ type Pool struct {
 
 	ctx      context.Context //nolint:containedctx // ends with Close, or with ErrReplaced
 	stop     context.CancelCauseFunc
-	tried    chan struct{} // closed once the pool has tried to take over every one of its ids
+	tried    chan struct{} // closed once the pool has tried to initialize each of its transactional ids
 	recovery sync.WaitGroup
 	users    sync.RWMutex // each transaction holds a read lock, so that Close waits
 
@@ -53,8 +53,8 @@ const (
 	slotTaken
 )
 
-// Open returns a pool of the transactional ids <prefix><name>-<n>. It takes the ids over in the background,
-// which ends their open transactions.
+// Open returns a pool of the transactional ids <prefix><name>-<n>. In the background it initializes each id (InitProducerId),
+// which fences the id's previous owner and ends any transaction that it left open.
 func (c *PoolClient) Open(name string) *Pool {
 	p := &Pool{client: c, freed: make(chan struct{}), tried: make(chan struct{}), blocked: make(map[*slot]error), untried: PoolSize}
 	p.ctx, p.stop = context.WithCancelCause(context.Background())
@@ -67,7 +67,7 @@ func (c *PoolClient) Open(name string) *Pool {
 	return p
 }
 
-// Await blocks until the pool has tried once to take over each of its transactional ids.
+// Await blocks until the pool has tried once to initialize each of its transactional ids, or ctx ends.
 func (p *Pool) Await(ctx context.Context) {
 	select {
 	case <-p.tried:
@@ -110,7 +110,7 @@ func (p *Pool) recover(s *slot) {
 	})
 }
 
-// note records the result of an attempt to make a transactional id usable again, and logs when the id becomes blocked or recovers.
+// note records whether an attempt to make a transactional id usable succeeded. It logs when the id starts or stops failing.
 func (p *Pool) note(s *slot, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -160,8 +160,8 @@ func (p *Pool) forCommit() (found *slot) {
 	return found
 }
 
-// forProbe chooses the transactional id for a trial write to a failing topic (see Probe): the last free one. The trial may
-// leave that id stuck in its transaction, so forProbe returns nil unless another id is usable too.
+// forProbe chooses the transactional id for testing a failing topic (see Probe): the last free one.
+// The test's transaction may hang and block that id, so forProbe returns nil unless another id is usable too.
 func (p *Pool) forProbe() (found *slot) {
 	working := 0
 	for _, s := range p.slots {
@@ -255,8 +255,8 @@ type slot struct {
 	acks  ackCounter
 	use   slotUse
 	tried bool
-	// failures is how many partition failures the pool had counted (writability.changes) when this id last wrote records. If
-	// the pool's count is higher now, this id's producer must refresh its metadata before it writes again.
+	// failures is the pool's count of partition failures (writability.changes) as of this id's last write.
+	// If the count has grown since, this id's producer refreshes its metadata before it writes again.
 	failures uint64
 	// offsetBytes limits the size of a TxnOffsetCommit request, which the broker appends as one batch.
 	offsetBytes int
@@ -274,8 +274,8 @@ func (c *PoolClient) newSlot(suffix string) *slot {
 	return s
 }
 
-// begin opens a transaction by adding the consumer group to it (AddOffsetsToTxn). It runs while the records are still being
-// collected, which saves time. It also reveals a blocked transactional id before any record is written under that id.
+// begin opens a transaction by adding the consumer group to it (AddOffsetsToTxn). This is done before the records are ready, to
+// save time later. It also shows whether the transactional id is usable before any record is written.
 func (s *slot) begin(ctx context.Context, group string) error {
 	add, at := s.addGroup(group), time.Now()
 	s.state.open = true

@@ -88,8 +88,7 @@ func (c *PoolClient) share(v metadataUpdate) {
 }
 
 // Resolve implements forward.Producer: it returns why a topic cannot be written, or nil.
-// Unlike Producer.Resolve, it need not make a failed topic accept records again, because every transaction starts by doing
-// that.
+// Unlike Producer.Resolve, it does not clear the topic's earlier failure, because each transaction does that when it starts.
 func (c *PoolClient) Resolve(ctx context.Context, topic string) *forward.Error {
 	view, err := c.metadata.await(ctx, topic)
 	if err != nil {
@@ -98,7 +97,7 @@ func (c *PoolClient) Resolve(ctx context.Context, topic string) *forward.Error {
 	return view.writeError()
 }
 
-// ResolvePart implements forward.Producer.
+// ResolvePart implements forward.Producer: it returns why one partition cannot be written, or nil.
 func (c *PoolClient) ResolvePart(ctx context.Context, topic string, partition int32) *forward.Error {
 	view, err := c.metadata.await(ctx, topic)
 	if err != nil {

@@ -22,9 +22,9 @@ const (
 	// offsetRequestBytes is the initial size limit of a TxnOffsetCommit request. It is below the broker's
 	// message size limit.
 	offsetRequestBytes = 256 << 10
-	// offsetsHeadStart is the longest that a transaction's first Produce request waits for its TxnOffsetCommit to finish. The
-	// coordinator checks only one request of a transaction at a time. If both arrived together, one would be rejected and have
-	// to be retried after a backoff.
+	// offsetsHeadStart is the longest that a transaction's first Produce request waits for its TxnOffsetCommit to finish.
+	// A broker verifies both requests with the transaction coordinator, but only one at a time. If they arrived together, it would
+	// reject one, which would then be retried after a backoff.
 	offsetsHeadStart = 10 * time.Millisecond
 )
 
@@ -39,15 +39,15 @@ type Call struct {
 	Records []delay.Outgoing
 	// Refusals is nil if no record was rejected. Otherwise Refusals[i] is the error of Records[i], or nil.
 	Refusals []*forward.Error
-	// Err is why the offset was rejected, or nil. If it is scheduler.ErrGone (topic deleted), the caller must confirm the
-	// deletion, because only one broker was asked.
+	// Err is why the offset was rejected, or nil. scheduler.ErrGone means that one broker reports the source topic as deleted.
+	// That broker's metadata may be stale, so the caller must confirm the deletion.
 	Err error
 }
 
 // Failed reports whether a record or the offset was refused.
 func (c *Call) Failed() bool { return c.Err != nil || c.Refusals != nil }
 
-// Member is the group membership that a transaction's offsets are checked against.
+// Member identifies the consumer group member that commits a transaction's offsets. Brokers reject the offsets of a stale member.
 type Member struct {
 	Group, ID, Instance string
 	Generation          int32
@@ -74,8 +74,8 @@ func (x *Txn) Commit(ctx context.Context, m Member, calls []*Call) error {
 	return err
 }
 
-// prepare writes the records and offsets without committing. To save time,
-// it sends the offsets while partitions are being added to the transaction, and checks the topic ids while records are being written.
+// prepare writes the records and offsets without committing. To save time, a second goroutine sends the offsets and checks the
+// source topics' ids while the records are being written.
 func (x *Txn) prepare(ctx context.Context, m Member, calls []*Call) error {
 	s := x.slot
 	ctx, cancel := context.WithDeadlineCause(ctx, x.began.Add(s.opts.Timeout*3/4), errTooSlow)
@@ -120,8 +120,8 @@ func (x *Txn) commit(ctx context.Context) error {
 	}
 }
 
-// Probe tests whether records would be accepted: it writes them in a transaction under a spare id, and then aborts. It
-// returns each record's error by index, or nil if none was rejected.
+// Probe tests whether records would be accepted: it writes them in a transaction under a spare transactional id, and aborts.
+// It returns each record's error by index, or nil if no record was rejected.
 func (p *Pool) Probe(ctx context.Context, records []delay.Outgoing) ([]*forward.Error, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, p.client.opts.Timeout*3/4, errTooSlow)
 	defer cancel()

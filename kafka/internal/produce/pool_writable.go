@@ -19,9 +19,9 @@ import (
 
 const (
 	minInSyncKey = "min.insync.replicas"
-	// suspectFor is how long a partition is kept out of transactions after a write to it got no answer. It equals Kafka's
-	// default replica.lag.time.max.ms. By then a lagging replica has left the ISR, so the metadata is enough to tell whether
-	// the partition can be written.
+	// suspectFor is how long a partition is kept out of transactions after a write to it got no answer.
+	// It equals Kafka's default replica.lag.time.max.ms. After that time a stuck replica has left the ISR, so the metadata shows
+	// whether the partition can be written.
 	suspectFor = 30 * time.Second
 )
 
@@ -65,7 +65,7 @@ func (w *writability) clear(s *slot) {
 	maps.DeleteFunc(w.suspects, func(_ connection.TopicPartition, v suspect) bool { return v.of == s })
 }
 
-// apply removes the leaders of unwritable partitions from the metadata, so that no transaction adds them.
+// apply marks the partitions that cannot be written as leaderless in the metadata, so that no transaction includes them.
 func (w *writability) apply(ctx context.Context, brokers *connection.AnyBroker, topics []topicMetadata) {
 	minInSync := w.minInSync(ctx, brokers, topics)
 	w.mu.Lock()

@@ -25,8 +25,8 @@ const (
 	// DefaultBatchRecords limits the records of a batch, and thereby how many are resent when the broker rejects one.
 	DefaultBatchRecords   = 20_000
 	DefaultProduceTimeout = 10 * time.Second
-	// DefaultPatience is the retry timeout. It outlasts a leader election and still reports a failing target
-	// promptly.
+	// DefaultPatience is how long a failing write is retried. It is long enough for a leader election, and short enough to report
+	// a failing topic promptly.
 	DefaultPatience = 3 * time.Second
 	// DefaultSlowAfter is the response time that counts as slow. A healthy broker responds much faster.
 	DefaultSlowAfter = 250 * time.Millisecond
@@ -125,7 +125,8 @@ func (p *Producer) Resolve(ctx context.Context, topic string) *forward.Error {
 	return view.writeError()
 }
 
-// ResolvePart implements forward.Producer.
+// ResolvePart implements forward.Producer: it returns why one partition cannot be written, or nil.
+// If the partition can be written, it accepts records again after an earlier failure.
 func (p *Producer) ResolvePart(ctx context.Context, topic string, partition int32) *forward.Error {
 	view, err := p.loop.metadata.await(ctx, topic)
 	if err != nil {
@@ -172,8 +173,9 @@ type Result struct {
 	Err               error
 }
 
-// NewTracking returns a producer that reports where each record was written. Each record's Tag must be a *Result, which gets the
-// position and timestamp before the acknowledgement. Set Result.Partition to 0 or more to choose the partition.
+// NewTracking returns a producer that reports where each record was written. Each record's Tag must be a *Result.
+// The producer fills in the partition, offset and timestamp there before it acknowledges the record.
+// To choose the partition yourself, set Result.Partition to 0 or more.
 func NewTracking(o Options, sink forward.Sink) (*Producer, error) {
 	p, err := newProducer(o, sink, zap.NewNop(), nil)
 	if err == nil {

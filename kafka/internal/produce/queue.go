@@ -70,27 +70,27 @@ type partitionState struct {
 	window []*batch // sent batches without a final outcome; at most maxWindow
 	queue  []*batch // closed batches that wait to be sent
 	open   *batch   // the batch that takes new records
-	hint   int      // record count of the previous batch, to size the next
+	hint   int      // record count of the previous batch, used to preallocate the next
 
 	id            identity        // the producer id and epoch that the partition writes under
 	next          int32           // sequence number of the next record
-	established   bool            // a recent write succeeded under id, so several batches may be in flight at once
+	established   bool            // the broker recently accepted a batch under id, so several batches may be in flight
 	establishedAt time.Time       // time of the last successful write
-	deferred      *deferredAction // what to do about the oldest sent batch's failure, once all attempts are answered
-	skipped       int             // number of unconfirmed batches at the start of window that are not being resent; see probeNext
+	deferred      *deferredAction // the oldest sent batch's error, kept until all of the partition's requests are answered
+	skipped       int             // how many batches at the start of window are not resent for now; see probeNext
 	end           int64           // offset after the last acknowledged batch
 	conn          *conn           // connection of the batches in flight
 	sentAt        time.Time       // when the latest batch was sent
-	coalescing    bool            // the open batch waits for an earlier batch's response; see partitionScheduler.coalesce
-	overdue       bool            // the open batch has waited long enough for an earlier batch's response, and may be sent
+	coalescing    bool            // the newest batch collects records until an earlier batch's response arrives
+	overdue       bool            // the newest batch may be sent although an earlier batch is still unanswered
 
-	// wantedIn is the number (loopTxn.number) of the last transaction that asked to add this partition.
-	// addedIn is the number of the last transaction for which AddPartitionsToTxn confirmed it.
+	// Transactions are numbered. wantedIn is the last transaction that had records for this partition, and addedIn is the last one
+	// to which the coordinator added the partition (AddPartitionsToTxn).
 	wantedIn, addedIn uint64
 
 	ready   bool // listed in node.ready or node.slowReady
 	readyAt time.Time
-	dirty   bool // got records since the last flush, and is listed in partitionScheduler.dirty
+	dirty   bool // has new records that are not scheduled for sending yet
 
 	failure   failure
 	failFast  failFast
@@ -116,8 +116,8 @@ type batch struct {
 	floorMS   int64     // Unix ms when Produce was called for the batch's latest record
 	stampMS   int64     // Unix ms of the first send; the timestamp of records that have none of their own
 	restamped bool      // stampMS was renewed once, after the broker rejected it as too old
-	// fallback selects the compression for retrying a too-large record: n means fallbackCodecs[n-1], and 0 the configured
-	// codec.
+	// fallback is 0 if the batch uses the configured codec. While a too-large record is retried with stronger compression, the
+	// codec is fallbackCodecs[fallback-1].
 	fallback int
 
 	id        identity
@@ -133,7 +133,7 @@ type batch struct {
 	appendedMS int64
 	corrupt    int  // number of CORRUPT_MESSAGE responses
 	ambiguous  bool // a send failed in a way that leaves open whether the broker wrote the batch
-	completed  bool // the outcome has been reported, or the batch was replaced by its parts
+	completed  bool // the outcome has been reported, or the batch was split into smaller ones
 
 	// rejected, if set, means that the batch is never sent. It fails with this error once all earlier batches are complete.
 	rejected *forward.Error
@@ -167,7 +167,8 @@ func (b *batch) add(r *delay.Outgoing, size int, ms int64) {
 	b.floorMS = max(b.floorMS, ms)
 }
 
-// restampAfter is how old a batch's timestamp must be for an INVALID_TIMESTAMP error to be blamed on its age.
+// restampAfter is the age from which a batch that gets INVALID_TIMESTAMP is retried with a new timestamp, in case the broker found
+// the first one too old.
 const restampAfter = time.Second
 
 // restamp sets an old batch's timestamp to now if the broker rejected it with INVALID_TIMESTAMP, and reports whether it did.

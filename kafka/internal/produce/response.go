@@ -66,9 +66,8 @@ func (b *batch) setPosition(block *sarama.ProduceResponseBlock) {
 	}
 }
 
-// handleFailure handles the error of one batch. Only an error of the partition's oldest batch is acted on. A later batch may
-// have failed merely because an earlier one did, so it is just resent. If it has a fault of its own, the error will recur once
-// it is the oldest.
+// handleFailure handles the error of one batch. Unless the batch is the partition's oldest, it is simply resent, because it may
+// have failed only as a result of an earlier batch's failure. A real error will recur once the batch is the oldest.
 func (ps *partitionScheduler) handleFailure(p *partitionState, b *batch, s *deferredAction, now time.Time) {
 	p.established = false
 	p.resendFrom(b)
@@ -96,8 +95,8 @@ func (ps *partitionScheduler) handleFailure(p *partitionState, b *batch, s *defe
 	case s.action == actionFail:
 		p.skipped = 0 // Any later retry resends from the oldest batch.
 	case p.skipped > 0:
-		// This batch was resent to learn whether the earlier ones were written (see probeNext). That failed, so resend them
-		// all under a new producer id or epoch, unless a later batch can be tried.
+		// This batch was resent to find out whether the earlier batches were written (see probeNext), and the broker rejected it.
+		// Try the same with the next batch if possible; otherwise resend all batches under a new producer id or epoch.
 		s.action = actionResequence
 	}
 	p.deferred = s
@@ -129,8 +128,8 @@ func (ps *partitionScheduler) resend(p *partitionState, err error, v outcome, no
 // split divides a batch that the broker rejected, and queues the parts. The batch must be the partition's oldest.
 // A batch of one record fails instead, unless it was too large and another compression codec is left to try.
 //
-// The parts can reuse the batch's sequence numbers, because none of those numbers is in the log. Brokers check size and
-// validity before they append, so this batch was never written, and brokers accept no later batch before it.
+// The parts can reuse the batch's sequence numbers, because the batch was never written: brokers check size and validity before
+// they append. No later batch was written either, because brokers accept batches only in sequence.
 func (ps *partitionScheduler) split(p *partitionState, b *batch, err *forward.Error, block *sarama.ProduceResponseBlock, now time.Time) {
 	ps.sequencer.rewindSequence(p)
 	p.pop()

@@ -25,9 +25,9 @@ type partitionScheduler struct {
 	sequencer *sequencer
 	acks      *acknowledger
 
-	dirty        []*partitionState            // partitions that got records since the last flush
+	dirty        []*partitionState            // partitions with new records that are not scheduled for sending yet
 	coalescing   []*partitionState            // partitions that collect records while they wait for an earlier batch's response
-	nextCoalesce time.Time                    // the earliest time at which a partition in coalescing must stop waiting and send
+	nextCoalesce time.Time                    // when the first of those partitions must send, even without the response
 	blocked      map[*partitionState]struct{} // partitions that have a batch but cannot send it
 	nextScan     time.Time                    // when the blocked partitions are retried next
 }
@@ -87,7 +87,7 @@ func (ps *partitionScheduler) schedule(p *partitionState, now time.Time) {
 		return
 	}
 	if class, err := ps.blockedBy(p, b, now); err != nil {
-		if !inFlight { // Otherwise the response schedules the partition again.
+		if !inFlight { // If a batch is in flight, its response will schedule the partition again.
 			ps.block(p, err, class, now)
 		}
 		return
@@ -182,8 +182,8 @@ func retryAfter(failed int) time.Duration {
 	return min(minBackoff<<min(failed, 10), maxBackoff)
 }
 
-// expireUnconnected fails the records of partitions that have waited too long for a connection to open. The parameter "from" is when
-// that wait began, or zero if there is no wait. Waiting for an open but busy connection is not a failure.
+// expireUnconnected fails the records of partitions that have waited too long for a connection to open.
+// from is when that wait began, or zero if no partition is waiting. Waiting for an open but busy connection is not a failure.
 func (ps *partitionScheduler) expireUnconnected(n *node, waiting []*partitionState, from, now time.Time) {
 	if from.IsZero() {
 		return
@@ -298,8 +298,8 @@ func partitionError(p *partitionState, class forward.Class, err error) *forward.
 	}
 }
 
-// awaitIdentity holds back the waiting partitions that have no producer id yet. Their batches would carry producer id 0, and
-// a broker could acknowledge them as duplicates without writing them.
+// awaitIdentity keeps partitions from sending until there is a producer id. Their batches would otherwise carry id 0, which may
+// belong to another producer, so a broker could drop them as duplicates and still acknowledge them.
 func (ps *partitionScheduler) awaitIdentity(n *node, now time.Time) {
 	for _, p := range slices.Concat(n.ready, n.slowReady) {
 		if p.ready && p.node == n && p.id.generation == 0 {

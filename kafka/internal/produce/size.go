@@ -10,8 +10,8 @@ const (
 	// requestBytes is the target size of a produce request. It is small enough to overlap encoding with the
 	// broker's work, and large enough to amortize the cost of a request.
 	requestBytes = 1 << 20
-	// minRequestLimit is the lowest allowed Options.MaxRequestBytes. It leaves room for the requests that cannot be made smaller: a
-	// batch of minBatchLimit bytes, a SASL token, or a dead letter without its payload.
+	// minRequestLimit is the lowest allowed Options.MaxRequestBytes. It leaves room for the requests that cannot be made smaller:
+	// a batch at the lowest size limit (minBatchLimit), a SASL token, or a dead letter without its payload.
 	minRequestLimit = 64 << 10
 	// requestHeader is the maximum size in bytes of a produce request's fixed fields, not counting the client id and
 	// transactional id.

@@ -7,15 +7,15 @@ import (
 	"delay-scheduler/forward"
 )
 
-// stalledAfter is how long a batch may wait for a broker that is not throttling before the batch counts as stuck.
-// Producer.Throttled is false for a topic with a stuck batch, so that one broker's quota does not hide another broker's
-// failure. The value is below the 10 s after which the forwarder reports a topic as failing.
+// stalledAfter is how long a batch may go unacknowledged, without a quota to explain it, before it counts as stuck.
+// A topic with a stuck batch is not reported as throttled, so that one broker's quota does not hide another broker's failure.
+// Keep the value below the 10 s after which the forwarder reports a topic as failing.
 const stalledAfter = 5 * time.Second
 
-// Troubles implements kafka.Producer.Troubles.
+// Troubles lists the brokers that throttle the producer because of a quota.
 func (p *Producer) Troubles() []forward.Trouble { return p.loop.throttling.Troubles(time.Now()) }
 
-// Throttled implements kafka.Producer.Throttled.
+// Throttled reports whether a quota is the only reason why a topic's records are unacknowledged.
 func (p *Producer) Throttled(topic string) bool {
 	topics := p.loop.topics.throttled.Load()
 	return topics != nil && (*topics)[topic]

@@ -14,8 +14,8 @@ import (
 
 const (
 	minRefreshInterval = 100 * time.Millisecond
-	// absentConfirm is the minimum time between the two metadata responses that must both lack a topic before it counts as missing.
-	// The wait is needed because brokers learn of a new topic at different times.
+	// absentConfirm is how long metadata must lack a topic, in at least two responses, before the topic counts as missing.
+	// One response is not enough, because brokers learn of a new topic at different times.
 	absentConfirm = 200 * time.Millisecond
 	// topicIdle is how long a topic may be unused before its state is dropped.
 	topicIdle = 30 * time.Minute
@@ -229,17 +229,16 @@ func (tt *topicTable) updatePartitions(t *topicState, v *topicMetadata, now time
 	}
 }
 
-// resetLog resets a partition's state after its topic was recreated, but does not restart its sequence numbers at 0.
-// Stale metadata can make one recreation look like two. A second restart at 0 would reuse numbers in the same log, and the
-// broker would drop the new batches as duplicates. If the broker does require 0, it returns an error, and the producer then
-// renews its id or epoch.
+// resetLog resets a partition's state after its topic was recreated. It does not restart the sequence numbers at 0: stale metadata
+// can report one recreation twice, and the broker would drop batches with reused numbers as duplicates.
+// If the broker insists on 0, its error makes the producer renew its id or epoch.
 func (p *partitionState) resetLog() { p.epoch, p.established, p.skipped = -1, false, 0 }
 
 func (tt *topicTable) cleanup(now time.Time) {
 	for name, t := range tt.byName {
 		switch {
-		// Drop the state of idle topics. That requires a new producer id, which a transactional producer cannot get; such a
-		// producer drops all topic state whenever its epoch changes instead (forgetAll).
+		// Forget idle topics. That loses their sequence numbers, so it needs a new producer id, which a transactional producer
+		// cannot get. A transactional producer instead forgets all topics whenever its epoch changes.
 		case tt.transaction == nil && t.idle() && now.Sub(t.usedAt) > topicIdle:
 			tt.evict(name, t)
 		case t.count > 0 && now.Sub(t.usedAt) < topicIdle && now.Sub(t.refreshedAt) > tt.opts.RefreshInterval():
@@ -260,9 +259,8 @@ func (t *topicState) idle() bool {
 	return len(t.unassigned) == 0
 }
 
-// evict drops an idle topic's state, including its sequence numbers, and requests a new producer id. Under the old id, brokers
-// would take the topic's restarted numbers for duplicates. An epoch bump would also avoid that, but could duplicate other
-// partitions' batches (see inDoubt).
+// evict drops an idle topic's state and requests a new producer id. The topic's sequence numbers will restart at 0, and under the
+// old id brokers would drop those batches as duplicates. (An epoch bump instead is unsafe; see inDoubt.)
 func (tt *topicTable) evict(name string, t *topicState) {
 	tt.forget(name, t)
 	tt.sequencer.renewIdentity(false)

@@ -119,7 +119,7 @@ func (t *Transactor) Transact(ctx context.Context, records []delay.Outgoing, off
 	return t.call(c)
 }
 
-// Own implements kafka.Transactor.Own.
+// Own waits until earlier owners of the transactional id are fenced and their transaction has ended.
 func (t *Transactor) Own(ctx context.Context) error {
 	return t.call(newTxnCall(ctx, nil, GroupOffsets{}))
 }

@@ -108,8 +108,8 @@ func (t *Transactor) withdraw(c *txnCall) bool {
 	return i >= 0
 }
 
-// take dequeues the Transact calls for the next transaction. It stops before a call that commits an offset for the same group
-// and partition as an earlier call. Otherwise the later offset could be committed although the earlier call failed.
+// take dequeues the Transact calls for the next transaction. It stops before a call that commits an offset for the same group and
+// partition as an earlier call. Otherwise the later offset could be committed although the earlier call failed.
 func (t *Transactor) take() (calls []*txnCall, closed bool) {
 	type offsetOf struct {
 		group string

@@ -16,7 +16,7 @@ import (
 // A coordinator may log a commit and then return an error because it lost its replicas or its role; the next
 // coordinator completes the commit. If another producer takes the id before our retry, the retry's rejection
 // does not show whether we committed.
-func TestFencedCommitRetryReportsUnknownOutcome(t *testing.T) {
+func TestCommitOutcomeIsUnknownIfRetryIsFenced(t *testing.T) {
 	for _, code := range []*kerr.Error{kerr.CoordinatorNotAvailable, kerr.NotCoordinator, kerr.UnknownServerError, kerr.RequestTimedOut} {
 		for name, began := range map[string]time.Duration{"soon": 0, "after the timeout": -time.Hour} {
 			t.Run(code.Message+" "+name, func(t *testing.T) {

@@ -54,10 +54,12 @@ type txnState struct {
 	timeout time.Duration // transaction timeout that the brokers enforce
 	id      identity
 	renewed time.Time // when id was last renewed
-	// stale means that the producer epoch must be renewed, for example to fence the delayed requests of an aborted transaction.
+	// stale means that the producer epoch must be bumped before the next transaction, for example so that brokers reject delayed
+	// requests of an aborted one.
 	stale bool
-	// open means that the coordinator may have an open transaction. since is when that transaction began, or zero until the
-	// coordinator has confirmed it. since is wall-clock time, so that time in which the machine was suspended counts too.
+	// open means that the coordinator may have an open transaction.
+	// since is when that transaction began, or zero until the coordinator confirms it. It is wall-clock time, because the
+	// transaction timeout keeps running while this machine is suspended.
 	open       bool
 	since      time.Time
 	committing *pendingCommit

@@ -22,9 +22,11 @@ type loopTxn struct {
 	// wanted are the partitions that have a batch to send and must be added to the transaction first.
 	wanted []*partitionState
 	add    chan []*partitionState // passes the partitions in wanted to the transaction's goroutine; capacity 1
-	// repeated is set when a request was resent under the current epoch. Its first attempt may then still reach the broker.
+	// repeated means that a request was resent under the current producer epoch. Its first copy might still reach a broker during
+	// the next transaction, so the epoch must be bumped before then.
 	repeated atomic.Bool
-	// pooled means that the loop belongs to a Pool, which adds only writable partitions to a transaction.
+	// pooled means that the producer belongs to a Pool (exactly-once delivery), which keeps failing partitions out of
+	// transactions.
 	pooled bool
 }
 

@@ -216,7 +216,7 @@ func (d *txnDriver) commitOffsets(ctx context.Context, s membership, offsets []t
 		if code := worst(codes); code != sarama.ErrUnknownTopicOrPartition || !d.producer.loop.transaction.pooled {
 			return code, nil
 		}
-		return sarama.ErrNoError, nil // Do not retry an unknown topic: that would delay all other topics.
+		return sarama.ErrNoError, nil // Do not retry an unknown topic's offset: the whole transaction would wait.
 	})
 	return codes, err
 }

@@ -107,7 +107,7 @@ func (t *Transactor) runTxn(calls []*txnCall) (again []*txnCall) {
 		return nil
 	}
 	t.state.committing = newPendingCommit(calls, began)
-	_ = t.commit(t.ctx) // ensureReady retries a commit whose outcome is unknown.
+	_ = t.commit(t.ctx) // If the outcome is unknown, Transactor.run sends the commit again.
 	return nil
 }
 

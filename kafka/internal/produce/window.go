@@ -77,8 +77,8 @@ func (p *partitionState) nextBatch() *batch {
 	return nil
 }
 
-// mayPipeline reports whether the partition may send a batch while others are in flight.
-// The broker must already know the producer id, and all batches must use the connection that the broker's healthy partitions share.
+// mayPipeline reports whether the partition may send a batch while earlier ones are in flight. To keep them in order, the broker
+// must already know the producer id, and all batches must use the broker's main connection.
 func (p *partitionState) mayPipeline() bool {
 	return p.established && p.node != nil && p.conn == p.node.fast && !p.node.isolated(p)
 }
@@ -127,10 +127,11 @@ func nextSequence(first int32, n int) int32 {
 	return int32((int64(first) + int64(n)) & 0x7fffffff)
 }
 
-// probeNext tries to find out whether a batch was written, after its resend got OUT_OF_ORDER_SEQUENCE_NUMBER.
-// That error does not prove that the batch is missing: a restarted broker recognizes only the producer's last batch as a
-// duplicate. So probeNext skips the batch and selects the next one for resending. If the broker accepts a later batch, the
-// skipped ones were written too. probeNext returns false if no later batch can have been written.
+// probeNext handles OUT_OF_ORDER_SEQUENCE_NUMBER for a resent batch that may already be in the log. The error does not prove that
+// the batch is missing, because a restarted broker recognizes only a producer's last batch as a duplicate.
+//
+// So probeNext skips that batch and selects the next one for resending: if the broker accepts a later batch, the skipped ones
+// were written too. It returns false if no later batch can have been written.
 func (p *partitionState) probeNext(err error) bool {
 	next := p.skipped + 1
 	if !errors.Is(err, sarama.ErrOutOfOrderSequenceNumber) || !p.window[0].ambiguous || next >= len(p.window) {
@@ -145,10 +146,9 @@ func (p *partitionState) probeNext(err error) bool {
 	return true
 }
 
-// resolveSkipped decides whether the batches that probeNext skipped were written, now that the broker has accepted the later
-// batch b. They were if the log has room for their records between the last acknowledged offset and b's offset.
-// Otherwise the topic was recreated, and they are resent. (A recreated partition that is no longer empty accepts any first
-// sequence number, so the acceptance of b alone proves nothing.)
+// resolveSkipped decides whether the unconfirmed batches before b were written, now that the broker has accepted b.
+// They were if their records fit between the last acknowledged offset and b's offset. If not, the topic was recreated and they are
+// resent. (Accepting b is no proof by itself: a recreated partition that has records accepts any first sequence number.)
 func (p *partitionState) resolveSkipped(b *batch) {
 	start := b.offset
 	for _, before := range p.window[:p.skipped] {

@@ -217,7 +217,7 @@ func TestInFlightBatchesFailInOrder(t *testing.T) {
 
 // A later batch whose response was lost may still be queued in the broker when the batch before it fails. It
 // must not be written afterwards.
-func TestFailingUnansweredBatchRenewsProducerID(t *testing.T) {
+func TestGivingUpOnUnackedBatchRenewsProducerID(t *testing.T) {
 	p := &partitionState{topic: &topicState{name: "t", limit: 1 << 20}, id: identity{id: 1, generation: 1}, next: 7}
 	sq := &sequencer{loopEnv: &loopEnv{}, identity: p.id, identityRequested: true}
 	for _, doubt := range []bool{false, true} {
