@@ -19,9 +19,9 @@ var errWithheld = errors.New("the broker returned no records although the log ha
 
 // newFetchRequest returns a fetch request that waits up to maxWait for new records.
 //
-// If maxWait is zero, the request gets MinBytes 0, which makes the broker answer without waiting for new records. MaxWaitTime
-// is still set high, because Kafka 3.7 cancels a read from tiered storage after that time (KIP-1018). One cancelled read can
-// leave the segment unreadable on that broker.
+// If maxWait is zero, the request gets MinBytes 0, so the broker answers at once, but still a long MaxWaitTime.
+// Kafka 3.7 cancels a read from tiered storage after MaxWaitTime (KIP-1018), and one cancelled read can leave the segment
+// unreadable on that broker.
 func newFetchRequest(isolation sarama.IsolationLevel, maxWait time.Duration, maxBytes int32) *sarama.FetchRequest {
 	minBytes := int32(1)
 	if maxWait == 0 {
@@ -76,15 +76,15 @@ func (c *Conn) fetch(ctx context.Context, within time.Duration, req *sarama.Fetc
 
 type response struct {
 	*sarama.FetchResponse
-	buffer      *responseBuffer // the records' bytes, which are kept from sarama's decoder; may be nil
-	incremental bool            // part of a fetch session, so unchanged partitions are omitted
+	buffer      *responseBuffer // the raw records, which were removed before sarama decoded the response; may be nil
+	incremental bool            // the response belongs to a fetch session (KIP-227), so it omits unchanged partitions
 }
 
 type partitionData struct {
 	*sarama.FetchResponseBlock
 	records []byte // raw batches; the last may be partial
 	buffer  *responseBuffer
-	limit   int64 // Options.MaxDecompressedBatch
+	limit   int64 // most decompressed bytes that one batch may have
 }
 
 func (p *partitionData) withLimit(limit int64) *partitionData {
@@ -100,7 +100,7 @@ func (p *partitionData) release() {
 	}
 }
 
-// onRelease registers a callback for when every partition has released its data in this response. The receiver may be nil.
+// onRelease registers a callback that runs once no partition uses this response's buffer any more. f may be nil.
 func (f *response) onRelease(released func()) {
 	if f == nil || f.buffer == nil || len(f.buffer.records) == 0 {
 		released()

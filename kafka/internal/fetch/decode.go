@@ -19,14 +19,14 @@ type page struct {
 	epoch   int32 // leader epoch of the last batch, or -1
 	// err is why the batch at offset page.next cannot be decoded. The records before that batch are valid.
 	err error
-	// more is true if decoding stopped at the size limit of a page, so the response may have more records.
+	// more is true if decoding stopped at a size limit, so the response may hold further records.
 	more bool
 }
 
 // pageLimit is how many decompressed bytes one decoding step may produce before it stops. 0 means no limit.
 type pageLimit int
 
-// offsetFilter reports whether any offset in [first, last] is wanted. Calls come in ascending order.
+// offsetFilter reports whether any offset in [first, last] should be decoded. It is called with ascending offsets.
 type offsetFilter func(first, last int64) bool
 
 // decodePage decodes the committed records in one partition's fetch data that pass the filter; a nil filter passes all.
@@ -74,7 +74,7 @@ type decoder struct {
 	limit        int64 // most decompressed bytes that one batch may have
 
 	aborted  []*sarama.AbortedTransaction // aborted transactions not yet reached, sorted by first offset
-	aborting map[int64]struct{}           // producers inside an aborted transaction
+	aborting map[int64]struct{}           // ids of the producers whose aborted transaction spans the current offset
 }
 
 // batch decodes one record batch, unless the batch belongs to an aborted transaction.

@@ -9,8 +9,8 @@ const (
 	smallPart = 16 << 10
 )
 
-// decoders is a semaphore that limits how many partitions are decoded at the same time. The limit leaves CPU for the
-// goroutines that process the records, so that decoded records do not pile up. Its holder must not block.
+// decoders is a semaphore that limits how many partitions are decoded at the same time. The limit leaves CPU for the goroutines
+// that process the records, so that decoded records do not pile up. Do not block while holding the semaphore.
 type decoders chan struct{}
 
 func newDecoders() decoders { return make(decoders, min(runtime.GOMAXPROCS(0), maxDecoders)) }

@@ -23,13 +23,13 @@ const (
 )
 
 var (
-	// errRecreated stops a stream whose position belongs to a deleted topic.
+	// errRecreated stops a stream whose topic was deleted and recreated, because its offset refers to the old topic.
 	errRecreated    = errors.New("the topic was deleted and recreated; waiting for a rebalance")
 	errUnresponsive = errors.New("no answer to a fetch request")
 )
 
-// errBeyondEnd returns the error for a position beyond the end of the log. The cause is truncation or,
-// briefly, a new leader.
+// errBeyondEnd returns the error for an offset beyond the end of the log.
+// Either the log was truncated, or a new leader does not know its log's end yet.
 func errBeyondEnd(at, end int64) error {
 	return fmt.Errorf("offset %d was read earlier, but the log now ends at %d", at, end)
 }

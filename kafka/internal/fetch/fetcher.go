@@ -69,14 +69,14 @@ type Fetcher struct {
 
 	buffers  decodePool
 	decoders decoders
-	// quickLimit bounds the memory of fetch responses for lagging partitions, and refetchLimit that for records that are read
-	// again. The limits are separate, because records that are read again are due soon and must not wait for a slow reader.
+	// quickLimit bounds the memory of fetch responses for lagging partitions. refetchLimit does the same for records that are read
+	// a second time. It is separate because those records are due soon, and must not wait for a lagging partition's reader.
 	quickLimit, refetchLimit *responseLimit
 
 	mu     sync.Mutex // guards the fields below
 	closed bool
 	nodes  map[string]*nodeRef                 // by address
-	sizes  map[connection.TopicPartition]int64 // average record size in the last refetch
+	sizes  map[connection.TopicPartition]int64 // each partition's average record size, for choosing the size of a refetch
 }
 
 // nodeRef counts the streams that read from one broker, so that its connections can be closed after the last one.
@@ -109,7 +109,8 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) (*Fetcher, error
 	return f, nil
 }
 
-// Resume implements scheduler.Resumer.
+// Resume starts a stream at offset from. The stream also checks that the log was not truncated below reached, the furthest
+// position that the caller has read before. It implements scheduler.Resumer.
 func (f *Fetcher) Resume(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position) scheduler.Stream {
 	ctx, cancel := f.scope()
 	s := newStream(f, topic, partition, from, cancel)
@@ -122,7 +123,7 @@ func (f *Fetcher) Resume(topic string, partition int32, id offset.TopicID, from 
 	return s
 }
 
-// Troubles implements kafka.Fetcher.Troubles.
+// Troubles lists the brokers that throttle the fetcher because of a quota.
 func (f *Fetcher) Troubles() []forward.Trouble { return f.throttling.Troubles(time.Now()) }
 
 // Close ends all streams and connections and waits for their goroutines.

@@ -64,7 +64,7 @@ func TestLongPollDeliversNewRecords(t *testing.T) {
 }
 
 // A partition that has just received records must not be left out of the idle partitions' next long poll.
-func TestActivePartitionIsNotLeftOutOfLongPoll(t *testing.T) {
+func TestLongPollIsShortenedForBusyPartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := Options{MaxWait: time.Hour}
 		n := newNode(o, o.Config("test"), "", newMetrics(nil), nil)

@@ -68,7 +68,7 @@ func TestUnparsableResponseReachesSaramaUnchanged(t *testing.T) {
 	require.Error(t, err)
 }
 
-func TestInterceptorReusesBuffer(t *testing.T) {
+func TestReleasedResponseBufferIsReused(t *testing.T) {
 	frame := fetchFrame(11, 7, written(kmsg.RecordBatch{}, kmsg.Record{Value: []byte("v")}))
 	in := new(interceptor)
 	read := func() *responseBuffer {

@@ -17,8 +17,8 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// leaderCache finds partition leaders. Concurrent lookups share a metadata request: when a broker fails, its 500 partitions need
-// only two requests. A topic's error is returned without a retry, so that a failing topic delays no other.
+// leaderCache finds partition leaders. Concurrent lookups share a metadata request, so a broker failure that affects 500
+// partitions costs only two requests. A topic's error is returned without a retry, so that a failing topic delays no other.
 type leaderCache struct {
 	lookup *connection.Lookup
 	wake   chan struct{}

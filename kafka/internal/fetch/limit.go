@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// countedFor is the longest that a fetch response counts against a responseLimit. Without this expiry, a hung broker or a
-// reader that never releases a batch would stop the fetches of all other partitions. It is longer than copyAfter, the time
-// after which a batch that nobody has received frees its response.
+// countedFor is the longest that a fetch response counts against the memory limit. Without this expiry, a hung broker or a stuck
+// reader would stop the fetches of all other partitions.
+// It exceeds copyAfter, the time after which an unread batch is copied and its response freed anyway.
 const countedFor = 500 * time.Millisecond
 
 // responseLimit limits the total bytes of fetch responses, across all brokers, from the request until the response is

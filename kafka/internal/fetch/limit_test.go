@@ -12,7 +12,7 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-func TestResponseLimitIsFreedOnReleaseOrExpiry(t *testing.T) {
+func TestResponseMemoryIsFreedOnReleaseOrTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, began := newResponseLimit(10), time.Now()
 		first := l.acquire(t.Context(), 6)

@@ -19,9 +19,8 @@ const (
 	// joinWait is how long the next long poll is delayed, so that partitions that just got records can be part of it. Such a
 	// partition normally asks for more records within microseconds, unless its reader is busy.
 	joinWait = 2 * time.Millisecond
-	// rejoinWindow is how long the broker's long polls are kept short for a partition that just got records and has not asked
-	// for more yet. Short polls let that partition join the next one soon. The time is limited, so that a slow reader does not
-	// keep all polls short.
+	// rejoinWindow limits how long a broker's long polls are kept short while a partition's reader is busy with new records.
+	// Short polls let the partition join the next poll soon. Without the limit, one slow reader would keep all polls short.
 	rejoinWindow = 500 * time.Millisecond
 	// statusInterval is the shortest interval at which an idle stream sends an empty batch to report the log's start and end.
 	statusInterval = 3 * time.Second
@@ -50,8 +49,8 @@ type partitionRequest struct {
 	refetch   bool
 	from      int64
 	bytes     int32
-	// start and end are the log's start and end offsets as the stream last saw them.
-	// A long poll without records wakes the stream only if these offsets change, or after Options.IdleInterval.
+	// start and end are the log's start and end offsets as the stream last saw them. A long poll that finds no records replies to
+	// the stream only if these offsets have changed, or Options.IdleInterval has passed.
 	start, end   int64
 	lastDelivery time.Time
 	reply        chan result // capacity 1, so a reply never blocks
@@ -76,7 +75,7 @@ type node struct {
 	queryConn  chan *Conn // holds the connection for one-off requests while it is unused
 
 	mu        sync.Mutex                      // guards the fields below and the pollers' waiting, sent and overdue
-	rejoining map[*partitionRequest]time.Time // when each partition that is expected back in the long poll left it
+	rejoining map[*partitionRequest]time.Time // partitions whose next long-poll request is expected soon, and since when
 }
 
 func newNode(o Options, conf *sarama.Config, addr string, m *metrics, throttling *connection.Throttling) *node {
@@ -150,7 +149,7 @@ func (n *node) batchAt(ctx context.Context, topic string, partition int32, offse
 	return query(ctx, n, func(c *Conn) (*batch, error) { return c.batchAt(ctx, topic, partition, offset) })
 }
 
-// unresponsive reports whether the poller that serves w has an overdue request.
+// unresponsive reports whether the broker's answer is overdue on the connection that serves request w.
 func (n *node) unresponsive(w *partitionRequest, now time.Time) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -34,8 +34,8 @@ type poller struct {
 	// same size might time out again, and each success doubles them.
 	shrink  int
 	session fetchSession
-	// lateAt is when the broker last answered a fetch so late that it already counted as unresponsive. Streams that have
-	// delivered nothing since then get a reply even without records, so that they can report that the broker is back.
+	// lateAt is when the broker last answered a fetch after it had been declared unresponsive.
+	// Each stream then gets one reply even without records, so that it can tell its reader that the broker is back.
 	lateAt time.Time
 
 	// The node's mu guards the fields below.
@@ -278,9 +278,9 @@ func (p *poller) unchanged(w *partitionRequest, part *partitionData, resp *respo
 		// A partition that the response omits is unchanged if the response is incremental, or is empty because of throttling.
 		return resp.incremental || resp.ThrottleTime > 0
 	}
-	// An idle stream must report its log's start and end offsets once per IdleInterval. If this response has them, pass them
-	// on after half that time already, so that no extra full fetch is needed for them later. While a transaction is open, pass
-	// them on more often, so that a hanging transaction is noticed.
+	// An idle stream must report its log's start and end offsets once per IdleInterval. This response has those offsets, so report
+	// them already after half the interval, which saves a full fetch later.
+	// While a transaction is open, report more often, so that a hanging transaction is noticed.
 	interval := max(p.node.opts.IdleInterval/2, statusInterval)
 	if part.inTransaction() {
 		interval = statusInterval

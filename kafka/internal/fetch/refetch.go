@@ -27,7 +27,7 @@ type refetch struct {
 	batchBytes  int64 // size of the last response's first batch; brokers always return the first batch whole
 }
 
-// Recall implements scheduler.Recaller.
+// Recall starts a stream that reads the given offset ranges of a partition again. It implements scheduler.Recaller.
 func (f *Fetcher) Recall(topic string, partition int32, id offset.TopicID, ranges []scheduler.Range) scheduler.Stream {
 	ctx, cancel := f.scope()
 	s := newStream(f, topic, partition, 0, cancel)
@@ -47,8 +47,8 @@ func (f *Fetcher) Recall(topic string, partition int32, id offset.TopicID, range
 
 func (r *refetch) done() bool { return r.at == len(r.ranges) }
 
-// advance skips the ranges that have been read completely, now that all offsets below next are read. It stops at a range
-// marked Exact, because such a range must be read by a fetch that starts at its first offset.
+// advance moves past the requested ranges that end at or below offset next, because they have been read.
+// It does not move past a later range marked Exact, which must be read by a fetch that starts at the range's first offset.
 func (r *refetch) advance(next int64) {
 	for r.at < len(r.ranges) && r.ranges[r.at].Below <= next {
 		r.at++
@@ -58,9 +58,8 @@ func (r *refetch) advance(next int64) {
 	}
 }
 
-// usableEnd returns the offset below which the decoded records may be delivered. Normally that is next, where decoding ended.
-// If a later range marked Exact begins before next, it is that range's first offset, because such a range must be read by a
-// fetch that starts there.
+// usableEnd returns the offset below which the decoded records may be delivered: normally next, where decoding ended.
+// A range marked Exact needs a fetch of its own, so if a later one begins before next, the result is that range's first offset.
 func (r *refetch) usableEnd(next int64) int64 {
 	for i := r.at + 1; i < len(r.ranges) && r.ranges[i].From < next; i++ {
 		if r.ranges[i].Exact {

@@ -97,7 +97,7 @@ func TestConcurrentRefetchesStaySeparate(t *testing.T) {
 	}
 }
 
-func TestRefetchSendsSeparateFetchPerExactRange(t *testing.T) {
+func TestRefetchCanForceSeparateFetchForRange(t *testing.T) {
 	fake := testkafka.Fake(t, kfake.SeedTopics(1, "orders-delay"))
 	testkafka.WriteBatch(t, fake, testkafka.Numbered("orders-delay", 0, 0, 100)...)
 	exact := func(o int64) scheduler.Range { return scheduler.Range{From: o, Below: o + 1, Exact: true} }
@@ -244,7 +244,7 @@ func TestRefetchDoesNotDelayNewRecords(t *testing.T) {
 	}
 }
 
-func TestClosedRefetchDoesNotSignalCompletion(t *testing.T) {
+func TestCancelledRefetchIsNotReportedAsComplete(t *testing.T) {
 	fake := testkafka.Fake(t, kfake.SeedTopics(1, "orders-delay"))
 	testkafka.WriteBatch(t, fake, testkafka.Numbered("orders-delay", 0, 0, 10)...)
 	f := startFetcher(t, fake)

@@ -8,9 +8,9 @@ import (
 	"github.com/IBM/sarama"
 )
 
-// fetchSession is an incremental fetch session (KIP-227), in which requests and responses omit unchanged partitions. It is
-// used only for long polls in which every partition is idle. When one partition changes, the whole session is closed, because
-// sarama cannot remove a single partition from it.
+// fetchSession is an incremental fetch session (KIP-227), in which requests and responses omit unchanged partitions.
+// It is used only for long polls while all partitions are idle. When one partition changes, the whole session is closed, because
+// sarama cannot remove a single partition from a session.
 type fetchSession struct {
 	id, epoch int32               // id is 0 if there is no session
 	unchanged []*partitionRequest // the last fetch's partitions, if none of them changed

@@ -95,7 +95,7 @@ func TestIdleStreamReportsHungBroker(t *testing.T) {
 	batchUntil(t, s, nil, func(b scheduler.Batch) bool { return b.Err == nil })
 }
 
-func TestOpenTxnShortensIdleReportInterval(t *testing.T) {
+func TestIdleStreamReportsOffsetsSoonerDuringOpenTxn(t *testing.T) {
 	now := time.Now()
 	p := &poller{tail: true, node: &node{opts: Options{IdleInterval: time.Hour}}}
 	w := &partitionRequest{from: 5, end: 5, lastDelivery: now.Add(-statusInterval)}

@@ -16,8 +16,8 @@ import (
 const (
 	// maxBatchBytes caps the fetch size, which a stream raises to read a large batch. It is below sarama's limit on response size.
 	maxBatchBytes = 64 << 20
-	// idleCheck is how long a stream may go without a response before it checks that its topic was not
-	// recreated.
+	// idleCheck is how long a stream may go without a fetch response before it looks up its topic again, in case the topic was
+	// recreated meanwhile.
 	idleCheck = 5 * time.Second
 	// copyAfter is how long a batch may wait for its reader before its records are copied, so that the fetch response can be freed.
 	copyAfter = 200 * time.Millisecond
@@ -37,7 +37,7 @@ type stream struct {
 
 	node        *node // the leader, or nil
 	request     *partitionRequest
-	id          offset.TopicID // id of the topic that the position belongs to
+	id          offset.TopicID // id of the topic being read, to detect that the topic was recreated
 	staleBefore time.Time      // cached leader metadata from before this time is ignored
 
 	poll         pollMode
@@ -46,7 +46,7 @@ type stream struct {
 	lastResponse time.Time
 	failure      failure
 	openTxn      openTxn
-	beyond       bool // one check found the log shorter than what was read; a second confirms truncation
+	beyond       bool // the last check found the log shorter than what was read; a repeat means truncation
 
 	validation validation
 
@@ -160,8 +160,8 @@ func (s *stream) fetch(ctx context.Context) (result, bool) {
 		select {
 		case a := <-w.reply:
 			if errors.Is(a.err, errWithheld) {
-				// Count the failure from the start of the fetch. The rechecks below reset the failure time while the fetch
-				// waits, so the failure would otherwise never last long enough to be reported.
+				// Date the failure from the start of the fetch, so that it has lasted long enough to be reported.
+				// An earlier start time may be gone, because the check below clears unreported failures every second.
 				s.failure.begin(asked)
 			}
 			return a, true
@@ -254,8 +254,8 @@ func (s *stream) advance(ctx context.Context, p page, b scheduler.Batch) {
 	s.deliver(ctx, b)
 }
 
-// handleEmpty handles a fetch that returned nothing although the log has records. Either other partitions filled the response,
-// or the batch is too large. Each call tries the next remedy: fetch without waiting, then fetch this partition alone, then
+// handleEmpty handles a fetch that returned nothing although the log has records: either other partitions filled the response, or
+// the batch is too large. Successive calls try these remedies in turn: fetch without waiting, fetch this partition alone, and
 // double the size limit (for old brokers).
 func (s *stream) handleEmpty(ctx context.Context, part *partitionData) {
 	switch {
@@ -281,8 +281,8 @@ func (s *stream) deliver(ctx context.Context, b scheduler.Batch) {
 	}
 }
 
-// offer sends a batch on out, and returns false if ctx ends first. If the timer channel (waited) fires before the batch is
-// received, offer replaces the records with copies, so that the fetch response that they point into can be freed.
+// offer sends a batch on out, and returns false if ctx ends first. If the timer channel fires before the batch is received, offer
+// copies the records, so that they no longer keep the whole fetch response in memory.
 func offer(ctx context.Context, out chan<- scheduler.Batch, b scheduler.Batch, waited <-chan time.Time) bool {
 	for {
 		select {

@@ -16,9 +16,9 @@ type validation struct {
 	leader  int32           // the leader's current epoch, from metadata
 }
 
-// request makes the next fetch check whether the log was truncated, unless no record was read yet. The check compares the
-// leader epoch of the last batch read with what the log has there now. If that epoch is unknown, it checks only that the log
-// is still long enough.
+// request makes the next fetch check whether the log was truncated, unless nothing was read yet.
+// That fetch reads the last batch again and compares its leader epoch with the remembered one. If no epoch is remembered, it
+// checks only that the log is still long enough.
 func (v *validation) request() { v.needed = v.reached.Next > 0 }
 
 // advance records that all offsets below next were read, and the leader epoch of the last batch.
@@ -28,13 +28,13 @@ func (v *validation) advance(next int64, epoch int32) {
 	}
 }
 
-// later reports whether a leader epoch is known to be newer than the epoch of the furthest offset read.
+// later reports whether a leader epoch is newer than that of the last batch read. It is false if that batch's epoch is unknown.
 func (v *validation) later(epoch int32) bool {
 	return v.reached.Epoch.Known() && epoch > v.reached.Epoch.Number()
 }
 
-// meetsNewEpoch reports whether a fetch response suggests that the log was truncated and rewritten. It does if a batch that
-// overlaps or directly follows the offsets already read has a newer leader epoch. Each epoch is reported once.
+// meetsNewEpoch reports whether fetched records show a leader change, after which the log must be checked for truncation.
+// It looks at the batches up to the furthest offset read, or else the next batch, and reports each new leader epoch only once.
 func (v *validation) meetsNewEpoch(records []byte) bool {
 	for {
 		b, rest, _ := nextBatch(records) // Ignore the error: decoding reports it later.

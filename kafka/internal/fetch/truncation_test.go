@@ -30,7 +30,7 @@ func TestTruncatedLogIsReread(t *testing.T) {
 }
 
 // Epoch 0 wrote offsets 0 to 4 and epoch 1 wrote 5 to 9. Epoch 2 has written nothing.
-func TestResumeDetectsTruncation(t *testing.T) {
+func TestResumedStreamDetectsLogTruncation(t *testing.T) {
 	b := testkafka.Fake(t, kfake.NumBrokers(2))
 	topic := testkafka.UniqueName(t)
 	b.CreateTopic(topic, 1, nil)

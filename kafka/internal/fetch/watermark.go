@@ -16,7 +16,8 @@ import (
 
 var errClosed = errors.New("the fetcher is closed")
 
-// HighWatermark implements scheduler.Watermarker. After a failure the next call looks up the leader again.
+// HighWatermark asks a partition's leader for its high watermark. After a failure, the next call looks up the leader again.
+// It implements scheduler.Watermarker.
 func (f *Fetcher) HighWatermark(ctx context.Context, topic string, partition int32, id offset.TopicID) (int64, error) {
 	f.mu.Lock()
 	closed := f.closed

@@ -12,9 +12,9 @@ import (
 // announcePrefix begins the string in which a member publishes key-value pairs to its group. The pairs follow as a URL query, and
 // readers ignore unknown keys. The string is in the subscription's user data, which DescribeGroups returns.
 //
-// The sticky assignor keeps the member's previous assignment in that user data, and rejects extra bytes. So the string is
-// disguised as the name of the assignment's first topic, with no partitions, which any group leader ignores. No real topic
-// name can have this prefix.
+// The sticky assignor stores the member's previous assignment in that user data, and rejects extra bytes. So the string is added
+// to that assignment as the name of a fake first topic without partitions, which any group leader ignores. No real topic name can
+// have this prefix.
 const announcePrefix = "delay-scheduler?"
 
 // noAssignment is sticky user data with no topics and generation -1.

@@ -25,8 +25,8 @@ const (
 	probeEvery = 2 * time.Second
 )
 
-// saramaClient is our sarama.Client for sarama's consumer group. With sarama's own client, one missing topic or leader fails the
-// join. Methods that are not overridden go to an embedded client that has no metadata or connections.
+// saramaClient implements sarama.Client for sarama's consumer group. We replace sarama's own client because it fails the join if a
+// single topic or leader is missing. Methods that are not overridden go to an embedded client without metadata or connections.
 type saramaClient struct {
 	sarama.Client
 
@@ -91,7 +91,7 @@ func (c *saramaClient) report(err error) {
 	}
 }
 
-// Coordinator connects to the coordinator, with retries.
+// Coordinator returns a connection to the group coordinator. It retries for a few seconds if none can be opened.
 func (c *saramaClient) Coordinator(string) (*sarama.Broker, error) {
 	retries, stop := context.WithTimeout(c.attemptContext(), findCoordinatorTimeout)
 	defer stop()
@@ -121,9 +121,8 @@ func (c *saramaClient) RefreshCoordinator(string) error {
 	return err
 }
 
-// RefreshMetadata updates the cached metadata of the topics. If no broker responds, the cached metadata stays in use. In that
-// case it fails only if a topic is not cached, because an assignment computed without that topic would revoke all of its
-// partitions.
+// RefreshMetadata updates the cached metadata of the topics. If no broker responds, it keeps the cache, and fails only if a topic
+// is not cached. An assignment computed without that topic would take all of its partitions away from their owners.
 func (c *saramaClient) RefreshMetadata(topics ...string) error {
 	ctx, cancel := connection.WithOpenTimeout(c.attemptContext(), c.config, missingTopicGrace+2*connection.LookupTimeout, 1)
 	defer cancel()
@@ -131,7 +130,8 @@ func (c *saramaClient) RefreshMetadata(topics ...string) error {
 	for backoff := 100 * time.Millisecond; ; backoff *= 2 {
 		states, err := c.lookup.Topics(ctx, topics...)
 		if err == nil {
-			// Accept a missing topic only on the last try, because a broker that has just started may not know every topic.
+			// Believe that a known topic is gone only on the last try, because a broker that has just started may not know every
+			// topic.
 			late := time.Now().Add(backoff).After(deadline)
 			if c.update(topics, states, late) {
 				return nil
@@ -307,8 +307,8 @@ func (c *saramaClient) plannedCounts() map[string]int {
 	return c.planned
 }
 
-// joined shortens the read timeout after a join, so that a heartbeat can be retried within the session
-// timeout.
+// joined shortens the read timeout, which had to be long for JoinGroup. An unanswered heartbeat can then be retried before the
+// session expires.
 func (c *saramaClient) joined() {
 	c.coordinator.SetReadTimeout(c.config.Consumer.Group.Session.Timeout / 3)
 }

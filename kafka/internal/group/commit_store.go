@@ -145,8 +145,8 @@ func (c *committer) handleUnknownTopics(batch []pendingCommit) {
 	}
 }
 
-// deletionCheck confirms with two brokers that a topic is deleted. The coordinator's word is not enough, because it may have
-// just restarted or not know a new topic yet. Answers are cached, so use a new deletionCheck for each response.
+// deletionCheck confirms with two brokers that a topic is deleted. One broker is not enough, because it may have just restarted or
+// not know a new topic yet. Answers are cached, so use a new deletionCheck for each commit response.
 type deletionCheck struct {
 	c     *committer
 	known map[string]bool // whether each topic is deleted
@@ -185,8 +185,8 @@ func (c *committer) shrink(batch []pendingCommit) {
 	c.requestSize = max(min(c.requestSize, size/2), 1)
 }
 
-// expire fails a batch of commits whose time for retries is over, unless OffsetFetch shows that they were stored. It also
-// fails the queued commits that have waited that long, so that they do not time out one after another.
+// expire fails a batch of commits whose time for retries is over, except those that OffsetFetch shows to be stored.
+// Queued commits that are equally old fail too, instead of each waiting for a timeout of its own.
 func (c *committer) expire(t *commitAttempt, batch []pendingCommit) {
 	err := fmt.Errorf("%w: %w", scheduler.ErrUnavailable, t.last)
 	c.log.Debug("commits could not be stored", zap.Int("partitions", len(batch)), zap.String("session", t.session.ID()), zap.Error(t.last))
@@ -231,9 +231,9 @@ func (c *committer) markStored(p pendingCommit) {
 }
 
 // confirm uses OffsetFetch to check whether commits with an unknown outcome were stored, and returns the unconfirmed ones.
-// A commit that is identical to an earlier one is never confirmed, because OffsetFetch cannot tell the two apart. The
-// scheduler takes a successful commit as proof that it still owns the partition, so a false confirmation could let a former
-// owner keep sending.
+//
+// A commit that is identical to an earlier one is never confirmed, because OffsetFetch cannot tell the two apart. A false
+// confirmation could let a former owner keep sending, because a successful commit counts as proof of owning the partition.
 func (c *committer) confirm(t *commitAttempt, batch []pendingCommit) (rest []pendingCommit) {
 	keys := make([]connection.TopicPartition, len(batch))
 	for i, p := range batch {

@@ -34,7 +34,7 @@ type committer struct {
 	log         *zap.Logger
 	metrics     *metrics
 
-	requestSize int // current size limit of a request; like stored, used only by the goroutine of run
+	requestSize int // current size limit of a request; only run's goroutine uses this field and the next
 	stored      map[connection.TopicPartition]committedState
 
 	ctx    context.Context //nolint:containedctx // close cancels it

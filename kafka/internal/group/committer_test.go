@@ -268,7 +268,7 @@ func TestCommitSurvivesDisconnect(t *testing.T) {
 	require.Equal(t, int64(5), testkafka.Committed(t, b, topic, topic)[0].Offset)
 }
 
-func TestUnansweredCommitIsRetriedInTime(t *testing.T) {
+func TestUnansweredCommitIsRetried(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	m, s, topic := joinedMember(t, b, 1, shortLease)
@@ -283,7 +283,7 @@ func TestUnansweredCommitIsRetriedInTime(t *testing.T) {
 	require.Less(t, m.group.committer.budget, m.group.opts.RebalanceTimeout*7/10)
 }
 
-func TestStopCompletesQueuedCommits(t *testing.T) {
+func TestStopFailsQueuedCommits(t *testing.T) {
 	b := testkafka.Fake(t)
 	m, s, topic := joinedMember(t, b, 3)
 	silent := make(chan struct{}, 100)
@@ -337,7 +337,7 @@ func TestDeletedTopicFailsOnlyItsCommit(t *testing.T) {
 	})
 }
 
-func TestCommitBatchesKeepOrderAndSeparateSessions(t *testing.T) {
+func TestCommitRequestsKeepOrderAndNeverMixGenerations(t *testing.T) {
 	c := &committer{wake: make(chan struct{}, 1), requestSize: commitRequestSize}
 	c.ctx, c.cancel = t.Context(), func() {}
 	one, two := &Session{committer: c}, &Session{committer: c}

@@ -70,7 +70,8 @@ type Group struct {
 	leaveTimer      *time.Timer // limits the wait for brokers during shutdown
 	cause           error       // why the last session ended
 	began           time.Time
-	// unshared holds the assigned partitions without progress on which the last search found no other scheduler group.
+	// unshared holds the assigned partitions that were searched for other scheduler groups' commits, and had none.
+	// It lets the next rebalance skip that search.
 	unshared map[connection.TopicPartition]bool
 }
 
@@ -100,7 +101,7 @@ func New(o Options, h scheduler.Handler, log *zap.Logger, reg prometheus.Registe
 	return g, nil
 }
 
-// Run implements kafka.Group.Run.
+// Run stays in the group until ctx ends or an error occurs that rejoining cannot fix.
 func (g *Group) Run(ctx context.Context) error {
 	g.committer.start()
 	ctx, cancel := context.WithCancel(ctx)
@@ -167,8 +168,8 @@ func (g *Group) runGeneration(ctx context.Context, view subscription) error {
 	g.subscribed, g.cause, g.began, g.member = view, nil, time.Time{}, ""
 	g.client.begin()
 	if g.isStopping() {
-		// Check for a shutdown only after client.begin. That call gives the client a new context, so the cancellation by an
-		// earlier shutdown would go unnoticed.
+		// Check for a shutdown only after client.begin, which replaces the client's context and so discards an earlier
+		// cancellation.
 		return errStopping
 	}
 	probing, stop := context.WithCancel(ctx)
@@ -265,9 +266,8 @@ func (g *Group) joining() bool {
 	return !g.active
 }
 
-// logSlowJoin returns a function that reports whether the member is still joining the group. The first time that it is, the
-// function logs that a join may have to wait for a crashed member's session to expire, so that the wait does not look like a
-// hang.
+// logSlowJoin returns a function that reports whether the member is still joining the group. On its first true result, the
+// function logs that a join may have to wait for a crashed member's session to expire, so that the wait does not look like a hang.
 func (g *Group) logSlowJoin() func() bool {
 	logged := false
 	return func() bool {

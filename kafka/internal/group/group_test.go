@@ -197,7 +197,7 @@ func TestGroupFetchesNoRecords(t *testing.T) {
 	require.Zero(t, seen.Hits())
 }
 
-func TestHandlerStopsSendingBeforeOffsetFetch(t *testing.T) {
+func TestRebalanceStopsSendingBeforeOffsetFetch(t *testing.T) {
 	t.Parallel()
 	// Other members may own our old partitions by the time that the offsets are fetched.
 	b := testkafka.Fake(t)

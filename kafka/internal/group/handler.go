@@ -128,8 +128,8 @@ func (g *Group) claims(ctx context.Context, assigned map[string][]int32) ([]sche
 // for it.
 const retentionTimeout = 3 * time.Second
 
-// offsetsRetention returns the brokers' offsets.retention.minutes as a duration. The value is needed only for a partition without a
-// committed offset, so if every partition has one, the result is 0 and no request is sent.
+// offsetsRetention returns the brokers' offsets.retention.minutes, which helps to tell whether a missing commit may have expired.
+// If every partition has a commit, it sends no request and returns 0.
 func (g *Group) offsetsRetention(ctx context.Context, found map[connection.TopicPartition]connection.Committed) time.Duration {
 	missing := false
 	for _, at := range found {
@@ -147,8 +147,8 @@ func (g *Group) offsetsRetention(ctx context.Context, found map[connection.Topic
 	return kept
 }
 
-// awaitStates returns the topics' metadata, retrying until a broker responds. It also retries missing topics
-// briefly: the group leader has seen them, and metadata reaches brokers at different times.
+// awaitStates returns the topics' metadata, retrying until a broker responds. If a topic is missing, it also retries briefly: the
+// group leader has just assigned that topic, so the broker that we asked may merely be behind.
 func (g *Group) awaitStates(ctx context.Context, topics []string) (map[string]connection.TopicState, error) {
 	deadline := time.Now().Add(missingTopicGrace)
 	for backoff := 50 * time.Millisecond; ; backoff = min(2*backoff, time.Second) {

@@ -24,8 +24,9 @@ func (g *Group) instanceID() string {
 }
 
 // deriveID chooses a group.instance.id for this process before the first join, if none is configured. Later calls do nothing.
-// Offset commits do not carry that id, because the member may have to give it up and rejoin as a dynamic member. The broker
-// still rejects a previous process's commits, because each process gets a new member id.
+//
+// Offset commits do not carry that id, because the member may have to give it up and rejoin as a dynamic member.
+// The broker still rejects a previous process's commits, because each process gets a new member id.
 func (g *Group) deriveID(ctx context.Context) {
 	if !g.opts.DeriveInstanceID || g.opts.InstanceID != "" || g.deriveTried {
 		return

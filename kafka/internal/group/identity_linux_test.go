@@ -181,7 +181,7 @@ func TestRefusedStaticMemberJoinsAsDynamic(t *testing.T) {
 	}
 }
 
-func TestNewPartitionsAreAssignedIfDescribeFails(t *testing.T) {
+func TestNewPartitionsAreAssignedWithoutDescribeGroups(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	b.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DescribeGroups}, Count: -1, Err: kerr.InvalidRequest})

@@ -15,8 +15,8 @@ import (
 // anyway.
 const defaultLeaveTimeout = 500 * time.Millisecond
 
-// interrupt begins the shutdown. If a join is in progress, it aborts the coordinator connection, because sarama's join ignores the
-// context. Once the member has joined, cancelling the context is enough.
+// interrupt begins the shutdown. During a join it also aborts the coordinator connection, because sarama's join ignores a
+// cancelled context.
 func (g *Group) interrupt() {
 	g.handlerMu.Lock()
 	defer g.handlerMu.Unlock()

@@ -71,9 +71,8 @@ func (o Options) validate() error {
 // It is at most half the rebalance timeout, which leaves time for the final commits.
 func (o Options) drainTime() time.Duration { return min(o.RebalanceDrain, o.RebalanceTimeout/2) }
 
-// commitBudget returns how long a commit is retried: a third of the session or rebalance timeout, whichever is shorter. A
-// partition may send records only for a limited time after its last successful commit (its lease). That time is derived from
-// the same timeout, so the retries end before the partition has to stop.
+// commitBudget returns how long a commit is retried: a third of the session or rebalance timeout, whichever is shorter.
+// A partition must stop sending if no commit succeeds for most of that timeout, so the retries have to end well before.
 func (o Options) commitBudget() time.Duration {
 	return min(o.SessionTimeout, o.RebalanceTimeout) / 3
 }

@@ -22,8 +22,8 @@ import (
 // otherGroupsTimeout bounds the search for other scheduler groups. All assigned partitions wait for that search.
 const otherGroupsTimeout = 5 * time.Second
 
-// markOtherGroups looks for other scheduler groups that have committed on assigned partitions where our group has no progress yet.
-// It stores such a group's id in Claim.OtherGroup.
+// markOtherGroups checks the assigned partitions on which our group has committed no progress yet. If another scheduler group has
+// commits there, and so may have delivered the records already, its id is stored in Claim.OtherGroup.
 func (g *Group) markOtherGroups(ctx context.Context, claims []scheduler.Claim) {
 	if !g.opts.FindOtherGroups {
 		return
@@ -34,8 +34,9 @@ func (g *Group) markOtherGroups(ctx context.Context, claims []scheduler.Claim) {
 		c := &claims[i]
 		switch at, candidate := (connection.TopicPartition{Topic: c.Topic, Partition: c.Partition}), c.Metadata == offset.Candidate; {
 		case candidate && g.unshared[at]:
-			// Our group has only a placeholder commit here, and an earlier search found no other scheduler group, so skip the
-			// partition. Otherwise a partition that stays empty would cause a search at every rebalance.
+			// Skip the partition: our group has committed no real progress here, but an earlier search found no other scheduler
+			// group.
+			// Otherwise a partition that stays empty would cause a search at every rebalance.
 			unshared[at] = true
 		case candidate || c.Committed < 0:
 			wanted[c.Topic] = append(wanted[c.Topic], c.Partition)
@@ -76,9 +77,9 @@ func (g *Group) otherGroups(ctx context.Context, partitions map[string][]int32) 
 const (
 	// groupsPerFetch is how many groups share one OffsetFetch request (KIP-709).
 	groupsPerFetch = 100
-	// MaxNamedPartitions is the most partitions that the search for other scheduler groups names in an OffsetFetch request.
-	// Above that, it asks for all of each group's commits. That is cheaper, because a response has an entry for every named
-	// partition, even if the group never committed there.
+	// MaxNamedPartitions is the most partitions that the search for other scheduler groups lists in an OffsetFetch request.
+	// With more, it is cheaper to ask for all of a group's commits, because a response has an entry for every listed partition,
+	// committed or not.
 	MaxNamedPartitions = 64
 	searchBackoff      = 100 * time.Millisecond
 )
@@ -91,7 +92,8 @@ type SchedulerGroup struct {
 	Topics map[string][]int32
 }
 
-// FindSchedulers implements kafka.Admin.SchedulerGroups.
+// FindSchedulers finds the scheduler groups, other than own, that have commits for any of the partitions.
+// See kafka.Admin.SchedulerGroups.
 func FindSchedulers(ctx context.Context, conf *sarama.Config, l *connection.Lookup, own string, partitions map[string][]int32) (found []SchedulerGroup, searched int, err error) {
 	if len(partitions) == 0 {
 		return nil, 0, nil

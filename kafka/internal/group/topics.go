@@ -40,8 +40,8 @@ func (s subscription) includes(assigned map[string][]int32) bool {
 	return true
 }
 
-// mayHaveInherited reports whether this static member's assignment may be out of date, and has not been checked yet.
-// A returning static member gets its previous process's assignment without a rebalance, even if the topics have changed since.
+// mayHaveInherited reports whether this is a static member that has not yet checked its assignment against the current topics.
+// After a restart, a static member gets its old assignment back without a rebalance, even if the topics have changed.
 func (g *Group) mayHaveInherited() bool { return g.instanceID() != "" && !g.coverageChecked }
 
 // discover lists the cluster's topics that Options.Match selects, except internal ones.
@@ -102,8 +102,8 @@ type topicBaseline struct {
 	count int
 }
 
-// baseline returns the id and partition count of each topic in this generation, so that later changes can be detected. The
-// values come from the metadata at the time of the join, corrected by what the assignment shows.
+// baseline returns each topic's id and partition count at the start of this generation, for detecting later changes.
+// It takes them from the metadata used for the join, unless the assignment was based on different values.
 func (g *Group) baseline(assigned map[string][]int32, claims []scheduler.Claim) map[string]topicBaseline {
 	base := make(map[string]topicBaseline, len(g.subscribed))
 	for name, state := range g.subscribed {
@@ -123,8 +123,8 @@ func (g *Group) baseline(assigned map[string][]int32, claims []scheduler.Claim) 
 		b.id = id
 		base[name] = b
 	}
-	// If this member was the group leader, use the partition counts that it assigned from. A partition that it did not know of
-	// then counts as new, and causes a rebalance.
+	// If this member computed the assignment, use the partition counts that it had then. A partition that is missing from the
+	// assignment then looks new, and causes a rebalance.
 	planned := g.client.plannedCounts()
 	for name, b := range base {
 		if n, ok := planned[name]; ok {

@@ -33,7 +33,7 @@ type TransactionalSession interface {
 	End()
 }
 
-// Membership gives a TransactionalSession access to the group and its current generation.
+// Membership is what a TransactionalSession needs to know about this member and its current group generation.
 type Membership struct {
 	*Session
 	Group    string
@@ -43,7 +43,8 @@ type Membership struct {
 	end      context.CancelCauseFunc
 }
 
-// Lose marks the session as unable to commit, and makes the member rejoin the group unless it is already rejoining.
+// Lose gives up the current generation: its session can no longer commit, and the member rejoins the group unless it is already
+// rejoining.
 func (m Membership) Lose(cause error) {
 	m.lost.Store(true)
 	m.end(cause)
