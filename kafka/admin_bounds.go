@@ -71,8 +71,8 @@ func startAt(since time.Time) int64 {
 	return max(0, since.UnixMilli())
 }
 
-// boundsAt reads the Bounds of partitions that have the same leader. It stores results in the map all, and errors in the
-// map why. It requests Start, Stable and End in this order, so that Start <= Stable <= End holds under concurrent writes.
+// boundsAt reads the Bounds of partitions that have the same leader, and adds them to all; errors go into why, by topic.
+// It requests Start, Stable and End in this order, so that Start <= Stable <= End holds under concurrent writes.
 func boundsAt(ctx context.Context, conn *connection.Conn, start int64, keys []connection.TopicPartition, all map[string]map[int32]Bounds, why map[string]error) {
 	for _, ask := range []struct {
 		at        int64

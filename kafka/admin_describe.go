@@ -21,9 +21,8 @@ var operationNames = map[int]string{
 	9: "CLUSTER_ACTION", 10: "DESCRIBE_CONFIGS", 11: "ALTER_CONFIGS", 12: "IDEMPOTENT_WRITE",
 }
 
-// operations decodes Kafka's authorized-operations bit field. It returns nil if the broker reported no operations: the field
-// is then MinInt32, or 0 from a broker without the feature. 0 cannot mean "nothing is allowed", because the broker would not
-// describe the resource at all in that case.
+// operations decodes Kafka's authorized-operations bit field. It returns nil if the broker reported nothing: MinInt32, or 0 from a
+// broker without the feature. (0 never means "nothing is allowed", because a broker would not describe such a resource.)
 func operations(bits int32) Operations {
 	const untold = -1 << 31
 	if bits == untold || bits == 0 {

@@ -157,7 +157,7 @@ func (a *Admin) RemoveInstance(ctx context.Context, group, instance string) erro
 // SchedulerGroup is a consumer group with commits that a scheduler wrote.
 type SchedulerGroup = group.SchedulerGroup
 
-// SchedulerGroups finds the schedulers' consumer groups that have commits for any of the partitions, except the caller's group (own).
+// SchedulerGroups finds other schedulers' consumer groups that have commits for any of the partitions; own is the caller's group.
 // It also returns how many groups it searched. With an error the result is partial.
 //
 // The search may miss groups without an error: brokers do not list a group that the caller may not describe. A caller that may

@@ -8,7 +8,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestMembersWithAndWithoutUserDataShareGroup(t *testing.T) {
+func TestDescribeGroupReturnsEachMembersUserData(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for rebalances")
 	}

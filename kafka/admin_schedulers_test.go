@@ -33,7 +33,7 @@ func commitAs(t *testing.T, b testkafka.Broker, topic string, groups map[string]
 	return admin
 }
 
-func TestSchedulerSearchIgnoresPlainConsumerGroups(t *testing.T) {
+func TestSchedulerGroupsOmitsOrdinaryConsumerGroups(t *testing.T) {
 	test := func(t *testing.T, b testkafka.Broker) {
 		name := testkafka.UniqueName(t)
 		b.CreateTopic(name, 2, nil)
@@ -68,7 +68,7 @@ func TestSchedulerSearchIgnoresPlainConsumerGroups(t *testing.T) {
 	})
 }
 
-func TestSchedulerSearchBatchesOffsetFetches(t *testing.T) {
+func TestSchedulerGroupsBatchesOffsetFetches(t *testing.T) {
 	b := testkafka.Fake(t, kfake.SeedTopics(1, "a"))
 	groups := map[string]string{"last": metadataWithFingerprint(1)}
 	for i := range 149 {
@@ -87,7 +87,7 @@ func TestSchedulerSearchBatchesOffsetFetches(t *testing.T) {
 	require.EqualValues(t, 2, requests.Load())
 }
 
-func TestAssignmentNamesOtherSchedulerGroup(t *testing.T) {
+func TestMemberDetectsCommitsOfOtherSchedulerGroup(t *testing.T) {
 	b := testkafka.Fake(t, kfake.SeedTopics(2, "new", "candidate", "committed"))
 	ours := metadataWithFingerprint(1)
 	commitAs(t, b, "new", map[string]string{"first": ours})

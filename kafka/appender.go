@@ -52,8 +52,9 @@ func NewAppender(o ProducerOptions, log *zap.Logger) (*Appender, error) {
 	return a, nil
 }
 
-// Append writes records to one partition and waits for the outcome. If ctx ends first, the records may still be written.
-// The next Append to that partition then waits for their outcome, so that records do not pile up during an outage.
+// Append writes records to one partition, waits for the outcome, and returns the offset after the last written record.
+// If ctx ends first, the records may still be written. The next Append to that partition then waits for their outcome, so that
+// records do not pile up during an outage.
 func (a *Appender) Append(ctx context.Context, topic string, partition int32, records []delay.Outgoing) (end int64, err error) {
 	if len(records) == 0 {
 		return 0, nil
@@ -159,7 +160,8 @@ func (c *appendCall) wrap(err error, fix string) error {
 	return fmt.Errorf("write copies to %s/%d: %w; %s", c.topic, c.partition, err, fix)
 }
 
-// Close stops at once and fails waiting Append calls. A partition's next owner writes any missing copies. Close is idempotent.
+// Close stops at once and fails waiting Append calls. Copies that were not written are left to the partition's next owner.
+// Close is idempotent.
 func (a *Appender) Close() {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()

@@ -36,7 +36,7 @@ func numberedCopies(from, n int) (copies []delay.Outgoing) {
 	return copies
 }
 
-func TestAppenderWritesValidCopiesInOrder(t *testing.T) {
+func TestAppenderWritesRecordsIntactAndInOrder(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		const partitions, calls, each = 3, 3, 700
@@ -70,7 +70,7 @@ func TestAppenderWritesValidCopiesInOrder(t *testing.T) {
 	})
 }
 
-func TestAppenderSkipsOversizeCopy(t *testing.T) {
+func TestAppenderRejectsOnlyOversizeRecord(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)

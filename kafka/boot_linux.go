@@ -12,9 +12,9 @@ var (
 	boot         = bootClock{kernel: kernelBootTime}
 )
 
-// BootTime returns the time since boot, including time in which the machine was suspended (CLOCK_BOOTTIME). It measures how
-// long a member may still assume that it owns a partition. Go's monotonic clock is unsuitable for that: it stands still during
-// a suspend, while the group session on the broker expires.
+// BootTime returns the time since boot, including time in which the machine was suspended (CLOCK_BOOTTIME).
+// A member uses it to tell when it may have lost its partitions. Go's monotonic clock would not do: it stands still during a
+// suspend, while the group session on the broker runs out.
 func BootTime() time.Duration {
 	now := time.Now()
 	return boot.at(now.Sub(processStart), time.Duration(now.UnixNano()))

@@ -45,12 +45,13 @@ func (e *ExactlyOnce) Produce(topic string, records []delay.Outgoing) {
 	e.producer().Produce(topic, records)
 }
 
-// Resolve implements forward.Producer. Partitions below min.insync.replicas count as leaderless.
+// Resolve implements forward.Producer: it returns why a topic cannot be written, or nil.
+// Partitions below min.insync.replicas count as leaderless.
 func (e *ExactlyOnce) Resolve(ctx context.Context, topic string) *forward.Error {
 	return e.producer().Client().Resolve(ctx, topic)
 }
 
-// ResolvePart implements forward.Producer.
+// ResolvePart implements forward.Producer: it returns why one partition cannot be written, or nil.
 func (e *ExactlyOnce) ResolvePart(ctx context.Context, topic string, partition int32) *forward.Error {
 	return e.producer().Client().ResolvePart(ctx, topic, partition)
 }

@@ -90,7 +90,8 @@ func (f *Fetcher) Recall(topic string, partition int32, id offset.TopicID, range
 	return (*fetch.Fetcher)(f).Recall(topic, partition, id, ranges)
 }
 
-// HighWatermark implements scheduler.Watermarker. Concurrent calls share one request per broker.
+// HighWatermark asks a partition's leader for its high watermark. Concurrent calls share one request per broker.
+// It implements scheduler.Watermarker.
 func (f *Fetcher) HighWatermark(ctx context.Context, topic string, partition int32, id offset.TopicID) (int64, error) {
 	return (*fetch.Fetcher)(f).HighWatermark(ctx, topic, partition, id)
 }

@@ -6,5 +6,5 @@ import (
 	"delay-scheduler/kafka/internal/connection"
 )
 
-// IsForbidden reports whether an ACL caused an error. Unlike a test for ErrForbidden, it also recognises fetch errors.
+// IsForbidden reports whether an ACL caused an error. Unlike errors.Is(err, ErrForbidden), it also works for a Fetcher's errors.
 func IsForbidden(err error) bool { return errors.Is(connection.WrapForbidden(err), ErrForbidden) }

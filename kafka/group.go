@@ -23,9 +23,8 @@ type GroupOptions struct {
 	// InstanceID makes the membership static: a process that returns within the session timeout
 	// gets its partitions back without a rebalance. It must be unique in the group.
 	InstanceID string
-	// DeriveInstanceID makes a member without an InstanceID choose one that is stable across restarts on this host and that no
-	// other live process has. The member still leaves the group when it stops. If no id can be derived, it joins as a dynamic
-	// member.
+	// DeriveInstanceID makes a member without an InstanceID choose one itself. The id survives restarts on this host, and no other
+	// running process has it. The member still leaves the group when it stops, and joins without an id if none can be chosen.
 	DeriveInstanceID bool
 	// SessionTimeout is how long the group waits for a member's heartbeat.
 	SessionTimeout time.Duration

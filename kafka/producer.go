@@ -26,8 +26,8 @@ type ProducerOptions struct {
 	Options
 	// Compression is none (the default), gzip, snappy, lz4 or zstd.
 	Compression string
-	// Linger is the longest that a small batch waits for more records when its partition has nothing in flight. The batch
-	// waits only while another request to the same broker is unanswered.
+	// Linger is the longest that a small batch waits for more records. It applies when the batch's partition has nothing in
+	// flight, but another request to the same broker is unanswered. On an idle connection, a batch is sent at once.
 	Linger time.Duration
 	// MaxBatchBytes (default 900,000) and MaxBatchRecords (default 20,000) limit a batch. A
 	// larger record is sent alone, because the broker's limit applies after compression.
@@ -68,13 +68,13 @@ func (p *Producer) Produce(topic string, records []delay.Outgoing) {
 	(*produce.Producer)(p).Produce(topic, records)
 }
 
-// Resolve implements forward.Producer. It also connects to the topic's leaders, and makes
-// the producer accept records for the topic again after a failure.
+// Resolve implements forward.Producer: it returns why a topic cannot be written, or nil. It also connects to the topic's leaders,
+// and makes the producer accept records for the topic again after a failure.
 func (p *Producer) Resolve(ctx context.Context, topic string) *forward.Error {
 	return (*produce.Producer)(p).Resolve(ctx, topic)
 }
 
-// ResolvePart implements forward.Producer.
+// ResolvePart implements forward.Producer: it returns why one partition cannot be written, or nil.
 func (p *Producer) ResolvePart(ctx context.Context, topic string, partition int32) *forward.Error {
 	return (*produce.Producer)(p).ResolvePart(ctx, topic, partition)
 }

@@ -226,7 +226,7 @@ func TestRetryConsumersLoseNothingInRebalances(t *testing.T) {
 
 // A consumer that is cut off from the brokers still has fetched records in memory. It must stop passing them to the handler
 // once its partitions may have been reassigned.
-func TestDisconnectedConsumerStopsHandling(t *testing.T) {
+func TestDisconnectedConsumerStopsCallingHandler(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
 	}

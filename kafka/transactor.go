@@ -22,8 +22,8 @@ var (
 	// ErrReplaced means that another producer took over the transactional id. Its class is
 	// forward.Fatal.
 	ErrReplaced = produce.ErrReplaced
-	// ErrInDoubt means that a transaction's commit was requested and not answered. The group's committed offsets show the
-	// outcome once no transaction is pending on them.
+	// ErrInDoubt means that a transaction's commit was requested, but its outcome is unknown.
+	// To learn the outcome, read the group's committed offsets once the transaction has ended.
 	ErrInDoubt = produce.ErrInDoubt
 )
 
@@ -117,9 +117,8 @@ func (t *Transactor) Transact(ctx context.Context, records []delay.Outgoing, off
 	return err
 }
 
-// Own takes over the transactional id: it waits until earlier owners are fenced and their transaction has ended. Afterwards no
-// offset commit of an earlier owner is still pending, so a group's offsets are final if only this id commits them. Errors are
-// as for Transact.
+// Own takes over the transactional id: it waits until earlier owners are fenced and their transaction has ended.
+// If only this id commits a group's offsets, no earlier commit can change them afterwards. Errors are as for Transact.
 func (t *Transactor) Own(ctx context.Context) error { return (*produce.Transactor)(t).Own(ctx) }
 
 // Close rejects new calls and waits for running ones. When ctx ends it aborts the transaction, within a

@@ -19,9 +19,9 @@ const (
 	alternateFor = 5 * time.Second
 )
 
-// AnyBroker holds the broker connections that RequestAny uses. The producer gets metadata and producer ids that way.
-// Unlike Lookup, it runs requests concurrently, and asks a second broker if the first is slow.
-// One hung broker therefore does not delay writes to the others.
+// AnyBroker holds the connections for requests that any broker can answer, such as the producer's metadata requests (see
+// RequestAny). Unlike Lookup, it runs requests concurrently and asks a second broker if the first is slow, so that one hung broker
+// does not delay writes to the other brokers.
 type AnyBroker struct {
 	config *sarama.Config
 	seeds  []string
@@ -31,7 +31,7 @@ type AnyBroker struct {
 	last   string     // address that Rotate last switched away from; it is tried last
 	idle   *Link
 	spare  *Link          // connection to the previous broker, kept for Rotate
-	paired time.Time      // when spare was first set
+	paired time.Time      // when Rotate began to alternate between the current two connections
 	wg     sync.WaitGroup // counts the running attempts of RequestAny
 }
 
@@ -84,8 +84,8 @@ func (a *AnyBroker) keep(l *Link) {
 	}
 }
 
-// Rotate makes the next request go to another broker, to double-check that a topic is missing. Repeated calls alternate between two
-// open connections. Those are closed after a few seconds (alternateFor), in case both brokers have stale metadata.
+// Rotate makes the next request go to another broker, to double-check that a topic is missing. Repeated calls alternate between
+// two open connections. After a few seconds both are closed, in case both brokers have stale metadata.
 func (a *AnyBroker) Rotate() {
 	a.mu.Lock()
 	old, next := a.idle, a.spare
@@ -124,8 +124,7 @@ func (a *AnyBroker) Close() {
 func RequestAny[T any](ctx context.Context, a *AnyBroker, send func(*sarama.Broker) (T, error)) (T, error) {
 	ctx, cancel := WithOpenTimeout(ctx, a.config, AnyBrokerTimeout, 1)
 	defer cancel()
-	// Call hedge even if ctx has already ended: the first candidate may be an open connection, which would leak unless
-	// requestOne closed it.
+	// Do not return early if ctx has ended: the first candidate may be an open connection, and only requestOne would close it.
 	return hedge(ctx, &a.wg, a.candidates(), hedgeRequestAfter, func(l *Link) (T, error) {
 		return requestOne(ctx, a, l, send)
 	})

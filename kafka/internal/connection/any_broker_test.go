@@ -36,7 +36,7 @@ func TestCancelledRequestLeaksNoConn(t *testing.T) {
 
 // Each lookup of a missing topic switches to another broker, and clients can name any number of missing topics. So
 // a switch must not open a new connection every time.
-func TestRotateReusesTwoBrokerConnections(t *testing.T) {
+func TestSwitchingBrokersReusesOpenConnections(t *testing.T) {
 	fake := testkafka.Fake(t, kfake.NumBrokers(2))
 	a := NewAnyBroker(Options{Brokers: fake.Addrs()}.Config("test"), fake.Addrs())
 	defer a.Close()

@@ -166,7 +166,8 @@ func (c *Coordinator) Close() {
 	c.drop()
 }
 
-// Do sends one request to the coordinator. If it fails and reached is true, the broker may have applied the request.
+// Do sends one request to the coordinator. If the result reached is true, the broker may have applied the request despite an
+// error.
 func (c *Coordinator) Do(ctx context.Context, timeout time.Duration, request func(*sarama.Broker) error) (reached bool, err error) {
 	link, err := c.Connect(ctx)
 	if err != nil {

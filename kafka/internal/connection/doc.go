@@ -7,7 +7,7 @@
 //	Link         one socket, which any goroutine can abort
 //	Conn         reconnects to one broker; for one goroutine
 //	Lookup       uses any broker that responds; safe for concurrent use
-//	AnyBroker    is like Lookup, but runs requests concurrently and hedges each of them
+//	AnyBroker    is like Lookup, but runs requests concurrently and asks a second broker if the first is slow
 //	Coordinator  follows a group or transaction coordinator; safe for concurrent use
 //
 // Each role (fetch, produce, group, commit, admin) has its own connections. A broker serves one

@@ -18,10 +18,12 @@ import (
 
 // gssapiCarrier is the SASL mechanism that sarama is configured with when the real mechanism is Kerberos (GSSAPI).
 //
-// sarama's own GSSAPI login asks the KDC twice for every connection, cannot be aborted, needs a krb5.conf on disk, and prints
-// a truncated keytab in its error. sarama has no hook for another Kerberos client, but its SCRAM hook can run any
-// challenge-response exchange, including reauthentication. So gssapiClient poses as a SCRAM client, and gssapiConn rewrites
-// the mechanism's name in the handshake. TestKerberosHandshakeNamesGSSAPI checks that this still works.
+// sarama's own GSSAPI login is unsuitable: it asks the KDC twice for every connection, cannot be aborted, needs a krb5.conf on
+// disk, and prints a truncated keytab in its error.
+//
+// sarama has no hook for another Kerberos client, but its SCRAM hook can run any challenge-response exchange, including
+// reauthentication. So gssapiClient poses as a SCRAM client, and gssapiConn rewrites the mechanism's name in the handshake.
+// TestKerberosHandshakeNamesGSSAPI checks that this still works.
 const gssapiCarrier = sarama.SASLTypeSCRAMSHA256
 
 // KerberosOptions mirrors kafka.KerberosOptions, which documents the fields.

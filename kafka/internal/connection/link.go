@@ -83,9 +83,9 @@ func (l *Link) do(ctx context.Context, timeout time.Duration, request func(*sara
 	return cmp.Or(l.ReauthenticationError(err), err)
 }
 
-// ReauthenticationError checks whether err comes from the login that sarama repeats before a SASL session expires (KIP-368),
-// and returns nil if not. If so, the request was not sent. The connection is then aborted and a transport error is returned,
-// so that callers reconnect and resend.
+// ReauthenticationError handles a failure of the login that sarama repeats before a SASL session expires (KIP-368).
+// The request was then not sent, so it aborts the connection and returns a transport error, which makes callers reconnect and
+// resend. For any other error it returns nil.
 func (l *Link) ReauthenticationError(err error) error {
 	if err == nil || isFinal(err) {
 		return nil

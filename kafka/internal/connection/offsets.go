@@ -95,10 +95,10 @@ type CommitResult uint8
 const (
 	CommitStored   CommitResult = iota
 	CommitFenced                // the member's group generation has ended
-	CommitGone                  // the topic was deleted
-	CommitTooLarge              // the metadata is too large
-	CommitSplit                 // the request is too large
-	CommitRetry                 // try again; it may have been stored
+	CommitGone                  // the coordinator does not know the topic, which may have been deleted
+	CommitTooLarge              // the commit's metadata string is too large
+	CommitSplit                 // the request is too large, and must be split
+	CommitRetry                 // try again; the commit may have been stored
 	CommitDenied                // not stored and not retriable
 )
 

@@ -19,9 +19,8 @@ const (
 	saslHandshakeKey = 17
 )
 
-// Open connects and authenticates; if that fails, it closes the connection.
-// Each of three steps has its own timeout: the dial with TLS, the broker's first response, and the SASL login.
-// Only a broker that has responded gets the long login timeout. The parameter atLeast is the minimum timeout of the first two steps.
+// Open connects and authenticates; if that fails, it closes the connection. The dial with TLS and the broker's first response each
+// get the connect timeout, or atLeast if that is longer. The SASL login then has a long timeout of its own.
 func (l *Link) Open(atLeast time.Duration) error {
 	l.connectTimeout = max(atLeast, l.config.Net.DialTimeout)
 	l.opening.Store(true)
@@ -55,10 +54,9 @@ func (l *Link) dialled() {
 	})
 }
 
-// sending is called for each request that Open writes, and starts the long login timeout when it sees a SaslHandshake. It
-// relies on sarama writing each request in one call.
-// sarama sends the handshake only after the broker has answered ApiVersions, so the broker is known to be working. Received
-// bytes alone would not show that, because they could be a TLS alert.
+// sending switches to the long login timeout when Open writes a SaslHandshake. It relies on sarama writing each request in one
+// call. The handshake follows the broker's answer to ApiVersions, and so proves that the broker works. Merely having received
+// bytes would not, because they could be a TLS alert.
 func (l *Link) sending(request []byte) {
 	if !isHandshake(request) {
 		return
@@ -98,8 +96,8 @@ func (l *Link) endStep() error {
 	return l.step.expired
 }
 
-// WithOpenTimeout is like context.WithTimeout, but adds time for opening the given number of connections, so that a slow login
-// rejection is not misreported as a timeout. The extra time covers the SASL login and any connect timeout above the default.
+// WithOpenTimeout is like context.WithTimeout, but adds time for opening the given number of connections: the SASL login timeout,
+// and any connect timeout above the default. Otherwise a broker's slow rejection of a login would look like a timeout.
 func WithOpenTimeout(ctx context.Context, config *sarama.Config, timeout time.Duration, connections int) (context.Context, context.CancelFunc) {
 	extra := 2 * max(config.Net.DialTimeout-DefaultConnectTimeout, 0)
 	if s := securityOf(config); s != nil && s.mechanism != "" {

@@ -64,7 +64,7 @@ var mechanisms = map[string]sarama.SASLMechanism{
 	"gssapi":        sarama.SASLTypeGSSAPI,
 }
 
-// NewSecurity implements kafka.NewSecurity.
+// NewSecurity loads the TLS and SASL credentials, or returns nil if neither is enabled. See kafka.NewSecurity.
 func NewSecurity(o SecurityOptions, log *zap.Logger) *Security {
 	if !o.TLS && (o.Mechanism == "" || o.Mechanism == "none") {
 		return nil

@@ -31,8 +31,8 @@ type Producer struct {
 	sink   forward.Sink
 	log    *zap.Logger
 
-	// members are the group's member ids in the previous generation, used to find transactional ids that no member owns any more.
-	// Sessions run one after another, so no lock is needed.
+	// members are the group's member ids in the previous generation. If the group has shrunk since, some transactional ids have
+	// lost their owner. Sessions run one after another, so no lock is needed.
 	members []string
 
 	ctx  context.Context //nolint:containedctx // Close cancels it
@@ -63,7 +63,7 @@ func New(o produce.TransactorOptions, sink forward.Sink, log *zap.Logger, reg pr
 // Client returns the produce.PoolClient, which checks whether topics are writable and reports throttling by brokers.
 func (p *Producer) Client() *produce.PoolClient { return p.client }
 
-// Check implements group.Transactions.
+// Check verifies that the cluster accepts transactions. It implements group.Transactions.
 func (p *Producer) Check(ctx context.Context) error {
 	if err := p.client.Check(ctx, "start"); err != nil {
 		return fmt.Errorf("exactly-once delivery cannot start: %w", err)
@@ -119,15 +119,15 @@ func (p *Producer) probe() {
 	}
 	rest := forward.Ack{Err: aborted}
 	if err != nil {
-		// The test write did not run, so report a Transient error. The forwarder would take Aborted to mean that the topic
-		// accepted the records and has recovered.
+		// The test write did not run, so report a Transient error. Aborted would be wrong: the forwarder takes it to mean that the
+		// test write succeeded and the topic has recovered.
 		rest.Err = &forward.Error{Class: forward.Transient, Err: fmt.Errorf("probe the target: %w", err)}
 	}
 	p.report(records, refusals, rest)
 }
 
-// report tells the forwarder the outcome of each record: refusals[i] if record i was rejected, and otherwise rest. Rejections
-// are reported first, so that the forwarder stops sending to a failing topic before it resends that topic's other records.
+// report tells the forwarder the outcome of each record: refusals[i] if record i was rejected, and otherwise the outcome in rest.
+// Rejections go first, so that the forwarder stops sending to a failing topic before it retries that topic's other records.
 func (p *Producer) report(records []delay.Outgoing, refusals []*forward.Error, rest forward.Ack) {
 	buffer := ackBuffers.Get().(*[ackChunk]forward.Ack)
 	defer ackBuffers.Put(buffer)

@@ -25,8 +25,8 @@ const (
 
 var errNotMember = errors.New("the group no longer lists this member")
 
-// takeSeat opens the pool of transactional ids that belongs to this member's position in the group.
-// It does nothing if the session already has a pool that no other producer has fenced.
+// takeSeat opens this member's pool of transactional ids. The ids are named after the member's position in the group's sorted
+// member list (its "seat"). It does nothing if the pool is already open and has not been fenced.
 func (s *session) takeSeat(ctx context.Context) error {
 	if s.pool != nil && !s.pool.Replaced() {
 		return nil
@@ -75,9 +75,9 @@ func (s *session) leaveSeat() {
 	}
 }
 
-// vacated returns the positions in the member list (seats) that no longer exist because the group shrank. The caller ends the
-// open transactions of those seats' transactional ids.
-// Only one member gets a result: the first one that was also in the previous generation, and so knows the group's old size.
+// vacated returns the positions in the member list that disappeared when the group shrank. Each position has its own transactional
+// ids, whose open transactions the caller must end. So that only one member does this, the result is nil except for the first
+// member that was also in the previous generation.
 func vacated(before, now []string, member string) (seats []int) {
 	first := slices.IndexFunc(now, func(id string) bool { return slices.Contains(before, id) })
 	if first < 0 || now[first] != member {

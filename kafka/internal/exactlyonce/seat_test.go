@@ -125,7 +125,7 @@ func TestTxnTimeoutErrorNamesSetting(t *testing.T) {
 	})
 }
 
-func TestRevokedTxnACLIsNotBlamedOnTopic(t *testing.T) {
+func TestMissingTxnACLIsNotReportedAsTopicError(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	w := newWorld(t, b, 1)

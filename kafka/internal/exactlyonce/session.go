@@ -26,9 +26,9 @@ const (
 	// maxOpen is how many transactions run at once. With two, one writes records while the other waits for
 	// its coordinator.
 	maxOpen = 2
-	// largeTxn is the number of records in running transactions from which the next transaction waits to collect more records.
-	// It waits until as many records are queued as are being written, or until enoughRecords are. Larger transactions are more
-	// efficient, because each one costs a batch and a marker in every target partition.
+	// largeTxn is the number of records in running transactions from which the next transaction is delayed, so that it grows.
+	// It starts once as many records are queued as are being written, or enoughRecords. Small transactions are wasteful, because
+	// each costs a batch and a marker in every target partition.
 	largeTxn      = 2048
 	enoughRecords = 14_000
 	// endGrace is how long End waits for the transactions in progress. It then cancels them, which leaves the outcome of a
@@ -73,8 +73,8 @@ func (c *call) partition() connection.TopicPartition {
 	return connection.TopicPartition{Topic: c.Topic, Partition: c.Partition}
 }
 
-// Begin implements group.Transactions. If the transactional ids cannot be taken over now, the first
-// transaction tries again.
+// Begin starts the transactional session of a new group generation, and takes over this member's transactional ids.
+// If that fails now, the first transaction tries again. It implements group.Transactions.
 func (p *Producer) Begin(ctx context.Context, m group.Membership) group.TransactionalSession {
 	s := &session{producer: p, member: m, wake: make(chan struct{}, 1), done: make(chan struct{}), taken: make(map[connection.TopicPartition]bool)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -106,7 +106,7 @@ func (s *session) Commit(commits []scheduler.Commit) {
 	}
 }
 
-// Transact implements scheduler.Transactor.
+// Transact queues one source partition's records and offset for the next transaction. It implements scheduler.Transactor.
 func (s *session) Transact(commit scheduler.Commit, records []delay.Outgoing) {
 	c := &call{Call: produce.Call{Commit: commit, Records: records}, since: time.Now()}
 	s.mu.Lock()
@@ -200,7 +200,7 @@ func (s *session) begin(oldest time.Time) (*produce.Txn, error) {
 	if s.member.Lost() {
 		return nil, scheduler.ErrFenced
 	}
-	// Limit the wait to the retry time (Budget) that the oldest Transact call has left, but allow at least half of Budget.
+	// Each Transact call is retried for at most Budget. Wait only for what the oldest call has left of that, but at least half.
 	ctx, cancel := context.WithTimeout(s.ctx, max(s.member.Budget-time.Since(oldest), s.member.Budget/2))
 	defer cancel()
 	if err := s.takeSeat(ctx); err != nil {
@@ -214,7 +214,7 @@ func (s *session) take() (calls []*call) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.member.Lost() {
-		return nil // The session is over, so take no calls: an earlier transaction's outcome may be unknown.
+		return nil // The session is over, perhaps because a transaction's outcome is unknown, so commit nothing more.
 	}
 	s.queue = slices.DeleteFunc(s.queue, func(c *call) bool {
 		if s.taken[c.partition()] {

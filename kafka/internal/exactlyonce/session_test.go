@@ -189,7 +189,7 @@ func TestEndTxnIsRetriedPastProducerTimeout(t *testing.T) {
 	require.Equal(t, 1, assigns)
 }
 
-func TestOpenTxnIsAbortedBeforeNewAssignment(t *testing.T) {
+func TestRebalanceAbortsOpenTransaction(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	w := newWorld(t, b, 1)
@@ -311,7 +311,7 @@ func TestOversizeCommitMetadataFailsOnlyItsPartition(t *testing.T) {
 	w.requireVisible(w.out, "committed")
 }
 
-func TestSmallTxnIsDeferredWhileLargeTxnWrites(t *testing.T) {
+func TestSmallTxnWaitsWhileLargeTxnIsRunning(t *testing.T) {
 	for _, c := range []struct {
 		writing, waiting int
 		due              bool

@@ -58,7 +58,7 @@ func (f *failures) choose(v *view, start uint32) (best int32, ok bool) {
 	return best, ok
 }
 
-// Append implements kafka.ProgressLog.AppendProgress.
+// Append writes one record to the progress topic and returns its address. See kafka.ProgressLog.AppendProgress.
 func (l *Log) Append(ctx context.Context, source string, partition int32, key, value []byte) (offset.Address, error) {
 	ctx, cancel := l.scope(ctx)
 	defer cancel()

@@ -98,7 +98,7 @@ func withFix(err error, right string) error {
 	return fmt.Errorf("%w; %s", err, fix)
 }
 
-// Refused implements kafka.Refused.
+// Refused reports whether an error is permanent, such as a missing ACL or topic, rather than an outage.
 func Refused(err error) bool {
 	for _, refusal := range []error{
 		connection.ErrForbidden, connection.ErrUnknownTopic, sarama.ErrTopicAuthorizationFailed, sarama.ErrClusterAuthorizationFailed,

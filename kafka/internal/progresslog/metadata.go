@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// missingGrace is how long brokers must report a topic as unknown before it counts as missing, because a restarted broker
-	// may not know every topic yet. Keep it below the time that the scheduler waits for the progress topic when it stops a
-	// source partition.
+	// missingGrace is how long brokers must report a topic as unknown before it counts as missing, because a restarted broker may
+	// not know every topic yet.
+	// When the scheduler stops a source partition, it waits only briefly for the progress topic; keep this value below that wait.
 	missingGrace = 500 * time.Millisecond
 	// maxViews limits how many topics have their metadata cached. A limit is needed because the topic names are read from
 	// offset commits, which may name any topic.
@@ -36,7 +36,7 @@ type view struct {
 	brokers   map[int32]string
 
 	compared bool  // the other brokers were asked too
-	doubt    error // why the other brokers did not confirm this metadata, or nil
+	doubt    error // why the other brokers' metadata could not be shown to match, or nil
 	// missingSince is when the brokers first agreed that the topic does not exist.
 	missingSince time.Time
 }
@@ -122,7 +122,7 @@ func (m *metadataCache) get(ctx context.Context, topic string, after time.Time, 
 }
 
 // confirmed returns a topic's metadata that is newer than the given time, and on which the brokers agree.
-// A single broker may be cut off from the controller, and still believe that it is the leader.
+// One broker's answer is not enough: a broker that is cut off from the controller may wrongly believe that it leads a partition.
 func (m *metadataCache) confirmed(ctx context.Context, topic string, after time.Time) (*view, error) {
 	for {
 		v, err := m.get(ctx, topic, after, true)

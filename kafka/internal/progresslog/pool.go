@@ -17,9 +17,8 @@ const (
 	// brokerConnections bounds a pool's connections to one broker. With a round trip of 1 ms they
 	// serve 8,000 records a second.
 	brokerConnections = 8
-	// idleLimit is how long a connection may be unused before the pool closes it, which it does on its next use. The limit
-	// exceeds the minute between the scheduler's checks of its progress records, so that a check needs no new connection and
-	// login.
+	// idleLimit is how long a connection may be unused; the next call to the pool then closes it. The scheduler checks its
+	// progress records once a minute, so a longer limit saves each check a new connection and login.
 	idleLimit = 2 * time.Minute
 )
 

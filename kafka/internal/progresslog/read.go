@@ -17,7 +17,7 @@ import (
 // batchLimit bounds a decompressed batch. A larger one cannot be a progress record.
 const batchLimit = 4 * offset.MaxProgressRecord
 
-// Read implements kafka.ProgressLog.ReadProgress.
+// Read returns the value of the progress record at an address. See kafka.ProgressLog.ReadProgress.
 func (l *Log) Read(ctx context.Context, at offset.Address) ([]byte, error) {
 	ctx, cancel := l.scope(ctx)
 	defer cancel()
@@ -36,7 +36,7 @@ func (l *Log) Read(ctx context.Context, at offset.Address) ([]byte, error) {
 }
 
 // read reads the progress record at an address. The first attempt uses cached metadata, which may name a stale leader.
-// So the record is reported as gone only after a retry with metadata on which the brokers agree.
+// The record is therefore reported as lost only after a retry with metadata on which the brokers agree.
 func (l *Log) read(ctx context.Context, at offset.Address) (record delay.Record, err error) {
 	if !delay.ValidTopic(at.Topic) || at.Partition < 0 || at.Offset < 0 {
 		return record, gone(errors.New("there can be no such record"))
@@ -116,9 +116,9 @@ func (l *Log) readAt(ctx context.Context, v *view, at offset.Address, confirmed 
 	return record, err
 }
 
-// outsideLog finds out why the leader returned no record for an offset: the record is lost, or it is not visible yet. An
-// offset at or above the high watermark may be either, because a new leader's high watermark lags behind its log. So
-// outsideLog also fetches the following offset, which is out of range only if the log really lacks the record.
+// outsideLog finds out why the leader returned no record for an offset: the record is lost, or not visible yet.
+// The high watermark cannot decide that, because on a new leader it lags behind the log. So outsideLog also fetches the next
+// offset, which is out of range only if the log really ends before the record.
 func outsideLog(ctx context.Context, c *conn, at offset.Address) error {
 	_, next := c.UncommittedAt(ctx, at.Topic, at.Partition, at.Offset+1, batchLimit)
 	all, err := c.ListBounds(ctx, at.Topic, at.Partition) // Only a leader answers ListOffsets; a follower may answer a fetch.
