@@ -26,7 +26,7 @@ import (
 )
 
 // Schemathesis reads openapi.yaml and sends generated requests, both valid and invalid.
-func TestWhateverIsAskedIsAnsweredAsDescribed(t *testing.T) {
+func TestAPIConformsToOpenAPISpec(t *testing.T) {
 	program, err := filepath.Abs("../../.cache/schemathesis/bin/st")
 	require.NoError(t, err)
 	server := api.New(api.StoredForTest(t), api.Options{Admits: api.AdmitsTestToken}, zap.NewNop())
