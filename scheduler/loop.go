@@ -9,9 +9,9 @@ import (
 // maxSleep is the longest time between two readings of the clock. It limits how late a clock step can make a record.
 const maxSleep = time.Second
 
-// ackWait is how long produce acknowledgements may stay unprocessed if nothing depends on them. Under steady traffic, that saves
-// the loop one wake-up for each send.
-const ackWait = 25 * time.Millisecond
+// resultWait is how long the results of sends and commits may stay unprocessed if nothing depends on them. Under steady traffic,
+// that saves the loop one wake-up for each send, and the cost of waiting on channels that are rarely used.
+const resultWait = 25 * time.Millisecond
 
 func (p *partition) run(memory []remembered) {
 	defer close(p.quit)
@@ -21,9 +21,10 @@ func (p *partition) run(memory []remembered) {
 	p.restore(memory)
 	for {
 		var wake <-chan time.Time
-		d, acks := p.turn(), p.port.Ready()
-		if d <= ackWait && !p.awaitsAcks() {
-			acks = nil
+		d := p.turn()
+		acks, woken, answers, commits, written := p.port.Ready(), p.sleeper.wake, p.barrier.answers, p.committer.results, p.progress.results
+		if d <= resultWait && !p.awaitsResults() {
+			acks, woken, answers, commits, written = nil, nil, nilIfEmpty(answers), nilIfEmpty(commits), nilIfEmpty(written)
 		}
 		if d == never {
 			timer.Stop()
@@ -48,7 +49,7 @@ func (p *partition) run(memory []remembered) {
 			if truncated := p.barrier.scan.accept(p.store, b, p.reader); truncated {
 				p.accept(b)
 			}
-		case w := <-p.barrier.answers:
+		case w := <-answers:
 			p.barrier.accept(p.store, w)
 		case b, open := <-p.refetcher.batches():
 			p.refetcher.accept(p.store, b, open)
@@ -56,26 +57,35 @@ func (p *partition) run(memory []remembered) {
 			p.carrier.accept(p.store, b, open)
 		case a := <-carried:
 			p.carrier.finish(a)
-		case r := <-p.committer.results:
+		case r := <-commits:
 			if r.err == nil {
 				p.s.lease.renew(r.commit)
 			} else if r.commit.records > 0 {
 				p.transactions.discard()
 			}
 			p.commitEnded(p.committer.finish(r))
-		case finish := <-p.progress.results:
+		case finish := <-written:
 			finish()
 		case <-acks:
-		case <-p.sleeper.wake:
+		case <-woken:
 		case <-wake:
 		}
 	}
 }
 
-// awaitsAcks reports whether produce acknowledgements must be processed at once. They must if something waits for their outcome, or
+// awaitsResults reports whether the results of requests must be processed at once. They must if something waits for them, or
 // for the capacity and memory that the records in flight take.
-func (p *partition) awaitsAcks() bool {
-	return p.phase != running || p.transactions != nil || p.drains.any() || p.store.Waiting() || p.reader.halted() || p.refetcher.stream != nil
+func (p *partition) awaitsResults() bool {
+	return p.phase != running || p.transactions != nil || p.drains.any() || p.store.Waiting() || p.reader.halted() ||
+		p.refetcher.stream != nil || p.barrier.asking
+}
+
+// nilIfEmpty returns the buffered channel c if it holds a value. Otherwise it returns nil, which a select ignores.
+func nilIfEmpty[T any](c chan T) chan T {
+	if len(c) == 0 {
+		return nil
+	}
+	return c
 }
 
 func (p *partition) accept(b Batch) {
