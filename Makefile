@@ -200,7 +200,7 @@ test-clients: ## Run the examples of the documents as printed: kcat, Python, Jav
 .PHONY: test-api
 test-api: ## Test the HTTP API against its OpenAPI file (Schemathesis)
 	test/api/install.sh
-	$(GO) test -tags clients -count=1 -timeout 3m -run TestWhateverIsAsked $(FLAGS) ./deadletter/api
+	$(GO) test -tags clients -count=1 -timeout 3m -run TestAPIConformsToOpenAPISpec $(FLAGS) ./deadletter/api
 
 .PHONY: test-ui
 test-ui: ## Test the web console in headless Chromium, on Apache Kafka and PostgreSQL
