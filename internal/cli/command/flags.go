@@ -90,6 +90,9 @@ func FlagArgs(f *pflag.Flag) (words []string) {
 		name = "-c"
 	}
 	if f.Value.Type() == "bool" {
+		if values[0] != "true" {
+			name += "=" + values[0] // A boolean flag does not take its value from the next argument.
+		}
 		return []string{name}
 	}
 	if list, ok := f.Value.(pflag.SliceValue); ok {
