@@ -119,8 +119,8 @@ func (r *run) report(phase string, done, total int, left time.Duration) {
 // withScheduler runs the measurement. If Options.Start is set, it starts a scheduler first and stops it afterwards.
 func (r *run) withScheduler(ctx context.Context) (err error) {
 	if r.Start != nil {
-		stop, err := r.Start(ctx)
-		if err != nil {
+		var stop func() error
+		if stop, err = r.Start(ctx); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, stop()) }()

@@ -283,6 +283,22 @@ func TestAbortedCleanupNamesRemainingTopics(t *testing.T) {
 	}
 }
 
+func TestRunReportsSchedulerStopError(t *testing.T) {
+	o := small(t, testkafka.Fake(t), &toy{})
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	errStop := errors.New("the scheduler crashed")
+	o.Start = func(context.Context) (func() error, error) {
+		cancel()
+		return func() error { return errStop }, nil
+	}
+
+	_, err := Run(ctx, t.Context(), o)
+
+	require.ErrorIs(t, err, errStop)
+	require.ErrorIs(t, err, context.Canceled)
+}
+
 func TestExistingTopicIsNotDeleted(t *testing.T) {
 	b := testkafka.Fake(t)
 	o := small(t, b, &toy{})

@@ -127,7 +127,7 @@ func (s *selfRun) start(ctx, hurry context.Context) (stop func() error, err erro
 	work, end := context.WithCancel(context.WithoutCancel(ctx))
 	ended := make(chan error, 1)
 	go func() {
-		err := s.scheduler.Run(work, work)
+		err := s.scheduler.Run(work, hurry)
 		if work.Err() == nil {
 			s.abort(fmt.Errorf("%w: %w", errSelfEnded, err))
 		}
