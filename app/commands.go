@@ -64,8 +64,8 @@ func Explain(c *config.Config, rec *delay.Record) (Explanation, error) {
 	return toExplanation(e), err
 }
 
-// ExplainAt is like Explain, for the record at position, given as topic/partition/offset. If Kafka has deleted that record but the
-// scheduler had copied it to outlast retention, ExplainAt explains the latest copy.
+// ExplainAt is like Explain, for the record at position, given as topic/partition/offset. If Kafka has deleted that record but it
+// had been carried or rescheduled, ExplainAt explains the latest copy.
 func ExplainAt(ctx context.Context, c *config.Config, position string) (Explanation, error) {
 	e, err := admin.ExplainAt(ctx, c, position)
 	return toExplanation(e), err

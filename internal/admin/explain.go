@@ -78,7 +78,7 @@ func Explain(c *config.Config, rec *delay.Record) (Explanation, error) {
 }
 
 // ExplainAt is like Explain, for the record at position, given as topic/partition/offset. If Kafka has deleted that record
-// but the scheduler had copied it to a new offset (carry), ExplainAt explains the latest copy.
+// but it had been carried or rescheduled, ExplainAt explains the latest copy.
 func ExplainAt(ctx context.Context, c *config.Config, position string) (Explanation, error) {
 	x, err := newExplainer(c)
 	if err != nil {
@@ -87,7 +87,7 @@ func ExplainAt(ctx context.Context, c *config.Config, position string) (Explanat
 	var rec *delay.Record
 	rec, x.topicID, err = readRecord(ctx, c, position)
 	if errors.Is(err, kafka.ErrNoRecord) {
-		if latest, carried := latestCopy(ctx, c, position); carried {
+		if latest, ok := latestCopy(ctx, c, position); ok {
 			rec, x.topicID, err = readRecord(ctx, c, latest)
 			x.notes = []string{"Kafka has deleted " + position + "; this is its latest copy, " + latest}
 		}
@@ -98,9 +98,9 @@ func ExplainAt(ctx context.Context, c *config.Config, position string) (Explanat
 	return x.explain(rec)
 }
 
-// latestCopy returns the position of the latest copy that the scheduler has made of a record (carry). It hides lookup errors
+// latestCopy returns the position of the latest copy of a carried or rescheduled record. It hides lookup errors
 // and returns false, so that the caller reports its own, more useful error: the record does not exist.
-func latestCopy(ctx context.Context, c *config.Config, position string) (latest string, carried bool) {
+func latestCopy(ctx context.Context, c *config.Config, position string) (latest string, ok bool) {
 	at, err := delay.ParsePosition(position)
 	if err != nil {
 		return "", false
@@ -114,7 +114,7 @@ func latestCopy(ctx context.Context, c *config.Config, position string) (latest 
 	if err != nil {
 		return "", false
 	}
-	return d.Position.String(), d.Carried
+	return d.Position.String(), d.Carried || d.Rescheduled
 }
 
 // explainer explains records, and caches a parser for each topic. It is not safe for concurrent use.

@@ -48,6 +48,23 @@ func TestExplainFindsCopyOfDeletedRecord(t *testing.T) {
 	require.ErrorIs(t, err, kafka.ErrNoRecord)
 }
 
+func TestExplainFindsRescheduledCopyOfDeletedRecord(t *testing.T) {
+	c, b := shortRetention(t)
+	setCarry(c, true) // Without carry or a commit that mentions copies, no copy of a deleted record is looked for.
+	first := delay.Record{Timestamp: time.Now().Add(-time.Minute).UnixMilli(), Headers: headers(delay.HeaderTargetTopic, "a", delay.HeaderDelayMS, "7200000")}
+	due := first.Timestamp + 600_000
+	copied := &kgo.Record{Topic: "a-delay"}
+	for _, h := range delay.RescheduledCopyOf(&first, [16]byte{}, due).Headers {
+		copied.Headers = append(copied.Headers, kgo.RecordHeader{Key: string(h.Key), Value: h.Value})
+	}
+	testkafka.Produce(t, b, &kgo.Record{Topic: "a-delay"}, copied)
+	testkafka.DeleteRecords(t, b, "a-delay", 1)
+
+	e, err := ExplainAt(t.Context(), c, "a-delay/0/0")
+	require.NoError(t, err)
+	require.Equal(t, []any{due, "a-delay/0/0", int64(1)}, []any{e.DueMS, e.CopyOf, *e.Offset})
+}
+
 func TestSendWarnsOfShortRetention(t *testing.T) {
 	c, _ := shortRetention(t)
 	for _, carry := range []bool{false, true} {

@@ -40,7 +40,7 @@ give it the service's configuration.
 
 It also shows what the record cancels or replaces, and when it expires. It reads only that record;
 "scheduler pending show" tells whether a later record has cancelled or carried it. If Kafka has
-deleted a record that was carried, its latest copy is explained.
+deleted a record that was carried or rescheduled, its latest copy is explained.
 
 The exit code is 1 if the record is refused or its topic is not a source.`,
 		Example: `  scheduler explain orders-delay/0/42
