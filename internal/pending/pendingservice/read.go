@@ -27,8 +27,9 @@ func (c Caller) MayFilter(f *pending.Filter) error {
 // so a new field is withheld by default.
 func withhold(r pending.Record) pending.Record {
 	return pending.Record{
-		Position: r.Position, DelayID: r.DelayID, Carried: r.Carried, State: r.State, Due: r.Due, Target: r.Target, Refused: r.Refused, Timestamp: r.Timestamp,
-		Expires: r.Expires, Expired: r.Expired, Attempt: r.Attempt, Size: r.Size, Key: new("***"), KeyEncoding: Withheld,
+		Position: r.Position, DelayID: r.DelayID, Carried: r.Carried, Rescheduled: r.Rescheduled, State: r.State, Due: r.Due, Target: r.Target,
+		Refused: r.Refused, Timestamp: r.Timestamp, Expires: r.Expires, Expired: r.Expired, Attempt: r.Attempt, Size: r.Size,
+		Key: new("***"), KeyEncoding: Withheld,
 	}
 }
 
