@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"unicode/utf8"
 
-	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/notation"
 )
 
@@ -97,8 +96,4 @@ func withKeyText(s Shown, key []byte) Shown {
 		s.KeyText = text
 	}
 	return s
-}
-
-func holdsName(header string) bool {
-	return header == delay.HeaderDelayName || header == delay.HeaderDelayCancel || header == delay.HeaderDLQName || header == delay.HeaderDLQCancel
 }

@@ -25,7 +25,7 @@ func (v Viewer) Show(ctx context.Context, rec *delay.Record) (key, value Shown, 
 	k, val, fields := display.Record(v.Mask.rules(), rec)
 	headers = make([]Shown, len(fields))
 	for n, h := range fields {
-		if headers[n] = shownOf(h); holdsName(h.Name) {
+		if headers[n] = shownOf(h); display.IsRecordName(h.Name) {
 			headers[n] = withKeyText(headers[n], rec.Headers[n].Value)
 		}
 	}

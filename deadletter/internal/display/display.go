@@ -72,7 +72,7 @@ func header(m *mask.Mask, h delay.Header, limit int) Field {
 		text := m.Redact(string(h.Value))
 		f = format(nil, []byte(text), limit, "")
 		f.Size, f.Masked = len(h.Value), text != string(h.Value)
-	case isRecordName(string(h.Key)):
+	case IsRecordName(string(h.Key)):
 		f = format(m, h.Value, limit, m.WithholdsKey(h.Value))
 	default:
 		f = format(m, h.Value, limit, m.WithholdsHeader(h.Value))
@@ -84,9 +84,9 @@ func header(m *mask.Mask, h delay.Header, limit int) Field {
 
 func looksLikeXML(v []byte) bool { return len(v) > 0 && v[0] == '<' }
 
-// isRecordName reports whether a header holds the name that a producer gave a delayed record. Names are masked like keys.
-func isRecordName(header string) bool {
-	return header == delay.HeaderDelayName || header == delay.HeaderDelayCancel || header == delay.HeaderDLQName
+// IsRecordName reports whether a header holds the name that a producer gave a delayed record. Names are masked like keys.
+func IsRecordName(header string) bool {
+	return header == delay.HeaderDelayName || header == delay.HeaderDelayCancel || header == delay.HeaderDLQName || header == delay.HeaderDLQCancel
 }
 
 // format renders a value as JSON if possible, else as text, else in hexadecimal. If the parameter withhold is not

@@ -40,6 +40,15 @@ func TestValueIsShownAsJSONTextOrHex(t *testing.T) {
 	require.Equal(t, display.Field{Form: display.Null}, format(nil))
 }
 
+func TestRecordNamesAreMaskedLikeKeys(t *testing.T) {
+	name := []byte(strings.Repeat("\xff\x01", 10)) // binary and longer than a UUID, so other headers would be withheld
+	for _, header := range []string{delay.HeaderDelayName, delay.HeaderDelayCancel, delay.HeaderDLQName, delay.HeaderDLQCancel} {
+		key, _, headers := display.Record(mask.New([]string{"card"}), &delay.Record{Key: name, Headers: []delay.Header{{Key: []byte(header), Value: name}}})
+		key.Name = header
+		require.Equal(t, key, headers[0])
+	}
+}
+
 func TestLongValuesAreTruncated(t *testing.T) {
 	for _, v := range []string{strings.Repeat("é", 1<<20), `"x` + strings.Repeat("é", 1<<20), "[" + strings.Repeat("1,", 1<<20) + "1]", strings.Repeat("\x00", 1<<20), strings.Repeat("[", 9000) + strings.Repeat("]", 9000), strings.Repeat("\x1b", 1<<20)} {
 		got := format([]byte(v))
