@@ -13,7 +13,8 @@ type commitError struct{ error }
 func (u commitError) Unwrap() error { return u.error }
 
 // doubt remembers a call of Store.Add whose commit returned an error but may have succeeded. A retry would then find nothing new,
-// so it must return the first call's new and reopened error groups, or their alerts would be lost.
+// so it must return the first call's new and reopened error groups, or their alerts would be lost. A retry that fails
+// before it can tell whether that commit succeeded keeps the doubt for the next retry.
 type doubt struct {
 	pages []deadletter.Page // the pages passed to Store.Add, without their incidents
 	news  []deadletter.News
@@ -48,17 +49,21 @@ func (d *doubt) settled(ctx context.Context, s *Store, pages []deadletter.Page) 
 // Add implements deadletter.IngestStore.
 func (s *Store) Add(ctx context.Context, pages []deadletter.Page) ([]deadletter.News, error) {
 	news, err := s.add(ctx, pages)
-	before := s.doubt.Swap(nil)
-	if errors.Is(err, deadletter.ErrMoved) {
-		if stored, again := before.settled(ctx, s, pages); stored || again != nil {
-			return before.news, again
+	switch {
+	case err == nil:
+		s.doubt.Store(nil)
+		return news, nil
+	case errors.As(err, new(commitError)):
+		s.doubt.Store(doubtOf(pages, news))
+	case errors.Is(err, deadletter.ErrMoved):
+		before := s.doubt.Load()
+		stored, readErr := before.settled(ctx, s, pages)
+		if readErr != nil {
+			return nil, readErr
+		}
+		if s.doubt.CompareAndSwap(before, nil) && stored {
+			return before.news, nil
 		}
 	}
-	if errors.As(err, new(commitError)) {
-		s.doubt.Store(doubtOf(pages, news))
-	}
-	if err != nil {
-		return nil, err
-	}
-	return news, nil
+	return nil, err
 }
