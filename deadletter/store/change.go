@@ -89,8 +89,9 @@ func reopen(ctx context.Context, t *txn, f deadletter.Filter, d *decision) (dead
 		return deadletter.Changed{}, nil, err
 	}
 	changed, causes, err := moveSelected(ctx, t, f, states[1:], deadletter.Open, d)
-	changed.Groups = max(changed.Groups, int64(len(acknowledged)))
-	return changed, append(causes, acknowledged...), err
+	causes = slices.Compact(slices.Sorted(slices.Values(append(causes, acknowledged...))))
+	changed.Groups = int64(len(causes))
+	return changed, causes, err
 }
 
 // Silence implements deadletter.Querier.

@@ -209,6 +209,19 @@ func TestChangeUpdatesIncidentAndGroupStates(t *testing.T) {
 	})
 }
 
+func TestReopenCountsEachChangedGroupOnce(t *testing.T) {
+	each(t, func(t *testing.T, d testDB) {
+		s := d.open(t)
+		class := func(name string) func(*deadletter.Incident) { return func(i *deadletter.Incident) { i.Class = name } }
+		add(t, s, died("orders-dlq", 1, class("Acknowledged")), died("orders-dlq", 2, class("Resolved")),
+			died("orders-dlq", 3, class("Both")), died("orders-dlq", 4, class("Both")))
+		change(t, s, deadletter.Resolve, atOffsets(2, 3))
+		require.Equal(t, deadletter.Changed{Groups: 2}, change(t, s, deadletter.Ack, deadletter.Filter{}))
+
+		require.Equal(t, deadletter.Changed{Incidents: 2, Groups: 3}, change(t, s, deadletter.Reopen, deadletter.Filter{}))
+	})
+}
+
 func TestGroupSilenceCanBeSetAndEnded(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
