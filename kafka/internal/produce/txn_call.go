@@ -109,7 +109,8 @@ func (t *Transactor) withdraw(c *txnCall) bool {
 }
 
 // take dequeues the Transact calls for the next transaction. It stops before a call that commits an offset for the same group and
-// partition as an earlier call. Otherwise the later offset could be committed although the earlier call failed.
+// partition as an earlier call. The later call goes into a later transaction, which runs even if the earlier call fails. So a caller
+// whose offset depends on an earlier call must wait for that call's result.
 func (t *Transactor) take() (calls []*txnCall, closed bool) {
 	type offsetOf struct {
 		group string
