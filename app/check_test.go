@@ -67,7 +67,7 @@ func produceDelayed(t *testing.T, b testkafka.Broker, topic, target, delay strin
 	}})
 }
 
-func TestCheckAcceptsTopicsCreatedFromPlan(t *testing.T) {
+func TestCheckPassesForTopicsWithRecommendedSettings(t *testing.T) {
 	b := testkafka.Need(t)
 	base, c := planned(t, b, 24*time.Hour)
 	produceDelayed(t, b, base+"-delay", base, "3600000")

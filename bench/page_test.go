@@ -81,7 +81,7 @@ func TestReadmeHasCurrentFigures(t *testing.T) {
 	}
 }
 
-func TestNewResultReplacesOldOneOfSameName(t *testing.T) {
+func TestNewBenchmarkResultReplacesOldOneOfSameName(t *testing.T) {
 	all := results{}.with(reportOf("Monday", "a", "a: b")).with(reportOf("Tuesday", "a"))
 	require.Equal(t, results{*reportOf("Monday", "a: b"), *reportOf("Tuesday", "a")}, all)
 
@@ -89,7 +89,7 @@ func TestNewResultReplacesOldOneOfSameName(t *testing.T) {
 	require.Equal(t, results{*wednesday}, all.with(wednesday), "a report goes with its last figure")
 }
 
-func TestPartialRunUpdatesOnlyItsOwnResults(t *testing.T) {
+func TestRunOfOneBenchmarkKeepsOtherPublishedResults(t *testing.T) {
 	root, r := publishedCopy(t), reportOf("Monday", "burst: new")
 
 	require.NoError(t, output(r, options{write: true, only: []string{"burst"}}, root, io.Discard, false), "another measurement's failure does not discard these rows")
@@ -100,7 +100,7 @@ func TestPartialRunUpdatesOnlyItsOwnResults(t *testing.T) {
 	require.Contains(t, readFile(t, root, pageFile), "||new|value of Monday|||\n")
 }
 
-func TestOnlyCompleteRunReplacesAllResults(t *testing.T) {
+func TestOnlyFullBenchmarkRunReplacesAllPublishedResults(t *testing.T) {
 	root, r := publishedCopy(t), reportOf("Monday")
 	r.Figures = published(t).figures()
 	before := readFile(t, root, resultsFile)
@@ -117,18 +117,18 @@ func TestOnlyCompleteRunReplacesAllResults(t *testing.T) {
 	require.Equal(t, results{*r}, all)
 }
 
-func TestWriteFlagFailsOutsideRepositoryRoot(t *testing.T) {
+func TestPublishingBenchmarkResultsFailsOutsideRepositoryRoot(t *testing.T) {
 	err := output(example(), options{write: true, only: []string{"burst"}}, t.TempDir(), io.Discard, true)
 	require.ErrorContains(t, err, "run this in the repository root")
 }
 
-func TestNonDefaultSizeDisablesWriteFlag(t *testing.T) {
+func TestBenchmarkWithCustomRecordCountIsNotPublished(t *testing.T) {
 	o, err := parse([]string{"-write", "-n", "5000"}, io.Discard)
 	require.NoError(t, err)
 	require.False(t, o.write)
 }
 
-func TestPageListsLostOrEarlyCountsOnlyIfNonZero(t *testing.T) {
+func TestBenchmarkPageOmitsLostAndEarlyCountsOfZero(t *testing.T) {
 	r := reportOf("Monday")
 	r.zero("x: early", 0)
 	r.zero("x: lost", 2)

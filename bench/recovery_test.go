@@ -23,7 +23,7 @@ func TestLatenessAndDuplicatesAreTracedToKills(t *testing.T) {
 	require.Equal(t, recoveryRun{worst: []float64{0.25, 1.5}, early: 1, lost: 1, repeated: 2, unexplained: 1}, r)
 }
 
-func TestRecoveryRunUsesDefaultGroupSettings(t *testing.T) {
+func TestRecoveryBenchmarkUsesDefaultConsumerGroupSettings(t *testing.T) {
 	c := configOf(t, "g", settings{defaultGroup: true})
 	want := config.Default().Group
 	want.ID = "g"

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// aimSpan is the default period over which the measurement "scattered" spreads its due times. A longer period means fewer records
-// per second, so such a run never counts as meeting the lateness goal.
+// aimSpan is the default period over which the measurement "scattered" spreads its due times. A run with a longer period has fewer
+// records due per second, and so never counts as meeting the lateness goal.
 const aimSpan = 500 * time.Second
 
 // scattered writes many records whose due times are unrelated to their offsets. It measures the scheduler's

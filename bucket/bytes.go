@@ -6,7 +6,7 @@ const (
 	blockBytes  = 56 // a block struct, without its arrays
 	sliceBytes  = 24 // a slice's header
 	runBytes    = 96
-	placeBytes  = 16 // the size of the struct named place
+	placeBytes  = 16 // one value of the type place, which locates a record within its second
 
 	tableSlots = 1024 // the slots in one table of a large Go map
 	tableBytes = 48   // a Go map's table header and directory entries

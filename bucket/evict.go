@@ -32,16 +32,16 @@ func (t *nearTier) evict(need, beyond int64, far *farTier) (freed int64, n int) 
 
 const (
 	minOffset = -1 << 63
-	// cutFrom is the fewest records due in one second of which eviction may take only some. If a second has fewer records, all of
-	// them lose their payloads together.
+	// If fewer than cutFrom records are due in the same second, eviction drops all of their payloads together. With more records,
+	// it may drop only some.
 	cutFrom = 64
 	// minCutDivisor sets the smallest eviction: 1/32 of the bytes due in one second. Evicting scans all records of that second,
 	// which is not worth the time for less.
 	minCutDivisor = 32
 )
 
-// cut chooses which records of s lose their payloads in order to free need bytes: the returned record and all later ones. It
-// never chooses a record before least, and ok is false if no record is left to choose.
+// cut chooses which records of the second s lose their payloads in order to free need bytes: the returned record and all later
+// ones. Records before the position least keep their payloads. ok is false if no record is left to choose.
 func (s *second) cut(need int64, least place) (from place, ok bool) {
 	var costs [msPerSecond]int64
 	var total int64
@@ -101,8 +101,8 @@ func (s *second) each(visit func(e entry, size int)) {
 	}
 }
 
-// evictSecond drops the payloads of the records in s, starting at the position from in due order, and moves those records to the
-// far tier. s must be the latest second of the near tier. The records that stay in s may change their storage position.
+// evictSecond drops the payloads of the records in s that sort at or after from, and moves those records to the far tier. s must
+// be the latest second of the near tier. The remaining records may be moved within s.
 func (t *nearTier) evictSecond(number int64, s *second, from place, far *farTier) (freed int64, n int) {
 	start, after := number*msPerSecond, t.start()
 	var kept *second

@@ -52,11 +52,11 @@ type SealedEdit struct {
 	Patch []byte `json:"patch,omitempty"`
 }
 
-// EditJournal is an optional interface of a Journal, which is required for editing records before a replay. An
-// implementation must also store the operator's edit (Request.Sealed) and report it in Replay.Edits.
+// EditJournal is an optional interface of a Journal. Without it, records cannot be edited before a replay. An implementation must
+// also store the operator's encrypted edit (Request.Sealed) and report it in Replay.Edits.
 type EditJournal interface {
-	// Edited stores the edits that the user's command (Request.Precheck) made to records of one partition. It is called before
-	// the records are sent, with the records in offset order. It is idempotent.
+	// Edited stores the edits that the user's check script (Request.Precheck), which sees each record before it is replayed, made
+	// in one partition. It is called before the records are sent, with the records in offset order. It is idempotent.
 	Edited(ctx context.Context, id string, log Log, records []EditedRecord) error
 }
 

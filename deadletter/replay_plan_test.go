@@ -32,7 +32,7 @@ func TestReplayTargetDependsOnRequestAndOriginalTopic(t *testing.T) {
 	}
 }
 
-func TestPlanCountsSelectedAndExcludedIncidents(t *testing.T) {
+func TestReplayPreviewCountsSelectedAndExcludedIncidents(t *testing.T) {
 	bundles := []Bundle{
 		{Topic: "pay-dlq", Class: "A", Born: "pay", State: Open, Count: 5},
 		{Topic: "pay-dlq", Class: "B", Born: "pay", State: Open, Count: 7},
@@ -55,7 +55,7 @@ type facts map[string]TopicFacts
 
 func (f facts) Look(context.Context, ...string) (map[string]TopicFacts, error) { return f, nil }
 
-func TestPlanReportsInvalidTargets(t *testing.T) {
+func TestReplayPreviewReportsInvalidTargets(t *testing.T) {
 	places := Options{Places: Places{
 		IsDeadLetter: func(topic string) bool { return topic == "other-dlq" },
 		IsSource:     func(topic string) bool { return topic == "pay-delay" },

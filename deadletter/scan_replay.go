@@ -110,7 +110,7 @@ type scanJournal struct {
 	mu     sync.Mutex // guards the fields below
 	status Replay
 	shares map[Log][]scanItem // the selected dead letters of each partition, in offset order
-	sent   map[Log]int        // for each partition, the number of items below the last checkpoint
+	sent   map[Log]int        // for each partition, how many of its selected dead letters lie below the offset last passed to Sent
 }
 
 type scanItem struct {
@@ -185,8 +185,8 @@ func checkpointsOf(ctx context.Context, producers Producers, topic string) ([]Ch
 	return o.Own(ctx)
 }
 
-// limit keeps only the replay's oldest dead letters, at most the given number (0: all). It cuts each partition at the end, so
-// that the dropped records lie above the committed offset, and repeating the request sends them.
+// limit keeps only the replay's oldest dead letters, at most the given number (0: all). It drops each partition's highest offsets.
+// Those stay above the replay's committed offset, so repeating the request sends them.
 func (s *scanJournal) limit(limit int64) {
 	var dates []int64
 	for _, items := range s.shares {
@@ -200,7 +200,7 @@ func (s *scanJournal) limit(limit int64) {
 	slices.Sort(dates)
 	last := dates[limit-1]
 	older, _ := slices.BinarySearch(dates, last)
-	ties := limit - int64(older) // how many dead letters with the cutoff time still fit within the limit
+	ties := limit - int64(older) // how many dead letters with the newest included timestamp still fit within the limit
 	for log, items := range s.shares {
 		n := lowerBoundOf(items, last)
 		for n < len(items) && items[n].millis == last && ties > 0 {

@@ -77,7 +77,8 @@ type scanStats struct {
 	sampled, temporary                        nameCounts // by error class: how many messages were checked, and how many were temporary
 }
 
-// samplesPerClass is how many messages a scan passes to Temporary, for each error class in each partition.
+// samplesPerClass is how many error messages a scan checks for signs of a temporary failure (see Temporary), for each error class
+// in each partition.
 const samplesPerClass = 100
 
 func (c *scanStats) sample(class, message string) {

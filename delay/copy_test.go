@@ -257,7 +257,7 @@ func FuzzCopy(f *testing.F) {
 	})
 }
 
-func TestCarryHeaderMarksCopyAwaitingOperator(t *testing.T) {
+func TestCarryHeaderSaysWhetherRecordAwaitsOperatorDecision(t *testing.T) {
 	rec := namedRecord()
 	for _, held := range []bool{true, true, false} {
 		out := delay.CopyOf(rec, copyTopicID)
@@ -273,7 +273,7 @@ func TestCarryHeaderMarksCopyAwaitingOperator(t *testing.T) {
 	}
 }
 
-func TestPackingDoesNotChangeRecordsCarriedCopy(t *testing.T) {
+func TestCopyMadeFromMemoryEqualsCopyMadeFromFetchedRecord(t *testing.T) {
 	appended := namedRecord()
 	appended.AppendTime = true
 	for _, rec := range []*delay.Record{namedRecord(), appended, carry(namedRecord()), carry(appended)} {

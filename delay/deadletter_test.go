@@ -27,7 +27,7 @@ func TestDeadLetterAddsReasonHeaders(t *testing.T) {
 		"original-topic", "a-delay", "original-partition", "3", "original-offset", "17")...), out.Headers)
 }
 
-func TestDeadLetterKeepsOriginHeaders(t *testing.T) {
+func TestDeadLetterKeepsExistingOriginalTopicAndOffsetHeaders(t *testing.T) {
 	for name, hs := range map[string][]delay.Header{
 		"all of it":  headers("original-topic", "orders", "original-partition", "1", "original-offset", "99"),
 		"part of it": headers("original-topic", "orders"),
@@ -52,7 +52,7 @@ func TestDeadLetterReplacesOldReason(t *testing.T) {
 	requireNoHeader(t, out.Headers, "dlq-pointer")
 }
 
-func TestDLQDetailIsOneBoundedLine(t *testing.T) {
+func TestDLQDetailHeaderIsOneLineOfLimitedLength(t *testing.T) {
 	for _, detail := range []string{
 		"broker said:\r\nno\tway\x00\x1b[31m\x7f", "\u2028\u0085\u202e", strings.Repeat("x", 10_000), strings.Repeat("é", 400),
 		strings.Repeat("\x80", 2000), "\xff\xfe", strings.Repeat("界\n", 300),

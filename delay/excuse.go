@@ -18,8 +18,9 @@ type excuses struct {
 	write   bool // whether to write the retry-excused header
 }
 
-// readExcuses parses the retry-excused header, the number of attempts that are exempt from the retry limit. An unreadable
-// value gives 0. The number is capped at the earlier attempts, so forging it gains no more retries than removing all headers.
+// readExcuses parses the retry-excused header, which counts the attempts that are exempt from the retry limit. An unreadable value
+// gives 0. The count is capped at the number of earlier attempts, so a forged header gains no more retries than a new record would
+// have.
 func readExcuses(h *Header, attempt int32) excuses {
 	if h == nil {
 		return excuses{}

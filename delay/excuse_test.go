@@ -37,7 +37,7 @@ func TestOutageAttemptsAreExemptFromRetryLimit(t *testing.T) {
 	requireHeader(t, rec.Headers, "retry-excused", "5") // replaced, not appended
 }
 
-func TestRetryLimitSkipsAllFailuresOfOutageRetry(t *testing.T) {
+func TestAllFailuresOfRetrySentInOutageAreExemptFromRetryLimit(t *testing.T) {
 	rec := record("a-retry", headers("retry-count", "3"))
 	for i, tt := range []struct {
 		excuse         bool

@@ -111,7 +111,7 @@ func (n *numbers) swapped(v []byte) (little int64, ok bool) {
 	if len(v) == 8 {
 		return little, startsLow(v)
 	}
-	if big < 0 { // Assume swapped bytes only if the big-endian value is negative by hours or more.
+	if big < 0 { // Assume swapped bytes only if the big-endian value, read as milliseconds, is negative by hours or more.
 		return little, little > 0 && big < -1<<24
 	}
 	return little, little > 0 && (startsLow(v) || big%1000 != 0 && (little%1000 == 0 || little <= math.MaxUint16))
@@ -156,7 +156,7 @@ func readDecimal(v []byte) (int64, integerKind) {
 			return 0, unreadable
 		}
 		if n > math.MaxInt64/10 || n*10 > math.MaxInt64-d {
-			kind, n = overflow, 0 // keep scanning: a non-digit makes it unreadable instead
+			kind, n = overflow, 0 // keep scanning: after a later non-digit, the result is unreadable instead of overflow
 		}
 		n = n*10 + d
 	}

@@ -24,7 +24,7 @@ func DefaultLayout(business string) Layout {
 // Role says whether a topic is a business topic or one of its related topics, such as its retry topic.
 type Role uint8
 
-// The roles that Locate tells apart.
+// The roles of a topic, which Locate derives from the topic's name.
 const (
 	RoleBusiness Role = iota // any topic that is none of the others
 	RoleDelay

@@ -177,7 +177,7 @@ func TestByteSwappedIntegerIsReported(t *testing.T) {
 	}
 }
 
-func TestReadLetterAcceptsEitherByteOrder(t *testing.T) {
+func TestDeadLetterBinaryHeadersAreReadInEitherByteOrder(t *testing.T) {
 	for _, hs := range [][]delay.Header{
 		headers("retry-count", le32(2), "original-partition", le32(3), "original-offset", le64(70_000), "first-failure-time", le64(base+1)),
 		headers("retry-count", be32(2), "original-partition", be32(3), "original-offset", be64(70_000), "first-failure-time", be64(base+1)),
@@ -202,7 +202,7 @@ func TestKafkaStreamsErrorHeadersAreRead(t *testing.T) {
 }
 
 // The expected values are the results of release 0.1.0 for these records.
-func TestLegacyParserMatchesFirstRelease(t *testing.T) {
+func TestParserEmulatingFirstReleaseGivesThatReleasesResults(t *testing.T) {
 	released := func(r *delay.Rules, rec *delay.Record) (delay.Request, *delay.Refusal) {
 		p := delay.NewParser(rec.Topic, r)
 		_, _ = p.Parse(rec)

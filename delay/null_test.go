@@ -67,7 +67,7 @@ func TestNullHeaderCountsAsMissing(t *testing.T) {
 	}
 }
 
-func TestUnknownNullHeaderIsForwarded(t *testing.T) {
+func TestUsersOwnHeaderWithNullValueIsForwarded(t *testing.T) {
 	own := []delay.Header{{Key: []byte("trace")}, {Key: []byte("empty"), Value: []byte{}}}
 	require.False(t, delay.HasNull(own))
 	rec := record("orders-delay", slices.Concat(headers("target-topic", "orders", "delay-ms", "5"), own, []delay.Header{{Key: []byte("delay-name")}}))
@@ -76,7 +76,7 @@ func TestUnknownNullHeaderIsForwarded(t *testing.T) {
 	require.Equal(t, own, out.Headers[:len(out.Headers)-2])
 }
 
-func TestLegacyNullParsingAppliesOnlyToOldOffsets(t *testing.T) {
+func TestNullHeaderIsParsedAsInOldReleaseOnlyBelowGivenOffset(t *testing.T) {
 	rec := record("orders-delay", append(headers("target-topic", "orders", "delay-ms", "5", "delay-name", "n"), delay.Header{Key: []byte("delay-cancel")}))
 	rec.Key = []byte("k")
 	out := delay.CopyOf(rec, [16]byte{1})

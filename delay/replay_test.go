@@ -68,7 +68,7 @@ func TestReplayStripsOtherFrameworksHeaders(t *testing.T) {
 	}
 }
 
-func TestReplayToleratesInvalidCounts(t *testing.T) {
+func TestReplayRestartsInvalidReplayCountAndCapsHugeOne(t *testing.T) {
 	for v, want := range map[string]string{"2147483647": "2147483647", "99999999999999999999": "2147483647", "x": "1", "-5": "1", "": "1", be32(7): "8"} {
 		requireHeader(t, replay(t, toOrders, record("", headers("replay-count", v))).Headers, "replay-count", want)
 	}
@@ -89,7 +89,7 @@ func TestDeadLetterWithoutPayloadIsNotReplayed(t *testing.T) {
 
 // A record that the scheduler refused before any delivery keeps its scheduling headers when it is
 // replayed to its delay topic.
-func TestUndeliveredRecordIsReplayedWithDelayHeaders(t *testing.T) {
+func TestRefusedRecordKeepsDelayHeadersIfReplayedToDelayTopic(t *testing.T) {
 	asked := headers("target-topic", "orders", "deliver-at", strconv.FormatInt(due, 10))
 	rec := record("orders-delay", asked)
 	out := delay.Pack(rec, nil, nil).DeadLetter(delayRules(), origin, "orders-dlq", refused, now, nil)

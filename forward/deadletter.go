@@ -63,7 +63,7 @@ func (f *Forwarder) reserveQueued(topic string, at time.Duration) ([]*delivery, 
 	}
 	l := f.lane(topic, nil, at)
 	if l == nil {
-		return nil, reservation{} // No lane is available now; the maintenance goroutine retries later.
+		return nil, reservation{} // The dead-letter topic cannot get a lane now; the maintenance goroutine retries later.
 	}
 	l.isDLQ = true
 	r := f.reserveIn(l, nil, sizes, at)

@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-func TestRecordWithHeaderConflictIsDeadLettered(t *testing.T) {
+func TestRecordWithConflictingOriginalTopicsIsDeadLettered(t *testing.T) {
 	for dlq, deadLettered := range map[string]int{"a-dlq": 3, "missing": 0} {
 		inBubble(t, Options{}, []string{"orders", dlq}, func(w *world) {
 			es := entries(0, 10, 10)

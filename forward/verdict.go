@@ -53,7 +53,8 @@ func judge(a Ack, s *delivery) verdict {
 		// The target is healthy and will always reject this record, so other records must not wait for it.
 		return judgePermanent(a.Err.Class, s)
 	case a.Err.Class == UnknownTopic, a.Err.Class == NotAuthorized:
-		// Retry, because the topic may still be created or authorised. The prober ends the retries after Options.GiveUpAfter.
+		// Retry, because the topic may still be created or authorised. The retries end if it still fails after
+		// Options.GiveUpAfter.
 		return verdict{action: retryAction(s), park: true}
 	}
 	// Transient, or a class added later: the record was not written, and can be retried.

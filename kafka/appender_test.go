@@ -123,7 +123,7 @@ func TestAppenderRecoversAfterACLGrant(t *testing.T) {
 	require.EqualValues(t, 250, end)
 }
 
-func TestAppendWaitsForOutcomeOfCancelledAppend(t *testing.T) {
+func TestNextAppendWaitsUntilBrokerAnswersCancelledAppend(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	b.CreateTopic("a-delay", 1, nil)

@@ -26,7 +26,7 @@ func (sessions) Release(context.Context) {}
 
 func (c sessions) Assign(s scheduler.Session, _ []scheduler.Claim) { c <- s }
 
-func TestBrokerClockReadsTransactionalCommitTime(t *testing.T) {
+func TestBrokerTimeCanBeReadFromTransactionalOffsetCommit(t *testing.T) {
 	b := testkafka.Need(t)
 	name, cluster, log := testkafka.UniqueName(t), Options{Brokers: b.Addrs()}, zaptest.NewLogger(t)
 	b.CreateTopic(name, 1, nil)

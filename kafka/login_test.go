@@ -27,7 +27,7 @@ func slowLogins(t *testing.T, answer error) Options {
 	return Options{Brokers: b.Addrs(), Security: NewSecurity(SecurityOptions{Mechanism: "plain", Username: "me", Password: func() string { return "x" }}, zap.NewNop())}
 }
 
-func TestGroupReportsSlowLoginRejection(t *testing.T) {
+func TestGroupStatusShowsLoginFailureThatBrokerReportsLate(t *testing.T) {
 	o := slowLogins(t, errors.New("wrong password"))
 	g, err := NewGroup(GroupOptions{Options: o, ID: "g", SessionTimeout: time.Minute, RebalanceTimeout: time.Minute, Match: func(string) bool { return true }}, &member{t: t}, zap.NewNop(), nil)
 	require.NoError(t, err)

@@ -11,8 +11,9 @@ type expiredRange struct {
 	until int64 // the latest due time of those records
 }
 
-// MarkExpired tells the tracker that the record just given to Read will be dead-lettered without waiting for its due time. Call
-// it only if Ordered is false. In later calls about the record, pass Refused as its due time.
+// MarkExpired tells the tracker that the record just given to Read will be dead-lettered without waiting for its due time. Call it
+// only while the tracker keeps exact offsets alone (Ordered is false). In later calls about the record, pass the constant Refused
+// as its due time.
 func (t *Tracker) MarkExpired(offset, due int64) {
 	x := t.exact
 	x.markOpen(offset) // List the record as pending, because its due time may pass while the DLQ is unavailable.
@@ -45,8 +46,8 @@ func (x *exact) isExpired(k Key) bool {
 	return x != nil && k.Due <= x.expiredRange.until && x.expired.has(k.Offset)
 }
 
-// trimExpired forgets the expired records that commits no longer need to list. Those are the ones below the watermark low, or
-// all of them once lastDue has passed their due times.
+// trimExpired forgets the expired records that commits no longer need to list: those below low, the watermark. It forgets all of
+// them once they are all due before lastDue.
 func (x *exact) trimExpired(low int64, lastDue Key) {
 	if x.expiredRange.end <= low || x.expiredRange.until < lastDue.Due {
 		x.expired, x.expiredRange = offsetSet{}, expiredRange{}
@@ -67,8 +68,9 @@ func (x *exact) expiredSpans(from, to int64, most int) (spans []span, ok bool) {
 	return spans, true
 }
 
-// restoreExpired reads from a restored set which records were dead-lettered before their due time. If the set does not list them,
-// later commits cannot either. Those commits then make older releases keep the records back until an operator decides.
+// restoreExpired loads from a decoded commit, s, which records were dead-lettered before their due time. If s does not list them,
+// later commits cannot list them either. After a rollback, an older release then makes those records wait for an operator's
+// decision.
 func (x *exact) restoreExpired(s *Set) {
 	if x.expiredRange.end <= s.Offset {
 		return

@@ -8,8 +8,8 @@ import (
 // Everything is a special value of Hold.Due: the hold covers records of any due time.
 const Everything int64 = math.MaxInt64
 
-// HeldLane is the lane of the records that a Hold covers. Pass it to the Tracker for such a record once the operator has decided.
-// Before that, commits say that no record of this lane is done, which keeps them all pending without listing their offsets.
+// HeldLane is the lane id for records that a Hold covers. Once the operator has decided, pass it to the Tracker as the lane of
+// such a record. Until then, commits say that no record of this lane is done, so all stay pending without a list of their offsets.
 const HeldLane uint64 = 1
 
 // Hold stops records that may already have been delivered from being sent until an operator decides about them. It
@@ -58,8 +58,8 @@ func (h *Hold) FateOfCopy(offset, due int64) Fate {
 	return all.Fate(offset, due)
 }
 
-// FateOfHeldCopy tells whether a copy of a held record keeps waiting, is dropped or is sent. The copy was appended to outlive the
-// retention, so its offset does not matter. If h is nil, the result is Kept, and the caller must begin a new Hold.
+// FateOfHeldCopy tells whether a carried copy of a record that waited for an operator keeps waiting, is dropped or is sent. Carry
+// gave the copy a new offset, so only its due time counts. If h is nil, the result is Kept, and the caller must begin a new Hold.
 func (h *Hold) FateOfHeldCopy(due int64) Fate {
 	switch {
 	case h == nil || !h.Decided:
@@ -70,9 +70,9 @@ func (h *Hold) FateOfHeldCopy(due int64) Fate {
 	return Released
 }
 
-// Passes reports whether the copy at offset may replace its pending original. originalKept says that the original is held now,
-// and heldCopy that it was held when the copy was made. The result is true if the two are equal. If only originalKept is set, the
-// result is true if h is nil or the copy lies below h.Below.
+// Passes reports whether the copy at offset may replace its pending original. originalKept says that the original waits for an
+// operator now, and heldCopy that it did when the copy was made. The copy may replace it if the two agree. If the wait began only
+// after the copy was made, the copy must lie below h.Below, unless h is nil.
 func (h *Hold) Passes(originalKept bool, offset int64, heldCopy bool) bool {
 	return originalKept == heldCopy || originalKept && (h == nil || offset < h.Below)
 }
@@ -101,7 +101,7 @@ func (h *Hold) over(low int64) bool {
 
 type holds struct {
 	current *Hold
-	held    offsetSet // the offsets of the held records; see Tracker.Keep
+	held    offsetSet // the offsets of the records that wait for an operator; see Tracker.Keep
 	copyEnd int64     // the offset after the last record that is a copy of a held record
 	// refusals has the ascending offsets of the held records that are to be dead-lettered. Some may no longer be pending.
 	refusals        []int64
@@ -145,20 +145,20 @@ func (t *Tracker) Keep(offset int64) {
 
 // MarkHeldRefusal marks a record under a Hold that is to be dead-lettered. Call it before passing the record to Keep or Read.
 //
-// Commits then list the record by offset while it is pending, and never count it as done by a due time from other settings.
-// Otherwise new settings could find the record valid and give it a due time outside the Hold, and it would be skipped as done.
+// Commits then list the record's offset while it is pending, and never predict from its due time that it is done. Otherwise a
+// change of settings could make the record valid and due outside the Hold, and the record would be skipped as done.
 func (t *Tracker) MarkHeldRefusal(offset int64) {
 	if offset >= t.next && !t.holds.isLastRefusal(offset) {
 		t.holds.refusals = append(t.holds.refusals, offset)
 	}
 }
 
-// IsKept reports whether a pending record is held, that is, was given to Keep.
+// IsKept reports whether a pending record waits for an operator's decision, that is, was given to Keep.
 func (t *Tracker) IsKept(offset int64) bool {
 	return t.holds.held.len() > 0 && t.holds.held.has(offset)
 }
 
-// Kept counts the pending records that are held.
+// Kept counts the pending records that wait for an operator's decision.
 func (t *Tracker) Kept() int { return t.holds.held.len() }
 
 // inForce returns the hold, or nil if there is none or it has ended. judged is the offset after the last
@@ -195,8 +195,8 @@ func (h *holds) appendRefusals(offsets []int64, pending *offsetSet) []int64 {
 	return slices.Compact(offsets)
 }
 
-// assumeRefusal notes that an open transaction completes the record at offset. If that is a held record that is to be
-// dead-lettered, the transaction's commit will not list it as pending.
+// assumeRefusal notes that the open transaction completes the record at offset. This matters only for a record marked by
+// MarkHeldRefusal: the transaction's offset commit then no longer lists that record as pending.
 func (h *holds) assumeRefusal(offset int64) {
 	if _, listed := slices.BinarySearch(h.refusals, offset); !listed {
 		return

@@ -101,7 +101,7 @@ func TestCommitStaysSmallWhenLanesAreStuck(t *testing.T) {
 
 // One partition of a target hangs, so one record in twelve of its lane is never acknowledged. Each such record is an
 // exception that the commit would have to list.
-func TestOversizedCommitOmitsLatestDueRecords(t *testing.T) {
+func TestOversizedCommitRepeatsSomeRecordsButLosesNone(t *testing.T) {
 	skipRaced(t)
 	const n = 1_000_000
 	due, at := scatter(n)

@@ -30,7 +30,7 @@ type page struct {
 type offsetSet struct {
 	pages []page // ascending; the entries before index head are unused, and later ones may be empty
 	head  int
-	holes int // the number of empty pages after head
+	holes int // the number of empty pages in pages[head:]
 	hit   int // the index of the page that find returned last
 	n     int
 	size  int64 // bytes of the pages' lists and bitsets
@@ -217,7 +217,7 @@ func (p *page) remove(at uint16) bool {
 	return ok
 }
 
-// dropPage counts a page that has become empty, and compacts s.pages if many are empty.
+// dropPage notes that one more page has become empty, and removes the empty pages from s.pages if there are many.
 func (s *offsetSet) dropPage() {
 	s.holes++
 	for s.head < len(s.pages) && s.pages[s.head].n == 0 {

@@ -13,8 +13,8 @@ import "slices"
 // accepted. The limit ensures that a commit has room to list them all as rejected.
 const MaxCopiesPerRequest = 256
 
-// answerOutcomes marks a dummy Receipt, which holds no results of a cancel request. Commits use it to store the offset at which a
-// client last asked which copies were accepted. No Outcome has this value.
+// answerOutcomes marks a dummy Receipt. A real Receipt holds the results of a cancel request. The dummy only stores, in a commit,
+// the offset at which a client last asked which copies were accepted. No Outcome has this value.
 const answerOutcomes = "\x03"
 
 // AnswerRequest handles the record at offset, in which a client asks which copies were accepted. The next commits contain the
@@ -30,14 +30,14 @@ func (t *Tracker) AnswerRequest(offset int64) bool {
 // VerdictLost reports whether an earlier owner may have accepted the copy at an offset, although no commit says so.
 func (t *Tracker) VerdictLost(offset, original int64) bool { return t.copies.doubts(offset, original) }
 
-// Answers reports whether the commit answers the record at the offset request, in which a client asked which copies were
-// accepted. If so, every copy below that offset has been accepted or rejected. s may be nil.
+// Answers reports whether the commit answers a client's question about which copies were accepted. request is the offset of the
+// record that asked. If true, every copy below that offset has been accepted or rejected. s may be nil.
 func (s *Set) Answers(request int64) bool {
 	return s != nil && s.judgedAll && request < s.copies.requestEnd
 }
 
-// VerdictOn returns CopyAccepted or CopyRejected for the copy at an offset. known is false if the owner has not decided yet, or
-// if the commit has dropped the decision to save space. s may be nil.
+// VerdictOn returns CopyAccepted or CopyRejected for the copy of a pending record at an offset. known is false if the partition's
+// owner has not decided yet, or if the commit has dropped the decision to save space. s may be nil.
 func (s *Set) VerdictOn(offset int64) (_ Verdict, known bool) {
 	if s == nil || !s.judgedAll || offset >= s.copies.judged {
 		return CopyRejected, false

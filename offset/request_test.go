@@ -21,7 +21,7 @@ func commitOf(t *testing.T, tr *Tracker, limit int) *Set {
 	return s
 }
 
-func TestCommitAnswersCopyQueryUntilQueryIsDeleted(t *testing.T) {
+func TestCommitsAnswerVerdictRequestUntilKafkaDeletesIt(t *testing.T) {
 	tr := newUnasked()
 	require.False(t, commitOf(t, tr, 4096).Answers(0))
 	require.True(t, tr.AnswerRequest(0))
@@ -47,7 +47,7 @@ func TestCommitAnswersCopyQueryUntilQueryIsDeleted(t *testing.T) {
 	require.Equal(t, 1, Version(next.Encode(4096).Metadata))
 }
 
-func TestOldCopyIsNeverWronglyReportedAsRejected(t *testing.T) {
+func TestFullCommitNeverReportsAcceptedCopyAsRejected(t *testing.T) {
 	tr, rejected := newUnasked(), map[int64]bool{}
 	const copies = 4000
 	for at := int64(1); at <= copies; at++ {

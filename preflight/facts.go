@@ -43,7 +43,7 @@ type Settings struct {
 	SessionTimeout time.Duration
 	MaxSkew        time.Duration
 	Allow          []string // targets.allow of all sources together
-	Business       []string // business_topic of all sources
+	Business       []string // the business_topic settings of all sources
 	Budget         int64    // memory.budget, bytes
 	MaxInFlight    int64    // memory.max_in_flight, bytes
 	MemoryNeed     int64    // the most memory that the process uses with these settings, in bytes
@@ -102,7 +102,7 @@ type Broker struct {
 // Request is a Kafka API that the scheduler uses, with the versions that it and the broker support.
 type Request struct {
 	Name         string
-	Need, Speak  int16 // the lowest version that the scheduler needs, and the highest that it supports
+	Need, Speak  int16 // the lowest API version that the scheduler needs, and the highest that the scheduler supports
 	Offered      bool
 	Lowest, Most int16 // the range of versions that the broker supports
 }
@@ -202,13 +202,13 @@ type Pending struct {
 type DeadLetter struct {
 	Topic
 	Sources []string // the sources that use this dead-letter topic
-	// Matched is a source pattern that also matches this topic, if there is one.
+	// Matched is a pattern in sources[].topics that also matches this dead-letter topic, if there is one.
 	Matched string
 }
 
 // Group describes the scheduler's consumer group.
 type Group struct {
-	Err string // why it cannot be described
+	Err string // why the consumer group cannot be described
 	// Forbidden means that ACLs deny describing the group, and therefore also joining it.
 	Forbidden bool
 	State     string // Kafka's group state; empty if the group does not exist
@@ -251,9 +251,9 @@ type GroupSearch struct {
 // OtherGroup is another scheduler's consumer group that has commits for our sources.
 type OtherGroup struct {
 	ID      string
-	Topics  []string // the sources that it has commits for
-	Reading []string // those of Topics that a member of the group subscribes to now
-	Err     string   // why its members are unknown
+	Topics  []string // our source topics for which that group has commits
+	Reading []string // the topics in Topics that a member of that group subscribes to now
+	Err     string   // why that group's members are unknown
 }
 
 // Machine describes the memory limits of the machine that runs the checks.

@@ -23,7 +23,7 @@ func made(p TopicPlan) map[string]ExistingTopic {
 	return there
 }
 
-func TestPlanListsRequiredTopicsAndConfigs(t *testing.T) {
+func TestTopicSetupListsRequiredTopicsAndConfigs(t *testing.T) {
 	r := request()
 	r.Redelivery = []Redelivery{{"billing", "orders-billing-redelivery"}}
 	p, err := PlanTopics(r)
@@ -80,7 +80,7 @@ func TestLadderTopicsGetSameConfigsAsRetryTopic(t *testing.T) {
 	}
 }
 
-func TestTopicsCreatedFromPlanNeedNoChanges(t *testing.T) {
+func TestRepeatedTopicSetupFindsNothingToChange(t *testing.T) {
 	r := request()
 	p, err := PlanTopics(r)
 	require.NoError(t, err)
@@ -93,7 +93,7 @@ func TestTopicsCreatedFromPlanNeedNoChanges(t *testing.T) {
 	require.Zero(t, all, "%+v", again)
 }
 
-func TestPlanCopiesPartitionCountFromBusinessTopic(t *testing.T) {
+func TestTopicSetupCopiesPartitionCountFromBusinessTopic(t *testing.T) {
 	r := request()
 	r.Partitions, r.Replication = 0, 0
 	r.Existing = map[string]ExistingTopic{"orders": {Partitions: 5, Replication: 2, Configs: map[string]string{keySize: "4000000", keyRetention: "1000"}}}
@@ -107,7 +107,7 @@ func TestPlanCopiesPartitionCountFromBusinessTopic(t *testing.T) {
 	require.Equal(t, "4131072", p.Topics[3].Configs[keySize])
 }
 
-func TestPlanReportsFixableConfigDifferences(t *testing.T) {
+func TestTopicSetupReportsWrongConfigsAndWhichItCanFix(t *testing.T) {
 	p, err := PlanTopics(request())
 	require.NoError(t, err)
 	there := made(p)
@@ -146,7 +146,7 @@ func TestPlanReportsFixableConfigDifferences(t *testing.T) {
 	require.Equal(t, 6, fixable)
 }
 
-func TestPlanSkipsUnreadableTopicConfigs(t *testing.T) {
+func TestTopicSetupOnlyWarnsIfTopicConfigsAreUnreadable(t *testing.T) {
 	r := request()
 	r.Existing = map[string]ExistingTopic{"orders-delay": {Partitions: 12, Replication: 3}}
 	p, err := PlanTopics(r)
@@ -156,7 +156,7 @@ func TestPlanSkipsUnreadableTopicConfigs(t *testing.T) {
 	require.Contains(t, p.Notes[0], "orders-delay")
 }
 
-func TestInvalidGroupNameSuppressesOtherErrors(t *testing.T) {
+func TestInvalidGroupNameIsReportedInsteadOfMissingTopic(t *testing.T) {
 	r := request()
 	r.Redelivery = []Redelivery{{"a/b", "orders-a/b-redelivery"}}
 	r.Existing, r.Partitions, r.Replication = nil, 0, 0
@@ -165,7 +165,7 @@ func TestInvalidGroupNameSuppressesOtherErrors(t *testing.T) {
 	require.NotContains(t, err.Error(), "does not exist")
 }
 
-func TestPlanRejectsInvalidRequest(t *testing.T) {
+func TestTopicSetupRejectsInvalidNamesAndCounts(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(r *TopicRequest)
 		want   string

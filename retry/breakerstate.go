@@ -87,8 +87,8 @@ func (o *breakerState) trip(now time.Duration) {
 	o.tried, o.lost, o.gap = 0, 0, 0
 }
 
-// reset closes the breaker and clears its counts. It also backdates o.since, because fail reopens the breaker
-// of a target that was first seen recently, after only a few failed test retries (see inheritedTrials).
+// reset closes the breaker and clears its counts. It moves o.since back by one Rules.Window, so that the target does not look new
+// to this process. A new target's breaker opens after only a few failed test retries (see inheritedTrials).
 func (o *breakerState) reset(r *Rules, now time.Duration) {
 	*o = breakerState{decayed: now, since: now - r.Window, asked: now}
 }
@@ -96,8 +96,8 @@ func (o *breakerState) reset(r *Rules, now time.Duration) {
 // update decays the counts of sent and failed retries. If the breaker is open, update also checks the latest test retries,
 // one Rules.Window after the last was sent. It closes the breaker if few enough have failed, or else schedules another test.
 func (o *breakerState) update(r *Rules, now time.Duration) {
-	// Decay the counts of sent and failed retries. Failures are counted later than their sends, so they have decayed less.
-	// That overstates the failure rate: usually by a few percent, and by two thirds if failures take a whole Rules.Window.
+	// Reduce the counts of sent and failed retries for their age. A failure is counted later than its send, so it is reduced less.
+	// That overstates the failure rate: usually by a few percent, and by two thirds if a retry takes a whole Rules.Window to fail.
 	if d := now - o.decayed; d > r.Window/64 {
 		f := math.Exp(-float64(d) / float64(2*r.Window))
 		o.sent, o.failed, o.decayed = o.sent*f, o.failed*f, now

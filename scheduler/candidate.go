@@ -19,7 +19,7 @@ type candidate struct {
 	undecided bool
 	from      int64 // offset of the first record, or the next offset to read if there is none yet; -1: nothing was read
 	skipped   int   // records skipped because they have no scheduler headers
-	examined  bool  // enough was read to tell whose topic it is: up to its end at assignment, or foreignAfter records
+	examined  bool  // the partition was read to its end at assignment, or for foreignAfter records: enough to tell whose it is
 }
 
 func (c *candidate) foreign() bool { return c.undecided && c.examined }
@@ -28,7 +28,7 @@ func (c *candidate) skip(b *Batch, end int64) {
 	if b.Truncated && b.Next <= c.from {
 		c.skipped = 0
 	}
-	if c.skipped == 0 { // Aborted records and transaction markers must not count as lag.
+	if c.skipped == 0 { // Advance c.from past aborted records and transaction markers, so that they do not count as consumer lag.
 		c.from = b.Next
 		if len(b.Records) > 0 {
 			c.from = b.Records[0].Offset
@@ -50,8 +50,8 @@ func (in *intake) examine(b *Batch) bool {
 		return false
 	}
 	c.undecided = false
-	// The partition has scheduler records, so commit real progress at once. Until then the commit is only a placeholder, with which
-	// the next owner could not report records that Kafka deleted in the meantime.
+	// A record has scheduler headers, so replace the placeholder commit with real progress at once. From the placeholder, the next
+	// owner could not tell that Kafka has deleted pending records in the meantime.
 	in.advanced()
 	if c.skipped > 0 { // The topic is ours, so go back for the skipped records, which are malformed.
 		in.log.Info("a record has scheduler headers: reading the topic from its start", zap.Int("passed_over", c.skipped))

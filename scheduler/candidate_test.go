@@ -32,7 +32,7 @@ func TestTopicWithoutOurHeadersIsIgnoredAndReported(t *testing.T) {
 	})
 }
 
-func TestWildcardTopicIsScheduledOnceHeadersAppear(t *testing.T) {
+func TestWildcardSourceIsIgnoredUntilRecordHasSchedulerHeaders(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.candidate = true
 		w.topic.put()
@@ -50,7 +50,7 @@ func TestWildcardTopicIsScheduledOnceHeadersAppear(t *testing.T) {
 	})
 }
 
-func TestEmptyWildcardTopicDeliversLaterRecord(t *testing.T) {
+func TestFirstRecordOfLongEmptyWildcardSourceIsDelivered(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.candidate = true
 		w.start()
@@ -67,7 +67,7 @@ func TestEmptyWildcardTopicDeliversLaterRecord(t *testing.T) {
 	})
 }
 
-func TestWildcardTopicWithCommitIsAlwaysScheduled(t *testing.T) {
+func TestWildcardSourceWithCommitNeedsNoSchedulerHeaders(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.candidate = true
 		w.group.offset = 0

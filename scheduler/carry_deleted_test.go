@@ -64,7 +64,7 @@ func TestPayloadsDeletedByKafkaStayInMemory(t *testing.T) {
 }
 
 // Young records may be deleted by retention.bytes. Copying them at once would grow the log and cause the next deletion.
-func TestDeletedRecordsAreCarriedOnlyWhenOld(t *testing.T) {
+func TestYoungRecordDeletedByKafkaIsNotCarriedAtOnce(t *testing.T) {
 	withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
 		w.add("", 2*time.Hour)
 		w.start()

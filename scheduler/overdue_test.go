@@ -9,7 +9,7 @@ import (
 
 // Regression test: with a large overdue backlog, refetch passes for overdue records ran back to back. Prefetching never
 // resumed, so the partition stayed late although memory was free.
-func TestPrefetchResumesDespiteOverdueBacklog(t *testing.T) {
+func TestOverdueBacklogIsRefetchedInFewPasses(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
 	}

@@ -92,7 +92,7 @@ func TestPausedBacklogIsSentOnceAfterRestart(t *testing.T) {
 	}
 }
 
-func TestTargetResumedEarlyGetsRecordsOnTime(t *testing.T) {
+func TestTargetResumedBeforeDueTimeGetsRecordsOnTime(t *testing.T) {
 	const backlog = 20_000
 	withHarness(t, func(t *testing.T, w *harness) {
 		limits := w.limits()

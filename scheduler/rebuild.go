@@ -15,7 +15,8 @@ import (
 const (
 	progressEvery = 5 * time.Second
 	// If a newly assigned partition's payloads exceed the memory budget, it keeps only those that fall due while it catches up, or
-	// within rebuildKeeps afterwards. The catch-up time is estimated at slowBytesPerMs, one partition's share of a slow disk.
+	// within rebuildKeeps afterwards. The estimate of the catch-up time assumes that the partition reads slowBytesPerMs, its share
+	// of a slow disk's speed.
 	rebuildKeeps   = 30 * time.Second
 	slowBytesPerMs = 10 << 10
 )

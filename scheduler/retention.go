@@ -37,7 +37,8 @@ type dueCount struct{ n, last int64 }
 
 func (c *dueCount) add(due int64) { c.n, c.last = c.n+1, max(c.last, due) }
 
-// add counts a pending record. It ignores overdue records: retention.ms must exceed the longest delay by enough to cover those.
+// add counts a pending record that is not due yet. Overdue records are left out, because retention.ms must already exceed the
+// longest delay by enough to allow for lateness.
 func (r *retentionRisk) add(timestamp, due, now int64) {
 	if due <= now || timestamp < 0 || due <= timestamp {
 		return
@@ -57,7 +58,7 @@ func (r *retentionRisk) add(timestamp, due, now int64) {
 
 func (r *retentionRisk) exceeded(delay int64) bool { return r.retention > 0 && delay > r.retention }
 
-// riskClass returns the class of a delay and log2 of the width of its slots in ms.
+// riskClass returns the histogram class of a delay. Each slot of that class covers 2^shift ms of due times.
 func riskClass(delay int64) (class, shift int) {
 	if delay < 1<<riskMinBits {
 		return 0, riskMinBits - 3

@@ -167,7 +167,7 @@ func TestCountingRetryDoesNotAllocate(t *testing.T) {
 }
 
 // A pending retry counts as the oldest until it is due, and at most a quarter of its wait longer.
-func TestOldestRetryMetricForgetsPastDueRetries(t *testing.T) {
+func TestRetryLeavesOldestRetryMetricSoonAfterItsDueTime(t *testing.T) {
 	const now = 1_700_000_000_123
 	var r retries
 	oldest := func(at int64) int64 {

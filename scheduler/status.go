@@ -22,7 +22,7 @@ type PartitionStatus struct {
 	CompletedAbove int64         `json:"completed_above"`   // complete offsets above the watermark
 	LogStart       int64         `json:"log_start"`
 	LogEnd         int64         `json:"log_end"`
-	Fetch          string        `json:"fetch"` // reading, stalled: ..., or the error
+	Fetch          string        `json:"fetch"` // the reader's state: "reading", "stalled: ..." or its error
 	Rebuilding     bool          `json:"rebuilding"`
 	RebuildShare   float64       `json:"rebuild_share"`   // fraction of the rebuild that is done, 0 to 1
 	RebuildRecords int64         `json:"rebuild_records"` // records read by the rebuild
@@ -34,12 +34,12 @@ type PartitionStatus struct {
 	AwaitingPayload int           `json:"awaiting_payload"`         // due records whose payloads are not refetched yet
 	IndexBytes      int64         `json:"index_bytes"`              // the part of Bytes that is not payload
 	ReadBack        int64         `json:"read_back"`                // payloads refetched since the assignment
-	Amplification   float64       `json:"amplification"`            // records fetched per refetched payload
+	Amplification   float64       `json:"amplification"`            // records read from Kafka for each payload that had to be refetched
 	Gone            int64         `json:"gone"`                     // pending records that Kafka deleted
 	Committed       int64         `json:"committed"`                // the committed offset; -1: none
 	CommitBytes     int           `json:"commit_bytes"`             // length of the commit metadata
 	CommitDropped   int64         `json:"commit_dropped"`           // completions that did not fit in the commit
-	CommitCrowded   bool          `json:"commit_crowded,omitempty"` // more targets are behind than the commit can track separately
+	CommitCrowded   bool          `json:"commit_crowded,omitempty"` // so many targets lag that the commit cannot store a due-time cutoff for each
 	CommitAge       time.Duration `json:"commit_age_ns"`            // age of the commit that last renewed the lease
 	CommitError     string        `json:"commit_error,omitempty"`
 	Held            *Held         `json:"held,omitempty"`

@@ -72,7 +72,7 @@ func TestOpenRejectsUnwritableDirectory(t *testing.T) {
 	require.ErrorContains(t, openError(t, filepath.Join(dir, "x.db")), dir)
 }
 
-func TestNewerSchemaIsRefused(t *testing.T) {
+func TestDatabaseWrittenByNewerReleaseIsRefused(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
 		_, err := s.db.ExecContext(t.Context(), "insert into version (version_id, is_applied) values (99, true)")
@@ -103,7 +103,7 @@ func TestConcurrentOpensOfNewStoreSucceed(t *testing.T) {
 }
 
 // SQLite itself does not wait for a lock when it turns on the write-ahead log.
-func TestOpenWaitsForLockedNewFile(t *testing.T) {
+func TestOpenWaitsForLockOnNewSQLiteFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "new.db")
 	other, err := sql.Open("sqlite", "file:"+path+"?_txlock=immediate")
 	require.NoError(t, err)
@@ -141,7 +141,7 @@ func TestWriteToLockedStoreReturnsErrUnavailable(t *testing.T) {
 	})
 }
 
-func TestLockWaitEndsWithContext(t *testing.T) {
+func TestWaitForDatabaseLockEndsWhenContextExpires(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s, other := d.open(t), d.open(t)
 		require.NoError(t, s.write(t.Context(), "keep it locked", func(*txn) error {
@@ -212,7 +212,7 @@ func TestStoreRecoversFromPostgresRestart(t *testing.T) {
 }
 
 // The response to a commit is lost. A retry of Add must report that the page is stored.
-func TestAddRetrySucceedsAfterLostCommitResponse(t *testing.T) {
+func TestRepeatedAddSucceedsAfterLostSQLCommitResponse(t *testing.T) {
 	testpostgres.Need(t)
 	server, err := testpostgres.Launch()
 	require.NoError(t, err)

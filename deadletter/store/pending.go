@@ -21,8 +21,8 @@ func (e pendingError) Error() string {
 
 func (pendingError) Is(target error) bool { return target == deadletter.ErrRunning }
 
-// pendingAmong returns an SQL condition: a dead letter belongs to one of the given replays, and its incident
-// matches "where". The query must alias the table "item" (one row per dead letter of a replay) as t.
+// pendingAmong returns an SQL condition that selects the dead letters of the given replays whose incidents match the parameter
+// where. The query must give the alias t to the table "item", which has one row for each dead letter of a replay.
 func pendingAmong(replays []int64, where condition) condition {
 	return func(q *query) {
 		q.add("t.replay in " + ids(replays) + " and (t.log, t.off) in (select i.log, i.off from incident i where ")

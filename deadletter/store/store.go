@@ -58,8 +58,9 @@ type engine interface {
 	// search prepares a case-insensitive SQL search for a substring. It returns a function that builds the condition
 	// for a given column, and the value to bind to that condition's placeholder.
 	search(part string) (in func(text string) string, argument string)
-	// within returns SQL, to follow FROM and precede a condition, that reads only the incidents (aliased as i) in given offset
-	// ranges, by primary key. blocks is an SQL table of those ranges: the partition's row id and the first of blockSize offsets.
+	// within returns the SQL between FROM and a query's condition, for reading only certain offset ranges of incidents by primary
+	// key. The incidents get the alias i. blocks is an SQL table with one row for each range of blockSize offsets: the row id of
+	// the dead-letter partition, and the range's first offset.
 	within(blocks string) string
 	// explain rewrites a database error so that an operator can act on it. Transient errors match
 	// deadletter.ErrUnavailable.

@@ -41,7 +41,7 @@ type Choice struct {
 type Decision struct {
 	Topic     string `json:"-"`
 	Partition int32  `json:"-"`
-	Below     int64  `json:"below"`  // the offset after the held range
+	Below     int64  `json:"below"`  // the offset after the last record that the decision covers
 	Choice    string `json:"choice"` // the decision as text, such as "send all"
 	// By says who made the decision. It is nil if no name was stored, or if the group that stores the names cannot be read.
 	By *audit.Entry `json:"operator,omitempty"`

@@ -141,7 +141,7 @@ func chooseRoute(h *pending.Holders, home int32, effect delay.Effect, force bool
 		}
 	}
 	other := slices.IndexFunc(h.Others, inHome)
-	if other < 0 && effect.Kind == delay.Cancels { // Our record may still be pending: the search only assumed that a record with another key replaced it.
+	if other < 0 && effect.Kind == delay.Cancels { // The search only assumed that another key's record replaced the one to cancel, which may still be pending.
 		other = slices.IndexFunc(h.Others, func(h pending.Holder) bool { return h.ScopeAssumed })
 	}
 	switch {

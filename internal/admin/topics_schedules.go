@@ -63,7 +63,7 @@ func (a *accessList) addSchedules() {
 		s.Transactions = c.ScheduleTransactionalIDPrefix()
 	}
 	for _, source := range a.request.Sources {
-		topic := source // A prefix such as orders- covers orders-schedule too.
+		topic := source // If the source's ACL is for a prefix such as orders-, it covers the topic orders-schedule too.
 		if name, used := scheduleTopicOf(c, source.Name); used {
 			topic, _ = preflight.TopicResource(name)
 		} else if source.Pattern == "literal" {

@@ -49,7 +49,7 @@ func TestCreateTopicsCreatesMissingAndFixesDrift(t *testing.T) {
 	})
 }
 
-func TestPlanRejectsUnconfiguredTopics(t *testing.T) {
+func TestTopicSetupRejectsTopicWithoutConfiguredSources(t *testing.T) {
 	c := testConfig(t, "127.0.0.1:1")
 	plan := func(topic string) error {
 		_, err := PlanTopics(t.Context(), c, TopicsOptions{Topic: topic, Partitions: 1, Replication: 1})
@@ -67,7 +67,7 @@ func TestPlanRejectsUnconfiguredTopics(t *testing.T) {
 	require.ErrorContains(t, plan("orders"), "has no retry")
 }
 
-func TestTopicPlanRejectsMismatchedRetryDelay(t *testing.T) {
+func TestLadderTopicSetupNeedsSourceWithSameDelay(t *testing.T) {
 	b := testkafka.Fake(t)
 	c := testConfig(t, b.Addrs()...)
 	o := TopicsOptions{Topic: "orders", Partitions: 1, Replication: 1, Ladder: []Rung{{"30s", 30 * time.Second}, {"5m", 5 * time.Minute}}}
@@ -89,7 +89,7 @@ func TestTopicPlanRejectsMismatchedRetryDelay(t *testing.T) {
 	require.Equal(t, "orders.retry.30s", plan.Topics[3].Name)
 }
 
-func TestTopicPlanWarnsIfRedeliveryTopicIsNotAllowed(t *testing.T) {
+func TestTopicSetupWarnsIfRedeliveryTopicIsNotAnAllowedTarget(t *testing.T) {
 	b := testkafka.Fake(t)
 	c := testConfig(t, b.Addrs()...)
 	c.Targets.Allow = []string{"orders", "orders-ledger-*"}
@@ -99,7 +99,7 @@ func TestTopicPlanWarnsIfRedeliveryTopicIsNotAllowed(t *testing.T) {
 	require.Equal(t, []string{"retries that go back to orders-billing-redelivery will end in the dead-letter topic: it matches nothing in targets.allow"}, plan.Notes)
 }
 
-func TestACLsExpandSuffixPatterns(t *testing.T) {
+func TestACLsListEachExistingTopicThatMatchesSuffixWildcard(t *testing.T) {
 	b := testkafka.Fake(t)
 	for _, topic := range []string{"a-delay", "b-retry", "a", "a-dlq"} {
 		b.CreateTopic(topic, 1, nil)
@@ -129,7 +129,7 @@ func TestACLsExpandSuffixPatterns(t *testing.T) {
 	require.Contains(t, rules, preflight.AccessRule{Resource: preflight.Resource{Type: "topic", Name: "pay-", Pattern: "prefixed"}, Operation: "Read", Why: "delayed and failed records are read"})
 }
 
-func TestCarryLowersPlannedRetentionAndAddsACLs(t *testing.T) {
+func TestSourceWithCarryNeedsShorterRetentionAndMoreACLs(t *testing.T) {
 	c := testConfig(t, testkafka.Fake(t).Addrs()...)
 	c.Sources[0].Carry = true
 	plan, err := PlanTopics(t.Context(), c, TopicsOptions{Topic: "orders", Partitions: 1, Replication: 1})

@@ -94,7 +94,7 @@ func TestUnreadableInstalledConfigIsReported(t *testing.T) {
 	require.Contains(t, r.Stderr, "warning: "+path)
 }
 
-func TestHealthCommandNeedsNoInstalledConfig(t *testing.T) {
+func TestHealthCommandWorksIfSystemConfigFileIsUnreadable(t *testing.T) {
 	installUnreadable(t)
 	_, _, url := dev(t, t.TempDir())
 	r := scheduler(t, "health", "--set", "http.listen="+url[len("http://"):])

@@ -77,7 +77,7 @@ func TestPendingListAndStatsNeedNoScheduler(t *testing.T) {
 	require.EqualValues(t, 2, offsets[0].Counted.Pending)
 }
 
-func TestPendingEscapesAndMasksKeys(t *testing.T) {
+func TestPendingCommandsEscapeAndMaskRecordKeys(t *testing.T) {
 	t.Parallel()
 	brokers := broker(t, "orders-delay")
 	run, file := pendingOn(t, brokers), testcli.File(t, "c.yaml", "dead_letters: {mask: [card]}")

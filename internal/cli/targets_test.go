@@ -37,7 +37,7 @@ func TestTargetCanBePausedWithoutScheduler(t *testing.T) {
 	}
 }
 
-func TestACLsIncludePauseTopicOnlyIfUsed(t *testing.T) {
+func TestACLsCoverTopicThatStoresPausesOnlyIfNeeded(t *testing.T) {
 	t.Parallel()
 	acls := func(flags ...string) string {
 		return testcli.RequireOK(t, scheduler(t, append([]string{"topics", "acls", "--principal", "User:u", "--topic", "orders"}, flags...)...)).Stdout

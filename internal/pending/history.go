@@ -53,10 +53,10 @@ type history struct {
 	offsets  int64 // the number of offsets in all partitions
 	deleted  bool  // Kafka has deleted the offset in the filter's delay-id
 
-	keyPartition map[string]int32 // by topic, for Filter.KeyPartitionOnly
+	keyPartition map[string]int32 // for each topic, the partition that the filter's key hashes to
 
-	mu          sync.Mutex // guards the fields below while windows are read
-	searched    int64      // the offsets in the windows that were read to their ends
+	mu          sync.Mutex // guards the fields below while partitions are read in parallel
+	searched    int64      // the number of offsets in the ranges that were read completely
 	offsetsLeft int64
 	bytesLeft   int64
 	best        identity // which of the filter's name, key and delay-id the records in found match
@@ -117,7 +117,7 @@ func (h *history) lookUpID(ctx context.Context, log Log, p *Partition) error {
 }
 
 func (h *history) readBack(ctx context.Context, log Log, partitions []*Partition) error {
-	// Each round reads the offsets from p.end-depth-size to p.end-depth.
+	// Each round reads further back: the size offsets before p.end-depth, where depth is the number of offsets already read.
 	for depth, size := int64(0), int64(firstWindow); ; depth, size = depth+size, size*4 {
 		partitions = slices.DeleteFunc(partitions, func(p *Partition) bool { return p.end-depth <= p.bounds.Start })
 		if len(partitions) == 0 || h.best == h.filter.identity() || h.best&idMatches != 0 || h.bytesLeft <= 0 {

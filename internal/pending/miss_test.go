@@ -73,7 +73,7 @@ func TestEmptySearchResultSaysWhyNothingMatched(t *testing.T) {
 	require.False(t, sum.Complete)
 }
 
-func TestExplainingEmptyResultReadsBoundedOffsets(t *testing.T) {
+func TestExplainingEmptySearchResultReadsLimitedPartOfLog(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, testkafka.Fake(t), nil)
 	records := []*kgo.Record{f.delayed("old", "", 0)}

@@ -45,7 +45,7 @@ type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-func TestRegistryOutageIsCachedAfterTimeout(t *testing.T) {
+func TestLookupsFailAtOnceForAWhileAfterRegistryTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, err := New(Options{URLs: []string{"http://registry.invalid"}})
 		require.NoError(t, err)
@@ -82,7 +82,7 @@ func TestRegistryOutageIsCachedAfterTimeout(t *testing.T) {
 	})
 }
 
-func TestCacheIsBounded(t *testing.T) {
+func TestSchemaCacheLimitsEntryCountAndSize(t *testing.T) {
 	c := &Client{cache: map[schemaID]entry{}}
 	for id := range 2 * maxCached {
 		c.store(schemaID{number: id}, entry{schema: &schema{size: 1}})

@@ -26,7 +26,7 @@ type bucket struct {
 	sends sends // records that were acknowledged or failed within the last window length
 	taken int   // records that were allowed, and are not yet acknowledged or failed
 	queue queue
-	// direct is the single sender in queue that represents all callers of Limiter.Take.
+	// direct stands for all callers of Limiter.Take. Together they count as one sender when senders take turns in the field queue.
 	direct pace
 
 	tokens  float64

@@ -229,7 +229,7 @@ func (s *Service) change(ctx context.Context, r Request, pause *state.Pause, exi
 	return c, nil
 }
 
-// outcome applies e's entries to pauses, and returns a Change that describes the resulting state of the target.
+// outcome applies the pauses and resumes in the edit e to pauses, and returns a Change with the target's resulting state.
 func (c catalog) outcome(r Request, e *edit, exists map[string]bool, pauses state.Pauses) Change {
 	for _, entry := range e.entries {
 		pauses.Apply(entry)

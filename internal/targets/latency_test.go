@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/internal/testing/testseed"
 )
 
-func TestProduceLatencyLowersRateProportionally(t *testing.T) {
+func TestRateLimitedThroughputFallsInProportionToProduceLatency(t *testing.T) {
 	for _, mean := range []time.Duration{10 * time.Millisecond, 50 * time.Millisecond} {
 		for _, arrivals := range [][]float64{{flood, 0, 0}, {flood, flood, flood}} {
 			s := newSimulation(t, 1, "1000/s", true)

@@ -50,9 +50,9 @@ type Limiter struct {
 	offset   int64                    // the state topic offset of the last report read
 
 	sequence   int64         // the sequence number of this process's last report with share requests
-	unread     time.Duration // when this process began to write its last report; the constant never once the report is read back
+	unread     time.Duration // when this process began to write a report that it has not read back yet; if none, the constant never
 	readBack   time.Duration // when this process began to write the last report that it has read back
-	lentUntil  time.Duration // until when other members may use this member's default shares of the limits
+	lentUntil  time.Duration // until when other members may use this member's equal part of each rate limit
 	fallback   bool          // this member cannot write its reports
 	unreported bool          // this member cannot write to the existing state topic, so after a restart it would not know what it had sent
 }
@@ -82,7 +82,7 @@ func (l *Limiter) Paused(target string) (paused bool) {
 
 // stopped reports whether nothing may be sent to a target, whatever its rate limit.
 func (l *Limiter) stopped(target string) (scheduler.Limit, bool) {
-	behind := l.behind.Load() // Load behind before pauses: it is cleared only after the latest pauses are stored.
+	behind := l.behind.Load() // Read l.behind before l.pauses, because l.behind is cleared only after the latest pauses are stored.
 	pauses := l.pauses.Load()
 	if pauses == nil || behind {
 		// It is not known yet which targets are paused, so allow no records. Do not report this target as paused: the
@@ -144,8 +144,8 @@ func (l *Limiter) limitOf(target string) *limit {
 	return nil
 }
 
-// bucket returns a target's bucket, and creates it if needed. It returns the limit's shared overflow bucket instead if there
-// are already maxBuckets, or while the shared bucket has records in flight.
+// bucket returns a target's token bucket, and creates it if needed. A new target instead gets the one bucket that its rate limit
+// keeps for surplus targets, if there are already maxBuckets or while that shared bucket has records in flight.
 func (l *Limiter) bucket(target string, lim *limit, now time.Duration) *bucket {
 	b := l.buckets[target]
 	if b != nil {

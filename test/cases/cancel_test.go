@@ -209,7 +209,7 @@ func TestF57ExpiredRecordsAreDeadLettered(t *testing.T) {
 	require.EqualValues(t, 2, p.metric(`delay_scheduler_dead_letters_total{reason="EXPIRED"}`))
 }
 
-func TestF58ReplayKeepsNewerRecordOfSameName(t *testing.T) {
+func TestF58ReplayDoesNotReplaceRecordOfSameName(t *testing.T) {
 	t.Parallel()
 	a := newDLQEnv(t)
 	a.create("delay", "a", "dlq")

@@ -54,7 +54,7 @@ func (r *run) readVersions(ctx context.Context, want map[int]sourceRecord) error
 		}
 		want[n] = w
 	}
-	for _, n := range l.replaced { // A record that a command produced again as a new record has weaker guarantees, so do not check it.
+	for _, n := range l.replaced { // Skip records that a release or reschedule produced again as new records: their guarantees are weaker.
 		delete(want, n)
 	}
 	for _, result := range r.changes {

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestDuplicateIsAllowedOnlyAroundOutage(t *testing.T) {
+func TestCheckerAllowsDuplicateOnlyAroundOutage(t *testing.T) {
 	w, first := good(1)
 	second := first
 	second.at += 60_000

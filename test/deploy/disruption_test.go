@@ -8,7 +8,7 @@ import (
 )
 
 // Kubernetes before 1.27 drops or rejects a PodDisruptionBudget's unhealthyPodEvictionPolicy.
-func TestEvictionPolicyIsOmittedOnOldKubernetes(t *testing.T) {
+func TestChartOmitsPodEvictionPolicyOnOldKubernetes(t *testing.T) {
 	for version, want := range map[string]*policyv1.UnhealthyPodEvictionPolicyType{
 		"1.26.15": nil, "1.27.0-eks-1a2b3c": new(policyv1.AlwaysAllow), "1.34.3": new(policyv1.AlwaysAllow),
 	} {

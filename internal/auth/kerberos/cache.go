@@ -17,7 +17,8 @@ const (
 	// retryAfter is the pause before the KDC is asked again, if a request has failed or a broker has rejected the new ticket.
 	// During the pause, logins reuse the cached error or ticket.
 	retryAfter = 2 * time.Second
-	// retrySecretAfter replaces retryAfter for a wrong password or key, because KDCs lock a principal after repeated failures.
+	// retrySecretAfter is the pause before the KDC is asked again after it rejected the password or key. It is longer than
+	// retryAfter, because KDCs lock a principal after repeated failures.
 	retrySecretAfter = 30 * time.Second
 )
 

@@ -58,7 +58,7 @@ func TestTimedOutReadReplacesCachedValueWithError(t *testing.T) {
 	})
 }
 
-func TestAwaitReturnsOldValueAfterTimeLimit(t *testing.T) {
+func TestAwaitReturnsCachedValueIfRefreshTakesTooLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		takes := 10 * time.Millisecond
 		v := New(time.Second, time.Minute, func(ctx context.Context) (time.Duration, error) {

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestFormatKey(t *testing.T) {
+func TestKeyIsFormattedAsHexOnlyIfUnprintableOrAmbiguous(t *testing.T) {
 	require.Equal(t, "<null>", FormatKey(nil))
 	require.Nil(t, ParseKey("<null>").Bytes)
 	for key, want := range map[string]string{
@@ -27,7 +27,7 @@ func TestParseKeyTakesPlainTextLiterally(t *testing.T) {
 	}
 }
 
-func TestKeyStartingWith0xGetsHexHint(t *testing.T) {
+func TestKeyWrittenAs0xGetsAdviceToUseHexPrefix(t *testing.T) {
 	require.Contains(t, HexHint([]byte("0xff00")), "write hex:ff00")
 	require.Empty(t, HexHint([]byte("0xford"))+HexHint([]byte("ff00"))+HexHint(nil))
 }

@@ -14,7 +14,7 @@ const (
 	valid    = "00-" + trace + "-" + span + "-01"
 )
 
-func TestCheckValidatesURLTemplate(t *testing.T) {
+func TestInvalidTraceLinkTemplateIsRejected(t *testing.T) {
 	for _, good := range []string{"", template, `http://grafana:3000/explore?left={"query":"{trace_id}"}`, "https://a/#/{trace_id}"} {
 		require.NoError(t, Check(good), good)
 	}

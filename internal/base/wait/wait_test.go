@@ -24,7 +24,7 @@ func TestSleepHonoursContext(t *testing.T) {
 	})
 }
 
-func TestResetSkipsTimerForZeroDuration(t *testing.T) {
+func TestResetToZeroFiresAtOnceWithoutUsingTimer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start, timer := time.Now(), time.NewTimer(time.Hour)
 		<-wait.Reset(timer, time.Second)

@@ -29,8 +29,8 @@ func (d *backendFlags) commandLine(words ...string) string {
 	return strings.Join(words, " ")
 }
 
-// replayCommandLine returns a "dlq replay" command for the user to paste. Set before if the records were already replayed or
-// closed; the command then gets --again. A replay with --scan always requires --again.
+// replayCommandLine returns a "dlq replay" command for the user to paste. The parameter before says that the records were already
+// replayed or closed, which adds --again. A replay with --scan always gets --again.
 func (d *backendFlags) replayCommandLine(what string, before bool) string {
 	if d.o.Scan || before {
 		return d.commandLine("replay", what, "--again")

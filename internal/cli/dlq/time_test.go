@@ -26,7 +26,7 @@ func TestFilterTimeWithoutDateMeansToday(t *testing.T) {
 	require.Equal(t, now.Add(29*time.Minute), f.Until)
 }
 
-func TestPreviewPrintsAbsoluteFilterTimes(t *testing.T) {
+func TestReplayAndDiscardPrintRelativeFilterTimesAsAbsolute(t *testing.T) {
 	for _, output := range []string{"table", "json"} {
 		d := &fakeBackend{plan: deadletter.Plan{Total: 1}}
 		r := testcli.RequireOK(t, dlq(t, d, "replay", "a-dlq", "--since", "2h", "--until", "1h", "--dry-run", "-o", output))

@@ -52,7 +52,7 @@ func TestMemberVersionsAreRecheckedAfterRebalance(t *testing.T) {
 	})
 }
 
-func TestOldCommitFormatSettingBlocksGroupUpgrade(t *testing.T) {
+func TestGroupCountsAsNotUpgradedIfOldCommitFormatIsConfigured(t *testing.T) {
 	c := config.Default()
 	c.Commit.Format = "ds1"
 	all, known := NewMembers(c, nil).Upgraded()

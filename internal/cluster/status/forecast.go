@@ -130,6 +130,6 @@ func (f *forecaster) run(ctx context.Context) {
 		close(f.counting)
 		f.counting = nil
 		f.mu.Unlock()
-		wait.Sleep(ctx, leastForecastGap) // An earlier recount would only get the scheduler's cached count, even after a rebalance.
+		wait.Sleep(ctx, leastForecastGap) // Counting again sooner would only return the scheduler's cached count, even after a rebalance.
 	}
 }

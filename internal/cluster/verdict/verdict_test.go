@@ -165,7 +165,7 @@ func TestHealthHeadlineForEachGroupState(t *testing.T) {
 	}
 }
 
-func TestMissingReportsNeverImproveHealth(t *testing.T) {
+func TestMissingMemberReportsNeverMakeGroupLookHealthier(t *testing.T) {
 	for name, tc := range changes {
 		for _, gap := range []change{
 			func(v *status.View) { v.Loading = true },
@@ -226,7 +226,7 @@ func TestFetchErrorIsListedAsEffectOfKafkaOutage(t *testing.T) {
 	require.Equal(t, scheduler.DegradedFetch, got.Consequences[0].Reason)
 }
 
-func TestProblemListsAllMembersButLimitsDetails(t *testing.T) {
+func TestHealthProblemNamesAllAffectedMembersButLimitsDetails(t *testing.T) {
 	v := healthy()
 	for i := range 1000 {
 		v.Troubles = append(v.Troubles, status.Trouble{Member: []string{"a", "b"}[i/999], Reason: scheduler.DegradedFetch})

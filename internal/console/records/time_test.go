@@ -21,7 +21,7 @@ func TestSearchTimeWithoutDateMeansToday(t *testing.T) {
 
 // A preview loads in two requests, and each resolves a relative time such as "2h" anew. The page must show only the time
 // that its form submits.
-func TestPreviewShowsSameTimeThatFormSubmits(t *testing.T) {
+func TestCancelPreviewShowsSameDueTimeFilterThatFormSubmits(t *testing.T) {
 	f := serve(t, order("k", "n"))
 	const link = "pending-change?action=cancel&matching=1&due_before=2h"
 	page, counted := f.Get(link), f.Partial(link)

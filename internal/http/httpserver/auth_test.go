@@ -47,7 +47,7 @@ func TestRoutesAreReadOnlyForViewersByDefault(t *testing.T) {
 	require.Equal(t, http.StatusForbidden, send("GET", "/debug/pprof/profile", "Bearer read").Code)
 }
 
-func TestWrongTokensOnLivenessProbeLockOnlyTheAPI(t *testing.T) {
+func TestWrongTokensSentToLivezLockClientOutOfAPIButNotLivez(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		send := protect(t, config.HTTP{Token: "secret"})
 		for i := range 20 {

@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/internal/pending"
 )
 
-func TestChangeStoresOperatorNameAndReason(t *testing.T) {
+func TestCancelThroughAPIStoresWhoCancelledAndWhy(t *testing.T) {
 	f := serve(t, admits)
 	f.produce(order("a", "a"), order("b", "b"))
 	tooLong := f.send(t.Context(), `POST /pending/cancel {"by": "bob", "all": true, "reason": "`+strings.Repeat("x", 501)+`"}`)

@@ -85,8 +85,8 @@ type placement struct {
 	written map[uint64]int64
 }
 
-// read reads the new records of every partition, and updates n.twice. After a failure, the next call continues
-// where this one stopped.
+// read reads the new records of every partition, and updates n.twice, the schedule names found in more than one partition. After a
+// failure, the next call continues where this one stopped.
 func (n *placements) read(ctx context.Context, p *partition) {
 	bounds, err := p.admin.Bounds(ctx, p.topic)
 	if err != nil || len(bounds) < 2 {

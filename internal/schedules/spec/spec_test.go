@@ -56,13 +56,13 @@ func TestParseRejectsInvalidSchedules(t *testing.T) {
 	require.ErrorContains(t, err, "key is null")
 }
 
-func TestIntervalCountsFromStart(t *testing.T) {
+func TestIntervalScheduleRunsAtMultiplesFromItsStartTime(t *testing.T) {
 	total, last := timing(t, "schedule-every=PT7S;schedule-start=1800000000001;schedule-end=1800000021001").Between(0, 2*epoch, 3)
 	require.EqualValues(t, 4, total)
 	require.Equal(t, []int64{epoch + 7001, epoch + 14001, epoch + 21001}, last)
 }
 
-func TestRunHeaders(t *testing.T) {
+func TestScheduleRunGetsUserHeadersTargetAndTimes(t *testing.T) {
 	d, _, err := new(Parser).Parse(record("a", "schedule-every=1s;own=1;delay-change={};schedule-time=1"))
 	require.NoError(t, err)
 	run := d.Run("s", 5, 6, 7)
@@ -78,7 +78,7 @@ func TestHistoryReportsLastAndSkippedRuns(t *testing.T) {
 	}
 }
 
-func TestReadProgressIgnoresOtherTopicsCommit(t *testing.T) {
+func TestScheduleProgressCommittedForOtherTopicIDIsIgnored(t *testing.T) {
 	const stored = `sch1{"id":"x","began":1,"time":2,"step":{"until":3,"hash":"4"},"down":[{"from":1,"to":2}]}`
 	p, err := ReadProgress(stored, "x")
 	require.NoError(t, err)
@@ -117,7 +117,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-func TestRunCountIsCachedPerCronExpression(t *testing.T) {
+func TestSchedulesWithSameCronExpressionShareCachedRunCount(t *testing.T) {
 	var p Parser
 	var c Counter
 	for headers, want := range map[string]int64{"schedule-jitter=1s": 60, "schedule-start=1700000000000": 60, "schedule-end=1800000010000": 10, "schedule-paused=true": 0} {

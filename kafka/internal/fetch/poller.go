@@ -278,9 +278,9 @@ func (p *poller) unchanged(w *partitionRequest, part *partitionData, resp *respo
 		// A partition that the response omits is unchanged if the response is incremental, or is empty because of throttling.
 		return resp.incremental || resp.ThrottleTime > 0
 	}
-	// An idle stream must report its log's start and end offsets once per IdleInterval. This response has those offsets, so report
-	// them already after half the interval, which saves a full fetch later.
-	// While a transaction is open, report more often, so that a hanging transaction is noticed.
+	// A stream without new records must report its log's start and end offsets once per IdleInterval. This response has them, so
+	// report them once half the interval has passed, which saves a full fetch later. While a transaction is open, report more
+	// often, so that a hanging transaction is noticed.
 	interval := max(p.node.opts.IdleInterval/2, statusInterval)
 	if part.inTransaction() {
 		interval = statusInterval

@@ -55,7 +55,7 @@ func TestCachedTopicMetadataSurvivesBrokerOutage(t *testing.T) {
 	require.ErrorContains(t, c.RefreshMetadata("there", "other"), `"other"`)
 }
 
-func TestSaramaClientCannotFetchRecords(t *testing.T) {
+func TestClientGivenToSaramaConsumerGroupCannotFetchRecords(t *testing.T) {
 	c := testClient(t, testkafka.Addrs{"127.0.0.1:1"})
 	require.True(t, c.PartitionNotReadable("t", 0))
 	oldest, err := c.GetOffset("t", 0, sarama.OffsetOldest)

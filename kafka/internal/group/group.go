@@ -51,7 +51,7 @@ type Group struct {
 	active    bool     // true between the handler's Assign and Release
 	quiesced  bool     // the handler has been told to stop sending (Quiesce), and has no new assignment yet
 	stopping  bool
-	// transacting is the session that was given to the handler, if exactly-once is on.
+	// transacting is the session with transactions that the handler was given. It is used only under exactly-once delivery.
 	transacting TransactionalSession
 
 	// Only Run, and the sarama callbacks that Run waits for, use the fields below, so they need no lock.
@@ -61,7 +61,7 @@ type Group struct {
 	deriveTried     bool
 	member          string          // our member id; "" during a join, which may change it
 	subscribed      subscription    // the topics of the current join
-	reannounce      <-chan struct{} // closed when the announced key-value pairs have changed
+	reannounce      <-chan struct{} // closed when the key-value pairs that this member sent on joining have changed
 	consumeEnd      context.CancelCauseFunc
 	watchDone       chan struct{}
 	idling          bool // the warning that no topic matches has been logged

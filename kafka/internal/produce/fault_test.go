@@ -110,7 +110,7 @@ func TestRecordsFailInOrderWhenRetriesTimeOut(t *testing.T) {
 	require.Zero(t, counter(t, p.loop.metrics.resequenced), "the sequence had a gap")
 }
 
-func TestPossiblyWrittenBatchNeverFails(t *testing.T) {
+func TestPossiblyWrittenBatchIsRetriedBeyondRetryTimeout(t *testing.T) {
 	t.Parallel()
 	const n = 10 // one batch, because records that were never sent may fail
 	c := testkafka.Fake(t, kfake.SeedTopics(1, "unsure"))
@@ -276,7 +276,7 @@ func TestBadRecordFoundByBisection(t *testing.T) {
 	require.Len(t, testkafka.ReadExactly(t, c, "halved", n-1), n-1)
 }
 
-func TestResolveReportsTopicErrors(t *testing.T) {
+func TestProducerTopicLookupReportsMissingOrForbiddenTopic(t *testing.T) {
 	c := testkafka.Fake(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "there", "forbidden"))
 	c.Fault(kfake.Fault{Keys: []kmsg.Key{3}, Topic: "forbidden", Err: kerr.TopicAuthorizationFailed, Count: -1})
 	p, _ := testProducer(t, c, nil)
@@ -288,7 +288,7 @@ func TestResolveReportsTopicErrors(t *testing.T) {
 	require.Equal(t, forward.Transient, p.Resolve(ended, "there").Class)
 }
 
-func TestResolveConnectsToLeaders(t *testing.T) {
+func TestProducerTopicLookupConnectsOnlyToPartitionLeaders(t *testing.T) {
 	c := testkafka.Fake(t, kfake.NumBrokers(3), kfake.SeedTopics(6, "asked"))
 	for part := range int32(6) {
 		require.NoError(t, c.MoveTopicPartition("asked", part, part%2))
@@ -334,7 +334,7 @@ func TestRecordsFailWithoutProducerID(t *testing.T) {
 	require.ErrorContains(t, got[0].Err, "producer id")
 }
 
-func TestProduceResumesAfterIdleTopicIsForgotten(t *testing.T) {
+func TestProduceWorksAfterProducerDropsStateOfIdleTopic(t *testing.T) {
 	c := testkafka.Fake(t, kfake.SeedTopics(1, "idle", "busy"))
 	p, acks := testProducer(t, c, nil)
 	produceNumbered(p, "idle", 0, 10, 1)

@@ -100,7 +100,7 @@ func taken(topic string, offset int64) response {
 
 // Without topic ids, a recreated topic looks like the old one. Its leader epochs restart, and must not be
 // ignored as stale forever.
-func TestRecreatedTopicWithoutIDGetsNewLeader(t *testing.T) {
+func TestProducerFollowsNewLeaderOfRecreatedTopicWithoutTopicID(t *testing.T) {
 	l, _, _ := stillLoop(t, "t")
 	before := viewOf("t", 0, 1)
 	before.topics[0].parts[0].epoch = 5
@@ -114,7 +114,7 @@ func TestRecreatedTopicWithoutIDGetsNewLeader(t *testing.T) {
 
 // A topic never loses partitions. Stale metadata without the new partitions must not fail batches that may be
 // written there.
-func TestStalePartitionCountIsIgnored(t *testing.T) {
+func TestMetadataWithFewerPartitionsThanBeforeIsIgnored(t *testing.T) {
 	l, c, acks := stillLoop(t, "t")
 	l.topics.handleMetadata(viewOf("t", 1, 2), testTime)
 	key := 0

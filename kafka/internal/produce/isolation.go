@@ -153,7 +153,8 @@ func (bt *brokerTable) checkOverdue(n *node, now time.Time) {
 		case c.sent[0].shared():
 			bt.isolatePartitions(c.sent[0], now)
 		default:
-			// Close the connection to free its place for other slow partitions. The overdue request fails, and its partition is queued again.
+			// The number of connections for slow partitions is limited, so close this one to let other slow partitions have one.
+			// The overdue request fails, and its partition is queued again.
 			bt.closeConn(c)
 		}
 	}

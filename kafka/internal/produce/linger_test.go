@@ -52,7 +52,7 @@ func TestBatchIsSentAtOnceOnIdleConnection(t *testing.T) {
 	}
 }
 
-func TestLingeringBatchesShareRequest(t *testing.T) {
+func TestBatchesWaitingForBusyBrokerAreSentInOneRequest(t *testing.T) {
 	p, acks, release := busyProducer(t, time.Hour)
 	produceLingering(t, p, "a", 10)
 	produceLingering(t, p, "b", 10)
@@ -69,7 +69,7 @@ func TestBatchWaitsNoLongerThanLinger(t *testing.T) {
 	require.Empty(t, acks.all())
 }
 
-func TestLargeBatchOrCloseEndsLingerEarly(t *testing.T) {
+func TestLargeBatchOrCloseSendsWaitingBatchesAtOnce(t *testing.T) {
 	for name, end := range map[string]func(*Producer){
 		"large batch": func(p *Producer) {
 			p.Produce("a", []delay.Outgoing{{Value: make([]byte, lingerBytes)}})

@@ -15,7 +15,7 @@ import (
 	"delay-scheduler/kafka/internal/connection"
 )
 
-func TestReauthFailureFailsNoRecord(t *testing.T) {
+func TestRecordsAreWrittenOnceDespiteFailedReauthentication(t *testing.T) {
 	t.Parallel()
 	const keys = 5
 	c := testkafka.Fake(t, kfake.SeedTopics(1, "orders"))

@@ -136,7 +136,7 @@ func (t *Transactor) call(c *txnCall) error {
 	if t.withdraw(c) {
 		return fmt.Errorf("wait for a transaction: %w", context.Cause(c.ctx))
 	}
-	return <-c.done // A transaction has already taken the call, and will reply soon after the cancellation.
+	return <-c.done // These records are already in a transaction, whose result will arrive soon after the cancellation.
 }
 
 // Close implements kafka.Transactor.Close.

@@ -96,7 +96,8 @@ func (p *partitionState) resendAll() {
 	}
 }
 
-// startAttempt marks a batch as in flight. On its first attempt, the batch gets its sequence number and moves to p.window.
+// startAttempt marks a batch as in flight. On its first attempt, the batch gets its sequence number and moves from the partition's
+// queue to its list of sent batches (p.window).
 func (p *partitionState) startAttempt(b *batch, current identity) {
 	if b == p.open {
 		p.closeBatch()
@@ -146,9 +147,10 @@ func (p *partitionState) probeNext(err error) bool {
 	return true
 }
 
-// resolveSkipped decides whether the unconfirmed batches before b were written, now that the broker has accepted b.
-// They were if their records fit between the last acknowledged offset and b's offset. If not, the topic was recreated and they are
-// resent. (Accepting b is no proof by itself: a recreated partition that has records accepts any first sequence number.)
+// resolveSkipped decides whether the unconfirmed batches before batch b were written, now that the broker has accepted b. They
+// were written if their records fit between the last acknowledged offset and b's offset. If they do not fit, the topic was
+// recreated and they are resent. Accepting b proves nothing by itself: a recreated partition that has records accepts any first
+// sequence number.
 func (p *partitionState) resolveSkipped(b *batch) {
 	start := b.offset
 	for _, before := range p.window[:p.skipped] {

@@ -36,8 +36,8 @@ func (v *evictor) allocate(bytes, due int64) bool {
 	return false
 }
 
-// evict tries to free the given number of bytes by dropping payloads. It starts with limited or failing lanes. Next come indexed
-// records that are due after the given time, and last the due records that already wait behind a dropped payload.
+// evict tries to free the given number of bytes by dropping payloads. It starts with paused, rate-limited or failing lanes. Next
+// come indexed records due later than the time after. Last come due records that are queued behind an evicted record.
 func (v *evictor) evict(bytes, after int64) {
 	if v.mem.pinned {
 		return
@@ -81,8 +81,8 @@ func (v *evictor) chargeRefetched(l *Lane, w bucket.Wanted, bytes int64, awaited
 	if charged := awaited && v.mem.overdraw(bytes, w.Offset, first); charged || !first {
 		return charged
 	}
-	// Only one payload at a time may exceed the memory budget. If that payload's record is queued behind the one being refetched,
-	// they block each other. So drop that payload, and let the refetched one exceed the budget instead.
+	// Only one payload at a time may exceed the memory budget. If that oversized payload's record is queued behind the record
+	// being refetched, each waits for the other. So drop the oversized payload, and let the refetched one exceed the budget.
 	e, ok := v.due.refetching.dropPayload(v.mem.oversized)
 	if ok {
 		v.mem.release(&e)

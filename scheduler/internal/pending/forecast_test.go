@@ -105,7 +105,7 @@ func requireExactOrMarked(t *testing.T, want, got *figures.Forecast) {
 	}
 }
 
-func TestForecastMatchesModel(t *testing.T) {
+func TestDueTimeForecastMatchesModelAfterRandomOperations(t *testing.T) {
 	spans := []int64{3000, 90_000, 2 * msPerHour, 2 * msPerDay, 60 * msPerDay}
 	outcomes := []delay.Outcome{delay.Sent, delay.Sent, delay.Returned, delay.AwaitingDLQ, delay.DeadLettered}
 	for seed := range testseed.Range(t, *seeds) {
@@ -164,7 +164,7 @@ func scatteredOver(span int64) func(int) int64 {
 	return func(int) int64 { return forecastStart + 1 + r.Int64N(span) }
 }
 
-func TestForecastOfLargeIndexIsCloseToExact(t *testing.T) {
+func TestSampledDueTimeForecastIsCloseToExactCounts(t *testing.T) {
 	const n = 120_000
 	s := large(t, 4<<20, n, scatteredOver(2*msPerHour))
 	now := time.UnixMilli(forecastStart)
@@ -179,14 +179,14 @@ func TestForecastOfLargeIndexIsCloseToExact(t *testing.T) {
 	require.Less(t, misplaced, want.Hour.Total()/5)
 }
 
-func TestForecastCountsBurstsExactly(t *testing.T) {
+func TestDueTimeForecastIsExactForRecordsDueAtSameInstant(t *testing.T) {
 	s := large(t, 4<<20, 100_000, func(i int) int64 { return forecastStart + []int64{10_000, 600_000}[i%2] })
 	f := wholeForecast(s, time.UnixMilli(forecastStart), 100)
 	require.False(t, f.Minute.Estimated || f.Hour.Estimated || f.Day.Estimated)
 	require.Equal(t, []int{50_000, 50_000, 50_000}, []int{f.Minute.Counts[10], f.Hour.Counts[0], f.Hour.Counts[10]})
 }
 
-func TestForecastEstimateExcludesCancelledRecords(t *testing.T) {
+func TestSampledDueTimeForecastExcludesCancelledRecords(t *testing.T) {
 	const n = 100_000
 	for _, cancelled := range []int{1, n / 10} {
 		// The cancelled records are all due on the third day.
@@ -208,7 +208,7 @@ func TestForecastEstimateExcludesCancelledRecords(t *testing.T) {
 	}
 }
 
-func TestForecastListsAtMostMaxTargets(t *testing.T) {
+func TestDueTimeForecastLimitsNumberOfListedTargets(t *testing.T) {
 	m := newModel(t, 4<<20)
 	for i := range 2 * figures.MaxTargets {
 		m.add(fmt.Sprint("target-", i), 5000, 1)
@@ -220,7 +220,7 @@ func TestForecastListsAtMostMaxTargets(t *testing.T) {
 	require.Equal(t, 2*figures.MaxTargets-2, f.Minute.Counts[5])
 }
 
-func TestEmptiedHourCountsReleaseMemory(t *testing.T) {
+func TestPerHourCountersFreeMemoryWhenTheyReachZero(t *testing.T) {
 	var h hourCounts
 	for _, n := range []int{1, -1} {
 		for hour := range int64(1000) {

@@ -40,7 +40,8 @@ type nameShard struct {
 
 type nameHash [5]uint16
 
-// nameSlot is a hash table slot. It stores offset-base+1, so that zero means free, in two parts to avoid struct padding.
+// nameSlot is a slot of the hash table of delay-names. It stores a record's offset minus nameIndex.base plus 1, so that zero means
+// a free slot. That number is split into the fields high and low to avoid struct padding.
 type nameSlot struct {
 	hash nameHash
 	high uint16
@@ -53,7 +54,7 @@ const maxSlotOffset = 1<<48 - 1
 
 // holder identifies the latest record that had a given delay-name.
 type holder struct {
-	offset  int64 // noOffset: none
+	offset  int64 // the record's offset, or noOffset if no record had the name
 	sameKey bool
 }
 

@@ -13,9 +13,10 @@ const (
 	// Setting aside the records of paused targets means visiting the whole index. So it is done only once they number at least
 	// largeBacklog, and make up 1/pauseDivisor of the records not set aside yet.
 	pauseDivisor  = 16
-	pauseInterval = time.Second // between searches for paused lanes
-	// The process takes one due record of a paused target from the index per pausedPace, which costs about a tenth of a core.
-	// However many partitions there are, each may take at least one per slowestPausedPace.
+	pauseInterval = time.Second // the time between two searches for lanes whose target is paused
+	// pausedPace is the time between two due records of paused targets that the whole process takes from its indexes. That pace
+	// costs about a tenth of a core. Each source partition may still take one record per slowestPausedPace, however many there
+	// are.
 	pausedPace        = time.Microsecond
 	slowestPausedPace = 50 * time.Microsecond
 	pausedSample      = 1024 // paused records to sample when estimating how many are due
@@ -50,7 +51,8 @@ func (p *pauses) pauseLanes(now, logStart int64) {
 	var found []*Lane
 	indexed := 0
 	for _, l := range p.due.lanes.byID {
-		// Skip a lane for a single failing partition. If it were set aside, later records for the same target could overtake it.
+		// Skip the lane of an isolated target partition. If its records were moved to the paused part of the index, later records
+		// for the same target could overtake them.
 		if l != nil && !l.paused && !l.Isolated() && l.Paused != nil && l.Paused() {
 			found, indexed = append(found, l), indexed+l.pending-l.due
 		}
@@ -60,7 +62,7 @@ func (p *pauses) pauseLanes(now, logStart int64) {
 	}
 	for _, l := range found {
 		l.paused = true
-		l.Sent(0, p.due.boot) // Mark the lane as refused, so that it refetches only one record at a time.
+		l.Sent(0, p.due.boot) // Report that nothing could be sent, so that the lane refetches only one record at a time.
 	}
 	p.lanes = append(p.lanes, found...)
 	freed, evicted := p.index.Pause(func(id uint32) bool { return p.due.lanes.byID[id].paused }, now)

@@ -36,10 +36,10 @@ const (
 type Config struct {
 	Budget     *bucket.Budget
 	IndexBytes *atomic.Int64 // the index memory of all stores that share the Budget
-	Refetching *atomic.Int64 // the due records that wait for a refetch, in all those stores
+	Refetching *atomic.Int64 // the due records that wait for a refetch, in all stores that share the Budget
 	DLQ        string
 	Precision  int64 // send times are rounded up to a multiple of this, in ms; 0 means 1
-	// NewLane may set the Admission, the Excuser and the Partitioner of a new lane.
+	// NewLane is called for each new lane, to configure it. It may set the lane's Admission, Excuser and Partitioner fields.
 	NewLane func(*Lane)
 	// Completed is called for each completed record. It must not call the Store.
 	Completed func(e bucket.Entry, target string, why Reason)
@@ -53,7 +53,7 @@ type Store struct {
 	offsets     *offset.Tracker
 	mem         *memory
 	index       *bucket.Index
-	hours       hourCounts // counts the entries of index
+	hours       hourCounts // the number of indexed records due in each hour
 	due         backlog
 	awaitingDLQ dlqQueue
 	names       nameIndex
@@ -113,8 +113,9 @@ func (s *Store) LogStart() int64 { return s.logStart }
 // SetLogStart sets the log's start offset, below which no payload can be refetched.
 func (s *Store) SetLogStart(offset int64) { s.logStart = offset }
 
-// Add indexes a record, unless the restored commit says that it is already complete. Offsets must ascend from call to call. If ref
-// is not nil, the record goes to the DLQ. Set released if the record was held and an operator has allowed it to be sent.
+// Add indexes a record, unless the commit read at assignment says that it is already complete. Offsets must ascend from call to
+// call. If ref is not nil, the record goes to the DLQ. Set released if the record waited for an operator, who has allowed it to be
+// sent.
 func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, due int64, released bool) (added bool) {
 	name, fromRules := laneName{Target: req.Target, released: released}, req.FromRules
 	if ref != nil {
@@ -129,7 +130,7 @@ func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, d
 		s.due.lanes.removeIfEmpty(l)
 		return false
 	}
-	s.entries++ // Count even a record that is not stored below: cancelledEntries subtracts all pending records from this.
+	s.entries++ // Count the record even if it is not stored below, because cancelledEntries is s.entries minus the pending records.
 	if s.offsets.LeavesOut(rec.Offset, l.trackedDue(due)) {
 		s.leaveOut(rec, l)
 		return true
@@ -170,8 +171,8 @@ func (s *Store) SetMessage(e *bucket.Entry, m delay.Message) {
 	e.Message = m
 }
 
-// Pop moves up to Chunk due records from the index to their lanes, and reports whether to call it again at once. A record counts as
-// due by until, rounded down to the precision. Pop also requests the dropped payloads that the lanes need next.
+// Pop moves up to Chunk due records from the index to their lanes, and reports whether to call it again at once. It takes records
+// due by the time until, rounded down to Config.Precision. It also requests the evicted payloads that the lanes need next.
 func (s *Store) Pop(until int64) (more bool) {
 	s.pauses.resumeLanes(s.now)
 	// While many records wait to be sent, take due records from the index slowly, to leave the CPU for sending. Keep taking some,
@@ -248,7 +249,7 @@ func (s *Store) Finish(e bucket.Entry, o delay.Outcome) {
 	}
 }
 
-// Requeue puts returned and refetched records back into their lanes, in order.
+// Requeue puts records back into their lanes, in order: those that the forwarder returned unsent, and those just refetched.
 func (s *Store) Requeue() { s.due.requeue() }
 
 func (s *Store) complete(e bucket.Entry, why Reason) {
