@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-func TestGeneratedCancelMatchesItsRecord(t *testing.T) {
+func TestGeneratedCancelHasKeyAndNameOfRecordToCancel(t *testing.T) {
 	victim := recipe{target: "orders", due: at(time.UnixMilli(1_700_000_012_345)), named: true}.make(6, 2)[1]
 	cancel := cancels{3, 7}.make(1, 1)[0]
 

@@ -31,7 +31,7 @@ func TestPageLoadIsTimedUntilContentAppears(t *testing.T) {
 	require.EqualValues(t, 3, requests.Load())
 }
 
-func TestErrorPageFailsMeasurement(t *testing.T) {
+func TestTimingConsolePageFailsIfPageShowsError(t *testing.T) {
 	p, _ := serving(t, `1,000 <div role="alert" data-problem>The store is unavailable`)
 
 	err := try(func() { p.timePage(t.Context(), groupsPage, "1,000") })

@@ -41,7 +41,7 @@ func TestComparedBuildsTakeTurnsAtGoingFirst(t *testing.T) {
 	require.Equal(t, [][]string{{"old", "new", "new", "old"}, {"old", "old"}, {"new", "new"}}, [][]string{order, before, now})
 }
 
-func TestDueAndPendingRecordsAreGeneratedInterleaved(t *testing.T) {
+func TestGeneratedLoadInterleavesNearAndFarDueTimes(t *testing.T) {
 	next, soon := mixedDues(300, 700, time.Minute), time.Now().Add(farAhead/2).UnixMilli()
 	var far []int
 	for i := range 1000 {

@@ -25,7 +25,7 @@ func TestLostAndDuplicatedRecordsAreCountedSeparately(t *testing.T) {
 	require.Equal(t, consumed{late: spread{P50: 1.5, P99: 7, Max: 7}, behind: 3, early: 1, lost: 1, duplicated: 1}, c)
 }
 
-func TestRunFailsOnUnknownRecordOrNoDeliveries(t *testing.T) {
+func TestBenchmarkFailsIfUnsentRecordOrNothingArrives(t *testing.T) {
 	table := timetable{offsets: make([]time.Duration, 2)}
 
 	_, err := table.judge([]receipt{{Number: 2}})
@@ -49,7 +49,7 @@ func TestGeneratedRecordsHavePlannedDueTimes(t *testing.T) {
 	}
 }
 
-func TestConsumerTimesOutWhenIdle(t *testing.T) {
+func TestWaitForDeliveriesEndsWhenAllArriveOrArrivalsStop(t *testing.T) {
 	for name, c := range map[string]struct {
 		arriving, want time.Duration // how long records keep arriving (one a second, 100 at most), and the expected wait
 	}{

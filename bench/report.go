@@ -39,7 +39,7 @@ type report struct {
 
 func (r *report) add(f figure) { r.Figures = append(r.Figures, f) }
 
-// judge checks f against the limits of g, and adds f to the report.
+// judge compares a measured figure with its required and desired limits, and adds it to the report as a row.
 func (r *report) judge(g goal, f figure) { r.add(g.judged(f)) }
 
 // zero adds a row for the count n, which fails the run unless it is 0, even with the flag -quick.

@@ -52,7 +52,7 @@ func trimmed(lines []string) []string {
 	return out
 }
 
-func TestMissedRequirementFailsRun(t *testing.T) {
+func TestNonZeroCountThatMustBeZeroFailsBenchmark(t *testing.T) {
 	r := example()
 	require.False(t, r.missed())
 	r.zero("early", 0)
@@ -72,7 +72,7 @@ func TestReportJSONRoundTrip(t *testing.T) {
 	require.NotContains(t, b.String(), `"held": null`, "a figure without a must has no verdict")
 }
 
-func TestMachineDescriptionHasGoCommitAndCores(t *testing.T) {
+func TestMachineDescriptionHasGoVersionGitCommitAndCores(t *testing.T) {
 	m := describeMachine(t.Context())
 	require.NotEmpty(t, m.Go)
 	require.NotEmpty(t, m.Commit)

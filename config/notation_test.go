@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAlternativeValueFormatsAreAccepted(t *testing.T) {
+func TestConfigAcceptsOtherSpellingsOfSizesDurationsAndLists(t *testing.T) {
 	for _, tt := range []struct{ path, written, usual string }{
 		{"log.level", "WARNING", "warn"},
 		{"log.level", "DEBUG", "debug"},
@@ -41,7 +41,7 @@ func TestAlternativeValueFormatsAreAccepted(t *testing.T) {
 	}
 }
 
-func TestAmbiguousValuesAreRejected(t *testing.T) {
+func TestAmbiguousSizeAndDurationUnitsAreRejected(t *testing.T) {
 	for text, want := range map[string]string{
 		"memory.budget: 256m":         "Kubernetes and the JVM read m differently",
 		"dead_letters.retention: P1M": "months and years vary in length",
@@ -89,7 +89,7 @@ func TestDottedKeysMergeIntoSection(t *testing.T) {
 	}
 }
 
-func TestRetryKeyWithoutValueWarns(t *testing.T) {
+func TestEmptyRetrySectionInYAMLWarns(t *testing.T) {
 	const source = "sources:\n- topics: [a]\n  retry:"
 	c := load(t, source+"\n")
 	require.Equal(t, load(t, source+" {}").Sources, c.Sources)
@@ -133,14 +133,14 @@ func TestYAMLTyposReportLineAndFix(t *testing.T) {
 	require.Contains(t, refused(t, "", map[string]string{"log.level": "“info”"})[0], "a typographic quote")
 }
 
-func TestUnicodeLookalikeWarns(t *testing.T) {
+func TestTypographicQuoteInYAMLWarns(t *testing.T) {
 	c := load(t, "group:\n  id: “billing”")
 	require.Equal(t, "“billing”", c.Group.ID)
 	require.Contains(t, c.Warnings()[0], "scheduler.yaml:2): found a typographic quote")
 	require.Empty(t, load(t, "group:\n  id: \"“billing”\" # it’s\u00a0meant").Warnings())
 }
 
-func TestMistypedSecretIsNotPrinted(t *testing.T) {
+func TestConfigSyntaxErrorsDoNotRevealSecret(t *testing.T) {
 	for _, text := range []string{
 		"http:\n  token: *hunter2", "http:\n  token: @hunter2", "http: {token:hunter2}", "http.token=hunter2", "hunter2",
 		"kafka:\n  sasl.password:hunter2", "kafka.brokers: SASL_SSL://me:hunter2@a:1", "http.token: {a: hunter2}",

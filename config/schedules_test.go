@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestScheduleTopicsAreMatchedAndValidated(t *testing.T) {
+func TestScheduleTopicNeedsScheduleSuffixAndDelaySource(t *testing.T) {
 	c := Default()
 	require.False(t, c.IsScheduleTopic("orders-schedule"))
 	c.Schedules.Topics, c.Sources[0].Topics = []string{"*"}, []string{"orders-*"}

@@ -140,7 +140,8 @@ func (p *problems) checkTLSKeys(section string, t KafkaTLS) {
 	p.checkSecret(section+".key_password", t.KeyPassword, t.KeyPasswordFile)
 }
 
-// fileSetting holds what an error about a credential file needs: the setting's value, and the text to put before the cause.
+// fileSetting has the parts of an error message about a credential file. value is the configured value, and want is the text that
+// precedes the cause.
 type fileSetting struct{ value, want string }
 
 // addCredentials adds a problem for each credential.SettingError in err. settings gives the value and

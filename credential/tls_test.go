@@ -178,7 +178,7 @@ func TestKeytoolStoresAreLoaded(t *testing.T) {
 	}
 }
 
-func TestStoreAndPasswordRotateInEitherOrder(t *testing.T) {
+func TestKeystoreAndItsPasswordRotateInEitherOrder(t *testing.T) {
 	ca, _ := workspace(t)
 	var reports []error
 	client, err := OpenTLS("tls", TLSFiles{Stores: Stores{KeystoreFile: "me.p12", KeystorePassword: Password{File: write(t, "password", "geheim\n")}}},

@@ -83,8 +83,8 @@ func (s *Stats) reasonShare(reasons ...delay.Reason) float64 {
 // percent formats a fraction as a percentage. It rounds down, so that advice never overstates.
 func percent(share float64) string { return fmt.Sprintf("%d %%", int(math.Floor(share*100+1e-6))) }
 
-// temporaryAnd formats the percentage of dead letters that have both a temporary error and the given reason. That is a lower
-// bound, because Stats counts the two separately. It returns "" if the fraction is below the parameter "least".
+// temporaryAnd formats the percentage of dead letters that have both a temporary error and the given reason. The figure is a
+// lower bound, because Stats counts errors and reasons separately. It returns "" if the fraction is below the parameter least.
 func (s *Stats) temporaryAnd(reason delay.Reason, least float64) string {
 	died := s.reasonShare(reason)
 	part := s.Temporary + died - 1

@@ -60,7 +60,7 @@ func TestErrorsAreGroupedByCauseInStackTrace(t *testing.T) {
 	}
 }
 
-func TestSpringCauseHeaderDoesNotChangeGroupID(t *testing.T) {
+func TestSpringCauseHeaderDoesNotChangeErrorGroupID(t *testing.T) {
 	for _, class := range []string{"java.lang.IllegalStateException", listenerFailed} {
 		rec := springLetter(0, class, "Listener failed; no answer to payment-1", "java.io.IOException: broken pipe")
 		released := Incident{Position: delay.Position{Topic: "orders-dlq"}, Class: class, Message: "Listener failed; no answer to payment-1"}

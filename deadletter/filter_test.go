@@ -91,7 +91,7 @@ func TestFilterRejectsInvalidFields(t *testing.T) {
 	}
 }
 
-func TestParseWhenAcceptsAgeOrTime(t *testing.T) {
+func TestTimeFilterAcceptsAgeOrRFC3339Time(t *testing.T) {
 	now := time.Date(2026, 3, 8, 12, 0, 0, 0, time.UTC)
 	for text, want := range map[string]time.Time{
 		"1h":                        now.Add(-time.Hour),

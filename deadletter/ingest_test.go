@@ -54,7 +54,7 @@ func TestReaderResumesFromStoredOffset(t *testing.T) {
 	})
 }
 
-func TestReaderBatchesStoreWrites(t *testing.T) {
+func TestIngestBatchesManyPartitionsIntoOneStoreWrite(t *testing.T) {
 	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		m.store.takes = time.Second
 		for i := range 20 {
@@ -257,7 +257,7 @@ func (s *gaugeStore) Groups(context.Context, Filter, []GroupState) ([]Group, err
 
 func (s *gaugeStore) Replays(context.Context, int) ([]Replay, error) { return s.replays, nil }
 
-func TestReaderIsDegradedWhenMetricsQueryFails(t *testing.T) {
+func TestIngestIsDegradedWhenStoreQueryForMetricsFails(t *testing.T) {
 	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		began := time.Now()
 		desk := &gaugeStore{
@@ -280,7 +280,7 @@ func TestReaderIsDegradedWhenMetricsQueryFails(t *testing.T) {
 	})
 }
 
-func TestLabelCardinalityIsBounded(t *testing.T) {
+func TestMetricLabelValuesAreLimitedInNumberAndLength(t *testing.T) {
 	l := labels{limit: 3}
 	require.Equal(t, "a", l.of("a"))
 	require.Equal(t, "b", l.of("b\xff"))

@@ -27,7 +27,7 @@ func TestLadderTopicAppliesItsFixedDelay(t *testing.T) {
 	}
 }
 
-func TestMismatchedOriginalTopicHeaderIsReported(t *testing.T) {
+func TestConflictOfOriginalAndPreviousTopicHeadersIsReported(t *testing.T) {
 	r := ladderRules()
 	require.Nil(t, accept(t, r, record("pay.retry.30s", headers("original.topic", "pay.v1", "previous.topic", "pay.v1"))).Conflict)
 
@@ -38,7 +38,7 @@ func TestMismatchedOriginalTopicHeaderIsReported(t *testing.T) {
 	require.Equal(t, `original.topic "orders.v1" conflicts with previous.topic "pay.v1"`, delay.ReadLetter(record(dead.Topic, dead.Headers)).Route.Doubt)
 }
 
-func TestAnnotateRewritesOtherFrameworksHeaders(t *testing.T) {
+func TestAnnotateAddsFailureHeadersInOtherFrameworksFormat(t *testing.T) {
 	native := []string{"trace", "t", "original-topic", "pay.v1", "original-partition", "3", "retry-count", "2", "last-error-class", "Timeout"}
 	stale := headers(append([]string{"retry.count", "1", "error.message", "old", "original.topic", "orders.v1"}, native...)...)
 	require.Equal(t, stale, delay.NoDialect.Annotate(stale))

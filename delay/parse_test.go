@@ -39,7 +39,7 @@ func TestDueTimeComesFromHighestPriorityHeader(t *testing.T) {
 	}
 }
 
-func TestPastDueTimeIsKept(t *testing.T) {
+func TestOverdueRecordIsAcceptedWithItsDueTimeUnchanged(t *testing.T) {
 	// F-19: a record that is overdue on arrival is accepted and keeps its due time.
 	for _, due := range []int64{base - 5000, base, base + 1} {
 		q := accept(t, delayRules(), record("a-delay", headers("next-retry-time", itoa(due), "target-topic", "a")))
@@ -137,7 +137,7 @@ func TestFixedDelayAppliesWithoutDelayHeader(t *testing.T) {
 	require.Equal(t, delay.ReasonDelayOutOfRange, refuse(t, r, record("a.retry.30s", headers("target-topic", "a"))).Reason)
 }
 
-func TestDelayCountsFromOriginTime(t *testing.T) {
+func TestDelayCountsFromOriginTimeHeaderIfConfigured(t *testing.T) {
 	hs := headers("delay-ms", "1000", "origin-time", "1789999000000", "target-topic", "a")
 	require.Equal(t, base+1000, accept(t, delayRules(), record("a-delay", hs)).Due)
 	r := delayRules()

@@ -114,8 +114,8 @@ func (s *delivery) outdated() bool {
 // Seal removes the records for one transaction from the port, and returns them in send order. The caller owns the slice, and must
 // pass each record's Tag to Forwarder.Acks.
 //
-// Seal takes the records that the previous call of Batch listed, up to and including the key last. It hands the other listed
-// records back as delay.Returned. Dead letters that were added after Batch wait for the next transaction.
+// Of the records that the previous call of Batch listed, Seal takes those whose due time and offset are at or before last. It
+// hands the others back as delay.Returned. Dead letters that were added after Batch wait for the next transaction.
 func (p *Port) Seal(last bucket.Key) []delay.Outgoing {
 	second := secondOf(p.f.boot())
 	p.f.mu.Lock()

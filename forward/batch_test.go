@@ -157,7 +157,7 @@ func TestRecordsLeftOutOfTransactionStayPending(t *testing.T) {
 	})
 }
 
-func TestAbortReturnsRecordsToSourcePartition(t *testing.T) {
+func TestAbortedTransactionHandsRecordsBackToScheduler(t *testing.T) {
 	inTransactions(t, Options{}, func(w txnWorld, p *Port) {
 		p.Send("orders", entries(0, 1, 10))
 		p.Send("mails", entries(1, 1, 10))
@@ -178,7 +178,7 @@ func TestAbortReturnsRecordsToSourcePartition(t *testing.T) {
 	})
 }
 
-func TestTransactionExcludesFailedTarget(t *testing.T) {
+func TestTransactionLeavesOutRecordsForFailingTarget(t *testing.T) {
 	for name, err := range map[string]*Error{
 		"parked":   errDown,
 		"isolated": {Class: Transient, Err: errDown.Err, Part: delay.Part{Index: 1, Of: 4}},
@@ -211,7 +211,7 @@ func TestTransactionKeepsOrderAfterTargetRecovers(t *testing.T) {
 	})
 }
 
-func TestTargetRecoversOnlyAfterAllTestSendsAck(t *testing.T) {
+func TestFailingTargetRecoversOnlyAfterAllProbesAreAnswered(t *testing.T) {
 	inTransactions(t, Options{}, func(w txnWorld, p *Port) {
 		w.fail("orders", errDown)
 		pass(time.Second)
@@ -231,7 +231,7 @@ func TestTargetRecoversOnlyAfterAllTestSendsAck(t *testing.T) {
 	})
 }
 
-func TestTargetStaysUnhealthyIfTestSendFails(t *testing.T) {
+func TestFailingTargetDoesNotRecoverIfProbeFails(t *testing.T) {
 	for name, ack := range map[string]Ack{
 		"target":     {Err: errDown},
 		"partition":  {Err: &Error{Class: Transient, Err: errDown.Err, Part: delay.Part{Index: 1, Of: 4}}},
@@ -261,7 +261,7 @@ func TestTargetStaysUnhealthyIfTestSendFails(t *testing.T) {
 	}
 }
 
-func TestLaneRecoveryWaitsForAcksFromOldProducer(t *testing.T) {
+func TestAfterProducerChangeLaneAwaitsOldProbeThenProbesAgain(t *testing.T) {
 	inTransactions(t, Options{}, func(w txnWorld, p *Port) {
 		w.fail("orders", errDown)
 		pass(time.Second)
@@ -297,7 +297,7 @@ func TestTargetBackoffResetsOnlyWhenTransactionCommits(t *testing.T) {
 	})
 }
 
-func TestDeadLetterStaysQueuedUntilCommit(t *testing.T) {
+func TestDeadLetterStaysQueuedUntilItsTransactionCommits(t *testing.T) {
 	inTransactions(t, Options{}, func(w txnWorld, p *Port) {
 		p.Send("orders", entries(0, 1, 10))
 		first := sealAll(p)
@@ -333,7 +333,7 @@ func TestDeadLetterStaysQueuedUntilCommit(t *testing.T) {
 	})
 }
 
-func TestStoppedSenderReturnsRecordsNotInTxn(t *testing.T) {
+func TestStoppedPortHandsBackRecordsNotYetInTransaction(t *testing.T) {
 	returned := all(delay.Returned, 0, 2, 3)
 	abandoned := all(delay.Returned, 0, 2, 3)
 	abandoned[1] = delay.InDoubt
@@ -372,7 +372,7 @@ func TestStoppedSenderReturnsRecordsNotInTxn(t *testing.T) {
 	}
 }
 
-func TestFullInFlightLimitTriggersCommit(t *testing.T) {
+func TestReachingInFlightLimitStartsTransactionEarly(t *testing.T) {
 	inTransactions(t, Options{MaxInFlight: 1 << 20}, func(w txnWorld, p *Port) {
 		other, trickle := w.open("a-delay", 1), w.open("a-delay", 2)
 		require.Equal(t, 1, trickle.Send("mails", entries(0, 1, 10)))
@@ -412,7 +412,7 @@ func TestBusyTargetLeavesCapacityForOtherTargets(t *testing.T) {
 	})
 }
 
-func TestFailingTargetForcesNoEarlyCommit(t *testing.T) {
+func TestFailingTargetDoesNotStartTransactionEarly(t *testing.T) {
 	inTransactions(t, Options{}, func(w txnWorld, p *Port) {
 		w.fail("orders", errDown)
 		p.Send("mails", entries(0, 1, 10))

@@ -19,7 +19,7 @@ type delivery struct {
 	refusal *delay.Refusal // the dead-letter reason; nil if the record goes to its target
 
 	// The small fields are adjacent to avoid padding, because this struct is allocated for every record in flight.
-	isolations uint16 // lane.isolations when the record was accepted; a change means that a target partition failed since
+	isolations uint16 // lane.isolations at the time the record was accepted; differs if a target partition has failed since
 	queued     bool   // the record came from the queue of dead letters, and goes back there if the send fails
 	pointer    bool   // dead-letter only the record's topic, partition and offset, because its payload is too large
 	trial      bool   // the record tests a recovering target under exactly-once, and is never committed

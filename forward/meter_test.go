@@ -50,7 +50,7 @@ func (w *world) metered() (*fakeMeter, *Port) {
 	return m, p
 }
 
-func TestRateLimitCountsAcksAfterSenderCloses(t *testing.T) {
+func TestRateLimitCountsAcksThatArriveAfterPortCloses(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		w.cluster.set("orders", func(t *topic) { t.delay = time.Second })
 		m, p := w.metered()

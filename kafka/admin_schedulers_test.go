@@ -68,7 +68,7 @@ func TestSchedulerGroupsOmitsOrdinaryConsumerGroups(t *testing.T) {
 	})
 }
 
-func TestSchedulerGroupsBatchesOffsetFetches(t *testing.T) {
+func TestSearchForSchedulerGroupsBatchesOffsetFetches(t *testing.T) {
 	b := testkafka.Fake(t, kfake.SeedTopics(1, "a"))
 	groups := map[string]string{"last": metadataWithFingerprint(1)}
 	for i := range 149 {

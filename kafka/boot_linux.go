@@ -55,8 +55,8 @@ func (c *bootClock) at(monotonic, wall time.Duration) time.Duration {
 		}
 		boot, after := c.kernel()
 		next := &bootSample{monotonic: monotonic, bootAhead: boot - after, wallAhead: wall - monotonic}
-		// Never lower the offset, or boot time would go backwards. The new offset is too small if this goroutine was paused
-		// between reading the two clocks.
+		// Never lower bootAhead, or boot time would go backwards. The new value is too small if this goroutine was paused between
+		// reading the two clocks.
 		if old != nil {
 			next.bootAhead = max(next.bootAhead, old.bootAhead)
 		}

@@ -16,7 +16,7 @@ const maxDeleted = 1 << 12
 // deleted tracks the records that Kafka has deleted and that may have been pending.
 type deleted struct {
 	pending    []span // the deleted offsets that may have been pending, ascending
-	adoptedEnd int64  // the offset after the last deleted record that was replaced by a copy
+	adoptedEnd int64  // the offset after the last deleted record whose copy was accepted in its place
 
 	// predicted has the deleted offsets that may or may not have been sent. The restored commit says only up to which due time
 	// records were sent, and a deleted record's due time is unknown. No record due after sentUntil was sent.
@@ -63,7 +63,8 @@ func (t *Tracker) CancelDeleted(offset int64) bool {
 func (d *deleted) addUnread(s *state, start int64) {
 	var unread []span
 	for run := range s.knownPending().runs(s.next, min(start, s.position())) {
-		if unread = append(unread, run); len(unread) == maxDeleted-1 { // Keep the oldest ranges, because their copies come first in the log.
+		// If there are too many deleted ranges to remember, keep the oldest: the copies of their records come first in the log.
+		if unread = append(unread, run); len(unread) == maxDeleted-1 {
 			break
 		}
 	}
@@ -87,16 +88,17 @@ func (d *deleted) addUnread(s *state, start int64) {
 	}
 }
 
-// MayHaveSent reports whether an earlier owner may already have sent a record that Kafka has since deleted. original is that
-// record's offset. offset and due belong to its copy, for which Verdict returned OriginalUnknown; due may be Refused.
+// MayHaveSent reports whether an earlier owner of the partition may have sent the record at the offset original before Kafka
+// deleted it. Call it for a copy of that record for which Verdict returned OriginalUnknown. Pass the copy's offset, and its due
+// time or Refused.
 func (t *Tracker) MayHaveSent(offset, original, due int64) bool {
 	c := &t.copies
 	return !c.doubts(offset, original) && contains(c.deleted.predicted, original) && due <= c.deleted.sentUntil
 }
 
-// verdictsAt returns what a commit with the watermark low stores about copies. That includes the last range of pending records
-// that Kafka deleted below low, so that the next owner can still accept copies of them. The next owner detects deletions above
-// low itself.
+// verdictsAt returns what a commit with the watermark low stores about copies of pending records: which were accepted or
+// rejected. It adds the last range of pending records that Kafka deleted below low, so that the partition's next owner can still
+// accept copies of them. That owner detects deletions above low itself.
 //
 // The range's end is stored in the field knownFrom. Its start is stored by listing all lower offsets as rejected copies, which is
 // harmless because Kafka has deleted those offsets too.

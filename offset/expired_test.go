@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestOldReleaseDoesNotResendExpiredRecords(t *testing.T) {
+func TestRollbackToOldVersionDoesNotResendExpiredRecords(t *testing.T) {
 	const due = 1_000_000
 	tr, log := partlyDone(2, 1000), new(memoryLog)
 	commitExactly(t, tr, log, MinProgressLimit)

@@ -10,8 +10,8 @@ type lane struct {
 	// done is the latest record, in due order, that the lane has completed above the watermark. In a newly created lane
 	// it is only an upper bound.
 	done    Key
-	saved   Key      // a backup of the field done, which EncodeWhole changes temporarily
-	leading *leading // the records at the lane's front that an open transaction completes; nil except in EncodeWhole
+	saved   Key      // a backup of the field done, which Tracker.EncodeWhole changes while it builds a commit
+	leading *leading // the lane's first records, if an open transaction completes them; set only while EncodeWhole builds a commit
 	// pinned keeps the lane even while it is empty, so that the field done is not forgotten. It is set for the lanes of a
 	// restored commit while the partition is read again.
 	pinned bool
@@ -41,8 +41,8 @@ func (s *openSet) lane(id uint64) *lane {
 	return l
 }
 
-// insert adds a record to the lane id, and reports whether it was new. If the lane has to be created, done is the
-// initial value of lane.done.
+// insert adds a record to the lane with the given id, and reports whether the record was new. If the lane has to be created, the
+// argument done becomes its latest completed record.
 func (s *openSet) insert(k Key, id uint64, done Key) bool {
 	l := s.lane(id)
 	if l == nil {
@@ -95,7 +95,8 @@ func (s *openSet) discard(k Key, id uint64) {
 	}
 }
 
-// take removes a key and returns the lane that had it, or nil. It does not update s.n or s.idle.
+// take removes the record k from its lane, and returns that lane or nil. The caller must update the set's counts of records and
+// of empty lanes.
 func (s *openSet) take(k Key, id uint64) *lane {
 	if l := s.lane(id); l != nil && l.keys.remove(k) {
 		return l
@@ -131,7 +132,8 @@ func (s *openSet) search(k Key) *lane {
 	return nil
 }
 
-// raise notes that the lane with the given id has completed the record k, which was never added to that lane.
+// raise advances a lane's latest completed record (lane.done) to k, if the lane exists. Use it for a record that was never in the
+// lane.
 func (s *openSet) raise(k Key, id uint64) {
 	if l := s.lane(id); l != nil {
 		s.raiseLane(l, k)
@@ -152,8 +154,8 @@ func (s *openSet) dropIdle() {
 	s.last = nil
 }
 
-// pin creates the lane id if it is missing. The new lane has completed nothing, and is kept even while
-// empty until unpin is called.
+// pin creates the lane with the given id if it is missing. The new lane has completed nothing, and is kept even while empty until
+// unpin is called.
 func (s *openSet) pin(id uint64) {
 	if s.lane(id) == nil {
 		s.make(id, noKey).pinned = true

@@ -5,7 +5,8 @@ package offset
 type prediction struct {
 	// enabled is false if the tracker commits only exact offsets. The fields open, done, early and history are then unused.
 	enabled bool
-	// lastDue is the latest record that has fallen due. All pending records up to it are in the field open.
+	// lastDue is the due time and offset of the latest record that has fallen due. p.open holds all pending records up to that
+	// one.
 	lastDue Key
 	done    Key // the latest completed record in due order; never after lastDue
 	open    openSet
@@ -15,8 +16,8 @@ type prediction struct {
 	completedEnd int64 // an offset above every completed record, including those that earlier owners completed
 	own          ownCompletions
 
-	assumed  []assumption // the records that Assume removed from their lanes; empty except in EncodeWhole
-	assuming bool         // Assume has marked a record complete during the current call of EncodeWhole
+	assumed  []assumption // records of an open transaction that are out of their lanes while EncodeWhole builds a commit
+	assuming bool         // the commit being built counts a record of an open transaction as completed (see Tracker.Assume)
 }
 
 // ownCompletions summarises the records that this tracker completed itself, as opposed to an earlier owner. done is the latest
@@ -38,7 +39,7 @@ func (p *prediction) disable() {
 
 func (p *prediction) isDue(k Key) bool { return !p.lastDue.less(k) }
 
-// advance notes that all keys up to k have fallen due.
+// advance notes that all records up to k, in order of due time and offset, have fallen due.
 func (p *prediction) advance(k Key) {
 	if p.lastDue.less(k) {
 		p.lastDue = k
@@ -48,8 +49,8 @@ func (p *prediction) advance(k Key) {
 	}
 }
 
-// promote removes from p.early the records that were completed early and have now fallen due. Commits then cover them by due
-// time, and no longer list their offsets.
+// promote removes from p.early the records that were completed before their due time and have now fallen due. Commits then
+// describe them by a due-time cutoff, and no longer list their offsets.
 func (p *prediction) promote() {
 	for p.early.len() > 0 {
 		k := p.early.keys.min()
@@ -103,7 +104,8 @@ func (p *prediction) noteCompletion(k Key) {
 	p.completedEnd = max(p.completedEnd, p.own.end)
 }
 
-// raisePlaced notes the completed record k in the lane of each failing target partition that the record may have gone to.
+// raisePlaced counts the record k as completed in the lanes of failing target partitions. It does so for each such partition to
+// which the record may have been sent, judging by at.
 func (p *prediction) raisePlaced(k Key, lane uint64, at Placement) {
 	for id, part := range p.open.parts {
 		if part.mayTake(lane, at) && !p.done.less(k) {
@@ -124,7 +126,7 @@ func (p *prediction) restore(seg *segment) {
 	}
 }
 
-// completedAfter returns an upper bound on the number of completed records that fell due after the sample s was taken.
+// completedAfter returns an upper bound on the number of completed records that fell due after the moment recorded in s.
 func (p *prediction) completedAfter(s dueSample) int64 {
 	n := p.history.total - s.total
 	for _, l := range p.open.lanes {

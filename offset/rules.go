@@ -40,8 +40,8 @@ type rules struct {
 	// which 0.1.0 would give an earlier due time or another lane.
 	end, movedEnd int64
 	former        Former // how release 0.1.0 reads the record at end-1
-	skippedEnd    int64  // like the field end, but restored from a commit, because the records may not be read again
-	restoredMoved bool   // a restored commit covers records that 0.1.0 would send earlier or in another lane; offsets unknown
+	skippedEnd    int64  // the field end as restored from a commit, for records that this tracker may skip instead of reading
+	restoredMoved bool   // the restored commit covers records, at unknown offsets, that 0.1.0 would send earlier or in another lane
 }
 
 // MarkExtended tells the tracker that the next record is refused and has a header that release 0.1.0 ignores. Call it before
@@ -56,8 +56,8 @@ func (t *Tracker) MarkExtended() {
 	}
 }
 
-// MarkReread notes that release 0.1.0 reads a record's headers differently, with the result f. Call it before passing the record
-// to Read, Keep or Advance.
+// MarkReread notes that release 0.1.0 reads the headers of the record at offset differently; f is what 0.1.0 makes of them. Call
+// it before passing the record to Read, Keep or Advance.
 func (t *Tracker) MarkReread(offset int64, f Former) {
 	if offset >= t.next {
 		t.rules.addReread(offset, f)
@@ -92,8 +92,8 @@ func (r *rules) restore(s *Set) {
 // tracker read or skipped it.
 func (r *rules) rereadEnd() int64 { return max(r.end, r.skippedEnd) }
 
-// markRereads prepends a dummy entry to lanes if release 0.1.0 reads some record at or above the offset from differently. The
-// entry serves as a flag in the commit.
+// markRereads flags a commit that covers a record which release 0.1.0 reads differently, by prepending a dummy entry to its
+// lanes. Only records at or above the given offset count.
 func (r *rules) markRereads(lanes []laneHorizon, from int64) []laneHorizon {
 	if r.rereadEnd() <= from {
 		return lanes
@@ -101,7 +101,8 @@ func (r *rules) markRereads(lanes []laneHorizon, from int64) []laneHorizon {
 	return append([]laneHorizon{rereadMark}, lanes...)
 }
 
-// marks returns the number of dummy lane entries that markRereads would add to a commit: 0 or 1.
+// marks returns 1 if a commit needs the dummy lane entry that flags records which release 0.1.0 reads differently, and otherwise
+// 0. Only records at or above the given offset count.
 func (r *rules) marks(from int64) int {
 	if r.rereadEnd() <= from {
 		return 0
@@ -109,8 +110,9 @@ func (r *rules) marks(from int64) int {
 	return 1
 }
 
-// written returns the hash of the settings to write into a commit whose watermark is low. If the commit may cover a record to
-// which release 0.1.0 gives another due time or lane, the hash is altered so that 0.1.0 distrusts the commit's due times.
+// written returns the hash of the settings to put in a commit whose watermark is low. It alters the hash if the commit may cover
+// a record to which release 0.1.0 gives an earlier due time or another lane. After a rollback, 0.1.0 then distrusts the commit's
+// due times.
 func (r *rules) written(low int64, restoring bool) uint64 {
 	if r.movedEnd > low || r.restoredMoved && restoring {
 		return r.fingerprint ^ laterMark
@@ -122,8 +124,8 @@ func (r *rules) written(low int64, restoring bool) uint64 {
 // which only later releases write.
 func (s *segment) marked() bool { return len(s.lanes) > 0 && s.lanes[0].id == refusedLane }
 
-// horizons returns, for each lagging lane in s, the point in due order up to which its records are done. It leaves out the dummy
-// entry that only serves as a flag (see marked).
+// horizons returns, for each lane of s that lags behind the others, the due time and offset up to which its records are done. It
+// leaves out the dummy lane entry that flags records which release 0.1.0 reads differently (see marked).
 func (s *segment) horizons() []laneHorizon {
 	if s.marked() {
 		return s.lanes[1:]
@@ -131,8 +133,8 @@ func (s *segment) horizons() []laneHorizon {
 	return s.lanes
 }
 
-// SameDues reports whether the set was written under settings that give records the same due times and lanes as the settings
-// whose hash is fingerprint.
+// SameDues reports whether two configurations give records the same due times and lanes: the one under which s was written, and
+// the one whose hash is fingerprint.
 func (s *Set) SameDues(fingerprint uint64) bool {
 	return uint32(s.Fingerprint) == uint32(fingerprint) || uint32(s.Fingerprint) == uint32(fingerprint)^laterMark
 }

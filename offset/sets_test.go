@@ -16,7 +16,7 @@ func seeded(t *testing.T) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 0))
 }
 
-func TestKeySetMatchesSortedSlice(t *testing.T) {
+func TestDueOrderKeySetBehavesLikeSortedSlice(t *testing.T) {
 	r := seeded(t)
 	for _, space := range []int64{50, 5000, 1 << 40} {
 		var s keySet
@@ -73,7 +73,7 @@ func requireSameKeys(t *testing.T, s *keySet, model []Key, k Key) {
 	require.Equal(t, offsets, s.appendOffsets(nil, k))
 }
 
-func TestOffsetSetMatchesSortedSlice(t *testing.T) {
+func TestOffsetSetBehavesLikeSortedSlice(t *testing.T) {
 	r := seeded(t)
 	for _, gap := range []int64{1, 2, 100, 3000, 100_000} {
 		var s offsetSet

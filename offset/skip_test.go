@@ -132,7 +132,7 @@ func (w *skipWorld) restart(limit int) {
 	w.tracker.Restore(set)
 }
 
-func TestSkippedOffsetRangesMatchModel(t *testing.T) {
+func TestSkipRangesLoseNoRecordAcrossRandomRestarts(t *testing.T) {
 	skipped := map[float64]int{}
 	for seed := range testseed.Range(t, 60) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -188,7 +188,7 @@ func committedSet(t *testing.T, tracker *Tracker, limit int) *Set {
 	return set
 }
 
-func TestRestartSkipsLongestCompletedRanges(t *testing.T) {
+func TestCommitKeepsLongestSkipRangesIfNotAllFit(t *testing.T) {
 	var offsets []int64
 	at := int64(0)
 	for i := range int64(1000) {
@@ -203,7 +203,7 @@ func TestRestartSkipsLongestCompletedRanges(t *testing.T) {
 	require.Empty(t, committedSet(t, tracker, 4096).skips)
 }
 
-func TestRestartSkipsCancelOnlyWithCancelledRecord(t *testing.T) {
+func TestRestartSkipsCancelOnlyIfItSkipsCancelledRecordToo(t *testing.T) {
 	tracker := withPending(100_000, 0, 10, 50_000)
 	require.Equal(t, []span{{11, 50_000}, {50_001, 100_000}}, committedSet(t, tracker, 4096).skips)
 	tracker.MarkEffect(20_000)
@@ -218,7 +218,7 @@ func TestRestartSkipsCancelOnlyWithCancelledRecord(t *testing.T) {
 	require.Equal(t, []span{{20_001, 100_000}}, committedSet(t, tracker, 4096).skips, "too many gaps lie below the cancel")
 }
 
-func TestRestartBelowCommittedOffsetSkipsNothing(t *testing.T) {
+func TestRereadingFromBelowCommittedOffsetIgnoresSkipRanges(t *testing.T) {
 	tracker := New(Options{})
 	tracker.Restore(committedSet(t, withPending(100_000, 50), 4096))
 	require.EqualValues(t, 60, tracker.SkipTo(60), "it may cancel an offset below 50")
@@ -227,7 +227,7 @@ func TestRestartBelowCommittedOffsetSkipsNothing(t *testing.T) {
 	require.Empty(t, committedSet(t, tracker, 4096).skips)
 }
 
-func TestOperatorHoldOnAllRecordsDisablesSkipping(t *testing.T) {
+func TestCommitListsNoSkipRangeWhileAllRecordsAreHeld(t *testing.T) {
 	tracker := withPending(100_000, 50)
 	tracker.SetHold(&Hold{Below: 50, Due: Everything})
 	require.Empty(t, committedSet(t, tracker, 4096).skips)
@@ -242,7 +242,7 @@ func TestTruncationShortensSkippedOffsetRanges(t *testing.T) {
 }
 
 // Release 0.1.0 does not know skip ranges. It reads their records and must find them done without storing each one.
-func TestOldReleaseNeedsNoMemoryForSkippedOffsets(t *testing.T) {
+func TestOldVersionReadsSkipRangeWithoutStoringEachOffset(t *testing.T) {
 	const n = 2 * minSkip
 	tracker := withPending(1, 0)
 	for o := int64(1); o <= n; o++ {

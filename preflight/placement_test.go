@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestPlanWarnsThatNewPartitionsBreakCancels(t *testing.T) {
+func TestPlanTopicsWarnsThatAddingPartitionsMakesCancelsMiss(t *testing.T) {
 	r := request()
 	p, err := PlanTopics(r)
 	require.NoError(t, err)

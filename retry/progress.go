@@ -13,7 +13,7 @@ type task struct {
 	before, after *task // neighbours in the partition's list of pending tasks, which is sorted by offset
 
 	calls  int   // failed handler calls for this record in this process
-	rounds int32 // retries made in this process after a backoff; only with KeepOrder
+	rounds int32 // retries made in this process after a backoff; used only with the consumer option KeepOrder
 	first  int64 // time of the first failure under KeepOrder, in epoch ms; 0 if none
 	weight int64 // bytes counted against maxWaitingBytes; 0 unless the record waits
 }

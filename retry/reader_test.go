@@ -50,7 +50,7 @@ func (k *cluster) startWithPending() *service {
 	return s
 }
 
-func TestOffsetsReusedAfterTruncationAreHandled(t *testing.T) {
+func TestNewRecordsAtTruncatedOffsetsReachHandler(t *testing.T) {
 	bubble(t, func(t *testing.T, k *cluster) {
 		k.startWithPending().stop()
 		k.truncate(3)
@@ -68,7 +68,7 @@ func TestOffsetsReusedAfterTruncationAreHandled(t *testing.T) {
 	})
 }
 
-func TestLogTruncationKeepsEarlierPendingRecord(t *testing.T) {
+func TestPendingRecordBelowTruncationPointStaysUncommitted(t *testing.T) {
 	bubble(t, func(t *testing.T, k *cluster) {
 		s := k.startWithPending()
 		defer s.stop()

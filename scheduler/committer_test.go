@@ -23,7 +23,7 @@ func commitAt(c *committer, boot time.Duration, size int) error {
 	return c.finish(<-c.results)
 }
 
-func TestCommitTimingFollowsPartitionStateAndErrors(t *testing.T) {
+func TestNextCommitTimeDependsOnModeAndLastCommitResult(t *testing.T) {
 	c, g := startCommitter()
 	next := func(mode commitMode) time.Duration {
 		if c.due(mode, never, 0) {
@@ -45,7 +45,7 @@ func TestCommitTimingFollowsPartitionStateAndErrors(t *testing.T) {
 	require.Equal(t, []time.Duration{never, never, never, never}, all())
 }
 
-func TestOnlyCommitAfterClockJumpRenewsLease(t *testing.T) {
+func TestCommitSentBeforeClockJumpDoesNotRenewLease(t *testing.T) {
 	c, _ := startCommitter()
 	c.commit(offset.Encoded{}, offset.Epoch{}, nil, time.Second)
 	c.observeJumps(1, 2*time.Second)
@@ -58,7 +58,7 @@ func TestOnlyCommitAfterClockJumpRenewsLease(t *testing.T) {
 	require.False(t, c.leased(23*time.Second))
 }
 
-func TestFencedOldCommitDoesNotEndNewSession(t *testing.T) {
+func TestFencedCommitOfOldGenerationDoesNotEndNewGeneration(t *testing.T) {
 	c, g := startCommitter()
 	next := g.next()
 	c.commit(offset.Encoded{}, offset.Epoch{}, nil, 0)

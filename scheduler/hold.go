@@ -46,8 +46,9 @@ func (in *intake) holdCause(age time.Duration) string {
 	return ""
 }
 
-// fateOf returns whether a record's copy waits for an operator's decision, was released or dropped by one, or needs none. If the
-// copy must be dead-lettered, pass true for refused, and the copy's timestamp as due.
+// fateOf applies the partition's hold (records that may have been delivered before) to a copy of a pending record. It returns
+// whether the copy waits for an operator, was released or dropped by one, or is not held. If the copy must be dead-lettered, pass
+// true for refused, and the copy's timestamp as due.
 func (in *intake) fateOf(offsets *offset.Tracker, rec *delay.Record, due int64, refused, fromRules bool) offset.Fate {
 	cp, own := in.canceller.copies.read(rec)
 	switch h := offsets.Hold(); {

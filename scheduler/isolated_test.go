@@ -99,7 +99,7 @@ func TestCrashWithFailingPartitionRepeatsNothing(t *testing.T) {
 
 // A target may return a record after later ones were moved to the isolated partition's lane, and the partition may
 // recover at the same moment.
-func TestUnsentRecordKeepsOrderWhenPartitionFails(t *testing.T) {
+func TestReturnedRecordKeepsDueOrderWhenTargetPartitionFails(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.topic.keys, w.out.slow["a"], w.out.bounce["a"] = 100, 100*time.Millisecond, 1
 		w.start()

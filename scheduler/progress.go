@@ -69,7 +69,7 @@ type progress struct {
 	writer  *progressWriter
 	results chan func() // callbacks of background work, run by the loop
 	allowed func() (use, known bool)
-	wasUsed bool          // the last known result of allowed: whether to use the progress topic
+	wasUsed bool          // whether the group uses the progress topic, as last known
 	tryAt   time.Duration // when to try again to stop using the progress topic
 }
 
@@ -81,8 +81,8 @@ func newProgress(parts *commitParts, s *Scheduler) *progress {
 	}
 }
 
-// restore calls apply with the completed set from the group's commit, which may be nil. If the set must first be read from the
-// progress topic, restore returns at once and the partition's loop makes the call later.
+// restore calls apply with the completed records that the group's commit lists (set, which may be nil). If they must first be
+// read from the progress topic, restore returns at once, and the partition's loop calls apply later.
 func (g *progress) restore(set *offset.Set, offsets *offset.Tracker, apply func(*offset.Set)) {
 	finish := func(loaded *offset.Set) {
 		apply(loaded)
@@ -148,15 +148,15 @@ func (g *progress) advance(store *pending.Store, mayCommit bool, now int64, boot
 	return wakeAt
 }
 
-// mayReplace reports whether the partition may start using the progress topic. The group must have a commit that may be
-// overwritten. That commit is repeated during the first write to the topic, to keep the permission to send (lease).
+// mayReplace reports whether the partition may start using the progress topic. That needs an existing offset commit that is safe
+// to overwrite. During the first write to the topic, the partition keeps its lease by sending that commit again.
 func (g *progress) mayReplace(r *predicted) bool {
 	in := g.parts.intake
 	return !r.unsure && (r.verified || !in.start.unreadable) && !in.candidate.undecided && g.parts.committer.hasPrevious()
 }
 
-// leaveExact stops using the progress topic once all completions fit in a commit without it, and reports whether it did. Under
-// at-least-once it also stops if the progress topic is unusable.
+// leaveExact stops using the progress topic once the commit metadata alone can describe all completed records. Under
+// at-least-once delivery, it also stops if the progress topic is unusable. It reports whether it stopped.
 func (g *progress) leaveExact(store *pending.Store, boot time.Duration) (left bool) {
 	offsets, c := store.Offsets(), g.parts.committer
 	if !offsets.CanPredict() || boot < g.tryAt {
@@ -182,8 +182,8 @@ func (g *progress) use(r recorder) {
 	g.parts.committer.markDirty()
 }
 
-// release starts a check that the progress records which the commit refers to still exist. Call it before a rebalance
-// or a stop. The check gets less time in a rebalance, because the whole group waits for it.
+// release prepares for a rebalance or a stop. It starts a check that the progress topic still has the records to which the offset
+// commit refers. The check gets less time in a rebalance, because the whole group waits for it.
 func (g *progress) release(r drainReason, boot time.Duration) {
 	timeout := rebalanceCheckTimeout
 	if r == forStop {

@@ -53,7 +53,7 @@ type pass struct {
 	prefetch bool  // the pass includes records that are not due yet
 	blocked  bool  // the next payload waits for memory
 	counted  bool  // the pass counts against the limit on concurrent refetches
-	kept     int64 // size of the batch that waits for memory, as counted in passLimits.kept
+	kept     int64 // bytes of the fetched batch that waits for memory; they count against a limit shared by all partitions
 	matched  int64 // the offset after the last record that matched the index
 	mismatch *mismatch
 	err      error
@@ -93,7 +93,9 @@ func (r *refetcher) plan(store *pending.Store, boot time.Duration) {
 		return
 	}
 	wanted, result := []bucket.Wanted(nil), pending.Skipped
-	if !r.suspended { // An interrupted refetch gets no new records: with lower offsets it might never finish.
+	// A refetch that continues after waiting for memory takes on no new records. They could have lower offsets and send it back
+	// in the log, so that it might never finish.
+	if !r.suspended {
 		// Prefetch early enough for two refetch passes: one that may already be running, and the one that fetches these payloads.
 		wanted, result = store.Prefetch(store.Awaited(nil), min(minLead+2*r.passTime, maxLead))
 	}

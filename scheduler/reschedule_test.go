@@ -181,7 +181,7 @@ func TestNewOwnerRejectsRescheduleOfSentRecord(t *testing.T) {
 	})
 }
 
-func TestRescheduleOfCancelledOrMovedRecordFails(t *testing.T) {
+func TestCancelledOrAlreadyRescheduledOffsetCannotBeRescheduled(t *testing.T) {
 	withChanges(t, func(t *testing.T, w *verifier) {
 		before, after, twice := w.add("before", time.Minute), w.add("after", time.Minute), w.add("", time.Minute)
 		w.start()
@@ -199,7 +199,7 @@ func TestRescheduleOfCancelledOrMovedRecordFails(t *testing.T) {
 	})
 }
 
-func TestRescheduleIsAnsweredWhenIndexIsFull(t *testing.T) {
+func TestFullIndexAcceptsRescheduleOnlyOfIndexedRecord(t *testing.T) {
 	withChanges(t, func(t *testing.T, w *verifier) {
 		w.overfill(time.Minute)
 		unread := w.topic.logEnd() - 1
@@ -295,7 +295,7 @@ func TestCarrySavesPostponedRecordFromRetention(t *testing.T) {
 	})
 }
 
-func TestRecordStaysPostponedIfProgressIsLost(t *testing.T) {
+func TestPostponementSurvivesLostProgressTopicOrCommitMetadata(t *testing.T) {
 	for lost, lose := range map[string]func(*verifier){
 		"records":  func(w *verifier) { w.loseProgress() },
 		"metadata": func(w *verifier) { w.setMetadata(func(string) string { return "" }) },

@@ -36,8 +36,9 @@ func (p *partition) reset(done *offset.Set, from int64) {
 }
 
 func (p *partition) resetIfDrained(boot time.Duration) {
-	// Cancel other planned resets during a rebalance, a stop or a log truncation, because they could keep truncated offsets marked
-	// as complete. An operator's decision that needed such a reset is retried later.
+	// During a rebalance, a stop or a log truncation, cancel any reread of the partition that was planned for another reason. It
+	// could keep truncated offsets marked as complete. If an operator's decision on held records needed that reread, the decision
+	// is retried later.
 	if p.phase != running || p.drains.active(forTruncation) {
 		p.drains.cancel(forDecision)
 		p.drains.cancel(forRecorder)
@@ -105,8 +106,9 @@ func (p *partition) offsetReused(m *mismatch) {
 	p.truncate(m.trustedBelow, func() { p.resetBelow(m.trustedBelow, p.store.Offsets().Low(), false) })
 }
 
-// resetBelow resets the partition after a log truncation at end, keeping the completions below end. If the truncation removed
-// copies or replacements, the records that they replaced are pending again, so reading starts further back.
+// resetBelow rereads the partition after its log was truncated at the offset end. Records completed below end stay completed. If
+// the truncation removed copies, replacements or cancels, the records that those had ended are pending again, so reading starts
+// further back.
 func (p *partition) resetBelow(end, from int64, exact bool) {
 	all := p.store.Offsets().Snapshot()
 	done := all.Below(end)
@@ -130,7 +132,7 @@ func (p *partition) decide(d offset.Decision) bool {
 		return false
 	}
 	if now := p.clock.Now().UnixMilli(); hold.Due > now && hold.Due != offset.Everything {
-		d.Since = min(d.Since, now) // A record that is not due yet is never dropped.
+		d.Since = min(d.Since, now) // Drop only records that are already due, even if the operator gave a later time.
 	}
 	p.log.Info("applying the decision about the held records", zap.Int("held", p.store.Offsets().Kept()), zap.Int64("below", d.Below), zap.Int64("since_ms", d.Since))
 	p.drains.begin(forDecision, p.clock.Boot()+drainTimeout, func() {

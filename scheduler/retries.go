@@ -17,8 +17,8 @@ const (
 	maxClassLength = 200
 	// minSpanBits and maxSpanBits bound the width of a due-time bucket (type span), as log2 of ms: a second to 25 days.
 	minSpanBits, maxSpanBits = 10, 31
-	// spansPerWidth is the number of slots in each ring buffer that groups pending retries by due time. With this many, a ring
-	// spans more than its retries' remaining wait, so a slot's retries are due before the slot is reused.
+	// spansPerWidth is the number of slots in each ring buffer that groups pending retries by due time. A retry goes into a ring
+	// whose slots together cover more time than the retry has left to wait. So a slot is reused only after its retries are due.
 	spansPerWidth = 16
 )
 

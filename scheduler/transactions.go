@@ -71,8 +71,8 @@ func (x *transactions) seal(encode func([]bucket.Entry) (offset.Encoded, bool)) 
 	return x.sealOrWait(encode, func(batch []bucket.Entry) int { return len(batch) / 2 })
 }
 
-// sealOrWait returns the next transaction's commit and records. If the whole batch does not fit in the commit metadata, it passes
-// the batch, in due order, to the callback. The callback returns how many records to try, or a negative number to wait.
+// sealOrWait returns the next transaction's commit and records. If the commit metadata cannot describe all the waiting records,
+// it passes them, in due order, to the callback next. That returns how many of them to try, or a negative number to wait.
 func (x *transactions) sealOrWait(encode func([]bucket.Entry) (offset.Encoded, bool), next func([]bucket.Entry) int) (offset.Encoded, []delay.Outgoing, fit) {
 	x.sealAt = never
 	scratch := batches.Get().(*[]bucket.Entry)

@@ -22,7 +22,7 @@ type MissReason string
 
 // The values of MissReason.
 const (
-	MissFiltered   MissReason = "filtered"    // a record is pending, but another filter excludes it
+	MissFiltered   MissReason = "filtered"    // a record with that key, name or id is pending, but another filter excludes it
 	MissNotPending MissReason = "not_pending" // matching records are in the log, but none is pending
 	MissNotSeen    MissReason = "not_seen"    // no such record is among the searched offsets
 	MissFailed     MissReason = "failed"      // the log could not be searched
@@ -105,7 +105,8 @@ func (s *Service) fillMiss(ctx context.Context, log Log, m *Miss, h *history, pa
 	return searchErr
 }
 
-// statesOf returns the records that h found in a partition, with the states that Show gives them.
+// statesOf returns the records in partition p that the log search h found, each with its current state as Service.Show reports
+// it.
 func (s *Service) statesOf(ctx context.Context, log Log, p *Partition, h *history) (seen []Seen, err error) {
 	offsets := h.offsetsIn(p)
 	if len(offsets) == 0 {

@@ -327,7 +327,7 @@ func uniform(n int, named bool) (*Partition, memoryLog) {
 	return NewPartition(modelSource, kafka.TopicInfo{Name: modelTopic}, 0, bounds, kafka.Committed{Offset: -1}, time.Now()), memoryLog{records}
 }
 
-func TestScanBoundsMemoryAndReads(t *testing.T) {
+func TestScanStaysWithinMemoryLimitAndFindsAllRecords(t *testing.T) {
 	const n, capacity = 2000, 800
 	for _, named := range []bool{false, true} {
 		p, log := uniform(n, named)
@@ -345,7 +345,7 @@ func TestScanBoundsMemoryAndReads(t *testing.T) {
 	}
 }
 
-func TestStatsTruncateTargetListAndCountByDueTime(t *testing.T) {
+func TestStatsCapListedTargetsAndBuildDueTimeHistogram(t *testing.T) {
 	p, log := uniform(2500, false)
 	q := StatsQuery{Filter: Filter{DueFrom: time.UnixMilli(modelBase)}, Step: time.Second}
 

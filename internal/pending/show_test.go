@@ -102,7 +102,7 @@ func TestDueRecordsAreHeldIfCommitIsFromAnotherCluster(t *testing.T) {
 	require.Equal(t, StatePending, f.show(1).State)
 }
 
-func TestTopicMatchedByWildcardNeedsDelayHeaders(t *testing.T) {
+func TestWildcardSourceWithoutDelayHeadersHasNoPendingRecords(t *testing.T) {
 	source := modelSource
 	source.Candidate = true
 	for ours, want := range map[bool]int64{false: 0, true: 20} {

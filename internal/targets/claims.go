@@ -29,7 +29,7 @@ const (
 type grant struct {
 	claimed int // the share that this member's last report requested
 	granted int
-	later   int // the share from laterAt on, when other members' earlier sends no longer count against the limit
+	later   int // the share that applies from the time laterAt, when other members' earlier sends stop counting against the limit
 	laterAt time.Duration
 }
 
@@ -41,8 +41,7 @@ func (g *grant) at(now time.Duration) int {
 }
 
 // allowance returns this process's current share of the target's rate limit, in records per time window. The shares of all
-// processes never add up to more than the limit. In that sum, a process that has sent more than its share counts with what it
-// sent.
+// processes never add up to more than the limit. If a process has sent more than its share, what it sent counts instead.
 func (l *Limiter) allowance(b *bucket, now time.Duration) int {
 	lim := b.limit
 	reporting, lent := now < l.readBack+grantTime, now < l.lentUntil+lim.length
@@ -50,7 +49,9 @@ func (l *Limiter) allowance(b *bucket, now time.Duration) int {
 	case !reporting && lim.needsReports() && (lent || l.unreported):
 		return 0
 	case l.usesSlots(lim, now):
-		if l.inSlot(lim) && (reporting || !lent) { // Skip our time slot if the others may have read a recent report from us: they may then have stopped taking turns.
+		// Members take turns by the clock. Skip our turn if our reports fail now, but a recent one may have been stored: the
+		// other members may have read it and stopped taking turns.
+		if l.inSlot(lim) && (reporting || !lent) {
 			return 1
 		}
 		return 0
@@ -76,7 +77,7 @@ func (l *Limiter) maxInFlight(lim *limit) int {
 }
 
 // claims returns the shares of the rate limits that this member requests in its next report to the state topic, or nil if it
-// cannot make requests now. A current share that is larger than the request is lowered at once. busy is true if another report
+// cannot make requests now. If the member requests less than it has, its share is lowered at once. busy is true if another report
 // is needed within reportInterval.
 func (l *Limiter) claims(now time.Duration) (r *state.Limits, busy bool) {
 	l.mu.Lock()
@@ -114,9 +115,9 @@ func (l *Limiter) claims(now time.Duration) (r *state.Limits, busy bool) {
 	return r, busy
 }
 
-// written notes that this member has finished writing its request for shares of the rate limits. Once the request is stored,
-// other members may use this member's default shares for lendTime. That also holds after a failed write, which may have been
-// stored.
+// written notes that this member has finished writing its request for shares of the rate limits. The other members may then use
+// its equal part of each limit, for the duration lendTime. That also applies if the write failed, because the request may have
+// been stored anyway.
 func (l *Limiter) written(failed bool, now time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -133,11 +134,13 @@ func (l *Limiter) noteSharing(lim *limit, now time.Duration) {
 	lim.blocked = lim.n < len(l.seats.names) && len(l.silent) > 0
 	switch {
 	case lim.blocked && l.sequence > 0:
-		lim.sharedAt = max(lim.sharedAt, l.silentSince()) // Start the wait at the non-reporting member's last report, not now: after a stall, we may notice the gap before the others do.
+		// Count the wait before members take turns from the last report of the member that stopped reporting, not from now. After
+		// a stall, we may notice the missing reports before the other members do.
+		lim.sharedAt = max(lim.sharedAt, l.silentSince())
 		return
 	case l.usesSlots(lim, now):
 		lim.raiseAt = now + lim.length + settleMargin
-	case was: // Give the other members time to stop using time slots and to report what they sent.
+	case was: // All members report again. Give them time to stop taking turns by the clock, and to report what they sent.
 		lim.raiseAt = max(lim.raiseAt, now+grantTime)
 	}
 	lim.sharedAt = now
@@ -151,7 +154,8 @@ func (l *Limiter) capacity(target string, lim *limit) int {
 		return lim.n
 	}
 	if _, demanded := l.demanded[target]; demanded || lim.n < members {
-		return lim.part(l.seats.own, members) // Use only our default share: a member of release 0.2.0 that sends to this target may exceed its own share.
+		// Use only our equal part of the limit: a member of release 0.2.0 that sends to this target may exceed its own part.
+		return lim.part(l.seats.own, members)
 	}
 	n := lim.n
 	for _, i := range l.silent {
@@ -172,7 +176,8 @@ func (l *Limiter) claim(target string, b *bucket, now time.Duration) (c state.Cl
 	}
 	if waiting == 0 {
 		b.ticket = 0
-	} else if b.ticket == 0 || b.ticket > l.offset+1 { // Offsets start again in a recreated topic.
+	} else if b.ticket == 0 || b.ticket > l.offset+1 {
+		// Take a place in line for a share. The place is an offset of the state topic, so renew it if that topic was recreated.
 		b.ticket = l.offset + 1
 	}
 	c.Ticket = b.ticket
@@ -184,8 +189,8 @@ func (l *Limiter) claim(target string, b *bucket, now time.Duration) (c state.Cl
 	}
 	share, spare := fairShare(l.capacity(target, lim), needs, l.process)
 	if c.Count = share; now-b.asked <= idleAfter && lim.n > 1 {
-		// Take only a fraction of the capacity that no member needs. The rest stays free, so that a member that begins to send gets
-		// a share at once.
+		// Add only this member's fraction of the spare capacity, which no member needs now. The rest stays free, so that a member
+		// that begins to send gets a share at once.
 		c.Count += spare / max(len(needs), len(l.seats.names))
 	}
 	soon = c.Count > 0 || c.Need > 0
@@ -199,9 +204,9 @@ func (l *Limiter) claim(target string, b *bucket, now time.Duration) (c state.Cl
 	return c, soon
 }
 
-// addUsed adds to c, a request for a share of the rate limit, the records that already count against the limit. It raises
-// c.Count to at least the number in flight, because nobody knows when those will stop counting. Sent records beyond c.Count go
-// into c.Over.
+// addUsed makes c, a request for a share of the rate limit, cover the records that already count against the limit. It raises the
+// requested share (c.Count) to at least the number in flight, because nobody knows when those will stop counting. Sent records
+// that exceed the share are reported in c.Over.
 func (b *bucket) addUsed(c state.Claim, now time.Duration) state.Claim {
 	c.Count = max(c.Count, b.taken)
 	if until := max(b.sends.downTo(c.Count-b.taken), b.inherited); until > now {
@@ -210,8 +215,8 @@ func (b *bucket) addUsed(c state.Claim, now time.Duration) state.Claim {
 	return c
 }
 
-// held returns how much of a target's rate limit other processes occupy: the sum of their requested shares (claimed), and the
-// records that they have sent beyond those shares (over). The last result is when the latter stop counting against the limit.
+// held returns how much of a target's rate limit other processes occupy. claimed is the sum of their requested shares, and over
+// is how many records they have sent beyond those shares. until is when those excess records stop counting against the limit.
 func (l *Limiter) held(target string, lim *limit, now time.Duration) (claimed, over int64, until time.Duration) {
 	until = never
 	for _, p := range l.peers {

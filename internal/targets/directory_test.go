@@ -12,7 +12,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestDirectoryListsPausesFromMemory(t *testing.T) {
+func TestGroupMemberListsPausedTargetsWithoutAskingKafka(t *testing.T) {
 	b, c := testkafka.Fake(t), config.Default()
 	c.Kafka.Brokers = b.Addrs()
 	for _, topic := range []string{"orders", "orders-delay"} {
@@ -47,7 +47,7 @@ func TestDirectoryListsPausesFromMemory(t *testing.T) {
 	require.Equal(t, stored.Targets, list.Targets)
 }
 
-func TestDirectoryWorksWithoutScheduler(t *testing.T) {
+func TestTargetsAndPausesAreListedWithoutRunningScheduler(t *testing.T) {
 	b, c := testkafka.Fake(t), config.Default()
 	c.Kafka.Brokers = b.Addrs()
 	b.CreateTopic("orders", 1, nil)

@@ -15,7 +15,7 @@ import (
 )
 
 // Apache Kafka never answers a produce request with POLICY_VIOLATION, so the fault is injected.
-func TestPayloadSurvivesPolicyViolationError(t *testing.T) {
+func TestPolicyViolationErrorLosesNoRecordOrPayload(t *testing.T) {
 	if testing.Short() {
 		t.Skip("throttles for longer than the producer's timeout")
 	}
@@ -45,7 +45,7 @@ func TestPayloadSurvivesPolicyViolationError(t *testing.T) {
 	w.requireCount("a", n)
 }
 
-func TestLargeCompressedRecordKeepsPayload(t *testing.T) {
+func TestRecordThatFitsOnlyCompressedArrivesIntact(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("delay", "a", "dlq")

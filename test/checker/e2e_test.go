@@ -80,7 +80,7 @@ func TestCancelsSurviveKillsAndStops(t *testing.T) {
 }
 
 // TestCheckerCatchesDeliberateSchedulerBugs uses this scenario to detect the bug "no-barrier". A correct build must pass it.
-func TestCancelsBehindOpenTransactionApply(t *testing.T) {
+func TestCancelsHiddenByOpenTransactionStillPreventDelivery(t *testing.T) {
 	t.Parallel()
 	v := checked(t, testkafka.Need(t), testproc.Scheduler(t), "-n", "3000", "-delay", "10s", "-procs", "1", "-parts", "2", "-named", "1", "-cancel", "0.9", "-transaction", "1s")
 	require.True(t, v.Kept(), v)

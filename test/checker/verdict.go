@@ -83,7 +83,7 @@ type Verdict struct {
 
 	ResidentMiB int     `json:"resident_mib"` // peak resident memory of any process
 	Fat         int     `json:"too_much_resident"`
-	Used        float64 `json:"used"`   // final value of the metric that the flag -used names
+	Used        float64 `json:"used"`   // final value of the metric given with the flag -used, which shows that a feature was exercised
 	Unused      int     `json:"unused"` // counts features under test that the run never exercised
 
 	Retries  int `json:"retries"` // delivered from the retry topic

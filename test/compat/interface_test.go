@@ -43,7 +43,7 @@ func TestGoAPIHasNoIncompatibleChange(t *testing.T) {
 	}
 }
 
-func TestGoConsumerKeepsItsMetrics(t *testing.T) {
+func TestGoConsumerStillHasAllReleasedMetrics(t *testing.T) {
 	program, err := filepath.Abs("testdata/consumer_metrics.go")
 	require.NoError(t, err)
 	broker := testkafka.Fake(t)

@@ -17,7 +17,7 @@ func withNull(r *kgo.Record, header string) *kgo.Record {
 }
 
 // Version 0.2.0 dead-letters a record with a null header. Whichever version judged a record first, its outcome stays.
-func TestNullHeaderOutcomeSurvivesVersionChange(t *testing.T) {
+func TestNullHeaderRecordKeepsOutcomeAcrossVersions(t *testing.T) {
 	t.Parallel()
 	v020 := releases[1]
 	for name, c := range map[string]struct {

@@ -102,7 +102,7 @@ func TestChartRejectsBadIngress(t *testing.T) {
 	}
 }
 
-func TestConsoleManifestsSelectSamePods(t *testing.T) {
+func TestConsoleServicePolicyAndIngressAllPointToDLQPods(t *testing.T) {
 	service := decode[corev1.Service](t, "console-service.yaml", "v1 Service")
 	policy := decode[networkingv1.NetworkPolicy](t, "console-networkpolicy.yaml", "networking.k8s.io/v1 NetworkPolicy")
 	ingress := decode[networkingv1.Ingress](t, "console-ingress.yaml", "networking.k8s.io/v1 Ingress")
@@ -112,7 +112,7 @@ func TestConsoleManifestsSelectSamePods(t *testing.T) {
 }
 
 // "helm upgrade --reuse-values" renders the templates with the released chart's defaults, which lack the new values.
-func TestChartRendersWithOldReleaseValues(t *testing.T) {
+func TestHelmChartRendersWithValuesOfPreviousChartVersion(t *testing.T) {
 	r := render(t, schedulers, "--set", "service=null,ingress=null,token.readSecret=null,networkPolicy.console=null",
 		"--set", "dlq.enabled=true,networkPolicy.enabled=true")
 	require.Equal(t, corev1.ServiceTypeClusterIP, named[corev1.Service](t, r, console).Spec.Type)

@@ -106,7 +106,8 @@ func (m *merger) array(path string, from source, edited *node) error {
 	}
 	inPlace := len(edited.children) == len(from.shown.children) && (!from.hides() || !moved(from.shown.children, edited.children))
 	m.out = append(m.out, '[')
-	next := 0 // Refuse a new order: the user may have swapped two items, or only their visible fields.
+	// Items with masked values must keep their order: what looks like a swap of two items may be an edit of their visible fields.
+	next := 0
 	for n, item := range edited.children {
 		var child source
 		switch i, found := byID[item.id]; {

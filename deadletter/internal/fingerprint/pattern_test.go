@@ -200,7 +200,7 @@ func fill(r *rand.Rand, template string) string {
 	return b.String()
 }
 
-func TestPatternUsesStartOfLongMessage(t *testing.T) {
+func TestLongErrorMessagesWithSameStartShareOnePattern(t *testing.T) {
 	long := strings.Repeat("and so on ", 100)
 	a, b := fingerprint.Pattern("order 1 of 20: "+long[:900]), fingerprint.Pattern("order 12345678901 of 2: "+long[:890])
 	require.Equal(t, a, b)

@@ -123,7 +123,7 @@ func valueLength(text string) int {
 	case '{', '[':
 		return len(text)
 	case '"', '\'':
-		end := text[:escapes+1] // The closing quote is escaped like the opening one.
+		end := text[:escapes+1] // If the opening quote is escaped, as in nested JSON, so is the closing one.
 		for from := escapes + 1; ; {
 			i := strings.Index(text[from:], end)
 			if i < 0 {

@@ -26,8 +26,9 @@ type Answer struct {
 	IgnoredEdit bool // the answer has both "ok" and "edit", so its edit is not applied
 }
 
-// parseAnswer parses one line of the command's output. An edit counts only if the line has no field "ok". Releases up to 0.2.0
-// ignore "edit" and stop at a line without "ok", so they never send the original of a record that was meant to be edited.
+// parseAnswer parses one line of output from the user's precheck command, which approves, rejects or edits each record of a
+// replay. An edit counts only if the line has no field "ok". That keeps releases up to 0.2.0 from sending the record unedited:
+// they ignore "edit", but stop at a line without "ok".
 func parseAnswer(line []byte) (Answer, error) {
 	var v struct {
 		OK     *bool           `json:"ok"`

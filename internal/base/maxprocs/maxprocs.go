@@ -53,7 +53,8 @@ func (p process) adapt(ctx context.Context) {
 	}
 }
 
-// sufficed reports whether the process was neither overloaded nor idle for a period. It returns early at an overload.
+// sufficed measures CPU use for one period, and reports whether one processor was enough for the process. It returns false as
+// soon as the processor is overloaded, and also if the process was idle.
 func (p process) sufficed(ctx context.Context) bool {
 	const checks = period / checkEvery
 	var total float64

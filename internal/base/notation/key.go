@@ -23,8 +23,8 @@ const (
 	// begin with 0x and must stay text.
 	hexPrefix = "hex:"
 	cutSuffix = "<cut>"
-	// MinCutKey is the fewest bytes that a listing shows of a truncated key, before the suffix <cut>. After fewer bytes, ParseKey
-	// takes <cut> for part of the key.
+	// MinCutKey is the fewest bytes of a truncated key that a listing shows before the suffix <cut>. If fewer bytes precede
+	// <cut>, ParseKey treats <cut> as part of the key.
 	MinCutKey = 256
 )
 

@@ -118,7 +118,7 @@ func TestListSaysWhenOutputIsTruncated(t *testing.T) {
 	require.NotEmpty(t, l.Next)
 }
 
-func TestEmptyResultPrintsFilterAndHints(t *testing.T) {
+func TestNoMatchingDeadLettersPrintsFilterAndHints(t *testing.T) {
 	r := testcli.RequireOK(t, dlq(t, &fakeBackend{}, "groups", "payments-dlq", "--class", "Timeout*"))
 
 	requireTable(t, `
@@ -264,7 +264,7 @@ func TestServerTokenIsReadFromEnvironment(t *testing.T) {
 	testcli.RequireOK(t, dlq(t, &fakeBackend{}, "groups"))
 }
 
-func TestBackendErrorsHaveHints(t *testing.T) {
+func TestDLQCommandErrorsSuggestNextStep(t *testing.T) {
 	for err, want := range map[error]string{
 		fmt.Errorf("group 3f2a: %w", deadletter.ErrAmbiguous):       "use a longer ID prefix",
 		fmt.Errorf("replay of a-dlq: %w", deadletter.ErrRunning):    "scheduler dlq replays --server http://a:1",

@@ -28,7 +28,7 @@ func TestAssignmentListsAllPartitions(t *testing.T) {
 	})
 }
 
-func TestAssignmentShowsMembersWithOtherConfig(t *testing.T) {
+func TestAssignmentListsSettingsInWhichEachMemberDiffers(t *testing.T) {
 	c := settings(t)
 	ours := setup.Announcement(c)
 	c.Targets.MaxHops++

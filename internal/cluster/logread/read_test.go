@@ -43,7 +43,7 @@ func TestBatchIteratorReadsToEndOfStream(t *testing.T) {
 	require.True(t, s.closed)
 }
 
-func TestLeavingLoopReleasesBatchAndClosesStream(t *testing.T) {
+func TestBreakFromBatchIteratorReleasesBatchAndClosesStream(t *testing.T) {
 	s := newStream(1, 2)
 	for _, err := range Batches(t.Context(), s) {
 		require.NoError(t, err)
@@ -64,12 +64,12 @@ func TestBatchIteratorYieldsCauseOfCancelledContext(t *testing.T) {
 	require.Equal(t, []error{cause}, got)
 }
 
-func TestNextTimesOutIfNoBatchArrives(t *testing.T) {
+func TestWaitForNextBatchTimesOutIfNoneArrives(t *testing.T) {
 	_, err := Next(t.Context(), newStream(), time.After(time.Millisecond))
 	require.ErrorIs(t, err, ErrTimeout)
 }
 
-func TestBatchIsTrimmedAtEndOffset(t *testing.T) {
+func TestRecordsAtOrAboveEndOffsetAreCutFromBatch(t *testing.T) {
 	records := []delay.Record{{Offset: 3}, {Offset: 5}}
 	require.Equal(t, records[:1], Below(records, 5))
 	require.Empty(t, Below(records, 3))

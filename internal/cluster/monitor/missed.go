@@ -170,7 +170,9 @@ func (m *missedMonitor) watch(now time.Time) []string {
 	}
 	for name, t := range m.topics {
 		if slices.ContainsFunc(named[name], func(p int32) bool { return !slices.Contains(t.named, p) }) {
-			for p, was := range t.tails { // Another partition now has records with a delay-name, so search the recent cancels again.
+			// One more of our partitions has records with a delay-name. Cancels that were already searched may match those, so
+			// search again.
+			for p, was := range t.tails {
 				t.tails[p] = tail{poll: was.poll}
 			}
 		}
@@ -191,7 +193,8 @@ func (m *missedMonitor) watch(now time.Time) []string {
 	return slices.Collect(maps.Keys(named))
 }
 
-// keep removes the suspects for which wanted returns false. wanted may change them.
+// keep filters the topic's suspected wrong-partition cancels, keeping those for which wanted returns true. wanted may modify its
+// argument.
 func (t *watchedTopic) keep(wanted func(*suspect) bool) {
 	var kept []suspect
 	for _, s := range t.suspects {
@@ -278,8 +281,8 @@ func (m *missedMonitor) lookUp(ctx context.Context, t *watchedTopic, requests []
 			if rest = rest[1:]; at < 0 {
 				return s.end(now)
 			}
-			// If the delay-name has moved to another offset, the pending record was either copied or replaced. Reset proven, so
-			// that verify fetches the new record and finds out which.
+			// If the delay-name is now at another offset, the pending record was either copied or replaced. Mark the suspect as
+			// unconfirmed, so that the method verify fetches the new record and finds out which.
 			s.record.Offset, s.proven = at, s.proven && at == s.record.Offset
 			return true
 		})

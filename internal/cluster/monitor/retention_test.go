@@ -140,7 +140,7 @@ func TestRecordDeletedBeforeCarryDegradesHealth(t *testing.T) {
 	})
 }
 
-func TestMetricShowsTimeLeftIfCarryIsLate(t *testing.T) {
+func TestMetricShowsTimeUntilDeletionIfCarryFallsBehind(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	b.CreateTopic("a-delay", 1, nil)

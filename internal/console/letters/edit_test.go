@@ -54,7 +54,7 @@ func (x *fixture) sendEdit(review webtest.Response) (webtest.Response, *kgo.Reco
 	return done, sent[0]
 }
 
-func TestEditAndReplay(t *testing.T) {
+func TestEditedDeadLetterIsReplayedWithMaskedValuesIntact(t *testing.T) {
 	x := editing(t, maskCards, []byte(`{"total":-3,"card":"s3cr3t","note":"</textarea><b>"}`), "authorization", "s3cr3t", "type", "v1", "old", "x")
 	require.Contains(t, x.Get(web.Link(recordRoute, "at", x.at(0))).Text(), "Edit and replay…")
 	form := x.Get(web.Link(editRoute, "at", x.at(0)))

@@ -135,7 +135,7 @@ func TestPauseFormCanPauseRedeliveryTopics(t *testing.T) {
 	require.Contains(t, c.Get("targets-pause?target=a-dlq").Text(), "a-dlq cannot be paused")
 }
 
-func TestFailedPauseKeepsFormInput(t *testing.T) {
+func TestPauseFormKeepsTypedReasonAfterError(t *testing.T) {
 	f := newFake()
 	c := webtest.Operator(t, f.routes())
 	require.Contains(t, c.Get("targets-pause?target=a*").Text(), "Name one topic")
@@ -164,7 +164,7 @@ func TestManyTargetsArePagedAndSearched(t *testing.T) {
 	}
 }
 
-func TestTargetListCountsOnlySelectedMember(t *testing.T) {
+func TestTargetListFilteredByMemberCountsOnlyItsRecords(t *testing.T) {
 	f := newFake(figures.Backlog{Target: "orders", Pending: 1500, Waiting: 1200})
 	f.group.Base.Members[0].Report.Forecast.Targets = []figures.Backlog{{Target: "orders", Pending: 7, Waiting: 7}}
 	c := webtest.Operator(t, f.routes())
@@ -185,7 +185,7 @@ func TestMissingReportMarksTargetCountsIncomplete(t *testing.T) {
 	require.NotContains(t, c.Get("targets-resume?target=orders").Text(), "0 records")
 }
 
-func TestFailingTargetShowsIfPausesAreUnreadable(t *testing.T) {
+func TestFailingTargetIsListedEvenIfPausesAreUnreadable(t *testing.T) {
 	f := newFake()
 	f.unlisted = errors.New("access denied")
 	c := webtest.Reader(t, f.routes())

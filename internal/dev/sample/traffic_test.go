@@ -71,7 +71,7 @@ func TestFirstStartGeneratesPastSampleTraffic(t *testing.T) {
 	}
 }
 
-func TestSamplePendingRecordsDoNotDependOnRestarts(t *testing.T) {
+func TestSampleHasSamePendingRecordsWithOrWithoutRestarts(t *testing.T) {
 	var records []delay.Outgoing
 	var from time.Time
 	now := epoch

@@ -60,7 +60,9 @@ func (form *Form) Parse(now time.Time) (deadletter.Filter, notation.FieldErrors)
 	}
 	key, err := notation.KeyOf(form.Key, form.KeyHex)
 	if errs.Add("key_hex", err); key != nil {
-		if key.Cut { // The key was copied from truncated output. A key of MaxKey bytes matches as a prefix.
+		// The key was copied from truncated output. Cut it to MaxKey bytes, because the filter takes a key of that length as a
+		// prefix.
+		if key.Cut {
 			key.Bytes = key.Bytes[:deadletter.MaxKey]
 		}
 		f.Key, f.NullKey = new(string(key.Bytes)), key.Bytes == nil

@@ -64,14 +64,14 @@ func TestGaugesAggregateOverPartitions(t *testing.T) {
 	}
 }
 
-func TestWatermarkGaugeIsDroppedAndUnknownGaugeKept(t *testing.T) {
+func TestPerTopicMetricsOmitWatermarkAndLeaveUnknownGaugeAsIs(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	gauge(reg, "watermark_offset", map[string][]float64{"a": {1, 2}})
 	gauge(reg, "unknown", map[string][]float64{"a": {1, 2}})
 	require.Equal(t, []string{"unknown partition=0 topic=a 1", "unknown partition=1 topic=a 2"}, series(t, Gatherer(reg)))
 }
 
-func TestCountersAreNotAggregated(t *testing.T) {
+func TestCountersKeepPartitionLabelInPerTopicMetrics(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	c := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "delay_scheduler_pending_records"}, []string{"topic", "partition"})
 	reg.MustRegister(c)
@@ -89,7 +89,7 @@ func TestTopicSumExcludesRevokedPartitions(t *testing.T) {
 	require.Equal(t, []string{"pending_records topic=a 2"}, series(t, perTopic))
 }
 
-func TestGatherErrorIsReturned(t *testing.T) {
+func TestPerTopicGathererPassesOnRegistryError(t *testing.T) {
 	failure := errors.New("collected twice")
 	_, err := Gatherer(prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) { return nil, failure })).Gather()
 	require.ErrorIs(t, err, failure)
@@ -104,7 +104,7 @@ func read(t *testing.T, path string) string {
 
 // Alerts and dashboards must work with metrics per partition and per topic (http.metrics_per). So each query must
 // combine partitions with the operator that Gatherer uses for that metric.
-func TestAlertQueriesUseSameAggregationAsGatherer(t *testing.T) {
+func TestAlertQueriesCombinePartitionsAsPerTopicMetricsDo(t *testing.T) {
 	operator := map[rule]string{sum: "sum", maximum: "max", minimum: "min", earliest: "min"}
 	aggregation := regexp.MustCompile(`\b(sum|max|min|avg|count|topk)\b`)
 	for _, path := range []string{"deploy/prometheus/alerts.yaml", "deploy/grafana/dashboard.json"} {

@@ -107,7 +107,7 @@ func parseTime(s string, now time.Time, which notation.Occurrence, earliest time
 // roundUp rounds up to a whole millisecond, so that no record is sent early.
 func roundUp(t time.Time) time.Time { return t.Add(time.Millisecond - 1).Truncate(time.Millisecond) }
 
-// Position parses the position of one record. Its error is a whole sentence.
+// Position parses topic/partition/offset, the position of one record. Its error can be shown to the user without a prefix.
 func Position(s string) (delay.Position, error) {
 	at, err := delay.ParsePosition(s)
 	if err == nil && at.Offset >= 0 {

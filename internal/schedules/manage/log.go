@@ -53,7 +53,7 @@ type partition struct {
 	versions map[string]*version
 	quota    spec.Quota
 	end      int64
-	progress *spec.Progress // nil if no runner has started
+	progress *spec.Progress // up to which time the partition's runs are written; nil if no schedule runner has started
 }
 
 // topic is the state of a schedule topic.
@@ -81,7 +81,7 @@ func (s *Service) load(ctx context.Context, info kafka.TopicInfo, whole func(nam
 			case v == nil:
 			case whole(name):
 				v.record = clone(rec)
-			case v.problem != nil && len(p.versions) > s.limits.MaxCount+minInvalid: // The quota does not limit invalid schedules, so limit them here.
+			case v.problem != nil && len(p.versions) > s.limits.MaxCount+minInvalid: // max_count ignores invalid schedules, so limit them here.
 				delete(p.versions, name)
 				omitted++
 			}

@@ -62,7 +62,7 @@ type Plan struct {
 	writes  []write
 	now     int64
 	parser  spec.Parser
-	run     func(now int64) delay.Outgoing // for a Trigger, builds the run's record; Apply then ignores the field writes
+	run     func(now int64) delay.Outgoing // builds the record of a manually triggered run; if set, Apply writes that instead of p.writes
 }
 
 // write is a record that Apply appends to the schedule topic.
@@ -268,8 +268,8 @@ func (p *Plan) entry(action string) audit.Entry {
 	return audit.Entry{Action: action, By: p.request.By, Reason: p.request.Reason, At: time.UnixMilli(p.now)}
 }
 
-// sign adds delay-change headers to out: those of base, the record that out replaces, and one for this change and
-// its operator.
+// sign adds the audit trail (delay-change headers) to the record out. It copies the entries of base, the record that out
+// replaces, and appends one that names this action and its operator.
 func (p *Plan) sign(out delay.Outgoing, base *delay.Record) delay.Outgoing {
 	return audit.Write(out, append(audit.Of(cmp.Or(base, &delay.Record{}).Headers), p.entry(p.request.Action))...)
 }

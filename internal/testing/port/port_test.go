@@ -68,7 +68,7 @@ func TestPortInUseIsSkipped(t *testing.T) {
 	require.NotEqual(t, before, after)
 }
 
-func TestFreeDoesNotRepeatRecentPort(t *testing.T) {
+func TestRecentlyReturnedPortIsNotReturnedAgain(t *testing.T) {
 	given, err := Free()
 	require.NoError(t, err)
 	for range inBlock / 2 {

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestMissingReleaseErrorSuggestsGitFetch(t *testing.T) {
+func TestReleaseMissingFromGitHistorySuggestsGitFetch(t *testing.T) {
 	root := t.TempDir()
 	dir := filepath.Join(root, "release")
 	err := extract(t.Context(), root, "0123456789012345678901234567890123456789", dir)

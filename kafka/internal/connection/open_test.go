@@ -63,7 +63,7 @@ func TestLoginMayTakeLongerThanReadTimeout(t *testing.T) {
 	require.NoError(t, l.Open(0))
 }
 
-func TestTLSAlertIsNotMistakenForSASLLogin(t *testing.T) {
+func TestPlaintextLoginToTLSListenerSuggestsEnablingTLS(t *testing.T) {
 	t.Parallel()
 	addr := server(t, func(conn net.Conn) {
 		_, _ = conn.Read(make([]byte, 1024))

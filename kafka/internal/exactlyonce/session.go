@@ -26,9 +26,9 @@ const (
 	// maxOpen is how many transactions run at once. With two, one writes records while the other waits for
 	// its coordinator.
 	maxOpen = 2
-	// largeTxn is the number of records in running transactions from which the next transaction is delayed, so that it grows.
-	// It starts once as many records are queued as are being written, or enoughRecords. Small transactions are wasteful, because
-	// each costs a batch and a marker in every target partition.
+	// Once the running transactions hold largeTxn records, the next transaction waits to collect more records. It starts when it
+	// has as many as the running ones, or enoughRecords. Small transactions are wasteful, because each costs a batch and a commit
+	// marker in every target partition.
 	largeTxn      = 2048
 	enoughRecords = 14_000
 	// endGrace is how long End waits for the transactions in progress. It then cancels them, which leaves the outcome of a

@@ -79,7 +79,7 @@ func TestRefetchReadsOnlyItsRanges(t *testing.T) {
 	})
 }
 
-func TestConcurrentRefetchesStaySeparate(t *testing.T) {
+func TestConcurrentRefetchesEachGetOnlyTheirOwnRecords(t *testing.T) {
 	fake := testkafka.Fake(t, kfake.SeedTopics(1, "orders-dlq"))
 	w := testkafka.NewWriter(t, fake)
 	for i := range 40 {
@@ -97,7 +97,7 @@ func TestConcurrentRefetchesStaySeparate(t *testing.T) {
 	}
 }
 
-func TestRefetchCanForceSeparateFetchForRange(t *testing.T) {
+func TestRefetchSendsOwnRequestForEachRangeMarkedExact(t *testing.T) {
 	fake := testkafka.Fake(t, kfake.SeedTopics(1, "orders-delay"))
 	testkafka.WriteBatch(t, fake, testkafka.Numbered("orders-delay", 0, 0, 100)...)
 	exact := func(o int64) scheduler.Range { return scheduler.Range{From: o, Below: o + 1, Exact: true} }
@@ -260,7 +260,7 @@ func TestCancelledRefetchIsNotReportedAsComplete(t *testing.T) {
 	}
 }
 
-func TestRefetchTracksItsCurrentOffsetRange(t *testing.T) {
+func TestRefetchAdvancesThroughOffsetRangesAndSizesFetches(t *testing.T) {
 	r := &refetch{recordBytes: 100, ranges: []scheduler.Range{{From: 0, Below: 10}, single(20), {From: 30, Below: 31, Exact: true}, single(40)}}
 	require.EqualValues(t, 30, r.usableEnd(1000), "an exact range is not served by what was asked for before it")
 	require.EqualValues(t, 25, r.usableEnd(25))

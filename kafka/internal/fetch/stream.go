@@ -46,7 +46,7 @@ type stream struct {
 	lastResponse time.Time
 	failure      failure
 	openTxn      openTxn
-	beyond       bool // the last check found the log shorter than what was read; a repeat means truncation
+	beyond       bool // the log ended below our position at the last check; if the next check agrees, the log was truncated
 
 	validation validation
 
@@ -160,8 +160,8 @@ func (s *stream) fetch(ctx context.Context) (result, bool) {
 		select {
 		case a := <-w.reply:
 			if errors.Is(a.err, errWithheld) {
-				// Date the failure from the start of the fetch, so that it has lasted long enough to be reported.
-				// An earlier start time may be gone, because the check below clears unreported failures every second.
+				// Count the failure as lasting since this fetch began, so that it is old enough to be reported. Its real start
+				// may have been forgotten, because clearUnreported below runs every second.
 				s.failure.begin(asked)
 			}
 			return a, true

@@ -38,7 +38,7 @@ func (g *Group) leave() {
 		return
 	}
 	if g.opts.InstanceID != "" {
-		g.client.interrupt() // Otherwise closeGroup would first look for the coordinator.
+		g.client.interrupt() // Abort the connection, or closeGroup would first wait for a coordinator lookup.
 	} else {
 		g.client.begin()
 		late := time.AfterFunc(g.leaveTimeout, g.client.interrupt)
@@ -64,7 +64,7 @@ func (g *Group) leaveStatic() error {
 	req := &sarama.LeaveGroupRequest{
 		Version: 3, GroupId: g.opts.ID,
 		Members:  []sarama.MemberIdentity{{MemberId: g.member, GroupInstanceId: &g.derived.ID}},
-		MemberId: g.member, // for a broker that has only older versions
+		MemberId: g.member, // used instead of Members if the broker supports only LeaveGroup versions below 3
 	}
 	var resp *sarama.LeaveGroupResponse
 	if _, err := g.client.coordinator.Do(g.client.attemptContext(), g.leaveTimeout, connection.Call((*sarama.Broker).LeaveGroup, req, &resp)); err != nil {

@@ -49,7 +49,7 @@ func TestBatchesQueuedBehindStuckBatchTimeOut(t *testing.T) {
 	requireOnce(t, testkafka.ReadExactly(t, c, "unsure", 2*n), 2*n)
 }
 
-func TestResolvePartReportsLeaderlessPartition(t *testing.T) {
+func TestLeaderlessPartitionGivesTransientWriteError(t *testing.T) {
 	v := topicMetadata{name: "some", parts: []partitionMetadata{{leader: 1}, {leader: -1}}}
 	require.Nil(t, v.writeError())
 	require.Nil(t, v.partitionWriteError(0))

@@ -80,7 +80,7 @@ func TestThrottledConnectionStaysOpen(t *testing.T) {
 	require.EqualValues(t, 2, seen.Load(), "requests")
 }
 
-func TestThrottleExtendsDeadlines(t *testing.T) {
+func TestBrokerThrottlingExtendsSocketDeadlines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, broker := net.Pipe()
 		defer broker.Close()

@@ -21,8 +21,8 @@ type Name struct {
 	PerKey    bool
 }
 
-// NameOf returns the delay-name that a record sets or cancels, according to its parsed headers e. For a copy, PerKey comes from the
-// sources[].names setting that applied to the original record.
+// NameOf returns the delay-name that a record sets or cancels, according to its parsed headers e. If the record is a copy of an
+// earlier one, Name.PerKey follows the sources[].names setting that applied to the original.
 func (s *Store) NameOf(rec *delay.Record, e delay.Effect) Name {
 	if e.Name == nil {
 		return Name{}
@@ -40,8 +40,8 @@ func (s *Store) NameOf(rec *delay.Record, e delay.Effect) Name {
 
 // Ended describes the pending records that a cancel or replacement has removed.
 type Ended struct {
-	Records  int  // at most two: one named per key, and one named per partition
-	Collided bool // a removed record had another key than the cancel or replacement
+	Records  int  // at most two: a record whose name belongs to its key, and one whose name belongs to the whole partition
+	Collided bool // a removed record had the same delay-name as the cancel or replacement, but a different key
 }
 
 // Name registers the name (the delay-name header) of the record about to be read at an offset, even if that record will
@@ -61,7 +61,9 @@ func (s *Store) cancelHolders(name Name, by int64, holders ...holder) (e Ended) 
 			e.Records, e.Collided = e.Records+1, e.Collided || !h.sameKey
 		}
 	}
-	if e.Collided { // Save the names setting for this record: if read again with names per key, it would cancel nothing.
+	// The cancel removed a record with another key. Save the sources[].names setting that applied, so that the cancel has the
+	// same effect if it is read again after that setting changes to key.
+	if e.Collided {
 		s.offsets.PinReadings(by)
 	}
 	return e
@@ -138,9 +140,9 @@ func (s *Store) discardNext(l *Lane, next []bucket.Entry) bool {
 	return n > 0
 }
 
-// Sweep frees the memory of cancelled records and unused names, once there are enough to justify the search. It also drops the
-// payloads of paused targets' large backlogs. Call it once per loop iteration. During a payload refetch (passRunning) it frees only
-// names, because the refetch could not find index entries that have moved.
+// Sweep frees the memory of cancelled records and unused delay-names, once there are enough to justify the search. It also drops
+// the payloads of paused targets' large backlogs. Call it once per loop iteration. While payloads are being refetched
+// (passRunning), it frees only names: the other work moves index entries, which the refetch would then not find.
 func (s *Store) Sweep(passRunning bool) {
 	divisor := sweepDivisor
 	if s.Full() {

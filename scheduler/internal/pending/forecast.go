@@ -161,8 +161,8 @@ func (s forecaster) backlogs(c cancellations, overdueBy []int, overdue int) []fi
 	return all
 }
 
-// subtract lowers the elements of counts by total altogether. It first takes up to found[i], an estimate from a sample, from each
-// counts[i]. It spreads the rest of total in proportion to the counts. It modifies found.
+// subtract spreads the amount total over counts, and subtracts it. It first takes up to found[i] from each counts[i]; found is a
+// sample's estimate of how total is distributed. It takes the rest in proportion to the counts. It modifies found.
 func subtract(counts, found []int, total int) {
 	for i := range found {
 		found[i] = min(found[i], counts[i])

@@ -15,7 +15,8 @@ const (
 	sampledCheckCost = 16
 )
 
-// checkLimit returns how many of n records a forecast may check for being cancelled, in the time it takes to count limit records.
+// checkLimit returns the most records that a forecast may check for being cancelled, if there are n to check. The checks must
+// take no longer than merely counting would take for the number of records given as limit.
 func checkLimit(n, limit int) int {
 	if n*checkCost <= limit {
 		return limit
@@ -35,7 +36,7 @@ func (s forecaster) sampleCancelled(from, to int64, limit int, found func(e buck
 // the last element sums up the lanes that the forecast does not list.
 type cancellations struct {
 	indexed, due         int   // cancelled entries in the index, and in the queues of due records
-	byHour               []int // cancelled entries found in the index, by hour
+	byHour               []int // cancelled entries found in the index, by the hour in which they are due
 	indexedBy, dueBy     []int // cancelled entries found in the index and in the queues, by lane
 	indexExact, dueExact bool
 }
@@ -81,7 +82,7 @@ func (s forecaster) findCancelled(hours hourCells, limit int) cancellations {
 	return c
 }
 
-// waiting yields the entries that have left the index and are not in flight.
+// waiting yields the lane and offset of each due record that waits in a queue: it has left the index, but is not in flight.
 func (s forecaster) waiting(yield func(lane uint32, offset int64) bool) {
 	all := func(entries []bucket.Entry) bool {
 		return !slices.ContainsFunc(entries, func(e bucket.Entry) bool { return !yield(e.Lane, e.Offset) })

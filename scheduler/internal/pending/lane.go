@@ -29,8 +29,8 @@ type Lane struct {
 	pending  int    // records in any state
 	due      int    // records that are ready, refetching, evicted or in flight
 	inFlight int
-	soonest  int64 // earliest due time among the records added since Store.Announce last saw this lane
-	active   bool  // listed in backlog.active
+	soonest  int64 // earliest due time among the records added since Store.Announce last handled this lane; used to prefetch metadata
+	active   bool  // the lane is in backlog.active, the list of lanes with queued records
 	paused   bool  // the target is paused, so the index keeps the lane's records apart, without payloads
 
 	// Partitioner must be the one that the forwarder uses for the target.

@@ -18,7 +18,9 @@ func (s *Store) EachLane(send func(*Lane)) {
 			switch l := b.active[i]; {
 			case l.Isolated() != isolated:
 			case isolated && l.Ready() > 0 && b.awaitsReturned(l):
-				l.Sent(0, b.boot) // Mark the lane as refused, so that its payloads may be dropped to make room for returned records.
+				// Mark the lane as blocked, so that its payloads may be dropped to make room for the records that came back
+				// unsent.
+				l.Sent(0, b.boot)
 			default:
 				send(l)
 			}
@@ -80,7 +82,8 @@ type router struct {
 	offsets *offset.Tracker
 }
 
-// isolate moves the records in next that go to one of parts into that partition's lane, and returns how many it moved.
+// isolate moves records for failing target partitions (parts) out of the lane l, each into the lane of its partition. It looks
+// only at next, the first ready records of l, and returns how many it moved.
 func (r *router) isolate(l *Lane, next []bucket.Entry, parts []delay.Part) int {
 	var moved []bucket.Entry
 	for i, e := range slices.Backward(next) {
@@ -98,7 +101,9 @@ func (r *router) isolate(l *Lane, next []bucket.Entry, parts []delay.Part) int {
 		moved = append(moved, e)
 	}
 	slices.Reverse(moved)
-	requeued := len(l.ready.front) > 0 // Requeued records may precede those already isolated.
+	// Records that came back unsent may be due before those already in a failing partition's lane, so they cannot just be
+	// appended.
+	requeued := len(l.ready.front) > 0
 	l.ready.drop(len(moved))
 	r.due.lanes.removeIfEmpty(l)
 	if requeued {
@@ -119,8 +124,8 @@ func (r *router) isolatedLane(whole *Lane, part delay.Part) *Lane {
 	return l
 }
 
-// track registers a newly read record with the offset tracker, and returns its lane. After a restart, the commit may say that the
-// record is done, or that it belongs in the separate lane of a failing target partition.
+// track registers a newly read record with the offset tracker. It returns the record's lane, and whether the restored commit
+// lists the record as done. The lane is l, unless that commit puts the record in the separate lane of a failing target partition.
 func (r *router) track(rec *delay.Record, l *Lane, due int64, fromRules bool) (_ *Lane, done bool) {
 	if !r.offsets.Divided() {
 		return l, r.offsets.Read(rec.Offset, l.trackedDue(due), l.hash, fromRules)
@@ -139,8 +144,9 @@ func (r *router) track(rec *delay.Record, l *Lane, due int64, fromRules bool) (_
 	return isolated, false
 }
 
-// overtake tells the offset tracker that a delivered record may have overtaken earlier records that wait for the same failing
-// target partition. Commits track all records released by an operator together, so for those it checks every target.
+// overtake tells the offset tracker that the delivered record e may have passed earlier records that still wait in the lane of a
+// failing target partition. Commits treat all held records that an operator released as one lane. So for such a record, it checks
+// the failing partitions of every target.
 func (r *router) overtake(l *Lane, e *bucket.Entry) {
 	for _, other := range r.due.lanes.isolated {
 		if other != l && (other.isPartOf(l) || other.released && l.released) &&

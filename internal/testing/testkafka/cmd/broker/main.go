@@ -1,5 +1,5 @@
-// Command broker runs one Apache Kafka for a whole test run, so that the packages share it instead of starting one
-// each. The broker never outlives the command.
+// Command broker runs one Apache Kafka for a whole test run, so that the packages share it instead of starting one each. Kafka is
+// stopped when this program exits.
 package main
 
 import (
