@@ -64,7 +64,7 @@ func TestAllInvalidFlagsAreReported(t *testing.T) {
 	require.Contains(t, stderr.String(), `unexpected argument "more"`)
 }
 
-func TestBaselineFlagsAreExpandedAndValidated(t *testing.T) {
+func TestBaselineExpandsToItsScenariosAndMissingBinaryIsRefused(t *testing.T) {
 	o, err := parse([]string{"-only", "baseline,pause"}, io.Discard)
 	require.NoError(t, err)
 	require.Equal(t, []string{"baseline-burst", "baseline-steady", "baseline-restart", "baseline-idle", "pause"}, o.only)
@@ -92,7 +92,7 @@ func TestLogsAreKeptAfterFailure(t *testing.T) {
 	require.NoDirExists(t, b.dir)
 }
 
-func TestDirectoryWithoutLogsIsRemoved(t *testing.T) {
+func TestBenchmarkRemovesItsWorkDirectoryIfItHasNoLogs(t *testing.T) {
 	b := &bench{dir: t.TempDir(), stderr: io.Discard}
 	require.NoError(t, b.removeFiles(true))
 	require.NoDirExists(t, b.dir)

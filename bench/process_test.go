@@ -22,7 +22,7 @@ func configOf(t *testing.T, source string, s settings) *config.Config {
 }
 
 // The benchmark declares its own status type, which must match the scheduler's JSON.
-func TestStatusJSONDecodes(t *testing.T) {
+func TestBenchmarkDecodesSchedulerStatusJSON(t *testing.T) {
 	written := app.Status{
 		Health: app.Health{Ready: true}, Budget: app.BudgetStatus{UsedBytes: 4640},
 		Partitions: []scheduler.PartitionStatus{{Pending: 4}, {Partition: 1, Pending: 6, Limited: map[string]int{"a": 2, "b": 3}}},
@@ -40,7 +40,7 @@ func TestStatusJSONDecodes(t *testing.T) {
 	require.Equal(t, 3, s.limited("b"))
 }
 
-func TestGeneratedConfigIsValid(t *testing.T) {
+func TestBenchmarkGeneratesValidSchedulerConfig(t *testing.T) {
 	c := configOf(t, "bench-1-delay", settings{member: 2, limits: `[{topics: ["*-limited"], rate: 50}]`})
 
 	require.Equal(t, []string{"a:1", "b:2"}, c.Kafka.Brokers)

@@ -97,7 +97,7 @@ func (t *nearTier) dropFirst(number int64) {
 	t.numbers.popMin()
 }
 
-// forget deletes the records due in one second (number, in Unix time). The caller must remove number from t.numbers.
+// forget deletes all records that are due in the Unix second given by number. The caller must remove number from t.numbers.
 func (t *nearTier) forget(number int64) {
 	t.size -= t.seconds[number].bytes()
 	delete(t.seconds, number)

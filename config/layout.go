@@ -21,8 +21,8 @@ func (c *Config) Layout(business string) delay.Layout {
 			*list = append(*list, name)
 		}
 	}
-	// Take the dead-letter topic and dialect from one source: that of the first ladder topic, else retry topic,
-	// else delay topic.
+	// Take the dead-letter topic and dialect from a single source. Prefer the source of the first ladder topic, then that of the
+	// first retry topic, then that of the first delay topic.
 	if names := slices.Concat(l.Ladder, l.Retry, l.Delay); len(names) > 0 {
 		s, _ := c.SourceFor(names[0])
 		if s.DeadLetterTopic != "" {

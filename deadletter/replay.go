@@ -194,12 +194,12 @@ func (r *Replayer) replayAs(ctx context.Context, id string, req Request, watch f
 	return newReplayJob(r, a).run(ctx, watch)
 }
 
-// permit fails if a request has a precheck command or an edit, and this Replayer is not configured to allow that.
+// permit fails if a request would run a local command (Request.Precheck) or edit a record, and ReplayerOptions forbid that.
 func (r *Replayer) permit(req *Request) error {
 	switch {
 	case req.Precheck != "" && !r.opts.Prechecks:
 		return errPrecheck
-	case req.Edit != nil: // There is no incident store, or Edit would have been converted to Sealed by now.
+	case req.Edit != nil: // With an incident store, req.Edit would have been encrypted into req.Sealed by now. So there is no store.
 		return errEditStore
 	case req.Sealed != nil:
 		return r.checkEdits()

@@ -71,7 +71,7 @@ type SharedJournal interface {
 	SkipClosed(ctx context.Context, id string) error
 }
 
-// MaxRun is the most records in a Run.
+// MaxRun is the most records in a Run, a range of consecutive offsets that a replay wrote.
 const MaxRun = 1024
 
 // Run is a range of consecutive offsets that a replay wrote to a target partition.

@@ -95,7 +95,7 @@ func TestReplayObeysTargetTopicRateLimit(t *testing.T) {
 	})
 }
 
-func TestRetriedRecordsStillCountAgainstRateLimit(t *testing.T) {
+func TestReplayKeepsRateLimitReservedWhileRetryingFailedSend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newReplayEnv()
 		p, c := w.controlled()

@@ -56,7 +56,7 @@ func (w *replayEnv) scans(last int) (Operations, *fakeProcess) {
 	return NewScanOperations(o, openBrokers{w.brokers}.scanner(), w.brokers.as(m), zap.NewNop()), m
 }
 
-func TestStorelessReplayResumesWhenRunAgain(t *testing.T) {
+func TestReplayWithoutIncidentStoreResumesWhenRunAgain(t *testing.T) {
 	again := Request{Again: true}
 	for last := 1; ; last++ {
 		survived := false
@@ -88,7 +88,7 @@ func TestStorelessReplayResumesWhenRunAgain(t *testing.T) {
 	}
 }
 
-func TestStorelessReplaySendsOldestFirst(t *testing.T) {
+func TestReplayWithoutIncidentStoreSendsOldestFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newReplayEnv()
 		for n := range 7 {
@@ -104,7 +104,7 @@ func TestStorelessReplaySendsOldestFirst(t *testing.T) {
 	})
 }
 
-func TestStorelessReplayRequiresAgainFlag(t *testing.T) {
+func TestReplayWithoutIncidentStoreRequiresAgainFlag(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, _ := newReplayEnv().scans(0)
 		_, err := d.Replay(t.Context(), Request{}, nil)

@@ -35,8 +35,8 @@ type Page struct {
 	Incidents  []Incident
 	// Lost is how many offsets were deleted before they were read.
 	Lost int64
-	// History is the partition's end offset when ingestion began. Records below it arrived at an unknown time. The store
-	// keeps only the first value that it gets for a partition.
+	// History is the partition's end offset when the DLQ service first read it. It is unknown when the records below that offset
+	// arrived. The store keeps only the first value that it gets for a partition.
 	History int64
 	// Epoch is the leader epoch at offset Next. It lets a reader detect a log truncation after a restart.
 	Epoch offset.Epoch
@@ -52,7 +52,7 @@ type News struct {
 
 // IngestStore is the part of a store that a Reader writes to.
 type IngestStore interface {
-	// Next returns a partition's read position, or -1 if it was never read.
+	// Next returns the next offset to read in a dead-letter partition, or -1 if it was never read.
 	Next(ctx context.Context, log Log) (int64, error)
 	// Add stores the incidents and read positions of all pages in one transaction. It returns ErrMoved if a page's
 	// From is not the stored read position. An incident that is already stored stays unchanged.
@@ -65,7 +65,7 @@ type IngestStore interface {
 // EpochIngestStore is an optional interface of an IngestStore that keeps Page.Epoch. A Reader can then detect
 // a log truncation that happened while it was stopped.
 type EpochIngestStore interface {
-	// Reached returns a partition's read position with its leader epoch.
+	// Reached returns the next offset to read in a dead-letter partition, with its leader epoch.
 	Reached(ctx context.Context, log Log) (offset.Position, error)
 }
 
@@ -136,7 +136,7 @@ type Stats struct {
 	Classes   []Tally  `json:"classes"`
 	Attempts  []Tally  `json:"attempts"`
 	Hours     []Tally  `json:"hours"`     // named by their start in RFC 3339; empty hours are omitted
-	Temporary float64  `json:"temporary"` // the fraction of temporary errors (see Temporary)
+	Temporary float64  `json:"temporary"` // the fraction of incidents whose error a retry might have fixed; see the function Temporary
 	Advice    []string `json:"advice,omitempty"`
 }
 

@@ -69,7 +69,7 @@ func TestMalformedNameOrCancelIsRefused(t *testing.T) {
 
 // A refused record must still replace the pending record with the same delay-name. Otherwise a stricter
 // configuration would bring a replaced record back.
-func TestInvalidRecordStillReplacesEarlierRecord(t *testing.T) {
+func TestInvalidRecordStillReplacesRecordWithSameDelayName(t *testing.T) {
 	for _, bad := range [][2]string{{"delay-ms", "soon"}, {"delay-ms", "99999999999999"}, {"target-topic", "__a"}, {"delay-expires-at", "1"}} {
 		rec := keyed("delay-name", "n", bad[0], bad[1])
 		q, ref := delay.NewParser(rec.Topic, delayRules()).Parse(rec)
@@ -82,7 +82,7 @@ func TestInvalidRecordStillReplacesEarlierRecord(t *testing.T) {
 // commandHeaders mark a cancel or a control record in a DLQ. Release 0.1.0 leaves the delay-* names there unchanged.
 var commandHeaders = []string{delay.HeaderDLQCancel, delay.HeaderDLQControl, delay.HeaderDelayCancel, delay.HeaderDelayControl}
 
-func TestRejectedCancelIsNotReplayed(t *testing.T) {
+func TestDeadLetteredCancelRecordCannotBeReplayed(t *testing.T) {
 	for _, h := range commandHeaders {
 		rec := &delay.Record{Topic: "a-dlq", Value: []byte("v"), Headers: headers(h, "", delay.HeaderTargetTopic, "a", delay.HeaderDelayMS, "1")}
 		_, err := delay.Replay{To: "a-delay"}.Make(rec)

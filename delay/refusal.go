@@ -11,7 +11,7 @@ import (
 // Reason says in one word why a record went to its dead-letter topic.
 type Reason string
 
-// The dead-letter reasons. Consumers write the first three.
+// The dead-letter reasons. The first three are also written by consumers that dead-letter a record themselves.
 const (
 	ReasonMaxRetryExceeded  Reason = "MAX_RETRY_EXCEEDED"
 	ReasonNonRetryable      Reason = "NON_RETRYABLE"

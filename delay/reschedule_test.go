@@ -59,7 +59,7 @@ func TestRescheduledCopyObeysMaxDelay(t *testing.T) {
 	require.Equal(t, delay.ReasonDelayOutOfRange, ref.Reason)
 }
 
-func TestRequestForCommitIsAValidCancelRecord(t *testing.T) {
+func TestVerdictRequestRecordAlsoParsesAsCancel(t *testing.T) {
 	request := appendedAt(1, delay.VerdictRequest("orders-delay"))
 	require.True(t, delay.IsVerdictRequest(request))
 	require.Equal(t, delay.Cancels, delay.EffectOf(request).Kind)

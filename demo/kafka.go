@@ -49,7 +49,7 @@ func withSender(ctx context.Context, brokers string, write func(*load.Sender) er
 		return err
 	}
 	if err := write(s); err != nil {
-		_ = s.Close(ctx) // Close would only repeat err.
+		_ = s.Close(ctx) // Ignore the error of Close, which would be the same as err.
 		return err
 	}
 	return s.Close(ctx)

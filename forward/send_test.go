@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-func TestSendWaitsForMetadata(t *testing.T) {
+func TestPortAcceptsNoRecordUntilTargetMetadataArrives(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		w.cluster.hangs = make(chan struct{})
 		p := w.open("a-delay", 3)
@@ -36,7 +36,7 @@ func TestSendWaitsForMetadata(t *testing.T) {
 	})
 }
 
-func TestMetadataIsPrefetchedForExpectedTarget(t *testing.T) {
+func TestExpectFetchesTargetMetadataBeforeFirstSend(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		p := w.open("a-delay", 3)
 		p.Expect("orders")
@@ -70,7 +70,7 @@ func TestSentRecordHasDelayIDAndDueHeaders(t *testing.T) {
 	})
 }
 
-func TestSendKeepsOrderAcrossChunks(t *testing.T) {
+func TestLargeSendSplitIntoChunksKeepsRecordOrder(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		o := w.owner("a-delay", 0)
 		o.send("orders", entries(0, 3*chunk+7, 5)...)
@@ -80,7 +80,7 @@ func TestSendKeepsOrderAcrossChunks(t *testing.T) {
 	})
 }
 
-func TestRecordWithoutPayloadIsNotSent(t *testing.T) {
+func TestPortAcceptsRecordsOnlyUpToFirstEvictedPayload(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		p := w.open("a-delay", 0)
 		p.Send("orders", entries(0, 1, 1))
@@ -93,7 +93,7 @@ func TestRecordWithoutPayloadIsNotSent(t *testing.T) {
 	})
 }
 
-func TestNothingIsSentUntilProducerIsSet(t *testing.T) {
+func TestForwarderSendsNothingUntilItIsGivenAProducer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, Options{}, []string{"orders"})
 		defer w.end()

@@ -101,7 +101,7 @@ func TestManyMissingTargetsUseBoundedResources(t *testing.T) {
 
 // The lane of a missing topic is dropped to make room. The topic must not be looked up again at once, and its
 // GiveUpAfter timer must keep running.
-func TestMissingTargetTimeoutSurvivesLaneEviction(t *testing.T) {
+func TestGiveUpTimerOfMissingTargetSurvivesDroppingItsLane(t *testing.T) {
 	inBubble(t, Options{MaxLanes: 1, GiveUpAfter: time.Minute}, []string{"a-dlq"}, func(w *world) {
 		p := w.open("a-delay", 0)
 		p.Send("typo", entries(0, 1, 5))

@@ -16,7 +16,8 @@ type waitQueue struct {
 	granted int64 // total bytes reserved for woken ports
 }
 
-// waiter is a port that waits for a lane's in-flight capacity. If the port is nil, the lane's queued dead letters are waiting.
+// waiter is a port that waits for a lane's in-flight capacity. A waiter with a nil port stands for the lane's queued dead
+// letters.
 type waiter struct {
 	port  *Port
 	first int64 // size of the port's first waiting record; at least this much must be free

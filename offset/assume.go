@@ -92,7 +92,7 @@ func (p *prediction) rollBack(to savepoint, shows []func()) {
 // at once while the commit is encoded, which costs far less than removing each record and putting it back.
 type leading struct {
 	n, block, at int
-	ended        bool // n may not grow any more: a key was removed from the lane, so the indexes block and at may be wrong
+	ended        bool // stop counting: a key was removed from the lane, so the position in the fields block and at may be wrong
 }
 
 func (l *lane) lead() *leading {

@@ -9,16 +9,16 @@ import (
 // that was cancelled or replaced by a copy counts as completed, and so does the record that cancelled it. The next owner
 // therefore reads only pending records, and depends neither on due order nor on the settings for due times.
 
-// exactState holds the fields that a commit stores in addition to its exact list of completed offsets.
+// exactState holds what a commit stores besides its list of completed offsets, when the tracker commits such lists.
 type exactState struct {
-	// lastDue is the latest record that has fallen due. Any record that was completed before it fell due lies below the offset
-	// unpredictedEnd. Records that were cancelled, expired or replaced by a copy are exempt from that rule.
+	// lastDue is the latest record that has fallen due. unpredictedEnd is an offset above every record that was completed before
+	// its due time, not counting records that were cancelled, expired or replaced by a copy.
 	lastDue        Key
 	unpredictedEnd int64
 	effectsEnd     int64 // the offset after the last record that can cancel an earlier one
-	// rereadEnd is the offset after the last record whose headers release 0.1.0 parses differently. movedEnd is the same, but
-	// only for records to which 0.1.0 would give an earlier due time or another lane. Commits store both, because the next owner
-	// may skip those records and so could not compute the two offsets.
+	// rereadEnd is the offset after the last record whose headers release 0.1.0 parses differently. movedEnd is the offset after
+	// the last record to which 0.1.0 would give an earlier due time or another lane. Commits store both, because the partition's
+	// next owner may skip those records, and then could not compute them.
 	rereadEnd, movedEnd int64
 	// reopened is true if the next owner must read completed records again too, as after a truncation. A completed record then
 	// becomes pending again if its offset is at least reopenedFrom and it is due after doneUntil.
@@ -42,7 +42,7 @@ type exactSet struct {
 	tail    []span
 
 	predictable  bool  // the Set also describes the completed records by due time, for older releases
-	rollbackHold *Hold // the Hold that the decoded commit has only for older releases; nil if the field predictable is true
+	rollbackHold *Hold // records that only an older release would keep back for an operator; nil if the field predictable is true
 	predict      bool  // a tracker restored from this set must switch to describing records by due time; see ForPrediction
 	unverified   bool  // the log may have been truncated unnoticed; see Unverified
 }
@@ -52,9 +52,9 @@ type exactSet struct {
 type exact struct {
 	exactState // some of its fields are out of date here; encoder.exactSet fills them in for each commit
 
-	// These fields are set only while the partition is read again after a restart, which finishes at the offset end. restored has
-	// the offsets that the restored commit lists as pending. segments describes the unread offsets by due time, for older
-	// releases.
+	// These fields are set only while the partition is read again after a restart. That reading stops at the offset in the field
+	// end. restored has the offsets that the restored commit lists as pending. segments describes the offsets not yet read by
+	// due-time cutoffs, which older releases need after a rollback.
 	end         int64
 	restored    offsetSet
 	segments    []segment
@@ -73,9 +73,9 @@ func (t *Tracker) IsExact() bool { return t.exact != nil }
 // records by due time, and need not once the tracker keeps only exact offsets.
 func (t *Tracker) Ordered() bool { return t.prediction.enabled }
 
-// Postpone tells the tracker whether the caller has overdue records that it has not passed to Due, which is allowed only if
-// Ordered is false. While there are such records, a commit cannot say "everything due so far is done" to older releases. After a
-// rollback, those releases then keep all overdue records back until an operator decides.
+// Postpone tells the tracker whether the caller has overdue records that it has not passed to Tracker.Due. The caller may have
+// such records only if Tracker.Ordered is false. Meanwhile a commit cannot say "everything due so far is done", so after a
+// rollback an older release would keep all overdue records back until an operator decides.
 func (t *Tracker) Postpone(some bool) {
 	if t.exact != nil {
 		t.exact.postponed = some
@@ -188,7 +188,7 @@ func restoredExact(s *Set, start int64, fingerprint uint64) *exact {
 		x.reopened = false
 		return x
 	}
-	if start < s.Offset && !x.reopened { // Skip nothing: a completed record may cancel one below s.Offset.
+	if start < s.Offset && !x.reopened { // Read the completed records too: one of them may cancel a record below s.Offset.
 		x.reopened, x.doneUntil, x.predictable = true, math.MaxInt64, false
 		x.unpredictedEnd = max(x.unpredictedEnd, s.Offset)
 	}
@@ -271,7 +271,7 @@ func (enc *encoder) exactSet() *exactSet {
 func (enc *encoder) exactSnapshot() *Set {
 	s := enc.header()
 	var pending offsetSet
-	if h := s.Hold; h != nil && h.Due == Everything && !h.Decided { // The held records lie below the watermark, so knownPending lacks them.
+	if h := s.Hold; h != nil && h.Due == Everything && !h.Decided { // The records that wait for an operator lie below the watermark, so knownPending lacks them.
 		pending.addSpan(span{h.From, min(h.Below, enc.low)})
 		for run := range enc.knownPending().runs(enc.low, enc.position()) {
 			pending.addSpan(run)

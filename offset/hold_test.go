@@ -287,7 +287,7 @@ func TestOperatorDecisionSurvivesEncoding(t *testing.T) {
 	require.False(t, d.About(&Hold{Below: 5, Due: 7}))
 }
 
-func TestTruncatingHeldOffsetsEndsOperatorHold(t *testing.T) {
+func TestLogTruncationShrinksHoldOrEndsItIfNoRecordRemains(t *testing.T) {
 	s := &Set{Offset: 60, Hold: &Hold{From: 50, Below: 100, Due: 1000}}
 	require.Equal(t, &Hold{From: 50, Below: 70, Due: 1000}, s.Below(70).Hold)
 	require.EqualValues(t, 100, s.Hold.Below, "the set itself is as it was")

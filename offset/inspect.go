@@ -17,10 +17,10 @@ type Info struct {
 	Fingerprint    uint64
 	Segments       []SegmentInfo
 	Hold           *Hold // nil if no record is held
-	Floor          int64 // a new owner must read up to here before it sends; see Set.Floor
+	Floor          int64 // the partition's next owner must read up to this offset before it sends, or it may miss a cancel
 	Skippable      int64 // the number of offsets above Offset that a new owner need not read
-	Reached        int64 // how far the commit's writer had read; see Set.Reached
-	Judged         int64 // the offset after the last copy that was accepted or rejected, or 0
+	Reached        int64 // an offset up to which the committing process had read the partition; see Set.Reached
+	Judged         int64 // the offset after the last copy of a pending record that the scheduler accepted or rejected, or 0
 	RejectedCopies int64 // the number of rejected copies above Offset
 	Characters     int
 	Bytes          int // the metadata's size before base64 encoding
@@ -44,9 +44,10 @@ type ProgressInfo struct {
 // order, unless the commit lists its offset as pending or done.
 type SegmentInfo struct {
 	From, To int64 // To is exclusive
-	// Horizon is the last record in due order that counts as done. If it is nil, only the records listed as done are done.
+	// Horizon is a cutoff: records up to this due time and offset count as done. If it is nil, only records listed as done do.
 	Horizon *Key
-	// Lanes are the targets that lag behind. Each has its own value in place of Horizon.
+	// Lanes lists the targets whose deliveries lag behind the others. Each has its own cutoff, which replaces Horizon for its
+	// records.
 	Lanes []LaneInfo
 	// Pending and Done count the records that are listed by offset as pending or done, regardless of Horizon.
 	Pending, Done int64

@@ -19,15 +19,15 @@ func (t *Tracker) ForMerging() *Set {
 // the restored commit's latest due time are not sent until another tracker replaces this one.
 func (t *Tracker) Merging() bool { return t.restored.merging }
 
-// LeavesOut reports whether the caller can leave a pending record out of its index, because this tracker will never send it.
-// That applies only to a temporary tracker (see ForMerging), and to records after the latest one that has fallen due.
+// LeavesOut reports whether the caller need not index a pending record, because the record will not be sent while this tracker
+// is in use. That happens only with a temporary tracker (see ForMerging), for records later than the last one that fell due.
 func (t *Tracker) LeavesOut(offset, due int64) bool {
 	return t.restored.merging && t.prediction.lastDue.less(Key{Due: due, Offset: offset})
 }
 
-// Described returns how many more offsets should be read after a restart before sending begins, to keep commits short. It counts
-// the unread part of the restored range whose records are done up to the latest due time. Sending earlier would split that range
-// in two in the next commits: one part that was read, and one that was not.
+// Described returns how many more offsets to read after a restart before sending begins, so that commits stay short. They are
+// the unread rest of the restored commit's offset range with the latest due-time cutoff. Sending earlier would make the next
+// commits describe that range as two: the part that was read, and the rest.
 func (t *Tracker) Described() int64 {
 	end := t.next
 	for i := range t.restored.unread {

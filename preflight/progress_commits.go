@@ -74,8 +74,9 @@ func (j *judge) progressCommits() {
 	}
 }
 
-// keyedNames lists the partitions where a rollback to 0.2.0 could lose records. That release ignores keys when it compares
-// delay-name headers. A record would cancel another key's record of the same name, even one that waits for an operator.
+// keyedNames reports the partitions where a rollback to 0.2.0 could lose records. That release ignores record keys when it
+// compares delay-name headers. A record would then cancel one with the same delay-name but another key, even one that waits for
+// an operator.
 func (j *judge) keyedNames() {
 	if names, _ := j.commitsWhere(func(c CommitProgress) bool { return c.KeyedNames }); len(names) > 0 {
 		j.add(IDRollbackNames, Pass, j.Settings.Group, "a rollback to 0.2.0 would drop the pending records of "+listNames(names)+" whose name another key also uses",

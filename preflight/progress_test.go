@@ -99,7 +99,7 @@ func TestCheckReportsProgressTopicProblems(t *testing.T) {
 	}
 }
 
-func TestRollbackAdviceIsNotAWarning(t *testing.T) {
+func TestCheckAdvisesWithoutWarningIfRollbackWouldHoldRecords(t *testing.T) {
 	f := withProgress()
 	f.Sources[0].Commits = []CommitProgress{{Partition: 0, Exact: true}, {Partition: 1, Exact: true, RollbackHolds: true}}
 	require.Empty(t, problems(f))
@@ -108,7 +108,7 @@ func TestRollbackAdviceIsNotAWarning(t *testing.T) {
 	require.Contains(t, got.Do, "progress.enabled: false")
 }
 
-func TestPlanFixesOnlyUnsafeProgressTopicConfigs(t *testing.T) {
+func TestOnlyUnsafeProgressTopicSettingsAreListedForFixing(t *testing.T) {
 	is := &ExistingTopic{Partitions: 1, Replication: 3, Configs: maps.Clone(wantedProgress)}
 	is.Configs[keyRetention], is.Configs[keySize] = millis(14*day), "300000"
 	r := ProgressRequest{Name: "p", Partitions: 3, Replication: 3, Configs: wantedProgress, LeastSize: 300_000, Existing: is}

@@ -93,7 +93,7 @@ func TestBreakerStaysClosedBelowMinimumFailures(t *testing.T) {
 
 // Healthy traffic has bursts, some repeated failures, and failures that are reported late. None of
 // these may open the breaker.
-func TestBreakerIgnoresNormalTraffic(t *testing.T) {
+func TestBreakerStaysClosedWhenOnlySomeRetriesFail(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		x := &traffic{guard: newBreaker(t, usual), target: "pay", lag: rapid.IntRange(1, 20).Draw(t, "lag"), fails: third}
 		for range rapid.IntRange(1, 30).Draw(t, "phases") {
@@ -133,7 +133,7 @@ func TestBreakerClosesWhenRetriesSucceed(t *testing.T) {
 	}
 }
 
-func TestOpenBreakerDoesNotCountUnsentRetries(t *testing.T) {
+func TestOpenBreakerRefundsRetriesThatWereAllowedButNotSent(t *testing.T) {
 	x := &traffic{guard: newBreaker(t, usual), target: "pay", fails: all}
 	require.True(t, x.pass(60, 10))
 	now := time.Duration(x.at)*time.Second + 2*time.Minute
@@ -146,7 +146,7 @@ func TestOpenBreakerDoesNotCountUnsentRetries(t *testing.T) {
 	require.NotEmpty(t, x.guard.Outages(now+time.Minute), "nothing was tried, so nothing has succeeded")
 }
 
-func TestIdleBreakerCloses(t *testing.T) {
+func TestOpenBreakerClosesAfterLongTimeWithoutRetries(t *testing.T) {
 	x := &traffic{guard: newBreaker(t, usual), target: "pay", fails: all}
 	require.True(t, x.pass(60, 10))
 	now := time.Duration(x.at) * time.Second
@@ -154,7 +154,7 @@ func TestIdleBreakerCloses(t *testing.T) {
 	require.Empty(t, x.guard.Outages(now+time.Hour))
 }
 
-func TestBreakerReopensAfterRestart(t *testing.T) {
+func TestNewBreakerOpensOnRecentFailuresFromOngoingOutage(t *testing.T) {
 	const now = 100 * time.Hour
 	for _, tt := range []struct {
 		name    string
@@ -187,7 +187,7 @@ func TestBreakerReopensAfterRestart(t *testing.T) {
 	})
 }
 
-func TestBreakerLimitsTrackedTargets(t *testing.T) {
+func TestBreakerTracksBoundedNumberOfTargets(t *testing.T) {
 	g := newBreaker(t, usual)
 	for i := range 5000 {
 		target := fmt.Sprint("t", i)

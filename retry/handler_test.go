@@ -16,7 +16,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-func TestErrorsAreClassifiedByWrapperOrRule(t *testing.T) {
+func TestHandlerErrorKindComesFromErrorWrapperElseFromRules(t *testing.T) {
 	rules := []Rule{When(io.EOF, KindPermanent), {Match: func(err error) bool { return strings.Contains(err.Error(), "garbled") }, Kind: KindUndecodable}}
 	for name, tt := range map[string]struct {
 		err  error
@@ -88,7 +88,7 @@ func TestSimulatedFailuresFollowRateOrKeyPattern(t *testing.T) {
 	require.InDelta(t, 7000, calls, 500)
 }
 
-func TestValidateListsAllErrors(t *testing.T) {
+func TestConsumerOptionsValidationListsAllErrors(t *testing.T) {
 	o := ConsumerOptions{
 		Topics: []string{"a", "a", "b c"}, Workers: -1, QuickPause: -1, Rules: []Rule{{}}, KeepOrder: true, Ladder: []string{"soon"},
 		Backoff: &Policy{},

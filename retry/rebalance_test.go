@@ -47,7 +47,7 @@ func TestRebalanceWaitsForHandlers(t *testing.T) {
 	})
 }
 
-func TestWorkResumesInSlowRebalance(t *testing.T) {
+func TestConsumerResumesHandlingRecordsDuringSlowRebalance(t *testing.T) {
 	bubble(t, func(t *testing.T, k *cluster) {
 		k.append("orders", 0, "a")
 		s := k.start(options(), nil)
@@ -107,7 +107,7 @@ func TestRevocationCancelsHandler(t *testing.T) {
 	})
 }
 
-func TestStopWaitsThenCancelsHandlers(t *testing.T) {
+func TestShutdownWaitsForHandlersAndCancelsThemAfterTimeout(t *testing.T) {
 	for name, tt := range map[string]struct {
 		takes time.Duration
 		ended string
@@ -200,7 +200,7 @@ func TestNewGroupStartsAtLogStartOrEndAsConfigured(t *testing.T) {
 	}
 }
 
-func TestReadingResumesAfterTruncation(t *testing.T) {
+func TestConsumerHandlesNewRecordAtOffsetReusedAfterTruncation(t *testing.T) {
 	bubble(t, func(t *testing.T, k *cluster) {
 		k.append("orders", 0, "a", "b", "slow")
 		var ended atomic.Value
@@ -271,7 +271,7 @@ func TestRejectedRecordDoesNotFailRestOfTransaction(t *testing.T) {
 	})
 }
 
-func TestFencingStopsAllPartitions(t *testing.T) {
+func TestFencedConsumerStopsAllPartitionsUntilItRejoins(t *testing.T) {
 	for name, exactly := range map[string]bool{"by a commit": false, "by a transaction": true} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, k *cluster) {

@@ -93,7 +93,8 @@ func (c *canceller) applyAhead(store *pending.Store, rec *delay.Record, s *scan)
 	case delay.Cancels:
 		c.countEnded(c.byName, store.CancelName(name, rec.Offset), name, rec.Offset)
 	case delay.Controls:
-		// A new cancel by offset must wait until the scan knows which of the listed records were replaced by copies.
+		// A cancel by offset that was never applied before must wait until the scan knows which of its records were replaced by
+		// copies.
 		switch offsets, valid := c.controlled(rec); {
 		case !valid:
 		case rec.Offset < store.Offsets().Floor(), !s.blocked && s.knowsMoves(offsets):
@@ -105,8 +106,8 @@ func (c *canceller) applyAhead(store *pending.Store, rec *delay.Record, s *scan)
 	}
 }
 
-// countEnded adds to counter the pending records that were cancelled by the cancel or replacement at offset at. It reports whether
-// there were any.
+// countEnded adds to counter the number of pending records that one cancel or replacement removed, and reports whether there
+// were any. at is the offset of that cancel or replacement.
 func (c *canceller) countEnded(counter prometheus.Counter, ended pending.Ended, name pending.Name, at int64) bool {
 	for range ended.Records {
 		c.count(counter, true)
@@ -132,8 +133,9 @@ func (c *canceller) controlled(rec *delay.Record) (offsets []int64, valid bool) 
 	return control.Offsets, true
 }
 
-// control cancels the records at the listed offsets, as a control record requests. The first time, it also adds each outcome to the
-// commit, where the client reads it. moved has the listed records that a copy later in the log has replaced.
+// control cancels the records at the listed offsets, as the control record at offset control requests. If no owner has applied
+// that request before, it also stores each outcome in the commit, where the requesting client reads it. moved marks the listed
+// records that a copy later in the log has replaced.
 func (c *canceller) control(store *pending.Store, control int64, listed []int64, moved map[int64]bool) {
 	offsets := store.Offsets()
 	if control < offsets.Floor() {
@@ -145,7 +147,7 @@ func (c *canceller) control(store *pending.Store, control int64, listed []int64,
 	}
 	outcomes, cancelled := c.inFlight(listed), 0
 	for i, at := range listed {
-		// A listed record that is not read yet counts as pending: it will be cancelled before anything can send it.
+		// A record to cancel that has not been read yet counts as pending: it will be cancelled before anything can send it.
 		isPending := store.Cancel(at) || at >= offsets.Next() && !offsets.IsRejected(at)
 		switch deleted := offsets.CancelDeleted(at); {
 		case isPending && !moved[at]:

@@ -127,7 +127,7 @@ func TestRecordsForPausedOrFailingTargetAreCarried(t *testing.T) {
 	})
 }
 
-func TestCarriedRetryKeepsDueTime(t *testing.T) {
+func TestRetryRecordCopiedByCarryKeepsItsDueTime(t *testing.T) {
 	withCarry(t, 15*time.Second, func(_ *testing.T, w *verifier) {
 		w.rules.Retry, w.policy, w.attempts = true, jittered{}, 3
 		for range 20 {
@@ -303,7 +303,7 @@ func TestTruncatedCopyMakesOriginalPendingAgain(t *testing.T) {
 	}
 }
 
-func TestCopiesAreCheckedAgainAfterLogTruncation(t *testing.T) {
+func TestCopiesAtOffsetsReusedAfterTruncationAreJudgedAgain(t *testing.T) {
 	withCarry(t, time.Hour, func(_ *testing.T, w *verifier) {
 		delivered, pending := w.add("", time.Second), w.add("", time.Minute)
 		stale, fresh := w.copyOf(delivered), w.copyOf(pending)
@@ -321,7 +321,7 @@ func TestCopiesAreCheckedAgainAfterLogTruncation(t *testing.T) {
 }
 
 // Commits without records succeed, as when the metadata has no room for the record.
-func TestCarrySavesRecordThatWaitsForTransaction(t *testing.T) {
+func TestDueRecordIsCarriedWhileItsTransactionsKeepFailing(t *testing.T) {
 	withTransactions(t, func(t *testing.T, h *harness) {
 		h.carrying(time.Minute)
 		w := newVerifier(h)

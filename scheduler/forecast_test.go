@@ -136,7 +136,7 @@ func TestForecastIsMarkedIncompleteWithFullIndex(t *testing.T) {
 	})
 }
 
-func TestForecastKeepsLargestBacklogs(t *testing.T) {
+func TestForecastOfTooManyTargetsKeepsThoseWithMostRecords(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.beside = newFakeTopic()
 		for i := range figures.MaxTargets {

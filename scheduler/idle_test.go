@@ -188,7 +188,7 @@ func TestPartitionWithFailingCommitsLosesLease(t *testing.T) {
 	})
 }
 
-func TestSharedLeaseIgnoresStaleCommits(t *testing.T) {
+func TestCommitOfOtherSessionOrBeforeClockJumpRenewsNoLease(t *testing.T) {
 	c, g := startCommitter()
 	c.shareLease(g.next(), 20*time.Second)
 	require.False(t, c.leased(21*time.Second))
@@ -254,7 +254,7 @@ func TestIdlePartitionsSeeRetentionChange(t *testing.T) {
 	})
 }
 
-func TestIdlePartitionsRecommitWhenOldReleaseJoins(t *testing.T) {
+func TestIdlePartitionsCommitWhenMemberWithOldVersionJoins(t *testing.T) {
 	whenIdle(t, func(t *testing.T, b *idleHarness) {
 		b.takeCommits()
 		b.oldMembers.Store(true)
@@ -263,7 +263,7 @@ func TestIdlePartitionsRecommitWhenOldReleaseJoins(t *testing.T) {
 	})
 }
 
-func TestIdlePartitionsEvictPayloadsOnRequest(t *testing.T) {
+func TestIdlePartitionsEvictPayloadsWhenMemoryBudgetAsks(t *testing.T) {
 	whenIdle(t, func(t *testing.T, b *idleHarness) {
 		b.budget.Ask(time.Now().UnixMilli())
 		b.after(time.Second + statusEvery)

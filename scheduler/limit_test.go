@@ -44,7 +44,7 @@ func TestPausedTargetKeepsItsRecordsAcrossRestart(t *testing.T) {
 	})
 }
 
-func TestCancelFreesPausedBacklog(t *testing.T) {
+func TestCancelRemovesRecordsWaitingForPausedTarget(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.limits().set("a", Limit{Paused: true})
 		w.limit = 4 * small
@@ -89,7 +89,7 @@ func TestBurstObeysRateLimit(t *testing.T) {
 	}
 }
 
-func TestRateLimitedRetryStillCountsAsAttempt(t *testing.T) {
+func TestRetryDelayedByPauseOrRateLimitCountsTowardMaxAttempts(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.retrying(3, time.Second)
 		guard, err := retry.NewBreaker(retry.Rules{Share: 0.5, Samples: 10, Window: time.Minute})

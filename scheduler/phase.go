@@ -25,13 +25,13 @@ type phase uint8
 const (
 	running     phase = iota // sends and commits
 	draining                 // waits for records in flight, then commits
-	rebalancing              // waits for the next generation
-	lingering                // sends in small committed chunks under the old generation
+	rebalancing              // waits for the consumer group's next generation
+	lingering                // the rebalance is slow: sends a few records at a time under the old generation, and commits in between
 	quiet                    // neither sends nor commits until it is assigned again
 	gone                     // the topic was deleted
 )
 
-// String returns the phase's name for PartitionStatus.Phase. The names are public API; that of rebalancing is "held".
+// String returns the phase's name for PartitionStatus.Phase. The names are public API. The phase rebalancing is named "held".
 func (p phase) String() string {
 	return [...]string{"running", "draining", "held", "lingering", "quiet", "gone"}[p]
 }
@@ -73,7 +73,7 @@ func (p *partition) keep(s Session, c Claim) bool {
 	return true
 }
 
-// release begins a rebalance or a stop, and calls done after its last commit.
+// release prepares the partition for a rebalance or a shutdown, and calls done after the partition's last commit.
 func (p *partition) release(r drainReason, done func()) {
 	p.drains.begin(r, never, done)
 	p.lingerFrom = never
@@ -99,8 +99,8 @@ func (p *partition) release(r drainReason, done func()) {
 	}
 }
 
-// released reports whether a rebalance or a stop has nothing more to wait for. If the final commit is impossible under this group
-// generation, a stop waits to commit under the next one; a rebalance gives up.
+// released reports whether the partition is ready for the rebalance or shutdown to go ahead. If the final commit is impossible
+// under this group generation, a shutdown waits to commit under the next one, while a rebalance goes ahead without it.
 func (p *partition) released(r drainReason, boot time.Duration) bool {
 	switch c := p.committer; {
 	case !p.drains.drained(r, boot):
@@ -154,8 +154,8 @@ func (p *partition) lingerAt() time.Duration {
 	return p.lingerFrom
 }
 
-// rejoining sets when sending may resume if the rebalance is slow. It is called once this member has released all its partitions.
-// Other members may wait for their records in flight until drainEnd.
+// rejoining sets the time at which sending may resume if the rebalance is slow. It is called once this member has released all
+// its partitions. drainEnd is the latest time until which other members may wait for their own records in flight.
 func (p *partition) rejoining(drainEnd time.Time) {
 	p.lingerFrom = p.clock.Boot() + max(lingerAfter, time.Until(drainEnd.Add(lingerAfterDrain)))
 }

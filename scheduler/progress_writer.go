@@ -17,7 +17,7 @@ const (
 	// checkEvery is how often a partition checks that its records in the progress topic still exist. It is shorter than the interval
 	// between an idle partition's commits, so each of those commits triggers a check.
 	checkEvery            = repeatEvery * 3 / 4
-	rebalanceCheckTimeout = time.Second // wait for the check of the progress records before a rebalance
+	rebalanceCheckTimeout = time.Second // the longest that a rebalance waits for the check that the progress records still exist
 	// A partition's snapshot of completed offsets in the progress topic is rewritten before Kafka can delete it: after
 	// maxProgressAge, or after the topic's retention divided by retentionDivisor if that is sooner.
 	maxProgressAge   = 24 * time.Hour
@@ -35,7 +35,7 @@ type progressWriter struct {
 	err               error // error of the last write
 	failures          int   // consecutive failed writes
 	retryAt, checkAt  time.Duration
-	awaitedUntil      time.Duration // until then, a rebalance or stop waits for the check of the progress records
+	awaitedUntil      time.Duration // how long a rebalance or shutdown waits for the check that the progress records still exist
 }
 
 // checkNow schedules an immediate check that the partition's records in the progress topic still exist. Call it before giving up
@@ -62,7 +62,7 @@ func (w *progressWriter) advance(j *offset.Journal, now int64, boot time.Duratio
 	switch {
 	case next != nil:
 		w.start(j, next)
-	case w.committer.postponed: // Let the postponed commit go on; it starts any write that it needs.
+	case w.committer.postponed: // A commit was waiting for this writer. Resume it; it starts any write that it needs.
 		w.committer.resume()
 	default:
 		w.err, w.failures = nil, 0
@@ -70,7 +70,8 @@ func (w *progressWriter) advance(j *offset.Journal, now int64, boot time.Duratio
 	return never
 }
 
-// writeNow writes to the progress topic so that the next commit is small enough, unless a write is running or just failed.
+// writeNow moves completed offsets to the progress topic, so that the next commit fits in limit. It does nothing while a write
+// is running, or during the backoff after a failed one.
 func (w *progressWriter) writeNow(j *offset.Journal, limit int, now int64, boot time.Duration) {
 	if !w.running && boot >= w.retryAt {
 		if w.start(j, j.WriteNow(limit, now)); !w.running {
@@ -103,7 +104,7 @@ func (w *progressWriter) start(j *offset.Journal, write *offset.Write) {
 }
 
 func (w *progressWriter) finish(changed bool, err error) {
-	if w.checking && w.checkAt > 0 { // If checkAt is 0, another check was requested meanwhile, so keep waiting.
+	if w.checking && w.checkAt > 0 { // If checkAt is 0, another check was requested meanwhile, and a rebalance must wait for that one too.
 		w.awaitedUntil = 0
 	}
 	if w.checking && err != nil {

@@ -7,8 +7,9 @@ import (
 	"delay-scheduler/offset"
 )
 
-// useReadings applies sources[].names to the records that no owner of the partition has read yet; earlier records keep their old
-// setting. It also tells the parser from which offset a null header counts as absent. logEnd is negative before the first fetch.
+// useReadings decides how record headers are interpreted. The setting sources[].names applies only to records that no owner of
+// the partition has read yet; earlier records keep the old value. The parser is also told from which offset a header with a null
+// value counts as absent. logEnd is negative before the first fetch.
 func (sc *scope) useReadings(offsets *offset.Tracker, logEnd int64) {
 	before := offsets.Readings()
 	offsets.ScopeNames(sc.source.NamesPerKey, logEnd)
@@ -32,9 +33,9 @@ func (sc *scope) effectOf(offsets *offset.Tracker, rec *delay.Record, ahead bool
 		offsets.PinReadings(rec.Offset)
 	default:
 		offsets.MarkNull(rec.Offset, rec.Timestamp)
-		// Set the mark that release 0.2.0 sets when it dead-letters a record with a null header. After a rollback, 0.2.0 would
-		// distrust a commit without that mark. Skip this when reading ahead: the mark would invalidate what the commit says about
-		// unread records.
+		// Release 0.2.0 flags its commit when it dead-letters a record with a null header, and after a rollback would distrust a
+		// commit without that flag. So set the flag too, except in the read-ahead scan: there it would invalidate what the
+		// commit says about unread records.
 		if !ahead {
 			offsets.MarkExtended()
 		}

@@ -33,7 +33,7 @@ func (w *harness) restartWithNames(perKey bool) {
 
 func null(name string) delay.Header { return delay.Header{Key: []byte(name)} }
 
-func TestPerKeyNameMatchesOnlySameKey(t *testing.T) {
+func TestKeyScopedNameCancelsOrReplacesOnlyRecordWithSameKey(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.source.NamesPerKey = true
 		w.start()
@@ -50,7 +50,7 @@ func TestPerKeyNameMatchesOnlySameKey(t *testing.T) {
 	})
 }
 
-func TestNameCollisionIsReportedOnce(t *testing.T) {
+func TestDelayNameSharedByTwoKeysIsReportedButNotRecounted(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.topic.put(delayHeaders("a", time.Hour)...)
 		w.remind("one", time.Hour)

@@ -19,14 +19,14 @@ type scan struct {
 
 	below   int64 // the reader's position when the scan began; 0: there is no scan
 	next    int64 // the next offset to scan; all cancels below it are applied
-	cleared int64 // records with a delay-name, indexed before the scan, may be sent if due by this time; epoch ms
+	cleared int64 // epoch ms; a named record that was indexed before the scan began and is due by then has no unread cancel
 	reached offset.Position
 	logEnd  int64
 	err     error
 
-	judged  int64 // every copy below this offset is accepted or rejected; stops advancing when blocked
-	blocked bool  // the scan met a record that cannot be applied until the next scan
-	needed  int64 // the reader must pass this offset before the new scan begins
+	judged  int64 // every copy of a pending record below this offset is accepted or rejected; fixed while blocked
+	blocked bool  // the scan met a copy or a cancel by offset that only the next scan can apply
+	needed  int64 // if blocked: the main reader must pass this offset before the next scan begins
 	moved   int64 // the highest offset of an unread record that an accepted copy has replaced
 
 	// Some copies and cancels by offset can be applied only after a search of the unread records for certain names and offsets.
@@ -35,7 +35,8 @@ type scan struct {
 	asked, answers questions
 }
 
-// maxQuestions limits the names and offsets that a read-ahead scan saves for the next scan to search for. One record may exceed it.
+// maxQuestions limits how many delay-names and offsets a read-ahead scan saves for the next scan to search for. The last record
+// added may take the count past this limit.
 const maxQuestions = 1 << 14
 
 // questions are the names and offsets that a read-ahead scan must look up among unread records before it can apply a copy
@@ -67,8 +68,9 @@ func (s *scan) reset(position int64) {
 	*s = scan{below: position, next: position, judged: position, cleared: noTime, answers: s.answers.unanswered()}
 }
 
-// open starts or continues the read-ahead scan. It restarts from the main reader's position if that reader has caught up, or if
-// uncovered is true: a record read after the scan began now waits for unread cancels.
+// open starts or continues the read-ahead scan. The scan restarts from the main reader's position if that reader has caught up
+// with it, or if uncovered is true. uncovered means that a record indexed after the scan began is waiting for later cancels to
+// be read.
 func (s *scan) open(r *reader, position int64, uncovered bool) {
 	if uncovered || position >= s.next {
 		s.reset(position)
@@ -91,7 +93,8 @@ func (s *scan) outdated(position int64) bool {
 	return s.blocked && position > s.needed && !collecting
 }
 
-// ask notes a record that this read-ahead scan cannot apply, with the name and offsets that the next scan must search for.
+// ask notes that this read-ahead scan cannot apply the record at offset at. It saves the delay-name and offsets that the next
+// scan must search for in order to apply that record.
 func (s *scan) ask(at int64, name pending.Name, offsets []int64) {
 	q := &s.asked
 	if s.block(0); q.full() {
@@ -183,7 +186,7 @@ func (s *scan) apply(store *pending.Store, c *canceller, r *reader) {
 			s.answers = questions{}
 		}
 	}
-	if offsets.Judged() > before { // Copies were accepted or rejected, so the reader must notice if they are truncated.
+	if offsets.Judged() > before { // The scan accepted or rejected copies, so the main reader must detect a log truncation that removes them.
 		r.extend(s.reached, offsets.Next())
 	}
 }

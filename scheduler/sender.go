@@ -23,7 +23,7 @@ type sender struct {
 	limits  *limits // nil: no target is ever paused or limited
 	givenUp givenUp
 
-	dlqRefusedAt time.Duration // boot time since which the DLQ has accepted no expired record, or never
+	dlqRefusedAt time.Duration // when the DLQ began to refuse expired records, in boot time; the constant never if it accepts them
 }
 
 type limits struct {
@@ -43,7 +43,7 @@ func (l *limits) used() bool { return l != nil && l.seen }
 
 type sendLimits struct {
 	inFlight int
-	oneChunk bool // send at most lingerChunk records
+	oneChunk bool // a slow rebalance is under way, so send at most lingerChunk records
 }
 
 func newSender(sc *scope, port Port, b *barrier, limiter Limiter) *sender {
@@ -133,8 +133,9 @@ func (s *sender) sendFirst(store *pending.Store, l *pending.Lane, batch []bucket
 	return n == len(batch)
 }
 
-// admit returns the part of a batch that the target's pause, rate limit and circuit breaker let through now. While the consumer may
-// be down, it marks retries as not counting against the retry limit. The mark is in the record, so every process sees it.
+// admit returns the part of a batch that the target's pause, rate limit and circuit breaker let through now. While the target's
+// consumer may be down, admit marks retries as not counting against the retry limit. The mark travels in the record, so every
+// process sees it.
 func admit(l *pending.Lane, batch []bucket.Entry, now int64, boot time.Duration) []bucket.Entry {
 	if a := l.Admission; a != nil {
 		batch = batch[:a.Admit(admission.Offer{Records: batch, Waiting: l.Waiting(), Refusing: l.Refusing(boot), Now: now}, boot)]

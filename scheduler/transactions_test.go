@@ -57,7 +57,7 @@ func TestTransactionCommitsRecordsAndOffset(t *testing.T) {
 	})
 }
 
-func TestAbortedBatchKeepsOrder(t *testing.T) {
+func TestRecordsOfAbortedTransactionAreResentInOrder(t *testing.T) {
 	for _, err := range []error{ErrAborted, ErrUnavailable} {
 		withTransactions(t, func(t *testing.T, w *harness) {
 			w.out.ordered = false
@@ -73,7 +73,7 @@ func TestAbortedBatchKeepsOrder(t *testing.T) {
 	}
 }
 
-func TestAbortedBatchIsNotCommitted(t *testing.T) {
+func TestRecordsOfAbortedTransactionStayPendingAfterCrash(t *testing.T) {
 	withTransactions(t, func(t *testing.T, w *harness) {
 		w.topic.add("a", time.Hour)
 		w.topic.add("a", time.Second)
@@ -130,7 +130,7 @@ func TestRebalanceInTransactionCausesNoDuplicates(t *testing.T) {
 	}
 }
 
-func TestPartitionHasOneCommitInFlight(t *testing.T) {
+func TestTransactionsOfOnePartitionNeverOverlap(t *testing.T) {
 	withTransactions(t, func(t *testing.T, w *harness) {
 		w.scatter(300, 0, 10*time.Second)
 		w.group.transact(func(int) txnOutcome { return txnOutcome{decided: time.Second, answered: time.Second} })
@@ -141,7 +141,7 @@ func TestPartitionHasOneCommitInFlight(t *testing.T) {
 	})
 }
 
-func TestFullBatchIsCommittedEarly(t *testing.T) {
+func TestFullTransactionIsCommittedWithoutWaitingForTimer(t *testing.T) {
 	withTransactions(t, func(t *testing.T, w *harness) {
 		w.out.batchSize = 10
 		for range 100 {
@@ -181,7 +181,7 @@ func (w *harness) outOfOrder(n int) {
 	w.group.refuse(nil)
 }
 
-func TestFullCommitMetadataShrinksTransaction(t *testing.T) {
+func TestTransactionsGetSmallerWhenCommitMetadataIsFull(t *testing.T) {
 	const n = 4000
 	withTransactions(t, func(t *testing.T, w *harness) {
 		w.metadataLimit, w.out.batchSize = 256, 500
@@ -204,7 +204,7 @@ func TestFullCommitMetadataShrinksTransaction(t *testing.T) {
 	})
 }
 
-func TestNewOwnerCatchesUpBeforeFirstTransaction(t *testing.T) {
+func TestNewOwnerReadsOverdueBacklogBeforeFirstTransaction(t *testing.T) {
 	withTransactions(t, func(t *testing.T, w *harness) {
 		w.metadataLimit, w.topic.fetchTime = 256, 100*time.Millisecond
 		w.scatter(4000, 0, time.Minute)
@@ -218,7 +218,7 @@ func TestNewOwnerCatchesUpBeforeFirstTransaction(t *testing.T) {
 	})
 }
 
-func TestPartitionResetWaitsForOpenTransaction(t *testing.T) {
+func TestLogTruncationDuringOpenTransactionRepeatsNoRecord(t *testing.T) {
 	withTransactions(t, func(t *testing.T, w *harness) {
 		w.topic.add("a", time.Second)
 		w.topic.add("a", time.Hour)
@@ -231,7 +231,7 @@ func TestPartitionResetWaitsForOpenTransaction(t *testing.T) {
 	})
 }
 
-func TestBadMetadataHoldsRecordsUnderExactlyOnce(t *testing.T) {
+func TestExactlyOnceHoldsOverdueRecordsIfCommitIsUnreadable(t *testing.T) {
 	for name, damage := range map[string]func(string) string{
 		"damaged":         func(m string) string { return m[:len(m)-8] + "AAAAAAAA" },
 		"unknown version": func(m string) string { return "ds9" + m[3:] },
@@ -267,7 +267,7 @@ func (w *harness) ladder(d time.Duration) {
 	w.rules, w.source.Fingerprint = &rules, uint64(d/time.Second)
 }
 
-func TestSettingsChangeStopsExactlyOncePartition(t *testing.T) {
+func TestExactlyOnceStopsIfDelaySettingChangeInvalidatesCommit(t *testing.T) {
 	withTransactions(t, func(t *testing.T, w *harness) {
 		w.predictionOnly()
 		w.ladder(time.Second)
@@ -292,7 +292,7 @@ func TestSettingsChangeStopsExactlyOncePartition(t *testing.T) {
 	})
 }
 
-func TestSendingContinuesAfterHarmlessConfigChange(t *testing.T) {
+func TestDelaySettingChangeAffectingNoSentRecordStopsNothing(t *testing.T) {
 	withTransactions(t, func(t *testing.T, w *harness) {
 		w.ladder(time.Minute)
 		w.topic.add("a", time.Minute)
@@ -324,7 +324,7 @@ func TestFailingTransactionsAreReported(t *testing.T) {
 	})
 }
 
-func TestExactlyOnceSendsNothingWithoutTransactions(t *testing.T) {
+func TestExactlyOnceSendsNothingIfSessionHasNoTransactor(t *testing.T) {
 	withTransactions(t, func(t *testing.T, w *harness) {
 		w.start()
 		w.lose()
@@ -404,7 +404,7 @@ func TestBusyTargetDoesNotStarveOtherTargets(t *testing.T) {
 	})
 }
 
-func TestCleanRestartWithNewDelayRepeatsNothing(t *testing.T) {
+func TestCleanRestartWithChangedFixedDelayRepeatsNoRecord(t *testing.T) {
 	withTransactions(t, func(t *testing.T, w *harness) {
 		w.ladder(2 * time.Second)
 		w.start()
@@ -423,7 +423,7 @@ func TestCleanRestartWithNewDelayRepeatsNothing(t *testing.T) {
 }
 
 // The last commit lists cancelled records as done. Listed one by one, they would not fit.
-func TestFinalCommitFitsManyCancelledRecords(t *testing.T) {
+func TestManyCancelledRecordsDoNotOverflowFinalCommitMetadata(t *testing.T) {
 	for _, delay := range []time.Duration{time.Hour, 2 * time.Hour} {
 		withTransactions(t, func(t *testing.T, w *harness) {
 			w.metadataLimit = 512
@@ -458,7 +458,7 @@ func TestFinalCommitFitsManyCancelledRecords(t *testing.T) {
 
 // A record that Kafka deletes counts as complete, which moves the horizon past the paused target's backlog. That backlog then
 // fills the commit with exceptions, until a rebuild resets the horizon.
-func TestDeletedRecordDoesNotFillCommitMetadata(t *testing.T) {
+func TestRecordDeletedByKafkaDoesNotLeaveCommitMetadataFull(t *testing.T) {
 	withTransactions(t, func(t *testing.T, w *harness) {
 		w.metadataLimit, w.limit = 256, small
 		limits := w.limits()

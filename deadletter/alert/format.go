@@ -50,7 +50,7 @@ func newFormat(o Options) (format, error) {
 	return nil, fmt.Errorf("unknown alert format %q: use json, slack, teams or pagerduty", name)
 }
 
-// single returns a format that posts a whole message in one request.
+// single returns a webhook format that posts all alerts of a Message in one request.
 func single(encode func(*Message) ([]byte, error)) format {
 	return func(m *Message) ([]request, error) {
 		body, err := encode(m)

@@ -59,7 +59,7 @@ func TestIncidentsAtTruncatedOffsetsAreDeleted(t *testing.T) {
 	})
 }
 
-func TestAddAdvancesReadPosition(t *testing.T) {
+func TestStoringIncidentsAdvancesDLQReadOffsetAtomically(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s, other := d.open(t), d.open(t)
 		log := logOf("orders-dlq", 0)
@@ -90,7 +90,7 @@ func TestAddAdvancesReadPosition(t *testing.T) {
 	})
 }
 
-func TestAddIgnoresStoredIncidents(t *testing.T) {
+func TestAlreadyStoredIncidentIsNotAddedOrReopened(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
 		add(t, s, died("orders-dlq", 1), died("orders-dlq", 2))
@@ -103,7 +103,7 @@ func TestAddIgnoresStoredIncidents(t *testing.T) {
 	})
 }
 
-func TestAddReportsNewAndReopenedGroups(t *testing.T) {
+func TestStoringIncidentsReportsNewAndReopenedErrorGroups(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
 		news := add(t, s, died("orders-dlq", 1), died("orders-dlq", 2), died("orders-dlq", 3, func(i *deadletter.Incident) { i.Class = "Other" }))
@@ -138,7 +138,7 @@ func TestAddReportsNewAndReopenedGroups(t *testing.T) {
 	})
 }
 
-func TestGroupRateCoversLastHour(t *testing.T) {
+func TestErrorGroupRateCountsDeadLettersOfLastHour(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
 		at := func(ago time.Duration) func(*deadletter.Incident) {

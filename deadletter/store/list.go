@@ -187,8 +187,9 @@ func (s *scope) streams(ctx context.Context, t *txn) (streams []stream, err erro
 	return streams, nil
 }
 
-// rareStreams returns the SQL index ranges to read for a filter that excludes open incidents, newest first. It sorts them by the
-// hourly counts. An error group's last-seen time would not do, because it usually comes from an open incident.
+// rareStreams returns the SQL index ranges to read for a filter that excludes open incidents. It sorts them newest first, by the
+// last hour in which the precomputed counts show an incident. An error group's last-seen time would not do, because it usually
+// comes from an open incident.
 func (s *scope) rareStreams(ctx context.Context, t *txn) ([]stream, error) {
 	q := sqlf("select branch, state, cast(max(hour) + 1 as bigint) * 3600000 as last from (")
 	s.tallied(q, math.MinInt64, math.MaxInt64)

@@ -250,7 +250,8 @@ func readRecord(ctx context.Context, c *config.Config, position string) (_ *dela
 		return nil, id, err
 	}
 	defer admin.Close()
-	// SourceTopics lists all topics to find this one, because a metadata request that names a topic could auto-create it.
+	// SourceTopics lists all topics to find the record's topic, because a metadata request that names a topic could auto-create
+	// it.
 	topics, err := inspect.SourceTopics(ctx, admin, c, []string{at.topic})
 	if err != nil {
 		return nil, id, err

@@ -54,7 +54,7 @@ type PartitionOffsets struct {
 	PendingExceptions  int64      `json:"pending_exceptions"`
 	DoneExceptions     int64      `json:"done_exceptions"`
 	Skippable          int64      `json:"skippable,omitempty"` // offsets above the commit that a restart need not read
-	Encoding           string     `json:"encoding,omitempty"`  // how the commit encodes the offsets that PendingExceptions and DoneExceptions count
+	Encoding           string     `json:"encoding,omitempty"`  // how the commit encodes the offsets that it lists as pending or done
 	// The scheduler copies old pending records forward (carry), and accepts or rejects each copy when it reads it. CopiesJudged is
 	// the offset after the last copy that it has decided on. CopiesRejected counts the rejected copies above the committed offset;
 	// they are never sent and do not replace their originals.
@@ -103,8 +103,8 @@ func (p *PartitionOffsets) Estimate() (n int64, exact, known bool) {
 	case c == nil || c.Read == 0:
 		return 0, false, false
 	}
-	// Assume that the unread records have the same share of pending ones as the records that were read. The share leaves
-	// out the first record read, which is always pending.
+	// Assume that the same fraction is pending among the unread records as among those read. Leave the first record read out of
+	// that fraction, because the record at the committed offset is always pending.
 	rest := float64(max(c.Pending-1, 0)) / float64(max(c.Read-1, 1))
 	return c.Pending + int64(rest*float64(p.Lag-c.Read)), false, true
 }
@@ -144,7 +144,7 @@ func Offsets(ctx context.Context, c *config.Config, o OffsetsOptions) ([]Partiti
 	for _, p := range partitions {
 		all = append(all, describePartition(p))
 	}
-	decisions, _ := readDecisions(ctx, admin, c, inspect.TopicNames(topics)) // Ignore the error: the ACLs may not cover DecisionGroup.
+	decisions, _ := readDecisions(ctx, admin, c, inspect.TopicNames(topics)) // Ignore the error: the ACLs may not allow reading the group that stores operators' decisions.
 	for i := range all {
 		if k := slices.IndexFunc(decisions, func(d Decision) bool { return d.Topic == all[i].Topic && d.Partition == all[i].Partition }); k >= 0 {
 			all[i].Decision = &decisions[k]

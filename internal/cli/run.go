@@ -29,7 +29,7 @@ file, defaults. "scheduler config default" lists all keys.`,
 	}
 	s := command.ConfigFlags(c)
 	c.RunE = s.RunE(func(cfg *config.Config, _ []string) error {
-		if !cfg.DeadLetters.Enabled { // The store's queries would delay records on a single processor.
+		if !cfg.DeadLetters.Enabled { // maxprocs.Adapt may leave only one processor, on which the DLQ store's queries would delay records.
 			var adapting sync.WaitGroup
 			defer adapting.Wait()
 			ctx, cancel := context.WithCancel(c.Context())

@@ -301,7 +301,7 @@ func runSend(c *cobra.Command, cfg *config.Config, o admin.SendOptions, how admi
 func (f *sendFlags) checkOutcome(c *cobra.Command, cfg *config.Config, file string, o admin.SendOptions, now time.Time) error {
 	rec := unwritten(o, now)
 	if hasHeader(rec.Headers, delay.HeaderDelayControl) {
-		rec.Offset = math.MaxInt64 // a control record may name only lower offsets, and its own is not known yet
+		rec.Offset = math.MaxInt64 // A control record may cancel only offsets below its own, which is not known yet.
 	}
 	e, err := admin.Explain(cfg, rec)
 	if e.Refused != nil {
@@ -310,7 +310,7 @@ func (f *sendFlags) checkOutcome(c *cobra.Command, cfg *config.Config, file stri
 	switch {
 	case err == nil:
 		return nil
-	case f.force || f.wait || file == "" && errors.Is(err, admin.ErrNoSource): // without -c, the real sources are unknown
+	case f.force || f.wait || file == "" && errors.Is(err, admin.ErrNoSource): // Without a configuration file (-c), the scheduler's source topics are unknown.
 		command.Warn(c, err.Error())
 		return nil
 	case file == "":

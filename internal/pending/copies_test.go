@@ -137,7 +137,7 @@ func TestCancelWorksWhileRecordIsBeingCopied(t *testing.T) {
 	}
 }
 
-func TestCancelHandlesFullBatchOfCopiedRecords(t *testing.T) {
+func TestMaxSizeCancelFindsRecordsCarriedAfterPreview(t *testing.T) {
 	f := newCarryFixture(t, nil)
 	first := make([]*kgo.Record, delay.MaxControlOffsets)
 	for i := range first {
@@ -213,7 +213,7 @@ func TestCopyIsListedOnlyIfOriginalWasPending(t *testing.T) {
 	require.Equal(t, map[int64]Outcome{12: NotFound}, f.outcomes(Change{Action: Cancel, Positions: []delay.Position{f.at(12)}}))
 }
 
-func TestOriginalIsListedIfCommitRejectsItsCopy(t *testing.T) {
+func TestOriginalIsListedAsPendingIfSchedulerRejectedItsCopy(t *testing.T) {
 	f := newCarryFixture(t, nil)
 	first := f.delayed("a", "a", time.Hour)
 	f.produce(first)
@@ -230,7 +230,7 @@ func TestOriginalIsListedIfCommitRejectsItsCopy(t *testing.T) {
 	require.Equal(t, records[0], f.show(0).Record)
 }
 
-func TestOnlyLastMirroredCopyIsListed(t *testing.T) {
+func TestOnlyLastCopyOfRecordFromMirroredTopicIsListed(t *testing.T) {
 	f := newCarryFixture(t, nil)
 	other := f.delayed("", "other", time.Hour)
 	f.produce(other)

@@ -46,7 +46,7 @@ func (f *fixture) states() map[int64]State {
 	return all
 }
 
-func TestCopiedRecordsAreListedWithProgressTopic(t *testing.T) {
+func TestCarriedRecordIsListedOnceUnderExactProgress(t *testing.T) {
 	f := newCarryFixture(t, nil)
 	first, sent, carried := f.delayed("", "first", time.Hour), f.delayed("", "sent", 0), f.delayed("c", "carried", time.Hour)
 	f.produce(first, sent, carried)
@@ -64,7 +64,7 @@ func TestCopiedRecordsAreListedWithProgressTopic(t *testing.T) {
 	require.Contains(t, f.show(4).Detail, "never sent")
 }
 
-func TestOriginalStaysPendingIfItsCopyIsMarkedComplete(t *testing.T) {
+func TestOriginalStaysPendingIfCommitSkipsCopyWithoutAcceptingIt(t *testing.T) {
 	f := newCarryFixture(t, nil)
 	first := f.delayed("a", "", time.Hour)
 	f.produce(first)
@@ -111,7 +111,7 @@ func TestListWarnsIfSchedulerHasOtherConfig(t *testing.T) {
 	}
 }
 
-func TestUnreadableProgressTopicMakesStateUnknown(t *testing.T) {
+func TestRecordStateIsUnknownIfProgressTopicIsUnreadable(t *testing.T) {
 	for fix, cause := range map[string]error{"writes its progress again": offset.ErrProgressGone, kafka.ErrForbidden.Error(): kafka.ErrForbidden} {
 		f := newFixture(t, testkafka.Fake(t), nil)
 		other := f.delayed("other", "", time.Hour)

@@ -39,7 +39,7 @@ func (f *fixture) listed(filter Filter) []string {
 	return namesOf(l.Records)
 }
 
-func TestRescheduleKeepsOrderOfPreview(t *testing.T) {
+func TestRescheduledRecordsKeepTheOrderShownInPreview(t *testing.T) {
 	for name, tc := range map[string]struct{ capacity, size int }{
 		"one batch":      {DefaultCapacity, 1},
 		"several passes": {12, 1},

@@ -49,7 +49,7 @@ type Partition struct {
 	reader sourcelog.Reader
 
 	from, end int64        // the offset range that a restarted scheduler would read
-	set       *offset.Set  // the commit's completed records above from; nil if it has none
+	set       *offset.Set  // the records that the commit marks as complete, above the offset in the field from; nil if none
 	hold      *offset.Hold // the records that wait for "scheduler offsets accept"; may be nil
 	candidate bool         // only a wildcard selects the topic, and detectForeign has not yet checked for scheduling headers
 	foreign   bool         // no record has scheduling headers, so the scheduler ignores the topic
@@ -61,8 +61,8 @@ type Partition struct {
 
 	carries  bool                   // the scheduler copies old records forward (carry) or has done so: a deleted record may have a pending copy
 	verdicts *offset.Tracker        // says which copies of pending records the commit accepts or rejects; never modified
-	judged   int64                  // the commit accepts or rejects every copy below this offset
-	unjudged map[int64]unjudgedCopy // the copies that the commit neither accepts nor rejects, by offset; nil before judgeCopies
+	judged   int64                  // for every copy of a pending record below this offset, the commit says whether it replaced its original
+	unjudged map[int64]unjudgedCopy // by offset, copies of pending records that the scheduler has not accepted or rejected yet; nil before judgeCopies
 }
 
 // NewPartition interprets a partition's commit as the scheduler does. Fetch the commit before the log bounds,

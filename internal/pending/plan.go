@@ -92,8 +92,9 @@ type Plan struct {
 	Unnamed int64    `json:"unnamed"` // how many of the matched records have no delay-name
 	Sample  []Record `json:"sample"`  // the matched records that are due first
 	Basis   Basis    `json:"basis"`
-	// WhyReplace is empty if the schedulers can apply a reschedule or release. Otherwise it says why not, and how to fix that.
-	// Records with a delay-name are then replaced by new records, with new delay-ids, and unnamed records are refused.
+	// WhyReplace says why the running schedulers cannot reschedule or release records, and how to fix that. It is empty if they
+	// can. If it is set, the change falls back to replacing each record that has a delay-name by a new record with a new
+	// delay-id, and refuses records without a delay-name.
 	WhyReplace string `json:"why_replace,omitempty"`
 	// BeyondLimit counts the further matches that Change.Limit leaves out.
 	BeyondLimit int64 `json:"beyond_limit,omitempty"`
@@ -105,7 +106,7 @@ type Plan struct {
 	scans    []scan // lets Apply find the same records again
 }
 
-// Changeable returns the most records that the action can change: all matches, or only the named ones if WhyReplace is set.
+// Changeable returns the most records that the action can change: all matches or, if WhyReplace is set, those with a delay-name.
 func (p *Plan) Changeable() int64 {
 	if p.WhyReplace != "" {
 		return p.Matched - p.Unnamed

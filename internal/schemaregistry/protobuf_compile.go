@@ -147,7 +147,7 @@ func builtinProto(name string) (string, bool) {
 }
 
 var builtinTypes = map[string]string{
-	"confluent/meta.proto":         "", // only options
+	"confluent/meta.proto":         "", // The real file defines only custom options, which simplifyOptions drops.
 	"confluent/type/decimal.proto": "message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }",
 	"google/type/date.proto":       "message Date { int32 year = 1; int32 month = 2; int32 day = 3; }",
 	"google/type/datetime.proto": `import "google/protobuf/duration.proto"; message TimeZone { string id = 1; string version = 2; }

@@ -14,8 +14,8 @@ const (
 	clockSkew = time.Second
 	// maxPeers limits the processes whose reports are kept. It is far above any group's size.
 	maxPeers = 1024
-	// longWindow separates very slow limits from the rest: a limit whose window is at least this long allows only one
-	// record per window.
+	// longWindow defines a very slow rate limit: one that counts records over a period at least this long. Such a limit allows
+	// only one record per period.
 	longWindow = time.Minute
 )
 
@@ -52,8 +52,8 @@ func (l *Limiter) receive(e state.Entry, live bool, now time.Duration) {
 	}
 }
 
-// noteDemand remembers the targets named in a report that requests no rate-limit shares, such as a report from
-// release 0.2.0.
+// noteDemand remembers the targets for which another member has records to send. It is for reports that name targets but request
+// no share of their rate limits, such as those from release 0.2.0.
 func (l *Limiter) noteDemand(r *state.Report, read time.Duration) {
 	if r.Member == l.seats.member {
 		return
@@ -111,7 +111,7 @@ func (l *Limiter) hears(name string, now time.Duration) bool {
 	return false
 }
 
-// silentSince returns the time of the last report from the member in l.silent that stopped reporting first.
+// silentSince returns when the longest-silent member in l.silent last wrote a rate-limit report.
 func (l *Limiter) silentSince() time.Duration {
 	since := -never
 	for _, i := range l.silent {
@@ -142,7 +142,7 @@ func (l *Limiter) survey(now time.Duration) {
 	maps.DeleteFunc(l.peers, func(_ string, p *peer) bool {
 		switch {
 		case now-p.heard < silentAfter && slices.Contains(l.seats.names, p.Seat):
-			p.sending = max(p.sending, now) // Treat the share as still in use: after it expires, a member may keep using it, up to its default share.
+			p.sending = max(p.sending, now) // Count the peer's rate-limit share as still in use: after it expires, the peer may go on at up to its default share.
 		case now-p.read > silentAfter && l.inherit(p, now):
 			return false
 		}
@@ -150,9 +150,9 @@ func (l *Limiter) survey(now time.Duration) {
 	})
 }
 
-// inherit takes over the sends of a process that has stopped reporting, if they may still count against a very slow rate limit
-// (see longWindow). It returns whether there were any. This member then includes them in its own reports, so they stay known
-// after compaction removes the other process's last report.
+// inherit makes this member account for the records sent by a process that has stopped reporting, and reports whether there were
+// any. It covers only records that may still count against a very slow rate limit (see longWindow). This member includes them in
+// its own reports, so they stay known after compaction removes the other process's last report.
 func (l *Limiter) inherit(p *peer, now time.Duration) (found bool) {
 	for target, c := range p.Claims {
 		lim := l.limitOf(target)

@@ -92,7 +92,7 @@ func TestF71OnlyRetriesInheritExpiryDeadline(t *testing.T) {
 	require.Len(t, w.all("dlq"), 1)
 }
 
-func TestF71ExpiryIsReportedBeforeDueTime(t *testing.T) {
+func TestF71RecordDueAfterDeadlineIsReportedEarly(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("delay", "a", "dlq")

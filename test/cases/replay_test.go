@@ -14,7 +14,7 @@ import (
 
 // A replay is killed repeatedly at random points, and resumed or started anew. The target must get each record once,
 // and the replays' stored counts must agree.
-func TestChaosKilledReplaySendsOnce(t *testing.T) {
+func TestChaosKilledReplaySendsEachRecordOnce(t *testing.T) {
 	t.Parallel()
 	d := newDLQCLI(t)
 	d.createWith("pay", 3, nil)

@@ -93,7 +93,7 @@ func (p *process) awaitHeld() {
 	require.Eventually(p.w.t, func() bool { return p.degraded("held") }, waitTimeout, 50*time.Millisecond, "nothing is held")
 }
 
-func TestLostOffsetsResendNothing(t *testing.T) {
+func TestLostGroupOffsetsHoldOverdueRecords(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name    string

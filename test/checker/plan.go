@@ -108,8 +108,8 @@ func (w write) key() []byte {
 	return fmt.Appendf(nil, "key-%d", w.first%5000)
 }
 
-// name returns the record's delay-name. Two consecutive records share a name if their keys go to different partitions. That checks
-// that a cancel affects only its own partition.
+// name returns the record's delay-name. Two consecutive records get the same name if their keys go to different partitions, so
+// that the run checks that a cancel affects only its own partition.
 func (w write) name(partitions int) []byte {
 	n := w.first
 	other := write{first: n &^ 1, named: true}

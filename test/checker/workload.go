@@ -34,7 +34,7 @@ func (o options) vary(writes []write) []write {
 		if o.lagging > 0 && rnd.IntN(2) == 0 {
 			w.target = o.targets + rnd.IntN(o.lagging)
 		}
-		if rnd.Float64() < o.skewed && w.reason == "" { // Do not change the timestamp of a planned dead letter, because it serves as the due time.
+		if rnd.Float64() < o.skewed && w.reason == "" { // Do not skew a record that is meant to be dead-lettered: its timestamp serves as its due time.
 			w.behind = upTo(rnd, mostBehind+mostAhead) - mostAhead
 		}
 		if o.changes > 0 && w.number%farOneIn == 0 && w.reason == "" {
@@ -62,8 +62,8 @@ func (o options) missing(target int) bool {
 	return target >= o.targets && target < o.limited() && target%2 == 0
 }
 
-// limit returns the rate limit in records per second. At that rate, the limited target's half of the backlog takes three quarters
-// of the run.
+// limit returns the rate limit in records per second. Half of the overdue backlog goes to the rate-limited target, and at this
+// rate takes three quarters of the run to send.
 func (o options) limit() int { return max(1, int(float64(o.backlog/2)/(o.span().Seconds()*3/4))) }
 
 // lagTargets makes as many targets as the flag -lagging says unavailable for most of the run. Some are paused

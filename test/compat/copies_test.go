@@ -69,7 +69,7 @@ func TestCopiedRecordsSurviveUpgradeAndRollback(t *testing.T) {
 }
 
 // 0.2.0 does not carry held records, but it must hold the copies that later versions make of them.
-func TestCopiedRecordAwaitsOperatorAfterRollback(t *testing.T) {
+func TestCarriedHeldRecordStaysHeldAfterRollback(t *testing.T) {
 	eachRelease(t, "0.2.0", func(t *testing.T, release version) {
 		const day = 24 * time.Hour
 		d := deploy(t, 2, "").with("-delay]", "-delay], carry: true").exactlyOnce()
@@ -108,7 +108,7 @@ func header(r *kgo.Record, name string) string {
 }
 
 // In a group of two versions, neither may turn a feature off because it thinks the other lacks it or has different rules.
-func TestMixedVersionGroupKeepsEveryFeature(t *testing.T) {
+func TestGroupOfTwoVersionsTurnsNoFeatureOff(t *testing.T) {
 	eachMove(t, "0.2.0", func(t *testing.T, from, to version) {
 		const partitions = 4
 		d := deploy(t, partitions, "").withBothGuarantees()

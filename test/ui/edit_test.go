@@ -13,7 +13,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestEditAndReplay(t *testing.T) {
+func TestDeadLetterCanBeEditedAndReplayedInConsole(t *testing.T) {
 	t.Parallel()
 	const trace, text = "a3ce929d0e0e47364bf92f3577b34da6", "\nfirst\r\nsecond\rthird\n"
 	extra := headers("type", "payment.v1", "traceparent", "00-"+trace+"-00f067aa0ba902b1-01")

@@ -21,15 +21,16 @@ import (
 )
 
 const (
-	// maxLine limits a line of the command's output. maxReason limits the text kept of a rejection reason or
-	// of standard error.
+	// maxLine limits the bytes in a line of output from the user's command. maxReason limits how much is kept of the command's
+	// reason for rejecting a record, or of its standard error.
 	maxLine   = 16 << 20
 	maxReason = 500
 )
 
 var errTimeout = errors.New("the precheck does not answer")
 
-// Process is a running precheck command. It is not safe for concurrent use.
+// Process is a running instance of the user's command that accepts, rejects or edits a replay's records. It is not safe for
+// concurrent use.
 type Process struct {
 	cmd     *exec.Cmd
 	in      io.WriteCloser

@@ -90,7 +90,8 @@ type Spec struct {
 	rank int    // index in Specs
 }
 
-// Append appends n to b in the header's encoding. It adds Spec.Bias to n, which turns failures into the framework's retry count.
+// Append appends n to b in the header's encoding. It first adds Spec.Bias to n, to convert a number of failures to the retry
+// count that the header's framework expects.
 func (t *Spec) Append(b []byte, n int64) []byte {
 	n += t.Bias
 	switch t.Encoding {

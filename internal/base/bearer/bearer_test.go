@@ -29,14 +29,14 @@ func jwt(claims string) string {
 	return "e30." + base64.RawURLEncoding.EncodeToString([]byte(claims)) + ".c2ln"
 }
 
-func TestExpiryReadsJWTClaimOrReturnsZero(t *testing.T) {
+func TestTokenExpiryIsJWTExpClaimOrZeroIfUnreadable(t *testing.T) {
 	require.Equal(t, time.Unix(1800000000, 0), Expiry(jwt(`{"exp":1800000000}`)))
 	for _, token := range []string{"opaque", "a.!.c", jwt(`{}`), jwt(`{"exp":"soon"}`), jwt(`{"exp":1e300}`)} {
 		require.Zero(t, Expiry(token), token)
 	}
 }
 
-func TestQuoteRedactsBeforeTruncating(t *testing.T) {
+func TestQuotedTextHasSecretsRedactedBeforeItIsTruncated(t *testing.T) {
 	require.Equal(t, `"a ***\n"`, Quote("a geheim\n", "", "geheim"))
 	require.NotContains(t, Quote(strings.Repeat("x", 297)+"geheim and more", "geheim"), "geh")
 }

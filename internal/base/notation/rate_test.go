@@ -24,7 +24,7 @@ var badRates = map[string]string{
 	"2e9": "at most 1000000000", "0.1234567890123/s": "nine digits",
 }
 
-func TestParseRate(t *testing.T) {
+func TestParseRateAcceptsValidRatesAndExplainsInvalidOnes(t *testing.T) {
 	for text, want := range rates {
 		got, err := ParseRate(text, time.Second)
 		require.NoError(t, err, text)
@@ -36,7 +36,7 @@ func TestParseRate(t *testing.T) {
 	}
 }
 
-func TestRateFlag(t *testing.T) {
+func TestRateFlagParsesRatesPerSecondMinuteOrHour(t *testing.T) {
 	for text, want := range map[string]string{"50": "50/s", "10/m": "10/m", "7/h": "7/h", "0.5": "30/m", "0.1234567890123": "0.1234567890123/s"} {
 		var f RateFlag
 		require.NoError(t, f.Set(text))

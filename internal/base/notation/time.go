@@ -19,8 +19,8 @@ type Time struct {
 // Occurrence selects the day of a time without a date.
 type Occurrence int
 
-// These values select the day for a time of day without a date. Do not renumber them: Resolve adds the value, in days, if Next
-// would be in the past or Last in the future.
+// These values select the day for a time of day without a date. Do not renumber them: if today's time is already past (Next) or
+// still ahead (Last), Resolve adds the value as a number of days.
 const (
 	Today Occurrence = 0  // today in the time's zone, whether past or future; used by filters
 	Next  Occurrence = 1  // the first occurrence after now

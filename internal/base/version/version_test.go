@@ -14,7 +14,7 @@ const (
 	revision = "20261226013520-66dd602f0011"
 )
 
-func TestCommitIsConvertedToPseudoVersion(t *testing.T) {
+func TestGitCommitIsConvertedToTagOrGoPseudoVersion(t *testing.T) {
 	for describe, want := range map[string]string{
 		"v1.2.3":                    "v1.2.3",
 		"v1.2.3-rc.1":               "v1.2.3-rc.1",
@@ -37,7 +37,7 @@ func setArchive(t *testing.T, text string) {
 	t.Cleanup(func() { archive = before })
 }
 
-func TestLinkerVersionTakesPrecedence(t *testing.T) {
+func TestVersionSetByLinkerOverridesSourceArchiveVersion(t *testing.T) {
 	setArchive(t, commit+"v1.2.3")
 	require.Equal(t, "v2.0.0", OfProgram("v2.0.0"))
 	require.Equal(t, "v1.2.3", OfProgram(""))
@@ -45,7 +45,7 @@ func TestLinkerVersionTakesPrecedence(t *testing.T) {
 	require.Equal(t, "v1.2.3", OfSource(t.Context(), t.TempDir()))
 }
 
-func TestSourceVersionComesFromGit(t *testing.T) {
+func TestVersionOfGitCheckoutComesFromTagAndCommit(t *testing.T) {
 	if _, ok := ofCommit(archive); ok {
 		t.Skip("this is a source archive, whose version does not come from git")
 	}

@@ -165,7 +165,7 @@ func TestCheckWarnsOfMirroredSources(t *testing.T) {
 	require.ElementsMatch(t, []string{"A.orders-delay", "B.bills-delay", "C.mails-delay"}, warned)
 }
 
-func TestCheckReportsUnknownIfScanTimesOut(t *testing.T) {
+func TestCheckReportsUnknownIfReadingPendingRecordsTimesOut(t *testing.T) {
 	b := testkafka.Fake(t)
 	b.CreateTopic("a-delay", 1, map[string]string{"retention.ms": "86400000"})
 	testkafka.Produce(t, b, &kgo.Record{Topic: "a-delay"})

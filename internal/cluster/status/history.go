@@ -71,8 +71,8 @@ func (h *history) forget(processes map[string]bool) {
 // points returns one chart point for each finished time step in the hour before now. It covers the process named by only, or all
 // processes if only is empty.
 //
-// A process's first sample gives no point, because a point is the difference between two totals. A single forged report therefore
-// never shows in the charts, even if it is too old to be checked against the group's members.
+// A process's first sample gives no point, because a point is the difference between two totals. So a single forged status
+// report never shows in the charts, even if it is too old for its sender to be checked against the group's members.
 func (h *history) points(only string, now time.Time) (points []Point) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

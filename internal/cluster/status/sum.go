@@ -175,7 +175,7 @@ func (s targetSet) addLane(m *Member, lane *forward.LaneStatus) {
 	if lane.Error == "" {
 		return
 	}
-	if lane.State != "parked" && lane.Error != lane.LastError { // The error is ongoing, as when a broker does not answer.
+	if lane.State != "parked" && lane.Error != lane.LastError { // The error is still occurring, as when a broker does not answer, so it gets the time of the report.
 		t.LastError, t.LastErrorAt = lane.Error, m.Report.At
 	}
 	switch t.FailingOn = append(t.FailingOn, m.Name); {

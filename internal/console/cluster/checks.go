@@ -17,7 +17,7 @@ type checks struct {
 }
 
 type findingGroup struct {
-	preflight.Finding // the group's first finding
+	preflight.Finding // the first finding of one preflight check
 	Others            []preflight.Finding
 	OtherCount        int
 }

@@ -116,7 +116,7 @@ func members(s *State, in *scope.Scope) (all []member) {
 	joined := map[string]inspect.Member{}
 	for _, m := range s.Assignment.Value.Members {
 		if s.Local == nil {
-			m.Differs = nil // Show no differences from this process's settings: a DLQ service may have its own.
+			m.Differs = nil // This process may be a DLQ service with its own settings, so do not show how members differ from them.
 		}
 		joined[m.ID] = m
 	}

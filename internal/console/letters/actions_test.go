@@ -150,7 +150,7 @@ func TestCheckboxesSelectRecords(t *testing.T) {
 	require.Equal(t, http.StatusBadRequest, x.Get(changeRoute+"?action=ack").Status)
 }
 
-func TestUnacknowledgeKeepsRecordsResolved(t *testing.T) {
+func TestUnacknowledgingErrorGroupReopensNoResolvedDeadLetter(t *testing.T) {
 	x := newFixture(t, testkafka.Fake(t))
 	group := x.fail(3, "Declined")
 	x.change("resolve", "", "at", x.at(0))

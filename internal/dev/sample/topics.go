@@ -24,7 +24,7 @@ const (
 	newsletterRate = 200
 	// maskedField is the JSON field of a payment that dead_letters.mask hides.
 	maskedField = "card_number"
-	// segmentBytes is small because retention frees disk only in whole segments.
+	// segmentBytes is the sample topics' segment.bytes. It is small, because retention frees disk only in whole segments.
 	segmentBytes = 4 << 20
 )
 

@@ -124,7 +124,7 @@ func TestPauseSupportsDryRunAndIsLogged(t *testing.T) {
 	require.True(t, ok[targets.Change](f, `POST /targets/orders/resume {"by": "anna"}`).Changed)
 }
 
-func TestPauseIncludesRedeliveryOnRequest(t *testing.T) {
+func TestPauseAlsoCoversRedeliveryTopicsIfRequested(t *testing.T) {
 	f := serve(t, admits)
 	f.broker.CreateTopic("orders-billing-redelivery", 1, nil)
 	require.Contains(t, ok[targetPreview](f, `POST /targets/orders/pause {"by": "anna", "dry_run": true}`).Warnings[0], "orders-billing-redelivery")

@@ -39,7 +39,7 @@ func TestRecordsAreFilteredPagedAndCounted(t *testing.T) {
 	require.Equal(t, 10*time.Minute, bucket.Before.Sub(bucket.From))
 }
 
-func TestPayloadIsMasked(t *testing.T) {
+func TestPendingRecordValueIsMaskedInAPIResponse(t *testing.T) {
 	f := serve(t, admits)
 	f.produce(order("a", "close-a"), &kgo.Record{Topic: "orders-delay"})
 	value := ok[pending.Detail](f, "GET /pending/orders-delay/0/0").Content.Value

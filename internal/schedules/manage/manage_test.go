@@ -132,7 +132,7 @@ func TestPauseDoesNotOverwriteConcurrentChange(t *testing.T) {
 	}
 }
 
-func TestApplyFailsIfScheduleChangedSincePlan(t *testing.T) {
+func TestScheduleChangeFailsIfScheduleChangedSincePreview(t *testing.T) {
 	f := setUp(t, 1)
 	f.produce(record("a", "", "schedule-paused=true"))
 	p, err := f.Plan(t.Context(), Request{Action: Resume, Name: "a", By: "ann"})
@@ -157,7 +157,7 @@ func TestSettingScheduleAgainKeepsItPaused(t *testing.T) {
 	require.Equal(t, map[string]int{"active": 1}, f.list(Query{}).States)
 }
 
-func TestBadRequestWritesNothing(t *testing.T) {
+func TestInvalidScheduleChangeWritesNoRecord(t *testing.T) {
 	f := setUp(t, 1, func(c *config.Config) { c.Schedules.MaxCount = 2 })
 	f.produce(record("kept", ""))
 	f.beforeWrite = func() { t.Error("it wrote") }
@@ -200,7 +200,7 @@ func TestUpdatedScheduleStaysInItsPartition(t *testing.T) {
 	require.Equal(t, 2, f.list(Query{}).Matched)
 }
 
-func TestListPagesFiltersAndMasks(t *testing.T) {
+func TestScheduleListIsPagedFilteredAndMasked(t *testing.T) {
 	f := setUp(t, 1, func(c *config.Config) { c.DeadLetters.Mask = []string{"card"} })
 	f.produce(record("a", `{"card":"4242"}`, "card=4242"), record("b", "", "schedule-zone=Mars"), record(`{"card":"4242"}`, ""))
 	var seen []string
@@ -254,7 +254,7 @@ func TestReadFileAcceptsBOMAndUTF16(t *testing.T) {
 	}
 }
 
-func TestFileErrorsNameTheFix(t *testing.T) {
+func TestInvalidScheduleFileErrorsSayHowToFixIt(t *testing.T) {
 	for text, want := range map[string]string{
 		sampleFile + "---\n" + sampleFile:  "more than one",
 		sampleFile + "    timezone: UTC\n": `line 8: the key "timezone" is unknown`,

@@ -208,7 +208,7 @@ func TestNoRunIsSkippedOrDuplicated(t *testing.T) {
 	}
 }
 
-func TestMemoryPerSchedule(t *testing.T) {
+func TestScheduleUsesAtMost200BytesBesidesItsDefinition(t *testing.T) {
 	const n = 100_000
 	live := func() uint64 {
 		var stats runtime.MemStats

@@ -37,7 +37,7 @@ type state struct {
 	twice     int    // how many schedule names are in more than one partition
 	letters   string // why dead letters cannot be written
 	busySince time.Time
-	err       error // the last failure since partition.round last succeeded
+	err       error // the latest error in checking the topic, reading it or writing runs; cleared when partition.round succeeds
 	counts    counts
 	next      int64 // the scheduled time of the earliest run that may be unwritten; 0 if unknown
 }
@@ -61,8 +61,8 @@ func (s *status) update(change func(*state)) {
 	change(&s.state)
 }
 
-// begin sets busySince to now, unless it is already set. A successful partition.round clears it; if none does within
-// stalledAfter, the partition is reported as stalled.
+// begin notes when the partition began to work, unless earlier work is unfinished. A successful partition.round clears that time
+// (busySince). If none succeeds within stalledAfter, the partition is reported as stalled.
 func (s *status) begin() {
 	s.update(func(s *state) {
 		if s.busySince.IsZero() {

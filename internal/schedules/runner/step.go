@@ -13,8 +13,8 @@ import (
 const (
 	// lead is how long before its scheduled time a run is written, in ms. It is less than spec.Notice, to allow for clock skew.
 	lead = 1500
-	// maxStep is the longest range of scheduled times whose runs are written together, in ms. The runs of one range are not sorted
-	// by time, so this keeps a backlog roughly in time order.
+	// maxStep is the longest range of scheduled times whose runs are written together, in ms. Runs are not sorted by time within
+	// a range, so short ranges keep a backlog roughly in time order.
 	maxStep = 10_000
 	// A batch of runs is closed once it reaches batchRuns or batchBytes. One schedule's runs are never split, so it
 	// may exceed them.
@@ -38,15 +38,16 @@ type hashed struct {
 	*entry
 }
 
-// batch is the runs of a step that are written together, along with one commit of table.progress.
+// batch is a group of schedule runs that are written to Kafka together, along with one commit of table.progress.
 type batch struct {
 	runs    []delay.Outgoing // each Tag is a *ticket
 	bytes   int
 	skipped int64
 }
 
-// begin sets t.step to the next range of runs to write, which ends no later than limit. It returns false if there is nothing to
-// write or commit. Before the call, apply every schedule record that was appended before min(now, limit).
+// begin sets t.step to the next range of scheduled times whose runs are to be written. The range ends no later than limit. begin
+// returns false if there is nothing to write or commit. The caller must first apply every schedule record that was appended
+// before min(now, limit).
 func (t *table) begin(now, limit int64) bool {
 	p := &t.progress
 	s := &step{earliest: t.next()}
@@ -116,8 +117,9 @@ func (t *table) addRuns(b *batch, name string) {
 	}
 }
 
-// addMissed is like addRuns, but for runs that were missed while no scheduler was running. It adds only the latest ones, as
-// many as schedule-missed allows. If the schedule changed during the downtime, its versions share that number, newest first.
+// addMissed is like addRuns, but for runs that were missed while no scheduler was running. It adds only the latest ones, as many
+// as the header schedule-missed allows. If the schedule changed during the downtime, that limit covers all its versions
+// together, and newer versions go first.
 func (t *table) addMissed(b *batch, name string) {
 	spans := make([]spec.Span, len(t.step.segments))
 	kept := 0

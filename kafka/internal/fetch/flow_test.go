@@ -64,7 +64,7 @@ func TestLongPollDeliversNewRecords(t *testing.T) {
 }
 
 // A partition that has just received records must not be left out of the idle partitions' next long poll.
-func TestLongPollIsShortenedForBusyPartition(t *testing.T) {
+func TestLongPollIsShortIfItOmitsPartitionThatJustGotRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := Options{MaxWait: time.Hour}
 		n := newNode(o, o.Config("test"), "", newMetrics(nil), nil)
@@ -252,7 +252,7 @@ func TestFetchDecompressesResponseInSmallSteps(t *testing.T) {
 	})
 }
 
-func TestIdlePartitionSendsFewEmptyBatches(t *testing.T) {
+func TestIdleStreamYieldsOneEmptyBatchPerStatusInterval(t *testing.T) {
 	t.Parallel()
 	fake := testkafka.Fake(t, kfake.SeedTopics(1, "orders-delay"))
 	f := startFetcher(t, fake, func(o *Options) { o.MaxWait = 20 * time.Millisecond })
@@ -301,7 +301,7 @@ func TestCloseDoesNotWaitForHungBroker(t *testing.T) {
 	}
 }
 
-func TestPollIntervalLimitsLongPollRate(t *testing.T) {
+func TestLongPollsAreAtLeastPollIntervalApart(t *testing.T) {
 	const interval, n = 100 * time.Millisecond, 6
 	b, topic := testkafka.Fake(t), testkafka.UniqueName(t)
 	b.CreateTopic(topic, 1, nil)

@@ -46,7 +46,7 @@ type committer struct {
 	queue  []pendingCommit
 	closed bool
 	busy   *Session      // the session whose commits are in flight
-	idle   chan struct{} // closed when busy is cleared; nil if nobody waits
+	idle   chan struct{} // closed when the commit request in flight ends; nil if nobody waits for that
 }
 
 type pendingCommit struct {

@@ -36,7 +36,7 @@ func TestBrokerRestartWritesNoDuplicate(t *testing.T) {
 }
 
 // The broker answers OUT_OF_ORDER_SEQUENCE_NUMBER as after a clean restart, but has none of the batches.
-func TestLostBatchesAreResentWithNewSequences(t *testing.T) {
+func TestBatchesThatBrokerLacksAreResentWithNewSequenceNumbers(t *testing.T) {
 	const n = provenRecords + 10*maxWindow
 	c := testkafka.Fake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "lost"))
 	p, acks := provenProducer(t, c, "lost", nil)

@@ -27,7 +27,7 @@ type partitionScheduler struct {
 
 	dirty        []*partitionState            // partitions with new records that are not scheduled for sending yet
 	coalescing   []*partitionState            // partitions that collect records while they wait for an earlier batch's response
-	nextCoalesce time.Time                    // when the first of those partitions must send, even without the response
+	nextCoalesce time.Time                    // the earliest time at which a partition in coalescing must send, even without the response
 	blocked      map[*partitionState]struct{} // partitions that have a batch but cannot send it
 	nextScan     time.Time                    // when the blocked partitions are retried next
 }
@@ -73,7 +73,7 @@ func (ps *partitionScheduler) schedule(p *partitionState, now time.Time) {
 	// they would otherwise block the queue forever.
 	ps.completeRejected(p)
 	if p.ready {
-		ps.limitLinger(p) // The partition's batch may have grown.
+		ps.limitLinger(p) // The partition's batch may have grown too large to wait for more records.
 		return
 	}
 	inFlight := p.inFlight() > 0
@@ -351,8 +351,8 @@ func (ps *partitionScheduler) appendRecord(p *partitionState, r *delay.Outgoing,
 	}
 }
 
-// unwritableTimeout is how long a Pool's transaction waits for an unwritable partition to recover.
-// That is enough for a few metadata refreshes. It is short, because the transaction's records for all other targets wait too.
+// unwritableTimeout is how long an exactly-once transaction (see Pool) waits for an unwritable partition to recover. That is
+// enough for a few metadata refreshes. It is short, because the transaction's records for all other targets wait too.
 const unwritableTimeout = 500 * time.Millisecond
 
 // blockTimeout returns how long a partition may be blocked before its records fail.

@@ -56,8 +56,9 @@ func (l *eventLoop) beginTxn(id identity, topics map[string][]delay.Outgoing) {
 	}
 }
 
-// admit asks for a partition to be added to the transaction. The returned error says what the partition is waiting for.
-// A Pool's producer first connects to the partition's leader: adding a partition whose leader is down would block the transaction.
+// admit asks for a partition to be added to the transaction. The returned error says what the partition is waiting for. Under
+// exactly-once delivery (see Pool), it first connects to the partition's leader: adding a partition whose leader is down would
+// block the transaction.
 func (x *loopTxn) admit(p *partitionState, now time.Time) error {
 	n := p.node
 	if !x.pooled || x.number == p.wantedIn || n.fast != nil && n.fast.up {

@@ -58,7 +58,7 @@ func TestNameIndexUsesAtMost32BytesPerName(t *testing.T) {
 	}
 }
 
-func TestNameIndexGrowsOnlyForNewNames(t *testing.T) {
+func TestNameIndexDoesNotGrowWhenDelayNamesAreReused(t *testing.T) {
 	var x nameIndex
 	pending := func(int64) bool { return true }
 	const n = 20_000

@@ -58,7 +58,7 @@ func (m *pausable) popsUntilReady(target string) (pops int) {
 	return pops
 }
 
-func TestPausedBurstDelaysNoOtherTarget(t *testing.T) {
+func TestBurstDueForPausedTargetDelaysNoOtherTarget(t *testing.T) {
 	const n = 50_000
 	eachProgress(t, func(t *testing.T, exact bool) {
 		m := newPausable(t, 4<<20, exact)

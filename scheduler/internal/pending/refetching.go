@@ -23,9 +23,9 @@ func (t tie) entry(offset int64) bucket.Entry {
 // too, to keep offset order. Records with other due times do not wait, and may overtake.
 type refetchSet struct {
 	missing map[int64]missingPayload // by offset
-	ties    map[tie][]bucket.Entry   // in offset order; each slice's first entry lacks its payload
+	ties    map[tie][]bucket.Entry   // records of one lane and due time, in offset order; the first of each slice lacks its payload
 	evicted int                      // how many records in missing came from a lane's evictedQueue, in due order
-	peak    int                      // the most records that missing has had
+	peak    int                      // the largest size that the map in the field missing has had
 }
 
 func newRefetchSet() refetchSet {
@@ -70,7 +70,8 @@ func (r *refetchSet) addIfTied(e bucket.Entry) bool {
 	return ok
 }
 
-// isFirst reports whether a record could be sent as soon as it has its payload.
+// isFirst reports whether a record is the first waiting one of its lane and due time, and so can be sent once it has its
+// payload.
 func (r *refetchSet) isFirst(w bucket.Wanted) bool {
 	tied := r.ties[tie{w.Due, w.Lane}]
 	return len(tied) > 0 && tied[0].Offset == w.Offset
